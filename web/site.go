@@ -37,7 +37,7 @@ type Options struct {
 	Kind    string         // director or distributor
 	Version string         // of the daemon
 	Default netip.AddrPort // default address; not valid if there is none
-	Source  http.Handler   // handles requests for /metrics, and for Parts with a Path
+	Source  http.Handler   // handles requests for /metrics, /healthz and /readyz, and for Parts with a Path
 	Parts   []Part
 	// Change makes a change, or returns its effect if the request is a dry run. It is nil if changes are not supported. If the error has a
 	// method HTTPStatus, the response has that status.
@@ -119,7 +119,26 @@ func (s *Site) handler(o *settings.Options, keys *keys) http.Handler {
 		h = s.withSession(h)
 	}
 	h = http.NewCrossOriginProtection().Handler(h)
-	return s.guard(o, h)
+	return s.withProbes(s.guard(o, h))
+}
+
+// withProbes passes /healthz and /readyz to the daemon. Supervisors and load balancers request them under any host name and without
+// credentials, so the response has only the status, and not the reason.
+func (s *Site) withProbes(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/healthz" && r.URL.Path != "/readyz" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		status, _, err := get(r.Context(), s.Source, r.URL.Path)
+		if err != nil {
+			status = http.StatusServiceUnavailable
+		}
+		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		w.WriteHeader(status)
+		_, _ = fmt.Fprintln(w, strings.ToLower(http.StatusText(status)))
+	})
 }
 
 // guard rejects requests that another site has directed here by its own host name (DNS rebinding), and sets the security headers of the

@@ -84,6 +84,8 @@ type Service struct {
 	RealServers []RealServer
 	// Everywhere is set for anycast services, whose VIP all directors serve at once; see [VIP.IsAnycast]. Some defaults differ for them.
 	Everywhere bool
+	// MinServers is the number of serving real servers below which no change may take the service; 0 for no limit.
+	MinServers int
 }
 
 // RealServer is a destination of a service.

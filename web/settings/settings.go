@@ -36,6 +36,8 @@ type Options struct {
 	// Hosts are host names that browsers may use, in addition to addresses, localhost and the name of the host.
 	Hosts []string
 	TLS   *TLS // nil for none
+	// NoServerMetrics omits the metrics of individual real servers, which are too many for some large sites.
+	NoServerMetrics bool
 }
 
 // TLS has the addresses that require authentication.
@@ -53,6 +55,8 @@ type Raw struct {
 	Listen conf.List       `yaml:"listen"`
 	Hosts  conf.List       `yaml:"hosts"`
 	TLS    conf.At[rawTLS] `yaml:"tls"`
+
+	ServerMetrics conf.Value `yaml:"server_metrics"`
 }
 
 type rawTLS struct {
@@ -67,7 +71,7 @@ type rawTLS struct {
 // path of that file.
 func Read(r *conf.Reader, raw conf.At[Raw], path string, warn func(pos conf.Pos, place, format string, args ...any)) Options {
 	in := r.In("http")
-	var o Options
+	o := Options{NoServerMetrics: !in.Bool(raw.V.ServerMetrics, "server_metrics", true)}
 	known := make(map[netip.AddrPort]bool)
 	if l := raw.V.Listen; len(l) > 0 {
 		o.Listen, o.Written = addresses(in, l, known), true
@@ -145,6 +149,9 @@ func addresses(r *conf.Reader, list conf.List, known map[netip.AddrPort]bool) []
 
 // Equal reports whether o and p are equal.
 func (o *Options) Equal(p *Options) bool {
+	if o.NoServerMetrics != p.NoServerMetrics {
+		return false
+	}
 	if (o.TLS == nil) != (p.TLS == nil) || o.Written != p.Written || !slices.Equal(o.Listen, p.Listen) || !slices.Equal(o.Hosts, p.Hosts) {
 		return false
 	}

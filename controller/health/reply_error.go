@@ -1,0 +1,18 @@
+package health
+
+import "errors"
+
+// ReplyError is a failed probe to which the real server has replied, for example with status 503 or a refused connection. A reply proves
+// that the network of this host works, so by default panic mode does not keep such a server. A [Prober] wraps these failures in it; all
+// other errors count as the absence of a reply.
+type ReplyError struct{ Err error }
+
+func (e *ReplyError) Error() string { return e.Err.Error() }
+
+func (e *ReplyError) Unwrap() error { return e.Err }
+
+// isReply reports whether err is a [*ReplyError].
+func isReply(err error) bool {
+	var reply *ReplyError
+	return errors.As(err, &reply)
+}
