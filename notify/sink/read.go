@@ -263,22 +263,7 @@ func validPort(s string) bool {
 
 func (x *reader) script() *Script {
 	raw, r := x.raw, x.r
-	s := &Script{User: DefaultUser}
-	n := 0
-	for _, a := range raw.Script {
-		n += len(a.Text)
-		if strings.Contains(a.Text, "\x00") {
-			r.Errorf(a.Pos, "script", "%q has a zero byte", a.Text)
-		}
-		s.Command = append(s.Command, strings.Clone(a.Text))
-	}
-	switch {
-	case !r.Program(raw.Script, "script"):
-	case !filepath.IsAbs(s.Command[0]):
-		r.Errorf(raw.Script[0].Pos, "script", "%q is not an absolute path", s.Command[0])
-	case n > maxText:
-		r.Errorf(raw.Script[0].Pos, "script", "%d bytes are too long: must be at most %d", n, maxText)
-	}
+	s := &Script{Command: command(r, raw.Script, "script"), User: DefaultUser}
 	if raw.User.Set {
 		s.User = text(r, raw.User, "user", raw.User.Pos)
 	}
