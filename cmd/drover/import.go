@@ -8,11 +8,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
-	"github.com/drover-lb/drover/controller/importer"
-	"github.com/drover-lb/drover/controller/importer/ipvsadm"
-	"github.com/drover-lb/drover/controller/importer/keepalived"
-	"github.com/drover-lb/drover/controller/importer/ldirectord"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/importer"
+	"github.com/drover-lb/drover/internal/importer/ipvsadm"
+	"github.com/drover-lb/drover/internal/importer/keepalived"
+	"github.com/drover-lb/drover/internal/importer/ldirectord"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/ipvs"
 )

@@ -6,10 +6,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
-	"github.com/drover-lb/drover/controller/importer"
-	"github.com/drover-lb/drover/controller/importer/haproxy"
-	"github.com/drover-lb/drover/controller/importer/nginx"
-	importsite "github.com/drover-lb/drover/controller/importer/site"
+	"github.com/drover-lb/drover/internal/importer"
+	"github.com/drover-lb/drover/internal/importer/haproxy"
+	"github.com/drover-lb/drover/internal/importer/nginx"
+	importsite "github.com/drover-lb/drover/internal/importer/site"
 )
 
 // aboutSites is the part of the help text that the importers of HTTP proxies share.

@@ -25,8 +25,6 @@ var ofTheDirector = []string{"cmd/drover-director", "director", "controller", "c
 // reasons has the reasons for functions and directories without such a comment.
 var reasons = map[string]string{
 	"ipvs/ipvsadm":                           "implements commands",
-	"controller/importer/haproxy":            "has a case for each keyword of HAProxy",
-	"controller/importer/nginx":              "has a case for each directive of nginx",
 	"controller/spec/edit":                   "edits text in many formats",
 	"controller/spec/check_format.go fields": "one key after the other",
 }

@@ -1,0 +1,184 @@
+package nginx
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/internal/importer"
+	"github.com/drover-lb/drover/internal/plaintext"
+)
+
+const (
+	maxFiles      = 5000
+	maxStatements = 200_000
+)
+
+// loader reads files with what they include.
+type loader struct {
+	root       string // directory of the main file, to which paths of includes are relative
+	files      int
+	statements int
+	stack      []string
+	missing    map[*directive]string
+}
+
+// open reads the file or directory at path.
+func open(path string) (*loader, []*directive, error) {
+	st, err := os.Stat(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	l := &loader{root: filepath.Dir(path), missing: map[*directive]string{}}
+	if !st.IsDir() {
+		list, err := l.file(path)
+		return l, list, err
+	}
+	l.root = path
+	if main := filepath.Join(path, "nginx.conf"); exists(main) {
+		list, err := l.file(main)
+		return l, list, err
+	}
+	// Without the main file, it is a directory such as conf.d or sites-enabled.
+	files, err := filepath.Glob(filepath.Join(escapeGlob(path), "*"))
+	if err != nil {
+		return nil, nil, err
+	}
+	var out []*directive
+	for _, f := range files {
+		if st, err := os.Stat(f); err != nil || !st.Mode().IsRegular() || plaintext.BeingWritten(f) {
+			continue
+		}
+		list, err := l.file(f)
+		if err != nil {
+			return nil, nil, err
+		}
+		out = append(out, list...)
+	}
+	if l.files == 0 {
+		return nil, nil, fmt.Errorf("%s has neither nginx.conf nor other files", path)
+	}
+	return l, out, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+func escapeGlob(s string) string {
+	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(s)
+}
+
+func (l *loader) file(path string) ([]*directive, error) {
+	if slices.Contains(l.stack, path) {
+		return nil, fmt.Errorf("%s includes itself", path)
+	}
+	if l.files++; l.files > maxFiles {
+		return nil, fmt.Errorf("%s: more than %d files are included", path, maxFiles)
+	}
+	f, err := plaintext.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // read only
+	source, err := importer.ReadSource(f, path)
+	if err != nil {
+		return nil, err
+	}
+	list, err := parse(path, strings.Join(source.Lines, "\n"))
+	if err != nil {
+		return nil, err
+	}
+	l.stack = append(l.stack, path)
+	defer func() { l.stack = l.stack[:len(l.stack)-1] }()
+	return l.include(list)
+}
+
+// include puts the directives of included files behind each include.
+func (l *loader) include(list []*directive) (out []*directive, err error) {
+	for _, d := range list {
+		if l.statements++; l.statements > maxStatements {
+			return nil, fmt.Errorf("%s: there are more than %d directives", d.Place, maxStatements)
+		}
+		out = append(out, d)
+		if d.block != nil {
+			if d.block, err = l.include(d.block); err != nil {
+				return nil, err
+			}
+		}
+		if d.name != "include" || len(d.args) != 1 || d.braces {
+			continue
+		}
+		files, err := l.find(d.args[0])
+		if text, ok := known[filepath.Base(d.args[0])]; ok && err != nil {
+			inner, _ := parse(d.args[0], text)
+			out = append(out, inner...)
+			continue
+		} else if err != nil {
+			l.missing[d] = err.Error()
+			continue
+		}
+		for _, f := range files {
+			inner, err := l.file(f)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, inner...)
+		}
+	}
+	return out, nil
+}
+
+// known are files of distributions and certbot that configurations include, for hosts without them. What has no text has only settings that need
+// no counterpart.
+var known = map[string]string{
+	"mime.types": "", "fastcgi_params": "", "fastcgi.conf": "", "uwsgi_params": "", "scgi_params": "", "ssl-dhparams.pem": "",
+	"proxy_params": "proxy_set_header Host $http_host;\nproxy_set_header X-Real-IP $remote_addr;\nproxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n" +
+		"proxy_set_header X-Forwarded-Proto $scheme;\n",
+	"options-ssl-nginx.conf": "ssl_session_cache shared:le_nginx_SSL:10m;\nssl_session_timeout 1440m;\nssl_session_tickets off;\nssl_protocols TLSv1.2 TLSv1.3;\nssl_prefer_server_ciphers off;\n",
+}
+
+// standardRoot is the directory of nginx in most distributions.
+const standardRoot = "/etc/nginx/"
+
+// find returns the files that a pattern matches. One with an absolute path may be below the root instead, in a copy of the configuration.
+func (l *loader) find(pattern string) ([]string, error) {
+	var tried []string
+	if filepath.IsAbs(pattern) {
+		tried = append(tried, pattern)
+		parts := strings.Split(strings.Trim(pattern, "/"), "/")
+		for i := 1; i < len(parts); i++ {
+			if i == len(parts)-1 && strings.ContainsAny(parts[i], "*?[") {
+				break // it would match all files
+			}
+			rest := filepath.Join(parts[i:]...)
+			tried = append(tried, filepath.Join(escapeGlob(l.root), rest), filepath.Join(escapeGlob(filepath.Dir(l.root)), rest))
+		}
+		if root, err := filepath.Abs(l.root); err == nil && strings.HasPrefix(pattern, standardRoot) && !strings.HasPrefix(root+"/", standardRoot) {
+			tried = append(tried[1:], pattern) // in a copy, files of this host's own nginx come last
+		}
+	} else {
+		tried = append(tried, filepath.Join(escapeGlob(l.root), pattern), filepath.Join(escapeGlob(filepath.Dir(l.root)), pattern))
+	}
+	for _, p := range tried {
+		files, err := filepath.Glob(p)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not a valid pattern", pattern)
+		}
+		files = slices.DeleteFunc(files, func(f string) bool {
+			st, err := os.Stat(f)
+			return err != nil || st.IsDir()
+		})
+		if len(files) > 0 {
+			return files, nil
+		}
+	}
+	if strings.ContainsAny(pattern, "*?[") { // nginx accepts that
+		return nil, nil
+	}
+	return nil, errors.New("no such file: run the import where the configuration is complete")
+}
