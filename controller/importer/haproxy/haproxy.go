@@ -1,0 +1,12 @@
+// Package haproxy translates the configuration of HAProxy into a distributor's.
+//
+// Deprecated: run drover import haproxy instead.
+package haproxy
+
+import (
+	"github.com/drover-lb/drover/internal/importer/haproxy"
+	"github.com/drover-lb/drover/internal/importer/site"
+)
+
+// Read translates the file or directory at path.
+func Read(path string) (*site.Site, error) { return haproxy.Read(path) }
