@@ -136,6 +136,9 @@ func (f *File) With(shared *File) (*File, error) {
 	out.Spec, out.Warnings, out.Unknown = shared.Spec, shared.Warnings, false
 	for i := range out.Spec.Services {
 		s := &out.Spec.Services[i]
+		if f.NoIPVS != nil {
+			return nil, fmt.Errorf("service %q requires IPVS, which this director lacks: %w", s.Name, f.NoIPVS)
+		}
 		if f.Director.reserved(s.FWMark) {
 			return nil, fmt.Errorf("service %q: fwmark %s", s.Name, f.Director.reservedWhy(s.FWMark))
 		}

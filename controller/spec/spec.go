@@ -134,6 +134,10 @@ type File struct {
 	HTTP web.Options
 	// Notify has the recipients of notifications.
 	Notify []sink.Sink
+	// RoleHooks has the programs that act on the role of this director.
+	RoleHooks []sink.Hook
+	// NoIPVS is the reason why this host cannot use IPVS, so that the file must not have services; nil if it can. The daemon sets it.
+	NoIPVS error
 	// BGP configures the routers to which VIPs are advertised; nil for none.
 	BGP *bgp.Options
 	// Cluster is nil for a standalone director.
