@@ -22,6 +22,8 @@ http:
   # Host names that browsers can use for the page, in addition to addresses, localhost and the name of the host. At most 64, default none.
   hosts: [lvs.example.com]
 
+  server_metrics: true # false omits the metrics of each real server, for large sites. Default true
+
   # Addresses with authentication. Default none. Files are read again when they change; relative paths start at the directory of
   # this file.
   tls:
@@ -45,7 +47,7 @@ http:
 
 # Addresses for clients. At least one.
 listeners:
-  - address: 0.0.0.0 # required; 0.0.0.0 or "::" for all addresses
+  - address: 0.0.0.0 # required; one, or a list of up to 64; 0.0.0.0 or "::" for all addresses
     port: 80         # required, 1 to 65535
     # The protocol.
     #   http   routes each request (default)
@@ -87,13 +89,22 @@ listeners:
     #   names: [www.example.com]    # up to 1000 for all listeners; default: the hosts of the listener's routes
     #   directory: https://acme-v02.api.letsencrypt.org/directory # this is the default
     #   ca: acme-ca.pem             # authorities that verify the ACME server; default: the authorities of the host
-    #   challenge: tls-alpn-01      # or http-01; default: both in turn
+    #   challenge: tls-alpn-01      # http-01, or dns-01; default: the first two in turn, or dns-01 with dns
+    #   dns:                        # publishes TXT records, for wildcards and private sites. Default: none
+    #     server: ns1.example.com   # primary name server that accepts dynamic updates (RFC 2136); default port 53
+    #     key_name: acme-key        # required with server: the TSIG key
+    #     key_file: acme-tsig.key   # required with server: its secret in base64, or the output of tsig-keygen
+    #     algorithm: hmac-sha256    # (default), hmac-sha384 or hmac-sha512
+    #     command: [/usr/local/bin/dns-hook] # instead of server; gets the arguments "present" or "cleanup", the record's name, and its value
+    #     delay: 30s                # until all name servers have the record; 0s to 30m, default 30s
     #   eab: {key_id: kid-1, key_file: eab.key} # external account binding; default: none
     certificates:    # the first one for the requested name is used, or the first one if none matches
       - {cert: site.pem, key: site.key}
     # Clients must present a certificate from one of these authorities. The file has up to 1 MiB, and is read again when it changes. mode: required
     # (default), or optional, which also accepts clients without a certificate. Short form: the file. Default: none.
-    client_auth: {ca: clients.pem, mode: optional}
+    # hosts: limits an entry to these names; a list can have up to 100 entries, of which one may omit hosts and applies to all other names.
+    client_auth: [{ca: clients.pem, mode: optional}, {ca: staff.pem, hosts: [admin.example.com]}]
+    min_tls_version: 1.2 # 1.0, 1.1, 1.2 (default) or 1.3
   - {address: 0.0.0.0, port: 9443, protocol: tls}
 
 # Groups of real servers that provide the same service.
@@ -102,11 +113,12 @@ pools:
     port: 8080       # default for the real servers
     protocol: https  # http: HTTP/1.1 (default); h2c: HTTP/2 without TLS, as used by gRPC servers; https and h2: the same over TLS
     tls:             # for the protocols https and h2
-      server_name: app.internal # required name in the servers' certificate
+      server_name: app.internal # name in the servers' certificate; required unless all servers have host names, which are the default
       ca: ca.pem                # authorities that verify it. Default: the authorities of the host
       cert: client.pem          # client certificate for the servers, with its key. Default: none
       key: client.key
       verify: true              # false accepts any certificate, so that only the addresses protect the connection. Default true
+      legacy: false             # true also allows TLS 1.0 and 1.1, RSA key exchange and renegotiation. Default false
     # The load balancing method.
     #   leastconn   the server with fewer active requests of two that are chosen at random, by weight (default)
     #   roundrobin  in turn, by weight
@@ -118,7 +130,18 @@ pools:
     queue: 1024           # requests that can wait while all servers have reached this limit; 0 to 1048576, default 1024. Others get 503
     queue_timeout: 5s     # maximum time in the queue, 10ms to 24h, default 5s. Then 503
     # Sticky sessions: a cookie of the distributor assigns each client to a server. Short form: true. Default: none.
-    sticky: {enabled: true, cookie: lb_app} # cookie: 1 to 100 characters, unique per pool; default: lb_ and the name of the pool
+    sticky:
+      enabled: true
+      cookie: lb_app      # 1 to 100 characters, unique per pool; default: lb_ and the name of the pool
+      same_site: none     # lax, strict, none or unset; default: none if the cookie is secure, otherwise unset
+      secure: true        # default: true for clients that use HTTPS
+      http_only: true     # default true
+      path: /             # default /
+      domain: example.com # default: only the requested host
+      max_age: 8h         # 1s to 9600h; default: until the browser closes
+    min_servers: 1        # a drain must leave this many servers in service, unless it has --allow-outage; default 0
+    max_ttl: 10s          # host names are resolved again after this time at the latest; 1s to 1h, default 10s
+    buffer_requests: false # true sends chunked request bodies with Content-Length. Not for h2c and h2. Default false
     max_fails: 3          # consecutive failures after which a server is ejected; 0 to 1000, default 3. 0: never
     fail_timeout: 10s     # duration of the ejection, which doubles each time in a row; 100ms to 1h, default 10s
     send_proxy: v2        # PROXY protocol header on each connection to a server: v1 or v2; also for health checks on the same port. Default: none
@@ -155,7 +178,7 @@ pools:
     # Required, but may be []. In a cluster, the list can be omitted. Short form: the address, with or without a port.
     real_servers:
       - 10.0.0.11:8080
-      # A host name is resolved again when its TTL expires. resolve: all (default) uses all of its addresses, one only the first.
+      # A host name is resolved again when its TTL expires or a connection fails. resolve: all (default) uses all of its addresses, one only the first.
       - {address: app.example.com, port: 8080, resolve: all}
       - address: 10.0.0.12
         port: 8090           # default: the port of the pool
@@ -170,7 +193,16 @@ pools:
       name: sid           # of the cookie or header
       balance_factor: 150 # limits each server to this percentage of its share of the load; 101 to 10000, default 150
     real_servers: [10.0.0.21, 10.0.0.22]
-  - {name: db, port: 5432, real_servers: [10.0.0.31]}
+  - name: db
+    port: 5432
+    checks: {type: http, uri: /primary, port: 8008}
+    fail_closed: true     # only servers whose checks succeed get traffic, even if none is left. Default false
+    close_when_down: true # closes the connections of a server that checks mark down. Default false
+    backups: one          # all (default): all backup servers share the traffic; one: only the first available one
+    real_servers:
+      - 10.0.0.31
+      # check_address and check_port replace the address and the port of all checks for this server.
+      - {address: 10.0.0.32, backup: true, check_address: 10.0.1.32, check_port: 8009}
   - {name: login, real_servers: [unix:/run/login/http.sock]} # a Unix socket on this host; the long form has the same keys, except port and resolve
 
 # The destination of each request or connection: the first matching route is used. If none matches, requests get 404 and connections are closed.
@@ -189,11 +221,13 @@ routes:
     header: [{name: X-Beta, exact: "1"}, {name: X-Internal, present: false}] # or prefix, or regexp; all must hold
     cookie: beta                     # short form: the cookie exists
     query: {name: v, prefix: "2."}
-    not: {client: 10.9.0.0/16, method: PUT} # excludes requests for which all of these hold; a list can have up to 100 such groups, with the keys from client to query
+    # The verified client certificate: subject:, issuer: and fingerprint: (SHA-256), each one value or a list. Short form: true or false.
+    client_certificate: {issuer: "CN=Staff CA,O=Example"}
+    not: {client: 10.9.0.0/16, method: PUT} # excludes requests for which all of these hold; a list can have up to 100 such groups, with the keys from client to client_certificate
     # Header rules, up to 100 each: "set" replaces a field, "add" keeps existing fields, "remove" takes a name or a list, and "add_on_success"
     # adds fields to responses with a status below 400.
     # Values have up to 4096 bytes. Placeholders: {client} (address), {host}, {method}, {path}, {port} (of the listener), {query} (with "?"), {scheme} and
-    # {header.NAME}; in requests also {user}, from basic_auth. With client_auth also {tls_client_verify}, _subject, _issuer, _serial and _fingerprint.
+    # {header.NAME}; in requests also {user}, from basic_auth. With client_auth also {tls_client_verify}, _subject, _issuer, _serial, _fingerprint and _certificate.
     request_headers: {set: {X-Real-IP: "{client}", Host: app.internal}, remove: [X-Debug]}  # default: none
     response_headers: {set: {Strict-Transport-Security: max-age=31536000}, add: {Vary: Cookie}, remove: [Server, X-Powered-By], add_on_success: {X-Frame-Options: DENY}} # default: none
     # User names and passwords from an htpasswd file of up to 1 MiB, which is read again when it changes. Short form: the file; false: none, even if the
@@ -219,11 +253,16 @@ routes:
     # Whole path segments to remove from the beginning of the path for the pool, and then to add, each up to 4096 bytes; default: none.
     strip_prefix: /v1
     add_prefix: /api
+    # Prefixes to replace in the Location field of responses, and in the paths of cookies; up to 32 each, of which the first match is used.
+    # rewrite_location: false changes nothing. By default, Location is rewritten only if it names the real server, or if no route matches it.
+    rewrite_location: {from: "http://app.internal/api/", to: /v1/}
+    rewrite_cookie_path: {from: /api, to: /v1}
     # Sends copies of randomly selected requests to another pool, whose responses are discarded. Short form: the pool. Default: none.
     mirror: {pool: static, percent: 10} # 0 to 100, default 100
     percent: 12.5                    # limits the route to this percentage of clients, always the same ones; 0 to 100
     pool: app
   - {listener: 9443, server_name: db.example.com, alpn: [postgresql], pool: db}
+  - {listener: 9443, without_tls: true, pool: db} # connections of a tls listener without a ClientHello, which match no other route
   - {listener: web, host: old.example.com, redirect: {location: "https://www.example.com{path}{query}", status: 301}} # default 302
   # Another path, and query, for the pool. Short form: the new path, in which $1 to $9, ${10} or ${name} are the capture groups of the route's path
   # conditions. Long form: up to 32 regular expressions, of which the first match is used. Up to 4096 bytes each; not with strip_prefix or add_prefix.
@@ -248,3 +287,4 @@ timeouts:
   client: 30s      # without progress while the client must send or receive; default 30s
   tunnel: 1h       # idle time of gRPC and event streams, upgraded connections, and connections of tls and tcp listeners; default 1h
   drain: 30s       # for active requests and connections at a shutdown; 0s to 24h, default 30s
+  upgrade: 168h    # for the connections of a process that "drover restart" has replaced; 0s to 8760h, default 168h

@@ -40,13 +40,8 @@ func (k *Picker) Pick(now time.Duration, random, key uint64, avoid int) (int, Ou
 	if avoid >= 0 && len(u.servers) == 1 && u.in[avoid] {
 		// The only server that is up has just failed. Another one may have recovered without a health check or fail_timeout showing it yet,
 		// so try the others: otherwise requests would fail when servers are restarted one after another.
-		if p.backups {
-			if i := p.search(now, healthy, true).first(uint64(uint32(random)), avoid, p.count); i >= 0 {
-				return i, Picked
-			}
-		}
-		if i := p.find(now, weighted).first(uint64(uint32(random)), avoid, p.count); i >= 0 {
-			return i, Picked
+		if i, outcome := p.replace(now, random, []int{avoid}); outcome != Down {
+			return i, outcome
 		}
 	}
 	if avoid >= 0 && (len(u.servers) == 1 || !u.in[avoid]) {
@@ -90,19 +85,30 @@ func (k *Picker) Keep(now time.Duration, server int) Outcome {
 // Last selects a server for the last attempt of a request. failed lists the servers that failed it already. Last prefers any other server,
 // even an ejected one, because only a request can show that an ejected server has recovered.
 func (k *Picker) Last(now time.Duration, random, key uint64, failed []int) (int, Outcome) {
-	p := k.pool
+	if i, outcome := k.pool.replace(now, random, failed); outcome != Down {
+		return i, outcome
+	}
+	return k.Pick(now, random, key, failed[len(failed)-1])
+}
+
+// replace selects a server that is not in failed. It returns Full if a healthy one is only busy, because the queue is then the better
+// choice than a server that is probably dead, and Down if there is no other server.
+func (p *Pool) replace(now time.Duration, random uint64, failed []int) (int, Outcome) {
 	for _, of := range []filter{healthy, notDown, weighted} {
 		for _, backup := range []bool{false, true} {
 			if backup && !p.backups {
 				continue
 			}
-			i := p.search(now, of, backup).first(random, -1, func(i int) bool { return !slices.Contains(failed, i) && p.count(i) })
-			if i >= 0 {
+			u := p.search(now, of, backup, failed)
+			if i := u.first(random, -1, p.count); i >= 0 {
 				return i, Picked
+			}
+			if of == healthy && len(u.servers) > 0 && p.config.Queue > 0 {
+				return -1, Full
 			}
 		}
 	}
-	return k.Pick(now, random, key, failed[len(failed)-1])
+	return -1, Down
 }
 
 // least selects the less loaded of two random servers, in proportion to their weights.
@@ -135,6 +141,9 @@ func (p *Pool) any(u *usable, now time.Duration, random uint64, avoid int) int {
 	if avoid >= 0 { // a server on trial is better than the one that has just failed
 		if i := u.first(random, avoid, func(i int) bool { return i != avoid && (p.take(i, now) || p.count(i)) }); i >= 0 {
 			return i
+		}
+		if p.config.Queue > 0 { // and so is waiting for a busy one
+			return -1
 		}
 	}
 	if i := u.first(random, avoid, func(i int) bool { return p.take(i, now) }); i >= 0 {

@@ -17,8 +17,10 @@ type Pool struct {
 	servers []*server
 	ring    ring
 	backups bool // some servers are only used if no other is available
-	usable  atomic.Pointer[usable]
-	waiting atomic.Int64
+	// fallbacks is true if some names have addresses of both families.
+	fallbacks bool
+	usable    atomic.Pointer[usable]
+	waiting   atomic.Int64
 	*common
 
 	// Ejected is called when a server is ejected for a time because requests failed, and Restored when it serves again. Both may be nil.
@@ -28,6 +30,8 @@ type Pool struct {
 	// Suspected is called with true when health checks have marked all servers down at once, so that they stay in service, and with false
 	// when this has ended. It may be nil.
 	Suspected func(now bool)
+	// Failing is called by any event loop when a server has failed a request. It may be nil, and must not block.
+	Failing func(server int)
 }
 
 // common is the state that a pool keeps when it is reloaded, in addition to its servers.
@@ -54,7 +58,7 @@ func failureWindow(checks []config.Check) time.Duration {
 
 // server is the state of a real server. It survives a reload, because requests are in progress.
 type server struct {
-	// 64 bytes: a full cache line
+	// 128 bytes: two full cache lines
 	active    atomic.Int64  // active requests
 	fails     atomic.Int64  // consecutive failures
 	ejections atomic.Int64  // consecutive ejections
@@ -64,6 +68,12 @@ type server struct {
 	failures  atomic.Uint64 // all failures since the start
 	trial     atomic.Bool   // it returned after an ejection, and no request has succeeded since
 	down      atomic.Bool   // marked down by health checks
+
+	requests       atomic.Uint64 // completed since the start
+	sent, received atomic.Uint64 // bytes to and from the server
+	changed        atomic.Int64  // when checks or ejections last changed its state, in Unix nanoseconds
+	verified       atomic.Bool   // health checks have marked it up
+	_              [28]byte
 }
 
 // New returns the state of a pool. Servers that old has with the same address keep their state; old may be nil. For requests that were
@@ -79,8 +89,10 @@ func New(c *config.Pool, old *Pool) *Pool {
 	}
 	for i := range c.Servers {
 		p.backups = p.backups || c.Servers[i].Backup
+		p.fallbacks = p.fallbacks || c.Servers[i].Fallback
 		if p.servers[i] = known[c.Servers[i].Endpoint()]; p.servers[i] == nil {
 			p.servers[i] = new(server)
+			p.servers[i].changed.Store(time.Now().UnixNano())
 		}
 	}
 	if c.Balance == config.Hashed {
@@ -111,7 +123,7 @@ func (p *Pool) refresh(now time.Duration) *usable {
 			u = p.find(now, notDown)
 			u.until = until
 		}
-		suspected := len(u.servers) == 0
+		suspected := len(u.servers) == 0 && !p.config.FailClosed
 		if suspected {
 			// Either all servers have failed at once, or this host cannot reach them for its health checks.
 			u = p.find(now, recentlyDown)
@@ -127,61 +139,6 @@ func (p *Pool) refresh(now time.Duration) *usable {
 	}
 }
 
-// filter selects servers of a pool.
-type filter uint8
-
-const (
-	healthy      filter = iota // up and not ejected
-	notDown                    // not marked down by health checks
-	weighted                   // with a weight above 0
-	recentlyDown               // those that went down together with the last one
-)
-
-// find returns the servers that a filter selects. It includes backup servers only if there are no others.
-func (p *Pool) find(now time.Duration, of filter) *usable {
-	if !p.backups {
-		return p.search(now, of, false)
-	}
-	u := p.search(now, of, false)
-	if len(u.servers) > 0 {
-		return u
-	}
-	until := u.until
-	u = p.search(now, of, true)
-	u.until = min(u.until, until)
-	return u
-}
-
-func (p *Pool) search(now time.Duration, of filter, backup bool) *usable {
-	u := &usable{in: make([]bool, len(p.servers)), until: 1<<63 - 1}
-	equal := true
-	since := int64(0)
-	if of == recentlyDown {
-		for i, s := range p.servers {
-			if p.config.Servers[i].Weight > 0 {
-				since = max(since, s.downSince.Load()-int64(failureWindow(p.config.Checks)))
-			}
-		}
-	}
-	for i, s := range p.servers {
-		w := uint64(p.config.Servers[i].Weight)
-		if w == 0 || p.config.Servers[i].Backup != backup || s.down.Load() && of < weighted || of == recentlyDown && s.downSince.Load() < since {
-			continue
-		}
-		if p.ejected(s, now) && of == healthy {
-			u.until = min(u.until, time.Duration(s.until.Load()))
-			continue
-		}
-		equal = equal && (len(u.servers) == 0 || w == u.weight/uint64(len(u.servers)))
-		u.weight += w
-		u.servers, u.sums, u.in[i] = append(u.servers, i), append(u.sums, u.weight), true
-	}
-	if equal {
-		u.sums = nil
-	}
-	return u
-}
-
 // ejected reports whether a server is ejected at this time.
 func (p *Pool) ejected(s *server, now time.Duration) bool {
 	return p.config.MaxFails > 0 && time.Duration(s.until.Load()) > now
@@ -190,9 +147,13 @@ func (p *Pool) ejected(s *server, now time.Duration) bool {
 // SetUp sets the result of a server's health checks. It takes effect with the next Pick.
 func (p *Pool) SetUp(server int, up bool) {
 	s := p.servers[server]
+	if s.verified.Swap(up) != up && p.config.FailClosed {
+		defer p.changes.Add(1)
+	}
 	if s.down.Swap(!up) != up {
 		return // unchanged
 	}
+	s.changed.Store(time.Now().UnixNano())
 	if !up {
 		s.downSince.Store(int64(time.Since(started)))
 	}
@@ -201,6 +162,18 @@ func (p *Pool) SetUp(server int, up bool) {
 		s.until.Store(0)
 	}
 	p.changes.Add(1)
+}
+
+// MustClose reports whether the connections to a server must be closed, because it is down and its pool has CloseWhenDown.
+func (p *Pool) MustClose(server int) bool {
+	return p.config.CloseWhenDown && p.servers[server].down.Load()
+}
+
+// Transferred counts the bytes that were sent to a server, and received from it.
+func (p *Pool) Transferred(server int, sent, received int64) {
+	s := p.servers[server]
+	s.sent.Add(uint64(max(sent, 0)))
+	s.received.Add(uint64(max(received, 0)))
 }
 
 // Active returns the number of active requests of a server.
@@ -212,7 +185,7 @@ func (p *Pool) State(server int, now time.Duration) string {
 	switch s := p.servers[server]; {
 	case p.config.Servers[server].Weight == 0:
 		return "off"
-	case s.down.Load():
+	case s.down.Load(), p.config.FailClosed && !s.verified.Load():
 		return "down"
 	case p.ejected(s, now):
 		return "failed"
@@ -280,7 +253,11 @@ func (p *Pool) succeeded(i int) {
 	s := p.servers[i]
 	s.fails.Store(0)
 	s.ejections.Store(0)
-	if s.trial.Swap(false) && p.Restored != nil {
+	if !s.trial.Swap(false) {
+		return
+	}
+	s.changed.Store(time.Now().UnixNano())
+	if p.Restored != nil {
 		p.Restored(i)
 	}
 }
@@ -303,8 +280,12 @@ func (p *Pool) Done(server int, how Result, now time.Duration) {
 	if trial {
 		s.tried.Store(0)
 	}
+	s.requests.Add(1)
 	if how == Failed {
 		s.failures.Add(1)
+		if p.Failing != nil {
+			p.Failing(server)
+		}
 	}
 	switch {
 	case how == Good && trial:
@@ -330,6 +311,7 @@ func (p *Pool) eject(i int, now time.Duration) {
 		return // another event loop has ejected it
 	}
 	s.ejections.Add(1)
+	s.changed.Store(time.Now().UnixNano())
 	s.trial.Store(true)
 	p.changes.Add(1)
 	if p.Ejected != nil {

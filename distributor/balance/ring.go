@@ -32,10 +32,11 @@ func points(servers int) int {
 func newRing(servers []config.Server) ring {
 	n, weight := 0, 0
 	for i := range servers {
-		if w := servers[i].Weight; w > 0 {
+		if w := servers[i].Weight; w > 0 && !servers[i].Fallback {
 			n, weight = n+1, weight+w
 		}
 	}
+	weight = max(weight, 1)
 	r := make(ring, 0, (points(n)+1)*n)
 	for i := range servers {
 		w := servers[i].Weight

@@ -9,6 +9,7 @@ type Status struct {
 	Servers []ServerStatus `json:"servers"`
 	// Unresolved maps the real servers whose host names have no addresses to the reason.
 	Unresolved map[string]string `json:"unresolved,omitempty"`
+	MinServers int               `json:"min_servers,omitempty"`
 }
 
 // ServerStatus is the state of a real server in a pool.
@@ -22,14 +23,40 @@ type ServerStatus struct {
 	Failures uint64 `json:"failures"`
 	// Reason is why health checks have marked the server down. The distributor adds it.
 	Reason string `json:"reason,omitempty"`
+
+	Backup   bool      `json:"backup,omitempty"`
+	Since    time.Time `json:"since,omitzero"` // when checks or ejections last changed the state, or the server was added
+	Requests uint64    `json:"requests"`       // completed requests and connections
+	Sent     uint64    `json:"sent_bytes"`     // to the server
+	Received uint64    `json:"received_bytes"`
+
+	// The distributor adds the remaining fields.
+	Drained      bool      `json:"drained,omitempty"`
+	Checked      time.Time `json:"checked,omitzero"`        // start of the last probe
+	CheckSeconds float64   `json:"check_seconds,omitempty"` // its duration
 }
 
-// Status returns the current state of the pool.
+// Status returns the current state of the pool. It omits the fallback addresses of names, unless they replace the preferred ones.
 func (p *Pool) Status(now time.Duration) Status {
-	out := Status{p.config.Name, p.Waiting(), make([]ServerStatus, len(p.servers)), p.config.Unresolved}
-	for i := range p.servers {
+	out := Status{
+		Name: p.config.Name, Waiting: p.Waiting(), Servers: make([]ServerStatus, 0, len(p.servers)), Unresolved: p.config.Unresolved,
+		MinServers: p.config.MinServers,
+	}
+	up := make([]bool, len(p.servers))
+	for i := range up {
+		up[i] = p.State(i, now) == "up"
+	}
+	p.dropFallbacks(up)
+	for i, s := range p.servers {
 		c := &p.config.Servers[i]
-		out.Servers[i] = ServerStatus{Name: c.Name, Address: c.Endpoint().String(), State: p.State(i, now), Weight: c.Weight, Active: p.Active(i), Failures: p.servers[i].failures.Load()}
+		if c.Fallback && !up[i] && p.Active(i) == 0 {
+			continue
+		}
+		out.Servers = append(out.Servers, ServerStatus{
+			Name: c.Name, Address: c.Endpoint().String(), State: p.State(i, now), Weight: c.Weight, Active: p.Active(i),
+			Failures: s.failures.Load(), Backup: c.Backup, Since: time.Unix(0, s.changed.Load()), Requests: s.requests.Load(),
+			Sent: s.sent.Load(), Received: s.received.Load(),
+		})
 	}
 	return out
 }

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/conf/checks"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/exhausted"
 	"github.com/drover-lb/drover/internal/risefall"
@@ -50,7 +53,10 @@ func (t *target) endpoint() string {
 type state struct {
 	stop   context.CancelFunc
 	track  risefall.Track
-	reason string // of the last failure
+	reason string        // of the last failure
+	began  time.Time     // start of the last probe
+	took   time.Duration // its duration
+	known  chan struct{} // closed when the state is no longer unknown
 }
 
 // use is a configuration, and the callback that receives the state of its servers.
@@ -86,20 +92,40 @@ func (c *Checker) Use(f *config.File, set func(pool, server int, up bool)) {
 			delete(c.targets, t)
 		}
 	}
+	checked := map[string]bool{}
+	if c.use != nil {
+		for i := range c.use.pools {
+			checked[c.use.pools[i].Name] = len(c.use.pools[i].Checks) > 0
+		}
+	}
 	c.use = u
 	for t := range u.servers {
 		if c.targets[t] == nil {
 			ctx, stop := context.WithCancel(c.ctx)
-			s := &state{stop: stop}
+			s := &state{stop: stop, known: make(chan struct{})}
 			c.targets[t] = s
 			c.running.Go(func() { c.run(ctx, t, s) })
 		}
 	}
 	for i := range f.Pools {
 		for j := range f.Pools[i].Servers {
-			if len(f.Pools[i].Checks) > 0 {
+			if len(f.Pools[i].Checks) > 0 || checked[f.Pools[i].Name] { // without its checks, a server is up again
 				c.report(server{i, j})
 			}
+		}
+	}
+}
+
+// Await returns when the state of each target is known, or when ctx ends.
+func (c *Checker) Await(ctx context.Context) {
+	c.mu.Lock()
+	all := slices.Collect(maps.Values(c.targets))
+	c.mu.Unlock()
+	for _, s := range all {
+		select {
+		case <-s.known:
+		case <-ctx.Done():
+			return
 		}
 	}
 }
@@ -107,34 +133,70 @@ func (c *Checker) Use(f *config.File, set func(pool, server int, up bool)) {
 // Wait returns when all probes have ended. Cancel the context of New first.
 func (c *Checker) Wait() { c.running.Wait() }
 
+// preferred reports whether a server is not the fallback address of a name. mu is held.
+func (c *Checker) preferred(s server) bool { return !c.use.pools[s.pool].Servers[s.server].Fallback }
+
 func targets(p *config.Pool, server int) (out []target) {
+	s := &p.Servers[server]
 	for _, check := range p.Checks {
-		at := p.Servers[server].Address
-		check.Socket = p.Servers[server].Socket
-		if check.Port != 0 {
-			at = netip.AddrPortFrom(at.Addr(), check.Port)
+		at := netip.AddrPortFrom(cmp.Or(s.CheckAddress, s.Address.Addr()), cmp.Or(s.CheckPort, check.Port, s.Address.Port()))
+		check.Socket = s.Socket
+		if s.CheckPort != 0 && s.CheckPort != s.Address.Port() || s.CheckAddress.IsValid() {
+			check.SendProxy = 0
+		}
+		if overTLS := check.Kind == checks.TLS || check.Kind == checks.HTTPS || check.Kind == checks.GRPCS; overTLS && p.TLS != nil {
+			check.TLS.ServerName = cmp.Or(check.TLS.ServerName, s.Host)
 		}
 		out = append(out, target{at, check})
 	}
 	return out
 }
 
-// report passes the state of a server to the callback, if it is known. mu is held.
+// report passes the state of a server to the callback, if it is known. A pool that fails closed needs the results of all checks. mu is held.
 func (c *Checker) report(s server) {
-	known := false
-	for _, t := range targets(&c.use.pools[s.pool], s.server) {
+	p := &c.use.pools[s.pool]
+	up := 0
+	for _, t := range targets(p, s.server) {
 		switch c.targets[t].track.State {
 		case risefall.Down:
 			c.use.set(s.pool, s.server, false)
 			return
 		case risefall.Up:
-			known = true
+			up++
 		case risefall.Unknown:
 		}
 	}
-	if known {
+	if up == len(p.Checks) || up > 0 && !p.FailClosed {
 		c.use.set(s.pool, s.server, true)
 	}
+}
+
+// Result is the state of one health check of a real server.
+type Result struct {
+	Check  config.Check
+	Target string // address and port, or Unix socket
+	Track  risefall.Track
+	Reason string        // of the last failure
+	Began  time.Time     // start of the last probe; zero before the first result
+	Took   time.Duration // its duration
+}
+
+// Results returns the state of all checks, by the names of the pool and the server.
+func (c *Checker) Results() map[[2]string][]Result {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := make(map[[2]string][]Result)
+	for i := range c.use.pools {
+		p := &c.use.pools[i]
+		for j := range p.Servers {
+			key := [2]string{p.Name, p.Servers[j].Name}
+			for _, t := range targets(p, j) {
+				s := c.targets[t]
+				out[key] = append(out[key], Result{t.check, t.endpoint(), s.track, s.reason, s.began, s.took})
+			}
+		}
+	}
+	return out
 }
 
 // Reasons returns why real servers are down, by the names of the pool and the server.
@@ -172,7 +234,7 @@ func (c *Checker) run(ctx context.Context, t target, s *state) {
 		if ctx.Err() != nil {
 			return
 		}
-		interval := c.result(t, s, err)
+		interval := c.result(t, s, began, err)
 		interval += time.Duration((rand.Float64() - 0.5) / 5 * float64(interval))
 		timer := time.NewTimer(time.Until(began.Add(interval)))
 		select {
@@ -200,7 +262,7 @@ func (c *Checker) exhausted(err error) bool {
 }
 
 // result records the result of a probe, and returns the time between its start and the next one.
-func (c *Checker) result(t target, s *state, err error) time.Duration {
+func (c *Checker) result(t target, s *state, began time.Time, err error) time.Duration {
 	reason := ""
 	if err != nil {
 		reason = err.Error()
@@ -210,10 +272,15 @@ func (c *Checker) result(t target, s *state, err error) time.Duration {
 	if c.exhausted(err) {
 		return t.check.Interval
 	}
-	s.reason = cmp.Or(reason, s.reason)
+	s.reason, s.began, s.took = cmp.Or(reason, s.reason), began, time.Since(began)
 	first := s.track.State == risefall.Unknown
 	if s.track.Add(reason, time.Now(), t.check.Rise, t.check.Fall) && c.targets[t] == s {
+		if first {
+			defer close(s.known)
+		}
 		switch {
+		case !slices.ContainsFunc(c.use.servers[t], c.preferred):
+			c.log.Debug("the state of a fallback address has changed", "server", t.endpoint(), "reason", reason)
 		case s.track.State == risefall.Down:
 			c.log.Warn("a real server is down", "server", t.endpoint(), "check", t.check.Kind, "reason", reason)
 		case !first:

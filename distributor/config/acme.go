@@ -31,6 +31,7 @@ type ACME struct {
 	KeyFile   string   // file with its HMAC key in base64url
 	// Challenges are the challenge types in the order in which they are tried.
 	Challenges []Challenge
+	DNS        *DNSUpdate // for DNS01; nil: none
 }
 
 // Challenge is a method to prove control of a name.
@@ -39,18 +40,20 @@ type Challenge string
 const (
 	TLSALPN01 Challenge = "tls-alpn-01" // TLS handshake on port 443 (RFC 8737)
 	HTTP01    Challenge = "http-01"     // HTTP request on port 80
+	DNS01     Challenge = "dns-01"      // TXT record in the zone of the name
 )
 
 // ID identifies the certificate for a name. It contains the directory, because each server issues its own certificates.
 func (a *ACME) ID(name string) string { return a.Directory + " " + name }
 
 type rawACME struct {
-	Email     conf.Value      `yaml:"email"`
-	Names     conf.List       `yaml:"names"`
-	Directory conf.Value      `yaml:"directory"`
-	CA        conf.Value      `yaml:"ca"`
-	Challenge conf.Value      `yaml:"challenge"`
-	EAB       conf.At[rawEAB] `yaml:"eab"`
+	Email     conf.Value            `yaml:"email"`
+	Names     conf.List             `yaml:"names"`
+	Directory conf.Value            `yaml:"directory"`
+	CA        conf.Value            `yaml:"ca"`
+	Challenge conf.Value            `yaml:"challenge"`
+	EAB       conf.At[rawEAB]       `yaml:"eab"`
+	DNS       conf.At[rawDNSUpdate] `yaml:"dns"` // see acme_dns.go
 }
 
 type rawEAB struct {
@@ -80,9 +83,10 @@ func (rd *reader) acme(r *conf.Reader, w *conf.At[rawACME]) *ACME {
 	if u, err := url.Parse(a.Directory); err != nil || u.Scheme != "https" || u.Host == "" {
 		r.Errorf(raw.Directory.Pos, "directory", "%q must be an https URL, such as %s", a.Directory, LetsEncrypt)
 	}
-	if c := conf.OneOf(r, raw.Challenge, "challenge", "", TLSALPN01, HTTP01); c != "" {
+	if c := conf.OneOf(r, raw.Challenge, "challenge", "", TLSALPN01, HTTP01, DNS01); c != "" {
 		a.Challenges = []Challenge{c}
 	}
+	rd.acmeDNS(r, raw, a)
 	if eab := &raw.EAB; eab.Set {
 		in := r.In("eab")
 		if in.Required(eab.V.KeyID, "key_id", eab.Pos) && in.Required(eab.V.KeyFile, "key_file", eab.Pos) {
@@ -94,9 +98,9 @@ func (rd *reader) acme(r *conf.Reader, w *conf.At[rawACME]) *ACME {
 		switch {
 		case err != nil:
 			r.Errorf(v.Pos, "names", "%v", err)
-		case strings.HasPrefix(name, "*."):
-			r.Errorf(v.Pos, "names", "%s requires a DNS challenge, which the distributor does not support: list each name, or obtain the certificate with another ACME client and use certificates", v.Text)
-		case !issuable(name):
+		case strings.HasPrefix(name, "*.") && a.DNS == nil:
+			r.Errorf(v.Pos, "names", "%s requires a DNS challenge: add dns, or list each name", v.Text)
+		case !issuable(strings.TrimPrefix(name, "*.")):
 			r.Errorf(v.Pos, "names", "%q is not a public host name such as www.example.com", v.Text)
 		case !slices.Contains(a.Names, name):
 			a.Names = append(a.Names, name)
@@ -129,7 +133,7 @@ func (rd *reader) acmeNames(listeners []conf.At[rawListener]) {
 			rd.In("%s", place).Errorf(w.ACME.V.Challenge.Pos, "acme: challenge", "http-01 requires a listener with protocol http on port 80")
 		}
 		if w.ACME.V.Names == nil {
-			a.Names = f.hostsAt(i)
+			a.Names = f.hostsAt(i, a.DNS != nil)
 		}
 		if total += len(a.Names); len(a.Names) == 0 && !rd.Stopped() {
 			rd.In("%s", place).Errorf(w.ACME.Pos, "acme", "names is required, such as [www.example.com], because no route of the listener has a public host name")
@@ -141,16 +145,16 @@ func (rd *reader) acmeNames(listeners []conf.At[rawListener]) {
 	}
 }
 
-// hostsAt returns the public host names in the conditions of a listener's routes.
-func (f *File) hostsAt(listener int) (out []string) {
+// hostsAt returns the public host names in the conditions of a listener's routes, including wildcards if wildcards is true.
+func (f *File) hostsAt(listener int, wildcards bool) (out []string) {
 	for i := range f.Routes {
 		r := &f.Routes[i]
 		if !f.Fits(r, listener) {
 			continue
 		}
 		for _, h := range slices.Concat(r.Hosts, r.ServerNames) {
-			if !h.Wildcard && issuable(h.Name) {
-				out = append(out, h.Name)
+			if (wildcards || !h.Wildcard) && issuable(h.Name) {
+				out = append(out, h.String())
 			}
 		}
 	}

@@ -17,7 +17,7 @@ func TestACME(t *testing.T) {
 		"{names: [10.0.0.1]}":       `"10.0.0.1" is not a public host name`,
 		"{directory: 'http://a/b'}": "must be an https URL",
 		"{eab: {key_id: a}}":        "eab: key_file: is required",
-		"{challenge: dns-01}":       `"dns-01" is not one of: tls-alpn-01, http-01`,
+		"{challenge: dns-01}":       `dns-01 requires dns`,
 		"{names: []}":               "names is required, such as [www.example.com]",
 		"false":                     "certificates: is required with protocol https",
 	} {

@@ -91,6 +91,15 @@ type Listener struct {
 	RequestID   bool         // add an X-Request-Id header to each request
 	ACME        *ACME        // https only; nil: only certificates from files
 	Compression *Compression // default for the routes; nil: none
+
+	MoreAddresses []netip.AddrPort // in addition to Address, with the same port
+	MinTLSVersion uint16           // https only; a version of crypto/tls, or 0 for TLS 1.2
+	HostAuth      []HostAuth       // https only; replaces ClientAuth for some host names
+}
+
+// Addresses returns all addresses of the listener.
+func (l *Listener) Addresses() []netip.AddrPort {
+	return append([]netip.AddrPort{l.Address}, l.MoreAddresses...)
 }
 
 // Certificate names the files of a certificate chain and its private key, in PEM format.
@@ -107,6 +116,7 @@ type Pool struct {
 	Hash       Hash // if Balance is Hashed
 	// StickyCookie is the name of the cookie that assigns a client to a server; "": none.
 	StickyCookie string
+	Sticky       Sticky // attributes of that cookie
 
 	Timeout        time.Duration // until the response begins, and between its parts; then 504
 	ConnectTimeout time.Duration // for connections to a real server
@@ -133,14 +143,25 @@ type Pool struct {
 	// Port is the port of the members from the cluster, and MaxConnections their limit; Port 0: no members from the cluster.
 	Port           uint16
 	MaxConnections int
+
+	// FailClosed restricts traffic to servers whose health checks have succeeded, and lets only the checks activate a backup server.
+	FailClosed    bool
+	OneBackup     bool // use only the first available backup server
+	CloseWhenDown bool // close the connections of a server when health checks mark it down
+	MinServers    int  // drains must leave at least this many servers in service; 0: no limit
+
+	MaxTTL         time.Duration // limits the TTL of the servers' host names; 0: DefaultMaxTTL
+	BufferRequests bool          // send chunked request bodies with Content-Length
 }
 
 // ServerTLS configures TLS for connections to real servers.
 type ServerTLS struct {
-	ServerName string // expected name in the server certificate
+	ServerName string // expected name in the server certificate; "": [Server.Host]
 	CA         string // file with the CA certificates that verify it; "": the CA certificates of the host
 	Cert, Key  string // files of the client certificate and its key; "": none
 	Insecure   bool   // do not verify the server certificate
+	// Legacy also allows TLS 1.0 and 1.1, RSA key exchange and renegotiation.
+	Legacy bool
 }
 
 // Server is one real server of a pool.
@@ -151,6 +172,14 @@ type Server struct {
 	Weight         int            // 0: no new requests
 	MaxConnections int            // concurrent requests; 0: no limit
 	Backup         bool           // gets requests only if no other server of the pool is available
+
+	Order int    // rank among the backup servers if the pool has OneBackup; the lowest is used first
+	Host  string // host name that resolved to Address; "" if the address is configured
+	// Fallback marks an IPv6 address of a name that also has IPv4 addresses. It is used only if none of those is available.
+	Fallback bool
+
+	CheckAddress netip.Addr // address for health checks; invalid: Address
+	CheckPort    uint16     // port for all health checks; 0: the port of the check, or of Address
 }
 
 // Balance is a load balancing method.
@@ -201,6 +230,7 @@ type Timeouts struct {
 	Client    time.Duration // without progress while the client must send or receive
 	Tunnel    time.Duration // without data in either direction, for spliced connections
 	Drain     time.Duration // for active requests and connections after SIGTERM or a reload
+	Upgrade   time.Duration // for the connections of a process that a new one has replaced
 }
 
 // Route defines the action for matching requests and connections. All conditions must hold; an empty one always holds.
@@ -211,6 +241,8 @@ type Route struct {
 	Clients     []netip.Prefix
 	ServerNames []Host // from the ClientHello
 	ALPN        []string
+	// WithoutTLS matches only connections of a tls listener that do not begin with a ClientHello. These match no other route.
+	WithoutTLS bool
 
 	// Conditions that match only requests:
 	Hosts   []Host
@@ -219,6 +251,8 @@ type Route struct {
 	Headers []Field // all must hold, as for Cookies and Queries
 	Cookies []Field
 	Queries []Field
+	// Certificate is a condition on the verified client certificate; nil: none.
+	Certificate *CertificateCondition
 
 	// Not are groups of conditions. The route does not match if all conditions of a group hold.
 	Not []*Route
@@ -247,6 +281,11 @@ type Route struct {
 	// Rewrites replace the path of requests to the pool. The first one that matches is used.
 	Rewrites []Rewrite
 
+	// Locations rewrite the Location field of responses, and CookiePaths the Path attribute of cookies. The first match is used. If
+	// Locations is empty and KeepLocation is false, Location is rewritten only if clients could not follow it.
+	Locations, CookiePaths []Replacement
+	KeepLocation           bool
+
 	// Exactly one of these actions is set:
 	Pool     int // index in File.Pools, or -1
 	Redirect *Redirect
@@ -255,7 +294,8 @@ type Route struct {
 
 // OfRequests reports whether the route can match only requests, and no spliced connections.
 func (r *Route) OfRequests() bool {
-	return len(r.Hosts)+len(r.Paths)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Queries) > 0 || slices.ContainsFunc(r.Not, (*Route).OfRequests) || r.Pool < 0 || r.Policy != nil
+	return len(r.Hosts)+len(r.Paths)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Queries) > 0 || r.Certificate != nil ||
+		slices.ContainsFunc(r.Not, (*Route).OfRequests) || r.Pool < 0 || r.Policy != nil
 }
 
 // Host is a host name or a wildcard.
@@ -337,6 +377,7 @@ const (
 	OfCertificateSerial
 	OfCertificateFingerprint
 	OfCertificateVerify
+	OfCertificatePEM // the whole certificate, percent-encoded
 )
 
 // Answer is a fixed response from the distributor.

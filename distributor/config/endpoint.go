@@ -59,6 +59,8 @@ func socketServer(r *conf.Reader, raw *rawServer, path string, s *Server) (ok bo
 		r.Errorf(raw.Address.Pos, "address", "the path contains a NUL byte")
 	case raw.Port.Set:
 		r.Errorf(raw.Port.Pos, "port", "is for addresses and host names: a Unix socket has none")
+	case raw.CheckPort.Set || raw.CheckAddress.Set:
+		r.Errorf(raw.Address.Pos, "address", "a Unix socket cannot have check_address or check_port")
 	case raw.Resolve.Set:
 		r.Errorf(raw.Resolve.Pos, "resolve", "is for host names, not %s", raw.Address.Text)
 	default:

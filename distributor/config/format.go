@@ -26,6 +26,9 @@ func (f *File) Conditions(r *Route) (out []Condition) {
 	add("client", texts(r.Clients, str))
 	add("server_name", texts(r.ServerNames, str))
 	add("alpn", r.ALPN)
+	if r.WithoutTLS {
+		add("without_tls", []string{"true"})
+	}
 	add("host", texts(r.Hosts, str))
 	add("path", texts(r.Paths, str))
 	add("method", r.Methods)
@@ -36,6 +39,9 @@ func (f *File) Conditions(r *Route) (out []Condition) {
 		for i := range x.list {
 			add(x.key, []string{x.list[i].String()})
 		}
+	}
+	if r.Certificate != nil {
+		add("client_certificate", []string{r.Certificate.String()})
 	}
 	for _, n := range r.Not {
 		add("not", []string{strings.Join(texts(f.Conditions(n), str), " and ")})

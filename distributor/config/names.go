@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/drover-lb/drover/conf"
 )
@@ -68,13 +70,11 @@ func (f *File) WithAddresses(of func(host string) (addresses []netip.Addr, why s
 				p.Unresolved[n.Name] = why
 				continue
 			}
-			if n.One {
-				addresses = addresses[:1]
-			}
-			for _, a := range addresses {
+			preferred, fallback := families(addresses, n.One)
+			for k, a := range slices.Concat(preferred, fallback) {
 				s := n.Server
-				s.Address = netip.AddrPortFrom(a, n.Address.Port())
-				if len(addresses) > 1 {
+				s.Address, s.Host, s.Fallback = netip.AddrPortFrom(a, n.Address.Port()), n.Host, k >= len(preferred)
+				if len(preferred) > 1 || s.Fallback {
 					s.Name += "/" + a.String()
 				}
 				if slices.Contains(f.Drained, n.Name) {
@@ -87,4 +87,35 @@ func (f *File) WithAddresses(of func(host string) (addresses []netip.Addr, why s
 		}
 	}
 	return &out
+}
+
+// families splits the addresses of a name into the preferred ones and the fallback. IPv4 is preferred, because many hosts have no IPv6
+// route. If one is true, only the first address of each family is returned.
+func families(addresses []netip.Addr, one bool) (preferred, fallback []netip.Addr) {
+	for _, a := range addresses {
+		list := &fallback
+		if a.Is4() {
+			list = &preferred
+		}
+		if !one || len(*list) == 0 {
+			*list = append(*list, a)
+		}
+	}
+	if len(preferred) == 0 {
+		return fallback, nil
+	}
+	return preferred, fallback
+}
+
+// MaxTTLs returns the limit of the TTL for each host name of a real server: the lowest one of its pools.
+func (f *File) MaxTTLs() map[string]time.Duration {
+	out := map[string]time.Duration{}
+	for i := range f.Pools {
+		limit := cmp.Or(f.Pools[i].MaxTTL, DefaultMaxTTL)
+		for j := range f.Pools[i].Names {
+			host := f.Pools[i].Names[j].Host
+			out[host] = min(cmp.Or(out[host], limit), limit)
+		}
+	}
+	return out
 }

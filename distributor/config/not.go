@@ -17,6 +17,8 @@ type rawConditions struct {
 	Header     oneOrMore[rawField] `yaml:"header"`
 	Cookie     oneOrMore[rawField] `yaml:"cookie"`
 	Query      oneOrMore[rawField] `yaml:"query"`
+
+	ClientCertificate conf.At[rawCertificateCondition] `yaml:"client_certificate"`
 }
 
 // maxNot is the maximum number of groups in the not condition of a route.
@@ -31,7 +33,7 @@ func (x *routeReader) not() {
 	for i := range x.raw.Not {
 		w := &x.raw.Not[i].V
 		group := routeReader{reader: x.reader, r: x.r.In("not"), raw: &rawRoute{Client: w.Client, ServerName: w.ServerName, ALPN: w.ALPN, Host: w.Host, Path: w.Path,
-			Method: w.Method, Header: w.Header, Cookie: w.Cookie, Query: w.Query}}
+			Method: w.Method, Header: w.Header, Cookie: w.Cookie, Query: w.Query, ClientCertificate: w.ClientCertificate}}
 		group.connection()
 		group.request()
 		if len(x.file.Conditions(&group.out)) == 0 && !x.r.Stopped() {

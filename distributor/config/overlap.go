@@ -35,6 +35,7 @@ func (rd *reader) overlaps(list []conf.At[rawRoute], listeners []conf.At[rawList
 			rd.warn(list[i].Pos, place, "can never match: %s", f.unmatchedReason(r))
 			continue
 		}
+		rd.tlsTraps(r, open[i], list[i].Pos, place)
 		for j := 0; j < i && left > 0; j++ {
 			left--
 			if earlier := &f.Routes[j]; earlier.hides(r) && contains(open[j], open[i]) {
@@ -58,7 +59,8 @@ func (rd *reader) overlaps(list []conf.At[rawRoute], listeners []conf.At[rawList
 // Fits reports whether the route can match requests or connections of the listener.
 func (f *File) Fits(r *Route, listener int) bool {
 	p := f.Listeners[listener].Protocol
-	return (len(r.Listeners) == 0 || slices.Contains(r.Listeners, listener)) && (!r.OfRequests() || p.Requests()) && (!r.ofTLS() || p == HTTPS || p == TLS)
+	return (len(r.Listeners) == 0 || slices.Contains(r.Listeners, listener)) && (!r.OfRequests() || p.Requests()) &&
+		(!r.ofTLS() || p == HTTPS || p == TLS) && (!r.WithoutTLS || p == TLS)
 }
 
 func (r *Route) ofTLS() bool { return len(r.ServerNames)+len(r.ALPN) > 0 }
@@ -75,6 +77,8 @@ func (f *File) matchingListeners(r *Route) (out []int) {
 // unmatchedReason returns why a route can match at none of its listeners.
 func (f *File) unmatchedReason(r *Route) string {
 	switch {
+	case r.WithoutTLS:
+		return "without_tls requires a listener with protocol tls, and no conditions on requests"
 	case r.ofTLS() && r.OfRequests():
 		return "it matches only HTTP requests over TLS, and none of its listeners has protocol https"
 	case r.ofTLS():
@@ -85,13 +89,14 @@ func (f *File) unmatchedReason(r *Route) string {
 
 // hides reports whether r matches everything that other matches, as far as the conditions show.
 func (r *Route) hides(other *Route) bool {
-	return excludes(r.Not, other.Not) && (r.Percent >= 100 || r.Salt == other.Salt && other.Percent <= r.Percent) &&
+	return r.WithoutTLS == other.WithoutTLS && excludes(r.Not, other.Not) && (r.Percent >= 100 || r.Salt == other.Salt && other.Percent <= r.Percent) &&
 		covers(r.Clients, other.Clients, func(a, b netip.Prefix) bool { return a.Bits() <= b.Bits() && a.Contains(b.Addr()) }) &&
 		covers(r.ServerNames, other.ServerNames, Host.covers) &&
 		covers(r.ALPN, other.ALPN, equal) &&
 		covers(r.Hosts, other.Hosts, Host.covers) &&
 		covers(r.Paths, other.Paths, Path.covers) &&
 		covers(r.Methods, other.Methods, equal) &&
+		r.Certificate.covers(other.Certificate) &&
 		contained(r.Headers, other.Headers) && contained(r.Cookies, other.Cookies) && contained(r.Queries, other.Queries)
 }
 

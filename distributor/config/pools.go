@@ -48,7 +48,10 @@ func (rd *reader) readPools(list conf.At[[]conf.At[rawPool]]) {
 		if p.LenientResponses = r.Bool(w.LenientResponses, "lenient_responses", false); p.LenientResponses && p.H2C {
 			r.Errorf(w.LenientResponses.Pos, "lenient_responses", "requires HTTP/1.1, not protocol: %s", protocol)
 		}
-		rd.serverTLS(r, &raw, &p, protocol == "https" || protocol == "h2")
+		if p.BufferRequests = r.Bool(w.BufferRequests, "buffer_requests", false); p.BufferRequests && p.H2C {
+			r.Errorf(w.BufferRequests.Pos, "buffer_requests", "requires HTTP/1.1, not protocol: %s", protocol)
+		}
+		p.MaxTTL = r.Duration(w.MaxTTL, "max_ttl", time.Second, time.Hour, 0)
 		p.ForwardedFor = w.ClientFields == nil
 		for _, v := range w.ClientFields {
 			switch conf.OneOf(r, v, "client_fields", "", "x-forwarded-for", "forwarded") {
@@ -60,8 +63,11 @@ func (rd *reader) readPools(list conf.At[[]conf.At[rawPool]]) {
 		}
 		p.Hash = hash(r, w, &p.Balance)
 		p.StickyCookie = rd.sticky(r.In("sticky"), w, p.Name)
+		p.Sticky = stickyAttributes(r.In("sticky"), &w.Sticky.V, p.StickyCookie)
+		failover(r, w, &p)
 		rd.servers(r, &raw, &p)
-		p.Checks = readChecks(r, w.Checks)
+		rd.serverTLS(r, &raw, &p, protocol == "https" || protocol == "h2")
+		p.Checks = readChecks(r, w, &p)
 		checkSockets(r, w, &p)
 		rd.localSessions(w, &p)
 		for j := range p.Checks {
@@ -85,17 +91,20 @@ func (rd *reader) serverTLS(r *conf.Reader, raw *conf.At[rawPool], p *Pool, encr
 	}
 	in, pos := r.In("tls"), cmp.Or(w.Pos, raw.Pos)
 	t := &ServerTLS{ServerName: strings.Clone(w.V.ServerName.Text), CA: rd.optionalPath(w.V.CA), Cert: rd.optionalPath(w.V.Cert), Key: rd.optionalPath(w.V.Key),
-		Insecure: !in.Bool(w.V.Verify, "verify", true)}
+		Insecure: !in.Bool(w.V.Verify, "verify", true), Legacy: in.Bool(w.V.Legacy, "legacy", false)}
 	switch {
 	case (t.Cert == "") != (t.Key == ""):
 		in.Errorf(cmp.Or(w.V.Cert.Pos, w.V.Key.Pos), "cert", "cert and key must be set together")
-	case !t.Insecure && t.ServerName == "":
+	case !t.Insecure && t.ServerName == "" && !p.onlyNames():
 		in.Errorf(pos, "server_name", "is required to verify the certificate: write the name in the certificate, or verify: false")
 	case t.Insecure && t.CA != "":
 		in.Errorf(w.V.CA.Pos, "ca", "has no effect with verify: false")
 	}
 	p.TLS = t
 }
+
+// onlyNames reports whether all servers of the pool have host names.
+func (p *Pool) onlyNames() bool { return len(p.Names) > 0 && len(p.Servers) == 0 && p.Port == 0 }
 
 // optionalPath returns "" if no file is set.
 func (rd *reader) optionalPath(v conf.Value) string {
@@ -187,6 +196,10 @@ func (rd *reader) servers(r *conf.Reader, raw *conf.At[rawPool], p *Pool) {
 			MaxConnections: int(in.Int(x.V.MaxConnections, "max_connections", 0, 1<<20, most)),
 			Backup:         in.Bool(x.V.Backup, "backup", false),
 		}
+		if p.OneBackup && s.Backup {
+			s.Order = i
+		}
+		checkTarget(in, w, &x.V, &s)
 		if !in.Required(x.V.Address, "address", x.Pos) {
 			continue
 		}

@@ -42,11 +42,12 @@ type (
 		Client    conf.Value `yaml:"client"`
 		Tunnel    conf.Value `yaml:"tunnel"`
 		Drain     conf.Value `yaml:"drain"`
+		Upgrade   conf.Value `yaml:"upgrade"`
 	}
 
 	rawListener struct {
 		Name            conf.Value                         `yaml:"name"`
-		Address         conf.Value                         `yaml:"address"`
+		Address         conf.List                          `yaml:"address"`
 		Port            conf.Value                         `yaml:"port"`
 		Protocol        conf.Value                         `yaml:"protocol"`
 		Certificates    conf.At[[]conf.At[rawCertificate]] `yaml:"certificates"`
@@ -55,17 +56,19 @@ type (
 		RequestHeaders  conf.At[rawHeaders]                `yaml:"request_headers"`
 		ResponseHeaders conf.At[rawHeaders]                `yaml:"response_headers"`
 
-		BasicAuth               conf.At[rawBasicAuth]   `yaml:"basic_auth"` // see policy.go
-		ForwardAuth             conf.At[rawForwardAuth] `yaml:"forward_auth"`
-		ClientAuth              conf.At[rawClientAuth]  `yaml:"client_auth"`
-		RateLimit               conf.At[rawRateLimit]   `yaml:"rate_limit"`
-		MaxBodySize             conf.Value              `yaml:"max_body_size"`
-		ErrorPages              conf.At[rawErrorPages]  `yaml:"error_pages"`
-		MaxConnectionsPerClient conf.Value              `yaml:"max_connections_per_client"`
+		BasicAuth               conf.At[rawBasicAuth]    `yaml:"basic_auth"` // see policy.go
+		ForwardAuth             conf.At[rawForwardAuth]  `yaml:"forward_auth"`
+		ClientAuth              oneOrMore[rawClientAuth] `yaml:"client_auth"`
+		RateLimit               conf.At[rawRateLimit]    `yaml:"rate_limit"`
+		MaxBodySize             conf.Value               `yaml:"max_body_size"`
+		ErrorPages              conf.At[rawErrorPages]   `yaml:"error_pages"`
+		MaxConnectionsPerClient conf.Value               `yaml:"max_connections_per_client"`
 
 		Compression conf.At[rawCompression] `yaml:"compression"` // see compression.go
 		ACME        conf.At[rawACME]        `yaml:"acme"`        // see acme.go
 		RequestID   conf.Value              `yaml:"request_id"`  // see logging.go
+
+		MinTLSVersion conf.Value `yaml:"min_tls_version"`
 	}
 
 	rawCertificate struct {
@@ -94,6 +97,13 @@ type (
 		RealServers    conf.At[[]conf.At[rawServer]] `yaml:"real_servers"`
 
 		LenientResponses conf.Value `yaml:"lenient_responses"`
+		BufferRequests   conf.Value `yaml:"buffer_requests"`
+		MaxTTL           conf.Value `yaml:"max_ttl"`
+
+		FailClosed    conf.Value `yaml:"fail_closed"` // see failover.go
+		Backups       conf.Value `yaml:"backups"`
+		CloseWhenDown conf.Value `yaml:"close_when_down"`
+		MinServers    conf.Value `yaml:"min_servers"`
 	}
 
 	rawServerTLS struct {
@@ -102,6 +112,7 @@ type (
 		Cert       conf.Value `yaml:"cert"`
 		Key        conf.Value `yaml:"key"`
 		Verify     conf.Value `yaml:"verify"`
+		Legacy     conf.Value `yaml:"legacy"`
 	}
 
 	rawHash struct {
@@ -111,8 +122,14 @@ type (
 	}
 
 	rawSticky struct {
-		Enabled conf.Value `yaml:"enabled"`
-		Cookie  conf.Value `yaml:"cookie"`
+		Enabled  conf.Value `yaml:"enabled"`
+		Cookie   conf.Value `yaml:"cookie"`
+		SameSite conf.Value `yaml:"same_site"`
+		Secure   conf.Value `yaml:"secure"`
+		HTTPOnly conf.Value `yaml:"http_only"`
+		Path     conf.Value `yaml:"path"`
+		Domain   conf.Value `yaml:"domain"`
+		MaxAge   conf.Value `yaml:"max_age"`
 	}
 
 	rawServer struct {
@@ -123,6 +140,8 @@ type (
 		MaxConnections conf.Value `yaml:"max_connections"`
 		Resolve        conf.Value `yaml:"resolve"`
 		Backup         conf.Value `yaml:"backup"`
+		CheckAddress   conf.Value `yaml:"check_address"`
+		CheckPort      conf.Value `yaml:"check_port"`
 	}
 
 	rawRoute struct {
@@ -138,6 +157,7 @@ type (
 		Cookie          oneOrMore[rawField]      `yaml:"cookie"`
 		Query           oneOrMore[rawField]      `yaml:"query"`
 		Not             oneOrMore[rawConditions] `yaml:"not"` // see not.go
+		WithoutTLS      conf.Value               `yaml:"without_tls"`
 		Percent         conf.Value               `yaml:"percent"`
 		RequestHeaders  conf.At[rawHeaders]      `yaml:"request_headers"`
 		ResponseHeaders conf.At[rawHeaders]      `yaml:"response_headers"`
@@ -157,6 +177,11 @@ type (
 		Compression conf.At[rawCompression] `yaml:"compression"` // see compression.go
 
 		Mirror conf.At[rawMirror] `yaml:"mirror"` // see mirror.go
+
+		ClientCertificate conf.At[rawCertificateCondition] `yaml:"client_certificate"` // see client_auth.go
+
+		RewriteLocation   oneOrMore[rawReplacement] `yaml:"rewrite_location"` // see response_paths.go
+		RewriteCookiePath oneOrMore[rawReplacement] `yaml:"rewrite_cookie_path"`
 	}
 
 	rawPath struct {

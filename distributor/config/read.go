@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"crypto/tls"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 const (
 	maxThreads   = 1024
 	maxListeners = 1024
+	maxAddresses = 64 // per listener
 	maxPools     = 10_000
 	maxServers   = 10_000 // per pool
 	maxRoutes    = 100_000
@@ -33,12 +35,16 @@ const (
 	DefaultMaxFails       = 3
 	DefaultFailTimeout    = 10 * time.Second
 	DefaultBalanceFactor  = 150 // percent
+	DefaultMaxTTL         = 10 * time.Second
 
 	minTimeout, maxTimeout = 10 * time.Millisecond, 24 * time.Hour
 )
 
 // DefaultTimeouts apply to files without timeouts.
-var DefaultTimeouts = Timeouts{Request: 10 * time.Second, KeepAlive: time.Minute, Client: 30 * time.Second, Tunnel: time.Hour, Drain: 30 * time.Second}
+var DefaultTimeouts = Timeouts{
+	Request: 10 * time.Second, KeepAlive: time.Minute, Client: 30 * time.Second, Tunnel: time.Hour, Drain: 30 * time.Second,
+	Upgrade: 7 * 24 * time.Hour,
+}
 
 // Load reads the configuration file of a distributor. If the content is invalid, the error has type [conf.Errors] and lists all problems in
 // the order of the file. Otherwise it is the error of the file system.
@@ -70,6 +76,7 @@ type reader struct {
 	listeners map[string]int // indexes by name, port, and address with port; -1 if several listeners have the port
 	pools     map[string]int
 	clustered bool // pools can have members from the cluster
+	shared    bool // the content is the specification of a cluster
 }
 
 func newReader(name string, r *conf.Reader) *reader {
@@ -160,6 +167,7 @@ func (rd *reader) timeouts(raw *rawTimeouts) {
 	t.Client = r.Duration(raw.Client, "client", minTimeout, maxTimeout, def.Client)
 	t.Tunnel = r.Duration(raw.Tunnel, "tunnel", minTimeout, maxTimeout, def.Tunnel)
 	t.Drain = r.Duration(raw.Drain, "drain", 0, maxTimeout, def.Drain)
+	t.Upgrade = r.Duration(raw.Upgrade, "upgrade", 0, 365*24*time.Hour, def.Upgrade)
 }
 
 // required returns a list, and reports an error if it is missing, empty or too long.
@@ -180,14 +188,8 @@ func (rd *reader) readListeners(list conf.At[[]conf.At[rawListener]]) {
 	for i, raw := range required(rd.Reader, list, "listeners", "list at least one, such as {address: 127.0.0.1, port: 8080}", maxListeners) {
 		r, w := rd.In("%s", label("listeners", i, raw.V.Name, raw.V.Port)), &raw.V
 		l := Listener{Protocol: conf.OneOf(r, w.Protocol, "protocol", HTTP, HTTP, HTTPS, TLS, TCP)}
-		if r.Required(w.Address, "address", raw.Pos) && r.NoPort(w.Address, "address") && r.Required(w.Port, "port", raw.Pos) {
-			l.Address = netip.AddrPortFrom(r.Addr(w.Address, "address"), uint16(r.Int(w.Port, "port", 1, 65535, 0)))
-		}
-		if l.Address.Addr().IsValid() && l.Address.Port() > 0 {
-			if line, twice := addresses[l.Address]; twice {
-				r.Errorf(w.Address.Pos, "address", "%s is already used by the listener in line %d", l.Address, line)
-			}
-			addresses[l.Address] = w.Address.Pos.Line
+		if all := listenerAddresses(r, &raw, addresses); len(all) > 0 {
+			l.Address, l.MoreAddresses = all[0], append(l.MoreAddresses, all[1:]...)
 		}
 		l.ProxyFrom = prefixes(r, w.ProxyFrom, "proxy_from")
 		l.ForwardedFrom = prefixes(r, w.ForwardedFrom, "forwarded_from")
@@ -207,7 +209,8 @@ func (rd *reader) readListeners(list conf.At[[]conf.At[rawListener]]) {
 			r.Errorf(w.Compression.Pos, "compression", "requires protocol http or https, not %s", l.Protocol)
 		}
 		rd.certificates(r, &raw, &l)
-		l.ClientAuth = rd.clientAuth(r.In("client_auth"), &w.ClientAuth, &l)
+		rd.clientAuth(r.In("client_auth"), w.ClientAuth, &l)
+		l.MinTLSVersion = minTLSVersion(r, w.MinTLSVersion, l.Protocol)
 		port := w.Port.Text
 		l.Name = name(r, w.Name)
 		if _, taken := rd.listeners[port]; l.Name == "" && !taken {
@@ -219,6 +222,46 @@ func (rd *reader) readListeners(list conf.At[[]conf.At[rawListener]]) {
 	}
 }
 
+// listenerAddresses reads the addresses of a listener. used maps the addresses of earlier listeners to their lines.
+func listenerAddresses(r *conf.Reader, raw *conf.At[rawListener], used map[netip.AddrPort]int) (out []netip.AddrPort) {
+	w := &raw.V
+	if len(w.Address) == 0 {
+		r.Required(conf.Value{}, "address", raw.Pos)
+		return nil
+	}
+	if len(w.Address) > maxAddresses {
+		r.Errorf(w.Address[0].Pos, "address", "%d are too many: must be at most %d", len(w.Address), maxAddresses)
+		return nil
+	}
+	for _, v := range w.Address {
+		if !r.Required(v, "address", raw.Pos) || !r.NoPort(v, "address") {
+			return nil
+		}
+	}
+	if !r.Required(w.Port, "port", raw.Pos) {
+		return nil
+	}
+	port := uint16(r.Int(w.Port, "port", 1, 65535, 0))
+	for _, v := range w.Address {
+		at := netip.AddrPortFrom(r.Addr(v, "address"), port)
+		if line, twice := used[at]; twice && at.Addr().IsValid() && port > 0 {
+			r.Errorf(v.Pos, "address", "%s is already used by the listener in line %d", at, line)
+		}
+		used[at] = v.Pos.Line
+		out = append(out, at)
+	}
+	return out
+}
+
+// minTLSVersion returns 0 if v is not set.
+func minTLSVersion(r *conf.Reader, v conf.Value, p Protocol) uint16 {
+	if v.Set && p != HTTPS {
+		r.Errorf(v.Pos, "min_tls_version", "requires protocol https, not %s", p)
+	}
+	versions := map[string]uint16{"1.0": tls.VersionTLS10, "1.1": tls.VersionTLS11, "1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13}
+	return versions[conf.OneOf(r, v, "min_tls_version", "", "1.0", "1.1", "1.2", "1.3")]
+}
+
 // addListener adds a listener under all names that routes can use for it.
 func (rd *reader) addListener(r *conf.Reader, w *rawListener, l Listener, i int) {
 	if w.Name.Set {
@@ -227,7 +270,9 @@ func (rd *reader) addListener(r *conf.Reader, w *rawListener, l Listener, i int)
 		}
 		rd.listeners[l.Name] = i
 	}
-	rd.listeners[l.Address.String()] = i
+	for _, at := range l.Addresses() {
+		rd.listeners[at.String()] = i
+	}
 	port := strconv.Itoa(int(l.Address.Port()))
 	if _, several := rd.listeners[port]; several {
 		i = -1

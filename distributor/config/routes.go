@@ -89,6 +89,9 @@ func (x *routeReader) connection() {
 		}
 		x.out.ALPN = append(x.out.ALPN, strings.Clone(v.Text))
 	}
+	if x.out.WithoutTLS = x.r.Bool(x.raw.WithoutTLS, "without_tls", false); x.out.WithoutTLS && (x.out.ofTLS() || !x.raw.Pool.Set) {
+		x.r.Errorf(x.raw.WithoutTLS.Pos, "without_tls", "requires pool, and cannot be combined with server_name or alpn")
+	}
 	x.out.Percent = x.r.Float(x.raw.Percent, "percent", 0, 100, 100)
 }
 
@@ -140,6 +143,7 @@ func (x *routeReader) request() {
 	x.out.Headers = x.fields(x.raw.Header, "header")
 	x.out.Cookies = x.fields(x.raw.Cookie, "cookie")
 	x.out.Queries = x.fields(x.raw.Query, "query")
+	x.out.Certificate = certificateCondition(x.r.In("client_certificate"), &x.raw.ClientCertificate)
 }
 
 func (x *routeReader) path(w *conf.At[rawPath]) {
@@ -215,7 +219,7 @@ func (x *routeReader) fields(list oneOrMore[rawField], field string) (out []Fiel
 			continue
 		}
 		f := Field{Name: strings.Clone(raw.Name.Text)}
-		if field != "query" && !httpguts.ValidHeaderFieldName(f.Name) {
+		if field != "query" && !httpguts.ValidHeaderFieldName(f.Name) && (field != "header" || f.Name != ":path") {
 			r.Errorf(raw.Name.Pos, "name", "%q is not a valid %s name", f.Name, field)
 		}
 		n := 0
@@ -262,6 +266,7 @@ func (x *routeReader) action(pos conf.Pos) {
 	}
 	x.out.StripPrefix, x.out.AddPrefix = x.prefix(raw.StripPrefix, "strip_prefix"), (&url.URL{Path: x.prefix(raw.AddPrefix, "add_prefix")}).EscapedPath()
 	x.rewrites()
+	x.responsePaths()
 	x.out.Mirror = x.mirror()
 	x.out.Compression, x.out.OwnCompression = compression(r.In("compression"), &raw.Compression), raw.Compression.Set
 	if x.out.OwnCompression && !raw.Pool.Set {

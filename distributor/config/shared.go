@@ -60,7 +60,7 @@ func ParseShared(name string, content []byte) (*File, error) {
 		return nil, err
 	}
 	rd := newReader(name, r)
-	rd.clustered = true
+	rd.clustered, rd.shared = true, true
 	rd.serves(&raw.rawFile)
 	rd.file.Drained = raw.drained.Texts()
 	if err := r.Err(); err != nil {

@@ -24,6 +24,20 @@ type Distributing struct {
 	Out map[string]string `json:"out,omitempty"`
 	// Certificates has warnings about certificates that have expired, or will soon. It has at most MaxOut entries.
 	Certificates []string `json:"certificates,omitempty"`
+	// PoolStates has at most MaxRates entries. Pools without a serving server come first.
+	PoolStates []PoolState `json:"pool_states,omitempty"`
+}
+
+// PoolState summarises a pool of one distributor.
+type PoolState struct {
+	Name       string `json:"name"`
+	Servers    int    `json:"servers"`
+	Serving    int    `json:"serving"`        // with a weight above 0, up and not ejected
+	Down       int    `json:"down,omitempty"` // down or ejected, not merely drained
+	MinServers int    `json:"min_servers,omitempty"`
+	// P50 and P99 are quantiles of the duration of recent requests, with two significant digits; 0 without requests.
+	P50 float64 `json:"p50_seconds,omitempty"`
+	P99 float64 `json:"p99_seconds,omitempty"`
 }
 
 // MaxOut limits the real servers that a distributor announces as unavailable, and MaxRates the pools with request rates.
