@@ -24,8 +24,6 @@ http:
 
   server_metrics: true # false omits the metrics of each real server, for large sites. Default true
 
-  server_metrics: true # false omits the metrics of each real server, for large sites. Default true
-
   # Addresses with authentication. Default none. Files are read again when they change; relative paths start at the directory of
   # this file.
   tls:

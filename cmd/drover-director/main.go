@@ -47,8 +47,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-realserver\\fR(8), \\fBipvsadm\\fR(8)",
 		},
-		Check: configcheck.Check,
-		Serve: serve,
+		Check:     configcheck.Check,
+		Obstacles: configcheck.Obstacles,
+		Serve:     serve,
 	}
 	return c.Run(args, stdout, stderr)
 }

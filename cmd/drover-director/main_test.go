@@ -67,7 +67,10 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	for _, path := range append(files(t, "good"), "../../packaging/director.yaml") {
-		if status, out, errs := call("--check", "--config", path); status != exitOK || !strings.HasPrefix(out, path+": valid: ") {
+		status, out, errs := call("--check", "--config", path)
+		valid := strings.HasPrefix(out, path+": valid: ")
+		if strict, _, _ := call("--check", "--strict", "--config", path); status != exitOK || valid != (strict == exitOK) ||
+			!valid && !strings.Contains(out, "cannot start with this file on this host: cluster: key_file") {
 			t.Errorf("%s: status %d, output %q, errors %q", path, status, out, errs)
 		}
 	}

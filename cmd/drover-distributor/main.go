@@ -35,8 +35,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-director\\fR(8), \\fBdrover\\-realserver\\fR(8)",
 		},
-		Check: configcheck.Check,
-		Serve: serve,
+		Check:     configcheck.Check,
+		Obstacles: configcheck.Obstacles,
+		Serve:     serve,
 	}
 	return c.Run(args, stdout, stderr)
 }

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/conf/checks"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/exhausted"
 	"github.com/drover-lb/drover/internal/risefall"
@@ -144,7 +143,7 @@ func targets(p *config.Pool, server int) (out []target) {
 		if s.CheckPort != 0 && s.CheckPort != s.Address.Port() || s.CheckAddress.IsValid() {
 			check.SendProxy = 0
 		}
-		if overTLS := check.Kind == checks.TLS || check.Kind == checks.HTTPS || check.Kind == checks.GRPCS; overTLS && p.TLS != nil {
+		if p.TLS != nil && check.UsesTLS() {
 			check.TLS.ServerName = cmp.Or(check.TLS.ServerName, s.Host)
 		}
 		out = append(out, target{at, check})

@@ -22,8 +22,7 @@ var checkKinds = slices.DeleteFunc(slices.Clone(checks.Kinds), func(k checks.Kin
 // inheritTLS completes a check over TLS on the port of the pool with the pool's TLS settings, unless it has its own. It reports whether the
 // name to verify is the host name of each server.
 func inheritTLS(raw *checks.Raw, p *Pool) (byHost bool) {
-	kind := checks.Kind(raw.Type.Text)
-	if p.TLS == nil || !ownPort(raw, p) || kind != checks.TLS && kind != checks.HTTPS && kind != checks.GRPCS {
+	if p.TLS == nil || !ownPort(raw, p) || !usesTLS(checks.Kind(raw.Type.Text)) {
 		return false
 	}
 	inherit := func(v *conf.Value, text string) {
@@ -71,6 +70,11 @@ func absolute(path string) string {
 	}
 	return path
 }
+
+// UsesTLS reports whether the check begins with a TLS handshake.
+func (c *Check) UsesTLS() bool { return usesTLS(c.Kind) }
+
+func usesTLS(k checks.Kind) bool { return k == checks.TLS || k == checks.HTTPS || k == checks.GRPCS }
 
 // overTLS maps the checks in plain text to their counterparts over TLS.
 var overTLS = map[checks.Kind]checks.Kind{checks.HTTP: checks.HTTPS, checks.GRPC: checks.GRPCS}

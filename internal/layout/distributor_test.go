@@ -8,6 +8,7 @@ func init() {
 		{"distributor/accesslog", nil, "a leaf: records in, lines out"},
 		{"distributor/balance", []string{"distributor/config"}, "pure: which server of a pool a request gets"},
 		{"distributor/acme", []string{"distributor/config", "internal/atomicfile", "internal/plaintext"}, "orders certificates; its caller provides access to listeners and other distributors"},
+		{"distributor/internal/clientcert", []string{"distributor/config"}, "pure: the attributes of a client certificate as text"},
 		{"distributor/compress", nil, "a leaf: content in, compressed content out"},
 		{"distributor/proxyproto", nil, "a leaf: the header of the PROXY protocol"},
 		{"distributor/http1", nil, "pure: messages of HTTP/1.1, as bytes"},

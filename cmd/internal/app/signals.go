@@ -9,8 +9,9 @@ import (
 )
 
 // Signals handles the signals that stop a daemon. The first one cancels ctx, which starts a graceful shutdown. A second one ends
-// the process with exitStatus. It must be called before the daemon changes anything. Package hangup handles SIGHUP.
-func Signals(log *slog.Logger, exitStatus int) (ctx context.Context, stop context.CancelFunc) {
+// the process with exitStatus, after beforeExit. It must be called before the daemon changes anything.
+// Package hangup handles SIGHUP.
+func Signals(log *slog.Logger, exitStatus int, beforeExit ...func()) (ctx context.Context, stop context.CancelFunc) {
 	signal.Ignore(syscall.SIGPIPE) // the daemon must survive the end of its log reader
 	ctx, stop = context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 4)
@@ -21,6 +22,9 @@ func Signals(log *slog.Logger, exitStatus int) (ctx context.Context, stop contex
 		stop()
 		s = <-signals
 		log.Error("second signal: exiting immediately; the next start adopts the remaining state", "signal", s.String())
+		for _, f := range beforeExit {
+			f()
+		}
 		os.Exit(exitStatus)
 	}()
 	return ctx, stop

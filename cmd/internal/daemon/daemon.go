@@ -35,6 +35,9 @@ type Command struct {
 	Manual          manpage.Daemon
 	// Check validates a file and prints its errors.
 	Check func(path string, stdout, stderr io.Writer) error
+	// Obstacles returns why the daemon cannot start on this host with a file that Check accepts. If strict is true, it adds what only
+	// matters for an imminent start. It may be nil.
+	Obstacles func(path string, strict bool) []string
 	// Serve runs the daemon until ctx ends. If it returns an [*app.ConfigError], it has not changed anything.
 	Serve func(ctx context.Context, c *cli.Context, p *Process) error
 }
@@ -46,10 +49,13 @@ func (d *Command) Run(args []string, stdout, stderr io.Writer) int {
 		flags = append([]cli.Flag{
 			&cli.StringFlag{Name: "config", Aliases: []string{"c"}, Value: d.File, Usage: d.FileUsage},
 			&cli.BoolFlag{Name: "check", Usage: d.CheckUsage},
+			&cli.BoolFlag{Name: "strict", Usage: "with --check, also exit with status 2 if the daemon cannot start on this host"},
 		}, flags...)
-		usage = d.Name + " [--config FILE]\n" + d.Name + " --check [--config FILE]"
-		examples = []string{d.Name + " --check", d.Name + " --check --config new.yaml"}
+		usage = d.Name + " [--config FILE]\n" + d.Name + " --check [--strict] [--config FILE]"
+		examples = []string{d.Name + " --check --strict", d.Name + " --check --config new.yaml"}
 	}
+	queue, stop := newLogQueue(stderr), make(chan struct{})
+	defer close(stop)
 	a := &cli.App{
 		Name:            d.Name,
 		Usage:           d.Usage,
@@ -75,13 +81,25 @@ func (d *Command) Run(args []string, stdout, stderr io.Writer) int {
 				return nil
 			}
 			if c.Bool("check") {
-				return d.Check(c.String("config"), stdout, stderr)
+				return d.check(c.String("config"), c.Bool("strict"), stdout, stderr)
 			}
-			return d.serve(c, stderr)
+			if c.Bool("strict") {
+				return cli.Exit("--strict requires --check", ExitUsage)
+			}
+			log, err := app.NewLogger(queue, c.String("log-level"), c.String("log-format"))
+			if err != nil {
+				return cli.Exit(err, ExitUsage)
+			}
+			go queue.run(stop, func(n uint64) { log.Warn("log lines were dropped because the log was blocked", "lines", n) })
+			stderr = queue
+			return d.serve(c, log, queue)
 		},
 	}
 	cmdline.UseHelp()
 	err := a.Run(args)
+	if stderr == queue {
+		defer queue.flush()
+	}
 	if err == nil {
 		return ExitOK
 	}
@@ -105,17 +123,17 @@ type Process struct {
 	Log      *slog.Logger
 	Notifier *app.Notifier
 	Reload   <-chan struct{} // one value for each request to reload the file
+	// LogDropped returns the number of log lines that were lost because the log was blocked. It may be nil.
+	LogDropped func() uint64
 }
 
 // serve runs the daemon until a signal ends it.
-func (d *Command) serve(c *cli.Context, stderr io.Writer) error {
-	log, err := app.NewLogger(stderr, c.String("log-level"), c.String("log-format"))
-	if err != nil {
-		return cli.Exit(err, ExitUsage)
-	}
-	ctx, stop := app.Signals(log, ExitFailed)
+func (d *Command) serve(c *cli.Context, log *slog.Logger, queue *logQueue) error {
+	ctx, stop := app.Signals(log, ExitFailed, queue.flush)
 	defer stop()
-	p := &Process{Config: c.String("config"), Log: log, Notifier: app.NewNotifier(log), Reload: hangup.Requests()}
+	p := &Process{
+		Config: c.String("config"), Log: log, Notifier: app.NewNotifier(log), Reload: hangup.Requests(), LogDropped: queue.dropped.Load,
+	}
 	end, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
