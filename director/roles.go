@@ -61,8 +61,9 @@ type role struct {
 
 	mu      sync.Mutex // guards what follows
 	now     election.RoleChange
-	since   time.Time     // of now.Role
-	changed chan struct{} // closed at the next change
+	applied election.RoleChange // the last role that follow has applied to the kernel; Group is empty before the first
+	since   time.Time           // of now.Role
+	changed chan struct{}       // closed at the next change
 }
 
 // newRoles returns the initial roles of a director.
@@ -85,6 +86,17 @@ func (r *role) set(c election.RoleChange) {
 	r.changed = make(chan struct{})
 	r.mu.Unlock()
 	wakeup.Signal(r.updated)
+}
+
+// setApplied records that the kernel has a role, or has rejected it for so long that this director continues without it.
+func (r *role) setApplied(c election.RoleChange, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.applied != c && (err == nil || time.Since(r.since) >= maxIncomplete) {
+		r.applied = c
+		close(r.changed)
+		r.changed = make(chan struct{})
+	}
 }
 
 func (r *role) get() (now election.RoleChange, since time.Time, changed <-chan struct{}) {
@@ -174,6 +186,7 @@ func (r *Roles) follow(ctx context.Context, g *role) {
 			r.yield(ctx, now, err)
 		case election.Standby:
 		}
+		g.setApplied(now, err)
 		if news { // report after the change, because writing the log may block
 			r.report(ctx, now, err)
 		}

@@ -46,7 +46,8 @@ director:
   notify:
     - name: hooks            # shown in the status; unique, 1 to 63 of a-z, 0-9 and -; default: webhook, script or mail
       # Kinds of events. Default: all of role, health, drain, tracker, conflict, election, late, spec, gossip, handover,
-      # maintenance, bgp, keys, reload. Not by default: weights, sync, timeouts, zero, notify (a sink drops events). all selects every kind.
+      # maintenance, bgp, keys, reload, verdict, hook. Not by default: weights, sync, timeouts, zero, notify (a sink drops events).
+      # all selects every kind.
       events: [role, health, drain, tracker, conflict]
       level: info            # the lowest level: info (default), warn or error
       timeout: 10s           # of one attempt, 100ms to 1m, default 10s
@@ -75,6 +76,22 @@ director:
         tls: required
         auth_file: mail.auth # the first line is USER:PASSWORD; only root may read the file
         ca: /etc/drover/ca.pem # authorities that verify the server; default: the authorities of the host
+
+  # Programs that act on the role of this director; see docs/floating-address.md. A hook runs at the start and after every change, once for
+  # each group, one program at a time. A newer role replaces one that is waiting. A failure is reported, not retried. At most 64, default none.
+  role_hooks:
+    - name: provider         # shown in the status; unique, 1 to 63 of a-z, 0-9 and -; default hook
+      script: [/usr/local/bin/move-address] # an absolute path and its arguments; DROVER_EVENT_STATE is active or standby
+      groups: [default]      # default: all groups
+      user: nobody           # runs as this user; default nobody
+      timeout: 10s           # then its process group is killed; 100ms to 1h, default 10s
+      every: 30s             # repeats the program for the current role after this pause; 100ms to 24h, default: never
+    - name: mail-relay
+      active: [/usr/bin/systemctl, start, postfix] # default: script
+      standby: [/usr/bin/systemctl, stop, postfix] # default: script
+      fault: [/usr/local/bin/relay-failed]         # instead of standby while a required tracker or an interface fails
+      stop: [/usr/local/bin/relay-stopped]         # instead of standby at a graceful shutdown
+      user: root
 
   # Unix socket of the API that drover uses; "" for none. Changes need a restart. Default /run/drover/director.sock.
   socket: /run/drover/director.sock
@@ -156,17 +173,25 @@ cluster:
   # connections, for at most two minutes.
   preempt: 30s
 
-  # Programs that check whether this director can be active: exit status 0 means yes. Drover itself always tracks
+  # Programs or checks that decide whether this director can be active; see docs/floating-address.md. Drover itself always tracks
   # interfaces without carrier, a specification that does not fit this host, an IPVS table that cannot be read, and
   # whether another director reaches real servers while this one reaches none. At most 32, default none.
   trackers:
     - name: uplink                                # shown in the status; unique
-      command: [/usr/local/bin/check-uplink, eth1] # an absolute path and its arguments
+      command: [/usr/local/bin/check-uplink, eth1] # an absolute path and its arguments; exit status 0 passes
       every: 2s                                   # pause between two runs; 10ms to 1h, default 2s
       timeout: 1s                                 # then its process group is killed; 10ms to 1h, default 1s
       user: nobody                                # runs as this user; default nobody
       fall: 2                                     # failures in a row; 1 to 100, default 2
       rise: 2                                     # successes in a row; 1 to 100, default 2
+    - name: haproxy
+      check: {type: tcp, port: 443}               # instead of command: any type of check, with the timing keys above
+      address: 127.0.0.1                          # destination of the check; default 127.0.0.1
+      groups: [default]                           # default: all groups
+      # true (default): while the tracker fails, this director cannot be active. false: the group moves to a director on which
+      # it passes, regardless of priorities, and stays if there is none.
+      required: false
+      weight: 1                                   # with required: false; the lowest sum of failing trackers wins. 1 to 254, default 1
 
   # The kernel's connection synchronisation (ip_vs sync daemon), which lets connections survive a failover.
   sync:

@@ -68,6 +68,7 @@ type vote struct {
 // candidacy is the state of a candidate for one group.
 type candidacy struct {
 	eligible         bool
+	deferring        bool   // see [Core.Defer]
 	why              string // why the node is not eligible or is yielding
 	phase            phase
 	epoch            uint64
@@ -447,7 +448,7 @@ func (c *Core) stagger(g int) time.Duration {
 	if c.keepsLists() && c.electorates[g].list.Epoch == 0 { // in a new cluster, the others may not know yet that all voters have started
 		longest = c.cfg.Lease / 4
 	}
-	return c.cfg.Lease/100 + longest*time.Duration(MaxPriority-c.cfg.Priority)/MaxPriority + jitter
+	return c.cfg.Lease/100 + longest*time.Duration(MaxPriority-c.cfg.Priority)/MaxPriority + jitter + c.deferral(g, others)
 }
 
 // countGrants completes or ends a campaign, or extends the deadline of an active node.
@@ -857,7 +858,7 @@ func (c *Core) preempt(g int) {
 		return w.state == refused && w.reason == HeldByOther && w.priority < c.cfg.Priority && c.links[v].lastSeen > c.now-c.patience()
 	})
 	switch {
-	case !c.hasMajorities(g, below) || c.now < r.pauseUntil || c.moreDelayed():
+	case !c.hasMajorities(g, below) || c.now < r.pauseUntil || c.moreDelayed() || r.deferring:
 		r.lowerPrioritySince = Forever
 	case r.lowerPrioritySince == Forever:
 		r.lowerPrioritySince = c.now

@@ -182,9 +182,9 @@ func (c *Core) handleAlive(g, p int, m *Message, e Entry) {
 	}
 	t.activePeer, t.lastSeen, t.peerEpoch = p, c.now, e.Epoch
 	overrule := c.cfg.PreemptDelay >= 0 && !c.noPreempt && !c.outranks(from, m.Priority) && c.now-t.eligibleSince >= c.cfg.PreemptDelay && c.now >= r.pauseUntil
-	if r.phase == waiting && !overrule {
+	if r.phase == waiting && (!overrule || r.deferring) {
 		r.pauseUntil = 0
-		t.takeOverAt = c.now + c.takeoverDelay()
+		t.takeOverAt = c.now + c.takeoverDelay() + c.deferral(g, len(c.candidates)-2)
 	}
 }
 

@@ -375,6 +375,11 @@ func (k *Keeper) HoldPreempt(ctx context.Context, on bool) error {
 	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.HoldPreempt(now, on) })
 }
 
+// Defer implements [election.Core.Defer].
+func (k *Keeper) Defer(ctx context.Context, group string, on bool) error {
+	return k.callGroup(ctx, group, func(now time.Duration, c *election.Core) election.Output { return c.Defer(now, group, on) })
+}
+
 // StepDown hands over a group gracefully, to successor if it is not empty.
 func (k *Keeper) StepDown(ctx context.Context, group, successor string) error {
 	return k.callGroup(ctx, group, func(now time.Duration, c *election.Core) election.Output {

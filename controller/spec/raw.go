@@ -42,6 +42,8 @@ type (
 		ScriptUsers       conf.At[conf.List]           `yaml:"script_users"`
 		Socket            conf.Value                   `yaml:"socket"`
 		Notify            conf.At[[]conf.At[sink.Raw]] `yaml:"notify"`
+
+		RoleHooks conf.At[[]conf.At[sink.RawHook]] `yaml:"role_hooks"`
 	}
 
 	rawVIP struct {

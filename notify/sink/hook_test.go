@@ -22,8 +22,8 @@ func readHooks(list string, groups ...string) ([]Hook, error) {
 }
 
 func TestReadHooks(t *testing.T) {
-	got, err := readHooks(`[{script: /a}, {name: db, groups: b, user: root, timeout: 2m, every: 5s, script: [/a], active: [/b, -x], stop: /c}]`,
-		"a", "b")
+	got, err := readHooks(`[{script: /a},
+		{name: db, groups: b, user: root, timeout: 2m, every: 5s, script: [/a], active: [/b, -x], stop: /c}]`, "a", "b")
 	want := []Hook{
 		{Name: "hook", User: "nobody", Timeout: 10 * time.Second, Active: []string{"/a"}, Standby: []string{"/a"}},
 		{Name: "db", Groups: []string{"b"}, User: "root", Timeout: 2 * time.Minute, Every: 5 * time.Second,

@@ -48,12 +48,17 @@ const (
 	Sync        = "sync"        // of connections, before preempting
 	Timeouts    = "timeouts"    // of connections, set by an operator
 	Zero        = "zero"        // counters reset by an operator
+	Verdict     = "verdict"     // the site became healthy, degraded or critical
+	RoleHook    = "hook"        // a role hook has failed or recovered
 	Notify      = "notify"      // a sink has failed or recovered
 	Test        = "test"        // drover notify test; sent to every tested sink
 )
 
 // Kinds lists the kinds that a file can select.
-var Kinds = []string{Role, Health, Drain, Weights, Tracker, Conflict, Election, Late, Spec, Gossip, Handover, Maintenance, BGP, Keys, Reload, Sync, Timeouts, Zero, Notify}
+var Kinds = []string{
+	Role, Health, Drain, Weights, Tracker, Conflict, Election, Late, Spec, Gossip, Handover, Maintenance, BGP, Keys, Reload, Sync, Timeouts,
+	Zero, Notify, Verdict, RoleHook,
+}
 
 // optional are the kinds that sinks receive only if selected: operations that do not affect traffic, problems that
 // resolve themselves, and failing sinks, because further events could make more of them fail.
