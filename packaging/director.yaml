@@ -104,6 +104,9 @@ http:
   # Host names that browsers can use for the page, in addition to addresses, localhost and the name of the host. At most 64, default none.
   hosts: [lvs.example.com]
 
+  # Metrics for each real server; turn them off on very large sites. Default true.
+  # server_metrics: true
+
   # Addresses with authentication. Default none. Files are read again when they change; relative paths start at the directory of
   # this file.
   tls:
@@ -295,6 +298,10 @@ services:
     # have bound the VIP with ARP suppressed. 1 to 63 of a-z, 0-9 and -; forwarding: direct only.
     pool: web
 
+    # Without --allow-outage, no drain, edit or apply may leave fewer real servers in service, or remove the service or its VIP.
+    # 0 to 65535; default 0: no limit.
+    min_servers: 1
+
     # Health checks; a real server must pass all of them. Short form: only the type. Without checks, all real
     # servers count as up.
     checks:
@@ -354,8 +361,10 @@ services:
       # Gets all traffic while the quorum is lost: another host, with the same keys as a real server, or local for the active director
       # itself. A web server must then listen there on the VIP or on all addresses, in this example on port 80. Default: none.
       sorry_server: local
-      # Panic mode: if more than this percentage of the servers fails at once, the director's own connection is probably at fault, so all
-      # servers stay in service. 1 to 100; 100 disables it. Default 99, that is, if all servers fail; with a sorry_server, 100.
+      # Panic mode: if more than this percentage of the servers fails at once, for whatever reason, they stay in service. 1 to 100;
+      # 100 disables it. Without this key, servers that were up stay in service only if all of them stop replying at once, because the
+      # director's own network is then probably at fault; a 503, a refused connection or the agent's report takes a server out.
+      # With a sorry_server, the default is 100.
       panic_threshold: 60
 
     # The drain of a real server ends when it has had no active connection for the time in settle, as counted by the active director's

@@ -67,6 +67,7 @@ type (
 		Forwarding     conf.Value                    `yaml:"forwarding"`
 		Tunnel         conf.At[rawTunnel]            `yaml:"tunnel"`
 		Pool           conf.Value                    `yaml:"pool"`
+		MinServers     conf.Value                    `yaml:"min_servers"`
 		Checks         conf.At[checks.List]          `yaml:"checks"`
 		Health         conf.At[rawHealth]            `yaml:"health"`
 		Drain          conf.At[rawDrain]             `yaml:"drain"`

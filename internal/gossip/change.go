@@ -26,6 +26,10 @@ type Change struct {
 	DryRun    bool   `json:"dry_run,omitempty"`
 	// Force permits VIPs that other hosts use.
 	Force bool `json:"force,omitempty"`
+	// KeepDrains carries the drains that commands have started over into Content.
+	KeepDrains bool `json:"keep_drains,omitempty"`
+	// AllowOutage overrides min_servers.
+	AllowOutage bool `json:"allow_outage,omitempty"`
 }
 
 // Changed is the response to a Change.
@@ -40,6 +44,12 @@ type Changed struct {
 	Lacking  map[string]string `json:"lacking,omitempty"`
 	Plan     json.RawMessage   `json:"plan,omitempty"`
 	Warnings []string          `json:"warnings,omitempty"`
+	// Changes has the differences to the previous specification.
+	Changes []string `json:"changes,omitempty"`
+	// KeptDrains has the drains that [Change.KeepDrains] has carried over.
+	KeptDrains []string `json:"kept_drains,omitempty"`
+	// Outages has the services and pools that the change leaves without enough real servers.
+	Outages []string `json:"outages,omitempty"`
 }
 
 // Error is returned by a director that did not execute a request.
