@@ -169,7 +169,7 @@ soak: newest page-test app-test packages-test
 	$(GO) test -run '^$$' -fuzz '^FuzzApply$$' -fuzztime 10m -fuzzminimizetime 5x ./controller/spec/edit
 	$(GO) test -run '^$$' -fuzz '^FuzzArrange$$' -fuzztime 2m ./cmd/drover
 	for f in Request Response Chunks; do $(GO) test -run '^$$' -fuzz "^Fuzz$$f\$$" -fuzztime 5m ./distributor/http1 || exit 1; done
-	$(GO) test -run '^$$' -fuzz '^FuzzRead$$' -fuzztime 2m ./controller/importer/keepalived
+	$(GO) test -run '^$$' -fuzz '^FuzzRead$$' -fuzztime 2m ./internal/importer/keepalived
 	$(GO) test -count=1 -run 'EveryByte|ServerNames|HTTPS' -timeout 90m ./distributor/proxy -args -connections 100000
 	$(GO) test -count=1 -run SlowClients -timeout 30m ./distributor/proxy -args -connections 2500
 	$(GO) test -count=1 -tags soak -run TestStalledProcesses -timeout 30m ./cluster/lease

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/spec"
@@ -19,8 +18,13 @@ import (
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
-// settleTimeout limits the wait for the end of an election.
-const settleTimeout = 5 * time.Second
+const (
+	// settleTimeout limits the wait for the end of an election.
+	settleTimeout = 5 * time.Second
+	// outcomeTimeout limits the wait for the outcome of a change that was not acknowledged in time. Together with
+	// [replica.DefaultTimeout], it is shorter than the wait of a command, which therefore learns the version.
+	outcomeTimeout = 4 * time.Second
+)
 
 // DryRun returns the changes that a specification would make to this director's IPVS table, as JSON text.
 type DryRun func(ctx context.Context, next *spec.Spec) (json.RawMessage, error)
@@ -36,9 +40,27 @@ type request struct {
 }
 
 // Change makes a change, here or through the active director, and returns once it is acknowledged. If rollback is a version, Change
-// restores that version instead.
+// restores that version instead. An error means that the change was not made, unless it is a [*gossip.Error] with an unknown outcome.
 func (s *Specification) Change(ctx context.Context, c gossip.Change, rollback string) (*gossip.Changed, error) {
-	return s.change(ctx, request{Change: c, Rollback: rollback, From: s.o.Name})
+	if c.IfVersion == (replica.Version{}).String() { // as a base, the zero version is no condition
+		c.IfVersion = gossip.NoVersion
+	}
+	out, err := s.change(ctx, request{Change: c, Rollback: rollback, From: s.o.Name})
+	if err == nil || errors.Is(err, ErrNotReplicated) {
+		return out, err
+	}
+	return nil, withOutcome(err)
+}
+
+// withOutcome returns the error of a change with its outcome. Errors after which it may have been made have one already.
+func withOutcome(err error) *gossip.Error {
+	out := gossip.Error{Status: http.StatusServiceUnavailable, Text: err.Error()}
+	var refused *gossip.Error
+	if errors.As(err, &refused) {
+		out = *refused
+	}
+	out.Outcome = cmp.Or(out.Outcome, gossip.NotMade)
+	return &out
 }
 
 // Leader returns the name of the director that orders changes, which may be this one. If there is none and wait is set, it waits for the
@@ -80,97 +102,14 @@ func (s *Specification) change(ctx context.Context, q request) (*gossip.Changed,
 		}
 		return nil, ErrNotReplicated
 	}
-	forwarded := q.From != s.o.Name // another director may learn earlier than this one which director is active
-	var unknownOutcome error        // the error if a director may have made the change before it restarted
-	for end := time.Now().Add(settleTimeout); ; {
-		leader, epoch, err := s.Leader(ctx, !forwarded)
-		switch {
-		case err == nil && leader == s.o.Name:
-			out, err := s.order(ctx, epoch, q)
-			return out, orUnknownOutcome(err, unknownOutcome)
-		case forwarded:
-			return nil, errLeaderChanged
-		case err != nil:
-			return nil, err
-		}
-		before := s.rep.Log().Version()
-		out, err := s.forward(ctx, leader, q)
-		if errors.Is(err, cluster.ErrRestarted) && q.Change.IfVersion == "" && before != (replica.Version{}) {
-			// The change may have been made, and others after it. Therefore retry it only on top of the previous version.
-			q.Change.IfVersion, unknownOutcome, err = before.String(), err, errLeaderChanged
-		}
-		if !errors.Is(err, errLeaderChanged) || time.Now().After(end) {
-			return out, orUnknownOutcome(err, unknownOutcome)
-		}
-		select { // the change was not made as far as known; the next replies of the voters will show which director is active
-		case <-time.After(s.o.Lease / 4):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
+	if q.From == s.o.Name {
+		return s.submit(ctx, q)
 	}
-}
-
-// orUnknownOutcome returns err, unless it may result from a previous attempt (a conflict or errLeaderChanged). In that case it returns an
-// error stating that the change may have been made.
-func orUnknownOutcome(err, cause error) error {
-	var refused *gossip.Error
-	if cause != nil && errors.As(err, &refused) && (refused.Conflict() || err == errLeaderChanged) {
-		return gossip.Refuse(refused.Status, "the change may have been made, see drover history: %v", cause)
+	// Another director may learn earlier than this one which director is active.
+	if leader, epoch, err := s.leader(ctx); err == nil && leader == s.o.Name {
+		return s.order(ctx, epoch, q)
 	}
-	return err
-}
-
-// errLeaderChanged is the response to a forwarded change from a director that is not active and has changed nothing.
-var errLeaderChanged = &gossip.Error{Status: http.StatusServiceUnavailable, Text: "the active director has changed just now; try again"}
-
-// forward sends a change to another director.
-func (s *Specification) forward(ctx context.Context, to string, q request) (*gossip.Changed, error) {
-	b, err := json.Marshal(q)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := s.peers.node.Request(ctx, to, gossip.KindChange, b)
-	if errors.Is(err, cluster.ErrRestarted) {
-		return nil, fmt.Errorf("the active director may have made the change, see drover history: %w", err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the active director did not make the change: %w", err)
-	}
-	var out struct {
-		gossip.Changed
-		Refused string `json:"refused"`
-		Status  int    `json:"status"`
-	}
-	switch err := json.Unmarshal(answer, &out); {
-	case err != nil:
-		return nil, err
-	case out.Refused == errLeaderChanged.Text:
-		return nil, errLeaderChanged
-	case out.Refused != "":
-		return nil, &gossip.Error{Status: out.Status, Text: out.Refused}
-	}
-	return &out.Changed, nil
-}
-
-// serveForwarded processes a change that another director has forwarded. Errors keep their status codes.
-func (s *Specification) serveForwarded(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	if err := s.peers.admit(from); err != nil {
-		return nil, err
-	}
-	var q request
-	if err := json.Unmarshal(payload, &q); err != nil {
-		return nil, err
-	}
-	q.From = from
-	out, err := s.change(ctx, q)
-	var refused *gossip.Error
-	switch {
-	case errors.As(err, &refused):
-		return json.Marshal(map[string]any{"refused": refused.Text, "status": refused.Status})
-	case err != nil:
-		return nil, err
-	}
-	return json.Marshal(out)
+	return nil, errLeaderChanged
 }
 
 // draft is a parsed and validated change, ready to be ordered.
@@ -182,12 +121,21 @@ type draft struct {
 	full     *spec.File // with this director's own settings
 }
 
+// parseCondition returns the base of a change with a condition.
+func parseCondition(version string) (replica.Version, error) {
+	switch version {
+	case "":
+		return replica.Version{}, nil
+	case gossip.NoVersion, replica.Version{}.String():
+		return replica.Empty(), nil
+	}
+	return replica.ParseVersion(version)
+}
+
 // prepare parses and validates a request.
 func (s *Specification) prepare(q *request) (d draft, err error) {
-	if v := q.Change.IfVersion; v != "" {
-		if d.base, err = replica.ParseVersion(v); err != nil {
-			return d, gossip.Refuse(http.StatusBadRequest, "if-version: %v", err)
-		}
+	if d.base, err = parseCondition(q.Change.IfVersion); err != nil {
+		return d, gossip.Refuse(http.StatusBadRequest, "if-version: %v, or %s", err, gossip.NoVersion)
 	}
 	d.content = []byte(q.Change.Content)
 	if q.Rollback != "" {
@@ -197,6 +145,9 @@ func (s *Specification) prepare(q *request) (d draft, err error) {
 		old, err := s.rep.Log().Get(d.rollback)
 		if err != nil {
 			return d, gossip.Refuse(http.StatusNotFound, "%v", err)
+		}
+		if s.rep.Log().Outcome(old.Change) == replica.Discarded && !q.Change.Force {
+			return d, gossip.Refuse(http.StatusBadRequest, "version %v was discarded; --force applies it nevertheless", old.Change)
 		}
 		d.content = old.Content
 	}
@@ -214,6 +165,14 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 	d, err := s.prepare(&q)
 	if err != nil {
 		return nil, err
+	}
+	leave, err := s.awaitTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if err := s.rep.Log().CheckBase(d.base); err != nil {
+		return nil, gossip.Refuse(http.StatusConflict, "%v", err)
 	}
 	if !q.Change.Force {
 		if err := s.rejectUsedAddresses(ctx, &d); err != nil {
@@ -233,6 +192,9 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 	if err := s.recordFile(ctx, epoch, true); err != nil {
 		return nil, gossip.Refuse(http.StatusServiceUnavailable, "%v", err)
 	}
+	if s.edits != nil && d.base == replica.Empty() { // the file, which had no version, has just got the first one
+		d.base = replica.Version{Epoch: epoch, Index: 1}
+	}
 	if len(d.shared.Warnings) == 0 { // warnings name the version
 		s.mu.Lock()
 		s.lastParsed = parsedText{d.content, d.shared}
@@ -244,7 +206,7 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 		return nil, err
 	}
 	s.events.add(slog.LevelInfo, "spec", "%v, by %s", res, cmp.Or(meta.Who, "somebody"))
-	out.Version, out.Unchanged, out.Stored = s.Named(res.Version.String()), res.Unchanged, res.Stored
+	out.Version, out.Unchanged, out.Stored = res.Change.String(), res.Unchanged, res.Stored
 	if len(res.Missing) > 0 {
 		out.Missing = make(map[string]string)
 		for node, why := range res.Missing {
@@ -252,6 +214,18 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 		}
 	}
 	return out, nil
+}
+
+// awaitTurn waits until no other change is in progress, so that each is validated against its predecessor.
+func (s *Specification) awaitTurn(ctx context.Context) (leave func(), err error) {
+	select {
+	case s.turn <- struct{}{}:
+		return func() { <-s.turn }, nil
+	case <-time.After(replica.DefaultTimeout):
+		return nil, gossip.Refuse(http.StatusServiceUnavailable, "other changes are still in progress after %s", replica.DefaultTimeout)
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 }
 
 // withoutRouters returns the directors whose own files contain no routers although a VIP needs them, with reasons.
@@ -280,39 +254,34 @@ func (s *Specification) replicate(ctx context.Context, epoch uint64, d *draft, m
 	case errors.Is(err, replica.ErrConflict):
 		return res, gossip.Refuse(http.StatusConflict, "%v", err)
 	case errors.Is(err, replica.ErrNotAcknowledged):
-		v, ok := s.awaitOutcome(ctx, res.Version)
-		if !ok {
-			return res, gossip.Refuse(http.StatusServiceUnavailable, "%v (%v)", err, res)
-		}
-		res.Version = v
-		return res, nil
+		return res, s.awaitOutcome(ctx, res, err)
+	case errors.Is(err, replica.ErrLeftOver):
+		return res, gossip.UnknownOutcome(fmt.Errorf("director %q: %w", s.o.Name, err))
 	case errors.Is(err, replica.ErrStorage):
 		return res, gossip.Refuse(http.StatusServiceUnavailable, "director %q: %v", s.o.Name, err)
 	}
 	return res, err
 }
 
-// awaitOutcome waits for a change that was stored but not acknowledged because its director lost the role in the meantime. The next active
-// director acknowledges or discards it.
-func (s *Specification) awaitOutcome(ctx context.Context, v replica.Version) (replica.Version, bool) {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+// awaitOutcome waits for a change that was stored but not acknowledged, for example because its director lost the role in the meantime.
+// The next active director acknowledges or discards it. The result is nil if it is in force.
+func (s *Specification) awaitOutcome(ctx context.Context, res replica.Result, cause error) error {
+	ctx, cancel := context.WithTimeout(ctx, outcomeTimeout)
 	defer cancel()
+	v := res.Change
 	for {
-		s.mu.Lock()
-		changed := s.stored
-		s.mu.Unlock()
-		l := s.rep.Log()
-		e, err := l.Get(v)
-		if err != nil {
-			return v, false
-		}
-		if !l.Acked().Less(e.Version) {
-			return e.Version, true
+		changed := s.nextUpdate()
+		switch s.rep.Log().Outcome(v) {
+		case replica.Committed:
+			return nil
+		case replica.Discarded:
+			return gossip.Refuse(http.StatusServiceUnavailable, "the change was not made: another director took over without version %v", v)
+		case replica.Pending:
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return v, false
+			return gossip.UnknownOutcome(fmt.Errorf("%w (%v)", cause, res))
 		}
 	}
 }

@@ -41,6 +41,7 @@ type Specification struct {
 	lackingSince   time.Time       // likewise
 	close          func() error    // releases the stored specification for other processes; nil if there is none
 	edits          *fileEdits      // nil if the directors replicate the specification, or its file cannot be edited
+	turn           chan struct{}   // holds a token while a change is validated and replicated
 	recording      sync.Mutex      // held while the content of the file is recorded
 
 	mu         sync.Mutex // guards what follows
@@ -64,6 +65,7 @@ type parsedText struct {
 // newSpecification returns the specification in a director's file, or an empty one if the specification is replicated.
 func newSpecification(o *settings.Options, f *spec.File, path string, log *slog.Logger, events events, peers *peers) *Specification {
 	s := &Specification{o: o, path: path, log: log, events: events, peers: peers, own: f, inForce: f, stored: make(chan struct{}),
+		turn:       make(chan struct{}, 1),
 		emptyPools: func(*spec.Spec) map[string]string { return nil },
 		source:     gossip.Spec{Source: path, Hash: f.Spec.Hash()}}
 	if f.Replicated {
@@ -99,6 +101,13 @@ func (s *Specification) storageError() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.unstored
+}
+
+// nextUpdate returns a channel that is closed when the next change is stored, or known to be acknowledged.
+func (s *Specification) nextUpdate() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stored
 }
 
 // Replicated reports whether the directors replicate the specification.
@@ -230,9 +239,12 @@ func (s *Specification) parsed(text []byte, version string) (*spec.File, error) 
 }
 
 // serveDistribution returns the part of the specification in force that concerns distributors.
-func (s *Specification) serveDistribution(context.Context, string, []byte) ([]byte, error) {
+func (s *Specification) serveDistribution(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 	if !s.Replicated() {
 		return nil, errors.New("this director has VIPs and services in its own file, and nothing for distributors")
+	}
+	if err := s.Known(ctx); err != nil {
+		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -105,7 +105,7 @@ http:
   hosts: [lvs.example.com]
 
   # Metrics for each real server; turn them off on very large sites. Default true.
-  # server_metrics: true
+  server_metrics: true
 
   # Addresses with authentication. Default none. Files are read again when they change; relative paths start at the directory of
   # this file.

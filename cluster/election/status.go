@@ -25,6 +25,7 @@ type Status struct {
 	Strained string        // why this node requests leases, or waits, longer than configured; "" if it does not
 	Votes    []Vote        // candidates in LeaseMode: by voter, sorted by name
 	Lacks    Version       // newest acknowledged version, if voters reject this node because it lacks that version and no node is active
+	Acked    Version       // newest acknowledged version that this node knows
 	Waiting  string        // why this node is not active; "" if it is
 	Voters   VoterList     // voters in force; not in PriorityMode
 }
@@ -44,7 +45,7 @@ func (c *Core) Status(now time.Duration, group string) Status {
 	now = max(now, c.now)
 	g := c.group(group)
 	r := &c.candidacies[g]
-	s := Status{Group: group, Mode: c.cfg.Mode, Eligible: r.eligible, Epoch: r.epoch, Since: r.since}
+	s := Status{Group: group, Mode: c.cfg.Mode, Eligible: r.eligible, Epoch: r.epoch, Since: r.since, Acked: c.acked}
 	switch r.phase {
 	case active:
 		s.Role, s.Holder = Active, c.cfg.Self

@@ -35,7 +35,8 @@
 //
 // A change that is not acknowledged, because the active director failed, was deposed, or a live director could
 // not store it, may survive or disappear. It survives if the next active director has it, which then restates
-// it. Eventually the result is the same on all directors.
+// it. Eventually the result is the same on all directors. A discarded change stays in the history, so neither its presence nor
+// its age shows that it has survived: only [Log.Outcome] does.
 //
 // # Merging
 //

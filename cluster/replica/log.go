@@ -137,14 +137,19 @@ func (l Log) mayOrder(epoch uint64) error {
 	return nil
 }
 
-// CheckBase returns an error that wraps ErrConflict unless base is zero or the version in force.
+// CheckBase returns an error that wraps ErrConflict unless base is the version in force, [Empty] for an empty log, or zero.
 func (l Log) CheckBase(base Version) error {
 	if base.IsZero() {
 		return nil
 	}
 	head, ok := l.Head()
-	if !ok {
+	switch {
+	case !ok && base == Empty():
+		return nil
+	case !ok:
 		return fmt.Errorf("version %v is not in force: the specification is empty: %w", base, ErrConflict)
+	case base == Empty():
+		return fmt.Errorf("there is a specification already, version %v by %q: %w", head.Change, head.Who, ErrConflict)
 	}
 	if base != head.Version && base != head.Change {
 		return fmt.Errorf("version %v is not in force, %v is, by %q at %s (%s): %w", base, head.Change, head.Who,
@@ -286,20 +291,14 @@ func (l Log) oldest() Version {
 	return l.items[len(l.items)-1].ref.Change
 }
 
-// Abandoned returns the versions in the history on which no later change is based: a director ordered them
-// shortly before it lost its lease, and they were not acknowledged.
+// Abandoned returns the versions in the history on which the newest change is not based. Their director lost its lease before they were
+// acknowledged. [Log.Outcome] reports whether that is final.
 func (l Log) Abandoned() []Version {
 	var out []Version
-	for at := 0; at < len(l.items); {
-		parent := l.items[at].entry.Parent
-		next := slices.IndexFunc(l.items, func(it item) bool { return it.ref.Change == parent })
-		if next <= at {
-			break
-		}
-		for _, it := range l.items[at+1 : next] {
+	for _, it := range l.items {
+		if based, known := l.basedOn(it.ref.Change); known && !based {
 			out = append(out, it.ref.Version)
 		}
-		at = next
 	}
 	return out
 }

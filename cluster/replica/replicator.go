@@ -73,6 +73,7 @@ type Replicator struct {
 // Result describes where a change is stored.
 type Result struct {
 	Version   Version
+	Change    Version          // the version under which it was first ordered
 	Unchanged bool             // the content was already in force
 	Stored    []string         // directors that have it on disk, sorted
 	Missing   map[string]error // the other directors, with the reason
@@ -258,7 +259,7 @@ func (r *Replicator) order(ctx context.Context, prepare func(Log) (Log, Entry, b
 		return Result{}, err
 	}
 	res, err := r.distribute(ctx, e)
-	res.Unchanged = unchanged
+	res.Change, res.Unchanged = e.Change, unchanged
 	if err != nil {
 		return res, err
 	}

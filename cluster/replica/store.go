@@ -36,6 +36,9 @@ var (
 
 	// ErrStorage means that a change could not be stored. The previous one remains in force.
 	ErrStorage = errors.New("not stored")
+
+	// ErrLeftOver accompanies ErrStorage if the change may come into force after a restart.
+	ErrLeftOver = errors.New("its file cannot be removed")
 )
 
 // disk is a directory of small files.
@@ -319,9 +322,12 @@ func (s *Store) Update(change func(Log) (Log, error)) error {
 			for _, it := range fresh[:i+1] {
 				s.leftovers = append(s.leftovers, changeName(it.ref))
 			}
-			_ = s.removeLeftovers()
+			left := s.removeLeftovers() != nil
 			s.lastErr.Store(&err)
 			s.failedSize = len(b)
+			if left {
+				return fmt.Errorf("version %v is %w, and %w: %w", it.ref.Version, ErrStorage, ErrLeftOver, err)
+			}
 			return fmt.Errorf("version %v is %w: %w", it.ref.Version, ErrStorage, err)
 		}
 	}

@@ -17,6 +17,9 @@ type Version struct {
 	Index uint64 // increases by one with each change
 }
 
+// Empty returns the base of a change that applies only if there is no specification yet. As a base, the zero Version means any.
+func Empty() Version { return Version{Index: maxNumber + 1} }
+
 // Compare orders versions: first by epoch, then by index.
 func (v Version) Compare(o Version) int {
 	if c := cmp.Compare(v.Epoch, o.Epoch); c != 0 {

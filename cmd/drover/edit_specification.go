@@ -38,8 +38,8 @@ func change(ctx context.Context, c *cli.Context, d *api.Client, list ...edit.Cha
 			return err
 		case !doc.Replicated:
 			return fmt.Errorf("VIPs and services are defined in the director's own file: edit %s, which is reloaded when it changes", doc.Path)
-		case given != "" && given != doc.Version:
-			return &api.Error{Status: 409, Text: fmt.Sprintf("version %s is in force, not %s", orNone(doc.Version), given)}
+		case given != "" && given != doc.Condition():
+			return &api.Error{Status: 409, Text: fmt.Sprintf("version %s is in force, not %s", doc.Condition(), given)}
 		}
 		r, err := edit.Apply([]byte(doc.Content), list...)
 		var invalid *edit.InvalidError
@@ -53,7 +53,7 @@ func change(ctx context.Context, c *cli.Context, d *api.Client, list ...edit.Cha
 			return err
 		}
 		var out api.Changed
-		in := api.Change{Content: string(r.Text), Who: cmdline.User(), What: whatFor(c), IfVersion: doc.Version, DryRun: c.Bool("dry-run")}
+		in := api.Change{Content: string(r.Text), Who: cmdline.User(), What: whatFor(c), IfVersion: doc.Condition(), DryRun: c.Bool("dry-run")}
 		err = d.Do(ctx, "PUT", "/v1/spec", in, &out)
 		var refused *api.Error
 		if errors.As(err, &refused) && refused.Conflict() && given == "" && try < changeTries {
@@ -82,13 +82,6 @@ func change(ctx context.Context, c *cli.Context, d *api.Client, list ...edit.Cha
 func whatFor(c *cli.Context) string {
 	typed, _ := c.App.Metadata["typed"].(string)
 	return cmp.Or(c.String("message"), typed)
-}
-
-func orNone(version string) string {
-	if version == "" {
-		return "none"
-	}
-	return version
 }
 
 func printChanged(w io.Writer, out *api.Changed) error {

@@ -20,10 +20,11 @@ import (
 func historyCommand() *cli.Command {
 	return &cli.Command{
 		Name: "history", Usage: "list the changes of the specification, newest first",
-		UsageText:   "drover history [-o FORMAT] [--director ADDRESS] [VERSION]",
-		Description: "With VERSION, it prints that specification.",
-		Flags:       []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
-		Action:      cmdline.Action(0, 1, historyAction),
+		UsageText: "drover history [-o FORMAT] [--director ADDRESS] [VERSION]",
+		Description: "With VERSION, it prints that specification. A change without a mark is in force, unless a later one has replaced it. " +
+			"The cluster has continued without one that is marked as discarded. One that is not acknowledged yet can still end either way.",
+		Flags:  []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
+		Action: cmdline.Action(0, 1, historyAction),
 	}
 }
 
@@ -50,7 +51,10 @@ func historyAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	fmt.Fprintf(t, "VERSION\tWHEN\tWHO\tBY\tWHAT\n")
 	for _, e := range list {
 		what := e.What
-		if !e.Acked {
+		switch {
+		case e.Discarded:
+			what += " (discarded)"
+		case !e.Acked:
 			what += " (not acknowledged yet)"
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", e.Version, e.When.Format(time.DateTime), cmp.Or(e.Who, "-"), e.Node, cmp.Or(strings.TrimSpace(what), "-"))

@@ -42,7 +42,7 @@ func latestChange(ctx context.Context, d *api.Client, ifVersion string) (before,
 	if err := d.Do(ctx, "GET", "/v1/history", nil, &list); err != nil {
 		return "", "", err
 	}
-	if len(list) < 2 {
+	if list = api.Lineage(list); len(list) < 2 {
 		return "", "", errors.New("no earlier version to restore")
 	}
 	return list[1].Version, cmp.Or(ifVersion, list[0].Version), nil

@@ -2,8 +2,10 @@ package gossip
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 )
 
 // Handover requests a change of the active director.
@@ -22,7 +24,7 @@ type Change struct {
 	Content   string `json:"content"`
 	Who       string `json:"who,omitempty"`
 	What      string `json:"what,omitempty"`
-	IfVersion string `json:"if_version,omitempty"` // apply only if this is the version in force
+	IfVersion string `json:"if_version,omitempty"` // apply only if this is the version in force, or NoVersion
 	DryRun    bool   `json:"dry_run,omitempty"`
 	// Force permits VIPs that other hosts use.
 	Force bool `json:"force,omitempty"`
@@ -52,10 +54,56 @@ type Changed struct {
 	Outages []string `json:"outages,omitempty"`
 }
 
-// Error is returned by a director that did not execute a request.
+// NoVersion is the version of a specification that does not exist yet, as a condition of a change.
+const NoVersion = "none"
+
+// Outcome is the result of a change that has not come into force, as far as known.
+type Outcome string
+
+const (
+	NotMade Outcome = "not made"
+	Unknown Outcome = "unknown" // it may be in force, or come into force later
+)
+
+// Code identifies an error for programs.
+type Code string
+
+// LeaderChanged means that the director is not the active one, and has changed nothing.
+const LeaderChanged Code = "leader_changed"
+
+// Error is returned by a director that did not execute a request, or does not know whether it did.
 type Error struct {
-	Status int    `json:"-"` // HTTP status
-	Text   string `json:"error"`
+	Status  int     `json:"-"` // HTTP status
+	Text    string  `json:"error"`
+	Code    Code    `json:"code,omitempty"`
+	Outcome Outcome `json:"outcome,omitempty"` // of a change of the specification
+}
+
+// UnknownOutcome returns the error for a change that may have been made.
+func UnknownOutcome(cause error) *Error {
+	var known *Error
+	if errors.As(cause, &known) && known.Outcome == Unknown {
+		return known
+	}
+	return &Error{Status: http.StatusServiceUnavailable, Outcome: Unknown,
+		Text: fmt.Sprintf("it is unknown whether the change was made: %v; drover history shows the outcome", cause)}
+}
+
+// InferOutcome completes an error with which a director of a release without outcomes has responded to a change.
+func InferOutcome(e *Error) *Error {
+	if e.Outcome != "" {
+		return e
+	}
+	for _, phrase := range []string{"not acknowledged", "may have", "did not make the change"} {
+		if strings.Contains(e.Text, phrase) {
+			return UnknownOutcome(errors.New(e.Text))
+		}
+	}
+	e.Outcome = NotMade
+	if e.Text == "the active director has changed just now; try again" {
+		e.Code = LeaderChanged
+	}
+	return e
 }
 
 // Refuse returns an Error with an HTTP status.

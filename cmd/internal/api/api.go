@@ -115,6 +115,10 @@ type Entry struct {
 	Hash    string    `json:"hash"`
 	Acked   bool      `json:"acknowledged"`
 	Content string    `json:"content,omitempty"`
+	// Parent is the version on which the change is based; "" for the first one.
+	Parent string `json:"parent,omitempty"`
+	// Discarded means that the cluster has continued without the change. If neither it nor Acked is set, the outcome is still open.
+	Discarded bool `json:"discarded,omitempty"`
 }
 
 // Event is a [notify.Event] as directors store it, with other JSON names than in notifications.

@@ -9,14 +9,17 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/netip"
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/gossip"
 )
 
 // MaxBody limits the size of a request and a response, in bytes.
@@ -98,7 +101,8 @@ func (c *Client) Services(ctx context.Context) (*Services, error) {
 
 // History returns the versions of the specification, newest first, without their content.
 func (c *Client) History(ctx context.Context) (out []Entry, err error) {
-	return out, c.Do(ctx, "GET", "/v1/history", nil, &out)
+	err = c.Do(ctx, "GET", "/v1/history", nil, &out)
+	return out, err
 }
 
 // Version returns a version of the specification with its content.
@@ -108,8 +112,26 @@ func (c *Client) Version(ctx context.Context, version string) (*Entry, error) {
 }
 
 // Do sends in as JSON unless it is nil, and decodes the response into out unless that is nil. ctx limits the wait. An error
-// is an [*Error] if the director rejected the request, and an [*ErrNoDirector] if none responded.
+// is an [*Error] if the director rejected the request, and an [*ErrNoDirector] if none responded. If in is a [Change] that a director may
+// have received, the error is always an [*Error] with its outcome.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
+	if !isChange(in) {
+		return c.do(ctx, method, path, in, out)
+	}
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	err := c.do(httptrace.WithClientTrace(ctx, trace), method, path, in, out)
+	var refused *Error
+	switch {
+	case err == nil || !connected.Load():
+		return err
+	case errors.As(err, &refused):
+		return gossip.InferOutcome(refused)
+	}
+	return gossip.UnknownOutcome(err)
+}
+
+func (c *Client) do(ctx context.Context, method, path string, in, out any) error {
 	var body io.Reader
 	if in != nil {
 		b, err := json.Marshal(in)

@@ -21,6 +21,7 @@ import (
 const (
 	ExitNoDirector = 3
 	ExitConflict   = 4
+	ExitUnknown    = 5 // a change may have been made
 )
 
 // ClusterTimeout limits a request to a director.
@@ -48,6 +49,9 @@ func Action(least, most int, f func(context.Context, *cli.Context, *api.Client) 
 
 // WithDirector runs f with a client for the director on the command line.
 func WithDirector(c *cli.Context, f func(context.Context, *cli.Context, *api.Client) error) error {
+	if c.IsSet("if-version") && strings.TrimSpace(c.String("if-version")) == "" {
+		return UsageErrorf(c, "--if-version is empty: write a version, or %s if there is no specification yet", api.NoVersion)
+	}
 	d, err := api.NewClient(c.String("director"))
 	if err != nil {
 		return cli.Exit(err, 2)
@@ -62,6 +66,8 @@ func ExitError(err error) error {
 	var none *api.ErrNoDirector
 	var refused *api.Error
 	switch {
+	case errors.As(err, &refused) && refused.Outcome == api.Unknown:
+		return cli.Exit(err, ExitUnknown)
 	case errors.As(err, &none):
 		return cli.Exit(fmt.Sprintf("%v (%s)", err, adviceFor(none)), ExitNoDirector)
 	case errors.As(err, &refused) && refused.Conflict():

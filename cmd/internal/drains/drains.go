@@ -164,6 +164,7 @@ func Formerly(ctx context.Context, d Director, doc *api.Document, server edit.Se
 	if err != nil {
 		return nil, err
 	}
+	list = api.Lineage(list)
 	for _, e := range list[:min(len(list), maxVersions)] {
 		if len(open) == 0 {
 			break

@@ -284,9 +284,12 @@ func (s *Server) Change(ctx context.Context, ch api.Change, version string) (*ap
 }
 
 // History lists the versions of the specification, the newest first, without their content.
-func (s *Server) History(context.Context) ([]api.Entry, error) {
+func (s *Server) History(ctx context.Context) ([]api.Entry, error) {
 	if !s.director.Specification.Editable() {
 		return nil, NotReplicatedError(s.path)
+	}
+	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
+		return nil, err
 	}
 	l := s.director.Specification.Log()
 	out := []api.Entry{}
@@ -297,9 +300,12 @@ func (s *Server) History(context.Context) ([]api.Entry, error) {
 }
 
 // Version returns a version of the specification with its content.
-func (s *Server) Version(_ context.Context, version string) (*api.Entry, error) {
+func (s *Server) Version(ctx context.Context, version string) (*api.Entry, error) {
 	if !s.director.Specification.Editable() {
 		return nil, NotReplicatedError(s.path)
+	}
+	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
+		return nil, err
 	}
 	v, err := replica.ParseVersion(version)
 	if err != nil {
@@ -315,7 +321,12 @@ func (s *Server) Version(_ context.Context, version string) (*api.Entry, error) 
 }
 
 func entryOf(e replica.Entry, l replica.Log, content bool) api.Entry {
-	out := api.Entry{Version: e.Change.String(), When: e.Time(), Who: e.Who, What: e.What, Node: e.Node, Acked: !l.Acked().Less(e.Version)}
+	out := api.Entry{Version: e.Change.String(), When: e.Time(), Who: e.Who, What: e.What, Node: e.Node}
+	outcome := l.Outcome(e.Change)
+	out.Acked, out.Discarded = outcome == replica.Committed, outcome == replica.Discarded
+	if !e.Parent.IsZero() {
+		out.Parent = e.Parent.String()
+	}
 	if content {
 		out.Content = string(e.Content)
 	}

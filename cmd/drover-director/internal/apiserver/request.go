@@ -45,8 +45,20 @@ func decodeChange(r *http.Request) (ch api.Change, err error) {
 		io.Reader
 		io.Closer
 	}{&textLimiter{from: r.Body, left: api.MaxSpec + maxMetadata}, r.Body}
-	if err = decodeBody(r, &ch); err == nil && len(ch.Content) > api.MaxSpec {
+	var body struct {
+		api.Change
+		IfVersion *string `json:"if_version"`
+	}
+	err = decodeBody(r, &body)
+	ch = body.Change
+	switch {
+	case err != nil:
+	case len(ch.Content) > api.MaxSpec:
 		err = errLongSpec
+	case body.IfVersion != nil && *body.IfVersion == "":
+		err = gossip.Refuse(http.StatusBadRequest, "if_version is empty: write a version, %q if there is none yet, or omit it", api.NoVersion)
+	case body.IfVersion != nil:
+		ch.IfVersion = *body.IfVersion
 	}
 	ch.Who = app.Caller(r.Context(), ch.Who)
 	return ch, err

@@ -143,7 +143,10 @@ func (s *Server) routeSpecification(mux *http.ServeMux) {
 		}
 		return s.Change(ctx, ch, r.PathValue("version"))
 	})
-	mux.HandleFunc("GET /v1/spec", withoutBody(func(context.Context) (*api.Document, error) { return s.Document(), nil }))
+	mux.HandleFunc("GET /v1/spec", withoutBody(func(ctx context.Context) (*api.Document, error) {
+		err := s.director.Specification.AwaitKnown(ctx)
+		return s.Document(), err
+	}))
 	mux.HandleFunc("PUT /v1/spec", change)
 	mux.HandleFunc("GET /v1/history", withoutBody(s.History))
 	mux.HandleFunc("GET /v1/history/{version}", respond(func(ctx context.Context, r *http.Request) (any, error) { return s.Version(ctx, r.PathValue("version")) }))
@@ -256,11 +259,12 @@ func respond(f func(context.Context, *http.Request) (any, error)) http.HandlerFu
 			app.WriteJSON(w, http.StatusOK, out)
 			return
 		}
-		status := http.StatusInternalServerError
+		body := api.Error{Status: http.StatusInternalServerError}
 		var refused *api.Error
 		if errors.As(err, &refused) && refused.Status/100 >= 4 && refused.Status/100 <= 5 {
-			status = refused.Status
+			body = *refused
 		}
-		app.WriteJSON(w, status, api.Error{Text: err.Error()})
+		body.Text = err.Error()
+		app.WriteJSON(w, body.Status, body)
 	}
 }

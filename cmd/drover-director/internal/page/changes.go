@@ -119,7 +119,7 @@ func (p *changer) drain(ctx context.Context, who string, w *changeRequest) (*cha
 	if err != nil {
 		return nil, gossip.Refuse(http.StatusUnprocessableEntity, "%v", err)
 	}
-	ch := api.Change{Content: string(r.Text), Who: who, What: strings.TrimSpace(w.Op + " " + w.Server + " " + w.Service), IfVersion: cmp.Or(w.IfVersion, doc.Version), DryRun: w.DryRun}
+	ch := api.Change{Content: string(r.Text), Who: who, What: strings.TrimSpace(w.Op + " " + w.Server + " " + w.Service), IfVersion: cmp.Or(w.IfVersion, doc.Condition()), DryRun: w.DryRun}
 	done, err := p.director.Change(ctx, ch, "")
 	if err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (p *changer) drain(ctx context.Context, who string, w *changeRequest) (*cha
 	if !w.DryRun {
 		return resultOf(done), nil
 	}
-	out := &changeResult{Title: fmt.Sprintf("Drain %s?", w.Server), Button: "Drain " + w.Server, Effects: drainEffects(list, w), Version: doc.Version, Plan: planText(done)}
+	out := &changeResult{Title: fmt.Sprintf("Drain %s?", w.Server), Button: "Drain " + w.Server, Effects: drainEffects(list, w), Version: doc.Condition(), Plan: planText(done)}
 	if w.Op == "undrain" {
 		out.Title, out.Button = fmt.Sprintf("End the drain of %s?", w.Server), "End the drain"
 	}
@@ -215,6 +215,7 @@ func (p *changer) rollback(ctx context.Context, who string, w *changeRequest) (*
 	if err != nil {
 		return nil, err
 	}
+	history = api.Lineage(history)
 	at := slices.IndexFunc(history, func(e api.Entry) bool { return e.Version == w.Version })
 	if at <= 0 {
 		return nil, gossip.Refuse(http.StatusNotFound, "%q is not an earlier version", w.Version)

@@ -1,0 +1,42 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// NoVersion is the condition of a change that applies only if there is no specification yet.
+const NoVersion = gossip.NoVersion
+
+// Unknown is the outcome of a change that may have been made.
+const Unknown = gossip.Unknown
+
+// Condition returns the IfVersion of a change that is based on this document. It is never empty, which would mean no condition.
+func (d *Document) Condition() string { return cmp.Or(d.Version, NoVersion) }
+
+// Lineage returns the newest version of a history and those on which it is based, newest first. It ends where one of them is missing.
+func Lineage(history []Entry) []Entry {
+	if !slices.ContainsFunc(history, func(e Entry) bool { return e.Parent != "" }) {
+		return history // of a release that does not report parents
+	}
+	out := []Entry{history[0]}
+	for _, e := range history[1:] {
+		if e.Version == out[len(out)-1].Parent {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// isChange reports whether the body of a request changes the specification.
+func isChange(body any) bool {
+	switch c := body.(type) {
+	case Change:
+		return !c.DryRun
+	case *Change:
+		return !c.DryRun
+	}
+	return false
+}
