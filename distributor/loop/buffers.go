@@ -1,40 +1,41 @@
 package loop
 
-// Sizes of buffers: powers of four from 4 KiB to 1 MiB. Larger buffers are allocated and released normally.
+import "math/bits"
+
+// Sizes of buffers: powers of two from 4 KiB on. Those above 1 MiB are not reused.
 const (
 	smallest = 4 << 10
-	classes  = 5
-	keepFree = 16 << 20 // maximum number of bytes of unused buffers per size
+	classes  = 9
+	keepFree = 16 << 20 // maximum number of bytes in unused buffers
 )
 
 // buffers lends memory to connections with pending data. It must only be used by one loop.
 type buffers struct {
-	free [classes][][]byte
-	lent int // bytes
+	free   [classes][][]byte
+	unused int // bytes in free
+	lent   int // bytes
 }
 
-func classOf(size int) int {
-	c := 0
-	for s := smallest; s < size; s <<= 2 {
-		c++
-	}
-	return c
-}
+func classOf(size int) int { return bits.Len(uint(max(size, 1)-1) / smallest) }
 
 // get returns an empty buffer with a capacity of at least size bytes.
 func (p *buffers) get(size int) []byte {
 	c := classOf(size)
-	if c >= classes {
-		p.lent += size
+	size = smallest << c
+	p.lent += size
+	if c >= classes || len(p.free[c]) == 0 {
 		return make([]byte, 0, size)
 	}
-	p.lent += smallest << (2 * c)
-	if n := len(p.free[c]); n > 0 {
-		b := p.free[c][n-1]
-		p.free[c] = p.free[c][:n-1]
-		return b[:0]
-	}
-	return make([]byte, 0, smallest<<(2*c))
+	p.unused -= size
+	return p.take(c)
+}
+
+func (p *buffers) take(class int) []byte {
+	list := p.free[class]
+	b := list[len(list)-1]
+	list[len(list)-1] = nil
+	p.free[class] = list[:len(list)-1]
+	return b
 }
 
 // put takes back a buffer from get; b may be nil.
@@ -44,8 +45,18 @@ func (p *buffers) put(b []byte) {
 	}
 	p.lent -= cap(b)
 	c := classOf(cap(b))
-	if c < classes && cap(b) == smallest<<(2*c) && len(p.free[c])<<(2*c) < keepFree/smallest {
-		p.free[c] = append(p.free[c], b[:0])
+	if c >= classes || cap(b) != smallest<<c {
+		return
+	}
+	p.free[c] = append(p.free[c], b[:0])
+	p.unused += cap(b)
+	// Make room in the other classes first, so that the remains of a burst do not displace the size that is needed now.
+	for other := (c + 1) % classes; p.unused > keepFree; {
+		if len(p.free[other]) == 0 {
+			other = (other + 1) % classes
+			continue
+		}
+		p.unused -= cap(p.take(other))
 	}
 }
 
@@ -64,6 +75,9 @@ const crowded = 64 << 20
 
 // Crowded reports whether so much data is pending in total that each connection may buffer only a little.
 func (l *Loop) Crowded() bool { return l.pool.lent >= crowded }
+
+// Buffered returns the size in bytes of all buffers that are in use.
+func (l *Loop) Buffered() int { return l.pool.lent }
 
 // Hold appends b to the buffered data of a connection. The loop lends the memory until Free.
 func (l *Loop) Hold(held, b []byte) []byte { return l.pool.add(held, b) }

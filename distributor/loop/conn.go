@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-type state uint16
+type state uint32
 
 const (
 	readable   state = 1 << iota // the socket may have data, or the end of the stream
@@ -27,8 +27,9 @@ const (
 	lingering                    // after out, shut down the sending side and wait for the peer to close
 	breaking                     // reset the connection after the peer has received out
 	closed
-	queued // in Loop.readable
+	queued // its next read or handshake step is deferred
 	dirty  // in Loop.dirty
+	dialed // this side has initiated the connection
 )
 
 // Conn is a connection of a loop, over TCP or a Unix socket. Users embed it in their own type, and pass it to [Loop.Adopt] or [Loop.Dial] once.
@@ -50,6 +51,8 @@ type Conn struct {
 	maxChecks uint8    // see [Conn.GiveUp]; 0: closeChecks
 	pending   int      // unacknowledged bytes at the last check
 	secure    *security
+	throttle  Throttle // may be nil
+	lastSent  int64    // when the kernel last accepted data, as Loop.now
 
 	transport Transport // only for streams, whose slot is in fd
 	below     *Conn     // only for streams
@@ -84,7 +87,8 @@ func (l *Loop) Dial(c *Conn, to netip.AddrPort, h Handler) error {
 	if err := l.Adopt(c, fd, h); err != nil {
 		return err
 	}
-	c.flags |= connecting
+	c.flags |= connecting | dialed
+	l.dialed++
 	return nil
 }
 
@@ -98,7 +102,12 @@ func (l *Loop) DialSocket(c *Conn, path string, h Handler) error {
 		unix.Close(fd)
 		return fmt.Errorf("failed to connect to %s: %w", path, err)
 	}
-	return l.Adopt(c, fd, h)
+	if err := l.Adopt(c, fd, h); err != nil {
+		return err
+	}
+	c.flags |= dialed
+	l.dialed++
+	return nil
 }
 
 func sockaddr(a netip.AddrPort) (family int, sa unix.Sockaddr) {
@@ -148,6 +157,9 @@ func (c *Conn) write(b []byte) {
 	c.out = c.loop.pool.add(c.out, b)
 	if c.flags&blocked == 0 {
 		c.mark()
+		if len(c.out)-c.sent >= highWater {
+			c.send(nil)
+		}
 	}
 }
 
@@ -165,7 +177,7 @@ func (c *Conn) written() {
 	if c.flags&blocked != 0 {
 		return
 	}
-	if len(c.out)-c.sent < direct || c.flags&(connecting|retained) != 0 {
+	if len(c.out)-c.sent < direct || c.flags&retained != 0 {
 		c.mark()
 		return
 	}
@@ -223,6 +235,7 @@ func (c *Conn) took(n int, errno unix.Errno, more int) int {
 		}
 	}
 	c.taken += uint32(n)
+	c.lastSent = c.loop.now
 	c.loop.Copied(n)
 	if n < pending+more {
 		c.flags |= blocked
@@ -255,6 +268,7 @@ func (c *Conn) sendable() bool {
 
 // flush sends the pending data, and then performs a requested shutdown or close.
 func (c *Conn) flush() {
+	c.seal()
 	if c.sendable() {
 		c.send(nil)
 	}
@@ -322,23 +336,25 @@ func (c *Conn) writable(failed bool) {
 	}
 }
 
+// read passes received data to the handler, as far as the budget of the turn allows.
 func (c *Conn) read() {
-	for got := 0; c.flags&(readable|paused|closed|ended) == readable; {
+	l := c.loop
+	for got := 0; c.flags&(readable|paused|closed|ended|queued) == readable; {
 		if c.passes != nil {
 			c.passes.move()
 			return
 		}
-		if got >= perTurn {
+		if got >= usualRead || got > 0 && l.spent >= turnBytes {
 			c.later()
 			return
 		}
-		if n := c.receive(c.loop.readSize()); n > 0 {
+		size := c.allowance(l.readSize())
+		if size == 0 {
+			return
+		}
+		if n := c.receive(size); n > 0 {
 			got += n
-			if c.secure != nil {
-				c.secure.feed(c.loop.buf[:n])
-			} else {
-				c.handler.Data(c.loop.buf[:n])
-			}
+			c.Feed(l.buf[:n])
 		}
 	}
 }
@@ -353,13 +369,6 @@ func (l *Loop) readSize() int {
 		return 16 << 10
 	}
 	return 4 << 10
-}
-
-func (c *Conn) later() {
-	if c.flags&queued == 0 {
-		c.flags |= queued
-		c.loop.readable = append(c.loop.readable, c)
-	}
 }
 
 func (c *Conn) lose(err error) {
@@ -408,11 +417,22 @@ func (c *Conn) shut() {
 	l := c.loop
 	l.conns[c.fd], l.expire[c.fd] = nil, 0
 	l.open--
+	if c.flags&dialed != 0 {
+		l.dialed--
+	}
 	unix.Close(int(c.fd))
 }
 
 // Blocked reports whether the socket's send buffer is full. [Handler.Drained] is called when it has space again.
-func (c *Conn) Blocked() bool { return c.flags&blocked != 0 }
+func (c *Conn) Blocked() bool {
+	return c.flags&blocked != 0 || c.secure != nil && len(c.secure.early) >= direct
+}
+
+// Pending returns the number of written bytes that the kernel has not accepted yet.
+func (c *Conn) Pending() int { return len(c.out) - c.sent }
+
+// LastSent returns when the kernel last accepted data, comparable to [Loop.Now].
+func (c *Conn) LastSent() time.Duration { return time.Duration(c.lastSent) * time.Millisecond }
 
 // Sent returns the number of bytes that the kernel has accepted, modulo 2^32. It shows whether a slow peer reads at all.
 func (c *Conn) Sent() uint32 { return c.taken }
@@ -565,6 +585,7 @@ func (c *Conn) Close() {
 		c.passed.end()
 	}
 	c.flags = c.flags&^finish | closing
+	c.throttle = nil
 	c.handler = (*remains)(c)
 	c.Expire(closeInterval)
 	c.mark()

@@ -71,7 +71,7 @@ func (l *Loop) useRing() {
 
 // gather schedules a connection to be read together with others.
 func (l *Loop) gather(c *Conn) {
-	if l.ring == nil || c.passes != nil || c.flags&(readable|paused|ended) != readable {
+	if l.ring == nil || c.passes != nil || c.flags&(readable|paused|ended|queued) != readable {
 		c.read()
 		return
 	}
@@ -92,15 +92,16 @@ func (l *Loop) receiveAll() {
 			case c.passes != nil:
 				c.later()
 			default:
-				i := len(l.turn)
-				l.ring.add(opRecv, c.fd, l.slots[i*slot:(i+1)*slot], i)
-				l.turn = append(l.turn, c)
+				if i, size := len(l.turn), c.allowance(slot); size > 0 {
+					l.ring.add(opRecv, c.fd, l.slots[i*slot:][:size], i)
+					l.turn, l.requested[i] = append(l.turn, c), size
+				}
 			}
 		}
 		l.run(l.gotOne)
 	}
 	for _, c := range l.ready {
-		c.read()
+		c.readGuarded()
 	}
 	l.ready, l.turn = l.memory[:0], nil
 }
@@ -118,9 +119,13 @@ func (l *Loop) got(i int, res int32) {
 	if c.flags&closed != 0 { // closed by the handler of another connection
 		return
 	}
+	defer c.Rescue()
 	n, errno := result(res)
-	if n = c.received(n, errno, slot); n > 0 {
+	if n = c.received(n, errno, l.requested[i]); n > 0 {
 		c.Feed(l.slots[i*slot:][:n])
+	}
+	if c.flags&readable != 0 && l.spent >= turnBytes {
+		c.later()
 	}
 	c.read() // there may be more data
 }
@@ -151,6 +156,7 @@ func (c *Conn) deliver(b []byte) {
 func (l *Loop) sendAll(dirty []*Conn) {
 	l.turn = dirty
 	for i, c := range dirty {
+		c.seal()
 		if !c.sendable() {
 			continue
 		}

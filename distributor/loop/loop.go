@@ -1,6 +1,6 @@
-// Package loop runs connections on event loops, with one goroutine each and direct system calls. In each iteration, a loop reads all
-// received data, sends all pending data, yields the CPU to the peers, and waits for events. A connection uses memory for buffers only while
-// it has pending data.
+// Package loop runs connections on event loops, with one goroutine each and direct system calls. In each turn, a loop waits for events,
+// reads the received data, sends the pending data, and continues a part of the deferred work. A connection uses memory for buffers only
+// while it has pending data.
 package loop
 
 import (
@@ -39,7 +39,7 @@ const (
 	bufferSize = 512 << 10
 	usualRead  = 256 << 10
 	direct     = 16 << 10 // writes of at least this size are sent immediately instead of being collected
-	perTurn    = 4 << 20  // bytes that one connection may read per iteration of the loop
+	highWater  = 64 << 10 // collected data is sent when it reaches this size, so that Blocked shows a peer that does not read
 	maxEvents  = 512
 	tick       = 100 // resolution of timeouts in ms
 	// The last file descriptors are reserved for connections to servers: without them, client connections are useless.
@@ -51,6 +51,8 @@ type Loop struct {
 	ID int
 	// Copied and Spliced are called with the number of bytes that were sent. Set them before Run.
 	Copied, Spliced func(n int)
+	// TurnEnded is called at the end of each turn, and Panicked after a handler has panicked: see [Conn.Rescue]. Set them before Run.
+	TurnEnded, Panicked func()
 
 	uring bool
 	log   *slog.Logger
@@ -62,24 +64,25 @@ type Loop struct {
 	next     int64   // no timeout expires before this time
 	looked   int64   // last check of the timeouts
 	now      int64
-	yields   int64 // the time from which the loop yields after each iteration
 	serial   uint32
 	open     int
+	dialed   int // open connections that this side has initiated
 	maxFiles int
 
 	listeners map[int32]*Listener
 	starvation
-	readable []*Conn
-	spare    []*Conn // unused memory for readable
-	dirty    []*Conn
-	pipes    []*pipe
+	budget
+	timers timers
+	dirty  []*Conn
+	pipes  []*pipe
 
 	// Only with io_uring:
 	ring           *ring
 	slots          []byte
-	ready          []*Conn // connections to read from together
-	memory         []*Conn // memory for ready
-	turn           []*Conn // connections of the current batch
+	ready          []*Conn       // connections to read from together
+	memory         []*Conn       // memory for ready
+	turn           []*Conn       // connections of the current batch
+	requested      [ringSize]int // bytes to read, by index in turn
 	gotOne, putOne func(int, int32)
 
 	events  []unix.EpollEvent
@@ -95,6 +98,8 @@ type Loop struct {
 	ended atomic.Bool
 
 	finishing bool
+
+	panicLogged int64 // when a panic was last logged
 
 	streams    streams
 	flushers   []Flusher
@@ -126,6 +131,8 @@ func New(id int, uring bool, log *slog.Logger) (*Loop, error) {
 		plain:     make([]byte, plainSize+maxRecord),
 		Copied:    func(int) {},
 		Spliced:   func(int) {},
+		TurnEnded: func() {},
+		Panicked:  func() {},
 	}
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -201,20 +208,22 @@ func (l *Loop) Run() error {
 		if err != nil {
 			return fmt.Errorf("failed to wait for events: %w", err)
 		}
-		l.now = int64(time.Since(started)/time.Millisecond) + 1
+		began := time.Since(started)
+		l.now, l.spent = int64(began/time.Millisecond)+1, 0
 		for i := range max(n, 0) {
 			l.event(&l.events[i])
 		}
 		l.receiveAll()
-		l.readMore()
 		l.flush()
+		if l.hasDeferred() {
+			l.runDeferred(began)
+			l.flush()
+		}
 		if l.now >= l.next && l.now-l.looked >= tick {
 			l.expireAll()
 			l.flush()
 		}
-		if n > 0 && l.now >= l.yields {
-			l.yield()
-		}
+		l.call(l.TurnEnded)
 	}
 	return nil
 }
@@ -245,20 +254,6 @@ func (l *Loop) wait(ms int) (int, error) {
 		return 0, nil
 	}
 	return known, err
-}
-
-// slowYield is longer than the time slices of a client and a server on the same CPU.
-const slowYield = 10 * time.Millisecond
-
-// yield lets other processes run. Clients and servers on the same CPUs can respond in the meantime, so that the next wait returns the
-// events of all of them, which saves a third of the CPU time. If the machine is busy with other work, yielding takes too long, and the loop stops
-// doing it for a second.
-func (l *Loop) yield() {
-	before := time.Now()
-	unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0)
-	if time.Since(before) > slowYield {
-		l.yields = l.now + 1000
-	}
 }
 
 func (l *Loop) shutdown() {
@@ -292,7 +287,7 @@ func (l *Loop) shutdown() {
 
 func (l *Loop) timeout() int {
 	switch {
-	case len(l.readable) > 0 || len(l.dirty) > 0:
+	case l.hasDeferred() || len(l.dirty) > 0 || len(l.flushers) > 0:
 		return 0
 	case l.next == never:
 		return -1
@@ -305,6 +300,7 @@ func (l *Loop) event(ev *unix.EpollEvent) {
 		if int(ev.Fd) == l.wake {
 			l.runTasks()
 		} else if ln := l.listeners[ev.Fd]; ln != nil {
+			defer l.rescue()
 			l.accept(ln)
 		}
 		return
@@ -313,6 +309,7 @@ func (l *Loop) event(ev *unix.EpollEvent) {
 	if c == nil || c.serial != uint32(ev.Pad) {
 		return // closed by an earlier event
 	}
+	defer c.Rescue()
 	if ev.Events&unix.EPOLLOUT != 0 && c.flags&(blocked|connecting) != 0 {
 		c.writable(ev.Events&unix.EPOLLERR != 0)
 	}
@@ -337,20 +334,8 @@ func (l *Loop) runTasks() {
 	l.tasks = nil
 	l.mu.Unlock()
 	for _, f := range tasks {
-		f()
+		l.call(f)
 	}
-}
-
-// readMore continues to read from connections that have exceeded their share of the last iteration.
-func (l *Loop) readMore() {
-	turn := l.readable
-	l.readable, l.spare = l.spare[:0], nil // connections that are added now must wait for the next iteration
-	for _, c := range turn {
-		c.flags &^= queued
-		c.read()
-	}
-	clear(turn)
-	l.spare = turn
 }
 
 // flush sends all pending data, and performs the requested closes.
@@ -365,8 +350,7 @@ func (l *Loop) flush() {
 			l.sendAll(now)
 		}
 		for _, c := range now {
-			c.flags &^= dirty
-			c.flush()
+			c.flushDirty()
 		}
 		from += len(now)
 	}
@@ -374,9 +358,16 @@ func (l *Loop) flush() {
 	l.dirty = l.dirty[:0]
 }
 
+func (c *Conn) flushDirty() {
+	defer c.Rescue()
+	c.seal()
+	c.flags &^= dirty
+	c.flush()
+}
+
 func (l *Loop) runFlushers() {
 	for i := 0; i < len(l.flushers); i++ {
-		l.flushers[i].Flush()
+		l.call(l.flushers[i].Flush)
 	}
 	clear(l.flushers)
 	l.flushers = l.flushers[:0]
@@ -388,6 +379,7 @@ func (l *Loop) expireAll() {
 	l.looked, l.next = l.now, never
 	l.expireIn(&l.expire, &l.conns)
 	l.expireIn(&l.streams.expire, &l.streams.conns)
+	l.expireTimers()
 }
 
 // expireIn handles the expired timeouts in a list. Handlers may modify the lists.
@@ -399,10 +391,18 @@ func (l *Loop) expireIn(expire *[]int64, conns *[]*Conn) {
 			l.next = min(l.next, at)
 		default:
 			(*expire)[i] = 0
-			(*conns)[i].handler.Expired()
+			(*conns)[i].expired()
 			if at := (*expire)[i]; at != 0 {
 				l.next = min(l.next, at)
 			}
 		}
 	}
 }
+
+func (c *Conn) expired() {
+	defer c.Rescue()
+	c.handler.Expired()
+}
+
+// Connections returns the number of open connections that peers have initiated, and of those that this side has initiated.
+func (l *Loop) Connections() (accepted, dialed int) { return l.open - l.dialed, l.dialed }

@@ -22,10 +22,11 @@ const (
 	// Endless makes Pass forward all data until the end.
 	Endless = 1 << 62
 
-	spliceFrom = 128 << 10 // minimum size of an announced transfer that is spliced
-	fullReads  = 2         // number of full reads after which the rest is spliced
-	pipeSize   = 1 << 20
-	keepPipes  = 32
+	spliceFrom   = 128 << 10 // minimum size of an announced transfer that is spliced
+	fullReads    = 2         // number of full reads after which the rest is spliced
+	pipeSize     = 1 << 20
+	keepPipes    = 32
+	spliceSaving = 4 // a spliced byte costs about this many times less CPU time than a copied one
 )
 
 type pipe struct{ read, write int }
@@ -95,14 +96,15 @@ func (p *passage) move() {
 			}
 			from.handler.Passed()
 			return
-		case from.flags&(readable|paused|closed|ended) != readable:
+		case from.flags&(readable|paused|closed|ended|queued) != readable:
 			p.rest()
 			return
-		case moved >= perTurn:
+		case moved >= pipeSize || from.loop.overBudget(from) && (moved > 0 || p.splices):
 			from.later()
 			return
 		case p.splices:
 			p.fromPeer()
+			from.loop.spent += p.held / spliceSaving
 		default:
 			moved += p.copy()
 		}
@@ -123,6 +125,9 @@ func (p *passage) copy() int {
 	size := l.readSize()
 	if size == usualRead && p.to.secure != nil {
 		size = bufferSize // TLS data cannot be spliced
+	}
+	if l.overBudget(p.from) {
+		size = min(size, slot)
 	}
 	if p.from.secure == nil {
 		size = int(min(int64(size), p.left))
@@ -195,6 +200,7 @@ func (p *passage) toPeer() int {
 	default:
 		p.held -= n
 		to.taken += uint32(n)
+		to.lastSent = to.loop.now
 		to.loop.Spliced(n)
 	}
 	return n
@@ -244,6 +250,7 @@ func (c *Conn) received(n int, errno unix.Errno, size int) int {
 	case n == 0:
 		c.over()
 	default:
+		c.loop.spent += n
 		if n < size && c.flags&ending == 0 {
 			c.flags &^= readable // further data causes another event
 		}
@@ -259,7 +266,7 @@ func (c *Conn) over() {
 		return
 	}
 	if s := c.secure; s != nil && s.client && !s.notified {
-		c.lose(errTruncated)
+		c.lose(ErrTruncated)
 		return
 	}
 	c.flags |= ended

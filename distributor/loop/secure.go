@@ -23,6 +23,9 @@ type security struct {
 	silent  bool  // send no close_notify: the response is truncated, and must not look complete
 	gathers bool  // collect records in the buffer instead of sending each one
 
+	deferred []byte // received part of the handshake that waits for its turn
+	unsealed []byte // small writes of this turn, which share one record
+
 	client   bool
 	notified bool   // the peer has sent close_notify
 	keeps    bool   // see [Conn.Retain]
@@ -90,11 +93,22 @@ func (l *Loop) handshake() *handshake {
 		h.yield = yield
 		for next := true; next; next = yield(struct{}{}) {
 			s := h.of
-			s.err = s.tls.Handshake()
+			s.err = s.handshake()
 			s.shaking = false
 		}
 	})
 	return h
+}
+
+// handshake performs the handshake. A panic in a callback fails it, and leaves the coroutine usable.
+func (s *security) handshake() (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			s.c.loop.reportPanic(v)
+			err = ErrPanic
+		}
+	}()
+	return s.tls.Handshake()
 }
 
 // release returns the coroutine for the next handshake.
@@ -108,8 +122,8 @@ func (s *security) release() {
 	}
 }
 
-// errTruncated is for servers that close a connection without close_notify. An attacker could have done this to truncate the response.
-var errTruncated = errors.New("the TLS connection was closed without close_notify")
+// ErrTruncated is for servers that close a connection without close_notify. An attacker could have done this to truncate the response.
+var ErrTruncated = errors.New("the TLS connection was closed without close_notify")
 
 var errLostInHandshake = errors.New("the connection was closed during the TLS handshake")
 
@@ -173,6 +187,29 @@ func (s *security) SetWriteDeadline(time.Time) error { return nil }
 
 // feed decrypts data from the socket and passes it to the handler.
 func (s *security) feed(b []byte) {
+	if c := s.c; s.shaking && !s.client && len(b) > 0 && c.flags&(closing|closed) == 0 {
+		if s.deferred == nil {
+			c.flags |= queued
+			c.loop.deferredHandshakes.push(s)
+		}
+		s.deferred = c.loop.pool.add(s.deferred, b)
+		return
+	}
+	s.decrypt(b)
+}
+
+// Continue implements [Task]. It performs the next step of a client's handshake.
+func (s *security) Continue() {
+	c, b := s.c, s.deferred
+	s.deferred = nil
+	defer c.loop.pool.put(b)
+	defer c.Rescue()
+	c.flags &^= queued
+	s.decrypt(b)
+	c.read()
+}
+
+func (s *security) decrypt(b []byte) {
 	c, l := s.c, s.c.loop
 	if c.flags&(closing|closed) != 0 {
 		return
@@ -230,6 +267,9 @@ func (s *security) shake() bool {
 		s.early = nil
 		s.encrypt(early)
 		s.c.loop.pool.put(early)
+		if len(early) >= direct && s.c.flags&(blocked|closed|closing|broken) == 0 {
+			s.c.handler.Drained()
+		}
 	}
 	return true
 }
@@ -238,7 +278,8 @@ func (s *security) shake() bool {
 func (s *security) free() {
 	s.c.loop.pool.put(s.early)
 	s.c.loop.pool.put(s.kept)
-	s.early, s.kept, s.keeps = nil, nil, false
+	s.c.loop.pool.put(s.unsealed)
+	s.early, s.kept, s.unsealed, s.keeps = nil, nil, nil, false
 }
 
 // write encrypts and sends b. Before the end of the handshake, only a client can write.
@@ -246,7 +287,25 @@ func (s *security) write(b []byte) {
 	if s.keeps {
 		s.kept = s.c.loop.pool.add(s.kept, b)
 	}
-	s.encrypt(b)
+	if len(s.unsealed)+len(b) > maxRecord {
+		s.c.seal()
+	}
+	if s.by != nil || len(b) >= maxRecord/2 && s.unsealed == nil {
+		s.encrypt(b)
+		return
+	}
+	s.unsealed = s.c.loop.pool.add(s.unsealed, b)
+	s.c.mark()
+}
+
+// seal encrypts the small writes that were collected.
+func (c *Conn) seal() {
+	if s := c.secure; s != nil && s.unsealed != nil {
+		b := s.unsealed
+		s.unsealed = nil
+		s.encrypt(b)
+		c.loop.pool.put(b)
+	}
 }
 
 func (s *security) encrypt(b []byte) {
@@ -272,6 +331,7 @@ func (s *security) encrypt(b []byte) {
 
 // closeWrite sends close_notify, which marks the end of the data (RFC 8446, section 6.1).
 func (s *security) closeWrite() {
+	s.c.seal()
 	if s.by == nil && s.err == nil && !s.silent {
 		s.tls.CloseWrite()
 	}
