@@ -63,10 +63,12 @@ type client struct {
 	grpc        bool  // the request is a gRPC call
 	overLimit   bool  // the client has too many connections
 	processing  bool
-	served      bool // the connection has had a request
-	proxied     bool // a PROXY protocol header must come first
-	handshaking bool // during the TLS handshake
-	stream      bool // the client is a stream of an HTTP/2 connection
+	bound       *upstream // idle connection that a server has tied to this client
+	negotiates  bool      // the client has used NTLM or Negotiate
+	served      bool      // the connection has had a request
+	proxied     bool      // a PROXY protocol header must come first
+	handshaking bool      // during the TLS handshake
+	stream      bool      // the client is a stream of an HTTP/2 connection
 }
 
 // accept starts to serve a client without TLS.
@@ -275,13 +277,16 @@ func (c *client) begin(r *http1.Request) {
 
 	q := &w.query
 	q.Listener, q.Client = c.listener.index, c.address(r)
+	c.negotiates = c.negotiates || authenticatesConnection(r, "Authorization")
 	q.ServerName, q.ALPN = nil, nil
 	if c.secure != nil {
 		q.ServerName, q.ALPN = c.secure.name, c.secure
 	}
 	q.Method, q.Target, q.Host, q.Fields = r.Method, r.Target, r.Host, r
 	w.requestID = w.requestID[:0]
-	if w.challenges != nil && c.challenged(r) {
+	w.view = requestView{r, c}
+	q.Fields = &w.view
+	if w.challenges != nil && c.answerChallenge(r) {
 		return
 	}
 	if c.listener.config().RequestID {
@@ -410,7 +415,7 @@ func (c *client) done() {
 	default:
 		c.phase = idle
 		if c.w.draining {
-			c.Expire(idleGrace)
+			c.Expire(drainGrace)
 		} else {
 			c.Expire(c.timeouts().KeepAlive)
 		}

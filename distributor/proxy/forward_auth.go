@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"bytes"
 	"errors"
 	"net/http"
 	"net/url"
@@ -86,6 +87,11 @@ func (q *authRequest) message(r *http1.Request, p *config.Pool) []byte {
 	}
 	r.OmitAlike("x-forwarded-method")
 	r.OmitAlike("x-forwarded-uri")
+	for _, name := range append([]string{"x-original-url", "x-original-uri", "x-original-method"}, c.listener.site.identity.ofListener[c.listener.index]...) {
+		r.OmitAlike(name)
+	}
+	var changes headerChanges
+	changes.set(0, c, c.listener.config().RequestHeaders)
 	b := c.w.scratch[:0]
 	if p.SendProxy > 0 && p.TLS == nil {
 		b = c.appendProxy(b, p)
@@ -99,7 +105,13 @@ func (q *authRequest) message(r *http1.Request, p *config.Pool) []byte {
 	b = append(append(append(b, "X-Forwarded-Method: "...), r.Method...), "\r\nX-Forwarded-Uri: "...)
 	b = c.w.query.AppendPart(b, &config.Part{Of: config.OfPath})
 	b = c.w.query.AppendPart(b, &config.Part{Of: config.OfQuery})
-	b = append(b, "\r\n\r\n"...)
+	b = append(b, "\r\n"...)
+	for line := range bytes.Lines(changes.lines[0]) {
+		if name, _, _ := bytes.Cut(line, []byte{':'}); c.listener.site.identity.ofListener[c.listener.index].contains(name) {
+			b = append(b, line...)
+		}
+	}
+	b = append(b, "\r\n"...)
 	c.w.scratch = b[:0]
 	return b
 }

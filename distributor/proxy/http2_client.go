@@ -48,6 +48,14 @@ func (h *http2Session) Data(b []byte) {
 func (h *http2Session) work(b []byte) []byte {
 	h.reads()
 	for !h.Closed() {
+		if len(h.core.Out) >= 64<<10 {
+			h.Flush()
+			h.reads()
+		}
+		if h.Pending() > 1<<20 { // the client does not read
+			h.Pause()
+			return b
+		}
 		n, e, err := h.core.Next(b)
 		if err != nil {
 			h.w.log.Debug("invalid HTTP/2 frame from a client", "client", h.from, "error", err)
@@ -108,7 +116,7 @@ func (h *http2Session) open(e *http2.Event) {
 	h.w.Stream(&s.client.Conn, &h.client.Conn, &s.client, s)
 	if h.Expire(h.timeouts().Client); h.w.draining {
 		h.announce()
-		h.Expire(idleGrace)
+		h.Expire(drainGrace)
 	}
 	if h.overLimit {
 		h.announce()
@@ -215,7 +223,7 @@ func (h *http2Session) streamEnded() {
 		h.Flush()
 		h.Close()
 	case h.w.draining:
-		h.Expire(idleGrace)
+		h.Expire(drainGrace)
 	default:
 		h.Expire(h.timeouts().KeepAlive)
 	}
@@ -244,7 +252,11 @@ func (h *http2Session) Lost(error) {
 }
 
 // Drained implements [loop.Handler].
-func (h *http2Session) Drained() { h.sendBuffered() }
+func (h *http2Session) Drained() {
+	h.Resume()
+	h.Data(nil)
+	h.sendBuffered()
+}
 
 // Passed implements [loop.Handler].
 func (h *http2Session) Passed() {}
@@ -292,7 +304,7 @@ func (h *http2Session) drain() {
 	if h.core.Streams() > 0 {
 		h.announce()
 	}
-	h.Expire(idleGrace)
+	h.Expire(drainGrace)
 }
 
 // announce notifies the client that the connection will end. Requests that are already on their way are served.

@@ -176,7 +176,9 @@ func (c *client) connect(s *site, pool, avoid int, attempt uint8) *upstream {
 		c.record.sentTo(pool, member)
 		srv := w.serverOf(s, pool, member)
 		var u *upstream
-		if attempt == 1 && s.file.Pools[pool].SendProxy == 0 {
+		if b := c.bound; b != nil && b.server == srv && !b.Closed() {
+			u, c.bound = b, nil
+		} else if attempt == 1 && s.file.Pools[pool].SendProxy == 0 {
 			u = srv.reuse(c.safe, w.Now())
 		}
 		if u != nil {
@@ -247,7 +249,7 @@ func (w *worker) serverOf(s *site, pool, member int) *server {
 	if s == w.site {
 		return w.servers[pool][member]
 	}
-	return &server{endpoint: endpointOf(&s.file.Pools[pool], member), secure: s.toTLS[pool]}
+	return &server{endpoint: endpointOf(&s.file.Pools[pool], member), secure: s.upstreamTLS(pool, member)}
 }
 
 // startConnection starts to connect to a server, and reports whether this requires a new connection.
@@ -300,6 +302,9 @@ func (c *client) message(r *http1.Request, p *config.Pool, rt *config.Route) []b
 	changes.apply(&r.Head)
 	if c.admission != nil {
 		c.admission.omit(&r.Head)
+	}
+	for _, name := range c.listener.site.identity.ofPool[rt.Pool] {
+		r.OmitAlike(name)
 	}
 	b := c.w.scratch[:0]
 	if p.SendProxy > 0 && p.TLS == nil {
@@ -457,6 +462,7 @@ func (u *upstream) head(b []byte) int {
 		return r.Size
 	}
 	c.record.status = int16(r.Status)
+	c.negotiates = c.negotiates || authenticatesConnection(r, "WWW-Authenticate")
 	if c.record.line != nil {
 		c.record.first = clock()
 	}
@@ -537,7 +543,10 @@ func (u *upstream) done(clean bool) {
 // retire keeps the connection for another request, or closes it.
 func (u *upstream) retire(c *client, clean bool) {
 	u.Resume()
-	if clean && !u.IsStream() && u.config.SendProxy == 0 && !u.last && !u.w.draining && !u.Ending() && c.phase == waiting && len(u.server.idle) < maxIdle && u.w.known[u.server.endpoint] == u.server {
+	if c.negotiates && clean && !u.IsStream() && !u.last && c.phase == waiting {
+		c.bound = u
+		u.Expire(idleTime)
+	} else if !c.negotiates && clean && !u.IsStream() && u.config.SendProxy == 0 && !u.last && !u.w.draining && !u.Ending() && c.phase == waiting && len(u.server.idle) < maxIdle && u.w.known[u.server.endpoint] == u.server {
 		u.server.idle, u.since = append(u.server.idle, u), u.w.Now()
 		u.Expire(idleTime)
 	} else {

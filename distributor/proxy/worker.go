@@ -17,68 +17,6 @@ import (
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
-// site is a configuration with everything derived from it. It is immutable.
-type site struct {
-	file   *config.File
-	routes *route.Table
-	pools  []*balance.Pool
-	tls    []*tls.Config // by index of the listener; nil for listeners without TLS
-	toTLS  []*tls.Config // by index of the pool; nil for pools without TLS
-
-	sessions []*sessions // by index of the pool; nil for pools without sticky sessions
-	files    *files
-	limiters map[*config.RateLimit]*limiter
-
-	certificates []*servedCertificates // by index of the listener; nil for listeners without TLS
-}
-
-func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *slog.Logger) (*site, error) {
-	var listeners, toServers []*tls.Config
-	var certificates []*servedCertificates
-	var named *files
-	var limiters, before map[*config.RateLimit]*limiter
-	if old != nil {
-		before = old.limiters
-	}
-	if old != nil && len(f.Listeners) > 0 && len(old.file.Listeners) > 0 && &f.Listeners[0] == &old.file.Listeners[0] {
-		limiters = before
-		listeners, toServers, named, certificates = old.tls, old.toTLS, old.files, old.certificates // only the members of the pools have changed
-	} else {
-		var err error
-		if toServers, err = serverTLS(f); err != nil {
-			return nil, err
-		}
-		if listeners, certificates, err = tlsConfigs(f, keys, issued); err != nil {
-			return nil, err
-		}
-		if named, err = readFiles(f); err != nil {
-			return nil, err
-		}
-		named.requireCertificates(f, listeners)
-		limiters = limitersOf(f, before)
-		for i := range listeners {
-			if f.Listeners[i].ACME != nil && listeners[i] != nil {
-				issued.validate(listeners[i])
-			}
-		}
-	}
-	s := &site{file: f, routes: route.New(f), tls: listeners, toTLS: toServers, files: named, limiters: limiters, certificates: certificates}
-	for i := range f.Pools {
-		var before *balance.Pool
-		if old != nil {
-			for j := range old.file.Pools {
-				if old.file.Pools[j].Name == f.Pools[i].Name {
-					before = old.pools[j]
-				}
-			}
-		}
-		s.pools = append(s.pools, balance.New(&f.Pools[i], before))
-		s.sessions = append(s.sessions, sessionsOf(&f.Pools[i]))
-		logEjections(s.pools[i], &f.Pools[i], log)
-	}
-	return s, nil
-}
-
 // worker is the state of one event loop. It needs no locks.
 type worker struct {
 	*loop.Loop
@@ -110,6 +48,7 @@ type worker struct {
 	answer   []byte         // response translated from HTTP/2
 	frames   [][]byte       // unused frame buffers
 	query    route.Request
+	view     requestView
 	scratch  []byte
 	target   []byte // rewritten request target
 
@@ -183,7 +122,7 @@ func (w *worker) use(s *site) {
 					known[a] = &server{endpoint: a}
 				}
 			}
-			known[a].secure = s.toTLS[i]
+			known[a].secure = s.upstreamTLS(i, j)
 			servers = append(servers, known[a])
 		}
 		w.servers = append(w.servers, servers)

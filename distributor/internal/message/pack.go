@@ -1,0 +1,63 @@
+package message
+
+import "encoding/binary"
+
+// Pack appends a copy of the request to b, in a format that only Unpack reads. One buffer thus holds a waiting request.
+func (r *Request) Pack(b []byte) []byte {
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.Length))
+	b = append(b, bit(r.Body), bit(r.Upgrade))
+	b = packBytes(b, r.Method)
+	b = packBytes(b, r.Target)
+	b = packBytes(b, r.Host)
+	return r.Header.Pack(b)
+}
+
+// Unpack sets r to the request that Pack has written. r refers to b afterwards.
+func (r *Request) Unpack(b []byte) {
+	r.Length, r.Body, r.Upgrade = int64(binary.LittleEndian.Uint64(b)), b[8] != 0, b[9] != 0
+	r.Method, b = unpackBytes(b[10:])
+	r.Target, b = unpackBytes(b)
+	r.Host, b = unpackBytes(b)
+	r.Header.Unpack(b)
+}
+
+// Pack appends a copy of the fields to b, in a format that only Unpack reads.
+func (h *Header) Pack(b []byte) []byte {
+	for i := range h.Fields {
+		f := &h.Fields[i]
+		b = append(b, byte(f.Flags))
+		b = packBytes(b, f.Name)
+		b = packBytes(b, f.Value)
+		b = packBytes(b, f.Line)
+	}
+	return b
+}
+
+// Unpack sets h to the fields that Pack has written. h refers to b afterwards.
+func (h *Header) Unpack(b []byte) {
+	h.Fields = h.Fields[:0]
+	for len(b) > 0 {
+		f := h.Extend()
+		f.Flags = Flags(b[0])
+		f.Name, b = unpackBytes(b[1:])
+		f.Value, b = unpackBytes(b)
+		f.Line, b = unpackBytes(b)
+	}
+}
+
+func packBytes(b, value []byte) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
+}
+
+func unpackBytes(b []byte) (value, rest []byte) {
+	size, n := binary.Uvarint(b)
+	end := n + int(size)
+	return b[n:end:end], b[end:]
+}
+
+func bit(set bool) byte {
+	if set {
+		return 1
+	}
+	return 0
+}

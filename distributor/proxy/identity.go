@@ -1,0 +1,113 @@
+package proxy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/internal/message"
+)
+
+// identityFields are the names of the header fields in which the distributor reports who a client is, other than X-Forwarded-*: those of
+// copy_headers, and those that rules derive from a user name or a client certificate. A client must not supply them.
+type identityFields struct {
+	// ofPool has the names that any route to a pool sets. The application trusts them regardless of the route that a request took.
+	ofPool []fieldNames
+	// ofListener has the names of all pools and routes that a listener can reach. They apply until the pool of a request is known.
+	ofListener []fieldNames
+}
+
+// fieldNames is a set of header field names in lower case.
+type fieldNames []string
+
+// contains reports whether an application could take name for one of the names.
+func (names fieldNames) contains(name []byte) bool {
+	for _, n := range names {
+		if message.Alike(name, n) {
+			return true
+		}
+	}
+	return false
+}
+
+func (names *fieldNames) add(more ...string) {
+	for _, name := range more {
+		name = strings.ToLower(name)
+		if !isCredential(name) && name != "host" && !slices.Contains(*names, name) {
+			*names = append(*names, name)
+		}
+	}
+}
+
+// isCredential reports whether a field, whose name is in lower case, proves an identity instead of asserting it. Such fields come from
+// clients, and are only replaced on routes that set them.
+func isCredential(name string) bool { return name == "authorization" || name == "cookie" }
+
+func identityFieldsOf(f *config.File) *identityFields {
+	id := &identityFields{ofPool: make([]fieldNames, len(f.Pools)), ofListener: make([]fieldNames, len(f.Listeners))}
+	eachRoute := func(visit func(listener int, rt *config.Route)) {
+		for l := range f.Listeners {
+			for i := range f.Routes {
+				if f.Listeners[l].Protocol.Requests() && f.Fits(&f.Routes[i], l) {
+					visit(l, &f.Routes[i])
+				}
+			}
+		}
+	}
+	eachRoute(func(l int, rt *config.Route) {
+		names := identityFieldsOfRoute(&f.Listeners[l], rt)
+		id.ofListener[l].add(names...)
+		if rt.Pool >= 0 {
+			id.ofPool[rt.Pool].add(names...)
+		}
+	})
+	eachRoute(func(_ int, rt *config.Route) {
+		if rt.Mirror != nil {
+			id.ofPool[rt.Mirror.Pool].add(id.ofPool[rt.Pool]...)
+		}
+	})
+	eachRoute(func(l int, rt *config.Route) {
+		if rt.Pool >= 0 {
+			id.ofListener[l].add(id.ofPool[rt.Pool]...)
+		}
+		if rt.Mirror != nil {
+			id.ofListener[l].add(id.ofPool[rt.Mirror.Pool]...)
+		}
+	})
+	return id
+}
+
+func identityFieldsOfRoute(l *config.Listener, rt *config.Route) fieldNames {
+	var copied fieldNames
+	for _, p := range [...]*config.Policy{l.Policy, rt.Policy} {
+		if p != nil && p.ForwardAuth != nil {
+			for _, f := range p.ForwardAuth.Copy {
+				copied.add(f.To)
+			}
+		}
+	}
+	names := slices.Clone(copied)
+	isIdentity := func(p config.Part) bool {
+		return p.Of == config.OfUser || p.Of >= config.OfCertificateSubject || p.Of == config.OfHeader && copied.contains([]byte(p.Text))
+	}
+	for _, rules := range [...]*config.HeaderRules{l.RequestHeaders, rt.RequestHeaders} {
+		if rules == nil {
+			continue
+		}
+		for _, f := range rules.Add {
+			if slices.ContainsFunc(f.Value, isIdentity) {
+				names.add(f.Name)
+			}
+		}
+	}
+	return names
+}
+
+// isForwardedField reports whether an application could take name for X-Forwarded-*, X-Real-IP or Forwarded.
+func isForwardedField(name []byte) bool {
+	const prefix = "x-forwarded-"
+	if len(name) > len(prefix) {
+		return message.Alike(name[:len(prefix)], prefix)
+	}
+	return message.Alike(name, "x-real-ip") || message.Alike(name, "forwarded")
+}
