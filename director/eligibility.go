@@ -3,7 +3,6 @@ package director
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -13,7 +12,7 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/risefall"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -29,7 +28,8 @@ type facts struct {
 	maintenance bool
 	unfit       string            // why the newest specification is not in force here; "" if it is
 	excluded    map[string]string // groups that are temporarily left to other directors, with reasons
-	trackers    map[string]string // problems by tracker; trackers without a problem are missing
+	trackers    map[string]string // problems by built-in tracker; trackers without a problem are missing
+	configured  []gossip.Tracker  // the trackers from the file
 	interfaces  map[string]string // the problem of each interface; "" if there is none
 	vips        []placement
 }
@@ -64,6 +64,15 @@ func (f *facts) ineligible(group string) string {
 	case len(f.trackers) > 0:
 		return f.trackers[slices.Min(slices.Collect(maps.Keys(f.trackers)))]
 	}
+	why, _ := requiredProblem(f.configured, group)
+	return cmp.Or(f.fault(group), why)
+}
+
+// fault returns the failure of a required tracker or an interface that makes this director ineligible for a group; "" if there is none.
+func (f *facts) fault(group string) string {
+	if why, pending := requiredProblem(f.configured, group); why != "" && !pending {
+		return why
+	}
 	for _, p := range f.vips {
 		if why := f.interfaces[p.iface]; p.group == group && why != "" {
 			return why
@@ -89,9 +98,10 @@ type eligibilityOptions struct {
 // Eligibility tracks the reasons why this director cannot be active for a group: maintenance, a specification that it cannot apply, an
 // interface without carrier, a failed tracker. It reports each change to the election.
 type Eligibility struct {
-	o       eligibilityOptions
-	events  events
-	recheck chan struct{} // capacity 1: the specification may name other interfaces
+	o        eligibilityOptions
+	events   events
+	recheck  chan struct{} // capacity 1: the specification may name other interfaces
+	tracking []*tracking
 
 	updating sync.Mutex // held while the election is being updated, so that it receives updates in order; locked before mu
 	stopped  bool       // guarded by updating
@@ -101,6 +111,7 @@ type Eligibility struct {
 	excluded    map[string]exclusion
 	trackers    map[string]string
 	interfaces  map[string]string // of the interfaces checked so far
+	updated     chan struct{}     // closed after the next update of the election
 }
 
 // exclusion is the reason why a group is left to other directors, and its end.
@@ -111,7 +122,12 @@ type exclusion struct {
 
 // newEligibility returns an Eligibility that has not reported to the election yet.
 func newEligibility(o eligibilityOptions) *Eligibility {
-	return &Eligibility{o: o, events: o.Event, recheck: make(chan struct{}, 1), excluded: make(map[string]exclusion), trackers: make(map[string]string), interfaces: make(map[string]string)}
+	e := &Eligibility{o: o, events: o.Event, recheck: make(chan struct{}, 1), updated: make(chan struct{}),
+		excluded: make(map[string]exclusion), trackers: make(map[string]string), interfaces: make(map[string]string)}
+	for i := range o.Trackers {
+		e.tracking = append(e.tracking, newTracking(&o.Trackers[i]))
+	}
+	return e
 }
 
 // run watches interfaces and runs trackers until ctx ends.
@@ -121,8 +137,8 @@ func (e *Eligibility) run(ctx context.Context) {
 		e.update() // without VIPs, watchInterfaces does not report any interface
 		watchInterfaces(ctx, e.o.Log, e.interfaceNames, e.recheck, e.setInterface)
 	})
-	for i := range e.o.Trackers {
-		group.Go(func() { e.runTracker(ctx, &e.o.Trackers[i]) })
+	for _, t := range e.tracking {
+		group.Go(func() { e.runTracker(ctx, t) })
 	}
 	group.Wait()
 }
@@ -148,6 +164,17 @@ func (e *Eligibility) update() {
 	if failed { // for example because the election was starved of CPU
 		time.AfterFunc(electionTimeout, e.update)
 	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	close(e.updated)
+	e.updated = make(chan struct{})
+}
+
+// watch returns a channel that is closed after the next update.
+func (e *Eligibility) watch() <-chan struct{} {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.updated
 }
 
 // why returns the reason why this director cannot be active for a group; "" if it can.
@@ -156,7 +183,7 @@ func (e *Eligibility) why(group string) string { return e.facts(time.Now()).inel
 // facts returns the inputs of the eligibility at now.
 func (e *Eligibility) facts(now time.Time) *facts {
 	file, unfit := e.o.Specification()
-	f := &facts{unfit: unfit, vips: placementsOf(file), excluded: make(map[string]string)}
+	f := &facts{unfit: unfit, vips: placementsOf(file), excluded: make(map[string]string), configured: e.trackerStates()}
 	e.mu.Lock()
 	f.maintenance, f.trackers, f.interfaces = e.maintenance, maps.Clone(e.trackers), maps.Clone(e.interfaces)
 	maps.DeleteFunc(e.excluded, func(_ string, b exclusion) bool { return !now.Before(b.until) })
@@ -198,8 +225,8 @@ func (e *Eligibility) Maintenance() bool {
 	return e.maintenance
 }
 
-// setTracker records the problem that a tracker has found; "" if there is none. A problem prevents this director from being active for any
-// group.
+// setTracker records the problem that a built-in tracker has found; "" if there is none. A problem prevents this director from being active
+// for any group.
 func (e *Eligibility) setTracker(name, why string) {
 	e.mu.Lock()
 	old := e.trackers[name]
@@ -272,27 +299,4 @@ func (e *Eligibility) setInterface(name, why string) {
 		e.events.add(slog.LevelWarn, "tracker", "%s", why)
 	}
 	e.update()
-}
-
-// runTracker repeatedly runs the program of a tracker until ctx ends, and records the results.
-func (e *Eligibility) runTracker(ctx context.Context, t *settings.Tracker) {
-	var results risefall.Track
-	for rise, fall := 1, 1; ; rise, fall = t.Rise, t.Fall {
-		err := runScript(ctx, t)
-		if ctx.Err() != nil {
-			return
-		}
-		why := ""
-		if err != nil {
-			why = fmt.Sprintf("tracker %s: %v", t.Name, err)
-		}
-		if results.Add(why, time.Now(), rise, fall) {
-			e.setTracker("tracker "+t.Name, why)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(t.Every):
-		}
-	}
 }

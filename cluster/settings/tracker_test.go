@@ -81,22 +81,24 @@ func TestInvalidTrackerKeys(t *testing.T) {
 }
 
 func TestInvalidTrackers(t *testing.T) {
-	for in, want := range map[string]string{
-		"[{command: [/bin/a]}]": "1:46: cluster: trackers[0]: name: is required",
-		"[{name: a}]": "1:46: cluster: trackers[0]: command: is required: the program and its arguments, such as [/etc/drover/check-uplink, eth1]; " +
-			"or write a check instead, such as check: {type: tcp, port: 443}",
-		"[{name: a, command: [bin/a]}]":                              `1:66: cluster: trackers[0]: command: "bin/a" must be an absolute path`,
-		"[{name: a, command: [/a]}, {name: a, command: [/a]}]":       `1:79: cluster: trackers[1]: name: "a" is a tracker already in line 1`,
-		"[{name: a, command: [/a], timeout: 1ms}]":                   "1:80: cluster: trackers[0]: timeout: 1ms is out of range: must be between 10ms and 1h0m0s",
-		"[{name: a, command: [/a], rise: 0}]":                        "1:77: cluster: trackers[0]: rise: 0 is out of range: must be between 1 and 100",
-		`[{name: a, command: [/a], user: ""}]`:                       "1:77: cluster: trackers[0]: user: must name a user; the default is nobody",
-		"[" + strings.Repeat("{name: a, command: [/a]}, ", 33) + "]": "1:45: cluster: trackers: 33: at most 32",
+	for _, tc := range []struct{ list, want string }{
+		{"[{command: [/bin/a]}]", "1:46: cluster: trackers[0]: name: is required"},
+		{"[{name: a}]", "1:46: cluster: trackers[0]: command: is required: the program and its arguments, " +
+			"such as [/etc/drover/check-uplink, eth1]; or write a check instead, such as check: {type: tcp, port: 443}"},
+		{"[{name: a, command: [bin/a]}]", `1:66: cluster: trackers[0]: command: "bin/a" must be an absolute path`},
+		{"[{name: a, command: [/a]}, {name: a, command: [/a]}]", `1:79: cluster: trackers[1]: name: "a" is a tracker already in line 1`},
+		{"[{name: a, command: [/a], timeout: 1ms}]",
+			"1:80: cluster: trackers[0]: timeout: 1ms is out of range: must be between 10ms and 1h0m0s"},
+		{"[{name: a, command: [/a], rise: 0}]", "1:77: cluster: trackers[0]: rise: 0 is out of range: must be between 1 and 100"},
+		{`[{name: a, command: [/a], user: ""}]`, "1:77: cluster: trackers[0]: user: must name a user; the default is nobody"},
+		{"[" + strings.Repeat("{name: a, command: [/a]}, ", 33) + "]", "1:45: cluster: trackers: 33: at most 32"},
 	} {
-		if _, err := readTrackers(t, in); err == nil || err.Error() != "f.yaml:"+want {
-			t.Errorf("%s\n got %v\nwant %s", in, err, want)
+		if _, err := readTrackers(t, tc.list); err == nil || err.Error() != "f.yaml:"+tc.want {
+			t.Errorf("%s\n got %v\nwant %s", tc.list, err, tc.want)
 		}
 	}
-	if _, err := read(t, RealServer, "cluster: {name: w, key_file: /k, trackers: [{name: a, command: [/a]}], "+three+"}"); err == nil || !strings.HasSuffix(err.Error(), "trackers: is for directors only") {
-		t.Errorf("real server: %v", err)
+	_, err := read(t, RealServer, "cluster: {name: w, key_file: /k, trackers: [{name: a, command: [/a]}], "+three+"}")
+	if err == nil || !strings.HasSuffix(err.Error(), "trackers: is for directors only") {
+		t.Errorf("on a real server: %v", err)
 	}
 }

@@ -182,8 +182,9 @@ func TestKindsOfEvents(t *testing.T) {
 	if len(seen) < 10 {
 		t.Errorf("found only %v", seen)
 	}
+	byConstant := []string{sink.Role, sink.Health, sink.Drain, sink.Weights, sink.Reload, sink.Notify, sink.Verdict, sink.RoleHook}
 	for _, k := range sink.Kinds {
-		if !seen[k] && !slices.Contains([]string{sink.Role, sink.Health, sink.Drain, sink.Weights, sink.Reload, sink.Notify}, k) {
+		if !seen[k] && !slices.Contains(byConstant, k) {
 			t.Errorf("no event has the kind %s", k)
 		}
 	}

@@ -1,0 +1,52 @@
+package director
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// TrackerStatus is the state of a tracker on one director.
+type TrackerStatus struct {
+	Director string   `json:"director"`
+	Name     string   `json:"name"`
+	Groups   []string `json:"groups,omitempty"` // nil: all
+	Required bool     `json:"required"`
+	Weight   int      `json:"weight,omitempty"`
+	State    string   `json:"state"`            // passing, failing or pending
+	Reason   string   `json:"reason,omitempty"` // why it fails
+}
+
+// Trackers returns the trackers in the files of all live directors, sorted by director.
+func (d *Director) Trackers() []TrackerStatus {
+	all := d.peers.trackers()
+	all[d.Settings.Name] = d.ownTrackers()
+	var out []TrackerStatus
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		for _, t := range all[name].List {
+			out = append(out, TrackerStatus{Director: name, Name: t.Name, Groups: t.Groups, Required: t.Required, Weight: t.Weight,
+				State: string(t.State), Reason: t.Reason})
+		}
+	}
+	return out
+}
+
+func (d *Director) ownTrackers() gossip.Trackers {
+	return gossip.Trackers{Priority: d.Settings.Priority, List: d.Eligibility.trackerStates()}
+}
+
+// trackers returns the trackers that the other live directors have published, by director.
+func (p *peers) trackers() map[string]gossip.Trackers {
+	out := make(map[string]gossip.Trackers)
+	directors := p.All()
+	for _, r := range p.node.Records(gossip.TrackersRecord) {
+		var t gossip.Trackers
+		if r.State == cluster.Alive && slices.Contains(directors, r.Node) && json.Unmarshal(r.Value, &t) == nil {
+			out[r.Node] = t
+		}
+	}
+	return out
+}

@@ -1,0 +1,116 @@
+package director
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/conf/checks"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/internal/runtest"
+)
+
+// httpTracker returns a tracker whose check succeeds while status is 200.
+func httpTracker(t *testing.T, name string) (s settings.Tracker, status *atomic.Int32) {
+	status = new(atomic.Int32)
+	status.Store(http.StatusOK)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(status.Load())) }))
+	t.Cleanup(server.Close)
+	return settings.Tracker{Name: name, Every: 10 * time.Millisecond, Timeout: time.Minute, Rise: 1, Fall: 1,
+		Check:  &checks.Check{Kind: checks.HTTP, Request: checks.Request{Method: "GET", URI: "/", Status: "200"}},
+		Target: netip.MustParseAddrPort(server.Listener.Addr().String())}, status
+}
+
+func eligibilityWith(events *eventRecorder, trackers ...settings.Tracker) *Eligibility {
+	return newEligibility(eligibilityOptions{Groups: []string{"primary", "replica"}, Trackers: trackers, Event: events.event,
+		Specification: func() (*spec.File, string) { return &spec.File{}, "" }, Log: slog.New(slog.DiscardHandler),
+		SetEligible: func(context.Context, string, bool, string) error { return nil }})
+}
+
+func TestRequiredTrackerOfOneGroup(t *testing.T) {
+	primary, status := httpTracker(t, "is-primary")
+	primary.Groups = []string{"primary"}
+	var events eventRecorder
+	e := eligibilityWith(&events, primary)
+	if got := e.why("primary"); got != "tracker is-primary has no result yet" || e.facts(time.Now()).fault("primary") != "" {
+		t.Errorf("before the first run: %q", got)
+	}
+	runtest.Start(t, e.run)
+	polltest.Until(t, "the director is eligible", func() bool { return e.why("primary") == "" })
+	status.Store(http.StatusServiceUnavailable)
+	const want = "tracker is-primary: status 503, expected 200"
+	polltest.Until(t, "the failure is reported", func() bool { return events.texts() == "1 tracker "+want })
+	if e.why("primary") != want || e.why("replica") != "" || e.why(controller.AnycastGroup) != "" {
+		t.Errorf("primary: %q, replica: %q, anycast: %q", e.why("primary"), e.why("replica"), e.why(controller.AnycastGroup))
+	}
+	status.Store(http.StatusOK)
+	polltest.Until(t, "the recovery is reported", func() bool { return strings.HasSuffix(events.texts(), "recovered: "+want) })
+}
+
+// Routers keep sending packets to a director that restarts, so only a failure withdraws its anycast VIPs.
+func TestAnycastIgnoresPendingTrackers(t *testing.T) {
+	e := eligibilityWith(new(eventRecorder), settings.Tracker{Name: "uplink"})
+	if got := e.why(controller.AnycastGroup); got != "" {
+		t.Errorf("before the first run: %q", got)
+	}
+	e.setResult(e.tracking[0], "down")
+	if got := e.why(controller.AnycastGroup); got != "tracker uplink: down" {
+		t.Errorf("after a failure: %q", got)
+	}
+}
+
+// An optional tracker never makes a director ineligible, and only justifies a handover after a new successful run.
+func TestOptionalTrackerIsConfirmed(t *testing.T) {
+	proxy, status := httpTracker(t, "proxy")
+	proxy.Optional, proxy.Weight, proxy.Every, proxy.Fall = true, 5, time.Hour, 2
+	e := eligibilityWith(new(eventRecorder), proxy)
+	start := time.Now()
+	runtest.Start(t, e.run)
+	polltest.Until(t, "the first run counts", func() bool { return e.confirmedPenalty("primary", start) == 0 })
+	since := time.Now()
+	if got := e.confirmedPenalty("primary", since); got != 5 {
+		t.Errorf("penalty without a new run: %d", got)
+	}
+	e.rerunPreferences("primary")
+	polltest.Until(t, "the new run counts", func() bool { return e.confirmedPenalty("primary", since) == 0 })
+
+	status.Store(http.StatusServiceUnavailable)
+	e.rerunPreferences("primary")
+	polltest.Until(t, "one failed run counts", func() bool { return e.confirmedPenalty("primary", since) == 5 })
+	e.rerunPreferences("primary")
+	polltest.Until(t, "the tracker fails", func() bool { return e.trackerStates()[0].Reason != "" })
+	if got := e.why("primary"); got != "" {
+		t.Errorf("ineligible: %q", got)
+	}
+}
+
+func TestRank(t *testing.T) {
+	self := standing{name: "b", penalty: 2, priority: 100}
+	worse := standing{name: "a", penalty: 3, priority: 200, active: true}
+	for name, tc := range map[string]struct {
+		others []standing
+		want   ranking
+	}{
+		"no other director":       {nil, ranking{first: true}},
+		"the holder is worse":     {[]standing{worse}, ranking{holder: worse, first: true}},
+		"the holder is equal":     {[]standing{{name: "c", penalty: 2, active: true}}, ranking{first: true}},
+		"the holder is better":    {[]standing{{name: "c", active: true}}, ranking{deferring: true}},
+		"a standby is worse":      {[]standing{{name: "c", penalty: 3}}, ranking{first: true}},
+		"a standby is better":     {[]standing{worse, {name: "c"}}, ranking{holder: worse, deferring: true}},
+		"priority breaks the tie": {[]standing{worse, {name: "c", penalty: 2, priority: 101}}, ranking{holder: worse}},
+		"the name breaks the tie": {[]standing{worse, {name: "c", penalty: 2, priority: 100}}, ranking{holder: worse, first: true}},
+	} {
+		if got := rank(self, tc.others); got != tc.want {
+			t.Errorf("%s: %+v, want %+v", name, got, tc.want)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package gossip
+
+import "slices"
+
+// TrackersRecord is the key of the record in which a director publishes [Trackers], as JSON.
+const TrackersRecord = "trackers"
+
+// Trackers has the state of the trackers in a director's file.
+type Trackers struct {
+	Priority uint8     `json:"priority"` // of the director; breaks ties between directors that could take over
+	List     []Tracker `json:"list,omitempty"`
+}
+
+// TrackerState is the result of a tracker, after rise and fall.
+type TrackerState string
+
+// States of a tracker.
+const (
+	TrackerPending TrackerState = "pending" // the first run has not ended; counts as failing
+	TrackerPassing TrackerState = "passing"
+	TrackerFailing TrackerState = "failing"
+)
+
+// Tracker is the state of one tracker.
+type Tracker struct {
+	Name     string       `json:"name"`
+	Groups   []string     `json:"groups,omitempty"` // nil: all
+	Required bool         `json:"required"`
+	Weight   int          `json:"weight,omitempty"` // 0 if Required is set
+	State    TrackerState `json:"state"`
+	Reason   string       `json:"reason,omitempty"` // why it fails
+}
+
+// Fails reports whether the tracker applies to a group and does not pass.
+func (t *Tracker) Fails(group string) bool {
+	return t.State != TrackerPassing && (len(t.Groups) == 0 || slices.Contains(t.Groups, group))
+}
+
+// Penalty returns the sum of the weights of the trackers that fail for a group. The director with the lowest sum is preferred.
+func (t Trackers) Penalty(group string) (sum int) {
+	for i := range t.List {
+		if t.List[i].Fails(group) {
+			sum += t.List[i].Weight
+		}
+	}
+	return sum
+}
