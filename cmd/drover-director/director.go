@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -20,16 +19,12 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/notify"
 	"github.com/drover-lb/drover/notify/sink"
 	"github.com/drover-lb/drover/sysctl"
 )
-
-// openTimeout limits the first access to the kernel, including the time to load its modules.
-const openTimeout = 15 * time.Second
 
 // options are the command line options of a director.
 type options struct {
@@ -54,9 +49,7 @@ func runDirector(ctx context.Context, opts options) error {
 	}
 	defer unlock()
 
-	openCtx, cancel := context.WithTimeout(ctx, openTimeout)
-	k, err := kernel.Open(openCtx, log)
-	cancel()
+	k, err := openKernel(ctx, file, log)
 	if err != nil {
 		return err
 	}
@@ -166,6 +159,10 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read app.Signature, s
 	rest, stopRest := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopRest()
 	var helpers errgroup.Group
+	hooks := d.newRoleHooks(ctx)
+	hooks.Set(file.RoleHooks)
+	d.notifications.SetHooks(hooks)
+	helpers.Go(func() error { hooks.Run(rest); return nil })
 	answers := d.server.Handler(d.registry)
 	if path := file.Director.Socket; path != "" {
 		answer := app.ServeSocket(rest, path, d.Log, answers)
@@ -188,12 +185,13 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read app.Signature, s
 	helpers.Go(func() error { return d.notifications.Run(rest) })
 	helpers.Go(func() error { d.server.KeepTimeouts(rest); return nil })
 
-	r := &reloader{path: d.Config, log: d.Log, director: d.director, events: d.events, notifications: d.notifications, page: site, socket: file.Director.Socket}
+	r := &reloader{path: d.Config, log: d.Log, director: d.director, events: d.events, notifications: d.notifications, page: site,
+		hooks: hooks, socket: file.Director.Socket, noIPVS: file.NoIPVS}
 	if file.Cluster == nil {
 		helpers.Go(func() error { d.reportUsedVIPs(groupCtx, file); return nil })
 	}
 	group.Go(func() error {
-		return d.director.Run(groupCtx, d.server.ShareTickets, d.events.WatchCertificates(d.director.Node))
+		return d.director.Run(groupCtx, d.server.ShareTickets, d.events.WatchCertificates(d.director.Node), d.director.FollowTrackers)
 	})
 	group.Go(func() error {
 		d.Follow(groupCtx, d.director.Ready(), func(why string) { r.reload(groupCtx, why) }, read)

@@ -38,7 +38,8 @@ func openFence(f *spec.File, log *slog.Logger) (*fence.Fence, string) {
 	}
 	if err != nil {
 		log.Warn("lease fencing is unavailable: a director that is stopped or killed keeps its VIPs until their lifetime expires", "lifetime", f.Director.VIPLifetime, "error", err)
-		return nil, fmt.Sprintf("the VIPs' lifetime of %s only: %v", f.Director.VIPLifetime, err)
+		return nil, fmt.Sprintf("the VIPs' lifetime of %s only, so a frozen director may keep answering for that long: %v",
+			f.Director.VIPLifetime, err)
 	}
 	return g, "the kernel (BPF at the VIPs' interfaces)"
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover-director/internal/configcheck"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/rolehook"
 	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/notify/sink"
 	"github.com/drover-lb/drover/web"
@@ -21,11 +22,16 @@ type reloader struct {
 	events        *events.Log
 	notifications *events.Notifications
 	page          *web.Site
+	hooks         *rolehook.Runner
 	socket        string // in use
+	noIPVS        error  // why this director runs without IPVS; nil if it has IPVS
 }
 
 func (r *reloader) reload(ctx context.Context, why string) {
 	f, err := configcheck.Load(r.path)
+	if err == nil && r.noIPVS != nil {
+		err = disableIPVS(f, r.noIPVS)
+	}
 	if err != nil {
 		r.reject(why, err)
 		if err := r.director.Controller.Reject(ctx, err); err != nil && ctx.Err() == nil {
@@ -56,6 +62,7 @@ func (r *reloader) reload(ctx context.Context, why string) {
 		return
 	}
 	r.notifications.SetSinks(f.Notify)
+	r.hooks.Set(f.RoleHooks)
 	r.page.Use(f.HTTP)
 	debug.FreeOSMemory()
 }

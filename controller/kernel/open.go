@@ -39,18 +39,12 @@ func Open(ctx context.Context, log *slog.Logger) (*Kernel, error) {
 	if err != nil {
 		return nil, err
 	}
-	rt, err := openRTNetlink()
+	k, err := openAddresses(log)
 	if err != nil {
 		client.Close()
 		return nil, err
 	}
-	w, err := openWatcher(log)
-	if err != nil {
-		client.Close()
-		rt.close()
-		return nil, err
-	}
-	k := &Kernel{Client: client, rt: rt, watch: w}
+	k.Client = client
 	if k.single.namespace, err = openNamespace(); err != nil {
 		log.Debug("all changes of the IPVS table go through package ipvs", "error", err)
 	}
@@ -58,11 +52,29 @@ func Open(ctx context.Context, log *slog.Logger) (*Kernel, error) {
 	return k, nil
 }
 
+// openAddresses returns a kernel without a connection to IPVS.
+func openAddresses(log *slog.Logger) (*Kernel, error) {
+	rt, err := openRTNetlink()
+	if err != nil {
+		return nil, err
+	}
+	w, err := openWatcher(log)
+	if err != nil {
+		rt.close()
+		return nil, err
+	}
+	return &Kernel{rt: rt, watch: w}, nil
+}
+
+func (k *Kernel) closeAddresses() {
+	k.watch.close()
+	k.rt.close()
+}
+
 // Close stops watching and closes all sockets.
 func (k *Kernel) Close() error {
 	k.single.close()
-	k.watch.close()
-	k.rt.close()
+	k.closeAddresses()
 	if k.backupOnly != nil {
 		k.backupOnly.Close()
 	}

@@ -81,6 +81,15 @@ func unusableFiles(f *spec.File) (out []string) {
 			check(what, t.CA, false)
 		}
 	}
+	if f.Cluster != nil {
+		for _, t := range f.Cluster.Trackers {
+			if what := "tracker " + t.Name; t.Check != nil {
+				check(what, t.Check.TLS.Key, true)
+				check(what, t.Check.TLS.Cert, false)
+				check(what, t.Check.TLS.CA, false)
+			}
+		}
+	}
 	return out
 }
 
@@ -150,7 +159,7 @@ func unreachableServers(s *spec.Spec) (out []string) {
 	return out
 }
 
-// missingPrograms returns the programs for checks, notifications and trackers that this host cannot run.
+// missingPrograms returns the programs for checks, notifications, trackers and role hooks that this host cannot run.
 func missingPrograms(f *spec.File) (out []string) {
 	check := func(what, path string) {
 		if path == "" {
@@ -173,7 +182,14 @@ func missingPrograms(f *spec.File) (out []string) {
 	}
 	if f.Cluster != nil {
 		for i := range f.Cluster.Trackers {
-			check("tracker "+f.Cluster.Trackers[i].Name, f.Cluster.Trackers[i].Command[0])
+			if t := &f.Cluster.Trackers[i]; t.Check == nil {
+				check("tracker "+t.Name, t.Command[0])
+			}
+		}
+	}
+	for i := range f.RoleHooks {
+		for _, path := range f.RoleHooks[i].Programs() {
+			check("role hook "+f.RoleHooks[i].Name, path)
 		}
 	}
 	return out

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/rolehook"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
@@ -28,6 +29,7 @@ type Notifications struct {
 	label    string // of the cluster; "" for a standalone director
 	start    int64  // in milliseconds since 1970; makes the IDs of each run unique
 	cluster  atomic.Pointer[director.Director]
+	hooks    atomic.Pointer[rolehook.Runner]
 }
 
 // NewNotifications sends the events of log to the sinks of a director's file. It is called before the first event.
@@ -54,6 +56,17 @@ func (t *Notifications) SetSinks(list []sink.Sink) { t.notifier.Set(list) }
 
 // SetDirector sets the director that knows which groups of VIPs are active here. Until then all events are sent.
 func (t *Notifications) SetDirector(d *director.Director) { t.cluster.Store(d) }
+
+// SetHooks sets the runner of the role hooks.
+func (t *Notifications) SetHooks(r *rolehook.Runner) { t.hooks.Store(r) }
+
+// Hooks returns the state of the role hooks.
+func (t *Notifications) Hooks() []rolehook.Status {
+	if r := t.hooks.Load(); r != nil {
+		return r.Status()
+	}
+	return nil
+}
 
 // Run sends notifications until ctx ends.
 func (t *Notifications) Run(ctx context.Context) error { return t.notifier.Run(ctx) }

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/drover-lb/drover/cmd/drover-director/internal/apiserver"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/kernel"
+	"github.com/drover-lb/drover/controller/spec"
+)
+
+// openTimeout limits the first access to the kernel, including the time to load its modules.
+const openTimeout = 15 * time.Second
+
+// hostKernel is the kernel with or without IPVS.
+type hostKernel interface {
+	controller.Kernel
+	apiserver.Kernel
+	io.Closer
+}
+
+// openKernel connects to the kernel. If that has no IPVS and f has no services, it continues without IPVS, and records that in f.
+func openKernel(ctx context.Context, f *spec.File, log *slog.Logger) (hostKernel, error) {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	k, err := kernel.Open(ctx, log)
+	switch {
+	case err == nil:
+		return k, nil
+	case !kernel.LacksIPVS(err) || len(f.Spec.Services) > 0:
+		return nil, err
+	}
+	log.Info("running without IPVS: this director can hold VIPs, but cannot have services", "reason", err)
+	if err := disableIPVS(f, fmt.Errorf("%w; restart the director once IPVS is available", err)); err != nil {
+		return nil, err
+	}
+	return kernel.OpenWithoutIPVS(err, log)
+}
+
+// disableIPVS adapts a file to a director that runs without IPVS, for the reason why. It returns an error if the file has services.
+func disableIPVS(f *spec.File, why error) error {
+	if len(f.Spec.Services) > 0 {
+		return fmt.Errorf("service %q requires IPVS, which this director lacks: %w", f.Spec.Services[0].Name, why)
+	}
+	f.NoIPVS = why
+	if f.Cluster != nil {
+		f.Cluster.Sync.Enabled = false
+	}
+	return nil
+}

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+
+	"github.com/drover-lb/drover/cmd/drover-director/internal/rolehook"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/notify"
+	"github.com/drover-lb/drover/notify/sink"
+)
+
+// newRoleHooks returns the runner of the role hooks. The graceful shutdown begins when ctx ends.
+func (d *wiring) newRoleHooks(ctx context.Context) *rolehook.Runner {
+	return rolehook.New(rolehook.Options{
+		Groups:   d.director.Settings.Groups,
+		Await:    d.director.AwaitRole,
+		Stopping: func() bool { return ctx.Err() != nil },
+		KeepsVIPs: func() bool {
+			return d.director.Settings.Standalone && d.director.Specification.Own().Director.OnStop == spec.Keep
+		},
+		Environment: d.hookEnvironment,
+		Report: func(level slog.Level, group, text string) {
+			d.events.Put(notify.Event{Level: level, Kind: sink.RoleHook, Group: group, Text: text}, true)
+		},
+	})
+}
+
+// hookEnvironment returns the variables that describe this director and the VIPs of a group.
+func (d *wiring) hookEnvironment(group string) []string {
+	f, _ := d.director.Specification.InForce()
+	var vips []string
+	for i := range f.Spec.VIPs {
+		if v := &f.Spec.VIPs[i]; !v.IsAnycast() && d.director.Roles.GroupOf(v.Group) == group {
+			vips = append(vips, v.Prefix.Addr().String())
+		}
+	}
+	env := []string{"DROVER_EVENT_DIRECTOR=" + d.director.Settings.Name, "DROVER_EVENT_VIPS=" + strings.Join(vips, " ")}
+	if label := d.director.Settings.Label; label != "" {
+		env = append(env, "DROVER_EVENT_CLUSTER="+label)
+	}
+	return env
+}
