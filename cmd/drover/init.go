@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -22,15 +20,20 @@ import (
 func initCommand() *cli.Command {
 	return &cli.Command{
 		Name: "init", Usage: "write the files of a new cluster for all of its hosts",
-		UsageText: "drover init [--vip LIST --directors LIST --servers LIST] [DIR]",
+		UsageText: "drover init [--vip LIST --directors LIST --servers LIST] [DIR]\n" +
+			"drover init --floating [--vip LIST --directors LIST --port PORT] [DIR]",
 		Description: "Asks for missing addresses. The files go to DIR/ADDRESS for each host, with the key of the cluster, ready to\n" +
 			"copy to /etc/drover there. DIR must not exist; the default is drover-cluster. Nothing else is changed.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "vip", Usage: "virtual IPs that clients connect to: `LIST` of unused addresses"},
 			&cli.StringFlag{Name: "directors", Usage: "hosts that share the virtual IPs: `LIST` of ADDRESS or NAME=ADDRESS"},
 			&cli.StringFlag{Name: "servers", Usage: "real servers: `LIST` of ADDRESS or NAME=ADDRESS; a director's host may be one, too"},
+			&cli.BoolFlag{Name: "floating", Usage: "only keep the virtual IPs on one of the directors, without real servers and IPVS"},
+			&cli.StringFlag{Name: "mode", Value: "lease",
+				Usage: "`MODE` of the election: lease, or priority for two hosts without a witness, where a partition gives two owners"},
 			&cli.StringFlag{Name: "witness", Usage: "`ADDRESS` of a host that only votes, if two directors have no real server on a third host"},
-			&cli.UintFlag{Name: "port", Value: 80, Usage: "`PORT` of the service, 1 to 65535"},
+			&cli.UintFlag{Name: "port", Value: 80,
+				Usage: "`PORT` of the service, 1 to 65535; with --floating, the virtual IPs prefer a host on which it is open, and there is no default"},
 			&cli.StringFlag{Name: "interface", Usage: "`NAME` of the interface for the virtual IPs on the directors (default: this host's interface with a director's address, or eth0)"},
 		},
 		Action: func(c *cli.Context) error {
@@ -57,74 +60,13 @@ func initCommand() *cli.Command {
 				return err
 			}
 			explainHosts(c.App.Writer, dir, cluster, hosts)
+			if cluster.Priority {
+				fmt.Fprintln(c.App.ErrWriter, "WARNING: with mode: priority, a partition gives two owners: if the directors cannot reach each other, "+
+					"both hold the virtual IPs. A witness on a third host prevents that.")
+			}
 			return nil
 		},
 	}
-}
-
-// askForCluster reads the options and asks for missing ones, again after an invalid answer.
-func askForCluster(c *cli.Context) (*starter.Cluster, error) {
-	out := &starter.Cluster{Interface: c.String("interface")}
-	if p := c.Uint("port"); p < 1 || p > 65535 {
-		return nil, fmt.Errorf("--port %d: must be 1 to 65535", p)
-	}
-	out.Port = uint16(c.Uint("port"))
-	in := bufio.NewReader(c.App.Reader)
-	read := func(flag, question string, set func([]string) error) error {
-		for {
-			text := c.String(flag)
-			if !c.IsSet(flag) {
-				fmt.Fprintf(c.App.Writer, "%s: ", question)
-				line, err := in.ReadString('\n')
-				if err != nil && strings.TrimSpace(line) == "" {
-					fmt.Fprintln(c.App.Writer)
-					return fmt.Errorf("--%s is missing, and standard input has no answer", flag)
-				}
-				text = line
-			}
-			list := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(", \t\r\n", r) })
-			err := errors.New("at least one address is needed")
-			if len(list) > 0 {
-				err = set(list)
-			}
-			if err == nil {
-				err = out.CheckConflicts()
-			}
-			switch {
-			case err == nil:
-				return nil
-			case c.IsSet(flag):
-				return fmt.Errorf("--%s: %w", flag, err)
-			}
-			fmt.Fprintf(c.App.Writer, "%v\n", err)
-		}
-	}
-	nodes := func(to *[]starter.Node, prefix string) func([]string) error {
-		return func(list []string) (err error) {
-			*to, err = starter.ParseNodes(list, prefix)
-			return err
-		}
-	}
-	err := read("vip", "Virtual IP, an unused address that clients will connect to", func(list []string) (err error) {
-		out.VIPs, err = starter.ParseAddresses(list)
-		return err
-	})
-	if err == nil {
-		err = read("directors", "Addresses of the directors, two for failover", nodes(&out.Directors, "director"))
-	}
-	if err == nil {
-		err = read("servers", "Addresses of the real servers; directors may be among them", nodes(&out.Servers, "web"))
-	}
-	if err == nil && (out.NeedsWitness() || c.IsSet("witness")) {
-		err = read("witness", "Two directors need a third vote. Address of a third host, which only votes", nodes(&out.Witnesses, "witness"))
-	}
-	if err != nil {
-		return nil, err
-	}
-	if out.Interface == "" {
-		out.Interface = interfaceOf(out.Directors)
-	}
-	return out, out.Validate()
 }
 
 // interfaceOf returns this host's interface with the address of a director, or eth0 if no director runs here.
@@ -217,5 +159,10 @@ func explainHosts(w io.Writer, dir string, c *starter.Cluster, hosts []starter.H
 		fmt.Fprintf(w, "%ssystemctl enable --now %s\n", remote(h.Address), strings.Join(h.Daemons, " "))
 	}
 	first := remote(c.Directors[0].Address)
-	fmt.Fprintf(w, "\nThen apply the services, and check their status:\n\n%sdrover apply -f /etc/drover/site.yaml\n%sdrover status\n", first, first)
+	what := "services"
+	if c.Floating {
+		what = "virtual IPs"
+	}
+	fmt.Fprintf(w, "\nThen apply the %s, and check their status:\n\n", what)
+	fmt.Fprintf(w, "%sdrover apply -f /etc/drover/site.yaml\n%sdrover status\n", first, first)
 }

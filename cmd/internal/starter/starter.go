@@ -29,7 +29,11 @@ type Cluster struct {
 	Servers   []Node
 	Witnesses []Node // at most one: a host that only votes
 	Interface string // of the directors, for the VIPs
-	Port      uint16 // of the service
+	Port      uint16 // of the service; with Floating, the port that a tracker checks on each director, or 0 for no tracker
+
+	Bits     map[netip.Addr]int // prefix lengths of the VIPs that were written with one
+	Floating bool               // there are no real servers: the VIPs are for programs on the directors
+	Priority bool               // mode: priority, for two directors without a third vote
 }
 
 // Host has the configuration files of one host, by their names below /etc/drover.
@@ -40,17 +44,25 @@ type Host struct {
 	Files   map[string]string
 }
 
-// ParseAddresses parses VIPs.
-func ParseAddresses(list []string) ([]netip.Addr, error) {
-	var out []netip.Addr
+// ParseVIPs parses VIPs, each with an optional prefix length, and stores them in c.
+func (c *Cluster) ParseVIPs(list []string) error {
+	c.VIPs, c.Bits = nil, make(map[netip.Addr]int)
 	for _, text := range list {
-		a, err := parseAddress(text)
+		address, length, found := strings.Cut(text, "/")
+		a, err := parseAddress(address)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		out = append(out, a)
+		if found {
+			bits, err := strconv.Atoi(length)
+			if err != nil || bits < 1 || bits > a.BitLen() {
+				return fmt.Errorf("%q: the prefix length must be 1 to %d", text, a.BitLen())
+			}
+			c.Bits[a] = bits
+		}
+		c.VIPs = append(c.VIPs, a)
 	}
-	return out, nil
+	return nil
 }
 
 // parseAddress parses the address of a host or a VIP.
@@ -119,9 +131,9 @@ func (c *Cluster) CheckConflicts() error {
 	return nil
 }
 
-// NeedsWitness reports whether two directors have no third vote, because all real servers run on their hosts.
+// NeedsWitness reports whether two directors have no third vote, because no real server runs on another host.
 func (c *Cluster) NeedsWitness() bool {
-	return len(c.Directors) == 2 && len(c.voters()) == 2
+	return !c.Priority && len(c.Directors) == 2 && len(c.voters()) == 2
 }
 
 // Validate returns an error if the cluster could not work.
@@ -132,10 +144,17 @@ func (c *Cluster) Validate() error {
 	switch {
 	case len(c.VIPs) == 0:
 		return fmt.Errorf("a virtual IP is missing")
-	case len(c.Directors) == 0 || len(c.Servers) == 0:
+	case c.Floating && len(c.Directors) < 2:
+		return fmt.Errorf("a floating address needs at least two directors")
+	case c.Priority && (len(c.Directors) != 2 || len(c.Witnesses) > 0):
+		return fmt.Errorf("mode priority is only for two directors without a witness: with a third vote, use the default mode, which is safe")
+	case len(c.Directors) == 0 || len(c.Servers) == 0 && !c.Floating:
 		return fmt.Errorf("at least one director and one real server are needed")
 	case c.NeedsWitness():
-		return fmt.Errorf("two directors need a third vote, and both real servers run on their hosts: add a real server or a witness on a third host")
+		return fmt.Errorf("two directors need a third vote: add a real server or a witness on a third host")
+	}
+	if _, err := spec.ParseSpec("site.yaml", []byte(c.site())); err != nil { // knows which addresses of a subnet are usable
+		return err
 	}
 	_, err := spec.Parse("director.yaml", []byte(c.Hosts("")[0].Files["director.yaml"])) // knows what an interface may be called
 	return err
@@ -145,7 +164,7 @@ func (c *Cluster) Validate() error {
 // the loss of any host.
 func (c *Cluster) voters() []Node {
 	out := slices.Concat(c.Directors, c.Witnesses)
-	if len(out)%2 == 0 {
+	if len(out)%2 == 0 && !c.Priority {
 		for _, s := range c.Servers {
 			if !c.hasDirector(s.Address) {
 				return append(out, s)
@@ -175,6 +194,7 @@ func (c *Cluster) Hosts(key string) []Host {
 	for _, d := range c.Directors {
 		h := host(d.Address)
 		h.add(d.Name, "drover-director", "director.yaml", fmt.Sprintf("director: {interface: %s}\ncluster:\n  name: %s\n  key_file: cluster.key\n%s", quote(c.Interface), d.Name, voters))
+		h.Files["director.yaml"] += c.trackers()
 		h.Files["site.yaml"] = c.site()
 	}
 	agent := func(n Node, serves string) {
@@ -200,6 +220,9 @@ func (h *Host) add(name, unit, file, text string) {
 
 func (c *Cluster) voterList() string {
 	var b strings.Builder
+	if c.Priority {
+		b.WriteString("  mode: priority # WARNING: if the two directors cannot reach each other, both hold the VIPs\n")
+	}
 	b.WriteString("  voters: # the same on all nodes\n")
 	for _, v := range c.voters() {
 		role := ""
@@ -211,6 +234,19 @@ func (c *Cluster) voterList() string {
 	return b.String()
 }
 
+// trackers returns the lines that make floating addresses follow a program on the directors.
+func (c *Cluster) trackers() string {
+	const tracker = "- {name: port-%d, check: {type: tcp, port: %[1]d}, every: 500ms, required: false}\n"
+	switch {
+	case !c.Floating:
+		return ""
+	case c.Port == 0:
+		return fmt.Sprintf("  # To move the VIPs when a program on this host fails:\n  # trackers:\n  #   "+tracker, 443)
+	}
+	return fmt.Sprintf("  trackers: # the VIPs move to a host on which this port of 127.0.0.1 is open, and stay if there is none\n    "+tracker,
+		c.Port)
+}
+
 // site returns the specification for "drover apply".
 func (c *Cluster) site() string {
 	var b strings.Builder
@@ -219,7 +255,14 @@ func (c *Cluster) site() string {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		b.WriteString(quote(v.String()))
+		text := v.String()
+		if bits, ok := c.Bits[v]; ok {
+			text = netip.PrefixFrom(v, bits).String()
+		}
+		b.WriteString(quote(text))
+	}
+	if c.Floating {
+		return b.String() + "]\nservices: []\n"
 	}
 	b.WriteString("]\nservices:\n")
 	check := "tcp"
