@@ -67,6 +67,7 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 		Unfit:        d.unfitFor(ctx),
 		MACs:         gossip.HardwareAddresses(),
 		DrainAges:    now.DrainAges,
+		Tunnels:      d.tunnels(&f.Spec),
 		Routing:      d.anycast.routing(now.Shape.Sum),
 	}
 	if out.Routing != nil {

@@ -386,7 +386,7 @@ func anyServes(view health.View, s *spec.Spec, vip netip.Addr, serves func(healt
 	found := false
 	for i := range s.Services {
 		svc := &s.Services[i]
-		if svc.Addr != vip {
+		if svc.VIP() != vip {
 			continue
 		}
 		found = true

@@ -183,6 +183,7 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 	for _, w := range d.shared.Warnings {
 		out.Warnings = append(out.Warnings, w.Error())
 	}
+	out.Warnings = append(out.Warnings, d.full.SyncConflicts()...)
 	if q.Change.DryRun {
 		if out.Plan, err = s.dryRun(ctx, &d.full.Spec); err != nil {
 			return nil, err

@@ -102,8 +102,12 @@ func (b *heartbeats) receive(from string, message []byte) {
 	b.agents[from] = now
 	if now.Load != nil && *now.Load >= 0 {
 		b.health.SetLoad(now.Address, float64(*now.Load)/1000, now.when, now.Every())
+		if now.SecondAddress.IsValid() {
+			b.health.SetLoad(now.SecondAddress, float64(*now.Load)/1000, now.when, now.Every())
+		}
 	}
-	if old == nil || old.late || old.slack != now.slack || old.Address != now.Address || !maps.Equal(old.Down, now.Down) {
+	if old == nil || old.late || old.slack != now.slack || old.Address != now.Address || old.SecondAddress != now.SecondAddress ||
+		!maps.Equal(old.Down, now.Down) {
 		b.passOn()
 	}
 }
@@ -113,6 +117,9 @@ func (b *heartbeats) passOn() {
 	agents := make(map[netip.Addr]health.Agent, len(b.agents))
 	for _, x := range b.agents {
 		agents[x.Address] = health.Agent{Down: x.Down, Late: x.late, Silent: x.silent, Slack: x.slack}
+		if x.SecondAddress.IsValid() {
+			agents[x.SecondAddress] = agents[x.Address]
+		}
 	}
 	b.health.SetAgents(agents)
 }

@@ -133,6 +133,10 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 			}
 		}
 		out = append(out, s)
+		if a.SecondAddress.IsValid() && a.SecondAddress.Is4() != a.Address.Is4() {
+			s.Address = a.SecondAddress
+			out = append(out, s)
+		}
 	}
 	return out, draining
 }

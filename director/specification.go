@@ -150,7 +150,7 @@ func (s *Specification) groupOf(service string) string {
 	var addr netip.Addr
 	for i := range f.Spec.Services {
 		if f.Spec.Services[i].Name == service {
-			addr = f.Spec.Services[i].Addr
+			addr = f.Spec.Services[i].VIP()
 		}
 	}
 	for i := range f.Spec.VIPs {

@@ -44,6 +44,9 @@ func readMissing(f *Facts) func(context.Context) (func(*Facts), error) {
 			}
 			if d.Cluster != nil {
 				for _, t := range d.Cluster.Trackers {
+					if len(t.Command) == 0 {
+						continue
+					}
 					add(Director, fmt.Sprintf("tracker %s fails, and this director cannot be active", t.Name), t.Command[0], program)
 				}
 			}

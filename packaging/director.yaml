@@ -30,6 +30,10 @@ director:
   # Whether to set the sysctls that a director needs, and to restore them on release. Default true.
   sysctls: true
 
+  # Whether persistent clients open new connections to their real server while it drains, as passive FTP requires. They move when
+  # the drain ends. Default false: their next connection goes to another server.
+  drain_keeps_persistent: false
+
   # The first of 65536 firewall marks that are reserved for health checks of VIPs. If IPVS sends the checks itself (through tunnels, or because the
   # kernel lacks BPF filters), its table has services with these marks, which "drover list" does not show. 1 to 4294901760, default 1146224640
   # (0x44520000).
@@ -272,7 +276,7 @@ services:
     name: web
 
     # These identify the service in the kernel. Protocol is tcp (default), udp or sctp. Port 0 means
-    # all ports, and requires persistence.
+    # all ports, and requires persistence. Several ports, such as [80, 443] or 50000-50100, form one service; see docs/ports.md.
     address: 192.0.2.10
     port: 80
     protocol: tcp
@@ -295,7 +299,7 @@ services:
 
     # In a cluster: the members of this pool are real servers of the service, in addition to real_servers. They are
     # the hosts whose agents have "pool: web" (see packaging/realserver.yaml). They get traffic as soon as they
-    # have bound the VIP with ARP suppressed. 1 to 63 of a-z, 0-9 and -; forwarding: direct only.
+    # have bound the VIP with ARP suppressed. 1 to 63 of a-z, 0-9 and -; forwarding: direct or tunnel.
     pool: web
 
     # Without --allow-outage, no drain, edit or apply may leave fewer real servers in service, or remove the service or its VIP.
@@ -334,7 +338,16 @@ services:
         key: /etc/drover/director.key
         verify: true           # default true
       - {type: grpc, port: 50051, service: shop.Cart} # default: the health of the whole server
-      - {type: dns, port: 53, name: example.com, record: SOA} # default . and SOA; the response must be NOERROR
+      # The response must be NOERROR. Defaults: name ., record SOA, and protocol tcp for a TCP service, otherwise udp.
+      - {type: dns, port: 53, name: example.com, record: SOA, protocol: udp}
+      # For tcp and tls: text with the escapes \r, \n, \t, \0, \\ and \xHH, and a regular expression; see docs/checks.md.
+      - {type: tcp, port: 6379, send: 'PING\r\n', expect: '^\+PONG'}
+      - type: tcp
+        port: 143
+        steps:                 # instead of send and expect; at most 16
+          - expect: '^\* OK'
+          - {send: 'a LOGOUT\r\n', expect: 'a OK'}
+      - {type: udp, port: 514, require_reply: false} # silence is success, an ICMP error is a failure; default true
       - {type: udp, port: 5000, send: ping, expect: "^pong"}  # expect: a regular expression; default: any reply
       - {type: smtp, port: 25, helo: director1.example.com}   # helo: default localhost
       - icmp                   # path: rip only
@@ -436,7 +449,7 @@ services:
     real_servers:
       - fd00::11
       - {address: fd00::12, tunnel: gre}
-      - 10.0.0.13              # another address family, which requires a tunnel
+      # A tunnel also reaches servers in the other address family, but the kernel cannot combine that with cluster: sync.
 
   # A service by firewall mark: all packets that netfilter marks with this number, for any address and port.
   - name: marked

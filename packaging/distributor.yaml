@@ -172,7 +172,10 @@ pools:
       # each distributor.
       - {type: tls, server_name: www.example.com, ca: /etc/drover/ca.pem, cert: /etc/drover/l1.pem, key: /etc/drover/l1.key} # or verify: false
       - {type: grpc, service: shop.Cart} # default: the health of the whole server
-      - {type: dns, port: 53, name: example.com, record: SOA}
+      - {type: dns, port: 53, name: example.com, record: SOA, protocol: tcp} # protocol: udp (default) or tcp
+      - {type: tcp, port: 6379, send: 'PING\r\n', expect: '^\+PONG'} # also for tls; see docs/checks.md
+      - {type: tcp, port: 143, steps: [{expect: '^\* OK'}, {send: 'a LOGOUT\r\n', expect: 'a OK'}]}
+      - {type: udp, port: 514, require_reply: false} # silence is success
       - {type: udp, port: 5000, send: ping, expect: "^pong"}
       - {type: smtp, port: 25, helo: l1.example.com}
     # Required, but may be []. In a cluster, the list can be omitted. Short form: the address, with or without a port.

@@ -38,14 +38,14 @@ type Kind string
 
 // Types of checks.
 const (
-	TCP        Kind = "tcp"    // the connection is accepted
-	TLS        Kind = "tls"    // the handshake is completed
+	TCP        Kind = "tcp"    // the connection is accepted, and the steps succeed
+	TLS        Kind = "tls"    // the handshake is completed, and the steps succeed
 	HTTP       Kind = "http"   // a request receives the expected response
 	HTTPS      Kind = "https"  // the same over TLS
 	GRPC       Kind = "grpc"   // grpc.health.v1.Health/Check returns SERVING
 	GRPCS      Kind = "grpcs"  // the same over TLS
 	DNS        Kind = "dns"    // a query receives a reply without an error
-	UDP        Kind = "udp"    // a datagram receives a reply
+	UDP        Kind = "udp"    // a datagram receives a reply, or at least no error
 	SMTP       Kind = "smtp"   // greeting and EHLO succeed
 	ICMP       Kind = "icmp"   // an echo request receives a reply
 	ScriptKind Kind = "script" // a program exits with status 0
@@ -77,6 +77,11 @@ type Check struct {
 	Send    string // udp: the payload of the datagram
 	Expect  string // udp: regular expression that the reply must match; "" accepts any reply
 	Helo    string // smtp: name of the client in the greeting
+
+	Steps         Steps // tcp, tls and udp: exchanges with the server; for udp at most one, instead of Send and Expect
+	ReplyOptional bool  // udp: silence is success; only an ICMP error or a reply that does not match is a failure
+	// Transport is the protocol of a dns check, TCP or UDP, if it was chosen; "" for the default of its service or pool.
+	Transport Kind
 }
 
 // Handshake has the TLS options of a check. Files are read for each probe, so they can be replaced at any time.

@@ -52,12 +52,20 @@ type Raw struct {
 	User         conf.Value `yaml:"user"`
 	MinWeight    conf.Value `yaml:"min_weight"`
 	MaxWeight    conf.Value `yaml:"max_weight"`
+
+	Steps        conf.At[[]conf.At[RawStep]] `yaml:"steps"`
+	RequireReply conf.Value                  `yaml:"require_reply"`
+	Protocol     conf.Value                  `yaml:"protocol"`
 }
 
 // UnmarshalYAML implements yaml.NodeUnmarshaler: a single value is the type.
 func (c *Raw) UnmarshalYAML(n ast.Node) error {
 	type mapping Raw
-	return conf.ScalarOr(n, &c.Type, (*mapping)(c))
+	err := conf.ScalarOr(n, &c.Type, (*mapping)(c))
+	if kind := Kind(c.Type.Text); kind == TCP || kind == TLS {
+		keepByteEscapes(n, &c.Send, &c.Expect)
+	}
+	return err
 }
 
 // List has the checks of a service or a pool. A single check may be written without a list.
@@ -86,13 +94,15 @@ func (c *Raw) only() []onlyFor {
 	http := []Kind{HTTP, HTTPS}
 	tls := []Kind{TLS, HTTPS, GRPCS}
 	script := []Kind{ScriptKind}
+	exchange := []Kind{TCP, TLS, UDP}
 	return []onlyFor{
 		{"method", c.Method, http}, {"uri", c.URI, http}, {"host", c.Host, http}, {"headers", firstOf(c.Headers), http},
 		{"status", firstOf(c.Status), http}, {"body", c.Body, http},
 		{"server_name", c.ServerName, tls}, {"ca", c.CA, tls}, {"cert", c.Cert, tls}, {"key", c.Key, tls}, {"verify", c.Verify, tls},
 		{"service", c.Service, []Kind{GRPC, GRPCS}},
 		{"name", c.Name, []Kind{DNS}}, {"record", c.Record, []Kind{DNS}},
-		{"send", c.Send, []Kind{UDP}}, {"expect", c.Expect, []Kind{UDP}},
+		{"protocol", c.Protocol, []Kind{DNS}}, {"require_reply", c.RequireReply, []Kind{UDP}},
+		{"send", c.Send, exchange}, {"expect", c.Expect, exchange}, {"steps", conf.Value{Set: c.Steps.Set, Pos: c.Steps.Pos}, exchange},
 		{"helo", c.Helo, []Kind{SMTP}},
 		{"command", firstOf(c.Command), script}, {"user", c.User, script}, {"min_weight", c.MinWeight, script}, {"max_weight", c.MaxWeight, script},
 	}
@@ -144,23 +154,24 @@ func (c *reader) read(pos conf.Pos) {
 	case HTTPS:
 		c.request()
 		c.tls(pos)
-	case TLS, GRPCS:
+	case TCP:
+		c.steps()
+	case TLS:
+		c.steps()
+		c.tls(pos)
+	case GRPCS:
 		c.tls(pos)
 	case DNS:
 		c.dns()
 	case UDP:
-		o.Send = c.text(raw.Send, "send", "")
-		if o.Send == "" {
-			c.fail(cmp.Or(raw.Send.Pos, pos), "send", "is required: the datagram to send")
-		}
-		c.expression(raw.Expect, "expect", &o.Expect)
+		c.udp(pos)
 	case SMTP:
 		if o.Helo = c.host(raw.Helo, "helo", DefaultHelo); !httpguts.ValidHostHeader(o.Helo) || o.Helo == "" {
 			c.fail(raw.Helo.Pos, "helo", "%q is not a host name", o.Helo)
 		}
 	case ScriptKind:
 		c.script(pos)
-	case TCP, GRPC, ICMP:
+	case GRPC, ICMP:
 	}
 	if o.Kind == GRPC || o.Kind == GRPCS {
 		o.Service = c.text(raw.Service, "service", "")
@@ -228,6 +239,7 @@ func (c *reader) dns() {
 	if _, err := dnsmessage.NewName(o.Name); err != nil || len(o.Name) > 254 || strings.Contains(o.Name[:len(o.Name)-1]+"x", "..") {
 		c.fail(c.raw.Name.Pos, "name", "%q is not a domain name", o.Name)
 	}
+	o.Transport = conf.OneOf(c.r, c.raw.Protocol, "protocol", "", TCP, UDP)
 	o.Record = conf.OneOf(c.r, c.raw.Record, "record", DefaultDNSRecord, Records...)
 	c.ok = c.ok && (!c.raw.Record.Set || o.Record == c.raw.Record.Text)
 }

@@ -99,7 +99,7 @@ const hostGone, silentHost = "host gone: ", hostGone + "no heartbeats from its a
 // withAgent combines the results of checks with what the agent of the server reports about a service.
 func (e *Engine) withAgent(s *spec.Service, addr netip.Addr, x Track, now time.Time) Track {
 	a := e.known[addr]
-	why := a.Down[s.Key.String()]
+	why := a.Down[s.ListenerKey()]
 	switch {
 	case why != "":
 		if x.State != Down {

@@ -27,6 +27,10 @@ type Check struct {
 	Script ScriptCheck
 
 	Service, Name, Record, Send, Expect, Helo string
+
+	Steps         checks.Steps
+	ReplyOptional bool
+	OverTCP       bool // dns: the query is sent over TCP
 }
 
 // The options of the types of checks.
@@ -48,6 +52,7 @@ func CheckOf(c *checks.Check) Check {
 		Kind: CheckKind(c.Kind), Interval: c.Interval, Fast: c.Fast, Timeout: c.Timeout, Rise: c.Rise, Fall: c.Fall,
 		HTTP: HTTPCheck(c.Request), TLS: TLSCheck(c.TLS), Script: ScriptCheck(c.Script),
 		Service: c.Service, Name: c.Name, Record: c.Record, Send: c.Send, Expect: c.Expect, Helo: c.Helo,
+		Steps: c.Steps, ReplyOptional: c.ReplyOptional, OverTCP: c.Transport == checks.TCP,
 	}
 }
 
@@ -114,6 +119,8 @@ type Health struct {
 	Sorry ipvs.Destination
 	// Panic is a percentage: if more servers than this go down at once, all of them stay in use. 100 disables it.
 	Panic int
+	// PanicWritten is set if the file has Panic with the value DefaultPanic, which then counts every failure, like all other written values.
+	PanicWritten bool
 }
 
 // OnFail is the action for a real server that is down.
@@ -179,17 +186,22 @@ func (p *Place) VIP() string {
 // Place returns the destination of a check of a real server for the given path.
 func (s *Service) Place(c *Check, path CheckPath, d *ipvs.Destination) Place {
 	port := d.Port
-	if c.Port != 0 {
+	switch {
+	case c.Port != 0:
 		port = c.Port
+	case s.MultiPort():
+		port = s.FirstPort()
+	case c.Kind == CheckTunnel:
+		port = max(port, 1) // a service for all ports
 	}
 	if path == PathVIP {
 		via := *d
 		via.Port, via.Weight, via.Upper, via.Lower = 0, 1, 0, 0
-		return Place{To: netip.AddrPortFrom(s.Addr, port), Via: via}
+		return Place{To: netip.AddrPortFrom(s.VIP(), port), Via: via}
 	}
 	p := Place{To: netip.AddrPortFrom(d.Addr, port)}
 	if c.Kind == CheckScript {
-		p.For = s.Addr
+		p.For = s.VIP()
 	}
 	return p
 }

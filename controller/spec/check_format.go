@@ -2,9 +2,11 @@ package spec
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/drover-lb/drover/conf/checks"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // checks writes the checks of a service and its reaction to their results.
@@ -16,7 +18,7 @@ func (w *writer) checks(s *Service) {
 		w.line(2, "checks:")
 	}
 	for i := range s.Checks {
-		w.line(3, "- {%s}", s.Checks[i].fields())
+		w.line(3, "- {%s}", s.Checks[i].fields(s.Transport() == ipvs.TCP))
 	}
 	var health []string
 	if f := s.Health.OnFail; f != "" && f != s.onFail() {
@@ -44,9 +46,9 @@ func (w *writer) checks(s *Service) {
 		if d.Port != s.Port {
 			d.Name = d.DestKey.String()
 		}
-		add("sorry_server: %s", appendServer(nil, &d, s.Port, commonForward(s.RealServers), DrainPolicy{}))
+		add("sorry_server: %s", appendServer(nil, &d, s.Port, s.defaultForward(), s.defaultTunnel(), DrainPolicy{}))
 	}
-	if h.Panic != DefaultPanic || h.Sorry.Addr.IsValid() {
+	if h.Panic != DefaultPanic || h.PanicWritten || h.Sorry.Addr.IsValid() {
 		add("panic_threshold: %d", h.Panic)
 	}
 	if len(health) > 0 {
@@ -54,8 +56,9 @@ func (w *writer) checks(s *Service) {
 	}
 }
 
-// fields formats a check as the elements of a mapping on one line. It omits only values that equal a fixed default.
-func (c *Check) fields() string {
+// fields formats a check as the elements of a mapping on one line. It omits only values that equal a default. tcp is set for
+// the checks of a TCP service.
+func (c *Check) fields(tcp bool) string {
 	out := []string{"type: " + string(c.Kind), "path: " + string(c.Path)}
 	add := func(key, format string, args ...any) { out = append(out, key+": "+fmt.Sprintf(format, args...)) }
 	text := func(key, value, def string) {
@@ -99,9 +102,12 @@ func (c *Check) fields() string {
 	case CheckDNS:
 		text("name", c.Name, DefaultDNSName)
 		text("record", c.Record, DefaultDNSRecord)
+		names := map[bool]string{true: "tcp", false: "udp"}
+		text("protocol", names[c.OverTCP], names[tcp])
 	case CheckUDP:
 		text("send", c.Send, "")
 		text("expect", c.Expect, "")
+		text("require_reply", strconv.FormatBool(!c.ReplyOptional), "true")
 	case CheckSMTP:
 		text("helo", c.Helo, DefaultHelo)
 	case CheckScript:
@@ -116,6 +122,9 @@ func (c *Check) fields() string {
 			add("max_weight", "%d", c.Script.Max)
 		}
 	case CheckTCP, CheckTLS, CheckICMP:
+	}
+	if c.Steps != "" {
+		add("steps", "%s", c.Steps)
 	}
 	if c.Kind == CheckTLS || c.Kind == CheckHTTPS || c.Kind == CheckGRPCS {
 		text("server_name", c.TLS.ServerName, checks.HostOnly(c.HTTP.Host))

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/conf"
@@ -42,6 +43,9 @@ func (s *serviceReader) checks() {
 			continue
 		}
 		c.out = CheckOf(&what)
+		if what.Kind == checks.DNS && what.Transport == "" {
+			c.out.OverTCP = s.svc.Transport() == ipvs.TCP
+		}
 		c.way(list[i].Pos)
 		if !c.ok {
 			continue
@@ -77,6 +81,7 @@ func (s *serviceReader) health() {
 		h.Sorry = s.sorry(r, &raw.SorryServer)
 	}
 	h.Panic = int(r.Int(raw.PanicThreshold, "panic_threshold", 1, 100, panics))
+	h.PanicWritten = raw.PanicThreshold.Set && h.Panic == DefaultPanic && !raw.SorryServer.Set
 }
 
 // fail records an error.
@@ -94,7 +99,7 @@ func (c *checkReader) way(pos conf.Pos) {
 		if o.Kind == CheckICMP {
 			c.fail(raw.Port.Pos, "port", "is not supported, because ICMP has no ports")
 		}
-	} else if c.port == 0 && o.Kind != CheckICMP {
+	} else if c.port == 0 && !c.svc.MultiPort() && o.Kind != CheckICMP {
 		c.fail(pos, "port", "is required, because the service has no port")
 	}
 	def := PathVIP
@@ -102,10 +107,14 @@ func (c *checkReader) way(pos conf.Pos) {
 	switch {
 	case o.Kind == CheckICMP, o.Kind == CheckScript:
 		def, why = PathRIP, "is not supported for checks of type "+string(o.Kind)
-	case c.raw0().FWMark.Set:
+	case c.byOwnMark():
 		def, why = PathRIP, "requires a service with an address, because the VIPs of an fwmark are unknown"
 	case c.forwardOK && c.forward == ipvs.Masq:
 		def, why = PathRIP, "requires forwarding: direct or tunnel, where real servers have the VIP"
+	}
+	if t := raw.Path.Text; strings.HasPrefix(t, "/") {
+		c.fail(raw.Path.Pos, "path", "%q is not vip or rip: for the path of the URL, write uri: %s", t, t)
+		return
 	}
 	word := conf.OneOf(c.r, raw.Path, "path", def, PathVIP, PathRIP)
 	if raw.Path.Set && string(word) != raw.Path.Text {
@@ -130,6 +139,3 @@ func (c *checkReader) way(pos conf.Pos) {
 		}
 	}
 }
-
-// raw0 returns the service as written in the file.
-func (c *checkReader) raw0() *rawService { return c.serviceReader.raw }

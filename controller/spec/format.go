@@ -33,6 +33,9 @@ func (f *File) Format() []byte {
 		}
 		w.line(1, "script_users: [%s]", strings.Join(users, ", "))
 	}
+	if d.KeepPersistent {
+		w.line(1, "drain_keeps_persistent: true")
+	}
 	w.line(1, "check_mark: %d", d.CheckMark)
 	w.line(1, "socket: %s", scalar(d.Socket))
 
@@ -74,7 +77,7 @@ func (s *Service) Format() []byte {
 // Format returns d as an element of the list of real servers, on one line without the dash and the line ending. The parameters are the
 // defaults of its service.
 func (d *RealServer) Format(port uint16, forward ipvs.Forward, drain DrainPolicy) string {
-	return string(appendServer(nil, d, port, forward, drain))
+	return string(appendServer(nil, d, port, forward, tunnel{}, drain))
 }
 
 func (w *writer) spec(s *Spec) {
@@ -123,21 +126,10 @@ func (w *writer) service(s *Service) {
 		w.line(1, first+format, args...)
 		first = "  "
 	}
-	if s.Name != s.Key.String() {
+	if s.Name != s.Endpoint() {
 		field("name: %s", scalar(s.Name))
 	}
-	if s.FWMark != 0 {
-		field("fwmark: %d", s.FWMark)
-		if s.Family == ipvs.IPv6 {
-			field("family: ipv6")
-		}
-	} else {
-		field("address: %s", scalar(s.Addr.String()))
-		field("port: %d", s.Port)
-		if s.Protocol != ipvs.TCP {
-			field("protocol: %s", strings.ToLower(s.Protocol.String()))
-		}
-	}
+	s.writeKey(field)
 	field("scheduler: %s", s.Scheduler)
 	if names := s.Flags.SchedulerFlags(s.Scheduler); names != "" {
 		field("scheduler_flags: [%s]", strings.ReplaceAll(names, ",", ", "))
@@ -155,13 +147,18 @@ func (w *writer) service(s *Service) {
 		}
 		field("persistence: {%s}", p)
 	}
-	// The most common forwarding method is written once, for the service.
-	forward := commonForward(s.RealServers)
+	forward := s.defaultForward()
 	if forward != ipvs.DirectRoute {
 		field("forwarding: %s", forwardName(forward))
 	}
+	if t := s.defaultTunnel(); t != (tunnel{}) {
+		field("tunnel: %s", t)
+	}
 	if s.Pool != "" {
 		field("pool: %s", scalar(s.Pool))
+	}
+	if s.MinServers > 0 {
+		field("min_servers: %d", s.MinServers)
 	}
 	w.checks(s)
 	if f := s.Drain.fields(DrainPolicy{}); f != nil {
@@ -173,10 +170,47 @@ func (w *writer) service(s *Service) {
 	w.list(2, "real_servers", len(s.RealServers))
 	for i := range s.RealServers {
 		w.b = append(w.b, "      - "...)
-		w.b = appendServer(w.b, &s.RealServers[i], s.Port, forward, s.Drain)
+		w.b = appendServer(w.b, &s.RealServers[i], s.Port, forward, s.defaultTunnel(), s.Drain)
 		w.b = append(w.b, '\n')
 	}
 }
+
+// writeKey writes the fields that select the packets of a service.
+func (s *Service) writeKey(field func(format string, args ...any)) {
+	if s.FWMark != 0 && !s.MultiPort() {
+		field("fwmark: %d", s.FWMark)
+		if s.Family == ipvs.IPv6 {
+			field("family: ipv6")
+		}
+		return
+	}
+	field("address: %s", scalar(s.VIP().String()))
+	if s.MultiPort() {
+		field("port: [%s]", strings.ReplaceAll(s.Ports.List, ",", ", "))
+	} else {
+		field("port: %d", s.Port)
+	}
+	if s.Transport() != ipvs.TCP {
+		field("protocol: %s", strings.ToLower(s.Transport().String()))
+	}
+	if s.MultiPort() && s.FWMark != s.Ports.defaultMark() {
+		field("fwmark: %d", s.FWMark)
+	}
+}
+
+// defaultForward returns the forwarding method that is written once, for the service: the method of its pool, or the most common one.
+func (s *Service) defaultForward() ipvs.Forward {
+	switch {
+	case s.Tunnel.On:
+		return ipvs.Tunnel
+	case s.Pool != "":
+		return ipvs.DirectRoute
+	}
+	return commonForward(s.RealServers)
+}
+
+// defaultTunnel returns the encapsulation that is written for the service.
+func (s *Service) defaultTunnel() tunnel { return tunnel{s.Tunnel.Type, s.Tunnel.Port, s.Tunnel.Flags} }
 
 func commonForward(servers []RealServer) ipvs.Forward {
 	var count [3]int
@@ -196,7 +230,7 @@ func commonForward(servers []RealServer) ipvs.Forward {
 }
 
 // appendServer appends a real server, in the short form if it consists only of an address.
-func appendServer(b []byte, d *RealServer, port uint16, forward ipvs.Forward, drain DrainPolicy) []byte {
+func appendServer(b []byte, d *RealServer, port uint16, forward ipvs.Forward, def tunnel, drain DrainPolicy) []byte {
 	addr := d.Addr.String()
 	var more []byte
 	add := func(key, value string) {
@@ -223,7 +257,7 @@ func appendServer(b []byte, d *RealServer, port uint16, forward ipvs.Forward, dr
 	if d.Forward != forward {
 		add("forwarding", forwardName(d.Forward))
 	}
-	if t := (tunnel{d.TunnelType, d.TunnelPort, d.TunnelFlags}); t != (tunnel{}) {
+	if t := (tunnel{d.TunnelType, d.TunnelPort, d.TunnelFlags}); t != def && d.Forward == ipvs.Tunnel {
 		add("tunnel", t.String())
 	}
 	if d.Drain.On {

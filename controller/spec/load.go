@@ -269,6 +269,7 @@ func (rd *reader) director(raw *rawFile) {
 	o.VIPLifetime = r.WholeSeconds(d.VIPLifetime, "vip_lifetime", minLifetime, maxLifetime, DefaultVIPLifetime)
 	o.Sysctls = r.Bool(d.Sysctls, "sysctls", true)
 	o.CheckMark = uint32(r.Int(d.CheckMark, "check_mark", 1, math.MaxUint32-CheckMarks+1, DefaultCheckMark))
+	o.KeepPersistent = r.Bool(d.KeepPersistent, "drain_keeps_persistent", false)
 	rd.scripts(d, r)
 	rd.file.Notify = sink.Read(r, d.Notify, rd.name)
 	o.Socket = r.String(d.Socket, DefaultSocket)

@@ -4,11 +4,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"github.com/drover-lb/drover/ipvs"
 )
 
-// Member is a real server that has announced itself as a member of a pool.
+// Member is a real server that has announced itself as a member of a pool. A host with IPv4 and IPv6 is two members with one name.
 type Member struct {
 	Name    string // of the node
 	Pool    string
@@ -23,8 +21,8 @@ type Member struct {
 func (s *Spec) Pools() map[string][]netip.Addr {
 	pools := make(map[string][]netip.Addr)
 	for i := range s.Services {
-		if p := s.Services[i].Pool; p != "" && !slices.Contains(pools[p], s.Services[i].Addr) {
-			pools[p] = append(pools[p], s.Services[i].Addr)
+		if p := s.Services[i].Pool; p != "" && !slices.Contains(pools[p], s.Services[i].VIP()) {
+			pools[p] = append(pools[p], s.Services[i].VIP())
 		}
 	}
 	for _, vips := range pools {
@@ -38,7 +36,7 @@ func (s *Spec) PoolServices() map[string][]string {
 	pools := make(map[string][]string)
 	for i := range s.Services {
 		if p := s.Services[i].Pool; p != "" && len(s.Services[i].Checks) > 0 {
-			pools[p] = append(pools[p], s.Services[i].Key.String())
+			pools[p] = append(pools[p], s.Services[i].ListenerKey())
 		}
 	}
 	return pools
@@ -55,6 +53,7 @@ func (s *Spec) WithMembers(members []Member) Spec {
 		if svc.Pool == "" {
 			continue
 		}
+		svc.addTunnelCheck()
 		names := make(map[string]bool, len(svc.RealServers))
 		addrs := make(map[netip.Addr]bool, len(svc.RealServers))
 		for j := range svc.RealServers {
@@ -62,16 +61,17 @@ func (s *Spec) WithMembers(members []Member) Spec {
 			addrs[svc.RealServers[j].Addr] = true
 		}
 		for _, m := range members {
-			if m.Pool != svc.Pool || addrs[m.Address] || m.Address.Is4() != svc.Addr.Is4() || !slices.Contains(m.VIPs, svc.Addr) {
+			to, usable := svc.memberDestination(&m, members)
+			if m.Pool != svc.Pool || !usable || addrs[to.Addr] || !slices.Contains(m.VIPs, svc.VIP()) {
 				continue
 			}
-			addrs[m.Address] = true
-			d := RealServer{Name: m.Name}
+			addrs[to.Addr] = true
+			d := RealServer{Name: m.Name, Destination: to}
 			if names[d.Name] {
-				d.Name = m.Address.String()
+				d.Name = to.Addr.String()
 			}
 			names[d.Name] = true
-			d.Addr, d.Port, d.Weight, d.Forward = m.Address, svc.Port, m.Weight, ipvs.DirectRoute
+			d.Weight = m.Weight
 			if d.Drain = m.Drain; d.Drain.On {
 				d.Drain.Remove, d.Drain.Settle = svc.Drain.Remove, svc.Drain.Settle
 			}

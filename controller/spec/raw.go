@@ -37,6 +37,7 @@ type (
 		ReconcileInterval conf.Value                   `yaml:"reconcile_interval"`
 		VIPLifetime       conf.Value                   `yaml:"vip_lifetime"`
 		Sysctls           conf.Value                   `yaml:"sysctls"`
+		KeepPersistent    conf.Value                   `yaml:"drain_keeps_persistent"`
 		CheckMark         conf.Value                   `yaml:"check_mark"`
 		Scripts           conf.Value                   `yaml:"scripts"`
 		ScriptUsers       conf.At[conf.List]           `yaml:"script_users"`
@@ -56,7 +57,7 @@ type (
 	rawService struct {
 		Name           conf.Value                    `yaml:"name"`
 		Address        conf.Value                    `yaml:"address"`
-		Port           conf.Value                    `yaml:"port"`
+		Port           rawPorts                      `yaml:"port"`
 		Protocol       conf.Value                    `yaml:"protocol"`
 		FWMark         conf.Value                    `yaml:"fwmark"`
 		Family         conf.Value                    `yaml:"family"`

@@ -54,17 +54,18 @@ var tunnelChecksums = map[string]ipvs.TunnelFlags{
 func (rd *reader) services(raw *rawFile) {
 	services := list(rd.Reader, raw.Services, "services", start)
 	var (
-		keys  = make(map[ipvs.Key]conf.Pos, len(services))
-		names = make(map[string]conf.Pos, len(services))
-		used  = make(map[netip.Addr]bool, len(services))
-		marks bool
+		keys   = make(map[ipvs.Key]conf.Pos, len(services))
+		names  = make(map[string]conf.Pos, len(services))
+		used   = make(map[netip.Addr]bool, len(services))
+		marks  bool
+		claims = newPortClaims(services)
 	)
 	rd.file.Spec.Services = make([]Service, 0, len(services))
 	for i := range services {
 		if rd.Stopped() {
 			break
 		}
-		s := serviceReader{reader: rd, raw: &services[i].V, pos: services[i].Pos}
+		s := serviceReader{reader: rd, raw: &services[i].V, pos: services[i].Pos, claims: claims}
 		s.place = label("services", i, s.raw.Name)
 		s.r = rd.In("%s", s.place)
 		s.read()
@@ -77,10 +78,12 @@ func (rd *reader) services(raw *rawFile) {
 			} else {
 				keys[s.svc.Key] = pos
 			}
-			used[s.svc.Addr] = true
-			marks = marks || s.svc.FWMark != 0
-			if _, ok := rd.vip[s.svc.Addr]; !ok && s.svc.FWMark == 0 && len(raw.VIPs.V) > 0 {
-				rd.warn(pos, s.place, "%s is not one of the VIPs of this file", s.svc.Addr)
+			s.claimPorts()
+			vip := s.svc.VIP()
+			used[vip] = true
+			marks = marks || !vip.IsValid()
+			if _, ok := rd.vip[vip]; !ok && vip.IsValid() && len(raw.VIPs.V) > 0 {
+				rd.warn(pos, s.place, "%s is not one of the VIPs of this file", vip)
 			}
 		}
 		if name := s.svc.Name; name != "" && (s.raw.Name.Set || !again) {
@@ -110,11 +113,12 @@ func (rd *reader) services(raw *rawFile) {
 // error.
 type serviceReader struct {
 	*reader
-	r     *conf.Reader
-	raw   *rawService
-	pos   conf.Pos
-	place string
-	svc   Service
+	r      *conf.Reader
+	raw    *rawService
+	pos    conf.Pos
+	place  string
+	svc    Service
+	claims *portClaims
 
 	keyOK      bool // svc.Key is complete
 	schedOK    bool // svc.Scheduler is valid
@@ -140,24 +144,28 @@ func (s *serviceReader) read() {
 	s.forward, s.forwardOK = s.forwarding(s.r, s.raw.Forwarding, ipvs.DirectRoute, true)
 	s.tunnel, _ = readTunnel(s.r, s.raw.Tunnel, tunnel{})
 	if s.svc.Name == "" && s.keyOK {
-		s.svc.Name = s.svc.Key.String()
+		s.svc.Name = s.svc.Endpoint()
 	}
 	s.pool()
+	s.svc.MinServers = int(s.r.Int(s.raw.MinServers, "min_servers", 0, math.MaxUint16, 0))
 	s.checks()
 	s.drain()
 	s.adaptive()
 	s.servers()
 }
 
+// byOwnMark reports whether the user's firewall rules select the packets of the service.
+func (s *serviceReader) byOwnMark() bool { return s.raw.FWMark.Set && !s.raw.Address.Set }
+
 func (s *serviceReader) keyField() string {
-	if s.svc.FWMark != 0 {
+	if s.svc.FWMark != 0 && s.raw.FWMark.Set {
 		return "fwmark"
 	}
 	return "address"
 }
 
 func (s *serviceReader) keyPos() conf.Pos {
-	if s.svc.FWMark != 0 {
+	if s.svc.FWMark != 0 && s.raw.FWMark.Set {
 		return s.raw.FWMark.Pos
 	}
 	return s.raw.Address.Pos
@@ -168,10 +176,10 @@ func (s *serviceReader) key() {
 	r, raw, k := s.r, s.raw, &s.svc.Key
 	s.port = -1
 	switch {
-	case raw.FWMark.Set && raw.Address.Set:
+	case raw.FWMark.Set && raw.Address.Set && !raw.Port.several():
 		r.Errorf(raw.FWMark.Pos, "fwmark", "cannot be combined with address: a service has one of them")
 		return
-	case raw.FWMark.Set:
+	case s.byOwnMark():
 		s.mark()
 		return
 	case !raw.Address.Set:
@@ -192,15 +200,15 @@ func (s *serviceReader) key() {
 		k.Protocol = ipvs.SCTP
 	}
 	_, inAddress := netip.ParseAddrPort(raw.Address.Text) // an invalid address was already reported
-	if (raw.Port.Set || inAddress != nil) && r.Required(raw.Port, "port", s.pos) {
-		s.port = port(r, raw.Port, 0)
-	}
-	if s.port == 0 && !s.persistent {
-		r.Errorf(raw.Port.Pos, "port", "0 means all ports and requires persistence: without it must be between 1 and 65535")
-		s.port = -1
+	if !raw.Port.several() && (raw.Port.Set || inAddress != nil) && r.Required(raw.Port.Value, "port", s.pos) {
+		s.singlePort()
 	}
 	if raw.Family.Set {
 		r.Errorf(raw.Family.Pos, "family", "is only for services with an fwmark: the family follows from the address")
+	}
+	if raw.Port.several() {
+		s.multiPortKey()
+		return
 	}
 	if !k.Addr.IsValid() {
 		return
@@ -212,12 +220,20 @@ func (s *serviceReader) key() {
 	}
 }
 
+func (s *serviceReader) singlePort() {
+	s.port = port(s.r, s.raw.Port.Value, 0)
+	if s.port == 0 && !s.persistent {
+		s.r.Errorf(s.raw.Port.Pos, "port", "0 means all ports and requires persistence: without it must be between 1 and 65535")
+		s.port = -1
+	}
+}
+
 func (s *serviceReader) mark() {
 	r, raw, k := s.r, s.raw, &s.svc.Key
 	for _, f := range []struct {
 		name string
 		v    conf.Value
-	}{{"port", raw.Port}, {"protocol", raw.Protocol}} {
+	}{{"port", raw.Port.Value}, {"protocol", raw.Protocol}} {
 		if f.v.Set {
 			r.Errorf(f.v.Pos, f.name, "cannot be combined with fwmark: the rule that sets the mark selects the packets of the service")
 		}
@@ -239,7 +255,7 @@ func (s *serviceReader) mark() {
 
 // anycast reports whether the VIP of the service is served by all directors at once.
 func (s *serviceReader) anycast() bool {
-	return s.keyOK && slices.ContainsFunc(s.file.Spec.VIPs, func(v VIP) bool { return v.IsAnycast() && v.Prefix.Addr() == s.svc.Addr })
+	return s.keyOK && slices.ContainsFunc(s.file.Spec.VIPs, func(v VIP) bool { return v.IsAnycast() && v.Prefix.Addr() == s.svc.VIP() })
 }
 
 func (s *serviceReader) scheduling() {
@@ -273,8 +289,8 @@ func (s *serviceReader) scheduling() {
 	}
 	// The kernel uses the flag only for UDP packets (ip_vs_schedule). The protocol of packets with a mark is unknown here.
 	if r.Bool(raw.OnePacket, "one_packet", false) {
-		if s.svc.FWMark == 0 && svc.Protocol != ipvs.UDP && svc.Protocol != 0 {
-			r.Errorf(raw.OnePacket.Pos, "one_packet", "needs protocol udp, not %s", strings.ToLower(svc.Protocol.String()))
+		if p := svc.Transport(); p != ipvs.UDP && p != 0 {
+			r.Errorf(raw.OnePacket.Pos, "one_packet", "needs protocol udp, not %s", strings.ToLower(p.String()))
 		}
 		svc.Flags |= ipvs.OnePacket
 	}
@@ -305,8 +321,8 @@ func (s *serviceReader) persistence() {
 	}
 	svc.PE = conf.OneOf(r, p.Engine, "engine", "", "sip")
 	// The engine reads SIP only in UDP packets (ip_vs_sip_fill_param).
-	if svc.PE == "sip" && svc.FWMark == 0 && svc.Protocol != ipvs.UDP && svc.Protocol != 0 {
-		r.Errorf(p.Engine.Pos, "engine", "sip needs protocol udp, not %s", strings.ToLower(svc.Protocol.String()))
+	if svc.PE == "sip" && svc.Transport() != ipvs.UDP && svc.Transport() != 0 {
+		r.Errorf(p.Engine.Pos, "engine", "sip needs protocol udp, not %s", strings.ToLower(svc.Transport().String()))
 	}
 }
 
@@ -387,19 +403,22 @@ func readTunnel(r *conf.Reader, v conf.At[rawTunnel], def tunnel) (t tunnel, ok 
 	return t, ok
 }
 
-// pool reads the name of a pool. Pools require direct routing, because the agents of their members maintain the VIPs on loopback.
+// pool reads the name of a pool. Pools require direct routing or tunnels, because the agents of their members maintain the VIPs on loopback.
 func (s *serviceReader) pool() {
 	v := s.raw.Pool
 	switch {
 	case !v.Set:
 	case !settings.ValidName(v.Text):
 		s.r.Errorf(v.Pos, "pool", "%q must be %s", v.Text, settings.NameRule)
-	case s.raw.FWMark.Set:
+	case s.byOwnMark():
 		s.r.Errorf(v.Pos, "pool", "requires a service with an address, because the VIPs of an fwmark are unknown")
-	case s.forwardOK && s.forward != ipvs.DirectRoute:
-		s.r.Errorf(v.Pos, "pool", "requires forwarding: direct, not %s", forwardName(s.forward))
+	case s.forwardOK && s.forward == ipvs.Masq:
+		s.r.Errorf(v.Pos, "pool", "requires forwarding: direct or tunnel, not %s", forwardName(s.forward))
 	default:
 		s.svc.Pool = strings.Clone(v.Text)
+		if t := s.tunnel; s.forward == ipvs.Tunnel {
+			s.svc.Tunnel = Tunnel{On: true, Type: t.typ, Port: t.port, Flags: t.flags}
+		}
 	}
 }
 
@@ -447,6 +466,9 @@ func (s *serviceReader) servers() {
 	at := s.raw.Scheduler.Pos
 	if sch := s.svc.Scheduler; (sch == "mh" || sch == "sh") && refused && s.svc.Flags&ipvs.Sched1 == 0 {
 		s.warn(at, s.place, "scheduler %s drops connections of clients whose server has weight 0 or is above its upper_threshold: set scheduler_flags: [%s-fallback]", sch, sch)
+	}
+	if why := s.svc.MixedFamilies(); why != "" && s.file.synchronises() {
+		s.warn(s.raw.RealServers.Pos, s.place, "%s", why)
 	}
 	if s.svc.Scheduler == "mh" && len(servers) > mhSlots {
 		s.r.Errorf(at, "scheduler", "the table of mh has %d slots, too few for %d real servers: must be at most %d", mhSlots, len(servers), mhSlots)
@@ -501,7 +523,10 @@ func (s *serviceReader) server(r *conf.Reader, raw *rawServer, pos conf.Pos) (d 
 	}
 
 	d.Port = uint16(max(s.port, 0))
-	if raw.Port.Set {
+	if raw.Port.Set && s.svc.MultiPort() {
+		r.Errorf(raw.Port.Pos, "port", "cannot be set in a service with several ports, where each connection keeps its port")
+		ok = false
+	} else if raw.Port.Set {
 		n := port(r, raw.Port, 0)
 		ok = ok && n >= 0
 		if n >= 0 && ok && s.port >= 0 && n != s.port {
@@ -547,11 +572,11 @@ func (s *serviceReader) portName() string {
 func (s *serviceReader) addressMismatch(r *conf.Reader, pos conf.Pos, a netip.Addr, f ipvs.Forward) bool {
 	family := ipvs.FamilyOf(a)
 	switch {
-	case s.svc.FWMark == 0 && a == s.svc.Addr:
+	case a == s.svc.VIP():
 		r.Errorf(pos, "address", "%s is the address of the service: must be the real server's own address", a)
 	case family != s.svc.Family && f != ipvs.Tunnel:
 		hint := ""
-		if s.raw.FWMark.Set && !s.raw.Family.Set {
+		if s.byOwnMark() && !s.raw.Family.Set {
 			hint = ", or the service must have family: ipv6"
 		}
 		r.Errorf(pos, "address", "%s is %s, the service is %s: must be %s unless forwarding is tunnel%s",

@@ -75,6 +75,10 @@ func (s *Spec) Groups() []string {
 type Service struct {
 	Name string // unique; by default the key, such as "TCP 192.0.2.10:80"
 	ipvs.Service
+	// Ports is set for a service with several ports, whose key is a firewall mark. [Service.VIP] returns the address of both kinds.
+	Ports Ports
+	// Tunnel is the encapsulation for the members of Pool.
+	Tunnel Tunnel
 	// Pool is a pool whose members are added to RealServers; "" for none.
 	Pool        string
 	Checks      []Check // all must pass; without checks, every real server counts as up
@@ -125,6 +129,8 @@ type Options struct {
 	Socket    string // path of the status socket; default /run/drover/director.sock, "" disables it
 	// ScriptUsers are the users as which checks may run programs; "" allows any user, including root.
 	ScriptUsers Users
+	// KeepPersistent lets persistent clients open new connections to their real server while it is draining.
+	KeepPersistent bool
 }
 
 // File is the configuration file of a director.

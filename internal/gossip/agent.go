@@ -20,6 +20,8 @@ type Agent struct {
 	Down map[string]string `json:"down,omitempty"`
 	// Repairs has the latest changes by other programs that the agent has reverted, newest last.
 	Repairs []Repair `json:"repairs,omitempty"`
+	// SecondAddress is the address of the host in the other family, if it has one.
+	SecondAddress netip.Addr `json:"second_address,omitzero"`
 }
 
 // Repair is a change that the agent has reverted.
@@ -62,6 +64,8 @@ type Heartbeat struct {
 	Down map[string]string `json:"down,omitempty"`
 	// Load is the load of the host in thousandths, where 1000 means fully used; nil if it is not or cannot be measured.
 	Load *int64 `json:"load,omitempty"`
+	// SecondAddress is as in [Agent].
+	SecondAddress netip.Addr `json:"second_address,omitzero"`
 }
 
 // Every returns the interval of heartbeats, between MinHeartbeatInterval and ten seconds.

@@ -31,6 +31,8 @@ type Director struct {
 	TableError string `json:"table_error,omitempty"`
 	// Routing describes the advertisement of anycast VIPs to routers; nil: this director has none.
 	Routing *Routing `json:"routing,omitempty"`
+	// Tunnels describes the encapsulated packets that this director sends; nil if no service uses a tunnel.
+	Tunnels *Tunnels `json:"tunnels,omitempty"`
 }
 
 // Routing describes the routes that a director advertises.

@@ -2,9 +2,13 @@ package probe
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strings"
+	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
 )
@@ -17,7 +21,7 @@ var recordTypes = map[string]dnsmessage.Type{
 	"TXT": dnsmessage.TypeTXT, "SRV": dnsmessage.TypeSRV, "CNAME": dnsmessage.TypeCNAME, "PTR": dnsmessage.TypePTR,
 }
 
-// dns queries a name server over UDP (RFC 1035).
+// dns queries a name server over UDP or TCP (RFC 1035).
 func (w *wire) dns(ctx context.Context) error {
 	c := &w.target.Check
 	name, err := dnsmessage.NewName(c.Name)
@@ -30,7 +34,36 @@ func (w *wire) dns(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if c.OverTCP {
+		return w.dnsOverTCP(ctx, b, &query)
+	}
 	return w.datagram(ctx, b, func(answer []byte) (bool, error) { return dnsAnswer(answer, &query) })
+}
+
+// dnsOverTCP sends a packed query, and reads one response. Each message is preceded by its length (RFC 1035, section 4.2.2).
+func (w *wire) dnsOverTCP(ctx context.Context, packed []byte, query *dnsmessage.Message) error {
+	c, err := w.dial(ctx, "tcp")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
+	defer stop()
+	if _, err := c.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(packed))), packed...)); err != nil {
+		return err
+	}
+	var length uint16
+	if err := binary.Read(c, binary.BigEndian, &length); err != nil {
+		return err
+	}
+	response := make([]byte, length)
+	if _, err := io.ReadFull(c, response); err != nil {
+		return err
+	}
+	if ours, err := dnsAnswer(response, query); ours {
+		return err
+	}
+	return errors.New("the response does not belong to the DNS query")
 }
 
 // dnsAnswer reports whether a datagram is the reply to a query, and returns the error in that reply.

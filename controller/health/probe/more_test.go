@@ -204,7 +204,7 @@ func TestDNS(t *testing.T) {
 		{", name: müller.example", ""},
 		{", name: bücher.example", "NameError for bücher.example (xn--bcher-kva.example)."},
 	} {
-		if got := ask(t, "{type: dns, path: rip"+tc.check+"}", server); got != tc.want {
+		if got := ask(t, "{type: dns, protocol: udp, path: rip"+tc.check+"}", server); got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.check, got, tc.want)
 		}
 	}

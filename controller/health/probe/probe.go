@@ -48,7 +48,7 @@ var _ health.Prober = (*Prober)(nil)
 //
 //layout:branches a case for each type of check
 func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weight int, err error) {
-	w := wire{target: &t, mark: mark, greeter: p.Greeter, socket: p.Socket}
+	w := wire{target: &t, mark: mark, greeter: p.Greeter, socket: p.Socket, progress: new(progress)}
 	weight = health.AsConfigured
 	byIPVS := t.Place.Via.Addr.IsValid() && mark != 0
 	if byIPVS && p.ears.wanted(t.Place) {
@@ -99,7 +99,11 @@ func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weigh
 			return weight, w.ear.why(dev)
 		}
 	}
-	return weight, plain(ctx, err, t.Check.Timeout.String())
+	reason := plain(ctx, err, t.Check.Timeout.String())
+	if err != nil && w.replied(ctx, err) {
+		return weight, &health.ReplyError{Err: reason}
+	}
+	return weight, reason
 }
 
 // wire opens the connections of a probe.
@@ -112,6 +116,8 @@ type wire struct {
 
 	greeter Greeter // see [Prober]
 	socket  string  // the same
+
+	progress *progress
 }
 
 // host returns the destination as the host of a URL.
@@ -124,6 +130,15 @@ func (w *wire) host() string {
 
 // dial connects to the destination of the probe; network is tcp or udp.
 func (w *wire) dial(ctx context.Context, network string) (net.Conn, error) {
+	c, err := w.connect(ctx, network)
+	if err == nil && network == "tcp" {
+		w.progress.connected.Store(true)
+	}
+	return c, err
+}
+
+// connect opens the socket for the path of the probe.
+func (w *wire) connect(ctx context.Context, network string) (net.Conn, error) {
 	if w.socket != "" {
 		return w.dialSocket(ctx)
 	}
@@ -209,11 +224,16 @@ func (w *wire) source() (netip.Addr, error) {
 	return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap(), nil
 }
 
-// tcp connects, and then resets the connection, which leaves no TIME_WAIT here and no pending connection on the server.
+// tcp connects and runs the steps. Without steps it resets the connection, which leaves no TIME_WAIT here and no pending connection on
+// the server. After steps it closes the connection normally, so that a final QUIT is delivered.
 func (w *wire) tcp(ctx context.Context) error {
 	c, err := w.dial(ctx, "tcp")
 	if err != nil {
 		return err
+	}
+	if w.target.Check.Steps != "" {
+		defer func() { _ = c.Close() }()
+		return w.converse(ctx, c)
 	}
 	if t, ok := c.(interface{ SetLinger(sec int) error }); ok {
 		_ = t.SetLinger(0)
@@ -231,9 +251,10 @@ func plain(ctx context.Context, err error, timeout string) error {
 	var errno syscall.Errno
 	var cert *tls.CertificateVerificationError
 	var op *net.OpError
+	var unexpected *mismatchError
 	switch {
-	case err == nil:
-		return nil
+	case err == nil, errors.As(err, &unexpected):
+		return err
 	case late(ctx, err):
 		return fmt.Errorf("no answer within %s", timeout)
 	case errors.As(err, &cert):

@@ -60,11 +60,15 @@ func (w *wire) dialTLS(ctx context.Context, protocols ...string) (net.Conn, erro
 	return c, nil
 }
 
-// tls completes the handshake, and closes the connection properly.
+// tls completes the handshake, runs the steps, and closes the connection properly.
 func (w *wire) tls(ctx context.Context) error {
 	c, err := w.dialTLS(ctx)
 	if err != nil {
 		return err
+	}
+	if w.target.Check.Steps != "" {
+		defer func() { _ = c.Close() }() // the server may have closed it after the last step
+		return w.converse(ctx, c)
 	}
 	return c.Close()
 }

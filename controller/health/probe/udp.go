@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/controller/health"
 )
 
 // datagram sends a datagram, and passes received ones to match until it accepts one as the reply.
@@ -36,6 +39,7 @@ func (w *wire) datagram(ctx context.Context, b []byte, match func(answer []byte)
 		if err != nil {
 			return err
 		}
+		w.progress.connected.Store(true)
 		if changed && !w.nat.Answered(unix.IPPROTO_UDP, w.own(p), w.target.Place.To) {
 			return fmt.Errorf("replies come from %s instead of the VIP, and clients ignore them: the service must listen on %s, or reply from the destination address of the request (IP_PKTINFO)",
 				w.target.Place.Via.Addr, w.target.Place.To.Addr())
@@ -46,17 +50,37 @@ func (w *wire) datagram(ctx context.Context, b []byte, match func(answer []byte)
 	}
 }
 
-// udp sends a datagram, and compares the first reply.
+// udp sends a datagram, and compares the first reply. If the reply is optional, it waits for an error until the timeout.
 func (w *wire) udp(ctx context.Context) error {
 	c := &w.target.Check
-	re, err := regexp.Compile(c.Expect)
-	if err != nil {
-		return err
+	send, compare := c.Send, w.compareText
+	if steps := c.Steps.List(); len(steps) > 0 {
+		send, compare = steps[0].Send, w.compareBytes
 	}
-	return w.datagram(ctx, []byte(c.Send), func(answer []byte) (bool, error) {
-		if !re.Match(answer) {
-			return true, fmt.Errorf("the reply of %d bytes does not match %q", len(answer), c.Expect)
-		}
-		return true, nil
-	})
+	err := w.datagram(ctx, []byte(send), func(reply []byte) (bool, error) { return true, compare(reply) })
+	if c.ReplyOptional && errors.Is(err, os.ErrDeadlineExceeded) {
+		health.SetReply(ctx, "no error")
+		return nil
+	}
+	return err
+}
+
+// compareText compares a reply with the key expect.
+func (w *wire) compareText(reply []byte) error {
+	expect := w.target.Check.Expect
+	matches, err := regexp.Match(expect, reply)
+	if err == nil && !matches {
+		return fmt.Errorf("the reply of %d bytes does not match %q", len(reply), expect)
+	}
+	return err
+}
+
+// compareBytes compares a reply with the expectation of the only step.
+func (w *wire) compareBytes(reply []byte) error {
+	step := w.target.Check.Steps.List()[0]
+	match, err := step.Matcher()
+	if err == nil && match(reply) < 0 {
+		return &mismatchError{received: reply, expect: step.Expect}
+	}
+	return err
 }

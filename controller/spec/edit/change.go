@@ -28,8 +28,16 @@ func (r Ref) String() string {
 func (r Ref) Find(s *spec.Spec) (*spec.Service, error) {
 	for _, is := range []func(*spec.Service) bool{
 		func(svc *spec.Service) bool { return r.Key == (ipvs.Key{}) && svc.Name == r.Name },
-		func(svc *spec.Service) bool { return svc.Key == r.Key || svc.Key.String() == r.Name },
 		func(svc *spec.Service) bool {
+			return svc.Key == r.Key || svc.Key.String() == r.Name || svc.Endpoint() == r.Name
+		},
+		func(svc *spec.Service) bool {
+			if at, err := netip.ParseAddrPort(r.Name); svc.MultiPort() { // any of its ports identifies it
+				if err != nil && r.Key.Protocol == svc.Ports.Protocol {
+					at = netip.AddrPortFrom(r.Key.Addr, r.Key.Port)
+				}
+				return at.Addr() == svc.VIP() && svc.Ports.Contains(at.Port())
+			}
 			return r.Key == (ipvs.Key{}) && svc.FWMark == 0 && netip.AddrPortFrom(svc.Addr, svc.Port).String() == r.Name
 		},
 	} {
@@ -165,7 +173,7 @@ func AddVIP(p netip.Prefix) Change {
 func DeleteVIP(a netip.Addr) Change {
 	return func(s *spec.Spec) error {
 		for i := range s.Services {
-			if s.Services[i].Addr == a {
+			if s.Services[i].VIP() == a {
 				return fmt.Errorf("VIP %s is used by service %q", a, s.Services[i].Name)
 			}
 		}

@@ -1,0 +1,87 @@
+package director
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// maxTunnelSources limits the announced source addresses. Agents create devices for each of them.
+const maxTunnelSources = 16
+
+var checksumNames = map[ipvs.TunnelFlags]string{ipvs.TunnelChecksum: "true", ipvs.TunnelRemoteChecksum: "remote"}
+
+// tunnels returns what agents need to accept the tunnels of s; nil if it has none.
+func (d *Director) tunnels(s *spec.Spec) *gossip.Tunnels {
+	out := gossip.Tunnels{Pools: make(map[string][]gossip.Tunnel)}
+	var servers []netip.Addr
+	for i := range s.Services {
+		svc := &s.Services[i]
+		t := svc.Tunnel
+		one := gossip.Tunnel{VIP: svc.VIP(), Type: t.String(), Port: t.Port, Checksum: checksumNames[t.Flags]}
+		if t.On && !slices.Contains(out.Pools[svc.Pool], one) {
+			out.Pools[svc.Pool] = append(out.Pools[svc.Pool], one)
+		}
+		for j := range svc.RealServers {
+			if svc.RealServers[j].Forward == ipvs.Tunnel {
+				servers = append(servers, svc.RealServers[j].Addr)
+			}
+		}
+	}
+	if len(out.Pools) == 0 && len(servers) == 0 {
+		return nil
+	}
+	// Members need their devices before their VIPs are ready, so all of them count.
+	d.Members.mu.Lock()
+	for _, m := range d.Members.ready {
+		if out.Pools[m.Pool] != nil {
+			servers = append(servers, m.Address)
+		}
+	}
+	d.Members.mu.Unlock()
+	out.Sources = tunnelSources(servers, s.VIPs)
+	return &out
+}
+
+// tunnelSources returns the outer source addresses of packets to the servers, sorted. For IPv4, the kernel takes the source of the route.
+// For IPv6, it ignores that, and chooses among the addresses of the outgoing interface. VIPs are deprecated there, and never chosen.
+func tunnelSources(servers []netip.Addr, vips []spec.VIP) (out []netip.Addr) {
+	add := func(ip net.IP) {
+		a, _ := netip.AddrFromSlice(ip)
+		a = a.Unmap()
+		vip6 := a.Is6() && slices.ContainsFunc(vips, func(v spec.VIP) bool { return v.Prefix.Addr() == a })
+		if a.IsGlobalUnicast() && !vip6 && !slices.Contains(out, a) {
+			out = append(out, a)
+		}
+	}
+	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return nil
+	}
+	defer h.Close()
+	_ = h.SetSocketTimeout(roleTimeout)
+	links6 := make(map[int]bool)
+	slices.SortFunc(servers, netip.Addr.Compare)
+	for _, server := range slices.Compact(servers) {
+		routes, _ := h.RouteGet(server.AsSlice()) // without a route, no packet is sent
+		for _, r := range routes {
+			add(r.Src)
+			links6[r.LinkIndex] = links6[r.LinkIndex] || server.Is6()
+		}
+	}
+	addrs, _ := h.AddrList(nil, netlink.FAMILY_V6)
+	for _, a := range addrs {
+		if links6[a.LinkIndex] {
+			add(a.IP)
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return out[:min(len(out), maxTunnelSources)]
+}

@@ -1,0 +1,19 @@
+package gossip
+
+import "net/netip"
+
+// Tunnels describes the encapsulated packets that a director sends.
+type Tunnels struct {
+	// Sources are the addresses that the kernel may choose as the outer source.
+	Sources []netip.Addr `json:"sources"`
+	// Pools has the tunnels to the members of each pool.
+	Pools map[string][]Tunnel `json:"pools,omitempty"`
+}
+
+// Tunnel is the encapsulation of the packets for a VIP.
+type Tunnel struct {
+	VIP      netip.Addr `json:"vip"`
+	Type     string     `json:"type"`               // ipip, gue or gre
+	Port     uint16     `json:"port,omitempty"`     // only for gue
+	Checksum string     `json:"checksum,omitempty"` // "", true or remote
+}
