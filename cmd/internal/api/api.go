@@ -25,6 +25,14 @@ type Cluster struct {
 	Drains      []DrainedServer `json:"drains,omitempty"`
 	Notify      []notify.Status `json:"notify,omitempty"`
 	Warnings    []string        `json:"warnings,omitempty"` // for operators
+
+	Directors []string `json:"directors,omitempty"` // the configured ones
+	BGPVIPs   []string `json:"bgp_vips,omitempty"`  // VIPs with announce: bgp
+	Claims    []Claim  `json:"claims,omitempty"`
+	// Distributed is set if the specification has listeners for distributors.
+	Distributed bool `json:"distributed,omitempty"`
+	// Unfenced is set if the kernel does not enforce leases; Fence has the reason.
+	Unfenced bool `json:"unfenced,omitempty"`
 }
 
 // Standalone is the mode of a director that is the only node of its cluster.
@@ -59,6 +67,7 @@ type Group struct {
 	// Voters are the names of the voters in force. While they are being changed, a director also needs a majority of FormerVoters.
 	Voters       []string `json:"voters,omitempty"`
 	FormerVoters []string `json:"former_voters,omitempty"`
+	Rivals       []Rival  `json:"rivals,omitempty"`
 }
 
 // Vote is the last response of a voter for a group.

@@ -50,6 +50,8 @@ type Service struct {
 	Traffic   Traffic  `json:"traffic"`
 	Servers   []Server `json:"servers"`
 
+	MinServers int `json:"min_servers,omitempty"`
+
 	// Announce is set for an anycast VIP: bgp, or none if another program advertises it. Active is then the director that
 	// evaluates the health checks for all.
 	Announce string `json:"announce,omitempty"`
@@ -76,6 +78,10 @@ type Server struct {
 	Traffic  Traffic    `json:"traffic"`
 	// LastCheck is nil without health checks, and before the first result.
 	LastCheck *health.LastCheck `json:"last_check,omitempty"`
+	// Health is up, down or unknown according to checks and agents, even if State is in; "" if the service has neither.
+	Health string `json:"health,omitempty"`
+	// Failure is the reason why Health is down.
+	Failure string `json:"failure,omitempty"`
 }
 
 // PageLink is the URL of a director's web page, with a secret that starts one session.
@@ -110,6 +116,7 @@ type Reason struct {
 	Text   string     `json:"text"`
 	Since  *time.Time `json:"since,omitempty"`
 	Change string     `json:"change,omitempty"`
+	Code   string     `json:"code,omitempty"` // for programs, such as [ReasonPanic]; only some reasons have one
 }
 
 // Counts are current numbers of connections.

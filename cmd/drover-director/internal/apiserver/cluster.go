@@ -127,6 +127,8 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 		}
 		out.Groups = append(out.Groups, g)
 	}
+	s.rivals.mark(out.Groups, out.Members, o.Name, time.Now())
+	s.addVerdictInputs(out, &f.Spec)
 	removeFormerHolders(out.Members, out.Groups)
 	out.Warnings = append(out.Warnings, s.tickets.Trouble()...)
 	switch {
@@ -136,6 +138,19 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 		out.Warnings = append(out.Warnings, "mode priority: partitioned directors are both active (split brain)")
 	}
 	return out, nil
+}
+
+// addVerdictInputs adds the parts of the cluster's state that only the verdict needs.
+func (s *Server) addVerdictInputs(c *api.Cluster, inForce *spec.Spec) {
+	c.Directors, c.Unfenced, c.Distributed = s.director.Settings.Directors(), s.unfenced, len(inForce.Distribution.Listeners) > 0
+	for i := range inForce.VIPs {
+		if v := &inForce.VIPs[i]; v.Announce == spec.ByBGP {
+			c.BGPVIPs = append(c.BGPVIPs, v.Prefix.Addr().String())
+		}
+	}
+	for _, x := range s.director.ForeignClaims() {
+		c.Claims = append(c.Claims, api.Claim{VIP: x.VIP.String(), By: x.By, Seconds: time.Since(x.Last).Seconds()})
+	}
 }
 
 // named replaces the versions of a specification by the ones that users see.

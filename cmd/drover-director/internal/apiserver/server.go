@@ -53,12 +53,14 @@ type Server struct {
 	notifications *events.Notifications
 	log           *slog.Logger
 	stateTimes    stateTimes
+	rivals        rivalTimes
 
 	// Set by Attach.
 	controller *controller.Controller
 	director   *director.Director
 	tickets    *keyshare.Director
 	guard      string
+	unfenced   bool
 	start      time.Time
 
 	pageLogin atomic.Pointer[func(who string) (string, error)]
@@ -72,6 +74,7 @@ func New(o Options) *Server {
 // Configure adds the callbacks of the server to the options of its director.
 func (s *Server) Configure(o *director.Options) {
 	o.DryRun, o.Replaced = s.dryRun, s.stateTimes.update
+	s.unfenced = o.Fence == nil && o.File.Cluster != nil
 }
 
 // Attach adds the director, before it runs. fencing describes how leases are enforced.
@@ -81,9 +84,9 @@ func (s *Server) Attach(d *director.Director, fencing string) {
 	d.Node.HandleRequest(gossip.KindTable, s.serveTable)
 }
 
-// Collectors returns the metrics of the services, of BGP and of leases.
+// Collectors returns the metrics of the verdict, of the services, of BGP and of leases.
 func (s *Server) Collectors() []prometheus.Collector {
-	out := []prometheus.Collector{serviceMetrics{s}, routingMetrics{s}}
+	out := []prometheus.Collector{serviceMetrics{s}, verdictMetrics{s}, routingMetrics{s}}
 	if s.director.Settings.Mode == settings.Lease {
 		out = append(out, leaseMetrics{s.director.Settings.Groups, s.director.Election})
 	}
@@ -94,6 +97,7 @@ func (s *Server) Collectors() []prometheus.Collector {
 func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: statusTimeout}))
+	app.HandleProbes(mux, s.alive, s.ready)
 	s.routeState(mux)
 	s.routeSpecification(mux)
 	s.routeCluster(mux)
@@ -103,6 +107,7 @@ func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
 // routeState adds the endpoints for the state of this host.
 func (s *Server) routeState(mux *http.ServeMux) {
 	mux.HandleFunc("GET /v1/status", withoutBody(s.Status))
+	mux.HandleFunc("GET /v1/verdict", withoutBody(s.Verdict))
 	mux.HandleFunc("GET /v1/checks", withoutBody(func(ctx context.Context) ([]health.Report, error) {
 		st, err := s.controller.Status(ctx)
 		if err != nil {

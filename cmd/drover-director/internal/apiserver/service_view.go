@@ -40,6 +40,10 @@ type view struct {
 	health  health.View
 	loads   health.Adapted
 	checks  map[ipvs.Key]map[ipvs.DestKey]health.LastCheck
+	// localOnly is set if tables has only this director's, which then replaces that of the active director.
+	localOnly bool
+	// hasAddress reports whether an address is on an interface of this host; nil if that is unknown.
+	hasAddress func(netip.Addr) bool
 	// reasons return additional reasons for the state of a real server.
 	reasons []func(*spec.Service, *spec.RealServer) []api.Reason
 }
@@ -111,7 +115,7 @@ func (v *view) services() []api.Service {
 
 func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) api.Service {
 	s := api.Service{Name: full.Name, Service: full.Key.String(), Scheduler: full.Scheduler, Pool: full.Pool, Group: groups[full.Addr],
-		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In, Servers: []api.Server{}}
+		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In, Servers: []api.Server{}, MinServers: full.MinServers}
 	from := v.node // the director whose connection counts are shown
 	if v.active != nil {
 		s.Active = v.active[s.Group]
@@ -120,12 +124,12 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) a
 		} else if s.Group != "" && s.Active == "" {
 			s.State = api.Standby
 			s.Reasons = append(s.Reasons, api.Reason{Source: "election", Text: "no director is active for group " + s.Group, Change: "see drover status"})
-		} else if s.Active != "" {
+		} else if s.Active != "" && !v.localOnly {
 			from = s.Active
 		}
 	}
 	if s.Group == "" && full.FWMark == 0 {
-		s.Reasons = append(s.Reasons, api.Reason{Source: "specification", Text: full.Addr.String() + " is not one of the VIPs", Change: "add it to vips, unless another program adds it to an interface"})
+		s.Reasons = append(s.Reasons, v.withoutVIP(full.Addr))
 	}
 	v.addRouting(&s, full)
 	for _, t := range v.tables {
@@ -139,14 +143,14 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) a
 			s.Reasons = append(s.Reasons, kernelError(&e))
 		}
 	}
-	if h := v.health[full.Key]; h != nil && h.Sorry {
-		s.Reasons = append(s.Reasons, api.Reason{Source: "check", Text: "the quorum is lost, the sorry server is active", Change: "more healthy real servers"})
-	} else if h != nil && h.Panics {
-		s.Reasons = append(s.Reasons, api.Reason{Source: "check", Text: "panic mode: too many real servers went down at once, all stay in service", Change: "more healthy real servers"})
+	s.Reasons = append(s.Reasons, healthReasons(v.health[full.Key])...)
+	listed := make(map[ipvs.DestKey]bool, len(base.RealServers))
+	for j := range base.RealServers {
+		listed[base.RealServers[j].DestKey] = true
 	}
 	for j := range full.RealServers {
 		d := v.server(&s, full, &full.RealServers[j], from)
-		d.Listed = slices.ContainsFunc(base.RealServers, func(r spec.RealServer) bool { return r.DestKey == full.RealServers[j].DestKey })
+		d.Listed = listed[full.RealServers[j].DestKey]
 		s.Servers = append(s.Servers, d)
 		s.Counts.Add(d.Counts)
 	}
@@ -156,6 +160,35 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) a
 		s.Reasons = append(s.Reasons, v.whyUnserved(&s))
 	}
 	return s
+}
+
+// withoutVIP returns the reason for a service whose address is not a VIP.
+func (v *view) withoutVIP(address netip.Addr) api.Reason {
+	r := api.Reason{Source: "specification", Code: api.ReasonOtherVIP, Text: address.String() + " is not one of the VIPs",
+		Change: "add it to vips, unless another program adds it to an interface"}
+	if v.hasAddress != nil && !v.hasAddress(address) {
+		r.Code = api.ReasonNoVIP
+	}
+	return r
+}
+
+// healthReasons returns why a service uses servers that are not up; h may be nil.
+func healthReasons(h *health.Service) []api.Reason {
+	r := api.Reason{Source: "check", Change: "more healthy real servers"}
+	switch {
+	case h == nil:
+		return nil
+	case h.Sorry:
+		r.Code, r.Text = api.ReasonSorry, "the quorum is lost, the sorry server is active"
+	case h.Panics:
+		r.Code, r.Text = api.ReasonPanic, "panic mode: too many real servers went down at once, all stay in service"
+	case h.Unproven:
+		r.Code, r.Text = api.ReasonUnproven, "a changed check has never passed on any real server, so the servers that were up stay in service"
+		r.Change = "correct the check, or undo the change with drover rollback"
+	default:
+		return nil
+	}
+	return []api.Reason{r}
 }
 
 // whyUnserved returns why no real server takes new connections.
@@ -205,6 +238,9 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 	}
 	verdict, reasons := v.checkResult(svc, r)
 	d.Reasons = append(d.Reasons, reasons...)
+	if svc.Checked() {
+		d.Health, d.Failure = verdict.State.String(), verdict.Failure()
+	}
 	for _, f := range v.reasons {
 		d.Reasons = append(d.Reasons, f(svc, r)...)
 	}
@@ -358,6 +394,9 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 	if !x.Since.IsZero() {
 		reason.Since = &x.Since
 	}
+	if x.Memory.Spared {
+		reason.Code = api.ReasonUnproven
+	}
 	switch {
 	case x.State == health.Down && x.Kept:
 		reason.Text = strings.TrimSuffix("is down, and kept: "+strings.TrimPrefix(x.Reason, "kept, "), ": ")
@@ -431,7 +470,7 @@ func (a *agentView) problems(vip netip.Addr, now time.Time) (out []api.Reason) {
 	switch a.state {
 	case "alive":
 	case "left":
-		out = append(out, api.Reason{Source: "gossip", Text: a.name + " has left the cluster", Since: &since, Change: "start drover-realserver on " + a.name})
+		out = append(out, api.Reason{Source: "gossip", Code: api.ReasonLeft, Text: a.name + " has left the cluster", Since: &since, Change: "start drover-realserver on " + a.name})
 	default:
 		out = append(out, api.Reason{Source: "gossip", Text: a.name + " is unreachable, its last known state stays in effect", Since: &since, Change: "bring " + a.name + " or its network back, or take it out: drover server drain " + a.name})
 	}

@@ -7,8 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
+	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -67,7 +70,10 @@ func (s *Server) Document() *api.Document {
 func (s *Server) ownFile() *spec.File { return s.director.Specification.Own() }
 
 // Services returns the state of the services, with the counters of all directors.
-func (s *Server) Services(ctx context.Context) (*api.Services, error) {
+func (s *Server) Services(ctx context.Context) (*api.Services, error) { return s.services(ctx, true) }
+
+// services returns the state of the services. Without peers, it has the weights and counters of this director.
+func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error) {
 	table, err := s.kernel.Services(ctx)
 	if err != nil {
 		return nil, err
@@ -79,7 +85,10 @@ func (s *Server) Services(ctx context.Context) (*api.Services, error) {
 	v := &view{now: time.Now(), errors: st.Errors, drains: drainsOf(st), health: s.health.View(), loads: s.health.Adapted(), checks: s.health.LastChecks()}
 	out := &api.Services{When: v.now}
 	v.node, out.Node, v.standalone = s.director.Settings.Name, s.director.Settings.Name, s.director.Settings.Standalone
-	v.tables, out.Missing = s.tables(ctx)
+	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), !peers, localAddresses()
+	if peers {
+		v.tables, out.Missing = s.tables(ctx)
+	}
 	v.tables[v.node] = countersOf(table, v.drains)
 	for name := range v.tables {
 		out.Counted = append(out.Counted, name)
@@ -94,6 +103,20 @@ func (s *Server) Services(ctx context.Context) (*api.Services, error) {
 	v.since, out.Version = s.stateTimes.all(), s.named(s.director.Specification.Source()).Version
 	out.Services = v.services()
 	return out, nil
+}
+
+// localAddresses returns a function that reports whether an address is on an interface of this host. It lists them on first use.
+func localAddresses() func(netip.Addr) bool {
+	list := sync.OnceValue(func() []net.Addr {
+		all, _ := net.InterfaceAddrs() // after an error, no address counts as local
+		return all
+	})
+	return func(a netip.Addr) bool {
+		return slices.ContainsFunc(list(), func(x net.Addr) bool {
+			p, err := netip.ParsePrefix(x.String())
+			return err == nil && p.Addr() == a
+		})
+	}
 }
 
 // tableRequest is a request from another director that concerns the kernel table.

@@ -29,6 +29,7 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 			part("status", func(ctx context.Context) (*controller.Status, error) { return d.Status(ctx) }, "want", "have", "pending", "checks", "drains", "sysctls", "writes"),
 			part("cluster", d.LocalCluster, "checks"), // without the drains of all directors: collecting them takes seconds while a director fails
 			part("services", d.Services),
+			part("verdict", d.Verdict),
 			part("routing", func(ctx context.Context) (*api.Routing, error) { return d.Routing(ctx), nil }),
 			urgent(part("events", func(context.Context) ([]api.Event, error) {
 				l := d.Events()

@@ -16,23 +16,11 @@ import (
 	"github.com/drover-lb/drover/cmd/drover/internal/services"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
-	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/notify"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
 )
 
-// Local is the part of a [controller.Status] that is shown. Other parts cannot be decoded.
-type Local struct {
-	Version     string                     `json:"version"`
-	Ready       bool                       `json:"ready"`
-	Healthy     bool                       `json:"healthy"`
-	Summary     string                     `json:"summary"`
-	File        controller.FileStatus      `json:"file"`
-	VIPs        []controller.VIPStatus     `json:"vips"`
-	Reconcile   controller.ReconcileStatus `json:"reconcile"`
-	Strangers   []string                   `json:"strangers"`
-	SysctlError string                     `json:"sysctl_error"`
-	StateError  string                     `json:"state_error"`
-}
+// Local is the part of a director's own status that is shown.
+type Local = verdict.Local
 
 // Director is the data for drover status.
 type Director struct {
@@ -41,20 +29,28 @@ type Director struct {
 	Services *api.Services
 	Paint    output.Paint
 	Now      time.Time
-	Wide     bool // list all services, with their traffic
+	Wide     bool // list all services with their traffic, and all details of the cluster
 }
 
-// Print prints one screen: first the served VIPs and all problems, then the details of the cluster.
+func (v *Director) site() *verdict.Site {
+	return &verdict.Site{Cluster: v.Cluster, Local: v.Local, Services: v.Services, Now: v.Now}
+}
+
+// Verdict returns the verdict on the site.
+func (v *Director) Verdict() api.Verdict { return verdict.Of(v.site()) }
+
+// Print prints the verdict, the VIPs, all problems and the services. The details of the cluster follow unless it is healthy.
 func (v *Director) Print(w io.Writer) error {
-	st := v.Cluster
+	st, result := v.Cluster, v.Verdict()
+	brief := result.State == api.Healthy && !v.Wide
 	fmt.Fprintln(w, v.Headline())
 	if err := v.printVIPs(w); err != nil {
 		return err
 	}
-	v.printProblems(w)
+	printProblems(w, &result)
 	if len(v.Services.Services) > 0 {
 		fmt.Fprintln(w)
-		if err := v.printServices(w); err != nil {
+		if err := v.printServices(w, brief); err != nil {
 			return err
 		}
 	}
@@ -73,6 +69,10 @@ func (v *Director) Print(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "\nspec %s, read %s ago%s; drover-director %s\n", v.Local.File.Path, output.Ago(v.Now.Sub(v.Local.File.Loaded)), edited(st), v.Local.Version)
 		return err
 	}
+	if brief {
+		v.printOverview(t)
+		return t.Flush()
+	}
 	printDistributors(t, st, v.Now)
 	printServers(t, st, v.Now)
 	if err := t.Flush(); err != nil {
@@ -85,53 +85,30 @@ func (v *Director) Print(w io.Writer) error {
 	return t.Flush()
 }
 
-// vips lists the VIPs of the groups, each with its active director, and the anycast VIPs.
-func (v *Director) vips() (out []vipRow) {
-	listed := make(map[string]bool)
-	add := func(r vipRow) {
-		for _, x := range v.Local.VIPs {
-			if x.Address.Addr().String() != r.address || r.director != "" && r.director != v.Cluster.Node {
-				continue
-			}
-			r.iface, r.state, r.since, r.remark = x.Interface, string(x.State), x.Since, x.Error
-			if r.remark == "" && !x.Carrier {
-				r.remark = x.Interface + " has no carrier"
-			}
-		}
-		listed[r.address] = true
-		out = append(out, r)
+// printOverview prints the state of a healthy cluster, without the details of the election.
+func (v *Director) printOverview(t io.Writer) {
+	st := v.Cluster
+	fmt.Fprintf(t, "\n%s", nodeCounts(st))
+	if pools := len(v.site().Pools()); pools > 0 {
+		fmt.Fprintf(t, ", %s of distributors", cmdline.Plural(pools, "pool"))
 	}
-	for _, g := range v.Cluster.Groups {
-		for _, a := range g.VIPs {
-			switch g.Active {
-			case "":
-				listed[a] = true
-				out = append(out, vipRow{address: a, director: "none", state: "not served", since: g.Since, remark: cmp.Or(g.Reason, g.Why)})
-			default:
-				add(vipRow{address: a, director: g.Active, state: "held"})
+	if st.Spec.Version != "" {
+		fmt.Fprintf(t, "; spec version %s", st.Spec.Version)
+	}
+	fmt.Fprintf(t, "\nGROUP\tACTIVE\tSTANDBY\n")
+	for _, g := range st.Groups {
+		var standby []string
+		for _, m := range st.Members {
+			if m.Role == "director" && m.State == "alive" && m.Name != g.Active {
+				standby = append(standby, m.Name)
 			}
 		}
+		fmt.Fprintf(t, "%s\t%s\t%s\n", g.Name, g.Active, cmp.Or(strings.Join(standby, ", "), "-"))
 	}
-	anycast := make(map[string][]string)
-	for _, m := range v.Cluster.Members {
-		if m.Routing != nil {
-			for _, a := range m.Routing.VIPs {
-				anycast[a.String()] = append(anycast[a.String()], m.Name)
-			}
-		}
-	}
-	for _, x := range v.Local.VIPs {
-		if a := x.Address.Addr().String(); !listed[a] {
-			add(vipRow{address: a, director: v.Cluster.Node})
-			out[len(out)-1].director = strings.Join(anycast[a], ", ")
-			delete(anycast, a)
-		}
-	}
-	return out
 }
 
 func (v *Director) printVIPs(w io.Writer) error {
-	rows := v.vips()
+	rows := v.site().VIPs()
 	if len(rows) == 0 {
 		return nil
 	}
@@ -139,64 +116,50 @@ func (v *Director) printVIPs(w io.Writer) error {
 	t.Row("VIP", "DIRECTOR", "INTERFACE", "STATE", "SINCE", "REMARK")
 	for _, r := range rows {
 		color, since := "31", "-"
-		if r.served() {
+		if r.Served() {
 			color = "32"
 		}
-		if !r.since.IsZero() {
-			since = output.Ago(v.Now.Sub(r.since))
+		if !r.Since.IsZero() {
+			since = output.Ago(v.Now.Sub(r.Since))
 		}
-		t.Row(r.address, cmp.Or(r.director, "-"), cmp.Or(r.iface, "-"), v.Paint.With(color, r.state), since, cmp.Or(r.remark, "-"))
+		t.Row(r.Address, cmp.Or(r.Director, "-"), cmp.Or(r.Interface, "-"), v.Paint.With(color, r.State), since, cmp.Or(r.Remark, "-"))
 	}
 	fmt.Fprintln(w)
 	return t.Write(w)
 }
 
-// printProblems prints the problems that do not concern a VIP or a service.
-func (v *Director) printProblems(w io.Writer) {
-	first := true
-	warn := func(format string, args ...any) {
-		if first {
-			fmt.Fprintln(w)
-			first = false
+// printProblems prints the problems that the tables of VIPs and real servers do not show.
+func printProblems(w io.Writer, v *api.Verdict) {
+	separator := "\n"
+	for i := range v.Problems {
+		p := &v.Problems[i]
+		if p.Server != "" || p.VIP != "" && p.Severity == api.Critical {
+			continue
 		}
-		fmt.Fprintf(w, "WARNING: "+format+"\n", args...)
-	}
-	st, l := v.Cluster, v.Local
-	if l.File.Rejected != "" {
-		warn("the new configuration is rejected: %s", l.File.Rejected)
-	}
-	for _, text := range append(slices.Clone(l.File.Warnings), st.Warnings...) {
-		warn("%s", text)
-	}
-	for _, x := range []struct{ what, err string }{
-		{"the IPVS table cannot be reconciled", l.Reconcile.Error},
-		{"kernel settings cannot be applied", l.SysctlError},
-		{"the state of this director cannot be saved", l.StateError},
-	} {
-		if x.err != "" {
-			warn("%s: %s", x.what, x.err)
+		word := "WARNING"
+		if p.Severity == api.Critical {
+			word = "CRITICAL"
 		}
-	}
-	if st.Maintenance {
-		warn("%s is in maintenance: it will not be active", st.Node)
-	}
-	for i := range st.Notify {
-		if text := sinkTrouble(&st.Notify[i], v.Now); text != "" {
-			warn("%s", text)
-		}
-	}
-	for _, s := range l.Strangers {
-		warn("%s is an unmanaged service in the IPVS table", s)
+		fmt.Fprintf(w, "%s%s: %s\n", separator, word, verdict.Sentence(p))
+		separator = ""
 	}
 }
 
-func (v *Director) printServices(w io.Writer) error {
-	list := *v.Services
-	if len(list.Services) > maxListed && !v.Wide {
+// printServices prints the services with their real servers. Of a large site, it only prints those that an operator may need to see.
+func (v *Director) printServices(w io.Writer, brief bool) error {
+	list, rows := *v.Services, 0
+	for i := range list.Services {
+		rows += 1 + len(list.Services[i].Servers)
+	}
+	switch {
+	case len(list.Services) > maxListed && !v.Wide, brief && len(list.Services) > maxBriefRows:
 		list.Services = slices.DeleteFunc(slices.Clone(list.Services), func(s api.Service) bool {
-			return s.State == api.In && !slices.ContainsFunc(s.Servers, func(d api.Server) bool { return d.State != api.In })
+			return verdict.Serves(&s) && verdict.Serving(&s) == len(s.Servers)
 		})
-		fmt.Fprintf(w, "%d of %d services have no problem; drover service list shows them\n", len(v.Services.Services)-len(list.Services), len(v.Services.Services))
+		all := len(v.Services.Services)
+		fmt.Fprintf(w, "%d of %d services have no problem; drover service list shows them\n", all-len(list.Services), all)
+	case brief && rows > maxBriefRows:
+		return printServiceCounts(w, &list, v.Paint)
 	}
 	if len(list.Services) == 0 {
 		return nil
@@ -204,57 +167,22 @@ func (v *Director) printServices(w io.Writer) error {
 	return services.Print(w, &list, v.Wide, v.Paint, v.Now)
 }
 
-// Headline summarises the state in one line, with a verdict.
+// printServiceCounts prints one line for each service, without its real servers.
+func printServiceCounts(w io.Writer, list *api.Services, p output.Paint) error {
+	var t output.Table
+	t.Row("NAME", "ADDRESS", "SCHED", "STATE", "SERVERS", "ACTIVE", "INACTIVE")
+	for i := range list.Services {
+		s := &list.Services[i]
+		servers := fmt.Sprintf("%d of %d in", verdict.Serving(s), len(s.Servers))
+		t.Row(s.Name, s.Service, s.Scheduler, p.State(s.State), servers, fmt.Sprint(s.Counts.Active), fmt.Sprint(s.Counts.Inactive))
+	}
+	return t.Write(w)
+}
+
+// Headline summarises the state in one line that ends with the verdict.
 func (v *Director) Headline() string {
-	held, up, out, odd, in, down, servers := 0, 0, 0, 0, 0, 0, 0
-	vips := v.vips()
-	for i := range vips {
-		if vips[i].served() {
-			held++
-		}
-	}
-	for i := range v.Services.Services {
-		s := &v.Services.Services[i]
-		switch s.State {
-		case api.In:
-			up++
-			if slices.ContainsFunc(s.Reasons, func(r api.Reason) bool { return r.Source == "check" }) { // panic mode, or the sorry server
-				odd++
-			}
-		case api.Out, api.Standby:
-			out++
-		}
-		servers += len(s.Servers)
-		for j := range s.Servers {
-			switch d := &s.Servers[j]; {
-			case d.State == api.In:
-				in++
-			case d.State == api.Out && d.Drain == nil:
-				down++
-			}
-		}
-	}
-	verdict := v.Paint.With("32", "healthy")
-	switch {
-	case !v.Local.Ready:
-		verdict = "starting"
-	case held < len(vips):
-		verdict = v.Paint.With("31", cmdline.Plural(len(vips)-held, "VIP")+" not served")
-	case out > 0:
-		verdict = v.Paint.With("31", cmdline.Plural(out, "service")+" out")
-	case odd > 0:
-		verdict = v.Paint.With("31", cmdline.Plural(odd, "service")+" in trouble")
-	case !v.Local.Healthy:
-		verdict = v.Paint.With("31", "not healthy")
-	case down > 0:
-		verdict = v.Paint.With("33", cmdline.Plural(down, "real server")+" out")
-	}
-	text := fmt.Sprintf("%d of %s served, %d of %s in, %d of %s in", held, cmdline.Plural(len(vips), "VIP"), up, cmdline.Plural(len(v.Services.Services), "service"), in, cmdline.Plural(servers, "real server"))
-	_, summary, _ := strings.Cut(v.Local.Summary, " held, ") // skip the summary's own counts
-	if _, more, ok := strings.Cut(summary, "; "); ok {
-		text += "; " + more
-	}
-	return text + "; " + verdict
+	result := v.Verdict()
+	return result.Counts + "; " + v.Paint.With(verdict.Color(result.State), verdict.Text(&result))
 }
 
 // edited returns the version of a specification that was edited.
@@ -265,21 +193,14 @@ func edited(st *api.Cluster) string {
 	return ", version " + st.Spec.Version
 }
 
-// vipRow is a VIP with the director that serves it.
-type vipRow struct {
-	address, director, iface, state, remark string
-	since                                   time.Time
-}
-
-func (r *vipRow) served() bool {
-	return r.state == "held" || r.state == "static" || r.state == "hidden"
-}
-
 // maxListed is how many services are listed with all real servers. If there are more, only those with a problem are.
 const maxListed = 20
 
-// printSummary prints the state of the cluster as a whole.
-func printSummary(w io.Writer, st *api.Cluster) {
+// maxBriefRows limits the lines for the services and real servers of a healthy site.
+const maxBriefRows = 10
+
+// nodeCounts returns how many nodes and voters of the cluster are alive.
+func nodeCounts(st *api.Cluster) string {
 	alive, voting, voters := 0, 0, 0
 	for _, m := range st.Members {
 		if m.Voter {
@@ -292,8 +213,12 @@ func printSummary(w io.Writer, st *api.Cluster) {
 			}
 		}
 	}
-	fmt.Fprintf(w, "cluster %s, seen from %s: %d of %d nodes alive, %d of %d voters; mode %s, lease %s\n",
-		st.Label, st.Node, alive, len(st.Members), voting, voters, st.Mode, output.Seconds(st.Lease))
+	return fmt.Sprintf("cluster %s, seen from %s: %d of %d nodes alive, %d of %d voters", st.Label, st.Node, alive, len(st.Members), voting, voters)
+}
+
+// printSummary prints the state of the cluster as a whole.
+func printSummary(w io.Writer, st *api.Cluster) {
+	fmt.Fprintf(w, "%s; mode %s, lease %s\n", nodeCounts(st), st.Mode, output.Seconds(st.Lease))
 	source := st.Spec.Source
 	if st.Spec.Version != "" {
 		source += " version " + st.Spec.Version
@@ -481,12 +406,4 @@ func joined(list []netip.Addr) string {
 		out[i] = a.String()
 	}
 	return strings.Join(out, ", ")
-}
-
-// sinkTrouble describes the problem of a sink in one line; "" if it has none.
-func sinkTrouble(s *notify.Status, now time.Time) string {
-	if s.Failing.IsZero() {
-		return ""
-	}
-	return fmt.Sprintf("notify: sink %s has been failing for %s: %s (%d queued, %d dropped)", s.Name, output.Ago(now.Sub(s.Failing)), s.Error, s.Queued, s.Dropped)
 }

@@ -1,0 +1,164 @@
+package apiserver
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
+	"github.com/drover-lb/drover/notify"
+	"github.com/drover-lb/drover/notify/sink"
+)
+
+const (
+	// verdictInterval is the minimum interval at which WatchVerdict evaluates the site. With a large table, the pause is verdictShare times
+	// as long as the evaluation, up to maxVerdictInterval.
+	verdictInterval    = 2 * time.Second
+	verdictShare       = 500
+	maxVerdictInterval = 30 * time.Second
+	// startGrace is the time after the start in which a site that is not healthy yet causes no event: nodes are still joining.
+	startGrace = 20 * time.Second
+)
+
+// site returns the inputs of the verdict. It does not query other nodes.
+func (s *Server) site(ctx context.Context) (*verdict.Site, error) {
+	st, err := s.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	site := &verdict.Site{Local: verdict.LocalOf(st), Now: time.Now()}
+	if site.Cluster, err = s.LocalCluster(ctx); err != nil {
+		return nil, err
+	}
+	site.Services, err = s.services(ctx, false)
+	return site, err
+}
+
+// Verdict returns whether clients are served, and whether they would still be after one more failure.
+func (s *Server) Verdict(ctx context.Context) (*api.Verdict, error) {
+	site, err := s.site(ctx)
+	if err != nil {
+		v := verdict.Unavailable(err)
+		return &v, nil
+	}
+	v := verdict.Of(site)
+	return &v, nil
+}
+
+// alive returns an error if the reconcile loop does not respond.
+func (s *Server) alive(ctx context.Context) error {
+	_, err := s.Status(ctx)
+	return err
+}
+
+// ready returns why this director could not serve its VIPs. A standby that could take over is ready.
+func (s *Server) ready(ctx context.Context) error {
+	st, err := s.Status(ctx)
+	switch {
+	case err != nil:
+		return err
+	case !st.Ready:
+		return errors.New("the director is starting")
+	case st.Reconcile.Error != "":
+		return errors.New("the IPVS table cannot be reconciled: " + st.Reconcile.Error)
+	case s.director.Specification.Source().Hash == "":
+		return errors.New("the director has no specification yet")
+	}
+	c, err := s.LocalCluster(ctx)
+	if err != nil {
+		return err
+	}
+	return verdict.Readiness(&verdict.Site{Cluster: c, Local: verdict.LocalOf(st)})
+}
+
+// WatchVerdict adds an event for each change of the verdict's state, until ctx ends.
+func (s *Server) WatchVerdict(ctx context.Context) {
+	w := verdictWatch{reported: api.Healthy}
+	for pause := verdictInterval; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		began := time.Now()
+		site, err := s.site(ctx)
+		pause = min(max(verdictInterval, verdictShare*time.Since(began)), maxVerdictInterval)
+		if err != nil {
+			continue
+		}
+		v := verdict.Of(site)
+		if w.changed(v.State, time.Since(s.start) < startGrace) {
+			s.events.Put(verdictEvent(&v), reportsVerdict(site.Cluster))
+		}
+		if v.State != w.reported {
+			pause = verdictInterval
+		}
+	}
+}
+
+// verdictWatch filters short changes of the verdict, such as a failover.
+type verdictWatch struct {
+	reported string // the state of the last event
+	last     string // the state at the previous evaluation
+	settled  bool   // the site has been healthy since the start
+}
+
+// changed reports whether a state must be reported: it is new, and was found twice in a row.
+func (w *verdictWatch) changed(state string, starting bool) bool {
+	confirmed := state == w.last
+	w.last, w.settled = state, w.settled || state == api.Healthy
+	if !confirmed || state == w.reported || state == api.Unknown || starting && !w.settled {
+		return false
+	}
+	w.reported = state
+	return true
+}
+
+// reportsVerdict reports whether this director sends the notification: the one that is active for the first group, or all if none is.
+func reportsVerdict(c *api.Cluster) bool {
+	return len(c.Groups) == 0 || c.Groups[0].Active == "" || c.Groups[0].Active == c.Node
+}
+
+func verdictEvent(v *api.Verdict) notify.Event {
+	e := notify.Event{Kind: sink.Verdict, State: v.State, Level: slog.LevelInfo, Text: "the site is " + verdict.Text(v)}
+	if v.State == api.Healthy {
+		return e
+	}
+	e.Level, e.Text = slog.LevelWarn, e.Text+" ("+verdict.Sentence(&v.Problems[0])+")"
+	if v.State == api.Critical {
+		e.Level = slog.LevelError
+	}
+	return e
+}
+
+// rivalTimes records since when directors have announced groups for which another director is active.
+type rivalTimes struct {
+	mu    sync.Mutex              // guards since
+	since map[[2]string]time.Time // by group and director
+}
+
+// mark sets the rivals of each group from the announcements of the members.
+func (r *rivalTimes) mark(groups []api.Group, members []api.Member, self string, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	since := make(map[[2]string]time.Time)
+	for i := range groups {
+		g := &groups[i]
+		for j := range members {
+			m := &members[j]
+			if m.Name == self || m.Name == g.Active || !slices.Contains(m.Active, g.Name) {
+				continue
+			}
+			key := [2]string{g.Name, m.Name}
+			if since[key] = r.since[key]; since[key].IsZero() {
+				since[key] = now
+			}
+			g.Rivals = append(g.Rivals, api.Rival{Name: m.Name, Seconds: now.Sub(since[key]).Seconds()})
+		}
+	}
+	r.since = since
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/cmd/drover/internal/output"
+	"github.com/drover-lb/drover/cmd/drover/internal/status"
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
+	"github.com/drover-lb/drover/distributor/config"
+)
+
+// pluginWords are the words of monitoring plugins, by exit status.
+var pluginWords = [...]string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}
+
+// checkStatus prints the verdict in one line, and exits like a monitoring plugin. Any error results in the state unknown.
+func checkStatus(c *cli.Context) error {
+	var v api.Verdict
+	err := cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) (err error) {
+		if c.Bool("watch") {
+			return errors.New("--check and --watch exclude each other")
+		}
+		v, err = fetchVerdict(ctx, c, d)
+		return err
+	})(c)
+	if err != nil {
+		v = verdict.Unavailable(err)
+	}
+	done, err := output.PrintAs(c.App.Writer, c.String("output"), &v)
+	if !done {
+		_, err = fmt.Fprintln(c.App.Writer, checkLine(&v))
+	}
+	switch {
+	case err != nil:
+		return cli.Exit(err, len(pluginWords)-1)
+	case v.Code() != 0:
+		return cli.Exit("", v.Code())
+	}
+	return nil
+}
+
+func checkLine(v *api.Verdict) string {
+	text := pluginWords[v.Code()] + " - " + verdict.Text(v)
+	if len(v.Problems) > 0 && v.Problems[0].Severity == v.State {
+		text += " (" + verdict.Sentence(&v.Problems[0]) + ")"
+	}
+	if v.Counts != "" {
+		text += "; " + v.Counts
+	}
+	return strings.NewReplacer("\n", " ", "|", "/").Replace(text) // a bar would start the performance data
+}
+
+// fetchVerdict returns the verdict of the director, or of the other daemons on a host without one.
+func fetchVerdict(ctx context.Context, c *cli.Context, d *api.Client) (v api.Verdict, err error) {
+	err = d.Do(ctx, "GET", "/v1/verdict", nil, &v)
+	switch {
+	case isNotFound(err): // an earlier version
+		site, _, err := fetchSite(ctx, d)
+		if err != nil {
+			return v, err
+		}
+		return site.Verdict(), nil
+	case !onlyOtherDaemons(c, err):
+		return v, err
+	}
+	if stopped := stoppedDaemons(); stopped != nil {
+		return v, stopped
+	}
+	host, ok, hostErr := status.FetchHost(ctx, api.AgentSocket, config.DefaultSocket)
+	if !ok || hostErr != nil {
+		return v, cmp.Or(hostErr, err)
+	}
+	return hostVerdict(host), nil
+}
+
+// hostVerdict returns the worse of the verdicts on the agent and the distributor of a host.
+func hostVerdict(host *status.Host) (v api.Verdict) {
+	if host.RealServer != nil {
+		v = verdict.OfRealServer(host.RealServer)
+	}
+	if host.Distributor != nil {
+		if d := verdict.OfDistributor(host.Distributor); host.RealServer == nil || d.Code() >= v.Code() {
+			v = d
+		}
+	}
+	return v
+}

@@ -1,0 +1,202 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+)
+
+// alive is the state of a node that takes part in the gossip.
+const alive = "alive"
+
+// handoverTime is how long the announcement of a former active director may be outdated, in seconds. Gossip needs several seconds to declare
+// a frozen director failed, whose VIPs the kernel has fenced long before.
+const handoverTime = 15
+
+// member returns a node of the cluster; nil if there is none with that name.
+func (s *Site) member(name string) *api.Member {
+	if i := slices.IndexFunc(s.Cluster.Members, func(m api.Member) bool { return m.Name == name }); i >= 0 {
+		return &s.Cluster.Members[i]
+	}
+	return nil
+}
+
+// checkElection evaluates whether each group has exactly one active director, and whether the others could replace it.
+func (s *Site) checkElection(r *report) {
+	for i := range s.Cluster.Groups {
+		g := &s.Cluster.Groups[i]
+		if g.Active == "" && len(g.VIPs) == 0 {
+			r.add(noActive, api.Problem{Text: "no director is active for group " + g.Name, Cause: cmp.Or(g.Reason, g.Why), Since: timeOf(g.Since),
+				Fix: "restore a director that is eligible, and a majority of the voters"})
+		}
+		for _, rival := range g.Rivals {
+			p := api.Problem{Node: rival.Name, Text: fmt.Sprintf("both %s and %s report that they are active for group %s", g.Active, rival.Name, g.Name)}
+			if rival.Seconds < handoverTime {
+				r.add(handover, p)
+				continue
+			}
+			p.Fix = "check that their files agree in voters, groups and mode, or stop one of them"
+			r.add(twoActive, p)
+		}
+	}
+	for i := range s.Cluster.Members {
+		if m := &s.Cluster.Members[i]; m.Role == "director" {
+			s.checkStandby(r, m)
+		}
+	}
+	s.checkVoters(r)
+}
+
+// checkStandby evaluates whether a director could take over the groups of the others.
+func (s *Site) checkStandby(r *report, m *api.Member) {
+	p := api.Problem{Node: m.Name, Text: m.Name + " could not take over"}
+	if m.State != alive {
+		if m.Voter || slices.Contains(s.Cluster.Directors, m.Name) { // otherwise it was removed from the cluster
+			p.Cause, p.Since, p.Fix = absence(m), timeOf(m.Since), "start drover-director on "+m.Name+", or restore its network"
+			r.add(standbyUnavailable, p)
+		}
+		return
+	}
+	for i := range s.Cluster.Groups {
+		g := &s.Cluster.Groups[i]
+		why := m.Unfit[g.Name]
+		if m.Name == s.Cluster.Node && !g.Eligible {
+			why = cmp.Or(g.Reason, why)
+		}
+		if why != "" && g.Active != m.Name {
+			p.Cause = strings.TrimPrefix(why, "not eligible: ")
+			r.add(standbyUnavailable, p)
+			return
+		}
+	}
+	if m.Behind {
+		r.add(notice, api.Problem{Node: m.Name, Text: m.Name + " is behind in synchronising connections", Cause: "some would break if it took over now"})
+	}
+}
+
+// absence describes why a node is not alive.
+func absence(m *api.Member) string {
+	switch m.State {
+	case "left":
+		return "it was stopped"
+	case "failed":
+		return "it is unreachable"
+	}
+	return "it has never been seen"
+}
+
+// checkVoters evaluates whether a majority of the voters would remain after one more failure.
+func (s *Site) checkVoters(r *report) {
+	if s.Cluster.Mode != "lease" {
+		return
+	}
+	var voters, missing []string
+	for i := range s.Cluster.Members {
+		if m := &s.Cluster.Members[i]; m.Voter {
+			voters = append(voters, m.Name)
+		}
+	}
+	if len(s.Cluster.Groups) > 0 && len(s.Cluster.Groups[0].Voters) > 0 {
+		voters = s.Cluster.Groups[0].Voters // those in force
+	}
+	for _, name := range voters {
+		if m := s.member(name); m == nil || m.State != alive {
+			missing = append(missing, name)
+		}
+	}
+	left := len(voters) - len(missing)
+	p := api.Problem{Text: fmt.Sprintf("%d of %d voters are alive", left, len(voters)), Fix: "add a third voter, such as a real server"}
+	if len(missing) > 0 {
+		p.Fix = "restore " + strings.Join(missing, ", ")
+	}
+	switch majority := len(voters)/2 + 1; {
+	case len(voters) > 1 && left <= majority:
+		p.Cause = fmt.Sprintf("an active director needs %d, so none may fail", majority)
+		r.add(quorumAtRisk, p)
+	case len(missing) > 0:
+		p.Cause = "missing: " + strings.Join(missing, ", ")
+		r.add(notice, p)
+	}
+}
+
+// checkDirector evaluates the reporting director itself.
+func (s *Site) checkDirector(r *report) {
+	l, c := s.Local, s.Cluster
+	before := len(r.problems)
+	for _, x := range []struct {
+		kind        *kind
+		text, cause string
+	}{
+		{rejected, "the new configuration is rejected", l.File.Rejected},
+		{s.tableKind(), "the IPVS table cannot be reconciled", l.Reconcile.Error},
+		{hostProblem, "kernel settings cannot be applied", l.SysctlError},
+		{hostProblem, "the kernel does not enforce the lease", l.FenceError},
+	} {
+		if x.cause != "" {
+			r.add(x.kind, api.Problem{Node: c.Node, Text: x.text, Cause: x.cause})
+		}
+	}
+	for _, e := range l.Errors {
+		r.add(hostProblem, api.Problem{Node: c.Node, Service: e.Name, Text: fmt.Sprintf("the kernel rejects %q", e.Change), Cause: e.Error})
+	}
+	if l.Ready && !l.Healthy && len(r.problems) == before && !slices.Contains(r.kinds, vipDown) {
+		r.add(hostProblem, api.Problem{Node: c.Node, Text: "the kernel is not in the desired state", Cause: l.Summary})
+	}
+	for _, text := range s.notices() {
+		r.add(notice, api.Problem{Text: text})
+	}
+}
+
+// tableKind returns the kind of problem for an IPVS table that cannot be reconciled, which only affects clients on an active director.
+func (s *Site) tableKind() *kind {
+	if len(s.Cluster.Groups) == 0 || slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool { return g.Active == s.Cluster.Node }) {
+		return tableUnreachable
+	}
+	return hostProblem
+}
+
+// notices returns the problems that affect neither clients nor a failover.
+func (s *Site) notices() []string {
+	l, c := s.Local, s.Cluster
+	out := slices.Concat(l.File.Warnings, c.Warnings)
+	if l.StateError != "" {
+		out = append(out, "the state of this director cannot be saved: "+l.StateError)
+	}
+	if c.Unfenced {
+		out = append(out, "the lease is enforced by "+c.Fence)
+	}
+	if c.Maintenance {
+		out = append(out, c.Node+" is in maintenance: it will not be active")
+	}
+	for i := range c.Notify {
+		if n := &c.Notify[i]; !n.Failing.IsZero() {
+			out = append(out, fmt.Sprintf("notify: sink %s has been failing for %s: %s (%d queued, %d dropped)", n.Name, s.age(n.Failing), n.Error, n.Queued, n.Dropped))
+		}
+	}
+	for _, name := range l.Strangers {
+		out = append(out, name+" is an unmanaged service in the IPVS table")
+	}
+	return out
+}
+
+// Readiness returns why the reporting director could not serve its VIPs now; nil if it serves them, or could take them over. It does not
+// use the services of the site.
+func Readiness(s *Site) error {
+	for i := range s.Cluster.Groups {
+		switch g := &s.Cluster.Groups[i]; {
+		case g.Active == "":
+			return fmt.Errorf("no director is active for group %s: %s", g.Name, cmp.Or(g.Reason, g.Why))
+		case !g.Eligible && g.Active != s.Cluster.Node:
+			return fmt.Errorf("this director is not eligible for group %s: %s", g.Name, g.Reason)
+		}
+	}
+	for _, v := range s.VIPs() {
+		if !v.Served() && v.Interface != "" {
+			return fmt.Errorf("VIP %s is not served: %s", v.Address, cmp.Or(v.Remark, v.State))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package verdict
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// Pools returns the pools of the live distributors: by the name of the pool, its state on each distributor.
+func (s *Site) Pools() map[string]map[string]gossip.PoolState {
+	out := make(map[string]map[string]gossip.PoolState)
+	for i := range s.Cluster.Members {
+		m := &s.Cluster.Members[i]
+		if m.Distributor == nil || m.State != alive {
+			continue
+		}
+		for _, p := range m.Distributor.PoolStates {
+			if out[p.Name] == nil {
+				out[p.Name] = make(map[string]gossip.PoolState)
+			}
+			out[p.Name][m.Name] = p
+		}
+	}
+	return out
+}
+
+func (s *Site) checkDistributors(r *report) {
+	running := false
+	var failed []string
+	for i := range s.Cluster.Members {
+		switch m := &s.Cluster.Members[i]; {
+		case m.Distributor == nil:
+		case m.State == alive:
+			running = true
+			if m.Distributor.Error != "" {
+				r.add(rejected, api.Problem{Node: m.Name, Text: "distributor " + m.Name + " rejects the new configuration", Cause: m.Distributor.Error})
+			}
+		case m.State == "failed":
+			failed = append(failed, m.Name)
+		}
+	}
+	switch {
+	case !running && s.Cluster.Distributed:
+		r.add(noDistributor, api.Problem{Text: "no distributor serves the listeners of the specification", Fix: "start drover-distributor"})
+	case len(failed) > 0:
+		r.add(notice, api.Problem{Text: "unreachable distributors: " + strings.Join(failed, ", ")})
+	}
+	pools := s.Pools()
+	for _, name := range slices.Sorted(maps.Keys(pools)) {
+		checkPool(r, name, pools[name])
+	}
+}
+
+// checkPool evaluates a pool by its worst state on any distributor, because the clients of that distributor are affected.
+func checkPool(r *report, name string, states map[string]gossip.PoolState) {
+	nodes := slices.Sorted(maps.Keys(states))
+	node := slices.MinFunc(nodes, func(a, b string) int { return states[a].Serving - states[b].Serving })
+	worst, where := states[node], ""
+	if slices.ContainsFunc(nodes, func(n string) bool { return states[n].Serving != worst.Serving }) {
+		where = " on distributor " + node
+	}
+	p := api.Problem{Pool: name, Node: node, Fix: "drover explain " + name + " shows the reasons"}
+	if node == "" {
+		p.Fix = ""
+	}
+	switch {
+	case worst.Serving == 0:
+		p.Text = fmt.Sprintf("pool %s has no available real server%s", name, where)
+		r.add(poolDown, p)
+	case worst.Down > 0:
+		p.Text = fmt.Sprintf("pool %s has %d of %d real servers down%s", name, worst.Down, worst.Servers, where)
+		r.add(poolImpaired, p)
+	case lacksRedundancy(worst.Serving, worst.Servers, worst.MinServers):
+		p.Text = shortage("pool "+name, worst.Serving, worst.Servers, worst.MinServers) + where
+		r.add(noRedundancy, p)
+	}
+}
+
+// OfDistributor returns the verdict on one distributor.
+func OfDistributor(d *api.Distributor) api.Verdict {
+	var r report
+	serving, servers := 0, 0
+	for i := range d.Pools {
+		state := poolState(&d.Pools[i])
+		checkPool(&r, state.Name, map[string]gossip.PoolState{"": state})
+		serving, servers = serving+state.Serving, servers+state.Servers
+	}
+	if len(d.Listeners) == 0 && len(d.Pools) == 0 && len(d.Routes) == 0 {
+		r.add(empty, api.Problem{Text: "the distributor has no listeners"})
+	}
+	for _, text := range d.Warnings {
+		r.add(warning, api.Problem{Text: text})
+	}
+	return r.verdict(fmt.Sprintf("%s, %d of %s in", cmdline.Plural(len(d.Pools), "pool"), serving, cmdline.Plural(servers, "real server")))
+}
+
+func poolState(p *balance.Status) gossip.PoolState {
+	out := gossip.PoolState{Name: p.Name, Servers: len(p.Servers) + len(p.Unresolved), Down: len(p.Unresolved), MinServers: p.MinServers}
+	for i := range p.Servers {
+		switch p.Servers[i].State {
+		case "up":
+			out.Serving++
+		case "off": // drained
+		default:
+			out.Down++
+		}
+	}
+	return out
+}

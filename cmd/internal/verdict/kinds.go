@@ -1,0 +1,47 @@
+package verdict
+
+import (
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
+)
+
+// kind is a kind of problem. Its summary is the number of problems with the noun, followed by the phrase; without a noun, only the phrase.
+type kind struct {
+	code, severity string
+	noun, phrase   string
+}
+
+func (k *kind) summarize(n int) string {
+	if k.noun == "" {
+		return k.phrase
+	}
+	return cmdline.Plural(n, k.noun) + " " + k.phrase
+}
+
+// Kinds of problems. Their codes appear in JSON and in metrics, and must not change.
+var (
+	vipDown            = &kind{"vip_not_served", api.Critical, "VIP", "not served"}
+	twoActive          = &kind{"two_active", api.Critical, "", "two active directors"}
+	serviceDown        = &kind{"service_down", api.Critical, "service", "out"}
+	poolDown           = &kind{"pool_down", api.Critical, "pool", "out"}
+	noDistributor      = &kind{"no_distributor", api.Critical, "", "no distributor is running"}
+	tableUnreachable   = &kind{"table_unreachable", api.Critical, "", "IPVS table unreachable"}
+	vipNotReady = &kind{"vip_not_ready", api.Critical, "VIP", "not ready"}
+	noActive           = &kind{"no_active", api.Degraded, "", "no active director"}
+	handover           = &kind{"handover", api.Degraded, "", "handover in progress"}
+	vipClaimed         = &kind{"vip_claimed", api.Degraded, "VIP", "claimed by another host"}
+	standbyUnavailable = &kind{"standby_unavailable", api.Degraded, "director", "unable to take over"}
+	quorumAtRisk       = &kind{"quorum_at_risk", api.Degraded, "", "no voter to spare"}
+	routerDown         = &kind{"router_down", api.Degraded, "BGP session", "down"}
+	routing            = &kind{"routing", api.Degraded, "", "anycast routing impaired"}
+	serverDown         = &kind{"server_down", api.Degraded, "real server", "out"}
+	noRedundancy       = &kind{"no_redundancy", api.Degraded, "", "too few real servers"}
+	checkUnproven      = &kind{"check_unproven", api.Degraded, "", "a changed check has never passed"}
+	poolImpaired       = &kind{"pool_impaired", api.Degraded, "pool", "impaired"}
+	rejected           = &kind{"configuration_rejected", api.Degraded, "", "new configuration rejected"}
+	hostProblem        = &kind{"host", api.Degraded, "", "kernel not in the desired state"}
+	draining           = &kind{"draining", api.Degraded, "", "draining"}
+	warning = &kind{"warning", api.Degraded, "warning", "to resolve"}
+	empty              = &kind{"empty", api.Degraded, "", "nothing is configured"}
+	notice             = &kind{"notice", api.Notice, "", ""}
+)

@@ -1,0 +1,124 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/controller/health"
+)
+
+// reasonWith returns the reason with a code; nil if there is none.
+func reasonWith(list []api.Reason, code string) *api.Reason {
+	if i := slices.IndexFunc(list, func(r api.Reason) bool { return r.Code == code }); i >= 0 {
+		return &list[i]
+	}
+	return nil
+}
+
+// failing reports whether a real server is down. That does not include a server that only fails a check on trial.
+func failing(d *api.Server) bool {
+	return d.Health == health.Down.String() && reasonWith(d.Reasons, api.ReasonUnproven) == nil
+}
+
+// Serving counts the real servers of a service that get new connections and are not down.
+func Serving(s *api.Service) (n int) {
+	for i := range s.Servers {
+		if d := &s.Servers[i]; d.State == api.In && !failing(d) {
+			n++
+		}
+	}
+	return n
+}
+
+// Serves reports whether the clients of a service are served.
+func Serves(s *api.Service) bool { return s.State == api.In && Serving(s) > 0 && blocker(s) == nil }
+
+// blocker returns the reason why clients do not reach the real servers of a service; nil if there is none.
+func blocker(s *api.Service) *api.Reason {
+	for i := range s.Reasons {
+		r := &s.Reasons[i]
+		earlier := r.Source == "check" && r.Code == "" // panic mode or the sorry server, on a director of an earlier version
+		if r.Code == api.ReasonNoVIP || r.Code == api.ReasonSorry || r.Source == "routers" || earlier {
+			return r
+		}
+	}
+	return nil
+}
+
+func (s *Site) checkServices(r *report) {
+	reported := make(map[string]bool) // real servers: one that is down in several services counts once
+	for i := range s.Services.Services {
+		svc := &s.Services.Services[i]
+		if svc.State != api.Standby && !Serves(svc) { // without an active director, the VIP is reported
+			r.add(serviceDown, outageOf(svc))
+		}
+		if why := reasonWith(svc.Reasons, api.ReasonUnproven); why != nil {
+			r.add(checkUnproven, api.Problem{Service: svc.Name, Text: "service " + svc.Name + " is not monitored", Cause: why.Text, Fix: why.Change})
+		}
+		down := false
+		for j := range svc.Servers {
+			d := &svc.Servers[j]
+			if !isOut(d) {
+				continue
+			}
+			if down = true; !reported[d.Name] {
+				reported[d.Name] = true
+				r.add(serverDown, failureOf(svc, d))
+			}
+		}
+		if n := Serving(svc); !down && lacksRedundancy(n, len(svc.Servers), svc.MinServers) {
+			r.add(noRedundancy, api.Problem{Service: svc.Name, Text: shortage("service "+svc.Name, n, len(svc.Servers), svc.MinServers)})
+		}
+	}
+}
+
+// isOut reports whether a real server has failed. Servers that were drained or have left their pool are out on purpose.
+func isOut(d *api.Server) bool {
+	return d.Drain == nil && !HasLeft(d) && (d.State == api.Out || failing(d))
+}
+
+// HasLeft reports whether a real server is a former member of a pool, whose agent was stopped.
+func HasLeft(d *api.Server) bool { return !d.Listed && reasonWith(d.Reasons, api.ReasonLeft) != nil }
+
+// lacksRedundancy reports whether a service or pool that still serves has less redundancy than it is configured with. A single server
+// without others is not a problem, like a standalone director.
+func lacksRedundancy(serving, all, least int) bool {
+	return serving > 0 && (serving < least || serving == 1 && all > 1)
+}
+
+func shortage(subject string, serving, all, least int) string {
+	if serving < least {
+		return fmt.Sprintf("%s has %d of %d real servers in service, and min_servers is %d", subject, serving, all, least)
+	}
+	return fmt.Sprintf("%s has only 1 of %d real servers in service", subject, all)
+}
+
+func outageOf(s *api.Service) api.Problem {
+	p := api.Problem{Service: s.Name, Text: "service " + s.Name + " serves no clients"}
+	why := blocker(s)
+	switch {
+	case why == nil && slices.ContainsFunc(s.Servers, func(d api.Server) bool { return isOut(&d) }):
+		p.Cause = "no real server is available"
+		if reasonWith(s.Reasons, api.ReasonPanic) != nil {
+			p.Cause = "no real server replies; panic mode keeps them in the table, in case only the checks are affected"
+		}
+	case why == nil && len(s.Reasons) > 0:
+		why = &s.Reasons[len(s.Reasons)-1]
+	}
+	if why != nil {
+		p.Cause, p.Fix = why.Text, why.Change
+	}
+	return p
+}
+
+func failureOf(s *api.Service, d *api.Server) api.Problem {
+	p := api.Problem{Service: s.Name, Server: d.Name, Text: fmt.Sprintf("real server %s of %s is out", d.Name, s.Name), Since: d.Since}
+	if len(d.Reasons) > 0 {
+		p.Cause, p.Fix = d.Reasons[0].Text, d.Reasons[0].Change
+	}
+	if d.Failure != "" {
+		p.Text, p.Cause = fmt.Sprintf("real server %s of %s is down", d.Name, s.Name), d.Failure
+	}
+	return p
+}

@@ -1,0 +1,165 @@
+// Package verdict decides whether clients are served, and whether they would still be after one more failure. The status headline, drover
+// status --check, the web page, the metrics and the notifications all use it.
+//
+// The functions are pure, and their inputs are responses of the API, so that the command line can also evaluate a daemon of an earlier
+// version.
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/controller"
+)
+
+// Local is the part of a [controller.Status] that the verdict needs. Other parts cannot be decoded.
+type Local struct {
+	Version     string                     `json:"version"`
+	Ready       bool                       `json:"ready"`
+	Healthy     bool                       `json:"healthy"`
+	Summary     string                     `json:"summary"`
+	File        controller.FileStatus      `json:"file"`
+	VIPs        []controller.VIPStatus     `json:"vips"`
+	Reconcile   controller.ReconcileStatus `json:"reconcile"`
+	Errors      []controller.ErrorStatus   `json:"errors"`
+	Strangers   []string                   `json:"strangers"`
+	FenceError  string                     `json:"fence_error"`
+	SysctlError string                     `json:"sysctl_error"`
+	StateError  string                     `json:"state_error"`
+}
+
+// LocalOf converts the status of a controller.
+func LocalOf(s *controller.Status) *Local {
+	return &Local{Version: s.Version, Ready: s.Ready, Healthy: s.Healthy, Summary: s.Summary, File: s.File, VIPs: s.VIPs, Reconcile: s.Reconcile,
+		Errors: s.Errors, Strangers: s.Strangers, FenceError: s.FenceError, SysctlError: s.SysctlError, StateError: s.StateError}
+}
+
+// Site is everything that a director knows about its site.
+type Site struct {
+	Cluster  *api.Cluster
+	Local    *Local
+	Services *api.Services
+	Now      time.Time
+}
+
+// age returns the time since t, in whole seconds.
+func (s *Site) age(t time.Time) time.Duration { return s.Now.Sub(t).Round(time.Second) }
+
+// Of returns the verdict on a site.
+func Of(s *Site) api.Verdict {
+	var r report
+	vips := s.VIPs()
+	s.checkVIPs(&r, vips)
+	s.checkElection(&r)
+	s.checkRouters(&r)
+	s.checkServices(&r)
+	s.checkDistributors(&r)
+	s.checkDirector(&r)
+	if len(vips) == 0 && len(s.Services.Services) == 0 && len(s.Pools()) == 0 {
+		r.add(empty, api.Problem{Text: "there are no VIPs and no services", Fix: "define them with drover apply -f FILE, or in the director's file"})
+	}
+	v := r.verdict(s.counts(vips))
+	if !s.Local.Ready {
+		v.State, v.Summary = api.Unknown, "starting"
+	}
+	return v
+}
+
+// Unavailable returns the verdict on a daemon whose state cannot be determined.
+func Unavailable(err error) api.Verdict {
+	return api.Verdict{State: api.Unknown, Summary: err.Error(), Problems: []api.Problem{}}
+}
+
+// Text returns the state of a verdict with its summary, such as "degraded: 1 real server out".
+func Text(v *api.Verdict) string {
+	if v.Summary == "" {
+		return v.State
+	}
+	return v.State + ": " + v.Summary
+}
+
+// Color returns the ANSI colour of a state.
+func Color(state string) string {
+	switch state {
+	case api.Healthy:
+		return "32"
+	case api.Critical:
+		return "31"
+	}
+	return "33"
+}
+
+// Sentence returns a problem with its cause.
+func Sentence(p *api.Problem) string {
+	if p.Cause == "" {
+		return p.Text
+	}
+	return p.Text + ": " + p.Cause
+}
+
+// counts describes how much of the site works.
+func (s *Site) counts(vips []VIP) string {
+	held, up, serving, servers := 0, 0, 0, 0
+	for i := range vips {
+		if vips[i].Served() {
+			held++
+		}
+	}
+	for i := range s.Services.Services {
+		svc := &s.Services.Services[i]
+		if Serves(svc) {
+			up++
+		}
+		serving += Serving(svc)
+		servers += len(svc.Servers)
+	}
+	text := fmt.Sprintf("%d of %s served", held, cmdline.Plural(len(vips), "VIP"))
+	if n := len(s.Services.Services); n > 0 {
+		text += fmt.Sprintf(", %d of %s in, %d of %s in", up, cmdline.Plural(n, "service"), serving, cmdline.Plural(servers, "real server"))
+	}
+	return text
+}
+
+// report collects problems.
+type report struct {
+	problems []api.Problem
+	kinds    []*kind // of each problem
+}
+
+func (r *report) add(k *kind, p api.Problem) {
+	p.Code, p.Severity = k.code, k.severity
+	r.problems, r.kinds = append(r.problems, p), append(r.kinds, k)
+}
+
+// severities are in descending order.
+var severities = []string{api.Critical, api.Degraded, api.Notice}
+
+// verdict returns the state that follows from the most severe problems, and summarises them.
+func (r *report) verdict(counts string) api.Verdict {
+	v := api.Verdict{State: api.Healthy, Counts: counts, Problems: append([]api.Problem{}, r.problems...)}
+	slices.SortStableFunc(v.Problems, func(a, b api.Problem) int {
+		return cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity))
+	})
+	if len(v.Problems) == 0 || v.Problems[0].Severity == api.Notice {
+		return v
+	}
+	v.State = v.Problems[0].Severity
+	var order []*kind
+	number := make(map[*kind]int)
+	for _, k := range r.kinds {
+		if number[k]++; number[k] == 1 && k.severity == v.State {
+			order = append(order, k)
+		}
+	}
+	parts := make([]string, len(order))
+	for i, k := range order {
+		parts[i] = k.summarize(number[k])
+	}
+	v.Summary = strings.Join(parts, ", ")
+	return v
+}

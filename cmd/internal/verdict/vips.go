@@ -1,0 +1,178 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/speaker"
+)
+
+// claimTTL is how long another host's claim to a VIP affects the verdict, in seconds.
+const claimTTL = 30
+
+// notServed is the state of a VIP without a director, or without a route.
+const notServed = "not served"
+
+// VIP is a VIP with the directors that serve it.
+type VIP struct {
+	Address   string
+	Director  string // "none" if no director is active; several for an anycast VIP
+	Interface string // "" if another director serves it
+	State     string
+	Remark    string
+	Since     time.Time
+}
+
+// Served reports whether clients can reach the VIP.
+func (v *VIP) Served() bool {
+	state := controller.VIPState(v.State)
+	return state == controller.VIPHeld || state == controller.VIPStatic || state == controller.VIPHidden
+}
+
+// VIPs lists the VIPs of the groups, each with its active director, and then the anycast VIPs.
+func (s *Site) VIPs() (out []VIP) {
+	local := make(map[string]*controller.VIPStatus, len(s.Local.VIPs))
+	for i := range s.Local.VIPs {
+		local[s.Local.VIPs[i].Address.Addr().String()] = &s.Local.VIPs[i]
+	}
+	for i := range s.Cluster.Groups {
+		g := &s.Cluster.Groups[i]
+		for _, a := range g.VIPs {
+			out = append(out, s.leasedVIP(g, a, local[a]))
+			delete(local, a)
+		}
+	}
+	for i := range s.Local.VIPs {
+		x := &s.Local.VIPs[i]
+		if a := x.Address.Addr().String(); local[a] != nil && x.State != controller.VIPLeaving {
+			out = append(out, s.anycastVIP(a, x))
+		}
+	}
+	return out
+}
+
+// leasedVIP returns a VIP of a group. here is its state on the reporting director, nil if that has none.
+func (s *Site) leasedVIP(g *api.Group, address string, here *controller.VIPStatus) VIP {
+	v := VIP{Address: address, Director: g.Active, State: string(controller.VIPHeld)}
+	switch holder := s.member(g.Active); {
+	case g.Active == "":
+		v.Director, v.State, v.Since, v.Remark = "none", notServed, g.Since, cmp.Or(g.Reason, g.Why)
+	case g.Active == s.Cluster.Node:
+		v.setLocal(here)
+	case holder != nil && holder.State != alive:
+		v.State, v.Since, v.Remark = notServed, holder.Since, g.Active+" is unreachable, and its lease has not expired yet"
+	}
+	return v
+}
+
+func (v *VIP) setLocal(x *controller.VIPStatus) {
+	if x == nil {
+		return
+	}
+	v.Interface, v.State, v.Since, v.Remark = x.Interface, string(x.State), x.Since, x.Error
+	if v.Remark == "" && !x.Carrier {
+		v.Remark = x.Interface + " has no carrier"
+		if v.Served() {
+			v.State = "no carrier"
+		}
+	}
+}
+
+// anycastVIP returns a VIP that is in no group. It is served while any director advertises it.
+func (s *Site) anycastVIP(address string, here *controller.VIPStatus) VIP {
+	v := VIP{Address: address}
+	v.setLocal(here)
+	var directors []string
+	routed := false
+	for i := range s.Cluster.Members {
+		r := s.Cluster.Members[i].Routing
+		if r == nil {
+			continue
+		}
+		for _, a := range r.VIPs {
+			if a.String() == address {
+				directors = append(directors, s.Cluster.Members[i].Name)
+				routed = routed || slices.ContainsFunc(r.Routers, established)
+			}
+		}
+	}
+	v.Director = strings.Join(directors, ", ")
+	switch {
+	case !slices.Contains(s.Cluster.BGPVIPs, address):
+	case !routed && v.Served():
+		v.State, v.Remark = notServed, "it is not advertised to any router"
+	case routed && !v.Served():
+		v.State = string(controller.VIPHeld) // by the others
+	}
+	return v
+}
+
+func established(r api.Router) bool { return r.State == speaker.Established }
+
+func (s *Site) checkVIPs(r *report, vips []VIP) {
+	for i := range vips {
+		v := &vips[i]
+		if v.Served() {
+			continue
+		}
+		p := api.Problem{VIP: v.Address, Text: "VIP " + v.Address + " is not served", Cause: cmp.Or(v.Remark, v.State), Since: timeOf(v.Since)}
+		if v.Director == "none" {
+			p.Text, p.Fix = "no director is active for VIP "+v.Address, "restore a director that is eligible, and a majority of the voters"
+		}
+		r.add(vipDown, p)
+	}
+	for _, c := range s.Cluster.Claims {
+		if c.Seconds < claimTTL {
+			r.add(vipClaimed, api.Problem{VIP: c.VIP, Text: fmt.Sprintf("%s claims VIP %s", c.By, c.VIP), Fix: "remove the address from that host"})
+		}
+	}
+}
+
+// checkRouters evaluates the BGP sessions and the tables of the directors that serve anycast VIPs.
+func (s *Site) checkRouters(r *report) {
+	var all []*api.Routing
+	for i := range s.Cluster.Members {
+		if x := s.Cluster.Members[i].Routing; x != nil {
+			all = append(all, x)
+		}
+	}
+	common := api.CommonTable(all)
+	for i := range s.Cluster.Members {
+		name, x := s.Cluster.Members[i].Name, s.Cluster.Members[i].Routing
+		if x == nil {
+			continue
+		}
+		if x.Error != "" {
+			r.add(routing, api.Problem{Node: name, Text: name + " does not advertise its VIPs", Cause: x.Error})
+		}
+		if x.Behind != "" {
+			r.add(routing, api.Problem{Node: name, Text: "routers prefer other directors to " + name, Cause: x.Behind})
+		}
+		if x.Table != common {
+			r.add(routing, api.Problem{Node: name, Text: "the IPVS table of " + name + " differs from the others",
+				Cause: "connections break if routers move them there", Fix: "run drover diff on " + name})
+		}
+		for _, router := range x.Routers {
+			switch {
+			case !established(router):
+				r.add(routerDown, api.Problem{Node: name, Text: fmt.Sprintf("%s has no session with router %s", name, router.Address),
+					Cause: cmp.Or(router.Why, router.State), Since: timeOf(router.Since)})
+			case router.Unstable:
+				r.add(routing, api.Problem{Node: name, Text: fmt.Sprintf("the session of %s with router %s is unstable", name, router.Address), Cause: router.Why})
+			}
+		}
+	}
+}
+
+// timeOf returns nil for the zero time.
+func timeOf(t time.Time) *time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return &t
+}
