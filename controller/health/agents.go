@@ -51,7 +51,7 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 		for j := range svc.spec.RealServers {
 			a := svc.spec.RealServers[j].Addr
 			was, is := e.known[a], agents[a]
-			if !maps.Equal(was.Down, is.Down) || was.Silent && !is.Silent {
+			if !maps.Equal(was.Down, is.Down) || was.Silent != is.Silent {
 				e.dirty[k] = true
 			}
 			for _, t := range svc.targets[j] {

@@ -20,6 +20,12 @@
 // A server without results keeps its state in the kernel. So a director that restarts or takes over does not interrupt working traffic, and
 // a new server receives traffic after its first successful probe.
 //
+// # Servers that are kept
+//
+// A server that is down stays in use in two cases. Panic mode keeps servers that have all stopped replying at once, because this host may
+// have lost its network; a [*ReplyError] proves that it has not. A trial keeps the servers that were up before a check was added or altered,
+// until that check passes on any server, because it may contain a typing error.
+//
 // # The VIP path
 //
 // With direct routing, a probe of the real server's own address does not show whether the server has the VIP and whether the service listens

@@ -132,6 +132,9 @@ type target struct {
 	cancel func()    // cancels the running probe; nil if there is none
 	began  time.Time // start time of the probe
 	last   atomic.Pointer[LastCheck]
+
+	passed  bool // a probe has succeeded on this director
+	replied bool // the last probe failed with a [*ReplyError]
 }
 
 type result struct {
@@ -150,6 +153,7 @@ type service struct {
 	inputs  []Input
 	next    time.Time     // time of the next evaluation without new results; zero: never
 	within  time.Duration // failures within this time count as simultaneous
+	trial   trial
 	adaptive
 }
 
@@ -302,12 +306,13 @@ func (e *Engine) accept() {
 		e.waiting = nil
 	}
 	if s != nil || path != e.path || e.rewired {
+		previous := e.current
 		if s != nil {
 			e.current = s
 			e.tryAgain(time.Now())
 		}
 		e.path, e.rewired = path, false
-		e.assign(time.Now())
+		e.assign(previous, time.Now())
 	}
 	if heard || s != nil {
 		e.updateAgents(agents, time.Now())
@@ -324,8 +329,13 @@ func (e *Engine) accept() {
 	}
 }
 
-// assign creates the targets of the current spec. Unchanged targets keep their state, as do those for which only the path changes.
-func (e *Engine) assign(now time.Time) {
+// assign creates the targets of the current spec, which replaces previous. Unchanged targets keep their state, as do those for which only
+// the path changes.
+func (e *Engine) assign(previous *spec.Spec, now time.Time) {
+	former := make(map[ipvs.Key]*spec.Service, len(previous.Services))
+	for i := range previous.Services {
+		former[previous.Services[i].Key] = &previous.Services[i]
+	}
 	old, before := e.targets, e.services
 	e.targets, e.services = make(map[Target]*target), make(map[ipvs.Key]*service)
 	used := make(map[via]bool)
@@ -340,6 +350,7 @@ func (e *Engine) assign(now time.Time) {
 			svc.pool = b.pool
 			svc.adaptive = b.adaptive
 		}
+		svc.trial = newTrial(s, former[s.Key], before[s.Key])
 		svc.adaptive.set(s)
 		e.follows = e.follows || s.Adaptive.On
 		for k := range s.Checks {
@@ -529,6 +540,7 @@ func (e *Engine) result(r result) {
 		wakeup.Signal(e.changed) // another program may have deleted private services
 	}
 	weighed := reason == "" && r.weight != t.weight
+	changed = t.recordCause(r.err) || changed
 	if reason == "" {
 		t.weight = r.weight
 	}
@@ -544,6 +556,17 @@ func (e *Engine) result(r result) {
 			e.dirty[k] = true
 		}
 	}
+}
+
+// recordCause records the kind of a result, and reports whether it affects panic mode or a trial.
+func (t *target) recordCause(err error) (changed bool) {
+	passed, replied := t.passed || err == nil, isReply(err)
+	if err == nil {
+		replied = t.replied && t.track.State == Down // until it is up again
+	}
+	changed = passed != t.passed || replied != t.replied
+	t.passed, t.replied = passed, replied
+	return changed
 }
 
 // starvedEvery is the minimum interval of log messages about exhausted resources on this host.
@@ -602,11 +625,15 @@ func (e *Engine) evaluate() {
 	}
 	for k := range e.dirty {
 		svc := e.services[k]
+		svc.updateTrial()
 		for j, targets := range svc.targets {
 			d := &svc.spec.RealServers[j]
 			x := e.withAgent(svc.spec, d.Addr, e.sharedState(svc.spec, d.DestKey, worst(targets)), now)
 			weight, given := weigh(targets, d.InForce())
 			svc.inputs[j] = Input{Key: d.DestKey, Name: d.Name, Weight: weight, Given: given, State: x.State, Since: x.Since, Reason: x.Reason, Factor: svc.factor(d.DestKey)}
+			if x.State == Down {
+				svc.inputs[j].Replied, svc.inputs[j].Spared = e.cause(svc, j)
+			}
 		}
 		rules := svc.spec.Reaction()
 		svc.pool.fine, svc.pool.coarse = svc.fine(), svc.spec.Everywhere
@@ -645,7 +672,7 @@ func (e *Engine) report(svc *service, before, now *Service, news []string) {
 		}
 	}
 	for _, text := range news {
-		e.opts.Event(Event{Service: svc.spec.Name, Text: text, Bad: now.Panics || now.Sorry})
+		e.opts.Event(Event{Service: svc.spec.Name, Text: text, Bad: now.Panics || now.Sorry || now.Unproven})
 	}
 }
 

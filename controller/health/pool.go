@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,8 @@ type Input struct {
 	Since  time.Time
 	Reason string
 	Factor float64 // load-based factor of the weight; 0 if the weights are not load-based
+	// Replied and Spared are valid if State is Down; see [Memory].
+	Replied, Spared bool
 }
 
 // pool has the state of a service's servers. It is only changed by its step function, which receives the current time.
@@ -26,6 +29,7 @@ type pool struct {
 	members map[ipvs.DestKey]*member
 	panics  bool // too many servers went down at once: the problem may be on this host
 	lost    bool // the quorum is lost
+	spares  bool // servers stay in use although they fail a check on trial
 	born    time.Time
 	// fine defines the minimum size of load-based weights, so that factors have an effect, and by how much they may grow; zero if weights
 	// are not load-based.
@@ -81,7 +85,7 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 		in := &inputs[i]
 		m := p.members[in.Key]
 		if m == nil {
-			m = &member{}
+			m = &member{Memory: Memory{Unfit: true}}
 			p.members[in.Key] = m
 		}
 		m.damp(h, in, now, now.Sub(p.born) >= settling)
@@ -103,10 +107,15 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 		wake(again)
 		out.Servers[in.Key] = v
 		unknown = unknown || m.state == Unknown
-		if m.state == Up || m.suspect {
+		if m.state == Up || v.Kept {
 			sum += uint64(in.Weight)
 		}
+		out.Unproven = out.Unproven || m.Spared
 	}
+	if out.Unproven && !p.spares {
+		news = append(news, "a changed check has never passed on any real server: the servers that were up stay in service")
+	}
+	p.spares = out.Unproven
 	if p.quorum(h, sum, unknown) {
 		news = append(news, p.quorumNews(h, sum))
 	}
@@ -136,12 +145,18 @@ func (p *pool) scale(h *spec.Health, inputs []Input, now time.Time) uint32 {
 // keptWhy is the beginning of the reason for a server that is down but stays in use.
 const keptWhy = "kept, as too many went down at once; "
 
+// sparedWhy is the beginning of the reason for a server that stays in use because the check that it fails is on trial.
+const sparedWhy = "kept, as the changed check has never passed on any server; "
+
 // verdict returns the verdict for a server at now; next is the time at which it changes without new results, zero for never.
 func (m *member) verdict(h *spec.Health, in *Input, scale uint32, coarse bool, now time.Time) (v Verdict, next time.Time) {
 	v = Verdict{State: m.state, Since: m.since, Reason: in.Reason,
 		Portion: Portion{Given: in.Given, Weight: in.Weight, Factor: in.Factor, Steps: rampSteps, Scale: scale},
 		Memory:  m.Memory}
 	switch {
+	case m.Spared:
+		v.Kept = true
+		v.Reason = sparedWhy + in.Reason
 	case m.suspect:
 		v.Kept = true
 		v.Reason = keptWhy + in.Reason
@@ -183,7 +198,8 @@ func (p *pool) release(h *spec.Health, inputs []Input, now time.Time) {
 // damp processes the state of a server.
 func (m *member) damp(h *spec.Health, in *Input, now time.Time, late bool) {
 	before := m.Checks
-	m.Checks, m.Factor = in.State, in.Factor
+	m.Checks, m.Factor, m.Replied, m.Spared = in.State, in.Factor, in.Replied, in.Spared
+	m.Unfit = in.State != Up && (m.Unfit || in.Replied)
 	if before == Up && in.State == Down {
 		if age := now.Sub(m.Fell); h.FlapHold > 0 {
 			m.Flaps -= min(m.Flaps, int(age/(h.FlapHold*flapMemory)))
@@ -242,11 +258,15 @@ func (p *pool) forget(inputs []Input) {
 }
 
 // suspect determines whether the checks may be wrong instead of the servers: more than the threshold of the servers that were not down
-// already went down at once.
+// already went down at once. Unless the threshold is written in the file, only servers that were up and have stopped replying count, and
+// only while no other server replies, because a reply proves that the network of this host works.
 func (p *pool) suspect(h *spec.Health, inputs []Input, now time.Time, within time.Duration) []string {
 	all, fallen := 0, 0
+	anyFailure := h.Panic != spec.DefaultPanic || h.PanicWritten || h.Sorry.Addr.IsValid()
+	replies := slices.ContainsFunc(inputs, func(in Input) bool { return in.Replied })
 	recent := func(m *member) bool {
-		return m.Checks == Down && (m.suspect || now.Sub(m.Fell) <= within)
+		counts := !m.Spared && (anyFailure || !replies && !m.Unfit)
+		return counts && m.Checks == Down && (m.suspect || now.Sub(m.Fell) <= within)
 	}
 	for i := range inputs {
 		if inputs[i].Weight == 0 {

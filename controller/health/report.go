@@ -14,6 +14,8 @@ type Report struct {
 	Panics  bool           `json:"panics,omitempty"` // too many servers went down at once, and stay in use
 	Sorry   bool           `json:"sorry,omitempty"`  // the sorry server is in use
 	Servers []ServerReport `json:"servers"`
+	// Unproven is set if servers stay in use although they fail a changed check, because it has never passed on any server.
+	Unproven bool `json:"unproven,omitempty"`
 }
 
 // ServerReport is the state of a real server.
@@ -38,7 +40,7 @@ func Reports(s *spec.Spec, v View) []Report {
 		}
 		r := Report{Service: svc.Key.String(), Name: svc.Name, Servers: make([]ServerReport, len(svc.RealServers))}
 		if x := v[svc.Key]; x != nil {
-			r.Panics, r.Sorry = x.Panics, x.Sorry
+			r.Panics, r.Sorry, r.Unproven = x.Panics, x.Sorry, x.Unproven
 		}
 		for j := range svc.RealServers {
 			d := &svc.RealServers[j]

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,12 @@ type Memory struct {
 	Hold   time.Time // earliest time at which it counts as up
 	Ramp   time.Time // start of its slow start; zero if it has its full weight
 	Factor float64   // load-based factor of its weight; 0: none
+	// Replied is set if its checks fail with a reply, or with the report of its agent.
+	Replied bool
+	// Unfit is set if it has never been up, or has failed with a reply since it was last up. By default, panic mode does not keep it.
+	Unfit bool
+	// Spared is set if it stays in use because it only fails changed checks that have never passed on any server.
+	Spared bool
 }
 
 // Shared is the state of real servers that an active director sends to the others, as JSON. Clocks may differ, so times are sent as ages in
@@ -39,6 +46,11 @@ type SharedServer struct {
 	Hold   int64  `json:"hold,omitempty"`
 	Ramp   int64  `json:"ramp,omitempty"`
 	Factor int    `json:"w,omitempty"` // load-based factor of its weight, per mille; 0 means 1000
+
+	// See [Memory].
+	Replied bool `json:"re,omitempty"`
+	Unfit   bool `json:"un,omitempty"`
+	Spared  bool `json:"sp,omitempty"`
 }
 
 const (
@@ -77,7 +89,7 @@ func Share(s *spec.Spec, v View, now time.Time) Shared {
 				n++
 				one := SharedServer{State: x.State.String(), Since: age(x.Since), Reason: sharedReason(x.Reason),
 					Flaps: x.Memory.Flaps, Fell: age(x.Memory.Fell), Ramp: age(x.Memory.Ramp),
-					Factor: perMille(x.Memory.Factor)}
+					Factor: perMille(x.Memory.Factor), Replied: x.Memory.Replied, Unfit: x.Memory.Unfit, Spared: x.Memory.Spared}
 				if x.Memory.Checks != x.State {
 					one.Checks = x.Memory.Checks.String()
 				}
@@ -96,7 +108,7 @@ func Share(s *spec.Spec, v View, now time.Time) Shared {
 
 // sharedReason omits reasons that the other directors determine themselves.
 func sharedReason(s string) string {
-	s = strings.TrimPrefix(s, keptWhy)
+	s = strings.TrimPrefix(strings.TrimPrefix(s, keptWhy), sparedWhy)
 	return s[:min(len(s), maxSharedReason)]
 }
 
@@ -143,7 +155,8 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 				checks = stateWords[one.Checks]
 			}
 			out.Servers[k] = Verdict{State: state, Since: when(one.Since), Reason: one.Reason,
-				Memory: Memory{Checks: checks, Flaps: min(max(one.Flaps, 0), 1000), Fell: when(one.Fell), Hold: when(one.Hold), Ramp: when(one.Ramp), Factor: float64(one.Factor) / 1000}}
+				Memory: Memory{Checks: checks, Flaps: min(max(one.Flaps, 0), 1000), Fell: when(one.Fell), Hold: when(one.Hold), Ramp: when(one.Ramp),
+					Factor: float64(one.Factor) / 1000, Replied: one.Replied, Unfit: one.Unfit, Spared: one.Spared}}
 		}
 		v[svc.Key] = out
 	}
@@ -191,9 +204,14 @@ func (e *Engine) follow(v View) {
 			}
 			svc.pool.adopt(key, &x)
 			svc.follow(key, x.Memory.Factor)
+			if x.Memory.Spared {
+				svc.adoptTrial(j)
+				continue // the shared state does not show which of the checks fail
+			}
 			for _, t := range svc.targets[j] {
 				if t.track.State != x.Memory.Checks {
 					t.track = Track{State: x.Memory.Checks, Since: x.Since, Reason: t.track.Reason}
+					t.replied = x.Memory.Replied
 				}
 			}
 		}
@@ -214,4 +232,19 @@ func (e *Engine) sharedState(s *spec.Service, server ipvs.DestKey, x Track) Trac
 		return Track{State: remote.Memory.Checks, Since: remote.Since, Reason: fmt.Sprintf("%s (the active director); here: %s", remote.Reason, x.Reason)}
 	}
 	return Track{State: remote.Memory.Checks, Since: remote.Since, Reason: remote.Reason}
+}
+
+// cause returns whether server j, which is down, fails with a reply, and whether it is spared; see [Memory]. A standby director uses the
+// values of the active one.
+func (e *Engine) cause(svc *service, j int) (replied, spared bool) {
+	d := &svc.spec.RealServers[j]
+	agent := e.known[d.Addr]
+	if agent.Down[svc.spec.Key.String()] != "" {
+		return !agent.Silent, false // the report of a silent agent is old
+	}
+	if remote := e.others.of(svc.spec.Key, d.DestKey); !e.leads && remote.State != Unknown {
+		return remote.Memory.Replied, remote.Memory.Spared
+	}
+	replied = slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.track.State == Down && t.replied })
+	return replied, !agent.Silent && svc.spares(j)
 }

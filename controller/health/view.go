@@ -17,6 +17,8 @@ type Service struct {
 	Servers map[ipvs.DestKey]Verdict
 	Panics  bool // too many servers went down at once
 	Sorry   bool // the sorry server is in use
+	// Unproven is set if servers stay in use although they fail a changed check, because it has never passed on any server.
+	Unproven bool
 }
 
 // Verdict is the state of a real server, and how it is used.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -47,7 +49,7 @@ func (s *Server) tables(ctx context.Context) (tables map[string]tableCounters, m
 	return tables, missing
 }
 
-// agents returns the nodes that have announced themselves as real servers.
+// agents returns the nodes that have announced themselves as real servers, except former nodes whose address a live one has taken over.
 func (s *Server) agents() []agentView {
 	var out []agentView
 	for _, r := range s.director.Node.Records(gossip.AgentRecord) {
@@ -60,6 +62,13 @@ func (s *Server) agents() []agentView {
 		}
 		out = append(out, a)
 	}
+	alive := make(map[netip.Addr]bool)
+	for _, a := range out {
+		if a.agent != nil && a.state == cluster.Alive.String() {
+			alive[a.agent.Address] = true
+		}
+	}
+	out = slices.DeleteFunc(out, func(a agentView) bool { return a.agent != nil && a.state != cluster.Alive.String() && alive[a.agent.Address] })
 	slices.SortFunc(out, func(a, b agentView) int { return strings.Compare(a.name, b.name) })
 	return out
 }
