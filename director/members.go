@@ -36,6 +36,13 @@ func (m *Members) With(s *spec.Spec) spec.Spec {
 	return s.WithMembers(m.ready)
 }
 
+// all returns the members of all pools. The result must not be modified.
+func (m *Members) all() []spec.Member {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.ready
+}
+
 // withDraining returns f including the members of its pools, and the names of the members that have requested a drain.
 func (m *Members) withDraining(f *spec.File) (full *spec.File, draining []string) {
 	m.mu.Lock()

@@ -47,13 +47,12 @@ func (s *Server) plan(ctx context.Context, in api.Plan) (any, error) {
 
 // dryRun implements [director.DryRun].
 func (s *Server) dryRun(ctx context.Context, next *spec.Spec) (json.RawMessage, error) {
-	_, old := s.specifications()
-	next = s.withMembers(next)
-	p, err := s.planFor(ctx, next, s.ownFile().Director.Ownership)
+	old, _ := s.specifications()
+	p, err := s.planFor(ctx, s.withMembers(next), s.ownFile().Director.Ownership)
 	if err != nil {
 		return nil, err
 	}
-	p.Strangers, p.Beside = nil, spec.DiffSettings(old, next)
+	p.Strangers, p.Beside = nil, spec.Compare(old, next)
 	return json.Marshal(p.Text())
 }
 

@@ -1,0 +1,192 @@
+package director
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// outage is the harm that a change does to a service or to a pool of distributors.
+type outage struct {
+	text    string
+	limited bool // it violates min_servers
+}
+
+// impact is the effect of a change on a service or pool.
+type impact struct {
+	subject       string // such as `service "web"`
+	loss          string // what is removed, such as "its VIP"; "" if only servers change
+	before, after int    // serving real servers
+	untested      int    // new real servers that have not passed a check yet
+	// min is min_servers of the changed specification. If that has none, it is the previous value, so that a wrong file cannot remove the
+	// servers together with their protection.
+	min int
+}
+
+// outage returns the harm of the change, if there is any.
+func (i *impact) outage() (o outage, ok bool) {
+	switch {
+	case i.loss != "" && (i.min > 0 || i.before > 0):
+		o.text = fmt.Sprintf("%s %s", i.subject, i.loss)
+	case i.loss == "" && i.after < i.before && i.after < max(i.min, 1):
+		o.text = fmt.Sprintf("%s is left with %d of %d serving real servers", i.subject, i.after, i.before)
+		if i.untested > 0 {
+			o.text += " until the new ones pass their checks"
+		}
+	default:
+		return o, false
+	}
+	if o.limited = i.min > 0; o.limited {
+		o.text += fmt.Sprintf(", and has min_servers: %d", i.min)
+	}
+	return o, true
+}
+
+// outages returns the services and pools that replacing old by next removes, or leaves with too few serving real servers.
+func (r *reviewer) outages(old, next *spec.Spec) (out []outage) {
+	var view health.View
+	if r.health != nil {
+		view = r.health.View()
+	}
+	members := r.members.all()
+	before, after := old.WithMembers(members), next.WithMembers(members)
+	impacts := serviceImpacts(&before, &after, view)
+	if !old.Distribution.Empty() {
+		impacts = append(impacts, poolImpacts(&old.Distribution, &next.Distribution, members, r.unavailable())...)
+	}
+	for i := range impacts {
+		if o, ok := impacts[i].outage(); ok {
+			out = append(out, o)
+		}
+	}
+	return out
+}
+
+// serviceImpacts returns the impact on each service of old. Both specifications include the members of their pools.
+func serviceImpacts(old, next *spec.Spec, view health.View) (out []impact) {
+	services := make(map[ipvs.Key]*spec.Service, len(next.Services))
+	for i := range next.Services {
+		services[next.Services[i].Key] = &next.Services[i]
+	}
+	removed := make(map[netip.Addr]bool)
+	for i := range old.VIPs {
+		removed[old.VIPs[i].Prefix.Addr()] = true
+	}
+	for i := range next.VIPs {
+		delete(removed, next.VIPs[i].Prefix.Addr())
+	}
+	for i := range old.Services {
+		was, now := &old.Services[i], services[old.Services[i].Key]
+		x := serviceImpact(was, cmp.Or(now, &spec.Service{}), view[was.Key])
+		switch {
+		case now == nil:
+			x.loss = "is removed from " + was.Key.String()
+		case removed[was.Addr]:
+			x.loss = "loses its VIP " + was.Addr.String()
+		}
+		out = append(out, x)
+	}
+	return out
+}
+
+// serviceImpact counts the serving real servers of a service before and after a change. In doubt, it assumes the worse: a server without
+// check results serves if the change takes it out, and otherwise does not.
+func serviceImpact(was, now *spec.Service, results *health.Service) impact {
+	x := impact{subject: fmt.Sprintf("service %q", was.Name), min: cmp.Or(now.MinServers, was.MinServers)}
+	states := make(map[ipvs.DestKey]health.State, len(was.RealServers))
+	for i := range was.RealServers {
+		states[was.RealServers[i].DestKey] = stateOf(was, was.RealServers[i].DestKey, results)
+	}
+	stays := make(map[ipvs.DestKey]bool, len(now.RealServers))
+	for i := range now.RealServers {
+		r := &now.RealServers[i]
+		stays[r.DestKey] = r.InForce() > 0
+		switch state, known := states[r.DestKey]; {
+		case r.InForce() == 0:
+		case state == health.Up, len(now.Checks) == 0 && state != health.Down:
+			x.after++
+		case !known:
+			x.untested++
+		}
+	}
+	for i := range was.RealServers {
+		r := &was.RealServers[i]
+		if state := states[r.DestKey]; r.InForce() > 0 && (state == health.Up || state == health.Unknown && !stays[r.DestKey]) {
+			x.before++
+		}
+	}
+	return x
+}
+
+// stateOf returns whether a real server could serve clients.
+func stateOf(svc *spec.Service, server ipvs.DestKey, results *health.Service) health.State {
+	var v health.Verdict
+	if results != nil {
+		v = results.Servers[server]
+	}
+	if v.Memory.Spared || len(svc.Checks) == 0 && v.State != health.Down {
+		return health.Up
+	}
+	return v.State
+}
+
+// unavailable returns the real servers to which a live distributor sends no requests, as "POOL/SERVER".
+func (r *reviewer) unavailable() map[string]bool {
+	out := make(map[string]bool)
+	for _, record := range r.members.node.Records(gossip.DistributorRecord) {
+		var d gossip.Distributing
+		if record.State == cluster.Alive && json.Unmarshal(record.Value, &d) == nil && d.Version != "" {
+			for name := range d.Out {
+				out[name] = true
+			}
+		}
+	}
+	return out
+}
+
+// poolImpacts returns the impact on each pool of the distributors in old.
+func poolImpacts(old, next *spec.Distribution, members []spec.Member, unavailable map[string]bool) (out []impact) {
+	after := poolsOf(next, members)
+	for _, was := range poolsOf(old, members) {
+		x := impact{subject: fmt.Sprintf("pool %q", was.Name), before: servingIn(&was, unavailable), min: was.MinServers}
+		if i := slices.IndexFunc(after, func(p config.Pool) bool { return p.Name == was.Name }); i >= 0 {
+			x.after, x.min = servingIn(&after[i], unavailable), cmp.Or(after[i].MinServers, was.MinServers)
+		} else {
+			x.loss = "is removed"
+		}
+		out = append(out, x)
+	}
+	return out
+}
+
+// poolsOf returns the pools with their members, and with weight 0 for drained servers.
+func poolsOf(d *spec.Distribution, members []spec.Member) []config.Pool {
+	list := make([]config.Member, len(members))
+	for i, m := range members {
+		list[i] = config.Member{Name: m.Name, Pool: m.Pool, Address: m.Address, Weight: int(m.Weight)}
+		if m.Drain.On {
+			list[i].Weight = 0
+		}
+	}
+	return (&config.File{Pools: d.PoolConfigs(), Drained: d.Drained}).WithMembers(list).Pools
+}
+
+// servingIn counts the serving real servers of a pool. Directors do not resolve host names, so each counts as one server.
+func servingIn(p *config.Pool, unavailable map[string]bool) int {
+	n := len(p.Names)
+	for i := range p.Servers {
+		if s := &p.Servers[i]; s.Weight > 0 && !unavailable[p.Name+"/"+s.Name] {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,110 @@
+package director
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/controller/spec/edit"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// maxChanges limits the differences in the response to a change.
+const maxChanges = 1000
+
+// reviewer has the state of the real servers that the review of a change needs.
+type reviewer struct {
+	members *Members
+	health  *health.Engine // nil: no server has results
+}
+
+// review compares a draft with the newest specification, and describes its effects in out. It adds the drains that the change must keep to
+// the draft, and rejects it with status 412 if it violates min_servers. No other change may be ordered until the draft is stored.
+func (s *Specification) review(q *request, d *draft, out *gossip.Changed) error {
+	current := s.newest()
+	if q.Change.KeepDrains && q.Rollback == "" {
+		if err := s.keepDrains(current, d, out); err != nil {
+			return gossip.Refuse(http.StatusBadRequest, "%v", err)
+		}
+	}
+	out.Changes = spec.Compare(current.Spec, &d.shared.Spec)
+	out.Unchanged = q.Change.DryRun && len(out.Changes) == 0
+	if n := len(out.Changes); n > maxChanges {
+		out.Changes = append(out.Changes[:maxChanges:maxChanges], fmt.Sprintf("~ %d more differences", n-maxChanges))
+	}
+	var forbidden []string
+	for _, o := range s.reviewer.outages(current.Spec, &d.shared.Spec) {
+		out.Outages = append(out.Outages, o.text)
+		if o.limited {
+			forbidden = append(forbidden, o.text)
+		}
+	}
+	if len(forbidden) > 0 && !q.Change.AllowOutage {
+		for _, why := range out.Lacking {
+			forbidden = append(forbidden, why)
+		}
+		return gossip.Refuse(http.StatusPreconditionFailed, "the change is rejected: %s (--allow-outage overrides min_servers)", strings.Join(forbidden, "; "))
+	}
+	return nil
+}
+
+// newest returns the specification that the next change replaces. It may be stored, but not in force yet.
+func (s *Specification) newest() edit.Document {
+	head, stored := s.rep.Log().Head()
+	s.mu.Lock()
+	inForce := s.inForce
+	fileChanged := s.edits != nil && (s.edits.base == nil || !s.edits.base.Equal(&s.own.Spec))
+	s.mu.Unlock()
+	if stored && !fileChanged {
+		if f, err := s.parsed(head.Content, head.Version.String()); err == nil {
+			return edit.Document{Text: head.Content, Spec: &f.Spec}
+		}
+	}
+	return edit.Document{Spec: &inForce.Spec}
+}
+
+// keepDrains adds the drains that commands have started to a draft.
+func (s *Specification) keepDrains(current edit.Document, d *draft, out *gossip.Changed) error {
+	text, kept, err := edit.KeepDrains(current, edit.Document{Text: d.content, Spec: &d.shared.Spec}, s.listedForDrain)
+	if err != nil || bytes.Equal(text, d.content) {
+		return err
+	}
+	d.content, out.KeptDrains = text, kept
+	if d.shared, err = spec.ParseSpec("the specification", text); err != nil {
+		return err
+	}
+	d.full, err = s.Own().With(d.shared)
+	return err
+}
+
+// listedForDrain implements [edit.Pooled]. The agent of a member is often stopped during its maintenance, so the history decides unless the
+// server is a member now: a server that was listed before its drain came from a file.
+func (s *Specification) listedForDrain(svc *spec.Service, r *spec.RealServer) bool {
+	if slices.ContainsFunc(s.reviewer.members.all(), func(m spec.Member) bool { return m.Pool == svc.Pool && m.Address == r.Addr }) {
+		return true
+	}
+	log := s.rep.Log()
+	for _, listed := range log.List() {
+		e, err := log.Get(listed.Version)
+		if err != nil {
+			continue
+		}
+		f, err := spec.ParseSpec("", e.Content)
+		if err != nil {
+			continue
+		}
+		then, err := edit.Ref{Key: svc.Key}.Find(&f.Spec)
+		if err != nil {
+			break
+		}
+		i := edit.ServerRef{Addr: r.Addr, Port: r.Port}.Index(then)
+		if i < 0 || !then.RealServers[i].Drain.On {
+			return i < 0
+		}
+	}
+	return true
+}
