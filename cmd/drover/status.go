@@ -58,7 +58,7 @@ func fetchSite(ctx context.Context, d *api.Client) (v *status.Director, all map[
 	}{{"/v1/cluster", v.Cluster}, {"/v1/status", v.Local}, {"/v1/services", v.Services}} {
 		var raw json.RawMessage
 		err := d.Do(ctx, "GET", ask.path, nil, &raw)
-		if ask.path == "/v1/cluster" && isNotFound(err) { // a standalone director of an earlier version
+		if ask.path == "/v1/cluster" && isStandalone(err) { // a standalone director of an earlier version
 			v.Cluster.Mode = api.Standalone
 			continue
 		}
@@ -113,7 +113,7 @@ func statusAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if v.Cluster.Mode == api.Standalone { // a standalone director has the sinks and the sessions under separate keys
 		for key, path := range map[string]string{"notify": "/v1/notify", "routing": "/v1/routing"} {
 			var raw json.RawMessage
-			if err := d.Do(ctx, "GET", path, nil, &raw); err != nil && !isNotFound(err) {
+			if err := d.Do(ctx, "GET", path, nil, &raw); err != nil && !isStandalone(err) {
 				return err
 			} else if len(raw) > 0 && string(raw) != "null" {
 				all[key] = raw
@@ -127,8 +127,9 @@ func statusAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	return err
 }
 
-// isNotFound reports whether err comes from a director of an earlier version, which lacks the requested route.
-func isNotFound(err error) bool {
+// isStandalone reports whether err comes from a director of an earlier version that lacks a route, such as the cluster status if it is
+// standalone.
+func isStandalone(err error) bool {
 	var refused *api.Error
 	return errors.As(err, &refused) && refused.Status == http.StatusNotFound
 }

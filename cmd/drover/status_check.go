@@ -61,7 +61,7 @@ func checkLine(v *api.Verdict) string {
 func fetchVerdict(ctx context.Context, c *cli.Context, d *api.Client) (v api.Verdict, err error) {
 	err = d.Do(ctx, "GET", "/v1/verdict", nil, &v)
 	switch {
-	case isNotFound(err): // an earlier version
+	case isStandalone(err): // or any other director without this route
 		site, _, err := fetchSite(ctx, d)
 		if err != nil {
 			return v, err

@@ -2,6 +2,7 @@ package health
 
 import (
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/controller/plan"
@@ -66,4 +67,12 @@ func (v View) known() View {
 		return View{}
 	}
 	return v
+}
+
+// Failure returns why a server is down, without the remark that it is kept; "" if it is not down.
+func (v *Verdict) Failure() string {
+	if v.State != Down {
+		return ""
+	}
+	return strings.TrimPrefix(strings.TrimPrefix(v.Reason, keptWhy), sparedWhy)
 }

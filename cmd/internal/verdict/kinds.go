@@ -26,7 +26,7 @@ var (
 	poolDown           = &kind{"pool_down", api.Critical, "pool", "out"}
 	noDistributor      = &kind{"no_distributor", api.Critical, "", "no distributor is running"}
 	tableUnreachable   = &kind{"table_unreachable", api.Critical, "", "IPVS table unreachable"}
-	vipNotReady = &kind{"vip_not_ready", api.Critical, "VIP", "not ready"}
+	vipNotReady        = &kind{"vip_not_ready", api.Critical, "VIP", "not ready"}
 	noActive           = &kind{"no_active", api.Degraded, "", "no active director"}
 	handover           = &kind{"handover", api.Degraded, "", "handover in progress"}
 	vipClaimed         = &kind{"vip_claimed", api.Degraded, "VIP", "claimed by another host"}
@@ -41,7 +41,7 @@ var (
 	rejected           = &kind{"configuration_rejected", api.Degraded, "", "new configuration rejected"}
 	hostProblem        = &kind{"host", api.Degraded, "", "kernel not in the desired state"}
 	draining           = &kind{"draining", api.Degraded, "", "draining"}
-	warning = &kind{"warning", api.Degraded, "warning", "to resolve"}
+	warning            = &kind{"warning", api.Degraded, "warning", "to resolve"}
 	empty              = &kind{"empty", api.Degraded, "", "nothing is configured"}
 	notice             = &kind{"notice", api.Notice, "", ""}
 )

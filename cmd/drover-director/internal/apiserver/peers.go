@@ -68,7 +68,9 @@ func (s *Server) agents() []agentView {
 			alive[a.agent.Address] = true
 		}
 	}
-	out = slices.DeleteFunc(out, func(a agentView) bool { return a.agent != nil && a.state != cluster.Alive.String() && alive[a.agent.Address] })
+	out = slices.DeleteFunc(out, func(a agentView) bool {
+		return a.agent != nil && a.state != cluster.Alive.String() && alive[a.agent.Address]
+	})
 	slices.SortFunc(out, func(a, b agentView) int { return strings.Compare(a.name, b.name) })
 	return out
 }
