@@ -174,16 +174,12 @@ func ParseTree(name string, content []byte, raw any) (r *Reader, body ast.Node, 
 	body, err = Tree(content)
 	whole := true
 	if err != nil {
-		if e := unseen(content, err); e != nil {
-			err = e
-		}
+		err = cmp.Or(unseen(content, err), indentationHint(content, err), err)
 	} else if body != nil {
 		whole, err = fill(body, raw)
 	}
 	if err != nil {
-		if e := foreign(content); e != nil {
-			err = e
-		}
+		err = cmp.Or(foreign(content), syntaxHint(content, err), err)
 		return nil, nil, Errors{convert(name, err)}
 	}
 	if !whole {
@@ -435,7 +431,11 @@ func OneOf[T ~string](r *Reader, v Value, field string, def T, allowed ...T) T {
 	for i, a := range allowed {
 		words[i] = string(a)
 	}
-	r.Errorf(v.Pos, field, "%q is not one of: %s", v.Text, strings.Join(words, ", "))
+	hint := ""
+	if meant := synonym(v.Text, words); meant != "" {
+		hint = "; did you mean " + meant + "?"
+	}
+	r.Errorf(v.Pos, field, "%q is not one of: %s%s", v.Text, strings.Join(words, ", "), hint)
 	return def
 }
 

@@ -156,6 +156,12 @@ func (f *fields) meant(key string) string {
 			return fmt.Sprintf("it belongs below %s:, indented", name)
 		}
 	}
+	if solution := f.elsewhere(key); solution != "" {
+		return solution
+	}
+	if same := synonym(key, f.names); same != "" {
+		return "did you mean " + same + "?"
+	}
 	if len(f.names) <= fewKeys {
 		return "expected one of: " + strings.Join(f.names, ", ")
 	}

@@ -18,15 +18,16 @@ import (
 func applyCommand() *cli.Command {
 	return &cli.Command{
 		Name: "apply", Usage: "replace the specification on all directors with a file",
-		UsageText: "drover apply [--dry-run] [--if-version VERSION] [--force] [-m TEXT] [--director ADDRESS] -f FILE",
+		UsageText: "drover apply [--dry-run] [--if-version VERSION] [--end-drains] [--allow-outage] [options] -f FILE",
 		Description: "The file has the keys vips and services, and for distributors listeners, pools and routes. The command returns when every reachable " +
-			"director has stored it, and lists them.\n\nExit status 4: the version of --if-version is not the current one.",
+			"director has stored it, lists them, and summarises the changes. Drains that commands have started continue.\n\n" +
+			"Exit status 4: the version of --if-version is not the current one.",
 		Flags: []cli.Flag{cmdline.DirectorFlag,
 			&cli.PathFlag{Name: "file", Aliases: []string{"f"}, Usage: "read the specification from `FILE`; - is standard input"},
 			&cli.StringFlag{Name: "if-version", Usage: "fail unless `VERSION` is the current one"},
 			&cli.StringFlag{Name: "message", Aliases: []string{"m"}, Usage: "record `TEXT` in the history (default: the command)"},
-			&cli.BoolFlag{Name: "dry-run", Usage: "print what would change in the active director's table, and change nothing"},
-			cmdline.ForceFlag,
+			&cli.BoolFlag{Name: "end-drains", Usage: "end the drains that commands have started"},
+			dryRunFlag, outageFlag, cmdline.ForceFlag, resultFlag,
 		},
 		Action: cmdline.Action(0, 1, applyAction),
 	}
@@ -40,7 +41,7 @@ func applyAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	case c.Path("file") != "" && c.NArg() > 0:
 		return cmdline.UsageErrorf(c, "unexpected argument %q", c.Args().First())
 	}
-	return applyFile(ctx, c, d, path)
+	return applyFile(ctx, c, d, path, !c.Bool("end-drains"))
 }
 
 // readSpec reads a specification from a file, or from the standard input if path is "-".
@@ -75,15 +76,17 @@ func readSpec(c *cli.Context, path string) (content []byte, s *spec.File, err er
 	return content, s, err
 }
 
-func applyFile(ctx context.Context, c *cli.Context, d *api.Client, path string) error {
+// applyFile replaces the specification with a file. With keepDrains, the drains that commands have started continue.
+func applyFile(ctx context.Context, c *cli.Context, d *api.Client, path string, keepDrains bool) error {
 	content, _, err := readSpec(c, path)
 	if err != nil {
 		return err
 	}
 	var out api.Changed
-	in := api.Change{Content: string(content), Who: cmdline.User(), What: whatFor(c), IfVersion: c.String("if-version"), DryRun: c.Bool("dry-run"), Force: c.Bool("force")}
+	in := api.Change{Content: string(content), Who: cmdline.User(), What: whatFor(c), IfVersion: c.String("if-version"), DryRun: c.Bool("dry-run"),
+		Force: c.Bool("force"), KeepDrains: keepDrains, AllowOutage: c.Bool("allow-outage")}
 	if err := d.Do(ctx, "PUT", "/v1/spec", in, &out); err != nil {
 		return err
 	}
-	return printChanged(c.App.Writer, &out)
+	return reportChange(c, &out, true)
 }

@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -12,7 +12,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/ipvs"
+	"github.com/drover-lb/drover/controller/spec/edit"
 )
 
 func diffCommand() *cli.Command {
@@ -20,7 +20,8 @@ func diffCommand() *cli.Command {
 		Name: "diff", Usage: "compare the kernel's table, or a file, with the current specification",
 		UsageText: "drover diff [--director ADDRESS] [FILE]",
 		Description: "Without FILE, it prints what the director still has to change in its kernel, which is normally nothing. With FILE, it prints what drover " +
-			"apply -f FILE would change. Both are in the syntax of ipvsadm.\n\nExit status: 0 if nothing differs, 1 if something does.",
+			"apply -f FILE would change, like drover apply --dry-run: the changes to the table in the syntax of ipvsadm, and then every " +
+			"difference between the specifications. Drains that commands have started do not count.\n\nExit status: 0 if nothing differs, 1 if something does.",
 		Flags:  []cli.Flag{cmdline.DirectorFlag},
 		Action: cmdline.Action(0, 1, diffAction),
 	}
@@ -48,68 +49,54 @@ func diffAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 		}
 		return nil
 	}
-	doc, err := d.Document(ctx)
+	content, want, err := readSpec(c, c.Args().First())
 	if err != nil {
 		return err
+	}
+	out := new(api.Changed)
+	err = d.Do(ctx, "PUT", "/v1/spec", api.Change{Content: string(content), DryRun: true, Force: true, KeepDrains: true, AllowOutage: true}, out)
+	var refused *api.Error
+	// Without an active director, with the specification in a file, or with an earlier version, the director cannot compare.
+	if errors.As(err, &refused) || err == nil && !out.Unchanged && len(out.Changes) == 0 {
+		out, err = previewLocally(ctx, d, edit.Document{Text: content, Spec: &want.Spec})
+	}
+	if err == nil {
+		err = printChanged(w, out, false)
+	}
+	if err == nil && !out.Unchanged {
+		return cli.Exit("", 1)
+	}
+	return err
+}
+
+// previewLocally makes the comparison of a dry run without the director's knowledge of health and pool members.
+func previewLocally(ctx context.Context, d *api.Client, next edit.Document) (*api.Changed, error) {
+	doc, err := d.Document(ctx)
+	if err != nil {
+		return nil, err
 	}
 	have := &spec.File{}
 	if doc.Content != "" {
 		if have, err = spec.ParseSpec("the specification in force", []byte(doc.Content)); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	_, want, err := readSpec(c, c.Args().First())
-	if err != nil {
-		return err
-	}
-	text := specDiff(&have.Spec, &want.Spec)
-	if _, err := io.WriteString(w, text); err != nil {
-		return err
-	}
-	if !have.Spec.Equal(&want.Spec) {
-		return cli.Exit("", 1)
-	}
-	return nil
-}
-
-// specDiff returns the changes that turn have into want.
-func specDiff(have, want *spec.Spec) string {
-	var b strings.Builder
-	lack := func(mark string, list, of []spec.VIP) {
-		known := make(map[spec.VIP]bool)
-		for _, v := range of {
-			known[v] = true
+	out, want := new(api.Changed), next.Spec
+	if doc.Replicated {
+		current, member := edit.Document{Text: []byte(doc.Content), Spec: &have.Spec}, func(*spec.Service, *spec.RealServer) bool { return true }
+		var text []byte
+		if text, out.KeptDrains, err = edit.KeepDrains(current, next, member); err != nil {
+			return nil, err
 		}
-		for _, v := range list {
-			if !known[v] {
-				fmt.Fprintf(&b, "%s vip %s\n", mark, v.Format())
-			}
+		f, err := spec.ParseSpec("the file", text)
+		if err != nil {
+			return nil, err
 		}
+		want = &f.Spec
 	}
-	lack("-", have.VIPs, want.VIPs)
-	lack("+", want.VIPs, have.VIPs)
-	p := plan.Diff(plan.Want(want), plan.Want(have), plan.Owner(spec.OwnAll, nil))
-	b.WriteString(p.String())
-	old := make(map[ipvs.Key]*spec.Service)
-	for i := range have.Services {
-		old[have.Services[i].Key] = &have.Services[i]
-	}
-	for i := range want.Services {
-		s := &want.Services[i]
-		o := old[s.Key]
-		if o == nil {
-			continue
-		}
-		if o.Name != s.Name {
-			fmt.Fprintf(&b, "# %s: name %q, was %q\n", s.Key, s.Name, o.Name)
-		}
-		if o.Pool != s.Pool {
-			fmt.Fprintf(&b, "# %s: pool %q, was %q\n", s.Key, s.Pool, o.Pool)
-		}
-	}
-	if b.Len() == 0 && !have.Equal(want) {
-		b.WriteString("# names or the order differ\n")
-	}
-	fmt.Fprintf(&b, "# %s\n", p.Summary())
-	return b.String()
+	p := plan.Diff(plan.Want(want), plan.Want(&have.Spec), plan.Owner(spec.OwnAll, nil))
+	p.Beside = spec.Compare(&have.Spec, want)
+	out.Unchanged = len(p.Beside) == 0
+	out.Plan, err = json.Marshal(p.Text())
+	return out, err
 }

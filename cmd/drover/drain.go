@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/drains"
@@ -34,20 +37,54 @@ func drainServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if wait > 0 && c.Bool("dry-run") {
 		return cmdline.UsageErrorf(c, "--wait and --dry-run exclude each other: there is nothing to wait for")
 	}
-	pooled, err := drains.Members(ctx, d, server)
-	if err != nil {
-		return err
-	}
-	start := drains.Start(ref, one, server, pooled, policy, time.Now())
-	if !one {
-		if start, err = drains.WithDistributors(ctx, d, server, true, start); err != nil {
+	start := func(ctx context.Context) error {
+		pooled, err := drains.Members(ctx, d, server)
+		if err != nil {
 			return err
 		}
+		how := drains.Start(ref, one, server, pooled, policy, time.Now())
+		if !one {
+			if how, err = drains.WithDistributors(ctx, d, server, true, how); err != nil {
+				return err
+			}
+		}
+		return suggestServer(ctx, d, server, change(ctx, c, d, how))
 	}
-	if err := change(ctx, c, d, start); err != nil || wait == 0 {
-		return suggestServer(ctx, d, server, err)
+	if wait == 0 {
+		return start(ctx)
 	}
-	return awaitDrain(c, d, ref, one, server, wait)
+	ctx, cancel := cmdline.ContextWithTimeout(c, wait)
+	defer cancel()
+	if err := awaitTurn(ctx, c, start); err != nil {
+		return err
+	}
+	return awaitDrain(ctx, c, d, ref, one, server)
+}
+
+// awaitTurn calls start until min_servers permits the drain, or ctx ends. Parallel deployments thus drain their servers one after another.
+func awaitTurn(ctx context.Context, c *cli.Context, start func(context.Context) error) error {
+	for waiting := false; ; {
+		attempt, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout) // not ctx: its end would leave the outcome unknown
+		err := start(attempt)
+		cancel()
+		var refused *api.Error
+		if !errors.As(err, &refused) {
+			return err
+		}
+		limited := refused.Status == http.StatusPreconditionFailed
+		if !limited && (!refused.Conflict() || c.IsSet("if-version")) {
+			return err
+		}
+		if limited && !waiting {
+			waiting = true
+			fmt.Fprintln(c.App.ErrWriter, "waiting until min_servers permits the drain")
+		}
+		select {
+		case <-time.After(drainPoll + rand.N(drainPoll)):
+		case <-ctx.Done():
+			return fmt.Errorf("the drain has not started: %w", err)
+		}
+	}
 }
 
 // drainOptions reads the drain options. The service's own settings apply to those that are not given.
@@ -73,10 +110,12 @@ func drainOptions(c *cli.Context) (func(*spec.DrainPolicy), error) {
 const drainPoll = 500 * time.Millisecond
 
 // awaitDrain waits until a real server is drained, and prints each change in its progress.
-func awaitDrain(c *cli.Context, d *api.Client, ref edit.Ref, one bool, server edit.ServerRef, wait time.Duration) error {
-	ctx, cancel := cmdline.ContextWithTimeout(c, wait)
-	defer cancel()
-	start, last := time.Now(), ""
+func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref, one bool, server edit.ServerRef) error {
+	start, last, wait := time.Now(), "", c.Duration("wait")
+	progress := c.App.Writer
+	if c.String("output") == output.AsJSON {
+		progress = c.App.ErrWriter
+	}
 	for {
 		var list api.Services
 		err := d.Do(ctx, "GET", "/v1/services", nil, &list)
@@ -92,7 +131,7 @@ func awaitDrain(c *cli.Context, d *api.Client, ref edit.Ref, one bool, server ed
 				}
 			}
 			if text != "" && text != last {
-				fmt.Fprintln(c.App.Writer, text)
+				fmt.Fprintln(progress, text)
 				last = text
 			}
 			if expired {

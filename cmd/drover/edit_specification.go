@@ -3,13 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -53,7 +48,8 @@ func change(ctx context.Context, c *cli.Context, d *api.Client, list ...edit.Cha
 			return err
 		}
 		var out api.Changed
-		in := api.Change{Content: string(r.Text), Who: cmdline.User(), What: whatFor(c), IfVersion: doc.Condition(), DryRun: c.Bool("dry-run")}
+		in := api.Change{Content: string(r.Text), Who: cmdline.User(), What: whatFor(c), IfVersion: doc.Condition(), DryRun: c.Bool("dry-run"),
+			AllowOutage: c.Bool("allow-outage")}
 		err = d.Do(ctx, "PUT", "/v1/spec", in, &out)
 		var refused *api.Error
 		if errors.As(err, &refused) && refused.Conflict() && given == "" && try < changeTries {
@@ -74,7 +70,7 @@ func change(ctx context.Context, c *cli.Context, d *api.Client, list ...edit.Cha
 		if r.Rewritten {
 			fmt.Fprintln(c.App.ErrWriter, "note: the document was rewritten without its comments, because the edit affects its anchors or aliases (drover history has the old one)")
 		}
-		return printChanged(c.App.Writer, &out)
+		return reportChange(c, &out, false)
 	}
 }
 
@@ -82,39 +78,4 @@ func change(ctx context.Context, c *cli.Context, d *api.Client, list ...edit.Cha
 func whatFor(c *cli.Context) string {
 	typed, _ := c.App.Metadata["typed"].(string)
 	return cmp.Or(c.String("message"), typed)
-}
-
-func printChanged(w io.Writer, out *api.Changed) error {
-	if out.Plan != nil {
-		var text string
-		if err := json.Unmarshal(out.Plan, &text); err != nil {
-			return err
-		}
-		if _, err := io.WriteString(w, text); err != nil {
-			return err
-		}
-		printTrouble(w, out, "# ", "would")
-		return nil
-	}
-	if out.Unchanged {
-		fmt.Fprintf(w, "unchanged: version %s is the same\n", out.Version)
-		printTrouble(w, out, "  ", "does")
-		return nil
-	}
-	fmt.Fprintf(w, "version %s is on %d of %d directors: %s\n", out.Version, len(out.Stored), len(out.Stored)+len(out.Missing), strings.Join(out.Stored, ", "))
-	for _, node := range slices.Sorted(maps.Keys(out.Missing)) {
-		fmt.Fprintf(w, "  %s will get it when it is back: %s\n", node, out.Missing[node])
-	}
-	printTrouble(w, out, "  ", "does")
-	return nil
-}
-
-// printTrouble prints which directors reject a specification, or would reject it, and which of its pools have no members.
-func printTrouble(w io.Writer, out *api.Changed, indent, does string) {
-	for _, node := range slices.Sorted(maps.Keys(out.Unfit)) {
-		fmt.Fprintf(w, "%s%s %s not use it: %s\n", indent, node, does, out.Unfit[node])
-	}
-	for _, pool := range slices.Sorted(maps.Keys(out.Lacking)) {
-		fmt.Fprintf(w, "%swarning: %s\n", indent, out.Lacking[pool])
-	}
 }

@@ -13,7 +13,7 @@ func restoreCommand() *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "apply a specification that drover save printed",
 		UsageText:   "drover restore [--if-version VERSION] [--dry-run] [--message TEXT] [--director ADDRESS] [FILE]",
-		Description: "The same as drover apply, but it reads standard input if FILE is omitted.",
+		Description: "Like drover apply --end-drains: only the drains in FILE remain. It reads standard input if FILE is omitted.",
 		Flags:       editFlags,
 		Action:      cmdline.Action(0, 1, restoreAction),
 	}
@@ -24,5 +24,5 @@ func restoreAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if path == "" {
 		path = "-"
 	}
-	return applyFile(ctx, c, d, path)
+	return applyFile(ctx, c, d, path, false)
 }

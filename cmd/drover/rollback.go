@@ -15,12 +15,15 @@ import (
 func rollbackCommand() *cli.Command {
 	return &cli.Command{
 		Name: "rollback", Usage: "undo the latest change, or restore an earlier specification",
-		UsageText:   "drover rollback [--if-version VERSION] [--director ADDRESS] [VERSION]",
-		Description: "Without VERSION, it undoes the latest change. drover history lists the versions. The result is a new version.",
-		Flags:       []cli.Flag{cmdline.DirectorFlag, &cli.StringFlag{Name: "if-version", Usage: "fail unless `VERSION` is the current one"}, cmdline.ForceFlag},
+		UsageText: "drover rollback [--dry-run] [--if-version VERSION] [--allow-outage] [options] [VERSION]",
+		Description: "Without VERSION, it undoes the latest change. drover history lists the versions. The result is a new version, " +
+			"with the drains of the restored one.",
+		Flags: []cli.Flag{cmdline.DirectorFlag, &cli.StringFlag{Name: "if-version", Usage: "fail unless `VERSION` is the current one"},
+			dryRunFlag, outageFlag, cmdline.ForceFlag, resultFlag},
 		Action: cmdline.Action(0, 1, func(ctx context.Context, c *cli.Context, d *api.Client) error {
 			var out api.Changed
-			in := api.Change{Who: cmdline.User(), IfVersion: c.String("if-version"), Force: c.Bool("force")}
+			in := api.Change{Who: cmdline.User(), IfVersion: c.String("if-version"), Force: c.Bool("force"), DryRun: c.Bool("dry-run"),
+				AllowOutage: c.Bool("allow-outage")}
 			to := c.Args().First()
 			if to == "" {
 				var err error
@@ -31,7 +34,7 @@ func rollbackCommand() *cli.Command {
 			if err := d.Do(ctx, "POST", "/v1/history/"+url.PathEscape(to)+"/rollback", in, &out); err != nil {
 				return err
 			}
-			return printChanged(c.App.Writer, &out)
+			return reportChange(c, &out, true)
 		}),
 	}
 }

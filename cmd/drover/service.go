@@ -56,11 +56,13 @@ var (
 	drainFlags = []cli.Flag{
 		&cli.DurationFlag{Name: "deadline", Usage: "end the drain after `TIME`, such as 90s; 0s: no limit (default: the service's setting)"},
 		&cli.StringFlag{Name: "then", Usage: "`WHAT` to do after the drain: keep the server with weight 0, or remove it, which breaks remaining connections (default: the service's setting)"},
-		&cli.DurationFlag{Name: "wait", Usage: "wait up to `TIME` for the end of the drain; exit status 1 if it has not ended by then"},
+		&cli.DurationFlag{Name: "wait", Usage: "wait up to `TIME` until min_servers permits the drain, and for its end; otherwise exit status 1"},
 	}
-	editFlags = []cli.Flag{
-		cmdline.DirectorFlag,
-		&cli.BoolFlag{Name: "dry-run", Usage: "print what would change in the active director's table, and change nothing"},
+	editFlags = cmdline.Join(changeFlags, []cli.Flag{resultFlag})
+	// serviceEditFlags are for commands with serviceFlags, in which -o means --ops.
+	serviceEditFlags = cmdline.Join(changeFlags, []cli.Flag{longResultFlag})
+	changeFlags      = []cli.Flag{
+		cmdline.DirectorFlag, dryRunFlag, outageFlag,
 		&cli.StringFlag{Name: "if-version", Usage: "fail unless `VERSION` is the current one"},
 		&cli.StringFlag{Name: "message", Usage: "record `TEXT` in the history (default: the command)"},
 	}
@@ -79,14 +81,14 @@ func serviceCommand() *cli.Command {
 				Name: "add", Usage: "add a service",
 				UsageText:   "drover service add -t|-u|--sctp-service ADDRESS:PORT | -f MARK [options] [NAME]",
 				Description: "Add real servers with drover server add, or use the members of a pool with --pool.\n\n" + editHelp,
-				Flags:       cmdline.Join(keyFlags, serviceFlags, []cli.Flag{vip("also add the address to the virtual IPs")}, editFlags),
+				Flags:       cmdline.Join(keyFlags, serviceFlags, []cli.Flag{vip("also add the address to the virtual IPs")}, serviceEditFlags),
 				Action:      cmdline.Action(0, 1, addService),
 			},
 			{
 				Name: "edit", Usage: "change options of a service",
 				UsageText:   "drover service edit [options] SERVICE",
 				Description: "Unlike ipvsadm -E, it only changes the given options. " + serviceArg + "\n\n" + editHelp,
-				Flags:       cmdline.Join(keyFlags, serviceFlags, []cli.Flag{vip("also add its address to the virtual IPs")}, editFlags),
+				Flags:       cmdline.Join(keyFlags, serviceFlags, []cli.Flag{vip("also add its address to the virtual IPs")}, serviceEditFlags),
 				Action:      cmdline.Action(0, 1, editService),
 			},
 			{

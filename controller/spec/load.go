@@ -118,7 +118,7 @@ func ParseTree(name string, content []byte) (*File, ast.Node, error) {
 	}
 	rd := reader{Reader: r, file: &File{}, name: name, shared: true}
 	rd.vips(&raw)
-	rd.services(&raw)
+	rd.readServices(&raw)
 	rd.tickets(&raw)
 	rd.timeouts(&raw)
 	if err := r.Err(); err != nil {
@@ -200,7 +200,7 @@ func read(name string, r *conf.Reader, raw *rawFile) (*File, error) {
 		return rd.file, nil
 	}
 	rd.vips(raw)
-	rd.services(raw)
+	rd.readServices(raw)
 	rd.tickets(raw)
 	rd.timeouts(raw)
 	for i := range rd.file.Spec.Services {

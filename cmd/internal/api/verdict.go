@@ -7,7 +7,8 @@ const (
 	Healthy  = "healthy"  // clients are served, and the configured redundancy is available
 	Degraded = "degraded" // clients are served, but a part has failed, or the next failure would affect them
 	Critical = "critical" // some clients are not served
-	Unknown  = "unknown"  // the daemon is starting or does not respond
+	// Undetermined means that the daemon is starting or does not respond.
+	Undetermined = "unknown"
 	// Notice is the severity of a problem that does not affect the verdict.
 	Notice = "notice"
 )

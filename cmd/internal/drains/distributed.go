@@ -28,7 +28,7 @@ func WithDistributors(ctx context.Context, d *api.Client, server edit.ServerRef,
 	}
 	return func(s *spec.Spec) error {
 		err := change(s)
-		if err != nil && !errors.Is(err, ErrNoServer) && !errors.Is(err, errNotDrained) {
+		if err != nil && !errors.Is(err, ErrNoServer) {
 			return err
 		}
 		name, known := distributorName(&s.Distribution, c.Members, server)
@@ -48,6 +48,9 @@ func WithDistributors(ctx context.Context, d *api.Client, server edit.ServerRef,
 
 // distributorName returns the name of a real server in the pools of distributors, if they have it.
 func distributorName(d *spec.Distribution, members []api.Member, server edit.ServerRef) (name string, known bool) {
+	if slices.Contains(d.Drained, server.Name) { // even if it has left its pool
+		return server.Name, true
+	}
 	for _, pool := range d.PoolConfigs() {
 		for _, s := range pool.Servers {
 			if s.Name == server.Name || server.Addr.IsValid() && s.Address.Addr() == server.Addr && (server.Port == 0 || s.Address.Port() == server.Port) {

@@ -83,9 +83,6 @@ func Start(ref edit.Ref, one bool, server edit.ServerRef, pooled map[string]spec
 	}
 }
 
-// errNotDrained is the error if a pool member is not being drained.
-var errNotDrained = errors.New("is not drained")
-
 func notFoundError(ref edit.Ref, one bool, server edit.ServerRef) error {
 	if one {
 		return fmt.Errorf("the service %s has no real server %s (%w)", ref, server, ErrNoServer)
@@ -95,7 +92,7 @@ func notFoundError(ref edit.Ref, one bool, server edit.ServerRef) error {
 
 // End returns a change that ends the drain of a real server. If its weight is 0, it gets weight, or its previous weight if weight is 0. before
 // is its state before the drain, by the key of the service. If it was not listed then, and the service has a pool, its entry is removed.
-// pooled is as for [Start].
+// pooled is as for [Start]. A server that is in service stays unchanged.
 func End(ref edit.Ref, one bool, server edit.ServerRef, pooled map[string]spec.RealServer, weight uint32, before map[string]spec.RealServer) edit.Change {
 	return func(s *spec.Spec) error {
 		if one {
@@ -136,10 +133,7 @@ func End(ref edit.Ref, one bool, server edit.ServerRef, pooled map[string]spec.R
 			}
 			r.Drain = spec.Drain{}
 		}
-		switch {
-		case !found && member:
-			return fmt.Errorf("the real server %s %w", server, errNotDrained)
-		case !found:
+		if !found && !member {
 			return notFoundError(ref, one, server)
 		}
 		return nil

@@ -65,14 +65,14 @@ func Of(s *Site) api.Verdict {
 	}
 	v := r.verdict(s.counts(vips))
 	if !s.Local.Ready {
-		v.State, v.Summary = api.Unknown, "starting"
+		v.State, v.Summary = api.Undetermined, "starting"
 	}
 	return v
 }
 
 // Unavailable returns the verdict on a daemon whose state cannot be determined.
 func Unavailable(err error) api.Verdict {
-	return api.Verdict{State: api.Unknown, Summary: err.Error(), Problems: []api.Problem{}}
+	return api.Verdict{State: api.Undetermined, Summary: err.Error(), Problems: []api.Problem{}}
 }
 
 // Text returns the state of a verdict with its summary, such as "degraded: 1 real server out".

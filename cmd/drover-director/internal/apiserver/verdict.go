@@ -111,7 +111,7 @@ type verdictWatch struct {
 func (w *verdictWatch) changed(state string, starting bool) bool {
 	confirmed := state == w.last
 	w.last, w.settled = state, w.settled || state == api.Healthy
-	if !confirmed || state == w.reported || state == api.Unknown || starting && !w.settled {
+	if !confirmed || state == w.reported || state == api.Undetermined || starting && !w.settled {
 		return false
 	}
 	w.reported = state
