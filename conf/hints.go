@@ -49,10 +49,10 @@ var misplaced = []struct {
 	solution string
 }{
 	{[]string{"vips", "services", "director"}, "distributor", "it belongs in the file of a director, or in the specification for drover apply"},
-	{[]string{"distributor", "access_log"}, "director", "it belongs in the file of a distributor"},
-	{[]string{"TIMEOUTS_D"}, "TIMEOUTS_K",
-		"these timeouts are those of the kernel's connections (KEYS_K); write the timeouts of clients in the file of each distributor"},
-	{[]string{"TIMEOUTS_KL"}, "keep_alive", "it is a timeout of the kernel's connections, which belongs in the file of a director"},
+	{[]string{"distributor", "session_tickets"}, "director", "it belongs in the file of a distributor"},
+	{[]string{"request", "keep_alive", "client", "tunnel", "drain", "upgrade"}, "tcp_fin",
+		"here, timeouts are those of the kernel (tcp, tcp_fin, udp); write the timeouts of clients in the file of each distributor"},
+	{[]string{"tcp", "tcp_fin", "udp"}, "keep_alive", "it is a timeout of the kernel, which belongs in the file of a director"},
 }
 
 // elsewhere returns where a key belongs that is unknown in the mapping f; "" if that is not known.
