@@ -32,6 +32,9 @@ const maxChange = 64 << 10
 // changeTimeout is the timeout of a change.
 const changeTimeout = 25 * time.Second
 
+// ErrOutcomeUnknown marks an error of [Options].Change after which the change may have been made.
+var ErrOutcomeUnknown = errors.New("the outcome of the change is unknown")
+
 // Options connect a site to its daemon.
 type Options struct {
 	Kind    string         // director or distributor
@@ -197,7 +200,13 @@ func (s *Site) change(w http.ResponseWriter, r *http.Request) {
 	from, _, _ := net.SplitHostPort(r.RemoteAddr)
 	out, err := s.Change(ctx, p.name+"@"+from, body)
 	if err != nil {
-		refuse(statusOf(err), "%v", err)
+		failure := map[string]string{"error": err.Error()}
+		if errors.Is(err, ErrOutcomeUnknown) {
+			failure["outcome"] = "unknown"
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(statusOf(err))
+		_ = json.NewEncoder(w).Encode(failure)
 		return
 	}
 	s.feed.hurry()

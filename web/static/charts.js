@@ -38,8 +38,7 @@ function incidents(marks) {
 // chart draws one column.
 function chart(recorded, column, values) {
 	const { name, unit } = column, until = Date.parse(recorded.until), step = recorded.step_seconds * 1000;
-	const longest = recorded.step_seconds > 60 ? 24 * 3600e3 : 3600e3;
-	const span = Math.min(longest, Math.max(longest / 6, values.length * step)); // after a start there are few values
+	const span = recorded.step_seconds > 60 ? 24 * 3600e3 : 3600e3;
 	const known = values.filter((v) => v !== null), highest = Math.max(0, ...known), latest = known.at(-1);
 	const top = roundUp(Math.max(highest, unit === "s" ? 0.001 : 1));
 	const x = (at) => LEFT + ((WIDE - LEFT) * (at - until + span)) / span, y = (v) => BOTTOM - ((BOTTOM - TOP) * v) / top;
@@ -64,7 +63,7 @@ function chart(recorded, column, values) {
 	const every = [2, 5, 15, 60, 180, 360].map((m) => m * 60e3).find((t) => span / t <= 5), zone = new Date(until).getTimezoneOffset() * 60e3;
 	const ticks = [];
 	for (let t = Math.floor((until - zone) / every) * every + zone; t > until - span; t -= every) ticks.push(t);
-	const label = known.length ? `${name}: now ${short(latest, unit)}, highest ${short(highest, unit)} in ${longest > 3600e3 ? "24 hours" : "an hour"}` : `${name}: no values yet`;
+	const label = known.length ? `${name}: now ${short(latest, unit)}, highest ${short(highest, unit)} in ${span > 3600e3 ? "24 hours" : "an hour"}` : `${name}: no values yet`;
 	return h("figure", { class: "card", "data-key": "chart " + name },
 		h("figcaption", null, name, " ", h("strong", { class: "num" }, known.length ? short(latest, unit) : "–")),
 		h("svg", { class: "chart", viewBox: `0 0 ${WIDE} ${HIGH}`, role: "img", "aria-label": label },

@@ -4,87 +4,18 @@ import { charts, latest, spark } from "./charts.js";
 import { clock, count, h, mark, plural, seconds, show, since, state } from "./elements.js";
 import { byName, data, foot, heading, hello, view } from "./model.js";
 import { perSecond, rate, rates, tick } from "./rates.js";
-import { problem, showVerdict, verdict } from "./verdict.js";
+import { addressOf, failing, hostOf, serviceTrouble, showDistributors, showPaths } from "./site.js";
+import { fromDaemon, showVerdict } from "./verdict.js";
 
 const TROUBLE = { in: "good", draining: "soft", drained: "soft", out: "bad", standby: "bad" };
 
-// ill: it gets clients though its checks fail, as too many went down at once, or as it was configured.
-const ill = (d) => d.state === "in" && d.reasons?.some((r) => r.source === "check" && r.text.startsWith("is down"));
-const allIll = (s) => s.servers.some(ill) && s.servers.every((d) => d.state !== "in" || ill(d));
-
-function serviceTrouble(s) {
-	if (s.state !== "in" || allIll(s) || s.reasons?.some((r) => r.source === "routers")) return "bad";
-	return s.servers.some((d) => d.state === "out" && !d.drain) || s.reasons?.length ? "warn" : "good";
-}
+// ill: it gets clients although it is down, because panic mode keeps it.
+const ill = (d) => d.state === "in" && failing(d);
 
 // gone: the director with the lease of a group is unreachable, and no other director can get the lease until it expires.
 const gone = (c, g) => g.active && c.members.some((m) => m.name === g.active && m.state !== "alive");
 // decides: all directors serve the VIPs, and the active one of the group only decides which real servers get connections.
 const decides = (c, g) => !g.vips?.length && c.members.some((m) => m.routing);
-const vipsOf = (g) => (g.vips?.length ? g.vips.join(", ") : "group " + g.name);
-
-// few lists the first names.
-const few = (names) => names.slice(0, 4).join(", ") + (names.length > 4 ? ` and ${names.length - 4} more` : "");
-
-function directorProblems(c, st, list) {
-	const out = [];
-	const add = (...p) => out.push(problem(...p));
-	if (st?.no_answer) add("bad", "The director does not respond", st.no_answer);
-	if (list?.no_answer) add("bad", "The state of the services is unknown", list.no_answer);
-	for (const g of c?.groups ?? []) {
-		if (decides(c, g)) {
-			if (!g.active) add("warn", "No director decides which real servers get connections", "all directors continue with their current tables", "restore the network, or enough voters for a majority", g.since);
-			continue;
-		}
-		if (gone(c, g)) add("bad", `${g.active} has ${vipsOf(g)}, and is unreachable`, g.failure_cost_seconds > 0 ? `another director takes over within ${seconds(g.failure_cost_seconds)} of the last heartbeat` : "no other director could take over");
-		if (!g.active) add("bad", `No director is active for ${vipsOf(g)}`, g.why, "restore the network, or enough voters for a majority", g.since);
-	}
-	const servers = new Map(); // one that is out of several services is one trouble
-	for (const s of list?.services ?? []) {
-		if (s.state !== "in" && !(c?.groups && s.state === "standby")) add("bad", `${s.name} does not serve clients`, s.reasons?.map((r) => r.text).join("; "), s.state === "standby" ? null : s.reasons?.[0]?.change);
-		else if (allIll(s)) add("bad", `${s.name}: all real servers that get clients fail their checks`, s.servers.find(ill).reasons[0].text, "repair the real servers, or the check");
-		else for (const r of s.reasons ?? []) if (s.state === "in") add(r.source === "routers" ? "bad" : "warn", s.name, r.text, r.change);
-		for (const d of s.servers) {
-			if (d.state !== "out" || d.drain) continue;
-			const r = d.reasons?.[0], key = d.name + (r?.text ?? "");
-			if (!servers.has(key)) servers.set(key, { d, r, of: [] });
-			servers.get(key).of.push(s.name);
-		}
-	}
-	const same = new Map(); // real servers that are out for the same reason
-	for (const { d, r, of } of servers.values()) {
-		const key = of.join() + (r?.text ?? "");
-		if (!same.has(key)) same.set(key, { d, r, of, names: [] });
-		same.get(key).names.push(d.name);
-	}
-	for (const { d, r, of, names } of same.values()) add("warn", `${few(names)} ${names.length > 1 ? "get" : "gets"} no connections for ${few(of)}`, r?.text, r?.change, d.since);
-	for (const m of c?.members ?? []) {
-		if (m.state !== "alive" && (m.role === "director" || m.voter)) {
-			add("warn", `${m.name} ${m.state === "left" ? "has left" : m.state === "failed" ? "is unreachable" : "is " + m.state}`, m.role === "director" ? "one director fewer can take over" : "one vote fewer", `bring ${m.name} or its network back`, m.since);
-		}
-		if (m.behind) add("warn", `${m.name} has not synchronised all connections yet`, "they would break if it became active now", "wait until it has");
-	}
-	const routed = routing(c), table = common(routed);
-	for (const { name, r } of routed) {
-		const of = name ? ` by ${name}` : "";
-		if (r.error) add("warn", `VIPs are not advertised to routers${of}`, r.error);
-		if (r.behind && name !== c?.node) add("warn", `Routers prefer other directors to ${name}`, r.behind);
-		if (name && r.table !== table) add("warn", `${name} has another IPVS table than the others`, "connections break that routers send there from another director", `compare them with drover diff on ${name}`);
-		for (const x of r.routers ?? []) if (x.unstable) add("warn", `The session of router ${x.address}${name && ` with ${name}`} is unstable`, x.why);
-		else if (x.state !== "established") add("warn", `Router ${x.address} has no session${name && ` with ${name}`}`, x.why || x.state, null, x.since);
-	}
-	for (const w of c?.warnings ?? []) add("warn", w);
-	for (const [node, why] of Object.entries(list?.missing ?? {})) if (c?.members?.find((m) => m.name === node)?.state === "alive") add("warn", `The counters of ${node} are missing`, why);
-	if (c?.maintenance) add("warn", `${c.node} is in maintenance`, "it takes no VIP", "drover maintenance off");
-	if (st?.file?.rejected) add("warn", "The new configuration is rejected", st.file.rejected, `fix ${st.file.path}`, st.file.rejected_at);
-	if (st?.reconcile?.error) add("bad", "The IPVS table cannot be read or changed", st.reconcile.error);
-	for (const [key, what] of [["fence_error", "Lease fencing is unavailable"], ["state_error", "The state of this director cannot be saved"], ["sysctl_error", "Kernel settings cannot be applied"]]) {
-		if (st?.[key]) add("warn", what, st[key]);
-	}
-	for (const v of st?.vips ?? []) if (v.error) add("bad", `VIP ${v.address}`, v.error);
-	for (const s of c?.notify ?? []) if (s.failing_since && !s.failing_since.startsWith("0001")) add("warn", `${s.name} gets no events`, s.last_error, `drover notify test ${s.name}`, s.failing_since);
-	return out;
-}
 
 // routing lists the routing state of each director that is alive.
 function routing(c) {
@@ -123,7 +54,7 @@ function votes(g) {
 	return h("ul", { class: "votes" }, (g.votes ?? []).map((v) => {
 		const other = v.reason?.match(/^granted to another \((.+)\)$/)?.[1]; // a director other than the one that reports this
 		const to = v.for || other;
-		return h("li", null, mark(to && to === g.active ? "good" : "soft"), " ", v.voter, h("span", { class: "soft" }, to ? ` for ${to}` : v.reason ? `: ${v.reason}` : ""));
+		return h("li", null, mark(to && to === g.active ? "good" : "soft"), " ", v.voter, h("span", { class: "soft" }, to ? ` votes for ${to === v.voter ? "itself" : to}` : v.reason ? `: ${v.reason}` : ""));
 	}));
 }
 
@@ -132,11 +63,11 @@ function showLeases(c, now) {
 		h("ul", { class: "groups" },
 			c.groups.map((g) => h("li", { class: "card", "data-key": "g-" + g.name },
 				h("p", { class: "big" }, g.active ? [mark(gone(c, g) ? "bad" : "good"), " ", g.active] : [mark("bad"), " none"],
-					h("span", { class: "soft" }, decides(c, g) ? " decides for all directors, which all serve" : [" for ", g.vips?.length ? g.vips.join(", ") : "no VIP yet"])),
+					h("span", { class: "soft" }, decides(c, g) ? " decides for all directors, which all serve" : [" holds ", g.vips?.length ? g.vips.join(", ") : "no VIP"])),
 				h("dl", { class: "facts" },
 					gone(c, g) && [h("dt", null, "Why"), h("dd", null, "it is unreachable, and its lease has not expired yet")],
 					g.active !== c.node && g.active ? null : [h("dt", null, "Why"), h("dd", null, g.why || "–", since(g.since, now, ", for "))],
-					g.lease_seconds > 0 && [h("dt", null, "Lease"), h("dd", null, seconds(g.lease_seconds), g.active === c.node && `, ${seconds(g.margin_seconds)} left, renewed all the time`, g.active === c.node && g.lease_seconds > c.lease_seconds && `; ${seconds(c.lease_seconds)} is configured: ${g.lease_because}`)],
+					g.lease_seconds > 0 && [h("dt", null, "Lease"), h("dd", null, seconds(g.lease_seconds), g.active === c.node && g.lease_seconds > c.lease_seconds && `; ${seconds(c.lease_seconds)} is configured: ${g.lease_because}`)],
 					g.failure_cost_seconds > 0 && !gone(c, g) && !decides(c, g) && [h("dt", null, "If it failed"), h("dd", null, `clients would not be served for up to ${seconds(g.failure_cost_seconds)}`)],
 					g.votes?.length > 0 && [h("dt", null, "Voters"), h("dd", null, votes(g))],
 					c.groups.length > 1 && [h("dt", null, "Group"), h("dd", null, g.name)]),
@@ -168,7 +99,7 @@ function showServers(s, now) {
 		h("thead", null, h("tr", null, heading("Real server", null, "name"), heading("State", null, ""), heading("Weight", "end"), heading(["Active", h("span", { class: "wide" }, " + inactive")], "end", "connections"), heading("New", "end", "new"), can && heading("Change"))),
 		h("tbody", null, list.slice(0, most).map((d) => [
 			h("tr", { "data-key": d.server }, h("th", { scope: "row" }, d.name, d.name !== d.server && d.name !== hostOf(d.server) && h("span", { class: "soft wide" }, " ", h("code", null, hostOf(d.server)))),
-				h("td", null, state(ill(d) ? "bad" : d.state === "out" && d.drain ? "soft" : TROUBLE[d.state], ill(d) ? "in, fails" : d.state), " ", h("span", { class: "soft wide" }, since(d.since, now)), checked(d)),
+				h("td", null, state(ill(d) ? "bad" : d.state === "out" && d.drain ? "soft" : TROUBLE[d.state], ill(d) ? "down, kept" : d.state), " ", h("span", { class: "soft wide" }, since(d.since, now)), checked(d)),
 				h("td", { class: "end num" }, d.weight), h("td", { class: "end num" }, count(d.counts.active), h("span", { class: "soft wide" }, ` + ${count(d.counts.inactive)}`)),
 				h("td", { class: "end num" }, perSecond(`${s.service} ${d.server}`)),
 				can && h("td", null, (d.drain ? button("Undrain…", { op: "undrain", service: s.name, server: d.name }) : button("Drain…", { op: "drain", service: s.name, server: d.name })))),
@@ -181,22 +112,19 @@ function showServers(s, now) {
 function checked(d) {
 	const c = d.last_check;
 	if (!c) return null;
-	const text = [d.state !== "out" && !c.error && `${[c.type.toUpperCase(), c.reply].filter(Boolean).join(" ")} in ${seconds(c.took_seconds)}`, c.times_down && `down ${c.times_down}\u00a0×`].filter(Boolean).join(", ");
+	const text = [d.state !== "out" && !c.error && `${[c.type.toUpperCase(), c.reply].filter(Boolean).join(" ")} in ${seconds(c.took_seconds)}`, c.times_down && `went down ${c.times_down === 1 ? "once" : c.times_down + " times"}`].filter(Boolean).join(", ");
 	return text && h("span", { class: "soft wide", title: `latest check ${clock(c.when)}; times marked down since this director started: ${c.times_down}` }, d.since ? ", " : " ", text);
 }
 
-const hostOf = (address) => address.replace(/:\d+$/, "");
-const addressOf = (s) => hostOf(s.service.replace(/^\S+ /, ""));
-
 function showServices(list, now) {
 	const wanted = view.filter.toLowerCase();
-	const all = list.services.filter((s) => !view.chosen || s.name === view.chosen).map((s, i) => ({ s, i, how: serviceTrouble(s) }));
+	const all = list.services.filter((s) => !view.chosen || s.name === view.chosen).map((s, i) => ({ s, i, how: serviceTrouble(data.verdict, s) }));
 	const found = all.filter(({ s }) => !wanted || [s.name, s.service, s.pool, s.state, ...s.servers.flatMap((d) => [d.name, d.server, d.state])].join(" ").toLowerCase().includes(wanted));
 	const order = { bad: 0, warn: 1, good: 2 }, most = 150;
 	const by = { connections: (s) => s.counts.active + s.counts.inactive, new: (s) => rate(s.service) ?? 0, name: null, "": null }[view.sorting];
 	found.sort((a, b) => (by ? by(b.s) - by(a.s) : view.sorting === "name" ? byName(a.s, b.s) : order[a.how] - order[b.how]) || a.i - b.i);
 	const vips = Map.groupBy ? Map.groupBy(found.slice(0, most), ({ s }) => addressOf(s)) : found.slice(0, most).reduce((m, x) => m.set(addressOf(x.s), [...(m.get(addressOf(x.s)) ?? []), x]), new Map());
-	const few = all.length <= 8, link = (s) => !view.chosen && h("a", { href: "#" + encodeURIComponent(s.name), "aria-label": `${s.name}: charts` }, "charts");
+	const few = all.length <= 8, link = (s) => !view.chosen && all.length > 1 && h("a", { href: "#" + encodeURIComponent(s.name), "aria-label": `${s.name}: details` }, "details");
 	const shown = new Set([...document.querySelectorAll("details[open]")].map((e) => e.dataset.key));
 	return h("section", { "aria-labelledby": "t-services", "data-key": "services" },
 		h("div", { class: "tools" }, h("h2", { id: "t-services" }, view.chosen ? ["Service ", view.chosen] : "Services"), view.chosen && h("a", { href: "#" }, "All services"),
@@ -208,9 +136,9 @@ function showServices(list, now) {
 		[...vips].map(([vip, of]) => h("div", { class: "vip", "data-key": "vip " + vip },
 			h("h3", null, "VIP ", vip, h("span", { class: "soft" }, of[0].s.announce ? of[0].s.directors && ` on ${of[0].s.directors.join(", ")}` : of[0].s.active ? ` on ${of[0].s.active}` : of[0].s.group && data.cluster?.groups ? " on no director" : "")),
 			of.map(({ s, how }) => {
-				const up = s.servers.filter((d) => d.state === "in").length;
+				const up = s.servers.filter((d) => d.state === "in" && !ill(d)).length;
 				return h("div", { class: "entry", "data-key": "entry " + s.service }, h("details", { class: "card is-" + how, "data-key": s.service, "data-trouble": how, open: few || how !== "good" },
-					h("summary", null, state(how, allIll(s) ? "fails" : s.state),
+					h("summary", null, state(how, how === "bad" && s.state === "in" ? "down" : s.state),
 						h("span", null, h("span", { class: "name" }, s.name), " ", h("code", { class: "soft" }, s.service.replace(vip, "").replace(/^(\S+) \[?\]?/, "$1 "))),
 						h("span", { class: "num" + (up < s.servers.length ? " " + (how === "good" ? "soft" : how) : "") }, `${up} of ${s.servers.length} in`),
 						h("span", { class: "num wide end" }, plural(s.counts.active + s.counts.inactive, "conn.", "conn.")),
@@ -219,7 +147,7 @@ function showServices(list, now) {
 					s.reasons?.length > 0 && h("p", { class: "note " + how }, s.reasons.map((r) => r.text).join("; ")),
 					s.servers.length > 0 && (few || how !== "good" || shown.has(s.service)) && showServers(s, now)), link(s));
 			}))),
-		found.length > most && h("p", { class: "soft" }, `and ${found.length - most} more, which are well: the field above finds them`));
+		found.length > most && h("p", { class: "soft" }, `and ${found.length - most} more, without problems: use the search field`));
 }
 
 function showDrains(list, now) {
@@ -247,18 +175,18 @@ function showEvents(list) {
 			return h("li", { "data-key": "e" + e.seq }, h("time", { class: "soft num", datetime: e.when, title: t.toLocaleString() }, clock(t)),
 				mark(hows[e.level] ?? "soft"), h("span", null, e.text), h("span", { class: "soft" }, e.kind));
 		})),
-		list.length > 12 && h("p", { class: "note" }, h("button", { type: "button", id: "more", "aria-expanded": String(view.more) }, view.more ? "The latest only" : `All ${list.length}`)));
+		list.length > 12 && h("p", { class: "note" }, h("button", { type: "button", id: "more", "aria-expanded": String(view.more) }, view.more ? "Show fewer" : `Show all ${list.length}`)));
 }
 
 function showHistory(list) {
-	const can = hello.operator;
+	const can = hello.operator, kept = list.filter((e) => !e.discarded);
 	return h("section", { "aria-labelledby": "t-history", "data-key": "history" }, h("h2", { id: "t-history" }, "Changes of the specification"),
 		!list.length && h("p", { class: "card note" }, "None yet."),
-		list.length > 0 && h("ol", { class: "card log" }, list.slice(0, view.more ? 50 : 8).map((e, i) => {
+		list.length > 0 && h("ol", { class: "card log" }, list.slice(0, view.more ? 50 : 8).map((e) => {
 			const t = new Date(e.when);
 			return h("li", { "data-key": "v" + e.version }, h("time", { class: "soft num", datetime: e.when }, clock(t)),
-				mark(e.acknowledged ? "good" : "warn"), h("span", null, h("code", null, e.version), " ", e.what || "(no words)", h("span", { class: "soft" }, ` by ${e.who || "somebody"}`, !e.acknowledged && ", not acknowledged")),
-				can && list.length > 1 ? (i === 0 ? button("Take back…", { op: "rollback", version: list[1].version, undo: e.version }) : button("Go back to this…", { op: "rollback", version: e.version })) : h("span"));
+				mark(e.discarded ? "soft" : e.acknowledged ? "good" : "warn"), h("span", null, h("code", null, e.version), " ", e.what || "(no message)", h("span", { class: "soft" }, ` by ${e.who || "somebody"}`, e.discarded ? ", discarded" : !e.acknowledged && ", not acknowledged")),
+				can && kept.length > 1 && !e.discarded ? (e === kept[0] ? button("Undo…", { op: "rollback", version: e.parent || kept[1].version, undo: e.version }) : button("Restore…", { op: "rollback", version: e.version })) : h("span"));
 		})));
 }
 
@@ -277,15 +205,12 @@ export function director() {
 	const { cluster: c, status: st, services: list, events, history } = data;
 	const now = new Date(list?.when ?? Date.now());
 	const cluster = c && !c.no_answer ? c : null;
-	const n = list?.services?.length ?? 0, servers = new Set(list?.services?.flatMap((s) => s.servers.map((d) => d.name)));
-	const failed = (list?.services ?? []).filter((s) => serviceTrouble(s) === "bad").length;
-	const unserved = (cluster?.groups ?? []).filter((g) => (!g.active || gone(cluster, g)) && g.vips?.length);
-	const v = verdict(directorProblems(cluster, st, list), n ? `All is well: ${plural(n, "service")}, ${plural(servers.size, "real server")}` : "All is well: no services are defined yet",
-		n ? "Clients are served" : "No services are defined yet", unserved.length ? `No director serves ${unserved.flatMap((g) => g.vips).slice(0, 3).join(", ")}` : failed ? `${failed} of ${plural(n, "service")} ${failed === 1 ? "fails" : "fail"}` : "");
-	showVerdict(v, now);
+	showVerdict(fromDaemon(data.verdict), now);
+	const floating = !list?.services?.length && cluster?.groups?.some((g) => g.vips?.length); // VIPs without services
 	const grouped = cluster && cluster.mode !== "standalone";
 	const one = view.chosen && list?.services?.find((s) => s.name === view.chosen);
-	show("main", charts(view.chosen, view.chosen ? one?.service : ""), list?.services && showServices(list, now), list?.services && showDrains(list, now),
+	show("main", showPaths(cluster, list?.services ?? [], data.verdict, view.chosen), !floating && charts(view.chosen, view.chosen ? one?.service : ""),
+		list?.services && !floating && showServices(list, now), list?.services && showDrains(list, now), showDistributors(cluster, data.verdict, now),
 		showRouters(cluster, now), grouped && showDirectors(cluster, now), c && (!cluster || cluster.mode === "standalone") && st?.vips && showStandalone(st),
 		Array.isArray(events) && showEvents(events), Array.isArray(history) && showHistory(history), grouped && showLeases(cluster, now), foot(cluster));
 	return cluster?.node;

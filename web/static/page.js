@@ -62,8 +62,8 @@ const ask = document.getElementById("ask");
 
 async function request(body) {
 	const r = await fetch("change", { method: "POST", headers: { "Content-Type": "application/json", ...(login && { "Drover-Session": login.token }) }, body: JSON.stringify(body) });
-	const answer = await r.json().catch(() => ({ error: `the answer is ${r.status}` }));
-	if (!r.ok) throw new Error(answer.error ?? r.status);
+	const answer = await r.json().catch(() => ({ error: `the response has status ${r.status}`, outcome: "unknown" }));
+	if (!r.ok) throw Object.assign(new Error(answer.error ?? r.status), { rejected: answer.outcome !== "unknown" });
 	return answer;
 }
 
@@ -98,7 +98,7 @@ async function confirm(what) {
 			fill(title("Done"), h("ul", null, done.says.map((s) => h("li", null, s))), h("div", { class: "buttons" }, close));
 			close.textContent = "Close";
 		} catch (e) {
-			fill(title("The change failed"), h("p", null, e.message), h("div", { class: "buttons" }, close));
+			fill(title(e.rejected ? "The change failed" : "The outcome is unknown: see the history"), h("p", null, e.message), h("div", { class: "buttons" }, close));
 		}
 		close.focus();
 	});
@@ -117,6 +117,7 @@ document.addEventListener("input", (e) => {
 document.addEventListener("click", (e) => {
 	const b = e.target.closest("button");
 	if (b?.dataset.change) confirm(JSON.parse(b.dataset.change));
+	if (b?.dataset.jump) document.getElementById(b.dataset.jump)?.scrollIntoView();
 	if (b?.dataset.range) view.range = b.dataset.range;
 	else if (b?.dataset.sort !== undefined) {
 		view.sorting = view.sorting === b.dataset.sort ? "" : b.dataset.sort;
@@ -141,9 +142,14 @@ document.addEventListener("keydown", (e) => {
 let late = false; // no message has arrived for a while
 let node; // name of the director
 
+// SECTIONS are the labels of the navigation, by the id of the heading.
+const SECTIONS = { "t-services": "Services", "t-distributors": "Distributors", "t-pools": "Pools", "t-routes": "Routes", "t-routers": "Routers", "t-directors": "Directors", "t-events": "Events", "t-history": "History" };
+
 function head() {
 	const at = received ? clock(received) : "", name = node || hello.host;
-	show("head", h("h1", null, "Drover"), h("span", null, hello.kind, " ", name && h("strong", null, name)),
+	const sections = [...document.querySelectorAll("main h2[id]")].filter((e) => SECTIONS[e.id]);
+	show("head", h("h1", null, h("img", { src: "icon.svg", alt: "", width: 26, height: 26 }), "Drover"), h("span", null, hello.kind, " ", name && h("strong", null, name)),
+		sections.length > 1 && h("nav", { "aria-label": "Sections" }, sections.map((e) => h("button", { type: "button", "data-jump": e.id }, SECTIONS[e.id]))),
 		h("span", { class: "end num" }, late ? state("bad", `no response since ${at || "the page was opened"}`) : [state("good", "live"), " ", h("span", { class: "soft" }, at)]));
 	document.body.classList.toggle("stale", late);
 }
@@ -157,7 +163,7 @@ function draw() {
 		if (name === "services" && !data.services.no_answer) measure(data.services);
 	}
 	messages.clear();
-	const known = data.status && (hello.kind === "distributor" || data.services && data.cluster);
+	const known = data.status && (hello.kind === "distributor" || data.services && data.cluster && data.verdict);
 	if (known && hello.kind === "distributor") distributor();
 	else if (known) node = director();
 	head();
@@ -201,7 +207,7 @@ function connect() {
 	});
 	on("hello", (text) => { delete hello.who; Object.assign(hello, JSON.parse(text)); identify(); });
 	on("pulse", () => {});
-	for (const name of ["status", "recent", "cluster", "services", "routing", "events", "history"]) on(name, (text) => messages.set(name, text));
+	for (const name of ["status", "verdict", "recent", "cluster", "services", "routing", "events", "history"]) on(name, (text) => messages.set(name, text));
 	stream.addEventListener("error", () => {
 		late = true;
 		head();

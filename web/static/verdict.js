@@ -23,8 +23,20 @@ export function showVerdict(v, now) {
 	const most = 12;
 	show("verdict", h("p", { role: "status" }, mark(v.how), " ", v.title),
 		v.list.length && h("ul", null, v.list.slice(0, most).map((p, i, all) => h("li", { "data-key": p.what },
-			mark(p.how), h("strong", null, p.what), p.why && `: ${p.why}`, p.when && h("span", { class: "soft" }, " ", since(p.when, now)),
+			mark(p.how), h("strong", null, p.what), p.when && h("span", { class: "soft" }, " ", since(p.when, now)),
+			p.why && h("span", { class: "cause" }, "Cause: ", p.why),
 			p.help && p.help !== all[i + 1]?.help && h("span", { class: "help" }, "Fix: ", p.help)))),
 		v.list.length > most && h("p", { class: "soft" }, `and ${v.list.length - most} more below`));
 	document.title = `${v.how === "good" ? "" : MARKS[v.how] + " "}${data.cluster?.node ?? hello.host ?? hello.kind} · Drover`;
+}
+
+const STATES = { healthy: ["good", "Healthy"], degraded: ["warn", "Degraded"], critical: ["bad", "Critical"], unknown: ["warn", "Unknown"] };
+const SEVERITIES = { critical: "bad", degraded: "warn", notice: "soft" };
+
+// fromDaemon converts the verdict of a daemon, which drover status and the metrics also show, for showVerdict.
+export function fromDaemon(v) {
+	if (v.no_answer) return { how: "bad", title: "Unknown: the daemon does not respond", list: [problem("bad", v.no_answer)] };
+	const [how, word] = STATES[v.state] ?? STATES.unknown;
+	const list = v.problems.map((p) => problem(SEVERITIES[p.severity], p.text, p.cause, p.fix, p.since));
+	return { how, title: `${word}: ${v.summary || v.counts}`, list };
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec/edit"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/notify/sink"
+	"github.com/drover-lb/drover/web"
 )
 
 // changeRequest is a change requested on the page.
@@ -77,6 +78,9 @@ func (p *changer) change(ctx context.Context, who string, request json.RawMessag
 		err = gossip.Refuse(http.StatusBadRequest, "%q is not one of: drain, undrain, promote, rollback", w.Op)
 	}
 	var known *api.Error
+	if errors.As(err, &known) && known.Outcome == api.Unknown {
+		return nil, unknownOutcome{known}
+	}
 	if errors.As(err, &known) && known.Conflict() {
 		return nil, gossip.Refuse(known.Status, "The specification has been changed meanwhile, so nothing was done: %s", known.Text)
 	}
@@ -88,6 +92,13 @@ func (p *changer) change(ctx context.Context, who string, request json.RawMessag
 	}
 	return out, nil
 }
+
+// unknownOutcome is the error of a change that may have been made.
+type unknownOutcome struct{ cause *api.Error }
+
+func (e unknownOutcome) Error() string { return e.cause.Text }
+
+func (e unknownOutcome) Unwrap() []error { return []error{e.cause, web.ErrOutcomeUnknown} }
 
 // drain begins or ends a drain.
 func (p *changer) drain(ctx context.Context, who string, w *changeRequest) (*changeResult, error) {

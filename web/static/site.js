@@ -1,0 +1,111 @@
+// The site as a whole: the path from each VIP to the real servers, and the distributors with their pools.
+
+import { count, h, mark, plural, seconds, since, state } from "./elements.js";
+
+const MOST_PATHS = 6, MOST_BOXES = 5;
+const RANK = { bad: 0, warn: 1, soft: 3, good: 2 };
+const SEVERITY = { critical: "bad", degraded: "warn" };
+
+// hostOf removes the port from an address, and addressOf returns the VIP of a service.
+export const hostOf = (address) => address.replace(/:[\d,-]+$/, "");
+export const addressOf = (s) => hostOf(s.service.replace(/^\S+ /, ""));
+const bare = (host) => host.replace(/^\[|\]$/g, "");
+
+// failing: the server is down, although it may still get connections.
+export const failing = (d) => d.health === "down" && !d.reasons?.some((r) => r.code === "unproven");
+
+// troubleOf returns the severity of the worst problem of the verdict that matches.
+export const troubleOf = (v, matches) => SEVERITY[v?.problems?.find(matches)?.severity] ?? "good";
+
+export const serviceTrouble = (v, s) => (s.state === "standby" ? "bad" : troubleOf(v, (p) => p.service === s.name));
+
+const box = (how, name, detail) => ({ how, name, detail });
+
+function serverBox(d) {
+	if (d.drain || d.state === "drained" || d.state === "draining") return box("soft", d.name, d.drain?.state ?? d.state);
+	if (d.reasons?.some((r) => r.code === "left") && !d.listed) return box("soft", d.name, "left");
+	if (failing(d) || d.state === "out") return box("bad", d.name, failing(d) ? "down" : "out");
+	return box(d.health === "down" ? "warn" : "good", d.name, d.health === "down" ? "unchecked" : "");
+}
+
+// directorBoxes returns the directors that serve a VIP, or could.
+function directorBoxes(c, v, vip) {
+	const group = c?.groups?.find((g) => g.vips?.includes(vip));
+	const all = (c?.members ?? []).filter((m) => m.role === "director").map((m) => {
+		if (m.state !== "alive") return box("bad", m.name, m.state === "left" ? "stopped" : "unreachable");
+		const trouble = troubleOf(v, (p) => p.node === m.name), active = !group || group.active === m.name;
+		return box(trouble !== "good" ? trouble : active ? "good" : "soft", m.name, active ? "active" : trouble === "good" ? "standby" : "not eligible");
+	});
+	return group && !group.active ? [box("bad", "none", "active"), ...all] : all;
+}
+
+// poolsOf returns the pools of the live distributors in a list, each with its state on every one of them.
+function poolsOf(distributors) {
+	const pools = new Map();
+	for (const m of distributors.filter((m) => m.state === "alive")) {
+		for (const p of m.distributor.pool_states ?? []) pools.set(p.name, [...(pools.get(p.name) ?? []), { ...p, on: m }]);
+	}
+	return [...pools].map(([name, states]) => ({ name, states, worst: states.reduce((a, b) => (b.serving < a.serving ? b : a)) }));
+}
+
+const poolBoxes = (v, distributors) => poolsOf(distributors).map(({ name, worst }) => box(troubleOf(v, (p) => p.pool === name), name, `${worst.serving} of ${worst.servers} up`));
+
+// stage draws one step of a path. It is broken if nothing in it works.
+function stage(title, boxes) {
+	const sorted = boxes.length > MOST_BOXES ? [...boxes].sort((a, b) => RANK[a.how] - RANK[b.how]) : boxes, rest = sorted.length - MOST_BOXES;
+	const broken = !boxes.some((b) => b.how === "good" || b.how === "warn");
+	return h("li", { class: broken ? "stage broken" : "stage" }, h("span", { class: "soft title" }, title), h("ul", null,
+		!boxes.length && h("li", { class: "box is-bad" }, mark("bad"), " none"),
+		sorted.slice(0, MOST_BOXES).map((b) => h("li", { class: "box is-" + b.how }, mark(b.how), " ", h("strong", null, b.name), b.detail && h("span", null, " ", b.detail))),
+		rest > 0 && h("li", { class: "soft" }, `and ${rest} more`)));
+}
+
+// showPaths draws the way of clients from each VIP to the real servers. Paths with problems come first.
+export function showPaths(c, services, v, chosen) {
+	const distributors = (c?.members ?? []).filter((m) => m.distributor), reached = new Set();
+	const entry = (vip) => [["VIP", [box(troubleOf(v, (p) => p.vip === vip), vip)]], ["Directors", directorBoxes(c, v, vip)]];
+	const paths = services.map((s) => {
+		const hosts = new Set(s.servers.map((d) => hostOf(d.server))), behind = distributors.filter((m) => hosts.has(hostOf(m.address)));
+		behind.forEach((m) => reached.add(m));
+		const pools = poolBoxes(v, behind), vip = bare(addressOf(s));
+		return { key: s.service, name: s.name, stages: [...entry(vip), ["Service", [box(serviceTrouble(v, s), s.name, s.service.replace(addressOf(s) + ":", ""))]],
+			[behind.length ? "Distributors" : "Real servers", s.servers.map(serverBox)], ...(pools.length ? [["Pools", pools]] : [])] };
+	});
+	const used = new Set(services.map((s) => bare(addressOf(s))));
+	for (const vip of (c?.groups ?? []).flatMap((g) => g.vips ?? [])) if (!used.has(vip)) paths.push({ key: vip, stages: entry(vip) });
+	const others = distributors.filter((m) => !reached.has(m) && m.state !== "left");
+	if (others.length) paths.push({ key: "distributors", stages: [["Distributors", others.map((m) => box(m.state === "alive" ? "good" : "bad", m.name))], ["Pools", poolBoxes(v, others)]] });
+	const worst = (p) => Math.min(RANK.good, ...p.stages.flatMap(([, boxes]) => boxes.map((b) => RANK[b.how])));
+	const shown = paths.filter((p) => !chosen || p.name === chosen).map((p) => ({ p, rank: worst(p) })).sort((a, b) => a.rank - b.rank);
+	if (!shown.length) return null;
+	return h("section", { "aria-labelledby": "t-paths", "data-key": "paths" }, h("h2", { id: "t-paths" }, "Path of the traffic"),
+		h("div", { class: "card" }, shown.slice(0, MOST_PATHS).map(({ p }) => h("ol", { class: "path", "data-key": "path " + p.key }, p.stages.map(([title, boxes]) => stage(title, boxes))))),
+		shown.length > MOST_PATHS && h("p", { class: "soft" }, `and ${plural(shown.length - MOST_PATHS, "more path")}; the services below list them`));
+}
+
+// showDistributors lists the pools as the distributors report them, and the distributors themselves.
+export function showDistributors(c, v, now) {
+	const distributors = (c?.members ?? []).filter((m) => m.distributor);
+	if (!distributors.length) return null;
+	const head = (...names) => h("thead", null, h("tr", null, names.map(([text, classes]) => h("th", { scope: "col", class: classes }, text))));
+	const slowest = (states, key) => {
+		const most = Math.max(...states.map((p) => p[key] ?? 0));
+		return most ? seconds(most) : "–";
+	};
+	const rows = poolsOf(distributors).map(({ name, states, worst }) => {
+		const out = new Map(states.flatMap((p) => Object.entries(p.on.distributor.out ?? {}).filter(([key]) => key.startsWith(name + "/"))));
+		const words = { off: "drained", failed: "ejected" };
+		return [h("tr", { "data-key": "pool " + name }, h("th", { scope: "row" }, name),
+			h("td", null, state(troubleOf(v, (p) => p.pool === name), `${worst.serving} of ${worst.servers} up`)),
+			h("td", { class: "end num" }, count(states.reduce((n, p) => n + (p.on.distributor.requests?.[name] ?? 0), 0))),
+			h("td", { class: "end num wide" }, slowest(states, "p50_seconds")), h("td", { class: "end num" }, slowest(states, "p99_seconds"))),
+		out.size > 0 && h("tr", { class: "why", "data-key": "why " + name }, h("td", { colspan: 5 }, [...out].map(([key, why]) => `${key.slice(name.length + 1)} is ${words[why] ?? why}`).join(", ")))];
+	});
+	return h("section", { "aria-labelledby": "t-distributors", "data-key": "distributors" }, h("h2", { id: "t-distributors" }, "Distributors"),
+		rows.length > 0 && h("div", { class: "card scroll stacked" }, h("table", null,
+			head(["Pool"], ["Real servers"], ["Requests/s", "end"], ["p50", "end wide"], ["p99", "end"]), h("tbody", null, rows))),
+		h("div", { class: "card scroll" }, h("table", null, head(["Distributor"], ["State"], ["Routes", "end"], ["Specification", "end wide"]),
+			h("tbody", null, distributors.map((m) => h("tr", { "data-key": m.name }, h("th", { scope: "row" }, m.name),
+				h("td", null, state(m.state === "alive" ? (m.distributor.error ? "warn" : "good") : m.state === "left" ? "soft" : "bad", m.state), " ", h("span", { class: "soft wide" }, since(m.since, now))),
+				h("td", { class: "end num" }, m.distributor.routes), h("td", { class: "end wide" }, m.distributor.version || "own file")))))));
+}
