@@ -151,7 +151,7 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 	}
 	out = slices.DeleteFunc(out, func(s spec.Member) bool { return failed[s.Name] && alive[s.Address] })
 	for i := range out {
-		if out[i].Drain.On {
+		if out[i].Drain.On && !slices.Contains(draining, out[i].Name) {
 			draining = append(draining, out[i].Name)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -89,9 +88,9 @@ func serviceImpacts(old, next *spec.Spec, view health.View) (out []impact) {
 		x := serviceImpact(was, cmp.Or(now, &spec.Service{}), view[was.Key])
 		switch {
 		case now == nil:
-			x.loss = "is removed from " + was.Key.String()
-		case removed[was.Addr]:
-			x.loss = "loses its VIP " + was.Addr.String()
+			x.loss = "is removed from " + was.Endpoint()
+		case removed[was.VIP()]:
+			x.loss = "loses its VIP " + was.VIP().String()
 		}
 		out = append(out, x)
 	}
@@ -155,10 +154,10 @@ func (r *reviewer) unavailable() map[string]bool {
 
 // poolImpacts returns the impact on each pool of the distributors in old.
 func poolImpacts(old, next *spec.Distribution, members []spec.Member, unavailable map[string]bool) (out []impact) {
-	after := poolsOf(next, members)
-	for _, was := range poolsOf(old, members) {
+	after := next.Capacities(members)
+	for _, was := range old.Capacities(members) {
 		x := impact{subject: fmt.Sprintf("pool %q", was.Name), before: servingIn(&was, unavailable), min: was.MinServers}
-		if i := slices.IndexFunc(after, func(p config.Pool) bool { return p.Name == was.Name }); i >= 0 {
+		if i := slices.IndexFunc(after, func(p spec.PoolCapacity) bool { return p.Name == was.Name }); i >= 0 {
 			x.after, x.min = servingIn(&after[i], unavailable), cmp.Or(after[i].MinServers, was.MinServers)
 		} else {
 			x.loss = "is removed"
@@ -168,23 +167,10 @@ func poolImpacts(old, next *spec.Distribution, members []spec.Member, unavailabl
 	return out
 }
 
-// poolsOf returns the pools with their members, and with weight 0 for drained servers.
-func poolsOf(d *spec.Distribution, members []spec.Member) []config.Pool {
-	list := make([]config.Member, len(members))
-	for i, m := range members {
-		list[i] = config.Member{Name: m.Name, Pool: m.Pool, Address: m.Address, Weight: int(m.Weight)}
-		if m.Drain.On {
-			list[i].Weight = 0
-		}
-	}
-	return (&config.File{Pools: d.PoolConfigs(), Drained: d.Drained}).WithMembers(list).Pools
-}
-
-// servingIn counts the serving real servers of a pool. Directors do not resolve host names, so each counts as one server.
-func servingIn(p *config.Pool, unavailable map[string]bool) int {
-	n := len(p.Names)
-	for i := range p.Servers {
-		if s := &p.Servers[i]; s.Weight > 0 && !unavailable[p.Name+"/"+s.Name] {
+// servingIn counts the serving real servers of a pool.
+func servingIn(p *spec.PoolCapacity, unavailable map[string]bool) (n int) {
+	for _, name := range p.Servers {
+		if !unavailable[p.Name+"/"+name] {
 			n++
 		}
 	}

@@ -24,10 +24,10 @@ type reviewer struct {
 
 // review compares a draft with the newest specification, and describes its effects in out. It adds the drains that the change must keep to
 // the draft, and rejects it with status 412 if it violates min_servers. No other change may be ordered until the draft is stored.
-func (s *Specification) review(q *request, d *draft, out *gossip.Changed) error {
+func (s *Specification) review(r *reviewer, q *request, d *draft, out *gossip.Changed) error {
 	current := s.newest()
 	if q.Change.KeepDrains && q.Rollback == "" {
-		if err := s.keepDrains(current, d, out); err != nil {
+		if err := s.keepDrains(r, current, d, out); err != nil {
 			return gossip.Refuse(http.StatusBadRequest, "%v", err)
 		}
 	}
@@ -37,7 +37,7 @@ func (s *Specification) review(q *request, d *draft, out *gossip.Changed) error 
 		out.Changes = append(out.Changes[:maxChanges:maxChanges], fmt.Sprintf("~ %d more differences", n-maxChanges))
 	}
 	var forbidden []string
-	for _, o := range s.reviewer.outages(current.Spec, &d.shared.Spec) {
+	for _, o := range r.outages(current.Spec, &d.shared.Spec) {
 		out.Outages = append(out.Outages, o.text)
 		if o.limited {
 			forbidden = append(forbidden, o.text)
@@ -68,8 +68,9 @@ func (s *Specification) newest() edit.Document {
 }
 
 // keepDrains adds the drains that commands have started to a draft.
-func (s *Specification) keepDrains(current edit.Document, d *draft, out *gossip.Changed) error {
-	text, kept, err := edit.KeepDrains(current, edit.Document{Text: d.content, Spec: &d.shared.Spec}, s.listedForDrain)
+func (s *Specification) keepDrains(r *reviewer, current edit.Document, d *draft, out *gossip.Changed) error {
+	pooled := func(svc *spec.Service, server *spec.RealServer) bool { return s.listedForDrain(r.members.all(), svc, server) }
+	text, kept, err := edit.KeepDrains(current, edit.Document{Text: d.content, Spec: &d.shared.Spec}, pooled)
 	if err != nil || bytes.Equal(text, d.content) {
 		return err
 	}
@@ -83,8 +84,8 @@ func (s *Specification) keepDrains(current edit.Document, d *draft, out *gossip.
 
 // listedForDrain implements [edit.Pooled]. The agent of a member is often stopped during its maintenance, so the history decides unless the
 // server is a member now: a server that was listed before its drain came from a file.
-func (s *Specification) listedForDrain(svc *spec.Service, r *spec.RealServer) bool {
-	if slices.ContainsFunc(s.reviewer.members.all(), func(m spec.Member) bool { return m.Pool == svc.Pool && m.Address == r.Addr }) {
+func (s *Specification) listedForDrain(members []spec.Member, svc *spec.Service, r *spec.RealServer) bool {
+	if slices.ContainsFunc(members, func(m spec.Member) bool { return m.Pool == svc.Pool && m.Address == r.Addr }) {
 		return true
 	}
 	log := s.rep.Log()

@@ -102,7 +102,7 @@ func TestCommands(t *testing.T) {
 	change := func(extra string) string {
 		b, _ := json.Marshal(specification)
 		who, _ := json.Marshal(cmdline.User())
-		return `PUT /v1/spec {"content":` + string(b) + `,"who":` + string(who) + extra + "}"
+		return `PUT /v1/spec {"content":` + string(b) + `,"who":` + string(who) + extra + `,"keep_drains":true}`
 	}
 	changed := `{"version":"7.4","stored":["d1","d3"],"missing":{"d9":"no answer","d2":"is down"}}`
 	entry := `{"version":"7.3","when":"2026-03-01T12:00:00Z","who":"me@here","what":"more","node":"d1","acknowledged":true,"content":"vips: []\n"}`

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,14 +56,14 @@ func drainServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 	}
 	ctx, cancel := cmdline.ContextWithTimeout(c, wait)
 	defer cancel()
-	if err := awaitTurn(ctx, c, start); err != nil {
+	if err := awaitPermission(ctx, c, start); err != nil {
 		return err
 	}
 	return awaitDrain(ctx, c, d, ref, one, server)
 }
 
-// awaitTurn calls start until min_servers permits the drain, or ctx ends. Parallel deployments thus drain their servers one after another.
-func awaitTurn(ctx context.Context, c *cli.Context, start func(context.Context) error) error {
+// awaitPermission calls start until min_servers permits the drain, or ctx ends. Parallel deployments thus drain their servers one after another.
+func awaitPermission(ctx context.Context, c *cli.Context, start func(context.Context) error) error {
 	for waiting := false; ; {
 		attempt, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout) // not ctx: its end would leave the outcome unknown
 		err := start(attempt)
@@ -155,9 +156,13 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref
 // drainProgress returns the progress of a real server's drain, "" if it is not known yet.
 func drainProgress(list *api.Services, ref edit.Ref, one bool, server edit.ServerRef) (text string, open, expired bool) {
 	var parts []string
+	named := func(s api.Service) bool {
+		return s.Service == ref.Key.String() || s.Name == ref.Name || s.Service == ref.Name
+	}
+	one = one && slices.ContainsFunc(list.Services, named) // otherwise it was selected by address and port
 	for i := range list.Services {
 		s := &list.Services[i]
-		if one && s.Service != ref.Key.String() && s.Name != ref.Name && s.Service != ref.Name {
+		if one && !named(*s) {
 			continue
 		}
 		for j := range s.Servers {

@@ -35,11 +35,33 @@ func explainAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	file, members := services.FetchDistributed(ctx, d)
 	pools := services.FindDistributed(file, members, text)
 	if err != nil && len(pools) == 0 {
-		return err
+		return explainVIP(ctx, c, d, text, err)
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), append(found, pools...)); done {
 		return err
 	}
 	_, err = io.WriteString(c.App.Writer, services.Explain(found, output.PaintFor(c), time.Now())+services.ExplainLocalClients(found, text)+services.ExplainDistributed(pools))
+	return err
+}
+
+// explainVIP explains a VIP without a service. It returns notFound if text is no VIP, or if the VIP has services on other ports.
+func explainVIP(ctx context.Context, c *cli.Context, d *api.Client, text string, notFound error) error {
+	var cluster api.Cluster
+	if d.Do(ctx, "GET", "/v1/cluster", nil, &cluster) != nil {
+		return notFound
+	}
+	group, vip := services.FindGroup(&cluster, text)
+	if group == nil {
+		return notFound
+	}
+	if list, err := services.Fetch(ctx, d, nil); err == nil {
+		if _, err := services.Find(list, vip); err == nil {
+			return notFound
+		}
+	}
+	if done, err := output.PrintAs(c.App.Writer, c.String("output"), group); done {
+		return err
+	}
+	_, err := io.WriteString(c.App.Writer, services.ExplainVIP(&cluster, group, vip))
 	return err
 }

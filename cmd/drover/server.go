@@ -255,7 +255,7 @@ func unlessMember(ctx context.Context, d *api.Client, ref edit.Ref, one bool, se
 			return err
 		}
 		for i := range list {
-			if m, ok := pooled[list[i].Key.String()]; ok {
+			if m, ok := pooled[list[i].Endpoint()]; ok {
 				return fmt.Errorf("%s is a member of the pool %s: its weight is set in its realserver.yaml, and drover server drain %s drains it", m.Name, list[i].Pool, m.Name)
 			}
 		}

@@ -337,10 +337,10 @@ func editService(ctx context.Context, c *cli.Context, d *api.Client) error {
 		if err != nil || !c.Bool("vip") {
 			return err
 		}
-		if !svc.Addr.IsValid() {
+		if !svc.VIP().IsValid() {
 			return errors.New("--vip needs a service with an address")
 		}
-		return edit.AddVIP(netip.PrefixFrom(svc.Addr, svc.Addr.BitLen()))(s)
+		return edit.AddVIP(netip.PrefixFrom(svc.VIP(), svc.VIP().BitLen()))(s)
 	}
 	return change(ctx, c, d, vip, edit.EditService(ref, options))
 }
@@ -355,12 +355,12 @@ func deleteService(ctx context.Context, c *cli.Context, d *api.Client) error {
 		if err != nil {
 			return err
 		}
-		vip := svc.Addr
+		vip := svc.VIP()
 		if err := edit.DeleteService(ref)(s); err != nil || !c.Bool("vip") {
 			return err
 		}
 		for i := range s.Services {
-			if s.Services[i].Addr == vip {
+			if s.Services[i].VIP() == vip {
 				return nil
 			}
 		}

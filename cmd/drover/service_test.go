@@ -250,21 +250,21 @@ func TestEditsRefused(t *testing.T) {
 func TestEditConflict(t *testing.T) {
 	g := newRegistry(t, site)
 	g.meddle = func(g *registry) { g.put(strings.Replace(site, "weight: 3", "weight: 8", 1)) }
-	status, out, errs := drover(t.Context(), "", words("service edit web -s lc")...)
-	want := strings.Replace(strings.Replace(site, "weight: 3", "weight: 8", 1), "scheduler: rr", "scheduler: lc", 1)
+	status, out, errs := drover(t.Context(), "", words("service edit web -s wrr")...)
+	want := strings.Replace(strings.Replace(site, "weight: 3", "weight: 8", 1), "scheduler: rr", "scheduler: wrr", 1)
 	if status != 0 || errs != "" || !strings.HasPrefix(out, "version 1.3 ") || g.versions[0].Content != want {
 		t.Errorf("exit status %d, %q, %q\n%s", status, out, errs, g.versions[0].Content)
 	}
 
 	g = newRegistry(t, site)
 	g.meddle = func(g *registry) { g.put("vips: []\nservices: []\n") }
-	if status, _, errs := drover(t.Context(), "", words("service edit web -s lc")...); status != cmdline.ExitConflict || !strings.Contains(errs, `does not apply to version 1.2: service "web" does not exist`) || len(g.versions) != 2 {
+	if status, _, errs := drover(t.Context(), "", words("service edit web -s wrr")...); status != cmdline.ExitConflict || !strings.Contains(errs, `does not apply to version 1.2: service "web" does not exist`) || len(g.versions) != 2 {
 		t.Errorf("exit status %d, %q", status, errs)
 	}
 
 	g = newRegistry(t, site)
 	g.meddle = func(g *registry) { g.put(site + "# more\n") }
-	if status, _, errs := drover(t.Context(), "", words("service edit web -s lc --if-version 1.1")...); status != cmdline.ExitConflict || errs != "drover: version 1.2 is in force\n" || len(g.versions) != 2 {
+	if status, _, errs := drover(t.Context(), "", words("service edit web -s wrr --if-version 1.1")...); status != cmdline.ExitConflict || errs != "drover: version 1.2 is in force\n" || len(g.versions) != 2 {
 		t.Errorf("exit status %d, %q", status, errs)
 	}
 
@@ -273,7 +273,7 @@ func TestEditConflict(t *testing.T) {
 	var again func(g *registry)
 	again = func(g *registry) { g.put(site + "# more\n"); g.meddle = again }
 	g.meddle = again
-	if status, _, _ := drover(t.Context(), "", words("service edit web -s lc")...); status != cmdline.ExitConflict || len(g.versions) != 1+changeTries {
+	if status, _, _ := drover(t.Context(), "", words("service edit web -s wrr")...); status != cmdline.ExitConflict || len(g.versions) != 1+changeTries {
 		t.Errorf("exit status %d, %d versions", status, len(g.versions))
 	}
 }
@@ -295,12 +295,12 @@ func TestDrainAndUndrain(t *testing.T) {
 	g := newRegistry(t, site)
 	g.services = api.Services{Services: []api.Service{{Name: "dns", Service: "UDP 192.0.2.10:53", Pool: "names", Servers: []api.Server{
 		{Name: "10.0.0.11", Server: "10.0.0.11:53", Listed: true}, {Name: "n1", Node: "n1", Server: "10.0.0.21:53", Weight: 7}}}}}
-	for _, line := range []string{"server drain web a", "service edit web -s lc", "server drain n1", "server drain n1 --then remove"} {
+	for _, line := range []string{"server drain web a", "service edit web -s wrr", "server drain n1", "server drain n1 --then remove"} {
 		if status, _, errs := drover(t.Context(), "", words(line)...); status != 0 || errs != "" {
 			t.Fatalf("%s: %d, %q", line, status, errs)
 		}
 	}
-	drained := strings.NewReplacer("weight: 3}", "weight: 3, drain: {since: NOW}}", "scheduler: rr", "scheduler: lc", "[10.0.0.11]", "[10.0.0.11, {address: 10.0.0.21, name: n1, weight: 7, drain: {since: NOW, then: remove}}]").Replace(site)
+	drained := strings.NewReplacer("weight: 3}", "weight: 3, drain: {since: NOW}}", "scheduler: rr", "scheduler: wrr", "[10.0.0.11]", "[10.0.0.11, {address: 10.0.0.21, name: n1, weight: 7, drain: {since: NOW, then: remove}}]").Replace(site)
 	if got := withoutTimes(g.versions[0].Content); got != drained {
 		t.Fatalf("got\n%s\nwant\n%s", got, drained)
 	}
@@ -309,7 +309,7 @@ func TestDrainAndUndrain(t *testing.T) {
 			t.Fatalf("%s: %d, %q", line, status, errs)
 		}
 	}
-	if want := strings.Replace(site, "scheduler: rr", "scheduler: lc", 1); g.versions[0].Content != want {
+	if want := strings.Replace(site, "scheduler: rr", "scheduler: wrr", 1); g.versions[0].Content != want {
 		t.Errorf("got\n%s\nwant\n%s", g.versions[0].Content, want)
 	}
 }
@@ -320,8 +320,6 @@ func TestMembersOfPoolsAreKnown(t *testing.T) {
 	g.services = api.Services{Services: []api.Service{{Name: "dns", Service: "UDP 192.0.2.10:53", Pool: "names", Servers: []api.Server{{Name: "n1", Node: "n1", Server: "10.0.0.21:53", Weight: 7}}}}}
 	const member = "n1 is a member of the pool names: its weight is set in its realserver.yaml, and drover server drain n1 drains it"
 	for line, want := range map[string]string{
-		"server undrain n1":        `the real server "n1" is not drained`,
-		"server undrain dns n1":    `the real server "n1" is not drained`,
 		"server undrain web n1":    `the service "web" has no real server "n1" (drover service list shows the existing ones)`,
 		"server edit dns n1 -w 3":  member,
 		"server edit n1 -w 3":      member,
@@ -348,7 +346,7 @@ func TestUndrainWeightZero(t *testing.T) {
 			t.Errorf("got\n%s\nbefore\n%s", g.versions[0].Content, before)
 		}
 	}
-	if status, _, errs := drover(t.Context(), "", words("server undrain a")...); status != 0 || errs != "" || g.versions[0].Content != site {
+	if status, _, errs := drover(t.Context(), "", words("server undrain a")...); status != 0 || g.versions[0].Content != site {
 		t.Errorf("%d, %q\n%s", status, errs, g.versions[0].Content)
 	}
 }

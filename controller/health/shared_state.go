@@ -239,7 +239,7 @@ func (e *Engine) sharedState(s *spec.Service, server ipvs.DestKey, x Track) Trac
 func (e *Engine) cause(svc *service, j int) (replied, spared bool) {
 	d := &svc.spec.RealServers[j]
 	agent := e.known[d.Addr]
-	if agent.Down[svc.spec.Key.String()] != "" {
+	if agent.Down[svc.spec.ListenerKey()] != "" {
 		return !agent.Silent, false // the report of a silent agent is old
 	}
 	if remote := e.others.of(svc.spec.Key, d.DestKey); !e.leads && remote.State != Unknown {

@@ -87,7 +87,7 @@ func compareServices(old, next []Service) (lines []string) {
 		switch {
 		case was == nil:
 			lines = append(lines, "+ service: "+s.title())
-			bare := Service{Name: s.Name, Service: ipvs.Service{Key: s.Key, Scheduler: s.Scheduler}}
+			bare := Service{Name: s.Name, Service: ipvs.Service{Key: s.Key, Scheduler: s.Scheduler}, Ports: s.Ports}
 			lines = append(lines, added(compareService(&bare, s))...)
 		case !was.Equal(s):
 			lines = append(lines, compareService(was, s)...)
@@ -111,10 +111,10 @@ func compareService(old, next *Service) []string {
 
 // title returns the name of a service, with its key if that differs.
 func (s *Service) title() string {
-	if s.Name == s.Key.String() {
+	if s.Name == s.Endpoint() {
 		return s.Name
 	}
-	return fmt.Sprintf("%s (%s)", s.Name, s.Key)
+	return fmt.Sprintf("%s (%s)", s.Name, s.Endpoint())
 }
 
 // serverLines formats the real servers without the defaults of their service, so that each line is complete.

@@ -9,6 +9,8 @@ import (
 // DiffSettings returns the differences between two specifications that are not visible in the kernel's IPVS table: VIPs, the configuration
 // of distributors, session ticket keys, timeouts, and for services in both specifications names, pools, checks, health and drain options,
 // and adaptive weights. Each line is in the format of the configuration file, after "- " if it was removed, or "+ " if it was added.
+//
+// Deprecated: use [Compare], which covers every key.
 func DiffSettings(old, s *Spec) (lines []string) {
 	vips := func(s *Spec) (out []string) {
 		for i := range s.VIPs {
@@ -76,5 +78,5 @@ func differing(out []string, place string, old, now []string) []string {
 
 // Beside returns the result of [DiffSettings].
 //
-// Deprecated: use [DiffSettings].
+// Deprecated: use [Compare].
 func Beside(old, s *Spec) []string { return DiffSettings(old, s) }

@@ -51,7 +51,8 @@ func TestDiffSettings(t *testing.T) {
 
 // Each field of Service must be in the table, in the result of DiffSettings, or belong to the real servers.
 func TestDiffSettingsIsComplete(t *testing.T) {
-	known := []string{"Name", "Service", "Pool", "Checks", "Health", "Drain", "Adaptive", "RealServers", "Everywhere"} // follows from the VIP, which is shown
+	// Everywhere follows from the VIP, which is shown.
+	known := []string{"Name", "Service", "Pool", "Checks", "Health", "Drain", "Adaptive", "RealServers", "Everywhere"}
 	known = append(known, "Ports", "Tunnel", "MinServers")
 	for i, typ := 0, reflect.TypeFor[Service](); i < typ.NumField(); i++ {
 		if name := typ.Field(i).Name; !slices.Contains(known, name) {

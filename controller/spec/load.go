@@ -174,6 +174,11 @@ func read(name string, r *conf.Reader, raw *rawFile) (*File, error) {
 	rd.director(raw)
 	rd.file.HTTP = web.Read(r, raw.HTTP, name, rd.warn)
 	rd.file.Cluster = settings.Read(r, raw.Cluster, settings.Director, name)
+	var groups []string
+	if c := rd.file.Cluster; c != nil {
+		groups = c.Groups
+	}
+	rd.file.RoleHooks = sink.ReadHooks(r.In("director"), raw.Director.V.RoleHooks, groups)
 	if rd.file.BGP = bgp.Read(r, raw.BGP, name); rd.file.BGP != nil && rd.file.Cluster == nil && !raw.BGP.V.BFD.Set {
 		// A standalone director has no peer that could take over, and some routers do not wait for a restarted speaker if BFD ends.
 		rd.file.BGP.BFD = 0

@@ -26,9 +26,13 @@ type Cluster struct {
 	Notify      []notify.Status `json:"notify,omitempty"`
 	Warnings    []string        `json:"warnings,omitempty"` // for operators
 
-	Directors []string `json:"directors,omitempty"` // the configured ones
-	BGPVIPs   []string `json:"bgp_vips,omitempty"`  // VIPs with announce: bgp
-	Claims    []Claim  `json:"claims,omitempty"`
+	Directors []string  `json:"directors,omitempty"` // the configured ones
+	BGPVIPs   []string  `json:"bgp_vips,omitempty"`  // VIPs with announce: bgp
+	Claims    []Claim   `json:"claims,omitempty"`
+	Trackers  []Tracker `json:"trackers,omitempty"` // of all live directors
+	Hooks     []Hook    `json:"role_hooks,omitempty"`
+	// SpecUnknown is the reason why the reporting director does not know the specification; "" if it does.
+	SpecUnknown string `json:"spec_unknown,omitempty"`
 	// Distributed is set if the specification has listeners for distributors.
 	Distributed bool `json:"distributed,omitempty"`
 	// Unfenced is set if the kernel does not enforce leases; Fence has the reason.

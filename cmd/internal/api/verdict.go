@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
 // States of a verdict, and severities of problems.
 const (
@@ -73,4 +77,40 @@ type Claim struct {
 	VIP     string  `json:"vip"`
 	By      string  `json:"by"`
 	Seconds float64 `json:"seconds"` // since its last ARP packet or neighbour advertisement
+}
+
+// Tracker is the state of a tracker on one director.
+type Tracker struct {
+	Director string   `json:"director"`
+	Name     string   `json:"name"`
+	Groups   []string `json:"groups,omitempty"` // nil: all
+	Required bool     `json:"required"`
+	Weight   int      `json:"weight,omitempty"`
+	State    string   `json:"state"`            // passing, failing or pending
+	Reason   string   `json:"reason,omitempty"` // why it fails
+}
+
+// Fails reports whether the tracker fails, and applies to a group.
+func (t *Tracker) Fails(group string) bool {
+	return t.State == "failing" && (t.Groups == nil || slices.Contains(t.Groups, group))
+}
+
+// String describes a tracker that fails.
+func (t *Tracker) String() string {
+	kind := "preference"
+	if t.Required {
+		kind = "required"
+	}
+	return fmt.Sprintf("%s: tracker %s fails: %s (%s)", t.Director, t.Name, t.Reason, kind)
+}
+
+// Hook is the state of a role hook for one group, on the reporting director.
+type Hook struct {
+	Name     string    `json:"name"`
+	Group    string    `json:"group"`
+	Role     string    `json:"role,omitempty"` // of the last run: active, standby, fault or stop
+	Running  bool      `json:"running"`
+	Finished time.Time `json:"finished,omitzero"`
+	Error    string    `json:"error,omitempty"` // of the last run that has ended
+	Failures uint64    `json:"failures"`
 }

@@ -24,7 +24,7 @@ type Director interface {
 // maxVersions limits how many versions undrain reads to find the previous state of a real server.
 const maxVersions = 100
 
-// Members returns the pool members that server refers to, by the key of the service.
+// Members returns the pool members that server refers to, by the endpoint of the service.
 func Members(ctx context.Context, d Director, server edit.ServerRef) (map[string]spec.RealServer, error) {
 	list, err := d.Services(ctx)
 	if err != nil {
@@ -44,7 +44,7 @@ func Members(ctx context.Context, d Director, server edit.ServerRef) (map[string
 }
 
 // Start returns a change that drains a real server, in one service or in all that have it. pooled are the pool members that
-// server may refer to, by the key of the service. A running drain continues with the new policy.
+// server may refer to, by the endpoint of the service. A running drain continues with the new policy.
 func Start(ref edit.Ref, one bool, server edit.ServerRef, pooled map[string]spec.RealServer, policy func(*spec.DrainPolicy), now time.Time) edit.Change {
 	start := func(svc *spec.Service, r *spec.RealServer) {
 		if !r.Drain.On {
@@ -65,7 +65,10 @@ func Start(ref edit.Ref, one bool, server edit.ServerRef, pooled map[string]spec
 			if j := server.Index(svc); j >= 0 {
 				start(svc, &svc.RealServers[j])
 				found = true
-			} else if m, ok := pooled[svc.Key.String()]; ok {
+			} else if m, ok := pooled[svc.Endpoint()]; ok {
+				if t := svc.Tunnel; t.On {
+					m.Forward, m.TunnelType, m.TunnelPort, m.TunnelFlags = ipvs.Tunnel, t.Type, t.Port, t.Flags
+				}
 				start(svc, &m)
 				if err := edit.AddServer(edit.Ref{Key: svc.Key}, m)(s); err != nil {
 					return err
@@ -110,7 +113,7 @@ func End(ref edit.Ref, one bool, server edit.ServerRef, pooled map[string]spec.R
 			}
 			j := server.Index(svc)
 			if j < 0 {
-				_, here := pooled[svc.Key.String()]
+				_, here := pooled[svc.Endpoint()]
 				member = member || here
 				continue
 			}

@@ -93,7 +93,7 @@ func (r *Registry) Table(t *testing.T) string {
 			switch {
 			case strings.HasSuffix(name, "_total"):
 				kind = "counter"
-			case strings.HasSuffix(name, "_duration_seconds"):
+			case strings.HasSuffix(name, "_duration_seconds") && !strings.Contains(name, "_check_"):
 				kind = "histogram"
 			default:
 				kind = "gauge"

@@ -122,6 +122,25 @@ func (s *Site) checkVoters(r *report) {
 	}
 }
 
+// checkTrackers evaluates trackers and role hooks. A tracker that fails on a standby only matters if it prevents a takeover, which
+// checkStandby reports.
+func (s *Site) checkTrackers(r *report) {
+	for i := range s.Cluster.Trackers {
+		t := &s.Cluster.Trackers[i]
+		switch p := (api.Problem{Node: t.Director, Text: t.String()}); {
+		case slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool { return g.Active == t.Director && t.Fails(g.Name) }):
+			r.add(trackerFails, p)
+		case !t.Required && slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool { return t.Fails(g.Name) }):
+			r.add(notice, p)
+		}
+	}
+	for _, h := range s.Cluster.Hooks {
+		if h.Error != "" {
+			r.add(hookFailed, api.Problem{Node: s.Cluster.Node, Text: fmt.Sprintf("role hook %s failed for %s in group %s", h.Name, h.Role, h.Group), Cause: h.Error})
+		}
+	}
+}
+
 // checkDirector evaluates the reporting director itself.
 func (s *Site) checkDirector(r *report) {
 	l, c := s.Local, s.Cluster

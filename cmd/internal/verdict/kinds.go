@@ -32,6 +32,8 @@ var (
 	vipClaimed         = &kind{"vip_claimed", api.Degraded, "VIP", "claimed by another host"}
 	standbyUnavailable = &kind{"standby_unavailable", api.Degraded, "director", "unable to take over"}
 	quorumAtRisk       = &kind{"quorum_at_risk", api.Degraded, "", "no voter to spare"}
+	trackerFails       = &kind{"tracker_fails", api.Degraded, "tracker", "failing on the active director"}
+	hookFailed         = &kind{"hook_failed", api.Degraded, "role hook", "failed"}
 	routerDown         = &kind{"router_down", api.Degraded, "BGP session", "down"}
 	routing            = &kind{"routing", api.Degraded, "", "anycast routing impaired"}
 	serverDown         = &kind{"server_down", api.Degraded, "real server", "out"}

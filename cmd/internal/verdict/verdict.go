@@ -60,12 +60,16 @@ func Of(s *Site) api.Verdict {
 	s.checkServices(&r)
 	s.checkDistributors(&r)
 	s.checkDirector(&r)
-	if len(vips) == 0 && len(s.Services.Services) == 0 && len(s.Pools()) == 0 {
+	s.checkTrackers(&r)
+	if len(vips) == 0 && len(s.Services.Services) == 0 && len(s.Pools()) == 0 && s.Cluster.SpecUnknown == "" {
 		r.add(empty, api.Problem{Text: "there are no VIPs and no services", Fix: "define them with drover apply -f FILE, or in the director's file"})
 	}
 	v := r.verdict(s.counts(vips))
-	if !s.Local.Ready {
+	switch {
+	case !s.Local.Ready:
 		v.State, v.Summary = api.Undetermined, "starting"
+	case s.Cluster.SpecUnknown != "":
+		v.State, v.Summary = api.Undetermined, s.Cluster.SpecUnknown
 	}
 	return v
 }
@@ -118,11 +122,8 @@ func (s *Site) counts(vips []VIP) string {
 		serving += Serving(svc)
 		servers += len(svc.Servers)
 	}
-	text := fmt.Sprintf("%d of %s served", held, cmdline.Plural(len(vips), "VIP"))
-	if n := len(s.Services.Services); n > 0 {
-		text += fmt.Sprintf(", %d of %s in, %d of %s in", up, cmdline.Plural(n, "service"), serving, cmdline.Plural(servers, "real server"))
-	}
-	return text
+	return fmt.Sprintf("%d of %s served, %d of %s in, %d of %s in", held, cmdline.Plural(len(vips), "VIP"),
+		up, cmdline.Plural(len(s.Services.Services), "service"), serving, cmdline.Plural(servers, "real server"))
 }
 
 // report collects problems.

@@ -29,7 +29,7 @@ func (s *Server) routing() map[string]*api.Routing {
 
 // addRouting adds to an anycast service the directors that serve it, and why routers should prefer others to some of them.
 func (v *view) addRouting(s *api.Service, full *spec.Service) {
-	i := slices.IndexFunc(v.full.VIPs, func(x spec.VIP) bool { return x.Prefix.Addr() == full.Addr })
+	i := slices.IndexFunc(v.full.VIPs, func(x spec.VIP) bool { return x.Prefix.Addr() == full.VIP() })
 	if i < 0 || !v.full.VIPs[i].IsAnycast() {
 		return
 	}
@@ -39,7 +39,7 @@ func (v *view) addRouting(s *api.Service, full *spec.Service) {
 		r := v.routing[name]
 		why := r.Behind
 		if v.full.VIPs[i].Announce == spec.ByBGP {
-			if !slices.Contains(r.VIPs, full.Addr) {
+			if !slices.Contains(r.VIPs, full.VIP()) {
 				continue
 			}
 			if !slices.ContainsFunc(r.Routers, func(x api.Router) bool { return x.State == speaker.Established }) {
@@ -59,7 +59,7 @@ func (v *view) addRouting(s *api.Service, full *spec.Service) {
 		}
 	}
 	if v.full.VIPs[i].Announce == spec.ByBGP && !advertised {
-		s.Reasons = append(s.Reasons, api.Reason{Source: "routers", Text: full.Addr.String() + " is not advertised to any router", Change: "see drover status"})
+		s.Reasons = append(s.Reasons, api.Reason{Source: "routers", Text: full.VIP().String() + " is not advertised to any router", Change: "see drover status"})
 	}
 }
 

@@ -42,6 +42,9 @@ func (s *Server) LocalCluster(ctx context.Context) (*api.Cluster, error) {
 	out, err := s.clusterState(ctx)
 	if err == nil && s.notifications != nil {
 		out.Notify = s.notifications.Sinks()
+		for _, h := range s.notifications.Hooks() {
+			out.Hooks = append(out.Hooks, api.Hook(h))
+		}
 	}
 	return out, err
 }
@@ -128,7 +131,7 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 		out.Groups = append(out.Groups, g)
 	}
 	s.rivals.mark(out.Groups, out.Members, o.Name, time.Now())
-	s.addVerdictInputs(out, &f.Spec)
+	s.addVerdictInputs(ctx, out, &f.Spec)
 	removeFormerHolders(out.Members, out.Groups)
 	out.Warnings = append(out.Warnings, s.tickets.Trouble()...)
 	switch {
@@ -141,12 +144,18 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 }
 
 // addVerdictInputs adds the parts of the cluster's state that only the verdict needs.
-func (s *Server) addVerdictInputs(c *api.Cluster, inForce *spec.Spec) {
+func (s *Server) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *spec.Spec) {
 	c.Directors, c.Unfenced, c.Distributed = s.director.Settings.Directors(), s.unfenced, len(inForce.Distribution.Listeners) > 0
 	for i := range inForce.VIPs {
 		if v := &inForce.VIPs[i]; v.Announce == spec.ByBGP {
 			c.BGPVIPs = append(c.BGPVIPs, v.Prefix.Addr().String())
 		}
+	}
+	if err := s.director.Specification.Known(ctx); err != nil {
+		c.SpecUnknown = err.Error()
+	}
+	for _, t := range s.director.Trackers() {
+		c.Trackers = append(c.Trackers, api.Tracker(t))
 	}
 	for _, x := range s.director.ForeignClaims() {
 		c.Claims = append(c.Claims, api.Claim{VIP: x.VIP.String(), By: x.By, Seconds: time.Since(x.Last).Seconds()})

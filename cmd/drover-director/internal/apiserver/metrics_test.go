@@ -37,7 +37,7 @@ func TestMetricsMatchDocumentation(t *testing.T) {
 	}
 	go c.Run(t.Context())
 	d := standalone(t, apiFile, c, &tableKernel{})
-	reg.MustRegister(serviceMetrics{d}, routingMetrics{d}, leaseMetrics{})
+	reg.MustRegister(serviceMetrics{d}, described{verdictMetrics{d}}, routingMetrics{d}, leaseMetrics{})
 	if _, err := notify.New(notify.Options{Registry: reg}); err != nil {
 		t.Fatal(err)
 	}
@@ -52,6 +52,11 @@ func TestMetricsMatchDocumentation(t *testing.T) {
 	}
 	reg.Check(t, "../../../../docs/metrics.md", "Directors")
 }
+
+// described has the descriptions of a collector that needs a running director, without its values.
+type described struct{ prometheus.Collector }
+
+func (described) Collect(chan<- prometheus.Metric) {}
 
 func TestTrafficOfServices(t *testing.T) {
 	const text = `

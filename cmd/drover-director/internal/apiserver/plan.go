@@ -26,7 +26,11 @@ func (s *Server) planFor(ctx context.Context, next *spec.Spec, ownership spec.Ow
 
 // plan returns the changes that a specification would make to the table of this director.
 func (s *Server) plan(ctx context.Context, in api.Plan) (any, error) {
-	next, old := s.specifications()
+	if err := s.director.Specification.AwaitKnown(ctx); err != nil && in.Replicated {
+		return nil, err
+	}
+	old, _ := s.specifications()
+	next := old
 	if !in.Replicated {
 		f, err := spec.ParseSpec("the file", []byte(in.Content))
 		if err != nil {
@@ -34,12 +38,11 @@ func (s *Server) plan(ctx context.Context, in api.Plan) (any, error) {
 		}
 		next = &f.Spec
 	}
-	next = s.withMembers(next)
-	p, err := s.planFor(ctx, next, spec.Ownership(in.Ownership))
+	p, err := s.planFor(ctx, s.withMembers(next), spec.Ownership(in.Ownership))
 	if err != nil {
 		return nil, err
 	}
-	p.Beside = spec.DiffSettings(old, next)
+	p.Beside = spec.Compare(old, next)
 	out := &api.Planned{Text: p.Text()}
 	out.Plan, err = json.Marshal(p)
 	return out, err

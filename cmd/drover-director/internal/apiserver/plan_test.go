@@ -63,6 +63,6 @@ services:
 		expect(&f.Spec, "# nothing to do\n")
 		next := f.Spec.Clone()
 		next.Services[0].Scheduler = "rr"
-		expect(&next, "-E -t 192.0.2.10:80 -s rr  # was -s wlc\n# services: 1 changed\n")
+		expect(&next, "-E -t 192.0.2.10:80 -s rr  # was -s wlc\n# services: 1 changed\n# - web: scheduler: wlc\n# + web: scheduler: rr\n")
 	})
 }

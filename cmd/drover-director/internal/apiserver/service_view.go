@@ -114,8 +114,9 @@ func (v *view) services() []api.Service {
 }
 
 func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) api.Service {
-	s := api.Service{Name: full.Name, Service: full.Key.String(), Scheduler: full.Scheduler, Pool: full.Pool, Group: groups[full.Addr],
+	s := api.Service{Name: full.Name, Service: full.Endpoint(), Scheduler: full.Scheduler, Pool: full.Pool, Group: groups[full.VIP()],
 		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In, Servers: []api.Server{}, MinServers: full.MinServers}
+	key := full.Key.String()
 	from := v.node // the director whose connection counts are shown
 	if v.active != nil {
 		s.Active = v.active[s.Group]
@@ -128,17 +129,17 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) a
 			from = s.Active
 		}
 	}
-	if s.Group == "" && full.FWMark == 0 {
-		s.Reasons = append(s.Reasons, v.withoutVIP(full.Addr))
+	if s.Group == "" && full.VIP().IsValid() {
+		s.Reasons = append(s.Reasons, v.withoutVIP(full.VIP()))
 	}
 	v.addRouting(&s, full)
 	for _, t := range v.tables {
-		if c := t[s.Service]; c != nil {
+		if c := t[key]; c != nil {
 			s.Traffic.Add(c.Traffic)
 		}
 	}
 	for _, e := range v.errors {
-		if e.Service == s.Service && e.Server == "" {
+		if e.Service == key && e.Server == "" {
 			s.State = api.Out
 			s.Reasons = append(s.Reasons, kernelError(&e))
 		}
@@ -214,9 +215,9 @@ func kernelError(e *controller.ErrorStatus) api.Reason {
 // server returns the state of a real server of the service.
 func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, from string) api.Server {
 	d := api.Server{Name: r.Name, Server: r.DestKey.String(), Forward: r.Forward.String(), Weight: r.Weight}
-	progress := v.addCounters(s, &d, from)
+	progress := v.addCounters(s, svc.Key.String(), &d, from)
 	for _, e := range v.errors {
-		if e.Service == s.Service && e.Server == d.Server {
+		if e.Service == svc.Key.String() && e.Server == d.Server {
 			d.Reasons = append(d.Reasons, kernelError(&e))
 		}
 	}
@@ -234,7 +235,7 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 	member := a != nil && a.agent.Pool != "" && a.agent.Pool == svc.Pool && a.name == r.Name
 	d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member)...)
 	if a != nil {
-		d.Reasons = append(d.Reasons, a.problems(svc.Addr, v.now)...)
+		d.Reasons = append(d.Reasons, a.problems(svc.VIP(), v.now)...)
 	}
 	verdict, reasons := v.checkResult(svc, r)
 	d.Reasons = append(d.Reasons, reasons...)
@@ -265,11 +266,11 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 
 // addCounters sets the counters of a real server, and its state according to the kernel of the director from. It returns that kernel's
 // counters, with the state of the drain.
-func (v *view) addCounters(s *api.Service, d *api.Server, from string) (progress serverCounters) {
+func (v *view) addCounters(s *api.Service, key string, d *api.Server, from string) (progress serverCounters) {
 	_, asked := v.tables[from]
 	listed := !asked // without its table, assume that the kernel matches the specification
 	for name, t := range v.tables {
-		c := t[s.Service]
+		c := t[key]
 		if c == nil || c.Servers[d.Server] == nil {
 			continue
 		}
@@ -405,12 +406,12 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 		reason.Change = "as many successful probes as the check's rise; drover checks shows them"
 		switch {
 		case notListening(x.Reason):
-			reason.Change = fmt.Sprintf("start the program that serves port %d on %s, or have it listen on %s too; drover checks shows the probes", r.Port, r.Name, svc.Addr)
+			reason.Change = fmt.Sprintf("start the program that serves port %d on %s, or have it listen on %s too; drover checks shows the probes", r.Port, r.Name, svc.VIP())
 			if r.Forward != ipvs.DirectRoute {
 				reason.Change = fmt.Sprintf("start the program that serves port %d on %s; drover checks shows the probes", r.Port, r.Name)
 			}
 		case v.mayLackVIP(svc, r, x.Reason):
-			reason.Change = fmt.Sprintf("the check probes the VIP, which %s may lack: %s must be on lo; run there: drover doctor --role realserver", r.Addr, svc.Addr)
+			reason.Change = fmt.Sprintf("the check probes the VIP, which %s may lack: %s must be on lo; run there: drover doctor --role realserver", r.Addr, svc.VIP())
 		}
 	case x.State == health.Unknown:
 		reason.Text = "has no check result yet and keeps its state"
@@ -431,12 +432,12 @@ func notListening(reason string) bool {
 // mayLackVIP reports whether a real server may be down because it lacks the VIP: a probe of the VIP timed out, and no
 // agent reports that the server has the VIP.
 func (v *view) mayLackVIP(svc *spec.Service, r *spec.RealServer, reason string) bool {
-	place := strings.TrimSuffix(netip.AddrPortFrom(svc.Addr, 0).String(), "0")
+	place := strings.TrimSuffix(netip.AddrPortFrom(svc.VIP(), 0).String(), "0")
 	if _, found, ok := strings.Cut(reason, " "+place); r.Forward != ipvs.DirectRoute || !ok || !strings.Contains(found, ": no answer within ") {
 		return false
 	}
 	a := v.agentAt(r.Addr)
-	return a == nil || a.state != "alive" || !slices.ContainsFunc(a.agent.VIPs, func(x api.AgentVIP) bool { return x.Address == svc.Addr && x.Ready })
+	return a == nil || a.state != "alive" || !slices.ContainsFunc(a.agent.VIPs, func(x api.AgentVIP) bool { return x.Address == svc.VIP() && x.Ready })
 }
 
 // intendedState returns the state that follows from a weight in the specification.
@@ -457,7 +458,7 @@ func shellWord(s string) string {
 
 func (v *view) agentAt(addr netip.Addr) *agentView {
 	for i := range v.agents {
-		if a := &v.agents[i]; a.agent != nil && a.agent.Address == addr {
+		if a := &v.agents[i]; a.agent != nil && (a.agent.Address == addr || a.agent.SecondAddress == addr) {
 			return a
 		}
 	}
@@ -498,16 +499,18 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	for i := range v.agents {
 		a := &v.agents[i]
 		if a.agent == nil || a.agent.Pool != svc.Pool || !a.agent.Address.IsValid() ||
-			slices.ContainsFunc(svc.RealServers, func(d spec.RealServer) bool { return d.Addr == a.agent.Address }) {
+			slices.ContainsFunc(svc.RealServers, func(d spec.RealServer) bool { return d.Addr == a.agent.Address || d.Addr == a.agent.SecondAddress }) {
 			continue
 		}
 		d := api.Server{Name: a.name, Node: a.name, Server: ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}.String(), Forward: ipvs.DirectRoute.String(), Weight: a.agent.Weight,
-			State: api.Out, Reasons: a.problems(svc.Addr, v.now)}
-		if a.agent.Address.Is4() != svc.Addr.Is4() {
-			d.Reasons = append(d.Reasons, api.Reason{Source: "agent", Text: fmt.Sprintf("its address is %s, but the service needs the address family of %s", a.agent.Address, svc.Addr), Change: "list it in real_servers with an address of that family"})
+			State: api.Out, Reasons: a.problems(svc.VIP(), v.now)}
+		if svc.Tunnel.On {
+			d.Forward = ipvs.Tunnel.String()
+		} else if a.agent.Address.Is4() != svc.VIP().Is4() && !a.agent.SecondAddress.IsValid() {
+			d.Reasons = append(d.Reasons, api.Reason{Source: "agent", Text: fmt.Sprintf("its address is %s, but the service needs the address family of %s", a.agent.Address, svc.VIP()), Change: "list it in real_servers with an address of that family"})
 		}
 		if len(d.Reasons) == 0 {
-			d.Reasons = append(d.Reasons, api.Reason{Source: "agent", Text: fmt.Sprintf("%s does not have %s yet", a.name, svc.Addr), Change: "it is added as soon as its agent reports that the VIP is bound and ARP is suppressed"})
+			d.Reasons = append(d.Reasons, api.Reason{Source: "agent", Text: fmt.Sprintf("%s does not have %s yet", a.name, svc.VIP()), Change: "it is added as soon as its agent reports that the VIP is bound and ARP is suppressed"})
 		}
 		if t, ok := v.since[serverState{svc.Key, ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}, api.Out}]; ok {
 			d.Since = &t

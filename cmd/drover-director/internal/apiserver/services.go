@@ -128,6 +128,9 @@ type tableRequest struct {
 
 // diff returns the differences between this director's kernel and the specification.
 func (s *Server) diff(ctx context.Context) (*api.Diff, error) {
+	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
+		return nil, err
+	}
 	_, full := s.specifications()
 	p, err := s.planFor(ctx, full, s.ownFile().Director.Ownership)
 	if err != nil {
@@ -223,7 +226,7 @@ func (s *Server) resetCounters(ctx context.Context, z api.Zero) (*api.Zeroed, er
 	key := z.Service
 	if key != "" {
 		written, _ := s.specifications()
-		i := slices.IndexFunc(written.Services, func(x spec.Service) bool { return x.Name == key || x.Key.String() == key })
+		i := slices.IndexFunc(written.Services, func(x spec.Service) bool { return x.Name == key || x.Key.String() == key || x.Endpoint() == key })
 		if i < 0 {
 			return nil, gossip.Refuse(http.StatusNotFound, "there is no service %q", key)
 		}

@@ -64,9 +64,8 @@ func Find(list *api.Services, text string) ([]api.Service, error) {
 // isAt reports whether text is the VIP of a service.
 func isAt(s *api.Service, text string) bool {
 	_, at, _ := strings.Cut(s.Service, " ")
-	ap, err := netip.ParseAddrPort(at)
-	vip, wrong := netip.ParseAddr(text)
-	return err == nil && wrong == nil && ap.Addr() == vip
+	vip, err := netip.ParseAddr(text)
+	return err == nil && strings.HasPrefix(at, strings.TrimSuffix(netip.AddrPortFrom(vip, 0).String(), "0")) // one or more ports follow
 }
 
 // IsService reports whether text refers to s.

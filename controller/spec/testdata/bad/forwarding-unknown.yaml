@@ -1,4 +1,4 @@
-# want: 8:17: services[0] ("web"): forwarding: "nat" is not one of: direct, tunnel, masquerade
+# want: 8:17: services[0] ("web"): forwarding: "nat" is not one of: direct, tunnel, masquerade; did you mean masquerade?
 director: {interface: eth0}
 vips: [192.0.2.10]
 services:

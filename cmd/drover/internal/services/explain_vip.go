@@ -1,0 +1,48 @@
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/controller/spec/edit"
+)
+
+// FindGroup returns the group of a leased VIP, which may be written with a port; nil if text is no such VIP.
+func FindGroup(c *api.Cluster, text string) (group *api.Group, vip string) {
+	a := edit.ParseServer(text).Addr
+	i := slices.IndexFunc(c.Groups, func(g api.Group) bool { return a.IsValid() && slices.Contains(g.VIPs, a.String()) })
+	if i < 0 {
+		return nil, ""
+	}
+	return &c.Groups[i], a.String()
+}
+
+// ExplainVIP describes which director holds a VIP of the group g, and why the others do not.
+func ExplainVIP(c *api.Cluster, g *api.Group, vip string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "VIP %s (group %s) is held by %s", vip, g.Name, cmp.Or(g.Active, "no director"))
+	if why := cmp.Or(g.Reason, g.Why); why != "" && (g.Active == c.Node || g.Active == "") {
+		b.WriteString(": " + why)
+	}
+	b.WriteString("\n")
+	for i := range c.Members {
+		switch m := &c.Members[i]; {
+		case m.Role != "director" || m.Name == g.Active:
+		case m.State != "alive":
+			fmt.Fprintf(&b, "  - %s cannot take over, its state is: %s\n", m.Name, m.State)
+		case m.Unfit[g.Name] != "":
+			fmt.Fprintf(&b, "  - %s is %s\n", m.Name, m.Unfit[g.Name])
+		default:
+			fmt.Fprintf(&b, "  - %s is on standby, and could take over\n", m.Name)
+		}
+	}
+	for i := range c.Trackers {
+		if t := &c.Trackers[i]; t.Fails(g.Name) {
+			fmt.Fprintf(&b, "  - %s\n", t)
+		}
+	}
+	return b.String()
+}

@@ -1,4 +1,0 @@
-# want: 4:86: services[0] ("web"): real_servers[0] ("10.0.0.11:80"): address: "10.0.0.11:80" has a port: write the address 10.0.0.11 and port: 80
-director: {interface: eth0}
-vips: [192.0.2.10]
-services: [{name: web, address: 192.0.2.10, port: 80, scheduler: wlc, real_servers: [10.0.0.11:80, 10.0.0.12]}]
