@@ -48,24 +48,24 @@ scenario:
     within: 30s
     until:
       - connections: {probe: client/web, since: begun, min_ok: 50}
-      - run: {host: d1, command: [drover, status], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
 
   - stop: d2/drover
   - start: d2/drover
   - within: 20s
     until:
-      - run: {host: d1, command: [drover, status], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
   - stop: d1/drover
   - start: d1/drover
   - within: 20s
     until:
-      - run: {host: d2, command: [drover, status], output: 'd1 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d2, command: [drover, status, -o, wide], output: 'd1 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
   - stop: d2/drover
   - start: d2/drover
   - name: done
     within: 20s
     until:
-      - run: {host: d1, command: [drover, status], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
   - wait: 9s # until the silent ones have spoken again
   - expect:
       - connections: {probe: client/web, since: begun, max_failed: 0, max_gap: 1s}

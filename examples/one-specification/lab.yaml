@@ -66,7 +66,7 @@ scenario:
     until:
       - run: {host: d1, command: [drover, list], output: '10.0.0.11:80 +Route +1 (.|\n)*10.0.0.12:80 +Route +1 '}
       - run: {host: d2, command: [drover, list], output: '10.0.0.11:80 +Route +1 (.|\n)*10.0.0.12:80 +Route +1 '}
-      - run: {host: d2, command: [drover, status], output: '(?s)l1-distributor +alive +\S+ +\d+\.\d+ +2 +4 .*l2-distributor +alive +\S+ +\d+\.\d+ +2 +4 '}
+      - run: {host: d2, command: [drover, status, -o, wide], output: '(?s)l1-distributor +alive +\S+ +\d+\.\d+ +2 +4 .*l2-distributor +alive +\S+ +\d+\.\d+ +2 +4 '}
   - run: {host: l1, command: [drover, route, --config, l1-distributor.yaml, "http://img.example.com/"], output: 'pool +static,.*\n.*server +s3 10.0.0.23:80, up'}
   - run: {host: d2, command: [drover, route, "http://www.example.com/"], output: 'pool +app,'}
   - run: {host: d2, command: [drover, top, -n, "1"], output: 'l1-distributor +distributor +alive '}

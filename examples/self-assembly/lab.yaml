@@ -70,7 +70,7 @@ scenario:
       - run: {host: d1, command: [drover, apply, -f, site.yaml, -m, first], output: "on 2 of 2 directors: d1, d2|unchanged"}
   - within: 40s
     until:
-      - run: {host: d2, command: [drover, status], output: "web5 .* 1 of 1 VIP"}
+      - run: {host: d2, command: [drover, status, -o, wide], output: "web5 .* 1 of 1 VIP"}
       - run: {host: d1, command: [drover, list], output: '10.0.0.15:80 +Route'}
       - run: {host: d2, command: [drover, list], output: '10.0.0.15:80 +Route'}
   - start: [client/web, client/arp]
@@ -122,7 +122,7 @@ scenario:
     stop: web5/drover
   - within: 20s
     until:
-      - run: {host: d1, command: [drover, status], output: "web5 .* left"}
+      - run: {host: d1, command: [drover, status, -o, wide], output: "web5 .* left"}
       - share: {probe: client/web, since: left, server: web1, min: 15%, max: 35%}
   - expect:
       - connections: {probe: client/web, since: left, max_failed: 0}

@@ -78,13 +78,13 @@ scenario:
   - within: 30s
     until: # a killed voter votes again when all leases that it may have granted have expired
       - run: {host: d1, command: [drover, promote, d2]}
-      - run: {host: d2, command: [drover, status], output: '(?m)^d1 +default +d2 '}
+      - run: {host: d2, command: [drover, status, -o, wide], output: '(?m)^d1 +default +d2 '}
 
   # It loses its cable.
   # On a busy machine leases are longer, and so are the outages: here up to 4 s.
   - within: 180s
     until:
-      - run: {host: d2, command: [drover, status], output: 'if d2 failed now, its VIPs would be down for up to (\d+ms|[1-3](\.\d+)?s)'}
+      - run: {host: d2, command: [drover, status, -o, wide], output: 'if d2 failed now, its VIPs would be down for up to (\d+ms|[1-3](\.\d+)?s)'}
   - name: cut
     cut: d2
   - within: 20s

@@ -38,7 +38,7 @@ scenario:
       - address: {host: h1, interface: eth0, address: 10.0.0.100}
       - address: {host: h1, interface: lo, address: 10.0.0.100}
       - address: {host: h2, interface: lo, address: 10.0.0.100}
-      - run: {host: h1, command: [drover, status], output: "web2 .* 1 of 1 VIP"}
+      - run: {host: h1, command: [drover, status, -o, wide], output: "web2 .* 1 of 1 VIP"}
       - table:
           host: h1
           equals: &table |
@@ -97,14 +97,14 @@ scenario:
     start: h2/director
   - within: 30s # it has received the five streams
     until:
-      - run: {host: h1, command: [drover, status], output: 'h2 +alive .* backup +([5-9]|\d\d+) active'}
+      - run: {host: h1, command: [drover, status, -o, wide], output: 'h2 +alive .* backup +([5-9]|\d\d+) active'}
   - name: killed
     kill: h1/director
   - wait: 1s
   - start: h1/director
   - within: 20s
     until:
-      - run: {host: h1, command: [drover, status], output: "h2 +alive .* (backup|master) "}
+      - run: {host: h1, command: [drover, status, -o, wide], output: "h2 +alive .* (backup|master) "}
   - name: whole
     within: 20s
     until:

@@ -54,7 +54,7 @@ scenario:
   - restart: web1/drover
   - within: 20s
     until:
-      - run: {host: d2, command: [drover, status], output: "the change waits for d1, which is active"}
+      - run: {host: d2, command: [drover, status, -o, wide], output: "the change waits for d1, which is active"}
   - restart: d1/drover
   - within: 30s
     until:
