@@ -49,7 +49,7 @@ scenario:
       - run: {host: d1, command: [drover, plan, -f, d1.yaml], output: '\A# nothing to do$'}
 
   # A second real server, through the other director. First a dry run.
-  - run: {host: d2, command: [drover, server, add, -t, "10.0.0.100:80", -r, "10.0.0.12:80", -g, -w, "2", --dry-run], output: '\A-a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 2\n'}
+  - run: {host: d2, command: [drover, server, add, -t, "10.0.0.100:80", -r, "10.0.0.12:80", -g, -w, "2", --dry-run], output: 'ignores the weights.*\n-a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 2\n'}
   - run: {host: d2, command: [drover, server, add, -t, "10.0.0.100:80", -r, "10.0.0.12:80", -w, "2", --name, web2], output: "on 2 of 2 directors: d1, d2"}
   - run: {host: d1, command: [drover, server, edit, web/web2, -w, "1"], output: "on 2 of 2"}
   - until:
