@@ -69,7 +69,9 @@ func (s *Specification) newest() edit.Document {
 
 // keepDrains adds the drains that commands have started to a draft.
 func (s *Specification) keepDrains(r *reviewer, current edit.Document, d *draft, out *gossip.Changed) error {
-	pooled := func(svc *spec.Service, server *spec.RealServer) bool { return s.listedForDrain(r.members.all(), svc, server) }
+	pooled := func(svc *spec.Service, server *spec.RealServer) bool {
+		return s.listedForDrain(r.members.all(), svc, server)
+	}
 	text, kept, err := edit.KeepDrains(current, edit.Document{Text: d.content, Spec: &d.shared.Spec}, pooled)
 	if err != nil || bytes.Equal(text, d.content) {
 		return err
