@@ -117,17 +117,17 @@ func (r *recall) askConnections(ctx context.Context, vips []netip.Addr, answered
 	if err != nil {
 		return nil, nil
 	}
-	servers := make(map[string]netip.Addr)
+	servers := make(map[string]*gossip.Agent)
 	for _, x := range r.peers.node.Records(gossip.AgentRecord) {
 		var agent gossip.Agent
 		if !answered[x.Node] && x.State == cluster.Alive && json.Unmarshal(x.Value, &agent) == nil && len(agent.VIPs) > 0 {
-			servers[x.Node] = agent.Address
+			servers[x.Node] = &agent
 		}
 	}
 	var mu sync.Mutex // guards answered and the results
 	var group errgroup.Group
 	group.SetLimit(recallConcurrency)
-	for name, address := range servers {
+	for name, agent := range servers {
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, recallTimeout)
 			defer cancel()
@@ -146,9 +146,13 @@ func (r *recall) askConnections(ctx context.Context, vips []netip.Addr, answered
 			if a.More > 0 {
 				r.log.Warn("a real server has too many connections to report all: only the most recent ones count", "server", name, "left_out", a.More)
 			} else {
-				complete = append(complete, address)
+				complete = append(complete, agent.Addresses()...)
 			}
 			for _, c := range a.Connections {
+				address := agent.Address
+				if agent.SecondAddress.BitLen() == c.Virtual.Addr().BitLen() {
+					address = agent.SecondAddress
+				}
 				list = append(list, controller.ServerConnection{Server: address, Client: c.Client, Virtual: c.Virtual, Closed: c.Closed, Heard: time.Duration(c.HeardMS) * time.Millisecond})
 			}
 			return nil

@@ -1,6 +1,7 @@
 package director
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -46,13 +47,13 @@ func (d *Director) tunnels(s *spec.Spec) *gossip.Tunnels {
 		}
 	}
 	d.Members.mu.Unlock()
-	out.Sources = tunnelSources(servers, s.VIPs)
+	out.Sources, out.MTU = tunnelSources(servers, s.VIPs)
 	return &out
 }
 
-// tunnelSources returns the outer source addresses of packets to the servers, sorted. For IPv4, the kernel takes the source of the route.
-// For IPv6, it ignores that, and chooses among the addresses of the outgoing interface. VIPs are deprecated there, and never chosen.
-func tunnelSources(servers []netip.Addr, vips []spec.VIP) (out []netip.Addr) {
+// tunnelSources returns the outer source addresses of packets to the servers, sorted, and the smallest MTU towards them. For IPv4, the
+// kernel takes the source of the route. For IPv6, it chooses among the addresses of the outgoing interface, where VIPs are deprecated.
+func tunnelSources(servers []netip.Addr, vips []spec.VIP) (out []netip.Addr, mtu int) {
 	add := func(ip net.IP) {
 		a, _ := netip.AddrFromSlice(ip)
 		a = a.Unmap()
@@ -63,17 +64,22 @@ func tunnelSources(servers []netip.Addr, vips []spec.VIP) (out []netip.Addr) {
 	}
 	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
-		return nil
+		return nil, 0
 	}
 	defer h.Close()
 	_ = h.SetSocketTimeout(roleTimeout)
-	links6 := make(map[int]bool)
+	links6 := make(map[int]bool) // the outgoing interfaces; true if they carry IPv6
 	slices.SortFunc(servers, netip.Addr.Compare)
 	for _, server := range slices.Compact(servers) {
 		routes, _ := h.RouteGet(server.AsSlice()) // without a route, no packet is sent
 		for _, r := range routes {
 			add(r.Src)
 			links6[r.LinkIndex] = links6[r.LinkIndex] || server.Is6()
+		}
+	}
+	for index := range links6 {
+		if l, err := h.LinkByIndex(index); err == nil {
+			mtu = min(l.Attrs().MTU, cmp.Or(mtu, l.Attrs().MTU))
 		}
 	}
 	addrs, _ := h.AddrList(nil, netlink.FAMILY_V6)
@@ -83,5 +89,5 @@ func tunnelSources(servers []netip.Addr, vips []spec.VIP) (out []netip.Addr) {
 		}
 	}
 	slices.SortFunc(out, netip.Addr.Compare)
-	return out[:min(len(out), maxTunnelSources)]
+	return out[:min(len(out), maxTunnelSources)], mtu
 }

@@ -29,14 +29,16 @@ cluster:
 # 1 to 63 of a-z, 0-9 and -; needs cluster.
 # pool: web
 
-# The member's address for the directors. Default: its address in the cluster.
+# The member's address for the directors. Default: its address in the cluster. For a pool with IPv4 and IPv6 VIPs, a list of one address
+# of each family; by default, the second one is taken from the interface of the first.
 # address: 10.0.0.11
 
 # Weight of the member in its pool, 0 to 65535, default 1.
 # weight: 1
 
 # How long a member that is stopped waits for its connections to end, after the directors have stopped sending new ones. It
-# counts the sockets of this host. The agent makes systemd (236 or newer) wait for it; configure other supervisors accordingly.
+# counts the sockets of this host, and connections that it forwards to containers. The agent makes systemd (236 or newer) wait for it;
+# configure other supervisors accordingly.
 # 0s to 1h, default 10s.
 # drain: 10s
 
@@ -62,6 +64,18 @@ cluster:
 #   disk: false          # whether path can be on a disk instead of in memory, default false
 #   site: 127.0.0.1:443  # where the agent inspects the web server before it gets keys, default 127.0.0.1:443
 #   client_certificates: false          # whether the server can request client certificates, default false
+
+# Accepts the packets of services with "forwarding: tunnel"; see docs/tunnels.md. The member of a pool learns all of this from the
+# directors, and can only set mtu. Default: no tunnel.
+tunnel:
+  type: gue              # ipip (default), gue or gre; type, port and checksum must be the same as on the directors
+  port: 6080             # required for gue
+  checksum: false        # false (default) or true for gue and gre; for gue also remote
+  # The addresses from which packets are accepted, at most 64. Required outside a cluster; default: as announced by the directors.
+  directors: [10.0.0.5, 10.0.0.6]
+  # The MTU of the path from the directors, which determines the MSS. 576 to 65535. Default: 1500, or in a cluster the MTU of the
+  # directors' interfaces. The MTU of this host's interface applies if it is smaller.
+  mtu: 1500
 
 # The interface that gets the VIPs.
 #   lo     the loopback interface (default)

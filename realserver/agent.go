@@ -78,6 +78,8 @@ type Options struct {
 	Summary func(string)
 	// Changed is called whenever the result of Status may have changed, and must not block.
 	Changed func()
+	// Tunnels sets up the tunnels of the configuration; nil for none.
+	Tunnels Decapsulator
 }
 
 // Phase is the state of a VIP on this host.
@@ -146,6 +148,7 @@ type Agent struct {
 	links     map[int]string    // names of the links on which VIPs are proven, by index
 	answering string            // why the settings of a link make this host answer; "" if they do not
 	repairs   []Repair
+	tunnels   TunnelReport
 	summary   string
 	readyDone bool
 	lastPass  time.Time
@@ -366,6 +369,7 @@ func (a *Agent) rows() []sysctl.Row {
 // pass checks and repairs everything once, and returns the maximum time until the next pass.
 func (a *Agent) pass(ctx context.Context) time.Duration {
 	a.applySettings()
+	a.applyTunnels(a.cfg.Tunnels)
 	snap, err := a.opts.Kernel.Snapshot()
 	a.report("snapshot", "failed to read the network configuration", err)
 	if err != nil {
@@ -862,21 +866,22 @@ func (a *Agent) release(pick func(savedVIP) bool) error {
 // conclude publishes the status and returns the time until the next pass.
 func (a *Agent) conclude() time.Duration {
 	st := Status{VIPs: make([]VIPStatus, 0, len(a.cfg.VIPs)), Repairs: slices.Clone(a.repairs)}
-	if a.settings != nil {
-		st.Settings = a.settings.Error()
+	if err := errors.Join(a.settings, a.tunnels.Err); err != nil {
+		st.Settings = err.Error()
 	}
 	counts := map[Phase]int{}
 	problem := ""
 	again := a.cfg.CheckInterval
 	for _, v := range a.order() {
-		counts[v.phase]++
-		s := VIPStatus{Address: v.addr, Device: a.cfg.Device, Bound: v.bound, Phase: v.phase, Reason: v.reason}
+		phase, reason := a.state(v)
+		counts[phase]++
+		s := VIPStatus{Address: v.addr, Device: a.cfg.Device, Bound: v.bound, Phase: phase, Reason: reason}
 		for _, verdict := range v.verdicts {
 			s.Verdicts = append(s.Verdicts, verdict.Verdict)
 		}
 		st.VIPs = append(st.VIPs, s)
-		if v.reason != "" && problem == "" {
-			problem = fmt.Sprintf("; %s %s: %s", v.addr, v.phase, v.reason)
+		if reason != "" && problem == "" {
+			problem = fmt.Sprintf("; %s %s: %s", v.addr, phase, reason)
 		}
 		for _, t := range [...]time.Time{v.bindAt, v.proveAt} {
 			if d := time.Until(t); d > 0 {
@@ -918,7 +923,8 @@ func (a *Agent) stop() error {
 		a.log.Info("stopped; VIPs and settings are kept", "vips", len(a.store.VIPs))
 		return nil
 	}
-	errs := []error{a.release(func(savedVIP) bool { return true })}
+	a.applyTunnels(&Tunnels{})
+	errs := []error{a.tunnels.Err, a.release(func(savedVIP) bool { return true })}
 	if snap, err := a.opts.Kernel.Snapshot(); err != nil {
 		errs = append(errs, err)
 	} else if err := a.removeDummy(snap); err != nil {

@@ -53,6 +53,12 @@ type Config struct {
 	Load *load.Config
 	// Tickets configures the web server that receives the pool's TLS session ticket keys; nil disables it.
 	Tickets *keyfile.Config
+
+	// SecondAddress is the address in the other family; if invalid, the agent finds one when the pool needs it.
+	SecondAddress netip.Addr
+	Tunnel        TunnelConfig
+	// Tunnels are the tunnels to accept; nil until the directors of the cluster have announced them.
+	Tunnels *Tunnels
 }
 
 type rawConfig struct {
@@ -63,11 +69,12 @@ type rawConfig struct {
 	OnStop        conf.Value            `yaml:"on_stop"`
 	Cluster       conf.At[settings.Raw] `yaml:"cluster"`
 	Pool          conf.Value            `yaml:"pool"`
-	Address       conf.Value            `yaml:"address"`
+	Address       conf.List             `yaml:"address"`
 	Weight        conf.Value            `yaml:"weight"`
 	Drain         conf.Value            `yaml:"drain"`
 	Load          conf.At[load.Raw]     `yaml:"load"`
 	Tickets       conf.At[keyfile.Raw]  `yaml:"tickets"`
+	Tunnel        conf.At[rawTunnel]    `yaml:"tunnel"`
 }
 
 // Load reads the file at path. Invalid content results in an error of type [conf.Errors].
@@ -150,6 +157,7 @@ func validate(name string, r *conf.Reader, raw *rawConfig) (*Config, error) {
 		seen[a] = v.Pos
 		c.VIPs = append(c.VIPs, a)
 	}
+	c.readTunnel(r, &raw.Tunnel)
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
@@ -177,13 +185,28 @@ func (c *Config) member(name string, r *conf.Reader, raw *rawConfig) {
 		r.Errorf(raw.Load.Pos, "load", "requires pool")
 	case raw.Tickets.Set && !raw.Pool.Set:
 		r.Errorf(raw.Tickets.Pos, "tickets", "requires pool, whose members share the keys")
-	case raw.Address.Set && !raw.Pool.Set:
-		r.Errorf(raw.Address.Pos, "address", "requires pool")
+	case len(raw.Address) > 0 && !raw.Pool.Set:
+		r.Errorf(raw.Address[0].Pos, "address", "requires pool")
 	case raw.VIPs.Set && len(raw.VIPs.V) > 0 && raw.Pool.Set:
 		r.Errorf(raw.VIPs.Pos, "vips", "cannot be combined with pool, which defines the VIPs: remove vips or pool")
 	}
 	c.Learn = c.Pool != ""
-	if c.Address = r.Addr(raw.Address, "address"); !c.Address.IsValid() && c.Cluster != nil {
+	c.readAddresses(r, raw.Address)
+}
+
+// readAddresses reads the key address: one address, or one of each family.
+func (c *Config) readAddresses(r *conf.Reader, list conf.List) {
+	for i, v := range list {
+		switch a := r.Addr(v, "address"); {
+		case i == 0:
+			c.Address = a
+		case i > 1, a.IsValid() && a.BitLen() == c.Address.BitLen():
+			r.Errorf(v.Pos, "address", "must be one address, or a list of one IPv4 and one IPv6 address")
+		default:
+			c.SecondAddress = a
+		}
+	}
+	if !c.Address.IsValid() && c.Cluster != nil {
 		c.Address = c.Cluster.Address.Addr()
 	}
 }

@@ -1,5 +1,5 @@
-// Command drover-realserver binds the virtual IPs to a real server in an LVS cluster with direct routing, and suppresses
-// ARP for them.
+// Command drover-realserver binds the virtual IPs to a real server in an LVS cluster with direct routing or tunnels, and
+// suppresses ARP for them.
 package main
 
 import (
@@ -40,8 +40,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-director\\fR(8)",
 		},
-		Check: configcheck.Check,
-		Serve: serve,
+		Check:     configcheck.Check,
+		Obstacles: configcheck.Obstacles,
+		Serve:     serve,
 	}
 	return c.Run(args, stdout, stderr)
 }

@@ -24,6 +24,14 @@ type Agent struct {
 	SecondAddress netip.Addr `json:"second_address,omitzero"`
 }
 
+// Addresses returns the addresses of the host: one, or one of each family.
+func (a *Agent) Addresses() []netip.Addr {
+	if a.SecondAddress.IsValid() {
+		return []netip.Addr{a.Address, a.SecondAddress}
+	}
+	return []netip.Addr{a.Address}
+}
+
 // Repair is a change that the agent has reverted.
 type Repair struct {
 	When time.Time  `json:"when"` // on the clock of the host

@@ -6,6 +6,8 @@ import "net/netip"
 type Tunnels struct {
 	// Sources are the addresses that the kernel may choose as the outer source.
 	Sources []netip.Addr `json:"sources"`
+	// MTU is the smallest MTU of the interfaces towards the real servers; 0 if there are none yet.
+	MTU int `json:"mtu,omitempty"`
 	// Pools has the tunnels to the members of each pool.
 	Pools map[string][]Tunnel `json:"pools,omitempty"`
 }

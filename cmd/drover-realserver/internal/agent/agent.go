@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/cmd/drover-realserver/internal/configcheck"
+	"github.com/drover-lb/drover/cmd/drover-realserver/internal/tunnel"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
@@ -75,6 +76,7 @@ func Run(ctx context.Context, o Options) error {
 		Heartbeat: o.Notifier.Heartbeat(),
 		Summary:   o.Notifier.Status,
 		Changed:   changed,
+		Tunnels:   tunnel.New(filepath.Join(dir, "gue-ports.json")),
 	}, cfg)
 	if err != nil {
 		return err
@@ -154,7 +156,7 @@ func reload(a *realserver.Agent, current *atomic.Pointer[realserver.Config], cha
 	}
 	o.Log.Info("file read", "why", why, "path", o.Config, "vips", len(cfg.VIPs))
 	current.Store(cfg)
-	if cfg.Learn {
+	if cfg.Tunnels == nil { // completed with what the directors announce
 		changed()
 	} else {
 		a.Set(cfg)

@@ -35,10 +35,11 @@ type member struct {
 	directorNames []string
 	changed       chan struct{} // capacity 1
 	// drainStart is when this host requested a drain; nil before that.
-	drainStart atomic.Pointer[time.Time]
-	down       atomic.Pointer[map[string]string] // services that are down here; nil before the first check
-	heartbeats atomic.Bool                       // services are being checked, which includes sending heartbeats
-	load       atomic.Pointer[int64]             // in thousandths; nil if unknown
+	drainStart    atomic.Pointer[time.Time]
+	down          atomic.Pointer[map[string]string] // services that are down here; nil before the first check
+	heartbeats    atomic.Bool                       // services are being checked, which includes sending heartbeats
+	load          atomic.Pointer[int64]             // in thousandths; nil if unknown
+	secondAddress atomic.Pointer[netip.Addr]        // see second
 	// loadWatch and serviceWatch signal that the load to measure, or the services to check, may have changed; capacity 1.
 	loadWatch, serviceWatch chan struct{}
 	tickets                 *keyshare.Member
@@ -81,29 +82,30 @@ func (m *member) drain(ctx context.Context, c *realserver.Config, vips []netip.A
 	}
 	ctx, cancelAll := context.WithTimeout(ctx, c.Drain)
 	defer cancelAll()
-	sockets, err := local.OpenSockets()
-	if err != nil {
-		m.log.Warn("failed to count the connections; stopping without waiting for them", "error", err)
-		return
-	}
-	defer sockets.Close()
+	m.awaitConnections(ctx, vips)
+}
+
+// awaitConnections returns when no connection to the VIPs is left, or ctx ends. If they cannot be counted, it assumes that there are some.
+func (m *member) awaitConnections(ctx context.Context, vips []netip.Addr) {
 	for {
-		left, err := sockets.Connections(vips)
-		if err != nil {
-			m.log.Warn("failed to count the connections; stopping without waiting for them", "error", err)
-			return
-		}
+		began := time.Now()
+		left, err := connectionsTo(vips)
 		left = slices.DeleteFunc(left, func(c local.Connection) bool { return !c.Live() })
-		if len(left) == 0 {
+		if len(left) == 0 && err == nil {
 			m.log.Info("drained")
 			return
 		}
 		select {
-		case <-time.After(countInterval):
+		case <-time.After(max(countInterval, 5*time.Since(began))): // large tables take a while to list
+			continue
 		case <-ctx.Done():
-			m.log.Warn("the drain timed out with connections left", "connections", len(left), "such_as", left[0].String())
-			return
 		}
+		if err != nil {
+			m.log.Warn("the drain timed out, because the connections could not be counted", "error", err)
+		} else {
+			m.log.Warn("the drain timed out with connections left", "connections", len(left), "such_as", left[0].String())
+		}
+		return
 	}
 }
 
@@ -183,6 +185,7 @@ func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *realserv
 		return err
 	}
 	if len(a.VIPs()) > 0 {
+		m.findSecondAddress(c, a.VIPs())
 		m.publish(c, a.Status())
 	}
 	return nil
@@ -195,6 +198,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *re
 	learned := a.VIPs() // the adopted ones
 	localDirector := "" // the director on this host
 	before := cfg()
+	var tunnels *realserver.Tunnels
 	for {
 		c := cfg()
 		if d := m.director(gossip.HardwareAddresses()); d != localDirector {
@@ -211,12 +215,20 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *re
 		if ok {
 			a.SetDirector(localDirector != "") // until now, this may have been derived from the state of the host
 		}
-		if c.Learn && ok && (!slices.Equal(vips, learned) || c != before) {
-			m.log.Info("updated the VIPs of the pool", "pool", c.Pool, "vips", vips)
-			learned, before = vips, c
+		if c.Tunnels == nil && ok {
+			m.findSecondAddress(c, vips)
 			next := *c
-			next.VIPs = vips
-			a.Set(&next)
+			next.Tunnels = m.tunnels(c)
+			if c.Learn {
+				next.VIPs = vips
+			}
+			if c.Learn && !slices.Equal(vips, learned) {
+				m.log.Info("updated the VIPs of the pool", "pool", c.Pool, "vips", vips)
+			}
+			if !slices.Equal(next.VIPs, learned) || c != before || !reflect.DeepEqual(next.Tunnels, tunnels) {
+				learned, before, tunnels = next.VIPs, c, next.Tunnels
+				a.Set(&next)
+			}
 		}
 		m.publish(c, a.Status())
 		m.serveTickets(c)

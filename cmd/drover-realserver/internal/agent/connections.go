@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/drover-lb/drover/internal/gossip"
@@ -21,17 +22,15 @@ func (m *member) serveRecall(_ context.Context, from string, request []byte) ([]
 	if !slices.Contains(m.directorNames, from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
 	}
-	sockets, err := local.OpenSockets()
-	if err != nil {
-		return nil, err
-	}
-	defer sockets.Close()
-	list, err := sockets.Connections(q.VIPs)
-	if err != nil {
+	list, err := connectionsTo(q.VIPs)
+	if err != nil && len(list) == 0 {
 		return nil, err
 	}
 	slices.SortFunc(list, func(a, b local.Connection) int { return cmp.Compare(a.Heard, b.Heard) })
 	var out gossip.Recalled
+	if err != nil {
+		out.More = 1 // the list may be incomplete
+	}
 	if len(list) > gossip.MaxRecalled {
 		out.More = len(list) - gossip.MaxRecalled
 		list = list[:gossip.MaxRecalled]
@@ -42,4 +41,14 @@ func (m *member) serveRecall(_ context.Context, from string, request []byte) ([]
 		out.Connections = append(out.Connections, gossip.Connection{Client: c.Client, Virtual: c.Local, Closed: c.ClientClosed(), HeardMS: c.Heard.Milliseconds()})
 	}
 	return json.Marshal(out)
+}
+
+// connectionsTo lists the TCP connections to VIPs, including those of containers; see [local.Sockets.AllConnections].
+func connectionsTo(vips []netip.Addr) ([]local.Connection, error) {
+	sockets, err := local.OpenSockets()
+	if err != nil {
+		return nil, err
+	}
+	defer sockets.Close()
+	return sockets.AllConnections(vips)
 }

@@ -30,7 +30,7 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 	} else {
 		defer sockets.Close()
 	}
-	var tracker local.Tracker
+	tracker := listenerTracker{translations: local.Translations}
 	var failed string
 	var services []local.Service
 	next := time.Time{} // next heartbeat
@@ -47,7 +47,7 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 			case !wanted && ticking:
 				ticker.Stop()
 				m.sendHeartbeat(cfg(), 0)
-				if _, changed := tracker.Step(nil, nil); changed {
+				if _, changed := tracker.step(nil, nil, netip.Addr{}); changed {
 					m.setDown(nil)
 				}
 			}
@@ -70,7 +70,7 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 				failed = err.Error()
 			default:
 				failed = ""
-				if down, changed := tracker.Step(services, listeners); changed {
+				if down, changed := tracker.step(services, listeners, c.Address); changed {
 					m.setDown(down)
 					next = time.Time{}
 				}
@@ -82,6 +82,42 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 			next = now.Add(every - checkInterval/2) // a tick may be slightly early
 		}
 	}
+}
+
+// translationInterval is how often the connection tracking is searched for a service that is down.
+const translationInterval = time.Second
+
+// listenerTracker finds services that have lost their listener. It excludes those behind destination NAT, about which the sockets of this
+// host say nothing: only the checks of the directors decide on them.
+type listenerTracker struct {
+	local.Tracker
+	translations func([]netip.Addr) ([]local.Translated, error)
+	searched     time.Time
+	down         map[local.Service]string
+}
+
+// step is like [local.Tracker.Step]. own is the address of this host, which checks may use instead of the VIP.
+func (t *listenerTracker) step(services []local.Service, listeners []local.Listener, own netip.Addr) (map[local.Service]string, bool) {
+	down, changed := t.Step(services, listeners)
+	if len(down) > 0 && (changed || time.Since(t.searched) >= translationInterval) {
+		addrs := []netip.Addr{own}
+		for s := range down {
+			addrs = append(addrs, s.At.Addr())
+		}
+		flows, _ := t.translations(addrs) // without them, the sockets are the only evidence
+		for s := range down {
+			if slices.ContainsFunc(flows, func(f local.Translated) bool {
+				return f.Protocol == s.Protocol && (f.Local == s.At || f.Local == netip.AddrPortFrom(own, s.At.Port()))
+			}) {
+				t.Forget(s)
+			}
+		}
+		t.searched = time.Now()
+		down, _ = t.Step(services, listeners)
+	}
+	changed = !maps.Equal(down, t.down)
+	t.down = down
+	return down, changed
 }
 
 // setDown records which services are down, and publishes them.
@@ -108,7 +144,7 @@ func (m *member) setDown(down map[local.Service]string) {
 
 // sendHeartbeat sends a heartbeat with the services that are down to each director. every is the time until the next one; 0 for the last.
 func (m *member) sendHeartbeat(c *realserver.Config, every time.Duration) {
-	b := gossip.Heartbeat{Address: c.Address, EveryMS: every.Milliseconds(), Last: every == 0, Load: m.load.Load()}
+	b := gossip.Heartbeat{Address: c.Address, EveryMS: every.Milliseconds(), Last: every == 0, Load: m.load.Load(), SecondAddress: m.second()}
 	if down := m.down.Load(); down != nil {
 		b.Down = *down
 	}

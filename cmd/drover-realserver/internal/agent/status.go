@@ -1,6 +1,9 @@
 package agent
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -17,6 +20,7 @@ func agentRecord(m *member, c *realserver.Config, st realserver.Status) api.Agen
 		out.Repairs = append(out.Repairs, api.Repair{When: x.When.UTC(), What: x.What, VIP: x.VIP})
 	}
 	if m != nil {
+		out.SecondAddress = m.second()
 		if down := m.down.Load(); down != nil {
 			out.Down = *down
 		}
@@ -29,6 +33,22 @@ func agentRecord(m *member, c *realserver.Config, st realserver.Status) api.Agen
 		out.VIPs = append(out.VIPs, api.AgentVIP{Address: v.Address, Phase: v.Phase.String(), Ready: ready, Reason: v.Reason})
 	}
 	return out
+}
+
+// readiness returns why an agent in this state cannot serve clients.
+func readiness(a api.Agent) error {
+	if a.Draining {
+		return errors.New("the host is draining")
+	}
+	if a.Pool != "" && len(a.VIPs) == 0 {
+		return fmt.Errorf("no director has announced a VIP for the pool %s", a.Pool)
+	}
+	for _, v := range a.VIPs {
+		if !v.Ready {
+			return fmt.Errorf("the VIP %s is not ready (%s): %s", v.Address, v.Phase, v.Reason)
+		}
+	}
+	return nil
 }
 
 // handler serves the requests on the agent's socket. m is nil outside a cluster.
@@ -48,6 +68,7 @@ func handler(m *member, a *realserver.Agent, cfg func() *realserver.Config) http
 		}
 		app.WriteJSON(w, http.StatusOK, out)
 	})
+	app.HandleProbes(mux, nil, func(context.Context) error { return readiness(agentRecord(m, cfg(), a.Status())) })
 	if m != nil && m.keeper != nil { // only voters take part in a rolling restart
 		voters := cfg().Cluster.Names()
 		mux.HandleFunc("POST /v1/restart", func(w http.ResponseWriter, r *http.Request) {

@@ -32,6 +32,9 @@ func MissingOnHost(c *realserver.Config) (out []string) {
 			add("address", app.AddressProblem(c.Address))
 		}
 	}
+	if c.SecondAddress.IsValid() {
+		add("address", app.AddressProblem(c.SecondAddress))
+	}
 	if l := c.Load; l != nil {
 		switch l.Source {
 		case load.Script:
@@ -65,6 +68,9 @@ func misplacedVIPs(c *realserver.Config) (out []string) {
 					out = append(out, fmt.Sprintf("VIP %s: it is on %s with netmask /%d, which hides that subnet from this host; the agent corrects it", p.Addr(), l.Name, p.Bits()))
 				}
 			}
+			continue
+		}
+		if len(l.HardwareAddr) != 6 { // a tunnel, which has no ARP
 			continue
 		}
 		addrs := addressesOf(list)

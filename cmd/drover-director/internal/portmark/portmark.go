@@ -1,0 +1,66 @@
+// Package portmark sets the firewall marks by which IPVS recognises the packets of services with several ports.
+package portmark
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/tcfilter"
+)
+
+// Marker implements [controller.PortMarker] in the network namespace of the process.
+type Marker struct{ filters tcfilter.Set }
+
+// New returns a Marker. It does not access the kernel yet.
+func New() *Marker { return &Marker{filters: tcfilter.Set{Name: "drover_ports", Handle: 0xd0a7}} }
+
+// Mark makes all interfaces on which clients may arrive mark the packets of the services in f. Without services that need it, no filter
+// remains. It returns the interfaces from which another program had removed the filter.
+func (m *Marker) Mark(f *spec.File) (repaired []string, err error) {
+	entries := entriesOf(&f.Spec)
+	if len(entries) == 0 && m.filters.Idle() {
+		return nil, nil
+	}
+	h, err := tcfilter.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer h.Close()
+	want := make(map[int]*tcfilter.Program)
+	if len(entries) > 0 {
+		program := tcfilter.Mark(entries)
+		uplinks, err := h.Uplinks()
+		if err != nil {
+			return nil, err
+		}
+		for _, l := range h.Links {
+			if slices.Contains(uplinks, l) || hasVIPs(f, l.Attrs().Name) {
+				want[l.Attrs().Index] = program
+			}
+		}
+	}
+	repaired, failed := m.filters.Apply(h, want)
+	for _, index := range slices.Sorted(maps.Keys(failed)) {
+		err = errors.Join(err, failed[index])
+	}
+	return repaired, err
+}
+
+func entriesOf(s *spec.Spec) (out []tcfilter.Entry) {
+	for i := range s.Services {
+		p := &s.Services[i].Ports
+		for _, r := range p.Ranges() {
+			out = append(out, tcfilter.Entry{Addr: p.Addr, Protocol: uint8(p.Protocol), First: r.First, Last: r.Last, Value: s.Services[i].FWMark})
+		}
+	}
+	return out
+}
+
+// hasVIPs reports whether packets for VIPs arrive on an interface, which may have no address while this director is a standby.
+func hasVIPs(f *spec.File, name string) bool {
+	return name != spec.Loopback && (name == f.Director.Interface ||
+		slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return cmp.Or(v.Interface, f.Director.Interface) == name }))
+}

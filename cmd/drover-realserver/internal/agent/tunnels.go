@@ -1,0 +1,115 @@
+package agent
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/dump"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/realserver"
+)
+
+// tunnels returns the tunnels that this host must accept according to the directors. Like the VIPs, it includes those of all directors, so
+// that a device exists before a director sends its first packet.
+func (m *member) tunnels(c *realserver.Config) *realserver.Tunnels {
+	var announced []gossip.Tunnels
+	for r, d := range m.directors() {
+		if d.Tunnels == nil || !slices.Contains(m.directorNames, r.Node) && r.State != cluster.Alive {
+			continue
+		}
+		if r.State == cluster.Left { // it may return, but its specification is outdated
+			d.Tunnels.Pools = nil
+		}
+		announced = append(announced, *d.Tunnels)
+	}
+	return tunnelsOf(c, m.second(), announced)
+}
+
+// tunnelsOf combines the announcements of directors with the file of a host. second is its address in the other family, if it has one.
+func tunnelsOf(c *realserver.Config, second netip.Addr, announced []gossip.Tunnels) *realserver.Tunnels {
+	var sources []netip.Addr
+	for _, v := range c.Cluster.Voters { // in case a director takes over before its announcement arrives
+		if v.Director {
+			sources = append(sources, v.Address.Addr())
+		}
+	}
+	mtu := 0
+	for _, t := range announced {
+		sources = append(sources, t.Sources...)
+		mtu = min(cmp.Or(mtu, t.MTU), cmp.Or(t.MTU, mtu))
+	}
+	slices.SortFunc(sources, netip.Addr.Compare)
+	sources = slices.DeleteFunc(slices.Compact(sources), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
+	sources = sources[:min(len(sources), realserver.MaxDirectors)]
+	out := c.Tunnel.Of(c.VIPs, sources)
+	out.MTU = cmp.Or(c.Tunnel.MTU, mtu, realserver.DefaultTunnelMTU)
+	var all []gossip.Tunnel
+	for _, t := range announced {
+		all = append(all, t.Pools[c.Pool]...)
+	}
+	slices.SortFunc(all, func(a, b gossip.Tunnel) int {
+		return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Port, b.Port), cmp.Compare(a.Checksum, b.Checksum))
+	})
+	for _, t := range slices.Compact(all) {
+		outer4 := c.Address.Is4()
+		if second.IsValid() {
+			outer4 = t.VIP.Is4()
+		}
+		out.List = append(out.List, realserver.Tunnel{
+			Encapsulation: realserver.Encapsulation{Type: t.Type, Port: t.Port, Checksum: t.Checksum},
+			VIP:           t.VIP,
+			Directors:     slices.DeleteFunc(slices.Clone(sources), func(a netip.Addr) bool { return a.Is4() != outer4 }),
+		})
+	}
+	return out
+}
+
+// second returns the address of this host in the other family; invalid if it has none, or its pool does not need one.
+func (m *member) second() netip.Addr {
+	if a := m.secondAddress.Load(); a != nil {
+		return *a
+	}
+	return netip.Addr{}
+}
+
+// findSecondAddress updates the result of second for the VIPs of the pool.
+func (m *member) findSecondAddress(c *realserver.Config, vips []netip.Addr) {
+	a := c.SecondAddress
+	if !a.IsValid() && c.Learn && slices.ContainsFunc(vips, func(vip netip.Addr) bool { return vip.Is4() != c.Address.Is4() }) {
+		addrs, err := dump.All(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+		if err != nil {
+			m.log.Warn("failed to list the addresses of this host", "error", err)
+			return
+		}
+		a = secondAddress(addrs, c.Address, m.second(), vips)
+	}
+	if a != m.second() {
+		m.log.Info("updated the address of this host in the other address family", "address", a)
+		m.secondAddress.Store(&a)
+	}
+}
+
+// secondAddress returns a stable address of the other family on the interface that has first. It keeps current while that exists.
+func secondAddress(addrs []netlink.Addr, first, current netip.Addr, vips []netip.Addr) (best netip.Addr) {
+	of := func(x netlink.Addr) netip.Addr {
+		a, _ := netip.AddrFromSlice(x.IP)
+		return a.Unmap()
+	}
+	i := slices.IndexFunc(addrs, func(x netlink.Addr) bool { return of(x) == first })
+	const unstable = unix.IFA_F_TEMPORARY | unix.IFA_F_DEPRECATED | unix.IFA_F_TENTATIVE | unix.IFA_F_DADFAILED
+	for _, x := range addrs {
+		switch a := of(x); {
+		case i < 0, x.LinkIndex != addrs[i].LinkIndex, a.Is4() == first.Is4(), !a.IsGlobalUnicast(), slices.Contains(vips, a):
+		case a == current:
+			return a
+		case x.Flags&unstable == 0 && (!best.IsValid() || a.Less(best)):
+			best = a
+		}
+	}
+	return best
+}

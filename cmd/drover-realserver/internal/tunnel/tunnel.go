@@ -1,0 +1,151 @@
+// Package tunnel maintains what a real server needs to receive packets from directors through IPIP, GUE and GRE.
+//
+// Each address of a director gets its own device, because a device without a remote address accepts any sender. A filter on each device
+// drops packets for addresses other than VIPs. A filter on the outgoing interfaces lowers the MSS of connections to VIPs, below any NAT, so
+// that encapsulated packets fit the path even if clients receive no ICMP errors.
+//
+// The name of a device identifies it as the agent's. Other devices are never changed.
+package tunnel
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/realserver"
+)
+
+// Decapsulator implements [realserver.Decapsulator] in the network namespace of the process. It is not safe for concurrent use.
+type Decapsulator struct {
+	ports        guePorts
+	admit, clamp tcfilter.Set
+	working      map[string]bool // devices that were complete after the last call
+	idle         bool            // nothing is set up
+}
+
+// New returns a Decapsulator that records its GUE ports in the file at state.
+func New(state string) *Decapsulator {
+	return &Decapsulator{
+		ports: guePorts{path: state},
+		admit: tcfilter.Set{Name: "drover_vips", Handle: 0xd0ad},
+		clamp: tcfilter.Set{Name: "drover_mss", Handle: 0xd055, Egress: true},
+	}
+}
+
+// pass is one call of Apply.
+type pass struct {
+	*Decapsulator
+	host   *tcfilter.Host
+	report realserver.TunnelReport
+}
+
+// fail records why the packets of VIPs are not accepted.
+func (p *pass) fail(vips []netip.Addr, err error) {
+	for _, vip := range vips {
+		p.report.Failed[vip] = cmp.Or(p.report.Failed[vip], err)
+	}
+}
+
+func (p *pass) warn(err error) { p.report.Err = errors.Join(p.report.Err, err) }
+
+// Apply implements [realserver.Decapsulator].
+func (d *Decapsulator) Apply(t *realserver.Tunnels) realserver.TunnelReport {
+	if len(t.List) == 0 && d.idle {
+		return realserver.TunnelReport{}
+	}
+	p := &pass{Decapsulator: d, report: realserver.TunnelReport{Failed: make(map[netip.Addr]error)}}
+	var err error
+	if p.host, err = tcfilter.Open(); err != nil {
+		for _, x := range t.List {
+			if len(d.working) == 0 {
+				p.fail([]netip.Addr{x.VIP}, err)
+			}
+		}
+		p.warn(err)
+		return p.report
+	}
+	defer p.host.Close()
+	for _, x := range t.List {
+		if len(x.Directors) == 0 {
+			p.fail([]netip.Addr{x.VIP}, errors.New("no director has announced an address from which it reaches this host"))
+		}
+	}
+	p.clampMSS(t) // first, so that no connection starts with a larger one
+	p.applyDevices(devicesOf(t))
+	p.applyPorts(t)
+	d.idle = len(t.List) == 0 && p.report.Err == nil
+	return p.report
+}
+
+// clampMSS limits the MSS of connections to the VIPs on all interfaces through which replies may leave.
+func (p *pass) clampMSS(t *realserver.Tunnels) {
+	want := make(map[int]*tcfilter.Program)
+	if len(t.List) > 0 {
+		links, err := p.host.Uplinks()
+		if err != nil {
+			p.warn(err)
+			return
+		}
+		mtus := make(map[netip.Addr]int)
+		for _, x := range t.List {
+			for _, director := range x.Directors {
+				if mtus[director] == 0 {
+					mtus[director], links = p.route(director, t.MTU, links)
+				}
+			}
+		}
+		entries := segmentSizes(t, mtus)
+		for _, l := range links {
+			header := int32(0)
+			if l.Attrs().EncapType == "ether" {
+				header = 14
+			}
+			want[l.Attrs().Index] = tcfilter.ClampMSS(entries, header)
+		}
+	}
+	repaired, failed := p.clamp.Apply(p.host, want)
+	for _, name := range repaired {
+		p.report.Repairs = append(p.report.Repairs, fmt.Sprintf("the MSS filter was removed from %s by another program, and restored", name))
+	}
+	for _, index := range slices.Sorted(maps.Keys(failed)) {
+		p.warn(fmt.Errorf("failed to lower the MSS, so large uploads may hang: %w", failed[index]))
+	}
+}
+
+// route returns the MTU towards a director, at most limit, and adds the interface of the route to links.
+func (p *pass) route(director netip.Addr, limit int, links []netlink.Link) (int, []netlink.Link) {
+	routes, _ := p.host.RouteGet(director.AsSlice()) // packets may arrive even without a route
+	for _, r := range routes {
+		for _, l := range p.host.Links {
+			if a := l.Attrs(); a.Index == r.LinkIndex && a.EncapType != "loopback" {
+				limit, links = min(limit, a.MTU, cmp.Or(r.MTU, limit)), append(links, l)
+			}
+		}
+	}
+	return limit, links
+}
+
+// segmentSizes returns the largest MSS of each VIP that fits all its tunnels. mtus has the MTU of the path from each director.
+func segmentSizes(t *realserver.Tunnels, mtus map[netip.Addr]int) (out []tcfilter.Entry) {
+	sizes := make(map[netip.Addr]int)
+	for _, x := range t.List {
+		headers := 40
+		if x.VIP.Is6() {
+			headers = 60
+		}
+		for _, director := range x.Directors {
+			mss := mtus[director] - x.Overhead(director) - headers
+			sizes[x.VIP] = min(mss, cmp.Or(sizes[x.VIP], mss))
+		}
+	}
+	for _, vip := range slices.SortedFunc(maps.Keys(sizes), netip.Addr.Compare) {
+		out = append(out, tcfilter.Entry{Addr: vip, Value: uint32(sizes[vip])})
+	}
+	return out
+}
