@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/handover"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -133,6 +134,12 @@ func (l loop) Facts() handover.Facts { return l.g.facts() }
 // facts returns the state that a handover depends on.
 func (g *vipGroups) facts() handover.Facts {
 	f := handover.Facts{Daemon: g.syncDaemon(), Groups: g.groups, Active: g.activeGroups(), Both: hasAnycast(g.file), VIPs: make([]handover.VIP, len(g.keys)), Table: g.table.desired(), Connections: g.table.connectionCount()}
+	f.Ports = make(map[ipvs.Key]spec.Ports)
+	for i := range g.file.Spec.Services {
+		if s := &g.file.Spec.Services[i]; s.MultiPort() {
+			f.Ports[s.Key] = s.Ports
+		}
+	}
 	for i, k := range g.keys {
 		f.VIPs[i] = handover.VIP{VIP: k, Group: g.vips.groups[k]}
 		if v := g.vips.known[k]; v != nil && v.held {

@@ -38,6 +38,7 @@ type Controller struct {
 	groups   *vipGroups
 	table    *table
 	settings *settings
+	marks    *portMarks
 	state    *stateFile
 
 	inputs       chan input
@@ -102,6 +103,7 @@ func New(opts Options, f *spec.File, path string) (*Controller, error) {
 		return nil, err
 	}
 	c.settings = &settings{opts: &c.opts}
+	c.marks = &portMarks{marker: opts.Marker, log: opts.Log}
 	c.table = newTable(&c.opts, c.metrics, c.requestPass, func(changed bool) {
 		if changed || c.state.err != nil {
 			c.save(c.groups.owned())
@@ -109,6 +111,7 @@ func New(opts Options, f *spec.File, path string) (*Controller, error) {
 	})
 	c.groups = newVIPGroups(&c.opts, c.metrics, c.table, c.requestPass, c.save, c.summary.setVIPs)
 	c.table.connect(c.groups)
+	c.table.onPersistentDrain(c.settings.keepPersistent)
 	c.setFile(f, path)
 	return c, nil
 }
@@ -294,6 +297,7 @@ func (c *Controller) pass(ctx context.Context) {
 	c.groups.beginPass(c.opts.Kernel.Changes())
 	c.settings.apply()
 	c.groups.removeUnwanted(ctx)
+	c.marks.apply(c.file)
 	c.table.reconcile(ctx)
 	if ctx.Err() != nil {
 		return // cancelled changes do not count as failures; stop follows
@@ -345,8 +349,9 @@ func (c *Controller) stop(ctx context.Context) error {
 
 	errs := []error{c.groups.releaseAll(ctx)}
 	c.groups.finishHandovers(ctx, true)
+	c.marks.apply(&spec.File{})
 	// Clear the table while IPVS, on a host that is also a real server, still ignores packets.
-	errs = append(errs, c.table.clear(ctx), c.groups.stopSync(ctx), c.restoreSettings(ctx))
+	errs = append(errs, c.marks.err, c.table.clear(ctx), c.groups.stopSync(ctx), c.restoreSettings(ctx))
 	c.save(c.groups.owned())
 	errs = append(errs, c.state.err)
 	if err := errors.Join(errs...); err != nil {

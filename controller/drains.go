@@ -159,7 +159,7 @@ func (t *table) stepDrains(now time.Time) {
 				age = 0
 			}
 			rec, v := drain.Step(before, drain.Input{Wish: requested, Counts: x.counts, Now: now, Age: age, New: d.started[k],
-				Templates: s.Flags&ipvs.Persistent != 0 && !t.file.Director.Sysctls, Whole: s.Protocol != ipvs.TCP})
+				Templates: s.Flags&ipvs.Persistent != 0 && keepsTemplates(&t.file.Director), Whole: s.Transport() != ipvs.TCP})
 			t.reportDrain(s, r, before, d.verdicts[k], v, roles.countsSince(s, groups), now)
 			if v.State == drain.Serving {
 				continue
@@ -191,6 +191,19 @@ func (t *table) stepDrains(now time.Time) {
 	}
 }
 
+// keepsTemplates reports whether persistent clients may stay on a draining server.
+func keepsTemplates(o *spec.Options) bool { return o.KeepPersistent || !o.Sysctls }
+
+// drainsPersistent reports whether a real server of a persistent service is draining.
+func (t *table) drainsPersistent() bool {
+	for k, v := range t.drains.verdicts {
+		if s := t.want.Find(k.Service); v.State == drain.Draining && s != nil && s.Flags&ipvs.Persistent != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // wants reports whether a real server belongs in the table.
 func (t *table) wants(k owned.Server) bool {
 	s := t.want.Find(k.Service)
@@ -206,7 +219,7 @@ func (t *table) downSince(k owned.Server, since time.Time) bool {
 // counts reports whether the kernel of this director has all connections of a service, because the director holds its VIP. groups maps VIPs
 // to their groups.
 func (r roleSet) counts(s *spec.Service, groups map[netip.Addr]string) bool {
-	if group, ok := groups[s.Addr]; ok {
+	if group, ok := groups[s.VIP()]; ok {
 		return r.active(group)
 	}
 	return r.anyActive() // a service by firewall mark, or one whose address another program manages
@@ -214,7 +227,7 @@ func (r roleSet) counts(s *spec.Service, groups map[netip.Addr]string) bool {
 
 // countsSince returns when this director started to count the connections of a service; zero if it always has.
 func (r roleSet) countsSince(s *spec.Service, groups map[netip.Addr]string) time.Time {
-	if x := r[groups[s.Addr]]; x.Active {
+	if x := r[groups[s.VIP()]]; x.Active {
 		return x.since
 	}
 	return time.Time{}

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // Names of the metrics, without the prefix "drover_director_". The number of label values is bounded: they are constants of this package,
@@ -117,11 +118,16 @@ func (m *metrics) renewed(err error) { m.renewals.WithLabelValues(result(err == 
 
 func (m *metrics) reload(ok bool) { m.reloads.WithLabelValues(result(ok)).Inc() }
 
+// tableSizer is a [Kernel] that reports the size of its connection table.
+type tableSizer interface {
+	Info(ctx context.Context) (ipvs.Info, error)
+}
+
 // stateCollector requests the state of the loop when it is scraped.
 type stateCollector struct {
 	c                                                                    *Controller
 	vip, services, servers, pending, failing, unmanaged, reachable, last *prometheus.Desc
-	group, sync, connections, responding                                 *prometheus.Desc
+	group, sync, connections, responding, buckets                        *prometheus.Desc
 }
 
 func newStateCollector(c *Controller) *stateCollector {
@@ -134,6 +140,7 @@ func newStateCollector(c *Controller) *stateCollector {
 		group:       desc(metricGroup, "1 if this director is active for the group of VIPs, else 0.", "group"),
 		sync:        desc(metricSync, "1 if the kernel's sync daemon of the role (master, backup) runs, else 0.", "role"),
 		connections: desc(metricConnections, "Connections of the services in the IPVS table as last listed, by state (active, inactive).", "state"),
+		buckets:     desc("connection_table_buckets", "Buckets of the kernel's hash table of connections (conn_tab_bits)."),
 		services:    desc(metricServices, "Services of the spec."),
 		servers:     desc(metricServers, "Real servers of all services of the spec."),
 		pending:     desc(metricPending, "Differences between the spec and the IPVS table as last seen."),
@@ -146,7 +153,8 @@ func newStateCollector(c *Controller) *stateCollector {
 }
 
 func (s *stateCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{s.vip, s.group, s.sync, s.connections, s.services, s.servers, s.pending, s.failing, s.unmanaged, s.reachable, s.last, s.responding} {
+	for _, d := range []*prometheus.Desc{s.vip, s.group, s.sync, s.connections, s.services, s.servers, s.pending, s.failing, s.unmanaged, s.reachable, s.last, s.responding,
+		s.buckets} {
 		ch <- d
 	}
 }
@@ -184,6 +192,11 @@ func (s *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	if st.Connections != nil {
 		gauge(s.connections, float64(st.Connections.Active), "active")
 		gauge(s.connections, float64(st.Connections.Inactive), "inactive")
+	}
+	if k, ok := s.c.opts.Kernel.(tableSizer); ok && len(st.want.Services) > 0 {
+		if info, err := k.Info(ctx); err == nil {
+			gauge(s.buckets, float64(info.ConnTableSize))
+		}
 	}
 	gauge(s.services, float64(len(st.want.Services)))
 	gauge(s.servers, float64(st.want.Servers()))

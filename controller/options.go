@@ -80,6 +80,8 @@ type Options struct {
 	Boottime func() time.Duration
 	// Summary is called with a readable one-line summary each time it changes. It must not block.
 	Summary func(string)
+	// Marker is required for services with several ports.
+	Marker PortMarker
 }
 
 // clustered reports whether the director is a member of a cluster.

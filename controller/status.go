@@ -45,6 +45,7 @@ type Status struct {
 	Have        []ServiceStatus `json:"have"` // as last seen, with unmanaged services
 	Checks      []health.Report `json:"checks"`
 	Drains      []DrainStatus   `json:"drains"` // draining real servers
+	Problems    []Problem       `json:"problems,omitempty"`
 
 	want, have plan.State
 	names      map[string]string
@@ -209,7 +210,8 @@ func (c *Controller) status() *Status {
 		st.File.Warnings = append(st.File.Warnings, w.Error())
 	}
 	vips, table, settings := c.groups.addStatus(st), c.table.addStatus(st), c.settings.addStatus(st)
-	st.Healthy = ready && c.rejected == nil && vips && table && settings
+	st.Problems = append(st.Problems, c.marks.problems(&c.file.Spec)...)
+	st.Healthy = c.marks.err == nil && ready && c.rejected == nil && vips && table && settings
 	return st
 }
 
@@ -220,7 +222,7 @@ func (s *Status) AwaitsServers(vip netip.Addr) bool {
 	awaits := false
 	for i := range s.spec.Services {
 		svc := &s.spec.Services[i]
-		if svc.Addr != vip {
+		if svc.VIP() != vip {
 			continue
 		}
 		have := s.have.Find(svc.Key)

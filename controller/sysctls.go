@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
+	"strings"
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/ipvs"
@@ -53,13 +55,18 @@ func Settings(f *spec.File) []Setting {
 		add("net.ipv4.ip_forward", "1", "replies of real servers with masquerading pass through the director", "Documentation/networking/ip-sysctl.rst", false)
 	}
 	if masq6 {
-		add("net.ipv6.conf.all.forwarding", "1", "replies of real servers with masquerading pass through the director", "Documentation/networking/ip-sysctl.rst", false)
+		add(forwarding6, "1", "replies of real servers with masquerading pass through the director", "Documentation/networking/ip-sysctl.rst", false)
 	}
 
 	const vs = "Documentation/networking/ipvs-sysctl.rst"
 	add(expireNodest, "1", "if a real server is removed, its clients are notified when they send the next packet; otherwise they would get no response until the connection times out (15 minutes)", vs, false)
-	add("net.ipv4.vs.expire_quiescent_template", "1", "a persistent client moves to another real server when the weight of its own is set to 0; otherwise a drain would never end", vs, false)
+	add(expireTemplates, "1", movePersistent, vs, false)
 	add("net.ipv4.vs.conn_reuse_mode", "1", "a new connection from a port that the client has used before is scheduled again, so it does not reach a real server with weight 0; this is the default of the kernel, but container tools set it to 0", vs, false)
+
+	if hasAnycast(f) {
+		add("net.ipv4.vs.schedule_icmp", "1", "routers may send an ICMP error to another director than its connection; "+
+			"it must reach the real server, or large responses hang", vs, true)
+	}
 
 	for _, name := range checkInterfaces(f) {
 		add(sysctl.Interface("ipv4", "conf", name, "accept_local"), "1", "the reply to a health check through a VIP has the VIP as its source, which is an address of this host", "Documentation/networking/ip-sysctl.rst; __fib_validate_source() in net/ipv4/fib_frontend.c", true)
@@ -78,14 +85,21 @@ func Settings(f *spec.File) []Setting {
 	return out
 }
 
-const expireNodest = "net.ipv4.vs.expire_nodest_conn"
+const (
+	expireNodest    = "net.ipv4.vs.expire_nodest_conn"
+	expireTemplates = "net.ipv4.vs.expire_quiescent_template"
+	forwarding6     = "net.ipv6.conf.all.forwarding"
+)
+
+const movePersistent = "a persistent client moves to another real server when the weight of its own is set to 0; " +
+	"otherwise a drain would never end"
 
 // checkInterfaces returns the interfaces of IPv4 VIPs that are checked through the real servers, sorted.
 func checkInterfaces(f *spec.File) []string {
 	checked := make(map[netip.Addr]bool)
 	for i := range f.Spec.Services {
 		s := &f.Spec.Services[i]
-		checked[s.Addr] = checked[s.Addr] || slices.ContainsFunc(s.Checks, func(c spec.Check) bool { return c.Path == spec.PathVIP })
+		checked[s.VIP()] = checked[s.VIP()] || slices.ContainsFunc(s.Checks, func(c spec.Check) bool { return c.Path == spec.PathVIP })
 	}
 	var names []string
 	for _, v := range f.Spec.VIPs {
@@ -136,13 +150,47 @@ type settings struct {
 	rows    []Setting
 	applied bool  // rows have been applied
 	err     error // why they could not be applied
+	keep    bool  // see keepPersistent
 }
 
 // setFile sets the settings that f needs. They take effect with the next call of apply.
 func (s *settings) setFile(f *spec.File) {
+	first := s.rows == nil
 	s.rows, s.applied = Settings(f), false
 	if s.opts.clustered() {
 		s.rows = append(s.rows, ClusterSettings(f, s.opts.Sync != nil)...)
+	}
+	if i := s.index(forwarding6); i >= 0 {
+		s.rows = slices.Insert(s.rows, i, keepAdvertisements(os.DirFS(sysctl.DefaultRoot+"/net/ipv6/conf"))...)
+	}
+	if f.NoIPVS != nil {
+		s.rows = slices.DeleteFunc(s.rows, func(r Setting) bool { return strings.HasPrefix(r.Key, "net.ipv4.vs.") })
+	}
+	// Until the table has evaluated the drains, one of a predecessor may be in progress.
+	s.setKeep(s.keep || first && f.Director.KeepPersistent && slices.ContainsFunc(f.Spec.Services, func(x spec.Service) bool {
+		return x.Flags&ipvs.Persistent != 0 && slices.ContainsFunc(x.RealServers, func(d spec.RealServer) bool { return d.Drain.On })
+	}))
+}
+
+func (s *settings) index(key string) int {
+	return slices.IndexFunc(s.rows, func(r Setting) bool { return r.Key == key })
+}
+
+// keepPersistent sets whether persistent clients stay on real servers with weight 0, and applies that at once. The kernel has one setting
+// for all services, so it is changed only while a drain needs it.
+func (s *settings) keepPersistent(keep bool) {
+	if keep != s.keep {
+		s.setKeep(keep)
+		s.apply()
+	}
+}
+
+func (s *settings) setKeep(keep bool) {
+	s.keep, s.applied = keep, false
+	if i := s.index(expireTemplates); i >= 0 && keep {
+		s.rows[i].Value, s.rows[i].Reason = "0", "persistent clients stay on a real server while it drains (drain_keeps_persistent)"
+	} else if i >= 0 {
+		s.rows[i].Value, s.rows[i].Reason = "1", movePersistent
 	}
 }
 

@@ -1,10 +1,12 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -64,6 +66,8 @@ type table struct {
 	save func(changed bool)
 	// requestPass requests a full reconciliation after a delay.
 	requestPass func(after time.Duration)
+	// keepPersistent sets whether persistent clients stay on servers with weight 0; it may be nil.
+	keepPersistent func(bool)
 
 	file     *spec.File
 	want     plan.State
@@ -87,8 +91,10 @@ type table struct {
 	shape       Shape             // the zero value without anycast VIPs, or before the table was listed
 	connections *ConnectionStatus // nil before the table was listed
 	drains      drains
-	owned       map[ipvs.Key]struct{} // services that this director owns
-	modules     map[string]bool       // modules that were loaded or could not be loaded
+	replies     replyCounters
+	addresses   map[ipvs.Key]netip.Addr // VIPs of the services with several ports that are in the file or the kernel; never modified
+	owned       map[ipvs.Key]struct{}   // services that this director owns
+	modules     map[string]bool         // modules that were loaded or could not be loaded
 }
 
 // publishedTable is a snapshot of a table.
@@ -96,6 +102,7 @@ type publishedTable struct {
 	want, have  plan.State
 	read        bool // have is known
 	connections uint64
+	addresses   map[ipvs.Key]netip.Addr
 }
 
 var _ tableState = (*table)(nil)
@@ -112,6 +119,7 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		failing:     make(failures),
 		drains:      drains{records: make(map[owned.Server]drain.Record), timer: idleTimer()},
 		owned:       make(map[ipvs.Key]struct{}),
+		addresses:   make(map[ipvs.Key]netip.Addr),
 		modules:     make(map[string]bool),
 	}
 }
@@ -119,9 +127,19 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 // connect sets the VIPs that the table depends on.
 func (t *table) connect(v vipState) { t.vips = v }
 
+// onPersistentDrain sets the function that makes persistent clients stay on servers with weight 0, or not.
+func (t *table) onPersistentDrain(f func(keep bool)) { t.keepPersistent = f }
+
 // setFile makes f the desired state. The next reconciliation retries changes that have failed.
 func (t *table) setFile(f *spec.File) {
 	t.file = f
+	t.addresses = maps.Clone(t.addresses)
+	maps.DeleteFunc(t.addresses, func(k ipvs.Key, _ netip.Addr) bool { return t.have.Find(k) == nil })
+	for i := range f.Spec.Services {
+		if s := &f.Spec.Services[i]; s.MultiPort() {
+			t.addresses[s.Key] = s.VIP()
+		}
+	}
 	t.opts.Health.SetSpec(&f.Spec)
 	t.drains.setSpec(&f.Spec)
 	t.want = t.desiredFor(t.have)
@@ -182,6 +200,7 @@ func (t *table) list(ctx context.Context) (st plan.State, err error) {
 	t.connections = count(entries, t.file.Director.CheckMark)
 	t.shape = t.shapeOf(entries)
 	t.drains.observe(entries)
+	t.replies = t.replies.observe(entries, time.Now())
 	st, t.private = plan.Split(plan.StateOf(entries), t.file.Director.CheckMark)
 	t.publish()
 	return st, nil
@@ -217,6 +236,9 @@ func (t *table) reconcile(ctx context.Context) {
 	t.outdated = false
 	t.stepDrains(time.Now())
 	requested := t.updateDesired(have)
+	if t.keepPersistent != nil { // before a weight becomes 0
+		t.keepPersistent(t.file.Director.KeepPersistent && t.drainsPersistent())
+	}
 	p := plan.Diff(t.want, have, t.ownership())
 	checks := t.opts.Health.Private()
 	if t.vips.sendsConnections() {
@@ -385,7 +407,7 @@ func (t *table) dueOps(ops []plan.Op) []plan.Op {
 		if skip && o.Kind == plan.AddService {
 			held[o.Service.Key] = true
 		}
-		if o.Kind == plan.DeleteService && t.vips.leaving(o.Service.Key.Addr) {
+		if o.Kind == plan.DeleteService && t.vips.leaving(t.vipOf(o.Service.Key)) {
 			skip = true
 		}
 		switch {
@@ -510,6 +532,9 @@ func (t *table) desiredFor(have plan.State) plan.State {
 	return wanted(&t.file.Spec, &t.file.Spec, t.opts.Health.View(), &t.drains, have)
 }
 
+// vipOf returns the address of a service; invalid for one by the user's own mark.
+func (t *table) vipOf(k ipvs.Key) netip.Addr { return cmp.Or(k.Addr, t.addresses[k]) }
+
 // isPrivate reports whether a change concerns a private service.
 func (t *table) isPrivate(o *plan.Op) bool {
 	return plan.Private(o.Service.Key, t.file.Director.CheckMark)
@@ -539,7 +564,7 @@ func count(entries []ipvs.ServiceEntry, private uint32) *ConnectionStatus {
 
 // publish updates the state for other goroutines.
 func (t *table) publish() {
-	p := &publishedTable{want: t.want, have: t.have, read: t.read}
+	p := &publishedTable{want: t.want, have: t.have, read: t.read, addresses: t.addresses}
 	if t.connections != nil {
 		p.connections = t.connections.Active + t.connections.Inactive
 	}
@@ -556,7 +581,7 @@ func (t *table) serves(a netip.Addr) bool {
 	wanted := false
 	for i := range p.want.Services {
 		w := &p.want.Services[i]
-		if w.Addr != a {
+		if w.Addr != a && p.addresses[w.Key] != a {
 			continue
 		}
 		wanted = true

@@ -14,6 +14,7 @@ func (t *table) addStatus(st *Status) (healthy bool) {
 	st.Connections, st.Shape, st.Pending = t.connections, t.shape, t.pending
 	st.spec, st.view, st.drained = &t.file.Spec, t.opts.Health.View(), t.drains.verdicts
 	st.Checks, st.Drains = health.Reports(st.spec, st.view), t.drainStatus(time.Now())
+	st.Problems = t.problems(st.view)
 	st.want, st.have = t.want, t.have
 	st.names = make(map[string]string, len(st.spec.Services))
 	for i := range st.spec.Services {

@@ -2,7 +2,6 @@ package director
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -10,10 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/vishvananda/netlink"
 
+	"github.com/drover-lb/drover/arp"
+	"github.com/drover-lb/drover/arp/frame"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 const (
@@ -31,6 +35,7 @@ const (
 type reach struct {
 	peers       *peers
 	spec        func() *spec.Spec // in force, with the members of pools
+	checks      *health.Engine    // nil: none
 	eligibility *Eligibility
 	changed     func() // called when the result has changed
 
@@ -55,8 +60,13 @@ func (r *reach) run(ctx context.Context) {
 	defer tick.Stop()
 	misses := 0
 	for {
-		list := targets(r.spec(), local())
-		now := gossip.Reach{Asked: len(list), Reached: dial(ctx, list)}
+		s := r.spec()
+		var checked map[netip.Addr]contact
+		if r.checks != nil {
+			checked = contacts(s, r.checks.LastChecks())
+		}
+		list := targets(s, local())
+		now := gossip.Reach{Asked: len(list), Reached: countReached(ctx, list, checked)}
 		if ctx.Err() != nil {
 			return
 		}
@@ -89,7 +99,7 @@ func targets(s *spec.Spec, local func(netip.Addr) bool) []netip.AddrPort {
 	for i := range s.Services {
 		for _, r := range s.Services[i].RealServers {
 			if !local(r.Addr) {
-				all = append(all, netip.AddrPortFrom(r.Addr, max(r.Port, 1))) // port 0 means all ports; port 1 rejects connections
+				all = append(all, netip.AddrPortFrom(r.Addr, max(r.Port, 1)))
 			}
 		}
 	}
@@ -120,24 +130,79 @@ func local() func(netip.Addr) bool {
 	return func(a netip.Addr) bool { return own[a] || a.IsLoopback() }
 }
 
-// dial returns the number of servers that respond. A refused connection is a response, too.
-func dial(ctx context.Context, list []netip.AddrPort) int {
+// contact is the latest result of the checks of a real server.
+type contact struct {
+	when    time.Time
+	replied bool
+}
+
+// contacts returns the latest results of the checks by server. It omits services whose checks can succeed without a reply.
+func contacts(s *spec.Spec, last map[ipvs.Key]map[ipvs.DestKey]health.LastCheck) map[netip.Addr]contact {
+	out := make(map[netip.Addr]contact)
+	for i := range s.Services {
+		svc := &s.Services[i]
+		if slices.ContainsFunc(svc.Checks, func(c spec.Check) bool {
+			return c.ReplyOptional || c.Kind == spec.CheckScript || c.Kind == spec.CheckTunnel
+		}) {
+			continue
+		}
+		for server, x := range last[svc.Key] {
+			if x.When.After(out[server.Addr].when) {
+				out[server.Addr] = contact{x.When, x.Error == ""}
+			}
+		}
+	}
+	return out
+}
+
+// countReached returns the number of servers that respond. It opens no connections, because some servers count them as failed logins.
+func countReached(ctx context.Context, list []netip.AddrPort, checked map[netip.Addr]contact) int {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	var n atomic.Int64
 	var wg sync.WaitGroup
 	for _, a := range list {
 		wg.Go(func() {
-			var d net.Dialer
-			c, err := d.DialContext(ctx, "tcp", a.String())
-			if err == nil {
-				c.Close()
-			}
-			if err == nil || errors.Is(err, unix.ECONNREFUSED) || errors.Is(err, unix.ECONNRESET) {
+			if responds(ctx, a.Addr(), checked[a.Addr()]) {
 				n.Add(1)
 			}
 		})
 	}
 	wg.Wait()
 	return int(n.Load())
+}
+
+// responds reports whether a server has just replied to a check, or else answers ARP or an echo request. Behind a router, which may block
+// ICMP, the latest check counts regardless of its age, because standby directors check rarely.
+func responds(ctx context.Context, server netip.Addr, last contact) bool {
+	if last.replied && time.Since(last.when) < reachInterval {
+		return true
+	}
+	if link := neighbourOn(server); link != "" {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		p := arp.Prober{Interval: reachTimeout / 4, Notify: func(frame.MAC, frame.Kind, time.Duration) { cancel() }}
+		if result, err := p.Probe(ctx, link, server, reachTimeout); err == nil {
+			return len(result.Answers) > 0
+		}
+	}
+	if last.replied {
+		return true
+	}
+	ping := health.Target{Check: spec.Check{Kind: spec.CheckICMP}, Place: spec.Place{To: netip.AddrPortFrom(server, 0)}}
+	_, err := new(probe.Prober).Probe(ctx, ping, 0)
+	return err == nil
+}
+
+// neighbourOn returns the Ethernet interface on which a server is reached without a router; otherwise "".
+func neighbourOn(server netip.Addr) string {
+	routes, err := netlink.RouteGet(server.AsSlice())
+	if err != nil || len(routes) == 0 || routes[0].Gw != nil || routes[0].Via != nil {
+		return ""
+	}
+	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
+	if err != nil || link.Attrs().EncapType != "ether" {
+		return ""
+	}
+	return link.Attrs().Name
 }

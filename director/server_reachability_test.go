@@ -1,13 +1,15 @@
 package director
 
 import (
-	"net"
+	"context"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -33,13 +35,28 @@ func TestTargets(t *testing.T) {
 	}
 }
 
-// A refused connection counts as a response.
-func TestDial(t *testing.T) {
-	open, refused := nettest.Listen(t, "tcp", "127.0.0.1:0").Addr().(*net.TCPAddr).AddrPort(), nettest.Free(t)
-	if n := dial(t.Context(), []netip.AddrPort{open, refused}); n != 2 {
-		t.Errorf("%d responded", n)
+// A recent reply to a check is enough, unless the check can succeed without one.
+func TestChecksShowReachability(t *testing.T) {
+	server := ipvs.DestKey{Addr: netip.MustParseAddr("127.0.0.1"), Port: 80}
+	s := &spec.Spec{Services: []spec.Service{{Checks: []spec.Check{{Kind: spec.CheckTCP}}}}}
+	last := map[ipvs.Key]map[ipvs.DestKey]health.LastCheck{{}: {server: {When: time.Now()}}}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // nothing can be sent
+	list := []netip.AddrPort{netip.AddrPortFrom(server.Addr, 80)}
+	if n := countReached(ended, list, contacts(s, last)); n != 1 {
+		t.Errorf("%d servers responded, want 1", n)
 	}
-	if n := dial(t.Context(), nil); n != 0 {
-		t.Errorf("%d of none responded", n)
+	s.Services[0].Checks[0] = spec.Check{Kind: spec.CheckUDP, ReplyOptional: true}
+	if n := countReached(ended, list, contacts(s, last)); n != 0 {
+		t.Errorf("silence counts as %d responses", n)
+	}
+}
+
+func TestSeparateSubnets(t *testing.T) {
+	p := netip.MustParsePrefix
+	got := separateSubnets("d1", map[string][]netip.Prefix{
+		"d1": {p("10.0.0.0/24"), p("fd00::/64")}, "d2": {p("fd00::/64")}, "d3": {p("10.0.1.0/24")}, "older": nil})
+	if len(got) != 1 || !strings.Contains(got[0], "with d3, which is in another subnet (10.0.1.0/24, here 10.0.0.0/24)") {
+		t.Errorf("got %q", got)
 	}
 }

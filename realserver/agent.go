@@ -360,10 +360,15 @@ func (a *Agent) applyConfig() {
 
 // rows returns the settings that the configuration needs.
 func (a *Agent) rows() []sysctl.Row {
-	if slices.ContainsFunc(a.cfg.VIPs, netip.Addr.Is4) {
-		return Settings
+	if !slices.ContainsFunc(a.cfg.VIPs, netip.Addr.Is4) {
+		return nil
 	}
-	return nil
+	rows := slices.Clone(Settings)
+	if k, ok := a.opts.Kernel.(interface{ Unnumbered([]netip.Addr) bool }); ok && !a.applied && k.Unnumbered(a.cfg.VIPs) {
+		rows[0].Value = "3"
+		rows[0].Reason = "this host must answer ARP requests for its own address on another interface, but not for VIPs, which have scope host"
+	}
+	return rows
 }
 
 // pass checks and repairs everything once, and returns the maximum time until the next pass.
@@ -621,7 +626,8 @@ func (a *Agent) obstacle(v *vip) (Phase, string) {
 			if dev == v.own {
 				return Answered, fmt.Sprintf("%s is the address of this host on %s: a VIP must be an address that no host uses; remove it from vips", v.addr, dev)
 			}
-			return Answered, fmt.Sprintf("%s is on %s as well, where this host answers for it: remove it there (ip address del %s dev %s)", v.addr, dev, v.addr, dev)
+			return Answered, fmt.Sprintf("%s is on %s as well, where this host answers for it: remove it there (ip address del %s dev %s), unless a director on this host holds it; "+
+				"in that case, add this agent to the director's cluster", v.addr, dev, v.addr, dev)
 		}
 	}
 	if v.addr.Is6() {

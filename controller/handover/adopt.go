@@ -74,7 +74,7 @@ func (h *Handover) Adopt(ctx context.Context, from []ServerConnection) (n int, e
 			})
 		}
 		if err == nil && len(list)+len(over) > 0 {
-			n, err = len(list), h.o.Kernel.Tell(ctx, f.Daemon, slices.AppendSeq(over, maps.Values(list)), true)
+			n, err = len(list), h.o.Kernel.Tell(ctx, f.Daemon, f.withMarks(slices.AppendSeq(over, maps.Values(list))), true)
 		}
 	})
 	return n, err
@@ -124,7 +124,7 @@ type Asked struct {
 // director may have failed before it reported their end, and the kernel waits 15 minutes for their next packet. have is the response of the real
 // servers; a connection that is missing there, and had no packet since the request, has ended.
 //
-// A server that forwards connections to a container does not know them. They therefore stay in the table for the same time, and count
+// An older agent does not know the connections of containers. They therefore stay in the table for the same time, and count
 // as active again with their next packet.
 func (h *Handover) Ended(ctx context.Context, q Asked, have []ServerConnection) (n int, err error) {
 	if !h.Listens() {
@@ -169,7 +169,7 @@ func (h *Handover) Ended(ctx context.Context, q Asked, have []ServerConnection) 
 			return nil
 		})
 		if err == nil && len(over) > 0 {
-			err = h.o.Kernel.Tell(ctx, f.Daemon, over, true)
+			err = h.o.Kernel.Tell(ctx, f.Daemon, f.withMarks(over), true)
 		}
 	})
 	return len(over), err

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -65,6 +66,8 @@ type Facts struct {
 	VIPs        []VIP       // sorted by key
 	Table       plan.State
 	Connections uint64 // last known number of connections in the kernel
+	// Ports has the destinations of the services in Table that have several ports.
+	Ports map[ipvs.Key]spec.Ports
 }
 
 // VIP is a virtual address with its group.

@@ -91,7 +91,7 @@ func (h *Handover) send(ctx context.Context, since time.Duration, groups []strin
 			list = append(list, ipvs.Synced{Connection: *x, Forward: to})
 		})
 		if err == nil && len(list) > 0 {
-			err = h.o.Kernel.Tell(ctx, d, list, false)
+			err = h.o.Kernel.Tell(ctx, d, f.withMarks(list), false)
 		}
 	})
 	if err != nil {

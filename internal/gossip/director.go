@@ -102,4 +102,6 @@ type SyncReport struct {
 	Roles   []string `json:"roles,omitempty"` // master, backup
 	Detail  string   `json:"detail,omitempty"`
 	Error   string   `json:"error,omitempty"`
+	// Subnets are the subnets of the interface on which the daemons run.
+	Subnets []netip.Prefix `json:"subnets,omitempty"`
 }

@@ -101,12 +101,14 @@ func (p *Program) load(name string, attach func(*ebpf.Program) error) error {
 }
 
 // Mark returns a program that sets the firewall mark of packets to the value for their destination address, protocol and port. Of a
-// fragmented packet, it marks the first fragment, which suffices for the reassembled one.
+// fragmented packet, it marks the first fragment, which suffices for the reassembled one. An ICMP error gets the mark of the
+// connection that it refers to.
 func Mark(entries []Entry) *Program {
 	return &Program{entries, func(table int) asm.Instructions {
 		w := begin(false, true)
 		w.read(4)
 		w.copy(stackHeader+2, stackPort, asm.Half)
+		w.enterICMPError()
 		w.lookup(table)
 		w.add(asm.StoreMem(asm.R6, offMark, asm.R8, asm.Word))
 		return w.end(actContinue)
@@ -261,6 +263,36 @@ func (w *writer) read(size int32) {
 	w.add(load...)
 	w.add(asm.JNE.Imm(asm.R0, 0, "miss"))
 	w.label(done)
+}
+
+// enterICMPError replaces protocol and port in the key of an ICMP error with the protocol and source port of the packet that it quotes
+// (RFC 792; RFC 4443, section 3). The ICMP header must have been read.
+func (w *writer) enterICMPError() {
+	const unreachable4, exceeded4, lastError6, header = 3, 11, 127, 8
+	w.add(
+		asm.LoadMem(asm.R1, asm.RFP, stackProtocol, asm.Byte),
+		asm.LoadMem(asm.R2, asm.RFP, stackHeader, asm.Byte),
+		asm.JEq.Imm(asm.R1, unix.IPPROTO_ICMPV6, "icmp6"),
+		asm.JNE.Imm(asm.R1, unix.IPPROTO_ICMP, "keyed"),
+		asm.JEq.Imm(asm.R2, unreachable4, "icmp4"),
+		asm.JNE.Imm(asm.R2, exceeded4, "miss"),
+		asm.Add.Imm(asm.R7, header).WithSymbol("icmp4"),
+	)
+	w.read(20)
+	w.copy(stackHeader+9, stackProtocol, asm.Byte)
+	w.add(
+		asm.Add.Imm(asm.R7, 20), // replies of servers have no options
+		asm.Ja.Label("quoted"),
+		asm.JGT.Imm(asm.R2, lastError6, "miss").WithSymbol("icmp6"),
+		asm.Add.Imm(asm.R7, header),
+	)
+	w.read(40)
+	w.copy(stackHeader+6, stackProtocol, asm.Byte)
+	w.add(asm.Add.Imm(asm.R7, 40))
+	w.label("quoted")
+	w.read(4)
+	w.copy(stackHeader, stackPort, asm.Half)
+	w.label("keyed")
 }
 
 // lookup loads the value for the key into register 8.

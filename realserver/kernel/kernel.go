@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -239,4 +240,20 @@ func (k *Kernel) ARPIgnore(link string) (int, error) {
 		value = max(value, n)
 	}
 	return value, nil
+}
+
+// Unnumbered reports whether the default route leaves through an Ethernet interface without an IPv4 address, with a source address other
+// than a VIP on another interface. Its router may then need ARP replies that arp_ignore=1 would suppress.
+func (k *Kernel) Unnumbered(vips []netip.Addr) bool {
+	routes, err := k.h.RouteGet(net.IPv4(192, 0, 2, 1)) // any remote address; nothing is sent
+	if err != nil || len(routes) == 0 {
+		return false
+	}
+	source, ok := netip.AddrFromSlice(routes[0].Src)
+	l, err := k.h.LinkByIndex(routes[0].LinkIndex)
+	if !ok || err != nil || l.Attrs().EncapType != "ether" || slices.Contains(vips, source.Unmap()) {
+		return false
+	}
+	addrs, err := k.h.AddrList(l, netlink.FAMILY_V4)
+	return err == nil && len(addrs) == 0
 }

@@ -45,11 +45,12 @@ type NATs interface {
 var _ health.Prober = (*Prober)(nil)
 
 // Probe implements [health.Prober].
-//
-//layout:branches a case for each type of check
 func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weight int, err error) {
 	w := wire{target: &t, mark: mark, greeter: p.Greeter, socket: p.Socket, progress: new(progress)}
 	weight = health.AsConfigured
+	if t.Check.Kind == spec.CheckTunnel && !w.tunnelled() {
+		return weight, nil // a server without a tunnel, or a standby, which cannot send through one
+	}
 	byIPVS := t.Place.Via.Addr.IsValid() && mark != 0
 	if byIPVS && p.ears.wanted(t.Place) {
 		if e, lerr := listen(t.Place.To); lerr == nil { // if this fails, the error has less detail
@@ -65,7 +66,37 @@ func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weigh
 			return weight, err
 		}
 	}
+	blameTunnel := w.watchTunnel(ctx)
+	weight, err = w.run(ctx)
+	tunnelErr := blameTunnel(err)
+	var table *health.TableError
+	if errors.As(err, &table) {
+		return weight, table
+	}
+	if byIPVS {
+		p.ears.note(t.Place, late(ctx, err))
+	}
+	if w.ear != nil && late(ctx, err) {
+		if dev := w.ear.received(); dev != "" {
+			return weight, w.ear.why(dev)
+		}
+	}
+	if tunnelErr != nil {
+		return weight, tunnelErr
+	}
+	reason := plain(ctx, err, t.Check.Timeout.String())
+	if err != nil && w.replied(ctx, err) {
+		return weight, &health.ReplyError{Err: reason}
+	}
+	return weight, reason
+}
+
+// run runs the check for its type.
+func (w *wire) run(ctx context.Context) (weight int, err error) {
+	t, weight := w.target, health.AsConfigured
 	switch t.Check.Kind {
+	case spec.CheckTunnel:
+		err = w.syn(ctx)
 	case spec.CheckTCP:
 		err = w.tcp(ctx)
 	case spec.CheckTLS:
@@ -87,23 +118,7 @@ func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weigh
 	default:
 		err = fmt.Errorf("unknown check type %q", t.Check.Kind)
 	}
-	var table *health.TableError
-	if errors.As(err, &table) {
-		return weight, table
-	}
-	if byIPVS {
-		p.ears.note(t.Place, late(ctx, err))
-	}
-	if w.ear != nil && late(ctx, err) {
-		if dev := w.ear.received(); dev != "" {
-			return weight, w.ear.why(dev)
-		}
-	}
-	reason := plain(ctx, err, t.Check.Timeout.String())
-	if err != nil && w.replied(ctx, err) {
-		return weight, &health.ReplyError{Err: reason}
-	}
-	return weight, reason
+	return weight, err
 }
 
 // wire opens the connections of a probe.
@@ -212,8 +227,11 @@ func (w *wire) source() (netip.Addr, error) {
 		return b, nil
 	}
 	via := w.target.Place.Via.Addr
-	if !via.IsValid() || via.Is4() != w.target.Place.To.Addr().Is4() {
+	if !via.IsValid() {
 		return netip.Addr{}, nil
+	}
+	if vip := w.target.Place.To.Addr(); via.Is4() != vip.Is4() {
+		return sourceFor(vip)
 	}
 	// No packet is sent: connecting a datagram socket only selects the route and source address.
 	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(via, 9)))

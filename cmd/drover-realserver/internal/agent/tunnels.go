@@ -32,12 +32,7 @@ func (m *member) tunnels(c *realserver.Config) *realserver.Tunnels {
 
 // tunnelsOf combines the announcements of directors with the file of a host. second is its address in the other family, if it has one.
 func tunnelsOf(c *realserver.Config, second netip.Addr, announced []gossip.Tunnels) *realserver.Tunnels {
-	var sources []netip.Addr
-	for _, v := range c.Cluster.Voters { // in case a director takes over before its announcement arrives
-		if v.Director {
-			sources = append(sources, v.Address.Addr())
-		}
-	}
+	sources := directorAddresses(c) // in case a director takes over before its announcement arrives
 	mtu := 0
 	for _, t := range announced {
 		sources = append(sources, t.Sources...)
@@ -65,6 +60,19 @@ func tunnelsOf(c *realserver.Config, second netip.Addr, announced []gossip.Tunne
 			VIP:           t.VIP,
 			Directors:     slices.DeleteFunc(slices.Clone(sources), func(a netip.Addr) bool { return a.Is4() != outer4 }),
 		})
+	}
+	return out
+}
+
+// directorAddresses returns the addresses of the directors in the file.
+func directorAddresses(c *realserver.Config) (out []netip.Addr) {
+	if c.Cluster == nil {
+		return nil
+	}
+	for _, v := range c.Cluster.Voters {
+		if v.Director {
+			out = append(out, v.Address.Addr())
+		}
 	}
 	return out
 }

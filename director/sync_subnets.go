@@ -1,0 +1,56 @@
+package director
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+)
+
+// subnetsOf returns the subnets of an interface, without link-local ones and single addresses.
+func subnetsOf(name string) (out []netip.Prefix) {
+	i, err := net.InterfaceByName(name)
+	if err != nil {
+		return nil
+	}
+	addrs, _ := i.Addrs() // without them, nothing is reported
+	for _, a := range addrs {
+		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() && !p.IsSingleIP() {
+			out = append(out, p.Masked())
+		}
+	}
+	slices.SortFunc(out, netip.Prefix.Compare)
+	return slices.Compact(out)
+}
+
+// syncWarnings reports the directors to which this one cannot send connections, because the kernel's multicast does not cross routers. A
+// TTL above 1 implies multicast routing.
+func (d *Director) syncWarnings() []string {
+	if s := d.Settings.Sync; !s.Enabled || s.TTL > 1 {
+		return nil
+	}
+	subnets := make(map[string][]netip.Prefix)
+	others := d.peers.others()
+	for r, x := range d.peers.announcements {
+		if _, alive := others[r.Node]; x.Sync != nil && (alive || r.Node == d.Settings.Name) {
+			subnets[r.Node] = x.Sync.Subnets
+		}
+	}
+	return separateSubnets(d.Settings.Name, subnets)
+}
+
+// separateSubnets returns a warning for each director that shares no subnet with self.
+func separateSubnets(self string, subnets map[string][]netip.Prefix) (out []string) {
+	own := subnets[self]
+	for _, name := range slices.Sorted(maps.Keys(subnets)) {
+		other := subnets[name]
+		shared := slices.ContainsFunc(own, func(p netip.Prefix) bool { return slices.ContainsFunc(other, p.Overlaps) })
+		if len(own) > 0 && len(other) > 0 && !shared {
+			out = append(out, fmt.Sprintf("connections cannot be synchronised with %s, which is in another subnet (%s, here %s), "+
+				"because the kernel uses multicast: use the scheduler mh and set sync: {enabled: false}, or choose a shared sync: interface",
+				name, other[0], own[0]))
+		}
+	}
+	return out
+}
