@@ -33,7 +33,7 @@ func initCommand() *cli.Command {
 				Usage: "`MODE` of the election: lease, or priority for two hosts without a witness, where a partition gives two owners"},
 			&cli.StringFlag{Name: "witness", Usage: "`ADDRESS` of a host that only votes, if two directors have no real server on a third host"},
 			&cli.UintFlag{Name: "port", Value: 80,
-				Usage: "`PORT` of the service, 1 to 65535; with --floating, the virtual IPs prefer a host on which it is open, and there is no default"},
+				Usage: "`PORT` of the service, 1 to 65535; with --floating, a port that the holder should have open, without a default"},
 			&cli.StringFlag{Name: "interface", Usage: "`NAME` of the interface for the virtual IPs on the directors (default: this host's interface with a director's address, or eth0)"},
 		},
 		Action: func(c *cli.Context) error {

@@ -243,8 +243,8 @@ func (c *Cluster) trackers() string {
 	case c.Port == 0:
 		return fmt.Sprintf("  # To move the VIPs when a program on this host fails:\n  # trackers:\n  #   "+tracker, 443)
 	}
-	return fmt.Sprintf("  trackers: # the VIPs move to a host on which this port of 127.0.0.1 is open, and stay if there is none\n    "+tracker,
-		c.Port)
+	return "  trackers: # the VIPs move to a host on which this port of 127.0.0.1 is open, and stay if there is none\n    " +
+		fmt.Sprintf(tracker, c.Port)
 }
 
 // site returns the specification for "drover apply".
