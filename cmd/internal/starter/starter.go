@@ -269,12 +269,16 @@ func (c *Cluster) site() string {
 	if c.Port == 80 {
 		check = "http"
 	}
+	guard := ""
+	if len(c.Servers) > 1 { // a single server could never be drained
+		guard = ", min_servers: 1"
+	}
 	for i, v := range c.VIPs {
 		name := "web"
 		if i > 0 {
 			name = fmt.Sprint("web", i+1)
 		}
-		fmt.Fprintf(&b, "  - {name: %s, address: %s, port: %d, checks: %s, pool: web}\n", name, quote(v.String()), c.Port, check)
+		fmt.Fprintf(&b, "  - {name: %s, address: %s, port: %d, checks: %s, pool: web%s}\n", name, quote(v.String()), c.Port, check, guard)
 	}
 	return b.String()
 }

@@ -102,3 +102,15 @@ func TestValidateErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestMinServers(t *testing.T) {
+	for servers, want := range map[string]int{"10.0.0.21": 0, "10.0.0.21 10.0.0.22": 1} {
+		f, err := spec.ParseSpec("site.yaml", []byte(cluster(t, "10.0.0.100", "10.0.0.5", servers).site()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := f.Spec.Services[0].MinServers; got != want {
+			t.Errorf("%s: min_servers is %d, want %d", servers, got, want)
+		}
+	}
+}
