@@ -184,6 +184,7 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read app.Signature, s
 	})
 	helpers.Go(func() error { return d.notifications.Run(rest) })
 	helpers.Go(func() error { d.server.KeepTimeouts(rest); return nil })
+	helpers.Go(func() error { d.server.WatchVerdict(groupCtx); return nil })
 
 	r := &reloader{path: d.Config, log: d.Log, director: d.director, events: d.events, notifications: d.notifications, page: site,
 		hooks: hooks, socket: file.Director.Socket, noIPVS: file.NoIPVS}
