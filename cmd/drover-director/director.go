@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover-director/internal/configcheck"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/page"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/portmark"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/controller"
@@ -133,6 +134,7 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 		Turn:      d.Notifier.Alive,
 		Heartbeat: d.Notifier.Heartbeat(),
 		Summary:   d.Notifier.Status,
+		Marker:    portmark.New(),
 		Health:    d.health,
 		Drained:   d.events.Drained,
 	}, err
