@@ -118,7 +118,6 @@ pools:
       cert: client.pem          # client certificate for the servers, with its key. Default: none
       key: client.key
       verify: true              # false accepts any certificate, so that only the addresses protect the connection. Default true
-      legacy: false             # true also allows TLS 1.0 and 1.1, RSA key exchange and renegotiation. Default false
     # The load balancing method.
     #   leastconn   the server with fewer active requests of two that are chosen at random, by weight (default)
     #   roundrobin  in turn, by weight

@@ -151,7 +151,8 @@ func targets(p *config.Pool, server int) (out []target) {
 	return out
 }
 
-// report passes the state of a server to the callback, if it is known. A pool that fails closed needs the results of all checks. mu is held.
+// report passes the state of a server to the callback, if it is known. A pool that fails closed needs the results of all checks.
+// mu is held.
 func (c *Checker) report(s server) {
 	p := &c.use.pools[s.pool]
 	up := 0

@@ -160,8 +160,6 @@ type ServerTLS struct {
 	CA         string // file with the CA certificates that verify it; "": the CA certificates of the host
 	Cert, Key  string // files of the client certificate and its key; "": none
 	Insecure   bool   // do not verify the server certificate
-	// Legacy also allows TLS 1.0 and 1.1, RSA key exchange and renegotiation.
-	Legacy bool
 }
 
 // Server is one real server of a pool.

@@ -89,7 +89,8 @@ func (f *File) unmatchedReason(r *Route) string {
 
 // hides reports whether r matches everything that other matches, as far as the conditions show.
 func (r *Route) hides(other *Route) bool {
-	return r.WithoutTLS == other.WithoutTLS && excludes(r.Not, other.Not) && (r.Percent >= 100 || r.Salt == other.Salt && other.Percent <= r.Percent) &&
+	return r.WithoutTLS == other.WithoutTLS &&
+		excludes(r.Not, other.Not) && (r.Percent >= 100 || r.Salt == other.Salt && other.Percent <= r.Percent) &&
 		covers(r.Clients, other.Clients, func(a, b netip.Prefix) bool { return a.Bits() <= b.Bits() && a.Contains(b.Addr()) }) &&
 		covers(r.ServerNames, other.ServerNames, Host.covers) &&
 		covers(r.ALPN, other.ALPN, equal) &&

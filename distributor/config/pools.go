@@ -91,7 +91,7 @@ func (rd *reader) serverTLS(r *conf.Reader, raw *conf.At[rawPool], p *Pool, encr
 	}
 	in, pos := r.In("tls"), cmp.Or(w.Pos, raw.Pos)
 	t := &ServerTLS{ServerName: strings.Clone(w.V.ServerName.Text), CA: rd.optionalPath(w.V.CA), Cert: rd.optionalPath(w.V.Cert), Key: rd.optionalPath(w.V.Key),
-		Insecure: !in.Bool(w.V.Verify, "verify", true), Legacy: in.Bool(w.V.Legacy, "legacy", false)}
+		Insecure: !in.Bool(w.V.Verify, "verify", true)}
 	switch {
 	case (t.Cert == "") != (t.Key == ""):
 		in.Errorf(cmp.Or(w.V.Cert.Pos, w.V.Key.Pos), "cert", "cert and key must be set together")

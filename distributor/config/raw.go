@@ -112,7 +112,6 @@ type (
 		Cert       conf.Value `yaml:"cert"`
 		Key        conf.Value `yaml:"key"`
 		Verify     conf.Value `yaml:"verify"`
-		Legacy     conf.Value `yaml:"legacy"`
 	}
 
 	rawHash struct {

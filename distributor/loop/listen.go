@@ -16,6 +16,8 @@ type Listener struct {
 	fd      int
 	accept  Accept
 	early   bool // no interface had the address yet
+	// extra are further inherited sockets for the address, from a process with more loops. Closing them would reset waiting clients.
+	extra []*Listener
 }
 
 const (
@@ -26,6 +28,33 @@ const (
 // Listen opens a listening socket, which [Loop.Serve] adds to a loop. Any goroutine may call it. The address may be assigned to the host
 // later: during the boot, or when the real-server agent binds a VIP.
 func Listen(at netip.AddrPort) (*Listener, error) {
+	ln, err := bind(at, true)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Listen(ln.fd, backlog); err != nil {
+		ln.Close()
+		return nil, fmt.Errorf("failed to listen on %s: %w", at, err)
+	}
+	if at.Port() == 0 {
+		ln.Address = netip.AddrPortFrom(at.Addr(), boundAddress(ln.fd).Port())
+	}
+	return ln, nil
+}
+
+// boundAddress returns the address of a socket; invalid if it has no IP address.
+func boundAddress(fd int) netip.AddrPort {
+	switch sa, _ := unix.Getsockname(fd); b := sa.(type) {
+	case *unix.SockaddrInet4:
+		return netip.AddrPortFrom(netip.AddrFrom4(b.Addr), uint16(b.Port))
+	case *unix.SockaddrInet6:
+		return netip.AddrPortFrom(netip.AddrFrom16(b.Addr), uint16(b.Port))
+	}
+	return netip.AddrPort{}
+}
+
+// bind returns a socket that does not listen yet. If shared is true, other sockets may listen on its address.
+func bind(at netip.AddrPort, shared bool) (*Listener, error) {
 	family, sa := sockaddr(at)
 	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -33,8 +62,10 @@ func Listen(at netip.AddrPort) (*Listener, error) {
 	}
 	options := []struct{ level, name int }{
 		{unix.SOL_SOCKET, unix.SO_REUSEADDR},
-		{unix.SOL_SOCKET, unix.SO_REUSEPORT},
 		{unix.IPPROTO_TCP, unix.TCP_NODELAY}, // inherited by connections
+	}
+	if shared {
+		options = append(options, struct{ level, name int }{unix.SOL_SOCKET, unix.SO_REUSEPORT})
 	}
 	if family == unix.AF_INET6 && !at.Addr().IsUnspecified() {
 		options = append(options, struct{ level, name int }{unix.IPPROTO_IPV6, unix.IPV6_V6ONLY})
@@ -54,18 +85,6 @@ func Listen(at netip.AddrPort) (*Listener, error) {
 		unix.Close(fd)
 		return nil, fmt.Errorf("failed to listen on %s: %w", at, err)
 	}
-	if err := unix.Listen(fd, backlog); err != nil {
-		unix.Close(fd)
-		return nil, fmt.Errorf("failed to listen on %s: %w", at, err)
-	}
-	if bound, err := unix.Getsockname(fd); err == nil && at.Port() == 0 {
-		switch b := bound.(type) {
-		case *unix.SockaddrInet4:
-			at = netip.AddrPortFrom(at.Addr(), uint16(b.Port))
-		case *unix.SockaddrInet6:
-			at = netip.AddrPortFrom(at.Addr(), uint16(b.Port))
-		}
-	}
 	return &Listener{Address: at, fd: fd, early: early}, nil
 }
 
@@ -78,10 +97,19 @@ func freeBind(fd, family int) error {
 }
 
 // Close closes a listener that was not added to a loop.
-func (ln *Listener) Close() { unix.Close(ln.fd) }
+func (ln *Listener) Close() {
+	for _, fd := range ln.Descriptors() {
+		_ = unix.Close(fd)
+	}
+}
 
 // Serve starts to accept connections of ln.
 func (l *Loop) Serve(ln *Listener, accept Accept) error {
+	for _, x := range ln.extra {
+		if err := l.Serve(x, accept); err != nil {
+			return err
+		}
+	}
 	ln.accept = accept
 	if err := l.control(unix.EPOLL_CTL_ADD, ln.fd, unix.EPOLLIN, 0); err != nil {
 		return err
@@ -98,9 +126,13 @@ func (l *Loop) Leave(ln *Listener) {
 	if l.listeners[int32(ln.fd)] != ln {
 		return
 	}
-	for l.accept(ln) {
+	for _, x := range ln.extra {
+		l.Leave(x)
+	}
+	for n := 0; n <= backlog && l.accept(ln); n += perAccept {
 	}
 	delete(l.listeners, int32(ln.fd))
+	_ = l.control(unix.EPOLL_CTL_DEL, ln.fd, 0, 0) // closing is not enough if another process has the socket
 	unix.Close(ln.fd)
 }
 

@@ -13,22 +13,39 @@ type certificates struct {
 	other *sameName            // for unknown names, and clients without SNI
 }
 
-// sameName has the certificates for one name. A client gets the first one that it supports. Certificates with cheaper signatures come
-// first.
+// sameName has the certificates of the best rank for one name. A client gets the first one that it supports. Certificates with cheaper
+// signatures come first.
 type sameName struct {
 	first int // index of the first one in the configuration
+	rank  rank
 	all   []*tls.Certificate
 }
 
-func newCertificates(list []tls.Certificate) *certificates {
+// rank orders certificates for the same name. The lowest one is used.
+type rank uint8
+
+const (
+	rankValid    rank = iota
+	rankExpiring      // a file that ACME replaces
+	rankInvalid       // expired, or not valid yet
+)
+
+// newCertificates indexes a list that is not empty. ranks has the rank of each certificate, or is empty if all are valid.
+func newCertificates(list []tls.Certificate, ranks ...rank) *certificates {
 	c := &certificates{names: map[string]*sameName{}, other: &sameName{all: []*tls.Certificate{&list[0]}}}
 	for i := range list {
+		r := rankValid
+		if len(ranks) > 0 {
+			r = ranks[i]
+		}
 		for _, name := range list[i].Leaf.DNSNames {
 			name = strings.ToLower(name)
-			if c.names[name] == nil {
-				c.names[name] = &sameName{first: i}
+			if n := c.names[name]; n == nil || r < n.rank {
+				c.names[name] = &sameName{first: i, rank: r}
 			}
-			c.names[name].all = append(c.names[name].all, &list[i])
+			if n := c.names[name]; n.rank == r {
+				n.all = append(n.all, &list[i])
+			}
 		}
 	}
 	for _, n := range c.names {
@@ -38,6 +55,11 @@ func newCertificates(list []tls.Certificate) *certificates {
 		c.other = c.names[strings.ToLower(names[0])]
 	}
 	return c
+}
+
+// before reports whether n takes precedence over other, which may be nil.
+func (n *sameName) before(other *sameName) bool {
+	return other == nil || n.rank < other.rank || n.rank == other.rank && n.first < other.first
 }
 
 // costOf ranks certificates by the cost of a signature: RSA takes more than ten times as long as ECDSA.
@@ -53,7 +75,7 @@ func (c *certificates) of(hello *tls.ClientHelloInfo) (*tls.Certificate, error) 
 	name := strings.ToLower(strings.TrimSuffix(hello.ServerName, "."))
 	found := c.names[name]
 	if i := strings.IndexByte(name, '.'); i > 0 {
-		if w := c.names["*"+name[i:]]; w != nil && (found == nil || w.first < found.first) {
+		if w := c.names["*"+name[i:]]; w != nil && w.before(found) {
 			found = w
 		}
 	}

@@ -4,26 +4,24 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/passwords"
-	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // files are the files that a configuration names. They can change without a reload.
 type files struct { // by path
-	users     map[string]*followed[*passwords.Users]
-	listed    map[*config.BasicAuth]*passwords.Users // users in the configuration itself
-	clientCAs map[string]*followed[*authorities]
-	pages     map[string]*followed[string] // error pages
+	users  map[string]*followed[*passwords.Users]
+	listed map[*config.BasicAuth]*passwords.Users // users in the configuration itself
+	pages  map[string]*followed[string]           // error pages
 }
 
 // readFiles reads all files. It returns an error for the first invalid one.
 func readFiles(f *config.File) (*files, error) {
-	out := &files{users: map[string]*followed[*passwords.Users]{}, listed: map[*config.BasicAuth]*passwords.Users{}, clientCAs: map[string]*followed[*authorities]{}, pages: map[string]*followed[string]{}}
+	out := &files{
+		users: map[string]*followed[*passwords.Users]{}, listed: map[*config.BasicAuth]*passwords.Users{},
+		pages: map[string]*followed[string]{},
+	}
 	for _, path := range f.UserFiles() {
 		if err := follow(out.users, path, passwords.Parse); err != nil {
 			return nil, fmt.Errorf("basic_auth: %w", err)
@@ -35,11 +33,6 @@ func readFiles(f *config.File) (*files, error) {
 			return nil, fmt.Errorf("basic_auth: users: %w", err)
 		}
 		out.listed[b] = u
-	}
-	for _, path := range f.ClientCAs() {
-		if err := follow(out.clientCAs, path, parseAuthorities); err != nil {
-			return nil, fmt.Errorf("client_auth: %w", err)
-		}
 	}
 	for _, path := range f.PageFiles() {
 		if err := follow(out.pages, path, parsePage); err != nil {
@@ -74,80 +67,14 @@ func (f *files) reread(log *slog.Logger) {
 	for _, x := range f.users {
 		x.reread(log)
 	}
-	for _, x := range f.clientCAs {
-		x.reread(log)
-	}
 	for _, x := range f.pages {
 		x.reread(log)
 	}
 }
 
-// followed is the parsed content of a file. If a change is invalid, the last valid content stays in effect.
-type followed[T any] struct {
-	path  string
-	parse func([]byte) (T, error)
-	value atomic.Pointer[T]
-	stamp stamp // of the version that was read last
-}
-
-func follow[T any](all map[string]*followed[T], path string, parse func([]byte) (T, error)) error {
-	if all[path] != nil {
-		return nil
-	}
-	x := &followed[T]{path: path, parse: parse}
-	all[path] = x
-	return x.read()
-}
-
-func (x *followed[T]) read() error {
-	x.stamp = stampOf(x.path)
-	b, err := plaintext.ReadFile(x.path, plaintext.MaxFile)
-	if err != nil {
-		return err
-	}
-	v, err := x.parse(b)
-	if err != nil {
-		return fmt.Errorf("%s: %w", x.path, err)
-	}
-	x.value.Store(&v)
-	return nil
-}
-
-func (x *followed[T]) reread(log *slog.Logger) {
-	if now := stampOf(x.path); now == x.stamp || plaintext.BeingWritten(x.path) {
-		return
-	}
-	if err := x.read(); err != nil {
-		log.Error("changed file is invalid, its last valid content stays in effect", "path", x.path, "error", err)
-		return
-	}
-	log.Info("file reloaded", "path", x.path)
-}
-
-// stamp identifies a version of a file. It is zero if the file is missing.
-type stamp struct {
-	device, inode uint64
-	size          int64
-	changed       unix.Timespec
-}
-
-func stampOf(path string) stamp {
-	var st unix.Stat_t
-	if err := unix.Stat(path, &st); err != nil {
-		return stamp{}
-	}
-	return stamp{uint64(st.Dev), st.Ino, st.Size, st.Ctim}
-}
-
 // ReadChangedFiles reads certificates, password files, CA certificates and error pages again if they have changed.
 func (p *Proxy) ReadChangedFiles() {
-	p.mu.Lock()
-	files, certificates := p.site.files, p.site.certificates
-	p.mu.Unlock()
-	files.reread(p.log)
-	for _, s := range certificates {
-		if s != nil {
-			s.reread(p.log)
-		}
-	}
+	s := p.current()
+	s.files.reread(p.log)
+	s.tls.reread(p.log)
 }

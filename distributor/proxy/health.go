@@ -27,20 +27,41 @@ func logEjections(p *balance.Pool, c *config.Pool, log *slog.Logger) {
 
 // SetUp returns a function that sets the result of a server's health checks. The indexes refer to the current configuration.
 func (p *Proxy) SetUp() func(pool, server int, up bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	pools := p.site.pools
-	return func(pool, server int, up bool) { pools[pool].SetUp(server, up) }
+	pools := p.current().pools
+	return func(pool, server int, up bool) {
+		b := pools[pool]
+		b.SetUp(server, up)
+		if !up && b.Failing != nil {
+			b.Failing(server)
+		}
+	}
 }
 
 // Pools returns the state of all pools.
 func (p *Proxy) Pools() []balance.Status {
-	p.mu.Lock()
-	pools := p.site.pools
-	p.mu.Unlock()
+	pools := p.current().pools
 	out := make([]balance.Status, len(pools))
 	for i := range pools {
 		out[i] = pools[i].Status(clock())
 	}
 	return out
+}
+
+// OnFailure sets a function that is called when a real server with a host name has failed a request or its health checks. It is called by
+// the event loops, and must not block.
+func (p *Proxy) OnFailure(f func(host string)) { p.failing.Store(&f) }
+
+// watchFailures connects the pools of a new site to the function of [Proxy.OnFailure].
+func (p *Proxy) watchFailures(s *site) {
+	for i, pool := range s.pools {
+		c := &s.file.Pools[i]
+		if len(c.Names) == 0 {
+			continue
+		}
+		pool.Failing = func(server int) {
+			if f := p.failing.Load(); f != nil && c.Servers[server].Host != "" {
+				(*f)(c.Servers[server].Host)
+			}
+		}
+	}
 }

@@ -35,15 +35,15 @@ func newIssued() *issued {
 	return x
 }
 
-// of returns the ACME certificates of a listener. Until one is issued, it returns a self-signed one, so that health checks and ACME servers
-// can connect.
-func (x *issued) of(l *config.Listener) (out []tls.Certificate, err error) {
+// of returns the ACME certificates of a listener, except for the names that a file covers. Until one is issued, it returns a self-signed
+// one, so that health checks and ACME servers can connect.
+func (x *issued) of(l *config.Listener, covered func(name string) bool) (out []tls.Certificate, err error) {
 	if l.ACME == nil {
 		return nil, nil
 	}
 	known := *x.certificates.Load()
 	for _, name := range l.ACME.Names {
-		if c := known[l.ACME.ID(name)]; c != nil {
+		if c := known[l.ACME.ID(name)]; c != nil && !covered(name) {
 			out = append(out, *c)
 		}
 	}
@@ -102,13 +102,9 @@ func (p *Proxy) SetIssued(list map[string]*tls.Certificate) {
 		return
 	}
 	p.issued.certificates.Store(&list)
-	for _, s := range p.site.certificates {
+	for _, s := range p.site.tls.served {
 		if s != nil && s.listener.ACME != nil {
-			s.mu.Lock()
-			if err := s.use(); err != nil {
-				p.log.Error("failed to use new certificates", "listener", s.listener.Name, "error", err)
-			}
-			s.mu.Unlock()
+			s.update(p.log)
 		}
 	}
 }

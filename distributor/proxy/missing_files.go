@@ -43,6 +43,7 @@ func CheckElsewhere(f *config.File) (missing []string, err error) {
 		if l.ClientAuth != nil && lacks(l.ClientAuth.CA) {
 			l.ClientAuth = nil
 		}
+		l.HostAuth = slices.DeleteFunc(slices.Clone(l.HostAuth), func(a config.HostAuth) bool { return lacks(a.CA) })
 		l.Policy = withoutUsers(l.Policy, lacks)
 		l.ErrorPages = l.ErrorPages.Without(lacks)
 	}

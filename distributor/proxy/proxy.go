@@ -4,11 +4,13 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -25,22 +27,35 @@ type Proxy struct {
 	tickets *ticketKeys
 	issued  *issued
 
-	mu     sync.Mutex // guards site and reloads
-	site   *site
-	engine config.Engine // in use: epoll or io_uring
+	failing atomic.Pointer[func(host string)] // see [Proxy.OnFailure]
+
+	mu       sync.Mutex // guards site, sockets, stopping and reloads
+	site     *site
+	sockets  sockets // nil while stopping
+	stopping bool
+	engine   config.Engine // in use: epoll or io_uring
 }
 
 // New listens on all addresses of f. It serves no client before Run.
-func New(f *config.File, log *slog.Logger) (_ *Proxy, err error) {
+func New(f *config.File, log *slog.Logger) (*Proxy, error) { return Adopt(f, nil, log) }
+
+// Adopt is like [New], but uses the listening sockets of a previous process, and closes those that f does not need.
+func Adopt(f *config.File, fds []int, log *slog.Logger) (*Proxy, error) {
+	inherited, err := loop.Inherit(fds)
+	if err != nil {
+		return nil, err
+	}
+	defer sockets(inherited).close()
 	keys, issued := newTicketKeys(), newIssued()
 	s, err := newSite(f, nil, keys, issued, log)
 	if err != nil {
 		return nil, err
 	}
 	p := &Proxy{log: log, site: s, tickets: keys, issued: issued, engine: config.EngineEpoll}
+	p.watchFailures(s)
 	threads := f.Distributor.Threads
 	if threads == 0 {
-		threads = runtime.NumCPU()
+		threads = processors()
 	}
 	// Each event loop occupies a scheduler slot of the Go runtime, and other goroutines must run, too.
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), threads+2))
@@ -61,16 +76,28 @@ func New(f *config.File, log *slog.Logger) (_ *Proxy, err error) {
 		w.use(p.site)
 		p.workers = append(p.workers, w)
 	}
-	opened, err := p.listen(f, nil)
+	opened, err := p.listen(f, inherited)
 	if err != nil {
 		return nil, err
 	}
+	fresh, _ := p.useSockets(f, opened)
 	for i, w := range p.workers {
-		if err := w.open(opened[i]); err != nil {
+		if err := w.open(fresh[i]); err != nil {
 			return nil, err
 		}
 	}
 	return p, nil
+}
+
+// processors returns the number of CPUs that the process may use, which respects the quota of a container. It is determined once, because
+// [Adopt] raises GOMAXPROCS.
+var processors = sync.OnceValue(func() int { return min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) })
+
+// current returns the site in effect.
+func (p *Proxy) current() *site {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.site
 }
 
 // Engine returns the engine that the event loops use.
@@ -96,34 +123,6 @@ func engine(e config.Engine, log *slog.Logger) (uring bool, err error) {
 	return uring, nil
 }
 
-// listen opens the listeners of f whose addresses are not in known, separately for each worker.
-func (p *Proxy) listen(f *config.File, known map[netip.AddrPort]bool) (opened [][]*loop.Listener, err error) {
-	opened = make([][]*loop.Listener, len(p.workers))
-	defer func() {
-		if err != nil {
-			for _, of := range opened {
-				for _, ln := range of {
-					ln.Close()
-				}
-			}
-		}
-	}()
-	for i := range f.Listeners {
-		at := f.Listeners[i].Address
-		if known[at] {
-			continue
-		}
-		for j := range p.workers {
-			ln, err := loop.Listen(at)
-			if err != nil {
-				return nil, err
-			}
-			opened[j] = append(opened[j], ln)
-		}
-	}
-	return opened, nil
-}
-
 // open starts to serve the new listeners, updates the existing ones, and closes those that the configuration no longer has.
 func (w *worker) open(fresh []*loop.Listener) error {
 	listeners := map[netip.AddrPort]*listener{}
@@ -144,10 +143,11 @@ func (w *worker) open(fresh []*loop.Listener) error {
 		}
 	}
 	for i := range w.site.file.Listeners {
-		at := w.site.file.Listeners[i].Address
-		ln := w.listeners[at]
-		ln.site, ln.index = w.site, i
-		listeners[at] = ln
+		for _, at := range w.site.file.Listeners[i].Addresses() {
+			ln := w.listeners[at]
+			ln.site, ln.index = w.site, i
+			listeners[at] = ln
+		}
 	}
 	for at, ln := range w.listeners {
 		if listeners[at] == nil {
@@ -160,62 +160,94 @@ func (w *worker) open(fresh []*loop.Listener) error {
 
 // Reload applies f to all new requests. Connections stay open. If it fails, the previous configuration stays in effect.
 func (p *Proxy) Reload(f *config.File) error {
+	changed, err := p.reload(f)
+	if changed { // a socket that is still to be closed would take connections from a new one on its address
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = p.Ping(ctx) // the loops may not run yet
+	}
+	return err
+}
+
+// reload reports whether the addresses of the listeners have changed.
+func (p *Proxy) reload(f *config.File) (changed bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	known := map[netip.AddrPort]bool{}
-	for i := range p.site.file.Listeners {
-		known[p.site.file.Listeners[i].Address] = true
+	if p.stopping {
+		return false, nil
+	}
+	opened, err := p.listen(f, nil)
+	if err != nil {
+		return false, err
 	}
 	s, err := newSite(f, p.site, p.tickets, p.issued, p.log)
 	if err != nil {
-		return err
-	}
-	opened, err := p.listen(f, known)
-	if err != nil {
-		return err
+		opened.close()
+		return false, err
 	}
 	p.site = s
+	p.watchFailures(s)
+	fresh, changed := p.useSockets(f, opened)
 	for i, w := range p.workers {
 		w.Do(func() {
-			if w.draining { // the worker has closed all listeners
-				for _, ln := range opened[i] {
-					ln.Close()
-				}
-				return
-			}
 			w.use(s)
-			if err := w.open(opened[i]); err != nil {
+			if err := w.open(fresh[i]); err != nil {
 				p.log.Error("failed to serve a listener", "error", err)
 			}
 		})
 	}
+	return changed, nil
+}
+
+// Ping returns when each event loop has completed its pending tasks. It fails if a loop has ended, or when ctx ends.
+func (p *Proxy) Ping(ctx context.Context) error {
+	done := make(chan struct{}, len(p.workers))
+	for _, w := range p.workers {
+		if !w.Do(func() { done <- struct{}{} }) {
+			return errors.New("an event loop has ended")
+		}
+	}
+	for range p.workers {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return fmt.Errorf("an event loop does not respond: %w", context.Cause(ctx))
+		}
+	}
 	return nil
 }
 
-// Run serves until ctx ends, and then until all active requests and connections have ended or the drain timeout has passed.
+// Run serves until ctx ends or [Proxy.Retire] is called, and then until all active requests and connections have ended or the timeout
+// has passed.
 func (p *Proxy) Run(ctx context.Context) error {
 	var g errgroup.Group
 	for _, w := range p.workers {
 		g.Go(w.Run)
 	}
-	unhook := context.AfterFunc(ctx, func() {
-		p.mu.Lock()
-		limit := p.site.file.Timeouts.Drain
-		p.mu.Unlock()
-		for _, w := range p.workers {
-			w.Do(func() {
-				w.drain()
-				w.Finish()
-			})
-		}
-		time.AfterFunc(limit, func() {
-			for _, w := range p.workers {
-				w.Stop()
-			}
-		})
-	})
-	defer unhook()
+	defer context.AfterFunc(ctx, func() { p.stop(p.current().file.Timeouts.Drain, true) })()
 	return g.Wait()
+}
+
+// Retire stops accepting connections after another process has adopted the sockets. Open connections continue for up to the upgrade
+// timeout. Those with HTTP are closed after their next response, so that no request is lost.
+func (p *Proxy) Retire() { p.stop(p.current().file.Timeouts.Upgrade, false) }
+
+// stop closes the listeners, and ends the loops after their last connection or after limit.
+func (p *Proxy) stop(limit time.Duration, closeIdle bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stopping, p.sockets = true, nil
+	for _, w := range p.workers {
+		w.Do(func() {
+			w.drain(closeIdle)
+			w.Finish()
+		})
+	}
+	time.AfterFunc(limit, func() {
+		for _, w := range p.workers {
+			w.Stop()
+		}
+	})
 }
 
 // idleGrace is how long an idle client can still send a request while the worker drains. Otherwise a request that is already on its way
@@ -223,7 +255,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 const idleGrace = time.Second
 
 // drain closes each connection after its current request. HTTP/2 clients may still send requests for a short time.
-func (w *worker) drain() {
+func (w *worker) drain(closeIdle bool) {
 	w.draining = true
 	for _, ln := range w.listeners {
 		w.Leave(ln.Listener)
@@ -238,7 +270,7 @@ func (w *worker) drain() {
 	w.Each(func(h loop.Handler) {
 		switch c := h.(type) {
 		case *client:
-			if c.phase == idle {
+			if c.phase == idle && closeIdle {
 				c.Expire(idleGrace)
 			}
 		case *http2Session:
@@ -249,12 +281,9 @@ func (w *worker) drain() {
 
 // Check validates the files that f names.
 func Check(f *config.File) error {
-	if _, err := serverTLS(f); err != nil {
-		return err
-	}
 	if _, err := readFiles(f); err != nil {
 		return err
 	}
-	_, _, err := tlsConfigs(f, newTicketKeys(), newIssued())
+	_, err := newSiteTLS(f, newTicketKeys(), newIssued())
 	return err
 }

@@ -2,15 +2,17 @@ package proxy
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/certfile"
 )
 
 // servedCertificates are the certificates of an https listener. They can change at runtime.
@@ -19,85 +21,92 @@ type servedCertificates struct {
 	issued   *issued
 	current  atomic.Pointer[certificates]
 
-	mu    sync.Mutex // guards pairs
-	pairs []*servedPair
-}
+	pairs []*followed[tls.Certificate] // in the order of the listener's Certificates
 
-// servedPair is a certificate and its key, read from files.
-type servedPair struct {
-	config.Certificate
-	stamps [2]stamp // of the versions that were read last
-	pair   tls.Certificate
-	failed bool // the last change was invalid
+	mu    sync.Mutex // guards ranks, and serialises changes of current
+	ranks []rank     // of the certificates in current
 }
 
 // readCertificates reads the certificate files of an https listener.
 func readCertificates(l *config.Listener, issued *issued) (*servedCertificates, error) {
 	s := &servedCertificates{listener: l, issued: issued}
 	for _, files := range l.Certificates {
-		x := &servedPair{Certificate: files}
-		if err := x.read(); err != nil {
+		x, err := followKeyPair(files.Cert, files.Key)
+		if err != nil {
 			return nil, fmt.Errorf("listener %s: %s and %s: %w", l.Name, files.Cert, files.Key, err)
 		}
 		s.pairs = append(s.pairs, x)
 	}
-	return s, s.use()
+	return s, s.use(true)
 }
 
-func (x *servedPair) read() error {
-	now := [2]stamp{stampOf(x.Cert), stampOf(x.Key)}
-	pair, err := keyPair(x.Cert, x.Key)
-	if err == nil {
-		x.pair, x.stamps = pair, now
+// takeover is how long before the expiry of a file ACME replaces it, unless a quarter of its lifetime is shorter. Other ACME clients renew
+// earlier, so a file that is still maintained stays in use.
+const takeover = 21 * 24 * time.Hour
+
+// rankOf returns the rank of a certificate. replaceable is true for the files of a listener with ACME.
+func rankOf(c *x509.Certificate, replaceable bool, now time.Time) rank {
+	switch left := c.NotAfter.Sub(now); {
+	case left <= 0 || now.Before(c.NotBefore):
+		return rankInvalid
+	case replaceable && left < min(takeover, c.NotAfter.Sub(c.NotBefore)/4):
+		return rankExpiring
 	}
-	return err
+	return rankValid
 }
 
-// use puts the current certificates into effect for new connections.
-func (s *servedCertificates) use() error {
+// fileCovers reports whether a file has a certificate for the name with a rank up to worst.
+func (s *servedCertificates) fileCovers(name string, worst rank) bool {
+	return slices.ContainsFunc(s.pairs, func(x *followed[tls.Certificate]) bool {
+		leaf := x.value.Load().Leaf
+		return leaf.VerifyHostname(name) == nil && rankOf(leaf, true, time.Now()) <= worst
+	})
+}
+
+// use puts the current certificates into effect for new connections, if they have changed or time has changed their ranks.
+func (s *servedCertificates) use(changed bool) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var list []tls.Certificate
 	for _, x := range s.pairs {
-		list = append(list, x.pair)
+		list = append(list, *x.value.Load())
 	}
-	issued, err := s.issued.of(s.listener)
+	issued, err := s.issued.of(s.listener, func(name string) bool { return s.fileCovers(name, rankValid) })
 	if err != nil {
 		return err
 	}
-	s.current.Store(newCertificates(append(list, issued...)))
+	list = append(list, issued...)
+	ranks, now := make([]rank, len(list)), time.Now()
+	for i := range list {
+		ranks[i] = rankOf(list[i].Leaf, s.listener.ACME != nil && i < len(s.pairs), now)
+	}
+	if changed || !slices.Equal(ranks, s.ranks) {
+		s.ranks = ranks
+		s.current.Store(newCertificates(list, ranks...))
+	}
 	return nil
+}
+
+// update calls use after a change.
+func (s *servedCertificates) update(log *slog.Logger) { s.logFailure(log, s.use(true)) }
+
+func (s *servedCertificates) logFailure(log *slog.Logger, err error) {
+	if err != nil {
+		log.Error("failed to use changed certificates", "listener", s.listener.Name, "error", err)
+	}
 }
 
 func (s *servedCertificates) of(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return s.current.Load().of(hello)
 }
 
-// reread reads changed files again. Certificate and key are usually replaced one after the other; until they match, the previous pair stays
-// in effect.
+// reread reads changed files again, and replaces certificates that have expired.
 func (s *servedCertificates) reread(log *slog.Logger) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	changed := false
 	for _, x := range s.pairs {
-		if now := [2]stamp{stampOf(x.Cert), stampOf(x.Key)}; now == x.stamps || plaintext.BeingWritten(x.Cert) || plaintext.BeingWritten(x.Key) {
-			continue
-		}
-		err := x.read()
-		switch {
-		case err == nil:
-			changed = true
-			log.Info("certificate reloaded", "listener", s.listener.Name, "path", x.Cert, "expires", x.pair.Leaf.NotAfter)
-		case x.failed:
-			continue
-		default:
-			log.Error("changed certificate is invalid, the last valid one stays in effect", "listener", s.listener.Name, "path", x.Cert, "key", x.Key, "error", err)
-		}
-		x.failed = err != nil
+		changed = x.reread(log) || changed
 	}
-	if changed {
-		if err := s.use(); err != nil {
-			log.Error("failed to use changed certificates", "listener", s.listener.Name, "error", err)
-		}
-	}
+	s.logFailure(log, s.use(changed))
 }
 
 // CertificateStatus describes a certificate of an https listener.
@@ -111,10 +120,7 @@ type CertificateStatus struct {
 
 // Certificates returns the current certificates of all https listeners.
 func (p *Proxy) Certificates() (out []CertificateStatus) {
-	p.mu.Lock()
-	list := p.site.certificates
-	p.mu.Unlock()
-	for _, s := range list {
+	for _, s := range p.current().tls.served {
 		if s != nil {
 			out = append(out, s.status()...)
 		}
@@ -124,35 +130,40 @@ func (p *Proxy) Certificates() (out []CertificateStatus) {
 
 // HasCertificateFile reports whether an https listener has an unexpired certificate for the name from a file.
 func (p *Proxy) HasCertificateFile(listener, name string) bool {
-	p.mu.Lock()
-	list := p.site.certificates
-	p.mu.Unlock()
-	for _, s := range list {
-		if s != nil && s.listener.Name == listener {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			return slices.ContainsFunc(s.pairs, func(x *servedPair) bool {
-				return x.pair.Leaf.VerifyHostname(name) == nil && time.Now().Before(x.pair.Leaf.NotAfter)
-			})
-		}
-	}
-	return false
+	return p.fileCovers(listener, name, rankExpiring)
 }
 
+// NeedsCertificate reports whether an https listener has no certificate for the name from a file, or only one that expires soon.
+func (p *Proxy) NeedsCertificate(listener, name string) bool {
+	return !p.fileCovers(listener, name, rankValid)
+}
+
+func (p *Proxy) fileCovers(listener, name string, worst rank) bool {
+	return slices.ContainsFunc(p.current().tls.served, func(s *servedCertificates) bool {
+		return s != nil && s.listener.Name == listener && s.fileCovers(name, worst)
+	})
+}
+
+// status omits files that ACME has replaced for all of their names, and ACME certificates for names that a file covers.
 func (s *servedCertificates) status() (out []CertificateStatus) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, x := range s.pairs {
-		out = append(out, statusOf(s.listener, x.Cert, &x.pair))
-	}
-	if s.listener.ACME != nil {
-		for _, c := range *s.issued.certificates.Load() {
-			if slices.ContainsFunc(s.listener.ACME.Names, func(name string) bool { return c.Leaf.VerifyHostname(name) == nil }) {
-				out = append(out, statusOf(s.listener, "acme", c))
+	var issued []CertificateStatus
+	replaced := map[string]bool{}
+	if a := s.listener.ACME; a != nil {
+		known := *s.issued.certificates.Load()
+		for _, name := range a.Names {
+			if c := known[a.ID(name)]; c != nil && !s.fileCovers(name, rankValid) {
+				issued, replaced[name] = append(issued, statusOf(s.listener, "acme", c)), rankOf(c.Leaf, false, time.Now()) == rankValid
 			}
 		}
 	}
-	return out
+	for _, x := range s.pairs {
+		status := statusOf(s.listener, x.paths[0], x.value.Load())
+		inUse := rankOf(x.value.Load().Leaf, true, time.Now()) == rankValid
+		if inUse || slices.ContainsFunc(status.Names, func(name string) bool { return !replaced[strings.ToLower(name)] }) {
+			out = append(out, status)
+		}
+	}
+	return append(out, issued...)
 }
 
 func statusOf(l *config.Listener, source string, pair *tls.Certificate) CertificateStatus {
@@ -192,7 +203,7 @@ func CertificateWarnings(f *config.File, now time.Time) (out []string) {
 	for i := range f.Listeners {
 		l := &f.Listeners[i]
 		for _, files := range l.Certificates {
-			if pair, err := keyPair(files.Cert, files.Key); err == nil {
+			if pair, err := certfile.KeyPair(files.Cert, files.Key); certfile.IgnoreDamage(err) == nil {
 				if x := statusOf(l, files.Cert, &pair); x.Warning(now) != "" {
 					out = append(out, x.Warning(now))
 				}

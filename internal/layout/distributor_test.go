@@ -7,8 +7,10 @@ func init() {
 		{"distributor/stats", []string{"distributor/config", "distributor/route"}, "a leaf: counters"},
 		{"distributor/accesslog", nil, "a leaf: records in, lines out"},
 		{"distributor/balance", []string{"distributor/config"}, "pure: which server of a pool a request gets"},
-		{"distributor/acme", []string{"distributor/config", "internal/atomicfile", "internal/plaintext"}, "orders certificates; its caller provides access to listeners and other distributors"},
+		{"distributor/acme", []string{"distributor/config", "internal/atomicfile", "internal/certfile", "internal/plaintext",
+			"internal/program"}, "orders certificates; its caller provides access to listeners and other distributors"},
 		{"distributor/internal/clientcert", []string{"distributor/config"}, "pure: the attributes of a client certificate as text"},
+		{"internal/certfile", []string{"internal/plaintext"}, "reads certificates and keys"},
 		{"distributor/compress", nil, "a leaf: content in, compressed content out"},
 		{"distributor/proxyproto", nil, "a leaf: the header of the PROXY protocol"},
 		{"distributor/http1", nil, "pure: messages of HTTP/1.1, as bytes"},
@@ -16,7 +18,8 @@ func init() {
 		{"distributor/loop", nil, "connections on event loops; independent of protocols"},
 		{"distributor/passwords", nil, "a leaf: htpasswd files and authentication"},
 		{"distributor/resolve", nil, "a leaf: host names in, addresses out"},
-		{"distributor/proxy", []string{"distributor", "internal/exhausted", "internal/plaintext", "internal/unixsocket"}, "executes the decisions of its siblings"},
+		{"distributor/proxy", []string{"distributor", "internal/certfile", "internal/exhausted", "internal/plaintext", "internal/unixsocket"},
+			"executes the decisions of its siblings"},
 	}...)
 }
 

@@ -56,7 +56,7 @@ func Decode(b []byte) ([]byte, error) {
 func ReadPEM(path string) ([]byte, error) {
 	b, err := ReadFile(path, MaxFile)
 	b, _ = Decode(b)
-	return b, err
+	return tidyPEM(b), err
 }
 
 // fromUTF16 decodes the text after a byte-order mark.

@@ -1,0 +1,90 @@
+package proxy
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"slices"
+	"sync/atomic"
+
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/certfile"
+)
+
+// clientAuthorities are the CA certificates for client certificates.
+type clientAuthorities struct {
+	pool *x509.CertPool
+	id   []byte // identifies them in session tickets
+}
+
+func readClientAuthorities(path string) (*clientAuthorities, error) {
+	list, err := certfile.Authorities(path, true)
+	h := sha256.New()
+	for _, c := range list {
+		h.Write(c.Raw)
+	}
+	return &clientAuthorities{certfile.Pool(list), h.Sum([]byte("client_auth "))}, err
+}
+
+// requestCertificates makes base, the configuration of a listener, request client certificates for the server names that need them.
+func (t *siteTLS) requestCertificates(l *config.Listener, base *tls.Config) {
+	variants := map[*config.ClientAuth]func() *tls.Config{}
+	if l.ClientAuth != nil {
+		variants[l.ClientAuth] = t.verifying(base, l.ClientAuth)
+	}
+	for i := range l.HostAuth {
+		variants[&l.HostAuth[i].ClientAuth] = t.verifying(base, &l.HostAuth[i].ClientAuth)
+	}
+	if len(variants) == 0 {
+		return
+	}
+	base.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if auth := l.ClientAuthFor([]byte(hello.ServerName)); auth != nil {
+			return variants[auth](), nil
+		}
+		return nil, nil
+	}
+}
+
+// verifying returns a function that returns a copy of base that verifies clients with the current content of the CA file.
+func (t *siteTLS) verifying(base *tls.Config, auth *config.ClientAuth) func() *tls.Config {
+	type version struct {
+		of  *clientAuthorities
+		tls *tls.Config
+	}
+	var current atomic.Pointer[version]
+	source, mode := t.clientCAs[auth.CA], tls.RequireAndVerifyClientCert
+	if auth.Optional {
+		mode = tls.VerifyClientCertIfGiven
+	}
+	return func() *tls.Config {
+		now := *source.value.Load()
+		v := current.Load()
+		if v == nil || v.of != now {
+			v = &version{now, base.Clone()}
+			v.tls.GetConfigForClient = nil
+			v.tls.ClientAuth, v.tls.ClientCAs = mode, now.pool
+			restrictTickets(v.tls, now.id)
+			current.Store(v)
+		}
+		return v.tls
+	}
+}
+
+// restrictTickets allows sessions to be resumed only with the same CA certificates, because listeners and distributors share the ticket
+// keys.
+func restrictTickets(c *tls.Config, id []byte) {
+	wrap, unwrap := c.WrapSession, c.UnwrapSession
+	c.WrapSession = func(state tls.ConnectionState, s *tls.SessionState) ([]byte, error) {
+		s.Extra = append(s.Extra, id)
+		return wrap(state, s)
+	}
+	c.UnwrapSession = func(ticket []byte, state tls.ConnectionState) (*tls.SessionState, error) {
+		s, err := unwrap(ticket, state)
+		if err != nil || s == nil || !slices.ContainsFunc(s.Extra, func(b []byte) bool { return bytes.Equal(b, id) }) {
+			return nil, err
+		}
+		return s, nil
+	}
+}

@@ -1,0 +1,119 @@
+package proxy
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/certfile"
+)
+
+// siteTLS has the TLS configurations of a site. They stay the same when their files change.
+type siteTLS struct {
+	listeners []*tls.Config         // by index of the listener; nil for listeners without TLS
+	served    []*servedCertificates // the same
+	pools     []*upstreamTLS        // by index of the pool; nil for pools without TLS
+	clientCAs map[string]*followed[*clientAuthorities]
+}
+
+// newSiteTLS reads the certificates and keys that f names. It uses the readable part of damaged files: see [DamagedFiles].
+func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued) (*siteTLS, error) {
+	t := &siteTLS{
+		listeners: make([]*tls.Config, len(f.Listeners)), served: make([]*servedCertificates, len(f.Listeners)),
+		pools: make([]*upstreamTLS, len(f.Pools)), clientCAs: map[string]*followed[*clientAuthorities]{},
+	}
+	var err error
+	for i := range f.Pools {
+		if t.pools[i], err = newUpstreamTLS(&f.Pools[i]); err != nil {
+			return nil, fmt.Errorf("pool %s: %w", f.Pools[i].Name, err)
+		}
+	}
+	for _, path := range f.ClientCAs() {
+		if t.clientCAs[path], err = followFiles(func() (*clientAuthorities, error) { return readClientAuthorities(path) }, path); err != nil {
+			return nil, fmt.Errorf("client_auth: %w", err)
+		}
+	}
+	for i := range f.Listeners {
+		l := &f.Listeners[i]
+		if l.Protocol != config.HTTPS {
+			continue
+		}
+		if t.served[i], err = readCertificates(l, issued); err != nil {
+			return nil, err
+		}
+		c := &tls.Config{
+			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetCertificate: t.served[i].of,
+			// Without this, the first 128 KiB of a connection are sent in records of about 1 KiB.
+			DynamicRecordSizingDisabled: true,
+		}
+		if l.MinTLSVersion != 0 {
+			c.MinVersion = l.MinTLSVersion
+		}
+		keys.use(c)
+		t.requestCertificates(l, c)
+		if l.ACME != nil {
+			issued.validate(c)
+		}
+		t.listeners[i] = c
+	}
+	return t, keys.from(f) // last, because it changes the keys in use
+}
+
+// upstream returns the configuration for connections to a real server of a pool; nil if they are not encrypted.
+func (t *siteTLS) upstream(pool int, server *config.Server) *tls.Config {
+	u := t.pools[pool]
+	if u == nil {
+		return nil
+	}
+	if c := u.byHost[server.Host]; c != nil {
+		return c
+	}
+	return u.byHost[""]
+}
+
+// reread reads all changed files again.
+func (t *siteTLS) reread(log *slog.Logger) {
+	for _, x := range t.clientCAs {
+		x.reread(log)
+	}
+	for _, s := range t.served {
+		if s != nil {
+			s.reread(log)
+		}
+	}
+	for _, u := range t.pools {
+		if u != nil {
+			u.reread(log)
+		}
+	}
+}
+
+// DamagedFiles returns the certificate files of f that can be read only in part. A starting distributor uses that part.
+func DamagedFiles(f *config.File) (out []*certfile.DamageError) {
+	seen := map[string]bool{}
+	add := func(_ any, err error) {
+		if d, ok := errors.AsType[*certfile.DamageError](err); ok && !seen[d.Path] {
+			out, seen[d.Path] = append(out, d), true
+		}
+	}
+	for i := range f.Listeners {
+		for _, c := range f.Listeners[i].Certificates {
+			add(certfile.KeyPair(c.Cert, c.Key))
+		}
+	}
+	for _, path := range f.ClientCAs() {
+		add(certfile.Authorities(path, true))
+	}
+	for i := range f.Pools {
+		t := f.Pools[i].TLS
+		if t != nil && t.CA != "" {
+			add(certfile.Authorities(t.CA, false))
+		}
+		if t != nil && t.Cert != "" {
+			add(certfile.KeyPair(t.Cert, t.Key))
+		}
+	}
+	return out
+}

@@ -1,0 +1,98 @@
+package proxy
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/certfile"
+)
+
+// upstreamTLS has the TLS configurations for the real servers of a pool.
+type upstreamTLS struct {
+	byHost   map[string]*tls.Config    // by [config.Server.Host] if the pool has no server_name; "" for all other servers
+	roots    *followed[*x509.CertPool] // nil: the authorities of the host
+	pair     *followed[tls.Certificate]
+	sessions sessionCache
+}
+
+// newUpstreamTLS returns nil for a pool without TLS.
+func newUpstreamTLS(p *config.Pool) (_ *upstreamTLS, err error) {
+	t := p.TLS
+	if t == nil {
+		return nil, nil
+	}
+	u := &upstreamTLS{}
+	u.sessions.reset()
+	if t.CA != "" {
+		u.roots, err = followFiles(func() (*x509.CertPool, error) {
+			list, err := certfile.Authorities(t.CA, false)
+			return certfile.Pool(list), err
+		}, t.CA)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if t.Cert != "" {
+		if u.pair, err = followKeyPair(t.Cert, t.Key); err != nil {
+			return nil, fmt.Errorf("%s and %s: %w", t.Cert, t.Key, err)
+		}
+	}
+	u.byHost = map[string]*tls.Config{"": u.config(p, t.ServerName)}
+	if t.ServerName == "" {
+		for i := range p.Names {
+			u.byHost[p.Names[i].Host] = u.config(p, p.Names[i].Host)
+		}
+	}
+	return u, nil
+}
+
+// config returns the configuration for servers with a name, which may be empty if they are not verified.
+func (u *upstreamTLS) config(p *config.Pool, name string) *tls.Config {
+	c := &tls.Config{
+		MinVersion: tls.VersionTLS12, CipherSuites: certfile.ClientCipherSuites(), ServerName: name, NextProtos: []string{"http/1.1"},
+		DynamicRecordSizingDisabled: true, ClientSessionCache: &u.sessions,
+		InsecureSkipVerify: true, // VerifyConnection replaces it, with the current content of the CA file
+	}
+	if p.H2C {
+		c.NextProtos = []string{"h2"}
+	}
+	if !p.TLS.Insecure {
+		c.VerifyConnection = func(state tls.ConnectionState) error {
+			var roots *x509.CertPool
+			if u.roots != nil {
+				roots = *u.roots.value.Load()
+			}
+			return certfile.VerifyServer(state.PeerCertificates, roots, name)
+		}
+	}
+	if u.pair != nil {
+		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return u.pair.value.Load(), nil }
+	}
+	return c
+}
+
+func (u *upstreamTLS) reread(log *slog.Logger) {
+	if u.roots != nil {
+		u.roots.reread(log)
+	}
+	if u.pair != nil && u.pair.reread(log) {
+		u.sessions.reset() // a resumed session would keep the previous certificate
+	}
+}
+
+// sessionCache is a [tls.ClientSessionCache] that can be emptied.
+type sessionCache struct {
+	current atomic.Pointer[tls.ClientSessionCache]
+}
+
+func (c *sessionCache) reset() { c.current.Store(new(tls.NewLRUClientSessionCache(0))) }
+
+func (c *sessionCache) Get(key string) (*tls.ClientSessionState, bool) {
+	return (*c.current.Load()).Get(key)
+}
+
+func (c *sessionCache) Put(key string, s *tls.ClientSessionState) { (*c.current.Load()).Put(key, s) }
