@@ -79,6 +79,7 @@ listeners:
       algorithms: [zstd, gzip]       # the client's preference takes precedence over this order; this is the default
       # Content types, up to 1000; default: text, scripts, JSON, XML, SVG and similar types. Compressed types are never compressed again.
       types: [text/*, application/json]
+      level: fastest                 # (default), default or best, which need more CPU time
       min_size: 1024                 # bytes, 0 to 1073741824, default 1024; responses of unknown length are always compressed
   - address: 0.0.0.0
     port: 443

@@ -39,6 +39,7 @@ var compressed = []string{"image/", "video/", "audio/", "font/woff", "font/woff2
 type Compression struct {
 	Codings []Coding // in the order of preference
 	MinSize int64    // bytes; responses of unknown length are always compressed
+	Level   int      // 0: fastest; 1: the default of the algorithm; 2: best
 	types   map[string]bool
 	groups  []string // such as "text/"
 }
@@ -69,6 +70,7 @@ type rawCompression struct {
 	Algorithms conf.List  `yaml:"algorithms"`
 	Types      conf.List  `yaml:"types"`
 	MinSize    conf.Value `yaml:"min_size"`
+	Level      conf.Value `yaml:"level"`
 }
 
 // UnmarshalYAML implements yaml.NodeUnmarshaler.
@@ -84,6 +86,8 @@ func compression(r *conf.Reader, w *conf.At[rawCompression]) *Compression {
 		return nil
 	}
 	c := &Compression{MinSize: r.Int(raw.MinSize, "min_size", 0, 1<<30, DefaultMinSize), types: map[string]bool{}}
+	levels := []string{"fastest", "default", "best"}
+	c.Level = slices.Index(levels, conf.OneOf(r, raw.Level, "level", "fastest", levels...))
 	for _, v := range raw.Algorithms {
 		if a := conf.OneOf(r, v, "algorithms", "", Zstd, Gzip); !slices.Contains(c.Codings, a) {
 			c.Codings = append(c.Codings, a)

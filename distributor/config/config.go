@@ -119,6 +119,7 @@ type Pool struct {
 	Sticky       Sticky // attributes of that cookie
 
 	Timeout        time.Duration // until the response begins, and between its parts; then 504
+	TimeoutSet     bool          // Timeout is configured, so that it also applies to gRPC and event streams
 	ConnectTimeout time.Duration // for connections to a real server
 
 	// Queue is how many requests may wait for up to QueueTimeout if all servers have reached MaxConnections. Other requests get 503.
@@ -226,6 +227,7 @@ type Timeouts struct {
 	Request   time.Duration // until the request header or the ClientHello is complete
 	KeepAlive time.Duration // between requests
 	Client    time.Duration // without progress while the client must send or receive
+	ClientSet bool          // Client is configured, so that it also applies to gRPC
 	Tunnel    time.Duration // without data in either direction, for spliced connections
 	Drain     time.Duration // for active requests and connections after SIGTERM or a reload
 	Upgrade   time.Duration // for the connections of a process that a new one has replaced

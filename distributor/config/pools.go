@@ -22,6 +22,7 @@ func (rd *reader) readPools(list conf.At[[]conf.At[rawPool]]) {
 		p := Pool{
 			Balance:        conf.OneOf(r, w.Balance, "balance", LeastConn, LeastConn, RoundRobin, Hashed),
 			Timeout:        r.Duration(w.Timeout, "timeout", minTimeout, maxTimeout, DefaultTimeout),
+			TimeoutSet:     w.Timeout.Set,
 			ConnectTimeout: r.Duration(w.ConnectTimeout, "connect_timeout", minTimeout, 10*time.Minute, DefaultConnectTimeout),
 			Queue:          int(r.Int(w.Queue, "queue", 0, 1<<20, DefaultQueue)),
 			QueueTimeout:   r.Duration(w.QueueTimeout, "queue_timeout", minTimeout, maxTimeout, DefaultQueueTimeout),

@@ -165,6 +165,7 @@ func (rd *reader) timeouts(raw *rawTimeouts) {
 	t.Request = r.Duration(raw.Request, "request", minTimeout, maxTimeout, def.Request)
 	t.KeepAlive = r.Duration(raw.KeepAlive, "keep_alive", minTimeout, maxTimeout, def.KeepAlive)
 	t.Client = r.Duration(raw.Client, "client", minTimeout, maxTimeout, def.Client)
+	t.ClientSet = raw.Client.Set
 	t.Tunnel = r.Duration(raw.Tunnel, "tunnel", minTimeout, maxTimeout, def.Tunnel)
 	t.Drain = r.Duration(raw.Drain, "drain", 0, maxTimeout, def.Drain)
 	t.Upgrade = r.Duration(raw.Upgrade, "upgrade", 0, 365*24*time.Hour, def.Upgrade)

@@ -39,6 +39,7 @@ func TestReferenceFile(t *testing.T) {
 		}
 	}
 	keys(reflect.TypeFor[rawFile]())
+	f.Timeouts.ClientSet = false
 	if f.Timeouts != DefaultTimeouts {
 		t.Errorf("the timeouts of the reference file are %+v, the defaults %+v", f.Timeouts, DefaultTimeouts)
 	}

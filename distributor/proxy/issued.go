@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/distributor/http1"
 )
 
 // issued has the certificates from ACME servers. They change at runtime, and survive a reload.
@@ -151,15 +150,3 @@ func (p *Proxy) SetChallenges(ctx context.Context, list []Challenge) error {
 }
 
 const challengePath = "/.well-known/acme-challenge/"
-
-// challenged responds to http-01 challenges (RFC 8555, section 8.3), which take precedence over all routes.
-func (c *client) challenged(r *http1.Request) bool {
-	text, ok := c.w.challenges[string(r.Target)]
-	if !ok {
-		return false
-	}
-	c.changes = headerChanges{}
-	c.w.startRecord(&c.record, c.listener, c.from, r, -1, c.stream)
-	c.respond(200, nil, "application/octet-stream", text)
-	return true
-}

@@ -173,12 +173,11 @@ func (p *Proxy) Reload(f *config.File) error {
 func (p *Proxy) reload(f *config.File) (changed bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.stopping {
-		return false, nil
-	}
-	opened, err := p.listen(f, nil)
-	if err != nil {
-		return false, err
+	var opened sockets
+	if !p.stopping {
+		if opened, err = p.listen(f, nil); err != nil {
+			return false, err
+		}
 	}
 	s, err := newSite(f, p.site, p.tickets, p.issued, p.log)
 	if err != nil {
@@ -187,6 +186,9 @@ func (p *Proxy) reload(f *config.File) (changed bool, err error) {
 	}
 	p.site = s
 	p.watchFailures(s)
+	if p.stopping {
+		return false, nil
+	}
 	fresh, changed := p.useSockets(f, opened)
 	for i, w := range p.workers {
 		w.Do(func() {
@@ -224,22 +226,23 @@ func (p *Proxy) Run(ctx context.Context) error {
 	for _, w := range p.workers {
 		g.Go(w.Run)
 	}
-	defer context.AfterFunc(ctx, func() { p.stop(p.current().file.Timeouts.Drain, true) })()
+	defer context.AfterFunc(ctx, func() { p.stop(p.current().file.Timeouts.Drain, (*worker).drainConnections) })()
 	return g.Wait()
 }
 
 // Retire stops accepting connections after another process has adopted the sockets. Open connections continue for up to the upgrade
 // timeout. Those with HTTP are closed after their next response, so that no request is lost.
-func (p *Proxy) Retire() { p.stop(p.current().file.Timeouts.Upgrade, false) }
+func (p *Proxy) Retire() { p.stop(p.current().file.Timeouts.Upgrade, (*worker).drainConnections) }
 
 // stop closes the listeners, and ends the loops after their last connection or after limit.
-func (p *Proxy) stop(limit time.Duration, closeIdle bool) {
+func (p *Proxy) stop(limit time.Duration, drain func(*worker)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stopping, p.sockets = true, nil
 	for _, w := range p.workers {
 		w.Do(func() {
-			w.drain(closeIdle)
+			w.leaveListeners()
+			drain(w)
 			w.Finish()
 		})
 	}
@@ -250,33 +253,12 @@ func (p *Proxy) stop(limit time.Duration, closeIdle bool) {
 	})
 }
 
-// idleGrace is how long an idle client can still send a request while the worker drains. Otherwise a request that is already on its way
-// would be lost.
-const idleGrace = time.Second
-
-// drain closes each connection after its current request. HTTP/2 clients may still send requests for a short time.
-func (w *worker) drain(closeIdle bool) {
-	w.draining = true
+// leaveListeners closes all listeners of the worker.
+func (w *worker) leaveListeners() {
 	for _, ln := range w.listeners {
 		w.Leave(ln.Listener)
 	}
 	w.listeners = nil
-	for _, srv := range w.known {
-		for len(srv.idle) > 0 {
-			srv.idle[len(srv.idle)-1].discard()
-		}
-		srv.closeIdle()
-	}
-	w.Each(func(h loop.Handler) {
-		switch c := h.(type) {
-		case *client:
-			if c.phase == idle && closeIdle {
-				c.Expire(idleGrace)
-			}
-		case *http2Session:
-			c.drain()
-		}
-	})
 }
 
 // Check validates the files that f names.

@@ -1,58 +1,61 @@
-// Package resolve keeps the addresses of host names current: it looks each one up again when the TTL of its records expires.
+// Package resolve keeps the addresses of host names current: it looks each one up again when the TTL of its records expires, or on demand.
 package resolve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
+	// minTTL is also the minimum time between two lookups of a name.
 	minTTL = time.Second
-	maxTTL = time.Hour
-	// hostsTTL is for names in /etc/hosts, which have no TTL.
-	hostsTTL = 10 * time.Second
+	// defaultTTL is for names in /etc/hosts, which have no TTL, and the limit for names without one from [Resolver.LimitTTLs].
+	defaultTTL = 10 * time.Second
 	// retryInterval is the time before a failed lookup is repeated.
 	retryInterval = 2 * time.Second
-	// lookupTimeout limits one lookup with all attempts that /etc/resolv.conf specifies.
-	lookupTimeout = 10 * time.Second
+	// holdMissing is how long a name that no longer exists keeps its addresses. After that, they may belong to another host.
+	holdMissing = 30 * time.Second
 )
 
 // Result is the result of resolving a name.
 type Result struct {
-	// Addresses are the last known addresses, sorted. A failed lookup does not remove them.
+	// Addresses are the last known addresses, sorted, IPv4 first. A failed lookup does not remove them, unless the name no longer exists.
 	Addresses []netip.Addr
 	Err       error // error of the last lookup
 }
-
-// lookup returns the addresses of a name and their TTL.
-type lookup func(ctx context.Context, host string) ([]netip.Addr, time.Duration, error)
 
 // Resolver keeps the addresses of names current.
 type Resolver struct {
 	log     *slog.Logger
 	changed func()
-	lookup  lookup
+	client  client
 
-	mu      sync.Mutex // guards names and waiting
+	mu      sync.Mutex // guards names, their content, and limits
 	names   map[string]*name
+	limits  map[string]time.Duration
 	running sync.WaitGroup
 }
 
 type name struct {
 	stop     context.CancelFunc
-	result   Result
-	resolved chan struct{} // closed after the first lookup
+	refresh  chan struct{} // capacity 1
+	resolved chan struct{} // closed after the first result
+	known    known
+	err      error
+	missing  time.Time // since when the name does not exist; zero if it does
 }
 
 // New returns a Resolver that calls changed whenever the result for a name changes.
 func New(log *slog.Logger, changed func()) *Resolver {
-	return &Resolver{log: log, changed: changed, lookup: Lookup, names: map[string]*name{}}
+	return &Resolver{log: log, changed: changed, client: system(""), names: map[string]*name{}}
 }
 
 // Use starts to resolve the given names, until ctx ends, and stops resolving all others.
@@ -70,9 +73,25 @@ func (r *Resolver) Use(ctx context.Context, hosts []string) {
 			continue
 		}
 		own, stop := context.WithCancel(ctx)
-		n := &name{stop: stop, resolved: make(chan struct{})}
+		n := &name{stop: stop, refresh: make(chan struct{}, 1), resolved: make(chan struct{})}
 		r.names[host] = n
 		r.running.Go(func() { r.follow(own, host, n) })
+	}
+}
+
+// LimitTTLs sets the longest time between two lookups, by name.
+func (r *Resolver) LimitTTLs(limits map[string]time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.limits = limits
+}
+
+// Refresh looks a name up again as soon as a second has passed since its last lookup. It does not block.
+func (r *Resolver) Refresh(host string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n := r.names[host]; n != nil {
+		wakeup.Signal(n.refresh)
 	}
 }
 
@@ -104,7 +123,7 @@ func (r *Resolver) Results() map[string]Result {
 	for host, n := range r.names {
 		select {
 		case <-n.resolved:
-			out[host] = n.result
+			out[host] = Result{n.known.addresses(), n.err}
 		default:
 			out[host] = Result{Err: errors.New("the name is being resolved")}
 		}
@@ -112,77 +131,85 @@ func (r *Resolver) Results() map[string]Result {
 	return out
 }
 
-// follow looks up a name whenever its records expire.
+// follow looks up a name whenever its records expire, or a refresh is requested.
 func (r *Resolver) follow(ctx context.Context, host string, n *name) {
-	for first := true; ; first = false {
-		timed, cancel := context.WithTimeout(ctx, lookupTimeout)
-		addresses, ttl, err := r.lookup(timed, host)
+	for ctx.Err() == nil {
+		began := time.Now()
+		lookup, cancel := context.WithCancel(ctx)
+		next, ended := make(chan time.Duration, 1), make(chan struct{})
+		schedule := func(ttl time.Duration) { // the first result decides, so that a slow query does not delay the next lookup
+			select {
+			case next <- ttl:
+			default:
+			}
+		}
+		r.mu.Lock()
+		before := n.known
+		r.mu.Unlock()
+		go func() {
+			defer close(ended)
+			missing, err := r.client.lookup(lookup, host, before, func(k known, ttl time.Duration) {
+				r.record(host, n, k, nil, false)
+				schedule(ttl)
+			})
+			if err != nil && lookup.Err() == nil {
+				r.record(host, n, before, err, missing)
+			}
+			schedule(retryInterval)
+		}()
+		r.pause(ctx, host, n, <-next, began)
 		cancel()
-		if ctx.Err() != nil {
-			return
-		}
-		r.result(host, n, addresses, err, first)
-		if err != nil {
-			ttl = retryInterval
-		}
-		timer := time.NewTimer(min(max(ttl, minTTL), maxTTL))
+		<-ended
+	}
+}
+
+// pause waits for the next lookup. began is the start of the last one.
+func (r *Resolver) pause(ctx context.Context, host string, n *name, ttl time.Duration, began time.Time) {
+	r.mu.Lock()
+	expired := time.After(max(min(ttl, cmp.Or(r.limits[host], defaultTTL)), minTTL))
+	r.mu.Unlock()
+	for {
 		select {
-		case <-timer.C:
+		case <-n.refresh:
+			expired = time.After(time.Until(began.Add(minTTL)))
+		case <-expired:
+			return
 		case <-ctx.Done():
-			timer.Stop()
 			return
 		}
 	}
 }
 
-func (r *Resolver) result(host string, n *name, addresses []netip.Addr, err error, first bool) {
+// record stores the result of a lookup. missing is true if err means that the name does not exist.
+func (r *Resolver) record(host string, n *name, k known, err error, missing bool) {
 	r.mu.Lock()
-	before := n.result
-	n.result.Err = err
-	if err == nil {
-		n.result.Addresses = addresses
+	before, failed, first := n.known.addresses(), n.err != nil, false
+	switch {
+	case err == nil:
+		n.missing = time.Time{}
+	case missing && n.missing.IsZero():
+		n.missing = time.Now()
+	case missing && time.Since(n.missing) >= holdMissing:
+		k = known{}
 	}
-	if first {
+	n.known, n.err = k, err
+	select {
+	case <-n.resolved:
+	default:
+		first = true
 		close(n.resolved)
 	}
 	r.mu.Unlock()
-	changed := err == nil && !slices.Equal(before.Addresses, addresses)
+	changed := !slices.Equal(before, k.addresses())
 	switch {
-	case err != nil && before.Err == nil:
-		r.log.Warn("cannot resolve the host name of a server; keeping its known addresses", "host", host, "addresses", before.Addresses, "error", err)
-	case changed && !first || err == nil && before.Err != nil:
-		r.log.Info("resolved the host name of a server", "host", host, "addresses", addresses)
+	case err != nil && changed:
+		r.log.Warn("the host name of a server no longer exists; removing its addresses", "host", host, "addresses", before)
+	case err != nil && !failed:
+		r.log.Warn("cannot resolve the host name of a server; keeping its known addresses", "host", host, "addresses", before, "error", err)
+	case err == nil && (failed || changed && !first):
+		r.log.Info("resolved the host name of a server", "host", host, "addresses", k.addresses())
 	}
-	if changed || (err == nil) != (before.Err == nil) || first {
+	if changed || failed != (err != nil) || first {
 		r.changed()
 	}
-}
-
-// Lookup resolves a name with /etc/hosts and /etc/resolv.conf, like other programs on this host. It returns IPv6 addresses only if the name
-// has no IPv4 addresses, because many hosts have no IPv6 route.
-func Lookup(ctx context.Context, host string) ([]netip.Addr, time.Duration, error) {
-	return lookupAt(ctx, host, "")
-}
-
-// lookupAt is like Lookup, but queries the given DNS server. If server is empty, it uses /etc/resolv.conf.
-func lookupAt(ctx context.Context, host, server string) ([]netip.Addr, time.Duration, error) {
-	t := &ttls{server: server, least: hostsTTL}
-	resolver := net.Resolver{PreferGo: true, Dial: t.dial}
-	all, err := resolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return nil, 0, err
-	}
-	var v4, v6 []netip.Addr
-	for _, a := range all {
-		if a = a.Unmap(); a.Is4() {
-			v4 = append(v4, a)
-		} else {
-			v6 = append(v6, a.WithZone(""))
-		}
-	}
-	if len(v4) == 0 {
-		v4 = v6
-	}
-	slices.SortFunc(v4, netip.Addr.Compare)
-	return slices.Compact(v4), t.get(), nil
 }

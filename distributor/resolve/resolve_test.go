@@ -55,8 +55,8 @@ func (z *zone) respond(query []byte) []byte {
 	return b
 }
 
-// serve returns a lookup function that queries the zone over UDP.
-func (z *zone) serve(t *testing.T) lookup {
+// serve serves the zone over UDP, and returns its address.
+func (z *zone) serve(t *testing.T) string {
 	t.Helper()
 	c, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -73,28 +73,26 @@ func (z *zone) serve(t *testing.T) lookup {
 			c.WriteTo(z.respond(b[:n]), from)
 		}
 	}()
-	return func(ctx context.Context, host string) ([]netip.Addr, time.Duration, error) {
-		return lookupAt(ctx, host, c.LocalAddr().String())
-	}
+	return c.LocalAddr().String()
 }
 
 func TestLookup(t *testing.T) {
 	z := &zone{ttl: 77}
-	look := z.serve(t)
+	server := z.serve(t)
 	for _, row := range []struct{ records, want []string }{
 		{[]string{"192.0.2.2", "192.0.2.1"}, []string{"192.0.2.1", "192.0.2.2"}},
 		{[]string{"2001:db8::1", "192.0.2.2"}, []string{"192.0.2.2"}},
 		{[]string{"2001:db8::1"}, []string{"2001:db8::1"}},
 	} {
 		z.set(row.records...)
-		got, ttl, err := look(t.Context(), "app.example.")
+		got, ttl, err := lookupAt(t.Context(), "app.example.", server)
 		if want := texts(got); err != nil || !slices.Equal(want, row.want) || ttl != 77*time.Second {
 			t.Errorf("%v: got %v for %s, and %v", row.records, got, ttl, err)
 		}
 	}
 	z.set()
 	var missing *net.DNSError
-	if _, _, err := look(t.Context(), "app.example."); !errors.As(err, &missing) || !missing.IsNotFound {
+	if _, _, err := lookupAt(t.Context(), "app.example.", server); !errors.As(err, &missing) || !missing.IsNotFound {
 		t.Errorf("got %v for a name that does not exist", err)
 	}
 }
@@ -110,7 +108,7 @@ func TestNamesAreResolvedAgain(t *testing.T) {
 	z := &zone{ttl: 1}
 	changed := make(chan struct{}, 100)
 	r := New(slog.New(slog.NewTextHandler(t.Output(), nil)), func() { changed <- struct{}{} })
-	r.lookup = z.serve(t)
+	r.client = system(z.serve(t))
 	ctx, stop := context.WithCancel(t.Context())
 	z.set("192.0.2.1")
 	r.Use(ctx, []string{"app.example."})

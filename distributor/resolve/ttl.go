@@ -13,15 +13,16 @@ import (
 type ttls struct {
 	server string // DNS server to query instead of the system's; may be empty
 
-	mu    sync.Mutex // the resolver queries A and AAAA records concurrently
+	mu    sync.Mutex // the resolver may still read after a timeout
 	least time.Duration
 	known bool
+	gone  bool // a response had the code NXDOMAIN
 }
 
-func (t *ttls) get() time.Duration {
+func (t *ttls) get() (least time.Duration, gone bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.least
+	return t.least, t.gone
 }
 
 // dial is the Dial function of the [net.Resolver].
@@ -64,10 +65,14 @@ func (s *stream) Read(b []byte) (int, error) {
 
 // read records the lowest TTL of a response. Other messages and incomplete ones contain no answer records.
 func (t *ttls) read(b []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var p dnsmessage.Parser
-	if _, err := p.Start(b); err != nil {
+	header, err := p.Start(b)
+	if err != nil {
 		return
 	}
+	t.gone = header.RCode == dnsmessage.RCodeNameError
 	if err := p.SkipAllQuestions(); err != nil {
 		return
 	}
@@ -76,11 +81,9 @@ func (t *ttls) read(b []byte) {
 		if err != nil {
 			return
 		}
-		t.mu.Lock()
 		if ttl := time.Duration(h.TTL) * time.Second; !t.known || ttl < t.least {
 			t.known, t.least = true, ttl
 		}
-		t.mu.Unlock()
 		if p.SkipAnswer() != nil {
 			return
 		}
