@@ -101,7 +101,7 @@ func (p *Proxy) SetIssued(list map[string]*tls.Certificate) {
 		return
 	}
 	p.issued.certificates.Store(&list)
-	for _, s := range p.site.tls.served {
+	for _, s := range p.site.certificates {
 		if s != nil && s.listener.ACME != nil {
 			s.update(p.log)
 		}

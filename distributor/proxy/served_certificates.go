@@ -120,7 +120,7 @@ type CertificateStatus struct {
 
 // Certificates returns the current certificates of all https listeners.
 func (p *Proxy) Certificates() (out []CertificateStatus) {
-	for _, s := range p.current().tls.served {
+	for _, s := range p.current().certificates {
 		if s != nil {
 			out = append(out, s.status()...)
 		}
@@ -139,7 +139,7 @@ func (p *Proxy) NeedsCertificate(listener, name string) bool {
 }
 
 func (p *Proxy) fileCovers(listener, name string, worst rank) bool {
-	return slices.ContainsFunc(p.current().tls.served, func(s *servedCertificates) bool {
+	return slices.ContainsFunc(p.current().certificates, func(s *servedCertificates) bool {
 		return s != nil && s.listener.Name == listener && s.fileCovers(name, worst)
 	})
 }

@@ -14,30 +14,48 @@ type site struct {
 	file   *config.File
 	routes *route.Table
 	pools  []*balance.Pool
-	tls    *siteTLS
+	tls    []*tls.Config // by index of the listener; nil for listeners without TLS
+	toTLS  []*tls.Config // by index of the pool; nil for pools without TLS
 
 	sessions []*sessions // by index of the pool; nil for pools without sticky sessions
 	files    *files
 	identity *identityFields
 	limiters map[*config.RateLimit]*limiter
+
+	certificates []*servedCertificates // by index of the listener; nil for listeners without TLS
 }
 
-// newSite returns the site of f. old is the previous one, or nil.
-func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *slog.Logger) (_ *site, err error) {
-	s := &site{file: f, routes: route.New(f)}
+func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *slog.Logger) (*site, error) {
+	var listeners, toServers []*tls.Config
+	var certificates []*servedCertificates
+	var named *files
+	var limiters, before map[*config.RateLimit]*limiter
 	if old != nil {
-		s.tls, s.files, s.limiters = old.tls, old.files, old.limiters
+		before = old.limiters
 	}
-	onlyMembers := old != nil && len(f.Listeners) > 0 && len(old.file.Listeners) > 0 && &f.Listeners[0] == &old.file.Listeners[0]
-	if !onlyMembers {
-		if s.files, err = readFiles(f); err != nil {
+	if old != nil && len(f.Listeners) > 0 && len(old.file.Listeners) > 0 && &f.Listeners[0] == &old.file.Listeners[0] {
+		limiters = before
+		listeners, toServers, named, certificates = old.tls, old.toTLS, old.files, old.certificates // only the members of the pools have changed
+	} else {
+		var err error
+		if toServers, err = serverTLS(f); err != nil {
 			return nil, err
 		}
-		if s.tls, err = newSiteTLS(f, keys, issued); err != nil {
+		if listeners, certificates, err = tlsConfigs(f, keys, issued); err != nil {
 			return nil, err
 		}
-		s.limiters = limitersOf(f, s.limiters)
+		if named, err = readFiles(f); err != nil {
+			return nil, err
+		}
+		named.requireCertificates(f, listeners)
+		limiters = limitersOf(f, before)
+		for i := range listeners {
+			if f.Listeners[i].ACME != nil && listeners[i] != nil {
+				issued.validate(listeners[i])
+			}
+		}
 	}
+	s := &site{file: f, routes: route.New(f), tls: listeners, toTLS: toServers, files: named, limiters: limiters, certificates: certificates}
 	s.identity = identityFieldsOf(f)
 	for i := range f.Pools {
 		var before *balance.Pool
@@ -56,9 +74,7 @@ func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *s
 }
 
 // listenerTLS returns the TLS configuration of a listener, or nil.
-func (s *site) listenerTLS(listener int) *tls.Config { return s.tls.listeners[listener] }
+func (s *site) listenerTLS(listener int) *tls.Config { return s.tls[listener] }
 
 // upstreamTLS returns the TLS configuration for connections to a server of a pool, or nil.
-func (s *site) upstreamTLS(pool, member int) *tls.Config {
-	return s.tls.upstream(pool, &s.file.Pools[pool].Servers[member])
-}
+func (s *site) upstreamTLS(pool, _ int) *tls.Config { return s.toTLS[pool] }

@@ -113,15 +113,20 @@ func (c *client) lookup(ctx context.Context, host string, before known, report f
 	}
 	// The known source is queried at once, so that earlier search domains cannot delay it.
 	source := slices.Index(candidates, before.source)
-	resolveSource := sync.OnceValues(func() (bool, error) { return resolve(source) })
+	early := make(chan struct{})
+	var sourceMissing bool
+	var sourceErr error
 	if source >= 0 {
-		var early sync.WaitGroup
-		defer early.Wait()
-		early.Go(func() { _, _ = resolveSource() })
+		defer func() { <-early }()
+		go func() {
+			defer close(early)
+			sourceMissing, sourceErr = resolve(source)
+		}()
 	}
 	return search(len(candidates), source, func(i int) (bool, error) {
 		if i == source {
-			return resolveSource()
+			<-early
+			return sourceMissing, sourceErr
 		}
 		return resolve(i)
 	})
