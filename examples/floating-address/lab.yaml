@@ -120,6 +120,9 @@ scenario:
       - connections: {probe: client/web, since: healed, min_ok: 10}
   - expect:
       - answers: {probe: watcher/arp, since: migration, max_several: 0}
+  - until: # the role hooks have followed every move
+      - run: {host: lb1, command: [xargs, -a, /run/roles], output: 'active standby active standby\s*$'}
+      - run: {host: lb2, command: [xargs, -a, /run/roles], output: 'standby active standby active\s*$'}
 
   # Back to keepalived: the standby first.
   - stop: lb1/drover

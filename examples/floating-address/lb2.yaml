@@ -1,4 +1,7 @@
-director: {interface: eth0}
+director:
+  interface: eth0
+  role_hooks:
+    - {user: root, script: [/bin/sh, -c, 'echo $DROVER_EVENT_STATE >>/run/roles']}
 cluster:
   name: lb2
   key_file: cluster.key # the lab generates it

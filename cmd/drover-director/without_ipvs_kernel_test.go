@@ -1,0 +1,49 @@
+//go:build kernel
+
+package main
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/polltest"
+)
+
+// On a kernel without IPVS, a director without services holds its VIP, runs its role hooks, and rejects a service.
+func TestFloatingAddressWithoutIPVS(t *testing.T) {
+	h := newHost(t)
+	_ = h.k.Close()
+	modprobe := filetest.Read(t, "/proc/sys/kernel/modprobe")
+	unload(t)
+	filetest.Write(t, "/proc/sys/kernel/modprobe", "/bin/false")
+	t.Cleanup(func() {
+		filetest.Write(t, "/proc/sys/kernel/modprobe", modprobe)
+		if out, err := exec.Command("modprobe", "ip_vs").CombinedOutput(); err != nil {
+			t.Errorf("modprobe ip_vs: %s", out)
+		}
+	})
+	roles := filepath.Join(h.dir, "roles")
+	filetest.Write(t, roles, "")
+	file := "director: {interface: eth0, role_hooks: [{user: root, script: [/bin/sh, -c, " +
+		"'echo $DROVER_EVENT_STATE $DROVER_EVENT_VIPS $(ip -o address show to 192.0.2.10 | wc -l) >>" + roles + "']}]}\nvips: [192.0.2.10]\n"
+	h.write(file + "services: []\n")
+	p := h.startAs([]string{"env", "PATH=/nonexistent"})
+	polltest.Until(t, "the hook has run", func() bool { return filetest.Read(t, roles) != "" })
+	if log := p.Log(); !strings.Contains(log, "running without IPVS") || strings.Contains(log, "level=ERROR") {
+		t.Errorf("log:\n%s", log)
+	}
+	h.write(file + "services: [{name: web, address: 192.0.2.10, port: 80, real_servers: [192.0.2.1]}]\n")
+	polltest.Until(t, "the service is rejected", func() bool { return strings.Contains(p.Log(), "requires IPVS") })
+	p.Signal(unix.SIGTERM)
+	if code := p.Wait(); code != exitOK {
+		t.Errorf("exit status %d:\n%s", code, p.Log())
+	}
+	if got := filetest.Read(t, roles); got != "active 192.0.2.10 1\nstandby 192.0.2.10 0\n" {
+		t.Errorf("roles, VIPs and the number of addresses on the host:\n%s", got)
+	}
+}
