@@ -193,6 +193,9 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read app.Signature, s
 	if file.Cluster == nil {
 		helpers.Go(func() error { d.reportUsedVIPs(groupCtx, file); return nil })
 	}
+	if file.NoIPVS != nil {
+		group.Go(func() error { return d.awaitIPVS(groupCtx) })
+	}
 	group.Go(func() error {
 		return d.director.Run(groupCtx, d.server.ShareTickets, d.events.WatchCertificates(d.director.Node), d.director.FollowTrackers)
 	})

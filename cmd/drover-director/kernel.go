@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,10 +12,17 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // openTimeout limits the first access to the kernel, including the time to load its modules.
 const openTimeout = 15 * time.Second
+
+// ipvsRetry is how often a director that needs IPVS, but runs without it, checks whether it has become available.
+const ipvsRetry = 2 * time.Second
+
+// errIPVSAvailable ends a director that must be restarted to use IPVS.
+var errIPVSAvailable = errors.New("IPVS has become available, and the specification needs it: exiting to be restarted")
 
 // hostKernel is the kernel with or without IPVS.
 type hostKernel interface {
@@ -51,4 +59,23 @@ func disableIPVS(f *spec.File, why error) error {
 		f.Cluster.Sync.Enabled = false
 	}
 	return nil
+}
+
+// awaitIPVS returns [errIPVSAvailable] when the kernel has IPVS while this director cannot apply the replicated specification, and nil when
+// ctx ends. Otherwise a module that failed to load once, for example at boot, would leave the director ineligible forever.
+func (d *wiring) awaitIPVS(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(ipvsRetry):
+		}
+		if _, unfit := d.director.Specification.InForce(); unfit == "" {
+			continue
+		}
+		if client, err := ipvs.Dial(ctx, ipvs.Config{}); err == nil {
+			_ = client.Close()
+			return errIPVSAvailable
+		}
+	}
 }

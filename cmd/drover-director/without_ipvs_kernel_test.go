@@ -10,23 +10,33 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/cluster/clustertest"
+	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/polltest"
 )
 
-// On a kernel without IPVS, a director without services holds its VIP, runs its role hooks, and rejects a service.
-func TestFloatingAddressWithoutIPVS(t *testing.T) {
-	h := newHost(t)
+// removeIPVS unloads IPVS, and keeps the kernel from loading it until restore is called or the test ends.
+func removeIPVS(h *host) (restore func()) {
+	t := h.t
 	_ = h.k.Close()
 	modprobe := filetest.Read(t, "/proc/sys/kernel/modprobe")
 	unload(t)
 	filetest.Write(t, "/proc/sys/kernel/modprobe", "/bin/false")
-	t.Cleanup(func() {
+	restore = func() {
 		filetest.Write(t, "/proc/sys/kernel/modprobe", modprobe)
 		if out, err := exec.Command("modprobe", "ip_vs").CombinedOutput(); err != nil {
 			t.Errorf("modprobe ip_vs: %s", out)
 		}
-	})
+	}
+	t.Cleanup(restore)
+	return restore
+}
+
+// On a kernel without IPVS, a director without services holds its VIP, runs its role hooks, and rejects a service.
+func TestFloatingAddressWithoutIPVS(t *testing.T) {
+	h := newHost(t)
+	removeIPVS(h)
 	roles := filepath.Join(h.dir, "roles")
 	filetest.Write(t, roles, "")
 	file := "director: {interface: eth0, role_hooks: [{user: root, script: [/bin/sh, -c, " +
@@ -45,5 +55,29 @@ func TestFloatingAddressWithoutIPVS(t *testing.T) {
 	}
 	if got := filetest.Read(t, roles); got != "active 192.0.2.10 1\nstandby 192.0.2.10 0\n" {
 		t.Errorf("roles, VIPs and the number of addresses on the host:\n%s", got)
+	}
+}
+
+// A director whose stored specification has services stays ineligible without IPVS, and exits for a restart once the module is there.
+func TestIPVSBecomesAvailable(t *testing.T) {
+	h := newHost(t)
+	clustertest.WriteKey(t, filepath.Join(h.dir, "key"))
+	h.write("director: {interface: eth0}\ncluster: {name: d1, key_file: key, voters: [{name: d1, address: 192.0.2.2}]}\n")
+	data := filepath.Join(h.dir, "data")
+	p := h.start("--data-dir", data).Ready()
+	c := &threeDirectors{t: t}
+	var err error
+	if c.clients[0], err = api.NewClient(h.socket); err != nil {
+		t.Fatal(err)
+	}
+	c.writeUntilAcknowledged(0)
+	p.Stop(unix.SIGTERM)
+
+	restore := removeIPVS(h)
+	p = h.startAs([]string{"env", "PATH=/nonexistent"}, "--data-dir", data).Ready()
+	polltest.Until(t, "the missing IPVS is reported", func() bool { return strings.Contains(p.Log(), "requires IPVS") })
+	restore()
+	if code := p.Wait(); code != exitFailed || !strings.Contains(p.Log(), errIPVSAvailable.Error()) {
+		t.Errorf("exit status %d:\n%s", code, p.Log())
 	}
 }
