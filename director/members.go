@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -107,7 +106,7 @@ func (m *Members) released() []string {
 }
 
 // readyServers returns the members of pools with the VIPs for which they have been proven ready. A failed node keeps its last state,
-// because nothing newer is known. Nodes that have left are omitted, and so are failed nodes whose address a live node has taken over.
+// because nothing newer is known. Nodes that have left are omitted, and so are failed nodes whose address another node has taken over.
 func (m *Members) readyServers() (out []spec.Member, draining []string) {
 	seen := make(map[string]bool)
 	if m.repaired == nil {
@@ -118,16 +117,12 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 		m.decoded.Keep(known)
 		m.repaired.keep(known)
 	}()
-	alive := make(map[netip.Addr]bool) // addresses that live nodes announce
-	failed := make(map[string]bool)
-	for _, r := range m.node.Records(gossip.AgentRecord) {
+	for _, r := range gossip.AgentRecords(m.node, &m.decoded) {
+		seen[r.Node] = true
 		if r.State == cluster.Left {
 			continue
 		}
-		seen[r.Node] = true
 		a, ok := m.decoded.Get(&r)
-		failed[r.Node] = r.State != cluster.Alive
-		alive[a.Address] = alive[a.Address] || ok && r.State == cluster.Alive
 		if !ok || a.Pool == "" || !a.Address.IsValid() || a.Weight > 65535 {
 			continue
 		}
@@ -137,6 +132,7 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 		s := spec.Member{Name: r.Node, Pool: a.Pool, Address: a.Address, Weight: a.Weight}
 		if a.Draining {
 			s.Drain = drainOf(&a)
+			draining = append(draining, r.Node)
 		}
 		for _, v := range a.VIPs {
 			if v.Ready {
@@ -147,12 +143,6 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 		if a.SecondAddress.IsValid() && a.SecondAddress.Is4() != a.Address.Is4() {
 			s.Address = a.SecondAddress
 			out = append(out, s)
-		}
-	}
-	out = slices.DeleteFunc(out, func(s spec.Member) bool { return failed[s.Name] && alive[s.Address] })
-	for i := range out {
-		if out[i].Drain.On && !slices.Contains(draining, out[i].Name) {
-			draining = append(draining, out[i].Name)
 		}
 	}
 	return out, draining

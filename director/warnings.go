@@ -49,6 +49,7 @@ func (d *Director) Warnings() []string {
 	if f, _ := d.Specification.InForce(); unusedRouters(f) {
 		out = append(out, "the file has routers (bgp:) but no VIP with announce: bgp, so none is advertised")
 	}
+	out = append(out, d.syncWarnings()...)
 	return append(out, d.vips.warnings()...)
 }
 

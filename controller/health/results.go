@@ -16,6 +16,8 @@ type LastCheck struct {
 	Error string    `json:"error,omitempty"` // "" if it succeeded
 	// Failures counts how often the server's checks have marked it down since this director started.
 	Failures int `json:"times_down"`
+	// Replied is set if the probe succeeded, or the server replied with a failure.
+	Replied bool `json:"-"`
 }
 
 // replyKey is the context key for the reply of a server.
@@ -69,7 +71,8 @@ func lastOf(targets []*target) (out LastCheck, ok bool) {
 
 // record stores a result for LastChecks; down is set if it marked the server down.
 func (t *target) record(r *result, now time.Time, down bool) {
-	x := &LastCheck{Type: string(t.Check.Kind), When: now, Took: now.Sub(r.began).Seconds(), Reply: r.reply}
+	x := &LastCheck{Type: string(t.Check.Kind), When: now, Took: now.Sub(r.began).Seconds(), Reply: r.reply,
+		Replied: r.err == nil || isReply(r.err)}
 	if r.err != nil {
 		x.Error = r.err.Error()
 	}

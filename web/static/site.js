@@ -12,7 +12,8 @@ export const addressOf = (s) => hostOf(s.service.replace(/^\S+ /, ""));
 const bare = (host) => host.replace(/^\[|\]$/g, "");
 
 // failing: the server is down, although it may still get connections.
-export const failing = (d) => d.health === "down" && !d.reasons?.some((r) => r.code === "unproven");
+const because = (d, code) => d.reasons?.some((r) => r.code === code);
+export const failing = (d) => (d.health === "down" && !because(d, "unproven")) || because(d, "unreachable");
 
 // troubleOf returns the severity of the worst problem of the verdict that matches.
 export const troubleOf = (v, matches) => SEVERITY[v?.problems?.find(matches)?.severity] ?? "good";
@@ -23,7 +24,7 @@ const box = (how, name, detail) => ({ how, name, detail });
 
 function serverBox(d) {
 	if (d.drain || d.state === "drained" || d.state === "draining") return box("soft", d.name, d.drain?.state ?? d.state);
-	if (d.reasons?.some((r) => r.code === "left") && !d.listed) return box("soft", d.name, "left");
+	if (because(d, "left") && !d.listed) return box("soft", d.name, "left");
 	if (failing(d) || d.state === "out") return box("bad", d.name, failing(d) ? "down" : "out");
 	return box(d.health === "down" ? "warn" : "good", d.name, d.health === "down" ? "unchecked" : "");
 }

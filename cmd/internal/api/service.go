@@ -112,7 +112,7 @@ type Adaptive struct {
 
 // Reason is a reason for a state, and what would change it. A server may have several.
 type Reason struct {
-	Source string     `json:"source"` // specification, agent, gossip, kernel, election, check or routers
+	Source string     `json:"source"` // specification, agent, gossip, kernel, election, check, network or routers
 	Text   string     `json:"text"`
 	Since  *time.Time `json:"since,omitempty"`
 	Change string     `json:"change,omitempty"`

@@ -58,12 +58,14 @@ type Problem struct {
 
 // Codes of reasons that affect the verdict.
 const (
-	ReasonPanic    = "panic"     // panic mode keeps servers that are down
-	ReasonSorry    = "sorry"     // the sorry server is active
-	ReasonUnproven = "unproven"  // servers stay in service because a changed check has never passed
-	ReasonNoVIP    = "no_vip"    // the address of the service is neither a VIP nor on an interface of the reporting director
-	ReasonOtherVIP = "other_vip" // the address is not a VIP, but another program has added it to an interface
-	ReasonLeft     = "left"      // the server's agent has left the cluster
+	ReasonPanic       = "panic"       // panic mode keeps servers that are down
+	ReasonSorry       = "sorry"       // the sorry server is active
+	ReasonUnproven    = "unproven"    // servers stay in service because a changed check has never passed
+	ReasonNoVIP       = "no_vip"      // the address of the service is neither a VIP nor on an interface of the reporting director
+	ReasonOtherVIP    = "other_vip"   // the address is not a VIP, but another program has added it to an interface
+	ReasonUnreachable = "unreachable" // the network keeps clients from the service or server, although checks may pass
+	ReasonImpaired    = "impaired"    // the network has a problem that does not affect clients yet
+	ReasonLeft        = "left"        // the server's agent has left the cluster
 )
 
 // Rival is a director that announces that it is active for a group, although another one is.

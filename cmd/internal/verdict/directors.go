@@ -161,7 +161,12 @@ func (s *Site) checkDirector(r *report) {
 	for _, e := range l.Errors {
 		r.add(hostProblem, api.Problem{Node: c.Node, Service: e.Name, Text: fmt.Sprintf("the kernel rejects %q", e.Change), Cause: e.Error})
 	}
-	if l.Ready && !l.Healthy && len(r.problems) == before && !slices.Contains(r.kinds, vipDown) {
+	for _, p := range l.Problems {
+		if !p.Outage && p.Server == "" { // the others are reasons of services and real servers
+			r.add(networkProblem, api.Problem{Node: c.Node, Service: p.Service, Text: "service " + p.Service + ": " + p.Text, Fix: p.Fix})
+		}
+	}
+	if l.Ready && !l.Healthy && len(r.problems) == before && len(l.Problems) == 0 && !slices.Contains(r.kinds, vipDown) {
 		r.add(hostProblem, api.Problem{Node: c.Node, Text: "the kernel is not in the desired state", Cause: l.Summary})
 	}
 	for _, text := range s.notices() {

@@ -23,6 +23,7 @@ var (
 	vipDown            = &kind{"vip_not_served", api.Critical, "VIP", "not served"}
 	twoActive          = &kind{"two_active", api.Critical, "", "two active directors"}
 	serviceDown        = &kind{"service_down", api.Critical, "service", "out"}
+	blackHole          = &kind{"server_unreachable", api.Critical, "real server", "in service but unreachable"}
 	poolDown           = &kind{"pool_down", api.Critical, "pool", "out"}
 	noDistributor      = &kind{"no_distributor", api.Critical, "", "no distributor is running"}
 	tableUnreachable   = &kind{"table_unreachable", api.Critical, "", "IPVS table unreachable"}
@@ -41,6 +42,7 @@ var (
 	checkUnproven      = &kind{"check_unproven", api.Degraded, "", "a changed check has never passed"}
 	poolImpaired       = &kind{"pool_impaired", api.Degraded, "pool", "impaired"}
 	rejected           = &kind{"configuration_rejected", api.Degraded, "", "new configuration rejected"}
+	networkProblem     = &kind{"network", api.Degraded, "network problem", "found"}
 	hostProblem        = &kind{"host", api.Degraded, "", "kernel not in the desired state"}
 	draining           = &kind{"draining", api.Degraded, "", "draining"}
 	warning            = &kind{"warning", api.Degraded, "warning", "to resolve"}

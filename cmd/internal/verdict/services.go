@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -16,9 +17,10 @@ func reasonWith(list []api.Reason, code string) *api.Reason {
 	return nil
 }
 
-// failing reports whether a real server is down. That does not include a server that only fails a check on trial.
+// failing reports whether a real server is down or unreachable for clients. That does not include one that only fails a check on trial.
 func failing(d *api.Server) bool {
-	return d.Health == health.Down.String() && reasonWith(d.Reasons, api.ReasonUnproven) == nil
+	down := d.Health == health.Down.String() && reasonWith(d.Reasons, api.ReasonUnproven) == nil
+	return down || reasonWith(d.Reasons, api.ReasonUnreachable) != nil
 }
 
 // Serving counts the real servers of a service that get new connections and are not down.
@@ -39,7 +41,7 @@ func blocker(s *api.Service) *api.Reason {
 	for i := range s.Reasons {
 		r := &s.Reasons[i]
 		earlier := r.Source == "check" && r.Code == "" // panic mode or the sorry server, on a director of an earlier version
-		if r.Code == api.ReasonNoVIP || r.Code == api.ReasonSorry || r.Source == "routers" || earlier {
+		if r.Code == api.ReasonNoVIP || r.Code == api.ReasonSorry || r.Code == api.ReasonUnreachable || r.Source == "routers" || earlier {
 			return r
 		}
 	}
@@ -62,7 +64,10 @@ func (s *Site) checkServices(r *report) {
 			if !isOut(d) {
 				continue
 			}
-			if down = true; !reported[d.Name] {
+			down = true
+			if d.State == api.In && d.Health != health.Down.String() && Serves(svc) { // checks pass, so it gets its share of the clients
+				r.add(blackHole, failureOf(svc, d))
+			} else if !reported[d.Name] {
 				reported[d.Name] = true
 				r.add(serverDown, failureOf(svc, d))
 			}
@@ -100,6 +105,9 @@ func outageOf(s *api.Service) api.Problem {
 	switch {
 	case why == nil && slices.ContainsFunc(s.Servers, func(d api.Server) bool { return isOut(&d) }):
 		p.Cause = "no real server is available"
+		for i := range s.Servers {
+			why = cmp.Or(why, reasonWith(s.Servers[i].Reasons, api.ReasonUnreachable))
+		}
 		if reasonWith(s.Reasons, api.ReasonPanic) != nil {
 			p.Cause = "no real server replies; panic mode keeps them in the table, in case only the checks are affected"
 		}
@@ -117,7 +125,9 @@ func failureOf(s *api.Service, d *api.Server) api.Problem {
 	if len(d.Reasons) > 0 {
 		p.Cause, p.Fix = d.Reasons[0].Text, d.Reasons[0].Change
 	}
-	if d.Failure != "" {
+	if why := reasonWith(d.Reasons, api.ReasonUnreachable); why != nil {
+		p.Cause, p.Fix = why.Text, why.Change
+	} else if d.Failure != "" {
 		p.Text, p.Cause = fmt.Sprintf("real server %s of %s is down", d.Name, s.Name), d.Failure
 	}
 	return p

@@ -27,6 +27,7 @@ type Local struct {
 	VIPs        []controller.VIPStatus     `json:"vips"`
 	Reconcile   controller.ReconcileStatus `json:"reconcile"`
 	Errors      []controller.ErrorStatus   `json:"errors"`
+	Problems    []controller.Problem       `json:"problems"`
 	Strangers   []string                   `json:"strangers"`
 	FenceError  string                     `json:"fence_error"`
 	SysctlError string                     `json:"sysctl_error"`
@@ -36,7 +37,7 @@ type Local struct {
 // LocalOf converts the status of a controller.
 func LocalOf(s *controller.Status) *Local {
 	return &Local{Version: s.Version, Ready: s.Ready, Healthy: s.Healthy, Summary: s.Summary, File: s.File, VIPs: s.VIPs, Reconcile: s.Reconcile,
-		Errors: s.Errors, Strangers: s.Strangers, FenceError: s.FenceError, SysctlError: s.SysctlError, StateError: s.StateError}
+		Errors: s.Errors, Problems: s.Problems, Strangers: s.Strangers, FenceError: s.FenceError, SysctlError: s.SysctlError, StateError: s.StateError}
 }
 
 // Site is everything that a director knows about its site.

@@ -4,15 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
-	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -49,29 +46,21 @@ func (s *Server) tables(ctx context.Context) (tables map[string]tableCounters, m
 	return tables, missing
 }
 
-// agents returns the nodes that have announced themselves as real servers, except former nodes whose address a live one has taken over.
+// agents returns the nodes that have announced themselves as real servers, except former nodes whose address another one has taken over.
 func (s *Server) agents() []agentView {
 	var out []agentView
-	for _, r := range s.director.Node.Records(gossip.AgentRecord) {
-		a := agentView{name: r.Node, state: r.State.String(), agent: new(api.Agent)}
-		if json.Unmarshal(r.Value, a.agent) != nil {
-			a.agent = nil
+	for _, r := range gossip.AgentRecords(s.director.Node, &s.decodedAgents) {
+		a := agentView{name: r.Node, state: r.State.String()}
+		if agent, ok := s.decodedAgents.Get(&r); ok {
+			a.agent = &agent
 		}
 		if x, ok := s.director.Node.Member(r.Node); ok {
 			a.state, a.since = x.State.String(), x.Since
 		}
 		out = append(out, a)
 	}
-	alive := make(map[netip.Addr]bool)
-	for _, a := range out {
-		if a.agent != nil && a.state == cluster.Alive.String() {
-			alive[a.agent.Address] = true
-		}
-	}
-	out = slices.DeleteFunc(out, func(a agentView) bool {
-		return a.agent != nil && a.state != cluster.Alive.String() && alive[a.agent.Address]
-	})
 	slices.SortFunc(out, func(a, b agentView) int { return strings.Compare(a.name, b.name) })
+	s.decodedAgents.Keep(func(node string) bool { _, known := s.director.Node.Member(node); return known })
 	return out
 }
 

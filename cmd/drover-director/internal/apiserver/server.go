@@ -54,6 +54,7 @@ type Server struct {
 	log           *slog.Logger
 	stateTimes    stateTimes
 	rivals        rivalTimes
+	decodedAgents gossip.Decoded[api.Agent]
 
 	// Set by Attach.
 	controller *controller.Controller

@@ -31,15 +31,16 @@ type view struct {
 	tables     map[string]tableCounters // by name, of the directors that responded
 	active     map[string]string        // group: the director that has it
 	// routing is how each director advertises the anycast VIPs, by name.
-	routing map[string]*api.Routing
-	synced  bool              // directors synchronise connections, so each has all of them
-	lacking map[string]string // pools without members, with the existing pools
-	errors  []controller.ErrorStatus
-	drains  map[[2]string]controller.DrainStatus // by service and server
-	since   map[serverState]time.Time
-	health  health.View
-	loads   health.Adapted
-	checks  map[ipvs.Key]map[ipvs.DestKey]health.LastCheck
+	routing  map[string]*api.Routing
+	synced   bool              // directors synchronise connections, so each has all of them
+	lacking  map[string]string // pools without members, with the existing pools
+	errors   []controller.ErrorStatus
+	problems []controller.Problem                 // of the network between this director and the real servers
+	drains   map[[2]string]controller.DrainStatus // by service and server
+	since    map[serverState]time.Time
+	health   health.View
+	loads    health.Adapted
+	checks   map[ipvs.Key]map[ipvs.DestKey]health.LastCheck
 	// localOnly is set if tables has only this director's, which then replaces that of the active director.
 	localOnly bool
 	// hasAddress reports whether an address is on an interface of this host; nil if that is unknown.
@@ -144,6 +145,7 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) a
 			s.Reasons = append(s.Reasons, kernelError(&e))
 		}
 	}
+	s.Reasons = append(s.Reasons, v.networkReasons(full.Name, "")...)
 	s.Reasons = append(s.Reasons, healthReasons(v.health[full.Key])...)
 	listed := make(map[ipvs.DestKey]bool, len(base.RealServers))
 	for j := range base.RealServers {
@@ -171,6 +173,21 @@ func (v *view) withoutVIP(address netip.Addr) api.Reason {
 		r.Code = api.ReasonNoVIP
 	}
 	return r
+}
+
+// networkReasons returns the network problems of a real server, or of the service as a whole if server is "".
+func (v *view) networkReasons(service, server string) (out []api.Reason) {
+	for _, p := range v.problems {
+		if p.Service != service || p.Server != server {
+			continue
+		}
+		r := api.Reason{Source: "network", Code: api.ReasonImpaired, Text: p.Text, Change: p.Fix}
+		if p.Outage || p.Server != "" {
+			r.Code = api.ReasonUnreachable
+		}
+		out = append(out, r)
+	}
+	return out
 }
 
 // healthReasons returns why a service uses servers that are not up; h may be nil.
@@ -242,6 +259,7 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 	if svc.Checked() {
 		d.Health, d.Failure = verdict.State.String(), verdict.Failure()
 	}
+	d.Reasons = append(d.Reasons, v.networkReasons(svc.Name, r.Name)...)
 	for _, f := range v.reasons {
 		d.Reasons = append(d.Reasons, f(svc, r)...)
 	}

@@ -82,7 +82,7 @@ func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error
 	if err != nil {
 		return nil, err
 	}
-	v := &view{now: time.Now(), errors: st.Errors, drains: drainsOf(st), health: s.health.View(), loads: s.health.Adapted(), checks: s.health.LastChecks()}
+	v := &view{now: time.Now(), errors: st.Errors, problems: st.Problems, drains: drainsOf(st), health: s.health.View(), loads: s.health.Adapted(), checks: s.health.LastChecks()}
 	out := &api.Services{When: v.now}
 	v.node, out.Node, v.standalone = s.director.Settings.Name, s.director.Settings.Name, s.director.Settings.Standalone
 	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), !peers, localAddresses()

@@ -20,12 +20,31 @@ func FindGroup(c *api.Cluster, text string) (group *api.Group, vip string) {
 	return &c.Groups[i], a.String()
 }
 
+// WhyActive returns why the active director of a group holds its VIPs: how it was chosen, and then the trackers that pass on it.
+func WhyActive(c *api.Cluster, g *api.Group) []string {
+	why := []string{"has the lease from a majority of the voters"}
+	switch c.Mode {
+	case api.Standalone:
+		why[0] = "is a standalone director"
+	case "priority":
+		why[0] = "is active in mode priority, without a lease"
+	}
+	for _, t := range c.Trackers {
+		if t.Director == g.Active && t.State == "passing" && (t.Groups == nil || slices.Contains(t.Groups, g.Name)) {
+			why = append(why, "tracker "+t.Name+" passes")
+		}
+	}
+	return why
+}
+
 // ExplainVIP describes which director holds a VIP of the group g, and why the others do not.
 func ExplainVIP(c *api.Cluster, g *api.Group, vip string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "VIP %s (group %s) is held by %s", vip, g.Name, cmp.Or(g.Active, "no director"))
-	if why := cmp.Or(g.Reason, g.Why); why != "" && (g.Active == c.Node || g.Active == "") {
-		b.WriteString(": " + why)
+	if g.Active == "" {
+		b.WriteString(": " + cmp.Or(g.Reason, g.Why))
+	} else {
+		b.WriteString(", which " + strings.Join(WhyActive(c, g), "; "))
 	}
 	b.WriteString("\n")
 	for i := range c.Members {

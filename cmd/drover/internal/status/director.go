@@ -115,6 +115,11 @@ func (v *Director) printVIPs(w io.Writer) error {
 	t := output.Table{}
 	t.Row("VIP", "DIRECTOR", "INTERFACE", "STATE", "SINCE", "REMARK")
 	for _, r := range rows {
+		if g, _ := services.FindGroup(v.Cluster, r.Address); g != nil && r.Served() && r.Remark == "" {
+			if _, err := services.Find(v.Services, r.Address); err != nil { // without a service, the holder is all that matters
+				r.Remark = strings.Join(services.WhyActive(v.Cluster, g), "; ")
+			}
+		}
 		color, since := "31", "-"
 		if r.Served() {
 			color = "32"
@@ -133,7 +138,7 @@ func printProblems(w io.Writer, v *api.Verdict) {
 	separator := "\n"
 	for i := range v.Problems {
 		p := &v.Problems[i]
-		if p.Server != "" || p.VIP != "" && p.Severity == api.Critical {
+		if p.Server != "" && p.Severity != api.Critical || p.VIP != "" && p.Severity == api.Critical {
 			continue
 		}
 		word := "WARNING"
@@ -141,6 +146,9 @@ func printProblems(w io.Writer, v *api.Verdict) {
 			word = "CRITICAL"
 		}
 		fmt.Fprintf(w, "%s%s: %s\n", separator, word, verdict.Sentence(p))
+		if p.Fix != "" {
+			fmt.Fprintf(w, "  to fix it: %s\n", p.Fix)
+		}
 		separator = ""
 	}
 }

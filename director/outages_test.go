@@ -1,0 +1,73 @@
+package director
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+func TestOutages(t *testing.T) {
+	const site = `
+vips: [192.0.2.10]
+services:
+  - {name: web, address: 192.0.2.10, port: 80, checks: tcp, min_servers: 2, real_servers: [10.0.0.1, 10.0.0.2, 10.0.0.3, 10.0.0.4]}
+  - {name: dns, address: 192.0.2.10, port: 53, pool: names}
+listeners: [{address: 0.0.0.0, port: 80}]
+pools: [{name: app, port: 80, min_servers: 1, real_servers: [{name: a, address: 10.0.1.1}, {name: b, address: 10.0.1.2}]}]
+routes: [{pool: app}]
+`
+	vip := netip.MustParseAddr("192.0.2.10")
+	members := []spec.Member{{Name: "n1", Pool: "names", Address: netip.MustParseAddr("10.0.2.1"), Weight: 1, VIPs: []netip.Addr{vip}}}
+	read := func(text string) spec.Spec {
+		t.Helper()
+		f, err := spec.ParseSpec("test", []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f.Spec.WithMembers(members)
+	}
+	old := read(site)
+	results := &health.Service{Servers: make(map[ipvs.DestKey]health.Verdict)}
+	for i, state := range []health.State{health.Up, health.Up, health.Up, health.Down} {
+		results.Servers[old.Services[0].RealServers[i].DestKey] = health.Verdict{State: state}
+	}
+	for _, tc := range []struct {
+		from, to string
+		want     string // in the first outage; "" for none
+		limited  bool
+	}{
+		{"10.0.0.1, ", "", "", false},
+		{"10.0.0.1, 10.0.0.2, 10.0.0.3, 10.0.0.4", "10.0.0.2, 10.0.0.3", "", false},
+		{"10.0.0.1, 10.0.0.2", "{address: 10.0.0.1, drain: true}", `"web" is left with 1 of 3`, true},
+		{"10.0.0.1, 10.0.0.2", "{address: 10.0.0.1, weight: 0}", `"web" is left with 1 of 3`, true},
+		{"10.0.0.1, 10.0.0.2", "10.0.9.1, 10.0.9.2", "until the new ones pass their checks", true},
+		{"min_servers: 2, real_servers: [10.0.0.1, 10.0.0.2, ", "min_servers: 1, real_servers: [", "", false},
+		{"min_servers: 2, real_servers: [10.0.0.1, 10.0.0.2, ", "real_servers: [", "min_servers: 2", true},
+		{"min_servers: 2", "min_servers: 4", "", false},
+		{"min_servers: 2, ", "", "", false},
+		{"checks: tcp", "checks: http", "", false},
+		{"address: 192.0.2.10, port: 80", "address: 192.0.2.1, port: 80", `"web" is removed`, true},
+		{"vips: [192.0.2.10]", "vips: []", "loses its VIP", true},
+		{"pool: names", "pool: nmaes", `"dns" is left with 0 of 1`, false},
+		{"routes", "drained: [b]\nroutes", "", false},
+		{"routes", "drained: [a]\nroutes", `pool "app" is left with 0 of 1`, true},
+		{"app", "other", `pool "app" is removed`, true},
+	} {
+		next := read(strings.ReplaceAll(site, tc.from, tc.to))
+		impacts := append(serviceImpacts(&old, &next, health.View{old.Services[0].Key: results}),
+			poolImpacts(&old.Distribution, &next.Distribution, members, map[string]bool{"app/b": true})...)
+		var got outage
+		for i := range impacts {
+			if o, ok := impacts[i].outage(); ok && got.text == "" {
+				got = o
+			}
+		}
+		if !strings.Contains(got.text, tc.want) || (got.text == "") != (tc.want == "") || got.limited != tc.limited {
+			t.Errorf("%q for %q: got %+v, want %q", tc.to, tc.from, got, tc.want)
+		}
+	}
+}
