@@ -19,6 +19,7 @@ type link struct {
 	delays        Delays        // of round trips to it
 	reportedSteps int           // delays.Steps that the voter reports for itself
 	hash          uint64        // of the configuration in its file
+	identity      Identity      // in its last answer
 }
 
 type phase uint8
@@ -58,6 +59,7 @@ type vote struct {
 	answered    bool          // it has answered since the start of this node
 	requestedAt time.Duration // when the request was sent that the newest answer refers to
 	list        VoterList     // list of voters in that answer
+	seen        sighting
 
 	releasing   bool // a release is not confirmed yet
 	releaseAt   time.Duration
@@ -86,10 +88,13 @@ type candidacy struct {
 	pauseUntil    time.Duration // earliest time of the next campaign after a step-down
 	attempts      int
 	forceEnd      time.Duration // requests ignore the version until then
+	promoteEnd    time.Duration // until then, this node asks each new holder to hand over
+	askedEpoch    uint64        // of the holder that was asked last
 	nextRequested bool          // waiting: the voters have been asked to grant the group, in epoch, once its holder releases it
 	offerEnd      time.Duration // active: the successor may request the group until then; 0: the group is not offered
 	reserved      bool          // the last holder has named this node as its successor
 
+	census             census
 	lastHolder         string
 	successor          string
 	planned            bool          // yielding: another node takes over without a fault; otherwise: the last holder was asked to hand over
@@ -217,7 +222,8 @@ func (c *Core) stepDown(g int, why, successor string) {
 }
 
 // Promote asks the active node, if there is one, to hand over the group to this node, regardless of priorities. Voters still reject a node
-// with an old version, unless force is set. force applies for two leases, and can lose acknowledged changes.
+// with an old version, unless force is set, which can lose acknowledged changes. The request applies for two leases, also to a holder that
+// this node learns of in that time.
 func (c *Core) Promote(now time.Duration, group string, force bool) Output {
 	c.begin(now)
 	g := c.group(group)
@@ -226,18 +232,32 @@ func (c *Core) Promote(now time.Duration, group string, force bool) Output {
 		c.contestPromote(g)
 		return c.finish()
 	}
+	if r.phase == active || r.phase == idle {
+		return c.finish()
+	}
+	r.pauseUntil, r.forceEnd, r.promoteEnd, r.askedEpoch = 0, 0, c.now+2*c.patience(), 0
+	if force {
+		r.forceEnd = r.promoteEnd
+	}
 	if r.phase == waiting {
-		r.pauseUntil = 0
-		if r.forceEnd = 0; force {
-			r.forceEnd = c.now + 2*c.patience()
-		}
 		r.probeAt = c.now
-		if name, epoch := c.holder(r); name != "" {
-			c.requestHandover(g, name, epoch)
-		}
+		c.pursuePromotion(g)
 		c.tickCandidate()
 	}
 	return c.finish()
+}
+
+// pursuePromotion asks the holder to hand over if this node is being promoted and has not asked it yet. It waits while voters would reject
+// this node, as the group would have no holder then.
+func (c *Core) pursuePromotion(g int) {
+	r := &c.candidacies[g]
+	if c.now >= r.promoteEnd || c.stored.Less(c.acked) && c.now >= r.forceEnd {
+		return
+	}
+	if name, epoch := c.holder(g); name != "" && epoch != r.askedEpoch {
+		r.askedEpoch = epoch
+		c.requestHandover(g, name, epoch)
+	}
 }
 
 // requestHandover asks an active node to hand over the group to this node, and asks the voters to grant it as soon as that node releases
@@ -255,21 +275,15 @@ func (c *Core) requestHandover(g int, holder string, epoch uint64) {
 	c.notes = append(c.notes, note{holder, Entry{Kind: HandOver, Group: uint8(g), Flags: FlagForce, Epoch: epoch}})
 }
 
-// holder returns the holder that most voters report, with its epoch. The name is empty if they report none, or this node.
-func (c *Core) holder(r *candidacy) (best string, epoch uint64) {
-	most := 0
-	for i := range r.votes {
-		w := &r.votes[i]
-		if w.state != refused || w.reason != HeldByOther {
-			continue
-		}
-		n := 0
-		for j := range r.votes {
-			if o := &r.votes[j]; o.state == refused && o.reason == HeldByOther && o.name == w.name && o.epoch == w.epoch {
-				n++
-			}
-		}
-		if n > most {
+// holder returns the holder that most voters report, with its epoch. The name is empty if they report none, or this node. The last answers
+// of former voters, and of voters that are down, can be arbitrarily old.
+func (c *Core) holder(g int) (best string, epoch uint64) {
+	r, most := &c.candidacies[g], 0
+	reporting := c.votersThat(func(v int) bool { return c.isVoter(g, v) && r.votes[v].state == refused && r.votes[v].reason == HeldByOther })
+	for v := range r.votes {
+		w := &r.votes[v]
+		same := c.votersThat(func(i int) bool { return r.votes[i].name == w.name && r.votes[i].epoch == w.epoch })
+		if n := bits.OnesCount64(reporting & same); n > most || n == most && n > 0 && w.epoch > epoch {
 			best, epoch, most = w.name, w.epoch, n
 		}
 	}
@@ -472,7 +486,7 @@ func (c *Core) countGrants(g int) {
 		r.deadline, r.reportedDeadline = deadline, deadline
 		attempts := r.attempts
 		c.enterPhase(r, active)
-		r.attempts, r.forceEnd, r.oldVersionReported, r.lastHolder = 0, 0, false, c.cfg.Self
+		r.attempts, r.forceEnd, r.promoteEnd, r.oldVersionReported, r.lastHolder = 0, 0, 0, false, c.cfg.Self
 		e := &c.electorates[g]
 		why := fmt.Sprintf("granted by %d of %d voters", bits.OnesCount64((e.old|e.new)&c.votersThat(func(v int) bool { return c.hasGrantOf(g, v) })), bits.OnesCount64(e.old|e.new))
 		if attempts > 1 {
@@ -502,7 +516,8 @@ func (c *Core) handleAnswer(from string, m *Message) {
 			l.inc, l.noted, c.lastStart = m.Inc, 0, c.now
 			c.probeUninformed()
 		}
-		l.session, l.hash = m.Session, m.Hash
+		l.session, l.hash, l.identity = m.Session, m.Hash, m.Identity
+		c.learnIdentity(m)
 		c.measureRoundTrip(l, m)
 		if c.acked.Less(m.Acked) {
 			c.acked = m.Acked
@@ -521,7 +536,7 @@ func (c *Core) handleAnswer(from string, m *Message) {
 		w.floor = max(w.floor, m.Seq+1)
 		if c.keepsLists() && e.Kind != Released {
 			w.answered, w.requestedAt, w.list = true, m.Sent, e.List
-			c.receiveList(g, e.List)
+			c.receiveList(g, e.List, m.Identity)
 		}
 		if e.Reason == NewSession {
 			if m.Seq == l.answered {
@@ -554,6 +569,7 @@ func (c *Core) repeatRequest(g, v int) {
 func (c *Core) processEntry(g, v int, m *Message, e Entry) {
 	r := &c.candidacies[g]
 	w := &r.votes[v]
+	c.recordSighting(g, v, m, e)
 	switch e.Kind {
 	case Granted:
 		c.processGrant(g, v, m, e)
@@ -625,6 +641,7 @@ func (c *Core) processRefusal(g, v int, m *Message, e Entry) {
 			r.probeAt = min(r.probeAt, c.now+e.Left+c.cfg.Lease/64)
 		}
 		c.scheduleCampaign(g)
+		c.pursuePromotion(g)
 		if e.Reason == OldVersion && !r.oldVersionReported {
 			r.oldVersionReported = true
 			c.out.Events = append(c.out.Events, Event{Kind: VersionRefused, Peer: c.voters[v], Group: c.groups[g], Version: m.Acked})
@@ -670,7 +687,7 @@ func (c *Core) handleNote(from string, m *Message) {
 			c.out.Events = append(c.out.Events, Event{Kind: HandOverAsked, Peer: from, Group: c.groups[g]})
 			c.stepDown(g, "asked to hand over", from)
 		case e.Kind == Offer && asked && m.To == c.cfg.Incarnation && r.phase == waiting:
-			if name, epoch := c.holder(r); name == from && epoch == e.Epoch {
+			if name, epoch := c.holder(g); name == from && epoch == e.Epoch {
 				r.pauseUntil = 0
 				c.requestHandover(g, from, epoch)
 			}
@@ -786,6 +803,7 @@ func (c *Core) tickStandby(g int) {
 	}
 	switch r.phase {
 	case waiting:
+		r.campaignAt = max(r.campaignAt, c.rivalUntil)
 		if c.now >= r.campaignAt {
 			c.campaign(g)
 		} else if c.now >= min(r.probeAt, r.probeEarlyAt) {
@@ -858,13 +876,13 @@ func (c *Core) preempt(g int) {
 		return w.state == refused && w.reason == HeldByOther && w.priority < c.cfg.Priority && c.links[v].lastSeen > c.now-c.patience()
 	})
 	switch {
-	case !c.hasMajorities(g, below) || c.now < r.pauseUntil || c.moreDelayed() || r.deferring:
+	case !c.hasMajorities(g, below) || c.now < r.pauseUntil || c.moreDelayed() || c.defers(g):
 		r.lowerPrioritySince = Forever
 	case r.lowerPrioritySince == Forever:
 		r.lowerPrioritySince = c.now
 		fallthrough
 	default:
-		if name, epoch := c.holder(r); c.now-r.lowerPrioritySince >= c.cfg.PreemptDelay && !c.noPreempt && name != "" {
+		if name, epoch := c.holder(g); c.now-r.lowerPrioritySince >= c.cfg.PreemptDelay && !c.noPreempt && name != "" {
 			c.notes = append(c.notes, note{name, Entry{Kind: HandOver, Group: uint8(g), Epoch: epoch}})
 		}
 	}

@@ -53,6 +53,10 @@ type Config struct {
 	// list that the operator wants, and the active director puts it into force. If Lists is nil, Voters is in force and must not change
 	// while the cluster runs.
 	Lists map[string]VoterList
+	// Identity is the result of [Core.Identity] that was saved with Lists. It requires an incarnation from [Incarnation].
+	Identity Identity
+	// Existing means that this node never founds a cluster: if it has no lists, it waits until it gets them from one.
+	Existing bool
 	// Candidates contains the names of all directors, at most 64. It may be empty in LeaseMode, where candidates are learned from their
 	// messages. A candidate with only one other candidate takes over without a stagger. In PriorityMode, adverts are sent to these nodes.
 	Candidates []string

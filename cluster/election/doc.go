@@ -87,7 +87,9 @@
 //  3. A director that finds an unfinished change orders it again in its own epoch before it completes it.
 //  4. A change starts only when the configuration files of a majority of the old voters and of the new ones agree.
 //  5. A node without a list takes it from the active director, or from a candidate that has received a response from every voter of its list since the last of
-//     them started ([FlagInformed]). If no node has a list that a director has ordered, a majority starts with its files.
+//     them started ([FlagInformed]). If no node has a list, they found a cluster with their files: at once if all have responded,
+//     otherwise with a majority after [FoundingDelay], and never with [Config.Existing].
+//  6. Lists are only compared within a cluster: see [Identity].
 //
 // A majority of the old list overlaps with the voters that have "old and new" on disk, so no director can become active with only the old
 // list once "new" is in force. Groups change independently. Writing the list to disk does not delay responses: a voter states in each

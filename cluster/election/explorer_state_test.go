@@ -296,7 +296,7 @@ func (h *fingerprint) voter(c *Core, now time.Duration) {
 // candidate adds what director i knows as a candidate.
 func (h *fingerprint) candidate(i int, c *Core, now time.Duration) {
 	if c.keepsLists() && c.electorates[0].list.Epoch == 0 { // it may start without all voters after a while
-		h.age(now, c.startedAt, 3*formClusterAfter)
+		h.age(now, c.startedAt, 3*agreementDelay)
 	}
 	h.epochs(c.knownEpochs[0])
 	h.add(uint64(c.wantedLease), uint64(c.renewInterval))

@@ -76,6 +76,9 @@ const (
 	OtherConfig        // voters, lease, groups or mode differ
 	OldList            // the candidate has an older list of voters; or the voter has none yet, and the candidate may have an old one
 	reasonCount        // not a reason
+
+	// OtherCluster means that the voter belongs to another cluster. It is not sent, but derived from the identity in the answer.
+	OtherCluster = reasonCount
 )
 
 func (r Reason) String() string {
@@ -96,6 +99,8 @@ func (r Reason) String() string {
 		return "new session"
 	case OldList:
 		return "does not accept this director's list of voters"
+	case OtherCluster:
+		return "belongs to another cluster"
 	case OtherConfig:
 		return "has other voters, lease, groups or mode"
 	}
@@ -107,6 +112,7 @@ type Message struct {
 	Class    Class
 	Hash     uint64        // of the configuration
 	Base     uint64        // of the configuration without its voters; 0: the message has the format of releases before 0.3, without lists
+	Identity Identity      // of the sender; zero if it has none, or the receiver does not support identities
 	Inc      uint64        // incarnation of the sender
 	To       uint64        // incarnation of the receiver as the sender knows it, 0: unknown
 	Session  uint64        // assigned by the voter
@@ -145,7 +151,12 @@ type Entry struct {
 // list of the previous entry, 2 a list, 3 a list that is being changed. 2 and 3 are followed by
 //
 //	0 epoch   8 step   9 length of the new names   11 new names    and for 3 the old names in the same form
+//
+// Format 3 is format 2 with the ID of the cluster (8) and whether it is final (1) before the entries.
 const (
+	formatIdentity = 3
+	identitySize   = 9
+
 	format     = 1
 	formatList = 2
 	headerSize = 84
@@ -242,6 +253,30 @@ func decodeList(b []byte, before VoterList) (l VoterList, rest []byte, err error
 	return l, b, err
 }
 
+// appendTo encodes an identity, unless it has no ID.
+func (i Identity) appendTo(b []byte) []byte {
+	if i.ID == 0 {
+		return b
+	}
+	b = binary.BigEndian.AppendUint64(b, uint64(i.ID))
+	if i.Final {
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
+
+// decodeIdentity decodes an identity, and returns the remaining bytes.
+func decodeIdentity(b []byte) (i Identity, rest []byte, err error) {
+	if len(b) < identitySize {
+		return i, nil, errShort
+	}
+	i = Identity{ClusterID(binary.BigEndian.Uint64(b)), b[8] == 1}
+	if i.ID == 0 || b[8] > 1 {
+		return i, nil, errors.New("election: message has an invalid cluster ID")
+	}
+	return i, b[identitySize:], nil
+}
+
 // MarshalBinary encodes m; it returns an error if the decoder would reject the result.
 func (m Message) MarshalBinary() ([]byte, error) {
 	b := make([]byte, 0, headerSize+len(m.Entries)*(entrySize+8))
@@ -255,7 +290,10 @@ func (m Message) MarshalBinary() ([]byte, error) {
 	}
 	b = append(b, m.Priority, byte(min(len(m.Entries), 255)))
 	if m.Base != 0 {
-		b = binary.BigEndian.AppendUint64(b, m.Base)
+		b = m.Identity.appendTo(binary.BigEndian.AppendUint64(b, m.Base))
+		if m.Identity.ID != 0 {
+			b[0] = formatIdentity
+		}
 	}
 	var list VoterList
 	for _, e := range m.Entries {
@@ -295,9 +333,10 @@ func (m *Message) UnmarshalBinary(b []byte) error {
 	if len(b) < headerSize {
 		return errShort
 	}
-	lists := b[0] == formatList
+	identified := b[0] == formatIdentity
+	lists := b[0] == formatList || identified
 	if b[0] != format && !lists {
-		return fmt.Errorf("election: message has unsupported format %d, must be %d or %d", b[0], format, formatList)
+		return fmt.Errorf("election: message has unsupported format %d, must be %d to %d", b[0], format, formatIdentity)
 	}
 	u := func(at int) uint64 { return binary.BigEndian.Uint64(b[at:]) }
 	d := Message{
@@ -324,6 +363,12 @@ func (m *Message) UnmarshalBinary(b []byte) error {
 			return errors.New("election: message has lists of voters but no base hash")
 		}
 		known |= FlagInformed
+	}
+	if identified {
+		var err error
+		if d.Identity, b, err = decodeIdentity(b); err != nil {
+			return err
+		}
 	}
 	var list VoterList
 	if n > 0 {

@@ -182,7 +182,7 @@ func (c *Core) handleAlive(g, p int, m *Message, e Entry) {
 	}
 	t.activePeer, t.lastSeen, t.peerEpoch = p, c.now, e.Epoch
 	overrule := c.cfg.PreemptDelay >= 0 && !c.noPreempt && !c.outranks(from, m.Priority) && c.now-t.eligibleSince >= c.cfg.PreemptDelay && c.now >= r.pauseUntil
-	if r.phase == waiting && (!overrule || r.deferring) {
+	if r.phase == waiting && (!overrule || c.defers(g)) {
 		r.pauseUntil = 0
 		t.takeOverAt = c.now + c.takeoverDelay() + c.deferral(g, len(c.candidates)-2)
 	}
@@ -213,6 +213,7 @@ func (c *Core) handleResigned(g, p int, e Entry) {
 func (c *Core) tickContests() {
 	for g := range c.contests {
 		r, t := &c.candidacies[g], &c.contests[g]
+		t.takeOverAt = max(t.takeOverAt, c.rivalUntil)
 		if r.phase == waiting && c.now >= t.takeOverAt {
 			t.takeOverAt = Forever
 			c.knownEpochs[g]++

@@ -76,12 +76,12 @@ func (c *Core) Status(now time.Duration, group string) Status {
 				s.Cost = c.patience() + c.longestSkew()
 			}
 		}
-		s.Waiting = c.waitingReason(g, s)
+		s.Waiting = c.waitingReason(g, s, now)
 		return s
 	}
 	c.addVotes(g, &s, now)
 	s.Lacks = c.missingVersion(g, s.Holder)
-	s.Waiting = c.waitingReason(g, s)
+	s.Waiting = c.waitingReason(g, s, now)
 	s.Lease, s.Cost = c.leaseOf(g, s.Holder, now)
 	return s
 }
@@ -125,7 +125,7 @@ func (c *Core) missingVersion(g int, holder string) Version {
 }
 
 // waitingReason describes why a candidate is not active.
-func (c *Core) waitingReason(g int, s Status) string {
+func (c *Core) waitingReason(g int, s Status, now time.Duration) string {
 	r := &c.candidacies[g]
 	switch r.phase {
 	case idle:
@@ -144,6 +144,9 @@ func (c *Core) waitingReason(g int, s Status) string {
 	default:
 		return s.Holder + " is active"
 	}
+	if c.rivalUntil > c.now {
+		return c.rival + " is active with other settings: restart it with its new file"
+	}
 	if r.pauseUntil > c.now {
 		return "leaving the group to another director after a step-down"
 	}
@@ -151,7 +154,7 @@ func (c *Core) waitingReason(g int, s Status) string {
 		return "waiting for adverts of an active director"
 	}
 	if s.Voters.New == "" {
-		return c.missingListReason(g)
+		return c.missingListReason(g, now)
 	}
 	free := c.votersThat(func(v int) bool { return r.votes[v].state == free })
 	if c.hasMajorities(g, free) {
@@ -173,20 +176,6 @@ func (c *Core) waitingReason(g int, s Status) string {
 		list = e.old
 	}
 	return fmt.Sprintf("%d of the required %d voters would grant: %s", bits.OnesCount64(list&free), c.majoritySize(bits.OnesCount64(list)), strings.Join(reasons, ", "))
-}
-
-// missingListReason describes why this node has no list of voters yet.
-func (c *Core) missingListReason(g int) string {
-	var silent []string
-	for v, name := range c.voters {
-		if w := &c.candidacies[g].votes[v]; v != c.self && (!w.answered || w.requestedAt < c.lastStart) {
-			silent = append(silent, name)
-		}
-	}
-	if len(silent) == 0 {
-		return "no list of voters yet: the configuration files of the voters name different voters"
-	}
-	return "no list of voters yet: no response from " + strings.Join(silent, ", ")
 }
 
 // leaseOf returns the length of the holder's lease, and how long it can prevent other nodes from acquiring the group.

@@ -88,6 +88,7 @@ func (c *Core) handleAsk(from string, m *Message) {
 		c.acked = m.Acked
 	}
 	c.addVotersOf(m)
+	c.learnIdentity(m)
 	candidate.lastSeen = c.now
 	answers := make([]Entry, 0, len(m.Entries))
 	for _, e := range m.Entries {
@@ -210,7 +211,7 @@ func (c *Core) decide(p int, m *Message, e Entry) Entry {
 	}
 	c.grantedEpochs[g] = max(c.grantedEpochs[g], e.Epoch)
 	if c.keepsLists() && c.electorates[g].list.older(e.List) {
-		c.setList(g, e.List)
+		c.adoptList(g, e.List, m.Identity)
 	}
 	length := c.grantable(e.Left)
 	until := c.now + length

@@ -100,6 +100,7 @@ type electorate struct {
 	list     VoterList
 	saved    VoterList // newest list on disk
 	saving   VoterList // newest list that was returned to the caller for saving
+	forced   VoterList // the list that an operator has forced on this node
 	settled  string    // voters of the last list that was not being changed
 	hash     uint64    // hash of the configuration with this list, for releases that compare their files
 	old, new uint64    // bit v: Core.voters[v]
@@ -281,7 +282,7 @@ func (c *Core) rejectsList(e *Entry) bool {
 	case e.List.New == "":
 		return true
 	case mine.New == "":
-		return e.Flags&(FlagActive|FlagInformed) == 0
+		return e.Flags&FlagActive == 0 && (e.Flags&FlagInformed == 0 || e.List.Epoch == 0 && c.joins())
 	}
 	return e.List != mine && !mine.older(e.List)
 }
@@ -303,51 +304,6 @@ func (c *Core) inferList(m *Message, e *Entry) {
 
 // As a candidate.
 
-// formClusterAfter is how long a candidate waits for all voters before it forms a new cluster with a majority of them.
-const formClusterAfter = 2 * time.Second
-
-// allAnswered reports whether all voters in a set have answered for a group since the last of them started.
-func (c *Core) allAnswered(g int, set uint64) bool {
-	for v := range c.voters {
-		if w := &c.candidacies[g].votes[v]; set>>v&1 == 1 && v != c.self && (!w.answered || w.requestedAt < c.lastStart) {
-			return false
-		}
-	}
-	return set != 0
-}
-
-// informed reports whether this candidate knows every newer list that a voter could have accepted.
-func (c *Core) informed(g int) bool {
-	e := &c.electorates[g]
-	return c.allAnswered(g, e.old|e.new) || e.list.Epoch == 0 && e.list.New != "" && c.mayFormCluster(g, e.new)
-}
-
-// mayFormCluster reports whether a majority of the voters in the file may form a cluster without the others. The conditions are that no
-// responding voter knows a list that a director has ordered, that most have the same file, and that the others had time to answer. If files
-// differ, one side waits longer, until the other has started.
-func (c *Core) mayFormCluster(g int, voters uint64) bool {
-	wait := max(formClusterAfter, 2*c.cfg.Lease)
-	var alike uint64
-	for v := range c.voters {
-		w := &c.candidacies[g].votes[v]
-		switch {
-		case voters>>v&1 == 0:
-		case v == c.self:
-			alike |= 1 << v
-		case !w.answered:
-		case w.list.Epoch > 0:
-			return false
-		case c.links[v].hash == c.hash:
-			alike |= 1 << v
-		case c.links[v].hash > c.hash:
-			wait = max(wait, 3*max(formClusterAfter, 2*c.cfg.Lease))
-		default:
-			wait = max(wait, 2*max(formClusterAfter, 2*c.cfg.Lease))
-		}
-	}
-	return c.now-c.startedAt >= wait && c.now >= c.rivalUntil && c.majority(voters, alike)
-}
-
 // probeStarted sends a probe to the voters if one of them has just started, which its first request shows. Otherwise the director that
 // starts last in a new cluster would be the first with answers from all voters, and would become active regardless of its priority.
 func (c *Core) probeStarted(name string, inc uint64) {
@@ -365,34 +321,8 @@ func (c *Core) probeUninformed() {
 	}
 }
 
-// findList selects a list for a candidate that has none: the newest list that the voters in its file know, otherwise the file itself.
-func (c *Core) findList(g int) {
-	wanted := c.voterSet(c.votersInFile)
-	all := c.allAnswered(g, wanted)
-	if !all && !c.mayFormCluster(g, wanted) {
-		return
-	}
-	var best VoterList
-	alike := true
-	for v := range c.voters {
-		if w := &c.candidacies[g].votes[v]; wanted>>v&1 == 1 && v != c.self && w.answered {
-			if best.older(w.list) {
-				best = w.list
-			}
-			alike = alike && c.links[v].hash == c.hash
-		}
-	}
-	switch {
-	case best.New != "":
-		c.setList(g, best)
-	case alike || c.mayFormCluster(g, wanted):
-		c.setList(g, VoterList{Old: c.votersInFile, New: c.votersInFile})
-		c.candidacies[g].probeAt = c.now // this informs the other candidates that all voters have started
-	}
-}
-
 // receiveList processes the list that a voter reports. An active director has precedence, and orders its own list again.
-func (c *Core) receiveList(g int, l VoterList) {
+func (c *Core) receiveList(g int, l VoterList, from Identity) {
 	mine := c.electorates[g].list
 	switch r := &c.candidacies[g]; {
 	case !c.keepsLists() || c.broken.anyList:
@@ -403,7 +333,7 @@ func (c *Core) receiveList(g int, l VoterList) {
 			c.orderList(g, VoterList{r.epoch, 1, mine.Old, mine.New})
 		}
 	case r.phase != yielding && mine.older(l):
-		c.setList(g, l)
+		c.adoptList(g, l, from)
 	}
 }
 
@@ -430,6 +360,8 @@ func (c *Core) advanceList(g int) {
 		step = k.Step + 1
 	}
 	switch {
+	case g == 0 && c.settleIdentity(step):
+		return
 	case k.Epoch == 0:
 		if !c.savedBy(g, k) {
 			return
@@ -471,8 +403,12 @@ func (c *Core) savedBy(g int, l VoterList) bool {
 }
 
 // mayChange reports whether the list may be changed. The current list must be on enough disks, and majorities of both lists must vote for
-// this director and have the new list in their files. The latter prevents a mistake in a single file from taking effect.
+// this director and have the new list in their files. The latter prevents a mistake in a single file from taking effect. A director does
+// not remove itself, because it may have the only copy of an acknowledged change: its successor, which must have that change, does.
 func (c *Core) mayChange(g int, wanted string) bool {
+	if !slices.Contains(c.cfg.Voters, c.cfg.Self) {
+		return false
+	}
 	e, next := &c.electorates[g], c.voterSet(wanted)
 	if len(e.list.New)+len(wanted) > maxListed || !c.savedBy(g, e.list) || !c.majority(next, c.votersThat(func(v int) bool { return c.hasGrantOf(g, v) })) {
 		return false
@@ -497,7 +433,8 @@ func (c *Core) unsavedLists() map[string]VoterList {
 	if !c.keepsLists() {
 		return nil
 	}
-	changed := false
+	changed := c.identityChanged
+	c.identityChanged = false
 	for g := range c.electorates {
 		e := &c.electorates[g]
 		changed = changed || e.list != e.saving
@@ -526,10 +463,16 @@ func (c *Core) ForceVoters(now time.Duration) Output {
 	c.begin(now)
 	if c.keepsLists() {
 		for g := range c.groups {
-			epoch := max(c.knownEpochs[g], c.grantedEpochs[g], c.electorates[g].list.Epoch) + 1
+			newest, _ := c.newestList(g)
+			epoch := max(c.knownEpochs[g], c.grantedEpochs[g], c.electorates[g].list.Epoch, newest.Epoch) + 1
 			c.knownEpochs[g] = epoch
 			c.setList(g, VoterList{Epoch: epoch, Old: c.votersInFile, New: c.votersInFile})
+			c.electorates[g].forced = c.electorates[g].list
 		}
+		if oldest := c.oldestIdentity(); oldest.Final && !c.identity.Final {
+			c.setIdentity(oldest)
+		}
+		c.proposeIdentity(c.cfg.Epoch)
 	}
 	return c.finish()
 }
@@ -565,6 +508,9 @@ func (c *Core) setFormat(m *Message, inc, hash uint64) {
 		return
 	}
 	m.Base = c.base
+	if supportsIdentity(inc) {
+		m.Identity = c.identity
+	}
 }
 
 // formatFor returns the incarnation of voter v, which determines the format of messages to it. A voter that has not answered for a while

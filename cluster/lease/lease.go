@@ -37,6 +37,8 @@ type Options struct {
 	Notes *Notes
 	// Voters stores the lists of voters in force. If it is nil, Config.Voters is in force, see [election.Config.Lists].
 	Voters *VoterFile
+	// Listed is called when the voters in force or the identity of the cluster have changed. It may block briefly.
+	Listed func(Membership)
 	// Now is the clock. It must neither be negative nor go back. If it is nil, [Now] is used.
 	Now func() time.Duration
 	Log *slog.Logger
@@ -52,7 +54,9 @@ type Keeper struct {
 	groups  map[string]*atomic.Int64 // deadline by group; 0: not active
 	dropped atomic.Uint64
 	refused atomic.Uint64
-	unsaved chan map[string]election.VoterList // capacity 1
+	unsaved chan Membership // capacity 1
+
+	membership atomic.Pointer[Membership]
 
 	// Only the goroutine of Run uses the following fields.
 
@@ -97,6 +101,9 @@ func New(opts Options) (*Keeper, error) {
 	if opts.Event == nil {
 		opts.Event = func(election.Event) {}
 	}
+	if opts.Listed == nil {
+		opts.Listed = func(Membership) {}
+	}
 	if opts.Now == nil {
 		opts.Now = Now
 	}
@@ -109,6 +116,9 @@ func New(opts Options) (*Keeper, error) {
 	}
 	if opts.Voters != nil {
 		opts.Config.Lists = opts.Voters.Lists()
+		if !opts.Config.Identity.Final {
+			opts.Config.Identity = opts.Voters.identity
+		}
 	}
 	core, err := election.New(opts.Config, opts.Now())
 	if err != nil {
@@ -117,9 +127,10 @@ func New(opts Options) (*Keeper, error) {
 	k := &Keeper{
 		opts: opts, log: opts.Log, core: core,
 		calls: make(chan func(time.Duration, *election.Core) election.Output), inbox: make(chan inbound, maxQueue),
-		unsaved: make(chan map[string]election.VoterList, 1),
+		unsaved: make(chan Membership, 1),
 		done:    make(chan struct{}), groups: make(map[string]*atomic.Int64, len(opts.Config.Groups)),
 	}
+	k.membership.Store(&Membership{core.Identity(), core.Lists()})
 	for _, g := range opts.Config.Groups {
 		k.groups[g] = new(atomic.Int64)
 	}

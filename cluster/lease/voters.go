@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,8 +25,24 @@ import (
 type VoterFile struct {
 	path string
 
-	mu    sync.Mutex                    // held while the file is written
-	lists map[string]election.VoterList // by group, including groups that are no longer configured
+	mu       sync.Mutex                    // held while the file is written
+	lists    map[string]election.VoterList // by group, including groups that are no longer configured
+	identity election.Identity
+}
+
+// Membership is the cluster to which a node belongs, with its voters in force by group.
+type Membership struct {
+	Identity election.Identity
+	Lists    map[string]election.VoterList // must not be modified
+}
+
+// Voters returns the names in all lists, sorted. During a change, these are the old and the new voters.
+func (m Membership) Voters() (names []string) {
+	for _, l := range m.Lists {
+		names = slices.Concat(names, l.Names(), strings.Split(l.Old, ","))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // savedList is the file format of a list.
@@ -34,6 +51,9 @@ type savedList struct {
 	Step   uint8    `json:"step"`
 	Voters []string `json:"voters"`
 	Former []string `json:"former,omitempty"` // while the list is being changed: the previous voters, whose majority is also required
+	// Cluster and Final are the identity, which is the same in all lists of a file.
+	Cluster election.ClusterID `json:"cluster,omitzero"`
+	Final   bool               `json:"cluster_final,omitzero"`
 }
 
 // OpenVoters reads the lists of a node from a directory that persists across reboots. An error means that they cannot be read; the
@@ -61,6 +81,7 @@ func OpenVoters(dir, node string) (*VoterFile, error) {
 			return f, fmt.Errorf("%s is invalid: group %s: %w", f.path, group, cmpErr(err))
 		}
 		lists[group] = l
+		f.identity = election.Identity{ID: s.Cluster, Final: s.Final && s.Cluster != 0}
 	}
 	f.lists = lists
 	return f, nil
@@ -91,14 +112,14 @@ func (f *VoterFile) Names(node string) bool {
 }
 
 // write stores lists durably, and keeps the lists of other groups.
-func (f *VoterFile) write(lists map[string]election.VoterList) error {
+func (f *VoterFile) write(m Membership) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := maps.Clone(f.lists)
-	maps.Copy(all, lists)
+	maps.Copy(all, m.Lists)
 	saved := make(map[string]savedList, len(all))
 	for group, l := range all {
-		s := savedList{Epoch: l.Epoch, Step: l.Step, Voters: l.Names()}
+		s := savedList{Epoch: l.Epoch, Step: l.Step, Voters: l.Names(), Cluster: m.Identity.ID, Final: m.Identity.Final}
 		if l.Changing() {
 			s.Former = strings.Split(l.Old, ",")
 		}
@@ -111,7 +132,7 @@ func (f *VoterFile) write(lists map[string]election.VoterList) error {
 	if err := writeSynced(f.path, append(b, '\n')); err != nil {
 		return err
 	}
-	f.lists = all
+	f.lists, f.identity = all, m.Identity
 	return nil
 }
 
@@ -135,18 +156,19 @@ func writeSynced(path string, b []byte) error {
 // saveVoters writes the newest lists of voters to disk until the keeper ends. The election does not wait for the disk. Until a list is
 // saved, this node does not count as one that has stored it.
 func (k *Keeper) saveVoters(ctx context.Context) {
-	var lists map[string]election.VoterList
+	var m Membership
 	var retry <-chan time.Time
 	failing := false
 	for {
 		select {
 		case <-k.done:
 			return
-		case lists = <-k.unsaved:
+		case m = <-k.unsaved:
+			k.opts.Listed(m)
 		case <-retry:
 		}
 		retry = nil
-		if err := k.opts.Voters.write(lists); err != nil {
+		if err := k.opts.Voters.write(m); err != nil {
 			if !failing {
 				k.log.Error("failed to save the voters in force; retrying", "error", err)
 			}
@@ -154,17 +176,46 @@ func (k *Keeper) saveVoters(ctx context.Context) {
 			continue
 		}
 		failing = false
-		_ = k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.VotersSaved(now, lists) }) // it fails only after Run has ended
+		_ = k.call(ctx, func(now time.Duration, c *election.Core) election.Output { // it fails only after Run has ended
+			if c.Identity().ID != m.Identity.ID {
+				return election.Output{} // the next write has the new one
+			}
+			return c.VotersSaved(now, m.Lists)
+		})
 	}
 }
 
 // queueVoters passes lists to saveVoters and replaces pending older ones. It must only be called by the goroutine of Run.
 func (k *Keeper) queueVoters(lists map[string]election.VoterList) {
+	m := Membership{k.core.Identity(), lists}
+	k.membership.Store(&m)
 	select {
 	case <-k.unsaved:
 	default:
 	}
-	k.unsaved <- lists
+	k.unsaved <- m
+}
+
+// Membership returns the cluster of this node and its voters in force. It does not block.
+func (k *Keeper) Membership() Membership { return *k.membership.Load() }
+
+// SetClusterExists implements [election.Core.SetClusterExists].
+func (k *Keeper) SetClusterExists(ctx context.Context, exists bool) error {
+	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.SetClusterExists(now, exists) })
+}
+
+// SetLeaving implements [election.Core.SetLeaving].
+func (k *Keeper) SetLeaving(ctx context.Context, on bool) error {
+	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.SetLeaving(now, on) })
+}
+
+// Holders implements [election.Core.Holders].
+func (k *Keeper) Holders(ctx context.Context, group string, v election.Version) (names []string, ok bool, err error) {
+	err = k.callGroup(ctx, group, func(now time.Duration, c *election.Core) (out election.Output) {
+		names, ok, out = c.Holders(now, group, v)
+		return out
+	})
+	return names, ok, err
 }
 
 // ForceVoters puts the voters in this node's file into force without the consent of the previous ones.

@@ -45,7 +45,7 @@ func TestVoterFile(t *testing.T) {
 	a := election.VoterList{Epoch: 7, Step: 2, Old: "d1,d2,w", New: "d1,d2,x"}
 	b := election.VoterList{Epoch: 9, Step: 1, Old: "d1", New: "d1"}
 	for _, lists := range []map[string]election.VoterList{{"a": b, "b": b}, {"a": a}} { // b remains although the group is no longer configured
-		if err := f.write(lists); err != nil {
+		if err := f.write(Membership{Lists: lists}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -60,7 +60,7 @@ func TestVoterFile(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), path) || len(f.Lists()) > 0 {
 			t.Errorf("%q: %v, %v", bad, f.Lists(), err)
 		}
-		if err := f.write(map[string]election.VoterList{"a": a}); err != nil {
+		if err := f.write(Membership{Lists: map[string]election.VoterList{"a": a}}); err != nil {
 			t.Errorf("it cannot be replaced: %v", err)
 		}
 	}
