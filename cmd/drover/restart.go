@@ -29,11 +29,13 @@ var daemons = []string{"director", "speaker", "realserver"}
 func restartCommand() *cli.Command {
 	return &cli.Command{
 		Name: "restart", Usage: "restart the daemons of this host without losing connections",
-		UsageText: "drover restart [--director ADDRESS] [director|speaker|realserver...]",
+		UsageText: "drover restart [--force] [--director ADDRESS] [director|speaker|realserver...]",
 		Description: "Restarts the named daemons, or all that are running. An active director first hands its VIPs over. If no other director has its " +
 			"connections, the kernel keeps forwarding during the restart, and routers keep their routes. Voters of a cluster restart one at a time, even if this command runs on all " +
-			"hosts at once. Needs systemd and root.",
-		Flags: []cli.Flag{cmdline.DirectorFlag},
+			"hosts at once. Needs systemd and root.\n\nA daemon keeps running if the installed program rejects its file, and so does the " +
+			"last director of a cluster while the others are down.",
+		Flags: []cli.Flag{cmdline.DirectorFlag,
+			&cli.BoolFlag{Name: "force", Usage: "restart even the last director, or while other voters are still restarting"}},
 		Action: func(c *cli.Context) error {
 			names := c.Args().Slice()
 			for _, n := range names {
@@ -58,18 +60,9 @@ func restartCommand() *cli.Command {
 					}
 					continue
 				}
-				awaitTurn(c, n)
-				if n == "realserver" || n == "director" && !handOver(c) {
-					// SIGKILL keeps the state that a graceful shutdown would undo.
-					if err := systemctl(c.Context, "kill", "--signal=KILL", unit); err != nil {
-						return err
-					}
-				}
-				// systemctl returns when the new process is ready.
-				if err := systemctl(c.Context, "restart", unit); err != nil {
+				if err := restartDaemon(c, n); err != nil {
 					return err
 				}
-				fmt.Fprintf(c.App.Writer, "%s restarted\n", unit)
 				done++
 			}
 			if done == 0 {
@@ -80,19 +73,55 @@ func restartCommand() *cli.Command {
 	}
 }
 
+// restartDaemon restarts a running daemon, unless it could not come back, or its cluster cannot do without it.
+func restartDaemon(c *cli.Context, daemon string) error {
+	unit := "drover-" + daemon
+	if daemon != "speaker" { // which has neither a file nor a vote
+		if err := prepareRestart(c, daemon); err != nil {
+			return fmt.Errorf("%s keeps running: %w", unit, err)
+		}
+	}
+	if daemon == "realserver" || daemon == "director" && !handOver(c) {
+		// SIGKILL keeps the state that a graceful shutdown would undo.
+		if err := systemctl(c.Context, "kill", "--signal=KILL", unit); err != nil {
+			return err
+		}
+	}
+	// systemctl returns when the new process is ready.
+	if err := systemctl(c.Context, "restart", unit); err != nil {
+		return fmt.Errorf("%w; %s may be stopped now, see: journalctl -u %[2]s", err, unit)
+	}
+	_, err := fmt.Fprintf(c.App.Writer, "%s restarted\n", unit)
+	return err
+}
+
+// prepareRestart returns once a director or an agent may be ended.
+func prepareRestart(c *cli.Context, daemon string) error {
+	socket := c.String("director")
+	if daemon == "realserver" {
+		socket = api.AgentSocket
+	}
+	next, found := nextInvocation(daemon, socket)
+	if found {
+		if err := next.check(c.Context); err != nil {
+			return err
+		}
+	}
+	if err := awaitTurn(c, socket); err != nil && !c.Bool("force") {
+		return err
+	}
+	if found && daemon == "director" && !c.Bool("force") {
+		return next.checkCluster(c)
+	}
+	return c.Context.Err()
+}
+
 // awaitTurn waits while other voters of the cluster restart: packages are often upgraded on all hosts at once, and a majority of the voters must stay
 // up. A daemon that does not vote, or whose version does not coordinate restarts, restarts at once.
-func awaitTurn(c *cli.Context, daemon string) {
-	where := c.String("director")
-	switch daemon {
-	case "speaker":
-		return
-	case "realserver":
-		where = api.AgentSocket
-	}
-	client, err := api.NewClient(where)
+func awaitTurn(c *cli.Context, socket string) error {
+	client, err := api.NewClient(socket)
 	if err != nil {
-		return
+		return err
 	}
 	var turn api.RestartTurn
 	waitingFor := ""
@@ -102,14 +131,14 @@ func awaitTurn(c *cli.Context, daemon string) {
 		err := client.Do(ctx, "POST", "/v1/restart", nil, &turn)
 		cancel()
 		if err != nil || len(turn.WaitsFor) == 0 {
-			return
+			return nil
 		}
 		if names := strings.Join(turn.WaitsFor, ", "); names != waitingFor {
 			waitingFor = names
 			fmt.Fprintf(c.App.ErrWriter, "drover: restart: waiting for %s to restart first\n", names)
 		}
 	}
-	fmt.Fprintf(c.App.ErrWriter, "drover: restart: %s did not restart within %s; continuing\n", waitingFor, restartWait)
+	return fmt.Errorf("%s did not restart within %s: find out why, or use --force", waitingFor, restartWait)
 }
 
 // handOver transfers the groups for which this host's director is active to directors that are ready for them. It reports whether the cluster can do
@@ -159,16 +188,19 @@ func handOver(c *cli.Context) (free bool) {
 
 // successor returns a director that can become active without breaking connections and has not refused. late reports whether one is still synchronising.
 func successor(st *api.Cluster, refused map[string]error) (name string, late bool) {
+	leaving := "" // the last choice
 	for _, m := range st.Members {
 		switch {
 		case m.Role != "director" || m.Name == st.Node || m.State != "alive" || refused[m.Name] != nil:
 		case m.Behind:
 			late = true
+		case m.Leaving:
+			leaving = m.Name
 		default:
 			return m.Name, false
 		}
 	}
-	return "", late
+	return leaving, late && leaving == ""
 }
 
 func systemctl(ctx context.Context, args ...string) error {
