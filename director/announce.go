@@ -2,6 +2,7 @@ package director
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/speckeys"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // announceInterval is how often this director checks for changes that the other nodes must know. Some changes are also signalled
@@ -37,6 +40,7 @@ func (d *Director) announce(ctx context.Context) {
 // and whether it must send its connections to others.
 func (d *Director) evaluate(ctx context.Context, now *KernelReport) {
 	d.Eligibility.setTracker("ipvs", d.peers.tableProblem(now.TableError))
+	d.makeWay(ctx, now.Connections)
 	d.connections.delayPreemption(ctx, now.Connections)
 	if len(d.Roles.Active()) > 0 && d.connections.mustSendAll(now.Connections, time.Now()) {
 		d.Controller.Introduce()
@@ -45,7 +49,12 @@ func (d *Director) evaluate(ctx context.Context, now *KernelReport) {
 
 // publish announces the current state of this director.
 func (d *Director) publish(ctx context.Context, now *KernelReport) {
-	if err := gossip.Publish(d.Node, gossip.DirectorRecord, d.announcement(ctx, now)); err != nil {
+	var err error
+	if now.ruling != nil && !d.Settings.Standalone {
+		err = gossip.Publish(d.Node, gossip.HoldingRecord, d.custody.announcement(now.ruling, now.vips))
+		wakeup.Signal(d.custody.recheck)
+	}
+	if err = errors.Join(err, gossip.Publish(d.Node, gossip.DirectorRecord, d.announcement(ctx, now))); err != nil {
 		d.log.Warn("failed to announce the state of this director", "error", err)
 	}
 }
@@ -54,6 +63,8 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 	f, _ := d.Specification.InForce()
 	out := &gossip.Director{
 		Spec:         d.Specification.Source(),
+		Cluster:      d.Election.Membership().Identity.Cluster(),
+		Keys:         speckeys.All(),
 		StorageError: d.Specification.storageError(),
 		Pools:        f.Spec.Pools(),
 		Services:     f.Spec.PoolServices(),
@@ -94,6 +105,9 @@ type KernelReport struct {
 	TableError  string        // why its IPVS table cannot be read or changed; "" if it can
 	Shape       controller.Shape
 	DrainAges   map[int64]float64 // see [gossip.Director]
+
+	ruling *ruling // which the kernel has applied; nil if that is unknown
+	vips   []controller.VIPStatus
 }
 
 // Report returns the kernel state, as reported by the controller.
@@ -101,6 +115,7 @@ func (d *Director) Report(ctx context.Context) KernelReport {
 	out := KernelReport{Sync: gossip.SyncReport{Enabled: d.Settings.Sync.Enabled}}
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
+	applied := d.custody.applied.Load() // the controller completes its pass before it reports
 	st, err := d.Controller.Status(ctx)
 	if err != nil {
 		out.Sync.Error = err.Error()
@@ -110,6 +125,7 @@ func (d *Director) Report(ctx context.Context) KernelReport {
 		out.Sync.Error = st.Sync.Error
 		for _, x := range st.Sync.Daemons {
 			out.Sync.Roles = append(out.Sync.Roles, x.Role)
+			out.Sync.Subnets = subnetsOf(x.Interface)
 			out.Sync.Detail = fmt.Sprintf("%s, id %d, %s:%d", x.Interface, x.ID, x.Group, x.Port)
 		}
 		slices.Sort(out.Sync.Roles)
@@ -117,6 +133,7 @@ func (d *Director) Report(ctx context.Context) KernelReport {
 	if st.Connections != nil {
 		out.Connections = &gossip.Conns{Active: st.Connections.Active, Inactive: st.Connections.Inactive}
 	}
+	out.ruling, out.vips = applied, st.VIPs
 	out.DrainAges = drainAges(st.Drains)
 	out.TableError, out.Shape = st.Reconcile.Error, st.Shape
 	return out

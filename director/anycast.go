@@ -93,7 +93,7 @@ func (e *anycast) run(ctx context.Context) {
 
 // evaluate adds the VIPs to this host once their requirements are met, and updates the routes.
 func (e *anycast) evaluate(ctx context.Context) {
-	f, _ := e.d.Specification.InForce()
+	f := e.d.served()
 	if f.Unknown {
 		return // the previous routes stay advertised
 	}
@@ -361,12 +361,16 @@ func (e *anycast) reachable() (reachable, n int) {
 	if e.d.Settings.Standalone {
 		return 1, 1 // even before its gossip runs
 	}
+	voters := e.d.Election.Membership().Voters()
+	if len(voters) == 0 {
+		voters = e.d.Settings.Names()
+	}
 	for _, m := range e.d.Node.Members() {
-		if _, votes := e.d.Settings.Voter(m.Name); votes && (m.State == cluster.Alive || m.Name == e.d.Settings.Name) {
+		if slices.Contains(voters, m.Name) && (m.State == cluster.Alive || m.Name == e.d.Settings.Name) {
 			reachable++
 		}
 	}
-	return reachable, len(e.d.Settings.Voters)
+	return reachable, len(voters)
 }
 
 // mayRespond reports whether clients of a VIP may get a response. This includes real servers that are down, but stay in service because too

@@ -1,6 +1,7 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -21,15 +22,21 @@ const (
 
 // existingVIPs returns the anycast VIPs that are already on this host, because a director was killed here. Its speaker still advertises
 // them, and routers keep sending packets.
-func existingVIPs(k controller.Addresses, f *spec.File) (vips []spec.VIP, err error) {
+func existingVIPs(k controller.Addresses, f *spec.File) ([]spec.VIP, error) {
+	return vipsOnHost(k, f, (*spec.VIP).IsAnycast)
+}
+
+// vipsOnHost returns the selected VIPs of a file that are on their interfaces.
+func vipsOnHost(k controller.Addresses, f *spec.File, selected func(*spec.VIP) bool) (vips []spec.VIP, err error) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), adoptTimeout, errors.New("the kernel does not respond"))
 	defer cancel()
 	for _, v := range f.Spec.VIPs {
-		if !v.IsAnycast() {
+		if !selected(&v) {
 			continue
 		}
+		name := cmp.Or(v.Interface, f.Director.Interface)
 		var link kernel.Link
-		err := retryTimeouts(ctx, func() (err error) { link, err = k.Link(ctx, v.Interface); return err })
+		err := retryTimeouts(ctx, func() (err error) { link, err = k.Link(ctx, name); return err })
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {

@@ -174,6 +174,9 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 	if err := s.rep.Log().CheckBase(d.base); err != nil {
 		return nil, gossip.Refuse(http.StatusConflict, "%v", err)
 	}
+	if err := s.rejectNewKeys(&q, &d); err != nil {
+		return nil, err
+	}
 	if !q.Change.Force {
 		if err := s.rejectUsedAddresses(ctx, &d); err != nil {
 			return nil, err
@@ -184,6 +187,9 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 		out.Warnings = append(out.Warnings, w.Error())
 	}
 	out.Warnings = append(out.Warnings, d.full.SyncConflicts()...)
+	if err := s.review(s.reviewer, &q, &d, out); err != nil {
+		return nil, err
+	}
 	if q.Change.DryRun {
 		if out.Plan, err = s.dryRun(ctx, &d.full.Spec); err != nil {
 			return nil, err

@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
@@ -51,6 +53,8 @@ type Options struct {
 	Event    func(Event) // must not block
 	Log      *slog.Logger
 	Registry prometheus.Registerer
+
+	transport memberlist.Transport // of a simulation, which has no sockets
 }
 
 // Director is one of the directors of a cluster. Its parts do not change after [New].
@@ -74,6 +78,8 @@ type Director struct {
 	connections *connections
 	heartbeats  *heartbeats
 	anycast     *anycast
+	custody     *custody
+	simulated   bool
 	fence       Fence
 	replaced    func(*spec.Spec)
 	path        string
@@ -82,7 +88,10 @@ type Director struct {
 	ready          chan struct{}
 	unannounced    chan struct{} // capacity 1: there are changes to announce
 
-	programming sync.Mutex // held while the specification is read and passed to the controller
+	restarting atomic.Int64 // until when a restart is expected, in nanoseconds of [lease.Now]
+
+	announcingVoters sync.Mutex
+	programming      sync.Mutex // held while the specification is read and passed to the controller
 
 	mu           sync.Mutex           // guards what follows
 	mismatched   map[string]time.Time // nodes whose files differ in keys that must be the same on all nodes, and when that was noticed
@@ -101,7 +110,11 @@ func New(o Options) (*Director, error) {
 		d.replaced = func(*spec.Spec) {}
 	}
 	var err error
-	if d.Node, err = gossip.NewNode(c, cluster.Director, o.Log, o.Registry); err != nil {
+	node := gossip.Options(c, cluster.Director, o.Log, o.Registry)
+	if o.transport != nil {
+		node.Transport, d.simulated = o.transport, true
+	}
+	if d.Node, err = cluster.New(node); err != nil {
 		return nil, err
 	}
 	announce := func() { wakeup.Signal(d.unannounced) }
@@ -111,23 +124,28 @@ func New(o Options) (*Director, error) {
 	d.Specification = newSpecification(c, o.File, o.Path, o.Log, d.events, d.peers)
 	d.Specification.emptyPools = d.Members.Lacking
 	d.Specification.roles, d.Specification.dryRun, d.Specification.changed, d.Specification.replaced = d.Roles, o.DryRun, announce, d.respecified
-	d.Specification.inUse = o.InUse
+	d.Specification.inUse, d.Specification.reviewer = o.InUse, &reviewer{members: d.Members, health: o.Health}
 	if o.File.Replicated {
-		if err := d.Specification.open(filepath.Join(o.DataDir, "spec")); err != nil {
+		d.Specification.dir = filepath.Join(o.DataDir, replicatedDir)
+		if err := d.Specification.open(d.Specification.dir); err != nil {
 			return nil, err
 		}
+		d.Specification.openSeed(o.DataDir, o.Controller.Kernel)
 	} else if c.Standalone && o.DataDir != "" {
 		d.Specification.openEdits(o.DataDir)
 	}
 	if d.Election, err = gossip.NewKeeper(c, d.Node, true, d.Specification.epoch(), o.Log, lease.Options{
 		Role:     func(r election.RoleChange) { d.Roles.groups[r.Group].set(r) },
+		Config:   election.Config{Identity: d.Specification.storedIdentity()},
+		Listed:   func(lease.Membership) { d.announceVoters() },
 		Extended: d.Roles.extend,
 		Late:     func(by time.Duration) { go d.reportLate(by) },
 		Event:    func(e election.Event) { go d.electionEvent(e) }, // the log may block
 	}); err != nil {
 		return nil, err
 	}
-	d.Specification.election = d.Election
+	d.Specification.election, d.peers.election = d.Election, d.Election
+	d.custody = newCustody(d)
 	d.Eligibility = newEligibility(eligibilityOptions{Groups: c.Groups, Trackers: c.Trackers, Specification: d.Specification.InForce, SetEligible: d.setEligible,
 		Substitute: d.peers.substitute, Event: o.Event, Log: o.Log})
 	d.addressTimeout = gossip.Stranded(d.Node, func(why error) {
@@ -147,8 +165,10 @@ func New(o Options) (*Director, error) {
 	co.Hides = func(a netip.Addr) bool { return d.anycast.isHidden(a) }
 	if !c.Standalone { // a standalone director holds its VIPs without a lease
 		d.lease(&co, o.Fence)
+	} else {
+		co.Kernel = leasedKernel{co.Kernel, d.restartLeft}
 	}
-	f, _ := d.Specification.InForce()
+	f := d.served()
 	left, err := existingVIPs(co.Kernel, f)
 	if err != nil {
 		return nil, fmt.Errorf("failed to read which VIPs are on this host: %w", err)
@@ -161,9 +181,10 @@ func New(o Options) (*Director, error) {
 		return nil, err
 	}
 
-	d.vips = &vips{events: d.events, peers: d.peers, spec: d.Specification, roles: d.Roles, election: d.Election, reannouncer: &reannouncer{announce: o.Announce, vips: make(map[netip.Addr]*announcement)}}
+	d.vips = &vips{events: d.events, peers: d.peers, served: d.served, roles: d.Roles, election: d.Election,
+		reannouncer: &reannouncer{announce: o.Announce, vips: make(map[netip.Addr]*announcement)}}
 	d.vips.watcher = arp.NewWatcher(o.Log.With("component", "watch"), d.vips.conflict)
-	d.reach = &reach{peers: d.peers, spec: d.spec, eligibility: d.Eligibility, changed: announce}
+	d.reach = &reach{peers: d.peers, spec: d.spec, checks: o.Health, eligibility: d.Eligibility, changed: announce}
 	d.sharing = &sharing{log: o.Log, peers: d.peers, health: o.Health, spec: d.spec, roles: d.Roles, changed: make(chan struct{}, 1)}
 	d.recall = &recall{log: o.Log, events: d.events, peers: d.peers, spec: d.Specification, roles: d.Roles, adopt: d.Controller.Adopt, ended: d.Controller.Ended}
 	d.connections = &connections{o: c, log: o.Log, events: d.events, peers: d.peers, election: d.Election, start: time.Now()}
@@ -180,6 +201,12 @@ func New(o Options) (*Director, error) {
 	}
 	r.forced = d.Specification.abandonLost
 	r.lifetime = func() time.Duration { return d.Specification.Own().Director.VIPLifetime }
+	r.successor, r.inherited = d.preferredSuccessor, d.Specification.seed.serving
+	if r.inherited() {
+		for _, g := range c.Groups {
+			r.extend(g, 0) // before the controller attaches the fence
+		}
+	}
 
 	d.Node.HandleRequest(gossip.KindHandover, d.Roles.serveHandover)
 	d.Node.HandleRequest(gossip.KindDistribution, d.Specification.serveDistribution)
@@ -193,6 +220,9 @@ func (d *Director) lease(co *controller.Options, fence Fence) {
 	co.Roles, co.Leased, co.Sync, co.Leading = make(map[string]controller.Role), d.leased, syncOptions(c), d.Roles.leading()
 	for _, g := range c.Groups {
 		co.Roles[g] = controller.Role{Why: "just started"}
+		if d.Specification.seed.serving() {
+			co.Roles[g] = controller.Role{Active: true, Epoch: 1, Why: whyInherited}
+		}
 	}
 	if fence != nil {
 		co.Fence = fence
@@ -202,8 +232,11 @@ func (d *Director) lease(co *controller.Options, fence Fence) {
 
 // leased reports whether this director may currently hold the VIPs of a group. Anycast VIPs need no lease.
 func (d *Director) leased(group string) bool {
-	return group == controller.AnycastGroup || d.Election.Leased(group)
+	return group == controller.AnycastGroup || d.Election.Leased(group) && d.custody.covers(group) || d.Specification.seed.serving()
 }
+
+// served returns the specification in force with the VIPs that this director may hold, without the members of pools.
+func (d *Director) served() *spec.File { return d.custody.applied.Load().file }
 
 // setEligible updates the eligibility in the election. A standalone director is always eligible, because no other one could serve.
 func (d *Director) setEligible(ctx context.Context, group string, ok bool, why string) error {
@@ -275,7 +308,9 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	deep, deepCtx := errgroup.WithContext(rest) // parts that are needed to give up the groups
 	deep.Go(func() error { return d.Node.Run(rest) })
 	deep.Go(func() error { return d.Election.Run(rest) })
-	deep.Go(func() error { return d.vips.watcher.Run(rest) })
+	if !d.simulated {
+		deep.Go(func() error { return d.vips.watcher.Run(rest) })
+	}
 	deep.Go(func() error { d.Roles.run(rest); return nil })
 	deep.Go(func() error { d.anycast.bgp.Run(rest); return nil })
 	var group sync.WaitGroup
@@ -288,6 +323,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 		}
 		close(d.ready)
 	})
+	also = append(also, d.custody.run, d.plantSeed)
 	for _, f := range append([]func(context.Context){d.Eligibility.run, d.reach.run, d.follow, d.heartbeats.run, d.sharing.run, d.announce, d.Specification.run, d.anycast.runInherited}, also...) {
 		group.Go(func() { f(ctx) })
 	}
@@ -303,6 +339,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 		stop()
 		return deep.Wait()
 	}
+	d.Specification.awaitCopies(rest)
 	d.anycast.leave()
 	d.Eligibility.stop()
 	if !d.Settings.Standalone { // a standalone director follows on_stop
@@ -324,6 +361,7 @@ func (d *Director) follow(ctx context.Context) {
 	defer stopMembers()
 	conflicts, lost := 0, make(map[string]uint64)
 	var shared sharedBy
+	d.followMembership(ctx)
 	for {
 		select {
 		case <-ctx.Done():
@@ -342,6 +380,8 @@ func (d *Director) follow(ctx context.Context) {
 		case <-time.After(recordsDelay):
 		}
 		d.Specification.acknowledge()
+		d.followMembership(ctx)
+		wakeup.Signal(d.custody.recheck)
 		d.Eligibility.readmit()
 		shared = d.sharing.follow(shared)
 		if d.Members.update() {
@@ -354,10 +394,14 @@ func (d *Director) follow(ctx context.Context) {
 func (d *Director) program(ctx context.Context) {
 	d.programming.Lock()
 	defer d.programming.Unlock()
-	f, _ := d.Specification.InForce()
-	full, draining := d.Members.withDraining(f)
+	r := d.custody.evaluate(ctx)
+	full, draining := d.Members.withDraining(r.file)
 	d.replaced(&full.Spec)
 	err := d.Controller.SetFile(ctx, full, d.path)
+	if err == nil {
+		d.custody.applied.Store(r)
+		wakeup.Signal(d.custody.recheck)
+	}
 	if err == nil && len(draining) > 0 {
 		_, err = d.Controller.Status(ctx) // returns once the change is in the kernel
 	}
@@ -383,10 +427,15 @@ func (d *Director) SetFile(ctx context.Context, f *spec.File) error {
 		if d.Settings.Standalone {
 			return errors.New("a standalone director joins a cluster at its next start")
 		}
-		return errors.New("these settings can be changed only by a restart: name, label, voters, groups, mode and lease of the cluster mapping, and whether the file has vips and services")
+		return errors.New("these settings can be changed only by a restart: name, label, groups, mode and lease of the cluster mapping, " +
+			"and whether the file has vips and services")
+	}
+	if f.Cluster != nil {
+		d.setNextVoters(f.Cluster)
 	}
 	if f.Cluster != nil && !reflect.DeepEqual(f.Cluster, d.Settings) {
-		d.events.add(slog.LevelWarn, "reload", "these keys of the cluster mapping take effect at the next start: address, key_file, join, priority, preempt, trackers, sync")
+		d.events.add(slog.LevelWarn, "reload", "these keys of the cluster mapping take effect at the next start: "+
+			"voters, existing, address, key_file, join, priority, preempt, trackers, sync")
 	}
 	if g, ok := d.fence.(interface{ SetHold(time.Duration) error }); ok {
 		if err := g.SetHold(f.Director.VIPLifetime + time.Second); err != nil {
@@ -419,6 +468,7 @@ func (d *Director) started(ctx context.Context, r election.RoleChange) {
 // roleChanged notifies the parts that depend on the roles.
 func (d *Director) roleChanged() {
 	d.vips.update()
+	wakeup.Signal(d.custody.recheck)
 	wakeup.Signal(d.unannounced)
 	wakeup.Signal(d.sharing.changed)
 }

@@ -25,9 +25,12 @@ type fileEdits struct {
 	base *spec.Spec // that content; nil without edits. [Specification.mu] guards it.
 }
 
-// editsDir is a subdirectory of the data directory. A cluster uses a different one, so that a director does not bring its edits along when
-// it joins a cluster.
-const editsDir = "standalone"
+// Subdirectories of the data directory. They are separate, so that a director does not bring its history along when it joins a cluster: see
+// [seed].
+const (
+	editsDir      = "standalone"
+	replicatedDir = "spec"
+)
 
 // openEdits reads the edits that were made before the start. Without edits, the director serves the specification in its file.
 func (s *Specification) openEdits(dir string) {
@@ -76,6 +79,7 @@ func (s *Specification) adoptEdits() error {
 			f, failed = own, fmt.Errorf("the edits do not fit the file %s, which is in effect: %w", s.path, err)
 		}
 	}
+	s.recordServed(f)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inForce = f

@@ -115,7 +115,7 @@ func decodeForwarded(answer []byte) (_ *gossip.Changed, again bool, _ error) {
 
 // serveForwarded processes a change that another director has forwarded. It returns an error only if it has not started on the change.
 func (s *Specification) serveForwarded(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	if err := s.peers.admit(from); err != nil {
+	if err := s.peers.awaitAdmission(ctx, from); err != nil {
 		return nil, err
 	}
 	var q request

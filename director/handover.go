@@ -30,8 +30,9 @@ func (r *Roles) Handover(ctx context.Context, h gossip.Handover) error {
 		}
 		groups = []string{h.Group}
 	}
-	if h.To != "" && !slices.Contains(r.o.Directors(), h.To) {
-		return gossip.Refuse(http.StatusNotFound, "%q is not a director of this cluster: the directors are %s", h.To, strings.Join(r.o.Directors(), ", "))
+	if directors := r.peers.membership().directors; h.To != "" && !slices.Contains(directors, h.To) {
+		return gossip.Refuse(http.StatusNotFound, "%q is not a director of this cluster: the directors are %s", h.To,
+			strings.Join(directors, ", "))
 	}
 	var errs []error
 	for _, g := range groups {
@@ -52,14 +53,11 @@ func (r *Roles) handOver(ctx context.Context, h gossip.Handover, st *election.St
 	}
 	switch step {
 	case takeOver:
-		if err := r.election.Promote(ctx, group, h.Force); err != nil {
-			return err
-		}
-		if err := r.await(ctx, group, election.Active); err != nil {
+		if err := r.promote(ctx, group, h.Force); err != nil {
 			return err
 		}
 	case stepDown:
-		if err := r.election.StepDown(ctx, group, ""); err != nil {
+		if err := r.election.StepDown(ctx, group, r.successor(group)); err != nil {
 			return err
 		}
 		return r.await(ctx, group, election.Standby)
@@ -74,6 +72,21 @@ func (r *Roles) handOver(ctx context.Context, h gossip.Handover, st *election.St
 		r.forced(ctx, now)
 	}
 	return nil
+}
+
+// promote makes this director active for a group. It repeats the request, which can be lost or arrive during another handover.
+func (r *Roles) promote(ctx context.Context, group string, force bool) error {
+	for {
+		if err := r.election.Promote(ctx, group, force); err != nil {
+			return err
+		}
+		attempt, cancel := context.WithTimeout(ctx, max(r.o.Lease, time.Second))
+		err := r.await(attempt, group, election.Active)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // holderTimeout limits the wait until the election reports the new active director, which can be later than that director's reply.

@@ -115,7 +115,12 @@ func (b *heartbeats) receive(from string, message []byte) {
 // passOn passes the state of all agents to the health checks. The caller must hold mu.
 func (b *heartbeats) passOn() {
 	agents := make(map[netip.Addr]health.Agent, len(b.agents))
+	newest := make(map[netip.Addr]time.Time, len(b.agents)) // a new host can have the address of a dead one
 	for _, x := range b.agents {
+		if x.when.Before(newest[x.Address]) {
+			continue
+		}
+		newest[x.Address] = x.when
 		agents[x.Address] = health.Agent{Down: x.Down, Late: x.late, Silent: x.silent, Slack: x.slack}
 		if x.SecondAddress.IsValid() {
 			agents[x.SecondAddress] = agents[x.Address]

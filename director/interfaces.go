@@ -16,7 +16,8 @@ const resubscribeDelay = time.Second
 
 // watchInterfaces watches the interfaces of the VIPs until ctx ends. Whenever the state of one changes, it calls changed with the reason
 // why a director cannot serve on it, or "" if it can. names returns the interfaces and is called each time.
-func watchInterfaces(ctx context.Context, log *slog.Logger, names func() []string, recheck <-chan struct{}, changed func(iface, why string)) {
+var watchInterfaces = func(ctx context.Context, log *slog.Logger, names func() []string, recheck <-chan struct{},
+	changed func(iface, why string)) {
 	w := interfaces{names: names, changed: changed, known: make(map[string]string)}
 	for ctx.Err() == nil {
 		w.follow(ctx, log, recheck)
@@ -121,7 +122,7 @@ func flagsProblem(name string, flags uint32) string {
 }
 
 // linkProblem returns the reason why an interface currently cannot be used; "" if it can.
-func linkProblem(name string) string {
+var linkProblem = func(name string) string {
 	ifi, err := net.InterfaceByName(name)
 	switch {
 	case err != nil:

@@ -2,6 +2,7 @@ package director
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -16,7 +17,8 @@ func (s *Specification) Known(ctx context.Context) error {
 		return nil
 	}
 	unknown := func(format string, args ...any) error {
-		return gossip.Refuse(http.StatusServiceUnavailable, "%s has not received the specification yet: "+format, append([]any{s.o.Name}, args...)...)
+		why := fmt.Sprintf(format, args...)
+		return gossip.Refuse(http.StatusServiceUnavailable, "%s has not received the specification yet: %s", s.o.Name, why)
 	}
 	if err := s.rep.Lost(); err != nil {
 		return unknown("%v", err)

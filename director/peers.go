@@ -3,25 +3,32 @@ package director
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
-// peers provides access to the other directors of the cluster and their last announcements. It has no state of its own.
+// peers provides access to the other directors of the cluster and their last announcements.
 type peers struct {
 	node *cluster.Node
 	o    *settings.Options
+
+	election   *lease.Keeper            // set before Run
+	nextVoters atomic.Pointer[[]string] // the voters in this director's file, if a reload has changed them
 }
 
 // All implements [replica.Peers].
 func (p *peers) All() []string {
-	return slices.DeleteFunc(p.o.Directors(), func(name string) bool { return name == p.o.Name })
+	return slices.DeleteFunc(p.membership().directors, func(name string) bool { return name == p.o.Name })
 }
 
 // Live implements [replica.Peers].
@@ -37,22 +44,71 @@ func (p *peers) Live() []string {
 
 // Request implements [replica.Peers].
 func (p *peers) Request(ctx context.Context, peer string, request []byte) ([]byte, error) {
+	if err := p.sameCluster(peer); err != nil {
+		return nil, err
+	}
 	return p.node.Request(ctx, peer, gossip.KindReplica, request)
 }
 
 // admit rejects requests from nodes that are not directors of this cluster.
 func (p *peers) admit(from string) error {
-	if !slices.Contains(p.o.Directors(), from) {
+	if !slices.Contains(p.membership().directors, from) {
 		return fmt.Errorf("%s is not a director of this cluster", from)
 	}
 	return nil
 }
 
+// awaitAdmission rejects a request about the specification unless it comes from a director of this cluster. It waits briefly, because the
+// first request of a director can overtake its announcements.
+func (p *peers) awaitAdmission(ctx context.Context, from string) error {
+	records, stop := p.node.WatchRecords(gossip.DirectorRecord, gossip.VotersRecord)
+	defer stop()
+	timeout := time.After(time.Second)
+	for {
+		err := p.admit(from)
+		if err == nil {
+			err = p.sameCluster(from)
+		}
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-records:
+		case <-timeout:
+			return err
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// sameCluster returns an error unless a director may exchange specifications with this one. A node that has no ID yet could still join
+// either of two clusters, so it must get its list of voters first.
+func (p *peers) sameCluster(name string) error {
+	if p.election == nil || p.o.Mode != settings.Lease {
+		return nil
+	}
+	own := p.election.Membership()
+	for r, d := range p.announcements {
+		switch {
+		case r.Node != name:
+		case isForeign(own.Identity.Cluster(), d.Cluster):
+			return errors.New(foreignWarning(name))
+		case d.Cluster != 0 && d.Cluster != own.Identity.ID:
+			return fmt.Errorf("this director has not joined the cluster of %s yet", name)
+		default:
+			return nil
+		}
+	}
+	return fmt.Errorf("%s has not announced itself as a director of this cluster yet", name)
+}
+
 // announcements yields the last announcement of each director, including this one and those that are no longer alive.
 func (p *peers) announcements(yield func(*cluster.Record, *gossip.Director) bool) {
+	directors := p.membership().directors
 	for _, r := range p.node.Records(gossip.DirectorRecord) {
 		var d gossip.Director
-		if slices.Contains(p.o.Directors(), r.Node) && json.Unmarshal(r.Value, &d) == nil && !yield(&r, &d) {
+		if slices.Contains(directors, r.Node) && json.Unmarshal(r.Value, &d) == nil && !yield(&r, &d) {
 			return
 		}
 	}
@@ -87,7 +143,7 @@ func (p *peers) successors(group, active string) (some bool, why []string) {
 	for r, d := range p.announcements {
 		unfit[r.Node] = strings.TrimPrefix(d.Unfit[group], "not eligible: ")
 	}
-	for _, name := range p.o.Directors() {
+	for _, name := range p.membership().directors {
 		m, seen := p.node.Member(name)
 		reason := unfit[name]
 		switch {

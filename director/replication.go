@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
@@ -12,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // catchUpInterval is the delay before a failed comparison with another director is retried.
@@ -30,8 +32,8 @@ func (s *Specification) open(dir string) error {
 	if s.rep, err = replica.New(replica.Options{Node: s.o.Name, Store: store, Peers: s.peers, Confirm: s.confirm, Logger: s.log.With("component", "replica")}); err != nil {
 		return err
 	}
-	s.peers.node.HandleRequest(gossip.KindReplica, func(_ context.Context, from string, request []byte) ([]byte, error) {
-		if err := s.peers.admit(from); err != nil {
+	s.peers.node.HandleRequest(gossip.KindReplica, func(ctx context.Context, from string, request []byte) ([]byte, error) {
+		if err := s.peers.awaitAdmission(ctx, from); err != nil {
 			return nil, err
 		}
 		return s.rep.Serve(request), nil
@@ -56,11 +58,9 @@ func (s *Specification) run(ctx context.Context) {
 	if s.rep == nil {
 		return
 	}
-	members, stop := s.peers.node.WatchMembers()
-	defer stop()
-	seen := make(map[string]uint64) // by name: the start of a director with which this one has caught up
-	again := time.NewTicker(catchUpInterval)
-	defer again.Stop()
+	var others sync.WaitGroup
+	defer others.Wait()
+	others.Go(func() { s.followPeers(ctx) })
 	s.versions(ctx)
 	for {
 		select {
@@ -74,12 +74,29 @@ func (s *Specification) run(ctx context.Context) {
 			close(s.stored)
 			s.stored = make(chan struct{})
 			s.mu.Unlock()
+			s.replaced(ctx) // first, so that a lease for which this version qualifies does not cover the VIPs of an older one
 			s.versions(ctx)
-			s.replaced(ctx)
-		case <-members:
+		}
+	}
+}
+
+// followPeers catches up with other directors until ctx ends. It may wait for them for seconds.
+func (s *Specification) followPeers(ctx context.Context) {
+	seen := make(map[string]uint64) // by name: the start of a director with which this one has caught up
+	again := time.NewTicker(catchUpInterval)
+	defer again.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.peersChanged:
 			s.catchUp(ctx, seen)
 		case <-again.C:
 			s.recheck()
+			s.storeIdentity()
+			if s.rep.Log().HasGap() {
+				clear(seen)
+			}
 			s.catchUp(ctx, seen)
 			s.resumeOlder(ctx)
 		}
@@ -99,7 +116,7 @@ func (s *Specification) catchUp(ctx context.Context, seen map[string]uint64) {
 	others := s.peers.others()
 	for _, name := range s.peers.Live() {
 		x, _ := s.peers.node.Member(name)
-		if seen[name] == x.Start && !s.lacks(others[name].Spec.Version) {
+		if seen[name] == x.Start && !s.lacks(others[name].Spec.Version) || s.peers.sameCluster(name) != nil {
 			continue
 		}
 		call, cancel := context.WithTimeout(ctx, catchUpInterval)
@@ -151,11 +168,12 @@ func (s *Specification) acknowledge() {
 	if s.rep == nil {
 		return
 	}
-	for _, d := range s.peers.announcements {
-		if v, err := replica.ParseVersion(d.Spec.Acked); err == nil && s.rep.Log().Acked().Less(v) {
+	for r, d := range s.peers.announcements {
+		if v := versionOf(d.Spec.Acked); s.rep.Log().Acked().Less(v) && s.peers.sameCluster(r.Node) == nil {
 			s.rep.Acknowledged(v)
 		}
 	}
+	wakeup.Signal(s.peersChanged)
 }
 
 var errSuperseded = errors.New("this director is no longer the active one")

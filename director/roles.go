@@ -44,14 +44,16 @@ type Roles struct {
 
 	// The following fields are set before Run.
 
-	election *lease.Keeper
-	setRole  func(ctx context.Context, group string, r controller.Role) error // of the controller
-	fence    Fence                                                            // nil if the kernel has none
-	lifetime func() time.Duration                                             // of a VIP on its interface
-	exclude  func(ctx context.Context, group, why string)                     // temporarily leaves a group to others
-	started  func(ctx context.Context, r election.RoleChange)                 // this director has become active; the kernel may not have the role yet
-	changed  func()                                                           // called when a role may have changed in the kernel
-	forced   func(ctx context.Context, r election.RoleChange)                 // this director is active even if it lacks acknowledged changes
+	election  *lease.Keeper
+	setRole   func(ctx context.Context, group string, r controller.Role) error // of the controller
+	fence     Fence                                                            // nil if the kernel has none
+	lifetime  func() time.Duration                                             // of a VIP on its interface
+	exclude   func(ctx context.Context, group, why string)                     // temporarily leaves a group to others
+	started   func(ctx context.Context, r election.RoleChange)                 // this director has become active; the kernel may not have the role yet
+	changed   func()                                                           // called when a role may have changed in the kernel
+	successor func(group string) string                                        // the director that should get a group next; "": any
+	inherited func() bool                                                      // see [seed.inherited]
+	forced    func(ctx context.Context, r election.RoleChange)                 // this director is active even if it lacks acknowledged changes
 }
 
 // role is the role of this director for one group, as decided by the election.
@@ -68,7 +70,8 @@ type role struct {
 
 // newRoles returns the initial roles of a director.
 func newRoles(o *settings.Options, log *slog.Logger, events events, peers *peers) *Roles {
-	r := &Roles{o: o, log: log, events: events, peers: peers, groups: make(map[string]*role)}
+	r := &Roles{o: o, log: log, events: events, peers: peers, groups: make(map[string]*role),
+		successor: func(string) string { return "" }, inherited: func() bool { return false }}
 	for _, g := range o.Groups {
 		r.groups[g] = &role{group: g, updated: make(chan struct{}, 1), since: time.Now(), changed: make(chan struct{}),
 			now: election.RoleChange{Group: g, Role: election.Standby, Why: "just started"}}
@@ -138,6 +141,16 @@ func (r *Roles) isActive(group string) bool {
 	return now.Role == election.Active
 }
 
+// activeEpoch returns the epoch in which this director is active for a group; 0 if it is not.
+func (r *Roles) activeEpoch(group string) uint64 {
+	if g := r.groups[r.GroupOf(group)]; g != nil {
+		if now, _, _ := g.get(); now.Role == election.Active {
+			return now.Epoch
+		}
+	}
+	return 0
+}
+
 // Leading returns the role for the group whose active director orders changes of the specification.
 func (r *Roles) Leading() (now election.RoleChange, changed <-chan struct{}) {
 	now, _, changed = r.Of(r.leading())
@@ -150,6 +163,9 @@ func (r *Roles) leading() string { return slices.Min(r.o.Groups) }
 func (r *Roles) run(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, g := range r.groups {
+		if r.inherited() {
+			wakeup.Signal(g.updated)
+		}
 		all.Go(func() { r.follow(ctx, g) })
 	}
 	all.Wait()
@@ -172,11 +188,15 @@ func (r *Roles) follow(ctx context.Context, g *role) {
 		news := now != last
 		last = now
 		var err error
-		if now.Role != election.Standby || !off {
+		inherited := r.inherited()
+		switch {
+		case inherited:
+			err = r.serveInherited(ctx, g.group)
+		case now.Role != election.Standby || !off:
 			err = r.program(ctx, now)
 		}
-		off = err == nil && now.Role != election.Active
-		if err != nil && ctx.Err() == nil {
+		off = err == nil && now.Role != election.Active && !inherited
+		if (err != nil || inherited) && ctx.Err() == nil {
 			retry = time.After(roleRetryDelay)
 		}
 		switch now.Role {
@@ -193,6 +213,15 @@ func (r *Roles) follow(ctx context.Context, g *role) {
 		r.changed()
 	}
 }
+
+// serveInherited keeps the VIPs of a group on this host for another while, regardless of its lease.
+func (r *Roles) serveInherited(ctx context.Context, group string) error {
+	r.extend(group, 0)
+	return r.program(ctx, election.RoleChange{Group: group, Role: election.Active, Epoch: 1, Why: whyInherited})
+}
+
+// whyInherited is the reason for the role of a director that serves its seed.
+const whyInherited = "it was standalone, and the cluster does not have its specification yet"
 
 // program makes the controller apply a role to the kernel.
 func (r *Roles) program(ctx context.Context, now election.RoleChange) error {
@@ -253,6 +282,9 @@ func (r *Roles) yield(ctx context.Context, now election.RoleChange, err error) {
 
 // extend accepts packets for a group for as long as it is leased.
 func (r *Roles) extend(group string, until time.Duration) {
+	if r.inherited() {
+		until = max(until, lease.Now()+r.lifetime())
+	}
 	if r.fence != nil {
 		if err := r.fence.Extend(group, until); err != nil {
 			r.log.Error("failed to extend the fencing of a lease", "group", group, "error", err)
@@ -317,7 +349,7 @@ func (r *Roles) Offer(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
 	for g := range r.groups {
-		if err := r.election.StepDown(ctx, g, ""); err != nil {
+		if err := r.election.StepDown(ctx, g, r.successor(g)); err != nil {
 			r.log.Error("failed to hand a group over", "group", g, "error", err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/cluster/settings"
@@ -37,12 +38,17 @@ type Specification struct {
 	emptyPools func(*spec.Spec) map[string]string // pools without members, see [Members.Lacking]
 	changed    func()                             // called when there are changes to announce
 
-	lackingVersion replica.Version // see resumeOlder; used only by the goroutine of run
-	lackingSince   time.Time       // likewise
-	close          func() error    // releases the stored specification for other processes; nil if there is none
-	edits          *fileEdits      // nil if the directors replicate the specification, or its file cannot be edited
-	turn           chan struct{}   // holds a token while a change is validated and replicated
-	recording      sync.Mutex      // held while the content of the file is recorded
+	lackingVersion replica.Version    // see resumeOlder; used only by the goroutine of run
+	lackingSince   time.Time          // likewise
+	close          func() error       // releases the stored specification for other processes; nil if there is none
+	edits          *fileEdits         // nil if the directors replicate the specification, or its file cannot be edited
+	turn           chan struct{}      // holds a token while a change is validated and replicated
+	dir            string             // of the replicated specification; "" if it is not replicated
+	cluster        election.ClusterID // in clusterFile; used only by the goroutine of run
+	reviewer       *reviewer
+	seed           *seed         // nil unless this director was standalone before this start
+	peersChanged   chan struct{} // capacity 1: other directors have announced changes
+	recording      sync.Mutex    // held while the content of the file is recorded
 
 	mu         sync.Mutex // guards what follows
 	own        *spec.File // this director's own settings
@@ -53,6 +59,10 @@ type Specification struct {
 	outdated   string        // why no director can become active without an operator
 	stored     chan struct{} // closed when a change is stored, or known to be acknowledged
 	lastParsed parsedText
+	adopted    replica.Entry // the replicated change from which inForce comes
+
+	replacedSeed   string // the warning that the seed was not used, until the next change after replacedSeedBy
+	replacedSeedBy replica.Version
 }
 
 // parsedText is the specification that this director parsed last. With many real servers, parsing takes seconds, and the same text arrives
@@ -65,9 +75,10 @@ type parsedText struct {
 // newSpecification returns the specification in a director's file, or an empty one if the specification is replicated.
 func newSpecification(o *settings.Options, f *spec.File, path string, log *slog.Logger, events events, peers *peers) *Specification {
 	s := &Specification{o: o, path: path, log: log, events: events, peers: peers, own: f, inForce: f, stored: make(chan struct{}),
-		turn:       make(chan struct{}, 1),
-		emptyPools: func(*spec.Spec) map[string]string { return nil },
-		source:     gossip.Spec{Source: path, Hash: f.Spec.Hash()}}
+		turn:         make(chan struct{}, 1),
+		peersChanged: make(chan struct{}, 1),
+		emptyPools:   func(*spec.Spec) map[string]string { return nil },
+		source:       gossip.Spec{Source: path, Hash: f.Spec.Hash()}}
 	if f.Replicated {
 		s.source = gossip.Spec{Source: "replicated"} // without a hash, it is not mistaken for a specification without VIPs
 	}
@@ -80,6 +91,13 @@ func (s *Specification) InForce() (f *spec.File, unfit string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.inForce, s.unfit
+}
+
+// current returns the specification in force, and the replicated change from which it comes, if any.
+func (s *Specification) current() (*spec.File, replica.Entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.inForce, s.adopted
 }
 
 // Own returns this director's own settings.
@@ -161,13 +179,13 @@ func (s *Specification) groupOf(service string) string {
 	return s.roles.leading()
 }
 
-// sameCluster reports whether a file is for the same node of the same cluster.
+// sameCluster reports whether a file is for the same node of the same cluster, whichever voters it names.
 func (s *Specification) sameCluster(f *spec.File) bool {
 	c := f.Cluster
 	if c == nil {
 		return s.o.Standalone
 	}
-	return c.Fingerprint() == s.o.Fingerprint() && c.Name == s.o.Name && c.Label == s.o.Label && f.Replicated == s.Replicated()
+	return !s.o.Standalone && electionOf(c) == electionOf(s.o) && c.Name == s.o.Name && c.Label == s.o.Label && f.Replicated == s.Replicated()
 }
 
 // setOwn applies this director's own file after a reload.
@@ -197,6 +215,19 @@ func (s *Specification) adopt() error {
 	}
 	l := s.rep.Log()
 	head, ok := l.Head()
+	if s.seed.serving() && head.Change == s.seed.base {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.inForce, s.unfit, s.adopted = s.seed.file, "", head
+		s.source = gossip.Spec{Source: "replicated", Hash: s.seed.file.Spec.Hash()}
+		if ok {
+			s.source.Version, s.source.Acked = head.Version.String(), l.Acked().String()
+		}
+		return nil
+	}
+	if s.seed != nil {
+		s.seed.inherited.Store(false)
+	}
 	if !ok {
 		s.mu.Lock()
 		s.source = gossip.Spec{Source: "replicated"}
@@ -216,7 +247,7 @@ func (s *Specification) adopt() error {
 		s.source.Error = s.unfit
 		return err
 	}
-	s.inForce, s.unfit = f, ""
+	s.inForce, s.unfit, s.adopted = f, "", head
 	s.source = gossip.Spec{Source: "replicated", Version: version, Acked: l.Acked().String(), Hash: f.Spec.Hash()}
 	return nil
 }
@@ -266,6 +297,12 @@ func (s *Specification) warnings() (out []string) {
 	defer s.mu.Unlock()
 	if s.unfit != "" {
 		out = append(out, s.unfit)
+	}
+	if s.seed.serving() {
+		out = append(out, s.o.Name+" serves its VIPs without a lease: "+whyInherited)
+	}
+	if s.replacedSeed != "" && s.replacedSeedBy == s.adopted.Change {
+		out = append(out, s.replacedSeed)
 	}
 	if s.outdated != "" {
 		out = append(out, s.outdated)

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/lease"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -20,7 +21,7 @@ import (
 type vips struct {
 	events      events
 	peers       *peers
-	spec        *Specification
+	served      func() *spec.File // the specification with the VIPs that this director may hold
 	roles       *Roles
 	election    *lease.Keeper
 	watcher     *arp.Watcher // detects other hosts that claim the VIPs
@@ -29,7 +30,7 @@ type vips struct {
 
 // update passes the VIPs that this director holds to the watcher.
 func (v *vips) update() {
-	f, _ := v.spec.InForce()
+	f := v.served()
 	var held, all []arp.Claim
 	for _, x := range f.Spec.VIPs {
 		if x.IsAnycast() {
@@ -46,7 +47,7 @@ func (v *vips) update() {
 
 // leased returns the VIPs that this director has leased, either all or only those in the given groups.
 func (v *vips) leased(groups ...string) (out []netip.Addr) {
-	f, _ := v.spec.InForce()
+	f := v.served()
 	for _, x := range f.Spec.VIPs {
 		if !x.IsAnycast() && (len(groups) == 0 || slices.Contains(groups, x.Group)) && v.election.Leased(v.roles.GroupOf(x.Group)) {
 			out = append(out, x.Prefix.Addr())

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // wantedVoters returns the voters in the file of each live node, in the format of an [election.VoterList].
@@ -28,10 +29,41 @@ func (d *Director) wantedVoters() map[string]string {
 	return out
 }
 
+// announceVoters publishes the voters of this director and its cluster.
+func (d *Director) announceVoters() {
+	if d.Settings.Mode == settings.Priority {
+		return
+	}
+	d.announcingVoters.Lock()
+	defer d.announcingVoters.Unlock()
+	var next []string
+	if p := d.peers.nextVoters.Load(); p != nil {
+		next = *p
+	}
+	if err := gossip.PublishVoters(d.Node, d.Settings, d.Election.Membership(), next); err != nil {
+		d.log.Warn("failed to announce the voters in force", "error", err)
+	}
+	wakeup.Signal(d.unannounced)
+}
+
+// setNextVoters records the voters of a file that was reloaded. They take effect at the next start, but already show who is leaving.
+func (d *Director) setNextVoters(o *settings.Options) {
+	names := o.Names()
+	if slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(d.Settings.Names()))) {
+		d.peers.nextVoters.Store(nil)
+	} else {
+		d.peers.nextVoters.Store(&names)
+	}
+	d.announceVoters()
+}
+
 // VoterWarnings reports files that name voters other than those in force, and what a change is waiting for.
 func (d *Director) VoterWarnings(ctx context.Context) (out []string) {
 	if d.Settings.Mode == settings.Priority {
 		return nil
+	}
+	if next := d.peers.nextVoters.Load(); next != nil {
+		out = append(out, fmt.Sprintf("the file of %s names new voters (%s): run drover restart there", d.Settings.Name, strings.Join(*next, ", ")))
 	}
 	wanted := d.wantedVoters()
 	for _, group := range d.Settings.Groups {
@@ -68,6 +100,8 @@ func voterChange(l election.VoterList, wanted map[string]string, holder string) 
 			text += ": a director must be active to change them; if most voters in force are lost for good, run drover voters force"
 		case !majority(l.New, agreed) || !majority(list, agreed):
 			text += ": they change when the files of most voters, old and new, agree"
+		case !slices.Contains(strings.Split(list, ","), holder):
+			text += fmt.Sprintf(": the change waits for %s, which is being removed, to hand over to a director with that file", holder)
 		case !slices.Contains(names, holder):
 			text += fmt.Sprintf(": the change waits for %s, which is active: run drover restart there", holder)
 		}

@@ -20,7 +20,11 @@ func (d *Director) Warnings() []string {
 		out = append(out, fmt.Sprintf("the file of %s differs in voters, groups, mode or lease (noticed %s): votes between it and this director are ignored", peer, when.Format(time.DateTime)))
 	}
 	d.mu.Unlock()
+	for _, name := range d.peers.membership().foreign {
+		out = append(out, foreignWarning(name))
+	}
 	slices.Sort(out)
+	out = append(out, d.custody.warnings()...)
 	here := d.Specification.Source()
 	for r, x := range d.peers.announcements {
 		if r.State != cluster.Alive || r.Node == d.Settings.Name {

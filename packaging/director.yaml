@@ -132,7 +132,7 @@ cluster:
   name: director1
 
   # Address of this node for other nodes, TCP and UDP. Default: the address in voters; required if this node is not a
-  # voter. The default port is 7946.
+  # voter, such as a director that is being removed. The default port is 7946.
   address: 10.0.0.5
 
   # Nodes with another label are ignored. Default drover.
@@ -141,6 +141,10 @@ cluster:
   # The key of the cluster, generated with "drover keys generate", the same on all nodes. Relative paths start
   # at the directory of this file. Required.
   key_file: /etc/drover/cluster.key
+
+  # Whether this node joins an existing cluster. It then never founds one, even if it reaches no node that has a list of voters. Set it
+  # on every host that you add or reinstall. Default false.
+  existing: false
 
   # Nodes with a vote: every director, and with two directors a third node: a real server, or a witness
   # (drover-realserver without VIPs). A majority of them must agree on the active director. 1 to 15. Required. director: whether

@@ -494,3 +494,24 @@ func (d dirDisk) sync() error {
 	defer f.Close()
 	return f.Sync()
 }
+
+// ReadHead returns the newest change in dir. It changes nothing, so another process may be using the directory.
+func ReadHead(dir string) (head Entry, err error) {
+	d := dirDisk(dir)
+	names, err := d.list()
+	if err != nil {
+		return head, err
+	}
+	for _, name := range names {
+		if !strings.HasPrefix(name, changePrefix) || strings.Contains(name, badInfix) {
+			continue
+		}
+		if e, err := readChange(d, name); err == nil && head.Version.Less(e.Version) {
+			head = e
+		}
+	}
+	if head.Version.IsZero() {
+		return head, fmt.Errorf("directory %q has no specification", dir)
+	}
+	return head, nil
+}

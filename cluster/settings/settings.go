@@ -88,6 +88,8 @@ type Options struct {
 	PreemptDelay time.Duration
 	Sync         Sync
 	Trackers     []Tracker // in addition to the built-in ones
+	// Existing: this node joins an existing cluster, and never founds one.
+	Existing bool
 	// Standalone: the file has no cluster mapping, see [NewStandalone].
 	Standalone bool
 }
@@ -100,6 +102,7 @@ type Raw struct {
 	KeyFile  conf.Value                `yaml:"key_file"`
 	Voters   conf.At[[]conf.At[voter]] `yaml:"voters"`
 	Join     []conf.Value              `yaml:"join"`
+	Existing conf.Value                `yaml:"existing"`
 	Groups   []conf.Value              `yaml:"groups"`
 	Mode     conf.Value                `yaml:"mode"`
 	Lease    conf.Value                `yaml:"lease"`
@@ -149,10 +152,11 @@ func Read(r *conf.Reader, raw conf.At[Raw], kind Kind, path string) *Options {
 		KeyFile:  in.String(w.KeyFile, ""),
 		Mode:     conf.OneOf(in, w.Mode, "mode", Lease, Lease, Priority),
 		Lease:    lease(in, w.Lease),
+		Existing: in.Bool(w.Existing, "existing", false),
 		Priority: uint8(in.Int(w.Priority, "priority", 1, 254, DefaultPriority)),
 	}
 	if !w.Name.Set {
-		if o.Name = hostName(); !ValidName(o.Name) {
+		if o.Name = HostName(); !ValidName(o.Name) {
 			in.Errorf(raw.Pos, "name", "is required, as the host name (%q) is none that a node can have: must be %s", o.Name, NameRule)
 		}
 	}
@@ -253,8 +257,14 @@ func (o *Options) vote(r *conf.Reader, w *Raw, pos conf.Pos, kind Kind) {
 			}
 		}
 	}
-	if _, ok := o.Voter(o.Name); !ok && kind == Director {
+	_, votes := o.Voter(o.Name)
+	switch {
+	case votes || kind != Director:
+	case o.Mode == Priority || o.Mistaken() != "":
 		r.Errorf(cmp.Or(w.Voters.Pos, pos), "voters", "must have %q, as every director has a vote", o.Name)
+	case !w.Address.Set:
+		r.Errorf(cmp.Or(w.Voters.Pos, pos), "voters", "must have %q, as every director has a vote; one that is being removed needs "+
+			"the key address instead", o.Name)
 	}
 }
 

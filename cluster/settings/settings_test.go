@@ -68,7 +68,8 @@ func TestErrors(t *testing.T) {
 	}{
 		{Director, "cluster: {name: d1, key_file: /k}", `f.yaml:1:10: cluster: voters: is required: the directors, and a third node if there are two, each with name and address`},
 		{Director, "cluster: {name: D_1, key_file: /k, " + three + ", address: 10.0.0.1}", `f.yaml:1:17: cluster: name: "D_1" must be 1 to 63 of a-z, 0-9 and -, not beginning or ending with -`},
-		{Director, "cluster: {name: d9, key_file: /k, " + three + "}", "f.yaml:1:43: cluster: voters: must have \"d9\", as every director has a vote"},
+		{Director, "cluster: {name: d9, key_file: /k, " + three + "}", "f.yaml:1:43: cluster: voters: must have \"d9\", " +
+			"as every director has a vote; one that is being removed needs the key address instead"},
 		{Director, "cluster: {name: w, key_file: /k, " + three + "}", `f.yaml:1:150: cluster: voters: "w" is a director: must be true`},
 		{RealServer, "cluster: {name: d1, key_file: /k, " + three + "}", `f.yaml:1:44: cluster: voters: "d1" is not a director: write director: false`},
 		{Director, "cluster: {name: d1, " + three + "}", `f.yaml:1:10: cluster: key_file: is required`},

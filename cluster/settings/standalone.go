@@ -17,6 +17,9 @@ func NewStandalone() *Options {
 		Mode: Priority, Lease: MinLease, LongestLease: MinLease, Priority: DefaultPriority, PreemptDelay: -1, Standalone: true}
 }
 
+// HostName returns the default name of this node. Programs that validate the files of other hosts replace it.
+var HostName = hostName
+
 // hostName returns the first label of the host name.
 func hostName() string {
 	host, err := os.Hostname()

@@ -37,7 +37,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		CheckUsage: "validate the configuration, report what this host lacks for it, and exit with status 0 or 2",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "state-dir", Value: "/run/drover", Usage: "runtime state `DIR`, one for each network namespace; it need not survive a reboot"},
-			&cli.StringFlag{Name: "data-dir", Value: "/var/lib/drover", Usage: "persistent state `DIR`: the replicated specification and its history"},
+			&cli.StringFlag{Name: "data-dir", Value: "/var/lib/drover", Destination: &configcheck.DataDir,
+				Usage: "persistent state `DIR`: the replicated specification and its history"},
 		},
 		Manual: manpage.Daemon{
 			Files: [][2]string{

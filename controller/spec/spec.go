@@ -150,6 +150,8 @@ type File struct {
 	Cluster *settings.Options
 	// Replicated is set if the file has no VIPs and services, because the directors of the cluster replicate them.
 	Replicated bool
+	// FromCluster is set if a standalone director continues with the specification of its former cluster, as its file has none.
+	FromCluster bool
 	// Unknown is set if the replicated specification has not been received yet. The kernel's table is not changed until then.
 	Unknown bool
 	Spec    Spec

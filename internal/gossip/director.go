@@ -3,6 +3,8 @@ package gossip
 import (
 	"net/netip"
 	"time"
+
+	"github.com/drover-lb/drover/cluster/election"
 )
 
 // Director is the state that a director announces in a replicated record.
@@ -25,6 +27,10 @@ type Director struct {
 	// DrainAges has the durations of the drains that this director counts, in seconds, by the Unix times at which they were requested:
 	// the clocks of two hosts may differ or be changed.
 	DrainAges map[int64]float64 `json:"drain_ages,omitempty"`
+	// Cluster is the ID of its cluster, once that is final.
+	Cluster election.ClusterID `json:"cluster,omitzero"`
+	// Keys has the keys of the specification that it supports and that earlier releases lack.
+	Keys []string `json:"keys,omitempty"`
 	// StorageError is the reason why the disk does not accept changes of the specification.
 	StorageError string `json:"storage_error,omitempty"`
 	// TableError is the reason why the IPVS table cannot be read or changed.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -101,7 +102,7 @@ var firstEpoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 var NotesDir string
 
 // NewKeeper creates the keeper of a node's leases. epoch is the largest epoch known to have been used. Config
-// and Send of opts are set by NewKeeper.
+// and Send of opts are set by NewKeeper, except Config.Identity. If opts has Listed, the caller must call [PublishVoters] there.
 func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch uint64, log *slog.Logger, opts lease.Options) (*lease.Keeper, error) {
 	var seed [16]byte
 	if _, err := rand.Read(seed[:]); err != nil {
@@ -111,11 +112,17 @@ func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch ui
 	if o.Mode == settings.Priority {
 		mode = election.PriorityMode
 	}
+	candidates := o.Directors()
+	if candidate && !slices.Contains(candidates, o.Name) { // it is being removed
+		candidates = append(candidates, o.Name)
+	}
 	opts.Config = election.Config{
+		Identity:     opts.Config.Identity,
+		Existing:     o.Existing,
 		Self:         o.Name,
 		Candidate:    candidate,
 		Voters:       o.Names(),
-		Candidates:   o.Directors(),
+		Candidates:   candidates,
 		Groups:       o.Groups,
 		Lease:        o.Lease,
 		Longest:      o.LongestLease,
@@ -141,13 +148,21 @@ func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch ui
 	}
 	if NotesDir != "" && mode == election.LeaseMode {
 		opts.Voters = openVoters(o, opts.Log)
+		opts.Config.Incarnation = election.Incarnation(binary.BigEndian.Uint32(seed[:]))
+	}
+	if opts.Listed == nil {
+		opts.Listed = func(m lease.Membership) {
+			if err := PublishVoters(node, o, m, nil); err != nil {
+				log.Warn("failed to announce the voters in force", "error", err)
+			}
+		}
 	}
 	k, err := lease.New(opts)
 	if err != nil {
 		return nil, err
 	}
 	if mode == election.LeaseMode {
-		if err := Publish(node, VotersRecord, Voters{Wanted: o.Names()}); err != nil {
+		if err := PublishVoters(node, o, k.Membership(), nil); err != nil {
 			return nil, err
 		}
 	}

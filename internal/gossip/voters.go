@@ -1,15 +1,55 @@
 package gossip
 
 import (
+	"encoding/json"
 	"log/slog"
+	"slices"
 
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
 )
 
-// Voters is announced by a node in a replicated record, and has the voters in its file.
+// Voters is announced by a voter in a replicated record.
 type Voters struct {
-	Wanted []string `json:"wanted"`
+	Wanted []string `json:"wanted"` // the voters in the file with which it has started
+	// Next has the voters in its file if they have changed since its start.
+	Next []string `json:"next,omitempty"`
+	// InForce has the voters in force, during a change the old and the new ones.
+	InForce []string           `json:"in_force,omitempty"`
+	Cluster election.ClusterID `json:"cluster,omitzero"` // once it is final
+}
+
+// Newest returns the voters in the newest file that the node has read.
+func (v *Voters) Newest() []string {
+	if v.Next != nil {
+		return v.Next
+	}
+	return v.Wanted
+}
+
+// PublishVoters announces the voters of a node; see [Voters].
+func PublishVoters(n *cluster.Node, o *settings.Options, m lease.Membership, next []string) error {
+	return Publish(n, VotersRecord, Voters{Wanted: o.Names(), Next: next, InForce: m.Voters(), Cluster: m.Identity.Cluster()})
+}
+
+// Directors returns the directors of a cluster for a node that is none of them. named are those in its file. Those that they know as
+// voters are added, because the file may be older or newer than the list in force.
+func Directors(n *cluster.Node, named []string) []string {
+	out := slices.Clone(named)
+	for _, r := range n.Records(VotersRecord) {
+		var v Voters
+		if !slices.Contains(named, r.Node) || json.Unmarshal(r.Value, &v) != nil {
+			continue
+		}
+		for _, name := range slices.Concat(v.InForce, v.Newest()) {
+			if m, ok := n.Member(name); ok && m.Role == cluster.Director && !slices.Contains(out, name) {
+				out = append(out, name)
+			}
+		}
+	}
+	return out
 }
 
 // IsVoter reports whether a node votes: because its file names it, or because the list in force still does.

@@ -9,7 +9,8 @@ import (
 
 // Cluster is the state of a cluster, as known to a director. Durations are in seconds.
 type Cluster struct {
-	Node        string          `json:"node"` // the reporting director
+	Node        string          `json:"node"`                 // the reporting director
+	ID          string          `json:"cluster_id,omitempty"` // distinguishes it from clusters with the same label and key
 	Label       string          `json:"label"`
 	Mode        string          `json:"mode"` // lease, priority or Standalone
 	Lease       float64         `json:"lease_seconds"`
@@ -107,6 +108,8 @@ type Member struct {
 	Distributor *Distributing `json:"distributor,omitempty"`
 	// Behind is set for a standby director that lacks synchronised connections: they would break if it became active now.
 	Behind bool `json:"behind,omitempty"`
+	// Leaving is set for a director that is being removed from the voters, or has been.
+	Leaving bool `json:"leaving,omitempty"`
 	// Routing is set for directors with anycast VIPs.
 	Routing *Routing `json:"routing,omitempty"`
 }

@@ -91,7 +91,7 @@ func (d *Director) serve(ctx context.Context, from string, payload []byte) ([]by
 	if err := json.Unmarshal(payload, &q); err != nil {
 		return nil, err
 	}
-	director := slices.Contains(d.o.Directors, from)
+	director := slices.Contains(d.directors(), from)
 	if q.Change != nil {
 		if !director {
 			return nil, fmt.Errorf("%s is not a director of this cluster", from)
@@ -181,7 +181,7 @@ func (d *Director) update(ctx context.Context) {
 
 // updatePool updates the keys of one pool.
 func (d *Director) updatePool(ctx context.Context, pool string, used bool, members []member, epoch uint64, active bool) {
-	from := holders(d.o.Node, d.o.Directors, pool, &d.decoded)
+	from := holders(d.o.Node, d.directors(), pool, &d.decoded)
 	for _, m := range members {
 		if v, err := tickets.ParseVersion(m.Set); err == nil && m.Pool == pool && m.state == cluster.Alive {
 			from = append(from, holder{m.node, v})
@@ -470,8 +470,8 @@ func (d *Director) await(ctx context.Context, pools []string) (out []api.TicketP
 
 // directorsHave reports whether all live directors have the keys of a pool.
 func (d *Director) directorsHave(p *api.TicketPool) bool {
-	have := holders(d.o.Node, d.o.Directors, p.Pool, &d.decoded)
-	for _, name := range d.o.Directors {
+	have := holders(d.o.Node, d.directors(), p.Pool, &d.decoded)
+	for _, name := range d.directors() {
 		m, ok := d.o.Node.Member(name)
 		if name == d.o.Node.Name() || !ok || m.State != cluster.Alive {
 			continue
@@ -482,3 +482,6 @@ func (d *Director) directorsHave(p *api.TicketPool) bool {
 	}
 	return true
 }
+
+// directors returns the directors of the cluster, including those that are joining or leaving.
+func (d *Director) directors() []string { return gossip.Directors(d.o.Node, d.o.Directors) }

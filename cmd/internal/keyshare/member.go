@@ -83,7 +83,7 @@ func (m *Member) serve(_ context.Context, from string, payload []byte) ([]byte, 
 	if err := json.Unmarshal(payload, &q); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(m.directors, from) {
+	if !slices.Contains(gossip.Directors(m.node, m.directors), from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
 	}
 	m.mu.Lock()
@@ -138,7 +138,8 @@ func (m *Member) update(ctx context.Context) time.Duration {
 	var got *tickets.Set
 	var failed error
 	if m.conflict == nil {
-		got, failed = requestNewer(ctx, m.node, holders(m.node, m.directors, pool, &m.decoded), request{Pool: pool, Names: m.status.Names}, have, m.now)
+		from := holders(m.node, gossip.Directors(m.node, m.directors), pool, &m.decoded)
+		got, failed = requestNewer(ctx, m.node, from, request{Pool: pool, Names: m.status.Names}, have, m.now)
 	} else if !ownKeys {
 		set, ownKeys = tickets.New(tickets.Version{}, tickets.DefaultPolicy, m.now()), true
 	}

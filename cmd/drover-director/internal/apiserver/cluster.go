@@ -90,6 +90,12 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 		out.Checks = st.Checks
 	}
 	out.Members = membersOf(d.Node.Members(), o, s.start)
+	out.ID = d.Election.Membership().Identity.Cluster().String()
+	leaving, voters := d.Leaving(), d.Voters()
+	for i := range out.Members {
+		x := &out.Members[i]
+		x.Voter, x.Leaving = slices.Contains(voters, x.Name), slices.Contains(leaving, x.Name)
+	}
 	active := make(map[string]string) // by group: the director that announced that it is active
 	for _, r := range d.Node.Records() {
 		i := slices.IndexFunc(out.Members, func(x api.Member) bool { return x.Name == r.Node })

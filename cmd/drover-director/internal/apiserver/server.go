@@ -178,7 +178,7 @@ func (s *Server) routeCluster(mux *http.ServeMux) {
 		return api.Voters{Voters: voters}, err
 	}))
 	mux.HandleFunc("POST /v1/restart", respond(func(ctx context.Context, _ *http.Request) (any, error) {
-		return gossip.AwaitRestart(ctx, s.director.Node, s.director.Settings.Names())
+		return s.director.AwaitRestart(ctx)
 	}))
 	mux.HandleFunc("POST /v1/keys", withBody(func(ctx context.Context, k api.Key) (any, error) { return s.keys(ctx, k) }))
 	mux.HandleFunc("GET /v1/tickets", respond(func(context.Context, *http.Request) (any, error) { return s.tickets.List(), nil }))

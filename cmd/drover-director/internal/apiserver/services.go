@@ -191,7 +191,7 @@ func (s *Server) timeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeou
 
 // serveTable handles a [tableRequest].
 func (s *Server) serveTable(ctx context.Context, from string, request []byte) ([]byte, error) {
-	if !slices.Contains(s.director.Settings.Directors(), from) {
+	if !slices.Contains(s.director.Directors(), from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
 	}
 	var r tableRequest

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -16,15 +17,33 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/notify"
 	"github.com/drover-lb/drover/web"
 )
 
+// DataDir is the directory of the replicated specification, which a director that has left its cluster may still serve; "" for none.
+var DataDir string
+
 // Load reads a director's file. The error is an [*app.ConfigError].
 func Load(path string) (*spec.File, error) {
 	f, err := spec.Load(path)
+	if err != nil && DataDir != "" {
+		if former, formerErr := director.LoadFormerMember(path, DataDir); formerErr == nil {
+			f, err = former, nil
+		}
+	}
 	if err != nil {
 		return nil, &app.ConfigError{Err: err}
+	}
+	warn := func(place, text string) {
+		f.Warnings = append(f.Warnings, &conf.Error{File: path, Pos: conf.Pos{Line: 1, Column: 1}, Place: place, Message: text})
+	}
+	if f.FromCluster {
+		warn("", "has no vips and services, so those of the former cluster apply; to keep them in this file, append the output of drover save")
+	}
+	if o := f.Cluster; o != nil && !slices.Contains(o.Names(), o.Name) {
+		warn("cluster: voters", fmt.Sprintf("does not have %q, which is therefore being removed from the cluster", o.Name))
 	}
 	return f, nil
 }

@@ -1,0 +1,287 @@
+package director
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/notify/sink"
+)
+
+const (
+	// maxClaims limits the VIPs in an announcement, which must fit into a record.
+	maxClaims = 1400
+	// disputeShown is how long the status reports that two directors have held a VIP.
+	disputeShown = 10 * time.Minute
+)
+
+// custody withholds from the controller the VIPs that another director may hold although this one has, or could get, their lease.
+type custody struct {
+	d       *Director
+	recheck chan struct{} // capacity 1: roles or announcements have changed
+
+	current atomic.Pointer[ruling]         // the last result of evaluate
+	applied atomic.Pointer[ruling]         // the one that the controller has
+	holding atomic.Pointer[gossip.Holding] // as announced last
+
+	evaluating sync.Mutex // guards placements
+	placements placements
+
+	mu       sync.Mutex           // guards what follows
+	disputes map[string]time.Time // messages about two holders, and when that was last seen
+}
+
+// ruling is the result of an evaluation. It is immutable.
+type ruling struct {
+	file     *spec.File            // the specification in force, with the VIPs that this director may hold
+	version  string                // of file; "" if a VIP is held according to an earlier one
+	withheld map[netip.Addr]string // the other VIPs, with reasons
+	kept     map[string]uint64     // groups with VIPs of an earlier version, and the epochs of the leases that cover them
+	open     bool                  // the result can change without a signal
+}
+
+// newCustody returns the custody of a director that does not run yet.
+func newCustody(d *Director) *custody {
+	c := &custody{d: d, recheck: make(chan struct{}, 1), disputes: make(map[string]time.Time)}
+	c.placements = placements{spec: d.Specification, roles: d.Roles}
+	c.holding.Store(new(gossip.Holding))
+	f, head := d.Specification.current()
+	if d.Specification.Replicated() {
+		c.placements.load(f, head.Change)
+		c.placements.follow(f, &head)
+	}
+	r := c.rule(f, head.Version, nil)
+	c.current.Store(r)
+	c.applied.Store(r)
+	return c
+}
+
+// run passes changes to the controller until ctx ends.
+func (c *custody) run(ctx context.Context) {
+	for {
+		r := c.evaluate(ctx)
+		if last := c.applied.Load(); r.version != last.version || !slices.Equal(r.file.Spec.VIPs, last.file.Spec.VIPs) {
+			c.d.program(ctx)
+		}
+		c.evaluating.Lock()
+		text := c.placements.encode()
+		c.evaluating.Unlock()
+		c.placements.save(text)
+		var again <-chan time.Time
+		if r.open {
+			again = time.After(c.d.Settings.Lease / 4)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.recheck:
+		case <-again:
+		}
+	}
+}
+
+// evaluate decides which VIPs of the specification in force this director may hold.
+func (c *custody) evaluate(ctx context.Context) *ruling {
+	c.evaluating.Lock()
+	defer c.evaluating.Unlock()
+	f, head := c.d.Specification.current()
+	holdings, applied := c.announcements()
+	if c.d.Specification.Replicated() {
+		c.placements.follow(f, &head)
+		c.placements.settle(ctx, applied)
+	}
+	r := c.rule(f, head.Version, c.claimed(ctx, f, holdings))
+	c.current.Store(r)
+	return r
+}
+
+// rule returns the ruling for a specification. claimed has the VIPs that are left to rivals, with reasons.
+func (c *custody) rule(f *spec.File, version replica.Version, claimed map[netip.Addr]string) *ruling {
+	r := &ruling{file: f, withheld: make(map[netip.Addr]string), kept: make(map[string]uint64), open: len(claimed) > 0}
+	var vips []spec.VIP
+	for _, v := range f.Spec.VIPs {
+		a := v.Prefix.Addr()
+		switch x := c.placements.vips[a]; {
+		case claimed[a] != "":
+			r.withheld[a] = claimed[a]
+		case x == nil || !x.pending:
+			vips = append(vips, v)
+		case c.placements.kept(x):
+			vips, r.kept[x.former.Group], r.open = append(vips, x.former), x.formerEpoch, true
+		default:
+			r.withheld[a], r.open = x.why, true
+		}
+	}
+	if r.open {
+		own := *f
+		own.Spec.VIPs, r.file = vips, &own
+	}
+	if len(r.kept) == 0 && !version.IsZero() {
+		r.version = version.String()
+	}
+	return r
+}
+
+// covers reports whether the current lease of a group covers the VIPs that the controller has in it.
+func (c *custody) covers(group string) bool {
+	epoch, kept := c.applied.Load().kept[group]
+	return !kept || epoch == c.d.Roles.activeEpoch(group)
+}
+
+// announcements returns the VIPs that other directors of any cluster may still hold, and the versions that those of this cluster have
+// applied.
+func (c *custody) announcements() (holdings map[string]*gossip.Holding, applied map[string]replica.Version) {
+	holdings, applied = make(map[string]*gossip.Holding), make(map[string]replica.Version)
+	if c.d.Settings.Standalone {
+		return holdings, applied
+	}
+	current := make(map[string]bool)
+	for r, x := range c.d.peers.announcements {
+		applied[r.Node], current[r.Node] = versionOf(x.Spec.Version), x.Keys != nil // earlier releases apply what they announce
+	}
+	lifetime := c.d.Specification.Own().Director.VIPLifetime
+	for _, r := range c.d.Node.Records(gossip.HoldingRecord) {
+		h := new(gossip.Holding)
+		if r.Node == c.d.Settings.Name || json.Unmarshal(r.Value, h) != nil {
+			continue
+		}
+		if current[r.Node] {
+			applied[r.Node] = versionOf(h.Applied)
+			delete(current, r.Node)
+		} else if _, member := applied[r.Node]; member {
+			continue // it was downgraded
+		}
+		m, _ := c.d.Node.Member(r.Node)
+		if r.State == cluster.Alive || r.State == cluster.Failed && time.Since(m.Since) < lifetime {
+			holdings[r.Node] = h
+		}
+	}
+	maps.DeleteFunc(applied, func(name string, _ replica.Version) bool { return current[name] })
+	return holdings, applied
+}
+
+// claimed returns the VIPs of f that this director leaves to other directors that claim them, with reasons.
+func (c *custody) claimed(ctx context.Context, f *spec.File, holdings map[string]*gossip.Holding) map[netip.Addr]string {
+	d, out := c.d, make(map[netip.Addr]string)
+	own := c.identify(new(gossip.Holding))
+	r := rivalry{self: d.Settings.Name, own: own, replicated: f.Replicated, leases: d.Settings.Mode == settings.Lease,
+		epoch: func(group string) uint64 {
+			if !d.Election.Leased(group) {
+				return 0
+			}
+			return d.Roles.activeEpoch(group)
+		},
+		holder: func(group string) string {
+			st, _ := d.Election.Status(ctx, group) // an unknown group has no holder
+			return st.Holder
+		}}
+	held := claimsOf(r.self, c.holding.Load())
+	for node, h := range holdings {
+		claims := claimsOf(node, h)
+		for i := range f.Spec.VIPs {
+			a := f.Spec.VIPs[i].Prefix.Addr()
+			theirs, ok := claims[a]
+			if !ok {
+				continue
+			}
+			_, here := held[a]
+			result := r.judge(&f.Spec.VIPs[i], theirs, here)
+			if result.yield {
+				out[a] = node + " holds it under another lease or without one"
+			}
+			if result.both {
+				c.reportDispute(a, node, result.yield)
+			}
+		}
+	}
+	return out
+}
+
+// reportDispute reports that this director and another one both hold a VIP.
+func (c *custody) reportDispute(a netip.Addr, rival string, yield bool) {
+	loser := rival
+	if yield {
+		loser = c.d.Settings.Name
+	}
+	text := fmt.Sprintf("%s and %s both held %s, and %s gives it up", c.d.Settings.Name, rival, a, loser)
+	c.mu.Lock()
+	_, known := c.disputes[text]
+	c.disputes[text] = time.Now()
+	c.mu.Unlock()
+	if !known {
+		c.d.events.add(slog.LevelError, sink.Conflict, "%s", text)
+	}
+	if !yield {
+		c.d.vips.reannouncer.reannounce(a)
+	}
+}
+
+// identify sets the cluster and the election of this director in h.
+func (c *custody) identify(h *gossip.Holding) *gossip.Holding {
+	h.Cluster, h.Election = c.d.Election.Membership().Identity.Cluster(), electionOf(c.d.Settings)
+	if c.d.Specification.seed.serving() {
+		h.Cluster, h.Election = 0, standaloneElection
+	}
+	return h
+}
+
+// announcement returns what this director holds according to its kernel, which has applied the ruling r.
+func (c *custody) announcement(r *ruling, vips []controller.VIPStatus) *gossip.Holding {
+	h := c.identify(&gossip.Holding{Applied: r.version, Groups: make(map[string]gossip.Held)})
+	n := 0
+	for _, v := range vips {
+		if v.State == controller.VIPLeaving {
+			h.Applied = ""
+		}
+		if n < maxClaims && slices.Contains([]controller.VIPState{controller.VIPHeld, controller.VIPHidden, controller.VIPLeaving}, v.State) {
+			h.Groups[v.Group] = gossip.Held{Epoch: c.d.Roles.activeEpoch(v.Group), VIPs: append(h.Groups[v.Group].VIPs, v.Address.Addr())}
+			n++
+		}
+	}
+	if h.Applied == "" {
+		h.Applied = c.holding.Load().Applied
+	}
+	c.holding.Store(h)
+	return h
+}
+
+// Withheld returns the VIPs that this director would serve now if no other one might hold them, with reasons.
+func (d *Director) Withheld() map[netip.Addr]string {
+	f, _ := d.Specification.InForce()
+	withheld, out := d.custody.current.Load().withheld, make(map[netip.Addr]string)
+	for i := range f.Spec.VIPs {
+		v := &f.Spec.VIPs[i]
+		if why, ok := withheld[v.Prefix.Addr()]; ok && (v.IsAnycast() || d.Roles.isActive(v.Group)) {
+			out[v.Prefix.Addr()] = why
+		}
+	}
+	return out
+}
+
+// warnings returns the VIPs that are withheld, and those that two directors have held recently.
+func (c *custody) warnings() (out []string) {
+	for a, why := range c.d.Withheld() {
+		out = append(out, fmt.Sprintf("%s does not serve %s: %s", c.d.Settings.Name, a, why))
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.disputes, func(_ string, last time.Time) bool { return time.Since(last) > disputeShown })
+	for text, last := range c.disputes {
+		out = append(out, fmt.Sprintf("%s (%s ago)", text, time.Since(last).Round(time.Second)))
+	}
+	slices.Sort(out)
+	return out
+}

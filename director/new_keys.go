@@ -1,0 +1,60 @@
+package director
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/speckeys"
+)
+
+// rejectNewKeys rejects a change that introduces a key which another director does not support: that director could not take over.
+func (s *Specification) rejectNewKeys(q *request, d *draft) error {
+	all := s.peers.All()
+	announced := make(map[string][]string)
+	for r, x := range s.peers.announcements {
+		announced[r.Node] = x.Keys
+	}
+	current := speckeys.All()
+	all = slices.DeleteFunc(all, func(name string) bool { return slices.Equal(announced[name], current) })
+	if len(all) == 0 {
+		return nil
+	}
+	used := usedKeys(d.content)
+	head, specified := s.rep.Log().Head()
+	for key := range usedKeys(head.Content) {
+		delete(used, key)
+	}
+	for _, key := range slices.Sorted(maps.Keys(used)) {
+		var older, unseen []string
+		for _, name := range all {
+			switch keys, seen := announced[name]; {
+			case seen && !slices.Contains(keys, key):
+				older = append(older, name)
+			case !seen && specified && !q.Change.Force: // the first specification is often applied before all hosts are up
+				unseen = append(unseen, name)
+			}
+		}
+		if len(older) > 0 {
+			return gossip.Refuse(http.StatusBadRequest, "the specification: line %d: %s is not supported by the version on %s: upgrade first",
+				used[key], key, strings.Join(older, ", "))
+		}
+		if len(unseen) > 0 {
+			return gossip.Refuse(http.StatusBadRequest, "the specification: line %d: %s may not be supported by %s, which is down: "+
+				"start it, or if it has this version, use drover apply --force", used[key], key, strings.Join(unseen, ", "))
+		}
+	}
+	return nil
+}
+
+// usedKeys returns the new keys of a specification with their lines; none if it is invalid.
+func usedKeys(content []byte) map[string]int {
+	_, tree, err := spec.ParseTree("the specification", content)
+	if err != nil {
+		return nil
+	}
+	return speckeys.Used(tree)
+}

@@ -1,0 +1,267 @@
+package director
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/google/renameio/v2"
+
+	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/spec"
+)
+
+const (
+	// placementsFile is next to the replicated specification, and has a [savedPlacements].
+	placementsFile = "placements.json"
+	// maxSkipped limits how many versions are parsed that this director has stored without applying them.
+	maxSkipped = 8
+)
+
+// placements tracks which lease protects each VIP of a replicated specification. A lease only excludes directors that have the VIP in the
+// same group. After a VIP was added, has moved to another group, or has become or ceased to be anycast, it is therefore pending: no
+// director takes it until the change is acknowledged, and every holder of another group has applied the change or lost its lease.
+type placements struct {
+	spec  *Specification
+	roles *Roles
+
+	change replica.Version // the newest change that vips reflects, as first ordered
+	vips   map[netip.Addr]*vipPlacement
+	saved  []byte // the content of the file; only the goroutine that calls save uses it
+}
+
+// vipPlacement is the state of one VIP.
+type vipPlacement struct {
+	vip     spec.VIP
+	pending bool
+
+	// The following fields apply while it is pending.
+
+	since       replica.Version // the change from which it has had this group
+	needs       replica.Version // an acknowledged version that is based on since; zero until one is known
+	wasAnycast  bool            // live directors may serve it without a lease
+	former      spec.VIP        // as this director held it before the change
+	formerEpoch uint64          // of that lease; 0: it did not hold it
+	why         string          // what it waits for
+}
+
+// savedPlacements is the file format of the VIPs that are not pending.
+type savedPlacements struct {
+	Change replica.Version       `json:"change"`
+	Groups map[netip.Addr]string `json:"groups"`
+}
+
+// leaseGroup returns the group whose lease protects a VIP, or [controller.AnycastGroup].
+func leaseGroup(v *spec.VIP) string {
+	if v.IsAnycast() {
+		return controller.AnycastGroup
+	}
+	return v.Group
+}
+
+// mayCollide reports whether another director could hold a VIP under another lease.
+func (p *placements) mayCollide(x *vipPlacement) bool {
+	return len(p.roles.o.Groups) > 1 || x.wasAnycast || x.vip.IsAnycast()
+}
+
+// load restores the state before a restart. f is in force, and comes from the given change. Without a file, no VIP is pending.
+func (p *placements) load(f *spec.File, change replica.Version) {
+	p.change, p.vips = change, make(map[netip.Addr]*vipPlacement)
+	var saved savedPlacements
+	text, err := os.ReadFile(filepath.Join(p.spec.dir, placementsFile))
+	if err != nil || json.Unmarshal(text, &saved) != nil || p.spec.seed.serving() {
+		for _, v := range f.Spec.VIPs {
+			p.vips[v.Prefix.Addr()] = &vipPlacement{vip: v}
+		}
+		return
+	}
+	p.change, p.saved = saved.Change, text
+	for a, group := range saved.Groups {
+		v := spec.VIP{Group: group}
+		if group == controller.AnycastGroup {
+			v.Announce = spec.ByBGP
+		}
+		p.vips[a] = &vipPlacement{vip: v}
+	}
+}
+
+// encode returns the content of the file; nil if none is needed.
+func (p *placements) encode() []byte {
+	out := savedPlacements{p.change, make(map[netip.Addr]string)}
+	needed := p.saved != nil
+	for a, x := range p.vips {
+		needed = needed || p.mayCollide(x)
+		if !x.pending {
+			out.Groups[a] = leaseGroup(&x.vip)
+		}
+	}
+	if !needed {
+		return nil
+	}
+	text, _ := json.Marshal(out) // which cannot fail for these types
+	return text
+}
+
+// save stores a result of encode. It ignores errors: an outdated file is safe, because the next start examines the versions after it.
+func (p *placements) save(text []byte) {
+	if text != nil && !bytes.Equal(text, p.saved) && renameio.WriteFile(filepath.Join(p.spec.dir, placementsFile), text, 0o600) == nil {
+		p.saved = text
+	}
+}
+
+// follow records that f is in force, which comes from the change head.
+func (p *placements) follow(f *spec.File, head *replica.Entry) {
+	if head.Change != p.change && head.Parent != p.change {
+		p.followSkipped(head)
+	}
+	p.place(f.Spec.VIPs, head.Change)
+	p.change = head.Change
+}
+
+// followSkipped processes the changes between the last one and head. Another director may have taken a VIP under any of them.
+func (p *placements) followSkipped(head *replica.Entry) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(p.vips)), p.mayCollide) {
+		return
+	}
+	l := p.spec.Log()
+	var skipped []replica.Entry
+	at := head.Parent
+	for p.change.Less(at) && len(skipped) < maxSkipped {
+		e, err := l.Get(at)
+		if err != nil {
+			break
+		}
+		skipped, at = append(skipped, e), e.Parent
+	}
+	if p.change.Less(at) {
+		p.distrust(head.Change)
+		return
+	}
+	for _, e := range slices.Backward(skipped) {
+		f, err := spec.ParseSpec("version "+e.Change.String(), e.Content)
+		if err != nil {
+			p.distrust(head.Change)
+			return
+		}
+		p.place(f.Spec.VIPs, e.Change)
+	}
+}
+
+// distrust makes all VIPs pending, because some changes before the given one are unknown.
+func (p *placements) distrust(change replica.Version) {
+	for _, x := range p.vips {
+		p.move(x, x.vip, change)
+	}
+}
+
+// place records the VIPs of a change.
+func (p *placements) place(vips []spec.VIP, change replica.Version) {
+	next := make(map[netip.Addr]*vipPlacement, len(vips))
+	for _, v := range vips {
+		x := p.vips[v.Prefix.Addr()]
+		switch {
+		case x == nil:
+			x = &vipPlacement{vip: v, since: change}
+			x.pending = p.mayCollide(x)
+		case leaseGroup(&x.vip) != leaseGroup(&v):
+			p.move(x, v, change)
+		case x.pending && x.since != change && p.spec.Log().Outcome(x.since) == replica.Discarded:
+			x.since = change
+		}
+		x.vip, next[v.Prefix.Addr()] = v, x
+	}
+	p.vips = next
+}
+
+// move makes a VIP pending from a change on.
+func (p *placements) move(x *vipPlacement, to spec.VIP, change replica.Version) {
+	if !x.pending {
+		x.former, x.formerEpoch = x.vip, p.roles.activeEpoch(leaseGroup(&x.vip))
+	}
+	x.wasAnycast = x.wasAnycast || x.vip.IsAnycast() && !to.IsAnycast()
+	x.vip, x.since, x.needs = to, change, replica.Version{}
+	x.pending = p.mayCollide(x)
+}
+
+// kept reports whether this director still holds a pending VIP as it did before. It does so until the change is acknowledged, and longer
+// if it is also the next holder.
+func (p *placements) kept(x *vipPlacement) bool {
+	if !x.pending || x.formerEpoch == 0 || p.roles.activeEpoch(x.former.Group) != x.formerEpoch {
+		return false
+	}
+	return x.needs.IsZero() || x.vip.IsAnycast() || p.roles.isActive(x.vip.Group)
+}
+
+// settle ends the wait of the VIPs that no other director can hold under another lease. applied has the versions that the other
+// directors have applied.
+func (p *placements) settle(ctx context.Context, applied map[string]replica.Version) {
+	l := p.spec.Log()
+	type question struct {
+		needs      replica.Version
+		group      string
+		wasAnycast bool
+	}
+	answers := make(map[question]string)
+	var needs replica.Version // the same for all VIPs, as the election answers for one version at a time
+	for _, x := range p.vips {
+		if x.pending && x.needs.IsZero() && l.Outcome(x.since) == replica.Committed {
+			x.needs = l.Acked()
+		}
+		if x.pending && needs.Less(x.needs) {
+			needs = x.needs
+		}
+	}
+	for _, x := range p.vips {
+		q := question{needs, leaseGroup(&x.vip), x.wasAnycast}
+		switch _, asked := answers[q]; {
+		case !x.pending:
+			continue
+		case x.needs.IsZero():
+			x.why = fmt.Sprintf("version %v, which has placed it, is not acknowledged yet", x.since)
+			continue
+		case !asked:
+			answers[q] = p.obstacle(ctx, q.needs, q.group, q.wasAnycast, applied)
+		}
+		if x.why = answers[q]; x.why == "" {
+			*x = vipPlacement{vip: x.vip}
+		}
+	}
+}
+
+// obstacle returns why a VIP of a group may still be on another director that lacks a version; "" if it cannot be.
+func (p *placements) obstacle(ctx context.Context, v replica.Version, group string, anycast bool, applied map[string]replica.Version) string {
+	upToDate := func(name string) bool { return !applied[name].Less(v) }
+	if len(slices.DeleteFunc(p.spec.peers.All(), upToDate)) == 0 {
+		return ""
+	}
+	var holders []string
+	leases := p.roles.o.Mode == settings.Lease
+	if anycast || !leases {
+		holders = p.spec.peers.Live()
+	}
+	for _, g := range p.roles.o.Groups {
+		if g == group || !leases {
+			continue
+		}
+		names, ok, err := p.spec.election.Holders(ctx, g, election.Version(v))
+		if err != nil || !ok {
+			return fmt.Sprintf("the voters have not reported yet which director holds group %s", g)
+		}
+		holders = append(holders, names...)
+	}
+	slices.Sort(holders)
+	if holders = slices.DeleteFunc(slices.Compact(holders), upToDate); len(holders) > 0 {
+		return fmt.Sprintf("%s may still hold it, and has not applied version %s", strings.Join(holders, ", "), p.spec.Named(v.String()))
+	}
+	return ""
+}

@@ -1,0 +1,27 @@
+package director
+
+import (
+	"context"
+	"time"
+
+	"github.com/drover-lb/drover/cluster/lease"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// restartGrace is how long the VIPs of a standalone director stay on its host after it was asked to prepare for a restart.
+const restartGrace = time.Minute
+
+// AwaitRestart waits for this director's turn to restart; see [gossip.AwaitRestart]. A standalone director also extends the lifetime of
+// its VIPs, so that the kernel keeps forwarding even if the next process starts slowly.
+func (d *Director) AwaitRestart(ctx context.Context) (gossip.RestartTurn, error) {
+	if d.Settings.Standalone {
+		d.restarting.Store(int64(lease.Now() + restartGrace))
+		d.program(ctx) // which renews the VIPs
+	}
+	return gossip.AwaitRestart(ctx, d.Node, d.Voters())
+}
+
+// restartLeft returns how long the VIPs must stay on this host for an expected restart.
+func (d *Director) restartLeft() time.Duration {
+	return max(time.Duration(d.restarting.Load())-lease.Now(), 0)
+}

@@ -1,0 +1,26 @@
+package gossip
+
+import (
+	"net/netip"
+
+	"github.com/drover-lb/drover/cluster/election"
+)
+
+// HoldingRecord is the key of the record in which a director announces a [Holding].
+const HoldingRecord = "holding"
+
+// Holding describes the VIPs that are on a director's host. Directors also read it from those of other clusters.
+type Holding struct {
+	Cluster election.ClusterID `json:"cluster,omitzero"`
+	// Election is equal on directors with the same groups, mode and lease.
+	Election string `json:"election"`
+	// Applied is a version of the specification. The director holds no VIP according to an earlier one.
+	Applied string          `json:"applied,omitempty"`
+	Groups  map[string]Held `json:"groups,omitempty"`
+}
+
+// Held has the VIPs that a director holds for a group.
+type Held struct {
+	Epoch uint64       `json:"epoch"`
+	VIPs  []netip.Addr `json:"vips"`
+}
