@@ -112,7 +112,7 @@ PURE := cluster/election controller/adapt controller/spec controller/spec/edit d
 # Simulators and property tests run without the race detector, because they take many steps. The slowest package comes first. More packages
 # run in parallel than there are CPUs, because their tests often wait.
 unit:
-	$(call need,gcc=gcc gcc=libc6-dev bash=bash zsh=zsh fish=fish nginx=nginx-light haproxy=haproxy apache2=apache2-bin)
+	$(call need,gcc=gcc gcc=libc6-dev bash=bash zsh=zsh fish=fish nginx=nginx-light haproxy=haproxy apache2=apache2-bin curl=curl jq=jq ip=iproute2)
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=10 $(GO) test -p 4 -race -short -vet=off ./distributor/proxy $$($(GO) list ./... | grep -v $(PURE:%=-e '/%$$'))
 	$(GO) test -vet=off $(addprefix ./,$(PURE)) ./cluster/replica ./controller/health ./controller/plan
 	$(GO) test -vet=off -run TestRecoversFromFaults ./cluster
@@ -129,7 +129,7 @@ kernel-test: newest
 LAB_BOUND := 80m
 
 lab-test: newest
-	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived iptables-legacy=iptables nginx=nginx-light openssl=openssl bird=bird2)
+	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived iptables-legacy=iptables nginx=nginx-light openssl=openssl bird=bird2 haproxy=haproxy)
 	DROVER_UML=$(FAST) DROVER_UML_FIREWALL=$(DROVER_UML) DROVER=$(BUILD)/drover $(GO) test -count=1 -parallel 4 -timeout $(LAB_BOUND) -tags lab ./examples
 
 # Cluster sizes to measure, in agents.

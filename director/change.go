@@ -171,23 +171,8 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 		return nil, err
 	}
 	defer leave()
-	if err := s.rep.Log().CheckBase(d.base); err != nil {
-		return nil, gossip.Refuse(http.StatusConflict, "%v", err)
-	}
-	if err := s.rejectNewKeys(&q, &d); err != nil {
-		return nil, err
-	}
-	if !q.Change.Force {
-		if err := s.rejectUsedAddresses(ctx, &d); err != nil {
-			return nil, err
-		}
-	}
-	out := &gossip.Changed{Unfit: withoutRouters(d.shared.Spec.VIPs, s.peers.others()), Lacking: s.emptyPools(&d.shared.Spec)}
-	for _, w := range d.shared.Warnings {
-		out.Warnings = append(out.Warnings, w.Error())
-	}
-	out.Warnings = append(out.Warnings, d.full.SyncConflicts()...)
-	if err := s.review(s.reviewer, &q, &d, out); err != nil {
+	out, err := s.validate(ctx, &q, &d)
+	if err != nil {
 		return nil, err
 	}
 	if q.Change.DryRun {
@@ -219,6 +204,30 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 		for node, why := range res.Missing {
 			out.Missing[node] = why.Error()
 		}
+	}
+	return out, nil
+}
+
+// validate compares a change with the specification in force and the state of the cluster, and returns what it finds.
+func (s *Specification) validate(ctx context.Context, q *request, d *draft) (*gossip.Changed, error) {
+	if err := s.rep.Log().CheckBase(d.base); err != nil {
+		return nil, gossip.Refuse(http.StatusConflict, "%v", err)
+	}
+	if err := s.rejectNewKeys(q, d); err != nil {
+		return nil, err
+	}
+	if !q.Change.Force {
+		if err := s.rejectUsedAddresses(ctx, d); err != nil {
+			return nil, err
+		}
+	}
+	out := &gossip.Changed{Unfit: withoutRouters(d.shared.Spec.VIPs, s.peers.others()), Lacking: s.emptyPools(&d.shared.Spec)}
+	for _, w := range d.shared.Warnings {
+		out.Warnings = append(out.Warnings, w.Error())
+	}
+	out.Warnings = append(out.Warnings, d.full.SyncConflicts()...)
+	if err := s.review(s.reviewer, q, d, out); err != nil {
+		return nil, err
 	}
 	return out, nil
 }

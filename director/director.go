@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"path/filepath"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -125,14 +124,8 @@ func New(o Options) (*Director, error) {
 	d.Specification.emptyPools = d.Members.Lacking
 	d.Specification.roles, d.Specification.dryRun, d.Specification.changed, d.Specification.replaced = d.Roles, o.DryRun, announce, d.respecified
 	d.Specification.inUse, d.Specification.reviewer = o.InUse, &reviewer{members: d.Members, health: o.Health}
-	if o.File.Replicated {
-		d.Specification.dir = filepath.Join(o.DataDir, replicatedDir)
-		if err := d.Specification.open(d.Specification.dir); err != nil {
-			return nil, err
-		}
-		d.Specification.openSeed(o.DataDir, o.Controller.Kernel)
-	} else if c.Standalone && o.DataDir != "" {
-		d.Specification.openEdits(o.DataDir)
+	if err := d.Specification.openStored(&o); err != nil {
+		return nil, err
 	}
 	if d.Election, err = gossip.NewKeeper(c, d.Node, true, d.Specification.epoch(), o.Log, lease.Options{
 		Role:     func(r election.RoleChange) { d.Roles.groups[r.Group].set(r) },
@@ -202,11 +195,7 @@ func New(o Options) (*Director, error) {
 	r.forced = d.Specification.abandonLost
 	r.lifetime = func() time.Duration { return d.Specification.Own().Director.VIPLifetime }
 	r.successor, r.inherited = d.preferredSuccessor, d.Specification.seed.serving
-	if r.inherited() {
-		for _, g := range c.Groups {
-			r.extend(g, 0) // before the controller attaches the fence
-		}
-	}
+	r.extendInherited() // before the controller attaches the fence
 
 	d.Node.HandleRequest(gossip.KindHandover, d.Roles.serveHandover)
 	d.Node.HandleRequest(gossip.KindDistribution, d.Specification.serveDistribution)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -18,6 +19,21 @@ import (
 
 // catchUpInterval is the delay before a failed comparison with another director is retried.
 const catchUpInterval = 2 * time.Second
+
+// openStored reads the replicated specification, or the edits of a standalone director.
+func (s *Specification) openStored(o *Options) error {
+	switch {
+	case o.File.Replicated:
+		s.dir = filepath.Join(o.DataDir, replicatedDir)
+		if err := s.open(s.dir); err != nil {
+			return err
+		}
+		s.openSeed(o.DataDir, o.Controller.Kernel)
+	case s.o.Standalone && o.DataDir != "":
+		s.openEdits(o.DataDir)
+	}
+	return nil
+}
 
 // open reads the specification stored in a directory, and starts to serve requests of the other directors.
 func (s *Specification) open(dir string) error {

@@ -220,6 +220,15 @@ func (r *Roles) serveInherited(ctx context.Context, group string) error {
 	return r.program(ctx, election.RoleChange{Group: group, Role: election.Active, Epoch: 1, Why: whyInherited})
 }
 
+// extendInherited accepts packets for all groups if this director serves its seed.
+func (r *Roles) extendInherited() {
+	for g := range r.groups {
+		if r.inherited() {
+			r.extend(g, 0)
+		}
+	}
+}
+
 // whyInherited is the reason for the role of a director that serves its seed.
 const whyInherited = "it was standalone, and the cluster does not have its specification yet"
 

@@ -169,7 +169,9 @@ func TestVIPBecomesAnycast(t *testing.T) {
 		w.found(firstVoters, "groups: [blue, green],", "green")
 		w.must(errors.Join(w.promote("d1", "blue"), w.promote("d2", "green")))
 		w.partition("d1", "d2")
-		_ = w.edit("d1", func(text string) string { return strings.Replace(text, "group: green", "announce: none, group: blue", 1) })
+		_ = w.edit("d1", func(text string) string {
+			return strings.Replace(text, "group: green", "announce: none, group: blue", 1)
+		})
 		time.Sleep(20 * time.Second)
 		if arp, anycast := w.holders(); !slices.Equal(arp, []string{"d2"}) || len(anycast) > 0 {
 			w.t.Errorf("%v hold the VIP, and %v serve it as anycast", arp, anycast)
@@ -305,6 +307,7 @@ func TestDiscardedChange(t *testing.T) {
 		if len(lost) != 1 {
 			w.t.Fatalf("abandoned: %v", lost)
 		}
+		w.must(w.promote("d1", ""))
 		_, err = s.Change(w.t.Context(), gossip.Change{}, lost[0].String())
 		w.expect(err, "was discarded")
 	})

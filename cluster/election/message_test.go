@@ -54,7 +54,7 @@ func TestMessageRefused(t *testing.T) {
 		{"half a name", good[:len(good)-1], "truncated"},
 		{"trailing", append(bytes.Clone(good), 0), "1 extra bytes"},
 		{"too long", make([]byte, MaxMessage+1), "limit of 1300"},
-		{"format", change(0, 3), "format 3"},
+		{"format", change(0, 4), "format 4"},
 		{"class", change(1, 9), "class 9"},
 		{"incarnation", append(append(bytes.Clone(good[:10]), make([]byte, 8)...), good[18:]...), "incarnation 0"},
 		{"count", change(83, 65), "limit of 64"},

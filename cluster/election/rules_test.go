@@ -144,7 +144,7 @@ func TestOtherConfig(t *testing.T) {
 	if peers["d1"] != 2 || peers["d2"] != 1 || peers["w"] != 1 {
 		t.Errorf("mismatches reported: %v", peers)
 	}
-	if s := n.core("d1").Status(n.now, "g"); !strings.Contains(s.Waiting, "d2 has other voters, lease, groups or mode") {
+	if s := n.core("d1").Status(n.now, "g"); !strings.Contains(s.Waiting, "d2 is active with other settings") {
 		t.Errorf("status is %q", s.Waiting)
 	}
 }

@@ -161,7 +161,7 @@ func TestListOfOneFile(t *testing.T) {
 	}
 }
 
-// The first start requires only a majority.
+// The first start requires all voters, or a majority after a while.
 func TestFirstStart(t *testing.T) {
 	p := play(t, exploration{noLists: true, cold: true})
 	p.pass(3)
@@ -172,6 +172,10 @@ func TestFirstStart(t *testing.T) {
 
 	p = play(t, exploration{noLists: true, cold: true})
 	p.crash(2)
+	p.pass(FoundingDelay/exploredLease - 1)
+	if p.serves(0) || p.serves(1) {
+		t.Error("a majority has not waited for w")
+	}
 	p.pass(8)
 	if p.safe(); !p.serves(0) && !p.serves(1) {
 		t.Fatalf("no director is active without w: %s", p.nodes[0].core.Status(p.local(0), "g").Waiting)

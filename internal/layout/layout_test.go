@@ -27,7 +27,7 @@ var rules = []struct {
 	{"ipvs/ipvsadm/dropin", []string{"ipvs", "ipvs/ipvsadm", "internal/plaintext"}, "ipvsadm on what ipvs reads and writes"},
 	{"arp", []string{"arp", "internal/dump"}, "frames and announcements, independent of clusters"},
 	{"cluster/replica", nil, "a leaf: the order of opaque documents, and their files"},
-	{"cluster/lease", []string{"cluster/election"}, "runs the election with a given clock and network"},
+	{"cluster/lease", []string{"cluster/election", "internal/boottime"}, "runs the election with a given clock and network"},
 	{"cluster/keyring", []string{"internal/atomicfile", "internal/plaintext"}, "a leaf: keys and their file, without gossip"},
 	{"cluster", []string{"cluster/clustertest", "cluster/keyring"}, "a leaf on memberlist: gossip is independent of directors and servers"},
 	{"cluster/settings", []string{"conf"}, "a leaf: the mapping that the files of all daemons share"},
@@ -60,7 +60,9 @@ var rules = []struct {
 	{"internal/gossip", []string{"cluster", "internal/version"}, "messages between nodes; independent of their processing"},
 	{"bench", []string{""}, "measures everything"},
 	{"examples", []string{"lab"}, "runs the labs"},
-	{"director", []string{"arp", "cluster", "controller", "ipvs", "notify", "speaker", "internal/gossip", "internal/plaintext", "internal/program", "internal/risefall"}, "joins the election and the replicated specification with the reconcile loop"},
+	{"director", []string{"arp", "cluster", "controller", "ipvs", "notify", "speaker",
+		"internal/gossip", "internal/plaintext", "internal/program", "internal/risefall",
+		"internal/speckeys"}, "joins the election and the replicated specification with the reconcile loop"},
 	{"cmd", []string{""}, "joins everything"},
 }
 
