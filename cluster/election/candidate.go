@@ -279,7 +279,9 @@ func (c *Core) requestHandover(g int, holder string, epoch uint64) {
 // of former voters, and of voters that are down, can be arbitrarily old.
 func (c *Core) holder(g int) (best string, epoch uint64) {
 	r, most := &c.candidacies[g], 0
-	reporting := c.votersThat(func(v int) bool { return c.isVoter(g, v) && r.votes[v].state == refused && r.votes[v].reason == HeldByOther })
+	reporting := c.votersThat(func(v int) bool {
+		return c.isVoter(g, v) && r.votes[v].state == refused && r.votes[v].reason == HeldByOther
+	})
 	for v := range r.votes {
 		w := &r.votes[v]
 		same := c.votersThat(func(i int) bool { return r.votes[i].name == w.name && r.votes[i].epoch == w.epoch })

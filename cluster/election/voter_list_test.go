@@ -172,11 +172,11 @@ func TestFirstStart(t *testing.T) {
 
 	p = play(t, exploration{noLists: true, cold: true})
 	p.crash(2)
-	p.pass(FoundingDelay/exploredLease - 1)
+	p.pass(FoundingDelay / exploredLease * 8 / 10) // clocks may be fast
 	if p.serves(0) || p.serves(1) {
 		t.Error("a majority has not waited for w")
 	}
-	p.pass(8)
+	p.pass(FoundingDelay / exploredLease * 4 / 10)
 	if p.safe(); !p.serves(0) && !p.serves(1) {
 		t.Fatalf("no director is active without w: %s", p.nodes[0].core.Status(p.local(0), "g").Waiting)
 	}
