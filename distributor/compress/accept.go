@@ -36,3 +36,13 @@ func weight(b []byte) int {
 	}
 	return int(f * 1000)
 }
+
+// Names reports whether an Accept-Encoding field lists a coding by its name, with any weight.
+func Names(field []byte, coding string) bool {
+	for item := range bytes.SplitSeq(field, []byte{','}) {
+		if name, _, _ := bytes.Cut(item, []byte{';'}); bytes.EqualFold(bytes.TrimSpace(name), []byte(coding)) {
+			return true
+		}
+	}
+	return false
+}

@@ -92,3 +92,11 @@ func appendClean(dst, text []byte) []byte {
 	}
 	return dst
 }
+
+// Clean returns a field value in which spaces replace control characters. It returns value itself if that has none.
+func Clean(value []byte) []byte {
+	if valueSpan(value, 0) == len(value) {
+		return value
+	}
+	return appendClean(nil, value)
+}

@@ -17,6 +17,7 @@ const (
 	maxBlock      = 4 * MaxHeaderList
 	maxOverhead   = 1000 // frames that transfer no data, between two calls of Forgive
 	connWindow    = 4 << 20
+	maxGrowth     = 4 << 20   // of the receive windows of all streams together
 	initialWindow = 1<<16 - 1 // of a stream and of a connection, until SETTINGS or WINDOW_UPDATE changes it
 )
 
@@ -71,6 +72,8 @@ type Event struct {
 	Last   uint32
 	// TooLarge is set if the header list exceeds [MaxHeaderList]; its fields are missing then.
 	TooLarge bool
+	// Violation is set for a Reset that we have sent, because the peer violated the protocol.
+	Violation bool
 }
 
 // Stream is one request and its response.
@@ -116,10 +119,14 @@ type Conn struct {
 	data, padding int
 	dataEnds      bool
 
-	block    block
-	dec      *hpack.Decoder
-	enc      encoder
-	overhead int
+	block         block
+	dec           *hpack.Decoder
+	enc           encoder
+	overhead      int
+	resets        int // see countReset
+	abandoned     abandoned
+	growth        int64  // by how much the receive windows of the open streams have grown
+	maxHeaderList uint32 // as announced by the peer
 }
 
 // NewServer returns the server's side of a connection. Out already contains the frames that it has to send first.
@@ -130,9 +137,9 @@ func NewClient() *Conn { return newConn(true) }
 
 func newConn(client bool) *Conn {
 	c := &Conn{client: client, prefaceReceived: client, streams: map[uint32]*Stream{}, limit: 1<<31 - 1, window: initialWindow, initial: initialWindow,
-		max: 1 << 31, receive: connWindow, MaxWindow: 512 << 10}
+		max: 1 << 31, receive: connWindow, MaxWindow: 512 << 10, maxHeaderList: 1<<31 - 1}
 	c.dec = hpack.NewDecoder(4096, c.emit)
-	c.dec.SetMaxStringLength(MaxHeaderList)
+	c.dec.SetMaxStringLength(2 * maxBlock) // a larger field than MaxHeaderList only fails its own stream
 	c.enc.max = maxTable
 	settings := []uint32{3, MaxStreams, 6, MaxHeaderList} // SETTINGS_MAX_CONCURRENT_STREAMS, SETTINGS_MAX_HEADER_LIST_SIZE
 	if client {
@@ -150,6 +157,17 @@ func newConn(client bool) *Conn {
 // Streams returns the number of open streams.
 func (c *Conn) Streams() int { return len(c.streams) }
 
+// Allowed returns the number of concurrent streams, and the size of a header list, that the peer allows.
+func (c *Conn) Allowed() (streams, headerList int) {
+	return int(min(c.max, 1<<30)), int(min(c.maxHeaderList, 1<<30))
+}
+
+// Window returns how many bytes of data the window of the connection allows.
+func (c *Conn) Window() int { return int(c.window) }
+
+// Window returns how many bytes of data the window of the stream allows. It can be negative.
+func (s *Stream) Window() int { return int(s.window) }
+
 // Each calls f for each open stream.
 func (c *Conn) Each(f func(*Stream)) {
 	for _, s := range c.streams {
@@ -159,10 +177,19 @@ func (c *Conn) Each(f func(*Stream)) {
 
 // Forgive resets the counter of frames that transfer no data. The caller calls it about once a second, which limits the rate of such
 // frames.
-func (c *Conn) Forgive() { c.overhead = 0 }
+func (c *Conn) Forgive() { c.overhead, c.resets = 0, max(c.resets-resetsPerSecond, 0) }
 
-// countOverhead counts a frame that is allowed, but transfers no data and causes work. Too many of them end the connection.
+// countOverhead counts a frame of a client that is allowed, but transfers no data and causes work. Too many of them end the connection.
+// Such frames of a server are not counted: one client can provoke them, and the connection carries the requests of others.
 func (c *Conn) countOverhead() error {
+	if c.client {
+		return nil
+	}
+	return c.countControl()
+}
+
+// countControl is like countOverhead, for the frames that demand an acknowledgement. It applies to both sides.
+func (c *Conn) countControl() error {
 	if c.overhead++; c.overhead > maxOverhead {
 		return &Error{EnhanceYourCalm, "too many control, empty or rejected frames"}
 	}
@@ -176,6 +203,7 @@ func (c *Conn) close(s *Stream) {
 	}
 	s.closed = true
 	delete(c.streams, s.ID)
+	c.growth -= s.size - initialWindow
 	c.closed[c.nclosed%len(c.closed)] = s.ID
 	c.nclosed++
 	s.remoteEnded, s.localEnded = true, true

@@ -15,8 +15,9 @@ type block struct {
 	end    bool
 	code   ErrCode // the stream is reset with this code after the block, which must be decoded in any case
 	fields []hpack.HeaderField
-	size   int // of the header list
-	raw    int // bytes of the block
+	size   int  // of the header list
+	raw    int  // bytes of the block
+	late   bool // it was in flight when we reset its stream
 }
 
 func (c *Conn) headers(flags byte, id uint32, b []byte) (Event, error) {
@@ -65,6 +66,8 @@ func (c *Conn) checkNewStream(id uint32) error {
 	case c.client: // the request was cancelled
 	case id%2 == 0:
 		return &Error{ProtocolError, "a client opened a stream with an even ID"}
+	case c.abandoned.contains(id):
+		c.block.late = true
 	case id <= c.last && c.recentlyClosed(id):
 		return &Error{StreamClosed, "HEADERS for a stream that has ended"}
 	case id <= c.last:
@@ -108,8 +111,16 @@ func (c *Conn) finishBlock() (Event, error) {
 	id, s := k.id, k.stream
 	k.id, k.stream = 0, nil
 	e := Event{Kind: Headers, Stream: s, Fields: k.fields, End: k.end, TooLarge: k.size > MaxHeaderList}
-	switch {
-	case s == nil && (c.client || id > c.limit):
+	e, err := c.blockEvent(id, s, e)
+	if s == nil && e.Stream == nil && !c.client && !k.late && !k.end { // the request was rejected or ignored, but its body follows
+		c.abandoned.add(id, initialWindow)
+	}
+	return e, err
+}
+
+func (c *Conn) blockEvent(id uint32, s *Stream, e Event) (Event, error) {
+	switch k := &c.block; {
+	case s == nil && (c.client || k.late || id > c.limit):
 		return Event{}, c.countOverhead() // the request was cancelled, or came after GOAWAY
 	case k.code != NoError:
 		return c.resetByID(id, k.code)
@@ -246,7 +257,7 @@ func checkFields(fields []hpack.HeaderField) bool {
 		case "connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade":
 			return false
 		case "te":
-			if f.Value != "trailers" {
+			if !strings.EqualFold(f.Value, "trailers") {
 				return false
 			}
 		}

@@ -7,6 +7,9 @@ import "encoding/binary"
 // with the reason.
 func (c *Conn) Next(b []byte) (n int, e Event, err error) {
 	n, e, err = c.next(b)
+	if err == nil && c.resets > maxResets {
+		err = &Error{EnhanceYourCalm, "too many streams were reset"}
+	}
 	if err != nil {
 		x := err.(*Error)
 		c.GoAway(x.Code, x.Reason)
@@ -112,7 +115,7 @@ func (c *Conn) beginData(b []byte, size int, flags byte, id uint32) (n int, e Ev
 	case s == nil && c.idle(id):
 		return 0, e, &Error{ProtocolError, "DATA for a stream that is not open"}
 	case s == nil || s.remoteEnded:
-		err = c.rejectData(id)
+		err = c.rejectData(id, size)
 	case !s.headerReceived:
 		return n, c.streamError(s, ProtocolError), nil
 	default:
@@ -122,8 +125,14 @@ func (c *Conn) beginData(b []byte, size int, flags byte, id uint32) (n int, e Ev
 }
 
 // rejectData handles DATA for a stream that has ended.
-func (c *Conn) rejectData(id uint32) error {
+func (c *Conn) rejectData(id uint32, size int) error {
 	if c.client { // the client itself has reset the stream, and the server may not know yet
+		return nil
+	}
+	if c.abandoned.absorb(id, size) {
+		if size == 0 {
+			return c.countOverhead()
+		}
 		return nil
 	}
 	c.reset(id, StreamClosed)
@@ -185,7 +194,8 @@ func (c *Conn) peerEnded(s *Stream) {
 // streamError resets a stream on which the peer has violated the protocol (RFC 9113, 5.4.2).
 func (c *Conn) streamError(s *Stream, code ErrCode) Event {
 	c.Reset(s, code)
-	return Event{Kind: Reset, Stream: s, Code: code}
+	c.countReset()
+	return Event{Kind: Reset, Stream: s, Code: code, Violation: true}
 }
 
 func (c *Conn) priority(id uint32, b []byte) (Event, error) {
@@ -216,13 +226,13 @@ func (c *Conn) peerReset(id uint32, b []byte) (Event, error) {
 	case c.idle(id):
 		return Event{}, &Error{ProtocolError, "RST_STREAM for a stream that was never open"}
 	}
-	err := c.countOverhead()
 	s := c.streams[id]
 	if s == nil {
-		return Event{}, err
+		return Event{}, c.countOverhead()
 	}
 	c.close(s)
-	return Event{Kind: Reset, Stream: s, Code: ErrCode(binary.BigEndian.Uint32(b))}, err
+	c.countReset()
+	return Event{Kind: Reset, Stream: s, Code: ErrCode(binary.BigEndian.Uint32(b))}, nil
 }
 
 func (c *Conn) settings(flags byte, id uint32, b []byte) (Event, error) {
@@ -248,7 +258,7 @@ func (c *Conn) settings(flags byte, id uint32, b []byte) (Event, error) {
 		c.ready = true
 		return Event{Kind: Ready}, nil
 	}
-	return e, c.countOverhead()
+	return e, c.countControl()
 }
 
 // applySetting applies one of the peer's settings, and reports whether streams may send more than before.
@@ -279,6 +289,8 @@ func (c *Conn) applySetting(name uint16, v uint32) (widened bool, err error) {
 		if v < 16<<10 || v > 1<<24-1 {
 			return false, &Error{ProtocolError, "SETTINGS_MAX_FRAME_SIZE has no such value"}
 		}
+	case 6: // SETTINGS_MAX_HEADER_LIST_SIZE
+		c.maxHeaderList = v
 	}
 	return false, nil
 }
@@ -292,7 +304,7 @@ func (c *Conn) ping(flags byte, id uint32, b []byte) error {
 	case flags&flagAck == 0:
 		c.Out = append(appendFrame(c.Out, 8, framePing, flagAck, 0), b...)
 	}
-	return c.countOverhead()
+	return c.countControl()
 }
 
 func (c *Conn) peerGoAway(id uint32, b []byte) (Event, error) {

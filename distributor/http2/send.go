@@ -59,6 +59,7 @@ func (c *Conn) discountOverhead() { c.overhead = max(c.overhead-4, 0) }
 
 // localEnded records that our side of a stream is complete.
 func (c *Conn) localEnded(s *Stream) {
+	c.resets = max(c.resets-1, 0)
 	if s.localEnded = true; s.remoteEnded {
 		c.close(s)
 	}
@@ -80,7 +81,8 @@ func (c *Conn) Consumed(s *Stream, n int) {
 	if s.credit += int64(n); s.credit < s.size/2 {
 		return
 	}
-	if more := min(s.size, c.MaxWindow-s.size); more > 0 {
+	if more := min(s.size, c.MaxWindow-s.size, maxGrowth-c.growth); more > 0 {
+		c.growth += more
 		s.size += more
 		s.credit += more
 	}
@@ -97,6 +99,9 @@ func (c *Conn) grant(id uint32, n int64) {
 // Reset ends a stream early, unless it has ended.
 func (c *Conn) Reset(s *Stream, code ErrCode) {
 	if !s.closed {
+		if !s.remoteEnded && !c.client {
+			c.abandoned.add(s.ID, max(s.receive, 0))
+		}
 		c.close(s)
 		c.reset(s.ID, code)
 	}

@@ -11,6 +11,8 @@ import (
 
 // AppendRequest appends the header of a request in the format of HTTP/1.1. Unless e.End is set, a body follows: with its Content-Length, or
 // chunked.
+//
+// Deprecated: use [Event.Request], which loses nothing that HTTP/1.1 cannot express.
 func (e *Event) AppendRequest(dst []byte) []byte {
 	var method, path, authority string
 	i := 0
@@ -74,6 +76,8 @@ func appendField(dst []byte, name, value string) []byte {
 
 // AppendResponse appends the header of a response in the format of HTTP/1.1; toHead is set if the request was a HEAD request. It reports
 // whether the body follows in chunks.
+//
+// Deprecated: use [Event.Response], which loses nothing that HTTP/1.1 cannot express.
 func (e *Event) AppendResponse(dst []byte, toHead bool) (_ []byte, chunked bool) {
 	dst = strconv.AppendInt(append(dst, "HTTP/1.1 "...), int64(e.Status), 10)
 	dst = append(append(append(dst, ' '), http.StatusText(e.Status)...), "\r\n"...)
@@ -93,6 +97,8 @@ func (e *Event) AppendResponse(dst []byte, toHead bool) (_ []byte, chunked bool)
 }
 
 // AppendBody appends the data of an event as a chunk, and at the end of the body also the last chunk and the trailer section.
+//
+// Deprecated: use [Event.Part], which loses nothing that HTTP/1.1 cannot express.
 func (e *Event) AppendBody(dst []byte) []byte {
 	if len(e.Data) > 0 {
 		dst = strconv.AppendInt(dst, int64(len(e.Data)), 16)
@@ -111,6 +117,8 @@ func (e *Event) AppendBody(dst []byte) []byte {
 }
 
 // HeadFields adds the fields of an HTTP/1.1 message, except for the hop-by-hop fields.
+//
+// Deprecated: use [Conn.WriteTrailers], which loses nothing that HTTP/1.1 cannot express.
 func (c *Conn) HeadFields(h *http1.Head) {
 	for i := range h.Fields {
 		if f := &h.Fields[i]; !f.HopByHop() {
@@ -120,6 +128,8 @@ func (c *Conn) HeadFields(h *http1.Head) {
 }
 
 // SendResponse sends the header of a response.
+//
+// Deprecated: use [Conn.WriteResponse], which loses nothing that HTTP/1.1 cannot express.
 func (c *Conn) SendResponse(s *Stream, r *http1.Response, end bool) {
 	c.enc.add(statusName, status(r.Status))
 	c.HeadFields(&r.Head)
@@ -127,6 +137,8 @@ func (c *Conn) SendResponse(s *Stream, r *http1.Response, end bool) {
 }
 
 // SendRequest sends the header of a request.
+//
+// Deprecated: use [Conn.WriteRequest], which loses nothing that HTTP/1.1 cannot express.
 func (c *Conn) SendRequest(s *Stream, r *http1.Request, scheme string, end bool) {
 	s.head = string(r.Method) == "HEAD"
 	c.Field(":method", string(r.Method))
@@ -142,22 +154,6 @@ func (c *Conn) SendRequest(s *Stream, r *http1.Request, scheme string, end bool)
 	}
 	c.Field("te", "trailers") // trailers are forwarded, and gRPC servers require this field
 	c.SendHeaders(s, end)
-}
-
-// pathOf returns the path and query of a request target, which may be in absolute form (RFC 9112, 3.2.2).
-func pathOf(target []byte) string {
-	if target[0] == '/' || len(target) == 1 {
-		return string(target)
-	}
-	_, rest, _ := strings.Cut(string(target), "://")
-	i := strings.IndexAny(rest, "/?")
-	switch {
-	case i < 0:
-		return "/"
-	case rest[i] == '?':
-		return "/" + rest[i:]
-	}
-	return rest[i:]
 }
 
 var statusName = nameOfLower(":status")

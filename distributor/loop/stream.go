@@ -12,6 +12,8 @@ type Transport interface {
 
 // Stream initializes c as a connection whose data is carried by t over the connection below. Its handler sees no difference, but
 // [Conn.Pass] is not supported.
+//
+// Deprecated: a stream needs no Conn; use a [Timer] for its timeout.
 func (l *Loop) Stream(c, below *Conn, h Handler, t Transport) {
 	n := len(l.streams.free)
 	if n == 0 {

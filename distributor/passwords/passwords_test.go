@@ -1,8 +1,11 @@
 package passwords
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/drover-lb/drover/distributor/internal/fair"
 )
 
 // Hashes of "Passwort ä:1", made with htpasswd of Apache 2.4, openssl passwd and crypt(3).
@@ -88,9 +91,10 @@ func TestManyChecks(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := NewChecker()
-	for range cap(c.slots) {
-		c.slots <- struct{}{} // all slots are in use
-	}
+	c.queue = fair.New(1)
+	occupied, release := make(chan struct{}), make(chan struct{})
+	c.queue.Submit(netip.IPv6Loopback(), func() { close(occupied); <-release }, nil)
+	<-occupied
 	done := make(chan Result, 2*maxQueue)
 	for range 100 {
 		if r := c.Check(u, "a", "Passwort ä:1", func(r Result) { done <- r }); r != Pending {
@@ -101,12 +105,15 @@ func TestManyChecks(t *testing.T) {
 	for c.Check(u, "a", strings.Repeat("x", n), func(r Result) { done <- r }) == Pending {
 		n++
 	}
-	if n != maxQueue {
-		t.Errorf("%d checks are waiting, want %d", n, maxQueue)
+	if n != fair.PerClient {
+		t.Errorf("%d checks are waiting, want %d", n, fair.PerClient)
 	}
-	for range cap(c.slots) {
-		<-c.slots
+	result, cancel := c.CheckFor(netip.MustParseAddr("192.0.2.1"), u, "a", "other", func(Result) { t.Error("a cancelled check has run") })
+	if result != Pending {
+		t.Fatalf("another client got %d", result)
 	}
+	cancel()
+	close(release)
 	good := 0
 	for range 100 + n - 1 {
 		if <-done == Good {

@@ -1,15 +1,13 @@
 package proxy
 
-import "github.com/drover-lb/drover/distributor/http1"
+import "net/http"
 
-// answerChallenge responds to http-01 challenges (RFC 8555, section 8.3), which take precedence over all routes.
-func (c *client) answerChallenge(r *http1.Request) bool {
-	text, ok := c.w.challenges[string(r.Target)]
+// answerChallenge is the step that responds to http-01 challenges (RFC 8555, section 8.3), which take precedence over all routes.
+func (x *exchange) answerChallenge() verdict {
+	text, ok := x.client.w.challenges[string(x.request.Target)]
 	if !ok {
-		return false
+		return proceed
 	}
-	c.changes = headerChanges{}
-	c.w.startRecord(&c.record, c.listener, c.from, r, -1, c.stream)
-	c.respond(200, nil, "application/octet-stream", text)
-	return true
+	x.reply(&ownResponse{status: http.StatusOK, contentType: "application/octet-stream", content: text})
+	return stop
 }

@@ -280,10 +280,6 @@ func TestReloadDuringAuthentication(t *testing.T) {
 			t.Fatal(err)
 		}
 		allowed <- true
-		if strings.Contains(without, "404") {
-			<-asked // with the new configuration
-			allowed <- true
-		}
 		if res := <-done; res.StatusCode != 200 || res.Header.Get("X-Body") != "500000" {
 			t.Errorf("got %s, %v", res.Status, res.Header)
 		}

@@ -2,11 +2,12 @@ package proxy
 
 import (
 	"bytes"
-	"strconv"
+	"math"
+	"net/http"
 
 	"github.com/drover-lb/drover/distributor/compress"
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/distributor/http1"
+	"github.com/drover-lb/drover/distributor/internal/message"
 )
 
 // compression has the compression settings for a response: those of the route, and those that the client accepts.
@@ -17,339 +18,242 @@ type compression struct {
 	weak   bool                // the client has a cached copy that may have been compressed
 }
 
-// encoding compresses the body of a response.
-type encoding struct {
-	u       *upstream
-	encoder compress.Encoder
-	behind  bool // input contains data that waits for the response's next turn
-	queued  bool // in compressor.waiting
-	fed     bool // in compressor.fed
-}
+const noTransform = "no-transform"
 
-// compressor is the shared state of all compressed responses of an event loop. Each iteration of the loop compresses a limited amount of
-// data, so that other requests are not delayed.
-type compressor struct {
-	pool    compress.Pool
-	out     []byte      // output of an encoder, after space for the chunk size
-	spent   int         // bytes compressed in this iteration
-	fed     []*encoding // responses that received content in this iteration
-	waiting []*encoding // responses with more content to compress
-	resumes bool        // compressMore is scheduled
-}
-
-const (
-	perTurn   = 256 << 10 // bytes compressed per iteration of the event loop, which takes about a millisecond
-	perPiece  = 32 << 10
-	chunkHead = 10 // space for the chunk size and its line end
-)
-
-// negotiate determines which compression the client accepts.
-func (c *client) negotiate(r *http1.Request, rt *config.Route) {
-	rules := rt.Compression
-	if !rt.OwnCompression {
-		rules = c.listener.config().Compression
+// negotiateCompression determines which compression the client accepts.
+func (x *exchange) negotiateCompression() {
+	c, r := &x.compression, x.request
+	c.rules = x.route.Compression
+	if !x.route.OwnCompression {
+		c.rules = x.listener.Compression
 	}
-	if c.compression.rules = rules; rules == nil {
+	if c.rules == nil {
 		return
 	}
-	c.compression = compression{rules: rules}
-	for n := 0; ; n++ {
-		v, ok := r.Field("If-None-Match", n)
-		if !ok {
-			break
-		}
-		c.compression.weak = c.compression.weak || bytes.Contains(v, []byte("W/"))
+	for i := range r.Fields {
+		c.weak = c.weak || r.Fields[i].Is("If-None-Match") && bytes.Contains(r.Fields[i].Value, []byte("W/"))
 	}
-	if c.minor == 0 || hasDirective(&r.Head, noTransform) { // HTTP/1.0 has no chunked encoding
+	if x.version == versionHTTP10 || r.Lists("Cache-Control", noTransform) { // HTTP/1.0 has no chunked encoding
 		return
 	}
 	best := 0
-	for _, coding := range rules.Codings {
-		q := 0
-		for n := 0; ; n++ {
-			v, ok := r.Field("Accept-Encoding", n)
-			if !ok {
-				break
-			}
-			q = max(q, compress.Accepts(v, string(coding)))
-		}
+	for _, coding := range c.rules.Codings {
+		q := acceptedWeight(&r.Header, coding)
 		if q > best {
-			best, c.compression.coding = q, coding
+			best, c.coding = q, coding
 		}
-		c.compression.gzip = c.compression.gzip || q > 0 && coding == config.Gzip
+		c.gzip = c.gzip || q > 0 && coding == config.Gzip
 	}
 }
 
-const noTransform = "no-transform"
-
-// hasDirective reports whether Cache-Control contains a directive.
-func hasDirective(h *http1.Head, name string) bool {
-	for n := 0; ; n++ {
-		list, ok := h.Field("Cache-Control", n)
-		if !ok {
-			return false
-		}
-		for item := range bytes.SplitSeq(list, []byte{','}) {
-			if bytes.EqualFold(bytes.TrimSpace(item), []byte(name)) {
-				return true
-			}
+// acceptedWeight returns the client's preference for a coding. "*" only stands for gzip: clients that send it rarely decode anything else.
+func acceptedWeight(h *message.Header, coding config.Coding) (q int) {
+	for i := range h.Fields {
+		f := &h.Fields[i]
+		if f.Is("Accept-Encoding") && (coding == config.Gzip || compress.Names(f.Value, string(coding))) {
+			q = max(q, compress.Accepts(f.Value, string(coding)))
 		}
 	}
+	return q
 }
 
-// encodedAlready lists header fields of content that is already compressed, is partial, or must not be modified.
+// encodedAlready lists header fields of content that has a coding, is partial, or must not be modified.
 var encodedAlready = [...]string{"Content-Encoding", "Content-Range", "Digest", "Repr-Digest", "Content-Digest", "Content-MD5"}
 
 // compressible reports whether a response can be compressed for clients that accept it.
-func (x *compression) compressible(r *http1.Response, toHead bool) bool {
+func (c *compression) compressible(r *message.Response, toHead bool) bool {
 	switch {
-	case r.Framing == http1.NoBody && !toHead, r.Status < 200, r.Status == 204, r.Status == 206, r.HasLength() && r.Length < x.rules.MinSize:
+	case !r.Body && !toHead, r.Status < 200, r.Status == http.StatusNoContent, r.Status == http.StatusPartialContent:
+		return false
+	case r.Length >= 0 && r.Length < c.rules.MinSize:
 		return false
 	}
 	t, ok := r.Field("Content-Type", 0)
-	if !ok || !x.rules.Fits(t) || hasDirective(&r.Head, noTransform) {
+	if !ok || !c.rules.Fits(t) || r.Lists("Cache-Control", noTransform) {
 		return false
 	}
 	for _, name := range encodedAlready {
-		if v, ok := r.Field(name, 0); ok && !bytes.EqualFold(v, []byte("identity")) {
+		if r.Has(name) {
 			return false
 		}
 	}
 	return true
 }
 
-// appendCompression starts to compress a response if possible, and appends the corresponding header fields.
-func (u *upstream) appendCompression(b []byte, r *http1.Response) []byte {
-	c := u.client
-	x := &c.compression
-	unchanged := r.Status == 304 // its fields describe the cached response
-	if !unchanged && !x.compressible(r, c.toHead) {
-		return b
+// startEncoding starts to compress a response if possible, and changes its header accordingly. The header rules have been applied before.
+// It appends the new fields to space, and returns that.
+func (x *exchange) startEncoding(r *message.Response, space []byte) []byte {
+	c, begin := &x.compression, len(space)
+	unchanged := r.Status == http.StatusNotModified // its fields describe the cached response
+	if !unchanged && !c.compressible(r, x.toHead) {
+		return space
 	}
-	if !varies(&r.Head) {
-		b = append(b, "Vary: Accept-Encoding\r\n"...)
+	if !r.Lists("Vary", "Accept-Encoding") && !r.Lists("Vary", "*") {
+		space = message.AppendLine(space, "Vary", "Accept-Encoding")
 	}
-	if unchanged {
-		if x.weak {
-			b = u.appendWeakTag(b, r)
-		}
-		return b
+	weak := unchanged && c.weak
+	if !unchanged && x.selectEncoder() {
+		r.Remove("content-length")
+		r.Remove("accept-ranges") // ranges of the server refer to the uncompressed content
+		r.Length, weak = message.Unknown, true
+		space = message.AppendLine(space, "Content-Encoding", string(c.coding))
 	}
-	coding := x.coding
-	if coding == "" {
-		return b
+	// A strong ETag identifies the exact bytes of the original (RFC 9110, section 8.8.1).
+	if tag, ok := r.Field("ETag", 0); weak && ok && !bytes.HasPrefix(tag, []byte("W/")) {
+		r.Remove("etag")
+		space = append(space, "ETag: W/"...)
+		space = append(append(space, tag...), "\r\n"...)
 	}
-	if !c.toHead {
-		e := u.w.compressor.pool.Encoder(string(coding), &u.w.compressor, c.longLived)
-		if e == nil {
-			if !x.gzip {
-				return b
-			}
-			coding = config.Gzip
-			e = u.w.compressor.pool.Encoder(string(coding), &u.w.compressor, c.longLived)
-		}
-		u.encoding = &encoding{u: u, encoder: e}
-	}
-	r.Omit("content-length")
-	r.Omit("accept-ranges") // ranges of the server refer to the uncompressed content
-	b = append(append(append(b, "Content-Encoding: "...), coding...), "\r\n"...)
-	return u.appendWeakTag(b, r)
+	r.AddLines(space[begin:])
+	return space
 }
 
-// appendWeakTag replaces a strong ETag, which identifies the exact bytes of the original, with a weak one (RFC 9110, section 8.8.1).
-func (u *upstream) appendWeakTag(b []byte, r *http1.Response) []byte {
-	tag, ok := r.Field("ETag", 0)
-	if !ok || bytes.HasPrefix(tag, []byte("W/")) || u.client.changes.removes("etag") {
-		return b
+// selectEncoder sets x.encoding if the response has a body, and reports whether the response has the coding of x.compression.
+func (x *exchange) selectEncoder() bool {
+	c, shared := &x.compression, &x.client.w.compressor
+	if c.coding == "" || x.toHead {
+		return c.coding != ""
 	}
-	r.Omit("etag")
-	return append(append(append(b, "ETag: W/"...), tag...), "\r\n"...)
+	e := shared.pool.Encoder(string(c.coding), shared, x.trip.streams)
+	if e == nil && c.gzip {
+		c.coding = config.Gzip
+		e = shared.pool.Encoder(string(c.coding), shared, x.trip.streams)
+	}
+	if e != nil {
+		x.encoding, x.trip.endsAtLength = &encoding{x: x, encoder: e}, false
+	}
+	return e != nil
 }
 
-// varies reports whether the Vary field already contains Accept-Encoding.
-func varies(h *http1.Head) bool {
-	for n := 0; ; n++ {
-		list, ok := h.Field("Vary", n)
-		if !ok {
-			return false
-		}
-		for item := range bytes.SplitSeq(list, []byte{','}) {
-			if item = bytes.TrimSpace(item); string(item) == "*" || bytes.EqualFold(item, []byte("Accept-Encoding")) {
-				return true
-			}
-		}
+// stopEncoding releases the encoder when the exchange has ended, successfully or not.
+func (x *exchange) stopEncoding() {
+	if e := x.encoding; e != nil {
+		w := x.client.w
+		w.compressor.pool.Release(e.encoder)
+		e.input.free(w)
+		e.encoder, x.encoding = nil, nil
 	}
 }
 
-// encode compresses the part of b that belongs to the body, up to the limit of this iteration. It returns the same values as [body.pass].
-func (u *upstream) encode(b []byte) (rest []byte, over bool, err error) {
-	p, x := &u.body, &u.w.compressor
-	u.encoding.behind = false
-	for len(b) > 0 && !over && !p.trailer {
-		if x.spent >= perTurn {
-			x.wait(u.encoding)
-			u.Pause()
-			return b, false, nil
-		}
-		n := min(len(b), perPiece)
-		content := true
-		switch p.framing {
-		case http1.Sized:
-			n = int(min(int64(n), p.left))
-			p.left -= int64(n)
-			over = p.left == 0
-		case http1.Chunked:
-			var part http1.Part
-			if n, part, err = p.chunks.Next(b[:n]); err != nil {
-				return nil, false, err
-			}
-			content, p.trailer = part == http1.Data, part == http1.Last
-		default: // until the connection is closed
-		}
-		if content {
-			x.feed(u, b[:n])
-		}
-		b = b[n:]
-	}
-	switch {
-	case over:
-		u.finishEncoding()
-		return b, true, nil
-	case p.trailer && u.encoding.encoder != nil:
-		u.closeEncoder()
-		u.client.Write([]byte("0\r\n"))
-	case !p.trailer:
-		return nil, false, nil
-	}
-	return p.pass(u.w, &u.input, b, &u.client.Conn)
+// compressor is the shared state of all compressed responses of an event loop.
+type compressor struct {
+	pool  compress.Pool
+	out   []byte // output of an encoder
+	spent int    // bytes compressed in this turn
 }
 
-// finishEncoding completes the body.
-func (u *upstream) finishEncoding() {
-	u.closeEncoder()
-	u.client.Write([]byte("0\r\n\r\n"))
-}
-
-func (u *upstream) closeEncoder() {
-	x := &u.w.compressor
-	u.encoding.encoder.Close() // cannot fail, because it writes to memory
-	x.send(u)
-	x.pool.Release(u.encoding.encoder)
-	u.encoding.encoder = nil
-}
-
-// stopEncoding releases the encoder when the request has ended, successfully or not.
-func (u *upstream) stopEncoding() {
-	if u.encoding != nil {
-		u.w.compressor.pool.Release(u.encoding.encoder)
-		u.encoding.encoder, u.encoding = nil, nil
-	}
-}
-
-// encodeRest compresses the remaining data after the server has closed the connection.
-func (u *upstream) encodeRest() {
-	for u.encoding != nil && u.encoding.behind {
-		u.w.compressor.spent = 0
-		u.input.process(u.w.Loop, u)
-	}
-}
-
-// Resume continues to read from the server after the received data has been compressed.
-func (u *upstream) Resume() {
-	if e := u.encoding; e != nil && e.behind {
-		u.w.compressor.wait(e)
-		return
-	}
-	u.Conn.Resume()
-}
+const (
+	// compressPerTurn is how many bytes a turn compresses as they arrive, which takes about a millisecond. The rest is deferred.
+	compressPerTurn = 256 << 10
+	compressPiece   = 64 << 10
+)
 
 // Write implements [io.Writer] for the encoders.
-func (x *compressor) Write(b []byte) (int, error) {
-	if len(x.out) == 0 {
-		x.out = append(x.out, make([]byte, chunkHead)...)
-	}
-	x.out = append(x.out, b...)
+func (c *compressor) Write(b []byte) (int, error) {
+	c.out = append(c.out, b...)
 	return len(b), nil
 }
 
-// feed compresses a part of the content.
-func (x *compressor) feed(u *upstream, b []byte) {
-	u.encoding.encoder.Write(b)
-	x.send(u)
-	if x.spent += len(b); !u.encoding.fed {
-		u.encoding.fed = true
-		if x.fed = append(x.fed, u.encoding); len(x.fed) == 1 {
-			u.w.FlushLater(x)
+// roomFor returns how much to read of a response that may be compressed, so that little of it must wait.
+func (c *compressor) roomFor(x *compression) int {
+	if x.coding == "" {
+		return math.MaxInt
+	}
+	return max(compressPerTurn-c.spent, 4*minRead)
+}
+
+// encoding compresses the body of a response.
+type encoding struct {
+	x         *exchange
+	encoder   compress.Encoder // nil after the exchange has ended
+	input     spool            // content that waits for its turn
+	scheduled bool             // Continue will be called
+	flushes   bool             // Flush will be called
+}
+
+// room returns how much to read from the server. After 0, Continue resumes it.
+func (e *encoding) room() int {
+	if e.scheduled {
+		return 0
+	}
+	return e.x.client.w.compressor.roomFor(&e.x.compression)
+}
+
+// write compresses a part of the body, as far as the budget of the turn allows.
+func (e *encoding) write(p message.Part) {
+	w := e.x.client.w
+	for !e.scheduled && w.compressor.spent < compressPerTurn {
+		n := e.compress(p)
+		if n == len(p.Data) {
+			return
 		}
+		p.Data = p.Data[n:]
+	}
+	e.input.add(w, p)
+	e.schedule()
+}
+
+func (e *encoding) schedule() {
+	if !e.scheduled {
+		e.scheduled = true
+		e.x.client.w.Later(e)
 	}
 }
 
-// send sends the output of an encoder as a chunk.
-func (x *compressor) send(u *upstream) {
-	n := len(x.out) - chunkHead
-	if n <= 0 {
+// compress compresses and sends the first piece of p, and returns its size.
+func (e *encoding) compress(p message.Part) int {
+	w := e.x.client.w
+	n := min(len(p.Data), compressPiece)
+	w.compressor.spent += n
+	_, _ = e.encoder.Write(p.Data[:n]) // cannot fail, because it writes to memory
+	if p.End && n == len(p.Data) {
+		_ = e.encoder.Close()
+		e.send(message.Part{End: true, Trailers: p.Trailers})
+		return n
+	}
+	e.send(message.Part{})
+	if !e.flushes {
+		e.flushes = true
+		w.FlushLater(e)
+	}
+	return n
+}
+
+// send sends the output of the encoder as the data of p.
+func (e *encoding) send(p message.Part) {
+	shared := &e.x.client.w.compressor
+	p.Data, shared.out = shared.out, shared.out[:0]
+	if len(p.Data) > 0 || p.End {
+		e.x.sendBody(p)
+	}
+}
+
+// Continue implements [loop.Task].
+func (e *encoding) Continue() {
+	e.scheduled = false
+	if e.encoder == nil {
 		return
 	}
-	u.body.count(n)
-	var head [chunkHead]byte
-	size := append(strconv.AppendInt(head[:0], int64(n), 16), "\r\n"...)
-	begin := chunkHead - len(size)
-	copy(x.out[begin:], size)
-	x.out = append(x.out, "\r\n"...)
-	u.client.Write(x.out[begin:])
-	x.out = x.out[:0]
+	x := e.x
+	defer x.client.Rescue()
+	n := e.compress(e.input.part(x.client.w))
+	if e.encoder == nil {
+		return
+	}
+	e.input.taken += n
+	if e.input.used() {
+		e.schedule()
+		return
+	}
+	e.input.free(x.client.w)
+	x.trip.resume()
 }
 
-// wait continues a response in the next iteration.
-func (x *compressor) wait(e *encoding) {
-	if e.behind = true; !e.queued {
-		e.queued = true
-		x.waiting = append(x.waiting, e)
-	}
-	if !x.resumes {
-		x.resumes = true
-		w := e.u.w
-		w.Do(w.compressMore)
-	}
-}
-
-// Flush implements [loop.Flusher]. The event loop calls it at the end of an iteration. The servers have sent nothing more for now, so the
-// clients get all data that is available.
-func (x *compressor) Flush() {
-	x.spent = 0
-	for _, e := range x.fed {
-		if e.fed = false; e.u.encoding == e && e.encoder != nil && !e.behind {
-			e.encoder.Flush()
-			x.send(e.u)
-		}
-	}
-	clear(x.fed)
-	x.fed = x.fed[:0]
-}
-
-// compressMore continues the responses that have waited for this iteration.
-func (w *worker) compressMore() {
-	x := &w.compressor
-	waiting := x.waiting
-	x.waiting, x.resumes = nil, false
-	for _, e := range waiting {
-		e.queued = false
-		u := e.u
-		if u.encoding != e || u.client.Blocked() { // [client.Drained] continues it
-			continue
-		}
-		if x.spent >= perTurn {
-			x.wait(e)
-			continue
-		}
-		u.input.process(w.Loop, u)
-		switch c := u.client; {
-		case u.encoding != e || e.behind:
-		case c.Blocked():
-			u.Expire(0)
-			c.full()
-		default:
-			u.Conn.Resume()
-		}
+// Flush implements [loop.Flusher]. The server has sent nothing more for now, so the client gets all data that is available.
+func (e *encoding) Flush() {
+	e.flushes = false
+	if e.encoder != nil && !e.scheduled {
+		_ = e.encoder.Flush()
+		e.send(message.Part{})
 	}
 }

@@ -109,7 +109,7 @@ func TestResponsesAreCompressed(t *testing.T) {
 		for _, tc := range []struct{ method, path, accept, coding, fields string }{
 			{"GET", "/sized", "gzip, deflate, br, zstd", "zstd", compressed},
 			{"GET", "/sized", "gzip, zstd;q=0.5", "gzip", compressed},
-			{"GET", "/sized", "*", "zstd", compressed},
+			{"GET", "/sized", "*", "gzip", compressed},
 			{"HEAD", "/sized", "gzip", "gzip", compressed},
 			{"GET", "/sized", "br, gzip;q=0", "", plain + " 20000"},
 			{"GET", "/large", "gzip", "gzip", compressed},

@@ -10,23 +10,25 @@ import (
 // would be lost.
 const drainGrace = time.Second
 
-// drainConnections closes each connection after its current request. HTTP/2 clients may still send requests for a short time.
+// drainer is the handler of a client connection that can be asked to end.
+type drainer interface{ drain() }
+
+// drainConnections closes each connection after its current request, and idle ones after drainGrace.
 func (w *worker) drainConnections() {
+	w.hurries = true
+	w.retireConnections()
+}
+
+// retireConnections is like drainConnections, but an idle HTTP/1 client keeps its timeout, so that none of its requests meets a connection
+// that is being closed. It is for a process that another one has replaced.
+func (w *worker) retireConnections() {
 	w.draining = true
 	for _, srv := range w.known {
-		for len(srv.idle) > 0 {
-			srv.idle[len(srv.idle)-1].discard()
-		}
 		srv.closeIdle()
 	}
 	w.Each(func(h loop.Handler) {
-		switch c := h.(type) {
-		case *client:
-			if c.phase == idle {
-				c.Expire(drainGrace)
-			}
-		case *http2Session:
-			c.drain()
+		if d, ok := h.(drainer); ok {
+			d.drain()
 		}
 	})
 }

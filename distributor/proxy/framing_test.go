@@ -74,7 +74,7 @@ func TestNoUpgradeToHTTP2(t *testing.T) {
 	w := newRecordingServer(t)
 	_, at := serve(t, fmt.Sprintf("distributor: {threads: 1, socket: \"\"}\nlisteners: [{address: 127.0.0.1, port: PORT}]\n"+
 		"pools: [{name: a, port: %s, real_servers: [127.0.0.1]}]\nroutes: [{pool: a}]", w.port))
-	exchange(t, at, "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: H2C\r\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA\r\n\r\n", 1, nil)
+	sendInPieces(t, at, "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: H2C\r\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA\r\n\r\n", 1, nil)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.got) != 1 || strings.Contains(strings.ToLower(string(*w.got[0])), "h2c") {
@@ -102,7 +102,7 @@ func TestServersSeeWhatClientsSent(t *testing.T) {
 				if c.End == http1test.Refuse {
 					want = append(want, 400)
 				}
-				if got := exchange(t, at, c.Sent, pieces, rng); !slices.Equal(got, want) {
+				if got := sendInPieces(t, at, c.Sent, pieces, rng); !slices.Equal(got, want) {
 					t.Errorf("%q\ngot responses %v, want %v", c.Sent, got, want)
 				}
 				for h := range http1test.AllHabits + 1 {
@@ -121,8 +121,8 @@ func TestServersSeeWhatClientsSent(t *testing.T) {
 	}
 }
 
-// exchange sends data in several pieces, and returns the status codes of all responses until the connection is closed.
-func exchange(t *testing.T, at, sent string, pieces int, rng *rand.Rand) (statuses []int) {
+// sendInPieces sends data in several pieces, and returns the status codes of all responses until the connection is closed.
+func sendInPieces(t *testing.T, at, sent string, pieces int, rng *rand.Rand) (statuses []int) {
 	t.Helper()
 	conn := nettest.Dial(t, at)
 	defer conn.Close()

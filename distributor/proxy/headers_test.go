@@ -71,8 +71,8 @@ var forged = []string{"X-Forwarded-For: 10.1.1.1", "X-Forwarded-Proto: http", "X
 func TestClientFields(t *testing.T) {
 	const routes = "{path: /h1, pool: h1}, {pool: h2}"
 	eachProtocol(t, "", "", routes, fieldsOf, func(t *testing.T, c *http.Client, url string) {
-		port := strings.Split(url[len("https://127.0.0.1:"):], "/")[0]
-		want := "shop.example:444 X-Forwarded-For=127.0.0.1 X-Forwarded-Host=shop.example:444 X-Forwarded-Port=" + port + " X-Forwarded-Proto=https X-Other=stays"
+		want := "shop.example:444 X-Forwarded-For=127.0.0.1 X-Forwarded-Host=shop.example:444 X-Forwarded-Port=444" +
+			" X-Forwarded-Proto=https X-Other=stays"
 		if _, got := fetch(t, c, url, forged...); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}

@@ -315,7 +315,7 @@ func TestHTTP2WithPriorKnowledge(t *testing.T) {
 	if frame, err := f.ReadFrame(); err != nil || frame.Header().Type != http2.FrameSettings {
 		t.Errorf("got %v and %v, want SETTINGS", frame, err)
 	}
-	exchange(t, at, "PROPFIND /none HTTP/1.1\r\nHost: a\r\n\r\n", 1, nil)
+	sendInPieces(t, at, "PROPFIND /none HTTP/1.1\r\nHost: a\r\n\r\n", 1, nil)
 }
 
 // gRPC messages and server-sent events may have longer pauses than the timeout for regular responses.

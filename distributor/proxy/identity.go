@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -33,7 +34,7 @@ func (names fieldNames) contains(name []byte) bool {
 func (names *fieldNames) add(more ...string) {
 	for _, name := range more {
 		name = strings.ToLower(name)
-		if !isCredential(name) && name != "host" && !slices.Contains(*names, name) {
+		if !isCredential(name) && name != "host" && !message.Alike([]byte(name), "content-length") && !slices.Contains(*names, name) {
 			*names = append(*names, name)
 		}
 	}
@@ -88,7 +89,7 @@ func identityFieldsOfRoute(l *config.Listener, rt *config.Route) fieldNames {
 	}
 	names := slices.Clone(copied)
 	isIdentity := func(p config.Part) bool {
-		return p.Of == config.OfUser || p.Of >= config.OfCertificateSubject || p.Of == config.OfHeader && copied.contains([]byte(p.Text))
+		return p.Of == config.OfUser || ofCertificate(p.Of) || p.Of == config.OfHeader && copied.contains([]byte(p.Text))
 	}
 	for _, rules := range [...]*config.HeaderRules{l.RequestHeaders, rt.RequestHeaders} {
 		if rules == nil {
@@ -101,6 +102,31 @@ func identityFieldsOfRoute(l *config.Listener, rt *config.Route) fieldNames {
 		}
 	}
 	return names
+}
+
+// hideIdentity marks which received fields are hidden: those with one of the names, and X-Forwarded-* and its like if forwarded is true. It
+// reports whether there are any.
+func (x *exchange) hideIdentity(h *message.Header, names fieldNames, forwarded bool) (hides bool) {
+	for i := range h.Fields {
+		f := &h.Fields[i]
+		f.Flags &^= message.Hidden
+		if f.Flags&message.Added == 0 && (names.contains(f.Name) || forwarded && isForwardedField(f.Name) && !x.trusts(f.Name)) {
+			f.Flags |= message.Hidden
+			hides = true
+		}
+	}
+	return hides
+}
+
+// trusts reports whether a forwarded field comes from a trusted proxy. Such a proxy replaces the usual spelling, but may pass on others.
+func (x *exchange) trusts(name []byte) bool {
+	return x.trusted && !bytes.ContainsAny(name, "!#$%&'*+.^_`|~")
+}
+
+// removeIdentityTrailers removes identity fields from the trailers of a request, which some servers merge into its header.
+func (x *exchange) removeIdentityTrailers(h *message.Header) {
+	names := x.site.identity.ofListener[x.listenerIndex]
+	h.RemoveFunc(func(f *message.Field) bool { return names.contains(f.Name) || isForwardedField(f.Name) })
 }
 
 // isForwardedField reports whether an application could take name for X-Forwarded-*, X-Real-IP or Forwarded.

@@ -3,13 +3,12 @@ package proxy
 import (
 	"fmt"
 	"math"
+	"net/http"
 	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/distributor/http1"
-	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
@@ -110,28 +109,26 @@ func (l *limiter) take(who netip.Addr, now time.Duration) time.Duration {
 	return 0
 }
 
-// withinLimits reports whether a request is within the limits of its policy. If not, it has sent an error response.
-func (c *client) withinLimits(a *admission, s *site, rate *config.RateLimit, body *int64, r *http1.Request) bool {
-	if c.overLimit {
-		c.last = true
-		c.answerWith(429, []byte("Retry-After: 1\r\n"), stats.ConnectionLimit, "the client has too many connections")
-		return false
+const retrySoon = "Retry-After: 1\r\n"
+
+// checkLimits is the step that applies the limits for connections, body size and request rate.
+func (x *exchange) checkLimits() verdict {
+	if x.client.overLimit {
+		return x.refuseWith([]byte(retrySoon), http.StatusTooManyRequests, stats.ConnectionLimit, "the client has too many connections")
 	}
-	if body != nil && *body > 0 {
-		if r.Length > *body {
-			c.answer(413, stats.TooLarge, "the request body is too large")
-			return false
+	if size := setting(x, func(p *config.Policy) *int64 { return p.MaxBody }); size != nil && *size > 0 {
+		if max(x.request.Length, x.record.received) > *size {
+			return x.refuse(errLargeBody.Status, stats.TooLarge, errLargeBody.Reason)
 		}
-		c.body.most = *body
+		x.maxBody = *size
 	}
-	if rate != nil && rate.Interval > 0 && !a.counted {
-		a.counted = true
-		if wait := s.limiters[rate].take(networkOf(c.w.query.Client), clock()); wait > 0 {
-			c.answerWith(429, fmt.Appendf(nil, "Retry-After: %d\r\n", int(math.Ceil(wait.Seconds()))), stats.RateLimit, "the client has sent too many requests")
-			return false
+	if rate := setting(x, func(p *config.Policy) *config.RateLimit { return p.RateLimit }); rate != nil && rate.Interval > 0 {
+		if wait := x.site.limiters[rate].take(networkOf(x.address), clock()); wait > 0 {
+			fields := fmt.Appendf(nil, "Retry-After: %d\r\n", int(math.Ceil(wait.Seconds())))
+			return x.refuseWith(fields, http.StatusTooManyRequests, stats.RateLimit, "the client has sent too many requests")
 		}
 	}
-	return true
+	return proceed
 }
 
 // connectionCounts counts the connections of each client across all event loops, for each listener with a limit.
@@ -147,8 +144,8 @@ type connectionKey struct {
 	client   netip.Addr
 }
 
-// add counts a connection until it is closed, and returns the number of connections of the client.
-func (x *connectionCounts) add(listener netip.AddrPort, client netip.Addr, c *loop.Conn) int {
+// change adds n to the connections of a client, and returns their number.
+func (x *connectionCounts) change(listener netip.AddrPort, client netip.Addr, n int) int {
 	key := connectionKey{listener, networkOf(client)}
 	s := &x.shards[shardOf(key.client)]
 	s.mu.Lock()
@@ -156,44 +153,33 @@ func (x *connectionCounts) add(listener netip.AddrPort, client netip.Addr, c *lo
 	if s.open == nil {
 		s.open = map[connectionKey]int{}
 	}
-	s.open[key]++
-	c.OnClose(func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.open[key]--; s.open[key] == 0 {
-			delete(s.open, key)
-		}
-	})
-	return s.open[key]
+	n += s.open[key]
+	s.open[key] = n
+	if n == 0 {
+		delete(s.open, key)
+	}
+	return n
 }
 
-// exceeds counts a new connection, and returns by how much the client exceeds its limit. Trusted proxies are exempt, because they forward
-// many clients.
-func (w *worker) exceeds(ln *listener, from netip.Addr, c *loop.Conn) int {
-	l := ln.config()
-	if l.MaxOfClient == 0 || within(l.ForwardedFrom, from) {
+// countConnection counts the connection until it is closed, and returns by how much the client exceeds its limit. Trusted proxies are
+// exempt, because they forward many clients.
+func (c *client) countConnection() int {
+	l := c.listener.config()
+	if l.MaxOfClient == 0 || within(l.ForwardedFrom, c.from.Addr()) {
 		return 0
 	}
-	return max(w.connections.add(ln.Address, from, c)-l.MaxOfClient, 0)
+	c.counted = true
+	c.watchClose()
+	return max(c.w.connections.change(c.listener.Address, c.from.Addr(), 1)-l.MaxOfClient, 0)
 }
 
 // limitConnections marks a client that has too many connections, so that its requests are rejected. If it has twice as many as allowed, the
 // connection is closed even before a TLS handshake.
 func (c *client) limitConnections() {
-	if n := c.w.exceeds(c.listener, c.from.Addr(), &c.Conn); n > 0 {
-		c.overLimit = true
-		if n > c.listener.config().MaxOfClient {
-			c.w.counts.Refuse(stats.ConnectionLimit)
-			c.Abort()
-		}
+	n := c.countConnection()
+	c.overLimit = n > 0
+	if n > c.listener.config().MaxOfClient {
+		c.w.counts.Refuse(stats.ConnectionLimit)
+		c.Abort()
 	}
-}
-
-// withinLimit closes the connection if its client has too many.
-func (s *stream) withinLimit() bool {
-	if s.w.exceeds(s.listener, s.from.Addr(), &s.Conn) == 0 {
-		return true
-	}
-	s.refuse(stats.ConnectionLimit)
-	return false
 }

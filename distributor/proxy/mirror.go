@@ -1,106 +1,115 @@
 package proxy
 
 import (
+	"math"
 	"math/rand/v2"
 
-	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/distributor/http1"
-	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/distributor/loop"
 )
 
 // maxMirrored limits the body size of copied requests. A slow server must not delay the original request, so the data that it has not read
 // yet is buffered.
 const maxMirrored = 1 << 20
 
-// mirror is a copy of a request for another pool. It is processed like a client's request, and the response is discarded.
+// mirror is a copy of a request for another pool. Its response is discarded. Copies are optional: they never wait, and are dropped when
+// they would take resources from real requests.
 type mirror struct {
-	client client
-	of     *client
-	body   body  // of the copy
-	input  input // of the copy
-	size   int64 // bytes of the body so far
-	over   bool  // nothing more is sent or received
+	trip   roundTrip
+	record record
+	timer  loop.Timer // limits the time after the original request
+	size   int64      // bytes of the body so far, which count against the limit of all copies
+	over   bool
 }
 
-// copyRequest sends a copy of the request to the mirror pool of its route, if the request is selected.
-func (c *client) copyRequest(s *site, rt *config.Route, r *http1.Request) {
-	to, w := rt.Mirror, c.w
-	if rand.Uint64() > to.Share || c.upgrade || r.Framing == http1.Sized && r.Length > maxMirrored || w.Crowded() {
+// startMirror sends a copy of the request to the mirror pool of its route, if the request is selected.
+func (x *exchange) startMirror() {
+	to, w := x.route.Mirror, x.client.w
+	if rand.Uint64() > to.Share || x.upgrade {
 		return
 	}
-	m := &mirror{of: c, body: bodyOf(&r.Head)}
-	m.client = client{w: w, listener: c.listener, from: c.from, secure: c.secure, subrequest: m, phase: c.phase, minor: 1, toHead: c.toHead, longLived: c.longLived, last: true, final: true, stream: true}
-	m.client.record = record{site: s, began: clock(), route: -1, pool: -1}
-	if s == w.site {
-		m.client.record.seen = w.seen
-	}
-	w.Stream(&m.client.Conn, &c.Conn, &m.client, m)
-	p := &s.file.Pools[to.Pool]
-	if p.Balance == config.Hashed {
-		m.client.key = w.query.Key(&p.Hash)
-	}
-	m.client.session(s, to.Pool)
-	u := m.client.connect(s, to.Pool, -1, 1)
-	if u == nil { // copies do not wait for a free server
-		m.cancel()
+	if x.request.Length > maxMirrored || w.Crowded() || !w.host.mirrors.admit() {
+		w.counts.MirrorsDropped.Add(1)
 		return
 	}
-	u.send(c.message(r, p, rt))
-	c.mirror = m
-}
-
-// content copies the part of b that belongs to the body.
-func (m *mirror) content(b []byte) {
-	u := m.client.server
-	if m.over || u == nil {
-		return
-	}
-	u.Release()
-	rest, over, err := m.body.pass(m.client.w, &m.input, b, &u.Conn)
-	m.size += int64(len(b) - len(rest))
-	switch {
-	case err != nil || m.size > maxMirrored:
-		m.cancel()
-	case over:
-		m.client.sent()
+	m := &mirror{record: w.newRecord(x.site)}
+	x.mirror = m
+	r := x.requestFor(to.Pool)
+	m.trip.prepare(x, to.Pool, m, &m.record)
+	m.trip.optional, m.trip.endsAtLength, m.trip.claimsStream = true, true, x.grpc && m.trip.config().H2C
+	m.trip.start(r)
+	if x.trip.body.used() { // it has arrived while a step waited
+		m.sendBody(x.trip.body.part(w))
 	}
 }
 
-// release is called when the original request has ended. The server can still complete its response within the usual timeout.
+// sendBody copies a part of the body.
+func (m *mirror) sendBody(p message.Part) {
+	if m.over {
+		return
+	}
+	w, n := m.trip.client.w, int64(len(p.Data))
+	m.size += n
+	if !w.host.mirrors.grow(n) || m.size > maxMirrored {
+		m.drop()
+		return
+	}
+	m.trip.sendBody(w, p)
+}
+
+// release is called when the original request has ended. The server can still complete its response within the timeout of its pool.
 func (m *mirror) release() {
 	switch {
 	case m.over:
-	case m.client.phase == sending || m.client.server == nil:
-		m.cancel()
+	case !m.trip.ended:
+		m.drop()
 	default:
-		m.client.longLived = false
-		m.client.Expire(m.client.server.config.Timeout)
+		m.trip.client.w.StartTimer(&m.timer, m.trip.config().Timeout+2*queueInterval, m) // a silent server fails the round trip first
 	}
 }
 
-// releaseMirror releases the copy of a request that has ended.
-func (c *client) releaseMirror() {
-	if c.mirror != nil {
-		c.mirror.release()
-		c.mirror = nil
+// Expired implements [loop.Expirer].
+func (m *mirror) Expired() { m.finish() }
+
+func (m *mirror) drop() {
+	m.trip.client.w.counts.MirrorsDropped.Add(1)
+	m.finish()
+}
+
+func (m *mirror) finish() {
+	if m.over {
+		return
+	}
+	m.over = true
+	w := m.trip.client.w
+	m.trip.close(w, message.Cancel)
+	w.StopTimer(&m.timer)
+	w.host.mirrors.leave(m.size)
+}
+
+// responseHeader implements [requester].
+func (m *mirror) responseHeader(r *message.Response) {
+	m.record.status = int16(r.Status)
+	m.responseBody(message.Part{End: r.Status >= 200 && !r.Body})
+}
+
+// responseBody implements [requester].
+func (m *mirror) responseBody(p message.Part) {
+	if p.End {
+		m.trip.client.w.answered(&m.record)
+		m.finish()
 	}
 }
 
-func (m *mirror) cancel() {
-	if !m.over {
-		m.over = true
-		m.client.Lose(errCancelled)
+// roundTripFailed implements [requester].
+func (m *mirror) roundTripFailed(f failure) {
+	if f.cause <= causeUnprocessed { // no server has the copy
+		m.drop()
+		return
 	}
+	m.finish()
 }
 
-// fail implements [subrequest].
-func (m *mirror) fail(int, stats.Reason, string) { m.client.done() }
-
-// Send implements [loop.Transport].
-func (m *mirror) Send([]byte) {}
-
-// Resumed implements [loop.Transport].
-func (m *mirror) Resumed() {}
-
-// Finish implements [loop.Transport].
-func (m *mirror) Finish(bool) { m.over = true }
+func (m *mirror) responseRoom() int       { return math.MaxInt }
+func (m *mirror) requestDrained()         {}
+func (m *mirror) clientBacklog() progress { return progress{} }

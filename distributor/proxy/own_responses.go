@@ -1,28 +1,45 @@
 package proxy
 
 import (
-	"bytes"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/http1"
+	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
 var (
-	errSlowHead  = &http1.Error{Status: 408, Reason: "timeout while receiving the request header"}
-	errCrowded   = &http1.Error{Status: 431, Reason: "the header is too large while there are many incomplete requests"}
-	errLargeBody = &http1.Error{Status: 413, Reason: "the request body is too large"}
-	errSlowBody  = &http1.Error{Status: 408, Reason: "timeout while receiving the request body"}
+	errSlowHeader = &http1.Error{Status: 408, Reason: "timeout while receiving the request header"}
+	errCrowded    = &http1.Error{Status: 431, Reason: "the header is too large while there are many incomplete requests"}
+	errLargeBody  = &http1.Error{Status: 413, Reason: "the request body is too large"}
 )
 
-// refuse responds to an invalid or incomplete request, and closes the connection: the beginning of another request could not be found.
-func (c *client) refuse(err *http1.Error) {
-	c.phase, c.last = sending, true
-	if c.record.site == nil {
-		c.toHead, c.changes = false, headerChanges{} // they belong to the previous request
-		c.w.startRecord(&c.record, c.listener, c.from, nil, -1, c.stream)
+// refusal is an error response of the distributor.
+type refusal struct {
+	status int
+	why    stats.Reason
+	text   string // a readable explanation
+}
+
+// ownResponse is a complete response that the distributor generates.
+type ownResponse struct {
+	status      int
+	fields      []byte // header lines
+	location    []byte
+	contentType string
+	content     string
+
+	grpcStatus int      // for gRPC clients; 0: derived from status
+	refusal    *refusal // non-nil if the response counts as one
+}
+
+// reject ends an invalid or incomplete request, whether or not it has started.
+func (x *exchange) reject(err *http1.Error) {
+	if x.site == nil {
+		x.attach()
+		x.startRecord()
 	}
 	why := stats.BadRequest
 	switch err.Status {
@@ -31,85 +48,60 @@ func (c *client) refuse(err *http1.Error) {
 	case http.StatusRequestHeaderFieldsTooLarge, http.StatusRequestEntityTooLarge:
 		why = stats.TooLarge
 	}
-	c.answer(err.Status, why, err.Reason)
-}
-
-// answer sends an error response of the distributor. reason is a readable explanation.
-func (c *client) answer(status int, why stats.Reason, reason string) {
-	c.answerWith(status, nil, why, reason)
-}
-
-// answerWith is like answer, with additional header fields.
-func (c *client) answerWith(status int, fields []byte, why stats.Reason, reason string) {
-	c.unqueue()
-	if c.subrequest != nil {
-		c.subrequest.fail(status, why, reason)
+	if x.responding {
+		x.finish(conclusion{kind: broken, code: message.Cancel, refused: true, why: why})
 		return
 	}
-	page, content := c.errorPage(status, false)
-	if page == nil {
-		content = strconv.Itoa(status) + " " + http.StatusText(status) + ": " + reason + "\n"
-	}
-	if !c.toHead {
-		c.record.sent = int64(len(content))
-	}
-	c.w.refused(&c.record, status, why)
-	if page != nil {
-		c.replyPage(status, fields, page, content)
-		return
-	}
-	c.reply(status, fields, nil, "text/plain; charset=utf-8", content)
+	x.refuse(err.Status, why, err.Reason)
 }
 
-// respond sends a complete response; location may be empty.
-func (c *client) respond(status int, location []byte, contentType, content string) {
-	c.reply(status, nil, location, contentType, content)
+// refuse sends an error response, and returns the verdict for the step that calls it.
+func (x *exchange) refuse(status int, why stats.Reason, text string) verdict {
+	return x.refuseWith(nil, status, why, text)
 }
 
-// reply is like respond, with additional header lines.
-func (c *client) reply(status int, fields, location []byte, contentType, content string) {
-	c.last = c.last || c.phase == sending
-	logged := status
-	if c.grpc && status != http.StatusOK {
-		fields = appendGRPCStatus(bytes.Clone(fields), status, content)
-		status, location, contentType, content = http.StatusOK, nil, "application/grpc", ""
+// refuseWith is like refuse, with additional header lines.
+func (x *exchange) refuseWith(fields []byte, status int, why stats.Reason, text string) verdict {
+	r := ownResponse{status: status, fields: fields, refusal: &refusal{status, why, text}}
+	if !x.useErrorPage(&r, false) {
+		r.contentType, r.content = "text/plain; charset=utf-8", strconv.Itoa(status)+" "+http.StatusText(status)+": "+text+"\n"
 	}
-	b := append(c.w.scratch[:0], "HTTP/1.1 "...)
-	b = strconv.AppendInt(b, int64(status), 10)
-	b = append(append(b, ' '), http.StatusText(status)...)
-	b = append(b, "\r\nDate: "...)
-	b = time.Now().UTC().AppendFormat(b, http.TimeFormat)
-	if len(location) > 0 && !c.changes.removes("location") {
-		b = append(append(b, "\r\nLocation: "...), location...)
-	}
-	if contentType != "" && !c.changes.removes("content-type") {
-		b = append(append(b, "\r\nContent-Type: "...), contentType...)
-	}
-	if status != http.StatusNoContent && status != http.StatusNotModified {
-		b = strconv.AppendInt(append(b, "\r\nContent-Length: "...), int64(len(content)), 10)
-	} else {
-		content = ""
-	}
-	b = c.changes.appendAdded(append(append(b, "\r\n"...), fields...), status)
-	b = c.appendPersistence(b)
-	b = append(b, "\r\n"...)
-	if !c.toHead {
-		b = append(b, content...)
-		c.record.sent = int64(len(content))
-	}
-	c.Write(b)
-	c.w.scratch = b[:0]
-	c.w.answered(&c.record, logged, "")
-	c.done()
+	x.reply(&r)
+	return stop
 }
 
-// appendPersistence appends the Connection field, which tells the client whether the connection stays open (RFC 9112, section 9.3).
-func (c *client) appendPersistence(b []byte) []byte {
-	switch {
-	case c.last:
-		return append(b, "Connection: close\r\n"...)
-	case c.minor == 0:
-		return append(b, "Connection: keep-alive\r\n"...)
+// reply sends a complete response, and ends the exchange.
+func (x *exchange) reply(own *ownResponse) {
+	w := x.client.w
+	x.record.status = int16(own.status)
+	if x.grpc && own.status != http.StatusOK {
+		own.convertToGRPC()
 	}
-	return b
+	r := &w.reply
+	*r = message.Response{Header: message.Header{Fields: r.Fields[:0]}, Status: own.status, Length: message.Unknown}
+	lines := time.Now().UTC().AppendFormat(append(w.added[:0], "Date: "...), http.TimeFormat)
+	lines = append(lines, "\r\n"...)
+	if len(own.location) > 0 && !x.changes.removes("location") {
+		lines = message.AppendLine(lines, "Location", own.location)
+	}
+	if own.contentType != "" && !x.changes.removes("content-type") {
+		lines = message.AppendLine(lines, "Content-Type", own.contentType)
+	}
+	if own.status != http.StatusNoContent && own.status != http.StatusNotModified {
+		r.Length, r.Body = int64(len(own.content)), own.content != "" && !x.toHead
+		lines = append(strconv.AppendInt(append(lines, "Content-Length: "...), r.Length, 10), "\r\n"...)
+	}
+	w.added = x.changes.appendAdded(append(lines, own.fields...), own.status)
+	r.AddLines(w.added)
+	x.responding = true
+	x.down.sendHeader(r)
+	if r.Body {
+		x.record.sent = r.Length
+		x.down.sendBody(message.Part{Data: message.Bytes(own.content), End: true})
+	}
+	c := conclusion{kind: completed}
+	if own.refusal != nil {
+		c.refused, c.why = true, own.refusal.why
+	}
+	x.finish(c)
 }

@@ -4,80 +4,126 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/balance"
-	"github.com/drover-lb/drover/distributor/stats"
 )
 
-// ticket is a request that waits for a server, because all servers of its pool have reached their connection limit.
-type ticket struct {
-	site    *site
-	pool    int
-	avoid   int
-	attempt uint8
-	until   time.Duration
-	request []byte // request header, in memory of the loop
+// queue has the attempts of one loop that wait for a server of a pool, oldest first. The pool limits the length of all loops' queues.
+type queue struct {
+	w           *worker
+	pool        *balance.Pool
+	first, last *attempt
+	scheduled   bool // Flush will be called
 }
 
-// queueInterval is how often a waiting request tries again without an event in its own loop: other loops can release connections, too.
-const queueInterval = 100 * time.Millisecond
+// place is the place of an attempt in a queue.
+type place struct {
+	queue          *queue // nil: the attempt does not wait
+	previous, next *attempt
+	until          time.Duration
+}
 
-// wait reserves a place for the request in the queue of a pool, or keeps the existing one. It returns false if the queue is full. The
-// caller must store the request header in the ticket.
-func (c *client) wait(s *site, pool, avoid int, attempt uint8) bool {
-	w := c.w
-	if c.ticket == nil {
-		if !s.pools[pool].Wait() {
+const (
+	// queueInterval is how often a waiting attempt tries again without an event in its own loop: other loops release servers, too.
+	queueInterval = 100 * time.Millisecond
+	// maxOvertaken is how many attempts that wait for the server of their session may be passed at once by those behind them.
+	maxOvertaken = 64
+)
+
+// wait keeps the attempt in the queue, or adds it. If there is no room, it gives up with the given cause.
+func (a *attempt) wait(otherwise cause) {
+	if !a.enqueue() {
+		a.giveUp(failure{cause: otherwise})
+	}
+}
+
+func (a *attempt) enqueue() bool {
+	w, pool := a.client.w, a.balancer()
+	if a.place.queue == nil {
+		if a.optional || !pool.Wait() {
 			return false
 		}
-		c.ticket = &ticket{site: s, pool: pool, avoid: avoid, attempt: attempt, until: w.Now() + s.file.Pools[pool].QueueTimeout}
-		if w.queues == nil {
-			w.queues = map[*balance.Pool][]*client{}
+		q := w.queues[pool]
+		if q == nil {
+			q = &queue{w: w, pool: pool}
+			w.queues[pool] = q
 		}
-		w.queues[s.pools[pool]] = append(w.queues[s.pools[pool]], c)
+		a.place = place{queue: q, previous: q.last, until: w.Now() + a.config().QueueTimeout}
+		if q.last != nil {
+			q.last.place.next = a
+		} else {
+			q.first = a
+		}
+		q.last = a
 	}
-	c.Expire(min(queueInterval, max(c.ticket.until-w.Now(), 1)))
+	a.startTimer(min(queueInterval, a.place.until-w.Now()))
 	return true
 }
 
-// unqueue releases the place in the queue, if any.
-func (c *client) unqueue() {
-	if t := c.ticket; t != nil {
-		t.site.pools[t.pool].Leave()
-		c.w.Free(t.request)
-		c.ticket = nil
+// dequeue leaves the queue, if the attempt waits.
+func (a *attempt) dequeue() {
+	p := a.place
+	q := p.queue
+	if q == nil {
+		return
+	}
+	a.place = place{}
+	q.pool.Leave()
+	if p.previous != nil {
+		p.previous.place.next = p.next
+	} else {
+		q.first = p.next
+	}
+	if p.next != nil {
+		p.next.place.previous = p.previous
+	} else {
+		q.last = p.previous
+	}
+	if q.first == nil {
+		delete(q.w.queues, q.pool)
 	}
 }
 
-// retry sends a waiting request if a server is available. It reports whether the request no longer waits.
-func (c *client) retry() bool {
-	t := c.ticket
-	if c.w.Now() >= t.until {
-		c.answer(503, stats.QueueTimeout, "all servers are busy")
-		return true
+// tryFromQueue tries again, unless the attempt has waited too long.
+func (a *attempt) tryFromQueue() {
+	defer a.client.Rescue()
+	if a.client.w.Now() >= a.place.until {
+		a.giveUp(failure{cause: causeQueueTimeout})
+		return
 	}
-	u := c.connect(t.site, t.pool, t.avoid, t.attempt)
-	if u == nil {
-		return c.ticket == nil
-	}
-	u.send(t.request)
-	c.unqueue()
-	c.Expire(0)
-	c.proceed() // with the request body
-	return true
+	a.try()
 }
 
-// next offers a free connection to the requests in the queue of a pool, oldest first.
-func (w *worker) next(p *balance.Pool) {
-	for len(w.queues[p]) > 0 {
-		c := w.queues[p][0]
-		if t := c.ticket; t != nil && t.site.pools[t.pool] == p && !c.retry() {
-			return
+// serveQueue offers a server that has become free to the queue of its pool, after the current event.
+func (w *worker) serveQueue(p *balance.Pool) {
+	if len(w.queues) == 0 {
+		return
+	}
+	if q := w.queues[p]; q != nil && !q.scheduled {
+		q.scheduled = true
+		w.FlushLater(q)
+	}
+}
+
+// servesQueue reports whether the queue of a pool is about to get a server.
+func (w *worker) servesQueue(p *balance.Pool) bool {
+	q := w.queues[p]
+	return q != nil && q.scheduled
+}
+
+// Flush implements [loop.Flusher].
+func (q *queue) Flush() {
+	q.scheduled = false
+	for a, overtaken := q.first, 0; a != nil && overtaken < maxOvertaken; {
+		next := a.place.next
+		a.tryFromQueue()
+		if a.place.queue != nil {
+			if a.keep < 0 && a.avoid < 0 {
+				return // it would have taken any server
+			}
+			overtaken++
 		}
-		q := w.queues[p]
-		if len(q) == 0 || q[0] != c {
-			continue // the request ended immediately, which called next recursively
+		if next != nil && next.place.queue != q { // it has ended together with a
+			next = q.first
 		}
-		if w.queues[p] = q[1:]; len(q) == 1 {
-			delete(w.queues, p)
-		}
+		a = next
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -130,16 +129,15 @@ routes: [{pool: a}]
 	return p, at, release
 }
 
-// If a queued request turns out to have an invalid body when it is sent, only this request fails.
+// If a queued request turns out to have an invalid body, it fails and leaves the queue.
 func TestInvalidBodyOfAQueuedRequest(t *testing.T) {
-	p, at, release := busy(t)
+	p, at, _ := busy(t)
 	c := sendRaw(t, at, "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\nno size\r\n")
-	for p.Pools()[0].Waiting == 0 {
-		time.Sleep(time.Millisecond)
-	}
-	release()
 	if res, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || res.StatusCode != 400 {
 		t.Errorf("got %v, %v, want 400", res, err)
+	}
+	if n := p.Pools()[0].Waiting; n != 0 {
+		t.Errorf("%d requests wait, want 0", n)
 	}
 }
 
@@ -147,7 +145,7 @@ func TestInvalidBodyOfAQueuedRequest(t *testing.T) {
 func borrowedMemory(p *Proxy) int {
 	n := make(chan int)
 	p.workers[0].Do(func() {
-		n <- int(reflect.ValueOf(p.workers[0].Loop).Elem().FieldByName("pool").FieldByName("lent").Int())
+		n <- p.workers[0].Buffered()
 	})
 	return <-n
 }

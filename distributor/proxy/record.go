@@ -1,11 +1,9 @@
 package proxy
 
 import (
-	"net/netip"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/accesslog"
-	"github.com/drover-lb/drover/distributor/http1"
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
@@ -20,7 +18,7 @@ type record struct {
 	pool   int32         // -1: not sent to a pool
 	member int32         // index of the server in the pool
 	tries  uint8
-	status int16 // status of the response that has begun
+	status int16 // of the response; 0: none has begun
 
 	received, sent int64  // bytes of the bodies, or of a connection
 	user           string // authenticated user
@@ -38,42 +36,55 @@ func (w *worker) accepted(ln *listener) {
 	}
 }
 
-// startRecord starts the record of a request. r is nil for TCP connections and invalid requests, and route is -1 if none matches.
-func (w *worker) startRecord(rec *record, ln *listener, from netip.AddrPort, r *http1.Request, route int, overHTTP2 bool) {
-	*rec = record{site: ln.site, began: clock(), route: int32(route), pool: -1}
-	if ln.site == w.site {
+// newRecord returns a record that starts now.
+func (w *worker) newRecord(s *site) record {
+	rec := record{site: s, began: clock(), route: -1, pool: -1}
+	if s == w.site {
 		rec.seen = w.seen
 	}
-	if w.lines == nil || w.site.file.Distributor.AccessLog == "" {
+	return rec
+}
+
+func (w *worker) logsAccess() bool { return w.lines != nil && w.site.file.Distributor.AccessLog != "" }
+
+// startRecord starts the record of a request. x.request is nil if the request is invalid.
+func (x *exchange) startRecord() {
+	w := x.client.w
+	x.record = w.newRecord(x.site)
+	if !w.logsAccess() {
 		return
 	}
-	l := &ln.site.file.Listeners[ln.index]
-	format := accesslog.Format(w.site.file.Distributor.LogFormat)
-	if format != accesslog.JSON && !l.Protocol.Requests() {
-		return // these formats support only requests
-	}
-	entry := accesslog.Request{Time: time.Now(), Client: from, Listener: l.Name, Protocol: string(l.Protocol)}
-	if r != nil {
-		entry.Protocol = [...]string{"HTTP/1.0", "HTTP/1.1"}[r.Minor]
-		if overHTTP2 {
-			entry.Protocol = "HTTP/2.0"
-		}
+	entry := accesslog.Request{Time: time.Now(), Client: x.client.from, Listener: x.listener.Name, Protocol: string(x.listener.Protocol)}
+	if r := x.request; r != nil {
+		entry.Protocol, entry.Address = x.version.String(), x.address
 		entry.Method, entry.Host, entry.Target = r.Method, r.Host, r.Target
-		entry.UserAgent, _ = r.Field("User-Agent", 0)
-		entry.Referer, _ = r.Field("Referer", 0)
-		if entry.RequestID = w.requestID; len(w.requestID) == 0 {
-			entry.RequestID, _ = r.Field("X-Request-ID", 0)
+		entry.UserAgent, entry.Referer, entry.RequestID = r.Get("User-Agent"), r.Get("Referer"), x.id
+		if x.id == nil {
+			entry.RequestID = r.Get("X-Request-ID")
 		}
-		entry.Address = w.query.Client
-	} else if !l.Protocol.Requests() {
-		entry.ServerName = w.query.ServerName
 	}
-	if format == accesslog.JSON {
+	x.record.line = w.beginLine(&entry)
+}
+
+// startRecord starts the record of the connection, which the worker's query describes.
+func (d *tcpDownstream) startRecord() {
+	w, l := d.w, d.listener.config()
+	d.record = w.newRecord(d.listener.site)
+	if w.logsAccess() && accesslog.Format(w.site.file.Distributor.LogFormat) == accesslog.JSON { // the others support only requests
+		entry := accesslog.Request{Time: time.Now(), Client: d.from, Listener: l.Name, Protocol: string(l.Protocol)}
+		entry.ServerName = w.query.ServerName
+		d.record.line = w.beginLine(&entry)
+	}
+}
+
+// beginLine returns the beginning of a line of the access log, in memory of the loop.
+func (w *worker) beginLine(entry *accesslog.Request) []byte {
+	if format := accesslog.Format(w.site.file.Distributor.LogFormat); format == accesslog.JSON {
 		w.entry = entry.Append(w.entry[:0])
 	} else {
 		w.entry = entry.AppendCombined(w.entry[:0], format)
 	}
-	rec.line = w.Hold(nil, w.entry)
+	return w.Hold(nil, w.entry)
 }
 
 // sentTo records the server to which a request is sent.
@@ -82,14 +93,16 @@ func (rec *record) sentTo(pool, member int) {
 	rec.tries++
 }
 
-// answered completes a record, if there is one. status is the status of the response, 0 if there was none. refused is the reason if the
-// distributor rejected the request.
-func (w *worker) answered(rec *record, status int, refused string) {
+// answered completes a record, if there is one.
+func (w *worker) answered(rec *record) { w.completeRecord(rec, "") }
+
+// completeRecord logs and counts a request. refused is the reason if the distributor has rejected it.
+func (w *worker) completeRecord(rec *record, refused string) {
 	s := rec.site
 	if s == nil {
 		return
 	}
-	took := clock() - rec.began
+	status, took := int(rec.status), clock()-rec.began
 	if seen := rec.seen; seen != nil {
 		if rec.route >= 0 {
 			seen.Routes[rec.route].Answered(status, took)
@@ -121,9 +134,9 @@ func (w *worker) answered(rec *record, status int, refused string) {
 }
 
 // refused completes the record of a rejected request.
-func (w *worker) refused(rec *record, status int, why stats.Reason) {
+func (w *worker) refused(rec *record, why stats.Reason) {
 	w.counts.Refuse(why)
-	w.answered(rec, status, why.String())
+	w.completeRecord(rec, why.String())
 }
 
 // Stats returns the counters of all event loops.

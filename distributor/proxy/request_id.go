@@ -9,23 +9,22 @@ import (
 // maxRequestID is the maximum length of identifiers from trusted proxies.
 const maxRequestID = 200
 
-// identify returns the identifier of the current request: the one from a trusted proxy, or a random one.
-func (c *client) identify() []byte {
-	w := c.w
-	if len(w.requestID) > 0 {
-		return w.requestID
+// requestID returns the identifier of the request: the one from a trusted proxy, or a random one.
+func (x *exchange) requestID() []byte {
+	if x.id != nil {
+		return x.id
 	}
-	if within(c.listener.config().ForwardedFrom, c.from.Addr()) {
-		if v, ok := w.query.Fields.Field("X-Request-Id", 0); ok && isRequestID(v) {
-			w.requestID = append(w.requestID, v...)
-			return w.requestID
+	if x.trusted {
+		if v := x.request.Get("X-Request-Id"); isRequestID(v) {
+			x.id = append(x.idSpace[:0], v...)
+			return x.id
 		}
 	}
 	var b [16]byte
 	binary.NativeEndian.PutUint64(b[:8], rand.Uint64())
 	binary.NativeEndian.PutUint64(b[8:], rand.Uint64())
-	w.requestID = hex.AppendEncode(w.requestID, b[:])
-	return w.requestID
+	x.id = hex.AppendEncode(x.idSpace[:0], b[:])
+	return x.id
 }
 
 // isRequestID reports whether a value consists of printable characters without spaces.

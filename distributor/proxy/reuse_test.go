@@ -42,7 +42,7 @@ func TestServersThatCloseIdleConnections(t *testing.T) {
 
 // A request that must not be repeated gets no connection that the server is about to close.
 func TestConnectionsThatServersCloseSoon(t *testing.T) {
-	at := func(since time.Duration) *server { return &server{idle: []*upstream{{since: since}}} }
+	at := func(since time.Duration) *server { return &server{idle: []*http1Upstream{{since: since}}} }
 	srv := at(1000 * time.Millisecond)
 	srv.closed(10*time.Millisecond, time.Second)
 	srv.closed(3*time.Millisecond, time.Second)

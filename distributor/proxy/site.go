@@ -14,8 +14,6 @@ type site struct {
 	file   *config.File
 	routes *route.Table
 	pools  []*balance.Pool
-	tls    []*tls.Config // by index of the listener; nil for listeners without TLS
-	toTLS  []*tls.Config // by index of the pool; nil for pools without TLS
 
 	sessions []*sessions // by index of the pool; nil for pools without sticky sessions
 	files    *files
@@ -26,37 +24,22 @@ type site struct {
 }
 
 func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *slog.Logger) (*site, error) {
-	var listeners, toServers []*tls.Config
-	var certificates []*servedCertificates
-	var named *files
-	var limiters, before map[*config.RateLimit]*limiter
+	s := &site{file: f, routes: route.New(f), identity: identityFieldsOf(f)}
 	if old != nil {
-		before = old.limiters
+		s.files, s.limiters = old.files, old.limiters
 	}
-	if old != nil && len(f.Listeners) > 0 && len(old.file.Listeners) > 0 && &f.Listeners[0] == &old.file.Listeners[0] {
-		limiters = before
-		listeners, toServers, named, certificates = old.tls, old.toTLS, old.files, old.certificates // only the members of the pools have changed
-	} else {
+	onlyMembers := old != nil && len(f.Listeners) > 0 && len(old.file.Listeners) > 0 && &f.Listeners[0] == &old.file.Listeners[0]
+	if !onlyMembers {
 		var err error
-		if toServers, err = serverTLS(f); err != nil {
+		if s.files, err = readFiles(f); err != nil {
 			return nil, err
 		}
-		if listeners, certificates, err = tlsConfigs(f, keys, issued); err != nil {
+		if s.files.tls, err = newSiteTLS(f, keys, issued); err != nil {
 			return nil, err
 		}
-		if named, err = readFiles(f); err != nil {
-			return nil, err
-		}
-		named.requireCertificates(f, listeners)
-		limiters = limitersOf(f, before)
-		for i := range listeners {
-			if f.Listeners[i].ACME != nil && listeners[i] != nil {
-				issued.validate(listeners[i])
-			}
-		}
+		s.limiters = limitersOf(f, s.limiters)
 	}
-	s := &site{file: f, routes: route.New(f), tls: listeners, toTLS: toServers, files: named, limiters: limiters, certificates: certificates}
-	s.identity = identityFieldsOf(f)
+	s.certificates = s.files.tls.served
 	for i := range f.Pools {
 		var before *balance.Pool
 		if old != nil {
@@ -74,7 +57,9 @@ func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *s
 }
 
 // listenerTLS returns the TLS configuration of a listener, or nil.
-func (s *site) listenerTLS(listener int) *tls.Config { return s.tls[listener] }
+func (s *site) listenerTLS(listener int) *tls.Config { return s.files.tls.listeners[listener] }
 
 // upstreamTLS returns the TLS configuration for connections to a server of a pool, or nil.
-func (s *site) upstreamTLS(pool, _ int) *tls.Config { return s.toTLS[pool] }
+func (s *site) upstreamTLS(pool, member int) *tls.Config {
+	return s.files.tls.upstream(pool, &s.file.Pools[pool].Servers[member])
+}

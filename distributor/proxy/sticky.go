@@ -5,8 +5,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/internal/message"
 )
 
 // sessions maps the servers of a pool to cookie values. All distributors compute the same values, and they survive a reload.
@@ -29,38 +29,31 @@ func sessionsOf(p *config.Pool) *sessions {
 	return s
 }
 
-// session determines the server that the session cookie of a request names, if any.
-func (c *client) session(s *site, pool int) {
-	c.keep = -1
-	if at := s.sessions[pool]; at != nil {
-		if value, ok := c.w.query.Cookie(s.file.Pools[pool].StickyCookie, 0); ok {
-			if server, known := at.server[string(value)]; known {
-				c.keep = server
+// sessionServer returns the server that the session cookie of the current request names, or -1.
+func (a *attempt) sessionServer() int {
+	if at := a.site.sessions[a.pool]; at != nil {
+		if value, ok := a.client.w.query.Cookie(a.config().StickyCookie, 0); ok {
+			if member, known := at.server[string(value)]; known {
+				return member
 			}
 		}
 	}
+	return -1
 }
 
-// choose selects a server for the request of c: the server of its session, unless that server has failed the request.
-func (c *client) choose(s *site, pool, avoid int) (int, balance.Outcome) {
-	if c.keep >= 0 && avoid < 0 && len(c.failed) == 0 {
-		if outcome := c.w.picker(s, pool).Keep(c.w.Now(), c.keep); outcome != balance.Down {
-			return c.keep, outcome
-		}
-	}
-	return c.w.pick(s, pool, c.key, avoid, c.failed)
-}
-
-// appendSession appends the session cookie for the server of u, unless the client already has it.
-func (u *upstream) appendSession(b []byte) []byte {
-	at := u.site.sessions[u.index]
-	if at == nil || u.client.keep == u.member {
+// appendSession appends the line with the session cookie, unless the client already has it. Shared caches must not store the response h
+// then, or they would send all their clients to one server.
+func (x *exchange) appendSession(b []byte, h *message.Header) []byte {
+	t := &x.trip
+	at := t.site.sessions[t.pool]
+	if at == nil || t.session == t.member {
 		return b
 	}
-	b = append(append(append(b, "Set-Cookie: "...), u.config.StickyCookie...), '=')
-	b = append(append(b, at.values[u.member]...), "; Path=/; HttpOnly; SameSite=Lax"...)
-	if u.client.secure != nil {
-		b = append(b, "; Secure"...)
+	b = append(append(b, "Set-Cookie: "...), t.config().StickyCookie...)
+	b = append(append(b, '='), at.values[t.member]...)
+	b = append(t.config().Sticky.AppendAttributes(b, x.https), "\r\n"...)
+	if x.changes.removes("cache-control") || !h.Lists("Cache-Control", "private") && !h.Lists("Cache-Control", "no-store") {
+		b = message.AppendLine(b, "Cache-Control", "private")
 	}
-	return append(b, "\r\n"...)
+	return b
 }

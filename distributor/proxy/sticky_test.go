@@ -35,7 +35,7 @@ func TestStickySessions(t *testing.T) {
 		c := client()
 		res, first := fetch(t, c, "http://"+at)
 		seen[first] = true
-		if got := res.Header.Get("Set-Cookie"); !strings.HasPrefix(got, "lb_a=") || !strings.HasSuffix(got, "; Path=/; HttpOnly; SameSite=Lax") {
+		if got := res.Header.Get("Set-Cookie"); !strings.HasPrefix(got, "lb_a=") || !strings.HasSuffix(got, "; Path=/; HttpOnly") {
 			t.Errorf("got the cookie %q", got)
 		}
 		for _, at := range []string{at, at, other} {

@@ -9,14 +9,11 @@ import (
 
 // tunnel forwards data between two connections without inspecting it. It also forwards the end of either side, and resets.
 type tunnel struct {
-	sides    [2]side // client and server
-	limit    time.Duration
-	lastSent uint32 // bytes transferred when the timeout was set
-	// received and sent count the bytes from the client and from the server; may be nil.
-	received, sent *int64
-	done           func(balance.Result) // called once when the tunnel ends
-	// unreachable is called instead if the connection to the server was never established. The client connection is unchanged.
-	unreachable func()
+	sides   [2]side        // downstream and upstream
+	attempt *attempt       // has the server until the tunnel ends
+	owner   *tcpDownstream // nil after an upgrade
+	limit   time.Duration  // without data in either direction
+	joined  time.Duration
 }
 
 // side handles one connection of a tunnel.
@@ -28,16 +25,30 @@ type side struct {
 }
 
 // join starts to forward data between two connections.
-func (t *tunnel) join(client, server *loop.Conn) {
-	t.sides = [2]side{{tunnel: t, conn: client, peer: &t.sides[1]}, {tunnel: t, conn: server, peer: &t.sides[0]}}
-	client.Handle(&t.sides[0])
-	server.Handle(&t.sides[1])
-	client.Pass(server, loop.Endless)
-	server.Pass(client, loop.Endless)
-	client.CountPassed(t.received)
-	server.CountPassed(t.sent)
-	server.Expire(0)
-	client.Expire(t.limit)
+func (t *tunnel) join(down, up *loop.Conn) {
+	t.sides = [2]side{{tunnel: t, conn: down, peer: &t.sides[1]}, {tunnel: t, conn: up, peer: &t.sides[0]}}
+	t.limit, t.joined = t.attempt.client.timeouts().Tunnel, t.attempt.client.w.Now()
+	down.Handle(&t.sides[0])
+	up.Handle(&t.sides[1])
+	up.Throttle(nil)
+	down.Pass(up, loop.Endless)
+	up.Pass(down, loop.Endless)
+	down.CountPassed(&t.attempt.sent)
+	up.CountPassed(&t.attempt.received)
+	down.Expire(t.limit)
+}
+
+func (t *tunnel) finish(how balance.Result) {
+	if t.owner != nil {
+		t.owner.finish()
+	}
+	t.attempt.stop(how)
+}
+
+func (t *tunnel) abort() {
+	t.sides[0].conn.Abort()
+	t.sides[1].conn.Abort()
+	t.finish(balance.Ended)
 }
 
 // Data implements [loop.Handler]. It discards data that arrives while the other side is being closed.
@@ -58,34 +69,32 @@ func (s *side) End() {
 	}
 	s.conn.Close()
 	s.peer.conn.Close()
-	s.done(balance.Good)
+	s.finish(balance.Good)
 }
 
 // Lost implements [loop.Handler].
-func (s *side) Lost(error) {
-	if s == &s.sides[1] && !s.conn.Connected() && s.unreachable != nil {
-		s.unreachable()
+func (s *side) Lost(err error) {
+	if s == &s.sides[1] && !s.conn.Connected() && s.owner != nil {
+		s.owner.unreachable(err)
 		return
 	}
 	s.peer.conn.Break()
-	s.done(balance.Ended)
+	s.finish(balance.Ended)
 }
 
 // Expired implements [loop.Handler].
 func (s *side) Expired() {
-	if s == &s.sides[1] { // the connect timeout applies
-		if !s.conn.Connected() {
-			s.Lost(errUnreachable)
-			s.conn.Abort()
-		}
+	active := max(s.joined, s.conn.LastSent(), s.peer.conn.LastSent())
+	if left := active + s.limit - s.attempt.client.w.Now(); left > 0 {
+		s.conn.Expire(left)
 		return
 	}
-	if n := s.conn.Sent() + s.peer.conn.Sent(); n != s.lastSent {
-		s.lastSent = n
-		s.conn.Expire(s.limit)
-		return
+	s.abort()
+}
+
+// closeIfDown implements [serverUser].
+func (s *side) closeIfDown() {
+	if s.attempt.mustClose() {
+		s.abort()
 	}
-	s.peer.conn.Abort()
-	s.conn.Abort()
-	s.done(balance.Ended)
 }

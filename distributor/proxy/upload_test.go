@@ -196,8 +196,8 @@ func TestServerThatStopsReading(t *testing.T) {
 		_, err := io.Copy(io.Discard, c)
 		ended <- err
 	})
-	file := strings.Replace(fmt.Sprintf(onePool, "auto", "http", port), "drain: 2s", "drain: 2s, client: 500ms", 1)
-	_, at := serve(t, strings.Replace(file, "max_fails: 0", "max_fails: 0, connect_timeout: 50ms", 1))
+	file := fmt.Sprintf(onePool, "auto", "http", port)
+	_, at := serve(t, strings.Replace(file, "max_fails: 0", "max_fails: 0, connect_timeout: 50ms, timeout: 500ms", 1))
 	c := nettest.Dial(t, at)
 	go func() {
 		io.WriteString(c, "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000000\r\n\r\n")

@@ -26,6 +26,8 @@ const (
 	Query
 	Percent
 	Not // a group of excluded conditions holds
+	Certificate
+	WithoutTLS
 )
 
 func (e *entry) listens(l int) bool {
@@ -40,10 +42,21 @@ func (e *entry) mismatch(r *Request, path []byte) Condition {
 		return OnRequests
 	case len(e.Hosts) > 0 && !anyHost(e.Hosts, r.host):
 		return Host
-	case len(e.Paths) > 0 && !anyPath(e.Paths, path):
+	case len(e.Paths) > 0 && !r.anyPath(e.Paths, path):
 		return Path
 	case len(e.Methods) > 0 && !anyMethod(e.Methods, r.Method):
 		return Method
+	}
+	return e.clientMismatch(r, path)
+}
+
+// clientMismatch continues mismatch with the conditions that few routes have.
+func (e *entry) clientMismatch(r *Request, path []byte) Condition {
+	switch {
+	case e.WithoutTLS != r.WithoutTLS && !e.group:
+		return WithoutTLS
+	case e.Certificate != nil && (r.Certificate == nil || !r.Certificate.Matches(e.Certificate)):
+		return Certificate
 	case len(e.ServerNames) > 0 && !anyServerName(e.ServerNames, r.ServerName):
 		return ServerName
 	case len(e.ALPN) > 0 && !anyProtocol(e.ALPN, r.ALPN):
@@ -66,7 +79,7 @@ func (e *entry) mismatch(r *Request, path []byte) Condition {
 
 func (e *entry) excludes(r *Request, path []byte) bool {
 	for _, n := range e.Not {
-		if group := (entry{Route: n, share: math.MaxUint64}); group.mismatch(r, path) == Fits {
+		if group := (entry{Route: n, share: math.MaxUint64, group: true}); group.mismatch(r, path) == Fits {
 			return true
 		}
 	}
@@ -114,7 +127,7 @@ func anyServerName(hosts []config.Host, h []byte) bool {
 	return false
 }
 
-func anyPath(paths []config.Path, path []byte) bool {
+func (r *Request) anyPath(paths []config.Path, path []byte) bool {
 	for i := range paths {
 		p := &paths[i]
 		switch p.Match {
@@ -128,7 +141,7 @@ func anyPath(paths []config.Path, path []byte) bool {
 				return true
 			}
 		case config.Regexp:
-			if p.Regexp.Match(path) {
+			if r.matches(p.Regexp, path) {
 				return true
 			}
 		}
@@ -162,14 +175,14 @@ func anyProtocol(want []string, offered ALPN) bool {
 	}
 }
 
-func holds(f *config.Field, value []byte) bool {
+func (r *Request) holds(f *config.Field, value []byte) bool {
 	switch f.Match {
 	case config.Exact:
 		return string(value) == f.Value
 	case config.Prefix:
 		return len(value) >= len(f.Value) && string(value[:len(f.Value)]) == f.Value
 	case config.Regexp:
-		return f.Regexp.Match(value)
+		return r.matches(f.Regexp, value)
 	}
 	return f.Match == config.Present
 }
@@ -179,11 +192,11 @@ func (r *Request) headers(conditions []config.Field) bool {
 	for i := range conditions {
 		f, ok := &conditions[i], conditions[i].Match == config.Absent
 		for n := 0; ; n++ {
-			value, there := r.Fields.Field(f.Name, n)
+			value, there := r.field(f.Name, n)
 			if !there {
 				break
 			}
-			if ok = holds(f, value); ok || f.Match == config.Absent {
+			if ok = r.holds(f, value); ok || f.Match == config.Absent {
 				break
 			}
 		}
@@ -192,6 +205,18 @@ func (r *Request) headers(conditions []config.Field) bool {
 		}
 	}
 	return true
+}
+
+// field returns the value of the n-th header field with a name. ":path" is the path and query as received, as in HTTP/2.
+func (r *Request) field(name string, n int) ([]byte, bool) {
+	if name != ":path" {
+		return r.Fields.Field(name, n)
+	}
+	r.parameter = append(r.parameter[:0], r.path...)
+	if bytes.IndexByte(r.Target, '?') >= 0 {
+		r.parameter = append(append(r.parameter, '?'), r.query...)
+	}
+	return r.parameter, n == 0
 }
 
 // cookies is like headers, but for cookies (RFC 6265, section 5.4).
@@ -203,7 +228,7 @@ func (r *Request) cookies(conditions []config.Field) bool {
 			if !there {
 				break
 			}
-			if ok = holds(f, value); ok || f.Match == config.Absent {
+			if ok = r.holds(f, value); ok || f.Match == config.Absent {
 				break
 			}
 		}
@@ -255,7 +280,7 @@ func (r *Request) queries(conditions []config.Field) bool {
 			if string(r.unescape(key)) != f.Name {
 				continue
 			}
-			if ok = holds(f, r.unescape(value)); ok || f.Match == config.Absent {
+			if ok = r.holds(f, r.unescape(value)); ok || f.Match == config.Absent {
 				break
 			}
 		}

@@ -98,6 +98,10 @@ func (e *entry) why(f *config.File, c Condition, r *Request, path string) string
 		return fmt.Sprintf("the request has no %s %s", c, e.missing(r, c))
 	case Not:
 		return "an excluded condition (not) holds"
+	case Certificate:
+		return "the client has no certificate that matches"
+	case WithoutTLS:
+		return "only routes with without_tls match connections without a ClientHello, and they match no others"
 	case Percent:
 		return fmt.Sprintf("client %s is not in the selected %s percent", r.Client, want)
 	}
@@ -126,5 +130,6 @@ func (e *entry) missing(r *Request, c Condition) string {
 
 // String returns the configuration key of the condition.
 func (c Condition) String() string {
-	return [...]string{"", "listener", "http", "server_name", "alpn", "host", "path", "method", "client", "header", "cookie", "query", "percent", "not"}[c]
+	return [...]string{"", "listener", "http", "server_name", "alpn", "host", "path", "method", "client", "header", "cookie", "query", "percent", "not",
+		"client_certificate", "without_tls"}[c]
 }

@@ -1,6 +1,10 @@
 package route
 
-import "net/netip"
+import (
+	"net/netip"
+
+	"github.com/drover-lb/drover/distributor/config"
+)
 
 // Request describes a request, or a TCP connection if Method is empty. Match only reads its slices, and only during the call. A Request
 // must not be copied, or used concurrently.
@@ -9,6 +13,10 @@ type Request struct {
 	Client     netip.Addr // as reported by PROXY or X-Forwarded-For, if trusted
 	ServerName []byte     // from the ClientHello, in any letter case; empty without TLS
 	ALPN       ALPN       // from the ClientHello; nil without TLS
+	// Certificate is the verified certificate of the client; it may be nil.
+	Certificate ClientCertificate
+	// WithoutTLS marks a connection to a tls listener that does not begin with a ClientHello.
+	WithoutTLS bool
 
 	Method []byte
 	Target []byte // as received: origin, absolute or asterisk form
@@ -23,6 +31,12 @@ type Request struct {
 	readings  [4][]byte // storage for the interpretations of the path; grows to the longest
 	parameter []byte    // storage for a decoded name or value of the query
 	captured  captured
+	meter     meter
+}
+
+// ClientCertificate evaluates conditions on a client certificate.
+type ClientCertificate interface {
+	Matches(*config.CertificateCondition) bool
 }
 
 // Fields finds header fields by name.

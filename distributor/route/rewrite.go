@@ -74,6 +74,9 @@ func (r *Request) capture(expressions []*regexp.Regexp) bool {
 		}
 	}
 	for i, e := range expressions {
+		if !r.meter.allows(len(c.path)) {
+			return false
+		}
 		if c.groups = e.FindSubmatchIndex(c.path); c.groups != nil {
 			c.by = i
 			return true

@@ -19,6 +19,7 @@ type entry struct {
 	*config.Route
 	index int
 	share uint64 // Route.Percent as a fraction of 2^64
+	group bool   // it is one of the groups in Route.Not
 }
 
 // New returns the table for the routes of f. It keeps a reference to f.
@@ -66,6 +67,9 @@ func (t *Table) Match(r *Request) (int, Refusal) {
 	}
 	return found(i)
 }
+
+// Parse prepares r for the methods that otherwise require a call of Match first.
+func (r *Request) Parse() Refusal { return r.parse() }
 
 // share returns a percentage as a fraction of 2^64.
 func share(percent float64) uint64 {

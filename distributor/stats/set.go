@@ -134,7 +134,10 @@ var (
 
 // Describe implements [prometheus.Collector].
 func (s *Set) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descRequests, descDuration, descPool, descRefused, descBytes, descAccepted, descHandshakes, descConnections, descRetried} {
+	for _, d := range []*prometheus.Desc{
+		descRequests, descDuration, descPool, descRefused, descBytes, descAccepted, descHandshakes, descConnections, descRetried,
+		descOpen, descBuffered, descMirrors, descPanics,
+	} {
 		ch <- d
 	}
 }
@@ -177,6 +180,7 @@ func (s *Set) Collect(ch chan<- prometheus.Metric) {
 	count(descConnections, r.Opened, "opened")
 	count(descConnections, r.Reused, "reused")
 	count(descRetried, r.Retried)
+	s.collectUsage(ch)
 }
 
 var _ prometheus.Collector = (*Set)(nil)

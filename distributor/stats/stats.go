@@ -45,6 +45,8 @@ const (
 	AuthFailed                              // 502, 503 or 504: the authentication service failed
 	RateLimit                               // 429
 	ConnectionLimit                         // 429, or the connection was closed
+	MemoryLimit                             // the connection or stream was closed, because the buffers of the event loop are full
+	RoutingBusy                             // 503: too many requests wait for slow regular expressions
 	allReasons
 )
 
@@ -57,7 +59,8 @@ func OfRoute(r route.Refusal) Reason {
 func (r Reason) String() string {
 	return [...]string{"bad_request", "too_large", "slow_client", "no_route", "bad_host", "host_mismatch", "bad_target", "ambiguous_path",
 		"no_server", "queue_full", "queue_timeout", "unreachable", "broken_off", "bad_response", "slow_server",
-		"slow_reader", "silent", "unauthorized", "auth_busy", "auth_failed", "rate_limit", "connection_limit"}[r]
+		"slow_reader", "silent", "unauthorized", "auth_busy", "auth_failed", "rate_limit", "connection_limit",
+		"memory_limit", "routing_busy"}[r]
 }
 
 // Loop has the counters of one event loop. Only the loop increments them; any goroutine may read them.
@@ -69,6 +72,10 @@ type Loop struct {
 	HandshakesFull, HandshakesResumed, HandshakesFailed Counter
 
 	Opened, Reused, Retried Counter // connections to servers, and requests that were retried on another server
+
+	MirrorsDropped, Panics Counter
+
+	ClientConnections, ServerConnections, Buffered Gauge // see [Usage]
 
 	laterReasons [allReasons - reasons]Counter // see [Loop.Refuse]
 

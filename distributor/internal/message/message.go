@@ -1,5 +1,5 @@
-// Package message has HTTP messages in a form that does not depend on the protocol version: a header, the parts of a body, trailers, and the
-// reason for a reset. Packages http1 and http2 convert them from and to their wire formats.
+// Package message has HTTP messages in a form that does not depend on the protocol version: a header, the parts of a body, trailers, and
+// the reason for a reset. Packages http1 and http2 convert them from and to their wire formats.
 //
 // Messages refer to the memory of their source, such as the read buffer of an event loop, and are only valid during the call that receives
 // them. [Request.Pack] copies a request that must wait.

@@ -1,0 +1,289 @@
+package proxy
+
+import (
+	"github.com/drover-lb/drover/distributor/http2"
+	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/distributor/stats"
+)
+
+// http2Session is the handler of an HTTP/2 client.
+type http2Session struct {
+	http2Conn
+	client    *client
+	announced bool // the client has been notified that the connection will end
+	ending    bool // the connection is closed after its last stream
+}
+
+// Limits of what may wait for an HTTP/2 client. The lower ones apply while the loop is crowded.
+const (
+	maxPendingToClient, maxPendingCrowded = 512 << 10, 64 << 10 // in the socket's buffer; then its frames are no longer read
+	maxHeld, maxHeldCrowded               = 16 << 20, 1 << 20   // in the buffers of its streams; then new streams are refused
+)
+
+// speakHTTP2 changes the connection to HTTP/2.
+func (c *client) speakHTTP2() *http2Session {
+	h := &http2Session{client: c}
+	h.http2Conn = http2Conn{w: c.w, conn: &c.Conn, core: http2.NewServer(), side: h}
+	c.Handle(h)
+	c.Expire(c.timeouts().Request)
+	h.prepare()
+	return h
+}
+
+// maxPending implements [http2Side].
+func (h *http2Session) maxPending() int {
+	if h.w.Crowded() {
+		return maxPendingCrowded
+	}
+	return maxPendingToClient
+}
+
+// violated implements [http2Side].
+func (h *http2Session) violated(err error) {
+	h.w.log.Debug("invalid HTTP/2 frame from a client", "client", h.client.from, "error", err)
+	h.w.counts.Refuse(stats.BadRequest)
+	h.close()
+}
+
+// close closes the connection after the frames so far.
+func (h *http2Session) close() {
+	h.Lost(nil)
+	h.writeFrames()
+	h.conn.Linger()
+}
+
+// event implements [http2Side].
+func (h *http2Session) event(e *http2.Event) int {
+	var s *http2Downstream
+	if e.Stream != nil {
+		s, _ = e.Stream.Owner.(*http2Downstream)
+	}
+	switch {
+	case e.Kind == http2.Headers:
+		h.open(e)
+		return costOfRequest
+	case e.Kind == http2.Malformed:
+		h.w.counts.Refuse(stats.BadRequest)
+		return costOfRequest
+	case e.Kind == http2.Writable && s == nil:
+		h.writable(nil)
+		return costOfPiece + len(h.waiting)
+	case s == nil:
+	case e.Kind == http2.Writable:
+		h.writable(&s.http2Stream)
+	case e.Kind == http2.Reset:
+		s.lost(resetCodeOf(e))
+		h.streamEnded()
+	default:
+		s.receive(e)
+	}
+	return costOfPiece
+}
+
+// resetCodeOf returns the code with which to pass on the reset of a client.
+func resetCodeOf(e *http2.Event) message.ResetCode {
+	if e.Violation {
+		return message.Cancel
+	}
+	return message.ResetCode(e.Code)
+}
+
+// open starts a request.
+func (h *http2Session) open(e *http2.Event) {
+	w, c := h.w, h.client
+	if h.held > maxHeld || h.held > maxHeldCrowded && w.Crowded() {
+		w.counts.Refuse(stats.MemoryLimit)
+		h.core.Reset(e.Stream, http2.RefusedStream)
+		return
+	}
+	switch {
+	case w.draining && !h.announced:
+		h.drain()
+	case h.core.Streams() == 1 && !w.draining:
+		c.Expire(c.timeouts().Client)
+	}
+	if c.overLimit {
+		h.announce()
+		h.ending = true
+	}
+	s := &http2Downstream{session: h}
+	s.on, s.core, s.owner = &h.http2Conn, e.Stream, s
+	e.Stream.Owner = s
+	x := &s.exchange
+	x.client, x.down, x.version = c, s, versionHTTP2
+	if err := e.Request(&w.request, &w.cookies); err != nil {
+		x.reject(err)
+		return
+	}
+	x.start(&w.request)
+}
+
+// streamEnded is called when a stream has ended.
+func (h *http2Session) streamEnded() {
+	switch c := h.client; {
+	case h.core.Streams() > 0 || c.Closed():
+	case h.ending:
+		h.writeFrames()
+		c.Linger()
+	case h.w.draining:
+		c.Expire(drainGrace)
+	default:
+		c.Expire(c.timeouts().KeepAlive)
+	}
+}
+
+func (h *http2Session) eachStream(f func(*http2Downstream)) {
+	h.core.Each(func(x *http2.Stream) {
+		if s, ok := x.Owner.(*http2Downstream); ok {
+			f(s)
+		}
+	})
+}
+
+// End implements [loop.Handler]. A client that has closed its side cannot receive large responses either, because it grants no flow control
+// windows.
+func (h *http2Session) End() {
+	h.Lost(nil)
+	h.conn.Close()
+}
+
+// Lost implements [loop.Handler].
+func (h *http2Session) Lost(error) {
+	h.input.forget(h.w.Loop)
+	h.eachStream(func(s *http2Downstream) { s.lost(message.Cancel) })
+}
+
+// Expired implements [loop.Handler].
+func (h *http2Session) Expired() {
+	c, w := h.client, h.w
+	limit := c.timeouts().Client
+	h.prepare()
+	switch {
+	case h.core.Streams() == 0:
+		h.core.GoAway(http2.NoError, "")
+		h.close()
+		return
+	case c.Blocked() && w.Now()-c.LastSent() >= limit:
+		h.ending = true
+		h.eachStream(func(s *http2Downstream) { s.giveUp() })
+		c.Abort()
+		h.Lost(nil)
+		return
+	case w.draining && !h.ending:
+		h.ending = true
+		h.core.GoAway(http2.NoError, "")
+	}
+	c.Expire(limit)
+	// Active requests have the timeouts of their round trips.
+	h.eachStream(func(s *http2Downstream) {
+		if s.exchange.done && w.Now()-s.backlog().last >= limit {
+			s.giveUp()
+		}
+	})
+}
+
+// drain implements [drainer]. As with HTTP/1.1, an idle client can still send a request before it receives the notification.
+func (h *http2Session) drain() {
+	if h.core.Streams() > 0 || !h.w.hurries {
+		h.announce()
+	}
+	h.conn.Expire(drainGrace)
+}
+
+// announce notifies the client that the connection will end. Requests that are already on their way are served.
+func (h *http2Session) announce() {
+	if !h.announced {
+		h.announced = true
+		h.prepare()
+		h.core.Announce()
+	}
+}
+
+// buffered implements [memoryHolder].
+func (h *http2Session) buffered() int {
+	n := h.conn.Pending() + cap(h.input.held) + h.held
+	h.eachStream(func(s *http2Downstream) { n += s.exchange.buffered() })
+	return n
+}
+
+// Abort implements [memoryHolder].
+func (h *http2Session) Abort() { h.conn.Abort() }
+
+// http2Downstream is the stream of one request. It outlives its exchange until the client has taken the whole response.
+type http2Downstream struct {
+	http2Stream
+	session  *http2Session
+	exchange exchange
+}
+
+// receive forwards a part of the request body, or its trailers.
+func (s *http2Downstream) receive(e *http2.Event) {
+	p, err := e.Part(&s.on.w.receivedTrailers)
+	switch {
+	case s.exchange.done:
+	case err != nil:
+		s.exchange.reject(err)
+	default:
+		s.exchange.requestBody(p)
+	}
+	s.unacknowledged += len(e.Data)
+	s.resume()
+}
+
+// resume implements [downstream].
+func (s *http2Downstream) resume() {
+	if s.unacknowledged > 0 && s.exchange.acceptsBody() {
+		s.acknowledge()
+	}
+}
+
+// sendHeader implements [downstream].
+func (s *http2Downstream) sendHeader(r *message.Response) {
+	s.on.prepare()
+	s.on.core.WriteResponse(s.core, r)
+	s.on.flushIfLarge()
+}
+
+// sendBody implements [downstream].
+func (s *http2Downstream) sendBody(p message.Part) { s.send(p) }
+
+// drained is called when the stream can take more data.
+func (s *http2Downstream) drained() {
+	if s.exchange.done {
+		s.close(message.NoError)
+		return
+	}
+	s.exchange.responseDrained()
+}
+
+// end implements [downstream].
+func (s *http2Downstream) end(c conclusion) {
+	switch {
+	case c.kind == cancelled:
+	case c.kind != completed:
+		s.close(c.code)
+	case !s.held.used():
+		s.close(message.NoError) // only sent if the request is incomplete (RFC 9113, section 8.1)
+	}
+}
+
+func (s *http2Downstream) close(code message.ResetCode) {
+	s.reset(code)
+	s.session.streamEnded()
+}
+
+// giveUp resets the stream, because the client does not read.
+func (s *http2Downstream) giveUp() {
+	if !s.exchange.done {
+		s.exchange.roundTripFailed(failure{cause: causeSlowReader})
+		return
+	}
+	s.on.w.counts.Refuse(stats.SlowReader)
+	s.close(message.Cancel)
+}
+
+// lost cancels the request after the client has reset its stream or closed the connection.
+func (s *http2Downstream) lost(code message.ResetCode) {
+	s.exchange.cancel(code)
+	s.forget()
+}

@@ -1,0 +1,111 @@
+package proxy
+
+import (
+	"crypto/tls"
+	"net/netip"
+
+	"github.com/drover-lb/drover/distributor/internal/clientcert"
+)
+
+// tlsDownstream is the handler of an HTTPS client until the end of the TLS handshake.
+type tlsDownstream struct {
+	*client
+	input input // the PROXY protocol header
+}
+
+// acceptTLS starts the TLS handshake with a client, or first reads the PROXY protocol header.
+func (w *worker) acceptTLS(ln *listener, fd int, from netip.AddrPort) {
+	d := &tlsDownstream{client: w.newClient(ln, from)}
+	if !d.adopt(fd, d) {
+		return
+	}
+	d.GiveUp(d.timeouts().Client)
+	if !d.proxied {
+		d.startHandshake()
+	}
+}
+
+func (d *tlsDownstream) startHandshake() {
+	d.limitConnections()
+	if !d.Closed() {
+		d.Secure(d.listener.site.listenerTLS(d.listener.index), d.handshakeEnded)
+	}
+}
+
+func (d *tlsDownstream) handshakeEnded(state tls.ConnectionState, err error) {
+	c, w := d.client, d.w
+	switch {
+	case err != nil:
+		w.counts.HandshakesFailed.Add(1)
+		w.log.Debug("a TLS handshake failed", "client", c.from, "error", err)
+		return
+	case state.DidResume:
+		w.counts.HandshakesResumed.Add(1)
+	default:
+		w.counts.HandshakesFull.Add(1)
+	}
+	if state.NegotiatedProtocol == protocolACME { // the ACME server only validates the handshake
+		c.Close()
+		return
+	}
+	w.accepted(c.listener)
+	c.secure = &hello{name: []byte(state.ServerName), protocols: []string{state.NegotiatedProtocol}}
+	if len(state.VerifiedChains) > 0 {
+		c.secure.certificate = state.PeerCertificates[0]
+		c.certificate = clientcert.New(c.secure.certificate)
+	}
+	if state.NegotiatedProtocol == "h2" {
+		c.speakHTTP2()
+		return
+	}
+	c.Handle(&http1Downstream{client: c})
+	c.Expire(c.timeouts().Request)
+}
+
+// Data implements [loop.Handler].
+func (d *tlsDownstream) Data(b []byte) { d.input.feed(d.w.Loop, b, d) }
+
+// consume implements [consumer].
+func (d *tlsDownstream) consume(b []byte) []byte {
+	b, valid := d.readProxyHeader(b)
+	switch {
+	case !valid:
+		d.Expired()
+	case d.proxied:
+		return b
+	default:
+		d.startHandshake()
+		d.Feed(b)
+	}
+	return nil
+}
+
+// End implements [loop.Handler].
+func (d *tlsDownstream) End() {
+	d.input.forget(d.w.Loop)
+	d.Close()
+}
+
+// Lost implements [loop.Handler].
+func (d *tlsDownstream) Lost(error) { d.input.forget(d.w.Loop) }
+
+// Drained implements [loop.Handler].
+func (d *tlsDownstream) Drained() {}
+
+// Passed implements [loop.Handler].
+func (d *tlsDownstream) Passed() {}
+
+// Expired implements [loop.Handler].
+func (d *tlsDownstream) Expired() {
+	if d.proxied { // otherwise handshakeEnded counts it
+		d.w.counts.HandshakesFailed.Add(1)
+	}
+	d.End()
+}
+
+// drain implements [drainer].
+func (d *tlsDownstream) drain() {
+	if d.w.hurries {
+		d.Expire(drainGrace)
+	}
+}

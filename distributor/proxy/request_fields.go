@@ -1,0 +1,137 @@
+package proxy
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/internal/message"
+)
+
+// requestFor returns the request for the servers of a pool. It is valid until the worker builds the next message.
+func (x *exchange) requestFor(pool int) *message.Request {
+	w, p := x.client.w, &x.site.file.Pools[pool]
+	if x.hides { // only the names that matter to this pool remain hidden
+		x.hideIdentity(&x.request.Header, x.site.identity.ofPool[pool], p.ForwardedFor || p.Forwarded)
+	}
+	r := &w.outgoing
+	r.CopyFrom(x.request)
+	changes, lines := x.requestChanges(w.added[:0])
+	begin := len(lines)
+	var replaced config.ForwardedFields
+	setsHost := false
+	if !changes.none() {
+		r.RemoveFunc(changes.removesFromRequest)
+		for _, rules := range changes.rules {
+			if rules != nil {
+				replaced, setsHost = replaced|rules.Forwarded, setsHost || rules.Host
+			}
+		}
+	}
+	if !setsHost {
+		lines = x.appendMissingHost(lines)
+	}
+	if p.ForwardedFor {
+		lines = x.appendForwardedFields(lines, replaced)
+		if x.stripped { // after the prefixes of outer proxies
+			lines = message.AppendLine(lines, "X-Forwarded-Prefix", x.route.StripPrefix)
+		}
+	}
+	if p.Forwarded && replaced&config.Forwarded == 0 {
+		lines = x.appendForwarded(lines)
+	}
+	w.added = changes.appendAdded(lines, 0)
+	r.AddLines(w.added[begin:])
+	return r
+}
+
+// requestChanges returns the header rules for the request. It appends the lines with placeholders to space, and returns that too.
+func (x *exchange) requestChanges(space []byte) (headerChanges, []byte) {
+	var changes headerChanges
+	space = changes.set(0, x, x.listener.RequestHeaders, space)
+	space = changes.set(1, x, x.route.RequestHeaders, space)
+	return changes, space
+}
+
+// appendMissingHost appends a Host field if the request has none, which HTTP/1.0 allows.
+func (x *exchange) appendMissingHost(b []byte) []byte {
+	if x.version != versionHTTP10 || x.request.Has("host") {
+		return b
+	}
+	return append(x.client.listener.Address.AppendTo(append(b, "Host: "...)), "\r\n"...)
+}
+
+// appendForwardedFields appends the X-Forwarded fields, except those that rules replace or a trusted proxy has sent.
+func (x *exchange) appendForwardedFields(b []byte, replaced config.ForwardedFields) []byte {
+	c, r := x.client, x.request
+	missing := func(f config.ForwardedFields, name string) bool {
+		return replaced&f == 0 && (!x.trusted || !r.Has(name))
+	}
+	if replaced&config.XForwardedFor == 0 {
+		b = append(c.from.Addr().AppendTo(append(b, "X-Forwarded-For: "...)), "\r\n"...)
+	}
+	if missing(config.XForwardedProto, "X-Forwarded-Proto") {
+		b = message.AppendLine(b, "X-Forwarded-Proto", c.scheme())
+	}
+	if len(r.Host) > 0 && missing(config.XForwardedHost, "X-Forwarded-Host") {
+		b = message.AppendLine(b, "X-Forwarded-Host", r.Host)
+	}
+	if missing(config.XForwardedPort, "X-Forwarded-Port") {
+		b = append(x.appendClientPort(append(b, "X-Forwarded-Port: "...)), "\r\n"...)
+	}
+	return b
+}
+
+// requestedHost returns the host and port that the client has requested, as far as trusted proxies report them.
+func (x *exchange) requestedHost() []byte {
+	if x.trusted {
+		if host := firstElement(x.request.Get("X-Forwarded-Host")); len(host) > 0 {
+			return host
+		}
+	}
+	return x.request.Host
+}
+
+// appendClientPort appends the port that the client has used: that of its host, or the default of its scheme. The port of the listener can
+// differ from it behind a proxy or a port mapping.
+func (x *exchange) appendClientPort(b []byte) []byte {
+	host := x.requestedHost()
+	_, port := splitPort(host)
+	switch {
+	case len(port) > 0:
+		return append(b, port...)
+	case len(host) == 0:
+		return strconv.AppendUint(b, uint64(x.client.listener.Address.Port()), 10)
+	case x.https:
+		return append(b, "443"...)
+	}
+	return append(b, "80"...)
+}
+
+// splitPort splits an authority into its host and the digits of its port, which may be empty.
+func splitPort(authority []byte) (host, port []byte) {
+	i := len(authority)
+	for i > 0 && '0' <= authority[i-1] && authority[i-1] <= '9' {
+		i--
+	}
+	if i == 0 || authority[i-1] != ':' {
+		return authority, nil
+	}
+	return authority[:i-1], authority[i:]
+}
+
+// appendForwarded appends the Forwarded field (RFC 7239).
+func (x *exchange) appendForwarded(b []byte) []byte {
+	b = append(b, "Forwarded: for="...)
+	if a := x.client.from.Addr(); a.Is4() {
+		b = a.AppendTo(b)
+	} else {
+		b = append(a.AppendTo(append(b, `"[`...)), `]"`...)
+	}
+	if host := x.request.Host; len(host) > 0 && !bytes.ContainsAny(host, `"\`) {
+		b = append(b, `;host="`...)
+		b = append(append(b, host...), '"')
+	}
+	b = append(b, ";proto="...)
+	return append(append(b, x.client.scheme()...), "\r\n"...)
+}

@@ -1,0 +1,357 @@
+package proxy
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/distributor/internal/message"
+)
+
+// roundTrip sends a request to a pool, and passes the response to its requester. It repeats the request where that is safe, and enforces
+// all timeouts from the choice of a server on.
+type roundTrip struct {
+	attempt
+	requester requester
+	up        upstream // non-nil while the attempt has a server, until the response is complete
+
+	live       *message.Request // the request during start
+	header     []byte           // packed request, while it must still be sent or can be repeated
+	body       spool            // the body so far, likewise
+	repeatable bool             // header and body are complete copies of what was sent
+	session    int              // server that the request's session cookie names, or -1
+	active     time.Duration    // when either side last made progress, not counting bytes that were merely sent
+
+	safe, toHead bool // of the method
+	chunked      bool // the request body has no length
+	upgrade      bool
+	private      bool // the request authenticates its connection
+	large        bool // the header may exceed what the server accepts
+	claimsStream bool // the request is a gRPC call
+	streams      bool // the response is a stream of messages with long pauses
+	endsAtLength bool // the requester cannot use trailers after a body with a length
+
+	reused      bool // the connection of up has served another request before
+	transmitted bool // up has the header
+	ended       bool // the whole request is here
+	done        bool
+}
+
+// requester is the origin of a round trip: an exchange, its mirror, or its request to an authentication service.
+type requester interface {
+	responseHeader(*message.Response)
+	responseBody(message.Part)
+	// responseRoom returns how many bytes to read from the server next. After 0, the requester must call [roundTrip.resume].
+	responseRoom() int
+	// requestDrained is called when [roundTrip.acceptsBody] may have become true.
+	requestDrained()
+	clientBacklog() progress
+	// roundTripFailed is the last call, unless the response is complete or the requester closes the round trip.
+	roundTripFailed(failure)
+}
+
+// upstream is the side of a round trip that faces the real server: an HTTP/1.1 connection, or an HTTP/2 stream. It passes the response to
+// [roundTrip.receiveHeader] and [roundTrip.receiveBody], or calls [roundTrip.upstreamFailed].
+type upstream interface {
+	sendHeader(*message.Request)
+	sendBody(message.Part)
+	// connected reports whether the server may have received anything.
+	connected() bool
+	// backlog reports whether data waits for the server to read, and when the server last took any.
+	backlog() progress
+	buffered() int
+	// resume continues to read the response.
+	resume()
+	// release ends the use of the upstream. Its connection serves other requests if it is in a clean state.
+	release()
+	// abort cancels the request.
+	abort(message.ResetCode)
+}
+
+// progress describes the receiver of data.
+type progress struct {
+	waiting bool          // it does not take the data as fast as it arrives
+	last    time.Duration // when it last took any
+}
+
+// keepBody is how much of a request body is kept until the response of an HTTP/2 server begins. Such a server can declare that it did not
+// process the request.
+const keepBody = 64 << 10
+
+// prepare sets the pool and the requester for a request on behalf of x, whose steps are running.
+func (t *roundTrip) prepare(x *exchange, pool int, to requester, rec *record) {
+	t.aim(x.client, x.site, pool, &x.client.w.query)
+	t.owner, t.record, t.requester = t, rec, to
+	t.session = t.sessionServer()
+	t.keep = t.session
+	if tied := t.tiedMember(); tied >= 0 {
+		t.keep = tied
+	}
+}
+
+// start sends the request. The requester may be called before start returns.
+func (t *roundTrip) start(r *message.Request) {
+	t.safe, t.toHead = r.Safe(), string(r.Method) == "HEAD"
+	t.chunked, t.upgrade = r.Body && r.Length < 0, r.Upgrade
+	t.private = authenticatesConnection(&r.Header, "Authorization") || authenticatesConnection(&r.Header, "Proxy-Authorization")
+	t.large = t.config().H2C && needsOwnConnection(r)
+	t.ended = t.ended || !r.Body
+	t.live, t.repeatable = r, true
+	t.begin()
+	t.live = nil
+	if t.repeatable {
+		t.header = t.client.w.holdRequest(r)
+	}
+}
+
+// connect implements [attemptOwner].
+func (t *roundTrip) connect() (opened bool, err error) {
+	srv := t.client.connectionsTo(t.server, t.private)
+	var ready bool
+	if srv.h2c {
+		t.up, ready, opened, err = srv.openStream(t)
+	} else {
+		t.up, opened, err = srv.openConnection(t)
+		ready = true
+	}
+	if err != nil {
+		return false, err
+	}
+	t.touch()
+	t.scheduleCheck()
+	if ready {
+		t.transmit()
+	}
+	return opened, nil
+}
+
+// transmit sends the header, and the body so far.
+func (t *roundTrip) transmit() {
+	w, r := t.client.w, t.live
+	if r == nil {
+		r = &w.repeated
+		r.Unpack(t.header)
+	}
+	t.transmitted = true
+	t.up.sendHeader(r)
+	if !t.done && t.body.used() {
+		t.up.sendBody(t.body.part(w))
+	}
+	if t.done {
+		return
+	}
+	if !t.worthKeeping(0) {
+		t.forgetRequest()
+	}
+	if !t.ended {
+		t.requester.requestDrained()
+	}
+}
+
+// worthKeeping reports whether a failure could lead to a retry, after n more bytes of the body.
+func (t *roundTrip) worthKeeping(n int) bool {
+	n += len(t.body.data)
+	if t.server.h2c {
+		return n <= keepBody
+	}
+	return !t.up.connected() || t.safe && t.reused && n == 0
+}
+
+func (t *roundTrip) forgetRequest() {
+	if t.repeatable {
+		w := t.client.w
+		w.Free(t.header)
+		t.body.free(w)
+		t.header, t.repeatable = nil, false
+	}
+}
+
+// sendBody sends a part of the request body, or keeps it until there is a server. It may be called before start.
+func (t *roundTrip) sendBody(w *worker, p message.Part) {
+	if t.done {
+		return
+	}
+	t.ended, t.active = p.End, w.Now()
+	if !t.transmitted {
+		t.body.add(w, p)
+		return
+	}
+	if t.repeatable && t.worthKeeping(len(p.Data)) {
+		t.body.add(w, p)
+	} else {
+		t.forgetRequest()
+	}
+	t.up.sendBody(p)
+}
+
+// acceptsBody reports whether more of the body can be sent without waiting.
+func (t *roundTrip) acceptsBody() bool { return t.done || t.transmitted && !t.up.backlog().waiting }
+
+// upstreamDrained is called when the server can take more data.
+func (t *roundTrip) upstreamDrained() {
+	t.touch()
+	t.requester.requestDrained()
+}
+
+// receiveHeader passes on the header of a final or an interim response.
+func (t *roundTrip) receiveHeader(r *message.Response) {
+	t.touch()
+	t.forgetRequest()
+	if r.Status >= 200 && !r.Body {
+		t.complete()
+	}
+	t.requester.responseHeader(r)
+}
+
+// receiveBody passes on a part of the response body.
+func (t *roundTrip) receiveBody(p message.Part) {
+	t.touch()
+	t.received += int64(len(p.Data)) + p.Spliced
+	if p.End {
+		t.complete()
+	}
+	t.requester.responseBody(p)
+}
+
+// resume continues to read the response after responseRoom has returned 0.
+func (t *roundTrip) resume() {
+	if t.up != nil {
+		t.touch()
+		t.up.resume()
+	}
+}
+
+// complete ends the round trip after the server has responded. The rest of the response, if any, is discarded.
+func (t *roundTrip) complete() {
+	if up := t.end(balance.Good); up != nil {
+		up.release()
+	}
+}
+
+// close cancels the round trip, unless it has ended. It may be called before start.
+func (t *roundTrip) close(w *worker, code message.ResetCode) {
+	if t.client == nil {
+		t.done = true
+		t.body.free(w)
+		return
+	}
+	if up := t.end(balance.Ended); up != nil {
+		up.abort(code)
+	}
+}
+
+// end releases everything but the upstream, which it returns.
+func (t *roundTrip) end(how balance.Result) upstream {
+	if t.done {
+		return nil
+	}
+	up := t.up
+	t.detach()
+	t.stop(how)
+	return up
+}
+
+// detach ends the round trip, but leaves the connection and the attempt to the caller.
+func (t *roundTrip) detach() {
+	t.done, t.up = true, nil
+	t.forgetRequest()
+	t.body.free(t.client.w)
+	t.client.w.StopTimer(&t.timer)
+}
+
+// connectionLost handles the end of the upstream's connection. excused is as in [failure].
+func (t *roundTrip) connectionLost(err error, excused bool) {
+	f := failure{cause: causeUnreachable, err: err, excused: excused}
+	if t.up.connected() {
+		// Servers also close connections of requests that are too slow or too large for them.
+		f.cause, f.excused = causeBrokenOff, excused || t.large || !t.ended
+	}
+	t.upstreamFailed(f)
+}
+
+// upstreamFailed aborts the upstream, and repeats the request or gives up.
+func (t *roundTrip) upstreamFailed(f failure) {
+	up := t.up
+	t.up, t.transmitted = nil, false
+	up.abort(message.Cancel)
+	t.fail(f, t.mayRetry(f.cause))
+}
+
+// mayRetry reports whether another server may receive the request: no server has processed it, or it is safe and the server had probably
+// closed the idle connection before it arrived.
+func (t *roundTrip) mayRetry(c cause) bool {
+	if !t.repeatable {
+		return false
+	}
+	return c == causeUnreachable || c == causeUnprocessed || c == causeBrokenOff && t.reused && t.safe && t.ended
+}
+
+// giveUp implements [attemptOwner].
+func (t *roundTrip) giveUp(f failure) {
+	t.detach()
+	t.requester.roundTripFailed(f)
+}
+
+func (t *roundTrip) buffered() int {
+	n := cap(t.header) + t.body.size()
+	if t.up != nil {
+		n += t.up.buffered()
+	}
+	return n
+}
+
+func (t *roundTrip) touch() { t.active = t.client.w.Now() }
+
+// deadline returns whom the round trip is waiting for, since when, and for how long it may.
+func (t *roundTrip) deadline() (waitingFor cause, since, limit time.Duration) {
+	pool, timeouts := t.config(), t.client.timeouts()
+	if !t.up.connected() {
+		return causeUnreachable, t.dialed, pool.ConnectTimeout
+	}
+	client, server := t.requester.clientBacklog(), t.up.backlog()
+	since = max(t.active, client.last, server.last)
+	// The response decides whether pauses are normal. The claim of a request only replaces defaults, never a timeout of the operator.
+	limitOf := func(configured time.Duration, explicit bool) time.Duration {
+		if t.streams || t.claimsStream && !explicit {
+			return timeouts.Tunnel
+		}
+		return configured
+	}
+	switch {
+	case client.waiting:
+		return causeSlowReader, since, timeouts.Client
+	case !t.ended && !server.waiting:
+		return causeSlowClient, since, limitOf(timeouts.Client, timeouts.ClientSet)
+	}
+	return causeSlowServer, since, limitOf(pool.Timeout, pool.TimeoutSet)
+}
+
+// shortestTimeout returns the interval at which the deadline must be checked at least. Events then need not touch the timer: each one sets
+// a deadline that is at least this far away.
+func (t *roundTrip) shortestTimeout() time.Duration {
+	timeouts := t.client.timeouts()
+	return min(t.config().Timeout, timeouts.Client, timeouts.Tunnel)
+}
+
+func (t *roundTrip) scheduleCheck() {
+	d := t.shortestTimeout()
+	if !t.reused || t.server.h2c {
+		d = min(d, t.config().ConnectTimeout)
+	}
+	t.startTimer(d)
+}
+
+// timerExpired implements [attemptOwner].
+func (t *roundTrip) timerExpired() {
+	waitingFor, since, limit := t.deadline()
+	if left := since + limit - t.client.w.Now(); left > 0 {
+		t.startTimer(min(left, t.shortestTimeout()))
+		return
+	}
+	f := failure{cause: waitingFor, err: errUnreachable}
+	if waitingFor != causeUnreachable {
+		f.err = fmt.Errorf("no progress for %s", limit)
+		f.excused = t.streams // a stream may be idle because its client asks for nothing
+	}
+	t.upstreamFailed(f)
+}

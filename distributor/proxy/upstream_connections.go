@@ -1,0 +1,164 @@
+package proxy
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/loop"
+	"github.com/drover-lb/drover/distributor/proxyproto"
+)
+
+// Limits of idle connections to real servers.
+const (
+	maxIdle  = 1024 // per event loop and server; each stream of an HTTP/2 client needs one
+	idleTime = 30 * time.Second
+)
+
+// server has the connections of a loop to a real server.
+type server struct {
+	endpoint
+	idle    []*http1Upstream // the most recently used one is last
+	links   []*http2Link     // those that take new requests
+	streams int              // concurrent streams that the server last allowed; 0: not known
+
+	private bool // the connections belong to one client: see [client.connectionsTo]
+	retired bool // connections are closed after their requests
+
+	logged [causes]time.Duration // when a failure was last logged
+
+	closesAfter, closesUntil time.Duration // the server closes connections after this idle time, as observed recently; see closed
+}
+
+// endpoint identifies a real server and its protocol. Pools share the connections to equal endpoints.
+type endpoint struct {
+	address config.Endpoint
+	h2c     bool
+	secure  bool
+	tls     config.ServerTLS
+	host    string // only with TLS, where it can be the server name
+}
+
+func endpointOf(p *config.Pool, member int) endpoint {
+	e := endpoint{address: p.Servers[member].Endpoint(), h2c: p.H2C}
+	if p.TLS != nil {
+		e.secure, e.tls, e.host = true, *p.TLS, p.Servers[member].Host
+	}
+	return e
+}
+
+// reuse returns an idle connection, or nil. A request that must not be repeated only gets a connection that the server has not closed, and
+// is not about to close.
+func (srv *server) reuse(safe bool, now time.Duration) *http1Upstream {
+	for n := len(srv.idle); n > 0; n = len(srv.idle) {
+		u := srv.idle[n-1]
+		if !safe && !srv.private && now < srv.closesUntil && now-u.since >= srv.closesAfter/2 {
+			return nil // the others have been idle for longer
+		}
+		srv.idle[n-1] = nil
+		srv.idle = srv.idle[:n-1]
+		if safe || u.Quiet() {
+			return u
+		}
+		u.Close()
+	}
+	return nil
+}
+
+// closed records after what idle time a server closes connections. A request that arrives at the same time would be lost.
+func (srv *server) closed(idle, now time.Duration) {
+	if now >= srv.closesUntil || idle < srv.closesAfter {
+		srv.closesAfter = idle
+	}
+	srv.closesUntil = now + time.Minute // a restart closes connections at any time, and must not have a permanent effect
+}
+
+// keepsConnections reports whether a connection stays open after its requests.
+func (srv *server) keepsConnections(w *worker) bool { return !srv.retired && !w.draining }
+
+// idleTimeout returns how long an idle connection stays open. One that has a login lasts as long as that of its client.
+func (srv *server) idleTimeout(w *worker) time.Duration {
+	if srv.private {
+		return max(idleTime, w.site.file.Timeouts.KeepAlive)
+	}
+	return idleTime
+}
+
+// retire closes each connection as soon as it has no requests.
+func (srv *server) retire() {
+	srv.retired = true
+	srv.closeIdle()
+}
+
+// closeIdle closes the connections without requests.
+func (srv *server) closeIdle() {
+	for _, u := range srv.idle {
+		u.Close()
+	}
+	srv.idle = nil
+	for _, h := range slices.Clone(srv.links) {
+		h.retire()
+	}
+}
+
+// proxyHeader returns the PROXY protocol header that reports the client to the server, or nil if the pool sends none.
+func (a *attempt) proxyHeader() []byte {
+	version := int(a.config().SendProxy)
+	if version == 0 {
+		return nil
+	}
+	return proxyproto.Append(nil, version, a.client.from, a.client.local())
+}
+
+// dialTCP opens a connection to the chosen server, and sends first.
+func (a *attempt) dialTCP(c *loop.Conn, h loop.Handler, first []byte) error {
+	var err error
+	if to := a.server.address; to.Socket != "" {
+		err = a.client.w.DialSocket(c, to.Socket, h)
+	} else {
+		err = a.client.w.Dial(c, to.Address, h)
+	}
+	if err == nil {
+		c.Write(first)
+	}
+	return err
+}
+
+var errHandshake = errors.New("failed to start the TLS handshake")
+
+// dial is like dialTCP, and then starts the TLS handshake if the pool has TLS.
+func (a *attempt) dial(c *loop.Conn, h loop.Handler, first []byte) error {
+	if err := a.dialTCP(c, h, first); err != nil || !a.server.secure {
+		return err
+	}
+	var failed error
+	c.SecureClient(a.site.upstreamTLS(a.pool, a.member), func(_ tls.ConnectionState, err error) { failed = err })
+	if c.Closed() { // later errors are reported to the handler
+		return errors.Join(errHandshake, failed)
+	}
+	return nil
+}
+
+// serverUser is the handler of a connection to a real server.
+type serverUser interface {
+	// closeIfDown ends the requests or the tunnel on the connection, if their pool demands it.
+	closeIfDown()
+}
+
+// closeDown closes all connections to servers that are down, in pools with close_when_down.
+func (w *worker) closeDown() {
+	for i, pool := range w.site.pools {
+		for member, srv := range w.servers[i] {
+			if pool.MustClose(member) {
+				srv.closeIdle()
+			}
+		}
+	}
+	w.Each(func(h loop.Handler) {
+		if u, ok := h.(serverUser); ok {
+			u.closeIfDown()
+		}
+	})
+}
