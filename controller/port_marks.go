@@ -44,8 +44,9 @@ func (m *portMarks) apply(f *spec.File) {
 func (m *portMarks) problems(s *spec.Spec) (out []Problem) {
 	for i := range s.Services {
 		if m.err != nil && s.Services[i].MultiPort() {
-			out = append(out, Problem{Service: s.Services[i].Name, Outage: true, Text: "its packets cannot be marked: " + m.err.Error(),
-				Fix: "load the modules sch_ingress and cls_bpf, or use one service for each port"})
+			out = append(out, Problem{Code: PortsUnmarked, Service: s.Services[i].Name, Outage: true,
+				Text: "its packets cannot be marked: " + m.err.Error(),
+				Fix:  "load the modules sch_ingress and cls_bpf, or use one service for each port"})
 		}
 	}
 	return out

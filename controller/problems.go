@@ -12,12 +12,23 @@ import (
 
 // Problem is a fault on the path of clients that health checks do not detect.
 type Problem struct {
-	Service string `json:"service"`          // name
-	Server  string `json:"server,omitempty"` // name; "" if the problem affects the whole service
-	Text    string `json:"text"`
-	Fix     string `json:"fix,omitempty"`
-	Outage  bool   `json:"outage,omitempty"` // no client of the service is served
+	Code    ProblemCode `json:"code"`
+	Service string      `json:"service"`          // name
+	Server  string      `json:"server,omitempty"` // name; "" if the problem affects the whole service
+	Text    string      `json:"text"`
+	Fix     string      `json:"fix,omitempty"`
+	Outage  bool        `json:"outage,omitempty"` // no client of the service is served
 }
+
+// ProblemCode is the kind of a [Problem].
+type ProblemCode string
+
+// Kinds of problems.
+const (
+	NoReplies     ProblemCode = "no-replies"     // of a real server with masquerading
+	MixedFamilies ProblemCode = "mixed-families" // in combination with connection synchronisation
+	PortsUnmarked ProblemCode = "ports-unmarked"
+)
 
 const (
 	// minUnanswered is the number of packets without any reply from which a server counts as silent: those of several clients, or the
@@ -88,7 +99,7 @@ func (r replyCounters) problems(s *spec.Service, view health.View, serving int) 
 		if v := view[s.Key]; n == 0 || v != nil && v.Servers[d.DestKey].State == health.Down {
 			continue
 		}
-		out = append(out, Problem{Service: s.Name, Server: d.Name,
+		out = append(out, Problem{Code: NoReplies, Service: s.Name, Server: d.Name,
 			Text: fmt.Sprintf("no replies of %s return through this director (connections without a reply: %d)", d.Name, n),
 			Fix: "masquerading requires that the director is the server's gateway, that its FORWARD rules accept the replies, " +
 				"and that clients are outside the servers' subnet; run drover doctor"})
@@ -104,7 +115,7 @@ func (t *table) problems(view health.View) (out []Problem) {
 	for i := range t.file.Spec.Services {
 		s := &t.file.Spec.Services[i]
 		if why := s.MixedFamilies(); why != "" && t.opts.Sync != nil {
-			out = append(out, Problem{Service: s.Name, Text: why})
+			out = append(out, Problem{Code: MixedFamilies, Service: s.Name, Text: why})
 		}
 		if have := t.have.Find(s.Key); have != nil && len(t.replies) > 0 {
 			serving := 0

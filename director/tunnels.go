@@ -74,6 +74,7 @@ func tunnelSources(servers []netip.Addr, vips []spec.VIP) (out []netip.Addr, mtu
 		routes, _ := h.RouteGet(server.AsSlice()) // without a route, no packet is sent
 		for _, r := range routes {
 			add(r.Src)
+			mtu = min(cmp.Or(mtu, r.MTU), cmp.Or(r.MTU, mtu))
 			links6[r.LinkIndex] = links6[r.LinkIndex] || server.Is6()
 		}
 	}

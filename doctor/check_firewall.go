@@ -7,35 +7,24 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/ipvs"
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 // expectedPackets returns the packets that must reach this host. Replies to health checks are not among them, because this host opens those
 // connections.
 func (f *Facts) expectedPackets() (out []expected) {
-	links := make(map[netip.Addr]string)
-	for _, v := range f.directorVIPs() {
-		links[v.prefix.Addr()] = cmp.Or(links[v.prefix.Addr()], v.link)
-	}
-	if f.Director != nil {
-		for i := range f.Director.Spec.Services {
-			s := &f.Director.Spec.Services[i]
-			if name := strings.ToLower(s.Protocol.String()); s.Port != 0 && (s.Protocol == ipvs.TCP || s.Protocol == ipvs.UDP) {
-				out = append(out, expected{packet: packet{link: links[s.Addr], protocol: name, to: s.Addr, port: s.Port}, harm: fmt.Sprintf("clients cannot reach service %q", s.Name)})
+	for _, s := range f.services() {
+		for _, r := range portsOf(s) {
+			x := expected{packet: f.clientPacket(s, r.First), harm: fmt.Sprintf("clients cannot reach service %q", s.Name)}
+			if r.Last != r.First {
+				x.ports = r
+				out = append(out, x)
+				x.port = r.Last
 			}
+			out = append(out, x)
 		}
 	}
-	if f.Distributor != nil {
-		for _, l := range f.Distributor.Listeners {
-			a := l.Address.Addr()
-			if a.IsUnspecified() {
-				a = f.ownAddress(a.Is6())
-			}
-			if a.IsValid() && !a.IsLoopback() {
-				out = append(out, expected{packet: packet{link: f.interfaceOf(a), protocol: "tcp", to: a, port: l.Address.Port()}, harm: fmt.Sprintf("clients cannot reach listener %q", l.Name)})
-			}
-		}
-	}
+	out = append(out, f.expectedByListeners()...)
 	out = append(out, f.expectedFromRouters()...)
 	c := f.cluster()
 	if c == nil {
@@ -54,6 +43,26 @@ func (f *Facts) expectedPackets() (out []expected) {
 				group = netip.AddrFrom4([4]byte{224, 0, 0, 81})
 			}
 			out = append(out, expected{packet: packet{link: cmp.Or(c.Sync.Interface, f.Director.Director.Interface), protocol: "udp", from: v.Address.Addr(), to: group, port: c.Sync.Port}, harm: "this director does not receive the connections of the active one, so they break when it takes over"})
+		}
+	}
+	return out
+}
+
+// expectedByListeners returns the packets that must reach the distributor.
+func (f *Facts) expectedByListeners() (out []expected) {
+	if f.Distributor == nil {
+		return nil
+	}
+	for _, l := range f.Distributor.Listeners {
+		for _, at := range l.Addresses() {
+			a := at.Addr()
+			if a.IsUnspecified() {
+				a = f.ownAddress(a.Is6())
+			}
+			if a.IsValid() && !a.IsLoopback() {
+				out = append(out, expected{packet: packet{link: f.interfaceOf(a), protocol: "tcp", to: a, port: at.Port()},
+					harm: fmt.Sprintf("clients cannot reach listener %q", l.Name)})
+			}
 		}
 	}
 	return out
@@ -109,7 +118,13 @@ func (f *Facts) ownAddress(is6 bool) netip.Addr {
 // expected is a packet that must arrive, and the effect if it does not.
 type expected struct {
 	packet
-	harm string
+	harm  string
+	ports spec.PortRange // the range to which its port belongs; zero for a single port
+}
+
+// portText returns the port or range, with the separator that a tool needs.
+func (e *expected) portText(separator string) string {
+	return strings.Replace(cmp.Or(e.ports, spec.PortRange{First: e.port, Last: e.port}).String(), "-", separator, 1)
 }
 
 // droppedConnections finds expected connections and datagrams that the firewall drops.
@@ -127,11 +142,12 @@ func droppedConnections(f *Facts) (out []Finding) {
 		if c == nil {
 			continue
 		}
-		at := place{d.protocol, d.to, d.port}
+		at := place{d.protocol, d.to, cmp.Or(d.ports.First, d.port)}
 		if d.from.IsValid() {
 			from[at] = append(from[at], d.from.String())
 		}
-		x := Finding{What: fmt.Sprintf("the firewall drops packets to %s port %d of %s", strings.ToUpper(d.protocol), d.port, d.to), Breaks: d.harm, Command: f.acceptCommand(c, d.packet, from[at])}
+		x := Finding{What: fmt.Sprintf("the firewall drops packets to %s port %d of %s", strings.ToUpper(d.protocol), d.port, d.to),
+			Breaks: d.harm, Command: f.acceptCommand(c, d, from[at])}
 		if i, known := where[at]; known {
 			out[i] = x
 			continue
@@ -143,11 +159,11 @@ func droppedConnections(f *Facts) (out []Finding) {
 }
 
 // acceptCommand returns the command that accepts a packet before the chain that drops it.
-func (f *Facts) acceptCommand(c *Chain, p packet, from []string) string {
+func (f *Facts) acceptCommand(c *Chain, p expected, from []string) string {
 	switch {
 	case f.managed("ufw-"):
 		if len(from) == 0 {
-			return fmt.Sprintf("ufw allow %d/%s", p.port, p.protocol)
+			return fmt.Sprintf("ufw allow %s/%s", p.portText(":"), p.protocol)
 		}
 		var list []string
 		for _, a := range from {
@@ -159,19 +175,20 @@ func (f *Facts) acceptCommand(c *Chain, p packet, from []string) string {
 		}
 		return strings.Join(list, "; ")
 	case f.firewalld():
-		return fmt.Sprintf("firewall-cmd --permanent --add-port=%d/%s && firewall-cmd --reload", p.port, p.protocol)
+		return fmt.Sprintf("firewall-cmd --permanent --add-port=%s/%s && firewall-cmd --reload", p.portText("-"), p.protocol)
 	case c.Tool == "nft":
 		source := ""
 		if len(from) > 0 {
 			source = p.family() + " saddr '{ " + strings.Join(from, ", ") + " }' "
 		}
-		return fmt.Sprintf("nft insert rule %s %s %s %s%s dport %d accept", c.Family, quote(c.Table), quote(c.Name), source, p.protocol, p.port)
+		return fmt.Sprintf("nft insert rule %s %s %s %s%s dport %s accept",
+			c.Family, quote(c.Table), quote(c.Name), source, p.protocol, p.portText("-"))
 	}
 	source := ""
 	if len(from) > 0 {
 		source = " -s " + strings.Join(from, ",")
 	}
-	return fmt.Sprintf("%s -t %s -I %s -p %s%s -d %s --dport %d -j ACCEPT", c.Tool, c.Table, c.Name, p.protocol, source, p.to, p.port)
+	return fmt.Sprintf("%s -t %s -I %s -p %s%s -d %s --dport %s -j ACCEPT", c.Tool, c.Table, c.Name, p.protocol, source, p.to, p.portText(":"))
 }
 
 // managed reports whether a firewall manager such as ufw owns the rules.

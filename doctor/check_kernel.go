@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,6 +51,9 @@ func (f *Facts) neededSettings() (out []sysctl.Row) {
 			switch {
 			case strings.HasSuffix(s.Key, ".accept_local"): // only matters if IPVS forwards the health checks, which then report the problem themselves
 			case strings.HasSuffix(s.Key, ".sloppy_tcp") && file.Unknown: // depends on the schedulers in the specification, which could not be read
+			case strings.HasSuffix(s.Key, ".expire_quiescent_template") && file.Director.KeepPersistent: // follows the drains
+			case s.Key == "net.ipv6.conf.all.forwarding":
+				out = append(append(out, f.advertisementSettings()...), s.Row)
 			default:
 				out = append(out, s.Row)
 			}
@@ -59,12 +63,31 @@ func (f *Facts) neededSettings() (out []sysctl.Row) {
 	for _, v := range f.realServerVIPs() {
 		if v.prefix.Addr().Is4() {
 			out = append(out, realserver.Settings...)
+			if slices.ContainsFunc(f.Links, unnumbered) { // with 1, the host would not answer for its own address
+				out[len(out)-len(realserver.Settings)].Value = "3"
+			}
 			break
 		}
 	}
 	if f.Distributor != nil {
 		out = append(out, sysctl.Row{Key: "net.core.somaxconn", Value: "4096", Compare: sysctl.AtLeast,
 			Reason: "at most that many new connections wait for the distributor; the kernel drops others, and clients retry a second later"})
+	}
+	return out
+}
+
+// unnumbered reports whether the IPv4 default route uses an Ethernet interface without an IPv4 address.
+func unnumbered(l Link) bool {
+	return l.Default && l.Ethernet && !slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Addr().Is4() })
+}
+
+// advertisementSettings returns the settings without which enabling IPv6 forwarding would remove the routes from router advertisements.
+func (f *Facts) advertisementSettings() (out []sysctl.Row) {
+	for _, l := range f.Links {
+		accept := sysctl.Interface("ipv6", "conf", l.Name, "accept_ra")
+		if l.Name != spec.Loopback && f.Settings[accept] == "1" && f.Settings[sysctl.Interface("ipv6", "conf", l.Name, "forwarding")] == "0" {
+			out = append(out, sysctl.Row{Key: accept, Value: "2", Reason: "with forwarding, this host would lose the routes from router advertisements"})
+		}
 	}
 	return out
 }
@@ -122,7 +145,9 @@ func (f *Facts) settingKeys() (out []string) {
 		}
 	}
 	for _, l := range f.Links {
-		out = append(out, sysctl.Interface("ipv6", "conf", l.Name, "disable_ipv6"))
+		for _, name := range []string{"disable_ipv6", "accept_ra", "forwarding"} {
+			out = append(out, sysctl.Interface("ipv6", "conf", l.Name, name))
+		}
 	}
 	return out
 }

@@ -50,6 +50,11 @@ func readMissing(f *Facts) func(context.Context) (func(*Facts), error) {
 					add(Director, fmt.Sprintf("tracker %s fails, and this director cannot be active", t.Name), t.Command[0], program)
 				}
 			}
+			for _, h := range d.RoleHooks {
+				for _, path := range h.Programs() {
+					add(Director, fmt.Sprintf("role hook %s fails", h.Name), path, program)
+				}
+			}
 			if d.BGP != nil {
 				for _, p := range d.BGP.Peers {
 					add(Director, fmt.Sprintf("router %s keeps the password that it has, and gets no session after a restart of drover-speaker", p.Address), p.PasswordFile, file)

@@ -303,6 +303,40 @@ func TestFaults(t *testing.T) {
 			"open-files: drover-distributor can open at most 1024 files: it serves about 512 clients at a time, and others wait. Fix: prlimit --pid 7 --nofile=1048576:1048576  # and LimitNOFILE=1048576 in its unit"},
 		{goodDistributor, func(f *Facts) { f.Settings[portRange] = "60000 60999" },
 			"source-ports: net.ipv4.ip_local_port_range is 60000 60999, which is 1000 ports: only that many connections to one real server are possible at a time, and further requests get 502. Fix: sysctl -w 'net.ipv4.ip_local_port_range=32768 60999'"},
+		{goodNAT, rules(docker),
+			`firewall-forward: the chain FORWARD drops the replies of 198.51.100.11, which this director must forward with masquerading: ` +
+				`clients of service "web" get no reply. Fix: iptables -t filter -I FORWARD -s 198.51.100.0/24 -j ACCEPT`},
+		{goodNAT, rules("*filter\n:OUTPUT DROP [0:0]\n-A OUTPUT -m conntrack --ctstate NEW,ESTABLISHED -j ACCEPT\n"),
+			`firewall-forward: the chain OUTPUT drops the packets that IPVS forwards to 198.51.100.11: clients of service "web" get no reply. ` +
+				`Fix: iptables -t filter -I OUTPUT -p tcp -d 198.51.100.11 -j ACCEPT`},
+		{goodNAT, rules(dockerNAT + "-A DOCKER ! -i docker0 -p tcp -m tcp --dport 8005 -j DNAT --to-destination 172.17.0.2:80\n"),
+			`firewall-divert: a rule in chain DOCKER of table nat diverts packets to TCP port 8005 of 10.0.0.100 ` +
+				`(DNAT --to-destination 172.17.0.2:80): they do not reach service "web", although its checks pass. ` +
+				`Fix: iptables -t nat -I DOCKER -p tcp -d 10.0.0.100 -j ACCEPT`},
+		{goodNAT, rules("*mangle\n:PREROUTING ACCEPT [0:0]\n-A PREROUTING -j CONNMARK --restore-mark --nfmask 0xffffffff --ctmask 0xffffffff\n"),
+			`firewall-divert: a rule in chain PREROUTING of table mangle changes the firewall mark 9 of packets to TCP port 80 of 10.0.0.100: ` +
+				`they do not reach service "web", although its checks pass. Fix: iptables -t mangle -I PREROUTING -p tcp -d 10.0.0.100 -j ACCEPT`},
+		{goodMarked, rules("*mangle\n:PREROUTING ACCEPT [0:0]\n-A PREROUTING -j MARK --set-xmark 0x8/0xffffffff\n"),
+			`fwmark: no rule sets the firewall mark 7: service "marked" gets no packets. ` +
+				`Fix: iptables -t mangle -A PREROUTING -d VIP -j MARK --set-mark 7  # or use address and a list of ports`},
+		{goodNAT, stalled("198.51.100.77"),
+			`nat-client: client 198.51.100.77 is in the subnet of the real server 198.51.100.11: with masquerading, replies go to the client ` +
+				`directly, which rejects them. Fix on 198.51.100.11: ip route add 198.51.100.77 via 198.51.100.5  # or use direct routing: docs/nat.md`},
+		{goodNAT, stalled("192.0.2.77"),
+			`nat-gateway: no replies of 198.51.100.11 return through this director, which is probably not its gateway: its clients of service ` +
+				`"web" get no reply. Fix on 198.51.100.11: ip route replace default via 198.51.100.5  # in a cluster, a VIP: docs/nat.md`},
+		{goodDirector, func(f *Facts) { f.Table = parseTable(fullTable) },
+			`connection-table: the connection table of IPVS has 4096 buckets for 50000 connections: each packet searches a long chain, which ` +
+				`costs CPU time. Fix: echo 'options ip_vs conn_tab_bits=17' >/etc/modprobe.d/ip_vs.conf  # then reboot, one director at a time`},
+		{goodTunnel, rules("*filter\n:INPUT DROP [0:0]\n-A INPUT -p tcp -j ACCEPT\n-A INPUT -p udp -j ACCEPT\n"),
+			`firewall-tunnel: the firewall drops ipip packets from the director 10.0.0.5: the tunnel does not work. ` +
+				`Fix: iptables -t filter -I INPUT -p 4 -s 10.0.0.5 -j ACCEPT`},
+		{goodTunnel, rules("*raw\n:PREROUTING ACCEPT [0:0]\n-A PREROUTING -m rpfilter --validmark --invert -j DROP\n"),
+			`firewall-tunnel: the chain PREROUTING drops packets to 10.0.0.100 when they leave the tunnel: the tunnel does not work. ` +
+				`Fix: iptables -t raw -I PREROUTING -i drover-t+ -d 10.0.0.100 -j ACCEPT`},
+		{goodTunnel, func(f *Facts) { f.TunnelPaths[0].Ping.Largest = 1400 },
+			`tunnel-mtu: the tunnel assumes the MTU 1500, but the largest packets that reach 10.0.0.5 have 1400 bytes: large uploads may hang. ` +
+				`Fix: ${EDITOR:-vi} /etc/drover/realserver.yaml  # tunnel: {mtu: 1400}`},
 	} {
 		f := x.on()
 		x.fault(f)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/realserver"
@@ -32,6 +33,14 @@ type Facts struct {
 	Nodes    []Node   // the other voters
 	Answers  []Answers
 	Firewall []Chain
+	// FirewallUnknown is set if some rules could not be read.
+	FirewallUnknown bool
+
+	Table       Table
+	Problems    []controller.Problem // as reported by the director; only read with masquerading
+	Tunnels     []realserver.Tunnel  // that the agent accepts
+	TunnelPaths []TunnelPath
+
 	// Speaker is nil unless this director advertises VIPs.
 	Speaker *Speaker
 	// Speakers are other programs on this host that have BGP sessions, such as FRR.

@@ -16,7 +16,7 @@ type Chain struct {
 	Family   string // ip, ip6 or inet
 	Table    string
 	Name     string
-	Hook     string // prerouting or input; "": the chain is only reached by jumps
+	Hook     string // such as prerouting; "": the chain is only reached by jumps
 	Priority int    // on the hook; chains with a low number run first
 	Drop     bool   // the policy of the chain
 	Rules    []Rule
@@ -26,7 +26,9 @@ type Chain struct {
 type Rule struct {
 	matches []match
 	action  action
-	target  string // of jumps
+	target  string      // of jumps
+	diverts string      // the target that sends the packet elsewhere, such as DNAT; "" for none
+	mark    *markChange // nil if the mark stays
 }
 
 type action uint8
@@ -67,18 +69,29 @@ func (a answer) not(negated bool) answer {
 // match is one condition of a rule.
 type match func(*packet) answer
 
-// packet is an incoming packet. Fields without a value can have any value.
+// packet is a packet to trace. Fields without a value can have any value.
 type packet struct {
 	link     string
-	protocol string // tcp or udp
+	protocol string // tcp, udp, or a number
 	from, to netip.Addr
 	port     uint16 // destination port
 	state    string // of connection tracking, in lower case
 	rules    int    // number of rules evaluated
+
+	hooks      []string // in order; default: prerouting and input
+	out        string   // outgoing interface
+	sourcePort uint16
+	mark       uint32
+	tunnelled  bool // it was decapsulated
+
+	// Results of a trace.
+	doubts             int    // jumps on the current path that the packet may not take
+	diverted, remarked *Chain // the first chain that certainly diverts it, or changes its mark
+	divertedBy         string
 }
 
 func (p *packet) family() string {
-	if p.to.Is6() {
+	if p.to.Is6() || p.from.Is6() {
 		return "ip6"
 	}
 	return "ip"
@@ -94,18 +107,24 @@ const (
 	maxRules = 1 << 18
 )
 
-// droppingChain returns the chain that drops an incoming packet; nil if none does.
-func droppingChain(chains []Chain, p packet) *Chain {
+// droppingChain returns the chain that drops a packet; nil if none does.
+func droppingChain(chains []Chain, p packet) *Chain { return trace(chains, &p) }
+
+// trace is like droppingChain, and records the effects of other rules in p.
+func trace(chains []Chain, p *packet) *Chain {
+	hooks := p.hooks
+	if hooks == nil {
+		hooks = []string{"prerouting", "input"}
+	}
 	base := slices.DeleteFunc(slices.Clone(chains), func(c Chain) bool {
-		return c.Hook == "" || c.Family != "inet" && c.Family != p.family()
+		return !slices.Contains(hooks, c.Hook) || c.Family != "inet" && c.Family != p.family()
 	})
 	slices.SortStableFunc(base, func(a, b Chain) int {
-		// Of the two hooks prerouting comes first.
-		return cmp.Or(-strings.Compare(a.Hook, b.Hook), cmp.Compare(a.Priority, b.Priority))
+		return cmp.Or(slices.Index(hooks, a.Hook)-slices.Index(hooks, b.Hook), cmp.Compare(a.Priority, b.Priority))
 	})
 	for i := range base {
 		c := &base[i]
-		verdict := evaluate(chains, c, &p, 0)
+		verdict := evaluate(chains, c, p, 0)
 		if verdict == drop || verdict == undecided && c.Drop {
 			return c
 		}
@@ -126,6 +145,9 @@ func evaluate(chains []Chain, c *Chain, p *packet, depth int) action {
 		if fits == no {
 			continue
 		}
+		if fits == yes && p.doubts == 0 {
+			p.observe(c, &r)
+		}
 		switch r.action {
 		case accept:
 			return accept
@@ -142,24 +164,31 @@ func evaluate(chains []Chain, c *Chain, p *packet, depth int) action {
 				p.state = "untracked"
 			}
 		case jump, move:
-			i := slices.IndexFunc(chains, func(x Chain) bool {
-				return x.Name == r.target && x.Table == c.Table && x.Family == c.Family && x.Tool == c.Tool
-			})
-			if i < 0 || depth == maxJumps {
-				continue
-			}
-			to := chains[i]
-			to.Priority = c.Priority
-			verdict := evaluate(chains, &to, p, depth+1)
-			if verdict == accept || verdict == drop && fits == yes {
+			if verdict, final := follow(chains, c, &r, p, fits, depth); final {
 				return verdict
-			}
-			if r.action == move && fits == yes {
-				return undecided
 			}
 		}
 	}
 	return undecided
+}
+
+// follow evaluates the target of a jump from chain c. final is false if the packet continues in c.
+func follow(chains []Chain, c *Chain, r *Rule, p *packet, fits answer, depth int) (verdict action, final bool) {
+	i := slices.IndexFunc(chains, func(x Chain) bool {
+		return x.Name == r.target && x.Table == c.Table && x.Family == c.Family && x.Tool == c.Tool
+	})
+	if i < 0 || depth == maxJumps {
+		return undecided, false
+	}
+	to := chains[i]
+	to.Priority = c.Priority
+	p.doubts += int(yes - fits)
+	verdict = evaluate(chains, &to, p, depth+1)
+	p.doubts -= int(yes - fits)
+	if verdict == accept || verdict == drop && fits == yes {
+		return verdict, true
+	}
+	return undecided, r.action == move && fits == yes
 }
 
 // Conditions that iptables and nftables share.
@@ -171,7 +200,7 @@ func ofState(negated bool, states []string) match {
 }
 
 func ofProtocol(negated bool, names []string) match {
-	numbers := map[string]string{"6": "tcp", "17": "udp", "0": "all"}
+	numbers := map[string]string{"6": "tcp", "17": "udp", "132": "sctp", "0": "all", "ipencap": "4", "ipv4": "4", "ipv6": "41", "gre": "47"}
 	return func(p *packet) answer {
 		return is(slices.ContainsFunc(names, func(n string) bool { n = cmp.Or(numbers[n], n); return n == p.protocol || n == "all" })).not(negated)
 	}
@@ -194,6 +223,9 @@ func ofLink(negated bool, names []string) match {
 
 func ofPort(negated bool, ranges [][2]uint16) match {
 	return func(p *packet) answer {
+		if p.port == 0 {
+			return maybe
+		}
 		return is(slices.ContainsFunc(ranges, func(r [2]uint16) bool { return r[0] <= p.port && p.port <= r[1] })).not(negated)
 	}
 }
@@ -215,6 +247,9 @@ func ofAddr(to, negated bool, list []netip.Prefix) match {
 // ofKind matches the type of the destination address: local or multicast.
 func ofKind(negated bool, kinds []string) match {
 	return func(p *packet) answer {
+		if p.hooks != nil { // a forwarded packet may be for a VIP or for another host
+			return maybe
+		}
 		kind := "local"
 		if p.to.IsMulticast() {
 			kind = "multicast"

@@ -26,7 +26,7 @@ func parseIPTables(text string, is6 bool) []Chain {
 			table = line[1:]
 		case strings.HasPrefix(line, ":") && len(words) > 1:
 			c := Chain{Tool: tool, Family: family, Table: table, Name: words[0][1:], Priority: priorities[table], Drop: words[1] == "DROP"}
-			if c.Name == "PREROUTING" || c.Name == "INPUT" {
+			if slices.Contains([]string{"PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"}, c.Name) {
 				c.Hook = strings.ToLower(c.Name)
 			}
 			out = append(out, c)
@@ -61,12 +61,14 @@ func parseIPTablesRule(words []string) (r Rule) {
 			not = true
 			continue
 		case "-m": // the conditions of the module follow
-			if !slices.Contains([]string{"tcp", "udp", "multiport", "conntrack", "state", "addrtype", "comment"}, value) {
-				r.matches = append(r.matches, unknown)
-			}
-			i++
+			add(ofModule(value, words))
 		case "--comment":
 			i++
+		case "--invert", "--validmark": // of rpfilter
+		case "-o":
+			add(ofOutput(not, []string{value}))
+		case "--sport", "--sports":
+			add(ofSourcePort(not, ports(strings.Split(value, ","), ":")))
 		case "-p":
 			add(ofProtocol(not, []string{value}))
 		case "-i":
@@ -82,19 +84,8 @@ func parseIPTablesRule(words []string) (r Rule) {
 		case "--dst-type":
 			add(ofKind(not, strings.Split(strings.ToLower(value), ",")))
 		case "-j", "-g":
-			known, ok := targets[value]
-			switch {
-			case ok:
-				r.action = known
-			case value == "CT" && slices.Contains(words[i:], "--notrack"):
-				r.action = notrack
-			case value == "CT" || slices.Contains(undecidedTargets, value):
-			case words[i] == "-g":
-				r.action, r.target = move, value
-			default:
-				r.action, r.target = jump, value
-			}
-			return r // the remaining words are options of the target
+			r.readIPTablesTarget(words[i], value, words[min(i+2, len(words)):])
+			return r
 		default:
 			if strings.HasPrefix(words[i], "-") {
 				r.matches = append(r.matches, unknown)
@@ -103,6 +94,34 @@ func parseIPTablesRule(words []string) (r Rule) {
 		not = false
 	}
 	return r
+}
+
+// ofModule returns the condition that a module adds by itself to the rule with these words.
+func ofModule(name string, words []string) match {
+	switch {
+	case name == "rpfilter" && !slices.Contains(words, "--loose"):
+		return ofReversePath(slices.Contains(words, "--invert"))
+	case slices.Contains([]string{"tcp", "udp", "multiport", "conntrack", "state", "addrtype", "comment"}, name):
+		return func(*packet) answer { return yes }
+	}
+	return unknown
+}
+
+// readIPTablesTarget reads the target after the flag -j or -g.
+func (r *Rule) readIPTablesTarget(flag, name string, options []string) {
+	r.readIPTablesEffect(name, options)
+	known, ok := targets[name]
+	switch {
+	case ok:
+		r.action = known
+	case name == "CT" && slices.Contains(options, "--notrack"):
+		r.action = notrack
+	case name == "CT" || slices.Contains(undecidedTargets, name):
+	case flag == "-g":
+		r.action, r.target = move, name
+	default:
+		r.action, r.target = jump, name
+	}
 }
 
 // split splits a line into words; double quotes group words.

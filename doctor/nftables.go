@@ -33,9 +33,7 @@ func parseNFTables(text []byte) ([]Chain, error) {
 	for _, o := range doc.Objects {
 		if c := o.Chain; c != nil {
 			x := Chain{Tool: "nft", Family: c.Family, Table: c.Table, Name: c.Name, Priority: c.Prio, Drop: c.Policy == "drop"}
-			if c.Hook == "input" || c.Hook == "prerouting" {
-				x.Hook = c.Hook
-			}
+			x.Hook = c.Hook
 			out = append(out, x)
 		}
 		if r := o.Rule; r != nil {
@@ -63,11 +61,18 @@ func parseNFTablesRule(list []expression) []Rule {
 					r.matches = append(r.matches, unknown)
 					continue
 				}
+				if path := nftReversePath(m.Left, m.Right, m.Op == "!="); path != nil {
+					r.matches = append(r.matches, path)
+					continue
+				}
 				r.matches = append(r.matches, condition(m.Left, m.Op == "!=", items(m.Right)))
 			case "vmap":
 				return verdicts(r, value)
 			case "counter", "log", "comment":
 			case "mangle": // changes the packet, but decides nothing
+				r.readNFTablesMark(value)
+			case "dnat", "redirect", "tproxy":
+				r.diverts = kind
 			default:
 				if !r.decide(kind, value) {
 					r.matches = append(r.matches, unknown)
@@ -176,6 +181,11 @@ func condition(left json.RawMessage, not bool, values []string) match {
 		return ofProtocol(not, values)
 	case "meta iifname ", "meta iif ":
 		return ofLink(not, values)
+	case "meta oifname ", "meta oif ":
+		return ofOutput(not, values)
+	case "payload tcp sport", "payload udp sport":
+		port := ofSourcePort(not, ports(values, "-"))
+		return func(p *packet) answer { return min(is(p.protocol == x.Protocol), port(p)) }
 	case "meta nfproto ":
 		return func(p *packet) answer {
 			return is(slices.Contains(values, map[string]string{"ip": "ipv4", "ip6": "ipv6"}[p.family()])).not(not)

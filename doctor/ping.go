@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -22,8 +23,8 @@ import (
 // sizes are tried if packets with the MTU of the interface are lost. They are the MTUs of Ethernet and of common tunnels.
 var sizes = []int{1500, 1450, 1400, 1280, 576}
 
-// ping finds the largest packet that reaches a host without fragmentation.
-func (f *Facts) ping(ctx context.Context, to netip.Addr) (*Ping, error) {
+// ping finds the largest packet that reaches a host without fragmentation, up to the MTU of the interface, and to limit unless it is 0.
+func (f *Facts) ping(ctx context.Context, to netip.Addr, limit int) (*Ping, error) {
 	routes, err := netlink.RouteGet(to.AsSlice())
 	if err != nil || len(routes) == 0 {
 		return nil, nil // another check reports it
@@ -37,13 +38,13 @@ func (f *Facts) ping(ctx context.Context, to netip.Addr) (*Ping, error) {
 	if l == nil {
 		return nil, nil
 	}
-	p := &Ping{Sent: l.MTU, Link: l.Name}
+	p := &Ping{Sent: min(l.MTU, cmp.Or(limit, l.MTU)), Link: l.Name}
 	e, err := newEcho(ctx, to)
 	if err != nil {
 		return nil, fmt.Errorf("failed to ping %s: %w", to, err)
 	}
 	defer e.conn.Close()
-	if err := e.measure(l.MTU, e.ask); err != nil {
+	if err := e.measure(p.Sent, e.ask); err != nil {
 		return nil, fmt.Errorf("failed to ping %s: %w", to, err)
 	}
 	p.Answered = len(e.got) > 0

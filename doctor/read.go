@@ -54,12 +54,15 @@ func Read(ctx context.Context, o Options) (*Facts, error) {
 		reader{"files", readFiles(f.files())},
 		reader{"routes to real servers", readRoutes(f)},
 		reader{"the rules of the firewall", readFirewall},
+		reader{"the IPVS table", readTable(f)},
+		reader{"the status of the director", readProblems(f, o.Ask)},
 		reader{"the clock", readClock},
 		reader{"programs", readMissing(f)},
 		reader{"drover-speaker", readSpeaker(f, o.Ask)},
 		reader{"other BGP speakers", readSpeakers(f)},
 	)
-	f.run(ctx, reader{"other voters", readNodes(f)}, reader{"the hosts that answer for virtual IPs", readAnswers(f)})
+	f.run(ctx, reader{"other voters", readNodes(f)}, reader{"the hosts that answer for virtual IPs", readAnswers(f)},
+		reader{"the tunnels", readTunnels(f, o.Ask)})
 	f.run(ctx, reader{"the key of the cluster", readKeys(f)})
 	return f, nil
 }

@@ -53,7 +53,8 @@ func readFirewall(ctx context.Context) (func(*Facts), error) {
 		}
 		errs = append(errs, err)
 	}
-	return func(f *Facts) { f.Firewall = out }, errors.Join(errs...)
+	err = errors.Join(errs...)
+	return func(f *Facts) { f.Firewall, f.FirewallUnknown = out, err != nil }, err
 }
 
 // iptables returns the name of the program for a variant of iptables or ip6tables. The plain name can refer to either variant.

@@ -43,7 +43,7 @@ func readSettings(keys []string) func(context.Context) (func(*Facts), error) {
 
 // wanted returns the kernel modules that this host needs.
 func (f *Facts) wanted() (out []Module) {
-	if f.Director == nil {
+	if f.Director == nil || !f.needsIPVS() {
 		return nil
 	}
 	out = append(out, Module{Name: "ip_vs", Reason: "this director cannot forward anything"})
@@ -57,6 +57,9 @@ func (f *Facts) wanted() (out []Module) {
 	}
 	return out
 }
+
+// needsIPVS reports whether the director has services, or may get some from its cluster. One that only holds VIPs runs without IPVS.
+func (f *Facts) needsIPVS() bool { return len(f.Director.Spec.Services) > 0 || f.Director.Unknown }
 
 // inKernel reports whether a module is loaded (/sys/module) or built in (modules.builtin in the kernel package).
 func inKernel(name string) bool {

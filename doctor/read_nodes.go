@@ -53,7 +53,7 @@ func readNodes(f *Facts) func(context.Context) (func(*Facts), error) {
 		forEach(len(out), func(i int) {
 			n := &out[i]
 			n.measureRTT(ctx)
-			n.Ping, errs[i] = f.ping(ctx, n.Address.Addr())
+			n.Ping, errs[i] = f.ping(ctx, n.Address.Addr(), 0)
 		})
 		return func(f *Facts) { f.Nodes = out }, errors.Join(errs...)
 	}

@@ -121,6 +121,7 @@ type Status struct {
 	VIPs     []VIPStatus `json:"vips"`
 	Settings string      `json:"settings_error,omitempty"`
 	Repairs  []Repair    `json:"repairs,omitempty"` // oldest first
+	Tunnels  *Tunnels    `json:"tunnels,omitempty"`
 }
 
 // Agent maintains the VIPs and kernel settings of a real server. Create one with [New]; it does nothing before [Agent.Run].
@@ -871,7 +872,7 @@ func (a *Agent) release(pick func(savedVIP) bool) error {
 
 // conclude publishes the status and returns the time until the next pass.
 func (a *Agent) conclude() time.Duration {
-	st := Status{VIPs: make([]VIPStatus, 0, len(a.cfg.VIPs)), Repairs: slices.Clone(a.repairs)}
+	st := Status{VIPs: make([]VIPStatus, 0, len(a.cfg.VIPs)), Repairs: slices.Clone(a.repairs), Tunnels: a.cfg.Tunnels}
 	if err := errors.Join(a.settings, a.tunnels.Err); err != nil {
 		st.Settings = err.Error()
 	}

@@ -14,11 +14,14 @@ import (
 // MaxDirectors is the maximum number of addresses from which a real server accepts tunnels.
 const MaxDirectors = 64
 
+// TunnelDevicePrefix begins the names of the agent's tunnel devices.
+const TunnelDevicePrefix = "drover-t"
+
 // Encapsulation is a kind of tunnel, with the values of the director's key tunnel.
 type Encapsulation struct {
-	Type     string // ipip, gue or gre
-	Port     uint16 // only for gue
-	Checksum string // "", true, or for gue remote
+	Type     string `json:"type"`               // ipip, gue or gre
+	Port     uint16 `json:"port,omitempty"`     // only for gue
+	Checksum string `json:"checksum,omitempty"` // "", true, or for gue remote
 }
 
 // Overhead returns the bytes that the encapsulation adds to a packet from a director's address.
@@ -50,15 +53,15 @@ type TunnelConfig struct {
 // Tunnel is one way in which directors send the packets of a VIP.
 type Tunnel struct {
 	Encapsulation
-	VIP       netip.Addr
-	Directors []netip.Addr // outer source addresses
+	VIP       netip.Addr   `json:"vip"`
+	Directors []netip.Addr `json:"directors"` // outer source addresses
 }
 
 // Tunnels are all tunnels that a host accepts.
 type Tunnels struct {
-	List []Tunnel
+	List []Tunnel `json:"tunnels"`
 	// MTU is the MTU of the path from the directors. The MTU of this host's interface applies if it is smaller.
-	MTU int
+	MTU int `json:"mtu"`
 }
 
 // DefaultTunnelMTU is the assumed MTU of a path about which nothing is known.

@@ -47,7 +47,7 @@ func (w *wire) watchTunnel(ctx context.Context) func(error) error {
 		case through:
 		case direct, errors.Is(err, unix.ENOPROTOOPT):
 			return &health.ReplyError{Err: fmt.Errorf("the tunnel does not work: %s responds at its own address, "+
-				"but not to %s packets for the VIP; run drover doctor there", via.Addr, via.TunnelType)}
+				"but not to %s packets for the VIP; check that its agent has this tunnel, and run drover doctor there", via.Addr, via.TunnelType)}
 		case late(ctx, err):
 			return fmt.Errorf("no answer within %s: the server is down, or the tunnel does not work", w.target.Check.Timeout)
 		}

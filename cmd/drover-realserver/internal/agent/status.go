@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,6 +68,9 @@ func handler(m *member, a *realserver.Agent, cfg func() *realserver.Config) http
 			}
 		}
 		app.WriteJSON(w, http.StatusOK, out)
+	})
+	mux.HandleFunc("GET /v1/tunnels", func(w http.ResponseWriter, _ *http.Request) {
+		app.WriteJSON(w, http.StatusOK, cmp.Or(a.Status().Tunnels, &realserver.Tunnels{}))
 	})
 	app.HandleProbes(mux, nil, func(context.Context) error { return readiness(agentRecord(m, cfg(), a.Status())) })
 	if m != nil && m.keeper != nil { // only voters take part in a rolling restart

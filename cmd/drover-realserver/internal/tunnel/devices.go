@@ -20,7 +20,7 @@ import (
 )
 
 // namePrefix begins the names of the agent's devices. Seven hexadecimal digits follow.
-const namePrefix = "drover-t"
+const namePrefix = realserver.TunnelDevicePrefix
 
 // placeholder is the address of devices for IPv4 packets: on a device without one, even a loose reverse path filter drops everything.
 var placeholder = &net.IPNet{IP: net.IPv4(127, 0, 0, 2), Mask: net.CIDRMask(32, 32)}
