@@ -161,6 +161,12 @@ func (t *table) inherit(st *owned.State) {
 // record adds the services and drains to the contents of the state file, for a successor.
 func (t *table) record(st *owned.State) {
 	st.Services, st.CheckMark = t.owned, t.file.Director.CheckMark
+	st.Ports = make(map[uint32]owned.Ports)
+	for i := range t.file.Spec.Services {
+		if s := &t.file.Spec.Services[i]; s.MultiPort() {
+			st.Ports[s.FWMark] = owned.Ports{Protocol: s.Ports.Protocol, Addr: s.Ports.Addr, List: s.Ports.List}
+		}
+	}
 	st.Drains = make(map[owned.Server]owned.Drain, len(t.drains.records))
 	for k, r := range t.drains.records {
 		st.Drains[k] = owned.Drain{Asked: r.Asked, Since: r.Since, Done: r.Done}
@@ -382,7 +388,7 @@ func (t *table) recordOwned(ctx context.Context, have plan.State) {
 			changed = true
 		}
 	}
-	t.save(changed || t.drains.unsaved)
+	t.save(changed || t.drains.unsaved || t.newFile && len(t.addresses) > 0) // ports can change without their key
 }
 
 // dueOps selects the changes to execute now. It omits changes that failed recently, those that depend on them, and the deletion of services

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/urfave/cli/v2"
 
@@ -39,6 +41,15 @@ var probes = map[string]cli.ActionFunc{
 	"stream": client(func(c *cli.Context, w *probe.Writer, ap netip.AddrPort) error {
 		probe.Stream(c.Context, w, probe.StreamOptions{Target: ap, Count: c.Int("count"), Every: c.Duration("every"), Timeout: c.Duration("timeout"), Lifetime: c.Duration("lifetime")})
 		return nil
+	}),
+	"upload": client(func(c *cli.Context, _ *probe.Writer, ap netip.AddrPort) error {
+		o := probe.UploadOptions{Target: ap, Size: c.Int64("size"), Every: c.Duration("every"), Timeout: c.Duration("timeout")}
+		if c.Bool("hold") {
+			held, stop := signal.NotifyContext(c.Context, syscall.SIGHUP)
+			defer stop()
+			o.Hold = held.Done()
+		}
+		return probe.Upload(c.Context, os.Stdout, o)
 	}),
 	"arp": func(c *cli.Context) error {
 		a, err := netip.ParseAddr(c.String("address"))

@@ -165,9 +165,9 @@ func list(ctx context.Context, c *cli.Context, client *ipvs.Client) error {
 		return client.EachDestination(ctx, services, each)
 	}
 	if json {
-		return ipvsadm.WriteTableJSON(w, info, services, destinations)
+		return ipvsadm.WriteMarkedTableJSON(w, info, services, destinations, portMarksOf(services))
 	}
-	o := ipvsadm.Options{Exact: c.Bool("exact"), NoSort: c.Bool("nosort")}
+	o := ipvsadm.Options{Exact: c.Bool("exact"), NoSort: c.Bool("nosort"), Marks: portMarksOf(services)}
 	for _, l := range listed {
 		if c.Bool(l.flag) {
 			o.View = l.view

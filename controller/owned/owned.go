@@ -38,6 +38,15 @@ type State struct {
 	Drains map[Server]Drain
 	// Sync records where the kernel's sync daemons were started.
 	Sync map[ipvs.DaemonRole]Place
+	// Ports has the destinations of its services with several ports, by firewall mark.
+	Ports map[uint32]Ports
+}
+
+// Ports is the destination of a service with several ports.
+type Ports struct {
+	Protocol ipvs.Protocol `json:"protocol"`
+	Addr     netip.Addr    `json:"address"`
+	List     string        `json:"list"` // such as "21,50000-50100"
 }
 
 // Place identifies an interface at a point in time, by its index and the address from which it sends.
@@ -79,13 +88,14 @@ func (k VIP) Compare(o VIP) int {
 
 // CheckMark returns the first firewall mark that a director uses for its health checks in the network namespace of the calling thread, from the state
 // directory; 0 if it is unknown.
-func CheckMark(stateDir string) uint32 {
+func CheckMark(stateDir string) uint32 { return Peek(stateDir).CheckMark }
+
+// Peek returns the state of the director in the network namespace of the calling thread; empty if it cannot be read.
+func Peek(stateDir string) State {
 	s := Store{path: filepath.Join(stateDir, File)}
 	s.boot, s.netns = sysctl.Scope()
-	if st, err := s.Load(); err == nil {
-		return st.CheckMark
-	}
-	return 0
+	st, _ := s.Load()
+	return st
 }
 
 // Services returns the services in the IPVS table that belong to a director in the network namespace of the calling thread, from its state directory. It
@@ -110,7 +120,8 @@ type savedState struct {
 	CheckMark uint32         `json:"check_mark,omitempty"`
 	Drains    []savedDrain   `json:"drains,omitempty"`
 	// Sync is keyed by the number of the role.
-	Sync map[ipvs.DaemonRole]Place `json:"sync,omitempty"`
+	Sync  map[ipvs.DaemonRole]Place `json:"sync,omitempty"`
+	Ports map[uint32]Ports          `json:"ports,omitempty"`
 }
 
 type savedDrain struct {
@@ -190,7 +201,7 @@ func (s *Store) Load() (State, error) {
 	if saved.Boot != s.boot || saved.Namespace != s.netns {
 		return out, nil
 	}
-	out.CheckMark = saved.CheckMark
+	out.CheckMark, out.Ports = saved.CheckMark, saved.Ports
 	maps.Copy(out.Sync, saved.Sync)
 	for _, v := range saved.Services {
 		out.Services[v.key()] = struct{}{}
@@ -256,6 +267,7 @@ func (s *Store) Save(st State) error {
 		}
 	}
 	saved := savedState{Version: stateVersion, Boot: s.boot, Namespace: s.netns, Services: []savedService{}, VIPs: []savedVIP{}, CheckMark: st.CheckMark, Sync: st.Sync}
+	saved.Ports = st.Ports
 	for _, k := range slices.SortedFunc(maps.Keys(st.Services), ipvs.Key.Compare) {
 		saved.Services = append(saved.Services, saveService(k))
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
-	"math/bits"
 	"net/netip"
 
 	"github.com/cilium/ebpf"
@@ -27,19 +26,16 @@ type Program struct {
 	code    func(table int) asm.Instructions // table is the file descriptor of the map
 }
 
-// key is the key of a table, a longest-prefix trie. IPv4 addresses are mapped.
+// key is the key of a table. IPv4 addresses are mapped.
 type key struct {
-	Bits     uint32
 	Addr     [16]byte
 	Protocol uint8
-	_        uint8
+	Block    bool // the key stands for all 256 ports with the same high byte
 	Port     [2]byte
+	_        [4]byte
 }
 
 const (
-	addressBits = 128
-	keyBits     = 160
-
 	actContinue = -1 // TC_ACT_UNSPEC
 	actDrop     = 2  // TC_ACT_SHOT
 
@@ -47,21 +43,22 @@ const (
 
 	// Locations on the stack.
 	stackKey      = -24
-	stackAddr     = stackKey + 4
-	stackProtocol = stackKey + 20
-	stackPort     = stackKey + 22
+	stackAddr     = stackKey
+	stackProtocol = stackKey + 16
+	stackBlock    = stackKey + 17
+	stackPort     = stackKey + 18
 	stackHeader   = -64 // 40 bytes
 )
 
-// keys returns the prefixes that cover an entry.
+// keys returns the keys that cover an entry.
 func (e *Entry) keys() (out []key) {
-	if e.Protocol == 0 {
-		return []key{{Bits: addressBits, Addr: e.Addr.As16()}}
-	}
-	for port := uint32(e.First); port <= uint32(e.Last); {
-		free := min(bits.TrailingZeros32(port), bits.Len32(uint32(e.Last)-port+1)-1)
-		out = append(out, key{Bits: uint32(keyBits - free), Addr: e.Addr.As16(), Protocol: e.Protocol, Port: [2]byte{byte(port >> 8), byte(port)}})
-		port += 1 << free
+	for port := int(e.First); port <= int(e.Last); port++ {
+		k := key{Addr: e.Addr.As16(), Protocol: e.Protocol, Port: [2]byte{byte(port >> 8), byte(port)}}
+		k.Block = port%256 == 0 && port+255 <= int(e.Last)
+		if k.Block {
+			port += 255
+		}
+		out = append(out, k)
 	}
 	return out
 }
@@ -81,8 +78,7 @@ func (p *Program) load(name string, attach func(*ebpf.Program) error) error {
 			values[k] = p.entries[i].Value
 		}
 	}
-	table, err := ebpf.NewMap(&ebpf.MapSpec{Name: name, Type: ebpf.LPMTrie, KeySize: 4 + keyBits/8, ValueSize: 4,
-		MaxEntries: uint32(len(values) + 1), Flags: unix.BPF_F_NO_PREALLOC})
+	table, err := ebpf.NewMap(&ebpf.MapSpec{Name: name, Type: ebpf.Hash, KeySize: -stackKey, ValueSize: 4, MaxEntries: uint32(len(values) + 1)})
 	if err != nil {
 		return err
 	}
@@ -109,7 +105,14 @@ func Mark(entries []Entry) *Program {
 		w.read(4)
 		w.copy(stackHeader+2, stackPort, asm.Half)
 		w.enterICMPError()
-		w.lookup(table)
+		w.lookup(table, "block")
+		w.add(
+			asm.Ja.Label("found"),
+			asm.StoreImm(asm.RFP, stackBlock, 1, asm.Byte).WithSymbol("block"),
+			asm.StoreImm(asm.RFP, stackPort+1, 0, asm.Byte),
+		)
+		w.lookup(table, "miss")
+		w.label("found")
 		w.add(asm.StoreMem(asm.R6, offMark, asm.R8, asm.Word))
 		return w.end(actContinue)
 	}}
@@ -119,7 +122,7 @@ func Mark(entries []Entry) *Program {
 func Admit(entries []Entry) *Program {
 	return &Program{entries, func(table int) asm.Instructions {
 		w := begin(false, false)
-		w.lookup(table)
+		w.lookup(table, "miss")
 		return w.end(actDrop)
 	}}
 }
@@ -139,7 +142,8 @@ func ClampMSS(entries []Entry, linkHeader int32) *Program {
 		)
 		w.read(options + 4)
 		w.add(asm.LoadMem(asm.R1, asm.RFP, stackHeader+options, asm.Half), asm.JNE.Imm(asm.R1, native16(0x0204), "miss"))
-		w.lookup(table)
+		w.add(asm.StoreImm(asm.RFP, stackProtocol, 0, asm.Byte))
+		w.lookup(table, "miss")
 		w.add(
 			asm.LoadMem(asm.R3, asm.RFP, stackHeader+options+2, asm.Half), // the old value, in network order
 			asm.Mov.Reg(asm.R1, asm.R3),
@@ -200,7 +204,6 @@ func begin(source, transport bool) *writer {
 		w.add(asm.StoreMem(asm.RFP, at, asm.R7, asm.DWord))
 	}
 	w.add(
-		asm.StoreImm(asm.RFP, stackKey, keyBits, asm.Word),
 		asm.LoadMem(asm.R1, asm.R6, offProtocol, asm.Word),
 		asm.JEq.Imm(asm.R1, native16(unix.ETH_P_IPV6), "ipv6"),
 		asm.JNE.Imm(asm.R1, native16(unix.ETH_P_IP), "miss"),
@@ -295,14 +298,14 @@ func (w *writer) enterICMPError() {
 	w.label("keyed")
 }
 
-// lookup loads the value for the key into register 8.
-func (w *writer) lookup(table int) {
+// lookup loads the value for the key into register 8, or jumps to a label.
+func (w *writer) lookup(table int, missing string) {
 	w.add(
 		asm.LoadMapPtr(asm.R1, table),
 		asm.Mov.Reg(asm.R2, asm.RFP),
 		asm.Add.Imm(asm.R2, stackKey),
 		asm.FnMapLookupElem.Call(),
-		asm.JEq.Imm(asm.R0, 0, "miss"),
+		asm.JEq.Imm(asm.R0, 0, missing),
 		asm.LoadMem(asm.R8, asm.R0, 0, asm.Word),
 	)
 }

@@ -37,6 +37,8 @@ type ServiceJSON struct {
 	Stats       StatsJSON        `json:"stats"`
 	Rate        RateJSON         `json:"rate"`
 	Servers     []ServerJSON     `json:"servers"`
+	// Ports is set, with Protocol and Address, if the fwmark stands for several ports, such as "21,50000-50100".
+	Ports string `json:"ports,omitempty"`
 }
 
 // PersistenceJSON configures persistence of clients.
@@ -183,6 +185,11 @@ func serverJSON(d *ipvs.DestinationEntry) ServerJSON {
 
 // WriteTableJSON prints the table as a [TableJSON], sorted by the keys of services and servers.
 func WriteTableJSON(w io.Writer, info ipvs.Info, services []ipvs.ServiceEntry, destinations Destinations) error {
+	return WriteMarkedTableJSON(w, info, services, destinations, nil)
+}
+
+// WriteMarkedTableJSON is like [WriteTableJSON], and adds the ports of services by firewall mark. marks may be nil.
+func WriteMarkedTableJSON(w io.Writer, info ipvs.Info, services []ipvs.ServiceEntry, destinations Destinations, marks Marks) error {
 	version, err := json.Marshal(info.Version)
 	if err != nil {
 		return err
@@ -197,7 +204,11 @@ func WriteTableJSON(w io.Writer, info ipvs.Info, services []ipvs.ServiceEntry, d
 			return err
 		}
 		for i := range batch {
-			text, err := json.MarshalIndent(serviceJSON(&batch[i], dests[i]), "    ", "  ")
+			j := serviceJSON(&batch[i], dests[i])
+			if p, a, ports, ok := packetsOf(marks, batch[i].Key); ok {
+				j.Protocol, j.Address, j.Ports = strings.ToLower(p.String()), &a, ports
+			}
+			text, err := json.MarshalIndent(j, "    ", "  ")
 			if err != nil {
 				return err
 			}

@@ -34,6 +34,21 @@ type Options struct {
 	NoSort bool
 	// Names are printed in place of addresses and ports if available; nil is --numeric.
 	Names Names
+	// Marks are printed in place of firewall marks if available; nil for none.
+	Marks Marks
+}
+
+// Marks returns the packets to which a firewall mark is assigned. ports is a list such as "21,50000-50100".
+type Marks interface {
+	Packets(service ipvs.Key) (p ipvs.Protocol, a netip.Addr, ports string, ok bool)
+}
+
+// packetsOf calls m, which may be nil.
+func packetsOf(m Marks, service ipvs.Key) (p ipvs.Protocol, a netip.Addr, ports string, ok bool) {
+	if m == nil || service.FWMark == 0 {
+		return 0, a, "", false
+	}
+	return m.Packets(service)
 }
 
 // Names returns the names of hosts and ports.
@@ -160,7 +175,10 @@ var titles = map[View]string{
 
 func appendService(b []byte, s *ipvs.ServiceEntry, o Options) []byte {
 	start := len(b)
-	if s.FWMark != 0 {
+	if p, a, ports, ok := packetsOf(o.Marks, s.Key); ok {
+		b = netip.AddrPortFrom(a, 0).AppendTo(appendPadded(b, protocolName(p), 5))
+		b = append(b[:len(b)-1], ports...)
+	} else if s.FWMark != 0 {
 		b = append(b, "FWM  "...)
 		b = strconv.AppendInt(b, int64(int32(s.FWMark)), 10)
 		if s.Family == ipvs.IPv6 {

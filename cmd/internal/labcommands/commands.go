@@ -148,6 +148,9 @@ func probeCommand(action Action) *cli.Command {
 			client("udp", "repeatedly send a datagram from a new port and wait for its echo"),
 			client("stream", "keep TCP connections to an echo server and repeatedly send a sequence number over each", &cli.IntFlag{Name: "count", Value: 1, Usage: "`NUMBER` of connections"},
 				&cli.DurationFlag{Name: "lifetime", Usage: "replace each connection after this `TIME`; 0: keep it"}),
+			client("upload", "send data to an echo server over one TCP connection, verify the echo, and exit",
+				&cli.Int64Flag{Name: "size", Value: 10_000_000, Usage: "send at least this number of `BYTES`"},
+				&cli.BoolFlag{Name: "hold", Usage: "continue slowly until SIGHUP"}),
 			{
 				Name: "arp", Usage: "repeatedly send ARP requests for an address",
 				Flags:  []cli.Flag{&cli.StringFlag{Name: "address", Required: true, Usage: "the `ADDRESS` to ask for"}, every},

@@ -1,0 +1,6 @@
+# Nothing here mentions tunnels or IPv6: the agent learns both from the directors.
+pool: web
+cluster:
+  name: web1
+  key_file: cluster.key
+  voters: [{name: d1, address: 10.0.0.5}, {name: d2, address: 10.0.0.6}, {name: web1, address: 10.0.1.11, director: false}]

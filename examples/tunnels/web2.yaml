@@ -1,0 +1,6 @@
+pool: web
+cluster:
+  name: web2
+  address: 10.0.1.12
+  key_file: cluster.key
+  voters: [{name: d1, address: 10.0.0.5}, {name: d2, address: 10.0.0.6}, {name: web1, address: 10.0.1.11, director: false}]
