@@ -55,7 +55,8 @@ func Settings(f *spec.File) []Setting {
 		add("net.ipv4.ip_forward", "1", "replies of real servers with masquerading pass through the director", "Documentation/networking/ip-sysctl.rst", false)
 	}
 	if masq6 {
-		add(forwarding6, "1", "replies of real servers with masquerading pass through the director", "Documentation/networking/ip-sysctl.rst", false)
+		add(forwarding6, "1", "replies of real servers with masquerading pass through the director",
+			"Documentation/networking/ip-sysctl.rst", false)
 	}
 
 	const vs = "Documentation/networking/ipvs-sysctl.rst"

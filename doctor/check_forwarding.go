@@ -181,7 +181,8 @@ func (f *Facts) droppedFor(s *spec.Service, d *spec.RealServer) (x Finding, foun
 	x.What = fmt.Sprintf("the chain %s drops the replies of %s, which this director must forward with masquerading", c.Name, d.Name)
 	x.Command = fmt.Sprintf("%s -t %s -I %s -s %s -j ACCEPT", c.Tool, c.Table, c.Name, f.subnetOf(d.Addr))
 	if c.Tool == "nft" {
-		x.Command = fmt.Sprintf("nft insert rule %s %s %s %s saddr %s accept", c.Family, quote(c.Table), quote(c.Name), p.family(), f.subnetOf(d.Addr))
+		x.Command = fmt.Sprintf("nft insert rule %s %s %s %s saddr %s accept",
+			c.Family, quote(c.Table), quote(c.Name), p.family(), f.subnetOf(d.Addr))
 	}
 	return x, true
 }

@@ -86,7 +86,8 @@ func (f *Facts) advertisementSettings() (out []sysctl.Row) {
 	for _, l := range f.Links {
 		accept := sysctl.Interface("ipv6", "conf", l.Name, "accept_ra")
 		if l.Name != spec.Loopback && f.Settings[accept] == "1" && f.Settings[sysctl.Interface("ipv6", "conf", l.Name, "forwarding")] == "0" {
-			out = append(out, sysctl.Row{Key: accept, Value: "2", Reason: "with forwarding, this host would lose the routes from router advertisements"})
+			out = append(out, sysctl.Row{Key: accept, Value: "2",
+				Reason: "with forwarding, this host would lose the routes from router advertisements"})
 		}
 	}
 	return out

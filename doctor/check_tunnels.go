@@ -82,7 +82,8 @@ func (f *Facts) acceptDecapsulated(c *Chain, vip netip.Addr) string {
 	case f.firewalld() && c.Hook == "prerouting":
 		return "sed -i 's/^IPv6_rpfilter=.*/IPv6_rpfilter=no/' /etc/firewalld/firewalld.conf && firewall-cmd --reload"
 	case c.Tool == "nft":
-		return fmt.Sprintf(`nft insert rule %s %s %s iifname '"%s*"' accept`, c.Family, quote(c.Table), quote(c.Name), realserver.TunnelDevicePrefix)
+		return fmt.Sprintf(`nft insert rule %s %s %s iifname '"%s*"' accept`,
+			c.Family, quote(c.Table), quote(c.Name), realserver.TunnelDevicePrefix)
 	}
 	return fmt.Sprintf("%s -t %s -I %s -i %s+ -d %s -j ACCEPT", c.Tool, c.Table, c.Name, realserver.TunnelDevicePrefix, vip)
 }
@@ -91,12 +92,13 @@ func (f *Facts) acceptDecapsulated(c *Chain, vip netip.Addr) string {
 func narrowTunnels(f *Facts) (out []Finding) {
 	for _, t := range f.TunnelPaths {
 		p := t.Ping
-		if p == nil || !p.Answered || p.Largest >= p.Sent || t.Role == RealServer && f.RealServer == nil || t.Role == Director && f.Director == nil {
+		if p == nil || !p.Answered || p.Largest >= p.Sent || f.daemon(t.Role) == nil {
 			continue
 		}
-		x := Finding{What: fmt.Sprintf("the tunnel assumes the MTU %d, but the largest packets that reach %s have %d bytes", p.Sent, t.To, p.Largest),
+		x := Finding{What: fmt.Sprintf("the tunnel assumes the MTU %d, but the largest packets that reach %s have %d bytes",
+			p.Sent, t.To, p.Largest),
 			Breaks: "large uploads may hang"}
-		if d := f.daemon(RealServer); t.Role == RealServer && d != nil {
+		if d := f.daemon(RealServer); t.Role == RealServer {
 			x.Command = fmt.Sprintf("${EDITOR:-vi} %s  # tunnel: {mtu: %d}", quote(d.File), p.Largest)
 		} else {
 			route := []string{"ip route replace", t.To.String()}

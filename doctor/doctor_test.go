@@ -321,7 +321,8 @@ func TestFaults(t *testing.T) {
 				`Fix: iptables -t mangle -A PREROUTING -d VIP -j MARK --set-mark 7  # or use address and a list of ports`},
 		{goodNAT, stalled("198.51.100.77"),
 			`nat-client: client 198.51.100.77 is in the subnet of the real server 198.51.100.11: with masquerading, replies go to the client ` +
-				`directly, which rejects them. Fix on 198.51.100.11: ip route add 198.51.100.77 via 198.51.100.5  # or use direct routing: docs/nat.md`},
+				`directly, which rejects them. Fix on 198.51.100.11: ip route add 198.51.100.77 via 198.51.100.5  ` +
+				`# or use direct routing: docs/nat.md`},
 		{goodNAT, stalled("192.0.2.77"),
 			`nat-gateway: no replies of 198.51.100.11 return through this director, which is probably not its gateway: its clients of service ` +
 				`"web" get no reply. Fix on 198.51.100.11: ip route replace default via 198.51.100.5  # in a cluster, a VIP: docs/nat.md`},

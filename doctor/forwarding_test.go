@@ -46,7 +46,8 @@ func withService(service string) *Facts {
 }
 
 func goodNAT() *Facts {
-	return withService("{name: web, address: 10.0.0.100, port: [80, 8000-8010], fwmark: 9, forwarding: masquerade, real_servers: [198.51.100.11]}")
+	return withService("{name: web, address: 10.0.0.100, port: [80, 8000-8010], fwmark: 9, " +
+		"forwarding: masquerade, real_servers: [198.51.100.11]}")
 }
 
 func goodMarked() *Facts {

@@ -627,8 +627,8 @@ func (a *Agent) obstacle(v *vip) (Phase, string) {
 			if dev == v.own {
 				return Answered, fmt.Sprintf("%s is the address of this host on %s: a VIP must be an address that no host uses; remove it from vips", v.addr, dev)
 			}
-			return Answered, fmt.Sprintf("%s is on %s as well, where this host answers for it: remove it there (ip address del %s dev %s), unless a director on this host holds it; "+
-				"in that case, add this agent to the director's cluster", v.addr, dev, v.addr, dev)
+			return Answered, fmt.Sprintf("%s is on %s as well, where this host answers for it: remove it there (ip address del %s dev %s), "+
+				"unless a director on this host holds it; in that case, add this agent to the director's cluster", v.addr, dev, v.addr, dev)
 		}
 	}
 	if v.addr.Is6() {

@@ -71,7 +71,8 @@ func TestMarkOfSeveralPorts(t *testing.T) {
 	if _, err := parseServices(t, web+"1-100}, "+web+"80}"); err == nil || !strings.Contains(err.Error(), "80 of 192.0.2.10 belongs to") {
 		t.Errorf("a port of two services: %v", err)
 	}
-	if _, err := parseServices(t, "{address: 192.0.2.10, port: [1, 2], forwarding: masquerade, real_servers: [{address: 10.0.0.1, port: 80}]}"); err == nil {
+	const ownPort = "{address: 192.0.2.10, port: [1, 2], forwarding: masquerade, real_servers: [{address: 10.0.0.1, port: 80}]}"
+	if _, err := parseServices(t, ownPort); err == nil {
 		t.Error("a real server of several ports has its own port")
 	}
 }

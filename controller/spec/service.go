@@ -403,7 +403,7 @@ func readTunnel(r *conf.Reader, v conf.At[rawTunnel], def tunnel) (t tunnel, ok 
 	return t, ok
 }
 
-// pool reads the name of a pool. Pools require direct routing or tunnels, because the agents of their members maintain the VIPs on loopback.
+// pool reads the name of a pool. Pools require direct routing or tunnels, because their members have the VIPs.
 func (s *serviceReader) pool() {
 	v := s.raw.Pool
 	switch {

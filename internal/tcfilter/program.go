@@ -78,7 +78,8 @@ func (p *Program) load(name string, attach func(*ebpf.Program) error) error {
 			values[k] = p.entries[i].Value
 		}
 	}
-	table, err := ebpf.NewMap(&ebpf.MapSpec{Name: name, Type: ebpf.Hash, KeySize: -stackKey, ValueSize: 4, MaxEntries: uint32(len(values) + 1)})
+	table, err := ebpf.NewMap(&ebpf.MapSpec{Name: name, Type: ebpf.Hash, KeySize: -stackKey, ValueSize: 4,
+		MaxEntries: uint32(len(values) + 1)})
 	if err != nil {
 		return err
 	}

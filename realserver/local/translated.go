@@ -53,7 +53,7 @@ func Translations(addrs []netip.Addr) (out []Translated, err error) {
 	return out, nil
 }
 
-// translationOf converts a flow; ok is false if its destination is not translated. idle is the timeout of established connections in seconds.
+// translationOf converts a flow; ok is false if its destination is not translated. idle is the timeout of connections in seconds.
 func translationOf(f *netlink.ConntrackFlow, idle int) (t Translated, ok bool) {
 	at := func(ip net.IP, port uint16) netip.AddrPort {
 		a, _ := netip.AddrFromSlice(ip)
