@@ -28,7 +28,34 @@ var keys = map[string]key{
 	"checks.protocol":      {paths: "services.checks.protocol pools.checks.protocol"},
 	"checks.send and expect for tcp and tls": {"services.checks.send services.checks.expect pools.checks.send pools.checks.expect",
 		func(_, check *value) bool { return check.field("type") != "udp" }},
+
+	"listeners.address as a list":     {"listeners.address", isList},
+	"listeners.client_auth as a list": {"listeners.client_auth", isList},
+	"listeners.client_auth.hosts":     {},
+	"listeners.min_tls_version":       {},
+	"listeners.acme.dns":              {},
+	"compression.level":               {paths: "listeners.compression.level routes.compression.level"},
+
+	"pools.fail_closed":                {},
+	"pools.backups":                    {},
+	"pools.close_when_down":            {},
+	"pools.min_servers":                {},
+	"pools.max_ttl":                    {},
+	"pools.buffer_requests":            {},
+	"pools.real_servers.check_address": {},
+	"pools.real_servers.check_port":    {},
+	"pools.sticky with cookie attributes": {paths: "pools.sticky.same_site pools.sticky.secure pools.sticky.http_only pools.sticky.path " +
+		"pools.sticky.domain pools.sticky.max_age"},
+
+	"routes.client_certificate":  {paths: "routes.client_certificate routes.not.client_certificate"},
+	"routes.without_tls":         {},
+	"routes.rewrite_location":    {},
+	"routes.rewrite_cookie_path": {},
+	`routes.header ":path"`: {"routes.header routes.header.name routes.not.header routes.not.header.name",
+		func(v, _ *value) bool { return v.text == ":path" }},
 }
+
+func isList(v, _ *value) bool { return v.list }
 
 // byPath returns the names of the keys by path.
 var byPath = sync.OnceValue(func() map[string][]string {
