@@ -3,7 +3,7 @@
 #   make            build the programs into build/
 #   make demo       run a director and three real servers on a real IPVS kernel, in a lab
 #   make test       run all tests: unit tests with the race detector, fuzz seeds, tests on the real kernel, labs
-#   make lint       run gofmt, vet, staticcheck, and govulncheck if its database can be reached
+#   make lint       run gofmt, vet, staticcheck, golangci-lint on new code, and govulncheck if its database can be reached
 #   make install    install programs, units and example configurations below $(DESTDIR)$(PREFIX); make uninstall removes them
 #   make packages   build deb and rpm for this host's architecture in build/packages (ARCHS="amd64 arm64" for both)
 #   make generate   update generated files
@@ -12,7 +12,14 @@
 #   make bench      compare table changes with ipvsadm; measure the cost of health checks and clusters of 10, 100 and 1,000 agents; compare
 #                   the distributor with haproxy and nginx (only that: make bench-distributor)
 #
-#   make soak       run long tests: fuzzing, comparisons with ipvsadm, killed directors, partitions, every lab ten times
+#   make soak       run all long tests, that is, the following targets
+#   make soak-fuzz  run each fuzz target for FUZZTIME
+#   make soak-cluster      model checks, simulations and random faults of clusters
+#   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
+#   make soak-distributor  many connections, slow clients, random traffic, real databases
+#   make soak-import       compare imported configurations with nginx and HAProxy
+#   make soak-labs         the long labs, and all others behind firewalls and on this host's release
+#   make soak-repeat       every lab ten times
 #   make page-test  test the web pages in Chromium, and the metrics in Prometheus
 #   make app-test   test Ghost, JupyterLab and Gitea behind the distributor in Chromium; installs them from conda-forge and npm into build/applications
 #   make packages-test  install, upgrade and remove the packages on fresh systems
@@ -43,6 +50,7 @@ TAGS    := urfave_cli_no_docs
 # The version already identifies the commit. Go's own stamping fails in a repository that belongs to another user.
 FLAGS := -buildvcs=false -tags $(TAGS) -ldflags '$(LDFLAGS)'
 
+GOLANGCI := $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 NFPM := $(GO) run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 # With these tags, vet and staticcheck cover all files, except for other architectures and the race detector.
@@ -116,6 +124,7 @@ unit:
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=10 $(GO) test -p 4 -race -short -vet=off ./distributor/proxy $$($(GO) list ./... | grep -v $(PURE:%=-e '/%$$'))
 	$(GO) test -vet=off $(addprefix ./,$(PURE)) ./cluster/replica ./controller/health ./controller/plan
 	$(GO) test -vet=off -run TestRecoversFromFaults ./cluster
+	$(GO) test -vet=off ./director -args -seeds 3
 
 # Packages whose tests use iptables, which the kernel of Debian unstable does not support in labs.
 FIREWALL_PKGS := ./controller/health/probe
@@ -160,27 +169,48 @@ faults: newest
 	  $(LAB) faults --kernel uml --rounds $(ROUNDS) --out $(BUILD)/$$group examples/testdata/$$group/* || failed="$$failed $$group"; done; \
 	if [ -n "$$failed" ]; then echo "not as expected:$$failed" >&2; exit 1; fi
 
-soak: newest page-test app-test packages-test
-	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived ldirectord=ldirectord iptables-legacy=iptables haproxy=haproxy apache2=apache2-bin openssl=openssl curl=curl bird=bird2 vtysh=frr)
-	$(MAKE) kernel-test lab-test NEWEST=$(DROVER_UML)
+SOAK := soak-cluster soak-kernel soak-distributor soak-import soak-labs soak-repeat soak-fuzz
+
+.PHONY: $(SOAK) soak-tools
+
+soak: $(SOAK) page-test app-test packages-test
+
+soak-tools: newest
+	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived ldirectord=ldirectord iptables-legacy=iptables)
+	$(call need,haproxy=haproxy nginx=nginx-light apache2=apache2-bin openssl=openssl curl=curl jq=jq bird=bird2 vtysh=frr)
+
+FUZZTIME ?= 45s
+
+soak-fuzz:
+	GO='$(GO)' packaging/fuzz.sh $(FUZZTIME)
+
+soak-cluster: soak-tools
 	DROVER_SOAK_PACKETS=1000000 $(GO) test -count=1 -run Flood -timeout 10m ./cluster
-	$(GO) test -run '^$$' -fuzz '^FuzzParse$$' -fuzztime 10m ./ipvs/ipvsadm/dropin
-	$(GO) test -run '^$$' -fuzz '^FuzzRules$$' -fuzztime 10m ./ipvs/ipvsadm/dropin
-	$(GO) test -run '^$$' -fuzz '^FuzzApply$$' -fuzztime 10m -fuzzminimizetime 5x ./controller/spec/edit
-	$(GO) test -run '^$$' -fuzz '^FuzzArrange$$' -fuzztime 2m ./cmd/drover
-	for f in Request Response Chunks; do $(GO) test -run '^$$' -fuzz "^Fuzz$$f\$$" -fuzztime 5m ./distributor/http1 || exit 1; done
-	$(GO) test -run '^$$' -fuzz '^FuzzRead$$' -fuzztime 2m ./internal/importer/keepalived
-	$(GO) test -count=1 -run 'EveryByte|ServerNames|HTTPS' -timeout 90m ./distributor/proxy -args -connections 100000
-	$(GO) test -count=1 -run SlowClients -timeout 30m ./distributor/proxy -args -connections 2500
 	$(GO) test -count=1 -tags soak -run TestStalledProcesses -timeout 30m ./cluster/lease
 	$(GO) test -count=1 -tags soak -run TestExplorerAtLength -timeout 60m ./cluster/election
+	$(GO) test -count=1 -run TestSimulation -timeout 30m ./director -args -seeds 100
+	CGO_ENABLED=1 $(GO) test -count=1 -race -timeout 30m ./director
+
+soak-kernel: soak-tools
+	$(MAKE) kernel-test NEWEST=$(DROVER_UML)
 	$(GO) test -count=1 -run 'GeneratedLines|MatchesIpvsadm' -timeout 25m $(KERNEL) ./ipvs/ipvsadm/dropin -args -lines 5000 -all
 	$(GO) test -count=1 -run KernelImport -timeout 25m $(KERNEL) ./cmd/drover -args -samples
 	$(GO) test -count=1 -run 'KilledAtRandomMoments|BadFileAtStart|RestartWithRouters' -timeout 15m $(KERNEL) ./cmd/drover-director -args -kills 40 -one-in 1
 	$(GO) test -count=1 -v -run 'ActiveKilledDuringChanges|ColdStart|TruncatedState|FullDisk' -timeout 20m -tags 'kernel soak' $(IN_KERNEL) ./cmd/drover-director -args -active-kills 50
+
+soak-distributor: soak-tools
+	$(GO) test -count=1 -run 'EveryByte|ServerNames|HTTPS' -timeout 90m ./distributor/proxy -args -connections 100000
+	$(GO) test -count=1 -run SlowClients -timeout 30m ./distributor/proxy -args -connections 2500
+
+soak-import: soak-tools
+
+soak-labs: soak-tools
+	$(MAKE) lab-test NEWEST=$(DROVER_UML)
 	$(LAB) run --kernel uml --out $(BUILD)/soak $(wildcard examples/testdata/soak/*)
 	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND) -tags 'lab soak' -run TestReadmeLabs ./examples
 	for f in ufw firewalld; do $(LAB) run --kernel uml --firewall $$f $(dir $(wildcard examples/*/lab.yaml)) || exit 1; done
+
+soak-repeat: soak-tools
 	for i in 1 2 3 4 5 6 7 8 9 10; do DROVER=$(BUILD)/drover $(GO) test -count=1 -parallel 4 -timeout $(LAB_BOUND) -tags lab ./examples || exit 1; done
 
 # Tests the web pages of directors and distributors in Debian's Chromium, and metrics and alerts in its Prometheus.
@@ -197,6 +227,7 @@ lint:
 	@test -z "$$(gofmt -l . | tee /dev/stderr)" || { echo "gofmt: the files above are not formatted" >&2; exit 1; }
 	$(GO) vet -tags $(ALL_TAGS) ./...
 	$(GO) tool staticcheck -tags $(ALL_TAGS) ./...
+	$(GOLANGCI) run
 	GO='$(GO)' packaging/vuln.sh $(BUILD)/tools
 
 vuln:

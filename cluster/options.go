@@ -166,8 +166,6 @@ func orDefault[T comparable](v *T, d T) {
 }
 
 // check sets defaults and validates the options.
-//
-//layout:branches one field after the other
 func (o *Options) check() error {
 	var errs []error
 	bad := func(format string, a ...any) { errs = append(errs, fmt.Errorf(format, a...)) }

@@ -191,8 +191,6 @@ func (c *Controller) setFile(f *spec.File, path string) {
 }
 
 // Run reconciles until ctx ends, and then applies on_stop, unless the cause is [ErrAbandoned]. It returns an error only if on_stop failed.
-//
-//layout:branches a case for each thing that wakes the loop
 func (c *Controller) Run(ctx context.Context) error {
 	defer close(c.done)
 	c.started = time.Now()

@@ -97,9 +97,6 @@ type chaos struct {
 // cluster recovers by itself. The seed determines the faults, but not the order of goroutines.
 func TestSimulation(t *testing.T) {
 	for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
-		if testing.Short() && seed > *simFirst {
-			break
-		}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { simulate(t, func(w *world) { runChaos(w, seed) }) })
 	}
 }

@@ -67,6 +67,9 @@ const sampleInterval = 20 * time.Millisecond
 // simulate runs f in a new world, which fails the test if two hosts answer for the VIP.
 func simulate(t *testing.T, f func(w *world)) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("simulations are slow with the race detector")
+	}
 	now, watch, problem, notes := boottime.Now, watchInterfaces, linkProblem, gossip.NotesDir
 	defer func() { boottime.Now, watchInterfaces, linkProblem, gossip.NotesDir = now, watch, problem, notes }()
 	dir, err := os.MkdirTemp("/dev/shm", "drover-sim") // where fsync is fast

@@ -102,8 +102,6 @@ func appendCommand(b []byte, c Command, family, flags uint16, seq uint32) []byte
 
 // decodeService decodes the value of an attrService. Unknown attributes are skipped, missing ones are zero; a service without a family is
 // an error.
-//
-//layout:branches a case for each attribute
 func (n names) decodeService(b []byte) (ServiceEntry, error) {
 	var (
 		e       ServiceEntry
@@ -179,8 +177,6 @@ func decodeNetmask(f Family, b []byte) (uint8, uint32) {
 
 // decodeDest decodes the value of an attrDest; f is the service's family, which applies to the destination
 // unless it has a family attribute.
-//
-//layout:branches a case for each attribute
 func decodeDest(b []byte, f Family) (DestinationEntry, error) {
 	var (
 		e     DestinationEntry

@@ -94,8 +94,6 @@ type Config struct {
 }
 
 // check sets defaults and returns the first error.
-//
-//layout:branches one field after the other
 func (cfg *Config) check() error {
 	if err := checkName("Self", cfg.Self); err != nil {
 		return err

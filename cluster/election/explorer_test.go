@@ -546,8 +546,6 @@ func (w *world) logStep(s step) {
 }
 
 // doTo performs an action on node i.
-//
-//layout:branches one action after the other
 func (w *world) doTo(i int, a action) {
 	n, now := &w.nodes[i], w.local(i)
 	switch a {

@@ -324,8 +324,6 @@ func (m Message) MarshalBinary() ([]byte, error) {
 var errShort = errors.New("election: message is truncated")
 
 // UnmarshalBinary decodes untrusted input. MarshalBinary encodes every accepted message to the same bytes.
-//
-//layout:branches one field after the other
 func (m *Message) UnmarshalBinary(b []byte) error {
 	if len(b) > MaxMessage {
 		return fmt.Errorf("election: message has %d bytes, which exceeds the limit of %d", len(b), MaxMessage)

@@ -318,8 +318,6 @@ func opOf(c ipvs.Command) plan.Op {
 }
 
 // do executes one command (ip_vs_genl_set_cmd).
-//
-//layout:branches the kernel checks in this order
 func (k *Kernel) do(c ipvs.Command) error {
 	at, found := slices.BinarySearchFunc(k.services, c.Service.Key, func(s plan.Service, key ipvs.Key) int { return s.Key.Compare(key) })
 	if c.Op == ipvs.OpFlush {
