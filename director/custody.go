@@ -241,16 +241,25 @@ func (c *custody) identify(h *gossip.Holding) *gossip.Holding {
 // announcement returns what this director holds according to its kernel, which has applied the ruling r.
 func (c *custody) announcement(r *ruling, vips []controller.VIPStatus) *gossip.Holding {
 	h := c.identify(&gossip.Holding{Applied: r.version, Groups: make(map[string]gossip.Held)})
-	n := 0
+	unserved, n := slices.Collect(maps.Keys(c.d.Withheld())), 0
 	for _, v := range vips {
-		if v.State == controller.VIPLeaving {
+		switch v.State {
+		case controller.VIPLeaving:
 			h.Applied = ""
-		}
-		if n < maxClaims && slices.Contains([]controller.VIPState{controller.VIPHeld, controller.VIPHidden, controller.VIPLeaving}, v.State) {
-			h.Groups[v.Group] = gossip.Held{Epoch: c.d.Roles.activeEpoch(v.Group), VIPs: append(h.Groups[v.Group].VIPs, v.Address.Addr())}
-			n++
+			fallthrough
+		case controller.VIPHeld, controller.VIPHidden:
+			if n++; n <= maxClaims {
+				h.Groups[v.Group] = gossip.Held{Epoch: c.d.Roles.activeEpoch(v.Group), VIPs: append(h.Groups[v.Group].VIPs, v.Address.Addr())}
+			}
+		case controller.VIPNoInterface, controller.VIPDown, controller.VIPFailed, controller.VIPWaiting:
+			if c.d.Roles.isActive(v.Group) {
+				unserved = append(unserved, v.Address.Addr())
+			}
+		case controller.VIPStatic, controller.VIPStandby:
 		}
 	}
+	slices.SortFunc(unserved, netip.Addr.Compare)
+	h.Unserved = unserved[:min(len(unserved), maxClaims-min(n, maxClaims)+1)]
 	if h.Applied == "" {
 		h.Applied = c.holding.Load().Applied
 	}

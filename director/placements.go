@@ -206,11 +206,6 @@ func (p *placements) kept(x *vipPlacement) bool {
 // directors have applied.
 func (p *placements) settle(ctx context.Context, applied map[string]replica.Version) {
 	l := p.spec.Log()
-	type question struct {
-		needs      replica.Version
-		group      string
-		wasAnycast bool
-	}
 	answers := make(map[question]string)
 	var needs replica.Version // the same for all VIPs, as the election answers for one version at a time
 	for _, x := range p.vips {
@@ -230,7 +225,7 @@ func (p *placements) settle(ctx context.Context, applied map[string]replica.Vers
 			x.why = fmt.Sprintf("version %v, which has placed it, is not acknowledged yet", x.since)
 			continue
 		case !asked:
-			answers[q] = p.obstacle(ctx, q.needs, q.group, q.wasAnycast, applied)
+			answers[q] = p.obstacle(ctx, q, applied)
 		}
 		if x.why = answers[q]; x.why == "" {
 			*x = vipPlacement{vip: x.vip}
@@ -238,15 +233,23 @@ func (p *placements) settle(ctx context.Context, applied map[string]replica.Vers
 	}
 }
 
-// obstacle returns why a VIP of a group may still be on another director that lacks a version; "" if it cannot be.
-func (p *placements) obstacle(ctx context.Context, v replica.Version, group string, anycast bool, applied map[string]replica.Version) string {
+// question has what the wait of a pending VIP depends on.
+type question struct {
+	needs      replica.Version
+	group      string
+	wasAnycast bool
+}
+
+// obstacle returns why a pending VIP may still be on another director; "" if it cannot be.
+func (p *placements) obstacle(ctx context.Context, q question, applied map[string]replica.Version) string {
+	v, group := q.needs, q.group
 	upToDate := func(name string) bool { return !applied[name].Less(v) }
 	if len(slices.DeleteFunc(p.spec.peers.All(), upToDate)) == 0 {
 		return ""
 	}
 	var holders []string
 	leases := p.roles.o.Mode == settings.Lease
-	if anycast || !leases {
+	if q.wasAnycast || !leases {
 		holders = p.spec.peers.Live()
 	}
 	for _, g := range p.roles.o.Groups {

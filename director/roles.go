@@ -44,16 +44,17 @@ type Roles struct {
 
 	// The following fields are set before Run.
 
-	election  *lease.Keeper
-	setRole   func(ctx context.Context, group string, r controller.Role) error // of the controller
-	fence     Fence                                                            // nil if the kernel has none
-	lifetime  func() time.Duration                                             // of a VIP on its interface
-	exclude   func(ctx context.Context, group, why string)                     // temporarily leaves a group to others
-	started   func(ctx context.Context, r election.RoleChange)                 // this director has become active; the kernel may not have the role yet
-	changed   func()                                                           // called when a role may have changed in the kernel
-	successor func(group string) string                                        // the director that should get a group next; "": any
-	inherited func() bool                                                      // see [seed.inherited]
-	forced    func(ctx context.Context, r election.RoleChange)                 // this director is active even if it lacks acknowledged changes
+	election *lease.Keeper
+	setRole  func(ctx context.Context, group string, r controller.Role) error // of the controller
+	fence    Fence                                                            // nil if the kernel has none
+	lifetime func() time.Duration                                             // of a VIP on its interface
+	exclude  func(ctx context.Context, group, why string)                     // temporarily leaves a group to others
+	started  func(ctx context.Context, r election.RoleChange)                 // this director has become active; the kernel may not have the role yet
+	changed  func()                                                           // called when a role may have changed in the kernel
+
+	successor func(group string) string                        // the director that should get a group next; "": any
+	inherited func() bool                                      // see [seed.inherited]
+	forced    func(ctx context.Context, r election.RoleChange) // this director is active even if it lacks acknowledged changes
 }
 
 // role is the role of this director for one group, as decided by the election.

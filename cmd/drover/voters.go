@@ -19,7 +19,8 @@ func votersCommand() *cli.Command {
 			Name: "force", Usage: "replace the voters with those in this director's file",
 			UsageText: "drover voters force [--director ADDRESS]",
 			Description: "First write the remaining voters into the files of all nodes and restart their daemons, then run this on one director. It fails while a " +
-				"majority of the former voters is up. In a new cluster, it ends the wait for missing voters.\n\nMake sure that the lost voters do not come back without a connection to the others: they would " +
+				"majority of the former voters is up. In a new cluster, it ends the wait for missing voters.\n\n" +
+				"Make sure that the lost voters do not come back without a connection to the others: they would " +
 				"elect a second active director.",
 			Flags: []cli.Flag{cmdline.DirectorFlag},
 			Action: cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
