@@ -48,7 +48,8 @@ var misplaced = []struct {
 	besides  string
 	solution string
 }{
-	{[]string{"vips", "services", "director"}, "distributor", "it belongs in the file of a director, or in the specification for drover apply"},
+	{[]string{"vips", "services", "director"}, "distributor",
+		"it belongs in the file of a director, or in the specification for drover apply"},
 	{[]string{"distributor", "session_tickets"}, "director", "it belongs in the file of a distributor"},
 	{[]string{"request", "keep_alive", "client", "tunnel", "drain", "upgrade"}, "tcp_fin",
 		"here, timeouts are those of the kernel (tcp, tcp_fin, udp); write the timeouts of clients in the file of each distributor"},
@@ -101,7 +102,8 @@ func syntaxHint(content []byte, err error) error {
 	return nil
 }
 
-// indentationHint returns an error if a key in or after the line of the syntax error err is not aligned with any key above it; otherwise nil.
+// indentationHint returns an error if a key in or after the line of the syntax error err is not aligned with any key above it;
+// otherwise nil.
 func indentationHint(content []byte, err error) error {
 	var at *Error
 	content, undecodable := plaintext.Decode(content)
@@ -120,7 +122,8 @@ func indentationHint(content []byte, err error) error {
 		if !slices.Contains(open, indent) && (!deeper || !nests) && i+1 >= at.Pos.Line {
 			nearest := slices.MinFunc(open, func(a, b int) int { return max(a-indent, indent-a) - max(b-indent, indent-b) })
 			return &Error{Pos: Pos{i + 1, indent + 1}, Message: fmt.Sprintf(
-				"wrong indentation: the line is indented by %d spaces, but the keys of a mapping must be aligned, here probably by %d", indent, nearest)}
+				"wrong indentation: the line is indented by %d spaces, but the keys of a mapping must be aligned, here probably by "+
+					"%d", indent, nearest)}
 		}
 		open = append(slices.DeleteFunc(open, func(c int) bool { return c >= indent }), indent)
 		if len(m[2]) > 0 {

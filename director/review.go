@@ -47,7 +47,8 @@ func (s *Specification) review(r *reviewer, q *request, d *draft, out *gossip.Ch
 		for _, why := range out.Lacking {
 			forbidden = append(forbidden, why)
 		}
-		return gossip.Refuse(http.StatusPreconditionFailed, "the change is rejected: %s (--allow-outage overrides min_servers)", strings.Join(forbidden, "; "))
+		return gossip.Refuse(http.StatusPreconditionFailed, "the change is rejected: %s (--allow-outage overrides min_servers)",
+			strings.Join(forbidden, "; "))
 	}
 	return nil
 }

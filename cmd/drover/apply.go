@@ -83,8 +83,8 @@ func applyFile(ctx context.Context, c *cli.Context, d *api.Client, path string, 
 		return err
 	}
 	var out api.Changed
-	in := api.Change{Content: string(content), Who: cmdline.User(), What: whatFor(c), IfVersion: c.String("if-version"), DryRun: c.Bool("dry-run"),
-		Force: c.Bool("force"), KeepDrains: keepDrains, AllowOutage: c.Bool("allow-outage")}
+	in := api.Change{Content: string(content), Who: cmdline.User(), What: whatFor(c), IfVersion: c.String("if-version"),
+		DryRun: c.Bool("dry-run"), Force: c.Bool("force"), KeepDrains: keepDrains, AllowOutage: c.Bool("allow-outage")}
 	if err := d.Do(ctx, "PUT", "/v1/spec", in, &out); err != nil {
 		return err
 	}

@@ -58,7 +58,8 @@ func printChanged(w io.Writer, out *api.Changed, summary bool) error {
 		printTrouble(w, out, "  ", "does")
 		return nil
 	}
-	fmt.Fprintf(w, "version %s is on %d of %d directors: %s\n", out.Version, len(out.Stored), len(out.Stored)+len(out.Missing), strings.Join(out.Stored, ", "))
+	fmt.Fprintf(w, "version %s is on %d of %d directors: %s\n", out.Version, len(out.Stored), len(out.Stored)+len(out.Missing),
+		strings.Join(out.Stored, ", "))
 	for _, node := range slices.Sorted(maps.Keys(out.Missing)) {
 		fmt.Fprintf(w, "  %s will get it when it is back: %s\n", node, out.Missing[node])
 	}

@@ -21,7 +21,8 @@ func diffCommand() *cli.Command {
 		UsageText: "drover diff [--director ADDRESS] [FILE]",
 		Description: "Without FILE, it prints what the director still has to change in its kernel, which is normally nothing. With FILE, it prints what drover " +
 			"apply -f FILE would change, like drover apply --dry-run: the changes to the table in the syntax of ipvsadm, and then every " +
-			"difference between the specifications. Drains that commands have started do not count.\n\nExit status: 0 if nothing differs, 1 if something does.",
+			"difference between the specifications. Drains that commands have started do not count.\n\nExit status: 0 if nothing differs, 1 " +
+			"if something does.",
 		Flags:  []cli.Flag{cmdline.DirectorFlag},
 		Action: cmdline.Action(0, 1, diffAction),
 	}
@@ -54,7 +55,8 @@ func diffAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 		return err
 	}
 	out := new(api.Changed)
-	err = d.Do(ctx, "PUT", "/v1/spec", api.Change{Content: string(content), DryRun: true, Force: true, KeepDrains: true, AllowOutage: true}, out)
+	err = d.Do(ctx, "PUT", "/v1/spec", api.Change{Content: string(content), DryRun: true, Force: true, KeepDrains: true, AllowOutage: true},
+		out)
 	var refused *api.Error
 	// Without an active director, with the specification in a file, or with an earlier version, the director cannot compare.
 	if errors.As(err, &refused) || err == nil && !out.Unchanged && len(out.Changes) == 0 {

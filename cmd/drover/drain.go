@@ -62,7 +62,8 @@ func drainServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 	return awaitDrain(ctx, c, d, ref, one, server)
 }
 
-// awaitPermission calls start until min_servers permits the drain, or ctx ends. Parallel deployments thus drain their servers one after another.
+// awaitPermission calls start until min_servers permits the drain, or ctx ends. Parallel deployments thus drain their servers one
+// after another.
 func awaitPermission(ctx context.Context, c *cli.Context, start func(context.Context) error) error {
 	for waiting := false; ; {
 		attempt, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout) // not ctx: its end would leave the outcome unknown

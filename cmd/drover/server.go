@@ -50,7 +50,8 @@ func serverCommand() *cli.Command {
 				Name: "drain", Usage: "stop new connections to a real server, and let established ones finish",
 				UsageText: "drover server drain [options] " + args,
 				Description: "The drain ends some seconds after the last active connection, or at the deadline; drover status shows the progress. It continues after a " +
-					"restart of the director, and on another director. The specification keeps the weight of the server. drover apply does not end a drain.\n\n" +
+					"restart of the director, and on another director. The specification keeps the weight of the server. drover apply does not end " +
+					"a drain.\n\n" +
 					help + every + editHelp,
 				Flags:  cmdline.Join(keyFlags, serverFlags[:1], drainFlags, editFlags),
 				Action: cmdline.Action(0, 2, drainServer),

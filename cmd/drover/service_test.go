@@ -258,13 +258,15 @@ func TestEditConflict(t *testing.T) {
 
 	g = newRegistry(t, site)
 	g.meddle = func(g *registry) { g.put("vips: []\nservices: []\n") }
-	if status, _, errs := drover(t.Context(), "", words("service edit web -s wrr")...); status != cmdline.ExitConflict || !strings.Contains(errs, `does not apply to version 1.2: service "web" does not exist`) || len(g.versions) != 2 {
+	if status, _, errs := drover(t.Context(), "", words("service edit web -s wrr")...); status != cmdline.ExitConflict ||
+		!strings.Contains(errs, `does not apply to version 1.2: service "web" does not exist`) || len(g.versions) != 2 {
 		t.Errorf("exit status %d, %q", status, errs)
 	}
 
 	g = newRegistry(t, site)
 	g.meddle = func(g *registry) { g.put(site + "# more\n") }
-	if status, _, errs := drover(t.Context(), "", words("service edit web -s wrr --if-version 1.1")...); status != cmdline.ExitConflict || errs != "drover: version 1.2 is in force\n" || len(g.versions) != 2 {
+	if status, _, errs := drover(t.Context(), "", words("service edit web -s wrr --if-version 1.1")...); status != cmdline.ExitConflict ||
+		errs != "drover: version 1.2 is in force\n" || len(g.versions) != 2 {
 		t.Errorf("exit status %d, %q", status, errs)
 	}
 
@@ -273,7 +275,8 @@ func TestEditConflict(t *testing.T) {
 	var again func(g *registry)
 	again = func(g *registry) { g.put(site + "# more\n"); g.meddle = again }
 	g.meddle = again
-	if status, _, _ := drover(t.Context(), "", words("service edit web -s wrr")...); status != cmdline.ExitConflict || len(g.versions) != 1+changeTries {
+	if status, _, _ := drover(t.Context(), "", words("service edit web -s wrr")...); status != cmdline.ExitConflict ||
+		len(g.versions) != 1+changeTries {
 		t.Errorf("exit status %d, %d versions", status, len(g.versions))
 	}
 }
@@ -300,7 +303,8 @@ func TestDrainAndUndrain(t *testing.T) {
 			t.Fatalf("%s: %d, %q", line, status, errs)
 		}
 	}
-	drained := strings.NewReplacer("weight: 3}", "weight: 3, drain: {since: NOW}}", "scheduler: rr", "scheduler: wrr", "[10.0.0.11]", "[10.0.0.11, {address: 10.0.0.21, name: n1, weight: 7, drain: {since: NOW, then: remove}}]").Replace(site)
+	drained := strings.NewReplacer("weight: 3}", "weight: 3, drain: {since: NOW}}", "scheduler: rr", "scheduler: wrr", "[10.0.0.11]",
+		"[10.0.0.11, {address: 10.0.0.21, name: n1, weight: 7, drain: {since: NOW, then: remove}}]").Replace(site)
 	if got := withoutTimes(g.versions[0].Content); got != drained {
 		t.Fatalf("got\n%s\nwant\n%s", got, drained)
 	}

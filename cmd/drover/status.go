@@ -26,9 +26,9 @@ func statusCommand() *cli.Command {
 	return &cli.Command{
 		Name: "status", Usage: "show whether clients are served, with the VIPs, services and all problems",
 		UsageText: "drover status [--check | --watch] [-o FORMAT] [--director ADDRESS]",
-		Description: "The first line ends with the verdict: healthy, degraded or critical. The VIPs, all problems and the services follow. -o wide " +
-			"adds all services and real servers with their traffic, and the nodes, leases and votes of a cluster. On a host without a director, " +
-			"it shows the real server's agent and the distributor.\n\n" +
+		Description: "The first line ends with the verdict: healthy, degraded or critical. The VIPs, all problems and the services follow. " +
+			"-o wide adds all services and real servers with their traffic, and the nodes, leases and votes of a cluster. On a host " +
+			"without a director, it shows the real server's agent and the distributor.\n\n" +
 			"Exit status with --check: 0 healthy, 1 degraded, 2 critical, 3 unknown. Without it, the verdict does not affect the exit status.",
 		Flags: []cli.Flag{cmdline.DirectorFlag,
 			&cli.BoolFlag{Name: "check", Usage: "print only the verdict, and exit like a monitoring plugin"},
@@ -90,7 +90,8 @@ func stoppedDaemons() error {
 	if len(stopped) == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("configured on this host, but not running: %s (systemctl start %s)", strings.Join(stopped, ", "), strings.Join(stopped, " "))
+	text := fmt.Sprintf("configured on this host, but not running: %s (systemctl start %s)", strings.Join(stopped, ", "),
+		strings.Join(stopped, " "))
 	return cli.Exit(text, cmdline.ExitNoDirector)
 }
 

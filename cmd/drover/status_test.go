@@ -104,13 +104,16 @@ func TestHeadline(t *testing.T) {
 		want     string
 	}{
 		{nil, "", "1 of 1 VIP served, 0 of 0 services in, 0 of 0 real servers in; healthy"},
-		{[]api.Service{service(api.In, server(api.In), server(api.Out))}, "", "1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: 1 real server out"},
-		{[]api.Service{service(api.Out, server(api.Out))}, "", "1 of 1 VIP served, 0 of 1 service in, 0 of 1 real server in; critical: 1 service out"},
+		{[]api.Service{service(api.In, server(api.In), server(api.Out))}, "",
+			"1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: 1 real server out"},
+		{[]api.Service{service(api.Out, server(api.Out))}, "",
+			"1 of 1 VIP served, 0 of 1 service in, 0 of 1 real server in; critical: 1 service out"},
 		{[]api.Service{service(api.Out), service(api.In, server(api.In)), service(api.Out, server(api.Drained))}, "; new configuration rejected",
 			"1 of 1 VIP served, 1 of 3 services in, 1 of 2 real servers in; critical: 2 services out"},
 		{[]api.Service{{State: api.In, Servers: []api.Server{server(api.In)}, Reasons: []api.Reason{{Source: "check", Text: "panic mode"}}}}, "",
 			"1 of 1 VIP served, 0 of 1 service in, 1 of 1 real server in; critical: 1 service out"},
-		{[]api.Service{service(api.In, server(api.In), api.Server{State: api.Out, Drain: &api.Drain{}})}, "", "1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: too few real servers"},
+		{[]api.Service{service(api.In, server(api.In), api.Server{State: api.Out, Drain: &api.Drain{}})}, "",
+			"1 of 1 VIP served, 1 of 1 service in, 1 of 2 real servers in; degraded: too few real servers"},
 	} {
 		v := status.Director{Cluster: &api.Cluster{Node: "d1", Groups: []api.Group{{Name: "default", Active: "d2", VIPs: []string{"192.0.2.10"}}}},
 			Local: &status.Local{Ready: true, Healthy: true, Summary: "active for a; standby for b; 0 of 1 VIPs held, 9 services, 9 real servers" + tc.more}, Services: &api.Services{Services: tc.services}}

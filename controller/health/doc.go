@@ -23,8 +23,8 @@
 // # Servers that are kept
 //
 // A server that is down stays in use in two cases. Panic mode keeps servers that have all stopped replying at once, because this host may
-// have lost its network; a [*ReplyError] proves that it has not. A trial keeps the servers that were up before a check was added or altered,
-// until that check passes on any server, because it may contain a typing error.
+// have lost its network; a [*ReplyError] proves that it has not. A trial keeps the servers that were up before a check was added or
+// altered, until that check passes on any server, because it may contain a typing error.
 //
 // # The VIP path
 //

@@ -15,7 +15,8 @@ func (s *Spec) Equal(o *Spec) bool {
 // Equal reports whether s and o have equal values in the same order.
 func (s *Service) Equal(o *Service) bool {
 	return s.Ports == o.Ports && s.Tunnel == o.Tunnel &&
-		s.Name == o.Name && s.Service == o.Service && s.Pool == o.Pool && s.Health == o.Health && s.Drain == o.Drain && s.Adaptive == o.Adaptive && s.Everywhere == o.Everywhere &&
+		s.Name == o.Name && s.Service == o.Service && s.Pool == o.Pool && s.Health == o.Health && s.Drain == o.Drain &&
+		s.Adaptive == o.Adaptive && s.Everywhere == o.Everywhere &&
 		s.MinServers == o.MinServers && slices.Equal(s.Checks, o.Checks) && slices.Equal(s.RealServers, o.RealServers)
 }
 

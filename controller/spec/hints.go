@@ -31,8 +31,10 @@ func (rd *reader) warnIgnoredWeights(raw *rawFile) {
 			continue
 		}
 		first := slices.IndexFunc(s.RealServers, func(r RealServer) bool { return r.Weight > 0 })
-		if first >= 0 && slices.ContainsFunc(s.RealServers, func(r RealServer) bool { return r.Weight > 0 && r.Weight != s.RealServers[first].Weight }) {
-			rd.warn(written.Scheduler.Pos, label("services", i, written.Name), "the scheduler %s ignores the weights of real servers: use wrr or wlc", s.Scheduler)
+		if first >= 0 && slices.ContainsFunc(s.RealServers,
+			func(r RealServer) bool { return r.Weight > 0 && r.Weight != s.RealServers[first].Weight }) {
+			rd.warn(written.Scheduler.Pos, label("services", i, written.Name),
+				"the scheduler %s ignores the weights of real servers: use wrr or wlc", s.Scheduler)
 		}
 	}
 }

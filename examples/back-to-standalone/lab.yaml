@@ -42,6 +42,7 @@ scenario:
   - within: 20s
     until:
       - address: {host: d2, address: 10.0.0.100, present: false}
+  - run: {host: d2, command: [drover, status, --check], exit: 3}
   - name: standalone
     start: d1/standalone
   - start: client/web
@@ -52,3 +53,6 @@ scenario:
   - expect:
       - connections: {probe: client/web, since: served, max_failed: 0}
       - log: {process: d1/standalone, matches: 'removed the lease fencing of a previous process'}
+  - within: 60s
+    until:
+      - run: {host: d1, command: [drover, status, --check]}

@@ -60,6 +60,7 @@ scenario:
   - within: 4s
     until:
       - address: {host: director, address: 10.0.0.100, present: false}
+  - run: {host: director, command: [drover, status, --check], exit: 3}
   - start: director/drover
   - within: 4s
     until:
@@ -76,5 +77,6 @@ scenario:
   - name: after
     until:
       - connections: {probe: client/web, since: after, min_ok: 20}
+      - run: {host: director, command: [drover, status, --check]}
   - expect:
       - streams: {probe: client/chat, min_survived: 20, max_broken: 0}

@@ -59,6 +59,10 @@ scenario:
   - wait: 7s
   - expect:
       - streams: {probe: client/chat, since: lost, min_survived: 50, max_broken: 0, max_stall: 9s}
+  - within: 60s
+    until:
+      - run: {host: d1, command: [drover, status, --check]}
+      - run: {host: d2, command: [drover, status, --check]}
   - run: {host: d1, command: [drover, events]}
   - run: {host: d2, command: [drover, events]}
 
@@ -73,6 +77,9 @@ scenario:
   - within: 20s
     until:
       - connections: {probe: client/web, since: one-lost, min_ok: 50}
+  - within: 60s
+    until:
+      - run: {host: d2, command: [drover, status, --check], exit: 1, output: 'd1 could not take over'}
   - stop: client/web
   - within: 10s
     until:

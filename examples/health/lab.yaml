@@ -110,12 +110,14 @@ scenario:
     until:
       - run: {host: director, command: [drover, checks], output: 'web +- +PANIC(.|\n)*web1 +down(.|\n)*web2 +down(.|\n)*web3 +down'}
   - *whole
+  - run: {host: director, command: [drover, status, --check], exit: 2}
   - name: repaired
     restore: director
   - within: 20s
     until:
       - connections: {probe: client/web, since: repaired, min_ok: 10}
       - run: {host: director, command: [drover, checks], output: 'web1 +up(.|\n)*web2 +up(.|\n)*web3 +up'}
+      - run: {host: director, command: [drover, status, --check]}
   - *whole
 
   # The entries that the checks need are removed.

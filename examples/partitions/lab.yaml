@@ -88,6 +88,10 @@ scenario:
   - expect:
       - answers: {probe: client/arp, by: [d2], since: minority}
   - run: {host: d1, command: [drover, status]}
+  - within: 60s
+    until:
+      - run: {host: d1, command: [drover, status, --check], exit: 2, output: '1 VIP not served'}
+      - run: {host: d2, command: [drover, status, --check], exit: 1, output: 'd1 could not take over'}
   - join: {from: d1, to: d2}
   - join: {from: d1, to: web1}
   - name: healed
@@ -95,6 +99,10 @@ scenario:
     until: # the partition has ended
       - run: {host: d1, command: [drover, members], output: 'd2 +director .* alive(.|\n)*web1 +realserver .* alive'}
       - run: {host: d2, command: [drover, members], output: 'd1 +director .* alive'}
+  - within: 60s
+    until:
+      - run: {host: d1, command: [drover, status, --check]}
+      - run: {host: d2, command: [drover, status, --check]}
 
   # The other nodes receive nothing from it, but it receives their packets.
   - within: 30s

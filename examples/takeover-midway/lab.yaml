@@ -105,6 +105,7 @@ scenario:
       - run: {host: d2, command: [drover, checks], output: '(?s)web +- +PANIC.*web1 +down.*web2 +down.*web3 +down'}
   - run: {host: d2, command: [drover, explain, web], output: "too many real servers went down at once"}
   - run: {host: d2, command: [ipvsadm, -Ln], output: '(?s)10.0.0.11:80 +Route +[1-9].*10.0.0.12:80 +Route +[1-9].*10.0.0.13:80 +Route +[1-9]'}
+  - run: {host: d2, command: [drover, status, --check], exit: 2, output: 'panic mode'}
   - resume: web1/http
   - resume: web2/http
   - resume: web3/http
@@ -124,6 +125,7 @@ scenario:
       - connections: {probe: client/web, since: sorry, min_ok: 20}
   - expect:
       - share: {probe: client/web, server: sorry, since: sorry, min: 100%}
+  - run: {host: d2, command: [drover, status, --check], exit: 2, output: 'sorry server'}
   - start: [web1/http, web2/http, web3/http]
   - within: 20s
     until:
@@ -134,3 +136,8 @@ scenario:
       - connections: {probe: client/web, since: back, min_ok: 20}
   - expect:
       - share: {probe: client/web, server: sorry, since: back, max: 0%}
+  - start: d1/drover
+  - within: 60s
+    until:
+      - run: {host: d1, command: [drover, status, --check]}
+      - run: {host: d2, command: [drover, status, --check]}

@@ -69,6 +69,9 @@ scenario:
       - connections: {probe: client/web, since: blind, min_ok: 10}
   - expect:
       - connections: {probe: client/web, since: blind, max_failed: 0}
+  - within: 60s
+    until:
+      - run: {host: d2, command: [drover, status, --check], exit: 1, output: 'no voter to spare'}
   - name: both
     cut: d2
   - within: 10s
@@ -81,12 +84,18 @@ scenario:
       - address: {host: d1, interface: eth0, address: 10.0.0.100, present: false}
       - answers: {probe: client/arp, by: [], since: unserved}
   - until:
-      - run: {host: d1, command: [drover, status], output: "1 of"}
+      - run: {host: d1, command: [drover, status, --check], exit: 2, output: '1 VIP not served'}
+      - run: {host: d2, command: [drover, status, --check], exit: 2, output: '1 VIP not served'}
   - name: back
     restore: witness
   - within: 30s
     until:
       - address: {host: d1, interface: eth0, address: 10.0.0.100}
       - connections: {probe: client/web, since: back, min_ok: 20}
+  - restore: d2
+  - within: 60s
+    until:
+      - run: {host: d1, command: [drover, status, --check]}
+      - run: {host: d2, command: [drover, status, --check]}
   - expect:
       - answers: {probe: client/arp, max_several: 0}

@@ -34,6 +34,8 @@ type Cluster struct {
 	Hooks     []Hook    `json:"role_hooks,omitempty"`
 	// SpecUnknown is the reason why the reporting director does not know the specification; "" if it does.
 	SpecUnknown string `json:"spec_unknown,omitempty"`
+	// Withheld has the VIPs that the reporting director does not serve although it has the role for them, with the reasons.
+	Withheld map[string]string `json:"withheld,omitempty"`
 	// Distributed is set if the specification has listeners for distributors.
 	Distributed bool `json:"distributed,omitempty"`
 	// Unfenced is set if the kernel does not enforce leases; Fence has the reason.
@@ -108,6 +110,9 @@ type Member struct {
 	Distributor *Distributing `json:"distributor,omitempty"`
 	// Behind is set for a standby director that lacks synchronised connections: they would break if it became active now.
 	Behind bool `json:"behind,omitempty"`
+	// Holds has the leased VIPs that a live director has on its host, and Unserved those that it should have, but does not.
+	Holds    []string `json:"holds,omitempty"`
+	Unserved []string `json:"unserved,omitempty"`
 	// Leaving is set for a director that is being removed from the voters, or has been.
 	Leaving bool `json:"leaving,omitempty"`
 	// Routing is set for directors with anycast VIPs.

@@ -12,8 +12,8 @@ import (
 // alive is the state of a node that takes part in the gossip.
 const alive = "alive"
 
-// handoverTime is how long the announcement of a former active director may be outdated, in seconds. Gossip needs several seconds to declare
-// a frozen director failed, whose VIPs the kernel has fenced long before.
+// handoverTime is how long the announcement of a former active director may be outdated, in seconds. Gossip needs several seconds to
+// declare a frozen director failed, whose VIPs the kernel has fenced long before.
 const handoverTime = 15
 
 // member returns a node of the cluster; nil if there is none with that name.
@@ -28,12 +28,13 @@ func (s *Site) member(name string) *api.Member {
 func (s *Site) checkElection(r *report) {
 	for i := range s.Cluster.Groups {
 		g := &s.Cluster.Groups[i]
-		if g.Active == "" && len(g.VIPs) == 0 {
+		if g.Active == "" && !slices.Contains(r.kinds, vipDown) {
 			r.add(noActive, api.Problem{Text: "no director is active for group " + g.Name, Cause: cmp.Or(g.Reason, g.Why), Since: timeOf(g.Since),
 				Fix: "restore a director that is eligible, and a majority of the voters"})
 		}
 		for _, rival := range g.Rivals {
-			p := api.Problem{Node: rival.Name, Text: fmt.Sprintf("both %s and %s report that they are active for group %s", g.Active, rival.Name, g.Name)}
+			p := api.Problem{Node: rival.Name, Text: fmt.Sprintf("both %s and %s report that they are active for group %s", g.Active, rival.Name,
+				g.Name)}
 			if rival.Seconds < handoverTime {
 				r.add(handover, p)
 				continue
@@ -43,7 +44,7 @@ func (s *Site) checkElection(r *report) {
 		}
 	}
 	for i := range s.Cluster.Members {
-		if m := &s.Cluster.Members[i]; m.Role == "director" {
+		if m := &s.Cluster.Members[i]; m.Role == "director" && (m.Voter || !m.Leaving) {
 			s.checkStandby(r, m)
 		}
 	}
@@ -73,7 +74,8 @@ func (s *Site) checkStandby(r *report, m *api.Member) {
 		}
 	}
 	if m.Behind {
-		r.add(notice, api.Problem{Node: m.Name, Text: m.Name + " is behind in synchronising connections", Cause: "some would break if it took over now"})
+		r.add(notice, api.Problem{Node: m.Name, Text: m.Name + " is behind in synchronising connections",
+			Cause: "some would break if it took over now"})
 	}
 }
 
@@ -136,7 +138,8 @@ func (s *Site) checkTrackers(r *report) {
 	}
 	for _, h := range s.Cluster.Hooks {
 		if h.Error != "" {
-			r.add(hookFailed, api.Problem{Node: s.Cluster.Node, Text: fmt.Sprintf("role hook %s failed for %s in group %s", h.Name, h.Role, h.Group), Cause: h.Error})
+			r.add(hookFailed, api.Problem{Node: s.Cluster.Node,
+				Text: fmt.Sprintf("role hook %s failed for %s in group %s", h.Name, h.Role, h.Group), Cause: h.Error})
 		}
 	}
 }
@@ -197,7 +200,8 @@ func (s *Site) notices() []string {
 	}
 	for i := range c.Notify {
 		if n := &c.Notify[i]; !n.Failing.IsZero() {
-			out = append(out, fmt.Sprintf("notify: sink %s has been failing for %s: %s (%d queued, %d dropped)", n.Name, s.age(n.Failing), n.Error, n.Queued, n.Dropped))
+			out = append(out, fmt.Sprintf("notify: sink %s has been failing for %s: %s (%d queued, %d dropped)", n.Name, s.age(n.Failing),
+				n.Error, n.Queued, n.Dropped))
 		}
 	}
 	for _, name := range l.Strangers {

@@ -36,8 +36,11 @@ type Local struct {
 
 // LocalOf converts the status of a controller.
 func LocalOf(s *controller.Status) *Local {
-	return &Local{Version: s.Version, Ready: s.Ready, Healthy: s.Healthy, Summary: s.Summary, File: s.File, VIPs: s.VIPs, Reconcile: s.Reconcile,
-		Errors: s.Errors, Problems: s.Problems, Strangers: s.Strangers, FenceError: s.FenceError, SysctlError: s.SysctlError, StateError: s.StateError}
+	return &Local{
+		Version: s.Version, Ready: s.Ready, Healthy: s.Healthy, Summary: s.Summary, File: s.File, VIPs: s.VIPs,
+		Reconcile: s.Reconcile, Errors: s.Errors, Problems: s.Problems, Strangers: s.Strangers,
+		FenceError: s.FenceError, SysctlError: s.SysctlError, StateError: s.StateError,
+	}
 }
 
 // Site is everything that a director knows about its site.
@@ -63,7 +66,8 @@ func Of(s *Site) api.Verdict {
 	s.checkDirector(&r)
 	s.checkTrackers(&r)
 	if len(vips) == 0 && len(s.Services.Services) == 0 && len(s.Pools()) == 0 && s.Cluster.SpecUnknown == "" {
-		r.add(empty, api.Problem{Text: "there are no VIPs and no services", Fix: "define them with drover apply -f FILE, or in the director's file"})
+		r.add(empty, api.Problem{Text: "there are no VIPs and no services",
+			Fix: "define them with drover apply -f FILE, or in the director's file"})
 	}
 	v := r.verdict(s.counts(vips))
 	switch {

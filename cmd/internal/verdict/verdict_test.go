@@ -23,8 +23,10 @@ func healthySite() *Site {
 				{Name: "w", Role: "witness", State: alive, Voter: true},
 			}},
 		Local: &Local{Ready: true, Healthy: true,
-			VIPs: []controller.VIPStatus{{Address: netip.MustParsePrefix("192.0.2.10/32"), Interface: "eth0", State: controller.VIPHeld, Carrier: true}}},
-		Services: &api.Services{Services: []api.Service{{Name: "web", State: api.In, Servers: []api.Server{server("a"), server("b"), server("c")}}}},
+			VIPs: []controller.VIPStatus{{Address: netip.MustParsePrefix("192.0.2.10/32"), Interface: "eth0", State: controller.VIPHeld,
+				Carrier: true}}},
+		Services: &api.Services{Services: []api.Service{{Name: "web", State: api.In,
+			Servers: []api.Server{server("a"), server("b"), server("c")}}}},
 	}
 }
 
@@ -42,14 +44,16 @@ func withPool(s *Site, states ...gossip.PoolState) {
 	for i, p := range states {
 		p.Name = "app"
 		s.Cluster.Members = append(s.Cluster.Members,
-			api.Member{Name: string(rune('x' + i)), Role: "witness", State: alive, Distributor: &api.Distributing{PoolStates: []gossip.PoolState{p}}})
+			api.Member{Name: string(rune('x' + i)), Role: "witness", State: alive,
+				Distributor: &api.Distributing{PoolStates: []gossip.PoolState{p}}})
 	}
 }
 
 func anycast(s *Site, session string) {
 	s.Cluster.Groups[0].VIPs, s.Cluster.BGPVIPs = nil, []string{"192.0.2.10"}
 	for i := range 2 {
-		s.Cluster.Members[i].Routing = &api.Routing{VIPs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}, Routers: []api.Router{{State: session}}}
+		s.Cluster.Members[i].Routing = &api.Routing{VIPs: []netip.Addr{netip.MustParseAddr("192.0.2.10")},
+			Routers: []api.Router{{State: session}}}
 	}
 }
 
@@ -85,9 +89,15 @@ var siteCases = []struct {
 	{"starting", func(s *Site) { s.Local.Ready = false }, "unknown"},
 	{"not caught up", func(s *Site) { s.Cluster.SpecUnknown = "not yet" }, "unknown"},
 
-	{"no active director", func(s *Site) { s.Cluster.Groups[0].Active = "" }, "critical vip_not_served"},
+	{"no active director", func(s *Site) { s.Cluster.Groups[0].Active, s.Local.VIPs[0].State = "", controller.VIPStandby },
+		"critical vip_not_served"},
 	{"the holder has failed", func(s *Site) { s.Cluster.Groups[0].Active, s.Cluster.Members[1].State = "d2", "failed" },
 		"critical vip_not_served standby_unavailable quorum_at_risk"},
+	{"the holder lacks the address", func(s *Site) {
+		s.Cluster.Groups[0].Active, s.Cluster.Members[1].Unserved = "d2", []string{"192.0.2.10"}
+	}, "critical vip_not_served"},
+	{"withheld", func(s *Site) { s.Cluster.Withheld = map[string]string{"192.0.2.10": "d2 may hold it"} }, "critical vip_not_served"},
+	{"served while the cluster forms", func(s *Site) { s.Cluster.Groups[0].Active = "" }, "degraded no_active"},
 	{"no carrier", func(s *Site) { s.Local.VIPs[0].Carrier = false }, "critical vip_not_served"},
 	{"two holders", func(s *Site) { s.Cluster.Groups[0].Rivals = []api.Rival{{Name: "d2", Seconds: 60}} }, "critical two_active"},
 	{"two holders briefly", func(s *Site) { s.Cluster.Groups[0].Rivals = []api.Rival{{Name: "d2"}} }, "degraded handover"},

@@ -60,12 +60,19 @@ func (s *Site) VIPs() (out []VIP) {
 func (s *Site) leasedVIP(g *api.Group, address string, here *controller.VIPStatus) VIP {
 	v := VIP{Address: address, Director: g.Active, State: string(controller.VIPHeld)}
 	switch holder := s.member(g.Active); {
+	case s.Cluster.Withheld[address] != "":
+		v.State, v.Remark = notServed, s.Cluster.Withheld[address]
+	case g.Active == "" && here != nil && here.State == controller.VIPHeld: // a standalone director that is joining a cluster
+		v.Director = s.Cluster.Node
+		v.setLocal(here)
 	case g.Active == "":
 		v.Director, v.State, v.Since, v.Remark = "none", notServed, g.Since, cmp.Or(g.Reason, g.Why)
 	case g.Active == s.Cluster.Node:
 		v.setLocal(here)
 	case holder != nil && holder.State != alive:
 		v.State, v.Since, v.Remark = notServed, holder.Since, g.Active+" is unreachable, and its lease has not expired yet"
+	case holder != nil && slices.Contains(holder.Unserved, address):
+		v.State, v.Remark = notServed, g.Active+" is active, but does not have the address; drover status there shows the reason"
 	}
 	return v
 }
@@ -163,7 +170,8 @@ func (s *Site) checkRouters(r *report) {
 				r.add(routerDown, api.Problem{Node: name, Text: fmt.Sprintf("%s has no session with router %s", name, router.Address),
 					Cause: cmp.Or(router.Why, router.State), Since: timeOf(router.Since)})
 			case router.Unstable:
-				r.add(routing, api.Problem{Node: name, Text: fmt.Sprintf("the session of %s with router %s is unstable", name, router.Address), Cause: router.Why})
+				r.add(routing, api.Problem{Node: name, Text: fmt.Sprintf("the session of %s with router %s is unstable", name, router.Address),
+					Cause: router.Why})
 			}
 		}
 	}

@@ -59,7 +59,8 @@ func (v *view) addRouting(s *api.Service, full *spec.Service) {
 		}
 	}
 	if v.full.VIPs[i].Announce == spec.ByBGP && !advertised {
-		s.Reasons = append(s.Reasons, api.Reason{Source: "routers", Text: full.VIP().String() + " is not advertised to any router", Change: "see drover status"})
+		s.Reasons = append(s.Reasons, api.Reason{Source: "routers", Text: full.VIP().String() + " is not advertised to any router",
+			Change: "see drover status"})
 	}
 }
 

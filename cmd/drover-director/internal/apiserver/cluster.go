@@ -151,7 +151,7 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 
 // addVerdictInputs adds the parts of the cluster's state that only the verdict needs.
 func (s *Server) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *spec.Spec) {
-	c.Directors, c.Unfenced, c.Distributed = s.director.Settings.Directors(), s.unfenced, len(inForce.Distribution.Listeners) > 0
+	c.Directors, c.Unfenced, c.Distributed = s.director.Directors(), s.unfenced, len(inForce.Distribution.Listeners) > 0
 	for i := range inForce.VIPs {
 		if v := &inForce.VIPs[i]; v.Announce == spec.ByBGP {
 			c.BGPVIPs = append(c.BGPVIPs, v.Prefix.Addr().String())
@@ -159,6 +159,12 @@ func (s *Server) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 	}
 	if err := s.director.Specification.Known(ctx); err != nil {
 		c.SpecUnknown = err.Error()
+	}
+	for vip, why := range s.director.Withheld() {
+		if c.Withheld == nil {
+			c.Withheld = make(map[string]string)
+		}
+		c.Withheld[vip.String()] = why
 	}
 	for _, t := range s.director.Trackers() {
 		c.Trackers = append(c.Trackers, api.Tracker(t))
@@ -221,6 +227,10 @@ func (s *Server) addAnnouncement(x *api.Member, r *cluster.Record) {
 			d.Version = s.director.Specification.Named(d.Version)
 			x.Distributor = &d
 		}
+	case gossip.HoldingRecord:
+		if r.State == cluster.Alive {
+			x.Holds, x.Unserved = heldVIPs(r.Value)
+		}
 	case gossip.DirectorRecord:
 		var d api.Director
 		if json.Unmarshal(r.Value, &d) != nil {
@@ -232,6 +242,24 @@ func (s *Server) addAnnouncement(x *api.Member, r *cluster.Record) {
 			x.Active, x.Routing, x.Unfit = d.Active, d.Routing, d.Unfit
 		}
 	}
+}
+
+// heldVIPs returns the sorted VIPs in a [gossip.HoldingRecord] that are held, and those that are not served.
+func heldVIPs(record []byte) (vips, unserved []string) {
+	var h struct {
+		Groups   map[string]gossip.Held
+		Unserved []string
+	}
+	if json.Unmarshal(record, &h) != nil {
+		return nil, nil
+	}
+	for _, held := range h.Groups {
+		for _, a := range held.VIPs {
+			vips = append(vips, a.String())
+		}
+	}
+	slices.Sort(vips)
+	return vips, h.Unserved
 }
 
 // removeFormerHolders removes groups from directors that have lost them, because their announcements from before a failover are outdated.

@@ -116,7 +116,8 @@ func (v *view) services() []api.Service {
 
 func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) api.Service {
 	s := api.Service{Name: full.Name, Service: full.Endpoint(), Scheduler: full.Scheduler, Pool: full.Pool, Group: groups[full.VIP()],
-		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In, Servers: []api.Server{}, MinServers: full.MinServers}
+		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In, Servers: []api.Server{},
+		MinServers: full.MinServers}
 	key := full.Key.String()
 	from := v.node // the director whose connection counts are shown
 	if v.active != nil {
@@ -424,12 +425,14 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 		reason.Change = "as many successful probes as the check's rise; drover checks shows them"
 		switch {
 		case notListening(x.Reason):
-			reason.Change = fmt.Sprintf("start the program that serves port %d on %s, or have it listen on %s too; drover checks shows the probes", r.Port, r.Name, svc.VIP())
+			reason.Change = fmt.Sprintf("start the program that serves port %d on %s, or have it listen on %s too; drover checks shows the "+
+				"probes", r.Port, r.Name, svc.VIP())
 			if r.Forward != ipvs.DirectRoute {
 				reason.Change = fmt.Sprintf("start the program that serves port %d on %s; drover checks shows the probes", r.Port, r.Name)
 			}
 		case v.mayLackVIP(svc, r, x.Reason):
-			reason.Change = fmt.Sprintf("the check probes the VIP, which %s may lack: %s must be on lo; run there: drover doctor --role realserver", r.Addr, svc.VIP())
+			reason.Change = fmt.Sprintf("the check probes the VIP, which %s may lack: %s must be on lo; run there: drover doctor --role "+
+				"realserver", r.Addr, svc.VIP())
 		}
 	case x.State == health.Unknown:
 		reason.Text = "has no check result yet and keeps its state"
@@ -455,7 +458,8 @@ func (v *view) mayLackVIP(svc *spec.Service, r *spec.RealServer, reason string) 
 		return false
 	}
 	a := v.agentAt(r.Addr)
-	return a == nil || a.state != "alive" || !slices.ContainsFunc(a.agent.VIPs, func(x api.AgentVIP) bool { return x.Address == svc.VIP() && x.Ready })
+	return a == nil || a.state != "alive" || !slices.ContainsFunc(a.agent.VIPs,
+		func(x api.AgentVIP) bool { return x.Address == svc.VIP() && x.Ready })
 }
 
 // intendedState returns the state that follows from a weight in the specification.
@@ -489,7 +493,8 @@ func (a *agentView) problems(vip netip.Addr, now time.Time) (out []api.Reason) {
 	switch a.state {
 	case "alive":
 	case "left":
-		out = append(out, api.Reason{Source: "gossip", Code: api.ReasonLeft, Text: a.name + " has left the cluster", Since: &since, Change: "start drover-realserver on " + a.name})
+		out = append(out, api.Reason{Source: "gossip", Code: api.ReasonLeft, Text: a.name + " has left the cluster", Since: &since,
+			Change: "start drover-realserver on " + a.name})
 	default:
 		out = append(out, api.Reason{Source: "gossip", Text: a.name + " is unreachable, its last known state stays in effect", Since: &since, Change: "bring " + a.name + " or its network back, or take it out: drover server drain " + a.name})
 	}
@@ -517,7 +522,10 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	for i := range v.agents {
 		a := &v.agents[i]
 		if a.agent == nil || a.agent.Pool != svc.Pool || !a.agent.Address.IsValid() ||
-			slices.ContainsFunc(svc.RealServers, func(d spec.RealServer) bool { return d.Addr == a.agent.Address || d.Addr == a.agent.SecondAddress }) {
+			slices.ContainsFunc(svc.RealServers, func(d spec.RealServer) bool {
+				return d.Addr == a.agent.Address ||
+					d.Addr == a.agent.SecondAddress
+			}) {
 			continue
 		}
 		d := api.Server{Name: a.name, Node: a.name, Server: ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}.String(), Forward: ipvs.DirectRoute.String(), Weight: a.agent.Weight,
@@ -525,10 +533,13 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 		if svc.Tunnel.On {
 			d.Forward = ipvs.Tunnel.String()
 		} else if a.agent.Address.Is4() != svc.VIP().Is4() && !a.agent.SecondAddress.IsValid() {
-			d.Reasons = append(d.Reasons, api.Reason{Source: "agent", Text: fmt.Sprintf("its address is %s, but the service needs the address family of %s", a.agent.Address, svc.VIP()), Change: "list it in real_servers with an address of that family"})
+			d.Reasons = append(d.Reasons, api.Reason{Source: "agent",
+				Text: fmt.Sprintf("its address is %s, but the service needs the address family of %s", a.agent.Address,
+					svc.VIP()), Change: "list it in real_servers with an address of that family"})
 		}
 		if len(d.Reasons) == 0 {
-			d.Reasons = append(d.Reasons, api.Reason{Source: "agent", Text: fmt.Sprintf("%s does not have %s yet", a.name, svc.VIP()), Change: "it is added as soon as its agent reports that the VIP is bound and ARP is suppressed"})
+			d.Reasons = append(d.Reasons, api.Reason{Source: "agent", Text: fmt.Sprintf("%s does not have %s yet", a.name, svc.VIP()),
+				Change: "it is added as soon as its agent reports that the VIP is bound and ARP is suppressed"})
 		}
 		if t, ok := v.since[serverState{svc.Key, ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}, api.Out}]; ok {
 			d.Since = &t

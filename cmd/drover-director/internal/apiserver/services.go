@@ -82,7 +82,8 @@ func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error
 	if err != nil {
 		return nil, err
 	}
-	v := &view{now: time.Now(), errors: st.Errors, problems: st.Problems, drains: drainsOf(st), health: s.health.View(), loads: s.health.Adapted(), checks: s.health.LastChecks()}
+	v := &view{now: time.Now(), errors: st.Errors, problems: st.Problems, drains: drainsOf(st), health: s.health.View(),
+		loads: s.health.Adapted(), checks: s.health.LastChecks()}
 	out := &api.Services{When: v.now}
 	v.node, out.Node, v.standalone = s.director.Settings.Name, s.director.Settings.Name, s.director.Settings.Standalone
 	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), !peers, localAddresses()
@@ -226,7 +227,10 @@ func (s *Server) resetCounters(ctx context.Context, z api.Zero) (*api.Zeroed, er
 	key := z.Service
 	if key != "" {
 		written, _ := s.specifications()
-		i := slices.IndexFunc(written.Services, func(x spec.Service) bool { return x.Name == key || x.Key.String() == key || x.Endpoint() == key })
+		i := slices.IndexFunc(written.Services, func(x spec.Service) bool {
+			return x.Name == key || x.Key.String() == key ||
+				x.Endpoint() == key
+		})
 		if i < 0 {
 			return nil, gossip.Refuse(http.StatusNotFound, "there is no service %q", key)
 		}

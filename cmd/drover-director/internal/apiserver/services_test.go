@@ -104,7 +104,8 @@ func TestServicesOfStandaloneDirector(t *testing.T) {
 	var planned api.Planned
 	for content, want := range map[string]string{
 		apiFile[strings.Index(apiFile, "vips"):]: "-A -u 192.0.2.10:53 -s rr\n# services: 1 added\n# unmanaged: FWM 9 IPv6\n",
-		"vips: [192.0.2.10]\nservices: [{name: shop, address: 192.0.2.10, port: 80, scheduler: rr, real_servers: []}]": "# nothing to do in the table\n# unmanaged: FWM 9 IPv6\n# - service: dns (UDP 192.0.2.10:53)\n# - shop: name: web\n# + shop: name: shop\n",
+		"vips: [192.0.2.10]\nservices: [{name: shop, address: 192.0.2.10, port: 80, scheduler: rr, real_servers: []}]": "# nothing to do " +
+			"in the table\n# unmanaged: FWM 9 IPv6\n# - service: dns (UDP 192.0.2.10:53)\n# - shop: name: web\n# + shop: name: shop\n",
 	} {
 		in, err := json.Marshal(api.Plan{Content: content, Ownership: "listed"})
 		if err != nil {

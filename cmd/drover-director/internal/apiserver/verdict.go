@@ -150,7 +150,8 @@ func (r *rivalTimes) mark(groups []api.Group, members []api.Member, self string,
 		g := &groups[i]
 		for j := range members {
 			m := &members[j]
-			if m.Name == self || m.Name == g.Active || !slices.Contains(m.Active, g.Name) {
+			claims := slices.Contains(m.Active, g.Name) || slices.ContainsFunc(m.Holds, func(a string) bool { return slices.Contains(g.VIPs, a) })
+			if m.Name == self || m.Name == g.Active || g.Active == "" || !claims {
 				continue
 			}
 			key := [2]string{g.Name, m.Name}

@@ -13,16 +13,22 @@ import (
 var (
 	descVerdict = routingDesc("verdict",
 		"Verdict of this director on the site, as the exit status of drover status --check: 0 healthy, 1 degraded, 2 critical, 3 unknown.")
-	descProblems  = routingDesc("problems", "Current problems that affect the verdict, by code and severity (degraded, critical).", "code", "severity")
+	descProblems = routingDesc("problems", "Current problems that affect the verdict, by code and severity (degraded, critical).", "code",
+		"severity")
 	descServiceUp = serviceDesc("service_up", "1 if the clients of a service are served according to health checks, VIPs and routes, else 0.")
 	descServing   = serviceDesc("service_serving_servers", "Real servers of a service that get new connections and are not down.")
 
-	descServerUp      = serviceDesc("server_up", "0 if checks or the agent have marked a real server down, even if it stays in the table; else 1.", "server")
-	descServerWeight  = serviceDesc("server_weight", "Weight of a real server in this director's IPVS table; 0 if it is drained or out.", "server")
-	descServerNow     = serviceDesc("server_open_connections", "Connections of a real server in this director's IPVS table, by state (active, inactive).", "server", "state")
-	descServerConns   = serviceDesc("server_connections_total", "Connections that this director has forwarded to a real server.", "server")
-	descServerBytes   = serviceDesc("server_received_bytes_total", "Bytes from clients that this director has forwarded to a real server.", "server")
-	descServerLatency = serviceDesc("server_check_duration_seconds", "Duration of the latest health check of a real server; the slowest if it has several.", "server")
+	descServerUp = serviceDesc("server_up", "0 if checks or the agent have marked a real server down, even if it stays in the "+
+		"table; else 1.", "server")
+	descServerWeight = serviceDesc("server_weight", "Weight of a real server in this director's IPVS table; 0 if it is drained or out.",
+		"server")
+	descServerNow = serviceDesc("server_open_connections",
+		"Connections of a real server in this director's IPVS table, by state (active, inactive).", "server", "state")
+	descServerConns = serviceDesc("server_connections_total", "Connections that this director has forwarded to a real server.", "server")
+	descServerBytes = serviceDesc("server_received_bytes_total", "Bytes from clients that this director has forwarded to a real server.",
+		"server")
+	descServerLatency = serviceDesc("server_check_duration_seconds",
+		"Duration of the latest health check of a real server; the slowest if it has several.", "server")
 )
 
 // verdictMetrics collects the verdict, and the health and traffic of services and real servers.

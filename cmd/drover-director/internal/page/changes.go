@@ -130,7 +130,8 @@ func (p *changer) drain(ctx context.Context, who string, w *changeRequest) (*cha
 	if err != nil {
 		return nil, gossip.Refuse(http.StatusUnprocessableEntity, "%v", err)
 	}
-	ch := api.Change{Content: string(r.Text), Who: who, What: strings.TrimSpace(w.Op + " " + w.Server + " " + w.Service), IfVersion: cmp.Or(w.IfVersion, doc.Condition()), DryRun: w.DryRun}
+	ch := api.Change{Content: string(r.Text), Who: who, What: strings.TrimSpace(w.Op + " " + w.Server + " " + w.Service),
+		IfVersion: cmp.Or(w.IfVersion, doc.Condition()), DryRun: w.DryRun}
 	done, err := p.director.Change(ctx, ch, "")
 	if err != nil {
 		return nil, err
@@ -138,7 +139,8 @@ func (p *changer) drain(ctx context.Context, who string, w *changeRequest) (*cha
 	if !w.DryRun {
 		return resultOf(done), nil
 	}
-	out := &changeResult{Title: fmt.Sprintf("Drain %s?", w.Server), Button: "Drain " + w.Server, Effects: drainEffects(list, w), Version: doc.Condition(), Plan: planText(done)}
+	out := &changeResult{Title: fmt.Sprintf("Drain %s?", w.Server), Button: "Drain " + w.Server, Effects: drainEffects(list, w),
+		Version: doc.Condition(), Plan: planText(done)}
 	if w.Op == "undrain" {
 		out.Title, out.Button = fmt.Sprintf("End the drain of %s?", w.Server), "End the drain"
 	}

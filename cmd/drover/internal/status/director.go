@@ -221,12 +221,16 @@ func nodeCounts(st *api.Cluster) string {
 			}
 		}
 	}
-	return fmt.Sprintf("cluster %s, seen from %s: %d of %d nodes alive, %d of %d voters", st.Label, st.Node, alive, len(st.Members), voting, voters)
+	return fmt.Sprintf("cluster %s, seen from %s: %d of %d nodes alive, %d of %d voters", st.Label, st.Node, alive, len(st.Members), voting,
+		voters)
 }
 
 // printSummary prints the state of the cluster as a whole.
 func printSummary(w io.Writer, st *api.Cluster) {
 	fmt.Fprintf(w, "%s; mode %s, lease %s\n", nodeCounts(st), st.Mode, output.Seconds(st.Lease))
+	if st.ID != "" {
+		fmt.Fprintf(w, "cluster ID %s\n", st.ID)
+	}
 	source := st.Spec.Source
 	if st.Spec.Version != "" {
 		source += " version " + st.Spec.Version
