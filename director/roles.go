@@ -49,7 +49,7 @@ type Roles struct {
 	fence    Fence                                                            // nil if the kernel has none
 	lifetime func() time.Duration                                             // of a VIP on its interface
 	exclude  func(ctx context.Context, group, why string)                     // temporarily leaves a group to others
-	started  func(ctx context.Context, r election.RoleChange)                 // this director has become active; the kernel may not have the role yet
+	started  func(ctx context.Context, r election.RoleChange)                 // became active; the kernel may not have the role yet
 	changed  func()                                                           // called when a role may have changed in the kernel
 
 	successor func(group string) string                        // the director that should get a group next; "": any

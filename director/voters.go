@@ -63,7 +63,8 @@ func (d *Director) VoterWarnings(ctx context.Context) (out []string) {
 		return nil
 	}
 	if next := d.peers.nextVoters.Load(); next != nil {
-		out = append(out, fmt.Sprintf("the file of %s names new voters (%s): run drover restart there", d.Settings.Name, strings.Join(*next, ", ")))
+		names := strings.Join(*next, ", ")
+		out = append(out, fmt.Sprintf("the file of %s names new voters (%s): run drover restart there", d.Settings.Name, names))
 	}
 	wanted := d.wantedVoters()
 	for _, group := range d.Settings.Groups {
