@@ -1,24 +1,26 @@
 package director
 
 import (
-	"bytes"
-	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 
+	"github.com/google/renameio/v2"
+
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/spec"
 )
 
-// fromClusterMark starts the [servedFile] of a standalone director whose own file has no VIPs and services.
-const fromClusterMark = "# Based on the specification of the former cluster.\n"
+// leftFile, in the data directory, permits a standalone director to serve the replicated specification. Without this proof of intent, a
+// file that has lost its cluster mapping by accident would add a second holder of the VIPs. The next start with another file removes it.
+const leftFile = "left-cluster"
 
 // LoadFormerMember reads the file of a director that has left its cluster and has no VIPs and services of its own. It continues with the
-// replicated specification in dataDir. A director that has been standalone with others since does not, as its file is probably damaged.
+// replicated specification in dataDir. That requires a call of [Director.AwaitRestart] after all other directors were stopped.
 func LoadFormerMember(path, dataDir string) (*spec.File, error) {
-	served, err := os.ReadFile(filepath.Join(dataDir, editsDir, servedFile))
-	if err == nil && !bytes.HasPrefix(served, []byte(fromClusterMark)) {
-		return nil, errors.New("this director has had its own VIPs and services since it left the cluster")
+	if _, err := os.Stat(filepath.Join(dataDir, leftFile)); err != nil {
+		return nil, err
 	}
 	head, err := replica.ReadHead(filepath.Join(dataDir, replicatedDir))
 	if err != nil {
@@ -34,4 +36,28 @@ func LoadFormerMember(path, dataDir string) (*spec.File, error) {
 	}
 	own.FromCluster = true
 	return own.With(shared)
+}
+
+// prepareLeaving permits [LoadFormerMember] if this director's file only has its own settings, and all other directors have been stopped.
+func (d *Director) prepareLeaving() error {
+	s := d.Specification
+	if _, err := spec.LoadSettings(d.path); err != nil || !s.Replicated() {
+		return nil // it stays in the cluster, or has its own VIPs
+	}
+	for _, name := range d.peers.All() {
+		if m, _ := d.Node.Member(name); m.State != cluster.Left {
+			return nil // the check of the file reports that it has no VIPs and services
+		}
+	}
+	if err := renameio.WriteFile(filepath.Join(filepath.Dir(s.dir), leftFile), nil, 0o600); err != nil {
+		return fmt.Errorf("failed to record that this director leaves its cluster: %w", err)
+	}
+	return nil
+}
+
+// endLeaving withdraws the permission of prepareLeaving unless f makes use of it.
+func endLeaving(dataDir string, f *spec.File) {
+	if dataDir != "" && !f.FromCluster {
+		_ = os.Remove(filepath.Join(dataDir, leftFile)) // it rarely exists
+	}
 }

@@ -74,6 +74,9 @@ func (p *peers) mayBeDirector(m *membership, name string) bool {
 	if _, listed := p.o.Voter(name); listed {
 		return slices.Contains(p.o.Directors(), name)
 	}
+	if seen { // only its records are known
+		return slices.ContainsFunc(p.node.Records(gossip.DirectorRecord), func(r cluster.Record) bool { return r.Node == name })
+	}
 	return inForce // it may have the only copy of a change
 }
 

@@ -22,6 +22,7 @@ const catchUpInterval = 2 * time.Second
 
 // openStored reads the replicated specification, or the edits of a standalone director.
 func (s *Specification) openStored(o *Options) error {
+	endLeaving(o.DataDir, o.File)
 	switch {
 	case o.File.Replicated:
 		s.dir = filepath.Join(o.DataDir, replicatedDir)

@@ -50,9 +50,7 @@ func (d *seed) serving() bool { return d != nil && d.inherited.Load() }
 func (s *Specification) recordServed(f *spec.File) {
 	dir := filepath.Dir(s.edits.path)
 	path, content := filepath.Join(dir, servedFile), f.Spec.Format()
-	if f.FromCluster {
-		content = append([]byte(fromClusterMark), content...)
-	}
+	endLeaving(filepath.Dir(dir), f)
 	_ = os.Remove(filepath.Join(dir, joiningFile)) // it only exists after an attempt to join
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {
 		return
@@ -101,7 +99,6 @@ func (d *seed) read(own *spec.File, head replica.Version) (err error) {
 	if d.content, err = os.ReadFile(path); err != nil {
 		return err
 	}
-	d.content = bytes.TrimPrefix(d.content, []byte(fromClusterMark))
 	shared, err := spec.ParseSpec(path, d.content)
 	if err != nil {
 		return err

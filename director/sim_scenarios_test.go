@@ -243,8 +243,16 @@ func TestStandaloneGrowsAndShrinks(t *testing.T) {
 		grow("192.0.2.101")
 		addVIP("192.0.2.102")
 
-		w.shutDown("d2")
 		w.host("d1").file = standaloneSettings
+		path := filepath.Join(w.dir, "d1.yaml")
+		w.must(os.WriteFile(path, []byte(standaloneSettings), 0o600))
+		_, err := w.director("d1").AwaitRestart(w.t.Context())
+		w.must(err)
+		if _, err := LoadFormerMember(path, w.host("d1").disk); err == nil {
+			w.t.Error("d1 would start as a standalone director although d2 is up")
+		}
+		w.shutDown("d2")
+		time.Sleep(time.Second)
 		restart()
 		w.shutDown("w1")
 		addVIP("192.0.2.103")

@@ -223,8 +223,9 @@ func (w *world) boot(names ...string) {
 
 func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Host) (*Director, func(context.Context)) {
 	log, life := slog.New(slog.DiscardHandler), h.lives
-	o := Options{File: f, Path: h.name + ".yaml", DataDir: h.disk, Controller: controller.Options{Kernel: h.kernel}, Log: log,
-		Health: health.New(health.Options{}), Announce: func(...netip.Addr) {}, Registry: prometheus.NewRegistry(), transport: transport}
+	o := Options{File: f, Path: filepath.Join(w.dir, h.name+".yaml"), DataDir: h.disk, Controller: controller.Options{Kernel: h.kernel},
+		Health: health.New(health.Options{}), Announce: func(...netip.Addr) {}, Registry: prometheus.NewRegistry(),
+		Log: log, transport: transport}
 	o.Event = func(e Event) {
 		w.mu.Lock()
 		current := h.lives == life

@@ -14,6 +14,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 const (
@@ -102,7 +103,10 @@ func prepareRestart(c *cli.Context, daemon string) error {
 		socket = api.AgentSocket
 	}
 	next, found := nextInvocation(daemon, socket)
-	if found {
+	// The file of a director that leaves its cluster only becomes valid with its turn.
+	_, err := spec.LoadSettings(next.config)
+	leaves := found && daemon == "director" && err == nil
+	if found && !leaves {
 		if err := next.check(c.Context); err != nil {
 			return err
 		}
@@ -111,7 +115,12 @@ func prepareRestart(c *cli.Context, daemon string) error {
 		return err
 	}
 	if found && daemon == "director" && !c.Bool("force") {
-		return next.checkCluster(c)
+		if err := next.checkCluster(c); err != nil {
+			return err
+		}
+	}
+	if leaves {
+		return next.check(c.Context)
 	}
 	return c.Context.Err()
 }
