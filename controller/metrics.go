@@ -153,10 +153,10 @@ func newStateCollector(c *Controller) *stateCollector {
 }
 
 func (s *stateCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{s.vip, s.group, s.sync, s.connections, s.services, s.servers, s.pending, s.failing, s.unmanaged, s.reachable, s.last, s.responding} {
+	for _, d := range []*prometheus.Desc{s.vip, s.group, s.sync, s.connections, s.services, s.servers, s.pending, s.failing, s.unmanaged,
+		s.reachable, s.last, s.responding, s.buckets} {
 		ch <- d
 	}
-	ch <- s.buckets
 }
 
 func (s *stateCollector) Collect(ch chan<- prometheus.Metric) {

@@ -148,7 +148,7 @@ func contacts(s *spec.Spec, last map[ipvs.Key]map[ipvs.DestKey]health.LastCheck)
 		}
 		for server, x := range last[svc.Key] {
 			if x.When.After(out[server.Addr].when) {
-				out[server.Addr] = contact{x.When, x.Error == ""}
+				out[server.Addr] = contact{x.When, x.Replied}
 			}
 		}
 	}

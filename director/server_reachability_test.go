@@ -39,7 +39,7 @@ func TestTargets(t *testing.T) {
 func TestChecksShowReachability(t *testing.T) {
 	server := ipvs.DestKey{Addr: netip.MustParseAddr("127.0.0.1"), Port: 80}
 	s := &spec.Spec{Services: []spec.Service{{Checks: []spec.Check{{Kind: spec.CheckTCP}}}}}
-	last := map[ipvs.Key]map[ipvs.DestKey]health.LastCheck{{}: {server: {When: time.Now()}}}
+	last := map[ipvs.Key]map[ipvs.DestKey]health.LastCheck{{}: {server: {When: time.Now(), Replied: true}}}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // nothing can be sent
 	list := []netip.AddrPort{netip.AddrPortFrom(server.Addr, 80)}

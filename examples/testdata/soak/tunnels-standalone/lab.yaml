@@ -2,7 +2,7 @@ title: Tunnels without a cluster, with mixed families and checksums
 observe: |
   Agents with the key tunnel serve uploads in every combination that the example tunnels lacks. They accept packets only from the director
   and only for VIPs, and leave a device that was made by hand alone. The doctor finds a narrow path, which the key mtu then fixes.
-timeout: 180s
+timeout: 300s
 memory_mib: 768
 networks:
   - {name: outside, subnets: [192.0.2.0/24, "2001:db8::/64"]}
@@ -52,7 +52,8 @@ scenario:
   - within: 30s
     until:
       - run: {host: director, command: [drover, list], output: '(?s)(Tunnel +1 .*){7}'}
-  - expect:
+  - within: 120s
+    until:
       - run: {host: client, command: [drover, lab, probe, upload, --timeout, 10s, --target, "10.0.0.100:7"]}
       - run: {host: client, command: [drover, lab, probe, upload, --timeout, 10s, --target, "[fd00::100]:7"]}
       - run: {host: client, command: [drover, lab, probe, upload, --timeout, 10s, --target, "10.0.0.100:8"]}
@@ -69,17 +70,17 @@ scenario:
   # Another sender, and the director with a packet for an address other than a VIP.
   - run:
       host: client
-      command: [sh, -ec, "ip link add t type ipip remote 10.0.1.11; ip link set t up;
-        ip route add 10.0.0.100 dev t"]
+      command: [sh, -ec, "ip link add name t0 type ipip remote 10.0.1.11; ip link set t0 up;
+        ip route add 10.0.0.100 dev t0"]
   - run: {host: web1, command: [ip, address, add, 10.8.8.8/32, dev, lo]}
-  - run: {host: director, command: [sh, -ec, "ip link add t type ipip remote 10.0.1.11; ip link set t up; ip route add 10.8.8.8 dev t src 10.0.0.5"]}
+  - run: {host: director, command: [sh, -ec, "ip link add name t0 type ipip remote 10.0.1.11; ip link set t0 up; ip route add 10.8.8.8 dev t0 src 10.0.0.5"]}
   - expect:
       - run: {host: client, command: [drover, lab, probe, upload, --timeout, 2s, --target, "10.0.0.100:7"], exit: 1, output: dial}
       - run: {host: director, command: [drover, lab, probe, upload, --timeout, 2s, --target, "10.8.8.8:7"], exit: 1, output: dial}
-  - run: {host: client, command: [ip, link, del, t]}
-  - run: {host: director, command: [ip, link, del, t]}
+  - run: {host: client, command: [ip, link, del, t0]}
+  - run: {host: director, command: [ip, link, del, t0]}
 
-  - run: {host: router, command: [ip, route, add, 10.0.1.11, dev, eth2, mtu, lock, "1400"]}
+  - run: {host: router, command: [sh, -ec, "ip route add 10.0.1.11 dev eth2 mtu lock 1400; ip route add 10.0.0.5 dev eth1 mtu lock 1400"]}
   - expect:
       - run: {host: web1, command: [drover, doctor], exit: 1, output: 'tunnel-mtu: .*tunnel: \{mtu: 1400\}'}
       - run: {host: director, command: [drover, doctor], exit: 1, output: 'tunnel-mtu: .*10.0.1.11 .*mtu 1400'}

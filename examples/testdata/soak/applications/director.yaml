@@ -1,0 +1,62 @@
+# The checks are the recipes of docs/checks.md; a test compares them.
+director: {interface: eth0, drain_keeps_persistent: true}
+vips: [10.0.0.100]
+services:
+  - name: ftp
+    address: 10.0.0.100
+    port: [21, 50000-50100]
+    scheduler: rr
+    persistence: 10m
+    real_servers: [{name: one, address: 10.0.0.11}, {name: two, address: 10.0.0.12}]
+    checks:
+      - type: tcp
+        steps:
+          - expect: '(?m)^220 '
+          - {send: 'QUIT\r\n', expect: '(?m)^221 '}
+  - name: redis
+    address: 10.0.0.100
+    port: 6379
+    real_servers: [{name: one, address: 10.0.0.11}, {name: two, address: 10.0.0.12}]
+    checks:
+      - type: tcp
+        steps:
+          - {send: 'PING\r\n', expect: '^\+PONG'}
+          - {send: 'INFO replication\r\n', expect: 'role:master'}
+          - {send: 'QUIT\r\n', expect: '\+OK'}
+  - name: mariadb
+    address: 10.0.0.100
+    port: 3306
+    real_servers: [10.0.0.11]
+    checks:
+      - type: tcp
+        steps:
+          - expect: '^...\x00\x0a.*_password\x00'
+          - send: '\x27\0\0\x01\0\x82\0\0\0\0\0\x01\x21\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0check\0\0'
+            expect: '^...\x02\x00'
+          - send: '\x01\0\0\0\x01'
+  - name: postgresql
+    address: 10.0.0.100
+    port: 5432
+    real_servers: [10.0.0.11]
+    checks:
+      - {type: http, port: 8008, uri: /primary, path: rip, status: 200}
+      - {type: tcp, send: '\0\0\0\x08\x04\xd2\x16\x2f', expect: '^[SN]'}
+  - name: ldap
+    address: 10.0.0.100
+    port: 389
+    real_servers: [10.0.0.11]
+    checks:
+      - type: tcp
+        steps:
+          - send: '\x30\x0c\x02\x01\x01\x60\x07\x02\x01\x03\x04\x00\x80\x00'
+            expect: '\x61.{1,5}\x0a\x01\x00'
+          - send: '\x30\x05\x02\x01\x02\x42\x00'
+  - name: imap
+    address: 10.0.0.100
+    port: 143
+    real_servers: [10.0.0.11]
+    checks:
+      - type: tcp
+        steps:
+          - expect: '^\* OK'
+          - {send: 'a LOGOUT\r\n', expect: 'a OK'}
