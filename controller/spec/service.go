@@ -56,8 +56,6 @@ func (rd *reader) services(raw *rawFile) {
 	var (
 		keys   = make(map[ipvs.Key]conf.Pos, len(services))
 		names  = make(map[string]conf.Pos, len(services))
-		used   = make(map[netip.Addr]bool, len(services))
-		marks  bool
 		claims = newPortClaims(services)
 	)
 	rd.file.Spec.Services = make([]Service, 0, len(services))
@@ -80,8 +78,6 @@ func (rd *reader) services(raw *rawFile) {
 			}
 			s.claimPorts()
 			vip := s.svc.VIP()
-			used[vip] = true
-			marks = marks || !vip.IsValid()
 			if _, ok := rd.vip[vip]; !ok && vip.IsValid() && len(raw.VIPs.V) > 0 {
 				rd.warn(pos, s.place, "%s is not one of the VIPs of this file", vip)
 			}
@@ -98,14 +94,6 @@ func (rd *reader) services(raw *rawFile) {
 			}
 		}
 		rd.file.Spec.Services = append(rd.file.Spec.Services, s.svc)
-	}
-	if len(services) == 0 || marks {
-		return // an fwmark service may use any address
-	}
-	for i := range rd.file.Spec.VIPs {
-		if a := rd.file.Spec.VIPs[i].Prefix.Addr(); !used[a] {
-			rd.warn(rd.vip[a], label("vips", i), "no service has the address %s", a)
-		}
 	}
 }
 
