@@ -33,8 +33,8 @@ func TestDefaults(t *testing.T) {
 	}
 	base := func(name string) Sink {
 		return Sink{Name: name, Timeout: 10 * time.Second, RetryFor: time.Hour, Level: slog.LevelInfo,
-			Events: []string{"role", "health", "drain", "tracker", "conflict", "election", "late", "spec", "gossip", "handover", "maintenance", "bgp",
-				"keys", "reload", "verdict", "hook"}}
+			Events: []string{"role", "health", "drain", "tracker", "conflict", "election", "late", "spec", "gossip", "handover", "maintenance",
+				"bgp", "keys", "reload", "verdict", "hook"}}
 	}
 	w, s, m := base("webhook"), base("script"), base("mail")
 	w.Webhook = &Webhook{URL: "http://a/"}
