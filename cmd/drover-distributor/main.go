@@ -5,12 +5,15 @@ import (
 	"context"
 	"io"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/configcheck"
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/grant"
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/server"
+	"github.com/drover-lb/drover/cmd/drover-distributor/internal/upgrade"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
 )
@@ -22,12 +25,14 @@ func run(args []string, stdout, stderr io.Writer) int {
 		Name:  "drover-distributor",
 		Usage: "route requests to pools of real servers",
 		Description: "Reads the beginning of each request or connection, and forwards it to the pool of real servers of the first route that\n" +
-			"matches. It runs behind directors, as a real server of an ordinary service, or standalone.",
+			"matches. It runs behind directors, as a real server of an ordinary service, or standalone. On SIGUSR2, a new process takes\n" +
+			"over the listeners, and this one keeps its connections until they end.",
 		File:       "/etc/drover/distributor.yaml",
 		FileUsage:  "read the configuration from `FILE`; it is reloaded when it changes, and on SIGHUP",
 		CheckUsage: "validate the configuration and exit with 0 or 2",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "grant", Usage: "as root, let `USER` write the socket, the access log and the cluster key of the configuration, and exit"},
+			&cli.BoolFlag{Name: upgrade.Flag, Hidden: true},
 		},
 		Manual: manpage.Daemon{
 			Files: [][2]string{
@@ -37,15 +42,27 @@ func run(args []string, stdout, stderr io.Writer) int {
 		},
 		Check:     configcheck.Check,
 		Obstacles: configcheck.Obstacles,
-		Serve:     serve,
+		Serve:     func(ctx context.Context, c *cli.Context, p *daemon.Process) error { return serve(ctx, c, p, args) },
 	}
 	return c.Run(args, stdout, stderr)
 }
 
-func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
+func serve(ctx context.Context, c *cli.Context, p *daemon.Process, args []string) (err error) {
 	if user := c.String("grant"); user != "" {
 		return grant.To(user, p.Config)
 	}
 	keepHeadroom()
-	return server.Run(ctx, p)
+	requests := make(chan os.Signal, 1)
+	signal.Notify(requests, syscall.SIGUSR2)
+	defer signal.Stop(requests)
+	u := server.Upgrades{Requests: requests, Next: upgrade.CommandOf(args)}
+	if c.Bool(upgrade.Flag) {
+		if u.Previous, err = upgrade.Attach(ctx); err != nil {
+			return err
+		}
+	}
+	if err = server.RunUpgradable(ctx, p, u); err != nil && u.Previous != nil {
+		u.Previous.Fail(err)
+	}
+	return err
 }

@@ -179,7 +179,8 @@ func listenerFor(file *config.File, name, scheme, authority string) (int, error)
 		fits := slices.Contains(want, l.Protocol)
 		switch {
 		case name != "":
-			if name == l.Name || name == l.Address.String() || name == strconv.Itoa(int(l.Address.Port())) {
+			if name == l.Name || name == strconv.Itoa(int(l.Address.Port())) ||
+				slices.ContainsFunc(l.Addresses(), func(at netip.AddrPort) bool { return name == at.String() }) {
 				if scheme != "" && !fits {
 					return 0, fmt.Errorf("listener %s has protocol %s, not %s", l.Name, l.Protocol, scheme)
 				}

@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -118,7 +119,7 @@ func (m *Manager) Serve(f *config.File) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(wants) == 0 && len(m.wants) == 0 {
+	if maps.Equal(wants, m.wants) {
 		return
 	}
 	if !m.loaded {

@@ -67,9 +67,13 @@ func TestFailures(t *testing.T) {
 	both := step{records: r{"a4": "10.0.0.1", "a6": "::1", "b4": "10.0.0.2"}, wait: second / 10, want: "10.0.0.1 ::1"}
 	inB := step{records: r{"b4": "10.0.0.2", "b6": "empty"}, wait: second / 10, want: "10.0.0.2"}
 	for name, steps := range map[string][]step{
-		"A fails":                       {both, {records: r{"a4": "fail", "a6": "::1", "b4": "10.0.0.2"}, wait: minute, steady: true, want: both.want}},
-		"AAAA fails":                    {both, {records: r{"a4": "10.0.0.1", "a6": "drop"}, wait: minute, steady: true, want: both.want}},
-		"first domain fails":            {both, {records: r{"a4": "fail", "a6": "drop", "b4": "10.0.0.2"}, wait: minute, steady: true, want: both.want}},
+		"A fails": {
+			both, {records: r{"a4": "fail", "a6": "::1", "b4": "10.0.0.2"}, wait: minute, steady: true, want: both.want},
+		},
+		"AAAA fails": {both, {records: r{"a4": "10.0.0.1", "a6": "drop"}, wait: minute, steady: true, want: both.want}},
+		"first domain fails": {
+			both, {records: r{"a4": "fail", "a6": "drop", "b4": "10.0.0.2"}, wait: minute, steady: true, want: both.want},
+		},
 		"TTL is limited":                {both, {records: r{"a4": "10.0.0.3", "a6": "empty"}, wait: 11 * second, want: "10.0.0.3"}},
 		"refresh":                       {both, {records: r{"a4": "10.0.0.3", "a6": "drop"}, refresh: true, wait: second, want: "10.0.0.3 ::1"}},
 		"only IPv6 in the first domain": {{records: r{"a4": "empty", "a6": "slow ::1", "b4": "10.0.0.2"}, wait: 3 * second, want: "::1"}},

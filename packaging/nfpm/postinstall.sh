@@ -21,6 +21,3 @@ if [ -z "$before" ]; then
 fi
 [ -d /run/systemd/system ] || exit 0
 drover restart || echo "drover: the previous version continues to run. When this is fixed, run: drover restart" >&2
-if systemctl is-active --quiet drover-distributor; then
-  echo "drover-distributor continues to run the previous version. Restart it when a short interruption is acceptable: systemctl restart drover-distributor"
-fi

@@ -1,10 +1,10 @@
 // The page of a distributor: requests, errors and latency by route, pool and real server.
 
 import { charts } from "./charts.js";
-import { count, h, keep, plural, seconds, show, state } from "./elements.js";
+import { ago, clock, count, h, keep, plural, seconds, show, since, state } from "./elements.js";
 import { byName, data, foot, heading, hello, view } from "./model.js";
 import { perSecond, tick } from "./rates.js";
-import { problem, showVerdict, verdict } from "./verdict.js";
+import { fromDaemon, problem, showVerdict, verdict } from "./verdict.js";
 
 const MOST = 100; // rows of a table
 const NONE = [0, 0, null, null]; // traffic of a route, pool or real server without requests: see recent in the daemon
@@ -30,9 +30,10 @@ export function distributor() {
 	const measured = data.recent?.seconds > 0, traffic = (key) => data.recent?.rows?.[key] ?? NONE;
 	const pools = st.pools.map((p) => poolState(p, traffic));
 	const warnings = (st.warnings ?? []).map((text) => problem("warn", text));
-	showVerdict(verdict([...pools.flatMap((x) => x.problems), ...warnings], `All is well: ${plural(st.routes.length, "route")}, ${plural(st.pools.length, "pool")}, ${plural(st.pools.reduce((n, p) => n + p.servers.length, 0), "real server")}`), new Date());
+	showVerdict(data.verdict ? fromDaemon(data.verdict) : verdict([...pools.flatMap((x) => x.problems), ...warnings], `All is well: ${plural(st.routes.length, "route")}, ${plural(st.pools.length, "pool")}, ${plural(st.pools.reduce((n, p) => n + p.servers.length, 0), "real server")}`), new Date());
 	show("main", charts(view.chosen.replace(/^\w/, (c) => c.toUpperCase()), view.chosen), view.chosen && h("p", { "data-key": "all" }, h("a", { href: "#" }, "All routes and pools")),
-		showPools(pools, traffic, measured), showRoutes(st.routes, traffic, measured), !view.chosen && showListeners(st.listeners ?? []), !view.chosen && showRefused(Object.entries(st.refused ?? {})), foot());
+		showPools(pools, traffic, measured), showRoutes(st.routes, traffic, measured), !view.chosen && showListeners(st.listeners ?? []), !view.chosen && showRefused(Object.entries(st.refused ?? {})),
+		!view.chosen && data.events?.length > 0 && showEvents(data.events), foot());
 }
 
 // received is when a state was received.
@@ -61,14 +62,35 @@ function poolState(p, traffic) {
 }
 
 const heads = (...names) => h("thead", null, h("tr", null, names.map(([name, key, more = ""], i) => heading(name, `${i ? "end" : ""} ${more}`.trim() || null, key))));
-const link = (key, classes) => view.chosen !== key && h("a", { class: classes, href: "#" + encodeURIComponent(key), "aria-label": `${key}: charts` }, "charts");
+// link is a name that leads to its charts.
+const link = (key, name) => (view.chosen === key ? name : h("a", { href: "#" + encodeURIComponent(key), title: "Charts" }, name));
+const bytes = (n = 0) => {
+	const unit = Math.min(Math.floor(Math.log10(n || 1) / 3), 4);
+	return `${+(n / 1000 ** unit).toPrecision(3)} ${["B", "kB", "MB", "GB", "TB"][unit]}`;
+};
+
+// details describes the history of a real server: since when it has its state, its last check, and its traffic.
+function details(s, now) {
+	const parts = [since(s.since, now, `${stateOf(s)} for `), s.backup && "backup",
+		s.checked && `checked ${ago(s.checked, now)} ago in ${seconds(s.check_seconds ?? 0)}`,
+		s.requests > 0 && `${plural(s.requests, "request")}, ${bytes(s.sent_bytes)} sent, ${bytes(s.received_bytes)} received`].filter(Boolean);
+	return parts.flatMap((part, i) => (i ? [" · ", part] : [part]));
+}
+
+const stateOf = (s) => (s.drained ? (s.active ? "draining" : "drained") : s.state === "failed" ? "ejected" : s.state);
+
+function drainButton(s, p) {
+	if (!hello.operator || s.state === "off" && !s.drained) return null;
+	const text = s.drained ? "Undrain" : "Drain";
+	return h("button", { type: "button", "data-change": JSON.stringify({ do: text.toLowerCase(), service: p.name, server: s.name }), "aria-label": `${text} ${s.name} of ${p.name}` }, text + "…");
+}
 
 // cells has the traffic of a row: requests, errors, median and 99th percentile.
 function cells([requests, errors, median, within], measured) {
 	const cell = (text, more = "") => h("td", { class: `end num ${more}` }, measured ? text : "–");
 	return [cell(`${count(requests)} /s`), cell(errors ? percent(errors / requests) : "0", errors >= requests / 100 && errors ? "warn" : ""), cell(latency(median), "wide"), cell(latency(within))];
 }
-const TRAFFIC = [["Requests", "requests"], ["Errors", "errors"], ["Half within", undefined, "wide"], ["99 % within", "latency"]];
+const TRAFFIC = [["Requests", "requests"], ["Errors", "errors"], ["p50", undefined, "wide"], ["p99", "latency"]];
 
 function showPools(pools, traffic, measured) {
 	const wanted = view.filter.toLowerCase(), has = (...names) => !wanted || names.some((x) => x.toLowerCase().includes(wanted));
@@ -86,23 +108,24 @@ function showPools(pools, traffic, measured) {
 		sorted(found, (x) => traffic("pool " + x.name), (x) => order[x.how]).map((x) => {
 			const [requests, errors, , within] = traffic("pool " + x.name), expand = few || x.how !== "good" || Boolean(wanted);
 			const visible = expand || open.has("details " + x.name);
-			const from = [x.how, expand, wanted, view.chosen, view.sorting, measured, x.up, x.p.waiting, requests, errors, within, visible && x.servers.map((s) => [s, traffic(serverKey(s, x.p))])];
+			const from = [x.how, expand, wanted, view.chosen, view.sorting, hello.operator, measured, x.up, x.p.waiting, requests, errors, within, visible && x.servers.map((s) => [s, traffic(serverKey(s, x.p))])];
 			return keep("pool " + x.name, from, () => h("div", { class: "entry" }, h("details", { class: "card pool is-" + x.how, "data-key": "details " + x.name, "data-trouble": x.how + wanted, open: expand },
 				h("summary", null, state(x.how, x.up ? "in" : "out"), h("span", null, h("span", { class: "name" }, x.name)), h("span", { class: "num" }, `${x.up} of ${x.p.servers.length} up`),
-					h("span", { class: "num end" }, measured ? `${count(requests)} /s` : "–"), h("span", { class: "num end wide" }, errors ? `${percent(errors / requests)} errors` : ""), h("span", { class: "num end wide" }, within !== null && `99 % in ${seconds(within)}`)),
-				x.p.waiting > 0 && h("p", { class: "note warn" }, `${plural(x.p.waiting, "request")} in the queue`),
-				visible && showServers(x, traffic, measured)), link("pool " + x.name)));
+					h("span", { class: "num end" }, measured ? `${count(requests)} /s` : "–"), h("span", { class: "num end wide" }, errors ? `${percent(errors / requests)} errors` : ""), h("span", { class: "num end wide" }, within !== null && `p99 ${seconds(within)}`)),
+				visible && showServers(x, traffic, measured),
+				visible && h("p", { class: x.p.waiting ? "note warn" : "note soft" }, `${plural(x.p.waiting ?? 0, "request")} in the queue of `, link("pool " + x.name, x.name)))));
 		}));
 }
 
 function showServers({ p, servers }, traffic, measured) {
 	const order = { failed: 0, down: 0, off: 1, up: 2 };
 	const list = sorted(servers, (s) => traffic(serverKey(s, p)), (s) => order[s.state]);
-	return h("div", { class: "scroll" }, h("table", { class: "traffic" }, heads(["Real server", "name"], ["State", ""], ...TRAFFIC, ["In progress", undefined, "wide"], ["Weight", undefined, "wide"]),
-		h("tbody", null, list.slice(0, MOST).map((s) => [h("tr", { "data-key": s.name }, h("th", { scope: "row" }, s.name, " ", s.name !== s.address && h("code", { class: "soft wide" }, s.address), " ", link(serverKey(s, p), "wide")),
-			h("td", { class: "end" }, state({ up: "good", off: "soft" }[s.state] ?? "bad", s.state)), cells(traffic(serverKey(s, p)), measured),
+	return h("div", { class: "scroll" }, h("table", { class: "traffic" }, heads(["Real server", "name"], ["State", ""], ...TRAFFIC, ["Active", undefined, "wide"], ["Weight", undefined, "wide"]),
+		h("tbody", null, list.slice(0, MOST).map((s) => [h("tr", { "data-key": s.name }, h("th", { scope: "row" }, link(serverKey(s, p), s.name), " ", s.name !== s.address && h("code", { class: "soft wide" }, s.address)),
+			h("td", { class: "end" }, state({ up: "good", off: "soft" }[s.state] ?? "bad", stateOf(s))), cells(traffic(serverKey(s, p)), measured),
 			h("td", { class: "end num wide" }, count(s.active)), h("td", { class: "end num wide" }, s.weight)),
-			s.reason && h("tr", { class: "why", "data-key": s.name + " why" }, h("td", { colspan: 8 }, s.reason))])),
+			(s.reason || s.since) && h("tr", { class: "why", "data-key": s.name + " why" },
+				h("td", { colspan: 8 }, s.reason && h("div", null, s.reason), h("span", { class: "soft" }, details(s, new Date())), " ", drainButton(s, p)))])),
 	), list.length > MOST && h("p", { class: "note soft" }, `and ${list.length - MOST} more: sort them, or find one by its name`));
 }
 
@@ -110,17 +133,22 @@ function showRoutes(routes, traffic, measured) {
 	const list = sorted(routes.filter((r) => !view.chosen || view.chosen === "route " + r.name), (r) => traffic("route " + r.name), () => 0);
 	if (!list.length) return null;
 	return h("section", { "aria-labelledby": "t-routes", "data-key": "routes" }, h("h2", { id: "t-routes" }, "Routes"), h("div", { class: "card scroll" }, h("table", { class: "traffic routes" }, heads(["Route", "name"], ...TRAFFIC, ["Responses since the start", undefined, "wide"]),
-		h("tbody", null, list.slice(0, MOST).map((r) => keep("route " + r.name, [r.codes, traffic("route " + r.name), measured, view.chosen], () => h("tr", null, h("th", { scope: "row" }, r.name, " ", link("route " + r.name, "wide")), cells(traffic("route " + r.name), measured),
+		h("tbody", null, list.slice(0, MOST).map((r) => keep("route " + r.name, [r.codes, r.pool, traffic("route " + r.name), measured, view.chosen], () => h("tr", null, h("th", { scope: "row" }, link("route " + r.name, r.name), r.pool && h("span", { class: "soft" }, ` → ${r.pool}`)), cells(traffic("route " + r.name), measured),
 			h("td", { class: "end num wide" }, Object.entries(r.codes ?? {}).map(([c, n]) => `${c} ${count(n)}`).join(", ") || "–"))))))),
 		list.length > MOST && h("p", { class: "note soft" }, `and ${list.length - MOST} more`));
 }
 
 function showListeners(list) {
-	return h("section", { "aria-labelledby": "t-listeners", "data-key": "listeners" }, h("h2", { id: "t-listeners" }, "Listeners"), h("div", { class: "card scroll" }, h("table", null, heads(["Listener"], ["Connections"], ["New"]),
-		h("tbody", null, list.map((l) => h("tr", { "data-key": l.name }, h("th", { scope: "row" }, l.name), h("td", { class: "end num" }, count(l.connections)), h("td", { class: "end num" }, perSecond("listener " + l.name))))))));
+	return h("section", { "aria-labelledby": "t-listeners", "data-key": "listeners" }, h("h2", { id: "t-listeners" }, "Listeners"), h("div", { class: "card scroll" }, h("table", null, heads(["Listener"], ["Connections since the start"], ["New"]),
+		h("tbody", null, list.map((l) => h("tr", { "data-key": l.name }, h("th", { scope: "row" }, l.name, " ", l.protocol && h("code", { class: "soft" }, `${l.protocol} ${l.addresses.join(", ")}`)), h("td", { class: "end num" }, count(l.connections)), h("td", { class: "end num" }, perSecond("listener " + l.name))))))));
 }
 
 function showRefused(list) {
-	return list.length > 0 && h("section", { "aria-labelledby": "t-refused", "data-key": "refused" }, h("h2", { id: "t-refused" }, "Requests rejected by the distributor"),
+	return list.length > 0 && h("section", { "aria-labelledby": "t-refused", "data-key": "refused" }, h("h2", { id: "t-refused" }, "Error responses of the distributor"),
 		h("ul", { class: "card note" }, list.map(([why, n]) => h("li", null, `${why.replaceAll("_", " ")}: ${count(n)}`))));
+}
+
+function showEvents(list) {
+	return h("section", { "aria-labelledby": "t-events", "data-key": "events" }, h("h2", { id: "t-events" }, "Events"),
+		h("ul", { class: "card note" }, [...list].reverse().map((e) => h("li", { "data-key": e.seq, class: { error: "bad", warn: "warn" }[e.level] }, h("time", { datetime: e.when, class: "soft" }, clock(e.when)), " ", e.text))));
 }

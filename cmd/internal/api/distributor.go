@@ -1,6 +1,7 @@
 package api
 
 import (
+	"net/netip"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/balance"
@@ -20,6 +21,8 @@ type Distributor struct {
 	Certificates []Certificate     `json:"certificates,omitempty"` // of https listeners
 	// Warnings are about rejected configurations, and certificates that expire soon or could not be obtained.
 	Warnings []string `json:"warnings,omitempty"`
+	// Replaced are the IDs of earlier processes that still have connections after an upgrade.
+	Replaced []int `json:"replaced,omitempty"`
 }
 
 // Certificate is a certificate of an https listener.
@@ -37,10 +40,48 @@ type RouteTraffic struct {
 	Codes    map[string]uint64 `json:"codes,omitempty"` // by the class of their status
 	P50      float64           `json:"p50_seconds"`     // median duration
 	P99      float64           `json:"p99_seconds"`
+	Pool     string            `json:"pool,omitempty"`
 }
 
 // Listener is an address where clients connect to a distributor.
 type Listener struct {
-	Name        string `json:"name"`
-	Connections uint64 `json:"connections"` // accepted so far
+	Name        string           `json:"name"`
+	Connections uint64           `json:"connections"` // accepted so far
+	Protocol    string           `json:"protocol,omitempty"`
+	Addresses   []netip.AddrPort `json:"addresses,omitempty"`
+}
+
+// Upgraded is the response to POST /v1/upgrade: the process that has replaced the distributor.
+type Upgraded struct {
+	PID     int    `json:"pid"`
+	Version string `json:"version"`
+}
+
+// PoolDrain is a drain on a standalone distributor. GET /v1/drains lists them.
+type PoolDrain struct {
+	Pool   string    `json:"pool"`
+	Server string    `json:"server"` // its name
+	Who    string    `json:"who"`
+	Since  time.Time `json:"since"`
+	Until  time.Time `json:"until,omitzero"` // the deadline
+}
+
+// DrainRequest is the body of POST /v1/drains.
+type DrainRequest struct {
+	Pool        string  `json:"pool,omitempty"` // "": all pools that have the server
+	Server      string  `json:"server"`         // name, address, or address and port
+	End         bool    `json:"end,omitempty"`  // undrain
+	Deadline    float64 `json:"deadline_seconds,omitempty"`
+	DryRun      bool    `json:"dry_run,omitempty"`
+	AllowOutage bool    `json:"allow_outage,omitempty"` // overrides min_servers
+	Who         string  `json:"who,omitempty"`
+}
+
+// DrainResult is the response to a [DrainRequest].
+type DrainResult struct {
+	Modified bool     `json:"changed"`
+	DryRun   bool     `json:"dry_run,omitempty"`
+	Servers  []string `json:"servers"` // as POOL/SERVER
+	Effects  []string `json:"effects"` // one sentence for each of them
+	Warnings []string `json:"warnings,omitempty"`
 }

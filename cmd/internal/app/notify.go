@@ -56,6 +56,9 @@ func (n *Notifier) Reloading() {
 // Stopping reports that the daemon is shutting down.
 func (n *Notifier) Stopping() { n.send(daemon.SdNotifyStopping) }
 
+// MainPID reports that another process has replaced this one. systemd ignores later notifications of this process.
+func (n *Notifier) MainPID(pid int) { n.send(fmt.Sprintf("MAINPID=%d", pid)) }
+
 // Status sets the status line in systemctl status.
 func (n *Notifier) Status(s string) {
 	n.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"os/user"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/distributor/config"
 )
 
 // Exit statuses in addition to 0, 1 and 2.
@@ -52,13 +54,33 @@ func WithDirector(c *cli.Context, f func(context.Context, *cli.Context, *api.Cli
 	if c.IsSet("if-version") && strings.TrimSpace(c.String("if-version")) == "" {
 		return UsageErrorf(c, "--if-version is empty: write a version, or %s if there is no specification yet", api.NoVersion)
 	}
-	d, err := api.NewClient(c.String("director"))
+	d, err := api.NewClient(addressFor(c))
 	if err != nil {
 		return cli.Exit(err, 2)
 	}
 	ctx, cancel := ContextWithTimeout(c, ClusterTimeout)
 	defer cancel()
 	return ExitError(f(ctx, c, d))
+}
+
+// distributorCommands are the commands that also work with a distributor.
+var distributorCommands = []string{"checks", "events", "explain", "page", "service list", "server drain", "server undrain"}
+
+// addressFor returns the address of the director, or the distributor's socket if the command supports it and only that socket exists.
+func addressFor(c *cli.Context) string {
+	address := c.String("director")
+	supported := slices.ContainsFunc(distributorCommands, func(name string) bool { return c.Command.HelpName == "drover "+name })
+	if supported && !c.IsSet("director") && onlyDistributor() {
+		return config.DefaultSocket
+	}
+	return address
+}
+
+// onlyDistributor reports whether this host has the socket of a distributor, but not that of a director.
+func onlyDistributor() bool {
+	_, director := os.Stat(api.DefaultSocket)
+	_, distributor := os.Stat(config.DefaultSocket)
+	return errors.Is(director, fs.ErrNotExist) && distributor == nil
 }
 
 // ExitError adds the exit status for an error from a director.
@@ -86,6 +108,8 @@ func adviceFor(err *api.ErrNoDirector) string {
 		return "only root may use it: try sudo"
 	case strings.HasPrefix(daemon, "drover-"):
 		return "is it running? systemctl status " + daemon
+	case err.Where == api.DefaultSocket && onlyDistributor():
+		return "this host runs a distributor, but this command needs a director. Connect to one with --director"
 	}
 	return "is drover-director running? Connect to another one with --director"
 }

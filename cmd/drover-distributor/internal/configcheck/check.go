@@ -58,12 +58,27 @@ func LoadFile(path string) (*config.File, error) {
 	return f, nil
 }
 
+// Damage returns an error if a certificate file of f can be read only in part.
+func Damage(f *config.File) error {
+	if list := proxy.DamagedFiles(f); len(list) > 0 {
+		return list[0]
+	}
+	return nil
+}
+
 // Check validates a configuration file and prints one error or warning per line, like a compiler.
 func Check(path string, stdout, stderr io.Writer) error {
 	var files []string // missing on this host: a configuration may be checked on a host without the certificates
 	f, err := config.Load(path)
 	if err == nil {
 		files, err = proxy.CheckElsewhere(f)
+	}
+	if err == nil {
+		for _, d := range proxy.DamagedFiles(f) {
+			if d.NoIssuer { // no client could verify the site
+				err = d
+			}
+		}
 	}
 	if err == nil {
 		var missing error
@@ -136,7 +151,15 @@ func badFiles(f *config.File, missing ...string) (out []string) {
 			what := "listener " + f.Listeners[i].Name + ": acme"
 			check(what, a.KeyFile, true)
 			check(what, a.CA, false)
+			if d := a.DNS; d != nil && len(d.Command) == 0 {
+				check(what, d.KeyFile, true)
+			} else if d != nil && app.ProgramProblem(d.Command[0]) != "" {
+				out = append(out, what+": "+app.ProgramProblem(d.Command[0]))
+			}
 		}
+	}
+	for _, d := range proxy.DamagedFiles(f) {
+		out = append(out, d.Error())
 	}
 	for _, path := range f.UserFiles() {
 		check("basic_auth", path, true)

@@ -25,7 +25,7 @@ import (
 // newACME returns the manager that orders certificates for the listeners and shares them within the cluster.
 func (s *site) newACME(ctx context.Context) *acme.Manager {
 	o := acme.Options{File: s.own.Distributor.ACMEStorage, Log: s.Log.With("component", "acme"), Use: func(list map[string]*tls.Certificate) { s.proxy.SetIssued(list) }}
-	o.Covered = func(l *config.Listener, name string) bool { return s.proxy.HasCertificateFile(l.Name, name) }
+	o.Covered = func(l *config.Listener, name string) bool { return !s.proxy.NeedsCertificate(l.Name, name) }
 	o.Respond = func(list []acme.Challenge) {
 		out := make([]proxy.Challenge, len(list))
 		for i, c := range list {

@@ -61,7 +61,7 @@ func (t *traffic) charts() *web.Charts {
 		Columns: []trends.Column{
 			{Name: "Requests", Unit: "/s", Kind: trends.Gauge},
 			{Name: "Errors", Unit: "/s", Kind: trends.Gauge},
-			{Name: "99 % of requests within", Unit: "s", Kind: trends.Peak},
+			{Name: "p99", Unit: "s", Kind: trends.Peak},
 			{Name: "Servers down", Kind: trends.Peak},
 		},
 		Rows: func(context.Context) (map[string]trends.Row, error) {

@@ -44,6 +44,10 @@ type member struct {
 	director  gossip.Decoded[api.Director]
 	known     []config.Member  // used only by the goroutine that calls learn
 	announced api.Distributing // used only by the goroutine that calls announce
+
+	// inherited are the members that the previous process knew. They stay until the cluster has had time to report them again.
+	inherited []config.Member
+	contact   time.Time // when a record of another node was first seen
 }
 
 // newMember returns a member. Its role is a witness without a vote, which directors of all versions support.
@@ -81,8 +85,18 @@ func (m *member) watch(ctx context.Context, changed func()) {
 func (m *member) learn() (changed bool) {
 	out := m.down()
 	var list []config.Member
-	for _, r := range m.node.Records(gossip.AgentRecord) {
+	records := m.node.Records(gossip.AgentRecord)
+	live := map[netip.Addr]bool{}
+	for _, r := range records {
+		if a, ok := m.agents.Get(&r); ok && r.State == cluster.Alive {
+			live[a.Address] = true
+		}
+	}
+	for _, r := range records {
 		a, ok := m.agents.Get(&r)
+		if ok && r.State != cluster.Alive && live[a.Address] {
+			continue // another node has its address now
+		}
 		// Members of failed nodes are kept: this distributor may be the one that is cut off, and health checks detect real failures.
 		if r.State == cluster.Left || !ok || a.Pool == "" || !a.Address.IsValid() || a.Weight > 65535 {
 			continue
@@ -100,10 +114,26 @@ func (m *member) learn() (changed bool) {
 		x.Out = slices.Compact(x.Out)
 		list = append(list, x)
 	}
+	list = append(list, m.unreported(records)...)
 	slices.SortFunc(list, func(a, b config.Member) int { return cmp.Compare(a.Name, b.Name) })
 	changed = !reflect.DeepEqual(list, m.known)
 	m.known = list
 	return changed
+}
+
+// inheritTime is how long inherited members stay after the first contact with the cluster.
+const inheritTime = 30 * time.Second
+
+// unreported returns the inherited members for which there are no records yet.
+func (m *member) unreported(records []cluster.Record) []config.Member {
+	if m.contact.IsZero() && len(records)+len(m.node.Records(gossip.DirectorRecord)) > 0 {
+		m.contact = time.Now()
+	}
+	m.inherited = slices.DeleteFunc(slices.Clone(m.inherited), func(x config.Member) bool {
+		return !m.contact.IsZero() && time.Since(m.contact) > inheritTime ||
+			slices.ContainsFunc(records, func(r cluster.Record) bool { return r.Node == x.Name })
+	})
+	return m.inherited
 }
 
 // down returns the ports of real servers that the health checks of an active director have marked down.
@@ -122,7 +152,7 @@ func (m *member) down() map[netip.Addr][]uint16 {
 		}
 		for _, servers := range s.Services {
 			for server, x := range servers {
-				if at, err := netip.ParseAddrPort(server); err == nil && x.State == health.Down.String() {
+				if at, err := netip.ParseAddrPort(server); err == nil && x.State == health.Down.String() && !x.Spared {
 					out[at.Addr()] = append(out[at.Addr()], at.Port())
 				}
 			}

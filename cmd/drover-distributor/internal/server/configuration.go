@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/configcheck"
+	"github.com/drover-lb/drover/cmd/drover-distributor/internal/upgrade"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
@@ -21,13 +22,15 @@ import (
 	"github.com/drover-lb/drover/distributor/resolve"
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/web"
 )
 
 // pollInterval is how often a distributor checks for a newer specification, in addition to announcements, and reports its state.
 const pollInterval = time.Second
 
-// site is the configuration in effect: the file, and the additions from the cluster. It belongs to one goroutine.
+// site is the configuration in effect: the file, and the additions from the cluster. Its mutable fields belong to the goroutine of
+// [site.follow], except for those that are safe for concurrent use.
 type site struct {
 	*daemon.Process
 	own          *config.File
@@ -47,13 +50,27 @@ type site struct {
 	acme     *acme.Manager
 	reporter *reporter
 
-	names     *resolve.Resolver // resolves the host names of real servers
-	resolving context.Context   // context of the lookups
+	names *resolve.Resolver // resolves the host names of real servers
+
+	drains      drainList
+	drainsError string // why they could not be read or stored
+	events      *eventLog
+	states      map[[2]string]string // of the real servers at the last events, by pool and name
+
+	upgrades            Upgrades
+	reports             *upgrade.Reports
+	upgrading, replaced atomic.Bool
+
+	// lasting runs until the last connection has ended. exclusive has what a successor needs for itself, such as sockets, and ends when the
+	// process starts to stop.
+	lasting, exclusive        *group
+	tasks                     chan func()   // see [site.do]
+	renamed, learned, checked chan struct{} // signal changes of names, of the cluster, and of health checks
 }
 
 // awaitNames waits until the names of real servers have been looked up, for up to maxStartDelay.
 func (s *site) awaitNames() {
-	ctx, cancel := context.WithTimeout(s.resolving, maxStartDelay)
+	ctx, cancel := context.WithTimeout(s.exclusive.ctx, maxStartDelay)
 	defer cancel()
 	s.merged() // starts the lookups
 	s.names.Await(ctx)
@@ -72,7 +89,8 @@ func (s *site) merged() *config.File {
 	if f.Replicated && s.shared != nil {
 		f = f.With(s.shared)
 	}
-	s.names.Use(s.resolving, f.ServerNames())
+	s.names.LimitTTLs(f.MaxTTLs())
+	s.names.Use(s.exclusive.ctx, f.ServerNames())
 	if len(f.ServerNames()) > 0 {
 		known := s.names.Results()
 		f = f.WithAddresses(func(host string) ([]netip.Addr, string) {
@@ -83,7 +101,7 @@ func (s *site) merged() *config.File {
 	if s.member != nil {
 		f = f.WithMembers(s.member.known)
 	}
-	return f
+	return s.drains.apply(f)
 }
 
 // apply puts the merged configuration into effect for new requests.
@@ -92,9 +110,19 @@ func (s *site) apply() error {
 	if err := s.proxy.Reload(f); err != nil {
 		return err
 	}
-	s.checks.Use(f, s.proxy.SetUp())
-	s.acme.Serve(f)
+	s.applied(f)
 	return nil
+}
+
+// applied passes the configuration of the proxy to the other components.
+func (s *site) applied(f *config.File) {
+	set := s.proxy.SetUp()
+	s.checks.Use(f, func(pool, server int, up bool) {
+		set(pool, server, up)
+		wakeup.Signal(s.checked)
+	})
+	s.acme.Serve(f)
+	s.reporter.view.Store(&view{f, s.drains})
 }
 
 // awaitCluster waits until the specification has been received and each pool has a server, for up to maxStartDelay.
@@ -140,6 +168,9 @@ func (s *site) newer(ctx context.Context) (*config.File, *api.Distribution) {
 	if err == nil {
 		err = proxy.Check(s.own.With(f))
 	}
+	if err == nil && s.shared != nil { // the first one is served as far as possible
+		err = configcheck.Damage(s.own.With(f))
+	}
 	if err != nil {
 		s.reject(d.Version, err)
 		return nil, nil
@@ -182,7 +213,9 @@ func (s *site) learn(ctx context.Context) {
 	d := api.Distributing{Version: s.distribution.Load().Version, Error: s.rejected, Engine: string(s.proxy.Engine())}
 	d.Certificates = s.expiry.warnings
 	d.Requests = s.rates.at(time.Now(), func() []stats.Totals { return s.proxy.Stats().Read().Pools })
-	for _, p := range s.proxy.Pools() {
+	pools := s.reporter.pools()
+	d.PoolStates = poolStates(pools, s.rates.latency)
+	for _, p := range pools {
 		d.Pools++
 		for _, x := range p.Servers {
 			if x.State != "up" && len(d.Out) < gossip.MaxOut {
@@ -199,7 +232,7 @@ func (s *site) learn(ctx context.Context) {
 			}
 		}
 	}
-	d.Routes = len(s.merged().Routes)
+	d.Routes = len(s.reporter.view.Load().file.Routes)
 	if err := s.member.announce(d); err != nil {
 		s.Log.Warn("failed to report the state of this distributor to the directors", "error", err)
 	}
@@ -214,12 +247,17 @@ func (s *site) problems() []string {
 	if s.rejected != "" {
 		out = append(out, "the specification of the cluster is rejected, the previous one stays in effect: "+s.rejected)
 	}
+	if s.drainsError != "" {
+		out = append(out, s.drainsError)
+	}
 	return append(out, s.expiry.warnings...)
 }
 
 func (s *site) logListeners() {
 	for _, l := range s.merged().Listeners {
-		s.Log.Info("serving", "address", l.Address, "protocol", l.Protocol)
+		for _, at := range l.Addresses() {
+			s.Log.Info("serving", "address", at, "protocol", l.Protocol)
+		}
 	}
 }
 
@@ -228,6 +266,10 @@ func (s *site) reload(why string) {
 	old := s.own
 	f, err := configcheck.LoadFile(s.Config)
 	if err == nil {
+		err = configcheck.Damage(f)
+	}
+	defer s.publishState()
+	if err == nil {
 		s.own = f
 		err = s.apply()
 	}
@@ -235,10 +277,20 @@ func (s *site) reload(why string) {
 	if err != nil {
 		s.own, s.invalid = old, err.Error()
 		s.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
+		s.events.add(api.Event{Kind: "reload", Level: "error", Text: "the changed file is rejected: " + s.invalid})
 		return
 	}
+	s.events.add(api.Event{Kind: "reload", Level: "info", Text: "the file was reloaded (" + why + ")"})
 	if !reflect.DeepEqual(old.Cluster, f.Cluster) {
 		s.Log.Warn("changes of the cluster section take effect at the next start")
+	}
+	if left := s.drains.configuredIn(f); len(left) < len(s.drains) {
+		s.drains = left
+		s.reporter.view.Store(&view{s.reporter.view.Load().file, left})
+		s.saveDrains()
+	}
+	for _, host := range f.ServerNames() {
+		s.names.Refresh(host)
 	}
 	s.shareTickets()
 	s.lines.Open(f.Distributor.AccessLog)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/metricstest"
 	"github.com/drover-lb/drover/distributor/accesslog"
+	"github.com/drover-lb/drover/distributor/check"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/internal/nettest"
@@ -17,7 +18,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	f, err := config.Parse("distributor.yaml", []byte(`
 distributor: {threads: 1}
 listeners: [{address: 127.0.0.1, port: `+port+`}]
-pools: [{name: app, port: 1, real_servers: [{name: a, address: 127.0.0.1}]}]
+pools: [{name: app, port: 1, checks: {type: tcp, fall: 1}, real_servers: [{name: a, address: 127.0.0.1}]}]
 routes: [{pool: app}]
 `))
 	if err != nil {
@@ -29,6 +30,11 @@ routes: [{pool: app}]
 		t.Fatal(err)
 	}
 	reg := metricstest.New()
-	register(reg, p, accesslog.New(log))
+	x := &reporter{proxy: p, checks: check.New(t.Context(), probe, log)}
+	x.checks.Use(f, p.SetUp())
+	t.Cleanup(x.checks.Wait)
+	x.checks.Await(t.Context())
+	x.view.Store(&view{file: f})
+	register(reg, x, accesslog.New(log), nil)
 	reg.Check(t, "../../../../docs/metrics.md", "Distributors")
 }

@@ -2,8 +2,10 @@ package server
 
 import (
 	"math"
+	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -17,6 +19,9 @@ type rates struct {
 	since time.Time
 	count map[string]uint64
 	last  map[string]float64 // replaced, never modified
+
+	times   map[string]stats.Times
+	latency map[string][2]float64 // p50 and p99 in seconds, for the same period as last
 }
 
 // at returns the current rates. It calls read only if rateTime has passed. Pools without requests are omitted.
@@ -27,8 +32,10 @@ func (r *rates) at(now time.Time, read func() []stats.Totals) map[string]float64
 	}
 	count := map[string]uint64{}
 	var out map[string]float64
+	before := r.times
+	r.times, r.latency = map[string]stats.Times{}, map[string][2]float64{}
 	for _, p := range read() {
-		count[p.Name] = p.Times.Count
+		count[p.Name], r.times[p.Name] = p.Times.Count, p.Times
 		was, known := r.count[p.Name]
 		if !known || p.Times.Count <= was || len(out) == gossip.MaxRates {
 			continue
@@ -37,6 +44,10 @@ func (r *rates) at(now time.Time, read func() []stats.Totals) map[string]float64
 			out = map[string]float64{}
 		}
 		out[p.Name] = twoDigits(float64(p.Times.Count-was) / took.Seconds())
+		recent := p.Times.Since(new(before[p.Name]))
+		if p50, p99 := recent.Quantile(0.5).Seconds(), recent.Quantile(0.99).Seconds(); p50 > 0 {
+			r.latency[p.Name] = [2]float64{twoDigits(p50), twoDigits(p99)}
+		}
 	}
 	r.since, r.count, r.last = now, count, out
 	return out
@@ -49,4 +60,25 @@ func twoDigits(f float64) float64 {
 		return math.Round(f/unit) / math.Round(1/unit) // gives the shortest decimal representation
 	}
 	return math.Round(f/unit) * unit
+}
+
+// poolStates summarises the pools for the directors.
+func poolStates(pools []balance.Status, latency map[string][2]float64) (out []gossip.PoolState) {
+	for _, p := range pools {
+		x := gossip.PoolState{
+			Name: p.Name, Servers: len(p.Servers) + len(p.Unresolved), Down: len(p.Unresolved), MinServers: p.MinServers,
+			P50: latency[p.Name][0], P99: latency[p.Name][1],
+		}
+		for i := range p.Servers {
+			switch p.Servers[i].State {
+			case "up":
+				x.Serving++
+			case "down", "failed":
+				x.Down++
+			}
+		}
+		out = append(out, x)
+	}
+	slices.SortStableFunc(out, func(a, b gossip.PoolState) int { return min(a.Serving, 1) - min(b.Serving, 1) })
+	return out[:min(len(out), gossip.MaxRates)]
 }

@@ -3,153 +3,251 @@ package server
 
 import (
 	"context"
+	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/configcheck"
+	"github.com/drover-lb/drover/cmd/drover-distributor/internal/upgrade"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/distributor/accesslog"
 	health "github.com/drover-lb/drover/distributor/check"
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/resolve"
 	"github.com/drover-lb/drover/internal/wakeup"
-	"github.com/drover-lb/drover/web"
-	"github.com/drover-lb/drover/web/settings"
 )
 
+// Upgrades connects a process to its predecessor and its successors. The zero value is a process without either.
+type Upgrades struct {
+	Previous *upgrade.Predecessor // the process that this one replaces
+	Next     *upgrade.Command
+	Requests <-chan os.Signal
+}
+
+// group is goroutines that end together.
+type group struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	all    sync.WaitGroup
+}
+
+func newGroup(ctx context.Context) *group {
+	g := new(group)
+	g.ctx, g.cancel = context.WithCancel(ctx)
+	return g
+}
+
+func (g *group) start(f func(context.Context)) { g.all.Go(func() { f(g.ctx) }) }
+
+func (g *group) stop() {
+	g.cancel()
+	g.all.Wait()
+}
+
 // Run serves until ctx ends, and then until active requests and connections are complete.
-func Run(ctx context.Context, o *daemon.Process) error {
+func Run(ctx context.Context, o *daemon.Process) error { return RunUpgradable(ctx, o, Upgrades{}) }
+
+// RunUpgradable is like [Run], but also ends after a new process has replaced this one and the last connection is closed.
+func RunUpgradable(ctx context.Context, o *daemon.Process, u Upgrades) error {
 	since := app.SignatureOf(o.Config)
+	s, err := newSite(ctx, o, u)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	if err := s.load(); err != nil {
+		return err
+	}
+	if err := s.openProxy(); err != nil {
+		return err
+	}
+	logging := newGroup(context.Background())
+	logging.start(s.lines.Run)
+	defer logging.stop()
+	defer s.proxy.FlushLog(true)
+	s.lasting.start(func(ctx context.Context) { flushLog(ctx, s.proxy) })
+	s.logListeners()
+	s.publishState()
+	if u.Previous == nil {
+		s.startServices(since)
+	} else {
+		u.Previous.Ready(ctx, app.Version())
+		s.exclusive.start(func(ctx context.Context) {
+			u.Previous.AwaitRelease(ctx)
+			s.joinCluster()
+			s.startServices(since)
+		})
+	}
+	s.lasting.start(func(serving context.Context) { // active requests may take longer than the stop timeout of the systemd unit
+		select {
+		case <-serving.Done():
+		case <-ctx.Done():
+			if !s.replaced.Load() {
+				o.Notifier.Stopping()
+				o.Notifier.Extend(serving)
+			}
+		}
+	})
+	return s.proxy.Run(ctx)
+}
+
+// newSite reads the configuration file. Call close afterwards.
+func newSite(ctx context.Context, o *daemon.Process, u Upgrades) (*site, error) {
 	f, err := configcheck.LoadFile(o.Config)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	configcheck.Warn(o.Log, f)
-	var helpers sync.WaitGroup
-	defer helpers.Wait()
-	helpersCtx, stopHelpers := context.WithCancel(ctx)
-	defer stopHelpers()
-	renamed := make(chan struct{}, 1)
-	s := &site{Process: o, own: f, names: resolve.New(o.Log, func() { wakeup.Signal(renamed) }), resolving: helpersCtx}
-	helpers.Go(func() {
-		<-helpersCtx.Done()
-		s.names.Wait()
-	})
+	s := &site{
+		Process: o, upgrades: u, own: f, lines: accesslog.New(o.Log), events: newEventLog(),
+		tasks: make(chan func()), renamed: make(chan struct{}, 1), learned: make(chan struct{}, 1), checked: make(chan struct{}, 1),
+	}
 	s.distribution.Store(new(api.Distribution))
-	learned := make(chan struct{}, 1)
 	if f.Cluster != nil {
 		if s.member, err = newMember(f.Cluster, o.Log); err != nil {
-			return &app.ConfigError{Err: err}
+			return nil, &app.ConfigError{Err: err}
 		}
-		helpers.Go(func() {
-			if err := s.member.node.Run(helpersCtx); err != nil {
-				o.Log.Error("cluster connection failed; the members of the pools no longer change", "error", err)
-			}
-		})
-		helpers.Go(func() { s.member.watch(helpersCtx, func() { wakeup.Signal(learned) }) })
-		s.awaitCluster(ctx, learned)
+	}
+	if u.Previous != nil {
+		s.reports = u.Previous.Reports
+	} else if s.reports, err = upgrade.NewReports(); err != nil {
+		return nil, err
+	}
+	s.lasting, s.exclusive = newGroup(context.WithoutCancel(ctx)), newGroup(ctx)
+	s.names = resolve.New(o.Log, func() { wakeup.Signal(s.renamed) })
+	s.checks = health.New(s.lasting.ctx, probe, o.Log)
+	return s, nil
+}
+
+func (s *site) close() {
+	s.exclusive.stop()
+	s.lasting.stop()
+	s.checks.Wait()
+	s.names.Wait()
+	s.reports.Close()
+}
+
+// load obtains everything that is added to the file: drains, the cluster's part, and the addresses of names.
+func (s *site) load() error {
+	s.loadDrains()
+	if p := s.upgrades.Previous; p != nil {
+		if err := s.inherit(p.State); err != nil {
+			return err
+		}
+	} else if s.member != nil {
+		s.joinCluster()
+		s.awaitCluster(s.exclusive.ctx, s.learned)
 	}
 	s.awaitNames()
-	first := s.merged()
-	p, err := proxy.New(first, o.Log)
-	if err != nil {
+	return nil
+}
+
+// joinCluster starts the gossip node, if there is one.
+func (s *site) joinCluster() {
+	if s.member == nil {
+		return
+	}
+	s.exclusive.start(func(ctx context.Context) {
+		if err := s.member.node.Run(ctx); err != nil {
+			s.Log.Error("cluster connection failed; the members of the pools no longer change", "error", err)
+		}
+	})
+	s.exclusive.start(func(ctx context.Context) { s.member.watch(ctx, func() { wakeup.Signal(s.learned) }) })
+}
+
+// openProxy opens the listeners. It first waits for the health checks if clients would otherwise notice that their results are missing.
+func (s *site) openProxy() (err error) {
+	f := s.merged()
+	var inherited []int
+	if p := s.upgrades.Previous; p != nil {
+		inherited = p.Sockets
+	}
+	if s.upgrades.Previous != nil || slices.ContainsFunc(f.Pools, func(p config.Pool) bool { return p.FailClosed }) {
+		ctx, cancel := context.WithTimeout(s.exclusive.ctx, maxStartDelay)
+		defer cancel()
+		s.checks.Use(f, func(int, int, bool) {})
+		s.checks.Await(ctx)
+	}
+	if s.proxy, err = proxy.Adopt(f, inherited, s.Log); err != nil {
 		return err
 	}
-	checks := health.New(helpersCtx, probe, o.Log)
-	defer func() {
-		stopHelpers()
-		checks.Wait()
-	}()
-	checks.Use(first, p.SetUp())
-	lines := accesslog.New(o.Log)
-	s.proxy, s.checks, s.lines = p, checks, lines
+	s.proxy.OnFailure(s.names.Refresh)
+	s.acme = s.newACME(s.exclusive.ctx)
+	s.reporter = &reporter{proxy: s.proxy, checks: s.checks, started: time.Now()}
+	s.applied(f)
 	s.shareTickets()
-	s.acme = s.newACME(helpersCtx)
-	s.acme.Serve(first)
+	s.lines.Open(f.Distributor.AccessLog)
+	s.proxy.Log(s.lines)
+	return nil
+}
+
+// startServices starts what only one process can do at a time. since is the signature of the file when it was read.
+func (s *site) startServices(since app.Signature) {
+	g, own := s.exclusive, s.own
+	s.reporter.reports.Store(s.reports)
 	if s.member != nil {
-		helpers.Go(func() { s.member.tickets.Run(helpersCtx) })
-		helpers.Go(func() { s.member.issued.watch(helpersCtx) })
+		g.start(s.member.tickets.Run)
+		g.start(s.member.issued.watch)
 	}
-	helpers.Go(func() { s.acme.Run(helpersCtx) })
-	logCtx, stopLog := context.WithCancel(context.Background()) // until the last request is complete
-	var logging sync.WaitGroup
-	logging.Go(func() { lines.Run(logCtx) })
-	lines.Open(f.Distributor.AccessLog)
-	p.Log(lines)
-	defer func() {
-		p.FlushLog(true)
-		stopLog()
-		logging.Wait()
-	}()
-	helpers.Go(func() { flushLog(helpersCtx, p) })
-	s.reporter = &reporter{proxy: p, checks: checks, started: time.Now()}
-	api := handler(s.reporter, lines, s.distribution.Load)
-	if s := f.Distributor.Socket; s != "" {
-		helpers.Go(app.ServeSocket(helpersCtx, s, o.Log, api))
+	g.start(s.acme.Run)
+	api := s.handler()
+	s.page = s.newPage(api)
+	if path := own.Distributor.Socket; path != "" {
+		g.all.Go(app.ServeSocket(g.ctx, path, s.Log, api))
 	}
-	recent := newTraffic(p)
-	page := web.New(web.Options{
-		Kind: "distributor", Version: app.Version(), Default: settings.DefaultDistributor, Source: api, Log: o.Log.With("component", "http"),
-		Parts:  []web.Part{{Name: "status", Get: func(context.Context) (any, error) { return app.AdjustTimes(s.reporter.status()), nil }}, {Name: "recent", Get: recent.recent}},
-		Charts: recent.charts(),
-	})
-	s.page = page
-	helpers.Go(func() { page.Run(helpersCtx, f.HTTP) })
-	s.logListeners() // the goroutine below owns s from here on
-	reloads := make(chan func())
-	helpers.Go(func() {
-		var poll <-chan time.Time
-		if s.member != nil {
-			t := time.NewTicker(pollInterval)
-			defer t.Stop()
-			poll = t.C
-		}
-		keys := time.NewTicker(pollInterval)
-		defer keys.Stop()
-		for {
-			select {
-			case <-keys.C:
-				s.followTickets()
-				s.proxy.ReadChangedFiles()
-				s.expiry.log(s.Log, s.proxy.Certificates(), s.acme.Problems())
-				problems := s.problems()
-				s.reporter.warnings.Store(&problems)
-			case <-helpersCtx.Done():
-				o.Notifier.Stopping()
-				return
-			case reload := <-reloads:
-				reload()
-			case <-renamed:
-				s.updateAddresses()
-			case <-learned:
-				s.learn(helpersCtx)
-			case <-poll:
-				s.learn(helpersCtx)
-			}
-		}
-	})
+	g.start(func(ctx context.Context) { s.page.Run(ctx, own.HTTP) })
+	g.start(s.follow) // owns s from here on
+	g.start(s.awaitUpgradeSignals)
 	ready := make(chan struct{})
 	close(ready)
-	helpers.Go(func() {
-		o.Follow(helpersCtx, ready, func(why string) { // the goroutine above owns s
-			done := make(chan struct{})
-			select {
-			case reloads <- func() { defer close(done); s.reload(why) }:
-				<-done
-			case <-helpersCtx.Done():
-			}
-		}, since)
+	g.start(func(ctx context.Context) {
+		s.Follow(ctx, ready, func(why string) { _ = s.do(ctx, func() { s.reload(why) }) }, since)
 	})
-	serving, served := context.WithCancel(context.WithoutCancel(ctx))
-	defer served()
-	helpers.Go(func() { // active requests may take longer than the stop timeout of the systemd unit
+}
+
+// follow applies all changes until ctx ends.
+func (s *site) follow(ctx context.Context) {
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
 		select {
 		case <-ctx.Done():
-			o.Notifier.Extend(serving)
-		case <-serving.Done():
+			return
+		case task := <-s.tasks:
+			task()
+		case <-s.renamed:
+			s.updateAddresses()
+		case <-s.learned:
+			s.learn(ctx)
+		case <-s.checked:
+			s.publishState()
+		case <-tick.C:
+			s.followTickets()
+			s.proxy.ReadChangedFiles()
+			s.acme.Serve(s.reporter.view.Load().file) // a certificate file may be about to expire
+			s.expiry.log(s.Log, s.proxy.Certificates(), s.acme.Problems())
+			s.publishState()
+			if s.member != nil {
+				s.learn(ctx)
+			}
 		}
-	})
-	return p.Run(ctx)
+	}
+}
+
+// do runs f on the goroutine that owns s. It returns an error if ctx ends first, or if the distributor is stopping.
+func (s *site) do(ctx context.Context, f func()) error {
+	done := make(chan struct{})
+	select {
+	case s.tasks <- func() { defer close(done); f() }:
+		<-done
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-s.exclusive.ctx.Done():
+		return errStopping
+	}
 }

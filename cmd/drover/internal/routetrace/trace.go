@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"slices"
 	"strconv"
 	"text/tabwriter"
 	"time"
@@ -58,6 +59,28 @@ func (w *Trace) AskServerStates(ctx context.Context, socket string) {
 					w.Servers[i].State = s.State
 				}
 			}
+		}
+	}
+	w.shareAmongUp()
+}
+
+// shareAmongUp gives the shares of servers that are not up to the others, if there are any.
+func (w *Trace) shareAmongUp() {
+	serves := func(s *Server) bool { return s.State == "" || s.State == "up" }
+	total := 0.0
+	for i := range w.Servers {
+		if serves(&w.Servers[i]) {
+			total += w.Servers[i].Percent
+		}
+	}
+	if total == 0 || !slices.ContainsFunc(w.Servers, func(s Server) bool { return !serves(&s) }) {
+		return
+	}
+	for i := range w.Servers {
+		if s := &w.Servers[i]; serves(s) {
+			s.Percent = math.Round(10_000*s.Percent/total) / 100
+		} else {
+			s.Percent = 0
 		}
 	}
 }
@@ -126,7 +149,7 @@ func (w *Trace) Print(out io.Writer) error {
 type Server struct {
 	Name    string  `json:"name"`
 	Address string  `json:"address"`
-	Percent float64 `json:"percent"`         // share of such requests while all servers are up
+	Percent float64 `json:"percent"`         // share of such requests; without State, while all servers are up
 	State   string  `json:"state,omitempty"` // up, down, failed or off, as reported by the distributor on this host
 }
 
@@ -191,7 +214,9 @@ func Explain(file *config.File, r *route.Request) Trace {
 // Shares returns the servers that can receive such a request while all are up.
 func Shares(p *config.Pool, r *route.Request) (out []Server) {
 	if p.Balance == config.Hashed && len(p.Names) == 0 {
-		if i, how := balance.New(p, nil).Picker().Pick(0, 0, r.Key(&p.Hash), -1); how == balance.Picked {
+		allUp := *p
+		allUp.FailClosed = false
+		if i, how := balance.New(&allUp, nil).Picker().Pick(0, 0, r.Key(&p.Hash), -1); how == balance.Picked {
 			s := &p.Servers[i]
 			return []Server{{Name: s.Name, Address: s.Endpoint().String(), Percent: 100}}
 		}

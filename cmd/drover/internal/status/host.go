@@ -226,6 +226,23 @@ func printDistributor(w io.Writer, d *api.Distributor, p output.Paint, now time.
 	if err := t.Write(w); err != nil {
 		return err
 	}
+	var notes []string
+	for _, pool := range d.Pools {
+		for i := range pool.Servers {
+			if s := &pool.Servers[i]; s.Reason != "" {
+				notes = append(notes, fmt.Sprintf("WARNING: %s/%s is down: %s", pool.Name, s.Name, s.Reason))
+			}
+		}
+	}
+	for _, text := range d.Warnings {
+		notes = append(notes, "WARNING: "+text)
+	}
+	for _, pid := range d.Replaced {
+		notes = append(notes, fmt.Sprintf("process %d was replaced, and ends with its last connection", pid))
+	}
+	if len(notes) > 0 {
+		_, _ = fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
+	}
 	_, err := fmt.Fprintf(w, "\ndrover-distributor %s, started %s ago; drover top shows the traffic\n", d.Version, output.Ago(now.Sub(d.Started)))
 	return err
 }

@@ -1,0 +1,254 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/daemontest"
+	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/polltest"
+)
+
+// asDaemon is the environment variable that makes the test binary run as a distributor.
+const asDaemon = "DROVER_TEST_DISTRIBUTOR"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asDaemon) != "" {
+		main()
+	}
+	os.Exit(m.Run())
+}
+
+// installation is a distributor with an http listener that responds itself, and a tcp listener in front of an echo server.
+type installation struct {
+	t                     *testing.T
+	program, file, socket string
+	web, tcp              netip.AddrPort
+	echo                  string
+	client                *api.Client
+}
+
+func install(t *testing.T) *installation {
+	dir := t.TempDir()
+	x := &installation{
+		t: t, program: filepath.Join(dir, "program"), file: filepath.Join(dir, "d.yaml"), socket: filepath.Join(dir, "s"),
+		web: nettest.Free(t), tcp: nettest.Free(t),
+		echo: nettest.Serve(t, "tcp", "127.0.0.1:0", func(c net.Conn) { _, _ = io.Copy(c, c) }).Addr().String(),
+	}
+	x.client, _ = api.NewClient(x.socket)
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	x.link(self)
+	x.configure(2, "")
+	return x
+}
+
+// link installs another program.
+func (x *installation) link(program string) {
+	_ = os.Remove(x.program)
+	if err := os.Symlink(program, x.program); err != nil {
+		x.t.Fatal(err)
+	}
+}
+
+func (x *installation) configure(threads int, more string) {
+	filetest.Replace(x.t, x.file, fmt.Sprintf(`
+distributor: {threads: %d, socket: %s, acme_storage: acme.json}
+http: {listen: ""}
+listeners: [{name: web, address: [127.0.0.1, 127.0.0.2], port: %d}, {address: 127.0.0.1, port: %d, protocol: tcp}]
+pools: [{name: db, checks: tcp, real_servers: [{name: echo, address: "%s"}]}]
+routes: [{listener: web, answer: 204}, {pool: db}]
+%s`, threads, x.socket, x.web.Port(), x.tcp.Port(), x.echo, more))
+}
+
+// start starts a process. Its successors are killed when the test ends.
+func (x *installation) start() *daemontest.Process {
+	cmd := exec.Command(x.program, "--config", x.file)
+	cmd.Env, cmd.SysProcAttr = append(os.Environ(), asDaemon+"=1"), &syscall.SysProcAttr{Setpgid: true}
+	p := daemontest.Start(x.t, cmd, (*exec.Cmd).Start)
+	x.t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+	return p
+}
+
+func (x *installation) status() (s api.Distributor) {
+	_ = x.client.Do(x.t.Context(), "GET", "/v1/status", nil, &s)
+	return s
+}
+
+// upgrade returns the ID of the new process, once that reports its status.
+func (x *installation) upgrade() (int, error) {
+	var next api.Upgraded
+	if err := x.client.Do(x.t.Context(), "POST", "/v1/upgrade", nil, &next); err != nil {
+		return 0, err
+	}
+	polltest.Until(x.t, "the new process reports its status", func() bool { return x.status().PID == next.PID })
+	return next.PID, nil
+}
+
+// load sends requests, each on a new connection, until the returned function is called. All must succeed.
+func (x *installation) load() (stop func()) {
+	var clients sync.WaitGroup
+	done := make(chan struct{})
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	for _, host := range []string{"127.0.0.1", "127.0.0.2"} {
+		clients.Go(func() {
+			for {
+				res, err := client.Post(fmt.Sprintf("http://%s:%d/", host, x.web.Port()), "", nil)
+				if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusNoContent {
+					x.t.Errorf("a request failed: %v, %v", res, err)
+					return
+				}
+				select {
+				case <-done:
+					return
+				default:
+				}
+			}
+		})
+	}
+	return sync.OnceFunc(func() { close(done); clients.Wait() })
+}
+
+func echoes(c net.Conn) bool {
+	_, _ = io.WriteString(c, "ping\n")
+	line, _ := bufio.NewReader(c).ReadString('\n')
+	return line == "ping\n"
+}
+
+func TestUpgradeLosesNoConnection(t *testing.T) {
+	x := install(t)
+	first := x.start().Ready()
+	session := nettest.Dial(t, x.tcp.String())
+	if !echoes(session) {
+		t.Fatal("the session does not work")
+	}
+	stop := x.load()
+	defer stop()
+	first.Signal(syscall.SIGUSR2)
+	polltest.Until(t, "a new process has taken over", func() bool { return slices.Contains(x.status().Replaced, first.Process.Pid) })
+	for _, threads := range []int{1, 3} {
+		x.configure(threads, "")
+		pid, err := x.upgrade()
+		if err != nil {
+			t.Fatal(err)
+		}
+		polltest.Until(t, "systemd knows the new process", func() bool { return len(first.Notifications(fmt.Sprint("MAINPID=", pid))) == 1 })
+	}
+	stop()
+	if !echoes(session) || !echoes(nettest.Dial(t, x.tcp.String())) {
+		t.Error("a session does not work after the upgrades")
+	}
+	active := func() int { return x.status().Pools[0].Servers[0].Active }
+	polltest.Until(t, "the sessions of both processes count", func() bool { return active() == 2 })
+	_ = session.Close()
+	polltest.Until(t, "the replaced processes have ended", func() bool { return active() == 1 && len(x.status().Replaced) == 0 })
+	if list := first.Notifications("STOPPING"); len(list) > 0 {
+		t.Errorf("a replaced process has notified systemd: %q", list)
+	}
+}
+
+func TestFailedUpgradeChangesNothing(t *testing.T) {
+	x := install(t)
+	p := x.start().Ready()
+	defer x.load()()
+	x.configure(1, "session_tickets: {key_file: missing}")
+	if _, err := x.upgrade(); err == nil || !strings.Contains(err.Error(), "missing") {
+		t.Errorf("with a missing file: %v", err)
+	}
+	x.configure(1, "")
+	self, _ := os.Readlink(x.program)
+	for program, want := range map[string]string{"/bin/false": "ended without taking over", "/missing": "failed to start"} {
+		x.link(program)
+		if _, err := x.upgrade(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("with %s: %v", program, err)
+		}
+	}
+	if pid := x.status().PID; pid != p.Process.Pid || len(p.Notifications("MAINPID")) > 0 {
+		t.Errorf("process %d serves instead of %d", pid, p.Process.Pid)
+	}
+	x.link(self)
+	if _, err := x.upgrade(); err != nil {
+		t.Errorf("after the repair: %v", err)
+	}
+}
+
+func TestReplacedProcessEndsAtItsTimeout(t *testing.T) {
+	x := install(t)
+	x.configure(1, "timeouts: {upgrade: 100ms}")
+	x.start().Ready()
+	session := nettest.Dial(t, x.tcp.String())
+	if _, err := x.upgrade(); err != nil {
+		t.Fatal(err)
+	}
+	polltest.Until(t, "the session is closed", func() bool { return !echoes(session) })
+}
+
+func TestSecondDistributorIsRefused(t *testing.T) {
+	x := install(t)
+	first := x.start().Ready()
+	second := x.start()
+	if status := second.Wait(); status != 1 || !strings.Contains(second.Log(), "already in use by another process") {
+		t.Errorf("status %d: %s", status, second.Log())
+	}
+	if pid := x.status().PID; pid != first.Process.Pid {
+		t.Errorf("the socket belongs to process %d instead of %d", pid, first.Process.Pid)
+	}
+}
+
+func TestDrainSurvivesReloadUpgradeAndRestart(t *testing.T) {
+	x := install(t)
+	p := x.start().Ready()
+	session := nettest.Dial(t, x.tcp.String())
+	drain := func(end bool) {
+		t.Helper()
+		var out api.DrainResult
+		if err := x.client.Do(t.Context(), "POST", "/v1/drains", api.DrainRequest{Server: "echo", End: end}, &out); err != nil || !out.Modified {
+			t.Fatalf("got %+v, %v", out, err)
+		}
+	}
+	expect := func(when, state string) {
+		t.Helper()
+		polltest.Until(t, when+" the server is "+state, func() bool {
+			list, err := x.client.Services(t.Context())
+			return err == nil && list.Services[0].Servers[0].State == state
+		})
+		if echoes(nettest.Dial(t, x.tcp.String())) != (state == api.In) {
+			t.Errorf("%s, a new session does not match the state %s", when, state)
+		}
+	}
+	echoes(session)
+	drain(false)
+	expect("at first", api.Draining)
+	p.Signal(syscall.SIGHUP)
+	polltest.Until(t, "the file is reloaded", func() bool { return strings.Contains(p.Log(), "file read") })
+	expect("after a reload", api.Draining)
+	pid, err := x.upgrade()
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect("after an upgrade", api.Draining)
+	_ = session.Close()
+	expect("without sessions", api.Drained)
+	_ = syscall.Kill(pid, syscall.SIGKILL)
+	p.Wait()
+	x.start().Ready()
+	expect("after a restart", api.Drained)
+	drain(true)
+	expect("after the drain", api.In)
+}
