@@ -11,11 +11,10 @@ import (
 
 // files are the files that a configuration names. They can change without a reload.
 type files struct { // by path
-	users     map[string]*followed[*passwords.Users]
-	listed    map[*config.BasicAuth]*passwords.Users // users in the configuration itself
-	tls       *siteTLS                               // set by newSite
-	clientCAs map[string]*followed[*authorities]
-	pages     map[string]*followed[string] // error pages
+	users  map[string]*followed[*passwords.Users]
+	listed map[*config.BasicAuth]*passwords.Users // users in the configuration itself
+	tls    *siteTLS                               // set by newSite
+	pages  map[string]*followed[string]           // error pages
 }
 
 // readFiles reads all files. It returns an error for the first invalid one.
@@ -35,12 +34,6 @@ func readFiles(f *config.File) (*files, error) {
 			return nil, fmt.Errorf("basic_auth: users: %w", err)
 		}
 		out.listed[b] = u
-	}
-	out.clientCAs = map[string]*followed[*authorities]{}
-	for _, path := range f.ClientCAs() {
-		if err := follow(out.clientCAs, path, parseAuthorities); err != nil {
-			return nil, fmt.Errorf("client_auth: %w", err)
-		}
 	}
 	for _, path := range f.PageFiles() {
 		if err := follow(out.pages, path, parsePage); err != nil {
@@ -84,16 +77,5 @@ func (f *files) reread(log *slog.Logger) {
 func (p *Proxy) ReadChangedFiles() {
 	s := p.current()
 	s.files.reread(p.log)
-	for _, x := range s.files.clientCAs {
-		x.reread(p.log)
-	}
-	if s.files.tls != nil {
-		s.files.tls.reread(p.log)
-		return
-	}
-	for _, x := range s.certificates {
-		if x != nil {
-			x.reread(p.log)
-		}
-	}
+	s.files.tls.reread(p.log)
 }

@@ -34,6 +34,11 @@ func (p *Proxy) SetUp() func(pool, server int, up bool) {
 		if !up && b.Failing != nil {
 			b.Failing(server)
 		}
+		if b.MustClose(server) {
+			for _, w := range p.workers {
+				w.Do(w.closeDown)
+			}
+		}
 	}
 }
 

@@ -232,7 +232,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 
 // Retire stops accepting connections after another process has adopted the sockets. Open connections continue for up to the upgrade
 // timeout. Those with HTTP are closed after their next response, so that no request is lost.
-func (p *Proxy) Retire() { p.stop(p.current().file.Timeouts.Upgrade, (*worker).drainConnections) }
+func (p *Proxy) Retire() { p.stop(p.current().file.Timeouts.Upgrade, (*worker).retireConnections) }
 
 // stop closes the listeners, and ends the loops after their last connection or after limit.
 func (p *Proxy) stop(limit time.Duration, drain func(*worker)) {

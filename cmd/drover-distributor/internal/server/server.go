@@ -68,6 +68,8 @@ func RunUpgradable(ctx context.Context, o *daemon.Process, u Upgrades) error {
 	logging := newGroup(context.Background())
 	logging.start(s.lines.Run)
 	defer logging.stop()
+	s.lines.Open(s.own.Distributor.AccessLog)
+	s.proxy.Log(s.lines)
 	defer s.proxy.FlushLog(true)
 	s.lasting.start(func(ctx context.Context) { flushLog(ctx, s.proxy) })
 	s.logListeners()
@@ -180,8 +182,6 @@ func (s *site) openProxy() (err error) {
 	s.reporter = &reporter{proxy: s.proxy, checks: s.checks, started: time.Now()}
 	s.applied(f)
 	s.shareTickets()
-	s.lines.Open(f.Distributor.AccessLog)
-	s.proxy.Log(s.lines)
 	return nil
 }
 
