@@ -228,7 +228,11 @@ func TestDrainSurvivesReloadUpgradeAndRestart(t *testing.T) {
 			list, err := x.client.Services(t.Context())
 			return err == nil && list.Services[0].Servers[0].State == state
 		})
-		if echoes(nettest.Dial(t, x.tcp.String())) != (state == api.In) {
+		c, err := net.Dial("tcp", x.tcp.String()) // may see the reset of a pool without servers
+		if err == nil {
+			defer func() { _ = c.Close() }()
+		}
+		if (err == nil && echoes(c)) != (state == api.In) {
 			t.Errorf("%s, a new session does not match the state %s", when, state)
 		}
 	}
