@@ -1,11 +1,11 @@
 # Reference configuration of drover-distributor: every key with its default or its allowed range.
-# Check a file without serving:                drover-distributor --check --config /etc/drover/distributor.yaml
+# Check a file without serving:                drover-distributor --check --strict --config /etc/drover/distributor.yaml
 # See which route a request takes, and why:    drover route --config /etc/drover/distributor.yaml URL
 #
 # Unknown keys are rejected, so typing errors are noticed. If a changed file is invalid, the last valid configuration stays in
 # force. Relative paths start at the directory of this file.
 
-# General settings. Changes need a restart, except for access_log. Default: as below.
+# General settings. Changes need "drover restart", except for access_log. Default: as below.
 distributor:
   threads: 0         # event loops, 0 to 1024; 0 (default): one per CPU
   engine: auto       # epoll, io_uring, or auto (default): io_uring if the kernel supports and permits it
@@ -97,7 +97,7 @@ listeners:
     #     key_file: acme-tsig.key   # required with server: its secret in base64, or the output of tsig-keygen
     #     algorithm: hmac-sha256    # (default), hmac-sha384 or hmac-sha512
     #     command: [/usr/local/bin/dns-hook] # instead of server; gets the arguments "present" or "cleanup", the record's name, and its value
-    #     delay: 30s                # until all name servers have the record; 0s to 30m, default 30s
+    #     delay: 30s                # until all name servers have the record; 0s to 3m, default 30s
     #   eab: {key_id: kid-1, key_file: eab.key} # external account binding; default: none
     certificates:    # the first one for the requested name is used, or the first one if none matches
       - {cert: site.pem, key: site.key}
@@ -283,7 +283,7 @@ routes:
 session_tickets: {key_file: tickets.key}
 # session_tickets: {pool: edge}   # any name that these distributors share, 1 to 63 of a-z, 0-9 and -
 
-# Timeouts for client connections, each 10ms to 24h.
+# Timeouts for client connections, each 10ms to 24h unless stated otherwise.
 timeouts:
   request: 10s     # until the request header or the ClientHello is complete; default 10s. Then 408
   keep_alive: 60s  # between two requests; default 1m

@@ -17,7 +17,7 @@ import (
 
 const (
 	distributorUnit = "drover-distributor"
-	distributorFile = "/etc/drover/distributor.yaml"
+	installedDistributorFile = "/etc/drover/distributor.yaml"
 	// takeoverPoll is how often a restart checks whether the new distributor has taken over.
 	takeoverPoll = 100 * time.Millisecond
 )
@@ -35,12 +35,12 @@ func restartDistributor(c *cli.Context) error {
 }
 
 func replaceDistributor(ctx context.Context) (string, error) {
-	out, err := exec.CommandContext(ctx, distributorUnit, "--check", "--strict", "--config", distributorFile).CombinedOutput()
+	out, err := exec.CommandContext(ctx, distributorUnit, "--check", "--strict", "--config", installedDistributorFile).CombinedOutput()
 	if _, failed := errors.AsType[*exec.ExitError](err); failed {
 		return "", fmt.Errorf("the running process continues to serve, because the new one could not start:\n%s", strings.TrimSpace(string(out)))
 	}
 	socket := config.DefaultSocket
-	if f, err := config.Load(distributorFile); err == nil {
+	if f, err := config.Load(installedDistributorFile); err == nil {
 		socket = f.Distributor.Socket
 	}
 	if socket == "" {

@@ -2,12 +2,8 @@ package acme
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -16,7 +12,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -72,12 +67,14 @@ type Manager struct {
 
 	mu         sync.Mutex // guards everything below
 	state      State
-	loaded     bool
 	wants      map[string]want // by identifier
 	busy       map[string]bool // orders in progress
 	pairs      map[string]parsed
 	challenges map[string]activeChallenge
-	unsaved    bool // the last attempt to store the state failed
+	advice     map[string]advice    // by identifier
+	holds      map[string]time.Time // by directory: the end of a wait that the server has demanded for all requests
+	unsaved    bool                 // the file lacks changes
+	storageErr error                // of the last access to the file
 
 	creating   sync.Mutex // held while the key of an account is created
 	responding sync.Mutex // held while the listeners are configured to respond to challenges
@@ -97,7 +94,10 @@ type activeChallenge struct {
 
 // New returns a manager without certificates.
 func New(o Options) *Manager {
-	return &Manager{o: o, changed: make(chan struct{}, 1), state: State{}, wants: map[string]want{}, busy: map[string]bool{}, pairs: map[string]parsed{}, challenges: map[string]activeChallenge{}}
+	return &Manager{
+		o: o, changed: make(chan struct{}, 1), state: State{}, wants: map[string]want{}, busy: map[string]bool{}, pairs: map[string]parsed{},
+		challenges: map[string]activeChallenge{}, advice: map[string]advice{}, holds: map[string]time.Time{},
+	}
 }
 
 // Join shares certificates with the peers. Call it before Run.
@@ -122,16 +122,8 @@ func (m *Manager) Serve(f *config.File) {
 	if maps.Equal(wants, m.wants) {
 		return
 	}
-	if !m.loaded {
-		m.loaded = true
-		s, err := load(m.o.File)
-		if err != nil {
-			m.o.Log.Error("cannot read the stored certificates; ordering new ones", "error", err)
-		}
-		m.state.Merge(s)
-	}
 	m.wants = wants
-	m.apply()
+	m.store(false)
 	m.signalChange()
 }
 
@@ -160,6 +152,14 @@ func (m *Manager) pair(id, name string) *tls.Certificate {
 	return p.pair
 }
 
+// leaf is like pair, but returns only the certificate.
+func (m *Manager) leaf(id, name string) *x509.Certificate {
+	if pair := m.pair(id, name); pair != nil {
+		return pair.Leaf
+	}
+	return nil
+}
+
 // ids returns the identifiers of all certificates that this node serves, and of their ACME accounts.
 func (m *Manager) ids() []string {
 	out := make([]string, 0, len(m.wants)+1)
@@ -169,9 +169,6 @@ func (m *Manager) ids() []string {
 	slices.Sort(out)
 	return slices.Compact(out)
 }
-
-// accountID identifies the key of an account. It cannot equal the identifier of a certificate, because host names contain no colon.
-func accountID(a *config.ACME) string { return a.ID("account:" + a.Email + ":" + a.KeyID) }
 
 // Changed triggers a new check of all certificates after another node has changed.
 func (m *Manager) Changed() { m.signalChange() }
@@ -184,7 +181,8 @@ func (m *Manager) Versions() (ids []string, have map[string]int64) {
 	defer m.mu.Unlock()
 	have = map[string]int64{}
 	for _, id := range m.ids() {
-		if e, ok := m.state[id]; ok {
+		// Without a certificate, even an older entry may be better.
+		if e, ok := m.state[id]; ok && len(e.Key) > 0 && !e.Unregistered {
 			have[id] = e.Updated
 		}
 	}
@@ -203,7 +201,7 @@ func (m *Manager) Merge(s State) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.state.Merge(s) {
-		m.stored()
+		m.store(true)
 		m.signalChange()
 	}
 }
@@ -215,28 +213,49 @@ func (m *Manager) Digest() uint64 {
 	return m.state.digest()
 }
 
-// stored saves the state after a change and puts it into use.
-func (m *Manager) stored() {
-	err := m.state.save(m.o.File)
-	if err != nil && !m.unsaved {
-		m.o.Log.Error("cannot store certificates; they will be ordered again after a restart, and ACME servers limit such orders; set distributor: acme_storage to a writable file", "error", err)
-	}
-	m.unsaved = err != nil
-	m.apply()
+func (m *Manager) entry(id string) Entry {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state[id]
 }
 
-// update changes an entry and gives it a new version.
+// change changes an entry and gives it a new version. mu is held.
+func (m *Manager) change(id string, f func(*Entry)) {
+	e := m.state[id]
+	version := max(time.Now().UnixNano(), e.Updated+1)
+	f(&e)
+	e.Updated, e.By = version, m.o.Self
+	m.state[id] = e
+}
+
+// update changes an entry, stores it, and puts it into use.
 func (m *Manager) update(id string, f func(*Entry)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	e := m.state[id]
-	f(&e)
-	e.Updated, e.By = max(time.Now().UnixNano(), e.Updated+1), m.o.Self
-	m.state[id] = e
-	if e.Ordering.IsZero() {
-		m.stored()
+	m.change(id, f)
+	if m.state[id].Ordering.IsZero() {
+		m.store(true)
 	} else { // an order in progress need not survive a restart
 		m.apply()
+	}
+}
+
+// offer replaces an entry, but keeps its certificate or account key if that is better.
+func (m *Manager) offer(id string, next Entry) {
+	m.update(id, func(e *Entry) {
+		if compare(id, e, &next, time.Now()) > 0 {
+			next.Cert, next.Key, next.Generation, next.Created, next.Unregistered = e.Cert, e.Key, e.Generation, e.Created, e.Unregistered
+		}
+		*e = next
+	})
+}
+
+// reread reads the file again, if always is true or the last access to it has failed.
+func (m *Manager) reread(always bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.wants) > 0 && (always || m.storageErr != nil) {
+		m.store(false)
 	}
 }
 
@@ -269,6 +288,19 @@ func (m *Manager) Run(ctx context.Context) {
 	var orders sync.WaitGroup
 	defer orders.Wait()
 	slots := make(chan struct{}, maxOrders)
+	start := func(f func()) {
+		orders.Go(func() {
+			select {
+			case slots <- struct{}{}:
+			case <-ctx.Done():
+				return
+			}
+			f()
+			<-slots
+			m.signalChange()
+		})
+	}
+	m.reread(true) // the previous process may have completed an order
 	begin := time.Now()
 	var unreachable time.Time // since when a peer cannot be reached
 	timer := time.NewTimer(0)
@@ -280,7 +312,7 @@ func (m *Manager) Run(ctx context.Context) {
 		case <-m.changed:
 		case <-timer.C:
 		}
-		wait := refresh
+		m.reread(false)
 		if m.peers != nil && len(m.wanted()) > 0 {
 			if err := m.peers.Fetch(ctx); err == nil {
 				unreachable = time.Time{}
@@ -292,107 +324,67 @@ func (m *Manager) Run(ctx context.Context) {
 				continue
 			}
 		}
-		for id, w := range m.wanted() {
-			at := m.due(id, w.name)
-			if at.IsZero() {
-				continue
-			}
-			if left := time.Until(at); left > 0 {
-				wait = min(wait, left)
-				continue
-			}
-			m.mu.Lock()
-			m.busy[id] = true
-			m.mu.Unlock()
-			orders.Go(func() {
-				defer m.signalChange()
-				defer m.done(id)
-				select {
-				case slots <- struct{}{}:
-				case <-ctx.Done():
-					return
-				}
-				defer func() { <-slots }()
-				m.order(ctx, id, w)
-			})
-		}
-		timer.Reset(wait)
+		timer.Reset(m.startDue(ctx, start))
 	}
 }
 
-func (m *Manager) done(id string) {
+// startDue starts the orders and the requests for renewal information that are due, and returns the time until the next one.
+func (m *Manager) startDue(ctx context.Context, start func(func())) time.Duration {
+	wait := refresh
+	for id, w := range m.wanted() {
+		if certID, left := m.adviceDue(id, w); left > 0 {
+			wait = min(wait, left)
+		} else {
+			start(func() { m.updateAdvice(ctx, id, w, certID) })
+		}
+		switch at := m.due(id, w); {
+		case at.IsZero():
+		case time.Until(at) > 0:
+			wait = min(wait, time.Until(at))
+		default:
+			m.setBusy(id, true)
+			start(func() {
+				defer m.setBusy(id, false)
+				if at := m.due(id, w); !at.IsZero() && time.Until(at) <= 0 { // it may have waited for other orders
+					m.order(ctx, id, w)
+				}
+			})
+		}
+	}
+	return wait
+}
+
+func (m *Manager) setBusy(id string, busy bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.busy, id)
+	if m.busy[id] = busy; !busy {
+		delete(m.busy, id)
+	}
 }
 
 // wanted returns the certificates that this node serves, except those that are being ordered.
 func (m *Manager) wanted() map[string]want {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	ids := m.ids()
-	m.state.prune(func(id string) bool { return slices.Contains(ids, id) }, time.Now())
-	out := make(map[string]want, len(m.wants))
-	for id, w := range m.wants {
-		if !m.busy[id] {
-			out[id] = w
-		}
-	}
+	out := maps.Clone(m.wants)
+	maps.DeleteFunc(out, func(id string, _ want) bool { return m.busy[id] })
 	return out
 }
 
 // due returns when this node must order a certificate; zero if another node does.
-func (m *Manager) due(id, name string) time.Time {
+func (m *Manager) due(id string, w want) time.Time {
 	var nodes []string
 	if m.peers != nil {
 		nodes = m.peers.Serving(id)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	e := m.state[id]
-	var leaf *x509.Certificate
-	if pair := m.pair(id, name); pair != nil {
-		leaf = pair.Leaf
+	e, leaf := m.state[id], m.leaf(id, w.name)
+	at := e.due(leaf, m.suggested(id, leaf), m.o.Self, nodes, time.Now())
+	if at.IsZero() {
+		return at
 	}
-	return e.due(leaf, m.o.Self, nodes, time.Now())
-}
-
-// order orders one certificate and records the result.
-func (m *Manager) order(ctx context.Context, id string, w want) {
-	m.update(id, func(e *Entry) { e.Ordering = time.Now() })
-	m.mu.Lock()
-	failures := m.state[id].Failures
-	m.mu.Unlock()
-	nodes := 1
-	if m.peers != nil {
-		nodes = max(len(m.peers.Serving(id)), 1)
-	}
-	log := m.o.Log.With("name", w.name, "server", w.from.Directory)
-	account, err := m.account(w.from)
-	var cert, key []byte
-	if err == nil {
-		ctx, cancel := context.WithTimeoutCause(ctx, orderTimeout, fmt.Errorf("the server did not issue the certificate within %s", orderTimeout))
-		defer cancel()
-		o := &order{name: w.name, from: w.from, account: account, challenge: w.from.Challenges[failures/nodes%len(w.from.Challenges)]}
-		o.publish = func(ctx context.Context, c *Challenge) { m.publishChallenge(ctx, c, true) }
-		o.withdraw = func(c *Challenge) { m.publishChallenge(context.WithoutCancel(ctx), c, false) }
-		log.Info("ordering a certificate", "challenge", o.challenge)
-		cert, key, err = o.run(ctx)
-	}
-	if err == nil {
-		m.update(id, func(e *Entry) { *e = Entry{Updated: e.Updated, Cert: cert, Key: key} })
-		log.Info("certificate issued")
-		return
-	}
-	if ctx.Err() != nil { // this node is shutting down, and another one takes over
-		m.update(id, func(e *Entry) { e.Ordering = time.Time{} })
-		return
-	}
-	pause := max(delay(failures+1), limited(err))
-	m.update(id, func(e *Entry) {
-		e.Failures, e.Error, e.Ordering, e.Retry = failures+1, plaintext.Line(err.Error(), maxError), time.Time{}, time.Now().Add(pause)
-	})
-	log.Error("failed to obtain a certificate", "error", err, "next_attempt", pause.Round(time.Second))
+	return later(at, m.holds[w.from.Directory])
 }
 
 // publishChallenge makes all distributors respond to a challenge, or stop responding.
@@ -401,29 +393,6 @@ func (m *Manager) publishChallenge(ctx context.Context, c *Challenge, on bool) {
 	if m.peers != nil {
 		m.peers.Share(ctx, c, on)
 	}
-}
-
-// account returns the private key of the account, which all nodes share.
-func (m *Manager) account(a *config.ACME) (*ecdsa.PrivateKey, error) {
-	m.creating.Lock()
-	defer m.creating.Unlock()
-	id := accountID(a)
-	m.mu.Lock()
-	e, known := m.state[id]
-	m.mu.Unlock()
-	if known {
-		return decodeKey(e.Key)
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	b, err := encodeKey(key)
-	if err != nil {
-		return nil, err
-	}
-	m.update(id, func(e *Entry) { e.Key = b })
-	return key, nil
 }
 
 // Problem is a certificate that could not be ordered.

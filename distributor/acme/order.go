@@ -4,14 +4,13 @@ import (
 	"context"
 	"crypto"
 	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"strings"
 	"time"
@@ -33,58 +32,63 @@ type Challenge struct {
 	Key  []byte `json:"key,omitempty"`
 }
 
-// order obtains one certificate. show makes all distributors respond to a challenge, and hide ends that.
+// order obtains one certificate.
 type order struct {
 	name      string
 	from      *config.ACME
-	account   *ecdsa.PrivateKey
 	challenge config.Challenge
-	publish   func(context.Context, *Challenge)
-	withdraw  func(*Challenge)
+	replaces  string // see certIDOf; "": the server offers no renewal information
+	transport *transport
+	log       *slog.Logger
+	placed    bool // a new order has been requested
+
+	login    func(ctx context.Context, verify bool) (*acme.Client, error) // see [Manager.login]
+	publish  func(context.Context, *Challenge)                            // makes all distributors respond to a challenge
+	withdraw func(*Challenge)
 }
 
-const (
-	retries        = 3
-	requestTimeout = 30 * time.Second
-)
-
-func (o *order) client() (*acme.Client, error) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: requestTimeout}
-	if o.from.CA != "" {
-		b, err := plaintext.ReadPEM(o.from.CA)
-		if err != nil {
-			return nil, err
-		}
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(b) {
-			return nil, fmt.Errorf("%s contains no PEM certificate", o.from.CA)
-		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
-	}
-	return &acme.Client{
-		Key: o.account, DirectoryURL: o.from.Directory, UserAgent: "drover-distributor", HTTPClient: &http.Client{Transport: transport, Timeout: requestTimeout},
-		RetryBackoff: func(n int, _ *http.Request, r *http.Response) time.Duration {
-			if n > retries || r != nil && r.StatusCode == http.StatusTooManyRequests { // the manager repeats the order later
-				return 0
+// place requests a new order. If the server rejects the reference to the previous certificate, it tries again without it.
+func (o *order) place(ctx context.Context, c *acme.Client) (*acme.Order, error) {
+	o.placed = true
+	directory, err := c.Discover(ctx)
+	if key, ok := c.Key.(*ecdsa.PrivateKey); ok && err == nil && o.replaces != "" {
+		o.transport.rewrite = func(r *http.Request) (*http.Request, error) {
+			if r.Method != http.MethodPost || r.URL.String() != directory.OrderURL {
+				return r, nil
 			}
-			return time.Duration(n) * time.Second
-		},
-	}, nil
+			return withReplaces(r, o.replaces, key)
+		}
+		x, err := c.AuthorizeOrder(ctx, acme.DomainIDs(o.name))
+		o.transport.rewrite = nil
+		wait, status := o.transport.demanded()
+		if err == nil || wait > 0 || status == http.StatusTooManyRequests {
+			return x, err
+		}
+	}
+	return c.AuthorizeOrder(ctx, acme.DomainIDs(o.name))
+}
+
+// begin logs in and requests a new order.
+func (o *order) begin(ctx context.Context) (c *acme.Client, x *acme.Order, err error) {
+	for _, verify := range []bool{false, true} { // some servers report a deactivated account only here
+		if c, err = o.login(ctx, verify); err != nil {
+			return nil, nil, fmt.Errorf("failed to register an account: %w", err)
+		}
+		if x, err = o.place(ctx, c); err == nil {
+			return c, x, nil
+		}
+		if wait, _ := o.transport.demanded(); wait > 0 || !unauthorized(err) {
+			break
+		}
+	}
+	return nil, nil, fmt.Errorf("the server rejected the order: %w", err)
 }
 
 // run returns a certificate with its chain, and its private key, in PEM format.
 func (o *order) run(ctx context.Context) (cert, key []byte, err error) {
-	c, err := o.client()
+	c, x, err := o.begin(ctx)
 	if err != nil {
 		return nil, nil, err
-	}
-	defer c.HTTPClient.CloseIdleConnections()
-	if err := o.register(ctx, c); err != nil {
-		return nil, nil, fmt.Errorf("failed to register an account: %w", err)
-	}
-	x, err := c.AuthorizeOrder(ctx, acme.DomainIDs(o.name))
-	if err != nil {
-		return nil, nil, fmt.Errorf("the server rejected the order: %w", err)
 	}
 	for _, url := range x.AuthzURLs {
 		if err := o.authorize(ctx, c, url); err != nil {
@@ -94,7 +98,7 @@ func (o *order) run(ctx context.Context) (cert, key []byte, err error) {
 	if x, err = c.WaitOrder(ctx, x.URI); err != nil {
 		return nil, nil, fmt.Errorf("the order failed: %w", err)
 	}
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	private, key, err := newKey()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -103,7 +107,8 @@ func (o *order) run(ctx context.Context) (cert, key []byte, err error) {
 		return nil, nil, err
 	}
 	chain, _, err := c.CreateOrderCert(ctx, x.FinalizeURL, csr, true)
-	if err != nil { // some servers omit the Location header, which the library needs to wait, or the response was lost
+	// Some servers omit the Location header, which the library needs to wait, or the response was lost.
+	if wait, status := o.transport.demanded(); err != nil && (wait == 0 || status < http.StatusBadRequest) {
 		if y, later := c.WaitOrder(ctx, x.URI); later == nil && y.CertURL != "" {
 			chain, err = c.FetchCert(ctx, y.CertURL, true)
 		}
@@ -111,11 +116,12 @@ func (o *order) run(ctx context.Context) (cert, key []byte, err error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("the server issued no certificate: %w", err)
 	}
-	key, err = encodeKey(private)
-	return encodeChain(chain), key, err
+	return encodeChain(chain), key, nil
 }
 
-func (o *order) register(ctx context.Context, c *acme.Client) error {
+// register returns a client for the account of a key, which it creates if necessary. If verify is true, it checks the account's status.
+func (o *order) register(ctx context.Context, key *ecdsa.PrivateKey, verify bool) (*acme.Client, error) {
+	c := &acme.Client{Key: key, DirectoryURL: o.from.Directory, UserAgent: userAgent, HTTPClient: o.transport.client(), RetryBackoff: backoff}
 	account := new(acme.Account)
 	if o.from.Email != "" {
 		account.Contact = []string{"mailto:" + o.from.Email}
@@ -123,18 +129,25 @@ func (o *order) register(ctx context.Context, c *acme.Client) error {
 	if o.from.KeyID != "" {
 		b, err := plaintext.ReadFile(o.from.KeyFile, plaintext.MaxFile)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		key, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(strings.TrimSpace(string(b)), "="))
 		if err != nil {
-			return fmt.Errorf("%s is not valid base64url: %w", o.from.KeyFile, err)
+			return nil, fmt.Errorf("%s is not valid base64url: %w", o.from.KeyFile, err)
 		}
 		account.ExternalAccountBinding = &acme.ExternalAccountBinding{KID: o.from.KeyID, Key: key}
 	}
 	if _, err := c.Register(ctx, account, acme.AcceptTOS); err != nil && !errors.Is(err, acme.ErrAccountAlreadyExists) {
-		return err
+		return nil, err
 	}
-	return nil
+	if !verify {
+		return c, nil
+	}
+	account, err := c.GetReg(ctx, "")
+	if err == nil && (account.Status == acme.StatusDeactivated || account.Status == acme.StatusRevoked) {
+		err = errDeactivated
+	}
+	return c, err
 }
 
 // authorize proves control of the name to the server.
@@ -147,12 +160,11 @@ func (o *order) authorize(ctx context.Context, c *acme.Client, url string) error
 		if x.Type != string(o.challenge) {
 			continue
 		}
-		response, err := o.respond(c, x.Token)
+		withdraw, err := o.present(ctx, c, x.Token)
+		defer withdraw()
 		if err != nil {
-			return err
+			return fmt.Errorf("failed to prepare %s: %w", x.Type, err)
 		}
-		o.publish(ctx, response)
-		defer o.withdraw(response)
 		if _, err := c.Accept(ctx, x); err != nil {
 			return fmt.Errorf("the server rejected the response to %s: %w", x.Type, err)
 		}
@@ -162,6 +174,45 @@ func (o *order) authorize(ctx context.Context, c *acme.Client, url string) error
 		return nil
 	}
 	return fmt.Errorf("the server does not offer %s", o.challenge)
+}
+
+// present publishes the response to a challenge. The caller must call withdraw, also after an error.
+func (o *order) present(ctx context.Context, c *acme.Client, token string) (withdraw func(), err error) {
+	if o.challenge == config.DNS01 {
+		return o.presentRecord(ctx, c, token)
+	}
+	response, err := o.respond(c, token)
+	if err != nil {
+		return func() {}, err
+	}
+	o.publish(ctx, response)
+	return func() { o.withdraw(response) }, nil
+}
+
+// cleanupTimeout limits the removal of a record after the order was cancelled, because a shutdown waits for it.
+const cleanupTimeout = 5 * time.Second
+
+func (o *order) presentRecord(ctx context.Context, c *acme.Client, token string) (withdraw func(), err error) {
+	value, err := c.DNS01ChallengeRecord(token)
+	if err != nil {
+		return func() {}, err
+	}
+	withdraw = func() {
+		cleanup, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(cleanupTimeout, cancel) })()
+		if err := changeRecord(cleanup, o.from.DNS, recordOf(o.name), value, false); err != nil {
+			o.log.Warn("failed to remove the TXT record of a challenge", "error", err)
+		}
+	}
+	if err := changeRecord(ctx, o.from.DNS, recordOf(o.name), value, true); err != nil {
+		return withdraw, err
+	}
+	select {
+	case <-time.After(o.from.DNS.Delay):
+	case <-ctx.Done():
+	}
+	return withdraw, context.Cause(ctx)
 }
 
 func (o *order) respond(c *acme.Client, token string) (*Challenge, error) {
@@ -202,14 +253,4 @@ func decodeKey(b []byte) (*ecdsa.PrivateKey, error) {
 		return k, nil
 	}
 	return nil, fmt.Errorf("the account key has type %T instead of ECDSA: %w", key, err)
-}
-
-// limited returns how long the server rejects further orders because of its rate limit.
-func limited(err error) time.Duration {
-	var e *acme.Error
-	if errors.As(err, &e) {
-		d, _ := acme.RateLimit(e)
-		return d
-	}
-	return 0
 }

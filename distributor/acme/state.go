@@ -3,19 +3,11 @@ package acme
 import (
 	"cmp"
 	"crypto/tls"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"hash/fnv"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/drover-lb/drover/internal/atomicfile"
-	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // Entry is the shared state of a certificate or of an account key.
@@ -32,9 +24,17 @@ type Entry struct {
 	Retry    time.Time `json:"retry,omitzero"`     // no new order before this time
 	// Ordering is when the node By started to order the certificate; zero if no order is in progress.
 	Ordering time.Time `json:"ordering,omitzero"`
+	// Demanded is the end of a wait that the server has demanded. Retry is not before it.
+	Demanded time.Time `json:"demanded,omitzero"`
+
+	// Generation increases when the server has withdrawn a certificate or an account. A higher one wins, even if it expires earlier.
+	Generation int `json:"generation,omitempty"`
+	// Created is when an account key was created, like Updated. Unregistered is true until the server has accepted it.
+	Created      int64 `json:"created,omitempty"`
+	Unregistered bool  `json:"unregistered,omitempty"`
 }
 
-// less reports whether other replaces e.
+// less reports whether other is newer than e.
 func (e *Entry) less(other *Entry) bool {
 	return cmp.Or(cmp.Compare(e.Updated, other.Updated), cmp.Compare(e.By, other.By)) < 0
 }
@@ -51,18 +51,8 @@ func (e *Entry) pair(name string) *tls.Certificate {
 	return &pair
 }
 
-// State maps identifiers to entries. The result of merging states does not depend on the order.
+// State maps identifiers to entries. Nodes that merge each other's states end up with the same one.
 type State map[string]Entry
-
-// Merge adds the entries that are newer in other, and reports whether there were any.
-func (s State) Merge(other State) (changed bool) {
-	for id, theirs := range other {
-		if ours, known := s[id]; !known || ours.less(&theirs) {
-			s[id], changed = theirs, true
-		}
-	}
-	return changed
-}
 
 // Newer returns the entries among ids that are newer than the versions in have.
 func (s State) Newer(ids []string, have map[string]int64) State {
@@ -82,42 +72,4 @@ func (s State) digest() uint64 {
 		fmt.Fprintf(h, "%s\x00%d\x00%s\x00", id, s[id].Updated, s[id].By)
 	}
 	return h.Sum64()
-}
-
-// keepUnused is how long unused certificates are kept: most ACME servers issue certificates for 90 days.
-const keepUnused = 90 * 24 * time.Hour
-
-// prune removes entries that are not wanted and have not changed for keepUnused.
-func (s State) prune(wanted func(id string) bool, now time.Time) {
-	maps.DeleteFunc(s, func(id string, e Entry) bool { return now.Sub(time.Unix(0, e.Updated)) > keepUnused && !wanted(id) })
-}
-
-// maxStorage is the size limit of the file in bytes. A thousand certificates with their chains need less.
-const maxStorage = 64 << 20
-
-// load reads the state from a file, which only its owner may be able to read.
-func load(path string) (State, error) {
-	b, err := plaintext.ReadSecret(path, maxStorage)
-	if errors.Is(err, fs.ErrNotExist) {
-		return State{}, nil
-	}
-	if err != nil {
-		return State{}, err
-	}
-	s := State{}
-	if err := json.Unmarshal(b, &s); err != nil {
-		return State{}, fmt.Errorf("%s: %w", path, err)
-	}
-	return s, nil
-}
-
-func (s State) save(path string) error {
-	b, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	return atomicfile.Write(path, b)
 }

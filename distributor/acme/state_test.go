@@ -4,13 +4,10 @@ import (
 	"crypto/x509"
 	"maps"
 	"math/rand"
-	"net/http"
 	"path/filepath"
 	"reflect"
 	"testing"
 	"time"
-
-	"golang.org/x/crypto/acme"
 
 	"github.com/drover-lb/drover/internal/filetest"
 )
@@ -77,7 +74,7 @@ func TestOrderSchedule(t *testing.T) {
 		{"the other node has disappeared", Entry{By: "b", Ordering: now.Add(-time.Minute)}, nil, "a", []string{"a", "c"}, 0},
 		{"this node has restarted", Entry{By: "a", Ordering: now.Add(-time.Minute)}, nil, "a", three, 0},
 	} {
-		got := tc.entry.due(tc.leaf, tc.self, tc.nodes, now)
+		got := tc.entry.due(tc.leaf, time.Time{}, tc.self, tc.nodes, now)
 		if want := now.Add(tc.want); tc.want == -1 && !got.IsZero() || tc.want != -1 && !got.Equal(want) {
 			t.Errorf("%s: got %s, want %s", tc.name, got, want)
 		}
@@ -88,10 +85,6 @@ func TestOrderSchedule(t *testing.T) {
 	}
 	if sum <= time.Hour {
 		t.Errorf("six orders of a name take %s, but servers allow only five failures per hour", sum)
-	}
-	limit := &acme.Error{StatusCode: 429, ProblemType: "urn:ietf:params:acme:error:rateLimited", Header: http.Header{"Retry-After": {"7200"}}}
-	if got := limited(limit); got != 2*time.Hour {
-		t.Errorf("with Retry-After: 7200, the next order follows after %s", got)
 	}
 }
 

@@ -41,7 +41,7 @@ func (rd *reader) acmeDNS(r *conf.Reader, raw *rawACME, a *ACME) {
 		return
 	}
 	r, w := r.In("dns"), &raw.DNS.V
-	d := &DNSUpdate{Delay: r.Duration(w.Delay, "delay", 0, 30*time.Minute, 30*time.Second)}
+	d := &DNSUpdate{Delay: r.Duration(w.Delay, "delay", 0, 3*time.Minute, 30*time.Second)}
 	a.Challenges, a.DNS = []Challenge{DNS01}, d
 	switch {
 	case w.Server.Set == (len(w.Command) > 0):

@@ -85,3 +85,30 @@ type DrainResult struct {
 	Effects  []string `json:"effects"` // one sentence for each of them
 	Warnings []string `json:"warnings,omitempty"`
 }
+
+// Certificates is the response of a distributor to GET /v1/certificates.
+type Certificates struct {
+	Served []Certificate `json:"served"`
+	Orders []Order       `json:"acme"`
+}
+
+// Order is the state of a name for which a distributor obtains certificates by ACME.
+type Order struct {
+	Name     string    `json:"name"`
+	Expires  time.Time `json:"expires,omitzero"` // zero if none has been issued
+	Next     time.Time `json:"next_order"`
+	Ordering bool      `json:"ordering,omitempty"`
+	Error    string    `json:"error,omitempty"` // of the last order
+}
+
+// RetryOrders is the body of POST /v1/certificates/retry.
+type RetryOrders struct {
+	Name  string `json:"name,omitempty"`  // "": all names whose last order has failed
+	Force bool   `json:"force,omitempty"` // even if the ACME server has demanded a wait
+}
+
+// Retried is the response to [RetryOrders].
+type Retried struct {
+	Names   []string `json:"names"`
+	Waiting []string `json:"waiting,omitempty"` // why others were not ordered
+}

@@ -45,10 +45,12 @@ func (s *site) handler() http.Handler {
 		"GET /v1/distribution": func() any { return s.distribution.Load() },
 		"GET /v1/services":     func() any { return s.reporter.services() },
 		"GET /v1/checks":       func() any { return s.reporter.checkReports() },
+		"GET /v1/certificates": func() any { return s.certificateList() },
 		"GET /v1/drains":       func() any { return append([]api.PoolDrain{}, s.reporter.view.Load().drains...) },
 	} {
 		mux.HandleFunc(pattern, respond(func(*http.Request) (any, error) { return get(), nil }))
 	}
+	mux.HandleFunc("POST /v1/certificates/retry", withBody(s.retryOrders))
 	mux.HandleFunc("GET /v1/events", respond(s.serveEvents))
 	mux.HandleFunc("POST /v1/drains", withBody(func(ctx context.Context, q api.DrainRequest) (any, error) {
 		return s.changeDrains(ctx, app.Caller(ctx, q.Who), q)

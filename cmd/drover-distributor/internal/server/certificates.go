@@ -1,13 +1,17 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/distributor/acme"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -59,4 +63,26 @@ func (c certificates) Collect(ch chan<- prometheus.Metric) {
 	for k, at := range first {
 		ch <- prometheus.MustNewConstMetric(descExpiry, prometheus.GaugeValue, float64(at.Unix()), k.listener, k.name)
 	}
+}
+
+func (s *site) certificateList() api.Certificates {
+	out := api.Certificates{Served: append([]api.Certificate{}, s.reporter.status().Certificates...), Orders: []api.Order{}}
+	for _, x := range s.acme.Status() {
+		out.Orders = append(out.Orders, api.Order(x))
+	}
+	return out
+}
+
+// retryOrders repeats failed orders at once, and returns their names.
+func (s *site) retryOrders(_ context.Context, q api.RetryOrders) (any, error) {
+	name := strings.ToLower(strings.TrimSuffix(q.Name, "."))
+	if name != "" && !slices.ContainsFunc(s.acme.Status(), func(x acme.Status) bool { return x.Name == name }) {
+		return nil, gossip.Refuse(http.StatusNotFound, "this distributor orders no certificate for %q (drover certificates lists them)", q.Name)
+	}
+	names, err := s.acme.Retry(name, q.Force)
+	out := api.Retried{Names: append([]string{}, names...)}
+	if err != nil {
+		out.Waiting = strings.Split(err.Error(), "\n")
+	}
+	return out, nil
 }

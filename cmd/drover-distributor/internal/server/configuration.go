@@ -247,6 +247,9 @@ func (s *site) problems() []string {
 	if s.rejected != "" {
 		out = append(out, "the specification of the cluster is rejected, the previous one stays in effect: "+s.rejected)
 	}
+	if err := s.acme.StorageError(); err != nil {
+		out = append(out, "certificates cannot be read or stored: "+err.Error())
+	}
 	if s.drainsError != "" {
 		out = append(out, s.drainsError)
 	}

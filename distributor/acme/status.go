@@ -1,0 +1,65 @@
+package acme
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Status is the state of a certificate that a listener needs.
+type Status struct {
+	Name     string    `json:"name"`
+	Expires  time.Time `json:"expires,omitzero"` // zero if none has been issued
+	Next     time.Time `json:"next_order"`
+	Ordering bool      `json:"ordering,omitempty"`
+	Error    string    `json:"error,omitempty"` // of the last order
+}
+
+// Status returns the state of all certificates that the listeners need, sorted by name.
+func (m *Manager) Status() []Status {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	out, now := []Status{}, time.Now()
+	for id, w := range m.wants {
+		e, leaf := m.state[id], m.leaf(id, w.name)
+		s := Status{Name: w.name, Error: e.Error, Ordering: m.busy[id] || e.By != m.o.Self && now.Sub(e.Ordering) < orderTimeout}
+		s.Next = later(e.due(leaf, m.suggested(id, leaf), m.o.Self, nil, now), m.holds[w.from.Directory])
+		if leaf != nil {
+			s.Expires = leaf.NotAfter
+		}
+		out = append(out, s)
+	}
+	slices.SortFunc(out, func(a, b Status) int { return strings.Compare(a.Name, b.Name) })
+	return out
+}
+
+// ErrDemandedWait is returned by [Manager.Retry] while the server demands a wait.
+var ErrDemandedWait = errors.New("the ACME server demands a wait")
+
+// Retry ends the pause after the failed order of a name, or of all names if it is empty, and returns the names. Unless force is true, it
+// skips those for which the server has demanded the pause, and returns an error for them.
+func (m *Manager) Retry(name string, force bool) (names []string, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, w := range m.wants {
+		e := m.state[id]
+		until := later(e.Demanded, m.holds[w.from.Directory])
+		switch {
+		case name != "" && name != w.name, e.Error == "", m.busy[id]:
+		case time.Now().Before(until) && !force:
+			err = errors.Join(err, fmt.Errorf("%s: %w until %s UTC", w.name, ErrDemandedWait, until.UTC().Format(time.DateTime)))
+		default:
+			m.change(id, func(e *Entry) { e.Retry, e.Demanded = time.Time{}, time.Time{} })
+			delete(m.holds, w.from.Directory)
+			names = append(names, w.name)
+		}
+	}
+	if len(names) > 0 {
+		m.store(true)
+		m.signalChange()
+	}
+	slices.Sort(names)
+	return names, err
+}
