@@ -114,7 +114,7 @@ func TestRouteAsksWhichServersAreUp(t *testing.T) {
 	}))
 	filetest.Write(t, path, strings.Replace(routeFile, `""`, socket, 1))
 	status, out, errs := drover(t.Context(), "", "route", "--config", path, "/")
-	if want := "server    127.0.0.1:9001, 25% of them, up\nserver    big 127.0.0.1:9002, 75% of them, down\n"; status != 0 || !strings.Contains(out, want) {
+	if want := "server    127.0.0.1:9001, up\nserver    big 127.0.0.1:9002, 0% of them, down\n"; status != 0 || !strings.Contains(out, want) {
 		t.Errorf("%d %s\n%s\nwant %s", status, errs, out, want)
 	}
 }
