@@ -78,7 +78,7 @@ func TestCheck(t *testing.T) {
 	path := filepath.Join(dir, "d.yaml")
 	filetest.Write(t, path, "director: {interface: lo}\nvips: [192.0.2.10]\nservices: [{address: 192.0.2.11, port: 80, real_servers: []}]\n")
 	status, out, errs := call("--check", "--config", path)
-	if status != exitOK || out != "DIR/d.yaml: valid: 1 VIP, 1 service, 0 real servers\n" || strings.Count(errs, "(warning)") != 2 {
+	if status != exitOK || out != "DIR/d.yaml: valid: 1 VIP, 1 service, 0 real servers\n" || strings.Count(errs, "(warning)") != 1 {
 		t.Errorf("status %d, output %q, errors %q", status, out, errs)
 	}
 	// Missing parts of this host only cause warnings, because the file may be intended for another host.

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	distributorUnit = "drover-distributor"
+	distributorUnit          = "drover-distributor"
 	installedDistributorFile = "/etc/drover/distributor.yaml"
 	// takeoverPoll is how often a restart checks whether the new distributor has taken over.
 	takeoverPoll = 100 * time.Millisecond
