@@ -1,0 +1,62 @@
+//go:build kernel
+
+package faulttest
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/drover-lb/drover/lab/probe"
+)
+
+// timeline merges faults, commands and the logs of all daemons.
+type timeline struct {
+	start time.Duration
+
+	mu    sync.Mutex // guards lines
+	lines []string
+}
+
+func (l *timeline) now() time.Duration { return probe.Now() - l.start }
+
+func (l *timeline) logf(source, format string, args ...any) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, fmt.Sprintf("%7.2f %-6s %s", l.now().Seconds(), source, fmt.Sprintf(format, args...)))
+}
+
+// mark returns the current position, for since.
+func (l *timeline) mark() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.lines)
+}
+
+func (l *timeline) since(mark int) []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.lines[mark:])
+}
+
+// logWriter adds the output of one process to a timeline.
+type logWriter struct {
+	timeline *timeline
+	source   string
+	partial  []byte
+}
+
+func (w *logWriter) Write(b []byte) (int, error) {
+	w.partial = append(w.partial, b...)
+	for {
+		line, rest, ok := bytes.Cut(w.partial, []byte("\n"))
+		if !ok {
+			return len(b), nil
+		}
+		w.timeline.logf(w.source, "%s", strings.TrimSpace(string(line)))
+		w.partial = rest
+	}
+}
