@@ -4,7 +4,6 @@ package faulttest
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -182,14 +181,7 @@ func outcomeOf(err error) outcome {
 	switch {
 	case err == nil:
 		return inForce
-	case errors.As(err, &rejected):
-		var body struct{ Outcome outcome }
-		b, _ := json.Marshal(rejected)
-		if json.Unmarshal(b, &body) == nil && body.Outcome == unknown {
-			return unknown
-		}
-		return notMade
-	case errors.As(err, &transport) && transport.Op == "dial":
+	case errors.As(err, &rejected) && rejected.Outcome != api.Unknown, errors.As(err, &transport) && transport.Op == "dial":
 		return notMade
 	}
 	return unknown
