@@ -62,7 +62,7 @@ scenario:
   - start: web1/drover
   - within: 30s
     until:
-      - run: {host: d1, command: [drover, status], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
   - restart: d1/drover
   - within: 40s
     until:
@@ -87,7 +87,7 @@ scenario:
   - restart: d3/drover
   - within: 30s
     until:
-      - run: {host: d1, command: [drover, status], output: 'd3 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd3 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
   - restart: d1/drover
   - within: 40s
     until:

@@ -23,11 +23,11 @@ import (
 // initialSpec ends with the real servers of the ledger, so that a client can append one.
 var initialSpec = fmt.Sprintf(`vips: [{address: %[1]s, group: green}]
 services:
-  - {name: echo, address: %[1]s, port: %[2]d, scheduler: rr, pool: web, health: {flap_hold: 0s}}
+  - {name: echo, address: %[1]s, port: %[2]d, scheduler: rr, pool: web, checks: tcp, health: {flap_hold: 0s}}
   - name: ledger
     address: %[1]s
     port: %[3]d
-    scheduler: rr
+    scheduler: wrr
     real_servers:
       - 10.0.1.1
       - 10.0.1.2

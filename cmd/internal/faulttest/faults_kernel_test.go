@@ -290,7 +290,7 @@ func (c *cluster) repair() {
 		h.start()
 	}
 	for _, h := range c.members {
-		h.daemon.Ready()
+		h.awaitReady()
 	}
 	c.commands.Wait()
 	for _, h := range c.directors() {

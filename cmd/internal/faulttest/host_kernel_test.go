@@ -155,6 +155,15 @@ func (h *host) start() {
 	h.outdated = false
 }
 
+func (h *host) awaitReady() {
+	h.c.await("the start of "+h.name, func(context.Context) error {
+		if len(h.daemon.Notifications("READY=1")) == 0 {
+			return errors.New("the daemon is not ready")
+		}
+		return nil
+	})
+}
+
 // checkAlive fails the test if the daemon has exited by itself.
 func (h *host) checkAlive() {
 	if h.daemon != nil && !h.stopping && h.daemon.Ended() {
@@ -197,7 +206,7 @@ func (h *host) restart() {
 		h.kill()
 	}
 	h.start()
-	h.daemon.Ready()
+	h.awaitReady()
 }
 
 // eraseDisk empties /var/lib/drover of a host that is off.

@@ -17,7 +17,7 @@ import (
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
 	seeds     = flag.Uint64("seeds", 1, "the number of seeds")
-	rounds    = flag.Int("rounds", len(openings), "rounds of faults for each seed")
+	rounds    = flag.Int("rounds", 3, "rounds of faults for each seed")
 	without   = flag.String("without", "", "names of faults to omit, separated by commas")
 	programs  = flag.String("programs", "../../../build", "the directory with the programs under test")
 	printAll  = flag.Bool("timeline", false, "print the whole timeline, instead of the last two rounds after a failure")
