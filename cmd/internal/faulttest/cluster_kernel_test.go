@@ -53,7 +53,7 @@ type cluster struct {
 	repairs  []func()                // undo the faults of this round
 }
 
-// shapes lists the clusters that seeds select from. Every cluster has two members in its pool, of which some vote.
+// shapes lists the clusters that seeds select from. Every cluster also has two agents in its pool.
 var shapes = []struct{ directors, votingAgents int }{
 	{2, 1},
 	{2, 1},

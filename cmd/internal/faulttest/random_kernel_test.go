@@ -83,7 +83,7 @@ func runSeed(t *testing.T, seed uint64) {
 			changes[o.outcome]++
 		}
 	}
-	t.Logf("%d operations, of which changes: %v; %d ARP requests", len(cl.operations()), changes, c.requests.Load())
+	t.Logf("%d operations; changes: %v; %d ARP requests", len(cl.operations()), changes, c.requests.Load())
 }
 
 // runRound injects faults while clients are running, repairs them, and waits until the cluster is healthy.
