@@ -121,6 +121,7 @@ PURE := cluster/election controller/adapt controller/spec controller/spec/edit d
 # run in parallel than there are CPUs, because their tests often wait.
 unit:
 	$(call need,gcc=gcc gcc=libc6-dev bash=bash zsh=zsh fish=fish nginx=nginx-light haproxy=haproxy apache2=apache2-bin curl=curl jq=jq ip=iproute2)
+	$(call need,redis-server=redis-server openssl=openssl)
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=10 $(GO) test -p 4 -race -short -vet=off ./distributor/proxy $$($(GO) list ./... | grep -v $(PURE:%=-e '/%$$'))
 	$(GO) test -vet=off $(addprefix ./,$(PURE)) ./cluster/replica ./controller/health ./controller/plan
 	$(GO) test -vet=off -run TestRecoversFromFaults ./cluster

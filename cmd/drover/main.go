@@ -38,7 +38,7 @@ func commands() []*cli.Command {
 			validateCommand(), timeoutsCommand(), zeroCommand()),
 		under("Cluster", promoteCommand(), stepdownCommand(), maintenanceCommand(), restartCommand(), notifyCommand(), ticketsCommand(), keysCommand(), votersCommand()),
 		under("Kernel and network of this host", listCommand(), planCommand(), ipvsadmCommand(), arpCommand()),
-		under("Distributors", routeCommand(), compareCommand()),
+		under("Distributors", routeCommand(), certificatesCommand(), compareCommand()),
 		under("Setup and migration", initCommand(), importCommand(), labCommand(), completionCommand(), completionWordsCommand(), manCommand(), versionCommand()),
 	)
 	cmdline.AddExamples(list, "", helpExamples)

@@ -24,17 +24,18 @@ const (
 	successorWait = 10 * time.Second
 )
 
-// daemons lists the daemons that can restart while the kernel keeps forwarding.
-var daemons = []string{"director", "speaker", "realserver"}
+// daemons lists the daemons that can restart without losing connections.
+var daemons = []string{"director", "speaker", "realserver", "distributor"}
 
 func restartCommand() *cli.Command {
 	return &cli.Command{
 		Name: "restart", Usage: "restart the daemons of this host without losing connections",
-		UsageText: "drover restart [--force] [--director ADDRESS] [director|speaker|realserver...]",
+		UsageText: "drover restart [--force] [--director ADDRESS] [director|speaker|realserver|distributor...]",
 		Description: "Restarts the named daemons, or all that are running. An active director first hands its VIPs over. If no other director has its " +
 			"connections, the kernel keeps forwarding during the restart, and routers keep their routes. Voters of a cluster restart one at a time, even if this command runs on all " +
 			"hosts at once. Needs systemd and root.\n\nA daemon keeps running if the installed program rejects its file, and so does the " +
-			"last director of a cluster while the others are down.",
+			"last director of a cluster while the others are down.\n\nA new distributor takes over the listeners, and the old one keeps its " +
+			"connections until they end.",
 		Flags: []cli.Flag{cmdline.DirectorFlag,
 			&cli.BoolFlag{Name: "force", Usage: "restart even the last director, or while other voters are still restarting"}},
 		Action: func(c *cli.Context) error {
@@ -76,6 +77,9 @@ func restartCommand() *cli.Command {
 
 // restartDaemon restarts a running daemon, unless it could not come back, or its cluster cannot do without it.
 func restartDaemon(c *cli.Context, daemon string) error {
+	if daemon == "distributor" {
+		return restartDistributor(c)
+	}
 	unit := "drover-" + daemon
 	if daemon != "speaker" { // which has neither a file nor a vote
 		if err := prepareRestart(c, daemon); err != nil {

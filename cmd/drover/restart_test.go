@@ -36,6 +36,7 @@ const (
 	orderly         = "is-active --quiet drover-director\nrestart drover-director\nis-active --quiet drover-speaker\nis-active --quiet drover-realserver\n"
 	killed          = "is-active --quiet drover-director\nkill --signal=KILL drover-director\nrestart drover-director\nis-active --quiet drover-speaker\nis-active --quiet drover-realserver\n"
 	restartedAgent  = "kill --signal=KILL drover-realserver\nrestart drover-realserver\n"
+	noDistributor   = "is-active --quiet drover-distributor\n"
 	restartedOutput = "drover-director restarted\n"
 )
 
@@ -67,7 +68,7 @@ func TestRestart(t *testing.T) {
 	if status != 0 || errs != "drover: restart: waiting for web1 to restart first\n" || out != "default: d2 is active\n"+restartedOutput+"drover-realserver restarted\n" {
 		t.Errorf("%d, %q, %q", status, out, errs)
 	}
-	if got := filetest.Read(t, log); got != orderly+restartedAgent {
+	if got := filetest.Read(t, log); got != orderly+restartedAgent+noDistributor {
 		t.Errorf("systemctl was asked for\n%s", got)
 	}
 	if len(d.asked) != 6 || !strings.HasPrefix(d.asked[4], `POST /v1/handover {"group":"default","to":"d2",`) {
@@ -126,7 +127,7 @@ func TestRestartWithAnycastVIPs(t *testing.T) {
 		t.Errorf("%d, %q, %q", status, out, errs)
 	}
 	want := strings.Replace(killed, "is-active --quiet drover-realserver", "restart drover-speaker\nis-active --quiet drover-realserver", 1)
-	if got := filetest.Read(t, log); got != want {
+	if got := filetest.Read(t, log); got != want+noDistributor {
 		t.Errorf("systemctl was asked for\n%s", got)
 	}
 }
@@ -136,7 +137,7 @@ func TestRestartWithoutSuccessor(t *testing.T) {
 	log := units(t, "drover-director")
 	d := newDirector(t, 404, `{"error":"this director has no cluster"}`)
 	status, out, errs := drover(t.Context(), "", "restart", "--director", d.url)
-	if status != 0 || errs != "" || out != restartedOutput || filetest.Read(t, log) != killed {
+	if status != 0 || errs != "" || out != restartedOutput || filetest.Read(t, log) != killed+noDistributor {
 		t.Errorf("%d, %q, %q, %q", status, out, errs, filetest.Read(t, log))
 	}
 	d = newDirector(t, 200, `{"node":"d1","groups":[{"name":"default","active":"d1"}],"members":[{"name":"d1","role":"director","state":"alive"}]}`)
