@@ -173,7 +173,7 @@ func (h *Host) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 		case <-late.C:
 		case <-h.done:
 		}
-		return nil, fmt.Errorf("dial %s: no route", addr)
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: fmt.Errorf("no route to %s", addr)}
 	}
 	a, b := net.Pipe()
 	ours, theirs := h.open(a, to.name), to.open(b, h.name)
