@@ -3,7 +3,7 @@ package main
 // helpExamples has examples for the help text and the manual page of each command, by command path.
 var helpExamples = map[string][]string{
 	"doctor":             {"doctor", "doctor --fix"},
-	"status":             {"status", "status --watch"},
+	"status":             {"status --check", "status", "status --watch"},
 	"members":            {"members", "members -o name"},
 	"promote":            {"promote director2", "promote --group blue director2"},
 	"stepdown":           {"stepdown", "stepdown --group blue"},
@@ -51,6 +51,7 @@ var helpExamples = map[string][]string{
 	"certificates":       {"certificates", "certificates --retry www.example.com"},
 	"lab probe upload":   {"lab probe upload --target 192.0.2.10:7", "lab probe upload --target 192.0.2.10:7 --size 1000000"},
 	"diff":               {"diff", "diff site.yaml"},
+	"validate":           {"validate site.yaml", "validate --strict *.yaml"},
 	"zero":               {"zero", "zero web"},
 	"timeouts":           {"timeouts", "timeouts 900 120 300"},
 	"explain":            {"explain web", "explain web web1"},

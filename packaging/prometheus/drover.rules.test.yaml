@@ -26,8 +26,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: drover, service: web}
             exp_annotations:
-              summary: No real server of web gets new connections
-              description: New connections are rejected. `drover explain web` shows why each server is out of service.
+              summary: No real server of web is available
+              description: New connections fail. `drover explain web` shows why each server is out of service.
       - eval_time: 100s
         alertname: DroverDown
         exp_alerts:
@@ -72,8 +72,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: drover, service: web}
             exp_annotations:
-              summary: No real server of web gets new connections
-              description: New connections are rejected. `drover explain web` shows why each server is out of service.
+              summary: No real server of web is available
+              description: New connections fail. `drover explain web` shows why each server is out of service.
       - {<<: *fails, eval_time: 40m}
       - {eval_time: 40m, alertname: DroverAllDown, exp_alerts: []}
   - interval: 5s
