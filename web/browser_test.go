@@ -47,6 +47,10 @@ func recorded(t *testing.T, name string) http.Handler {
 	var asked atomic.Int64
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key := strings.TrimPrefix(r.URL.Path, "/v1/")
+		if key == "verdict" { // a test of package verdict keeps it up to date
+			http.ServeFile(w, r, "testdata/"+name+".verdict.json")
+			return
+		}
 		m, isMap := parts[key]
 		if !isMap {
 			w.Write(lists[key])
@@ -68,7 +72,9 @@ func recorded(t *testing.T, name string) http.Handler {
 	})
 }
 
-var directorParts = []Part{{Name: "status", Path: "/v1/status"}, {Name: "cluster", Path: "/v1/cluster"}, {Name: "services", Path: "/v1/services"}, {Name: "routing", Path: "/v1/routing"}, {Name: "events", Path: "/v1/events"}, {Name: "history", Path: "/v1/history"}}
+var directorParts = []Part{{Name: "status", Path: "/v1/status"}, {Name: "verdict", Path: "/v1/verdict"},
+	{Name: "cluster", Path: "/v1/cluster"}, {Name: "services", Path: "/v1/services"}, {Name: "routing", Path: "/v1/routing"},
+	{Name: "events", Path: "/v1/events"}, {Name: "history", Path: "/v1/history"}}
 
 // browser is a window of Chromium.
 type browser struct {
@@ -199,12 +205,13 @@ func TestPageInABrowser(t *testing.T) {
 	for _, dark := range []bool{false, true} {
 		b := newBrowser(t, dark)
 		for _, x := range []struct{ state, verdict, main string }{
-			{"calm", "All is well: 3 services, 3 real servers", "d1 for 10.0.0.100, 10.0.0.101"},
-			{"takeover", "No director serves 10.0.0.100, 10.0.0.101", "its lease has not expired yet"},
-			{"down", "3 of 3 services fail", "d2 for 10.0.0.100, 10.0.0.101"},
-			{"empty", "services are defined yet", "No services are defined yet."},
-			{"alone", "All is well: 2 services, 3 real servers", "10.0.0.1\t● established"},
-			{"routers", "Clients are served; 2 warnings", "d1 decides for all directors, which all serve"},
+			{"calm", "Healthy: 2 of 2 VIPs served, 3 of 3 services in", "d1 holds 10.0.0.100, 10.0.0.101"},
+			{"takeover", "Critical: 2 VIPs not served", "its lease has not expired yet"},
+			{"down", "Critical: 3 services out", "d2 holds 10.0.0.100, 10.0.0.101"},
+			{"pool-down", "Critical: 1 pool out", "static 0 of 1 up"},
+			{"empty", "nothing is configured", "No services are defined yet."},
+			{"alone", "Healthy: ", "10.0.0.1\t● established"},
+			{"routers", "Degraded: ", "d1 decides for all directors, which all serve"},
 			{"distributor", "2 warnings", "connection refused"},
 		} {
 			s := Options{Kind: "director", Version: "test", Source: recorded(t, x.state), Parts: directorParts}
@@ -258,6 +265,11 @@ func many(t *testing.T, h http.Handler) http.Handler {
 		return map[string]int64{"connections": n * 20, "in_bytes": n * 20_000, "out_bytes": n * 400_000}
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/verdict" {
+			fmt.Fprint(w, `{"state": "degraded", "summary": "1 real server out", "problems": [
+				{"severity": "degraded", "text": "real server node4 of shop30 is down", "service": "shop30", "server": "node4"}]}`)
+			return
+		}
 		if r.URL.Path != "/v1/services" {
 			h.ServeHTTP(w, r)
 			return

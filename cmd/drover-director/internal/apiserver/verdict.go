@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// verdictInterval is the minimum interval at which WatchVerdict evaluates the site. With a large table, the pause is verdictShare times
-	// as long as the evaluation, up to maxVerdictInterval.
+	// verdictInterval is the interval at which WatchVerdict evaluates a small site. An evaluation lists the kernel's table, so each real
+	// server adds verdictPerServer, up to maxVerdictInterval.
 	verdictInterval    = 2 * time.Second
-	verdictShare       = 500
-	maxVerdictInterval = 30 * time.Second
+	verdictPerServer   = 10 * time.Millisecond
+	maxVerdictInterval = time.Minute
 	// startGrace is the time after the start in which a site that is not healthy yet causes no event: nodes are still joining.
 	startGrace = 20 * time.Second
 )
@@ -84,9 +84,7 @@ func (s *Server) WatchVerdict(ctx context.Context) {
 			return
 		case <-time.After(pause):
 		}
-		began := time.Now()
 		site, err := s.site(ctx)
-		pause = min(max(verdictInterval, verdictShare*time.Since(began)), maxVerdictInterval)
 		if err != nil {
 			continue
 		}
@@ -94,10 +92,19 @@ func (s *Server) WatchVerdict(ctx context.Context) {
 		if w.changed(v.State, time.Since(s.start) < startGrace) {
 			s.events.Put(verdictEvent(&v), reportsVerdict(site.Cluster))
 		}
-		if v.State != w.reported {
-			pause = verdictInterval
+		pause = verdictInterval
+		if v.State == w.reported { // otherwise the next evaluation confirms a change
+			pause = verdictPause(site.Services)
 		}
 	}
+}
+
+func verdictPause(list *api.Services) time.Duration {
+	pause := verdictInterval
+	for i := range list.Services {
+		pause += verdictPerServer * time.Duration(len(list.Services[i].Servers))
+	}
+	return min(pause, maxVerdictInterval)
 }
 
 // verdictWatch filters short changes of the verdict, such as a failover.

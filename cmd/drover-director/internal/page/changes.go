@@ -252,6 +252,9 @@ func (p *changer) rollback(ctx context.Context, who string, w *changeRequest) (*
 	if at > most {
 		out.Effects = append(out.Effects, fmt.Sprintf("Likewise %d changes before them.", at-most))
 	}
+	for _, text := range done.Outages {
+		out.Effects = append(out.Effects, "WARNING: "+text+".")
+	}
 	out.Effects = append(out.Effects, fmt.Sprintf("VIPs and services are then as on %s. That is a change itself, which can be rolled back.", history[at].When.Format(time.DateTime)))
 	return out, nil
 }
