@@ -17,7 +17,7 @@ func TestAlerts(t *testing.T) {
 		t.Fatal(err)
 	}
 	filetest.Write(t, filepath.Join(dir, "drover.rules.yaml"), filetest.Read(t, "../packaging/prometheus/drover.rules.yaml"))
-	if out, status := labRun(t, nil, "--memory", "1536", dir); status != 0 {
+	if out, status := labRun(t, nil, dir); status != 0 {
 		t.Errorf("exit status %d\n%s", status, out)
 	}
 }
