@@ -58,6 +58,8 @@ func (r *reviewer) outages(old, next *spec.Spec) (out []outage) {
 	}
 	members := r.members.all()
 	before, after := old.WithMembers(members), next.WithMembers(members)
+	r.dropUnmonitored(&before)
+	r.dropUnmonitored(&after)
 	impacts := serviceImpacts(&before, &after, view)
 	if !old.Distribution.Empty() {
 		impacts = append(impacts, poolImpacts(&old.Distribution, &next.Distribution, members, r.unavailable())...)
@@ -68,6 +70,18 @@ func (r *reviewer) outages(old, next *spec.Spec) (out []outage) {
 		}
 	}
 	return out
+}
+
+// dropUnmonitored removes the pool members whose nodes have failed from services without checks: nothing shows that they serve.
+func (r *reviewer) dropUnmonitored(s *spec.Spec) {
+	for i := range s.Services {
+		if svc := &s.Services[i]; svc.Pool != "" && len(svc.Checks) == 0 {
+			svc.RealServers = slices.DeleteFunc(svc.RealServers, func(d spec.RealServer) bool {
+				m, known := r.members.node.Member(d.Name)
+				return known && m.State == cluster.Failed
+			})
+		}
+	}
 }
 
 // serviceImpacts returns the impact on each service of old. Both specifications include the members of their pools.

@@ -77,6 +77,7 @@ var helpExamples = map[string][]string{
 	"lab probe connect":  {"lab probe connect --target 192.0.2.10:80", "lab probe connect --target 192.0.2.10:80 --url http://www.example.com/ --every 100ms"},
 	"lab probe udp":      {"lab probe udp --target 192.0.2.10:7", "lab probe udp --target 192.0.2.10:7 --every 1s"},
 	"lab probe stream":   {"lab probe stream --target 192.0.2.10:7", "lab probe stream --target 192.0.2.10:7 --count 20 --every 100ms"},
+	"lab probe upload":   {"lab probe upload --target 192.0.2.10:7", "lab probe upload --target 192.0.2.10:7 --size 1000000 --hold"},
 	"lab probe arp":      {"lab probe arp --address 192.0.2.10", "lab probe arp --address 192.0.2.10 --every 1s"},
 	"lab probe pace":     {"lab probe pace", "lab probe pace > pace.json"},
 	"lab probe http":     {"lab probe http --listen 0.0.0.0:80", "lab probe http --listen 0.0.0.0:80 --service-time 10ms --workers 4"},

@@ -76,7 +76,6 @@ func TestSynonyms(t *testing.T) {
 		"get nothing":            "2 drover service list",
 		"show":                   "2 drover explain NAME",
 		"set weight web/web1 50": "2 drover server edit -w WEIGHT SERVER",
-		"validate -f site.yaml":  "2 drover apply --dry-run",
 		"-Ln":                    "2 drover ipvsadm -Ln",
 		"--director":             "2 a command is missing",
 		"status --watc":          "2 did you mean --watch?",

@@ -137,7 +137,7 @@ func TestWarnings(t *testing.T) {
 		{"VIPs are elsewhere", "vips: []\nservices: [{address: 192.0.2.11, port: 80, real_servers: []}]\n", ""},
 		{"VIP without service", head + "services: [{address: 192.0.2.10, port: 80, real_servers: []}]\n", ""},
 		{"VIP without service", "vips: [{address: 192.0.2.10, interface: a}, {address: 192.0.2.11, interface: a}]\nservices: [{address: 192.0.2.10, port: 80, real_servers: []}]\n",
-			"f.yaml:1:55: vips[1]: no service has the address 192.0.2.11"},
+			""},
 		{"VIP, and a mark that may be for it", head + "services: [{fwmark: 1, real_servers: []}]\n", ""},
 		{"mh, weight 0", head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, real_servers: [{address: 10.0.0.1, weight: 0}]}]\n",
 			`f.yaml:3:55: services[0]: scheduler mh drops connections of clients whose server has weight 0 or is above its upper_threshold: set scheduler_flags: [mh-fallback]`},

@@ -13,7 +13,7 @@ const bare = (host) => host.replace(/^\[|\]$/g, "");
 
 // failing: the server is down, although it may still get connections.
 const because = (d, code) => d.reasons?.some((r) => r.code === code);
-export const failing = (d) => (d.health === "down" && !because(d, "unproven")) || because(d, "unreachable");
+export const failing = (d) => (d.health === "down" && !because(d, "unproven")) || because(d, "unreachable") || because(d, "unmonitored");
 
 // troubleOf returns the severity of the worst problem of the verdict that matches.
 export const troubleOf = (v, matches) => SEVERITY[v?.problems?.find(matches)?.severity] ?? "good";

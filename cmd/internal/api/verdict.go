@@ -65,6 +65,7 @@ const (
 	ReasonOtherVIP    = "other_vip"   // the address is not a VIP, but another program has added it to an interface
 	ReasonUnreachable = "unreachable" // the network keeps clients from the service or server, although checks may pass
 	ReasonImpaired    = "impaired"    // the network has a problem that does not affect clients yet
+	ReasonUnmonitored = "unmonitored" // the server's agent is unreachable, and no check shows whether the server works
 	ReasonLeft        = "left"        // the server's agent has left the cluster
 )
 

@@ -41,12 +41,11 @@ var hints = map[string]string{
 	"add": "drover service add or drover server add", "create": "drover service add or drover server add",
 	"edit":   "drover service edit or drover server edit",
 	"delete": "drover service delete or drover server delete", "remove": "drover service delete or drover server delete", "rm": "drover service delete or drover server delete",
-	"validate": "drover apply --dry-run -f FILE for a specification, or drover-director --check for a director's file",
-	"config":   "drover save for the current specification, or drover history for earlier ones",
-	"reset":    "drover zero for counters, or drover rollback for the latest change",
-	"reload":   "drover restart; changed files are reloaded automatically",
-	"start":    "systemctl start drover-director or drover-realserver",
-	"stop":     "drover stepdown to hand over the virtual IPs, then systemctl stop drover-director",
+	"config": "drover save for the current specification, or drover history for earlier ones",
+	"reset":  "drover zero for counters, or drover rollback for the latest change",
+	"reload": "drover restart; changed files are reloaded automatically",
+	"start":  "systemctl start drover-director or drover-realserver",
+	"stop":   "drover stepdown to hand over the virtual IPs, then systemctl stop drover-director",
 }
 
 // ReplaceSynonyms replaces synonyms of commands, and "help COMMAND..." by the help of that command.

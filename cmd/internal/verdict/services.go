@@ -17,16 +17,21 @@ func reasonWith(list []api.Reason, code string) *api.Reason {
 	return nil
 }
 
-// failing reports whether a real server is down or unreachable for clients. That does not include one that only fails a check on trial.
-func failing(d *api.Server) bool {
+// Failing reports whether a real server is down or unreachable for clients. That does not include one that only fails a check on trial.
+func Failing(d *api.Server) bool {
 	down := d.Health == health.Down.String() && reasonWith(d.Reasons, api.ReasonUnproven) == nil
-	return down || reasonWith(d.Reasons, api.ReasonUnreachable) != nil
+	return down || undetected(d) != nil
+}
+
+// undetected returns why clients probably cannot use a real server although no check fails; nil if there is no such reason.
+func undetected(d *api.Server) *api.Reason {
+	return cmp.Or(reasonWith(d.Reasons, api.ReasonUnreachable), reasonWith(d.Reasons, api.ReasonUnmonitored))
 }
 
 // Serving counts the real servers of a service that get new connections and are not down.
 func Serving(s *api.Service) (n int) {
 	for i := range s.Servers {
-		if d := &s.Servers[i]; d.State == api.In && !failing(d) {
+		if d := &s.Servers[i]; d.State == api.In && !Failing(d) {
 			n++
 		}
 	}
@@ -65,7 +70,7 @@ func (s *Site) checkServices(r *report) {
 				continue
 			}
 			down = true
-			if d.State == api.In && d.Health != health.Down.String() && Serves(svc) { // checks pass, so it gets its share of the clients
+			if d.State == api.In && d.Health != health.Down.String() && Serves(svc) { // it gets its share of the clients
 				r.add(blackHole, failureOf(svc, d))
 			} else if !reported[d.Name] {
 				reported[d.Name] = true
@@ -80,7 +85,7 @@ func (s *Site) checkServices(r *report) {
 
 // isOut reports whether a real server has failed. Servers that were drained or have left their pool are out on purpose.
 func isOut(d *api.Server) bool {
-	return d.Drain == nil && !HasLeft(d) && (d.State == api.Out || failing(d))
+	return d.Drain == nil && !HasLeft(d) && (d.State == api.Out || Failing(d))
 }
 
 // HasLeft reports whether a real server is a former member of a pool, whose agent was stopped.
@@ -106,7 +111,7 @@ func outageOf(s *api.Service) api.Problem {
 	case why == nil && slices.ContainsFunc(s.Servers, func(d api.Server) bool { return isOut(&d) }):
 		p.Cause = "no real server is available"
 		for i := range s.Servers {
-			why = cmp.Or(why, reasonWith(s.Servers[i].Reasons, api.ReasonUnreachable))
+			why = cmp.Or(why, undetected(&s.Servers[i]))
 		}
 		if reasonWith(s.Reasons, api.ReasonPanic) != nil {
 			p.Cause = "no real server replies; panic mode keeps them in the table, in case only the checks are affected"
@@ -125,8 +130,8 @@ func failureOf(s *api.Service, d *api.Server) api.Problem {
 	if len(d.Reasons) > 0 {
 		p.Cause, p.Fix = d.Reasons[0].Text, d.Reasons[0].Change
 	}
-	if why := reasonWith(d.Reasons, api.ReasonUnreachable); why != nil {
-		p.Cause, p.Fix = why.Text, why.Change
+	if why := undetected(d); why != nil {
+		p.Text, p.Cause, p.Fix = fmt.Sprintf("real server %s of %s is unreachable", d.Name, s.Name), why.Text, why.Change
 	} else if d.Failure != "" {
 		p.Text, p.Cause = fmt.Sprintf("real server %s of %s is down", d.Name, s.Name), d.Failure
 	}

@@ -119,6 +119,8 @@ var siteCases = []struct {
 	{"another program has the address", func(s *Site) { web(s).Reasons = []api.Reason{{Code: api.ReasonOtherVIP}} }, "healthy"},
 	{"a server's replies are lost", func(s *Site) { web(s).Servers[0].Reasons = []api.Reason{{Code: api.ReasonUnreachable}} },
 		"critical server_unreachable"},
+	{"a dead member without checks", func(s *Site) { web(s).Servers[0].Reasons = []api.Reason{{Code: api.ReasonUnmonitored}} },
+		"critical server_unreachable"},
 	{"two of three drained", func(s *Site) { drain(&web(s).Servers[0]); drain(&web(s).Servers[1]) }, "degraded no_redundancy"},
 	{"below min_servers", func(s *Site) { drain(&web(s).Servers[0]); web(s).MinServers = 3 }, "degraded no_redundancy"},
 	{"a check on trial", func(s *Site) {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/drain"
@@ -254,6 +255,11 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 	d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member)...)
 	if a != nil {
 		d.Reasons = append(d.Reasons, a.problems(svc.VIP(), v.now)...)
+	}
+	if member && a.state == cluster.Failed.String() && len(svc.Checks) == 0 && d.State == api.In {
+		d.Reasons = append(d.Reasons, api.Reason{Source: "gossip", Code: api.ReasonUnmonitored,
+			Text:   "it still gets connections although its agent is unreachable, because the service has no checks",
+			Change: "add checks to the service, or take it out: drover server drain " + shellWord(a.name)})
 	}
 	verdict, reasons := v.checkResult(svc, r)
 	d.Reasons = append(d.Reasons, reasons...)

@@ -87,7 +87,7 @@ func collectServers(out chan<- prometheus.Metric, s *api.Service) {
 		if d.State == api.In {
 			weight = float64(d.Weight)
 		}
-		up := d.Health != health.Down.String() && (d.State != api.Out || d.Drain != nil)
+		up := d.Health != health.Down.String() && !verdict.Failing(d) && (d.State != api.Out || d.Drain != nil)
 		out <- gauge(descServerUp, boolValue(up), s.Name, d.Name)
 		out <- gauge(descServerWeight, weight, s.Name, d.Name)
 		out <- gauge(descServerNow, float64(d.Counts.Active), s.Name, d.Name, "active")

@@ -63,7 +63,8 @@ func TestReviewOnStandaloneDirector(t *testing.T) {
 		{api.Change{Content: guardedFile}, http.StatusOK, 0, 0},
 	} {
 		var out api.Changed
-		if status := ask("PUT", "/v1/spec", tc.change, &out); status != tc.status || len(out.KeptDrains) != tc.kept || len(out.Outages) != tc.outages {
+		if status := ask("PUT", "/v1/spec", tc.change, &out); status != tc.status || len(out.KeptDrains) != tc.kept ||
+			len(out.Outages) != tc.outages {
 			t.Errorf("change %d: status %d, %+v", i, status, out)
 		}
 	}

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/drover-lb/drover/internal/filetest"
+)
+
+func TestValidate(t *testing.T) {
+	for pattern, kind := range map[string]string{
+		"packaging/director.yaml":                        directorFile,
+		"packaging/distributor.yaml":                     distributorFile,
+		"packaging/realserver.yaml":                      agentFile,
+		"examples/one-specification/site.yaml":           specFile,
+		"examples/one-specification/director.yaml":       directorFile,
+		"examples/one-specification/l1-distributor.yaml": distributorFile,
+		"examples/one-specification/s1.yaml":             agentFile,
+	} {
+		path := filepath.Join("../..", pattern)
+		if status, out, errs := drover(t.Context(), "", "validate", path); status != 0 || out != path+": valid ("+kind+")\n" {
+			t.Errorf("%s: exit status %d, %q, %q", pattern, status, out, errs)
+		}
+	}
+	const doubtful = "vips: [192.0.2.10]\nservices: [{address: 192.0.2.11, port: 80, real_servers: []}]\n"
+	good, bad := filetest.Temp(t, "a.yaml", doubtful), filetest.Temp(t, "b.yaml", strings.Replace(doubtful, "80", "eighty", 1))
+	status, out, errs := drover(t.Context(), "", "validate", bad, bad+".missing", good)
+	if status != 2 || !strings.HasPrefix(out, good+": valid") || !strings.Contains(errs, bad+":2:40: ") ||
+		!strings.Contains(errs, "no such file") {
+		t.Errorf("exit status %d, %q, %q", status, out, errs)
+	}
+	if status, out, errs := drover(t.Context(), doubtful, "validate", "--strict", "-"); status != 2 || out != "" ||
+		!strings.Contains(errs, "(warning)") {
+		t.Errorf("--strict: exit status %d, %q, %q", status, out, errs)
+	}
+}
