@@ -54,14 +54,14 @@ func serverCommand() *cli.Command {
 					"a drain.\n\n" +
 					help + every + editHelp,
 				Flags:  cmdline.Join(keyFlags, serverFlags[:1], drainFlags, editFlags),
-				Action: cmdline.Action(0, 2, drainServer),
+				Action: cmdline.Action(0, 2, orDistributor(drainServer)),
 			},
 			{
 				Name: "undrain", Usage: "send new connections to a drained real server again",
 				UsageText:   "drover server undrain [options] " + args,
 				Description: "A server with weight 0 gets back its previous weight from the history, or 1. A member of a pool joins it again.\n\n" + help + every + editHelp,
 				Flags:       cmdline.Join(keyFlags, serverFlags[:2], editFlags),
-				Action:      cmdline.Action(0, 2, undrainServer),
+				Action:      cmdline.Action(0, 2, orDistributor(undrainServer)),
 			},
 		},
 	}
