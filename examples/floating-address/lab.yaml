@@ -99,10 +99,15 @@ scenario:
   - expect:
       - holders: {address: 10.0.0.100, since: both-stopped, hosts: [lb2]}
       - address: {host: lb2, interface: eth0, address: 10.0.0.100}
+  - until: # degraded
+      - run: {host: lb2, command: [drover, status, --check], exit: 1, output: "tracker"}
   - start: lb1/haproxy
   - within: 30s
     until: *on-lb1
   - start: lb2/haproxy
+  - within: 40s
+    until:
+      - run: {host: lb1, command: [drover, status, --check]}
 
   # The partition that gave keepalived two owners, and then one that also separates lb1 from the witness.
   - name: partition
