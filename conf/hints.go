@@ -25,6 +25,8 @@ var synonyms = [][]string{
 	{"forwarding", "lb_kind"},
 	{"real_servers", "servers", "backends", "upstreams"},
 	{"checks", "check", "health_check", "healthcheck"},
+	{"persistence", "sticky"},
+	{"min_servers", "quorum"},
 	{"uri", "path", "url"},
 	{"path", "uri", "url"},
 }

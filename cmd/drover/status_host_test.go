@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ func TestStatusWithoutDirector(t *testing.T) {
 	if err := st.Print(&b, output.Paint{}, time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)); err != nil {
 		t.Fatal(err)
 	}
-	const want = `real server web1, pool web: 1 of 2 VIPs ready; 1 VIP not ready
+	const want = `real server web1, pool web: 1 of 2 VIPs ready; VERDICT
 
 VIP         STATE     REMARK
 192.0.2.10  ready     -
@@ -51,7 +52,7 @@ directors: d1 (alive), d2 (failed); drover status there shows the services
 
 drover-realserver 0.3.0, started 1h00m ago
 
-distributor: 1 pool, 1 of 3 real servers in, 1200 requests (10 failed); 1 real server out
+distributor: 1 pool, 1 of 3 real servers in, 1200 requests (10 failed); VERDICT
 
 POOL         ADDRESS       STATE         WEIGHT  ACTIVE
 app          -             -             -       -
@@ -61,7 +62,9 @@ app          -             -             -       -
 
 drover-distributor 0.3.0, started 10m0s ago; drover top shows the traffic
 `
-	if b.String() != want {
+	// Package verdict tests the words of the verdicts.
+	got := regexp.MustCompile(`(?m)(ready|failed\)); .*(not ready|out|impaired)$`).ReplaceAllString(b.String(), "$1; VERDICT")
+	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", b.String(), want)
 	}
 
