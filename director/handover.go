@@ -158,6 +158,10 @@ func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) err
 		return fmt.Errorf("director %s %s", node, state)
 	}
 	_, err = r.peers.node.Request(ctx, node, gossip.KindHandover, b)
+	var remote *cluster.RemoteError
+	if errors.As(err, &remote) && strings.HasPrefix(remote.Text, node+" ") {
+		return errors.New(remote.Text) // which names the director already
+	}
 	return err
 }
 

@@ -19,7 +19,7 @@ func (d *Director) followMembership(ctx context.Context) {
 	m, self := d.peers.membership(), d.Settings.Name
 	why := ""
 	if m.excluded(self) {
-		why = self + " is not among the voters in force, and the files of most of them do not name it"
+		why = "it is not a voter; to add it, restart the voters with files that name it; if it was removed, shut it down"
 	}
 	d.Eligibility.setTracker("membership", why)
 	// Both calls only fail when the election has ended.

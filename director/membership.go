@@ -125,6 +125,9 @@ func (d *Director) Leaving() []string {
 	return slices.DeleteFunc(slices.Clone(m.directors), func(name string) bool { return !m.leaving(name) })
 }
 
+// Foreign returns the live nodes of other clusters.
+func (d *Director) Foreign() []string { return d.peers.membership().foreign }
+
 // Voters returns the voters in force together with those in this director's file.
 func (d *Director) Voters() []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Election.Membership().Voters(), d.Settings.Names()))))

@@ -31,9 +31,7 @@ func (s *Specification) resumeOlder(ctx context.Context) {
 	}
 	reached := make(map[string]bool)
 	for _, name := range s.peers.Live() {
-		call, cancel := context.WithTimeout(ctx, catchUpInterval)
-		reached[name] = s.rep.CatchUp(call, name) == nil
-		cancel()
+		reached[name] = s.catchUpWithin(ctx, name, catchUpInterval) == nil
 	}
 	if !s.rep.Log().Version().Less(lacks) {
 		return // another director had the change

@@ -17,8 +17,12 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
-// catchUpInterval is the delay before a failed comparison with another director is retried.
-const catchUpInterval = 2 * time.Second
+const (
+	// catchUpInterval is the delay before a failed comparison with another director is retried.
+	catchUpInterval = 2 * time.Second
+	// firstCatchUp limits the first attempt of a comparison. A peer drops a request that overtakes the news of this director's start.
+	firstCatchUp = 300 * time.Millisecond
+)
 
 // openStored reads the replicated specification, or the edits of a standalone director.
 func (s *Specification) openStored(o *Options) error {
@@ -136,9 +140,10 @@ func (s *Specification) catchUp(ctx context.Context, seen map[string]uint64) {
 		if seen[name] == x.Start && !s.lacks(others[name].Spec.Version) || s.peers.sameCluster(name) != nil {
 			continue
 		}
-		call, cancel := context.WithTimeout(ctx, catchUpInterval)
-		err := s.rep.CatchUp(call, name)
-		cancel()
+		err := s.catchUpWithin(ctx, name, firstCatchUp)
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = s.catchUpWithin(ctx, name, catchUpInterval)
+		}
 		if err == nil {
 			seen[name] = x.Start
 		} else if ctx.Err() == nil {
@@ -150,6 +155,12 @@ func (s *Specification) catchUp(ctx context.Context, seen map[string]uint64) {
 			delete(seen, name)
 		}
 	}
+}
+
+func (s *Specification) catchUpWithin(ctx context.Context, peer string, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return s.rep.CatchUp(ctx, peer)
 }
 
 // lacks reports whether another director has a newer version in force than any that is stored here. It was ordered while this director was

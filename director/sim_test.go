@@ -256,7 +256,7 @@ func (c *chaos) reinstall() {
 	c.boot(name)
 	var command sync.WaitGroup
 	command.Go(func() { c.add(name, "# on an empty director\n") })
-	time.Sleep(time.Second)
+	time.Sleep(pick(c.random, time.Millisecond, time.Second))
 	c.heal()
 	command.Wait()
 }

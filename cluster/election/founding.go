@@ -132,7 +132,8 @@ func (c *Core) missingListReason(g int, now time.Duration) string {
 	case c.listExists(g) && len(silent) > 0:
 		return why + "; start the missing voters, or if they are lost for good, run: drover voters force"
 	case c.cfg.Existing && c.joins():
-		return "no list of voters yet: this node waits for an active director of its cluster, as its file has existing: true"
+		return "no list of voters yet: this node waits for an active director of its cluster, as its file has existing: true; " +
+			"if there is no such cluster any more, run: drover voters force"
 	case c.joins():
 		return "no list of voters yet: this node waits for an active director of the cluster that it has seen"
 	case len(silent) == 0:

@@ -16,7 +16,7 @@ import (
 
 const (
 	// changeTries limits how often an edit is repeated because the specification was changed concurrently.
-	changeTries = 6
+	changeTries = 8
 	// changeWait is the delay before the first retry; it doubles each time, as a standby director may lag behind.
 	changeWait = 50 * time.Millisecond
 )

@@ -91,7 +91,7 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 	}
 	out.Members = membersOf(d.Node.Members(), o, s.start)
 	out.ID = d.Election.Membership().Identity.Cluster().String()
-	leaving, voters := d.Leaving(), d.Voters()
+	leaving, voters, foreign := d.Leaving(), d.Voters(), d.Foreign()
 	for i := range out.Members {
 		x := &out.Members[i]
 		x.Voter, x.Leaving = slices.Contains(voters, x.Name), slices.Contains(leaving, x.Name)
@@ -103,6 +103,9 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 			continue
 		}
 		x := &out.Members[i]
+		if r.Key == gossip.DirectorRecord && slices.Contains(foreign, r.Node) {
+			continue // its roles and its specification are those of another cluster
+		}
 		s.addAnnouncement(x, &r)
 		for _, g := range x.Active {
 			active[g] = x.Name
