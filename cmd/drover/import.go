@@ -19,7 +19,10 @@ import (
 
 // importCommand translates the configurations of other load balancers into specifications.
 func importCommand() *cli.Command {
-	all := &cli.BoolFlag{Name: "all", Usage: "also report what was translated"}
+	flags := []cli.Flag{
+		&cli.BoolFlag{Name: "all", Usage: "also report what was translated"},
+		&cli.BoolFlag{Name: "strict", Usage: "exit with 1 unless the translation is exact"},
+	}
 	about := "\n\nPrints the specification to standard output, with a comment that names the origin of each service, and to\n" +
 		"standard error a line for each statement that is approximated or not translated. Nothing is changed on any host:\n" +
 		"use the specification with drover apply, or in the director's file."
@@ -28,32 +31,32 @@ func importCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{
 				Name: "keepalived", Usage: "read a keepalived.conf",
-				UsageText: "drover import keepalived [--config-id ID] [--all] FILE",
+				UsageText: "drover import keepalived [--config-id ID] [--all] [--strict] FILE",
 				Description: "Reads virtual servers and their groups, checks, VRRP instances and tracking scripts, with includes, definitions,\n" +
 					"conditional lines, sequences and lists." + about,
-				Flags: []cli.Flag{
-					&cli.StringFlag{Name: "config-id", Aliases: []string{"i"}, Usage: "the `ID` of lines that begin with @ (default: the first part of the host name)"},
-					all,
-				},
+				Flags: append([]cli.Flag{&cli.StringFlag{
+					Name: "config-id", Aliases: []string{"i"},
+					Usage: "the `ID` of lines that begin with @ (default: the first part of the host name)",
+				}}, flags...),
 				Action: importKeepalived,
 			},
 			{
 				Name: "ldirectord", Usage: "read an ldirectord.cf",
-				UsageText:   "drover import ldirectord [--all] FILE",
+				UsageText:   "drover import ldirectord [--all] [--strict] FILE",
 				Description: "Reads virtual services with their real servers, fallbacks and checks." + about,
-				Flags:       []cli.Flag{all},
+				Flags:       flags,
 				Action:      importLdirectord,
 			},
 			{
 				Name: "ipvsadm", Usage: "read the IPVS table, the output of ipvsadm, or a script that calls it",
-				UsageText: "drover import ipvsadm [--all] [FILE]",
+				UsageText: "drover import ipvsadm [--all] [--strict] [FILE]",
 				Description: "Without FILE, it reads the kernel's table, as root. FILE can be the output of ipvsadm -Sn or -Ln, or a script that calls ipvsadm. Of a " +
 					"script, it translates the commands that run with the argument start, and runs no program. - is standard input." + about,
-				Flags:  []cli.Flag{all},
+				Flags:  flags,
 				Action: importTable,
 			},
-			importHAProxyCommand(all),
-			importNginxCommand(all),
+			importHAProxyCommand(flags),
+			importNginxCommand(flags),
 		},
 	}
 }
@@ -174,11 +177,13 @@ func writeImport(c *cli.Context, r *importer.Result, source string) error {
 	if err != nil {
 		return fmt.Errorf("the imported specification is not valid: %w", err)
 	}
-	fmt.Fprintf(c.App.ErrWriter, "%s, %s; directives: %d translated, %d approximated, %d not translated\n",
-		cmdline.Plural(len(made.Spec.VIPs), "virtual IP"), cmdline.Plural(len(made.Spec.Services), "service"), report.Count(importer.Translated), report.Count(importer.Approximated), report.Count(importer.NotTranslated))
+	fmt.Fprintf(c.App.ErrWriter, "%s, %s; %s\n",
+		cmdline.Plural(len(made.Spec.VIPs), "virtual IP"), cmdline.Plural(len(made.Spec.Services), "service"), countOutcomes(report))
 	if len(made.Spec.VIPs)+len(made.Spec.Services) == 0 {
 		return cli.Exit(fmt.Errorf("nothing of %s could be translated: see above", source), 2)
 	}
-	_, err = c.App.Writer.Write(text)
-	return err
+	if _, err = c.App.Writer.Write(text); err != nil {
+		return err
+	}
+	return enforceStrict(c, report, 0)
 }

@@ -4,9 +4,9 @@
 package haproxy
 
 import (
+	"github.com/drover-lb/drover/controller/importer/site" //nolint:staticcheck // deprecated together
 	"github.com/drover-lb/drover/internal/importer/haproxy"
-	"github.com/drover-lb/drover/internal/importer/site"
 )
 
 // Read translates the file or directory at path.
-func Read(path string) (*site.Site, error) { return haproxy.Read(path) }
+func Read(path string) (*site.Site, error) { return site.Convert(haproxy.Read(path)) }

@@ -4,9 +4,9 @@
 package nginx
 
 import (
+	"github.com/drover-lb/drover/controller/importer/site" //nolint:staticcheck // deprecated together
 	"github.com/drover-lb/drover/internal/importer/nginx"
-	"github.com/drover-lb/drover/internal/importer/site"
 )
 
 // Read translates the file or directory at path.
-func Read(path string) (*site.Site, error) { return nginx.Read(path) }
+func Read(path string) (*site.Site, error) { return site.Convert(nginx.Read(path)) }

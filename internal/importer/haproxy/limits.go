@@ -1,213 +1,146 @@
 package haproxy
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
 var (
-	requestRate = regexp.MustCompile(`^(?:sc(\d?)_http_req_rate|src_http_req_rate)(?:\((\w*)[^)]*\))? (?:-m int )?(gt|ge) (\d{1,9})$`)
-	connections = regexp.MustCompile(`^(?:sc(\d?)_conn_cur|src_conn_cur)(?:\((\w*)[^)]*\))? (?:-m int )?(gt|ge) (\d{1,9})$`)
-	bodySize    = regexp.MustCompile(`^(?:req\.body_(?:size|len)|(?:req\.)?hdr_val\(content-length\)) (gt|ge) (\d{1,15})$`)
+	requestRate = regexp.MustCompile(`^(?:sc(\d?)|src)_http_req_rate(?:\((\w*)[^)]*\))? (?:-m int )?(gt|ge) (\d{1,9})$`)
+	connections = regexp.MustCompile(`^(?:sc(\d?)|src)_conn_cur(?:\((\w*)[^)]*\))? (?:-m int )?(gt|ge) (\d{1,9})$`)
+	bodySize    = regexp.MustCompile(`^(?:req\.body_(?:size|len)|(?:req\.)?hdr_val\((?i:content-length)\)) (gt|ge) (\d{1,15})$`)
+	randomTerm  = regexp.MustCompile(`^rand\(([1-9]\d{0,9})\) (lt|le|gt|ge) (\d{1,10})$`)
 	ratePeriod  = regexp.MustCompile(`http_req_rate\((\w+)\)`)
 )
 
-// refusals are the actions that reject a request or connection.
-var refusals = []string{"deny", "reject", "tarpit", "silent-drop"}
-
-// criteria returns the conditions of a line that must all hold, nil if there are alternatives. ACLs are replaced by their only criterion.
-func (t *translator) criteria(s *section, l *line) (texts []string, words [][]string, acls []*line) {
-	i := slices.Index(l.words, "if")
-	if i < 0 {
-		return nil, nil, nil
-	}
-	list := l.words[i+1:]
-	for j := 0; j < len(list); j++ {
-		text, one, acl := "", list[j:j+1], (*line)(nil)
-		switch {
-		case list[j] == "or" || list[j] == "||":
-			return nil, nil, nil
-		case list[j] == "!" && j+1 < len(list):
-			return nil, nil, nil
-		case list[j] == "{":
-			end := slices.Index(list[j:], "}")
-			if end < 0 {
-				return nil, nil, nil
-			}
-			one = list[j : j+end+1]
-			text = strings.Join(list[j+1:j+end], " ")
-			j += end
-		case !strings.HasPrefix(list[j], "!"):
-			if found := s.all("acl", list[j]); len(found) == 1 {
-				text, acl = strings.Join(found[0].words[2:], " "), found[0]
-			}
-		}
-		texts, words, acls = append(texts, text), append(words, one), append(acls, acl)
-	}
-	return texts, words, acls
+// refuses reports whether the action rejects a request or connection.
+func (r *rule) refuses() bool {
+	return r.err == nil && slices.Contains([]string{"deny", "reject", "tarpit", "silent-drop"}, r.verb)
 }
 
-// accepts returns the largest number for which a comparison with gt or ge does not hold.
-func accepts(operator, number string) int64 {
-	n, _ := strconv.ParseInt(number, 10, 64)
-	if operator == "ge" {
+// findCriterion returns the match of an expression in a term of a conjunction, and the condition without that term.
+func findCriterion(e *regexp.Regexp, c condition, s state) (m []string, others condition) {
+	if c.unless || len(c.anyOf) != 1 {
+		return nil, c
+	}
+	for i, x := range c.anyOf[0] {
+		if lines := s.definitions(x); len(lines) == 1 && !x.negated && lines[0].err == nil {
+			if m = e.FindStringSubmatch(strings.Join(lines[0].from(2), " ")); m != nil {
+				lines[0].st.Done("")
+				return m, condition{anyOf: [][]term{slices.Delete(slices.Clone(c.anyOf[0]), i, i+1)}}
+			}
+		}
+	}
+	return nil, c
+}
+
+// allowed returns the largest number for which the comparison at the end of a match does not hold.
+func allowed(m []string) int {
+	n, _ := strconv.Atoi(m[len(m)-1])
+	if m[len(m)-2] == "ge" {
 		n--
 	}
 	return n
 }
 
-// limit returns the key of a route that does the same as a line that rejects requests above a limit, with the other conditions of the line.
-func (t *translator) limit(s *section, l *line) (key site.Pair, others []string, ok bool) {
-	if l.word(0) != "http-request" || !slices.Contains(refusals, l.word(1)) {
-		return key, nil, false
+// limit translates a rule that rejects requests above a rate or size. It returns the step for the requests that meet its other conditions.
+func (r *rule) limit(c condition, s state) (_ step, others condition, ok bool) {
+	if !r.refuses() || !r.http || s.inResponse {
+		return nil, c, false
 	}
-	texts, words, acls := t.criteria(s, l)
-	for i, text := range texts {
-		if m := requestRate.FindStringSubmatch(text); m != nil {
-			key = t.rateLimit(s, l, m)
-		} else if m := bodySize.FindStringSubmatch(text); m != nil {
-			if n := accepts(m[1], m[2]); n > 0 {
-				key = site.Pair{Key: "max_body_size", Value: strconv.FormatInt(n, 10)}
-				l.status("413")
+	if m, others := findCriterion(bodySize, c, s); m != nil && allowed(m) > 0 {
+		r.noteStatus("413")
+		return func(s state) site.Rules {
+			if have, err := strconv.Atoi(s.limits.MaxBodySize); err != nil || allowed(m) < have {
+				s.limits.MaxBodySize = strconv.Itoa(allowed(m))
 			}
-		}
-		if key.Key == "" {
-			continue
-		}
-		acls[i].done("")
-		if rest := slices.Delete(words, i, i+1); len(rest) > 0 {
-			others = append([]string{"if"}, slices.Concat(rest...)...)
-		}
-		return key, others, true
+			return r.next(s)
+		}, others, true
 	}
-	return key, nil, false
+	m, others := findCriterion(requestRate, c, s)
+	if m == nil || allowed(m) < 1 {
+		return nil, c, false
+	}
+	period := r.ratePeriod(s.proxy, m)
+	if period <= 0 || period > time.Hour*time.Duration(allowed(m)) {
+		return nil, c, false
+	}
+	r.noteStatus("429")
+	r.st.Approximate("approximated by a token bucket of the same size, which counts the requests that meet the other conditions")
+	return func(s state) site.Rules {
+		if s.limits.RateLimit != nil {
+			return site.Close(r.st, errors.New("a route has one rate limit"))
+		}
+		s.limits.RateLimit = &site.RateLimit{Rate: perUnit(allowed(m), period), Burst: allowed(m), By: r.st}
+		return r.next(s)
+	}, others, true
 }
 
-// status records whether a line rejects requests with the status of the distributor.
-func (l *line) status(s string) {
-	if i := slices.Index(l.words, "deny_status"); i > 0 && l.word(i+1) == s || slices.Contains(l.words, "status") && slices.Contains(l.words, s) {
-		l.st.Done("")
-	} else {
-		l.st.Close("clients get " + s)
+func (r *rule) noteStatus(status string) {
+	if r.after("deny_status") != status && r.after("status") != status {
+		r.st.Approximate("clients get " + status)
 	}
 }
 
-// rateLimit returns the limit that a line enforces with a stick table.
-func (t *translator) rateLimit(s *section, l *line, m []string) (key site.Pair) {
-	table := t.countingTable(s, m)
-	if table == nil {
-		return key
-	}
-	period, why := duration(ratePeriod.FindStringSubmatch(strings.Join(table.words, " "))[1])
-	n := int(accepts(m[3], m[4]))
-	rate := perUnit(n, period)
-	if why != "" || rate == "" || n <= 0 {
-		return key
-	}
-	table.st.Done("")
-	l.status("429")
-	l.st.Close("the limit is a steady rate with a burst of as many requests")
-	return site.Pair{Key: "rate_limit", Value: site.Mapping(site.Pair{Key: "rate", Value: rate}, site.Pair{Key: "burst", Value: strconv.Itoa(n)})}
-}
-
-// byAddress reports whether a counter such as sc0 or src counts by the addresses of clients, and returns the table that the counter names. m is a match of
-// requestRate or connections.
-func (t *translator) byAddress(s *section, m []string) (table string, ok bool) {
-	number := m[1]
+// trackedTable returns the section whose stick table a counter such as sc0 reads, if it counts by the client's address.
+func (t *translator) trackedTable(p *section, m []string) *section {
+	counter, name := m[1], ""
 	if strings.HasPrefix(m[0], "src_") {
-		return m[2], true
+		name = m[2]
+	} else {
+		if counter == "" {
+			counter = m[2]
+		}
+		lines := slices.Concat(t.front.inherited(), p.inherited())
+		i := slices.IndexFunc(lines, func(l *line) bool { return slices.Contains(l.words, "track-sc"+counter) })
+		if i < 0 || lines[i].after("track-sc"+counter) != "src" {
+			return nil
+		}
+		name = lines[i].after("table")
 	}
-	if number == "" {
-		number = m[2]
+	if i := slices.IndexFunc(t.all, func(s *section) bool { return s.name == name && s.last("stick-table") != nil }); name != "" && i >= 0 {
+		return t.all[i]
 	}
-	for _, l := range s.lines {
-		i := slices.Index(l.words, "track-sc"+number)
-		if i < 0 {
-			continue
-		}
-		if key := l.word(i + 1); key != "src" && !strings.HasPrefix(key, "src,ipmask") {
-			return "", false
-		}
-		if slices.Contains(l.words, "if") || slices.Contains(l.words, "unless") {
-			l.st.Close("all requests of a client count")
-		}
-		if j := slices.Index(l.words, "table"); j > 0 {
-			table = l.word(j + 1)
-		}
-		ok = true
-	}
-	return table, ok
+	return p
 }
 
-// countingTable returns the stick table that counts the requests of clients: of the section, or of one that is only a table.
-func (t *translator) countingTable(s *section, m []string) *line {
-	name, ok := t.byAddress(s, m)
-	if !ok {
-		return nil
+func (t *translator) ratePeriod(p *section, m []string) time.Duration {
+	if period := ratePeriod.FindStringSubmatch(strings.Join(t.trackedTable(p, m).last("stick-table").from(0), " ")); period != nil {
+		d, _ := parseDuration(period[1])
+		return d
 	}
-	for _, x := range append([]*section{s}, t.all...) {
-		for _, l := range x.lines {
-			if l.word(0) == "stick-table" && ratePeriod.MatchString(strings.Join(l.words, " ")) && (name == "" && x == s || name != "" && x.name == name) {
-				return l
-			}
-		}
-	}
-	return nil
+	return 0
 }
 
-// perUnit converts n requests in a period to a rate per second, minute or hour. It returns "" if none of these is a whole number.
-func perUnit(n int, period string) string {
-	units := map[string]int{"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}
-	number := strings.TrimRight(period, "msh")
-	length, _ := strconv.Atoi(number)
-	length *= units[period[len(number):]]
-	for _, u := range []string{"s", "m", "h"} {
-		if length > 0 && n*units[u]%length == 0 {
-			return strconv.Itoa(n*units[u]/length) + "/" + u
+// perUnit returns n requests in a period as a rate per second, minute or hour. It rounds down.
+func perUnit(n int, period time.Duration) string {
+	for _, u := range []string{"s", "m"} {
+		if total := int64(n) * timeUnits[u].Microseconds(); total%period.Microseconds() == 0 {
+			return strconv.FormatInt(total/period.Microseconds(), 10) + "/" + u
 		}
 	}
-	return ""
+	return strconv.FormatInt(int64(n)*time.Hour.Microseconds()/period.Microseconds(), 10) + "/h"
 }
 
-// connectionLimit returns how many connections a client may have to a frontend, 0 for any number.
-func (t *translator) connectionLimit(s *section) (limit int) {
-	exempt := false
-	for _, l := range s.lines {
-		exempt = exempt || l.word(1) == "allow" || l.word(2) == "accept"
-		if l.word(0) != "http-request" && l.word(0) != "tcp-request" || !slices.ContainsFunc(refusals, func(w string) bool { return w == l.word(1) || w == l.word(2) }) {
+// connectionLimit returns how many connections a client may have to the frontend, or 0, and marks the rules that it replaces.
+func (t *translator) connectionLimit() (limit int) {
+	for _, l := range slices.Concat(t.front.inherited("tcp-request"), t.front.inherited("http-request")) {
+		words, c, err := splitRule(l.words)
+		r := rule{translator: t, line: l}
+		r.parse(words)
+		m, others := findCriterion(connections, c, state{proxy: t.front})
+		if err != nil || !r.refuses() || m == nil || len(others.anyOf[0]) > 0 || allowed(m) < 1 || t.trackedTable(t.front, m) == nil {
 			continue
 		}
-		texts, _, acls := t.criteria(s, l)
-		if len(texts) != 1 {
-			continue
-		}
-		m := connections.FindStringSubmatch(texts[0])
-		if m == nil {
-			continue
-		}
-		if _, ok := t.byAddress(s, m); !ok {
-			continue
-		}
-		n := int(accepts(m[3], m[4]))
-		if n <= 0 {
-			continue
-		}
-		acls[0].done("")
-		if t.proxyMode() == "tcp" {
-			l.st.Done("")
-		} else {
-			l.status("429")
-		}
-		if exempt {
-			l.st.Close("the limit also applies to clients that earlier lines accept")
-		}
-		l.limits = true
-		if limit == 0 || n < limit {
-			limit = n
+		l.st.Approximate("the limit applies to all clients of the listener, and requests above it get 429")
+		if t.limits[l] = true; limit == 0 || allowed(m) < limit {
+			limit = allowed(m)
 		}
 	}
 	return limit

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -13,292 +14,249 @@ import (
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
-// line is a statement.
+// line is a directive.
 type line struct {
 	importer.Place
 	words []string
 	st    *site.Statement
-	// limits is set if the line is a limit of its listener.
-	limits bool
+	// err is set if it is not known whether the line applies, or what it contains.
+	err error
 }
 
+// word returns a word, or "" if it or the line is missing.
 func (l *line) word(i int) string {
-	if i < len(l.words) {
-		return l.words[i]
+	if l == nil || i < 0 || i >= len(l.words) {
+		return ""
+	}
+	return l.words[i]
+}
+
+// from returns the words from an index on.
+func (l *line) from(i int) []string {
+	if l == nil {
+		return nil
+	}
+	return l.words[min(i, len(l.words)):]
+}
+
+// after returns the word that follows a keyword, or "".
+func (l *line) after(keyword string) string {
+	if i := slices.Index(l.from(0), keyword); i >= 0 {
+		return l.word(i + 1)
 	}
 	return ""
 }
 
-// section is a part of the file that begins with a keyword such as frontend.
-type section struct {
-	*line
-	kind, name string
-	lines      []*line
-	defaults   *section
-	notes      *site.Section
-	used       bool // a backend that gets requests
+// loader reads files.
+type loader struct {
+	root string            // directory of the configuration
+	env  map[string]string // set by setenv and presetenv
 }
 
-var sectionKinds = []string{"global", "defaults", "frontend", "backend", "listen", "userlist", "resolvers", "peers", "cache", "program", "mailers", "ring", "http-errors",
-	"log-forward", "fcgi-app", "crt-store", "traces", "acme", "log-profile"}
-
-// split splits a line into words like HAProxy: with backslashes, 'strong' quotes, and "weak" quotes in which environment variables are expanded.
-func split(text string, env func(string) string) ([]string, error) {
-	var out []string
-	var b strings.Builder
-	in, quote := false, byte(0)
-	for i := 0; i < len(text); i++ {
-		c := text[i]
-		switch {
-		case quote == '\'' && c != '\'':
-			b.WriteByte(c)
-		case c == quote && quote != 0:
-			quote = 0
-		case c == '\\' && i+1 < len(text):
-			i++
-			in = true
-			switch e := text[i]; {
-			case e == 'n':
-				b.WriteByte('\n')
-			case e == 'r':
-				b.WriteByte('\r')
-			case e == 't':
-				b.WriteByte('\t')
-			case strings.IndexByte(` #\'"`, e) >= 0, e == '$' && quote == '"':
-				b.WriteByte(e)
-			case e == 'x' && i+2 < len(text) && hex(text[i+1]) >= 0 && hex(text[i+2]) >= 0:
-				b.WriteByte(byte(hex(text[i+1])<<4 | hex(text[i+2])))
-				i += 2
-			default:
-				b.WriteByte('\\')
-				b.WriteByte(e)
-			}
-		case c == '$' && quote == '"':
-			name, size := environment(text[i:])
-			if size == 0 {
-				b.WriteByte(c)
-				break
-			}
-			b.WriteString(env(name))
-			i += size - 1
-		case quote != 0:
-			b.WriteByte(c)
-		case c == '\'' || c == '"':
-			quote, in = c, true
-		case c == '#':
-			i = len(text)
-		case c == ' ' || c == '\t' || c == '\r':
-			if in {
-				out = append(out, b.String())
-				b.Reset()
-			}
-			in = false
-		default:
-			in = true
-			b.WriteByte(c)
-		}
+// lookup returns an environment variable.
+func (ld *loader) lookup(name string) (string, bool) {
+	if v, ok := ld.env[name]; ok {
+		return v, true
 	}
-	if quote != 0 {
-		return nil, errors.New("a quoted text has no end")
-	}
-	if in {
-		out = append(out, b.String())
-	}
-	return out, nil
+	return os.LookupEnv(name)
 }
 
-func hex(c byte) int { return strings.IndexByte("0123456789abcdef", c|0x20) }
-
-// environment returns the name of a variable such as $HOME, ${HOME} or ${HOME-default}, and how long that is.
-func environment(s string) (name string, size int) {
-	if inner, ok := strings.CutPrefix(s, "${"); ok {
-		if name, _, ok = strings.Cut(inner, "}"); ok {
-			return name, len(name) + 3
-		}
-		return "", 0
-	}
-	n := 1
-	for n < len(s) && (s[n] == '_' || hexWord(s[n])) {
-		n++
-	}
-	return s[1:n], max(n, 1) - b2i(n == 1)
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
-func hexWord(c byte) bool {
-	return 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9'
+func errUnset(name string) error {
+	return fmt.Errorf("the environment variable %s is not set; run the import with the environment of HAProxy", name)
 }
 
 // load reads a file, or all files of a directory that end in .cfg.
-func load(path string) ([]*line, string, error) {
+func (ld *loader) load(path string) (out []*line, err error) {
 	st, err := os.Stat(path)
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
-	files, root := []string{path}, filepath.Dir(path)
+	files := []string{path}
+	ld.root, ld.env = filepath.Dir(path), map[string]string{}
 	if st.IsDir() {
-		root = path
 		entries, err := os.ReadDir(path)
 		if err != nil {
-			return nil, "", err
+			return nil, err
 		}
-		files = nil
+		ld.root, files = path, nil
 		for _, e := range entries {
 			if strings.HasSuffix(e.Name(), ".cfg") {
 				files = append(files, filepath.Join(path, e.Name()))
 			}
 		}
 		if files == nil {
-			return nil, "", fmt.Errorf("%s has no file that ends in .cfg", path)
+			return nil, fmt.Errorf("%s has no file that ends in .cfg", path)
 		}
-	}
-	var out []*line
-	vars := map[string]string{}
-	env := func(name string) string {
-		name, otherwise, _ := strings.Cut(name, "-")
-		if v, ok := vars[name]; ok {
-			return v
-		}
-		if v, ok := os.LookupEnv(name); ok {
-			return v
-		}
-		if otherwise != "" {
-			return otherwise
-		}
-		return "$" + name
 	}
 	for _, f := range files {
-		r, err := plaintext.Open(f)
+		lines, err := ld.file(f)
 		if err != nil {
-			return nil, "", err
+			return nil, err
 		}
-		source, err := importer.ReadSource(r, f)
-		r.Close() //nolint:errcheck // read only
-		if err != nil {
-			return nil, "", err
-		}
-		for i, text := range source.Lines {
-			at := importer.Place{File: f, Line: i + 1}
-			words, err := split(text, env)
-			if err != nil {
-				return nil, "", fmt.Errorf("%s: %w", at, err)
-			}
-			if len(words) == 0 {
-				continue
-			}
-			if err := source.Check(strings.Join(words, " ")); err != nil {
-				return nil, "", fmt.Errorf("%s: %w", at, err)
-			}
-			if len(words) == 3 && (words[0] == "setenv" || words[0] == "presetenv") {
-				vars[words[1]] = words[2]
-			}
-			out = append(out, &line{Place: at, words: modern(words)})
-		}
+		out = append(out, lines...)
 	}
-	return out, root, nil
+	return out, nil
 }
 
-// modern returns a statement in the syntax of current versions.
-func modern(words []string) []string {
-	old := map[string]string{"contimeout": "connect", "clitimeout": "client", "srvtimeout": "server"}
-	if name := old[words[0]]; name != "" {
-		return append([]string{"timeout", name}, words[1:]...)
+func readSource(path string) (*importer.Source, error) {
+	r, err := plaintext.Open(path)
+	if err != nil {
+		return nil, err
 	}
-	if (words[0] == "reqirep" || words[0] == "reqrep") && len(words) > 2 && strings.HasPrefix(strings.ToLower(words[1]), "^host:") {
-		if name, value, ok := strings.Cut(words[2], ":"); ok && strings.EqualFold(name, "host") && !strings.Contains(value, `\`) {
-			return append([]string{"http-request", "set-header", "Host", strings.TrimSpace(value)}, words[3:]...)
+	defer r.Close() //nolint:errcheck // read only
+	return importer.ReadSource(r, path)
+}
+
+func (ld *loader) file(path string) (out []*line, err error) {
+	source, err := readSource(path)
+	if err != nil {
+		return nil, err
+	}
+	for i, text := range source.Lines {
+		l := &line{Place: importer.Place{File: path, Line: i + 1}}
+		if err := ld.parse(l, text); err != nil {
+			return nil, fmt.Errorf("%s: %w", l.Place, err)
+		}
+		if err := source.Check(strings.Join(l.words, " ")); err != nil {
+			return nil, fmt.Errorf("%s: %w", l.Place, err)
+		}
+		if len(l.words) > 0 {
+			out = append(out, l)
+		}
+	}
+	return out, nil
+}
+
+// parse fills a line with its words.
+func (ld *loader) parse(l *line, text string) (err error) {
+	env := func(reference string) string {
+		name, fallback, hasFallback := strings.Cut(reference, "-")
+		value, ok := ld.lookup(name)
+		if !ok && !hasFallback {
+			l.err = errUnset(name)
+			return "$" + name
+		} else if !ok {
+			return fallback
+		}
+		return value
+	}
+	if l.words, err = split(text, env); err != nil || len(l.words) == 0 {
+		return err
+	}
+	if at := map[string]int{"bind": 1, "server": 2, "server-template": 3}[l.words[0]]; at > 0 && at < len(l.words) && l.err == nil {
+		l.words[at] = environmentVariable.ReplaceAllStringFunc(l.words[at], func(v string) string { return env(strings.Trim(v, "${}")) })
+	}
+	if _, set := ld.lookup(l.word(1)); l.err == nil && (l.words[0] == "setenv" || l.words[0] == "presetenv" && !set) {
+		ld.env[l.word(1)] = l.word(2)
+	}
+	l.words = modern(l.words)
+	return nil
+}
+
+// modern returns a directive in the syntax of current versions.
+func modern(words []string) []string {
+	keyword, rest := words[0], words[1:]
+	if name := map[string]string{"contimeout": "connect", "clitimeout": "client", "srvtimeout": "server"}[keyword]; name != "" {
+		return append([]string{"timeout", name}, rest...)
+	}
+	if keyword == "block" {
+		return append([]string{"http-request", "deny"}, rest...)
+	}
+	phase := map[string]string{"req": "http-request", "rsp": "http-response"}[keyword[:min(len(keyword), 3)]]
+	if phase == "" || len(rest) == 0 {
+		return words
+	}
+	name, value, isField := strings.Cut(rest[0], ":")
+	switch name = strings.TrimPrefix(name, "^"); {
+	case keyword[3:] == "add" && isField:
+		return append([]string{phase, "add-header", name, strings.ReplaceAll(strings.TrimSpace(value), "%", "%%")}, rest[1:]...)
+	case (keyword[3:] == "idel" || keyword[3:] == "del") && isField && strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz-") == "":
+		return append([]string{phase, "del-header", name}, rest[1:]...)
+	case (keyword == "reqirep" || keyword == "reqrep") && strings.EqualFold(name, "host") && strings.Trim(value, " .*") == "" && len(rest) > 1:
+		if name, value, ok := strings.Cut(rest[1], ":"); ok && strings.EqualFold(name, "host") && !strings.Contains(value, `\`) {
+			return append([]string{phase, "set-header", "Host", strings.TrimSpace(value)}, rest[2:]...)
 		}
 	}
 	return words
 }
 
-// sections groups lines. Conditional blocks (.if) are omitted, as only HAProxy can evaluate their conditions.
-func sections(list []*line, s *site.Site) (out []*section) {
-	var current *section
+var errConditionalBlock = errors.New("only HAProxy can evaluate the condition of this block; remove .if and the lines that do not apply")
+
+// block is an open .if. Its fields apply to the current branch.
+type block struct{ skipped, uncertain, done bool }
+
+// blocks tracks conditional blocks.
+type blocks []block
+
+// read evaluates a line that begins with a dot.
+func (b *blocks) read(ld *loader, l *line) {
+	if l.word(0) == ".if" {
+		*b = append(*b, block{})
+	}
+	if len(*b) == 0 {
+		return
+	}
+	switch top := &(*b)[len(*b)-1]; l.word(0) {
+	case ".if", ".elif", ".else":
+		holds, known := ld.evaluate(l)
+		top.skipped, top.uncertain = top.done || known && !holds, top.uncertain || !known
+		top.done = top.done || known && holds
+	case ".endif":
+		*b = (*b)[:len(*b)-1]
+	}
+}
+
+// evaluate returns the condition of a block. A variable that is not set here may be set for HAProxy.
+func (ld *loader) evaluate(l *line) (holds, known bool) {
+	text, negated := strings.CutPrefix(strings.Join(l.from(1), ""), "!")
+	name, argument, _ := strings.Cut(strings.TrimSuffix(text, ")"), "(")
+	a, b, _ := strings.Cut(argument, ",")
+	_, isSet := ld.lookup(argument)
+	switch {
+	case l.err != nil || strings.ContainsAny(argument, "()"):
+		return false, false
+	case l.word(0) == ".else", text == "1", name == "defined" && isSet:
+		return !negated, true
+	case text == "0":
+		return negated, true
+	}
+	return (a == b) == (name == "streq") != negated, name == "streq" || name == "strneq"
+}
+
+// sections groups lines.
+func (ld *loader) sections(list []*line, s *site.Site) (out []*section) {
+	current := &section{line: &line{}, kind: "global"}
 	named := map[string]*section{}
 	var defaults *section
-	depth := 0
+	var open blocks
 	for _, l := range list {
-		if !slices.Contains(sectionKinds, l.words[0]) {
-			if current == nil {
-				current = &section{line: l, notes: s.Section(l.Place, "lines ahead of the first section")}
-			}
-			l.st = current.notes.Add(l.Place, strings.Join(l.words, " "))
-			switch l.words[0] {
-			case ".if":
-				depth++
-			case ".endif":
-				depth--
-			case ".notice", ".warning", ".alert", ".diag":
-				l.st.Done("")
-				continue
-			}
-			if strings.HasPrefix(l.words[0], ".") || depth > 0 {
-				l.st.Missing("conditional blocks are left out: remove the condition if it holds")
-				continue
-			}
+		isSection := slices.Contains(sectionKinds, l.words[0]) && !slices.ContainsFunc(open, func(b block) bool { return b.skipped })
+		if isSection {
+			current = &section{line: l, kind: l.words[0], name: l.word(1), notes: s.Section(l.Place, l.summary())}
+			out = append(out, current)
+		} else if current.notes == nil {
+			current.notes = s.Section(l.Place, "lines before the first section")
+			out = append(out, current)
+		}
+		l.st = current.notes.Add(l.Place, l.summary())
+		if slices.ContainsFunc(open, func(b block) bool { return b.uncertain }) {
+			l.err = cmp.Or(l.err, errConditionalBlock)
+		}
+		switch {
+		case strings.HasPrefix(l.words[0], "."):
+			open.read(ld, l)
+			l.st.Done("")
+		case slices.ContainsFunc(open, func(b block) bool { return b.skipped }):
+			l.st.Done("the condition of its block does not hold")
+		case !isSection:
 			current.lines = append(current.lines, l)
-			continue
-		}
-		current = &section{line: l, kind: l.words[0], name: l.word(1), notes: s.Section(l.Place, strings.Join(l.words, " "))}
-		l.st = current.notes.Add(l.Place, strings.Join(l.words, " "))
-		l.st.Done("")
-		if i := slices.Index(l.words, "from"); i >= 1 && i+1 < len(l.words) {
-			current.defaults = named[l.words[i+1]]
-			if i == 1 {
-				current.name = ""
+		default:
+			l.st.Done("")
+			current.inherit(named, defaults)
+			if current.kind == "defaults" {
+				defaults, named[current.name] = current, current
 			}
-		} else if current.kind != "defaults" {
-			current.defaults = defaults
 		}
-		if current.kind == "defaults" {
-			defaults = current
-			named[current.name] = current
-		}
-		out = append(out, current)
 	}
 	return out
-}
-
-// all returns the lines that start with these words in the section, or otherwise in its defaults.
-func (s *section) all(words ...string) (out []*line) {
-	for ; s != nil; s = s.defaults {
-		for _, l := range s.lines {
-			if len(l.words) >= len(words) && slices.Equal(l.words[:len(words)], words) {
-				out = append(out, l)
-			}
-		}
-		if out != nil {
-			return out
-		}
-	}
-	return nil
-}
-
-// last returns the last of these lines, nil for none.
-func (s *section) last(words ...string) *line {
-	if list := s.all(words...); list != nil {
-		return list[len(list)-1]
-	}
-	return nil
-}
-
-// option returns the line that sets an option, nil if it is off.
-func (s *section) option(name string) *line {
-	for ; s != nil; s = s.defaults {
-		for _, l := range slices.Backward(s.lines) {
-			if l.word(0) == "option" && l.word(1) == name {
-				return l
-			} else if l.word(0) == "no" && l.word(1) == "option" && l.word(2) == name {
-				return nil
-			}
-		}
-	}
-	return nil
 }

@@ -1,7 +1,8 @@
 package haproxy
 
 import (
-	"net/netip"
+	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
@@ -11,71 +12,80 @@ import (
 // pageAddress is the default address of the distributor's page.
 const pageAddress = "127.0.0.1:9181"
 
-// page returns the rule for requests to the distributor's own page and metrics.
-func (t *translator) page(by *line) site.Rule {
-	const id = "page of the distributor"
-	if t.pools[id] == "" {
-		t.pools[id] = t.site.PoolName("statistics")
-		t.site.Pools = append(t.site.Pools, &site.Pool{Name: t.pools[id], At: by.Place, Keys: []site.Pair{{Key: "real_servers", Value: "['" + pageAddress + "']"}}})
+// page returns the rules that forward reading requests to the distributor's own page.
+func (t *translator) page(s state, by *line, path site.Path) site.Rules {
+	if t.pagePool == "" {
+		p := site.Pool{Name: "statistics", At: by.Place}
+		p.Servers = []site.Server{{Address: pageAddress}}
+		t.pagePool, _ = t.site.AddPool(p)
 	}
-	return site.Rule{Pool: t.pools[id], By: by.st, Request: []site.Header{{Op: "set", Name: "Host", Value: pageAddress}, {Op: "remove", Name: "Authorization"}}}
+	a := site.Action{Settings: site.Settings{Pool: t.pagePool, Rewrite: path}, By: by.st, From: s.proxy.notes}
+	a.Request = []site.Header{{Op: site.OpSet, Name: "Host", Value: pageAddress}, {Op: site.OpRemove, Name: "Authorization"}}
+	if strip, _, ok := path.Prefixes(); ok {
+		a.Rewrite, a.StripPrefix = site.Path{}, strip
+	}
+	reading := site.Test(site.KeyMethod, "", site.Value{Text: "GET"}, site.Value{Text: "HEAD"})
+	return site.If(reading, site.Do(a), t.respond(s, nil, site.Answer{Status: 405}))
 }
 
-// statistics translates an address that only serves HAProxy's statistics, which the page of the distributor replaces. With a password or TLS, the page is
-// behind a route of the distributor itself, whose rules are returned; otherwise, done is set if the address needs no listener.
-func (t *translator) statistics(s *section, b bind) (done bool, rules site.Rules) {
-	if len(s.all("stats")) == 0 || s.last("default_backend") != nil || len(s.all("use_backend"))+len(s.all("server")) > 0 {
-		return false, nil
+// cosmetic are the settings of the statistics that do not restrict them.
+var cosmetic = []string{"enable", "uri", "realm", "refresh", "hide-version", "admin", "auth"}
+
+// statistics replaces HAProxy's statistics by the distributor's page, below the same path.
+func (t *translator) statistics(s state, then step) site.Rules {
+	lines := s.proxy.inherited("stats")
+	if lines == nil {
+		return then(s)
 	}
+	uri := cmp.Or(s.proxy.last("stats", "uri").word(2), "/haproxy?stats")
+	path, _, _ := strings.Cut(uri, "?")
+	dir := strings.TrimSuffix(path, "/") + "/"
+	if dir == "/" && uri != "/" { // the page needs paths of its own
+		dir = "/haproxy/"
+	}
+	lines[0].st.Approximate("the distributor's read-only page replaces the statistics, at " + dir)
+	by := lines[0]
+	strip := site.Path{}
+	if dir != "/" {
+		strip = site.Path{Regexp: site.Value{Match: site.Begins, Text: dir}.Expression() + "(.*)$", To: "/" + site.Group(1)}
+	}
+	inPage := site.Test(site.KeyPath, "", site.Value{Match: site.Begins, Text: dir})
+	entry := site.Action{Settings: site.Settings{Redirect: &site.Redirect{Location: dir, Status: 302}}, By: by.st}
+	rules := site.If(inPage, t.page(s, by, strip), site.Do(entry))
+	policy, causes := t.statisticsAccess(lines, s)
+	if rules = rules.Require(policy, by.st); causes != nil {
+		rules = site.CloseFor(causes)
+	}
+	requested := site.Test(site.KeyPath, "", site.Value{Match: site.Begins, Text: uri})
+	if path != uri {
+		requested = site.Test(site.KeyHeader, site.Target, site.Value{Match: site.Begins, Text: uri})
+	}
+	if requested = requested.Or(inPage); s.path.Changed() {
+		rules = site.Close(by.st, errors.New("the statistics cannot follow a rewrite"))
+		requested = s.path.Test(site.Value{Match: site.Begins, Text: path}).Of(by.st)
+	}
+	return site.Branch(requested, func() site.Rules { return rules }, func() site.Rules { return then(s) })
+}
+
+// statisticsAccess returns who may see the statistics, or why they are closed.
+func (t *translator) statisticsAccess(lines []*line, s state) (p site.Policy, causes []site.Cause) {
 	var users []string
-	realm, uri := "HAProxy Statistics", "/haproxy"
-	for _, l := range s.lines {
-		if l.word(0) == "http-request" && l.word(2) == "prometheus-exporter" {
-			l.st.Done("the page of the distributor has /metrics")
-		}
-		if l.word(0) != "stats" {
-			continue
-		}
-		switch l.word(1) {
-		case "auth":
-			name, password, _ := strings.Cut(l.word(2), ":")
-			user, why := t.hashed(name, password)
-			if why != "" {
-				l.st.Missing(why)
-				users = append(users, name+":") // which is an error: requests get 501 instead of the page
-				continue
-			}
-			l.st.Done("")
+	for _, l := range lines {
+		l.done()
+		err := l.err
+		if name, password, _ := strings.Cut(l.word(2), ":"); l.word(1) == "auth" && err == nil {
+			var user string
+			user, err = t.hashed(name, password)
 			users = append(users, user)
-		case "realm":
-			realm = strings.Join(l.words[2:], " ")
-			l.st.Done("")
-		case "uri":
-			uri, _, _ = strings.Cut(l.word(2), "?")
-			l.st.Done("the page of the distributor is at /")
-		case "admin":
-			l.st.Close("the page is read-only: use drover server drain")
-		default:
-			l.st.Done("the page of the distributor shows it")
+		} else if !slices.Contains(cosmetic, l.word(1)) && !strings.HasPrefix(l.word(1), "show-") {
+			err = errors.New("the distributor's page cannot be restricted in this way")
+		}
+		if err != nil {
+			causes = append(causes, site.Cause{By: l.st, Err: err})
 		}
 	}
-	if users == nil && !b.ssl {
-		if !slices.ContainsFunc(t.site.Top, func(p site.Pair) bool { return p.Key == "http" }) {
-			at := netip.AddrPortFrom(netip.MustParseAddr(b.address), uint16(b.port)).String()
-			b.st.Done("the distributor has a page with its statistics at " + at)
-			t.site.Top = append(t.site.Top, site.Pair{Key: "http", Value: site.Mapping(site.Pair{Key: "listen", Value: site.Quote(at)})})
-		}
-		return true, nil
-	}
-	b.st.Done("the page of the distributor replaces the statistics")
-	r := t.page(b.line)
-	r.From = []*site.Section{s.notes}
 	if users != nil {
-		r.Keys = []site.Pair{basicAuth(quotedList(users), realm)}
+		p.BasicAuth = &site.BasicAuth{Users: users, Realm: site.Realm(cmp.Or(s.proxy.last("stats", "realm").word(2), "HAProxy Statistics"))}
 	}
-	rules = site.Rules{r}
-	if uri != "/" && strings.HasPrefix(uri, "/") {
-		rules = site.Choose(site.If(site.Atom{Key: "path", Values: []site.Value{{Text: uri}}}), site.Rules{{Redirect: "/", Status: 302, From: r.From}}, rules)
-	}
-	return false, rules
+	return p, causes
 }

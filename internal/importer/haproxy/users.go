@@ -1,6 +1,9 @@
 package haproxy
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,146 +13,137 @@ import (
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
-// askedUsers is the key of a condition that holds for authenticated users. Its name is their list for basic_auth.
-const askedUsers = "http_auth"
-
-// authentication translates "http-request auth", whose condition contains the users who are accepted. rest returns the rules for what follows.
-func (t *translator) authentication(l *line, st state, rest func(state) site.Rules) site.Rules {
-	t.asking = true
-	words, cond, why := t.condition(l.words)
-	t.asking = false
-	when, users := site.False, ""
-	for _, all := range cond {
-		var others []site.Literal
-		found := false
-		for _, c := range all {
-			switch {
-			case c.Key != askedUsers:
-				others = append(others, c)
-			case c.Not && (users == "" || users == c.Name):
-				found, users = true, c.Name
-			default:
-				why = "several lists of users"
-			}
-		}
-		if !found && why == "" {
-			why = "the condition has no users: write unless { http_auth(LIST) }"
-		}
-		when = append(when, others)
-	}
-	if t.budget--; t.budget < 0 && why == "" {
-		why = "there are too many combinations for routes"
-	}
-	if why != "" { // closed, as nothing would check the passwords
-		l.st.Missing(why + "; requests get 501")
-		return site.Rules{{By: l.st, Answer: 501, Response: st.own, From: st.from}}
-	}
-	l.st.Done("")
-	if len(cond) == 0 {
-		return rest(st)
-	}
-	realm := t.proxy.name
-	if i := slices.Index(words, "realm"); i > 0 && i+1 < len(words) {
-		realm = strings.Join(words[i+1:], " ")
-	}
-	key := basicAuth(users, realm)
-	asked := st
-	asked.users = users
-	inner := slices.Clone(rest(asked))
-	for i := range inner {
-		r := &inner[i]
-		switch at := slices.IndexFunc(r.Keys, func(p site.Pair) bool { return p.Key == key.Key }); {
-		case at < 0:
-			r.Keys = append([]site.Pair{key}, r.Keys...)
-		case r.Keys[at] != key:
-			l.st.Missing("a route has one list of users; requests get 501")
-			*r = site.Rule{When: r.When, Not: r.Not, By: l.st, Answer: 501, Response: st.own, From: r.From}
+// usersKey identifies the users that http_auth or http_auth_group accepts: the name of the list, followed by the groups.
+func usersKey(x sample, m matcher) string {
+	key := x.arg
+	for _, p := range m.patterns {
+		if x.fetch == "http_auth_group" {
+			key += " " + p.text
 		}
 	}
-	if slices.ContainsFunc(when, func(all []site.Literal) bool { return len(all) == 0 }) {
-		return inner
-	}
-	return site.Choose(when, inner, rest(st))
+	return key
 }
 
-// basicAuth returns the key of a route that asks for a user in a list.
-func basicAuth(users, realm string) site.Pair {
-	return site.Pair{Key: "basic_auth", Value: site.Mapping(site.Pair{Key: "users", Value: users}, site.Pair{Key: "realm", Value: site.Quote(realm)})}
+// undecidedUsers returns the key of users that a condition asks for, and that the state has not decided yet.
+func undecidedUsers(c condition, s state) (key string, ok bool) {
+	for _, x := range slices.Concat(c.anyOf...) {
+		for _, l := range s.definitions(x) {
+			fetched, _ := parseSample(l.word(2))
+			var m matcher
+			m.add(l.from(3), false)
+			key = usersKey(fetched, m)
+			plain := fetched.fetch == "http_auth" && len(m.patterns) == 0 || fetched.fetch == "http_auth_group" && len(m.patterns) > 0
+			if _, decided := s.users[key]; plain && !decided && !strings.Contains(key, " -") && !s.inResponse {
+				return key, true
+			}
+		}
+	}
+	return "", false
 }
 
-// accepted returns the condition that a request is from a user of a list, or from a member of one of the groups.
-func (t *translator) accepted(list string, groups []string) (site.Expr, string) {
-	var section *section
-	for _, s := range t.all {
-		if s.kind == "userlist" && s.name == list {
-			section = s
-		}
+var errOptionalPassword = errors.New("a route can require a password, but cannot treat requests with and without one differently")
+
+// byUsers evaluates a line whose condition asks for users twice: for requests with a valid password, and for the others. Where only
+// the latter are refused, the result requires the password.
+func (t *translator) byUsers(c condition, l *line, s state, evaluate step) (_ site.Rules, ok bool) {
+	key, ok := undecidedUsers(c, s)
+	if !ok || !t.http {
+		return nil, false
 	}
-	if section == nil {
-		return nil, "unknown userlist " + list
+	assuming := func(valid bool) site.Rules {
+		assumed := s
+		assumed.users = with(s.users, key, valid)
+		return evaluate(assumed)
 	}
-	members := map[string]bool{}
-	for _, l := range section.all("group") {
-		if i := slices.Index(l.words, "users"); i > 0 && slices.Contains(groups, l.word(1)) {
-			for _, u := range strings.Split(l.word(i+1), ",") {
-				members[u] = true
-			}
-		}
+	users, err := t.users(key)
+	if err != nil {
+		return site.Combine(assuming(false), assuming(true), []site.Cause{{By: l.st, Err: err}}, sameAction), true
 	}
-	var out []string
-	for _, l := range section.all("user") {
-		i := slices.Index(l.words, "groups")
-		if i > 0 && slices.ContainsFunc(strings.Split(l.word(i+1), ","), func(g string) bool { return slices.Contains(groups, g) }) {
-			members[l.word(1)] = true
+	causes := []site.Cause{{By: l.st, Err: errOptionalPassword}}
+	return site.Combine(assuming(false), assuming(true), causes, func(anonymous, known *site.Action) *site.Action {
+		if anonymous.Same(known) || !anonymous.Refuses() {
+			return sameAction(anonymous, known)
 		}
-		if len(groups) > 0 && !members[l.word(1)] {
+		realm := s.proxy.name
+		if i := slices.IndexFunc(anonymous.Response, func(h site.Header) bool { return h.Name == challengeField }); i >= 0 {
+			realm = strings.TrimSuffix(strings.TrimPrefix(anonymous.Response[i].Value, `Basic realm="`), `"`)
+		} else {
+			l.st.Approximate("requests without a valid password get 401")
+		}
+		auth := site.Policy{BasicAuth: &site.BasicAuth{Users: users, Realm: site.Realm(realm)}}
+		return site.Do(*known).Require(auth, l.st)[0].Action
+	}), true
+}
+
+func sameAction(a, b *site.Action) *site.Action {
+	if a.Same(b) {
+		return a
+	}
+	return nil
+}
+
+const challengeField = "WWW-Authenticate"
+
+// challenge translates http-request auth.
+func (r *rule) challenge(s state, realm string) site.Rules {
+	value := `Basic realm="` + site.Realm(cmp.Or(realm, s.proxy.name)) + `"`
+	return r.respond(s, r.line, site.Answer{Status: 401}, site.Header{Op: site.OpSet, Name: challengeField, Value: value})
+}
+
+// users returns the users of a key as lines of an htpasswd file.
+func (t *translator) users(key string) (out []string, err error) {
+	name, rest, _ := strings.Cut(key, " ")
+	groups := strings.Fields(rest)
+	i := slices.IndexFunc(t.all, func(s *section) bool { return s.kind == "userlist" && s.name == name })
+	if i < 0 {
+		return nil, fmt.Errorf("the userlist %s is missing", name)
+	}
+	list := t.all[i]
+	for _, l := range list.own("user") {
+		member := len(groups) == 0 || slices.ContainsFunc(groups, func(g string) bool {
+			return slices.Contains(strings.Split(l.after("groups"), ","), g) ||
+				slices.Contains(strings.Split(list.last("group", g).after("users"), ","), l.word(1))
+		})
+		if !member {
 			continue
 		}
-		var user, why string
-		switch l.word(2) {
-		case "password":
-			user = l.word(1) + ":" + l.word(3)
-			if _, err := passwords.Parse([]byte(user)); err != nil {
-				why = "the distributor does not accept this hash: create another one with htpasswd -nB " + l.word(1)
-			}
-		case "insecure-password":
-			user, why = t.hashed(l.word(1), l.word(3))
-		default:
-			continue // a user without a password cannot log in
+		if user, err := t.user(l); err != nil {
+			l.st.Omit(err.Error() + "; the user cannot log in")
+		} else {
+			l.done()
+			out = append(out, user)
 		}
-		if why != "" {
-			l.st.Missing(why)
-			continue
-		}
-		l.st.Done("")
-		out = append(out, user)
 	}
 	if out == nil {
-		return nil, "no user of " + list + " has a usable password"
+		return nil, fmt.Errorf("no user of %s has a usable password", name)
 	}
-	users := quotedList(out)
-	if !t.asking {
-		if users == t.users {
-			return site.True, ""
-		}
-		return nil, "users are accepted by http-request auth"
-	}
-	return site.If(site.Atom{Key: askedUsers, Name: users, Values: []site.Value{{Match: site.Present}}}), ""
+	return out, nil
 }
 
-// hashed returns a user with the hash of a password that the configuration contains as plain text.
-func (t *translator) hashed(name, password string) (user, why string) {
-	user = name + ":" + password
-	if h := t.hashes[user]; h != "" {
-		return h, ""
+func (t *translator) user(l *line) (string, error) {
+	options := &line{words: l.from(2)}
+	if l.err != nil {
+		return "", l.err
 	}
-	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
-	if err != nil {
-		return "", err.Error()
+	if password := options.after("insecure-password"); password != "" {
+		return t.hashed(l.word(1), password)
 	}
-	if t.hashes == nil {
-		t.hashes = map[string]string{}
+	user := l.word(1) + ":" + options.after("password")
+	if _, err := passwords.Parse([]byte(user)); err != nil {
+		return "", errors.New("a distributor does not accept this hash; create another one with htpasswd -nB")
 	}
-	t.hashes[user] = name + ":" + string(hash)
-	return t.hashes[user], ""
+	return user, nil
+}
+
+// hashed returns a user with the hash of a password that the configuration has as plain text.
+func (t *translator) hashed(name, password string) (string, error) {
+	key := name + ":" + password
+	if t.hashes[key] == "" {
+		hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
+		if err != nil {
+			return "", err
+		}
+		t.hashes[key] = name + ":" + string(hash)
+	}
+	return t.hashes[key], nil
 }

@@ -23,7 +23,7 @@ type loader struct {
 	files      int
 	statements int
 	stack      []string
-	missing    map[*directive]string
+	missing    map[*directive]error
 }
 
 // open reads the file or directory at path.
@@ -32,7 +32,7 @@ func open(path string) (*loader, []*directive, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &loader{root: filepath.Dir(path), missing: map[*directive]string{}}
+	l := &loader{root: filepath.Dir(path), missing: map[*directive]error{}}
 	if !st.IsDir() {
 		list, err := l.file(path)
 		return l, list, err
@@ -98,7 +98,7 @@ func (l *loader) file(path string) ([]*directive, error) {
 	return l.include(list)
 }
 
-// include puts the directives of included files behind each include.
+// include inserts the directives of included files after each include.
 func (l *loader) include(list []*directive) (out []*directive, err error) {
 	for _, d := range list {
 		if l.statements++; l.statements > maxStatements {
@@ -119,7 +119,7 @@ func (l *loader) include(list []*directive) (out []*directive, err error) {
 			out = append(out, inner...)
 			continue
 		} else if err != nil {
-			l.missing[d] = err.Error()
+			l.missing[d] = err
 			continue
 		}
 		for _, f := range files {
@@ -133,13 +133,12 @@ func (l *loader) include(list []*directive) (out []*directive, err error) {
 	return out, nil
 }
 
-// known are files of distributions and certbot that configurations include, for hosts without them. What has no text has only settings that need
-// no counterpart.
+// known has the content of the files that distributions and certbot provide, for hosts without them. It omits harmless directives.
 var known = map[string]string{
 	"mime.types": "", "fastcgi_params": "", "fastcgi.conf": "", "uwsgi_params": "", "scgi_params": "", "ssl-dhparams.pem": "",
-	"proxy_params": "proxy_set_header Host $http_host;\nproxy_set_header X-Real-IP $remote_addr;\nproxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n" +
-		"proxy_set_header X-Forwarded-Proto $scheme;\n",
-	"options-ssl-nginx.conf": "ssl_session_cache shared:le_nginx_SSL:10m;\nssl_session_timeout 1440m;\nssl_session_tickets off;\nssl_protocols TLSv1.2 TLSv1.3;\nssl_prefer_server_ciphers off;\n",
+	"proxy_params": "proxy_set_header Host $http_host;\nproxy_set_header X-Real-IP $remote_addr;\n" +
+		"proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\nproxy_set_header X-Forwarded-Proto $scheme;\n",
+	"options-ssl-nginx.conf": "ssl_protocols TLSv1.2 TLSv1.3;\n",
 }
 
 // standardRoot is the directory of nginx in most distributions.
@@ -180,5 +179,5 @@ func (l *loader) find(pattern string) ([]string, error) {
 	if strings.ContainsAny(pattern, "*?[") { // nginx accepts that
 		return nil, nil
 	}
-	return nil, errors.New("no such file: run the import where the configuration is complete")
+	return nil, errors.New("no such file; it might restrict access, so run the import where the configuration is complete")
 }

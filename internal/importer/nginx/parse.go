@@ -15,17 +15,33 @@ type directive struct {
 	args   []string
 	block  []*directive // nil without braces
 	braces bool
-	st     *site.Statement
+
+	st      *site.Statement
+	section *site.Section // its own, or that of the block around it
 }
 
-func (d *directive) String() string {
-	return strings.TrimSpace(d.name + " " + strings.Join(d.args, " "))
+// arguments returns the arguments of a directive that may be nil.
+func (d *directive) arguments() []string {
+	if d == nil {
+		return nil
+	}
+	return d.args
 }
 
-// arg returns an argument, "" if there are not that many.
+// arg returns an argument, or "" if it or the directive is missing.
 func (d *directive) arg(i int) string {
-	if i < len(d.args) {
-		return d.args[i]
+	if i < 0 || i >= len(d.arguments()) {
+		return ""
+	}
+	return d.args[i]
+}
+
+// option returns the value of an argument such as zone=name, or "".
+func (d *directive) option(name string) string {
+	for _, a := range d.arguments() {
+		if value, ok := strings.CutPrefix(a, name+"="); ok {
+			return value
+		}
 	}
 	return ""
 }
@@ -140,7 +156,7 @@ func (p *parser) lua() error {
 			}
 		}
 	}
-	return p.errorf(begin, `the block of Lua has no closing "}"`)
+	return p.errorf(begin, `the Lua block has no closing "}"`)
 }
 
 const space = " \t\r\n"
@@ -178,7 +194,7 @@ func (p *parser) quoted(quote byte) (token, bool, error) {
 		case c == quote:
 			p.pos++
 			if p.pos < len(p.text) && strings.IndexByte(space+";{)", p.text[p.pos]) < 0 {
-				return t, false, p.errorf(p.line, "unexpected %q behind a quoted text", p.text[p.pos:p.pos+1])
+				return t, false, p.errorf(p.line, "unexpected %q after a quoted text", p.text[p.pos:p.pos+1])
 			}
 			t.text = b.String()
 			return t, true, nil

@@ -1,64 +1,56 @@
 package nginx
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
-// streamSocket makes a listener whose connections are not decrypted.
-func (t *translator) streamSocket(x *socket, l *site.Listener) {
-	s := x.servers[0]
-	for _, other := range x.servers[1:] {
-		other.st.Missing("another server listens there")
-	}
-	if x.ssl {
-		s.st.Missing("connections that are not HTTP cannot be decrypted: the servers have to do it")
-		return
-	}
-	l.Protocol = "tcp"
-	if d := s.scope.last("ssl_preread"); d != nil && d.arg(0) == "on" {
-		d.st.Done("")
-		l.Protocol = "tls"
-	}
-	if x.proxy {
-		t.clients(x, l)
-	}
+// streamListener completes a listener of stream. It returns the reasons to have none.
+func (t *translator) streamListener(l *site.Listener) []site.Cause {
+	x, s := t.socket, t.socket.servers[0]
 	pass := own(s.block, "proxy_pass")
-	if pass == nil {
-		s.st.Missing("it has no proxy_pass")
-		return
+	switch {
+	case len(x.servers) > 1:
+		return []site.Cause{{By: x.servers[1].st, Err: errors.New("several servers listen on this address")}}
+	case x.ssl:
+		return []site.Cause{{By: x.by, Err: errors.New("a distributor decrypts only HTTP; let the servers terminate TLS")}}
+	case pass == nil:
+		return []site.Cause{{By: s.st, Err: errors.New("the server has no proxy_pass")}}
 	}
-	section := []*site.Section{t.sections[s.directive]}
-	t.budget = maxCombinations
-	l.Rules = t.bind(pass.arg(0), state{scope: s.scope}, func(st state) site.Rules {
-		host := t.expand(pass.arg(0), st)
-		if host == "" || variable.MatchString(host) {
-			pass.st.Missing("the server depends on the connection in a way that routes cannot express")
-			return nil
+	t.server, t.budget, l.Protocol = s, maxSteps, site.TCP
+	t.clients(l)
+	t.connectionLimit(l)
+	if s.causes != nil {
+		return s.causes
+	}
+	if d := s.take("proxy_timeout"); d != nil && !slices.Contains(t.idle, d) {
+		t.idle = append(t.idle, d)
+	}
+	preread := s.take("ssl_preread").arg(0) == "on"
+	l.Rules = t.connections(pass, state{scope: s.scope, plain: !preread})
+	if preread && slices.ContainsFunc(l.Rules, site.Rule.OnServerName) {
+		l.Protocol, l.Plain = site.TLS, t.connections(pass, state{scope: s.scope, plain: true})
+	}
+	return nil
+}
+
+// connections returns the rules for the connections to a server of stream.
+func (t *translator) connections(pass *directive, s state) site.Rules {
+	for _, d := range t.server.takeAll("set") {
+		s = s.with(variableName(d.arg(0)), t.expand(d.arg(1), s))
+	}
+	return t.bind(pass.arg(0), s, func(s state) site.Rules {
+		l := t.newLeaf(s)
+		to := target{directive: l.take("proxy_pass"), prefix: "proxy_", scheme: "http", host: t.expand(pass.arg(0), s)}
+		if to.host == "" { // nginx closes the connection
+			return site.Do(site.Action{Settings: site.Settings{Answer: &site.Answer{Status: 502}}})
 		}
-		pass.st.Done("")
-		name, why := t.pool(pass, "http", host, st)
-		if why != "" {
-			pass.st.Missing(why)
-			return nil
+		if variable.MatchString(to.host) {
+			l.fail(pass, errVariableServer)
 		}
-		if d := s.scope.last("proxy_protocol"); d != nil && d.arg(0) == "on" {
-			d.st.Done("")
-			p := t.site.Pools[slices.IndexFunc(t.site.Pools, func(p *site.Pool) bool { return p.Name == name })]
-			if !slices.ContainsFunc(p.Keys, func(k site.Pair) bool { return k.Key == "send_proxy" }) {
-				p.Keys = append([]site.Pair{{Key: "send_proxy", Value: "v1"}}, p.Keys...)
-			}
-		}
-		if d := s.scope.last("proxy_timeout"); d != nil {
-			if !slices.Contains(t.idle, d) {
-				t.idle = append(t.idle, d)
-			}
-		}
-		return site.Rules{{Pool: name, From: section}}
+		check := access{leaf: l, list: l.takeAll("allow", "deny")}
+		return check.apply(l.finish(site.Do(site.Action{Settings: site.Settings{Pool: l.pool(to)}, By: pass.st})))
 	})
-	if len(l.Rules) > 0 {
-		l.From = section
-		t.site.Listeners = append(t.site.Listeners, l)
-	}
 }

@@ -1,336 +1,228 @@
 package site
 
 import (
-	"net/netip"
-	"regexp"
+	"errors"
 	"slices"
 	"strings"
 )
 
-// Match is how a value is compared.
-type Match uint8
-
-// Kinds of comparison.
 const (
-	Exact    Match = iota
-	Segments       // begins with the text, and a segment of the path ends there
-	Begins
-	Ends
-	Contains
-	Below // a host name that ends with a dot and the text
-	Regexp
-	Present // any value
-	Absent  // no value
+	maxTerms      = 200  // alternatives of a condition
+	maxExpression = 3000 // bytes of a generated regular expression; a distributor accepts 4096
 )
 
-// Value is what a property of a request is compared with.
-type Value struct {
-	Match Match
-	Text  string // a regular expression of RE2 with [Regexp]
-}
+// ErrTooComplex is the reason for conditions whose combinations would need too many routes.
+var ErrTooComplex = errors.New("the conditions have too many combinations for routes")
 
-// Atom is a condition on one property of a request. One of its values has to match.
-type Atom struct {
-	Key    string // as in a route: client, server_name, alpn, host, path, method, header, cookie or query
-	Name   string // of the header field, cookie or parameter
-	Values []Value
-	From   *Statement // to report that the condition has no translation
-}
-
-// verdict is what two conditions are together.
-type verdict uint8
-
-const (
-	both    verdict = iota // the merged condition
-	never                  // nothing meets both
-	unknown                // no route can express it
-)
-
-// and returns the condition that holds if a and b do, which are about the same property.
-func (a Atom) and(b Atom) (Atom, verdict) {
-	out := Atom{Key: a.Key, Name: a.Name, From: a.From}
-	if out.From == nil {
-		out.From = b.From
-	}
-	for _, x := range a.Values {
-		for _, y := range b.Values {
-			v, how := a.meet(x, y)
-			if how == unknown {
-				return out, unknown
-			}
-			if how == both && !slices.Contains(out.Values, v) {
-				out.Values = append(out.Values, v)
-			}
-		}
-	}
-	if len(out.Values) == 0 {
-		return out, never
-	}
-	return out, both
-}
-
-// meet returns the value that matches what x and y match.
-func (a Atom) meet(x, y Value) (Value, verdict) {
-	if x == y {
-		return x, both
-	}
-	if a.Key == "client" {
-		p, err1 := netip.ParsePrefix(x.Text)
-		q, err2 := netip.ParsePrefix(y.Text)
-		switch {
-		case err1 != nil || err2 != nil:
-			return x, unknown
-		case !p.Overlaps(q):
-			return x, never
-		case p.Bits() > q.Bits():
-			return x, both
-		}
-		return y, both
-	}
-	if y.Match == Exact {
-		x, y = y, x
-	}
-	if x.Match == Exact {
-		if y.matches(x.Text) {
-			return x, both
-		}
-		return x, never
-	}
-	if y.Match == Below {
-		x, y = y, x
-	}
-	if x.Match == Below && y.Match == Below {
-		if strings.HasSuffix(x.Text, "."+y.Text) {
-			return x, both
-		} else if strings.HasSuffix(y.Text, "."+x.Text) {
-			return y, both
-		}
-		return x, never
-	}
-	if a.Key != "path" {
-		return x, unknown
-	}
-	if !y.prefix() || x.prefix() && len(x.Text) < len(y.Text) {
-		x, y = y, x
-	}
-	return meetPaths(x, y)
-}
-
-func (v Value) prefix() bool { return v.Match == Segments || v.Match == Begins }
-
-// meetPaths does it for paths, where y is a prefix if one of them is, and the shorter one.
-func meetPaths(x, y Value) (Value, verdict) {
-	if !y.prefix() {
-		return x, unknown
-	}
-	p := strings.TrimSuffix(y.Text, "/")
-	switch {
-	case y.Text == "/" || y.Text == "":
-		return x, both
-	case x.prefix():
-		rest, below := strings.CutPrefix(x.Text, y.Text)
-		switch {
-		case !below:
-			return x, never
-		case rest == "" && y.Match == Segments:
-			return y, both
-		case y.Match == Segments && rest != "" && rest[0] != '/' && !strings.HasSuffix(y.Text, "/"):
-			return x, never
-		}
-		return x, both
-	case x.Match == Ends && !strings.Contains(x.Text, "/") && !strings.Contains(y.Text, x.Text[:1]):
-		between := ".*"
-		if y.Match == Segments {
-			between = "/.*"
-		}
-		return Value{Regexp, "^" + regexp.QuoteMeta(p) + between + regexp.QuoteMeta(x.Text) + "$"}, both
-	case x.Match == Regexp:
-		return meetExpression(x, y)
-	}
-	return x, unknown
-}
-
-// meetExpression does it for a regular expression and a prefix.
-func meetExpression(x, y Value) (Value, verdict) {
-	text, fold := strings.CutPrefix(x.Text, "(?i)")
-	if rest, anchored := strings.CutPrefix(text, "^"); anchored && !strings.Contains(rest, "|") {
-		begin := literal(rest)
-		switch {
-		case !fold && strings.HasPrefix(begin, y.Text) && (y.Match == Begins || strings.HasSuffix(y.Text, "/") || len(begin) > len(y.Text) && begin[len(y.Text)] == '/'):
-			return x, both
-		case !strings.HasPrefix(strings.ToLower(y.Text), strings.ToLower(begin)) && !strings.HasPrefix(strings.ToLower(begin), strings.ToLower(y.Text)):
-			return x, never
-		}
-		return x, unknown
-	}
-	if strings.HasPrefix(text, `\.`) && !strings.Contains(y.Text, ".") && topLevel(text, '|') < 0 { // the dot comes after the prefix
-		between := ".*"
-		if y.Match == Segments && !strings.HasSuffix(y.Text, "/") {
-			between = "/.*"
-		}
-		if fold {
-			text = "(?i:" + text + ")"
-		}
-		return Value{Regexp, "^" + regexp.QuoteMeta(y.Text) + between + text}, both
-	}
-	return x, unknown
-}
-
-// topLevel returns where c is in an expression outside of parentheses and brackets, -1 if nowhere.
-func topLevel(s string, c byte) int {
-	depth := 0
-	for i := 0; i < len(s); i++ {
-		switch s[i] {
-		case '\\':
-			i++
-			continue
-		case '(', '[':
-			depth++
-		case ')', ']':
-			depth--
-		}
-		if depth == 0 && s[i] == c {
-			return i
-		}
-	}
-	return -1
-}
-
-// literal returns the text with which everything begins that an expression matches.
-func literal(s string) string {
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		if c == '\\' && i+1 < len(s) && strings.IndexByte(`/.-_~+`, s[i+1]) >= 0 {
-			i++
-			c = s[i]
-		} else if strings.IndexByte(`\.+*?()|[]{}^$`, c) >= 0 {
-			break
-		}
-		if i+1 < len(s) && strings.IndexByte("*?{", s[i+1]) >= 0 { // may be missing
-			break
-		}
-		b.WriteByte(c)
-	}
-	return b.String()
-}
-
-func (v Value) matches(s string) bool {
-	switch v.Match {
-	case Exact:
-		return s == v.Text
-	case Segments:
-		rest, ok := strings.CutPrefix(s, strings.TrimSuffix(v.Text, "/"))
-		return ok && (rest == "" || rest[0] == '/')
-	case Begins:
-		return strings.HasPrefix(s, v.Text)
-	case Ends:
-		return strings.HasSuffix(s, v.Text)
-	case Contains:
-		return strings.Contains(s, v.Text)
-	case Below:
-		return strings.HasSuffix(s, "."+v.Text)
-	case Regexp:
-		e, err := regexp.Compile("(?s)" + v.Text)
-		return err == nil && e.MatchString(s)
-	case Present:
-		return true
-	}
-	return false
-}
-
-// Expression returns the value as a regular expression.
-func (v Value) Expression() string {
-	q := regexp.QuoteMeta(v.Text)
-	switch v.Match {
-	case Exact:
-		return "^" + q + "$"
-	case Segments:
-		if strings.HasSuffix(v.Text, "/") {
-			return "^" + q
-		}
-		return "^" + q + "(/|$)"
-	case Begins:
-		return "^" + q
-	case Ends:
-		return q + "$"
-	case Below:
-		return `\.` + q + "$"
-	case Regexp:
-		return v.Text
-	case Present:
-		return ""
-	}
-	return q
-}
-
-// Literal is a condition or its opposite.
+// Literal is an atom or its negation.
 type Literal struct {
 	Atom
 	Not bool
 }
 
-// Expr is true if all conditions of one of its lists hold: nil is false, and a list without conditions is true.
+// Expr is true if all literals of one of its terms hold: nil is false, and a term without literals is true.
 type Expr [][]Literal
 
-// Constants.
+// The constant expressions.
 var (
 	True  = Expr{{}}
 	False = Expr(nil)
 )
 
-// Constant returns True or False.
-func Constant(b bool) Expr {
-	if b {
-		return True
-	}
-	return False
-}
-
-// If returns the expression of a single condition.
-func If(a Atom) Expr { return Expr{{{Atom: a}}} }
-
-// And combines expressions.
+// And returns the conjunction, without terms that contradict themselves.
 func (e Expr) And(other Expr) (out Expr) {
 	for _, x := range e {
 		for _, y := range other {
-			out = append(out, slices.Concat(x, y))
+			term, possible := slices.Clip(x), true
+			for _, l := range y {
+				possible = possible && !slices.ContainsFunc(term, l.contradicts)
+				if !slices.ContainsFunc(term, func(have Literal) bool { return have.implies(l) }) {
+					term = append(term, l)
+				}
+			}
+			if possible {
+				out = out.Or(Expr{term})
+			}
 		}
 	}
 	return out
 }
 
-// Or combines expressions.
-func (e Expr) Or(other Expr) Expr { return slices.Concat(e, other) }
-
-// Merge is Or, with a single condition for alternatives about the same property.
-func Merge(a, b Expr) Expr {
-	if len(a) == 1 && len(b) == 1 && len(a[0]) == 1 && len(b[0]) == 1 {
-		x, y := a[0][0], b[0][0]
-		if !x.Not && !y.Not && x.Key == y.Key && x.Name == y.Name && x.Values[0].Match != Absent && y.Values[0].Match != Absent {
-			x.Values = slices.Concat(x.Values, y.Values)
-			return Expr{{x}}
-		}
+func (l Literal) implies(m Literal) bool {
+	switch {
+	case l.Not && m.Not:
+		return m.Atom.implies(l.Atom)
+	case m.Not:
+		return !l.Overlaps(m.Atom)
 	}
-	return a.Or(b)
+	return !l.Not && l.Atom.implies(m.Atom)
 }
 
-// Not returns the opposite.
+func (l Literal) contradicts(m Literal) bool { return l.implies(Literal{m.Atom, !m.Not}) }
+
+// Or returns the disjunction. Alternatives for one property become one atom.
+func (e Expr) Or(other Expr) Expr {
+	out := slices.Clone(e)
+	simple := func(term []Literal) bool {
+		return len(term) == 1 && !term[0].Not && !term[0].listed() && term[0].singleValued()
+	}
+	for _, term := range other {
+		if len(term) == 0 || len(out) == 1 && len(out[0]) == 0 {
+			return True
+		}
+		i := slices.IndexFunc(out, func(have []Literal) bool { return simple(term) && simple(have) && have[0].sameProperty(term[0].Atom) })
+		switch {
+		case i >= 0:
+			merged := out[i][0]
+			merged.Values = slices.Concat(merged.Values, term[0].Values)
+			out[i] = []Literal{merged}
+		case !slices.ContainsFunc(out, func(have []Literal) bool { return termImplies(term, have) }):
+			out = append(out, term)
+		}
+	}
+	return out
+}
+
+// termImplies reports whether all literals of b are known to hold if those of a do.
+func termImplies(a, b []Literal) bool {
+	return !slices.ContainsFunc(b, func(m Literal) bool { return !slices.ContainsFunc(a, func(l Literal) bool { return l.implies(m) }) })
+}
+
+// Not returns the negation.
 func (e Expr) Not() Expr {
+	out, _ := e.negate(-1)
+	return out
+}
+
+// negate returns the negation, unless it has more terms than a limit that is not negative.
+func (e Expr) negate(limit int) (_ Expr, ok bool) {
 	out := True
-	for _, all := range e {
+	for _, term := range e {
 		var one Expr
-		for _, l := range all {
-			l.Not = !l.Not
-			one = append(one, []Literal{l})
+		for _, l := range term {
+			one = append(one, []Literal{{l.Atom, !l.Not}})
 		}
-		out = out.And(one)
+		if out = out.And(one); limit >= 0 && len(out) > limit {
+			return nil, false
+		}
+	}
+	return out, true
+}
+
+// Cause is a directive that cannot be translated, with the reason.
+type Cause struct {
+	By  *Statement
+	Err error
+}
+
+// Cond is a condition of the source. It holds for all requests that match must, and for none that does not match may. The two differ
+// only if there are causes. The zero value never holds.
+type Cond struct {
+	must, may Expr
+	causes    []Cause
+}
+
+// The constant conditions.
+var (
+	Always = Cond{must: True, may: True}
+	Never  = Cond{}
+)
+
+// Constant returns Always or Never.
+func Constant(b bool) Cond {
+	if b {
+		return Always
+	}
+	return Never
+}
+
+// Unknown returns a condition that routes cannot evaluate.
+func Unknown(by *Statement, err error) Cond { return Cond{may: True, causes: []Cause{{by, err}}} }
+
+// Test returns the condition that a property of a request matches one of the values.
+func Test(key, name string, values ...Value) (out Cond) {
+	a := Atom{Key: key, Name: name}
+	if strings.EqualFold(name, "Host") && key == KeyHeader {
+		a.Name = "Host"
+	}
+	size := 0
+	for _, v := range values {
+		switch {
+		case v.Match == Regexp && !satisfiable([]string{v.Text}, nil), key == KeyPath && a.disjoint(v, Value{Begins, "/"}):
+			continue
+		case (key == KeyPath || name == Target) && a.subset(Value{Begins, "/"}, v):
+			return Always
+		case v.MatchesAll():
+			v = Value{Match: Present}
+		}
+		if size += len(v.Expression()) + 5; a.listed() && size > maxExpression && a.Values != nil { // its values share one expression
+			out.must = append(out.must, []Literal{{Atom: a}})
+			a.Values, size = nil, len(v.Expression())
+		}
+		a.Values = append(a.Values, v)
+	}
+	if a.Values != nil {
+		out.must = append(out.must, []Literal{{Atom: a}})
+	}
+	out.may = out.must
+	return out
+}
+
+// IsAlways reports whether the condition holds for all requests.
+func (c Cond) IsAlways() bool { return len(c.must) == 1 && len(c.must[0]) == 0 }
+
+// IsNever reports whether the condition holds for no request.
+func (c Cond) IsNever() bool { return len(c.may) == 0 }
+
+// Assumed returns the requests for which the condition is known to hold, as an exact condition.
+func (c Cond) Assumed() Cond { return Cond{must: c.must, may: c.must} }
+
+// Causes returns why the condition is not exact, nil if it is.
+func (c Cond) Causes() []Cause { return c.causes }
+
+// And returns the conjunction.
+func (c Cond) And(other Cond) Cond { return c.combine(other, Expr.And) }
+
+// Or returns the disjunction.
+func (c Cond) Or(other Cond) Cond { return c.combine(other, Expr.Or) }
+
+func (c Cond) combine(other Cond, op func(a, b Expr) Expr) Cond {
+	out := Cond{must: op(c.must, other.must), causes: slices.Concat(c.causes, other.causes)}
+	out.may = out.must
+	if out.causes != nil {
+		out.may = op(c.may, other.may)
+	}
+	switch {
+	case out.IsNever():
+		return Never
+	case out.IsAlways():
+		return Always
+	case len(out.must) > maxTerms || len(out.may) > maxTerms:
+		return Unknown(nil, ErrTooComplex)
 	}
 	return out
 }
 
-// Overlaps reports whether a request could meet both conditions.
-func (a Atom) Overlaps(b Atom) bool {
-	_, how := a.and(b)
-	return how != never
+// Not returns the negation.
+func (c Cond) Not() Cond {
+	must, ok := c.may.negate(maxTerms)
+	may := must
+	if ok && c.causes != nil {
+		may, ok = c.must.negate(maxTerms)
+	}
+	if !ok {
+		return Unknown(nil, ErrTooComplex)
+	}
+	return Cond{must, may, c.causes}
+}
+
+// Of returns the condition with by as the directive of its causes that have none.
+func (c Cond) Of(by *Statement) Cond {
+	c.causes = slices.Clone(c.causes)
+	for i := range c.causes {
+		if c.causes[i].By == nil {
+			c.causes[i].By = by
+		}
+	}
+	return c
 }

@@ -4,159 +4,176 @@ import (
 	"slices"
 )
 
-// Header is a change of header fields.
-type Header struct {
-	Op          string // set, add, add_on_success or remove
-	Name, Value string // the value has the placeholders of a distributor's file
-}
-
-// Rule is a route in the making: what becomes of requests that meet all conditions.
+// Rule is a future route: an action for the requests that meet all conditions.
 type Rule struct {
 	When []Atom
 	Not  []Atom // none of these may match
-	// One of these. Answer is a status.
-	Pool     string
-	Redirect string
-	Answer   int
+	*Action
 
-	Status            int // of a redirect
-	Body, ContentType string
-	Request, Response []Header
-	Keys              []Pair // further keys of the route
-	From              []*Section
-	By                *Statement // that chooses the pool, redirect or answer
-
-	broken string // why no route can have these conditions
+	Unless [][]Atom // groups whose atoms must not all match; only Resolve adds them
 }
 
-// Rules is a list of which the first match applies. The last rule matches everything.
+// Rules is a list of which the first match applies. Until Resolve, every request matches one of them.
 type Rules []Rule
 
-// only returns the rules for what meets a condition, too.
-func (r Rules) only(a Atom) Rules {
-	var out Rules
-	for _, x := range r {
-		if x, ok := x.with(a); ok {
-			out = append(out, x)
-		}
+// maxRules limits the rules of a listener.
+const maxRules = 20_000
+
+// Do returns the rules that apply an action to all requests.
+func Do(a Action) Rules { return Rules{{Action: &a}} }
+
+// Close returns the rules that refuse all requests, because a directive that might restrict, redirect or overwrite is not translated.
+func Close(by *Statement, err error) Rules { return CloseFor([]Cause{{by, err}}) }
+
+// CloseFor is Close for several directives.
+func CloseFor(causes []Cause) Rules {
+	return Do(Action{Settings: Settings{Answer: &Answer{Status: 501}}, Causes: causes, By: causes[0].By})
+}
+
+// Map returns the rules with changed copies of their actions.
+func (r Rules) Map(change func(*Action)) Rules {
+	out := slices.Clone(r)
+	for i := range out {
+		a := *out[i].Action
+		change(&a)
+		out[i].Action = &a
 	}
 	return out
 }
 
-// single contains properties that have a single value per request: two conditions on one must be combined.
-var single = map[string]bool{"client": true, "server_name": true, "host": true, "path": true, "method": true}
-
-// with adds a condition. It returns false if nothing can meet all of them.
-func (r Rule) with(a Atom) (Rule, bool) {
-	if slices.ContainsFunc(r.Not, func(n Atom) bool { return n.Key == a.Key && n.Name == a.Name && single[a.Key] && a.within(n) }) {
-		return r, false
+// Branch returns the rules that apply then to requests that meet a condition, and otherwise to the others. If routes cannot evaluate
+// the condition for a request, and the two sides treat it differently, it is closed. A side that no request takes is not evaluated.
+func Branch(c Cond, then, otherwise func() Rules) Rules {
+	switch {
+	case c.IsAlways():
+		return then()
+	case c.IsNever():
+		return otherwise()
 	}
-	r.When = slices.Clone(r.When)
-	for i, w := range r.When {
-		if w.Key != a.Key || w.Name != a.Name {
-			continue
-		}
-		merged, how := w.and(a)
-		switch {
-		case how == both:
-			r.When[i] = merged
-			return r, true
-		case how == never && single[a.Key]:
-			return r, false
-		case single[a.Key]:
-			r.broken = "a route cannot combine these conditions on the " + a.Key
-			return r, true
-		}
+	a, b := then(), otherwise()
+	if c.causes != nil {
+		b = Choose(c.may, either(a, b, c.causes), b)
 	}
-	r.When = append(r.When, a)
-	return r, true
+	out := Choose(c.must, a, b)
+	if len(out) > maxRules {
+		return Close(a[0].By, ErrTooComplex)
+	}
+	return out
 }
 
-// MaxRules limits how many routes a condition may lead to.
-const MaxRules = 2000
+// If is Branch for rules that are evaluated already.
+func If(c Cond, then, otherwise Rules) Rules {
+	return Branch(c, func() Rules { return then }, func() Rules { return otherwise })
+}
+
+func sameConditions(a, b Rule) bool {
+	same := func(x, y Atom) bool { return x.sameProperty(y) && slices.Equal(x.Values, y.Values) }
+	return slices.EqualFunc(a.When, b.When, same) && slices.EqualFunc(a.Not, b.Not, same)
+}
 
 // Choose returns the rules that apply then to requests that match e, and otherwise to the others.
 func Choose(e Expr, then, otherwise Rules) Rules {
+	if slices.EqualFunc(then, otherwise, func(a, b Rule) bool { return sameConditions(a, b) && a.Same(b.Action) }) && !then.closes() {
+		return then
+	}
 	out := otherwise
-	for i := len(e) - 1; i >= 0; i-- {
-		out = choose(e[i], then, out)
-		if len(out) > MaxRules {
-			return out[:MaxRules]
+	for _, term := range slices.Backward(e) {
+		if out = choose(term, then, out); len(out) > maxRules {
+			return Close(then[0].By, ErrTooComplex)
 		}
 	}
 	return out
 }
 
-func choose(all []Literal, then, otherwise Rules) Rules {
-	if len(all) == 0 {
+func (r Rules) closes() bool {
+	return slices.ContainsFunc(r, func(x Rule) bool { return x.Causes != nil })
+}
+
+func choose(term []Literal, then, otherwise Rules) Rules {
+	if len(term) == 0 {
 		return then
 	}
 	inner := then
-	if len(all) == 1 && all[0].Not { // only what meets the condition is left
-		var rest Rules
-		for _, r := range otherwise {
-			if _, possible := r.with(all[0].Atom); possible {
-				rest = append(rest, r)
-			}
-		}
-		otherwise = rest
-	}
-	if n := len(then); len(all) == 1 && !all[0].Not && n > 0 && len(then[n-1].When)+len(then[n-1].Not) == 0 { // after the opposite condition, no request is left
-		if i := slices.IndexFunc(otherwise, func(r Rule) bool {
-			return len(r.When) == 0 && len(r.Not) == 1 && r.broken == "" && r.Not[0].Key == all[0].Key && r.Not[0].Name == all[0].Name && slices.Equal(r.Not[0].Values, all[0].Values)
-		}); i >= 0 {
-			otherwise = slices.Clone(otherwise[:i+1])
-			otherwise[i].Not = nil
-		}
-	}
-	for _, l := range all {
-		if l.Not && !opposite(&l) {
+	for i, l := range term {
+		if l.Not {
 			inner = inner.without(l.Atom)
-		} else {
-			inner = inner.only(l.Atom)
-		}
-	}
-	return append(slices.Clone(inner), otherwise...)
-}
-
-// without returns the rules for what does not meet a condition.
-func (r Rules) without(a Atom) Rules {
-	var out Rules
-	for _, x := range r {
-		excluded := false
-		for _, w := range x.When {
-			if w.Key == a.Key && w.Name == a.Name && single[a.Key] {
-				excluded = excluded || w.within(a)
-			}
-		}
-		if excluded {
 			continue
 		}
-		x.Not = append(slices.Clip(x.Not), a)
+		var ok bool
+		if inner, ok = inner.only(l.Atom); !ok {
+			// A route has one condition on the path, but any number of exclusions: first dispose of the requests that do not match.
+			return slices.Concat(otherwise.without(l.Atom), choose(slices.Delete(slices.Clone(term), i, i+1), then, otherwise))
+		}
+	}
+	if len(term) == 1 && term[0].Not { // only requests that match the atom are left
+		otherwise = slices.DeleteFunc(slices.Clone(otherwise), func(r Rule) bool { return r.excludes(term[0].Atom) })
+	}
+	return slices.Concat(inner, otherwise)
+}
+
+// excludes reports whether it is known that the rule matches no request that meets a condition.
+func (r Rule) excludes(a Atom) bool {
+	return slices.ContainsFunc(r.Not, a.implies) || slices.ContainsFunc(r.When, func(w Atom) bool { return !w.Overlaps(a) })
+}
+
+// only restricts the rules to requests that meet a condition. ok is false if a route cannot express the result.
+func (r Rules) only(a Atom) (out Rules, ok bool) {
+	for _, x := range r {
+		if x.excludes(a) {
+			continue
+		}
+		i := slices.IndexFunc(x.When, a.sameProperty)
+		switch {
+		case slices.ContainsFunc(x.When, func(w Atom) bool { return !a.captures && w.implies(a) }):
+		case i < 0 || a.listed():
+			x.When = append(slices.DeleteFunc(slices.Clone(x.When), a.implies), a)
+		default:
+			x.When = slices.Clone(x.When)
+			if x.When[i], ok = x.When[i].intersect(a); !ok {
+				return nil, false
+			}
+		}
+		x.Not = slices.DeleteFunc(slices.Clone(x.Not), func(n Atom) bool { return !n.Overlaps(a) })
+		out = append(out, x)
+	}
+	return out, true
+}
+
+// without restricts the rules to requests that do not meet a condition.
+func (r Rules) without(a Atom) (out Rules) {
+	for _, x := range r {
+		if slices.ContainsFunc(x.When, func(w Atom) bool { return w.implies(a) }) {
+			continue
+		}
+		if !x.excludes(a) {
+			x.Not = append(slices.Clip(x.Not), a)
+		}
 		out = append(out, x)
 	}
 	return out
 }
 
-// within reports whether all requests that match a condition are known to match another one, too.
-func (a Atom) within(b Atom) bool {
-	merged, how := a.and(b)
-	return how == both && slices.Equal(merged.Values, a.Values)
+// literals returns the conditions of a rule as a term.
+func (r Rule) literals() (term []Literal) {
+	for _, a := range r.When {
+		term = append(term, Literal{Atom: a})
+	}
+	for _, a := range r.Not {
+		term = append(term, Literal{a, true})
+	}
+	return term
 }
 
-// opposite replaces a negated condition by an equivalent one, if possible.
-func opposite(l *Literal) bool {
-	if !l.Not || len(l.Values) != 1 {
-		return false
+// path returns the rule's condition on the path.
+func (r Rule) path() (_ Atom, ok bool) {
+	i := slices.IndexFunc(r.When, func(a Atom) bool { return a.Key == KeyPath })
+	if i < 0 {
+		return Atom{Key: KeyPath, Values: []Value{{Begins, "/"}}}, false
 	}
-	switch l.Values[0].Match {
-	case Present:
-		l.Atom.Values = []Value{{Match: Absent}}
-	case Absent:
-		l.Atom.Values = []Value{{Match: Present}}
-	default:
-		return false
-	}
-	l.Not = false
-	return true
+	return r.When[i], true
+}
+
+// overlaps reports whether a request could match both rules.
+func (r Rule) overlaps(other Rule) bool {
+	return !slices.ContainsFunc(other.When, r.excludes) && !slices.ContainsFunc(r.When, other.excludes)
 }

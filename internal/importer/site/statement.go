@@ -1,44 +1,84 @@
 package site
 
 import (
+	"errors"
+	"strings"
+
 	"github.com/drover-lb/drover/internal/importer"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
-// Statement is a directive of the source, and what became of it.
+// Statement is a directive of the source with its outcome. Its methods keep the most severe outcome, and do nothing on nil.
 type Statement struct{ importer.Note }
 
-// Done notes that the statement is translated. Why is empty unless the translation is not obvious.
-func (s *Statement) Done(why string) { s.note(importer.Translated, why) }
+// Done records that the directive is translated, or harmless. why is empty unless that is not obvious.
+func (s *Statement) Done(why string) { s.Became(importer.Translated, why) }
 
-// Close records that the result has a similar effect; why explains the difference.
-func (s *Statement) Close(why string) { s.note(importer.Approximated, why) }
+// Approximate records that the result has a similar effect; why explains the difference.
+func (s *Statement) Approximate(why string) { s.Became(importer.Approximated, why) }
 
-// Missing records that the result has no equivalent; why suggests an alternative.
-func (s *Statement) Missing(why string) { s.note(importer.NotTranslated, why) }
+// Omit records that the result has no equivalent, and that this opens nothing; why states the consequence.
+func (s *Statement) Omit(why string) { s.Became(importer.NotTranslated, why) }
 
-func (s *Statement) note(o importer.Outcome, why string) {
-	if s == nil {
-		return
+// Became records an outcome with its reason.
+func (s *Statement) Became(o importer.Outcome, why string) {
+	if s != nil {
+		s.Outcome, s.Why = importer.Heavier(s.Outcome, s.Why, o, why)
 	}
-	s.Outcome, s.Why = importer.Heavier(s.Outcome, s.Why, o, why)
 }
 
-// Section is a part of the source, such as a server or a backend. Its statements that are not translated exactly are comments where the first
-// part of the result is that was made from it.
+// Close is the released name of Approximate.
+//
+// Deprecated: use [Statement.Approximate].
+func (s *Statement) Close(why string) { s.Approximate(why) }
+
+// Missing is the released name of Omit.
+//
+// Deprecated: use [Statement.Omit].
+func (s *Statement) Missing(why string) { s.Omit(why) }
+
+// Section is a part of the source, such as a server or a backend. Its notes become comments above the first item generated from it.
 type Section struct {
 	importer.Place
 	Title      string
 	Statements []*Statement
-	written    bool
 }
 
-// Add adds a statement.
+// Add adds a directive. what appears in comments, so it must not contain secrets.
 func (s *Section) Add(at importer.Place, what string) *Statement {
-	st := &Statement{importer.Note{Place: at, What: plaintext.Line(what, 160)}}
+	st := &Statement{importer.Note{Place: at, What: plaintext.Line(what, 120)}}
 	s.Statements = append(s.Statements, st)
 	return st
 }
 
-// Became notes an outcome with its reason.
-func (s *Statement) Became(o importer.Outcome, why string) { s.note(o, why) }
+// ErrUnknown is the reason for a directive that is neither translated nor listed as harmless.
+var ErrUnknown = errors.New("the importer does not know this directive, which might restrict, redirect or overwrite")
+
+// Keywords maps the names of directives to an explanation. A name that ends in * is a prefix.
+type Keywords map[string]string
+
+// NewKeywords returns the keywords of groups whose names are separated by spaces.
+func NewKeywords(groups map[string]string) Keywords {
+	out := Keywords{}
+	for names, why := range groups {
+		for name := range strings.FieldsSeq(names) {
+			out[name] = why
+		}
+	}
+	return out
+}
+
+// Lookup returns the explanation for a name, or for its longest listed prefix.
+func (k Keywords) Lookup(name string) (why string, ok bool) {
+	why, ok = k[name]
+	for i := min(len(name), 100); i > 0 && !ok; i-- {
+		why, ok = k[name[:i]+"*"]
+	}
+	return why, ok
+}
+
+// Has reports whether a name is listed.
+func (k Keywords) Has(name string) bool {
+	_, ok := k.Lookup(name)
+	return ok
+}

@@ -1,0 +1,126 @@
+package haproxy
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/drover-lb/drover/internal/importer/site"
+)
+
+// httpCheck translates option httpchk with its http-check rules, which must describe one request.
+func httpCheck(r *reader, option *line, byDefault bool) (c site.Check, encrypted bool) {
+	c, encrypted = site.Check{Type: "http", Method: "OPTIONS", URI: option.word(2)}, byDefault
+	if len(option.words) > 3 {
+		c.Method, c.URI = option.word(2), option.word(3)
+	}
+	for _, field := range strings.Split(strings.Join(option.from(4), " "), "\r\n")[1:] { // HTTP/1.1\r\nHost:\ www
+		if name, value, ok := strings.Cut(field, ":"); ok {
+			addField(&c, name, strings.TrimSpace(value))
+		}
+	}
+	seen := map[string]bool{}
+	for _, l := range checkRules(r.section, "http-check") {
+		l.done()
+		switch verb := l.word(1); {
+		case seen[verb] && (verb == "connect" || verb == "send"):
+			r.fail(l, errCheck)
+		case verb == "connect":
+			encrypted = connect(r, l, &c, byDefault)
+		case verb == "send":
+			sendRequest(r, l, &c)
+		case verb == "expect":
+			expectResponse(r, l, &c)
+		case verb == "disable-on-404":
+			l.st.Approximate("a server that responds with 404 is down, so its sticky clients move, too")
+		case verb != "send-state" && verb != "comment":
+			r.fail(l, errCheck)
+		}
+		seen[l.word(1)] = true
+	}
+	if c.Body != "" && c.Status == nil { // HAProxy then ignores the status
+		c.Status = []string{"200-599"}
+	}
+	c.Method, c.URI = omitDefault(c.Method, "GET"), omitDefault(c.URI, "/")
+	return c, encrypted
+}
+
+func omitDefault(value, byDefault string) string {
+	if value == byDefault {
+		return ""
+	}
+	return value
+}
+
+func addField(c *site.Check, name, value string) {
+	if strings.EqualFold(name, "Host") {
+		c.Host = value
+	} else if !site.IsFraming(name) {
+		c.Headers = append(c.Headers, name+": "+value)
+	}
+}
+
+func sendRequest(r *reader, l *line, c *site.Check) {
+	for i := 2; i < len(l.words); i += 2 {
+		switch value := l.word(i + 1); l.words[i] {
+		case "meth":
+			c.Method = value
+		case "uri":
+			c.URI = value
+		case "ver", "comment":
+		case "hdr":
+			if i++; strings.Contains(l.word(i+1), "%") {
+				r.fail(l, errCheck)
+			}
+			addField(c, value, l.word(i+1))
+		default:
+			r.fail(l, errCheck)
+		}
+	}
+}
+
+func expectResponse(r *reader, l *line, c *site.Check) {
+	negated, kind, value := expectation(l)
+	switch {
+	case (kind == "status" || kind == "rstatus" && site.ValidRegexp(value)) && c.Status == nil:
+		if c.Status = statuses(kind, value, negated); c.Status == nil {
+			r.fail(l, errCheck)
+		}
+	case negated || c.Body != "":
+		r.fail(l, errCheck)
+	case kind == "string":
+		c.Body = site.Value{Match: site.Contains, Text: value}.Expression()
+	case kind == "rstring":
+		c.Body = value
+	default:
+		r.fail(l, errCheck)
+	}
+}
+
+// statuses returns the ranges of the statuses that match an expression or a list, or of all others.
+func statuses(kind, value string, negated bool) (out []string) {
+	good := func(n int) bool {
+		if kind == "rstatus" {
+			return site.Value{Match: site.Regexp, Text: value}.Matches(strconv.Itoa(n)) != negated
+		}
+		return slices.ContainsFunc(strings.Split(value, ","), func(part string) bool {
+			low, high, isRange := strings.Cut(part, "-")
+			a, _ := strconv.Atoi(low)
+			b, _ := strconv.Atoi(high)
+			return n == a || isRange && a <= n && n <= b
+		}) != negated
+	}
+	for n := 100; n < 600; n++ {
+		first := n
+		for n < 600 && good(n) {
+			n++
+		}
+		if n == first+1 {
+			out = append(out, strconv.Itoa(first))
+		} else if n > first {
+			out = append(out, fmt.Sprintf("%d-%d", first, n-1))
+		}
+	}
+	return out
+}

@@ -1,0 +1,168 @@
+package haproxy
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/internal/importer/site"
+)
+
+// keyword returns the name under which the tables list a line. Options are listed as option:NAME.
+func (l *line) keyword() string {
+	if l.word(0) == "option" || l.word(0) == "timeout" {
+		return l.word(0) + ":" + l.word(1)
+	}
+	return l.word(0)
+}
+
+// harmless lists the lines that neither restrict nor change requests and responses, with the reason.
+var harmless = site.NewKeywords(map[string]string{
+	"mode enabled disabled description id node localpeer setenv presetenv default-path ca-base crt-base ssl-server-verify": "",
+	"daemon user group uid gid chroot pidfile master-worker mworker-max-reloads nbproc nbthread thread-group* cpu-map cpu-policy " +
+		"cpu-set numa-cpu-mapping bind-process ulimit-n fd-hard-limit strict-limits quiet debug zero-warning set-dumpable setcap " +
+		"expose-* insecure-* unix-bind grace hard-stop-after close-spread-time cluster-secret": "set in the systemd unit, or not needed",
+	"maxconn maxsslconn maxpipes maxzlibmem maxcomp* fullconn backlog": "a distributor sizes its own resources",
+	"tune.* spread-checks max-spread-checks busy-polling noepoll nopoll nosplice noreuseport nogetaddrinfo hash-type hash-balance-factor " +
+		"http-reuse max-keep-alive-queue harden.* profiling.* httpclient.* timeout:client-fin timeout:server-fin timeout:tarpit " +
+		"timeout:client-hs clitcpka-* srvtcpka-* option:tcpka option:clitcpka option:srvtcpka option:splice-* option:tcp-smart-* " +
+		"option:nolinger option:abortonclose option:prefer-last-server option:http-no-delay option:http-buffer-request " +
+		"option:http-use-htx option:idle-close-on-response option:independent-streams option:independant-streams " +
+		"option:http-ignore-probes": "tunes HAProxy",
+	"log log-* error-log-format capture declare unique-id-format option:httplog option:httpslog option:tcplog option:dontlog* " +
+		"option:logasap option:log-* option:socket-stats option:contstats": "requests are logged to the journal, in the distributor's format",
+	"option:http-server-close option:http-keep-alive option:httpclose option:forceclose option:http-pretend-keepalive": "connections are kept",
+	"option:redispatch": "a request is sent to another server if one cannot be reached",
+	"timeout:client timeout:http-request timeout:http-keep-alive timeout:tunnel": "",
+	"h1-case-adjust* option:h1-case-adjust-*":                                    "the letter case of field names is kept",
+	"server-state-* load-server-state-from-file":                                 "a reload keeps the state of servers",
+	"ssl-default-bind-ciphers* ssl-default-server-ciphers* ssl-default-bind-curves ssl-default-server-curves ssl-default-server-options " +
+		"ssl-dh-param-file ssl-load-extra-* ssl-mode-async ssl-engine": "a distributor selects secure TLS parameters",
+	"acl stick-table lua-load* lua-prepend-path 51degrees* deviceatlas* wurfl* set-var*": "has no effect unless a rule uses it",
+})
+
+// omitted lists the lines that change the behaviour, but whose absence opens nothing, with the consequence.
+var omitted = site.NewKeywords(map[string]string{
+	"email-alert": "no mail is sent; notify: of the directors reports events",
+	"source":      "the kernel selects the source address",
+	"maxconnrate maxsessrate maxsslrate rate-limit": "new connections are accepted at once instead of at a limited rate",
+	"errorloc* errorfiles http-error":               "clients get the distributor's own error responses",
+	"retry-on":                                      "a request is repeated only if its server cannot be reached or has not processed it",
+	"ignore-persist force-persist option:persist appsession persist":                     "clients stay on a server only while it is up",
+	"option:accept-invalid-http-request option:accept-unsafe-violations-in-http-request": "invalid requests always get 400",
+})
+
+// ruleKeywords are evaluated in order for each request.
+var ruleKeywords = site.NewKeywords(map[string]string{
+	"tcp-request http-request http-response http-after-response redirect use_backend use-server stats": "",
+})
+
+// The known settings that apply to only one side of a proxy. Defaults and listen sections have both kinds.
+var (
+	frontendOnly = site.NewKeywords(map[string]string{"bind default_backend monitor monitor-uri unique-id-header": ""})
+	backendOnly  = site.NewKeywords(map[string]string{
+		"server server-template default-server balance cookie dynamic-cookie-key stick retries timeout:server timeout:connect " +
+			"timeout:queue timeout:check http-check tcp-check external-check tcp-response dispatch http-send-name-header use-fcgi-app " +
+			"option:httpchk option:smtpchk option:ssl-hello-chk option:tcp-check option:mysql-check option:pgsql-check " +
+			"option:redis-check option:ldap-check option:external-check option:allbackups option:checkcache option:forwarded " +
+			"option:accept-invalid-http-response option:accept-unsafe-violations-in-http-response": "",
+	})
+)
+
+// finish returns why the section is closed: it has failed, or has a line that is neither translated nor known to be safe. otherSide
+// has the settings that the reader is not responsible for.
+func (r *reader) finish(otherSide site.Keywords) []site.Cause {
+	for s := r.section; s != nil; s = s.defaults {
+		if s.err != nil {
+			r.fail(s.line, s.err)
+		}
+	}
+	for _, l := range r.inherited() {
+		keyword := l.keyword()
+		consequence, isOmitted := omitted.Lookup(keyword)
+		switch {
+		case otherSide.Has(keyword), ruleKeywords.Has(keyword) && keyword != "stats", keyword == "acl":
+		case l.err != nil && (!harmless.Has(keyword) || keyword == "mode" || keyword == "disabled" || keyword == "enabled"):
+			r.fail(l, l.err)
+		case r.used[l], harmless.Has(keyword), keyword == "stats":
+		case keyword == "no" && l.word(1) == "option", keyword == "no" && l.word(1) == "log":
+		case l.word(0) == "option" && r.option(l.word(1)) == nil:
+		case keyword == "filter" && slices.Contains([]string{"compression", "cache", "trace"}, l.word(1)):
+		case isOmitted:
+			l.st.Omit(consequence)
+		case keyword == "use-fcgi-app":
+			r.fail(l, site.ErrWebServer)
+		default:
+			r.fail(l, site.ErrUnknown)
+		}
+	}
+	return r.causes
+}
+
+// otherSections explains the sections that are neither proxies nor global. Lines that refer to them are translated on their own.
+var otherSections = map[string]string{
+	"program":     "the program is not started",
+	"log-forward": "logs are not forwarded, so its ports have no listener",
+	"peers":       "each distributor counts on its own",
+	"acme":        "certificates are no longer renewed; use acme: in the https listener",
+}
+
+// noteRest records the outcome of the lines that have none. Each section in use has been checked, so these are harmless, overridden,
+// or in a place from which no request is served.
+func (t *translator) noteRest() {
+	for _, s := range t.all {
+		if consequence := otherSections[s.kind]; consequence != "" {
+			s.st.Omit(consequence)
+		}
+		for _, l := range s.lines {
+			if why, ok := harmless.Lookup(l.keyword()); ok && l.st.Outcome == 0 {
+				l.st.Done(why)
+			} else if l.st.Outcome == 0 {
+				l.st.Done("applies to no request that a route serves")
+			}
+		}
+	}
+}
+
+// visibleWords limits how many words of a line appear in comments and in the report. Lines that are not listed show only their keyword.
+var visibleWords = site.NewKeywords(map[string]string{
+	"global defaults frontend backend listen userlist resolvers peers cache program mailers ring http-errors log-forward bind server " +
+		"server-template default-server mode balance timeout:* errorfile retries default_backend use_backend use-server acl stick " +
+		"stick-table nameserver hold compression cookie monitor monitor-uri redirect http-request http-response http-after-response " +
+		"tcp-request tcp-response ssl-default-* maxconn log source retry-on filter no .if .elif": "all",
+	"stats http-check tcp-check user group setenv presetenv option:*": "two",
+})
+
+// secretBefore matches the words that may be followed by a secret, or contain one.
+var secretBefore = regexp.MustCompile(`^(req\.|res\.)?(f?hdr|s?cook|url|query|pathq|base|var|str|body|payload|set-var)|` +
+	`^(string|lf-string|set-cookie|agent-send|location|set-query|set-uri|cookie)$|://.*@`)
+
+// summary returns the line for comments and the report, without the words that could be passwords.
+func (l *line) summary() string {
+	keep := len(l.words)
+	switch kind, _ := visibleWords.Lookup(l.keyword()); {
+	case kind == "two":
+		keep = 2
+	case kind == "":
+		keep = 1
+	case strings.HasSuffix(l.word(1), "-header") || l.word(1) == "replace-value":
+		keep = 3
+	}
+	out := slices.Clone(l.words[:min(keep, len(l.words))])
+	for i, w := range out {
+		isName := i == 0 || i == 1 && !ruleKeywords.Has(l.word(0)) || i == 1 && l.word(0) == "use_backend"
+		if !isName && secretBefore.MatchString(w) && !strings.Contains(strings.ToLower(w), "(host)") {
+			if out = out[:i+1]; strings.Contains(w, "@") || strings.HasPrefix(w, "str") && strings.Contains(w, "(") {
+				out = out[:i]
+			}
+			break
+		}
+	}
+	if len(out) < len(l.words) {
+		out = append(out, "…")
+	}
+	return strings.Join(out, " ")
+}
+
+var errIncomplete = errors.New("the line is not complete")

@@ -1,0 +1,125 @@
+package nginx
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/drover-lb/drover/internal/importer/site"
+)
+
+// access is the translation of the directives that decide who may send a request.
+type access struct {
+	*leaf
+	list       []*directive // allow and deny
+	satisfyAny bool
+	auth       site.Policy
+	limit      site.Policy
+}
+
+// accessValues returns the texts with variables on which access depends.
+func (t *translator) accessValues(s state) string {
+	out := values(s.scope, "auth_basic", 0) + values(s.scope, "auth_basic_user_file", 0)
+	for _, d := range s.scope.all("limit_req") {
+		out += t.zone("limit_req_zone", d.option("zone")).arg(0) + " "
+	}
+	return out
+}
+
+func (l *leaf) access() access {
+	a := access{leaf: l, list: l.takeAll("allow", "deny"), satisfyAny: l.take("satisfy").arg(0) == "any"}
+	a.auth = site.Policy{BasicAuth: l.basicAuth(), ForwardAuth: l.forwardAuth()}
+	a.limit = site.Policy{RateLimit: l.rateLimit()}
+	if a.satisfyAny && a.auth.BasicAuth != nil && a.auth.ForwardAuth != nil {
+		l.scope.last("satisfy").st.Approximate("clients need both the password and the approval of the service")
+	}
+	return a
+}
+
+// apply returns the rules that check access, and then continue with the given ones.
+func (a access) apply(rules site.Rules) site.Rules {
+	by := a.statementOf(a.state)
+	out := rules.Require(a.auth, by)
+	if f := a.auth.ForwardAuth; f != nil { // without the service, the rules remove the fields that it provides
+		out = out.Map(func(x *site.Action) {
+			x.Request = slices.DeleteFunc(slices.Clone(x.Request), func(h site.Header) bool {
+				return h.Op == site.OpRemove && slices.ContainsFunc(f.CopyHeaders, func(c string) bool { return h.Name == c[strings.Index(c, ">")+1:] })
+			})
+		})
+	}
+	if a.list == nil {
+		return out.Require(a.limit, by)
+	}
+	allowed, denied := out, out
+	if a.satisfyAny {
+		allowed = rules
+	}
+	if !a.satisfyAny || a.auth.BasicAuth == nil && a.auth.ForwardAuth == nil {
+		denied = a.respond(a.state, a.list[len(a.list)-1], site.Answer{Status: 403})
+	}
+	for end := len(a.list); end > 0; { // directives of one kind in a row are one condition
+		start := end - 1
+		for start > 0 && a.list[start-1].name == a.list[start].name {
+			start--
+		}
+		then := allowed
+		if a.list[start].name == "deny" {
+			then = denied
+		}
+		out, end = site.If(a.server.matchesClients(a.list[start:end]), then, out), start
+	}
+	return out.Require(a.limit, by)
+}
+
+// matchesClients returns the condition that one of the allow or deny directives matches.
+func (s *server) matchesClients(list []*directive) site.Cond {
+	var networks []site.Value
+	unknown := site.Never
+	for _, d := range list {
+		switch p, err := site.ParseNetwork(d.arg(0)); {
+		case d.arg(0) == "all":
+			return site.Always
+		case err == nil:
+			networks = append(networks, site.Network(p))
+		case d.arg(0) != site.SocketPrefix:
+			unknown = site.Unknown(d.st, errors.New("not an address or a network"))
+		}
+	}
+	return s.client(site.Test(site.KeyClient, "", networks...)).Or(unknown)
+}
+
+func (l *leaf) basicAuth() *site.BasicAuth {
+	d, file := l.take("auth_basic"), l.take("auth_basic_user_file")
+	realm, path := l.expand(d.arg(0), l.state), l.expand(file.arg(0), l.state)
+	switch {
+	case d == nil || file == nil || realm == "off": // nginx needs both
+		return nil
+	case variable.MatchString(realm + path):
+		l.fail(d, errors.New("the realm and the file of users cannot depend on the request"))
+		return nil
+	}
+	return &site.BasicAuth{UsersFile: l.absolute(path), Realm: site.Realm(realm)}
+}
+
+func (l *leaf) rateLimit() (out *site.RateLimit) {
+	status, dryRun := l.take("limit_req_status"), l.take("limit_req_dry_run")
+	for _, d := range l.takeAll("limit_req") {
+		zone := l.zone("limit_req_zone", d.option("zone"))
+		key := l.expand(zone.arg(0), l.state)
+		switch {
+		case zone != nil && key == "", dryRun.arg(0) == "on": // nothing is limited
+			continue
+		case key != "${remote_addr}" || out != nil:
+			l.fail(d, errors.New("a route has one rate limit, which counts by the client's address"))
+			continue
+		}
+		burst, _ := strconv.Atoi(d.option("burst"))
+		if status.arg(0) != "429" || burst > 0 && !slices.Contains(d.args, "nodelay") {
+			d.st.Approximate("requests above the limit get 429, and none is delayed")
+		}
+		out = &site.RateLimit{Rate: strings.Replace(cmp.Or(zone.option("rate"), "1r/s"), "r/", "/", 1), Burst: burst + 1, By: d.st}
+	}
+	return out
+}

@@ -1,0 +1,165 @@
+package nginx
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/internal/importer/site"
+)
+
+// harmless lists the directives that neither restrict nor change requests and responses, with the reason.
+var harmless = site.NewKeywords(map[string]string{
+	"events http stream server upstream map geo split_clients include": "",
+	"user pid daemon master_process worker_* working_directory lock_file env thread_pool timer_resolution pcre_jit load_module " +
+		"debug_points ssl_engine": "set in the systemd unit, or not needed",
+	"error_log log_not_found log_subrequest open_log_file_cache rewrite_log uninitialized_variable_warn": "errors are in the journal",
+	"access_log log_format": "requests are logged to the journal, in the combined format",
+	"sendfile sendfile_max_chunk tcp_nopush tcp_nodelay aio aio_write directio directio_alignment read_ahead output_buffers " +
+		"postpone_output send_lowat reset_timedout_connection lingering_* connection_pool_size request_pool_size open_file_cache* " +
+		"server_names_hash_* types_hash_* variables_hash_* map_hash_* proxy_headers_hash_* referer_hash_* resolver_timeout " +
+		"keepalive_requests keepalive_time keepalive_disable msie_padding msie_refresh subrequest_output_buffer_size " +
+		"preread_buffer_size preread_timeout proxy_socket_keepalive grpc_socket_keepalive grpc_buffer_size proxy_protocol_timeout " +
+		"proxy_ssl_session_reuse grpc_ssl_session_reuse proxy_next_upstream_t* grpc_next_upstream_t* proxy_ignore_client_abort " +
+		"proxy_half_close gzip_buffers gzip_comp_level gzip_window gzip_hash gzip_disable gzip_http_version gzip_vary gzip_proxied " +
+		"limit_req_log_level limit_conn_log_level limit_conn_status auth_delay": "tunes nginx",
+	"client_body_buffer_size client_body_temp_path client_body_in_* proxy_buffering proxy_buffers proxy_busy_buffers_size " +
+		"proxy_temp_* proxy_max_temp_file_size proxy_request_buffering chunked_transfer_encoding": "bodies are streamed",
+	"client_header_buffer_size large_client_header_buffers proxy_buffer_size":  "headers can have 64 KiB",
+	"client_header_timeout client_body_timeout send_timeout keepalive_timeout": "",
+	"server_tokens":      "a distributor does not send its version",
+	"proxy_http_version": "servers get HTTP/1.1",
+	"http2 http2_*":      "HTTP/2 is always on",
+	"ssl_session_* ssl_buffer_size ssl_prefer_server_ciphers ssl_dhparam ssl_ciphers ssl_ecdh_curve ssl_early_data " +
+		"ssl_handshake_timeout ssl_stapling_file ssl_stapling_verify ssl_stapling_responder proxy_ssl_protocols proxy_ssl_ciphers " +
+		"grpc_ssl_protocols grpc_ssl_ciphers proxy_ssl_verify_depth grpc_ssl_verify_depth": "a distributor selects secure TLS parameters",
+	"server_name_in_redirect port_in_redirect absolute_redirect": "redirects to a path are relative",
+	"merge_slashes": "a path must match the same route with and without empty segments",
+	"root alias index types default_type autoindex* random_index gzip_static brotli_static if_modified_since etag max_ranges " +
+		"disable_symlinks recursive_error_pages": "applies only to files that nginx serves",
+	"fastcgi_* uwsgi_* scgi_* memcached_*": "applies only to requests that nginx passes on with this protocol",
+	"limit_req_zone limit_conn_zone proxy_cache_* proxy_no_cache sub_filter_* ssi_* lua_package_path lua_package_cpath " +
+		"lua_shared_dict lua_load_resty_core js_path js_import modsecurity_rules*": "has no effect on its own",
+	"valid_referers secure_link secure_link_md5 secure_link_secret geoip_* geoip2 modern_browser* " +
+		"ancient_browser* js_set perl_set": "only defines variables",
+})
+
+// omitted lists the directives that change the behaviour, but whose absence opens nothing, with the consequence.
+var omitted = site.NewKeywords(map[string]string{
+	"proxy_cache proxy_store proxy_ignore_headers proxy_force_ranges slice":              "a distributor has no cache, so servers get every request",
+	"charset charset_types charset_map source_charset override_charset":                  "responses keep the character set of the server",
+	"limit_rate limit_rate_after proxy_limit_rate proxy_upload_rate proxy_download_rate": "the bandwidth is not limited",
+	"brotli brotli_* zstd zstd_*": "responses are not compressed with this algorithm; compression: true uses zstd and gzip",
+	"gunzip gunzip_buffers":       "responses are not decompressed",
+	"proxy_bind grpc_bind":        "the kernel selects the source address",
+	"http3 http3_* quic_*":        "HTTP/3 is not supported, so clients use HTTP/2",
+	"otel_* opentelemetry* opentracing* vhost_traffic_status_zone status_zone": "there are no traces, and /metrics has the statistics",
+	"ssl_password_file": "a distributor cannot read encrypted keys; decrypt them with openssl pkey -in OLD -out NEW",
+	"mail":              "mail protocols are not proxied, so their ports have no listener",
+})
+
+// switches are unsupported directives whose default is off.
+var switches = site.NewKeywords(map[string]string{
+	"modsecurity ssi pagespeed image_filter xslt_stylesheet auth_jwt auth_ldap auth_pam auth_gss auth_digest userid dav_methods " +
+		"passenger_enabled proxy_cookie_domain proxy_cookie_flags ssl_ocsp ssl proxy_ssl fancyindex": "",
+})
+
+// reasons explains why unsupported directives close their scope.
+var reasons = site.NewKeywords(map[string]string{
+	"sub_filter add_before_body add_after_body ssi image_filter xslt_stylesheet proxy_set_body": "a distributor does not change bodies",
+	"proxy_method proxy_pass_request_*":      "a distributor forwards the method, header and body of a request",
+	"proxy_cookie_domain proxy_cookie_flags": "a distributor changes only the path of cookies; set the attribute in the application",
+	"modsecurity":                            "a distributor has no such filter; run one behind it, as a pool",
+	"ssl_crl ssl_ocsp":                       "a distributor does not check whether client certificates are revoked",
+	"lua_* js_* perl* access_by_* rewrite_by_* content_by_* set_by_* header_filter_by_* body_filter_by_*": "a distributor runs no code",
+})
+
+// untranslated returns the directives in a scope that none of the readers has translated, and that are not known to be safe.
+// irrelevant are the prefixes of known directives that nginx ignores for these requests.
+func (t *translator) untranslated(s *scope, irrelevant []string, readers ...reader) (causes []site.Cause) {
+	for d := range s.directives() {
+		if err := t.missing[d]; err != nil {
+			causes = append(causes, site.Cause{By: d.st, Err: err})
+			continue
+		}
+		_, isHarmless := harmless.Lookup(d.name)
+		_, isSwitch := switches.Lookup(d.name)
+		consequence, isOmitted := omitted.Lookup(d.name)
+		inForce := s.last(d.name)
+		switch {
+		case slices.ContainsFunc(readers, func(r reader) bool { return r.used[d.name] }), isHarmless:
+		case (isSwitch || isOmitted) && inForce.arg(0) == "off":
+			inForce.st.Done("")
+		case slices.ContainsFunc(irrelevant, func(prefix string) bool { return strings.HasPrefix(d.name, prefix) }):
+		case isOmitted:
+			inForce.st.Omit(consequence)
+		default:
+			err := site.ErrUnknown
+			if why, ok := reasons.Lookup(d.name); ok {
+				err = errors.New(why)
+			}
+			causes = append(causes, site.Cause{By: d.st, Err: err})
+		}
+	}
+	return causes
+}
+
+// noteRest records the outcome of the directives that have none. Each leaf has checked all directives that apply to it, so these are
+// harmless, overridden, or in a place from which no request is served.
+func (t *translator) noteRest(list []*directive) {
+	for _, d := range list {
+		if d.st == nil {
+			continue
+		}
+		why, isHarmless := harmless.Lookup(d.name)
+		switch {
+		case t.missing[d] != nil:
+			d.st.Omit(t.missing[d].Error())
+		case d.st.Outcome != 0:
+		case isHarmless:
+			d.st.Done(why)
+		case d.name == "mail":
+			d.st.Omit(omitted[d.name])
+		default:
+			d.st.Done("applies to no request that a route serves")
+		}
+		t.noteRest(d.block)
+	}
+}
+
+// public lists the directives whose arguments are no secrets, apart from the user information in URLs.
+var public = site.NewKeywords(map[string]string{
+	"location server upstream listen server_name include allow deny root alias index try_files error_page limit_* auth_basic* " +
+		"auth_request auth_request_set ssl_* satisfy real_ip_* set_real_ip_from resolver proxy_redirect proxy_cookie_* proxy_cache* " +
+		"proxy_next_upstream proxy_read_timeout proxy_send_timeout proxy_connect_timeout client_* keepalive_timeout send_timeout " +
+		"proxy_timeout map geo split_clients mirror expires gzip* proxy_pass grpc_pass fastcgi_pass uwsgi_pass scgi_pass rewrite": "",
+})
+
+// secretInURL matches the user information and the query of a URL.
+var secretInURL = regexp.MustCompile(`(://)[^/]*@|(\?)\w+=.*`)
+
+// summary returns the directive for comments and the report, without the arguments that could be passwords.
+func (d *directive) summary() string {
+	args := d.args
+	_, isPublic := public.Lookup(d.name)
+	_, isHarmless := harmless.Lookup(d.name)
+	keep := 0
+	switch {
+	case isPublic, isHarmless && len(args) == 1 && d.name != "env" && !strings.HasPrefix(d.name, "secure_link"):
+		keep = len(args)
+	case d.name == "set", d.name == "return", strings.HasSuffix(d.name, "_header"), d.name == "if":
+		keep = 1
+	}
+	words := []string{d.name}
+	for i, a := range args {
+		if i >= keep && a != "on" && a != "off" && !onlyVariables.MatchString(a) {
+			return strings.Join(words, " ") + " …"
+		}
+		words = append(words, secretInURL.ReplaceAllString(a, "$1$2…"))
+	}
+	return strings.Join(words, " ")
+}
+
+// onlyVariables matches an argument without literal text: variables, or an operator.
+var onlyVariables = regexp.MustCompile(`^\(?(\$[a-z_]+|!?[=~]\*?|!?-[a-z])*\)?$`)

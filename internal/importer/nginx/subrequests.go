@@ -1,0 +1,157 @@
+package nginx
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/internal/importer/site"
+)
+
+// subrequest returns the leaf of a subrequest, and the target of its proxy_pass. The location must do nothing but pass it on.
+func (l *leaf) subrequest(uri string) (*leaf, target, error) {
+	at := l.find(uri)
+	if at == nil || handler(at.scope) == nil || handler(at.scope).name != "proxy_pass" || variable.MatchString(uri) {
+		return nil, target{}, fmt.Errorf("%s must select a location with proxy_pass", uri)
+	}
+	at.st.Done("")
+	s := state{scope: at.scope, vars: l.vars, path: site.Path{To: uri}}
+	for _, d := range at.block {
+		if d.name == "set" {
+			d.st.Done("")
+			s = s.with(variableName(d.arg(0)), l.expand(d.arg(1), s))
+		} else if rewriteModule[d.name] || d.name == "try_files" || d.name == "limit_except" {
+			return nil, target{}, fmt.Errorf("the location for %s has %s, and a distributor only passes the request on", uri, d.name)
+		}
+	}
+	sub := l.newLeaf(s)
+	to, err := sub.target(sub.take("proxy_pass"))
+	return sub, to, err
+}
+
+// authServices maps the paths that Authelia and authentik have for nginx to those that redirect clients to the login page themselves.
+var authServices = map[string]string{
+	"/api/authz/auth-request":            "/api/authz/forward-auth",
+	"/outpost.goauthentik.io/auth/nginx": "/outpost.goauthentik.io/auth/caddy",
+}
+
+// forwardAuth translates auth_request.
+func (l *leaf) forwardAuth() *site.ForwardAuth {
+	d := l.take("auth_request")
+	copied := l.copiedFields()
+	if d == nil || d.arg(0) == "off" {
+		return nil
+	}
+	sub, to, err := l.subrequest(d.arg(0))
+	var path site.Path
+	if err == nil {
+		path, err = sub.upstreamPath(to)
+	}
+	if err == nil && (!path.Changed() || site.HasGroups(path.To+path.Query)) {
+		err = errors.New("the path for an authentication service must be fixed")
+	}
+	if err != nil {
+		l.fail(d, err)
+		return nil
+	}
+	out := &site.ForwardAuth{Pool: sub.pool(to), URI: strings.TrimSuffix(path.To+"?"+path.Query, "?"), CopyHeaders: copied}
+	redirects := false
+	for old, replacement := range authServices {
+		if rest, ok := strings.CutSuffix(out.URI, old); ok {
+			out.URI, redirects = rest+replacement, true
+		}
+	}
+	for _, page := range l.scope.all("error_page") {
+		if page.arg(0) == "401" && redirects {
+			page.st.Done("the service redirects clients to its login page")
+		} else if page.arg(0) == "401" {
+			page.st.Approximate("clients get the response of the service; sign_in of forward_auth redirects them to a login page")
+		}
+	}
+	sub.serviceHeaders(redirects)
+	sub.takeAll("proxy_pass_request_body", "proxy_set_body")
+	if m := sub.take("proxy_method"); m != nil && m.arg(0) != "GET" {
+		sub.fail(m, errors.New("an authentication service gets GET requests"))
+	}
+	if closed := sub.finish(nil, subrequestIgnores...); closed != nil {
+		l.causes = append(l.causes, closed[0].Causes...)
+	}
+	return out
+}
+
+// subrequestIgnores are the prefixes of directives that do not affect a subrequest, or only its discarded response.
+var subrequestIgnores = slices.Concat(accessPhase, responseDirectives, []string{
+	"grpc_", "gzip", "client_max_body_size", "underscores_in_headers", "ignore_invalid_headers", "proxy_hide_header", "proxy_pass_header",
+	"proxy_redirect", "proxy_cookie_", "proxy_intercept_errors", "sub_filter",
+})
+
+// serviceHeaders checks the fields that nginx sets for an authentication service. Its decision may depend on any that it no longer gets.
+func (l *leaf) serviceHeaders(knownService bool) {
+	for _, d := range l.takeAll("proxy_set_header") {
+		name, value := strings.ToLower(d.arg(0)), l.expand(d.arg(1), l.state)
+		switch {
+		case site.IsFraming(name), value == "${http_"+strings.ReplaceAll(name, "-", "_")+"}":
+		case site.IsForwarded(name) && name != "x-real-ip" && variable.MatchString(d.arg(1)), knownService && strings.HasPrefix(name, "x-original-"):
+		case slices.Contains([]string{"host", "x-real-ip", "x-original-url", "x-original-uri", "x-original-method"}, name),
+			name == "x-scheme", name == "x-auth-request-redirect": // oauth2-proxy uses them only for the redirect after a login
+			d.st.Approximate("the service gets X-Forwarded-Method, -Proto, -Host, -Uri and -For instead")
+		default:
+			l.fail(d, errors.New("a distributor cannot set header fields for an authentication service"))
+		}
+	}
+}
+
+// serviceField returns the field of the authentication service's response that an expanded text stands for, or "".
+func (l *leaf) serviceField(value string) string {
+	for _, d := range l.scope.all("auth_request_set") {
+		if field, ok := strings.CutPrefix(variableName(d.arg(1)), "upstream_http_"); ok && "${"+variableName(d.arg(0))+"}" == value {
+			return fieldName(field)
+		}
+	}
+	return ""
+}
+
+// copiedFields returns the fields of the authentication service's response that servers get. Other uses of the variables of
+// auth_request_set have no placeholder.
+func (l *leaf) copiedFields() (out []string) {
+	for _, d := range l.takeAll("auth_request_set") {
+		l.state = l.with(variableName(d.arg(0)), "${"+variableName(d.arg(0))+"}")
+	}
+	for _, d := range l.scope.all("proxy_set_header") {
+		if field := l.serviceField(l.expand(d.arg(1), l.state)); strings.EqualFold(field, d.arg(0)) {
+			out = append(out, d.arg(0))
+		} else if field != "" {
+			out = append(out, field+">"+d.arg(0))
+		}
+	}
+	return out
+}
+
+// mirror returns the pool that gets copies of the requests, or "". a is the action for the requests themselves.
+func (l *leaf) mirror(a *site.Action) (pool string) {
+	if body := l.take("mirror_request_body"); body.arg(0) == "off" && l.scope.last("mirror") != nil {
+		l.scope.last("mirror").st.Omit("no copies are sent, as they would have the body of the request")
+		l.takeAll("mirror")
+		return ""
+	}
+	for _, d := range l.takeAll("mirror") {
+		if d.arg(0) == "off" {
+			continue
+		}
+		sub, to, err := l.subrequest(d.arg(0))
+		if err != nil || pool != "" || to.uri != "${request_uri}" {
+			d.st.Omit("no copies are sent: a route has one mirror, which must have proxy_pass http://SERVER$request_uri")
+			continue
+		}
+		name, request := sub.pool(to), sub.requestHeaders(to)
+		if closed := sub.finish(nil, subrequestIgnores...); closed != nil {
+			d.st.Omit("no copies are sent: " + closed[0].Causes[0].Err.Error())
+			continue
+		}
+		if pool = name; !slices.Equal(request, a.Request) || a.Rewrite.Changed() || a.StripPrefix+a.AddPrefix != "" {
+			d.st.Approximate("copies have the path and header fields that the server of the route gets")
+		}
+	}
+	return pool
+}

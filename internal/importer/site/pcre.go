@@ -1,0 +1,118 @@
+package site
+
+import (
+	"errors"
+	"regexp/syntax"
+	"slices"
+	"strings"
+)
+
+// ErrRegexp is the reason for an expression that has no equivalent in RE2.
+var ErrRegexp = errors.New("the regular expression uses a feature that RE2 lacks, such as a lookaround or a backreference")
+
+// MatchPCRE returns the condition that a text matches an expression of PCRE. test returns the condition that it matches one of RE2.
+// The common lookaheads are translated exactly; without the others, the expression is an upper bound.
+func MatchPCRE(e string, by *Statement, test func(Value) Cond) Cond {
+	if _, err := parseRegexp(e); err == nil {
+		return test(Value{Regexp, e})
+	}
+	unknown := Unknown(by, ErrRegexp)
+	head, kind, body, tail := cutLookaround(e)
+	if kind == "" {
+		return unknown
+	}
+	_, headErr := parseRegexp(head) // fails if the lookaround is inside of a group
+	sequence := headErr == nil && !hasAlternative(head+tail) && !strings.HasPrefix(kind, "<") && !strings.ContainsAny((tail + " ")[:1], "?*+{")
+	if sequence && strings.HasPrefix(strings.TrimPrefix(head, "(?i)"), "^") && prefixFree(head) {
+		ahead := MatchPCRE(head+"(?:"+body+")", by, test)
+		if kind == "!" {
+			ahead = ahead.Not()
+		}
+		return MatchPCRE(head+tail, by, test).And(ahead)
+	}
+	if re, err := parseRegexp(strings.TrimSuffix(body, ".*")); sequence && err == nil && kind == "!" && (tail == "" || tail == ".*") {
+		if list := finiteWords(re); list != nil && (!strings.HasPrefix(head, "(?i)") || body == strings.ToLower(body)) {
+			return test(Value{Regexp, head + NotStartingWith(list, "", "", "$")})
+		}
+	}
+	return MatchPCRE(head+"(?:)"+tail, by, test).And(unknown)
+}
+
+// scanRegexp calls visit for each character outside of escapes and character classes, with the number of open groups before it.
+func scanRegexp(e string, visit func(i, depth int)) {
+	depth, class := 0, -1
+	for i := 0; i < len(e); i++ {
+		switch c := e[i]; {
+		case c == '\\':
+			i++
+		case class >= 0:
+			if c == ']' && i > class+1 && e[class:i] != "[^" && e[i-1] != ':' {
+				class = -1
+			}
+		case c == '[':
+			class = i
+		default:
+			visit(i, depth)
+			switch c {
+			case '(':
+				depth++
+			case ')':
+				depth--
+			}
+		}
+	}
+}
+
+func hasAlternative(e string) (found bool) {
+	scanRegexp(e, func(i, depth int) { found = found || depth == 0 && e[i] == '|' })
+	return found
+}
+
+// cutLookaround splits an expression at its first lookaround. kind is "=", "!", "<=" or "<!", and "" if there is none.
+func cutLookaround(e string) (head, kind, body, tail string) {
+	start, end, level := -1, -1, 0
+	scanRegexp(e, func(i, depth int) {
+		for _, k := range []string{"=", "!", "<=", "<!"} {
+			if start < 0 && strings.HasPrefix(e[i:], "(?"+k) {
+				start, kind, level = i, k, depth+1
+			}
+		}
+		if start >= 0 && end < 0 && e[i] == ')' && depth == level {
+			end = i
+		}
+	})
+	if end < 0 {
+		return e, "", "", ""
+	}
+	return e[:start], kind, e[start+2+len(kind) : end], e[end+1:]
+}
+
+// finiteWords returns the strings of an expression that consists of literals and alternatives, or nil.
+func finiteWords(re *syntax.Regexp) (out []string) {
+	switch {
+	case re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0:
+		return []string{string(re.Rune)}
+	case re.Op == syntax.OpEmptyMatch || re.Op == syntax.OpConcat:
+		out = []string{""}
+	case re.Op != syntax.OpCapture && re.Op != syntax.OpAlternate:
+		return nil
+	}
+	for _, sub := range re.Sub {
+		words := finiteWords(sub)
+		if words == nil || len(out) > 20 {
+			return nil
+		}
+		if re.Op != syntax.OpConcat {
+			out = append(out, words...)
+			continue
+		}
+		heads := slices.Clone(out)
+		out = nil
+		for _, h := range heads {
+			for _, w := range words {
+				out = append(out, h+w)
+			}
+		}
+	}
+	return out
+}

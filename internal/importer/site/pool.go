@@ -1,0 +1,113 @@
+package site
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/drover-lb/drover/internal/importer"
+)
+
+// Pool is a group of real servers.
+type Pool struct {
+	Name string `yaml:"name"`
+	PoolSettings
+	At   importer.Place // determines the order of pools
+	From *Section
+}
+
+// PoolSettings are the keys of a pool other than its name.
+type PoolSettings struct {
+	Protocol         string        `yaml:"protocol"`
+	TLS              ServerTLS     `yaml:"tls"`
+	Balance          string        `yaml:"balance"`
+	Hash             Hash          `yaml:"hash"`
+	Sticky           *Sticky       `yaml:"sticky"`
+	Timeout          time.Duration `yaml:"timeout"`
+	ConnectTimeout   time.Duration `yaml:"connect_timeout"`
+	QueueTimeout     time.Duration `yaml:"queue_timeout"`
+	MaxFails         *int          `yaml:"max_fails"`
+	FailTimeout      time.Duration `yaml:"fail_timeout"`
+	MaxTTL           time.Duration `yaml:"max_ttl"`
+	SendProxy        string        `yaml:"send_proxy"`
+	LenientResponses bool          `yaml:"lenient_responses"`
+	FailClosed       bool          `yaml:"fail_closed"`
+	CloseWhenDown    bool          `yaml:"close_when_down"`
+	Backups          string        `yaml:"backups"`
+	Checks           []Check       `yaml:"checks"`
+	Servers          []Server      `yaml:"real_servers"`
+	More             []Pair        `yaml:",raw"`
+}
+
+// ServerTLS are the TLS settings of connections to real servers.
+type ServerTLS struct {
+	ServerName string `yaml:"server_name"`
+	CA         string `yaml:"ca"`
+	Cert       string `yaml:"cert"`
+	Key        string `yaml:"key"`
+	Verify     *bool  `yaml:"verify"`
+}
+
+// Hash is the attribute of a request that selects its server.
+type Hash struct {
+	By   string `yaml:"by,short"`
+	Name string `yaml:"name"`
+}
+
+// Sticky is the cookie that keeps a client on its server.
+type Sticky struct {
+	Enabled bool   `yaml:"enabled,short"`
+	Cookie  string `yaml:"cookie"`
+	Secure  bool   `yaml:"secure"`
+	Domain  string `yaml:"domain"`
+}
+
+// Server is a real server.
+type Server struct {
+	Address        string `yaml:"address,short"`
+	Weight         *int   `yaml:"weight"`
+	MaxConnections int    `yaml:"max_connections"`
+	Backup         bool   `yaml:"backup"`
+	CheckAddress   string `yaml:"check_address"`
+	CheckPort      int    `yaml:"check_port"`
+}
+
+// Check is a health check.
+type Check struct {
+	Type string `yaml:"type,short"`
+	Port int    `yaml:"port"`
+	ServerTLS
+	Method       string        `yaml:"method"`
+	URI          string        `yaml:"uri"`
+	Host         string        `yaml:"host"`
+	Headers      []string      `yaml:"headers"`
+	Status       []string      `yaml:"status,one"`
+	Body         string        `yaml:"body"`
+	Steps        []Step        `yaml:"steps"`
+	Interval     time.Duration `yaml:"interval"`
+	FastInterval time.Duration `yaml:"fast_interval"`
+	Timeout      time.Duration `yaml:"timeout"`
+	Rise         int           `yaml:"rise"`
+	Fall         int           `yaml:"fall"`
+}
+
+// Step is a message of a check, and the reply to it.
+type Step struct {
+	Send   string `yaml:"send"`
+	Expect string `yaml:"expect"`
+}
+
+// AddPool adds a pool under an unused name, unless an equal one from the same section exists. It returns the name, or why a
+// distributor would reject the pool.
+func (s *Site) AddPool(p Pool) (string, error) {
+	for _, have := range s.Pools {
+		if have.From == p.From && reflect.DeepEqual(have.PoolSettings, p.PoolSettings) {
+			return have.Name, nil
+		}
+	}
+	p.Name = s.PoolName(p.Name)
+	if err := checkPool(&p); err != nil {
+		return "", err
+	}
+	s.Pools = append(s.Pools, &p)
+	return p.Name, nil
+}

@@ -1,0 +1,194 @@
+package site
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/importer"
+)
+
+// Resolve completes a translation. It removes the rules that no request reaches and the pools that no rule uses, merges equal
+// listeners, closes whatever a distributor would reject, and records the closures.
+func (s *Site) Resolve() {
+	var kept []*Listener
+	for _, l := range s.mergedListeners() {
+		if err := checkListener(l); err != nil {
+			s.CloseListener(l, Cause{l.By, err})
+			continue
+		}
+		l.Rules, l.Plain = s.resolveRules(l, l.Rules), s.resolveRules(l, l.Plain)
+		if len(l.Rules)+len(l.Plain) > 0 {
+			kept = append(kept, l)
+		} else {
+			l.By.Approximate(l.String() + " has no listener, as no connection would reach a server")
+		}
+	}
+	s.Listeners = kept
+	s.closeWildcards()
+	used := map[string]bool{}
+	for _, l := range s.Listeners {
+		for _, r := range slices.Concat(l.Rules, l.Plain) {
+			for _, name := range r.pools() {
+				used[name] = true
+			}
+		}
+	}
+	s.Pools = slices.DeleteFunc(s.Pools, func(p *Pool) bool { return !used[p.Name] })
+	slices.SortStableFunc(s.Pools, func(a, b *Pool) int { return cmp.Or(cmp.Compare(a.At.File, b.At.File), a.At.Line-b.At.Line) })
+	s.noteRateLimits()
+	for _, c := range s.Closures {
+		for _, cause := range c.Causes {
+			cause.By.Became(importer.NotTranslated, cause.Err.Error())
+		}
+	}
+}
+
+// mergedListeners joins listeners that differ only in their address, such as those for IPv4 and IPv6.
+func (s *Site) mergedListeners() (out []*Listener) {
+	sameRule := func(a, b Rule) bool { return sameConditions(a, b) && a.Same(b.Action) && a.By == b.By }
+	for _, l := range s.Listeners {
+		i := slices.IndexFunc(out, func(o *Listener) bool {
+			return o.Port == l.Port && o.Protocol == l.Protocol && reflect.DeepEqual(o.ListenerSettings, l.ListenerSettings) &&
+				slices.EqualFunc(o.Rules, l.Rules, sameRule) && slices.EqualFunc(o.Plain, l.Plain, sameRule) && len(o.Addresses) < 60
+		})
+		if i < 0 {
+			out = append(out, l)
+		} else {
+			out[i].Addresses = append(out[i].Addresses, l.Addresses...)
+		}
+	}
+	return out
+}
+
+// resolveRules returns the final rules of a listener.
+func (s *Site) resolveRules(l *Listener, rules Rules) Rules {
+	rules = reachable(rules)
+	if l.requests() {
+		rules = slices.Concat(guardSpellings(rules, s.Spellings), rules)
+	}
+	var parsed config.File
+	parsed.Listeners = []config.Listener{{Protocol: config.HTTPS}}
+	for i := range rules {
+		var route config.Route
+		rules[i], route = accepted(rules[i])
+		parsed.Routes = append(parsed.Routes, route)
+	}
+	for _, i := range slices.Backward(parsed.ShadowedRoutes()) {
+		rules = slices.Delete(rules, i, i+1)
+	}
+	s.recordClosures(l, rules)
+	if !l.requests() {
+		return s.connectionRules(l, rules)
+	}
+	return rules
+}
+
+// maxEarlier limits the earlier conditions on the path whose union is compared with a rule.
+const maxEarlier = 30
+
+// reachable removes the rules that no request reaches, and those that the next rule makes redundant.
+func reachable(rules Rules) (out Rules) {
+	for _, r := range rules {
+		if !isReachable(r, out) {
+			continue
+		}
+		for n := len(out); n > 0 && r.Causes == nil && out[n-1].Same(r.Action) && termImplies(out[n-1].literals(), r.literals()); n-- {
+			out = out[:n-1]
+		}
+		out = append(out, r.withoutRedundancy(out))
+	}
+	return out
+}
+
+// withoutRedundancy removes a condition if an earlier rule takes the requests that fail only this condition.
+func (r Rule) withoutRedundancy(earlier Rules) Rule {
+	term := r.literals()
+	for i := len(term) - 1; i >= 0; i-- {
+		if term[i].captures || term[i].Key == KeyPercent {
+			continue
+		}
+		term[i].Not = !term[i].Not
+		taken := slices.ContainsFunc(earlier, func(e Rule) bool { return termImplies(term, e.literals()) })
+		term[i].Not = !term[i].Not
+		if taken {
+			term = slices.Delete(term, i, i+1)
+		}
+	}
+	r.When, r.Not = nil, nil
+	for _, l := range term {
+		if l.Not {
+			r.Not = append(r.Not, l.Atom)
+		} else {
+			r.When = append(r.When, l.Atom)
+		}
+	}
+	return r
+}
+
+// isReachable returns false if it is known that the earlier rules take all requests that match r.
+func isReachable(r Rule, earlier Rules) bool {
+	term := r.literals()
+	path, _ := r.path()
+	var taken []string // paths
+	for _, a := range r.Not {
+		if a.Key == KeyPath {
+			taken = append(taken, a.expression())
+		}
+	}
+	for _, e := range earlier {
+		if termImplies(term, e.literals()) {
+			return false
+		}
+		own, ok := e.path()
+		others := slices.DeleteFunc(e.literals(), func(l Literal) bool { return l.Key == KeyPath && !l.Not })
+		if ok && len(taken) < maxEarlier && termImplies(term, others) && own.Overlaps(path) {
+			taken = append(taken, own.expression())
+		}
+	}
+	return len(taken) == 0 || satisfiable(path.domain(path.expression()), taken)
+}
+
+// connectionRules returns the rules with a pool, as only these match connections. Each excludes what earlier rules refuse.
+func (s *Site) connectionRules(l *Listener, rules Rules) (out Rules) {
+	allowed := Always
+	for _, r := range rules {
+		if r.Pool == "" {
+			refused := Expr{r.literals()}
+			allowed = allowed.And(Cond{must: refused, may: refused}.Not())
+			continue
+		}
+		if allowed.causes != nil {
+			s.Closures = append(s.Closures, Closure{Subject: describe(l, r), Effect: "is now closed", Causes: allowed.Of(l.By).causes})
+		}
+		for _, term := range allowed.must {
+			for _, x := range choose(term, Rules{r}, nil) {
+				if _, err := checkRule(x); err != nil { // such as too many exclusions
+					s.Closures = append(s.Closures, Closure{Subject: describe(l, r), Effect: "is now closed", Causes: []Cause{{l.By, err}}})
+					return out
+				}
+				out = append(out, x)
+			}
+		}
+	}
+	return out
+}
+
+// noteRateLimits reports the limits that are split, as each route of a distributor counts on its own.
+func (s *Site) noteRateLimits() {
+	counters := map[*Statement]int{}
+	for _, l := range s.Listeners {
+		shared := l.sharedPolicy().RateLimit
+		for i, r := range l.Rules {
+			if r.RateLimit != nil && (shared == nil || i == 0) {
+				counters[r.RateLimit.By]++
+			}
+		}
+	}
+	for by, n := range counters {
+		if n > 1 {
+			by.Approximate("each listener or route with this limit counts its requests separately")
+		}
+	}
+}

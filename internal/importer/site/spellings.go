@@ -1,0 +1,87 @@
+package site
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// guardSpellings returns the rules that refuse unusual spellings of restricted paths.
+//
+// Routes match the decoded path without parameters, whereas the old proxy keeps the parameters, and perhaps the encoding. So
+// /a;x.php would pass a rule against .php, and /public;x/ would count as /public/. spellings matches such targets, and the guards apply
+// the conditions to them literally.
+func guardSpellings(rules Rules, spellings string) (guards Rules) {
+	if spellings == "" {
+		return nil
+	}
+	unusual := Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, spellings}}}
+	for i, r := range rules {
+		if !r.restricts() {
+			continue
+		}
+		guard, exempt := guardOf(r, rules[:i])
+		guard.When = append(guard.When, unusual)
+		if path, ok := r.path(); ok && slices.ContainsFunc(path.Values, dependsOnParameters) {
+			missed := guard // the old proxy matches the rule, and the route does not
+			missed.Not = append(slices.Clip(guard.Not), path)
+			guards = append(guards, missed)
+		}
+		exempt.Values = slices.DeleteFunc(exempt.Values, func(v Value) bool { // a parameter cannot produce the beginning of a first segment
+			return v.Match == Begins && strings.Count(v.Text, "/") == 1 && !strings.Contains(spellings, "%")
+		})
+		if len(exempt.Values) > 0 { // a route exempts the request from the rule, and the old proxy does not
+			guard.When = append(slices.Clip(guard.When), exempt)
+			guards = append(guards, guard)
+		}
+	}
+	return guards
+}
+
+// guardOf returns a refusal for the requests that reach r if paths are compared literally, and the paths that are exempt from r.
+func guardOf(r Rule, earlier Rules) (guard Rule, exempt Atom) {
+	status := http.StatusBadRequest
+	if r.Answer != nil && r.Answer.Status >= 400 && r.Causes == nil {
+		status = r.Answer.Status
+	}
+	guard = Rule{When: literalPaths(r.When), Not: literalPaths(r.Not), Action: &Action{Settings: Settings{Answer: &Answer{Status: status}}}}
+	exempt.Key = KeyPath
+	for _, a := range r.Not {
+		if a.Key == KeyPath {
+			exempt.Values = append(exempt.Values, a.Values...)
+		}
+	}
+	for _, e := range earlier {
+		if e.restricts() || !e.overlaps(r) {
+			continue
+		}
+		if path, ok := e.path(); ok && e.Pool != "" {
+			exempt.Values = append(exempt.Values, path.Values...)
+		}
+		if len(e.Not) == 0 && !e.random() {
+			guard.Unless = append(guard.Unless, literalPaths(e.When))
+		}
+	}
+	return guard, exempt
+}
+
+// literalPaths replaces the conditions on the path by conditions on the request target.
+func literalPaths(atoms []Atom) []Atom {
+	out := slices.Clone(atoms)
+	for i, a := range out {
+		if a.Key == KeyPath {
+			out[i] = Atom{Key: KeyHeader, Name: Target}
+			for _, v := range a.Values {
+				out[i].Values = append(out[i].Values, RawPath.Embed(v))
+			}
+		}
+	}
+	return out
+}
+
+// dependsOnParameters reports whether a path with parameters can match a value that it does not match without them.
+func dependsOnParameters(v Value) bool {
+	e := strings.TrimSuffix(strings.TrimSuffix(v.Expression(), ".*$"), ".*")
+	whole := "^(?:" + e + ")$"
+	return satisfiable([]string{whole, ";"}, nil) || satisfiable([]string{whole}, []string{"^/"})
+}
