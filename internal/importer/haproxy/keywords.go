@@ -135,7 +135,7 @@ var visibleWords = site.NewKeywords(map[string]string{
 })
 
 // secretBefore matches the words that may be followed by a secret, or contain one.
-var secretBefore = regexp.MustCompile(`^(req\.|res\.)?(f?hdr|s?cook|url|query|pathq|base|var|str|body|payload|set-var)|` +
+var secretBefore = regexp.MustCompile(`^(req\.|res\.)?(f?hdr|s?cook|url|query|pathq|base|var|str\(|body|payload|set-var)|` +
 	`^(string|lf-string|set-cookie|agent-send|location|set-query|set-uri|cookie)$|://.*@`)
 
 // summary returns the line for comments and the report, without the words that could be passwords.

@@ -14,6 +14,7 @@ type Action struct {
 	Settings
 	Causes []Cause // why the action is 501
 	From   *Section
+	remark string     // a comment above the route
 	By     *Statement // the directive that selects the pool, redirect or answer; nil for a default of the old proxy
 }
 

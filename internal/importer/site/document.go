@@ -82,7 +82,10 @@ func (d *document) settings(s *Site) {
 		if !needed {
 			e.route.Listener = nil
 		}
-		d.item(e.route, e.from)
+		if e.action.remark != "" {
+			d.comment("  ", e.action.remark)
+		}
+		d.item(e.route, e.action.From)
 		for _, i := range e.ends {
 			ended[i] = true
 		}

@@ -181,6 +181,9 @@ func (a Atom) Texts() (out []string) {
 
 func pathConditions(values []Value) (out []pathCondition) {
 	for _, v := range values {
+		if v.Match == Begins && slices.ContainsFunc(values, func(o Value) bool { return o.Match == Begins && o != v && o.Matches(v.Text) }) {
+			continue
+		}
 		dir, isDir := strings.CutSuffix(v.Text, "/")
 		c := pathCondition{Regexp: v.Expression()}
 		switch {

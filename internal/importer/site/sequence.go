@@ -8,7 +8,7 @@ import (
 // entry is a route in the order of all listeners that have it.
 type entry struct {
 	route     route
-	from      *Section
+	action    *Action
 	text      string // identifies the route
 	listeners []int
 	ends      []int // listeners that have no request left after the route
@@ -29,7 +29,7 @@ func sequence(listeners []*Listener, rules []Rules) []entry {
 		var own []entry
 		plain := len(listeners[i].Plain)
 		for j, r := range slices.Concat(listeners[i].Plain, rules[i]) {
-			e := entry{route: r.route(), from: r.From, listeners: []int{i}}
+			e := entry{route: r.route(), action: r.Action, listeners: []int{i}}
 			e.route.WithoutTLS = j < plain
 			e.text = encode(e.route).flow()
 			if j >= plain && len(r.When)+len(r.Not)+len(r.Unless) == 0 {

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,12 +13,12 @@ import (
 // /a;x.php would pass a rule against .php, and /public;x/ would count as /public/. spellings matches such targets, and the guards apply
 // the conditions to them literally.
 func guardSpellings(rules Rules, spellings string) (guards Rules) {
-	if spellings == "" {
+	if spellings == "" || !slices.ContainsFunc(rules, func(r Rule) bool { return r.Pool != "" || r.Answer != nil && !r.Refuses() }) {
 		return nil
 	}
 	unusual := Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, spellings}}}
 	for i, r := range rules {
-		if !r.restricts() {
+		if !r.restricts() || len(r.Causes) == 1 && errors.Is(r.Causes[0].Err, errLeadingSlash) {
 			continue
 		}
 		guard, exempt := guardOf(r, rules[:i])
@@ -44,7 +45,9 @@ func guardOf(r Rule, earlier Rules) (guard Rule, exempt Atom) {
 	if r.Answer != nil && r.Answer.Status >= 400 && r.Causes == nil {
 		status = r.Answer.Status
 	}
-	guard = Rule{When: literalPaths(r.When), Not: literalPaths(r.Not), Action: &Action{Settings: Settings{Answer: &Answer{Status: status}}}}
+	guard = Rule{When: literalPaths(r.When), Not: literalPaths(r.Not), Action: &Action{}}
+	guard.Answer = &Answer{Status: status}
+	guard.remark = "Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize."
 	exempt.Key = KeyPath
 	for _, a := range r.Not {
 		if a.Key == KeyPath {

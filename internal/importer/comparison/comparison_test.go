@@ -1,0 +1,190 @@
+package comparison
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/distributor/proxy"
+	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/importer"
+	"github.com/drover-lb/drover/internal/importer/haproxy"
+	"github.com/drover-lb/drover/internal/importer/nginx"
+	"github.com/drover-lb/drover/internal/importer/site"
+	"github.com/drover-lb/drover/internal/runtest"
+)
+
+const requestsPerConfiguration = 60
+
+// oldProxy is a program with its importer and a generator of its configurations.
+type oldProxy struct {
+	name     string
+	args     func(file string) []string
+	read     func(file string) (*site.Site, error)
+	generate func(c choice, dir string) string
+}
+
+func TestNginx(t *testing.T) {
+	compare(t, oldProxy{"nginx", func(file string) []string {
+		return []string{"-e", "stderr", "-p", filepath.Dir(file), "-c", file, "-g", "daemon off; master_process off; pid pid;"}
+	}, nginx.Read, generateNginx})
+}
+
+func TestHAProxy(t *testing.T) {
+	compare(t, oldProxy{"haproxy", func(file string) []string { return []string{"-db", "-f", file} }, haproxy.Read, generateHAProxy})
+}
+
+// tally counts what was compared, so that the test cannot pass by closing everything.
+type tally struct{ configurations, exact, rejected, requests, refusals, equal, forwarded, closed int }
+
+// compare checks two properties. What the old proxy refuses is refused. And unless the report names a difference, each request has the
+// same outcome, or gets 501 if the report names a closure.
+func compare(t *testing.T, p oldProxy) {
+	if _, err := exec.LookPath(p.name); err != nil || !isolated {
+		t.Skip("needs " + p.name + " and a network namespace")
+	}
+	startServers(t)
+	dir := t.TempDir()
+	filetest.Write(t, filepath.Join(dir, "users"), "ann:{SHA}GpHWL3ymc5liWkNopqtdSjuqYHM=\n")
+	var n tally
+	failures := 0
+	for seed := *firstSeed; n.configurations < *configurations && failures < 5; seed++ {
+		c := choice{rand.New(rand.NewPCG(seed, 0))}
+		text, file := p.generate(c, dir), filepath.Join(dir, p.name+".conf")
+		filetest.Write(t, file, text)
+		requests := make([]request, requestsPerConfiguration)
+		for i := range requests {
+			requests[i] = c.request()
+		}
+		before, log := runOld(t, p, file, requests)
+		if before == nil {
+			if n.rejected++; n.rejected > 10+n.configurations {
+				t.Fatalf("%s rejects most configurations: %s\n%s", p.name, log, text)
+			}
+			continue
+		}
+		if problem := n.check(t, p, file, requests, before); problem != "" {
+			failures++
+			t.Errorf("seed %d:\n%s\n%s", seed, text, problem)
+		}
+	}
+	t.Logf("%+v", n)
+	if n.configurations >= 40 && (n.exact < n.configurations/5 || n.forwarded < n.requests/5 || n.refusals < n.requests/20) {
+		t.Errorf("too little was compared: %+v", n)
+	}
+}
+
+// runOld returns the outcomes with the old proxy, or its log if it rejects the file.
+func runOld(t *testing.T, p oldProxy, file string, requests []request) ([]outcome, string) {
+	cmd := exec.CommandContext(t.Context(), p.name, p.args(file)...)
+	var log strings.Builder
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &log, &log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan struct{})
+	go func() {
+		_ = cmd.Wait() // it is killed
+		close(ended)
+	}()
+	out := sendAll(requests, ended)
+	_ = cmd.Process.Kill() // it may have ended
+	<-ended
+	return out, log.String()
+}
+
+// sendAll waits until the proxy listens, and sends the requests. It returns nil if the proxy ends first.
+func sendAll(requests []request, ended <-chan struct{}) (out []outcome) {
+	for {
+		if c, err := net.DialTimeout("tcp", address, time.Minute); err == nil {
+			_ = c.Close()
+			break
+		}
+		select {
+		case <-ended:
+			return nil
+		case <-time.After(2 * time.Millisecond):
+		}
+	}
+	for _, r := range requests {
+		out = append(out, r.send())
+	}
+	return out
+}
+
+// check imports a file, and returns the first violation with the translation and its report, or "".
+func (n *tally) check(t *testing.T, p oldProxy, file string, requests []request, before []outcome) string {
+	s, err := p.read(file)
+	if err != nil {
+		return err.Error()
+	}
+	var text []byte
+	after := make([]outcome, len(requests))
+	if len(s.Listeners) > 0 {
+		if text, after, err = runNew(t, s, requests); err != nil {
+			return fmt.Sprintf("%v\n%s", err, text)
+		}
+	}
+	differs := slices.ContainsFunc(s.Report(), func(note importer.Note) bool {
+		return note.Outcome != importer.Translated && !slices.ContainsFunc(s.Closures, func(c site.Closure) bool { return c.Explains(note) })
+	})
+	if n.configurations++; !differs && len(s.Closures) == 0 {
+		n.exact++
+	}
+	for i, r := range requests {
+		if why := n.violation(r, before[i], after[i], differs, len(s.Closures) > 0); why != "" {
+			return fmt.Sprintf("%s\nrequest %+v\nbefore %+v\nafter  %+v\n%s", why, r, before[i], after[i], text)
+		}
+	}
+	return ""
+}
+
+func runNew(t *testing.T, s *site.Site, requests []request) ([]byte, []outcome, error) {
+	text, f, err := s.Document()
+	if err != nil {
+		return text, nil, err
+	}
+	f.Threads = 1
+	p, err := proxy.New(f, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return text, nil, err
+	}
+	defer runtest.Start(t, p.Run)()
+	return text, sendAll(requests, nil), nil
+}
+
+func (n *tally) violation(r request, before, after outcome, differs, closes bool) string {
+	n.requests++
+	if before.refused() {
+		n.refusals++
+	}
+	switch {
+	case before.refused() && before.server == "" && after.server != "":
+		return "a refused request reaches a server"
+	case before.refused() && !after.refused() && !r.unusual:
+		return "a refused request is not refused"
+	case before.server == "" && after.server != "" && !r.unusual:
+		return "a request that the old proxy answers reaches a server"
+	case closes && (after.status == http.StatusNotImplemented || after.status == 0):
+		n.closed++
+	case closes && after.status == http.StatusUnauthorized, differs, r.unusual: // a closed route may ask for the password first
+	case before.refused() && before.status == after.status: // the fields of refusals do not matter
+		n.equal++
+	case before != after:
+		return "the outcome differs, although the report names no difference"
+	default:
+		if n.equal++; after.server != "" {
+			n.forwarded++
+		}
+	}
+	return ""
+}
