@@ -67,7 +67,13 @@ func (r *Result) Document(source string) ([]byte, Report) {
 	vips, services := d.vips(), d.services()
 	settings := d.Director
 	if users := r.scriptUsers(); len(users) > 0 {
-		settings = append([]string{fmt.Sprintf("director: {scripts: true, script_users: [%s]} # the users that checks run programs as", strings.Join(users, ", "))}, settings...)
+		keys := "script_users: [" + strings.Join(users, ", ") + "]"
+		const comment = " # the users that checks run programs as"
+		if i := slices.Index(settings, "director:"); i >= 0 {
+			settings = slices.Insert(slices.Clone(settings), i+1, "  scripts: true", "  "+keys+comment)
+		} else {
+			settings = append([]string{"director: {scripts: true, " + keys + "}" + comment}, settings...)
+		}
 	}
 	fmt.Fprintf(&d, "# Imported from %s.\n", plaintext.Line(source, 200))
 	if len(settings) > 0 {

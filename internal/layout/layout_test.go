@@ -40,6 +40,8 @@ var rules = []struct {
 		"deprecated names of internal/importer"},
 	{"internal/importer", []string{"internal/importer", "controller/spec", "conf", "ipvs", "ipvs/ipvsadm/dropin", "internal/plaintext",
 		"distributor/config", "distributor/passwords"}, "pure but for the files that it reads: other formats in, Drover's out"},
+	{"internal/importer/importtest", []string{"internal/importer", "internal/filetest", "distributor/config", "distributor/route"},
+		"matches requests in the result of an import"},
 	{"controller/owned", []string{"ipvs", "sysctl"}, "a leaf: what is a director's own, on disk"},
 	{"controller", []string{"controller", "conf", "ipvs", "sysctl", "internal/program", "internal/plaintext", "internal/dump", "internal/risefall", "internal/exhausted"}, "declares interfaces for what it needs from its siblings"},
 	{"notify/sink", []string{"conf"}, "a leaf: the recipients in a configuration file"},

@@ -61,7 +61,7 @@ func (t *translator) defaultBackend(s state) site.Rules {
 		return t.useBackend(l, l.word(1), s)
 	}
 	if t.front.kind == "listen" {
-		s.backend = t.front
+		s.backend, s.by = t.front, t.front.line
 		return t.selectServer(t.front.own("use-server"), s)
 	}
 	return t.respond(s, nil, site.Answer{Status: 503})
@@ -156,6 +156,7 @@ func specificity(how, key string) int {
 // useBackend returns the rules for the requests to a backend.
 func (t *translator) useBackend(by *line, name string, s state) site.Rules {
 	b := t.backends[name]
+	s.by = by
 	switch {
 	case b == nil:
 		return site.Close(by.st, fmt.Errorf("the backend %s is missing", name))
@@ -193,7 +194,7 @@ func (t *translator) forward(s state, server string) site.Rules {
 	case b.pool == "":
 		return t.respond(s, nil, site.Answer{Status: 503})
 	}
-	a := site.Action{Settings: site.Settings{Pool: b.pool}, By: s.backend.st}
+	a := site.Action{Settings: site.Settings{Pool: b.pool}, By: s.by.st}
 	if t.http {
 		a.Request, a.Rewrite, a.MaxBodySize = t.clientFields(s).requestChanges(), s.path, s.limits.MaxBodySize
 		a.Compression, a.ErrorPages = cmp.Or(compression(s.backend), compression(t.front)), b.pages

@@ -1,78 +1,28 @@
 package haproxy
 
 import (
-	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/distributor/route"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/importer/importtest"
 )
-
-// fields contains header fields, one per line.
-type fields []string
-
-func (f fields) Field(name string, n int) ([]byte, bool) {
-	for _, line := range f {
-		if key, value, _ := strings.Cut(line, ": "); strings.EqualFold(key, name) {
-			if n == 0 {
-				return []byte(value), true
-			}
-			n--
-		}
-	}
-	return nil, false
-}
 
 func imported(t *testing.T, text string) (*config.File, string) {
 	t.Helper()
-	path := filetest.Temp(t, "haproxy.cfg", text)
-	s, err := Read(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, f, err := s.Document()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return f, string(out)
-}
-
-// matched returns the index of the route of a request.
-func matched(f *config.File, request, client string, more ...string) int {
-	r := parseRequest(f, request, client, more)
-	i, _ := route.New(f).Match(&r)
-	return i
-}
-
-func parseRequest(f *config.File, request, client string, more []string) route.Request {
-	words := strings.Fields(request)
-	host, path, _ := strings.Cut(words[2], "/")
-	port, _ := strconv.Atoi(words[0])
-	l := slices.IndexFunc(f.Listeners, func(l config.Listener) bool { return int(l.Address.Port()) == port })
-	return route.Request{Listener: l, Method: []byte(words[1]), Target: []byte("/" + path), Host: []byte(host), Fields: fields(append(more, "Host: "+host)), Client: netip.MustParseAddr(client)}
+	r := importtest.Import(t, Read, text)
+	return r.File, r.Text
 }
 
 // outcome returns the destination of a request such as "80 GET host/path" from a client with additional header fields.
 func outcome(f *config.File, request, client string, more ...string) string {
-	r := parseRequest(f, request, client, more)
-	i, why := route.New(f).Match(&r)
-	if i < 0 {
-		return why.String()
-	}
-	switch to := &f.Routes[i]; {
-	case to.Redirect != nil:
-		b, _ := r.AppendLocation(nil, to.Redirect)
-		return strconv.Itoa(to.Redirect.Status) + " " + string(b)
-	case to.Answer != nil:
-		return strconv.Itoa(to.Answer.Status)
-	default:
-		target, _, _ := r.AppendTarget(nil, to)
-		return f.Pools[to.Pool].Name + " " + string(target)
-	}
+	words := strings.Fields(request)
+	host, path, _ := strings.Cut(words[2], "/")
+	port, _ := strconv.ParseUint(words[0], 10, 16)
+	q := importtest.Request{Port: uint16(port), Method: words[1], Host: host, Target: "/" + path, Client: client, Fields: more}
+	return importtest.Result{File: f}.Outcome(q)
 }
 
 func TestRules(t *testing.T) {

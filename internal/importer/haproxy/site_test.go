@@ -34,7 +34,7 @@ func TestAuthentication(t *testing.T) {
 		"http-request auth if { path_beg /admin } !{ http_auth(u) }\n http-request deny if { path /open } !{ method GET }": "open 200, admin 401",
 		"http-request auth unless { http_auth(v) }":                                                                        "open 501, admin 501",
 		"http-request auth unless { http_auth(none) }":                                                                     "open 501, admin 501",
-		"http-request auth if { path_beg /admin }":                                                                         "open 501, admin 501",
+		"http-request auth if { path_beg /admin }":                                                                         "open 200, admin 401",
 		"http-request auth unless { http_auth(u) }\n http-request auth unless { http_auth(w) }":                            "open 501, admin 501",
 		"http-request auth unless { http_auth(u) }\n http-request deny unless { http_auth(u) }":                            "open 401, admin 401",
 		"http-request auth unless { http_auth(u) }\n http-request return status 200 if { path /open }":                     "open 401, admin 401",
@@ -43,11 +43,10 @@ func TestAuthentication(t *testing.T) {
 		var got []string
 		for _, path := range []string{"open", "admin"} {
 			status := outcome(f, "80 GET a/"+path, "10.1.1.1")
-			if i := matched(f, "80 GET a/"+path, "10.1.1.1"); status != "501" {
+			if strings.HasPrefix(status, "password") {
+				status = "401"
+			} else if strings.HasPrefix(status, "app") {
 				status = "200"
-				if f.Routes[i].Policy != nil || f.Listeners[0].Policy != nil {
-					status = "401"
-				}
 			}
 			got = append(got, path+" "+status)
 		}
@@ -58,9 +57,9 @@ func TestAuthentication(t *testing.T) {
 }
 
 func TestPlainPasswords(t *testing.T) {
-	var tr translator
+	tr := translator{hashes: map[string]string{}}
 	line, why := tr.hashed("bob", "builder")
-	if _, err := passwords.Parse([]byte(line)); why != "" || err != nil || strings.Contains(line, "builder") {
+	if _, err := passwords.Parse([]byte(line)); why != nil || err != nil || strings.Contains(line, "builder") {
 		t.Errorf("got %q, %s, %v", line, why, err)
 	}
 }
@@ -74,8 +73,8 @@ func TestStatuses(t *testing.T) {
 		{"rstatus", "^5", true, "100-499"}, {"rstatus", "(2|3)[0-9][0-9]", false, "200-399"}, {"rstatus", "^(200|404)$", false, "[200, 404]"},
 		{"status", "503", true, "[100-502, 504-599]"}, {"status", "200,300-399", true, "[100-199, 201-299, 400-599]"}, {"rstatus", "6", false, "[106, 116, 126, 136, 146, 156, 160-169, 176, 186, 196, 206, 216, 226, 236, 246, 256, 260-269, 276, 286, 296, 306, 316, 326, 336, 346, 356, 360-369, 376, 386, 396, 406, 416, 426, 436, 446, 456, 460-469, 476, 486, 496, 506, 516, 526, 536, 546, 556, 560-569, 576, 586, 596]"},
 	} {
-		if got, why := statuses(tc.how, tc.value, tc.not); got != tc.want || why != "" {
-			t.Errorf("%s %s: got %s, %s, want %s", tc.how, tc.value, got, why, tc.want)
+		if got := strings.Join(statuses(tc.how, tc.value, tc.not), ", "); got != strings.Trim(tc.want, "[]") {
+			t.Errorf("%s %s: got %s, want %s", tc.how, tc.value, got, tc.want)
 		}
 	}
 }
@@ -100,7 +99,7 @@ func TestLimits(t *testing.T) {
 // A server cannot have another protocol than the others of its pool.
 func TestMixedProtocols(t *testing.T) {
 	f, text := imported(t, "listen www\n mode http\n bind :80\n server a 10.0.0.1:80\n server b 10.0.0.2:443 ssl verify none\n")
-	if len(f.Pools[0].Servers) != 1 || !strings.Contains(text, "this one needs a pool of its own") {
+	if outcome(f, "80 GET a/", "10.1.1.1") != "501" || !strings.Contains(text, "the same protocol") {
 		t.Error(text)
 	}
 }
@@ -108,7 +107,7 @@ func TestMixedProtocols(t *testing.T) {
 func TestStickTables(t *testing.T) {
 	for rules, want := range map[string]string{
 		"stick on src": "hash: client", "stick on req.cook(SESSION)": "sticky: true", "cookie S insert\n stick on src": "sticky: {cookie: S}",
-		"stick on src if { path /x }": "not translated: stick on src",
+		"stick on dst": "answer: 501",
 	} {
 		if _, text := imported(t, "listen www\n mode http\n bind :80\n balance roundrobin\n stick-table type ip size 1m\n "+rules+"\n server s 10.0.0.1:80\n"); !strings.Contains(text, want) {
 			t.Errorf("%s: want %s in\n%s", rules, want, text)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/conf/checks"
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
@@ -48,7 +49,7 @@ func addStep(c *site.Check, l *line) bool {
 		if l.word(1) == "send-binary" {
 			data, err = unhex(data)
 		}
-		c.Steps = append(c.Steps, site.Step{Send: escapeBytes(data)})
+		c.Steps = append(c.Steps, site.Step{Send: checks.Escape(data)})
 		return err == nil
 	}
 	negated, kind, value := expectation(l)
@@ -77,22 +78,6 @@ func unhex(text string) (string, error) {
 	return string(data), err
 }
 
-// escapeBytes returns data in the syntax of send.
-func escapeBytes(data string) string {
-	var b strings.Builder
-	for i := range len(data) {
-		switch c := data[i]; {
-		case strings.IndexByte("\r\n\\", c) >= 0:
-			b.WriteString(map[byte]string{'\r': `\r`, '\n': `\n`, '\\': `\\`}[c])
-		case c < ' ' || c > '~':
-			fmt.Fprintf(&b, `\x%02x`, c)
-		default:
-			b.WriteByte(c)
-		}
-	}
-	return b.String()
-}
-
 // protocolSteps returns the steps of a check that HAProxy has built in, or nil.
 func protocolSteps(option *line) []site.Step {
 	user := option.after("user")
@@ -100,19 +85,19 @@ func protocolSteps(option *line) []site.Step {
 	case "redis-check":
 		return []site.Step{{Send: `*1\r\n$4\r\nPING\r\n`, Expect: `^\+PONG\r\n`}}
 	case "ldap-check": // an anonymous bind
-		return []site.Step{{Send: `\x30\x0c\x02\x01\x01\x60\x07\x02\x01\x03\x04\x00\x80\x00`, Expect: `(?s)\x61.{1,5}\x0a\x01\x00`}}
+		return []site.Step{{Send: `\x30\x0c\x02\x01\x01\x60\x07\x02\x01\x03\x04\x00\x80\x00`, Expect: `\x61.{1,5}\x0a\x01\x00`}}
 	case "pgsql-check": // a startup message, to which the server responds with a request for authentication
 		body := "\x00\x03\x00\x00user\x00" + user + "\x00\x00"
-		return []site.Step{{Send: escapeBytes(string(binary.BigEndian.AppendUint32(nil, uint32(len(body)+4))) + body), Expect: `^R`}}
+		return []site.Step{{Send: checks.Escape(string(binary.BigEndian.AppendUint32(nil, uint32(len(body)+4))) + body), Expect: `^R`}}
 	case "mysql-check":
-		greeting := site.Step{Expect: `(?s)^...\x00\x0a`}
+		greeting := site.Step{Expect: `^...\x00\x0a`}
 		if user == "" || len(user) > 200 {
 			return []site.Step{greeting}
 		}
 		// A login without a password in protocol 4.1, which must get an OK packet, and COM_QUIT.
 		login := "\x00\x82\x00\x00\x00\x00\x00\x01\x21" + strings.Repeat("\x00", 23) + user + "\x00\x00"
 		packet := string([]byte{byte(len(login)), 0, 0, 1}) + login
-		return []site.Step{greeting, {Send: escapeBytes(packet), Expect: `\x00\x00\x02\x00\x00\x00`}, {Send: `\x01\x00\x00\x00\x01`}}
+		return []site.Step{greeting, {Send: checks.Escape(packet), Expect: `\x00\x00\x02\x00\x00\x00`}, {Send: `\x01\x00\x00\x00\x01`}}
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"encoding/hex"
+	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/conf/checks"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -281,7 +283,7 @@ func (c *converter) dns(n, _, _ *Node, ch *spec.Check) []spec.Check {
 	ch.Kind, ch.Name, ch.Record = spec.CheckDNS, spec.DefaultDNSName, spec.DefaultDNSRecord
 	if t := n.get("type"); t != nil {
 		if ch.Record = strings.ToUpper(t.arg(0)); !slices.Contains(spec.DNSRecords, ch.Record) {
-			t.refuse("asked for is one of %s: %s is taken", strings.Join(spec.DNSRecords, ", "), spec.DefaultDNSRecord)
+			t.refuse("must be one of %s; assuming %s", strings.Join(spec.DNSRecords, ", "), spec.DefaultDNSRecord)
 			ch.Record = spec.DefaultDNSRecord
 		}
 	}
@@ -295,8 +297,10 @@ func (c *converter) dns(n, _, _ *Node, ch *spec.Check) []spec.Check {
 var shellOnly = []string{"[[", "if", "for", "while", "until", "case", "!", ":", ".", "source", "exit", "cd", "(", "{"}
 
 // command returns a program with its arguments, nil if keepalived disables it.
-func (n *Node) command() []string {
-	list := quotedWords(n.text, false)
+func (n *Node) command() []string { return n.commandOf(quotedWords(n.text, false)) }
+
+// commandOf is command for the words of the line.
+func (n *Node) commandOf(list []string) []string {
 	if len(list) < 2 {
 		n.refuse("the program is missing")
 		return nil
@@ -366,32 +370,47 @@ func (c *converter) misc(n, _, virtual *Node, ch *spec.Check) []spec.Check {
 	return []spec.Check{*ch}
 }
 
+// udp translates UDP_CHECK. Without require_reply, only an ICMP error is a failure.
 func (c *converter) udp(n, _, _ *Node, ch *spec.Check) []spec.Check {
-	reply := n.get("require_reply")
-	payload := n.get("payload")
-	for _, key := range []string{"min_reply_length", "max_reply_length"} {
-		if l := n.get(key); l != nil {
-			l.approximate("a reply of any length is accepted")
+	step := checks.Step{Send: "keepalived check"}
+	if payload := n.get("payload"); payload != nil {
+		b, err := hex.DecodeString(strings.Join(payload.Words[1:], ""))
+		if err != nil || len(b) == 0 {
+			payload.refuse("expected pairs of hexadecimal digits; the check sends a text instead")
+		} else {
+			step.Send = string(b)
 		}
 	}
-	switch {
-	case reply == nil:
-		n.refuse("without require_reply only a rejected datagram counts as a failure: Drover has no such check; icmp or dns may be an alternative")
-		return nil
-	case payload == nil:
-		n.refuse("a check of type udp needs a payload")
-		return nil
+	reply, shortest, longest := n.get("require_reply"), n.get("min_reply_length"), n.get("max_reply_length")
+	if reply != nil {
+		step.Expect = replyPattern(reply, shortest.number(0, 1000, 0), longest)
 	}
-	if reply.arg(0) != "" {
-		reply.approximate("any reply is accepted: expect: takes a regular expression")
-	}
-	b, err := hex.DecodeString(strings.Join(payload.Words[1:], ""))
-	if err != nil || strings.ContainsFunc(string(b), func(r rune) bool { return r < ' ' || r > '~' }) {
-		payload.refuse("send: takes text")
-		return nil
-	}
-	ch.Kind, ch.Send = spec.CheckUDP, string(b)
+	ch.Kind, ch.ReplyOptional, ch.Steps = spec.CheckUDP, reply == nil, checks.StepsOf(step)
 	return []spec.Check{*ch}
+}
+
+// replyPattern returns the expression for a reply that begins with the bytes of require_reply, in which X is any digit.
+func replyPattern(reply *Node, shortest int64, longest *Node) (pattern string) {
+	digits := strings.ToLower(strings.Join(reply.Words[1:], ""))
+	for pair := range slices.Chunk([]byte(digits), 2) {
+		if _, err := hex.DecodeString(string(pair)); err == nil {
+			pattern += `\x` + string(pair)
+			continue
+		}
+		if pattern += "."; string(pair) != "xx" {
+			reply.approximate("any byte is accepted for %s", pair)
+		}
+	}
+	known := int64(len(digits) / 2)
+	shortest = max(shortest-known, 0)
+	if longest != nil {
+		return fmt.Sprintf("^%s.{%d,%d}$", pattern, shortest, max(longest.number(0, 1000, 1000)-known, shortest))
+	} else if shortest > 0 {
+		return fmt.Sprintf("^%s.{%d}", pattern, shortest)
+	} else if pattern != "" {
+		return "^" + pattern
+	}
+	return ""
 }
 
 // common returns the checks for all real servers of a service, as these must be the same. If they differ, the first server with a check determines them.

@@ -67,20 +67,21 @@ func (c *converter) all(nodes []*Node) {
 		}
 	}
 	c.defaults(nodes)
-	syncs := 0
 	for _, n := range nodes {
 		switch n.Words[0] {
 		case "vrrp_instance":
 			c.vrrp(n)
 		case "virtual_server":
 			c.virtualServer(n)
-		case "vrrp_sync_group":
-			syncs++
-			known(n, syncGroup)
 		}
 	}
-	c.group(nodes, syncs)
+	c.assignGroups(nodes)
 	c.director()
+	for _, n := range nodes {
+		if keywords := map[string]map[string]handling{"vrrp_instance": vrrpKeywords, "vrrp_sync_group": syncGroup}[n.Words[0]]; keywords != nil {
+			known(n, keywords)
+		}
+	}
 	known(&Node{Block: nodes}, top)
 	for _, v := range c.instances {
 		if v.first < v.end {
@@ -160,7 +161,7 @@ func (n *Node) number(lo, hi, def int64) int64 {
 	}
 	v, err := strconv.ParseInt(n.arg(0), 10, 64)
 	if err != nil || v < lo || v > hi {
-		n.refuse("%q is not a number between %d and %d: %d is taken", n.arg(0), lo, hi, def)
+		n.refuse("%q is not a number between %d and %d; assuming %d", n.arg(0), lo, hi, def)
 		return def
 	}
 	return v
@@ -173,7 +174,7 @@ func (n *Node) seconds(lo, hi, def time.Duration) time.Duration {
 	}
 	v, err := strconv.ParseFloat(n.arg(0), 64)
 	if err != nil || !(v >= 0 && v < 1e9) {
-		n.refuse("%q is not a time in seconds: %s is taken", n.arg(0), def)
+		n.refuse("%q is not a time in seconds; assuming %s", n.arg(0), def)
 		return def
 	}
 	d := time.Duration(v * float64(time.Second)).Round(time.Millisecond)

@@ -203,7 +203,10 @@ func TestPair(t *testing.T) {
 		t.Errorf("got\n%s\nwanted\n%s", text, wanted)
 	}
 	director := strings.Join(r.Director, "\n")
-	for _, want := range []string{"  priority: 150", "{name: chk-uplink, command: [/usr/local/bin/check-uplink, eth1], every: 2s, timeout: 2s, fall: 1, rise: 1, user: root}"} {
+	for _, want := range []string{
+		"  priority: 150", "{name: chk-uplink, command: [/usr/local/bin/check-uplink, eth1], every: 2s, timeout: 2s, fall: 1, rise: 1,",
+		"user: root, required: false, weight: 20}",
+	} {
 		if !strings.Contains(director, want) {
 			t.Errorf("%q is not in\n%s", want, director)
 		}

@@ -121,15 +121,16 @@ var globals = merged(map[string]handling{
 	forAll(missing(inNamespace), "net_namespace"),
 )
 
-var notifyScripts = forAll(missing(roleEvents), "notify_master", "notify_backup", "notify_fault", "notify_stop", "notify_deleted",
-	"notify_master_rx_lower_pri", "notify", "notify_priority_changes")
+var notifyScripts = merged(
+	forAll(missing("the sync group has no instance"), "notify_master", "notify_backup", "notify_fault", "notify_stop", "notify"),
+	forAll(missing("role hooks run only when the role changes"), "notify_deleted", "notify_master_rx_lower_pri", "notify_priority_changes"),
+)
 
 var syncGroup = merged(map[string]handling{
 	"group":                      exact("its instances are one group of VIPs"),
 	"smtp_alert":                 similar(sendsMail),
 	"global_tracking":            exact(byItself),
 	"sync_group_tracking_weight": exact(byItself),
-	"track_script":               missing("only the scripts that a vrrp_instance tracks are imported"),
 	"track_interface":            similar("the interfaces of VIPs are tracked; for others " + writeTracker),
 },
 	forAll(missing(writeTracker), "track_file", "track_process", "track_bfd"),
@@ -141,12 +142,12 @@ var vrrpKeywords = merged(map[string]handling{
 	"advert_int":                similar("cluster: lease determines how fast another director takes over; default 350ms"),
 	"virtual_router_id":         exact("cluster: label and key distinguish clusters"),
 	"authentication":            similar("cluster: key_file encrypts the messages of directors"),
-	"unicast_peer":              similar("cluster: voters names all directors"),
+	"unicast_peer":              exact("cluster: voters lists the peers"),
 	"lvs_sync_daemon_interface": exact("nothing to set: directors of a cluster synchronise connections (cluster: sync)"),
 	"dont_track_primary":        missing("a director whose VIP is on an interface without carrier is never active"),
 	"track_interface":           similar("the interfaces of VIPs are tracked; for others " + writeTracker),
-	"virtual_routes":            missing("routes that move with the VIPs are not supported; notify: can run a program"),
-	"virtual_rules":             missing("rules that move with the VIPs are not supported; notify: can run a program"),
+	"virtual_routes":            missing("routes that move with the VIPs are not supported; a role hook can add them"),
+	"virtual_rules":             missing("rules that move with the VIPs are not supported; a role hook can add them"),
 	"no_accept":                 missing("a director accepts packets to its VIPs that IPVS does not forward"),
 	"vrf":                       missing(inNamespace),
 	"smtp_alert":                similar(sendsMail),

@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// ports are those by which ldirectord guesses the service, and the other way round.
+// ports maps ports to the services that ldirectord assumes for them.
 var ports = map[uint16]string{
 	21: "ftp", 25: "smtp", 53: "dns", 80: "http", 110: "pop", 119: "nntp", 143: "imap", 389: "ldap", 443: "https", 587: "submission",
 	636: "ldaps", 993: "imaps", 995: "pops", 1521: "oracle", 1812: "radius", 3128: "http_proxy", 3306: "mysql", 5432: "pgsql", 5060: "sip",
@@ -32,7 +32,7 @@ func (s *section) checks(svc *service) []spec.Check {
 	for i := range svc.reals {
 		r := &svc.reals[i]
 		c := s.timing(kind)
-		if !s.what(svc, kind, word, r, &c) {
+		if !s.probe(svc, kind, word, r, &c) {
 			return nil
 		}
 		if port := s.port(r, word); c.Kind != spec.CheckICMP && (svc.Port == 0 || port != svc.RealServers[i].Port) {
@@ -79,7 +79,7 @@ func (s *section) kind(svc *service) (kind, word string) {
 	return regexp.MustCompile(`[\w-]+`).FindString(l.value), word
 }
 
-// port is where a check connects to.
+// port returns the port of a check.
 func (s *section) port(r *real, word string) uint16 {
 	if l := last(s.own, "checkport"); l != nil {
 		return uint16(l.number(1, 65535, int64(r.port)))
@@ -130,8 +130,8 @@ func (s *section) timing(kind string) spec.Check {
 	return c
 }
 
-// what reads what a check sends and expects. It returns false if the servers are not checked.
-func (s *section) what(svc *service, kind, word string, r *real, c *spec.Check) bool {
+// probe sets what a check sends and expects. It returns false if the servers are not checked.
+func (s *section) probe(svc *service, kind, word string, r *real, c *spec.Check) bool {
 	switch kind {
 	case "negotiate":
 		return s.negotiate(svc, word, r, c)
@@ -167,7 +167,7 @@ func (s *section) program(svc *service, kind string, r *real) string {
 	}
 	fields := strings.Fields(command)
 	if len(fields) > 1 {
-		l.mark(importer.Approximated, "ldirectord takes the whole for the path of a program; here %s gets arguments", fields[0])
+		l.mark(importer.Approximated, "ldirectord reads the whole text as the path of a program; here %s gets arguments", fields[0])
 	}
 	for _, f := range fields {
 		words = append(words, "'"+strings.ReplaceAll(f, "'", `'\''`)+"'")
@@ -197,6 +197,7 @@ func (s *section) negotiate(svc *service, word string, r *real, c *spec.Check) b
 		s.http(word, r, c)
 	case "dns":
 		c.Kind, c.Name, c.Record = spec.CheckDNS, spec.DefaultDNSName, spec.DefaultDNSRecord
+		c.OverTCP = svc.Protocol == ipvs.TCP
 		if name := strings.TrimPrefix(s.request(r), "/"); name != "" {
 			c.Name, c.Record = strings.TrimSuffix(name, ".")+".", "A"
 		}
@@ -205,17 +206,8 @@ func (s *section) negotiate(svc *service, word string, r *real, c *spec.Check) b
 		}
 	case "smtp", "submission":
 		c.Kind, c.Helo = spec.CheckSMTP, spec.DefaultHelo
-	case "imaps", "pops", "ldaps":
-		c.Kind, c.TLS.Insecure = spec.CheckTLS, true
-		s.only(word, "completes a TLS handshake")
 	default:
-		c.Kind = spec.CheckTCP
-		if svc.Protocol == ipvs.UDP {
-			c.Kind = spec.CheckICMP
-			s.only(word, "sends an ICMP echo request")
-			return true
-		}
-		s.only(word, "opens a connection")
+		s.exchange(svc, word, r, c)
 	}
 	return true
 }
@@ -234,7 +226,7 @@ func (s *section) only(word, what string) {
 	}
 }
 
-// request is what a real server is asked for.
+// request returns the request for a real server.
 func (s *section) request(r *real) string {
 	if r.own {
 		return r.request
@@ -289,7 +281,7 @@ func (s *section) redirects(instead string) {
 	l.mark(importer.Approximated, "ldirectord follows redirects; here %s", instead)
 }
 
-// escape encodes what a request line cannot have.
+// escape encodes the bytes that are not valid in a request line.
 func escape(uri string) string {
 	var b strings.Builder
 	for i := 0; i < len(uri); i++ {

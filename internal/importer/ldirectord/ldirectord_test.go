@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/conf/checks"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/importer"
@@ -66,7 +67,7 @@ services:
     scheduler: wrr
     forwarding: masquerade
     checks:
-      - {type: tcp, path: rip, interval: 1s, fast_interval: 1s, timeout: 3s, rise: 1, fall: 1}
+      - {type: tcp, path: rip, interval: 1s, fast_interval: 1s, timeout: 3s, rise: 1, fall: 1, steps: MYSQL}
     health: {flap_hold: 0s, panic_threshold: 100}
     real_servers:
       - 10.0.0.2
@@ -91,6 +92,7 @@ func TestRead(t *testing.T) {
 	if len(refused) > 0 {
 		t.Error(refused)
 	}
+	wanted := strings.Replace(wanted, "MYSQL", checks.StepsOf(dialogues["mysql"]...).String(), 1)
 	if got := regexp.MustCompile(`(?m)^ *#.*\n`).ReplaceAllString(string(text), ""); strings.TrimSpace(got) != strings.TrimSpace(wanted) {
 		t.Errorf("got\n%s\nwanted\n%s", text, wanted)
 	}

@@ -41,14 +41,10 @@ func (l *leaf) access() access {
 // apply returns the rules that check access, and then continue with the given ones.
 func (a access) apply(rules site.Rules) site.Rules {
 	by := a.statementOf(a.state)
-	out := rules.Require(a.auth, by)
-	if f := a.auth.ForwardAuth; f != nil { // without the service, the rules remove the fields that it provides
-		out = out.Map(func(x *site.Action) {
-			x.Request = slices.DeleteFunc(slices.Clone(x.Request), func(h site.Header) bool {
-				return h.Op == site.OpRemove && slices.ContainsFunc(f.CopyHeaders, func(c string) bool { return h.Name == c[strings.Index(c, ">")+1:] })
-			})
-		})
-	}
+	out := rules.Map(func(x *site.Action) {
+		policy := site.Policy{BasicAuth: a.auth.BasicAuth, ForwardAuth: a.connectService(x)}
+		*x = *site.Do(*x).Require(policy, by)[0].Action
+	})
 	if a.list == nil {
 		return out.Require(a.limit, by)
 	}
@@ -71,6 +67,29 @@ func (a access) apply(rules site.Rules) site.Rules {
 		out, end = site.If(a.server.matchesClients(a.list[start:end]), then, out), start
 	}
 	return out.Require(a.limit, by)
+}
+
+// connectService prepares an action for the authentication service, and returns the settings for it. The action removes the fields
+// that the service provides; it now copies them instead.
+func (a access) connectService(x *site.Action) *site.ForwardAuth {
+	f := a.auth.ForwardAuth
+	if f == nil || x.ForwardAuth != nil && x.ForwardAuth.Pool == f.Pool && x.ForwardAuth.URI == f.URI { // after try_files
+		return nil
+	}
+	out := site.ForwardAuth{Pool: f.Pool, URI: f.URI}
+	for _, field := range f.CopyHeaders {
+		removal := site.Header{Op: site.OpRemove, Name: field[strings.Index(field, ">")+1:]}
+		if x.Pool == "" || slices.Contains(x.Request, removal) {
+			out.CopyHeaders = append(out.CopyHeaders, field)
+			x.Request = slices.DeleteFunc(slices.Clone(x.Request), func(h site.Header) bool { return h == removal })
+		}
+	}
+	for _, h := range a.forService {
+		if !slices.ContainsFunc(x.Request, func(own site.Header) bool { return own.Op == site.OpSet && own.Matches(h.Name) }) {
+			x.Request = site.Apply(x.Request, h)
+		}
+	}
+	return &out
 }
 
 // matchesClients returns the condition that one of the allow or deny directives matches.

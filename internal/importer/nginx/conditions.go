@@ -41,6 +41,9 @@ func conditionWords(d *directive) []string {
 // condition returns the condition of an if, and the state after its evaluation.
 func (t *translator) condition(d *directive, s state) (site.Cond, state) {
 	words := conditionWords(d)
+	if t.triesExpressions(strings.Join(words, " "), 0) {
+		s = s.captured("", false)
+	}
 	var c site.Cond
 	operator := ""
 	switch len(words) {

@@ -48,6 +48,9 @@ func (l *leaf) requestHeaders(to target) (out []site.Header) {
 	host := []site.Header{{Op: site.OpSet, Name: "Host", Value: to.hostField()}}
 	for _, d := range l.takeAll(to.prefix + "set_header") {
 		if strings.EqualFold(d.arg(0), "Host") {
+			if host == nil {
+				l.fail(d, errors.New("servers reject requests with two Host fields"))
+			}
 			host = nil
 		}
 		h, ok := l.requestHeader(d, to)

@@ -16,6 +16,8 @@ type leaf struct {
 	state
 	reader
 	causes []site.Cause
+
+	forService []site.Header // fields that the authentication service needs
 }
 
 func (t *translator) newLeaf(s state) *leaf {

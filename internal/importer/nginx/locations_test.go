@@ -86,9 +86,6 @@ func TestRoutesChooseLikeLocations(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s\n%v", text, err)
 		}
-		if strings.Contains(string(out), "# not translated, as") { // a comment says so
-			continue
-		}
 		table := route.New(f)
 		for _, path := range requests {
 			compared++

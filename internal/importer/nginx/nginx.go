@@ -92,7 +92,7 @@ func contexts(list []*directive) (http, stream *scope) {
 			stream.block = append(stream.block, d.block...)
 		case d.name == "location" || rewriteModule[d.name]:
 			locations = append(locations, d)
-		case complete && !d.braces:
+		case complete && d.name != "server" && d.name != "upstream" && d.name != "map":
 			main.block = append(main.block, d)
 		default:
 			http.block = append(http.block, d)

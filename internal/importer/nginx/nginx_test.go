@@ -72,11 +72,15 @@ func TestIncludes(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, f, err := s.Document()
-	if err != nil || len(f.Listeners) != 2 || len(f.Pools) != 1 || f.Pools[0].Name != "app" {
+	if err != nil || len(f.Listeners) != 2 || len(f.Pools) != 0 { // the missing file closes everything
 		t.Errorf("%v\n%s", err, out)
 	}
 	if n := strings.Count(string(out), "include missing.conf: no such file"); n != 1 || strings.Contains(string(out), "none") {
 		t.Errorf("%s", out)
+	}
+	filetest.Write(t, filepath.Join(dir, "missing.conf"), "")
+	if s, err = Read(dir); err != nil || len(s.Pools) != 1 || s.Pools[0].Name != "app" || len(s.Closures) > 0 {
+		t.Errorf("with all files: %+v, %v", s, err)
 	}
 	filetest.Write(t, filepath.Join(dir, "conf.d/a.conf"), "include conf.d/a.conf;")
 	if _, err := Read(dir); err == nil || !strings.Contains(err.Error(), "includes itself") {

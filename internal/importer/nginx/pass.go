@@ -93,7 +93,7 @@ func (l *leaf) upstreamPath(to target) (site.Path, error) {
 	case to.uri == "":
 		return l.path, nil
 	case strings.Contains(to.arg(0), "$"): // the text replaces the path and the query
-		return l.variablePath(to.uri)
+		return l.variablePath(to)
 	case l.detached:
 		return l.path, nil
 	case l.scope.of == nil:
@@ -115,7 +115,8 @@ func (l *leaf) upstreamPath(to target) (site.Path, error) {
 }
 
 // variablePath returns the path for the expanded URI of a proxy_pass with variables.
-func (l *leaf) variablePath(uri string) (site.Path, error) {
+func (l *leaf) variablePath(to target) (site.Path, error) {
+	uri := to.uri
 	if uri == "${uri}${is_args}${args}" {
 		return l.path, nil
 	}
@@ -123,7 +124,7 @@ func (l *leaf) variablePath(uri string) (site.Path, error) {
 	if uri == requestPath && keepsQuery {
 		return site.Path{}, nil
 	}
-	if site.HasGroups(uri) && l.groups == "" || keepsQuery && strings.Contains(uri, "?") {
+	if site.HasGroups(uri) && (l.groups == "" || l.triesExpressions(to.arg(0), 0)) || keepsQuery && strings.Contains(uri, "?") {
 		return site.Path{}, errPathVariable
 	}
 	if !keepsQuery {

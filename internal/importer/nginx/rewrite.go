@@ -29,6 +29,9 @@ func (t *translator) run(block []*directive, s state, then func(state) site.Rule
 			if name == "args" {
 				return site.Close(d.st, errors.New("a route changes the query only in rewrite"))
 			}
+			if t.triesExpressions(d.arg(1), 0) {
+				s = s.captured("", false)
+			}
 			s = s.with(name, strings.ReplaceAll(t.expand(d.arg(1), s), "${uri}", lostValue))
 		case "break":
 			s.detached, s.relocate = s.detached || s.relocate, false

@@ -21,7 +21,7 @@ func document(t *testing.T, text string) (settings, comments string) {
 	}
 	for line := range strings.Lines(string(out)) {
 		if strings.HasPrefix(strings.TrimSpace(line), "#") {
-			comments += line
+			comments += strings.TrimPrefix(strings.TrimSpace(line), "#    ") // joins wrapped lines
 		} else {
 			settings += line
 		}
@@ -37,7 +37,7 @@ func TestUnixSockets(t *testing.T) {
 		{"server { " + host + " location / { proxy_pass http://unix:/run/app.sock; } }", "real_servers: ['unix:/run/app.sock']}\nroutes:\n  - {pool: run-app.sock}\n"},
 		{"server { " + host + " location / { proxy_pass http://unix:/run/app.sock:; } }", "real_servers: ['unix:/run/app.sock']}\nroutes:\n  - {pool: run-app.sock}\n"},
 		{"server { " + host + " location /a/ { proxy_pass http://unix:/run/app.sock:/b/; } }", "{path: /a/, strip_prefix: /a, add_prefix: /b, pool: run-app.sock}"},
-		{"server { location / { proxy_pass http://unix:/run/app.sock; } }", "request_headers: {set: {Host: localhost}}"}, // as nginx does
+		{"server { location / { proxy_pass http://unix:/run/app.sock; } }", "set: {Host: localhost}"}, // as nginx does
 		{"server { location / { grpc_pass grpc://unix:/run/app.sock; } }", "protocol: h2c, real_servers: ['unix:/run/app.sock']"},
 	} {
 		if got, comments := document(t, tc.text); !strings.Contains(got, tc.want) || strings.Contains(comments, "not translated") {
@@ -57,7 +57,7 @@ func TestMirror(t *testing.T) {
 	}
 	// The server would get the path /copy.
 	got, comments = document(t, strings.Replace(text, "%s", "", 1))
-	if strings.Contains(got, "mirror") || !strings.Contains(comments, "with the path of the request") {
+	if strings.Contains(got, "mirror") || !strings.Contains(comments, "no copies are sent") {
 		t.Errorf("got %s%s", got, comments)
 	}
 }

@@ -69,7 +69,7 @@ func (l *leaf) forwardAuth() *site.ForwardAuth {
 			page.st.Approximate("clients get the response of the service; sign_in of forward_auth redirects them to a login page")
 		}
 	}
-	sub.serviceHeaders(redirects)
+	l.forService = sub.serviceHeaders(redirects)
 	sub.takeAll("proxy_pass_request_body", "proxy_set_body")
 	if m := sub.take("proxy_method"); m != nil && m.arg(0) != "GET" {
 		sub.fail(m, errors.New("an authentication service gets GET requests"))
@@ -86,20 +86,26 @@ var subrequestIgnores = slices.Concat(accessPhase, responseDirectives, []string{
 	"proxy_redirect", "proxy_cookie_", "proxy_intercept_errors", "sub_filter",
 })
 
-// serviceHeaders checks the fields that nginx sets for an authentication service. Its decision may depend on any that it no longer gets.
-func (l *leaf) serviceHeaders(knownService bool) {
+// requestDescriptions are the fields with which nginx describes a request to an authentication service.
+var requestDescriptions = []string{"x-original-url", "x-original-uri", "x-original-method", "x-real-ip", "x-scheme", "x-auth-request-redirect"}
+
+// serviceHeaders returns the fields that nginx sets for an authentication service, whose decision may depend on any of them.
+func (l *leaf) serviceHeaders(knownService bool) (out []site.Header) {
 	for _, d := range l.takeAll("proxy_set_header") {
 		name, value := strings.ToLower(d.arg(0)), l.expand(d.arg(1), l.state)
+		text, err := l.placeholders(value, l.state, false)
 		switch {
-		case site.IsFraming(name), value == "${http_"+strings.ReplaceAll(name, "-", "_")+"}":
-		case site.IsForwarded(name) && name != "x-real-ip" && variable.MatchString(d.arg(1)), knownService && strings.HasPrefix(name, "x-original-"):
-		case slices.Contains([]string{"host", "x-real-ip", "x-original-url", "x-original-uri", "x-original-method"}, name),
-			name == "x-scheme", name == "x-auth-request-redirect": // oauth2-proxy uses them only for the redirect after a login
-			d.st.Approximate("the service gets X-Forwarded-Method, -Proto, -Host, -Uri and -For instead")
-		default:
-			l.fail(d, errors.New("a distributor cannot set header fields for an authentication service"))
+		case site.IsFraming(name), value == fieldVariable(name), knownService && strings.HasPrefix(name, "x-original-"):
+		case slices.Contains(requestDescriptions, name) && err == nil:
+			d.st.Approximate("the real servers also get this field")
+			out = append(out, site.Header{Op: site.OpSet, Name: d.arg(0), Value: text})
+		case name == "host":
+			d.st.Approximate("the service gets the client's Host field")
+		case !strings.HasPrefix(name, "x-forwarded-") || !variable.MatchString(d.arg(1)):
+			l.fail(d, errors.New("a distributor cannot set this field for an authentication service"))
 		}
 	}
+	return out
 }
 
 // serviceField returns the field of the authentication service's response that an expanded text stands for, or "".

@@ -116,7 +116,8 @@ func (t *translator) selects(b *table, e entry, s state) site.Cond {
 	} else {
 		c = site.MatchPCRE(e.keys[0].Text, b.st, func(v site.Value) site.Cond { return t.match(source, s, false, v) })
 	}
-	if slices.ContainsFunc(e.keys, func(v site.Value) bool { return v.Matches("") }) { // nginx tries no expression on an empty text
+	if slices.ContainsFunc(e.keys, func(v site.Value) bool { return v.Matches("") || !site.ValidRegexp(v.Text) }) {
+		// nginx tries no expression on an empty text.
 		c = c.And(t.match(source, s, false, site.Value{}).Not())
 	}
 	return c.Of(b.st)
@@ -138,6 +139,15 @@ func (t *translator) firstTable(text string) (name string, b *table) {
 		}
 	}
 	return "", nil
+}
+
+// triesExpressions reports whether a text has the variable of a map with regular expressions, whose match replaces the captures.
+func (t *translator) triesExpressions(text string, depth int) bool {
+	return slices.ContainsFunc(variable.FindAllString(text, -1), func(v string) bool {
+		b := t.tables[variableName(v)]
+		return b != nil && (depth > 3 || t.triesExpressions(b.source, depth+1) ||
+			slices.ContainsFunc(b.entries, func(e entry) bool { return e.keys[0].Match == site.Regexp }))
+	})
 }
 
 // bind calls then for each combination of values that the tables in a text can have, and returns the rules for all of them.

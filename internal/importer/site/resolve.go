@@ -47,7 +47,6 @@ func (s *Site) Resolve() {
 
 // mergedListeners joins listeners that differ only in their address, such as those for IPv4 and IPv6.
 func (s *Site) mergedListeners() (out []*Listener) {
-	sameRule := func(a, b Rule) bool { return sameConditions(a, b) && a.Same(b.Action) && a.By == b.By }
 	for _, l := range s.Listeners {
 		i := slices.IndexFunc(out, func(o *Listener) bool {
 			return o.Port == l.Port && o.Protocol == l.Protocol && reflect.DeepEqual(o.ListenerSettings, l.ListenerSettings) &&
@@ -94,12 +93,17 @@ func reachable(rules Rules) (out Rules) {
 		if !isReachable(r, out) {
 			continue
 		}
-		for n := len(out); n > 0 && r.Causes == nil && out[n-1].Same(r.Action) && termImplies(out[n-1].literals(), r.literals()); n-- {
-			out = out[:n-1]
+		for len(out) > 0 && r.replaces(out[len(out)-1]) {
+			out = out[:len(out)-1]
 		}
 		out = append(out, r.withoutRedundancy(out))
 	}
 	return out
+}
+
+// replaces reports whether the rule does the same as the one before it for all requests of that one.
+func (r Rule) replaces(before Rule) bool {
+	return before.By == r.By && slices.Equal(before.Causes, r.Causes) && before.Same(r.Action) && termImplies(before.literals(), r.literals())
 }
 
 // withoutRedundancy removes a condition if an earlier rule takes the requests that fail only this condition.

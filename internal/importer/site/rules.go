@@ -66,6 +66,10 @@ func If(c Cond, then, otherwise Rules) Rules {
 	return Branch(c, func() Rules { return then }, func() Rules { return otherwise })
 }
 
+// sameRule reports whether two rules are equal, and stem from the same directive. Equal rules of different directives remain separate
+// routes, so that the result resembles its source.
+func sameRule(a, b Rule) bool { return a.By == b.By && sameConditions(a, b) && a.Same(b.Action) }
+
 func sameConditions(a, b Rule) bool {
 	same := func(x, y Atom) bool { return x.sameProperty(y) && slices.Equal(x.Values, y.Values) }
 	return slices.EqualFunc(a.When, b.When, same) && slices.EqualFunc(a.Not, b.Not, same)
@@ -73,7 +77,7 @@ func sameConditions(a, b Rule) bool {
 
 // Choose returns the rules that apply then to requests that match e, and otherwise to the others.
 func Choose(e Expr, then, otherwise Rules) Rules {
-	if slices.EqualFunc(then, otherwise, func(a, b Rule) bool { return sameConditions(a, b) && a.Same(b.Action) }) && !then.closes() {
+	if slices.EqualFunc(then, otherwise, sameRule) && !then.closes() {
 		return then
 	}
 	out := otherwise

@@ -6,84 +6,157 @@ listeners:
   # testdata/site.cfg:32: frontend http
   - {address: 0.0.0.0, port: 80, error_pages: {503: /etc/haproxy/errors/503.http}}
   # testdata/site.cfg:38: frontend https
-  #   line 43, approximated: tcp-request connection reject if { src -f etc/blocked.txt }: the client gets 403: a distributor does not close connections without a response
-  #   line 49, approximated: http-request deny deny_status 429 if { sc_http_req_rate(0) gt 100 }: the limit is a steady rate with a burst of as many requests
-  #   line 54, approximated: use_backend canary if { rand(100) lt 5 }: the selection is by the addresses of clients: each one always gets the same servers
+  #   line 43, approximated: tcp-request connection reject if { src -f etc/blocked.txt }: the client gets 403, as a distributor closes no
+  #     connection without a response
+  #   line 46, approximated: http-request deny deny_status 429 if { sc_conn_cur(0) gt 50 }: the limit applies to all clients of the
+  #     listener, and requests above it get 429
+  #   line 49, approximated: http-request deny deny_status 429 if { sc_http_req_rate(0) gt 100 }: approximated by a token bucket of the same
+  #     size, which counts the requests that meet the other conditions; each listener or route with this limit counts its requests
+  #     separately
+  #   line 54, approximated: use_backend canary if { rand(100) lt 5 }: a hash of the client's address selects the share, so a client always
+  #     gets the same backend
   - address: 0.0.0.0
     port: 443
     protocol: https
-    max_connections_per_client: 50
     certificates: [{cert: /etc/haproxy/site.pem, key: /etc/haproxy/site.pem}]
+    max_connections_per_client: 50
     error_pages: {503: /etc/haproxy/errors/503.http}
+    response_headers: {remove: Server}
   # testdata/site.cfg:90: listen stats
-  - address: 0.0.0.0
-    port: 8404
-    error_pages: {503: /etc/haproxy/errors/503.http}
-    request_headers: {set: {Host: '127.0.0.1:9181'}, remove: Authorization}
+  #   line 92, approximated: stats enable: the distributor's read-only page replaces the statistics, at /stats/
+  - {address: 0.0.0.0, port: 8404, request_headers: {set: {Host: '127.0.0.1:9181'}, remove: Authorization}}
 pools:
   # testdata/site.cfg:57: backend letsencrypt
   - {name: letsencrypt, balance: roundrobin, timeout: 50s, connect_timeout: 5s, real_servers: ['127.0.0.1:8888']}
   # testdata/site.cfg:60: backend admin
-  - {name: admin, balance: roundrobin, timeout: 50s, connect_timeout: 5s, checks: [{type: tcp, interval: 2s}], real_servers: ['10.0.0.5:8080']}
+  - name: admin
+    balance: roundrobin
+    timeout: 50s
+    connect_timeout: 5s
+    fail_closed: true
+    checks: [{type: tcp, interval: 2s, fast_interval: 2s, timeout: 2s}]
+    real_servers: ['10.0.0.5:8080']
   # testdata/site.cfg:65: backend static
   - name: static
     balance: roundrobin
     timeout: 50s
     connect_timeout: 5s
-    checks: [{type: http, method: HEAD, interval: 2s, fall: 5}]
+    fail_closed: true
+    checks: [{type: http, method: HEAD, status: 200-399, interval: 2s, fast_interval: 2s, timeout: 2s, fall: 5}]
     real_servers: ['10.0.0.21:80']
   # testdata/site.cfg:71: backend canary
   - {name: canary, balance: roundrobin, timeout: 50s, connect_timeout: 5s, real_servers: ['10.0.0.9:8080']}
   # testdata/site.cfg:74: backend web
   - name: web
-    sticky: {cookie: SERVERID}
+    sticky: {cookie: SERVERID, secure: true}
     timeout: 50s
     connect_timeout: 5s
-    checks: [{type: http, status: [200], uri: /health, host: www.example.com, interval: 3s}]
+    fail_closed: true
+    checks: [{type: http, uri: /health, host: www.example.com, status: 200, interval: 3s, fast_interval: 3s, timeout: 3s}]
     real_servers: [{address: '10.0.0.11:8080', max_connections: 200}, {address: '10.0.0.12:8080', max_connections: 200, backup: true}]
   # testdata/site.cfg:83: backend api
   - name: api
     balance: roundrobin
     timeout: 50s
     connect_timeout: 5s
-    checks: [{type: http, status: 100-499, uri: /ready, interval: 2s}]
+    fail_closed: true
+    checks: [{type: http, uri: /ready, status: 100-499, interval: 2s, fast_interval: 2s, timeout: 2s}]
     real_servers: ['10.0.0.31:3000']
   - {name: statistics, real_servers: ['127.0.0.1:9181']}
 routes:
-  - {listener: 80, not: {path: {regexp: '^/\.well-known/acme-challenge/'}}, redirect: {location: 'https://{host}{path}{query}', status: 301}}
+  - listener: 80
+    not: {path: {regexp: '^/\.well-known/acme-challenge/'}}
+    redirect: {location: 'https://{host}{path}{query}', status: 301}
   - {listener: 80, pool: letsencrypt}
-  - {listener: 8404, path: {exact: /stats}, redirect: /}
   - listener: 8404
+    path: {regexp: '^/stats/'}
+    method: [GET, HEAD]
     basic_auth: {users: ['admin:HASH'], realm: 'HAProxy Statistics'}
+    strip_prefix: /stats
     pool: statistics
+  - listener: 8404
+    path: {regexp: '^/stats/'}
+    basic_auth: {users: ['admin:HASH'], realm: 'HAProxy Statistics'}
+    error_pages: {503: /etc/haproxy/errors/503.http}
+    answer: 405
+  - listener: 8404
+    path: {regexp: '^/stats'}
+    basic_auth: {users: ['admin:HASH'], realm: 'HAProxy Statistics'}
+    redirect: /stats/
+  - {listener: 8404, error_pages: {503: /etc/haproxy/errors/503.http}, answer: 503}
+  # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
+  - path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
+    client: 192.0.2.66
+    header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
+    not:
+      - {header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]}
+      - {header: {name: Host, regexp: ':|\.$'}}
+    answer: 403
+  # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
+  - host: admin.example.com
+    path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
+    client: 192.0.2.7
+    header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
+    not:
+      - client: 192.0.2.7
+        header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]
+      - {client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}}
+      - {header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]}
+      - {header: {name: Host, regexp: ':|\.$'}}
+    answer: 400
+  # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
+  - host: admin.example.com
+    path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
+    header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
+    not:
+      - client: 192.0.2.7
+        header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]
+      - {client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}}
+      - {header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]}
+      - {header: {name: Host, regexp: ':|\.$'}}
+      - {client: 192.0.2.7, header: {name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}}
+      - {client: 192.0.2.7}
+    answer: 400
+  - {client: 192.0.2.66, header: {name: Host, regexp: ':|\.$'}, answer: 403}
+  - {path: [{regexp: '\.css$'}, {regexp: '\.js$'}], client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}, pool: static}
+  - {client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}, percent: 5, pool: canary}
+  - {client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}, pool: web}
+  - path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
+    header: {name: Host, regexp: ':|\.$'}
+    rate_limit: {rate: 10/s, burst: 100}
+    max_body_size: 10485760
+    pool: static
+  - {header: {name: Host, regexp: ':|\.$'}, percent: 5, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: canary}
+  - {header: {name: Host, regexp: ':|\.$'}, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: web}
   - {client: 192.0.2.66, answer: 403}
   - host: admin.example.com
     client: 192.0.2.7
-    basic_auth: {users: ['alice:$5$saltsalt$9FoGMiIUvuvq4YUlyvkvg5JK9L4nK5vXHqWNf9Qd2y7', 'bob:HASH'], realm: Staff}
-    response_headers: {remove: Server}
+    basic_auth:
+      users:
+        - 'alice:$5$saltsalt$9FoGMiIUvuvq4YUlyvkvg5JK9L4nK5vXHqWNf9Qd2y7'
+        - 'bob:HASH'
+      realm: Staff
     pool: admin
-  - {path: [{regexp: '\.css$'}, {regexp: '\.js$'}], client: 192.0.2.7, response_headers: {remove: Server}, pool: static}
-  - {client: 192.0.2.7, percent: 5, response_headers: {remove: Server}, pool: canary}
-  - {host: www.example.com, client: 192.0.2.7, response_headers: {remove: Server}, pool: web}
-  - {host: api.example.com, client: 192.0.2.7, rewrite: {regexp: '^/api/(.*)', to: '/${1}'}, response_headers: {remove: Server}, pool: api}
-  - {client: 192.0.2.7, response_headers: {remove: Server}, pool: web}
+  - {path: [{regexp: '\.css$'}, {regexp: '\.js$'}], client: 192.0.2.7, pool: static}
+  - {client: 192.0.2.7, percent: 5, pool: canary}
+  - {host: www.example.com, client: 192.0.2.7, pool: web}
+  - {host: api.example.com, client: 192.0.2.7, rewrite: {regexp: '^/api/(.*)', to: /$1}, pool: api}
+  - {client: 192.0.2.7, pool: web}
   - host: admin.example.com
-    basic_auth: {users: ['alice:$5$saltsalt$9FoGMiIUvuvq4YUlyvkvg5JK9L4nK5vXHqWNf9Qd2y7', 'bob:HASH'], realm: Staff}
+    basic_auth:
+      users:
+        - 'alice:$5$saltsalt$9FoGMiIUvuvq4YUlyvkvg5JK9L4nK5vXHqWNf9Qd2y7'
+        - 'bob:HASH'
+      realm: Staff
     rate_limit: {rate: 10/s, burst: 100}
     max_body_size: 10485760
-    response_headers: {remove: Server}
     pool: admin
-  - path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
-    rate_limit: {rate: 10/s, burst: 100}
-    max_body_size: 10485760
-    response_headers: {remove: Server}
-    pool: static
-  - {percent: 5, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, response_headers: {remove: Server}, pool: canary}
-  - {host: www.example.com, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, response_headers: {remove: Server}, pool: web}
+  - {path: [{regexp: '\.css$'}, {regexp: '\.js$'}], rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: static}
+  - {percent: 5, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: canary}
+  - {host: www.example.com, rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: web}
   - host: api.example.com
     rate_limit: {rate: 10/s, burst: 100}
     max_body_size: 10485760
-    rewrite: {regexp: '^/api/(.*)', to: '/${1}'}
-    response_headers: {remove: Server}
+    rewrite: {regexp: '^/api/(.*)', to: /$1}
     pool: api
-  - {rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, response_headers: {remove: Server}, pool: web}
+  - {rate_limit: {rate: 10/s, burst: 100}, max_body_size: 10485760, pool: web}

@@ -1,0 +1,102 @@
+package keepalived
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/filetest"
+)
+
+// directorFile returns the director's file that consists of the comment at the top of an import, and its specification.
+func directorFile(t *testing.T, text string) (*spec.File, string) {
+	t.Helper()
+	r, err := Read(filetest.Temp(t, "keepalived.conf", text), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	doc, _ := r.Document("keepalived.conf")
+	_, settings, _ := strings.Cut(string(doc), "director.yaml:\n#\n")
+	settings, _, _ = strings.Cut(strings.ReplaceAll("\n"+settings, "\n#   ", "\n"), "\n#")
+	settings, _, _ = strings.Cut(settings, "\n\n")
+	settings = strings.Replace(strings.Replace(settings, "ADDRESS", "10.0.0.5", 1), "ADDRESS", "10.0.0.6", 1)
+	f, err := spec.Parse("director.yaml", []byte(settings+"\n"+string(doc)))
+	if err != nil {
+		t.Fatalf("%v\n%s", err, doc)
+	}
+	return f, string(doc)
+}
+
+func vrrpInstance(name string, id int, more string) string {
+	return fmt.Sprintf("vrrp_instance %s {\n virtual_ipaddress {\n 10.0.0.%d\n }\n%s\n}\n", name, id, more)
+}
+
+func TestTrackersApplyToTheirInstances(t *testing.T) {
+	const scripts = "vrrp_script p {\nscript /bin/p\n}\nvrrp_script r {\nscript /bin/r\nweight -20\n}\n"
+	f, doc := directorFile(t, scripts+
+		vrrpInstance("primary", 51, "track_script {\np\nr weight 5\n}")+
+		vrrpInstance("replica", 52, "track_script {\np weight 0 reverse\nr\n}"))
+	var got []string
+	for _, x := range f.Cluster.Trackers {
+		got = append(got, fmt.Sprint(x.Name, x.Groups, x.Optional, x.Command))
+	}
+	want := []string{"p[primary] false [/bin/p]", "r[primary] true [/bin/r]", `p-2[replica] false [/bin/sh -c ! "$@" sh /bin/p]`, "r-2[replica] true [/bin/r]"}
+	if !slices.Equal(got, want) || f.Cluster.Trackers[1].Weight != 5 || f.Cluster.Trackers[3].Weight != 20 {
+		t.Errorf("got %q, want %q\n%s", got, want, doc)
+	}
+	if f.Spec.VIPs[0].Group != "primary" || f.Spec.VIPs[1].Group != "replica" {
+		t.Errorf("the VIPs share a group:\n%s", doc)
+	}
+}
+
+func TestSyncGroupSharesTrackersAndHooks(t *testing.T) {
+	f, doc := directorFile(t, "vrrp_script s {\nscript /bin/s\n}\nvrrp_sync_group G {\ngroup {\nA\nB\n}\ntrack_script {\ns\n}\nnotify /bin/n\n}\n"+
+		vrrpInstance("A", 1, "")+vrrpInstance("B", 2, "")+vrrpInstance("C", 3, ""))
+	if len(f.Cluster.Trackers) != 1 || !slices.Equal(f.Cluster.Trackers[0].Groups, []string{"g"}) || len(f.RoleHooks) != 1 ||
+		!strings.Contains(doc, `groups: [g], active: [/bin/n, GROUP, G, MASTER, "0"]`) || strings.Contains(doc, "not translated") {
+		t.Errorf("got\n%s", doc)
+	}
+}
+
+func TestNotifyScriptsBecomeRoleHooks(t *testing.T) {
+	const check = "virtual_server 10.0.0.1 80 {\nprotocol TCP\nreal_server 10.0.1.1 80 {\nMISC_CHECK {\nmisc_path /bin/c\n}\n}\n}\n"
+	f, doc := directorFile(t, check+vrrpInstance("VI_1", 1, `notify_master "/bin/x up"
+		notify_backup "/bin/x down"
+		notify_fault /bin/f
+		notify_stop /bin/s
+		notify /bin/n root`))
+	for _, want := range []string{
+		"active: [/bin/x, up], standby: [/bin/x, down], fault: [/bin/f], stop: [/bin/s]}",
+		`{name: vi-1-notify, user: root, timeout: 1h, active: [/bin/n, INSTANCE, VI_1, MASTER, "100"], standby: [/bin/n, INSTANCE, VI_1, BACKUP,`,
+	} {
+		if len(f.RoleHooks) != 2 || !strings.Contains(doc, want) || strings.Contains(doc, "translated: notify") {
+			t.Errorf("want two hooks, and %s in\n%s", want, doc)
+		}
+	}
+}
+
+func TestVotersAreTheHostsOfTheFile(t *testing.T) {
+	for peers, want := range map[string]int{
+		"": 2, "unicast_src_ip 10.0.0.1\nunicast_peer {\n10.0.0.2\n}": 2, "unicast_src_ip 10.0.0.1\nunicast_peer {\n10.0.0.2\n10.0.0.3\n}": 3,
+	} {
+		f, doc := directorFile(t, vrrpInstance("V", 100, peers))
+		if len(f.Cluster.Voters) != want || strings.Contains(doc, "mode: priority") != (want == 2) || peers != "" && strings.Contains(doc, "ADDRESS") {
+			t.Errorf("want %d voters in\n%s", want, doc)
+		}
+	}
+}
+
+func TestUDPChecks(t *testing.T) {
+	for options, want := range map[string]string{
+		"":                            "require_reply: ",
+		"payload 00ff\nrequire_reply": `steps: [{send: '\x00\xff'}]`,
+		"payload 41\nrequire_reply 42XX\nmax_reply_length 4": `expect: '^\x42..{0,2}$'`,
+	} {
+		text := "virtual_server 10.0.0.1 514 {\nprotocol UDP\nreal_server 10.0.1.1 514 {\nUDP_CHECK {\n" + options + "\n}\n}\n}\n"
+		if _, doc := directorFile(t, text+vrrpInstance("V", 1, "")); !strings.Contains(doc, want) || strings.Contains(doc, "not translated") {
+			t.Errorf("%s: want %s in\n%s", options, want, doc)
+		}
+	}
+}
