@@ -41,6 +41,9 @@ func printSiteReport(c *cli.Context, s *importsite.Site) {
 	}
 	printGroup(w, "Behaves differently:", report, func(n importer.Note) bool { return n.Outcome != importer.Translated && !printed[n] })
 	printGroup(w, "Translated or harmless:", report, func(n importer.Note) bool { return n.Outcome == importer.Translated && c.Bool("all") })
+	if c.Bool("all") {
+		fmt.Fprintln(w, importsite.GeneralDifferences)
+	}
 }
 
 func printGroup(w io.Writer, heading string, report importer.Report, include func(importer.Note) bool) {

@@ -34,11 +34,12 @@ func (t *translator) selectBackend(uses []*line, s state) site.Rules {
 	}
 	use := func() site.Rules { return t.dynamicBackend(l, (&line{words: words}).word(1), routing, s) }
 	if random {
-		if rules := use(); len(rules) != 1 || holds.Causes() != nil {
+		rules := use()
+		if len(rules) != 1 || rules[0].Pool == "" || holds.Causes() != nil {
 			return site.Close(l.st, errors.New("a random share can only lead to a backend without conditions"))
 		}
 		l.st.Approximate("a hash of the client's address selects the share, so a client always gets the same backend")
-		holds = holds.And(site.Percent(percent))
+		holds = holds.And(site.Percent(percent, rules[0].Pool))
 	}
 	return site.Branch(holds, use, func() site.Rules { return t.selectBackend(uses[1:], s) })
 }

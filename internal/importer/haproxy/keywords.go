@@ -134,6 +134,11 @@ var visibleWords = site.NewKeywords(map[string]string{
 	"stats http-check tcp-check user group setenv presetenv option:*": "two",
 })
 
+// visibleActions are those whose arguments are not secrets.
+var visibleActions = site.NewKeywords(map[string]string{
+	"allow accept deny reject tarpit silent-drop auth return redirect set-path replace-path replace-uri track-sc* use-service cache-*": "",
+})
+
 // secretBefore matches the words that may be followed by a secret, or contain one.
 var secretBefore = regexp.MustCompile(`^(req\.|res\.)?(f?hdr|s?cook|url|query|pathq|base|var|str\(|body|payload|set-var)|` +
 	`^(string|lf-string|set-cookie|agent-send|location|set-query|set-uri|cookie)$|://.*@`)
@@ -147,6 +152,10 @@ func (l *line) summary() string {
 	case kind == "":
 		keep = 1
 	case strings.HasSuffix(l.word(1), "-header") || l.word(1) == "replace-value":
+		keep = 3
+	case strings.HasPrefix(l.word(0), "http-") && !visibleActions.Has(l.word(1)):
+		keep = 2
+	case strings.HasPrefix(l.word(0), "tcp-") && !visibleActions.Has(l.word(2)):
 		keep = 3
 	}
 	out := slices.Clone(l.words[:min(keep, len(l.words))])

@@ -11,7 +11,7 @@ import (
 type state struct {
 	proxy   *section // whose rules and ACLs apply
 	backend *section // nil until one is selected
-	by *line // that has selected the backend
+	by      *line    // that has selected the backend
 
 	edits    []edit // of the request's fields, in order
 	response []site.Header

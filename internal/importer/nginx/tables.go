@@ -196,7 +196,7 @@ func split(b *table, with func(value string) site.Rules) site.Rules {
 	}
 	out := with(b.fallback)
 	for _, x := range slices.Backward(shares) {
-		out = site.If(site.Percent(x.percent), x.rules, out)
+		out = site.If(site.Percent(x.percent, x.rules[0].Pool), x.rules, out)
 	}
 	return out
 }

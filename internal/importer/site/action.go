@@ -89,10 +89,8 @@ type (
 	}
 )
 
-// restricts reports whether a directive of the source refuses the requests, or requires authentication for them.
-func (a *Action) restricts() bool {
-	return a.BasicAuth != nil || a.ForwardAuth != nil || a.Refuses() && a.By != nil && !a.needsWebServer()
-}
+// restricts reports whether the action refuses requests, or requires authentication for them.
+func (a *Action) restricts() bool { return a.BasicAuth != nil || a.ForwardAuth != nil || a.Refuses() }
 
 func (a *Action) needsWebServer() bool {
 	return slices.ContainsFunc(a.Causes, func(c Cause) bool { return errors.Is(c.Err, ErrWebServer) })

@@ -119,7 +119,8 @@ type Atom struct {
 	Values []Value
 	From   *Statement
 
-	captures bool // a redirect refers to the groups of the expression, so it must reach the route unchanged
+	share    string // identifies a percentage, as equal percentages select different clients for different pools
+	captures bool   // a redirect refers to the groups of the expression, so it must reach the route unchanged
 }
 
 func (a Atom) sameProperty(b Atom) bool { return a.Key == b.Key && a.Name == b.Name }
@@ -132,6 +133,9 @@ func (a Atom) singleValued() bool {
 	return a.Key != KeyPercent && a.Key != "alpn" && (!a.listed() || a.Key == KeyHeader && (a.Name == Target || a.Name == "Host"))
 }
 
+// flags matches a change of flags, such as (?i).
+var flags = regexp.MustCompile(`\(\?[-a-zA-Z]+\)`)
+
 // expression returns a regular expression for all values.
 func (a Atom) expression() string {
 	if len(a.Values) == 1 {
@@ -140,7 +144,7 @@ func (a Atom) expression() string {
 	var list []string
 	for _, v := range a.Values {
 		e := v.Expression()
-		if v.Match == Regexp {
+		if v.Match == Regexp && flags.MatchString(e) {
 			e = "(?:" + e + ")" // limits its flags
 		}
 		list = append(list, e)
@@ -189,8 +193,11 @@ func (a Atom) disjoint(x, y Value) bool {
 
 // implies reports whether b is known to hold whenever a does.
 func (a Atom) implies(b Atom) bool {
-	if !a.sameProperty(b) || a.Key == KeyPercent {
+	if !a.sameProperty(b) {
 		return false
+	}
+	if a.Key == KeyPercent {
+		return a.share != "" && a.share == b.share && slices.Equal(a.Values, b.Values)
 	}
 	return slices.Equal(a.Values, b.Values) || !slices.ContainsFunc(a.Values, func(x Value) bool {
 		return !slices.ContainsFunc(b.Values, func(y Value) bool { return a.subset(x, y) })
@@ -211,7 +218,7 @@ func (a Atom) intersect(b Atom) (_ Atom, ok bool) {
 		return a, true
 	case !a.captures && b.implies(a):
 		return b, true
-	case a.captures || b.captures:
+	case a.captures || b.captures || !a.singleValued():
 		return a, false
 	}
 	out := Atom{Key: a.Key, Name: a.Name}

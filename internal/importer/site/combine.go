@@ -25,7 +25,7 @@ func Combine(a, b Rules, causes []Cause, merge func(x, y *Action) *Action) Rules
 		}
 		return out
 	}
-	if len(a) > 1 && len(b) > 1 && len(a)*len(b) > maxCombined || slices.ContainsFunc(slices.Concat(a, b), Rule.random) {
+	if len(a) > 1 && len(b) > 1 && len(a)*len(b) > maxCombined {
 		return closed
 	}
 	var out Rules
@@ -34,11 +34,14 @@ func Combine(a, b Rules, causes []Cause, merge func(x, y *Action) *Action) Rules
 		for _, y := range b {
 			both := slices.Concat(x.literals(), y.literals())
 			taken := slices.ContainsFunc(a[:i], func(e Rule) bool { return termImplies(both, e.literals()) })
-			if len(y.literals()) == 0 || x.overlaps(y) && !taken {
+			if termImplies(x.literals(), y.literals()) {
+				inner = append(inner, Rule{Action: merged(x, y).Action})
+				break
+			} else if x.overlaps(y) && !taken {
 				inner = append(inner, merged(x, y))
 			}
 		}
-		if inner = reachable(inner); out == nil {
+		if inner = reachable(append(inner, closed...)); out == nil {
 			out = inner // the last rule of a has all remaining requests
 		} else {
 			out = Choose(Expr{x.literals()}, inner, out)

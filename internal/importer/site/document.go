@@ -13,6 +13,10 @@ import (
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
+// GeneralDifferences names what is different after every import, so that no directive is reported for it.
+const GeneralDifferences = "As with any distributor, servers get its own X-Forwarded- fields and WebSocket upgrades, paths are compared " +
+	"decoded, ambiguous requests get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/nginx.md."
+
 // document writes a site.
 type document struct {
 	strings.Builder
@@ -30,6 +34,7 @@ func (s *Site) Document() ([]byte, *config.File, error) {
 	body.settings(s)
 	head := document{written: body.written, noted: body.noted}
 	head.comment("", "Imported from "+s.Source+".")
+	head.comment("", GeneralDifferences)
 	if len(s.Closures) > 0 {
 		head.WriteString("#\n")
 		head.comment("", "Closed, because directives are not translated:")

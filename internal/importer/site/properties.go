@@ -110,9 +110,10 @@ func RedirectOn(port int, a Action, groups string) Rules {
 	return If(Test(KeyHeader, "Host", Value{Ends, suffix}), with("{host}"+suffix), with("{host}"))
 }
 
-// Percent returns the condition that selects a share of the clients. It cannot be negated.
-func Percent(p float64) Cond {
-	return Test(KeyPercent, "", Value{Text: strconv.FormatFloat(p, 'g', 6, 64)})
+// Percent returns the condition that selects a share of the clients for a pool. It cannot be negated.
+func Percent(p float64, pool string) Cond {
+	e := Expr{{{Atom: Atom{Key: KeyPercent, Values: []Value{{Text: strconv.FormatFloat(p, 'g', 6, 64)}}, share: pool}}}}
+	return Cond{must: e, may: e}
 }
 
 // OnServerName reports whether the rule depends on the server name of a ClientHello.

@@ -77,12 +77,9 @@ type (
 func (r Rule) route() route {
 	out := route{Conditions: conditionsOf(r.When), Settings: r.Settings, Pool: r.Pool, Redirect: r.Redirect, Answer: r.Answer}
 	for _, a := range mergeAtoms(r.Not) {
-		switch present := len(a.Values) == 1 && a.Values[0].Match == Present; {
-		case present && a.Key == KeyCertificate:
-			out.Certificate = new(false)
-		case present && a.Key == KeyHeader:
+		if a.Key == KeyHeader && len(a.Values) == 1 && a.Values[0].Match == Present {
 			out.Header = append(out.Header, fieldCondition{Name: a.Name, Present: new(false)})
-		default:
+		} else {
 			out.Not = append(out.Not, conditionsOf([]Atom{a}))
 		}
 	}

@@ -23,6 +23,7 @@ func guardSpellings(rules Rules, spellings string) (guards Rules) {
 		}
 		guard, exempt := guardOf(r, rules[:i])
 		guard.When = append(guard.When, unusual)
+		guard.Unless = compactGroups(guard.Unless, unusual)
 		if path, ok := r.path(); ok && slices.ContainsFunc(path.Values, dependsOnParameters) {
 			missed := guard // the old proxy matches the rule, and the route does not
 			missed.Not = append(slices.Clip(guard.Not), path)
@@ -58,14 +59,34 @@ func guardOf(r Rule, earlier Rules) (guard Rule, exempt Atom) {
 		if e.restricts() || !e.overlaps(r) {
 			continue
 		}
-		if path, ok := e.path(); ok && e.Pool != "" {
+		own, _ := r.path()
+		if path, _ := e.path(); e.Redirect == nil && !own.implies(path) {
 			exempt.Values = append(exempt.Values, path.Values...)
 		}
-		if len(e.Not) == 0 && !e.random() {
+		if len(e.When) > 0 && termImplies(r.literals(), Rule{Not: e.Not}.literals()) && !e.random() {
 			guard.Unless = append(guard.Unless, literalPaths(e.When))
 		}
 	}
 	return guard, exempt
+}
+
+// compactGroups drops the groups that exclude no unusual target, and joins those that only have a condition on the target.
+func compactGroups(groups [][]Atom, unusual Atom) (out [][]Atom) {
+	for _, g := range groups {
+		if slices.ContainsFunc(g, func(a Atom) bool { return !a.Overlaps(unusual) }) {
+			continue
+		}
+		i := slices.IndexFunc(out, func(have []Atom) bool {
+			return len(g) == 1 && len(have) == 1 && g[0].sameProperty(unusual) && have[0].sameProperty(unusual) &&
+				len(have[0].expression())+len(g[0].expression()) < maxExpression
+		})
+		if i < 0 {
+			out = append(out, g)
+		} else {
+			out[i] = []Atom{{Key: KeyHeader, Name: Target, Values: slices.Concat(out[i][0].Values, g[0].Values)}}
+		}
+	}
+	return out
 }
 
 // literalPaths replaces the conditions on the path by conditions on the request target.

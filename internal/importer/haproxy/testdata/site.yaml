@@ -1,4 +1,6 @@
 # Imported from testdata/site.cfg.
+# As with any distributor, servers get its own X-Forwarded- fields and WebSocket upgrades, paths are compared decoded, ambiguous requests
+#     get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/nginx.md.
 
 timeouts: {request: 10s, client: 50s}
 distributor: {access_log: '-'}
@@ -89,7 +91,7 @@ routes:
     client: 192.0.2.66
     header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
     not:
-      - {header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]}
+      - {header: [{name: ':path', regexp: '^[^?]*\.css(?:\?|$)|^[^?]*\.js(?:\?|$)'}, {name: Host, regexp: ':|\.$'}]}
       - {header: {name: Host, regexp: ':|\.$'}}
     answer: 403
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
@@ -98,10 +100,9 @@ routes:
     client: 192.0.2.7
     header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
     not:
-      - client: 192.0.2.7
-        header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]
+      - {client: 192.0.2.7, header: [{name: ':path', regexp: '^[^?]*\.css(?:\?|$)|^[^?]*\.js(?:\?|$)'}, {name: Host, regexp: ':|\.$'}]}
       - {client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}}
-      - {header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]}
+      - {header: [{name: ':path', regexp: '^[^?]*\.css(?:\?|$)|^[^?]*\.js(?:\?|$)'}, {name: Host, regexp: ':|\.$'}]}
       - {header: {name: Host, regexp: ':|\.$'}}
     answer: 400
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
@@ -109,12 +110,11 @@ routes:
     path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
     header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
     not:
-      - client: 192.0.2.7
-        header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]
+      - {client: 192.0.2.7, header: [{name: ':path', regexp: '^[^?]*\.css(?:\?|$)|^[^?]*\.js(?:\?|$)'}, {name: Host, regexp: ':|\.$'}]}
       - {client: 192.0.2.7, header: {name: Host, regexp: ':|\.$'}}
-      - {header: [{name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}, {name: Host, regexp: ':|\.$'}]}
+      - {header: [{name: ':path', regexp: '^[^?]*\.css(?:\?|$)|^[^?]*\.js(?:\?|$)'}, {name: Host, regexp: ':|\.$'}]}
       - {header: {name: Host, regexp: ':|\.$'}}
-      - {client: 192.0.2.7, header: {name: ':path', regexp: '(?:^[^?]*\.css(?:\?|$))|(?:^[^?]*\.js(?:\?|$))'}}
+      - {client: 192.0.2.7, header: {name: ':path', regexp: '^[^?]*\.css(?:\?|$)|^[^?]*\.js(?:\?|$)'}}
       - {client: 192.0.2.7}
     answer: 400
   - {client: 192.0.2.66, header: {name: Host, regexp: ':|\.$'}, answer: 403}

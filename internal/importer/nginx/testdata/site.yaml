@@ -1,4 +1,6 @@
 # Imported from testdata/site.
+# As with any distributor, servers get its own X-Forwarded- fields and WebSocket upgrades, paths are compared decoded, ambiguous requests
+#     get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/nginx.md.
 #
 # testdata/site/nginx.conf:1: settings for all servers
 #   line 31, approximated: split_clients $remote_addr $variant: the shares are the same, but a hash of the client's address selects other
@@ -30,11 +32,6 @@ pools:
 routes:
   # testdata/site/sites-enabled/www:3: location /
   - {listener: 80, redirect: {location: 'https://{host}{path}{query}', status: 301}}
-  # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
-  - path: {regexp: '^/admin/'}
-    header: [{name: ':path', regexp: '^/admin/'}, {name: ':path', regexp: '^[^?]*;'}]
-    not: {client: 10.0.0.0/8, header: {name: ':path', regexp: '^/admin/'}}
-    answer: 400
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
   - path: {regexp: '^/admin/'}
     header: [{name: ':path', regexp: '^[^?]*/\.ht'}, {name: ':path', regexp: '^[^?]*;'}]
