@@ -50,7 +50,8 @@ func importCommand() *cli.Command {
 			{
 				Name: "ipvsadm", Usage: "read the IPVS table, the output of ipvsadm, or a script that calls it",
 				UsageText: "drover import ipvsadm [--all] [--strict] [FILE]",
-				Description: "Without FILE, it reads the kernel's table, as root. FILE can be the output of ipvsadm -Sn or -Ln, or a script that calls ipvsadm. Of a " +
+				Description: "Without FILE, it reads the kernel's table, as root. FILE can be the output of ipvsadm -Sn or -Ln, or a script that " +
+					"calls ipvsadm. Of a " +
 					"script, it translates the commands that run with the argument start, and runs no program. - is standard input." + about,
 				Flags:  flags,
 				Action: importTable,

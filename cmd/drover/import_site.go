@@ -12,7 +12,8 @@ import (
 )
 
 // aboutSites is the part of the help text that the importers of HTTP proxies share.
-const aboutSites = "\n\nPrints the configuration of a distributor to standard output, and a report to standard error. A directive that is\n" +
+const aboutSites = "\n\nPrints the configuration of a distributor to standard output, and a report to standard error. A directive that " +
+	"is\n" +
 	"unknown or cannot be translated closes all that it could apply to: requests get 501, or a port gets no listener.\n" +
 	"The report lists these places first, and then what behaves differently."
 

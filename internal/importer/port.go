@@ -18,7 +18,8 @@ func ServerPort(port uint16, s *spec.Service, forward ipvs.Forward) uint16 {
 
 // names are ports that configurations name, for hosts whose /etc/services does not have them.
 var names = map[string]uint16{
-	"domain": 53, "ftp": 21, "http": 80, "http-alt": 8080, "https": 443, "imap": 143, "imaps": 993, "ldap": 389, "ldaps": 636, "mysql": 3306, "nntp": 119,
+	"domain": 53, "ftp": 21, "http": 80, "http-alt": 8080, "https": 443, "imap": 143, "imaps": 993, "ldap": 389, "ldaps": 636,
+	"mysql": 3306, "nntp": 119,
 	"ntp": 123, "pop3": 110, "pop3s": 995, "postgresql": 5432, "radius": 1812, "rdp": 3389, "sip": 5060, "smtp": 25, "smtps": 465, "ssh": 22,
 	"submission": 587, "syslog": 514, "telnet": 23, "webcache": 8080, "www": 80,
 }

@@ -65,8 +65,8 @@ func (n Note) String() string {
 	return s
 }
 
-// Report contains the notes of a source, in its order. A statement that was read several times, for example through a definition, appears once for each
-// different note.
+// Report contains the notes of a source, in its order. A statement that was read several times, for example through a definition, appears
+// once for each different note.
 type Report []Note
 
 // Count returns the number of statements with that outcome.

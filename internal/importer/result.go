@@ -60,8 +60,8 @@ type document struct {
 	placed  map[Note]bool // notes that are written next to the affected setting
 }
 
-// Document returns the specification as text, with comments that state the origin of each part and what is approximated or not translated. Parts that
-// Drover rejects are omitted: the second result is a note for each.
+// Document returns the specification as text, with comments that state the origin of each part and what is approximated or not
+// translated. Parts that Drover rejects are omitted: the second result is a note for each.
 func (r *Result) Document(source string) ([]byte, Report) {
 	d := document{Result: r, source: source, placed: make(map[Note]bool)}
 	vips, services := d.vips(), d.services()

@@ -167,18 +167,7 @@ func (n *tally) violation(r request, before, after outcome, differs, closes bool
 	if before.refused() {
 		n.refusals++
 	}
-	// A distributor also removes other spellings of the fields that it sets, and the fields of an authentication service on open routes.
-	for _, forged := range []string{" X_staff=1", " X.staff=1", " X-Who=mallory"} {
-		if !strings.Contains(after.body, forged) {
-			before.body = strings.Replace(before.body, forged, "", 1)
-		}
-	}
-	if before.status == http.StatusMethodNotAllowed && after.status == http.StatusNotFound { // for a file that nginx does not have
-		before.status = after.status
-	}
-	if !strings.HasPrefix(after.location, "/") && after.server != "" { // TEMPORARY
-		before.location = after.location
-	}
+	before = expected(before, after)
 	switch {
 	case before.refused() && before.server == "" && after.server != "":
 		return "a refused request reaches a server"
@@ -199,4 +188,21 @@ func (n *tally) violation(r request, before, after outcome, differs, closes bool
 		}
 	}
 	return ""
+}
+
+// expected returns the old outcome with the differences that the manual lists for every import.
+func expected(before, after outcome) outcome {
+	// A distributor also removes other spellings of the fields that it sets, and the fields of an authentication service on open routes.
+	for _, forged := range []string{" X_staff=1", " X.staff=1", " X-Who=mallory"} {
+		if !strings.Contains(after.body, forged) {
+			before.body = strings.Replace(before.body, forged, "", 1)
+		}
+	}
+	if before.status == http.StatusMethodNotAllowed && after.status == http.StatusNotFound { // for a file that nginx does not have
+		before.status = after.status
+	}
+	if !strings.HasPrefix(after.location, "/") && after.server != "" { // TEMPORARY
+		before.location = after.location
+	}
+	return before
 }

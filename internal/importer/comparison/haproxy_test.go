@@ -67,7 +67,8 @@ func (g haproxyGenerator) criterion() string {
 		"url_beg /a", "query -m beg debug=1", "urlp(debug) 1", "urlp(token) -m found", "base_beg a.test/a", "method POST DELETE", "method GET",
 		"hdr(host) a.test", "hdr(host) -i b.test", "hdr(host) -i a.test a.test:8080", "hdr_end(host) -i .b.test", "hdr_dom(host) -i b.test",
 		"hdr_beg(host) x.", "hdr(host),field(1,:) -i a.test", "hdr(X-Role) guest", "hdr(X-Role) -i staff", "hdr_sub(X-Role) ues",
-		"hdr_beg(X-Role) gu", "req.fhdr(X-Role) guest", "hdr_reg(X-Role) ^g.*t$", "hdr(X-Staff) -m found", "hdr(X-Staff) 1", "hdr_cnt(X-Token) eq 0",
+		"hdr_beg(X-Role) gu", "req.fhdr(X-Role) guest", "hdr_reg(X-Role) ^g.*t$", "hdr(X-Staff) -m found", "hdr(X-Staff) 1",
+		"hdr_cnt(X-Token) eq 0",
 		"cook(beta) 1", "cook(beta) -m found", "src 127.1.0.0/16", "src 127.1.2.9", "ssl_fc", "dst_port 8080", "var(txn.p) -m beg /a",
 		"var(txn.flag) -m bool", "http_auth(staff)",
 	)
@@ -110,7 +111,8 @@ func (g haproxyGenerator) rule() string {
 
 func (g haproxyGenerator) route() string {
 	if g.percent(25) {
-		return " use_backend %[" + g.of("req.hdr(host),lower,map("+g.dir+"/hosts.map", "path,map_beg("+g.dir+"/paths.map") + g.of("", ",two") + ")]\n"
+		return " use_backend %[" + g.of("req.hdr(host),lower,map("+g.dir+"/hosts.map", "path,map_beg("+g.dir+"/paths.map") +
+			g.of("", ",two") + ")]\n"
 	}
 	return " use_backend " + g.of("one", "two", "two") + g.condition() + "\n"
 }

@@ -23,7 +23,8 @@ func generateNginx(c choice, dir string) string {
 		g.of("", "~guest 1; ", "~*^POST 0; ", "~^/a/ 1; ", "~^(?!GET) 1; ") + "}\n" +
 		"map $flag $backend { default 127.0.0.1:9001; 1 127.0.0.1:9002; }\n" + g.repeat(1, g.setting)
 	for i := range 1 + g.IntN(3) {
-		out += "server {\n listen 8080;\n server_name " + []string{"a.test", g.of("b.test", ".b.test", "*.test", `~^(?P<sub>.+)\.b\.test$`), "c.*"}[i] +
+		out += "server {\n listen 8080;\n server_name " +
+			[]string{"a.test", g.of("b.test", ".b.test", "*.test", `~^(?P<sub>.+)\.b\.test$`), "c.*"}[i] +
 			";\n set $mark 0;\n" + g.repeat(1, g.setting) + g.repeat(1, func() string { return g.statement(false) }) +
 			" location @app { " + g.repeat(1, g.setting) + " proxy_pass http://127.0.0.1:9002; }\n" +
 			" location = /auth { internal; proxy_pass http://127.0.0.1:9009; }\n" + g.locations("", 4) + "}\n"
@@ -109,7 +110,8 @@ func (g nginxGenerator) statement(inLocation bool) string {
 		`$uri ~ \.php$`, "$uri = /a/x", "$remote_addr = 127.0.0.9", `$remote_addr ~ ^127\.1\.`, "$scheme = http", "$request_uri = /a",
 		"$http_x_forwarded_for", `$args = ""`,
 	)
-	action := g.of("return 403; ", "return 403; ", "return 200 ok; ", "return 301 https://$host$request_uri; ", "set $mark 1; ", "break; ", g.rewrite())
+	action := g.of("return 403; ", "return 403; ", "return 200 ok; ", "return 301 https://$host$request_uri; ", "set $mark 1; ",
+		"break; ", g.rewrite())
 	if inLocation && g.percent(15) {
 		action = "add_header X-If 1; "
 	}

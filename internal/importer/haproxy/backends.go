@@ -78,7 +78,8 @@ func (t *translator) dynamicBackend(l *line, format string, routing, s state) si
 	expression, ok := strings.CutPrefix(strings.TrimSuffix(format[parts[0][0]:parts[0][1]], "]"), "%[")
 	x, _ := parseSample(expression)
 	resolved, _, _, _ := s.resolve(x)
-	if len(parts) > 1 || !ok || resolved.fetch == "hdr" && !resolved.isHost() || resolved.fetch == "cook" || strings.HasPrefix(resolved.fetch, "url") {
+	if len(parts) > 1 || !ok || resolved.fetch == "hdr" && !resolved.isHost() || resolved.fetch == "cook" ||
+		strings.HasPrefix(resolved.fetch, "url") {
 		return site.Close(l.st, errors.New("the name of a backend can have one sample, which must have a single value"))
 	}
 	x, table, err := t.lookupTable(x, before, after)
@@ -183,7 +184,8 @@ func (t *translator) selectServer(uses []*line, s state) site.Rules {
 	}
 	l.st.Approximate("the server has a pool of its own, so no other replaces it while it is down")
 	s.routing = true
-	return site.Branch(t.test(c, l, s), func() site.Rules { return t.forward(s, l.word(1)) }, func() site.Rules { return t.selectServer(uses[1:], s) })
+	return site.Branch(t.test(c, l, s), func() site.Rules { return t.forward(s, l.word(1)) },
+		func() site.Rules { return t.selectServer(uses[1:], s) })
 }
 
 // forward returns the rules that pass a request to the selected backend, or to only one of its servers.

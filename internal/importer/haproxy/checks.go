@@ -166,7 +166,8 @@ func connect(r *reader, l *line, c *site.Check, byDefault bool) (encrypted bool)
 // expectation returns the arguments of an expect rule without the options that only affect logs.
 func expectation(l *line) (negated bool, kind, value string) {
 	words := l.from(2)
-	for len(words) > 2 && slices.Contains([]string{"comment", "ok-status", "error-status", "tout-status", "on-success", "on-error", "min-recv"}, words[0]) {
+	for len(words) > 2 && slices.Contains([]string{"comment", "ok-status", "error-status", "tout-status", "on-success", "on-error",
+		"min-recv"}, words[0]) {
 		words = words[2:]
 	}
 	if len(words) > 0 && words[0] == "!" {

@@ -28,7 +28,8 @@ func TestUnknownKeywordsCloseTheirScope(t *testing.T) {
 		{1, "XXX", lines[:1]}, {2, "XXX", lines}, {3, "XX.", []string{"interface eth1", "namespace a", "frobnicate"}},
 		{4, "XX.", lines}, {4, "XX.", rules}, {4, "XX.", httpRules},
 		{5, ".X.", lines}, {5, ".X.", rules}, {5, ".X.", httpRules},
-		{5, ".X.", []string{"option external-check", "option httpchk\n http-check expect hdr name a", "option tcp-check\n tcp-check expect ! string a"}},
+		{5, ".X.", []string{"option external-check", "option httpchk\n http-check expect hdr name a",
+			"option tcp-check\n tcp-check expect ! string a"}},
 		{6, ".X.", []string{"agent-check", "track a/s", "frobnicate"}}, {7, "...", lines}, {8, "..X", lines}, {8, "..X", rules},
 	} {
 		for _, unknown := range tc.unknown {
@@ -116,7 +117,8 @@ func TestDatabasePools(t *testing.T) {
 func TestManyShadowedRules(t *testing.T) {
 	text := "defaults\n mode http\nbackend app\n server a 10.0.0.1:80\nbackend api\n server a 10.0.0.2:80\nfrontend web\n bind :80\n"
 	for i := range 250 {
-		text += fmt.Sprintf(" use_backend app if { hdr(host) -i s%d.test }\n use_backend api if { hdr(host) -i s%[1]d.test } { path_beg /api }\n", i)
+		text += fmt.Sprintf(" use_backend app if { hdr(host) -i s%d.test }\n use_backend api if { hdr(host) -i s%[1]d.test } { path_beg /api "+
+			"}\n", i)
 	}
 	if f, out := imported(t, text); len(f.Routes) != 252 || len(f.Pools) != 1 || len(f.Warnings) > 0 {
 		t.Errorf("%d routes, warnings %v\n%.2000s", len(f.Routes), f.Warnings, out)

@@ -83,7 +83,8 @@ const maxSteps = 100_000
 // listener adds the listener for an address.
 func (t *translator) listener(b *bind) {
 	s := b.section
-	t.frontend = &frontend{bind: b, front: s, http: t.readsRequests(s), budget: maxSteps, pools: map[poolKey]backend{}, limits: map[*line]bool{}}
+	t.frontend = &frontend{bind: b, front: s, http: t.readsRequests(s), budget: maxSteps, pools: map[poolKey]backend{},
+		limits: map[*line]bool{}}
 	l := &site.Listener{Addresses: []string{b.address}, Port: b.port, Protocol: site.TCP, From: []*site.Section{s.notes}, By: b.st}
 	causes := slices.Concat(t.closedAll, b.causes, t.frontendSettings(l))
 	if b.ssl && !t.http {
@@ -116,7 +117,8 @@ func (t *translator) readsRequests(s *section) bool {
 // frontendSettings translates the lines of the frontend that are not rules. It returns the reasons to have no listener.
 func (t *translator) frontendSettings(l *site.Listener) []site.Cause {
 	r, b := newReader(t.front), t.bind
-	for _, words := range [][]string{{"bind"}, {"default_backend"}, {"monitor-uri"}, {"monitor", "fail"}, {"unique-id-header"}, {"compression"}} {
+	for _, words := range [][]string{{"bind"}, {"default_backend"}, {"monitor-uri"}, {"monitor", "fail"}, {"unique-id-header"},
+		{"compression"}} {
 		r.takeAll(words...) // see frontendRules and forward
 	}
 	r.takeAll("option", "forwardfor")

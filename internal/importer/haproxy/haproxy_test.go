@@ -98,7 +98,8 @@ backend app
 // Backend names can be built from the request, through a map or directly.
 func TestDynamicBackends(t *testing.T) {
 	names := filetest.Temp(t, "hosts.map", "# sites\nshop.example.com shop\nblog.example.com blog\nnone.example.com none\n")
-	for _, use := range []string{"use_backend bk_%[req.hdr(host),lower,map(" + names + ",app)]", "use_backend bk_%[req.hdr(host),field(1,:)]\n\tdefault_backend bk_app"} {
+	for _, use := range []string{"use_backend bk_%[req.hdr(host),lower,map(" + names + ",app)]",
+		"use_backend bk_%[req.hdr(host),field(1,:)]\n\tdefault_backend bk_app"} {
 		f, text := imported(t, "defaults\n\tmode http\nfrontend www\n\tbind :80\n\t"+use+"\nbackend bk_shop\n\tserver s 10.0.0.1:80\n"+
 			"backend bk_blog\n\tserver s 10.0.0.2:80\nbackend bk_app\n\tserver s 10.0.0.3:80\nbackend bk_blog.example.com\n\tserver s 10.0.0.4:80\n")
 		want := map[string]string{"shop.example.com": "bk_shop", "blog.example.com": "bk_blog", "other": "bk_app"}
@@ -136,12 +137,16 @@ func TestWords(t *testing.T) {
 
 // Any input is either rejected, or results in a configuration that a distributor accepts.
 func FuzzRead(f *testing.F) {
-	f.Add("defaults\n\tmode http\nfrontend a\n\tbind :80\n\tuse_backend b if { path /x } !{ src 10.0.0.1 } or { ssl_fc }\n\tdefault_backend b\nbackend b\n\tserver s 10.0.0.1:80 check\n")
+	f.Add("defaults\n\tmode http\nfrontend a\n\tbind :80\n\tuse_backend b if { path /x } !{ src 10.0.0.1 } or { ssl_fc " +
+		"}\n\tdefault_backend b\nbackend b\n\tserver s 10.0.0.1:80 check\n")
 	f.Add("listen a\n\tbind *:443,:80 ssl crt x\n\tmode tcp\n\tserver s h:1 ssl sni str(x) send-proxy\n")
-	f.Add("listen a :80\n mode http\n http-request set-header A %[hdr(b),lower]%ci%%\n http-request replace-path (/.*) \\1\n redirect scheme https if !{ ssl_fc }\n server s h")
+	f.Add("listen a :80\n mode http\n http-request set-header A %[hdr(b),lower]%ci%%\n http-request replace-path (/.*) \\1\n redirect " +
+		"scheme https if !{ ssl_fc }\n server s h")
 	f.Add("defaults\n mode http\nfrontend f\n bind :1\n use_backend %[path] if x\n acl x hdr_dom(host) -i a\n acl x path_reg (")
-	f.Add("userlist u\n user a password $1$a$b groups g\n group g\nlisten f\n mode http\n bind :1\n stick-table store http_req_rate(1s)\n http-request track-sc0 src\n http-request allow if { rand(3) lt 1 }\n" +
-		" http-request auth if !{ http_auth_group(u) g }\n http-request deny if { sc0_http_req_rate gt 3 } !{ src ::1 }\n stick on src\n server s h check\n http-check expect ! rstatus 4")
+	f.Add("userlist u\n user a password $1$a$b groups g\n group g\nlisten f\n mode http\n bind :1\n stick-table store http_req_rate(1s)\n " +
+		"http-request track-sc0 src\n http-request allow if { rand(3) lt 1 }\n" +
+		" http-request auth if !{ http_auth_group(u) g }\n http-request deny if { sc0_http_req_rate gt 3 } !{ src ::1 }\n stick on src\n " +
+		"server s h check\n http-check expect ! rstatus 4")
 	f.Fuzz(func(t *testing.T, text string) {
 		path := filetest.Temp(t, "haproxy.cfg", text)
 		s, err := Read(path)

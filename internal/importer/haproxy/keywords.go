@@ -2,9 +2,7 @@ package haproxy
 
 import (
 	"errors"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/drover-lb/drover/internal/importer/site"
 )
@@ -86,9 +84,7 @@ func (r *reader) finish(otherSide site.Keywords) []site.Cause {
 		case l.err != nil && (!harmless.Has(keyword) || keyword == "mode" || keyword == "disabled" || keyword == "enabled"):
 			r.fail(l, l.err)
 		case r.used[l], harmless.Has(keyword), keyword == "stats":
-		case keyword == "no" && l.word(1) == "option", keyword == "no" && l.word(1) == "log":
-		case l.word(0) == "option" && r.option(l.word(1)) == nil:
-		case keyword == "filter" && slices.Contains([]string{"compression", "cache", "trace"}, l.word(1)):
+		case r.hasNoEffect(l):
 		case isOmitted:
 			l.st.Omit(consequence)
 		case keyword == "use-fcgi-app":
@@ -98,6 +94,17 @@ func (r *reader) finish(otherSide site.Keywords) []site.Cause {
 		}
 	}
 	return r.causes
+}
+
+// hasNoEffect reports whether a line disables something, is disabled by a later line, or only declares a filter that rules control.
+func (s *section) hasNoEffect(l *line) bool {
+	switch l.word(0) {
+	case "no":
+		return l.word(1) == "option" || l.word(1) == "log"
+	case "option":
+		return s.option(l.word(1)) == nil
+	}
+	return l.word(0) == "filter" && slices.Contains([]string{"compression", "cache", "trace"}, l.word(1))
 }
 
 // otherSections explains the sections that are neither proxies nor global. Lines that refer to them are translated on their own.
@@ -123,55 +130,6 @@ func (t *translator) noteRest() {
 			}
 		}
 	}
-}
-
-// visibleWords limits how many words of a line appear in comments and in the report. Lines that are not listed show only their keyword.
-var visibleWords = site.NewKeywords(map[string]string{
-	"global defaults frontend backend listen userlist resolvers peers cache program mailers ring http-errors log-forward bind server " +
-		"server-template default-server mode balance timeout:* errorfile retries default_backend use_backend use-server acl stick " +
-		"stick-table nameserver hold compression cookie monitor monitor-uri redirect http-request http-response http-after-response " +
-		"tcp-request tcp-response ssl-default-* maxconn log source retry-on filter no .if .elif": "all",
-	"stats http-check tcp-check user group setenv presetenv option:*": "two",
-})
-
-// visibleActions are those whose arguments are not secrets.
-var visibleActions = site.NewKeywords(map[string]string{
-	"allow accept deny reject tarpit silent-drop auth return redirect set-path replace-path replace-uri track-sc* use-service cache-*": "",
-})
-
-// secretBefore matches the words that may be followed by a secret, or contain one.
-var secretBefore = regexp.MustCompile(`^(req\.|res\.)?(f?hdr|s?cook|url|query|pathq|base|var|str\(|body|payload|set-var)|` +
-	`^(string|lf-string|set-cookie|agent-send|location|set-query|set-uri|cookie)$|://.*@`)
-
-// summary returns the line for comments and the report, without the words that could be passwords.
-func (l *line) summary() string {
-	keep := len(l.words)
-	switch kind, _ := visibleWords.Lookup(l.keyword()); {
-	case kind == "two":
-		keep = 2
-	case kind == "":
-		keep = 1
-	case strings.HasSuffix(l.word(1), "-header") || l.word(1) == "replace-value":
-		keep = 3
-	case strings.HasPrefix(l.word(0), "http-") && !visibleActions.Has(l.word(1)):
-		keep = 2
-	case strings.HasPrefix(l.word(0), "tcp-") && !visibleActions.Has(l.word(2)):
-		keep = 3
-	}
-	out := slices.Clone(l.words[:min(keep, len(l.words))])
-	for i, w := range out {
-		isName := i == 0 || i == 1 && !ruleKeywords.Has(l.word(0)) || i == 1 && l.word(0) == "use_backend"
-		if !isName && secretBefore.MatchString(w) && !strings.Contains(strings.ToLower(w), "(host)") {
-			if out = out[:i+1]; strings.Contains(w, "@") || strings.HasPrefix(w, "str") && strings.Contains(w, "(") {
-				out = out[:i]
-			}
-			break
-		}
-	}
-	if len(out) < len(l.words) {
-		out = append(out, "…")
-	}
-	return strings.Join(out, " ")
 }
 
 var errIncomplete = errors.New("the line is not complete")

@@ -59,7 +59,8 @@ func (m matcher) value(text string) (site.Value, error) {
 		return site.Value{Match: site.Regexp, Text: "(?:^|[" + delimiters + "])" + regexp.QuoteMeta(strings.Trim(text, delimiters)) +
 			"(?:[" + delimiters + "]|$)"}
 	}
-	kinds := map[string]site.Match{"": site.Exact, "str": site.Exact, "beg": site.Begins, "end": site.Ends, "sub": site.Contains, "reg": site.Regexp}
+	kinds := map[string]site.Match{"": site.Exact, "str": site.Exact, "beg": site.Begins, "end": site.Ends, "sub": site.Contains,
+		"reg": site.Regexp}
 	switch kind, ok := kinds[m.how]; {
 	case ok:
 		return site.Value{Match: kind, Text: text}, nil

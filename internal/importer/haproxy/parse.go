@@ -170,7 +170,8 @@ func modern(words []string) []string {
 	switch name = strings.TrimPrefix(name, "^"); {
 	case keyword[3:] == "add" && isField:
 		return append([]string{phase, "add-header", name, strings.ReplaceAll(strings.TrimSpace(value), "%", "%%")}, rest[1:]...)
-	case (keyword[3:] == "idel" || keyword[3:] == "del") && isField && strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz-") == "":
+	case (keyword[3:] == "idel" || keyword[3:] == "del") && isField &&
+		strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz-") == "":
 		return append([]string{phase, "del-header", name}, rest[1:]...)
 	case (keyword == "reqirep" || keyword == "reqrep") && strings.EqualFold(name, "host") && strings.Trim(value, " .*") == "" && len(rest) > 1:
 		if name, value, ok := strings.Cut(rest[1], ":"); ok && strings.EqualFold(name, "host") && !strings.Contains(value, `\`) {

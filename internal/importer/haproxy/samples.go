@@ -24,7 +24,8 @@ func parseSample(text string) (s sample, how string) {
 	s.converters = parts[1:]
 	s.fetch, s.arg, _ = strings.Cut(strings.TrimSuffix(parts[0], ")"), "(")
 	s.fetch = strings.TrimPrefix(strings.TrimPrefix(s.fetch, "req."), "req_")
-	if i := strings.LastIndexByte(s.fetch, '_'); i > 0 && slices.Contains([]string{"beg", "end", "dir", "dom", "len", "reg", "sub"}, s.fetch[i+1:]) {
+	if i := strings.LastIndexByte(s.fetch, '_'); i > 0 &&
+		slices.Contains([]string{"beg", "end", "dir", "dom", "len", "reg", "sub"}, s.fetch[i+1:]) {
 		return sample{s.fetch[:i], s.arg, s.converters}, s.fetch[i+1:]
 	}
 	return s, ""
@@ -70,7 +71,10 @@ func (x sample) convert(m matcher) (_ matcher, c conversion, err error) {
 		switch strings.NewReplacer("'", "", `"`, "").Replace(converter) {
 		case "lower":
 			m.patterns = slices.Clone(m.patterns)
-			m.patterns = slices.DeleteFunc(m.patterns, func(p pattern) bool { return !p.fold && m.how != "reg" && p.text != strings.ToLower(p.text) })
+			m.patterns = slices.DeleteFunc(m.patterns, func(p pattern) bool {
+				return !p.fold && m.how != "reg" &&
+					p.text != strings.ToLower(p.text)
+			})
 			for i := range m.patterns {
 				m.patterns[i].fold = true
 			}

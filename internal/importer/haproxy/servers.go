@@ -130,7 +130,8 @@ func (t *translator) members(r *reader, servers []server, p *site.Pool) {
 		protocol, tls, proxy := t.transport(r, s)
 		if i == 0 {
 			p.Protocol, p.TLS, p.SendProxy = protocol, tls, proxy
-		} else if protocol != p.Protocol || proxy != p.SendProxy || tls.CA != p.TLS.CA || tls.Cert != p.TLS.Cert || (tls.Verify == nil) != (p.TLS.Verify == nil) {
+		} else if protocol != p.Protocol || proxy != p.SendProxy || tls.CA != p.TLS.CA || tls.Cert != p.TLS.Cert ||
+			(tls.Verify == nil) != (p.TLS.Verify == nil) {
 			r.fail(s.line, errors.New("all servers of a pool have the same protocol and TLS settings"))
 		}
 		t.resolvers(s.options["resolvers"], p)

@@ -22,20 +22,25 @@ func TestUnixSockets(t *testing.T) {
 
 func TestInvalidMessages(t *testing.T) {
 	for _, option := range []string{"accept-unsafe-violations-in-http-response", "accept-invalid-http-response"} {
-		f, text := imported(t, "defaults\n mode http\n option "+option+"\nfrontend www\n bind :80\n use_backend b if { path /b }\n default_backend a\n"+
+		f, text := imported(t, "defaults\n mode http\n option "+option+"\nfrontend www\n bind :80\n use_backend b if { path /b }\n "+
+			"default_backend a\n"+
 			"backend a\n server s 10.0.0.1:80\nbackend b\n no option "+option+"\n server s 10.0.0.2:80\n")
-		if !f.Pools[1].LenientResponses && !f.Pools[0].LenientResponses || f.Pools[0].LenientResponses == f.Pools[1].LenientResponses || strings.Contains(text, "not translated") {
+		if !f.Pools[1].LenientResponses && !f.Pools[0].LenientResponses || f.Pools[0].LenientResponses == f.Pools[1].LenientResponses ||
+			strings.Contains(text, "not translated") {
 			t.Errorf("%s: got\n%s", option, text)
 		}
 	}
-	if _, text := imported(t, "listen www\n mode http\n bind :80\n option accept-unsafe-violations-in-http-request\n server s 10.0.0.1:80\n"); !strings.Contains(text, "invalid requests always get 400") {
+	if _, text := imported(t, "listen www\n mode http\n bind :80\n option accept-unsafe-violations-in-http-request\n server s "+
+		"10.0.0.1:80\n"); !strings.Contains(text, "invalid requests always get 400") {
 		t.Errorf("got\n%s", text)
 	}
 }
 
 func TestRequestIdentifiers(t *testing.T) {
-	_, text := imported(t, "frontend www\n mode http\n bind :80\n unique-id-header X-Unique-ID\n http-request set-header X-Trace %[unique-id]\n default_backend a\nbackend a\n server s 10.0.0.1:80\n")
-	if !strings.Contains(text, "X-Unique-ID: '{request_id}'") || !strings.Contains(text, "X-Trace: '{request_id}'") || strings.Contains(text, "not translated") {
+	_, text := imported(t, "frontend www\n mode http\n bind :80\n unique-id-header X-Unique-ID\n http-request set-header X-Trace "+
+		"%[unique-id]\n default_backend a\nbackend a\n server s 10.0.0.1:80\n")
+	if !strings.Contains(text, "X-Unique-ID: '{request_id}'") || !strings.Contains(text, "X-Trace: '{request_id}'") ||
+		strings.Contains(text, "not translated") {
 		t.Errorf("got\n%s", text)
 	}
 }
@@ -45,7 +50,8 @@ func TestIdleConnections(t *testing.T) {
 	const db = "listen db\n mode tcp\n bind :3306\n server s 10.0.0.1:3306\n timeout client 8h\n timeout server 8h\n"
 	for text, want := range map[string]string{
 		db: "timeouts: {tunnel: 8h}",
-		"defaults\n timeout client 30s\n timeout server 30s\nlisten www\n mode http\n bind :80\n server s 10.0.0.1:80\n" + db: "timeouts: {client: 30s, tunnel: 8h}",
+		"defaults\n timeout client 30s\n timeout server 30s\nlisten www\n mode http\n bind :80\n server s 10.0.0.1:80\n" +
+			db: "timeouts: {client: 30s, tunnel: 8h}",
 		"defaults\n timeout tunnel 1h\n" + db: "timeouts: {tunnel: 1h}",
 	} {
 		if _, got := imported(t, text); !strings.Contains(got, want) || strings.Contains(got, "approximated") {
@@ -56,15 +62,18 @@ func TestIdleConnections(t *testing.T) {
 
 func TestSmallSettings(t *testing.T) {
 	for rules, want := range map[string]string{
-		"contimeout 4000\n srvtimeout 9000\n server s 10.0.0.1:80":                                              "timeout: 9s, connect_timeout: 4s",
-		"reqirep ^Host: Host:\\ a.internal\n server s 10.0.0.1:80":                                              "set: {Host: a.internal}",
-		"http-request set-header X-A %[req.hdr(CF-Ray)]\n server s 10.0.0.1:80":                                 "set: {X-A: '{header.CF-Ray}'}",
-		"http-request use-service prometheus-exporter if { path /m }\n server s 10.0.0.1:80":                    "rewrite: /metrics",
-		"server-template s 3 _http._tcp.app.internal check":                                                     "SRV records are not supported",
-		"option tcp-check\n tcp-check expect string role:master\n server s 10.0.0.1:80 check":                   "expect: 'role:master'",
-		"cookie SESSION prefix\n server s 10.0.0.1:80 cookie s":                                                 "sticky: true",
-		"default-server slowstart 60s\n server s 10.0.0.1:80\n server t 10.0.0.2:80":                            "approximated: default-server slowstart 60s",
-		"http-request return status 200 content-type text/plain string x if { path /a }\n server s 10.0.0.1:80": "{path: {exact: /a}, answer: {status: 200, body: x, content_type: text/plain}}",
+		"contimeout 4000\n srvtimeout 9000\n server s 10.0.0.1:80": "timeout: 9s, " +
+			"connect_timeout: 4s",
+		"reqirep ^Host: Host:\\ a.internal\n server s 10.0.0.1:80":                            "set: {Host: a.internal}",
+		"http-request set-header X-A %[req.hdr(CF-Ray)]\n server s 10.0.0.1:80":               "set: {X-A: '{header.CF-Ray}'}",
+		"http-request use-service prometheus-exporter if { path /m }\n server s 10.0.0.1:80":  "rewrite: /metrics",
+		"server-template s 3 _http._tcp.app.internal check":                                   "SRV records are not supported",
+		"option tcp-check\n tcp-check expect string role:master\n server s 10.0.0.1:80 check": "expect: 'role:master'",
+		"cookie SESSION prefix\n server s 10.0.0.1:80 cookie s":                               "sticky: true",
+		"default-server slowstart 60s\n server s 10.0.0.1:80\n server t 10.0.0.2:80": "approximated: " +
+			"default-server slowstart 60s",
+		"http-request return status 200 content-type text/plain string x if { path /a }\n server s 10.0.0.1:80": "{path: {exact: /a}, answer: " +
+			"{status: 200, body: x, content_type: text/plain}}",
 	} {
 		if _, text := imported(t, "listen www\n mode http\n bind :80\n "+rules+"\n"); !strings.Contains(text, want) {
 			t.Errorf("%s: want %s in\n%s", rules, want, text)

@@ -26,7 +26,8 @@ func TestSite(t *testing.T) {
 
 // Nothing that requires a password is open if the users cannot be translated.
 func TestAuthentication(t *testing.T) {
-	const users = "userlist u\n user a insecure-password x\n user b password DESDESDESDESD\nuserlist v\n user c password DESDESDESDESD\nuserlist w\n user d insecure-password y\n"
+	const users = "userlist u\n user a insecure-password x\n user b password DESDESDESDESD\nuserlist v\n user c password " +
+		"DESDESDESDESD\nuserlist w\n user d insecure-password y\n"
 	for rules, want := range map[string]string{
 		"http-request auth unless { http_auth(u) }":                                                                        "open 401, admin 401",
 		"acl office src 10.0.0.0/8\n acl ok http_auth(u)\n http-request auth if !ok !office":                               "open 200, admin 200",
@@ -39,7 +40,8 @@ func TestAuthentication(t *testing.T) {
 		"http-request auth unless { http_auth(u) }\n http-request deny unless { http_auth(u) }":                            "open 401, admin 401",
 		"http-request auth unless { http_auth(u) }\n http-request return status 200 if { path /open }":                     "open 401, admin 401",
 	} {
-		f, text := imported(t, users+"frontend www\n mode http\n bind :80\n "+rules+"\n default_backend app\nbackend app\n mode http\n server s 10.0.0.1:80\n")
+		f, text := imported(t, users+"frontend www\n mode http\n bind :80\n "+rules+"\n default_backend app\nbackend app\n mode http\n server "+
+			"s 10.0.0.1:80\n")
 		var got []string
 		for _, path := range []string{"open", "admin"} {
 			status := outcome(f, "80 GET a/"+path, "10.1.1.1")
@@ -71,7 +73,10 @@ func TestStatuses(t *testing.T) {
 		want       string
 	}{
 		{"rstatus", "^5", true, "100-499"}, {"rstatus", "(2|3)[0-9][0-9]", false, "200-399"}, {"rstatus", "^(200|404)$", false, "[200, 404]"},
-		{"status", "503", true, "[100-502, 504-599]"}, {"status", "200,300-399", true, "[100-199, 201-299, 400-599]"}, {"rstatus", "6", false, "[106, 116, 126, 136, 146, 156, 160-169, 176, 186, 196, 206, 216, 226, 236, 246, 256, 260-269, 276, 286, 296, 306, 316, 326, 336, 346, 356, 360-369, 376, 386, 396, 406, 416, 426, 436, 446, 456, 460-469, 476, 486, 496, 506, 516, 526, 536, 546, 556, 560-569, 576, 586, 596]"},
+		{"status", "503", true, "[100-502, 504-599]"}, {"status", "200,300-399", true, "[100-199, 201-299, 400-599]"},
+		{"rstatus", "6", false, "[106, 116, 126, 136, 146, 156, 160-169, 176, 186, 196, 206, 216, 226, 236, 246, 256, 260-269, 276, 286, " +
+			"296, 306, 316, 326, 336, 346, 356, 360-369, 376, 386, 396, 406, 416, 426, 436, 446, 456, 460-469, 476, 486, 496, 506, 516, 526, " +
+			"536, 546, 556, 560-569, 576, 586, 596]"},
 	} {
 		if got := strings.Join(statuses(tc.how, tc.value, tc.not), ", "); got != strings.Trim(tc.want, "[]") {
 			t.Errorf("%s %s: got %s, want %s", tc.how, tc.value, got, tc.want)
@@ -83,12 +88,18 @@ func TestStatuses(t *testing.T) {
 func TestLimits(t *testing.T) {
 	const table = "stick-table type ip size 1m store http_req_rate(1m),conn_cur\n "
 	for rules, want := range map[string]string{
-		table + "http-request track-sc0 src\n http-request deny deny_status 429 if { sc_http_req_rate(0) gt 60 }":                   "rate_limit: {rate: 1/s, burst: 60}",
-		table + "http-request track-sc1 src\n acl office src 10.0.0.0/8\n http-request deny if { sc1_http_req_rate ge 61 } !office": "not: {client: 10.0.0.0/8}, rate_limit: {rate: 1/s, burst: 60}",
-		table + "http-request track-sc0 base32+src\n http-request deny if { sc_http_req_rate(0) gt 60 }":                            "not translated: http-request deny",
-		table + "http-request track-sc0 src\n tcp-request connection reject if { src_conn_cur ge 11 }":                              "max_connections_per_client: 10",
-		"http-request deny deny_status 413 if { req.body_size ge 1025 } !{ path /upload }":                                          "max_body_size: 1024",
-		"http-request deny if { req.body_size gt 1 } or { path /x }":                                                                "not translated: http-request deny",
+		table + "http-request track-sc0 src\n http-request deny deny_status 429 if { sc_http_req_rate(0) gt 60 " +
+			"}": "rate_limit: {rate: 1/s, burst: 60}",
+		table + "http-request track-sc1 src\n acl office src 10.0.0.0/8\n http-request deny if { sc1_http_req_rate ge 61 } !office": "not: " +
+			"{client: 10.0.0.0/8}, rate_limit: {rate: 1/s, burst: 60}",
+		table + "http-request track-sc0 base32+src\n http-request deny if { sc_http_req_rate(0) gt 60 }": "not " +
+			"translated: http-request deny",
+		table + "http-request track-sc0 src\n tcp-request connection reject if { src_conn_cur ge 11 " +
+			"}": "max_connections_per_client: 10",
+		"http-request deny deny_status 413 if { req.body_size ge 1025 } !{ path /upload " +
+			"}": "max_body_size: 1024",
+		"http-request deny if { req.body_size gt 1 } or { path /x }": "not " +
+			"translated: http-request deny",
 	} {
 		if _, text := imported(t, "listen www\n mode http\n bind :80\n "+rules+"\n server s 10.0.0.1:80\n"); !strings.Contains(text, want) {
 			t.Errorf("%s\nwant %s in\n%s", rules, want, text)
@@ -109,7 +120,8 @@ func TestStickTables(t *testing.T) {
 		"stick on src": "hash: client", "stick on req.cook(SESSION)": "sticky: true", "cookie S insert\n stick on src": "sticky: {cookie: S}",
 		"stick on dst": "answer: 501",
 	} {
-		if _, text := imported(t, "listen www\n mode http\n bind :80\n balance roundrobin\n stick-table type ip size 1m\n "+rules+"\n server s 10.0.0.1:80\n"); !strings.Contains(text, want) {
+		if _, text := imported(t, "listen www\n mode http\n bind :80\n balance roundrobin\n stick-table type ip size 1m\n "+rules+"\n server "+
+			"s 10.0.0.1:80\n"); !strings.Contains(text, want) {
 			t.Errorf("%s: want %s in\n%s", rules, want, text)
 		}
 	}

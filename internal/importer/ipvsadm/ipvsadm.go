@@ -1,4 +1,5 @@
-// Package ipvsadm converts IPVS tables to specifications: the output of "ipvsadm -Sn" and "ipvsadm -Ln", shell scripts that call ipvsadm, and the table of a kernel.
+// Package ipvsadm converts IPVS tables to specifications: the output of "ipvsadm -Sn" and "ipvsadm -Ln", shell scripts that call ipvsadm,
+// and the table of a kernel.
 package ipvsadm
 
 import (

@@ -28,8 +28,8 @@ const (
 	maxCommands   = 100_000
 )
 
-// shell runs a script to determine which ipvsadm commands it would run. No program is started, and no file is read or written: ipvsadm changes a table
-// in memory, and all other programs succeed without output.
+// shell runs a script to determine which ipvsadm commands it would run. No program is started, and no file is read or written: ipvsadm
+// changes a table in memory, and all other programs succeed without output.
 type shell struct {
 	source *importer.Source
 	text   string
@@ -82,7 +82,8 @@ func (s *shell) run(args []string) error {
 
 func (s *shell) interpret(ctx context.Context, file *syntax.File, args []string) error {
 	r, err := interp.New(
-		interp.Env(expand.ListEnviron("PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "USER=root", "UID=0", "EUID=0", "GID=0", "TMPDIR=/tmp")),
+		interp.Env(expand.ListEnviron("PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "USER=root", "UID=0", "EUID=0", "GID=0",
+			"TMPDIR=/tmp")),
 		interp.Params(append([]string{"--"}, args...)...),
 		interp.StdIO(nil, io.Discard, io.Discard),
 		interp.CallHandler(s.count),
@@ -191,7 +192,8 @@ func (s *shell) restore(hc *interp.HandlerContext, at importer.Place) error {
 		text, _ = io.ReadAll(io.LimitReader(hc.Stdin, importer.MaxFile))
 	}
 	if len(text) == 0 {
-		s.table.report = append(s.table.report, importer.Note{Place: at, Outcome: importer.NotTranslated, What: "ipvsadm -R", Why: "import the file that it reads"})
+		s.table.report = append(s.table.report, importer.Note{Place: at, Outcome: importer.NotTranslated, What: "ipvsadm -R",
+			Why: "import the file that it reads"})
 	}
 	for line := range strings.Lines(string(text)) {
 		if words := strings.Fields(line); len(words) > 0 {

@@ -188,7 +188,8 @@ func (c *converter) certificates(ch *spec.Check) {
 	}
 	c.ssl.done()
 	if n := c.ssl.get("ca"); n != nil {
-		n.approximate("certificates of real servers are not verified, as with keepalived; to have that, replace verify: false by ca: %s", n.arg(0))
+		n.approximate("certificates of real servers are not verified, as with keepalived; to have that, replace verify: false by ca: %s",
+			n.arg(0))
 	}
 	if n := c.ssl.get("password"); n != nil {
 		n.refuse("the key must be without a password")

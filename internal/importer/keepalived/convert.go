@@ -25,8 +25,8 @@ var hasUser = func(name string) bool {
 	return err == nil
 }
 
-// Read reads a configuration including all included files. Syntax errors, such as a block without an end, are returned; statements that a specification
-// cannot represent are in the report.
+// Read reads a configuration including all included files. Syntax errors, such as a block without an end, are returned; statements that a
+// specification cannot represent are in the report.
 func Read(path string, o Options) (*importer.Result, error) {
 	abs, err := filepath.Abs(path)
 	if err != nil {
@@ -199,7 +199,8 @@ func (n *Node) on() bool {
 
 // quote formats a string for YAML.
 func quote(s string) string {
-	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-") == "" && strings.ContainsAny(s[:1], "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ/") {
+	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-") == "" &&
+		strings.ContainsAny(s[:1], "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ/") {
 		return s
 	}
 	return fmt.Sprintf("%q", s)

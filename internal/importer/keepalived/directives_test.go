@@ -46,7 +46,8 @@ var blocks = []struct{ name, text, keywords string }{
 		lvs_sync_daemon_interface garp_master_delay garp_master_refresh garp_master_repeat garp_master_refresh_repeat garp_lower_prio_delay
 		garp_lower_prio_repeat down_timer_adverts garp_extra_if vmac_garp_intvl lower_prio_no_advert higher_prio_send_advert kernel_rx_buf_size
 		authentication no_virtual_ipaddress v3_checksum_as_v2 timer_expired_backup thread_timer_expired owner_ignore_adverts`},
-	{"vrrp_script", "vrrp_script S {\nscript /bin/x\n%s\n}\nvrrp_instance V {\n track_script {\n S\n }\n virtual_ipaddress {\n 192.0.2.10\n }\n}",
+	{"vrrp_script", "vrrp_script S {\nscript /bin/x\n%s\n}\nvrrp_instance V {\n track_script {\n S\n }\n virtual_ipaddress {\n " +
+		"192.0.2.10\n }\n}",
 		"script interval timeout weight rise fall user init_fail"},
 	{"virtual_server", "virtual_server 192.0.2.10 80 {\n%s\n real_server 10.0.0.11 80 {\n TCP_CHECK {\n }\n }\n}", `
 		ip_family retry delay_before_retry warmup connect_timeout delay_loop inhibit_on_failure lb_algo lvs_sched hashed ops flag-1 flag-2 flag-3
@@ -62,10 +63,13 @@ var blocks = []struct{ name, text, keywords string }{
 	{"UDP_CHECK", check("UDP_CHECK", ""), ofChecks + " payload require_reply min_reply_length max_reply_length"},
 	{"DNS_CHECK", check("DNS_CHECK", ""), ofChecks + " type name"},
 	{"SMTP_CHECK", check("SMTP_CHECK", ""), ofChecks + " helo_name host"},
-	{"MISC_CHECK", check("MISC_CHECK", "misc_path /bin/x"), "retry delay_before_retry warmup delay_loop alpha log_all_failures misc_path misc_timeout misc_dynamic user"},
+	{"MISC_CHECK", check("MISC_CHECK", "misc_path /bin/x"),
+		"retry delay_before_retry warmup delay_loop alpha log_all_failures misc_path misc_timeout misc_dynamic user"},
 	{"HTTP_GET", check("HTTP_GET", "url {\n path /\n }"), ofChecks + " nb_get_retry virtualhost http_protocol enable_sni fast_recovery url"},
-	{"SSL_GET", check("SSL_GET", "url {\n path /\n }"), ofChecks + " nb_get_retry virtualhost http_protocol enable_sni fast_recovery tls_compliant url"},
-	{"url", check("SSL_GET", "url {\n path /\n regex x\n%s\n }"), "path digest status_code virtualhost regex regex_no_match regex_options regex_min_offset regex_max_offset regex_stack tls_compliant"},
+	{"SSL_GET", check("SSL_GET", "url {\n path /\n }"), ofChecks +
+		" nb_get_retry virtualhost http_protocol enable_sni fast_recovery tls_compliant url"},
+	{"url", check("SSL_GET", "url {\n path /\n regex x\n%s\n }"),
+		"path digest status_code virtualhost regex regex_no_match regex_options regex_min_offset regex_max_offset regex_stack tls_compliant"},
 }
 
 const ofChecks = `connect_ip connect_port bindto bind_port bind_if connect_timeout fwmark retry delay_before_retry warmup delay_loop alpha log_all_failures`
@@ -98,14 +102,17 @@ func TestEveryDirectiveIsKnown(t *testing.T) {
 	}
 }
 
-// The effect of a directive compared with keepalived's defaults. The text is from the specification, its comments, or the lines for the director's file.
+// The effect of a directive compared with keepalived's defaults. The text is from the specification, its comments, or the lines for the
+// director's file.
 func TestDirectives(t *testing.T) {
 	tcp, http := check("TCP_CHECK", ""), check("HTTP_GET", "url {\n path /\n%s\n }")
 	get := check("HTTP_GET", "url {\n path /\n }")
 	ssl := check("SSL_GET", "url {\n path /\n virtualhost www.example.com\n }")
 	misc := check("MISC_CHECK", "")
-	virtual := "virtual_server 192.0.2.10 80 {\n protocol TCP\n%s\n real_server 10.0.0.11 80 {\n }\n real_server 10.0.0.12 80 {\n weight 3\n }\n}"
-	vrrp := "vrrp_script S {\nscript \"/bin/x -a\"\n}\nvrrp_instance V {\n track_script {\n S\n }\n virtual_ipaddress {\n 192.0.2.10/24\n }\n%s\n}"
+	virtual := "virtual_server 192.0.2.10 80 {\n protocol TCP\n%s\n real_server 10.0.0.11 80 {\n }\n real_server 10.0.0.12 80 {\n weight " +
+		"3\n }\n}"
+	vrrp := "vrrp_script S {\nscript \"/bin/x -a\"\n}\nvrrp_instance V {\n track_script {\n S\n }\n virtual_ipaddress {\n 192.0.2.10/24\n " +
+		"}\n%s\n}"
 	for _, tc := range []struct{ text, directive, want string }{
 		{tcp, "", "{type: tcp, path: rip, interval: 1m, fast_interval: 1s, timeout: 5s, rise: 1, fall: 2}"},
 		{tcp, "nb_get_retry 3", "rise: 1, fall: 2}"}, // only for HTTP_GET and SSL_GET
@@ -129,7 +136,8 @@ func TestDirectives(t *testing.T) {
 		{misc, "misc_path \"ss -ltn | grep -q ':80 '\"", `command: ["/bin/sh", "-c", "ss -ltn | grep -q ':80 '"]`},
 		{misc, "misc_path \"[[ -f /x ]]\"", "not translated: misc_path [[ -f /x ]]"},
 		{misc, "misc_path /bin/x\nmisc_dynamic", "min_weight: 0, max_weight: 253"},
-		{virtual, "", "scheduler: wlc\n    forwarding: masquerade\n    real_servers:\n      - 10.0.0.11\n      - {address: 10.0.0.12, weight: 3}"},
+		{virtual, "", "scheduler: wlc\n    forwarding: masquerade\n    real_servers:\n      - 10.0.0.11\n      - {address: 10.0.0.12, weight: " +
+			"3}"},
 		{virtual, "weight 7", "{address: 10.0.0.11, weight: 7}\n      - {address: 10.0.0.12, weight: 3}"},
 		{virtual, "persistence_timeout", "persistence: {timeout: 360s}"},
 		{virtual, "persistence_granularity 255.255.255.0", "persistence: {timeout: 360s, netmask: 24}"},

@@ -46,7 +46,8 @@ func (c *converter) joinSyncGroup(n *Node) {
 	tracked := c.trackedScripts(n)
 	for _, list := range n.Block {
 		for _, v := range c.instances {
-			if list.Words[0] == "group" && slices.ContainsFunc(list.Block, func(member *Node) bool { return slices.Contains(member.Words, v.name) }) {
+			if list.Words[0] == "group" && slices.ContainsFunc(list.Block,
+				func(member *Node) bool { return slices.Contains(member.Words, v.name) }) {
 				v.sync, v.tracked = n, append(v.tracked, tracked...)
 			}
 		}

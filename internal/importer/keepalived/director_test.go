@@ -42,7 +42,8 @@ func TestTrackersApplyToTheirInstances(t *testing.T) {
 	for _, x := range f.Cluster.Trackers {
 		got = append(got, fmt.Sprint(x.Name, x.Groups, x.Optional, x.Command))
 	}
-	want := []string{"p[primary] false [/bin/p]", "r[primary] true [/bin/r]", `p-2[replica] false [/bin/sh -c ! "$@" sh /bin/p]`, "r-2[replica] true [/bin/r]"}
+	want := []string{"p[primary] false [/bin/p]", "r[primary] true [/bin/r]", `p-2[replica] false [/bin/sh -c ! "$@" sh /bin/p]`,
+		"r-2[replica] true [/bin/r]"}
 	if !slices.Equal(got, want) || f.Cluster.Trackers[1].Weight != 5 || f.Cluster.Trackers[3].Weight != 20 {
 		t.Errorf("got %q, want %q\n%s", got, want, doc)
 	}
@@ -52,7 +53,8 @@ func TestTrackersApplyToTheirInstances(t *testing.T) {
 }
 
 func TestSyncGroupSharesTrackersAndHooks(t *testing.T) {
-	f, doc := directorFile(t, "vrrp_script s {\nscript /bin/s\n}\nvrrp_sync_group G {\ngroup {\nA\nB\n}\ntrack_script {\ns\n}\nnotify /bin/n\n}\n"+
+	f, doc := directorFile(t, "vrrp_script s {\nscript /bin/s\n}\nvrrp_sync_group G {\ngroup {\nA\nB\n}\ntrack_script {\ns\n}\nnotify "+
+		"/bin/n\n}\n"+
 		vrrpInstance("A", 1, "")+vrrpInstance("B", 2, "")+vrrpInstance("C", 3, ""))
 	if len(f.Cluster.Trackers) != 1 || !slices.Equal(f.Cluster.Trackers[0].Groups, []string{"g"}) || len(f.RoleHooks) != 1 ||
 		!strings.Contains(doc, `groups: [g], active: [/bin/n, GROUP, G, MASTER, "0"]`) || strings.Contains(doc, "not translated") {
@@ -82,7 +84,8 @@ func TestVotersAreTheHostsOfTheFile(t *testing.T) {
 		"": 2, "unicast_src_ip 10.0.0.1\nunicast_peer {\n10.0.0.2\n}": 2, "unicast_src_ip 10.0.0.1\nunicast_peer {\n10.0.0.2\n10.0.0.3\n}": 3,
 	} {
 		f, doc := directorFile(t, vrrpInstance("V", 100, peers))
-		if len(f.Cluster.Voters) != want || strings.Contains(doc, "mode: priority") != (want == 2) || peers != "" && strings.Contains(doc, "ADDRESS") {
+		if len(f.Cluster.Voters) != want || strings.Contains(doc, "mode: priority") != (want == 2) || peers != "" &&
+			strings.Contains(doc, "ADDRESS") {
 			t.Errorf("want %d voters in\n%s", want, doc)
 		}
 	}

@@ -84,7 +84,8 @@ func TestIncludes(t *testing.T) {
 
 func TestErrorsHaveLocations(t *testing.T) {
 	for _, tc := range []struct{ in, want string }{
-		{"virtual_server 192.0.2.1 80 {\n lb_algo rr\nvrrp_instance A {\n}\n", ":3: vrrp_instance stands within virtual_server of line 1: a } is missing before it"},
+		{"virtual_server 192.0.2.1 80 {\n lb_algo rr\nvrrp_instance A {\n}\n",
+			":3: vrrp_instance stands within virtual_server of line 1: a } is missing before it"},
 		{"vrrp_instance A {\n priority {{ priority }}\n}\n", ":2: {{ and {% belong to a template"},
 		{"{\n}\n", ":1: a block begins that belongs to nothing"},
 		{"$A=${B}\n$B=${A}\nx ${A}\n", ":3: the parameters of this line refer to each other in an endless loop"},
@@ -257,8 +258,10 @@ func TestProgramWithServerAddress(t *testing.T) {
 // FuzzRead: for any input, the resulting specification is valid, and the report covers each statement.
 func FuzzRead(f *testing.F) {
 	f.Add(pair)
-	f.Add("virtual_server_group G {\n 10.0.0.1-3 80\n fwmark 7\n}\nvirtual_server group G {\n lb_kind TUN type gue port 6080 csum\n real_server 10.0.0.9 {\n PING_CHECK {\n }\n }\n}")
-	f.Add("vrrp_instance A {\n priority 1\n virtual_ipaddress {\n 10.0.0.1\n }\n}\nvrrp_instance B {\n priority 2\n virtual_ipaddress {\n 10.0.0.2 label x\n }\n}")
+	f.Add("virtual_server_group G {\n 10.0.0.1-3 80\n fwmark 7\n}\nvirtual_server group G {\n lb_kind TUN type gue port 6080 csum\n " +
+		"real_server 10.0.0.9 {\n PING_CHECK {\n }\n }\n}")
+	f.Add("vrrp_instance A {\n priority 1\n virtual_ipaddress {\n 10.0.0.1\n }\n}\nvrrp_instance B {\n priority 2\n virtual_ipaddress {\n " +
+		"10.0.0.2 label x\n }\n}")
 	dir := f.TempDir()
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(text, "include") || strings.Contains(text, "~") {

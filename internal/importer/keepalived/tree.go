@@ -83,7 +83,8 @@ func untouched(nodes []*Node) bool {
 
 // outermost lists the blocks that are only allowed at the top level.
 var outermost = map[string]bool{
-	"global_defs": true, "virtual_server": true, "virtual_server_group": true, "vrrp_instance": true, "vrrp_script": true, "vrrp_sync_group": true,
+	"global_defs": true, "virtual_server": true, "virtual_server_group": true, "vrrp_instance": true, "vrrp_script": true,
+	"vrrp_sync_group": true,
 }
 
 // builder puts lines of words together to statements with blocks.
@@ -188,7 +189,8 @@ func words(s string) []string {
 	}
 }
 
-// quotedWords splits a command line or an expression at its blanks, with both kinds of quotes. Escape sequences are those of C, and are only decoded on request.
+// quotedWords splits a command line or an expression at its blanks, with both kinds of quotes. Escape sequences are those of C, and are
+// only decoded on request.
 func quotedWords(s string, escapes bool) []string {
 	var out []string
 	var b strings.Builder

@@ -96,7 +96,8 @@ func (c *converter) merge(n *Node, s *importer.Service) bool {
 			notes = s.Servers[i]
 		}
 		if !slices.Equal(s.Checks, first.Checks) {
-			notes = append(notes, importer.Note{Place: n.At, Outcome: importer.Approximated, What: s.Title, Why: "it is checked like the other real servers of the service"})
+			notes = append(notes, importer.Note{Place: n.At, Outcome: importer.Approximated, What: s.Title,
+				Why: "it is checked like the other real servers of the service"})
 		}
 		first.Servers = append(first.Servers, notes)
 	}
@@ -318,8 +319,8 @@ func attainable(n *Node, s *spec.Service) {
 // defaultPersistence is the value of persistence_timeout without an argument, in seconds.
 const defaultPersistence = 360
 
-// scheduling reads the scheduler and the persistence. As in keepalived, the order matters: flags apply to the scheduler above them, and an invalid value
-// leaves the previous one in place.
+// scheduling reads the scheduler and the persistence. As in keepalived, the order matters: flags apply to the scheduler above them, and
+// an invalid value leaves the previous one in place.
 func (c *converter) scheduling(n *Node, s *spec.Service) {
 	s.Scheduler = "wlc"
 	for _, b := range n.Block {

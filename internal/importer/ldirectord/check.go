@@ -26,7 +26,8 @@ func (s *section) checks(svc *service) []spec.Check {
 		for i := range svc.RealServers {
 			svc.RealServers[i].Weight = 0
 		}
-		last(s.own, "checktype").mark(importer.Approximated, "ldirectord does not add these servers to the kernel's table: they have weight 0 here")
+		last(s.own, "checktype").mark(importer.Approximated,
+			"ldirectord does not add these servers to the kernel's table: they have weight 0 here")
 	}
 	var first spec.Check
 	for i := range svc.reals {
@@ -50,7 +51,8 @@ func (s *section) checks(svc *service) []spec.Check {
 		case i == 0:
 			first = c
 		case c != first:
-			r.line.mark(importer.Approximated, "it is checked like %s, as the checks of a service are the same for all of its real servers", svc.RealServers[0].Addr)
+			r.line.mark(importer.Approximated, "it is checked like %s, as the checks of a service are the same for all of its real servers",
+				svc.RealServers[0].Addr)
 		}
 	}
 	if first.Kind == "" {

@@ -100,7 +100,8 @@ type section struct {
 }
 
 // ofServices are settings that only a virtual service has.
-var ofServices = []string{"real", "real6", "request", "receive", "checktype", "checkcommand", "checkport", "login", "passwd", "database", "secret", "load",
+var ofServices = []string{"real", "real6", "request", "receive", "checktype", "checkcommand", "checkport", "login", "passwd",
+	"database", "secret", "load",
 	"scheduler", "schedflags", "persistent", "netmask", "protocol", "ops", "service", "httpmethod", "virtualhost", "servicename", "comment"}
 
 func sections(lines []*line) []*section {
@@ -190,7 +191,8 @@ var unusedSettings = map[string]struct {
 }
 
 // unused lists settings that only affect some services, or none if no service is configured.
-var unused = append([]string{"checktimeout", "negotiatetimeout", "checkinterval", "checkcount", "failurecount", "fallback", "fallback6", "quiescent"}, ofServices...)
+var unused = append([]string{"checktimeout", "negotiatetimeout", "checkinterval", "checkcount", "failurecount", "fallback",
+	"fallback6", "quiescent"}, ofServices...)
 
 // known records the outcome of a line that no service has used.
 func (l *line) known() {

@@ -286,7 +286,8 @@ func (s *section) fallback(svc *service, h *spec.Health) {
 	l := last(s.own, key)
 	if l == nil {
 		if l = last(s.global, key); l != nil && svc.FWMark != 0 {
-			s.head.mark(importer.Approximated, "ldirectord does not use the fallback of line %d for firewall marks: write fallback here to have one", l.at.Line)
+			s.head.mark(importer.Approximated, "ldirectord does not use the fallback of line %d for firewall marks: write fallback here to have "+
+				"one", l.at.Line)
 			return
 		}
 	}

@@ -2,7 +2,6 @@ package nginx
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -47,7 +46,8 @@ var harmless = site.NewKeywords(map[string]string{
 
 // omitted lists the directives that change the behaviour, but whose absence opens nothing, with the consequence.
 var omitted = site.NewKeywords(map[string]string{
-	"proxy_cache proxy_store proxy_ignore_headers proxy_force_ranges slice":              "a distributor has no cache, so servers get every request",
+	"proxy_cache proxy_store proxy_ignore_headers proxy_force_ranges slice": "a distributor has no cache, so servers get " +
+		"every request",
 	"charset charset_types charset_map source_charset override_charset":                  "responses keep the character set of the server",
 	"limit_rate limit_rate_after proxy_limit_rate proxy_upload_rate proxy_download_rate": "the bandwidth is not limited",
 	"brotli brotli_* zstd zstd_*": "responses are not compressed with this algorithm; compression: true uses zstd and gzip",
@@ -127,39 +127,3 @@ func (t *translator) noteRest(list []*directive) {
 		t.noteRest(d.block)
 	}
 }
-
-// public lists the directives whose arguments are no secrets, apart from the user information in URLs.
-var public = site.NewKeywords(map[string]string{
-	"location server upstream listen server_name include allow deny root alias index try_files error_page limit_* auth_basic* " +
-		"auth_request auth_request_set ssl_* satisfy real_ip_* set_real_ip_from resolver proxy_redirect proxy_cookie_* proxy_cache* " +
-		"proxy_next_upstream proxy_read_timeout proxy_send_timeout proxy_connect_timeout client_* keepalive_timeout send_timeout " +
-		"proxy_timeout map geo split_clients mirror expires gzip* proxy_pass grpc_pass fastcgi_pass uwsgi_pass scgi_pass rewrite": "",
-})
-
-// secretInURL matches the user information and the query of a URL.
-var secretInURL = regexp.MustCompile(`(://)[^/]*@|(\?)\w+=.*`)
-
-// summary returns the directive for comments and the report, without the arguments that could be passwords.
-func (d *directive) summary() string {
-	args := d.args
-	_, isPublic := public.Lookup(d.name)
-	_, isHarmless := harmless.Lookup(d.name)
-	keep := 0
-	switch {
-	case isPublic, isHarmless && len(args) == 1 && d.name != "env" && !strings.HasPrefix(d.name, "secure_link"):
-		keep = len(args)
-	case d.name == "set", d.name == "return", strings.HasSuffix(d.name, "_header"), d.name == "if":
-		keep = 1
-	}
-	words := []string{d.name}
-	for i, a := range args {
-		if i >= keep && a != "on" && a != "off" && !onlyVariables.MatchString(a) {
-			return strings.Join(words, " ") + " …"
-		}
-		words = append(words, secretInURL.ReplaceAllString(a, "$1$2…"))
-	}
-	return strings.Join(words, " ")
-}
-
-// onlyVariables matches an argument without literal text: variables, or an operator.
-var onlyVariables = regexp.MustCompile(`^\(?(\$[a-z_]+|!?[=~]\*?|!?-[a-z])*\)?$`)

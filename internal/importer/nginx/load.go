@@ -157,7 +157,8 @@ func (l *loader) find(pattern string) ([]string, error) {
 			rest := filepath.Join(parts[i:]...)
 			tried = append(tried, filepath.Join(escapeGlob(l.root), rest), filepath.Join(escapeGlob(filepath.Dir(l.root)), rest))
 		}
-		if root, err := filepath.Abs(l.root); err == nil && strings.HasPrefix(pattern, standardRoot) && !strings.HasPrefix(root+"/", standardRoot) {
+		if root, err := filepath.Abs(l.root); err == nil && strings.HasPrefix(pattern, standardRoot) &&
+			!strings.HasPrefix(root+"/", standardRoot) {
 			tried = append(tried[1:], pattern) // in a copy, files of this host's own nginx come last
 		}
 	} else {

@@ -16,7 +16,8 @@ type noFields struct{}
 
 func (noFields) Field(string, int) ([]byte, bool) { return nil, false }
 
-// chosen returns the index of the location that nginx selects for a path: https://nginx.org/en/docs/http/ngx_http_core_module.html#location.
+// chosen returns the index of the location that nginx selects for a path:
+// https://nginx.org/en/docs/http/ngx_http_core_module.html#location.
 func chosen(kinds, paths []string, path string) int {
 	best := -1
 	for i, k := range kinds {
@@ -53,7 +54,8 @@ func TestRoutesChooseLikeLocations(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	prefixes := []string{"/", "/a", "/a/", "/a/b", "/a/b/", "/ab", "/b/", "/b/c", "/a/b.php"}
 	expressions := []string{`\.php$`, `\.(css|js)$`, `^/a/`, `^/b`, `/c`, `^/a/b/.*\.php$`}
-	requests := []string{"/", "/a", "/a/", "/ab", "/abc", "/a/b", "/a/b/", "/a/b/c", "/a/x.php", "/a/b/x.php", "/a/b.php", "/b", "/b/", "/b/c", "/b/c.css", "/x.JS", "/x.js", "/c", "/A/"}
+	requests := []string{"/", "/a", "/a/", "/ab", "/abc", "/a/b", "/a/b/", "/a/b/c", "/a/x.php", "/a/b/x.php", "/a/b.php", "/b", "/b/",
+		"/b/c", "/b/c.css", "/x.JS", "/x.js", "/c", "/A/"}
 	file := filepath.Join(t.TempDir(), "nginx.conf")
 	compared := 0
 	for range 400 {

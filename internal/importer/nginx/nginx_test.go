@@ -46,7 +46,9 @@ func TestParse(t *testing.T) {
 			t.Errorf("%s: got %s, %v, want %s", text, got, err, want)
 		}
 	}
-	for text, want := range map[string]string{"a {\n b;\n": `f:3: unexpected end of file: a "}" is missing`, "a;\n}": `f:2: unexpected "}"`, "a\n b": `f:1: directive "a" is not terminated by ";"`, `a "b`: "f:1: the quoted text that begins here has no end"} {
+	for text, want := range map[string]string{"a {\n b;\n": `f:3: unexpected end of file: a "}" is missing`,
+		"a;\n}": `f:2: unexpected "}"`, "a\n b": `f:1: directive "a" is not terminated by ";"`,
+		`a "b`: "f:1: the quoted text that begins here has no end"} {
 		if _, err := parse("f", text); err == nil || err.Error() != want {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
@@ -57,7 +59,8 @@ func TestParse(t *testing.T) {
 func TestIncludes(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"nginx.conf":           "http { include conf.d/*.conf; include /etc/nginx-of-another-host/upstreams/app.conf; include none/*.conf; include missing.conf; }",
+		"nginx.conf": "http { include conf.d/*.conf; include /etc/nginx-of-another-host/upstreams/app.conf; include none/*.conf; " +
+			"include missing.conf; }",
 		"conf.d/b.conf":        "server { listen 81; include snippets/proxy.conf; }",
 		"conf.d/a.conf":        "server { listen 80; location / { return 200 a; } }",
 		"snippets/proxy.conf":  "location / { proxy_pass http://app; }",
@@ -90,10 +93,16 @@ func TestIncludes(t *testing.T) {
 
 // Any input is either rejected, or results in a configuration that a distributor accepts.
 func FuzzRead(f *testing.F) {
-	f.Add("http { upstream a { server 10.0.0.1 weight=2; } server { listen 443 ssl; server_name a.* *.b ~^c; location ~ \\.x$ { proxy_pass https://a; } location /a/ { proxy_pass http://b:1/c/; } } }")
-	f.Add("server { listen [::]:80 ipv6only=off; set $x 1; if ($host ~ a) { set $x 2; } if ($x = 2) { return 301 https://$host$request_uri; } rewrite ^/a(.*) /b$1 last; location / { deny 1.2.3.4; allow all; add_header A $http_b; proxy_pass http://$x; } }")
-	f.Add("map $uri $y { default 1; ~^/a 2; } server { location = / { return 200 $y; } auth_basic x; auth_request /y; } stream { server { listen 1; ssl_preread on; proxy_pass x:1; } }")
-	f.Add("geo $g { default 1; ::1 0; } map $g $k { 0 \"\"; 1 $remote_addr; } limit_req_zone $k zone=z:1m rate=1r/s; split_clients $remote_addr $v { 10% a; * b; } server { limit_req zone=z; satisfy any; allow ::1; auth_basic x; auth_basic_user_file /f; add_header X $v; location / { proxy_pass http://$v; } }")
+	f.Add("http { upstream a { server 10.0.0.1 weight=2; } server { listen 443 ssl; server_name a.* *.b ~^c; location ~ \\.x$ { proxy_pass " +
+		"https://a; } location /a/ { proxy_pass http://b:1/c/; } } }")
+	f.Add("server { listen [::]:80 ipv6only=off; set $x 1; if ($host ~ a) { set $x 2; } if ($x = 2) { return 301 " +
+		"https://$host$request_uri; } rewrite ^/a(.*) /b$1 last; location / { deny 1.2.3.4; allow all; add_header A $http_b; proxy_pass " +
+		"http://$x; } }")
+	f.Add("map $uri $y { default 1; ~^/a 2; } server { location = / { return 200 $y; } auth_basic x; auth_request /y; } stream { server { " +
+		"listen 1; ssl_preread on; proxy_pass x:1; } }")
+	f.Add("geo $g { default 1; ::1 0; } map $g $k { 0 \"\"; 1 $remote_addr; } limit_req_zone $k zone=z:1m rate=1r/s; split_clients " +
+		"$remote_addr $v { 10% a; * b; } server { limit_req zone=z; satisfy any; allow ::1; auth_basic x; auth_basic_user_file /f; add_header " +
+		"X $v; location / { proxy_pass http://$v; } }")
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(text, "include") { // that includes files of this host
 			return

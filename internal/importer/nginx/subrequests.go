@@ -87,7 +87,8 @@ var subrequestIgnores = slices.Concat(accessPhase, responseDirectives, []string{
 })
 
 // requestDescriptions are the fields with which nginx describes a request to an authentication service.
-var requestDescriptions = []string{"x-original-url", "x-original-uri", "x-original-method", "x-real-ip", "x-scheme", "x-auth-request-redirect"}
+var requestDescriptions = []string{"x-original-url", "x-original-uri", "x-original-method", "x-real-ip", "x-scheme",
+	"x-auth-request-redirect"}
 
 // serviceHeaders returns the fields that nginx sets for an authentication service, whose decision may depend on any of them.
 func (l *leaf) serviceHeaders(knownService bool) (out []site.Header) {

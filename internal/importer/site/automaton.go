@@ -84,7 +84,8 @@ func search(match, reject []string) bool {
 	return false
 }
 
-// expand follows the instructions that consume no input. It reports whether the input so far is a solution, and whether a longer one can be.
+// expand follows the instructions that consume no input. It reports whether the input so far is a solution, and whether a longer one can
+// be.
 func expand(all []automaton, state []threads, at syntax.EmptyOp) (open []threads, accepted, alive bool) {
 	accepted, alive = true, true
 	for i, a := range all {

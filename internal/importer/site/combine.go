@@ -65,7 +65,8 @@ func either(a, b Rules, causes []Cause) Rules {
 	return Combine(a, b, causes, func(x, y *Action) *Action {
 		if x.Causes != nil && y.Causes != nil {
 			both := *x
-			both.Causes = slices.Concat(x.Causes, slices.DeleteFunc(slices.Clone(y.Causes), func(c Cause) bool { return slices.Contains(x.Causes, c) }))
+			both.Causes = slices.Concat(x.Causes, slices.DeleteFunc(slices.Clone(y.Causes),
+				func(c Cause) bool { return slices.Contains(x.Causes, c) }))
 			return &both
 		}
 		out, other := *x, *y

@@ -135,7 +135,8 @@ func (p Path) prefixes() (old, replacement string, ok bool) {
 	anchored := len(head) > 0 && head[0].Op == syntax.OpBeginText
 	old = strings.Join(printer{end: "$"}.printAll(head), "")
 	rest := printer{}.print(last)
-	if last.Op != syntax.OpCapture || Group(last.Cap) != p.To[at[0]:] || rest != ".*" && rest != ".+" || last.Sub[0].Flags&syntax.NonGreedy != 0 {
+	if last.Op != syntax.OpCapture || Group(last.Cap) != p.To[at[0]:] || rest != ".*" && rest != ".+" ||
+		last.Sub[0].Flags&syntax.NonGreedy != 0 {
 		return "", "", false
 	}
 	return old, p.To[:at[0]], (anchored || old == "" || old == "/") && prefixFree(old)
