@@ -1,11 +1,14 @@
 package accesslog
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -13,43 +16,65 @@ const (
 	waiting = 64       // maximum number of buffers waiting for the writer
 	// writeTimeout is how long a write to a FIFO may block.
 	writeTimeout = time.Second
+	// stopTimeout is how long a shutdown waits for the writer. Writes to a disk or to standard output cannot be interrupted.
+	stopTimeout = 2 * writeTimeout
 )
 
 // Log is an access log file.
 type Log struct {
 	log     *slog.Logger
+	stdout  *os.File
 	full    chan []byte
 	empty   chan []byte
-	open    chan string
-	ended   chan struct{}
+	path    atomic.Pointer[string] // file to open next; nil: no change
+	reopen  chan struct{}          // signals a new path
 	dropped atomic.Uint64
 }
 
 // New returns a Log. It writes nothing before Run.
 func New(log *slog.Logger) *Log {
-	return &Log{log: log, full: make(chan []byte, waiting), empty: make(chan []byte, waiting), open: make(chan string), ended: make(chan struct{})}
+	return &Log{
+		log: log, stdout: os.Stdout,
+		full: make(chan []byte, waiting), empty: make(chan []byte, waiting), reopen: make(chan struct{}, 1),
+	}
 }
 
 // Dropped returns the number of lines that were lost because the file was too slow or could not be written.
 func (l *Log) Dropped() uint64 { return l.dropped.Load() }
 
 // Open sets the file that Run writes to; "-" is standard output. If the path is unchanged, the file is reopened, as needed after log
-// rotation. Open blocks until Run accepts the path.
+// rotation. Open does not block, even if the writer does.
 func (l *Log) Open(path string) {
+	l.path.Store(&path)
+	wakeup.Signal(l.reopen)
+}
+
+// Run writes lines until ctx ends, and then writes the remaining buffers. If that takes too long, it returns without them.
+func (l *Log) Run(ctx context.Context) {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		l.writeAll(ctx)
+	}()
+	<-ctx.Done()
 	select {
-	case l.open <- path:
-	case <-l.ended:
+	case <-ended:
+	case <-time.After(stopTimeout):
+		l.log.Error("the access log is blocked; its last lines are lost")
 	}
 }
 
-// Run writes lines until ctx ends, and then writes the remaining buffers.
-func (l *Log) Run(ctx context.Context) {
-	defer close(l.ended)
-	f := file{log: l.log}
-	write := func(b []byte) {
-		if !f.write(b) {
-			l.drop(b)
+func (l *Log) writeAll(ctx context.Context) {
+	f := file{log: l.log, stdout: l.stdout}
+	follow := func() {
+		if path := l.path.Swap(nil); path != nil {
+			f.close()
+			f.path = *path
 		}
+	}
+	write := func(b []byte) {
+		follow()
+		l.drop(b[f.write(b):])
 		select {
 		case l.empty <- b[:0]:
 		default:
@@ -59,9 +84,8 @@ func (l *Log) Run(ctx context.Context) {
 		select {
 		case b := <-l.full:
 			write(b)
-		case path := <-l.open:
-			f.close()
-			f.path = path
+		case <-l.reopen:
+			follow()
 		case <-ctx.Done():
 			for {
 				select {
@@ -84,22 +108,25 @@ func (l *Log) Run(ctx context.Context) {
 type file struct {
 	path   string
 	f      *os.File
+	stdout *os.File
 	log    *slog.Logger
+	torn   bool // the last line is incomplete
 	failed bool // the last write failed, and the error was logged
 }
 
-func (f *file) write(b []byte) bool {
+// write writes lines, and returns the length of those that were written completely.
+func (f *file) write(b []byte) (n int) {
 	var err error
 	if f.f == nil {
-		if f.f = os.Stdout; f.path != "-" {
+		if f.f = f.stdout; f.path != "-" {
 			f.f, err = openAppend(f.path)
 		}
 	}
 	if err == nil {
-		if f.f != os.Stdout {
+		if f.f != f.stdout {
 			_ = f.f.SetWriteDeadline(time.Now().Add(writeTimeout)) // only a FIFO needs and supports a deadline
 		}
-		_, err = f.f.Write(b)
+		n, err = f.writeLines(b)
 	}
 	if err != nil {
 		f.close()
@@ -108,11 +135,28 @@ func (f *file) write(b []byte) bool {
 		}
 	}
 	f.failed = err != nil
-	return err == nil
+	return n
+}
+
+// writeLines is like write, for an open file. It removes a partial line, or ends it before the next one where that is impossible.
+func (f *file) writeLines(b []byte) (int, error) {
+	if f.torn {
+		if _, err := f.f.WriteString("\n"); err != nil {
+			return 0, err
+		}
+		f.torn = false
+	}
+	n, err := f.f.Write(b)
+	whole := bytes.LastIndexByte(b[:n], '\n') + 1
+	if whole < n {
+		info, failed := f.f.Stat()
+		f.torn = failed != nil || f.f == f.stdout || f.f.Truncate(info.Size()-int64(n-whole)) != nil
+	}
+	return whole, err
 }
 
 func (f *file) close() {
-	if f.f != nil && f.f != os.Stdout {
+	if f.f != nil && f.f != f.stdout {
 		f.f.Close()
 	}
 	f.f = nil
