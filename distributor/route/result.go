@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -36,12 +37,10 @@ func (r *Request) AppendLocation(dst []byte, to *config.Redirect) ([]byte, bool)
 	if to.Regexps != nil && !r.capture(to.Regexps) {
 		return dst, false
 	}
-	for i := range to.Location {
-		if to.Location[i].Of == config.OfHost && len(r.host) == 0 {
-			return dst, false
-		}
-		dst = r.AppendPart(dst, &to.Location[i])
+	if len(r.host) == 0 && slices.ContainsFunc(to.Location, func(p config.Part) bool { return p.Of == config.OfHost }) {
+		return dst, false
 	}
+	dst = r.appendParts(dst, to.Location)
 	if to.Regexps != nil {
 		for len(dst) > begin+1 && dst[begin] == '/' && dst[begin+1] == '/' { // the next segment would be interpreted as another host
 			dst = append(dst[:begin], dst[begin+1:]...)

@@ -8,7 +8,8 @@ import (
 )
 
 // AppendTarget appends the request target for the servers of the route. Call Match first. It reports whether a prefix was stripped. It
-// fails if a rewrite results in a path with dot segments, because such a path could leave its intended directory.
+// fails if a rewrite results in an invalid path, or in one in which any server could find dot segments, because such a path could leave its
+// intended directory.
 func (r *Request) AppendTarget(dst []byte, to *config.Route) (_ []byte, stripped, ok bool) {
 	if to.StripPrefix == "" && to.AddPrefix == "" && to.Rewrites == nil || len(r.path) == 0 || r.path[0] != '/' {
 		return append(dst, r.Target...), false, true
@@ -39,11 +40,9 @@ func (r *Request) AppendTarget(dst []byte, to *config.Route) (_ []byte, stripped
 
 func (r *Request) appendRewritten(dst []byte, x *config.Rewrite) ([]byte, bool) {
 	begin := len(dst)
-	for i := range x.To {
-		dst = r.AppendPart(dst, &x.To[i])
-	}
+	dst = r.appendParts(dst, x.To)
 	path, _, _ := bytes.Cut(dst[begin:], []byte{'?'})
-	if hasDots(path) {
+	if !r.staysInside(path) {
 		return dst[:begin], false
 	}
 	if len(r.query) > 0 && !x.OwnQuery {
@@ -56,9 +55,20 @@ func (r *Request) appendRewritten(dst []byte, x *config.Rewrite) ([]byte, bool) 
 	return dst, true
 }
 
+// staysInside reports whether a rewritten path is valid, and has no dot segments in any interpretation.
+func (r *Request) staysInside(path []byte) bool {
+	if class := classify(path); class != special {
+		return class == plain
+	}
+	var ok bool
+	r.parameter, _, ok = decode(r.parameter[:0], path, true)
+	return ok && !hasDots(r.parameter)
+}
+
 // captured is a match of a regular expression in the path of a request.
 type captured struct {
-	path   []byte // decoded path
+	raw    []byte // as received, but without dot segments
+	path   []byte // decoded, and without parameters
 	groups []int  // see [regexp.Regexp.FindSubmatchIndex]
 	by     int    // index of the regular expression
 }
@@ -67,11 +77,12 @@ type captured struct {
 // segments.
 func (r *Request) capture(expressions []*regexp.Regexp) bool {
 	c := &r.captured
-	if c.path = r.path; classify(r.path) != plain {
-		c.path, _, _ = decode(nil, r.path, false)
-		if hasDots(c.path) {
-			c.path = resolve(nil, c.path)
+	c.raw, c.path = r.path, r.path
+	if classify(r.path) != plain {
+		if hasDots(c.raw) { // Match accepts only these literal ones
+			c.raw = resolve(nil, c.raw)
 		}
+		c.path, _, _ = decode(nil, c.raw, false)
 	}
 	for i, e := range expressions {
 		if !r.meter.allows(len(c.path)) {
@@ -85,7 +96,83 @@ func (r *Request) capture(expressions []*regexp.Regexp) bool {
 	return false
 }
 
-// appendGroup appends the text of a capture group, percent-encoded.
+// appendParts appends a path or a URL. Capture groups in its path keep the bytes that the client has sent.
+func (r *Request) appendParts(dst []byte, parts []config.Part) []byte {
+	for i := range parts {
+		if parts[i].Of != config.OfGroup {
+			dst = r.AppendPart(dst, &parts[i])
+			continue
+		}
+		raw := r.captured.rawGroup(&parts[i])
+		if !r.captured.endsSegment(parts[i+1:]) { // what follows must not become a part of the last parameter
+			last := bytes.LastIndexByte(raw, '/') + 1
+			if n := bytes.IndexByte(raw[last:], ';'); n >= 0 {
+				raw = raw[:last+n]
+			}
+		}
+		dst = append(dst, raw...)
+	}
+	return dst
+}
+
+// endsSegment reports whether the remaining parts add nothing to the current segment of a path.
+func (c *captured) endsSegment(rest []config.Part) bool {
+	for i := range rest {
+		var text []byte
+		switch p := &rest[i]; p.Of {
+		case config.OfQuery:
+		case config.OfText:
+			text = []byte(p.Text)
+		case config.OfGroup:
+			text = c.rawGroup(p)
+		default:
+			return false
+		}
+		if len(text) > 0 {
+			return text[0] == '/' || text[0] == '?' || text[0] == '#'
+		}
+	}
+	return true
+}
+
+// rawGroup returns the received bytes of a capture group, with the parameters of its segments.
+func (c *captured) rawGroup(p *config.Part) []byte {
+	n := (*p.Groups)[c.by]
+	from, to := c.groups[2*n], c.groups[2*n+1]
+	if from < 0 {
+		return nil // an optional group without a match
+	}
+	begin, end := c.rawOffset(from), c.rawOffset(to)
+	if from > 0 && c.path[from-1] == '/' { // an empty segment can have parameters, too
+		begin = c.rawOffset(from-1) + 1
+	}
+	return c.raw[begin:end]
+}
+
+// rawOffset returns the index in raw of the byte with index n in path.
+func (c *captured) rawOffset(n int) int {
+	if len(c.raw) == len(c.path) {
+		return n
+	}
+	parameter := false
+	for i := 0; i < len(c.raw); i++ {
+		b := c.raw[i]
+		parameter = b == ';' || parameter && b != '/'
+		if parameter {
+			continue
+		}
+		if n == 0 {
+			return i
+		}
+		n--
+		if b == '%' {
+			i += 2
+		}
+	}
+	return len(c.raw)
+}
+
+// appendGroup appends the decoded text of a capture group, percent-encoded again.
 func (r *Request) appendGroup(dst []byte, p *config.Part) []byte {
 	c := &r.captured
 	n := (*p.Groups)[c.by]
