@@ -26,7 +26,7 @@ import (
 )
 
 // limit is the maximum run time of the whole benchmark.
-const limit = 15 * time.Minute
+const limit = 25 * time.Minute
 
 type options struct {
 	programs string
@@ -109,7 +109,7 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) error {
 		t.print(stdout, r.proxies)
 		done = append(done, t)
 	}
-	for _, f := range others() {
+	for _, f := range append(others(), isolation()...) {
 		if !o.only.MatchString(f.Name) {
 			continue
 		}

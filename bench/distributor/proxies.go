@@ -23,7 +23,7 @@ func named(name, program string) (string, error) {
 	return name + " " + string(version.Find(out)), nil
 }
 
-// competitors writes the configurations of all proxies. They are equivalent: TLS 1.2 and 1.3, HTTP/2, X-Forwarded-For, two routes, and
+// competitors writes the configurations of all proxies. They are equivalent: TLS 1.2 and 1.3, HTTP/2, X-Forwarded-For, three routes, and
 // persistent connections to the servers.
 func competitors(dir string, o options, app, static int) (out []*proxy, err error) {
 	add := func(name, file, config string, command func(file string) []string, own bool) error {
@@ -88,6 +88,7 @@ frontend web
   bind 127.0.0.1:${http}
   bind 127.0.0.1:${https} ssl crt ${dir}/site.pem alpn h2,http/1.1
   bind 127.0.0.1:${rsa} ssl crt ${dir}/rsa.pem alpn h2,http/1.1
+  http-request redirect scheme https if { path_beg /redirect }
   use_backend static if { path /static } || { path_beg /static/ }
   default_backend app
 backend app
@@ -106,6 +107,7 @@ const nginxServers = `
     listen 127.0.0.1:${https} ssl http2 reuseport backlog=4096; ssl_certificate site.crt; ssl_certificate_key site.key;
     proxy_http_version 1.1; proxy_set_header Connection ""; proxy_set_header Host $http_host;
     proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for; proxy_max_temp_file_size 0;
+    location /redirect { return 302 https://$host$request_uri; }
     location /static { proxy_pass http://static; }
     location / { proxy_pass http://app; }
   }
@@ -125,6 +127,7 @@ pools:
   - {name: static, port: ${static}, real_servers: [127.0.0.1]}
   - {name: bare, port: ${app}, client_fields: [], real_servers: [127.0.0.1]}
 routes:
+  - {path: /redirect, redirect: "https://{host}{path}"}
   - {path: /static, pool: static}
   - {path: /bare, pool: bare}
   - {pool: app}

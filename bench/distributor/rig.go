@@ -65,7 +65,7 @@ func newRig(ctx context.Context, o options, stderr io.Writer) (_ *rig, err error
 	if err := os.WriteFile(filepath.Join(dir, "large"), make([]byte, large), 0o644); err != nil {
 		return nil, err
 	}
-	for name, size := range map[string]int{"64k": 64 << 10, "10m": 10 << 20} {
+	for name, size := range map[string]int{"64k": 64 << 10, "8m": 8 << 20, "10m": 10 << 20} {
 		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, size), 0o644); err != nil {
 			return nil, err
 		}
@@ -87,8 +87,8 @@ func newRig(ctx context.Context, o options, stderr io.Writer) (_ *rig, err error
 	}
 	app, static := ports[0], ports[1]
 	back := nginxConf(dir, "back", 1, fmt.Sprintf(`
-  server { listen 127.0.0.1:%d backlog=4096; location / { return 200 %q; } location = /large { root %s; } location = /64k { root %s; } location = /10m { root %s; } }
-  server { listen 127.0.0.1:%d; location / { return 200 "static\n"; } }`, app, small, dir, dir, dir, static))
+  server { listen 127.0.0.1:%d backlog=4096; location / { return 200 %q; } location ~ ^/(large|64k|8m|10m)$ { root %s; } }
+  server { listen 127.0.0.1:%d; location / { return 200 "static\n"; } }`, app, small, dir, static))
 	if err := os.WriteFile(filepath.Join(dir, "back.conf"), []byte(back), 0o644); err != nil {
 		return nil, err
 	}
