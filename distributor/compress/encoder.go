@@ -24,8 +24,8 @@ type writer interface {
 }
 
 const (
-	// level is a compromise: gzip takes three times as long at level 9, and saves only a few percent.
-	level = 5
+	// Levels is the number of values of [Pool.Level].
+	Levels = 3
 	// window is the window size of zstd. A client needs as much memory for each response.
 	window = 512 << 10
 	// maxActive limits the memory of encoders. Each one takes up to 1.5 MiB while its client reads a response.
@@ -33,8 +33,18 @@ const (
 	maxIdle   = 16
 )
 
+// The levels of the algorithms, by [Pool.Level]. The best ones are those that still suit responses that are compressed as they pass: higher
+// ones take several times as long, and save only a few percent.
+var (
+	gzipLevels = [Levels]int{gzip.BestSpeed, 5, 7}
+	zstdLevels = [Levels]zstd.EncoderLevel{zstd.SpeedFastest, zstd.SpeedDefault, zstd.SpeedBetterCompression}
+)
+
 // Pool has reusable encoders. It must only be used by one goroutine.
 type Pool struct {
+	// Level is 0 for the fastest compression, 1 for the default of the algorithm, or 2 for the best. It must not change after the first use.
+	Level int
+
 	gzip, zstd []writer // idle
 	active     int
 }
@@ -60,13 +70,14 @@ func (p *Pool) Encoder(coding string, w io.Writer, long bool) Encoder {
 		return e
 	}
 	if coding == "zstd" {
-		e, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedDefault), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true))
+		e, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstdLevels[p.Level]), zstd.WithEncoderConcurrency(1),
+			zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true))
 		if err != nil {
 			panic("compress: " + err.Error()) // the options are constants
 		}
 		return e
 	}
-	e, err := gzip.NewWriterLevel(w, level)
+	e, err := gzip.NewWriterLevel(w, gzipLevels[p.Level])
 	if err != nil {
 		panic("compress: " + err.Error())
 	}

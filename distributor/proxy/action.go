@@ -48,6 +48,7 @@ func (x *exchange) answer(a *config.Answer) {
 func (x *exchange) forward() {
 	pool := &x.site.file.Pools[x.route.Pool]
 	x.negotiateCompression()
+	x.rememberOrigin()
 	x.trip.endsAtLength = x.version != versionHTTP2
 	// Only HTTP/2 carries gRPC, and its servers may send their first header after any time.
 	x.trip.claimsStream = x.grpc && pool.H2C
@@ -76,10 +77,13 @@ func (x *exchange) requestBody(p message.Part) {
 		x.mirror.sendBody(p)
 	}
 	x.trip.sendBody(x.client.w, p)
+	if x.bodyWait != nil {
+		x.bodyWait.collected()
+	}
 }
 
 // acceptsBody reports whether the downstream should read more of the request body. If not, [downstream.resume] is called later.
-func (x *exchange) acceptsBody() bool { return x.done || x.trip.acceptsBody() }
+func (x *exchange) acceptsBody() bool { return x.done || x.bodyWait != nil || x.trip.acceptsBody() }
 
 // requestDrained implements [requester].
 func (x *exchange) requestDrained() { x.down.resume() }

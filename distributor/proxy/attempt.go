@@ -208,7 +208,7 @@ func (a *attempt) release(how balance.Result) {
 
 func (a *attempt) returnServer(how balance.Result) {
 	p := a.balancer()
-	p.Transferred(a.member, a.sent, a.received)
+	p.Transferred(a.member, a.sent, max(a.received, a.record.sent)) // only the record has the bytes of an unfinished splice
 	p.Done(a.member, how, a.client.w.Now())
 	a.server, a.sent, a.received = nil, 0, 0
 }

@@ -41,7 +41,8 @@ func (x *exchange) checkPassword() verdict {
 	}
 	switch result {
 	case passwords.Good:
-		x.record.user = strings.Clone(user) // without the password
+		x.user = strings.Clone(user) // without the password
+		x.record.user = x.user
 		return proceed
 	case passwords.Busy:
 		return x.refuseWith([]byte(retrySoon), http.StatusServiceUnavailable, stats.AuthBusy, "too many passwords are being checked")

@@ -114,10 +114,12 @@ func (x *exchange) selectEncoder() bool {
 	if c.coding == "" || x.toHead {
 		return c.coding != ""
 	}
-	e := shared.pool.Encoder(string(c.coding), shared, x.trip.streams)
+	pool := &shared.pools[c.rules.Level]
+	pool.Level = c.rules.Level
+	e := pool.Encoder(string(c.coding), shared, x.trip.streams)
 	if e == nil && c.gzip {
 		c.coding = config.Gzip
-		e = shared.pool.Encoder(string(c.coding), shared, x.trip.streams)
+		e = pool.Encoder(string(c.coding), shared, x.trip.streams)
 	}
 	if e != nil {
 		x.encoding, x.trip.endsAtLength = &encoding{x: x, encoder: e}, false
@@ -129,7 +131,7 @@ func (x *exchange) selectEncoder() bool {
 func (x *exchange) stopEncoding() {
 	if e := x.encoding; e != nil {
 		w := x.client.w
-		w.compressor.pool.Release(e.encoder)
+		w.compressor.pools[x.compression.rules.Level].Release(e.encoder)
 		e.input.free(w)
 		e.encoder, x.encoding = nil, nil
 	}
@@ -137,9 +139,9 @@ func (x *exchange) stopEncoding() {
 
 // compressor is the shared state of all compressed responses of an event loop.
 type compressor struct {
-	pool  compress.Pool
-	out   []byte // output of an encoder
-	spent int    // bytes compressed in this turn
+	pools [compress.Levels]compress.Pool // by level
+	out   []byte                         // output of an encoder
+	spent int                            // bytes compressed in this turn
 }
 
 const (

@@ -21,7 +21,7 @@ type http1Downstream struct {
 	halfClosed bool // the client has closed its side of the connection
 	scheduled  bool // Continue will process the input
 
-	current http1Exchange // valid from the phase receiving on
+	current *http1Exchange // non-nil in the phases receiving and responding
 }
 
 // http1Exchange is an exchange with its framing.
@@ -41,7 +41,7 @@ const (
 	readingHeader              // a part of a request header has been received
 	receiving                  // the request is incomplete
 	responding                 // the request is complete, the response is not
-	handedOver                 // another handler has the connection
+	ended                      // no further request is served: the connection is closed, or another handler has it
 )
 
 // typicalHead is the size that nearly all request headers stay below.
@@ -70,7 +70,7 @@ func (d *http1Downstream) Data(b []byte) {
 func (d *http1Downstream) Continue() {
 	defer d.Rescue()
 	d.scheduled = false
-	if !d.Closed() && d.phase != handedOver {
+	if !d.Closed() && d.phase != ended {
 		d.Data(nil)
 	}
 }
@@ -128,7 +128,7 @@ func (d *http1Downstream) readPreamble(b []byte) (rest []byte, ready bool) {
 		d.limitConnections()
 	}
 	if bytes.HasPrefix(b, []byte(http2.Preface)) && !d.Closed() { // the client has prior knowledge of HTTP/2 (RFC 9113, section 3.3)
-		d.phase = handedOver
+		d.phase = ended
 		d.speakHTTP2().Data(b)
 		return nil, false
 	}
@@ -181,9 +181,7 @@ func (d *http1Downstream) begin(r *http1.Request) {
 	if r.Framing != http1.NoBody {
 		d.phase = receiving
 	}
-	d.current = http1Exchange{}
-	x := &d.current
-	x.client, x.down, x.version = d.client, d, version(r.Minor)
+	x := d.newExchange(version(r.Minor))
 	x.reader = r.Body(false)
 	x.final = r.Close || r.Minor == 0 && !r.KeepAlive
 	x.recipient = http1.Recipient{Legacy: r.Minor == 0, ToHead: string(r.Method) == "HEAD", Last: x.final}
@@ -194,8 +192,14 @@ func (d *http1Downstream) begin(r *http1.Request) {
 // reject responds to an invalid or incomplete header. The connection is closed, because the next request could not be found.
 func (d *http1Downstream) reject(err *http1.Error) {
 	d.phase = receiving
-	d.current = http1Exchange{exchange: exchange{client: d.client, down: d, version: versionHTTP11}}
-	d.current.reject(err)
+	d.newExchange(versionHTTP11).reject(err)
+}
+
+func (d *http1Downstream) newExchange(v version) *http1Exchange {
+	x := d.w.http1Exchanges.get()
+	x.client, x.down, x.version = d.client, d, v
+	d.current = x
+	return x
 }
 
 // readBody forwards the next part of the body, and returns the number of bytes that it has consumed.
@@ -228,7 +232,7 @@ func (d *http1Downstream) Passed() {
 func (d *http1Downstream) resume() {
 	switch {
 	case d.input.busy: // Data calls it again
-	case d.Closed() || d.phase == handedOver:
+	case d.Closed() || d.phase == ended:
 		d.input.forget(d.w.Loop)
 	case d.halfClosed && d.needsInput():
 		d.Lost(nil)
@@ -249,7 +253,7 @@ func (d *http1Downstream) needsInput() bool {
 
 // sendHeader implements [downstream].
 func (d *http1Downstream) sendHeader(r *message.Response) {
-	x, w := &d.current, d.w
+	x, w := d.current, d.w
 	if r.Status >= 200 {
 		// If the request may remain incomplete, the beginning of the next one could not be found.
 		x.recipient.Last = x.recipient.Last || d.phase == receiving || w.draining || d.overLimit
@@ -274,17 +278,21 @@ func (d *http1Downstream) backlog() progress { return progress{d.Blocked(), d.La
 
 // end implements [downstream].
 func (d *http1Downstream) end(c conclusion) {
-	x := &d.current
+	x, incomplete := d.current, d.phase == receiving
+	d.current, d.phase = nil, ended
+	if c.kind == switched { // the tunnel keeps the attempt
+		d.resume()
+		return
+	}
+	d.w.http1Exchanges.put(x)
 	switch {
 	case c.kind == cancelled:
 		return
-	case c.kind == switched:
-		d.phase = handedOver
 	case c.kind == stalled:
 		d.Abort()
 	case c.kind == broken && x.writer.Framing() == http1.UntilClose:
 		d.Break() // a regular end would indicate a complete response
-	case c.kind == broken, d.phase == receiving, x.recipient.Last && (!x.final || len(d.input.held) > 0):
+	case c.kind == broken, incomplete, x.recipient.Last && (!x.final || len(d.input.held) > 0):
 		d.Linger()
 	case x.recipient.Last:
 		d.Close()
@@ -306,8 +314,6 @@ func (d *http1Downstream) awaitRequest() {
 	}
 }
 
-func (d *http1Downstream) active() bool { return d.phase == receiving || d.phase == responding }
-
 // End implements [loop.Handler]. A client that has closed its side of the connection still gets the responses to its requests.
 func (d *http1Downstream) End() {
 	d.halfClosed = true
@@ -317,14 +323,14 @@ func (d *http1Downstream) End() {
 // Lost implements [loop.Handler].
 func (d *http1Downstream) Lost(error) {
 	d.input.forget(d.w.Loop)
-	if d.active() {
+	if d.current != nil {
 		d.current.cancel(message.Cancel) // clients usually end event streams this way
 	}
 }
 
 // Drained implements [loop.Handler].
 func (d *http1Downstream) Drained() {
-	if d.active() {
+	if d.current != nil {
 		d.current.responseDrained()
 	} else if len(d.input.held) > 0 {
 		d.schedule()
@@ -360,5 +366,9 @@ func (d *http1Downstream) drain() {
 
 // buffered implements [memoryHolder].
 func (d *http1Downstream) buffered() int {
-	return d.Pending() + cap(d.input.held) + d.current.buffered()
+	n := d.Pending() + cap(d.input.held)
+	if d.current != nil {
+		n += d.current.buffered()
+	}
+	return n
 }

@@ -91,7 +91,7 @@ func resetCodeOf(e *http2.Event) message.ResetCode {
 // open starts a request.
 func (h *http2Session) open(e *http2.Event) {
 	w, c := h.w, h.client
-	if h.held > maxHeld || h.held > maxHeldCrowded && w.Crowded() {
+	if h.held > maxHeld || w.Crowded() && h.buffered() > maxHeldCrowded {
 		w.counts.Refuse(stats.MemoryLimit)
 		h.core.Reset(e.Stream, http2.RefusedStream)
 		return
@@ -106,8 +106,8 @@ func (h *http2Session) open(e *http2.Event) {
 		h.announce()
 		h.ending = true
 	}
-	s := &http2Downstream{session: h}
-	s.on, s.core, s.owner = &h.http2Conn, e.Stream, s
+	s := w.http2Exchanges.get()
+	s.session, s.on, s.core, s.owner = h, &h.http2Conn, e.Stream, s
 	e.Stream.Owner = s
 	x := &s.exchange
 	x.client, x.down, x.version = c, s, versionHTTP2
@@ -269,6 +269,7 @@ func (s *http2Downstream) end(c conclusion) {
 
 func (s *http2Downstream) close(code message.ResetCode) {
 	s.reset(code)
+	s.recycle()
 	s.session.streamEnded()
 }
 
@@ -286,4 +287,12 @@ func (s *http2Downstream) giveUp() {
 func (s *http2Downstream) lost(code message.ResetCode) {
 	s.exchange.cancel(code)
 	s.forget()
+	s.recycle()
+}
+
+func (s *http2Downstream) recycle() {
+	if s.core.Owner != nil {
+		s.core.Owner = nil
+		s.on.w.http2Exchanges.put(s)
+	}
 }

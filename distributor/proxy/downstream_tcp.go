@@ -9,7 +9,8 @@ import (
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
-// tcpDownstream is the handler of a connection that is routed as a whole, by its addresses or by its ClientHello, until a tunnel takes over.
+// tcpDownstream is the handler of a connection that is routed as a whole, by its addresses or by its ClientHello, until a tunnel
+// takes over.
 type tcpDownstream struct {
 	*client
 	input   input // the PROXY protocol header and the ClientHello

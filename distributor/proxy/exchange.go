@@ -37,11 +37,17 @@ type exchange struct {
 
 	id       []byte // see requestID; nil until it is needed
 	idSpace  [32]byte
-	maxBody  int64 // 0: no limit
-	stripped bool  // the rewrite step has removed the route's prefix
+	user     string    // authenticated user
+	bodyWait *bodyWait // non-nil while the body is being collected
+	maxBody  int64     // 0: no limit
+	stripped bool      // the rewrite step has removed the route's prefix
 
 	trip   roundTrip // to the route's pool. Before the action step, it only collects the body
 	mirror *mirror   // may be nil
+
+	host      []byte // that the client has requested; see rememberOrigin
+	hostSpace [48]byte
+	original  []byte // packed request, if the route has changed its prefix
 
 	changes     headerChanges // for the response
 	compression compression
@@ -95,6 +101,7 @@ func (x *exchange) run() {
 		(*exchange).checkLimits,
 		(*exchange).checkPassword,
 		(*exchange).askAuthService,
+		(*exchange).bufferBody,
 		(*exchange).rewrite,
 		(*exchange).act,
 	}
@@ -162,6 +169,7 @@ func (x *exchange) finish(c conclusion) {
 		x.mirror.release()
 	}
 	x.stopEncoding()
+	w.Free(x.original)
 	if c.refused {
 		w.refused(&x.record, c.why)
 	} else {

@@ -47,7 +47,7 @@ var refusals = [causes]refusal{
 	causeSlowServer:   {http.StatusGatewayTimeout, stats.SlowServer, "the server did not respond in time"},
 	causeSlowClient:   {http.StatusRequestTimeout, stats.SlowClient, "timeout while receiving the request body"},
 	causeSlowReader:   {http.StatusRequestTimeout, stats.SlowReader, "timeout while sending the response"},
-	causeLargeHeader:  {http.StatusRequestHeaderFieldsTooLarge, stats.TooLarge, "the header or the trailers exceed the limit of the server"},
+	causeLargeHeader:  {http.StatusRequestHeaderFieldsTooLarge, stats.TooLarge, "the header exceeds the limit of the server"},
 }
 
 // logMessages are the messages about a server, by cause. Causes without one are not the server's.

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"net/http"
 	"net/url"
@@ -50,7 +51,8 @@ var (
 	// conditional, or name another request to approve.
 	withheldFromAuth = fieldNames{
 		"content-length", "expect", "range", "if-range", "if-match", "if-none-match", "if-modified-since", "if-unmodified-since",
-		"x-forwarded-method", "x-forwarded-uri", "x-original-url", "x-original-uri", "x-original-method", "x-original-host", "x-rewrite-url",
+		"x-forwarded-method", "x-forwarded-uri", "x-original-url", "x-original-uri", "x-original-method", "x-original-host",
+		"x-rewrite-url",
 	}
 	// unchangedForAuth are fields that header rules do not change for the service. It decides by them, and the rules describe what the
 	// real server needs.
@@ -105,7 +107,8 @@ func (q *authRequest) responseBody(p message.Part) {
 	switch {
 	case len(q.header)+len(q.body) > maxAuthResponse:
 		q.trip.close(w, message.Cancel)
-		q.suspension.resume(w, &refusal{http.StatusBadGateway, stats.AuthFailed, "the response of the authentication service exceeds 1 MiB"})
+		const text = "the response of the authentication service exceeds 1 MiB"
+		q.suspension.resume(w, &refusal{http.StatusBadGateway, stats.AuthFailed, text})
 	case p.End:
 		q.record.status = int16(q.status)
 		w.answered(&q.record)
@@ -166,6 +169,7 @@ func (x *exchange) adoptIdentity(f *config.ForwardAuth, h *message.Header) {
 			x.record.user = string(user)
 		}
 	}
+	x.user = cmp.Or(x.user, x.record.user)
 	x.expandResponseRules()
 	if f.Cookies {
 		x.changes.add(appendCopies(nil, h, "Set-Cookie", "Set-Cookie"))
@@ -174,11 +178,7 @@ func (x *exchange) adoptIdentity(f *config.ForwardAuth, h *message.Header) {
 
 // requestedURL returns the URL that the client has requested, as far as trusted proxies report it.
 func (x *exchange) requestedURL() string {
-	scheme := "http://"
-	if x.https {
-		scheme = "https://"
-	}
-	return string(x.appendPathAndQuery(append([]byte(scheme), x.request.Host...)))
+	return string(x.appendPathAndQuery(append([]byte(x.publicScheme()), x.request.Host...)))
 }
 
 // appendCopies appends all fields with the name from as lines with the name to.

@@ -74,7 +74,8 @@ func TestNoUpgradeToHTTP2(t *testing.T) {
 	w := newRecordingServer(t)
 	_, at := serve(t, fmt.Sprintf("distributor: {threads: 1, socket: \"\"}\nlisteners: [{address: 127.0.0.1, port: PORT}]\n"+
 		"pools: [{name: a, port: %s, real_servers: [127.0.0.1]}]\nroutes: [{pool: a}]", w.port))
-	sendInPieces(t, at, "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: H2C\r\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA\r\n\r\n", 1, nil)
+	sendInPieces(t, at, "GET / HTTP/1.1\r\nHost: a\r\n"+
+		"Connection: Upgrade, HTTP2-Settings\r\nUpgrade: H2C\r\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA\r\n\r\n", 1, nil)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.got) != 1 || strings.Contains(strings.ToLower(string(*w.got[0])), "h2c") {

@@ -66,7 +66,7 @@ func (x *exchange) appendPart(b []byte, p *config.Part) []byte {
 	case p.Of == config.OfRequestID:
 		return append(b, x.requestID()...)
 	case p.Of == config.OfUser:
-		for _, char := range []byte(x.record.user) {
+		for _, char := range []byte(x.user) {
 			if char >= ' ' && char != 0x7f {
 				b = append(b, char)
 			}

@@ -27,12 +27,14 @@ type memoryHolder interface {
 	Abort()
 }
 
-// turnEnded enforces the limit for buffers, and updates the gauges.
+// turnEnded enforces the limit for buffers, recycles the exchanges that have ended, and updates the gauges.
 func (w *worker) turnEnded() {
 	w.compressor.spent = 0
 	if w.Buffered() > maxBuffered && w.Now() >= w.nextShed {
 		w.shed(shedTo)
 	}
+	w.http1Exchanges.turnEnded()
+	w.http2Exchanges.turnEnded()
 	clients, servers := w.Connections()
 	w.counts.ClientConnections.Set(clients)
 	w.counts.ServerConnections.Set(servers)

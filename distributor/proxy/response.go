@@ -21,6 +21,7 @@ func (x *exchange) responseHeader(r *message.Response) {
 	if r.Status >= 400 && x.intercept(r) {
 		return
 	}
+	x.rewritePaths(r)
 	lines := x.appendSession(w.added[:0], &r.Header)
 	if !x.changes.none() {
 		r.RemoveFunc(x.changes.removesFromResponse)

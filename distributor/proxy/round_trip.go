@@ -34,6 +34,7 @@ type roundTrip struct {
 	reused      bool // the connection of up has served another request before
 	transmitted bool // up has the header
 	ended       bool // the whole request is here
+	throttled   bool // the response has had to wait for the client
 	done        bool
 }
 
@@ -213,6 +214,16 @@ func (t *roundTrip) receiveBody(p message.Part) {
 	t.requester.responseBody(p)
 }
 
+// responseRoom returns how many bytes to read from the server next.
+func (t *roundTrip) responseRoom() int {
+	n := t.requester.responseRoom()
+	t.throttled = t.throttled || n == 0 && t.requester.clientBacklog().waiting
+	return n
+}
+
+// provoked reports whether the client may have made the server give up: its request is too large or incomplete, or it reads slowly.
+func (t *roundTrip) provoked() bool { return t.large || !t.ended || t.throttled }
+
 // resume continues to read the response after responseRoom has returned 0.
 func (t *roundTrip) resume() {
 	if t.up != nil {
@@ -263,8 +274,7 @@ func (t *roundTrip) detach() {
 func (t *roundTrip) connectionLost(err error, excused bool) {
 	f := failure{cause: causeUnreachable, err: err, excused: excused}
 	if t.up.connected() {
-		// Servers also close connections of requests that are too slow or too large for them.
-		f.cause, f.excused = causeBrokenOff, excused || t.large || !t.ended
+		f.cause, f.excused = causeBrokenOff, excused || t.provoked()
 	}
 	t.upstreamFailed(f)
 }

@@ -38,7 +38,7 @@ func (x *exchange) findRoute() verdict {
 	case x.route == nil:
 		return x.refuse(e.refusal.Status(), stats.OfRoute(e.refusal), e.refusal.String())
 	case x.misdirected():
-		return x.refuse(http.StatusMisdirectedRequest, stats.HostMismatch, "the host requires another client certificate than the TLS server name")
+		return x.refuse(http.StatusMisdirectedRequest, stats.HostMismatch, "the host requires a TLS handshake of its own")
 	}
 	return proceed
 }
@@ -113,7 +113,7 @@ func (x *exchange) evaluate(f evaluator) (evaluation, bool) {
 }
 
 var (
-	refusalSlowMatch   = &refusal{http.StatusRequestURITooLong, stats.TooLarge, "the request is too long for the regular expressions of the routes"}
+	refusalSlowMatch   = &refusal{http.StatusRequestURITooLong, stats.TooLarge, "the request is too long to be routed"}
 	refusalRoutingBusy = &refusal{http.StatusServiceUnavailable, stats.RoutingBusy, "too many long requests are being routed"}
 )
 

@@ -14,7 +14,7 @@ const minSplice = 128 << 10
 
 // spliceRequest splices the next bytes of the request body, if possible.
 func (d *http1Downstream) spliceRequest() {
-	x := &d.current
+	x := d.current
 	n := x.reader.Bulk()
 	u, ok := x.trip.up.(*http1Upstream)
 	if n < minSplice || !ok || !u.Connected() || !u.writer.Expects(n) || x.inspectsBody() {

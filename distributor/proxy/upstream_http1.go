@@ -101,7 +101,7 @@ func (u *http1Upstream) Room() int {
 	case u.state == awaitingRequest:
 		return 0
 	}
-	return u.trip.requester.responseRoom()
+	return u.trip.responseRoom()
 }
 
 // Data implements [loop.Handler].
@@ -110,7 +110,18 @@ func (u *http1Upstream) Data(b []byte) {
 		u.discard()
 		return
 	}
+	if t := u.trip; t != nil {
+		defer u.closeIfAbandoned()
+		defer t.client.Rescue() // its exchange may be in any state after a panic
+	}
 	u.input.feed(u.w.Loop, b, u)
+}
+
+// closeIfAbandoned closes a connection that a panic has left between its release and its retirement.
+func (u *http1Upstream) closeIfAbandoned() {
+	if u.trip == nil && u.state != unused {
+		u.abort(message.Cancel)
+	}
 }
 
 // consume implements [consumer]. After a release, it still reads what has arrived of the response, so that the connection can be reused.

@@ -35,6 +35,8 @@ const (
 	// lossTimeout is how long a server may leave data unacknowledged. HTTP/2 pings are no alternative, because gRPC servers close
 	// connections that send too many.
 	lossTimeout = 15 * time.Second
+	// stallTime is how long a connection may be without a window before new requests use another one.
+	stallTime = 100 * time.Millisecond
 	// maxPendingToServer is how much output may wait for a server before its frames are no longer read.
 	maxPendingToServer = 4 << 20
 
@@ -90,7 +92,7 @@ func (s *http2Upstream) assign(srv *server) (opened bool, err error) {
 func (h *http2Link) admits(exclusive bool) bool {
 	allowed, _ := h.core.Allowed()
 	switch {
-	case h.exclusive || h.core.Exhausted() || h.congested:
+	case h.exclusive || h.core.Exhausted() || h.congested || h.stalled():
 		return false
 	case exclusive:
 		return h.idle()
@@ -99,6 +101,9 @@ func (h *http2Link) admits(exclusive bool) bool {
 	}
 	return h.core.Room() || allowed == 0 // an overloaded server would allow no streams on another connection either
 }
+
+// stalled reports whether the server has stopped taking data, for example because one request has used up the connection's window.
+func (h *http2Link) stalled() bool { return h.core.Window() <= 0 && h.w.Now()-h.lastData >= stallTime }
 
 func (h *http2Link) idle() bool { return h.core.Streams() == 0 && len(h.opening) == 0 }
 
@@ -384,7 +389,7 @@ func (s *http2Upstream) event(e *http2.Event) {
 		t.receiveBody(message.Part{End: true})
 	default:
 		err := fmt.Errorf("the server reset the stream: %s", e.Code)
-		t.upstreamFailed(failure{cause: causeReset, err: err, code: message.ResetCode(e.Code), excused: t.large || !t.ended})
+		t.upstreamFailed(failure{cause: causeReset, err: err, code: message.ResetCode(e.Code), excused: t.provoked()})
 	}
 }
 
@@ -400,6 +405,10 @@ func (s *http2Upstream) receiveHeader(e *http2.Event) {
 		s.bodiless = t.toHead || r.Status == http.StatusNoContent || r.Status == http.StatusNotModified
 		if s.bodiless {
 			s.left = 0
+		}
+		if t.endsAtLength && r.Body && !s.bodiless && (r.Has("trailer") || isGRPC(r.Get("content-type"))) {
+			r.Remove("content-length") // the trailers matter more, and HTTP/1.1 can only send them after chunks
+			r.Length, t.endsAtLength = message.Unknown, false
 		}
 		r.Body = r.Body && (s.left != 0 || !t.endsAtLength)
 	}
@@ -427,7 +436,7 @@ func (s *http2Upstream) receiveBody(e *http2.Event) {
 
 // resume implements [upstream].
 func (s *http2Upstream) resume() {
-	if s.trip != nil && s.unacknowledged > 0 && s.trip.requester.responseRoom() > 0 {
+	if s.trip != nil && s.unacknowledged > 0 && s.trip.responseRoom() > 0 {
 		s.acknowledge()
 	}
 }

@@ -41,8 +41,10 @@ type worker struct {
 	entry  []byte            // buffer for the beginning of a line
 
 	workspace
-	compressor compressor
-	challenges map[string]string // responses to http-01 challenges by path; nil: none
+	http1Exchanges recycler[http1Exchange]
+	http2Exchanges recycler[http2Downstream]
+	compressor     compressor
+	challenges     map[string]string // responses to http-01 challenges by path; nil: none
 }
 
 // workspace is reused for all messages of a worker, which processes one at a time. Nothing in it is valid after the current event.

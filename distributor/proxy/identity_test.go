@@ -1,0 +1,125 @@
+package proxy
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/drover-lb/drover/internal/polltest"
+)
+
+func TestClientsCannotSupplyIdentityFields(t *testing.T) {
+	auth := backend(t, func(w http.ResponseWriter, r *http.Request) {
+		for name := range r.Header {
+			if strings.HasPrefix(name, "X-Original") || strings.Contains(r.Header.Get(name), "forged") {
+				http.Error(w, name, http.StatusForbidden)
+				return
+			}
+		}
+		if r.Header.Get("Authorization") != "Bearer t" || r.Header.Get("X-Verify") != "NONE" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		w.Header().Set("Remote-User", "alice")
+	})
+	app := backend(t, func(w http.ResponseWriter, r *http.Request) {
+		r.Header["X-Authorization"] = r.Header["Authorization"]
+		for _, name := range []string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Port", "X-Forwarded-Proto"} {
+			delete(r.Header, name)
+		}
+		fieldsOf(w, r)
+	})
+	_, at := oneLoop(t, `, request_headers: {set: {X-Verify: "{tls_client_verify}"}}`,
+		localPool("app", app, "")+","+localPool("other", app, "")+","+localPool("bare", app, ", client_fields: []")+","+localPool("auth", auth, ""),
+		`{header: X-User, answer: 418}, {header: X-Real-IP, answer: 418},
+		{path: /login, pool: app, forward_auth: {pool: auth, uri: /, copy_headers: [Remote-User>X-User, Authorization]},
+			request_headers: {set: {X-Name: "{user}", X-Copy: "{header.X-User}{header.X-Real-IP}"}, remove: X-Debug}},
+		{path: /open, pool: app}, {path: /other, pool: other}, {path: /bare, pool: bare}`)
+	for _, row := range []struct {
+		path   string
+		fields []string
+		want   string
+	}{
+		{"/login", []string{"X_Debug: forged"}, "X-Authorization= X-Copy=alice X-Name=alice X-User=alice X-Verify=NONE"},
+		{"/open", nil, "X-Authorization=Bearer t X-Verify=NONE"},
+		{"/other", nil, "X-Authorization=Bearer t X-Copy=forged X-Name=forged X-User=forged X-Verify=NONE X.user=forged X_user=forged"},
+		{"/bare", nil, "X-Authorization=Bearer t X-Copy=forged X-Name=forged X-Real-Ip=forged X-User=forged X-Verify=NONE X.real.ip=forged " +
+			"X.user=forged X_user=forged"},
+	} {
+		fields := append(row.fields, "Authorization: Bearer t")
+		for _, name := range []string{"X-User", "X_User", "X.User", "X-Name", "X-Copy", "X-Verify", "X_Verify", "X-Real-IP", "X.Real.IP"} {
+			fields = append(fields, name+": forged")
+		}
+		if _, got := fetch(t, plainClient(t), "http://"+at+row.path, fields...); got != "shop.example:444 "+row.want {
+			t.Errorf("%s: got %s\nwant %s", row.path, got, row.want)
+		}
+	}
+	if res, body := fetch(t, plainClient(t), "http://"+at+"/login", "Authorization: Bearer t", "X-Original-URL: /open"); res.StatusCode != 200 {
+		t.Errorf("got %s: %s", res.Status, body)
+	}
+}
+
+func TestIdentityFieldsAreRemovedFromTrailers(t *testing.T) {
+	app := backend(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = r.Body.Read(make([]byte, 1))
+		fmt.Fprint(w, r.Trailer)
+	})
+	_, at := oneLoop(t, `, request_headers: {set: {X-User: "{user}"}}`, localPool("a", app, ""), "{pool: a}")
+	const header = "POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n"
+	if got := rawExchange(t, at, header+"0\r\nX-User: a\r\nX-Real-IP: b\r\nX-Sum: 1\r\n\r\n"); !strings.HasSuffix(got, "map[X-Sum:[1]]") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestRemovalByPattern(t *testing.T) {
+	_, at := oneLoop(t, `, request_headers: {remove: ['*_*', 'x-b3-*', '*o*'], add: {X_Own: a}}`,
+		localPool("a", backend(t, fieldsOf), ", client_fields: []"), "{pool: a}")
+	if _, got := fetch(t, plainClient(t), "http://"+at, "X_A: 1", "X-B3-Id: 1", "X-B4: 1"); got != "shop.example:444 X-B4=1 X_own=a" {
+		t.Errorf("got %s", got)
+	}
+}
+
+// A connection on which a user has logged in serves that client connection, and no other.
+func TestAuthenticatedConnectionsAreNotShared(t *testing.T) {
+	for _, scheme := range []string{"NTLM", "negotiate"} {
+		var users sync.Map // by the address of the connection
+		h := func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Authorization") != "" {
+				users.Store(r.RemoteAddr, "alice")
+			}
+			user, _ := users.Load(r.RemoteAddr)
+			fmt.Fprint(w, user)
+		}
+		eachProtocol(t, "", "", "{path: /h1, pool: h1}, {pool: h2}", h, func(t *testing.T, c *http.Client, url string) {
+			other := &http.Client{Transport: c.Transport.(*http.Transport).Clone()}
+			defer other.CloseIdleConnections()
+			_, before := fetch(t, other, url)
+			fetch(t, c, url, "Authorization: "+scheme+" dG9rZW4=")
+			_, after := fetch(t, other, url)
+			if _, own := fetch(t, c, url); before != "<nil>" || after != "<nil>" || own != "alice" {
+				t.Errorf("%s: the user is %s, and another client %s, then %s", scheme, own, before, after)
+			}
+		})
+	}
+}
+
+// The client stays with the server that has sent the challenge, and its connection ends with the client's.
+func TestChallengedConnectionBelongsToItsClient(t *testing.T) {
+	h := func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/first" {
+			w.Header().Set("WWW-Authenticate", `Basic realm="a", Negotiate`)
+		}
+		fmt.Fprint(w, r.Context().Value(http.LocalAddrContextKey).(net.Addr), r.RemoteAddr)
+	}
+	pool := fmt.Sprintf("{name: a, balance: roundrobin, real_servers: ['127.0.0.1:%s', '127.0.0.1:%s']}", backend(t, h), backend(t, h))
+	p, at := oneLoop(t, "", pool, "{pool: a}")
+	c := plainClient(t)
+	_, first := fetch(t, c, "http://"+at+"/first")
+	if _, second := fetch(t, c, "http://"+at); second != first {
+		t.Errorf("the client has moved from %s to %s", first, second)
+	}
+	c.CloseIdleConnections()
+	polltest.Until(t, "the connection is closed", func() bool { return p.Stats().Usage().ServerConnections == 0 })
+}
