@@ -1,0 +1,201 @@
+package acme
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/letsencrypt/pebble/v2/ca"
+	"github.com/letsencrypt/pebble/v2/db"
+	"github.com/letsencrypt/pebble/v2/va"
+	"github.com/letsencrypt/pebble/v2/wfe"
+	"golang.org/x/crypto/acme"
+
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/polltest"
+)
+
+func discardCertificates(map[string]*tls.Certificate) {}
+
+// authority is pebble behind a filter.
+type authority struct {
+	*httptest.Server
+	keys string // directory and ca, for a configuration
+}
+
+// startAuthority runs pebble, which validates challenges at a name server, or accepts all if that is "". filter may be nil, and reports
+// whether it has responded itself.
+func startAuthority(t *testing.T, nameServer string, filter func(http.ResponseWriter, *http.Request) bool) *authority {
+	t.Setenv("PEBBLE_VA_NOSLEEP", "1")
+	t.Setenv("PEBBLE_WFE_NONCEREJECT", "0")
+	if nameServer == "" {
+		t.Setenv("PEBBLE_VA_ALWAYS_VALID", "1")
+	}
+	logger, store := log.New(io.Discard, "", 0), db.NewMemoryStore()
+	issuer := ca.New(logger, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: 7_776_000}})
+	front := wfe.New(logger, store, va.New(logger, 0, 0, false, nameServer, store), issuer, []string{"pebble.example"}, false, false, 1, 1)
+	var requests sync.Mutex // pebble returns accounts while another request may be modifying them
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests.Lock()
+		defer requests.Unlock()
+		if filter == nil || !filter(w, r) {
+			front.Handler().ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(s.Close)
+	path := filetest.Temp(t, "ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
+	return &authority{s, fmt.Sprintf("directory: %s%s, ca: %s", s.URL, wfe.DirectoryPath, path)}
+}
+
+func (a *authority) site(names string) string {
+	return "listeners: [{address: 127.0.0.1, port: 443, protocol: https, acme: {names: [" + names + "], " + a.keys + "}}]\n" +
+		"routes: [{answer: 204}]"
+}
+
+// manage runs a manager for a configuration until the test ends.
+func manage(t *testing.T, text string) *Manager {
+	m := New(Options{
+		File: filepath.Join(t.TempDir(), "acme.json"), Use: discardCertificates, Respond: func([]Challenge) {},
+		Covered: func(*config.Listener, string) bool { return false }, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+	})
+	serve(t, m, text)
+	var running sync.WaitGroup
+	running.Go(func() { m.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	return m
+}
+
+func serve(t *testing.T, m *Manager, text string) {
+	f, err := config.Parse("f", []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Serve(f)
+}
+
+// settled waits until each name has a certificate or an error, and no order is in progress.
+func settled(t *testing.T, m *Manager) (list []Status) {
+	t.Helper()
+	polltest.Until(t, "all orders have ended", func() bool {
+		list = m.Status()
+		for _, s := range list {
+			if s.Ordering || s.Expires.IsZero() && (s.Error == "" || time.Until(s.Next) <= 0) {
+				return false
+			}
+		}
+		return true
+	})
+	return list
+}
+
+func TestDemandedWaitApplies(t *testing.T) {
+	const wait = 5 * time.Hour
+	date := time.Now().Add(wait).UTC().Format(http.TimeFormat)
+	for _, x := range []struct {
+		path, retryAfter string
+		status           int
+	}{
+		{"/dir", "18000", 503}, {"/sign-me-up", date, 429}, {"/order-plz", "18000", 429}, {"/order-plz", date, 403}, {"/finalize", "18000", 503},
+	} {
+		t.Run(fmt.Sprint(x.path, x.status), func(t *testing.T) {
+			var rejected atomic.Int32
+			a := startAuthority(t, "", func(w http.ResponseWriter, r *http.Request) bool {
+				if rejected.Load() < 0 || !strings.HasPrefix(r.URL.Path, x.path) {
+					return false
+				}
+				rejected.Add(1)
+				w.Header().Set("Retry-After", x.retryAfter)
+				w.WriteHeader(x.status)
+				return true
+			})
+			m := manage(t, a.site(testName))
+			if s := settled(t, m)[0]; (time.Until(s.Next) - wait).Abs() > 10*time.Minute || rejected.Swap(-1) != 1 {
+				t.Fatalf("got %+v, or the request was repeated", s)
+			}
+			if names, err := m.Retry("", false); len(names) > 0 || !errors.Is(err, ErrDemandedWait) {
+				t.Errorf("a retry ignores the wait: %q, %v", names, err)
+			}
+			if x.path != "/dir" {
+				return
+			}
+			if _, err := m.Retry(testName, true); err != nil || settled(t, m)[0].Expires.IsZero() {
+				t.Errorf("after a forced retry: %v, %+v", err, m.Status())
+			}
+		})
+	}
+}
+
+func TestRenewalInformation(t *testing.T) {
+	var replaced atomic.Value
+	var orders atomic.Int32
+	a := startAuthority(t, "", func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/order-plz" {
+			body, _ := io.ReadAll(r.Body)
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			var jws struct{ Payload string }
+			var order struct{ Replaces string }
+			_ = json.Unmarshal(body, &jws)
+			payload, _ := base64URL.DecodeString(jws.Payload)
+			_ = json.Unmarshal(payload, &order)
+			orders.Add(1)
+			replaced.Store(order.Replaces)
+		}
+		if !strings.Contains(r.URL.Path, "renewalInfo") {
+			return false
+		}
+		_, _ = io.WriteString(w, `{"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}}`) // for each one
+		return true
+	})
+	m := manage(t, a.site(testName))
+	id := a.URL + wfe.DirectoryPath + " " + testName
+	current := func() *x509.Certificate {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.leaf(id, testName)
+	}
+	settled(t, m)
+	first := current()
+	m.update(id, func(e *Entry) { e.Retry = time.Time{} }) // skips the pause
+	m.Changed()
+	polltest.Until(t, "the certificate is replaced", func() bool { return !current().Equal(first) })
+	if s := settled(t, m)[0]; replaced.Load() != certIDOf(first) || orders.Load() != 2 || time.Until(s.Next) < day {
+		t.Errorf("%d orders, of which the last replaces %q; now %+v", orders.Load(), replaced.Load(), s)
+	}
+}
+
+func TestDeactivatedAccountIsReplaced(t *testing.T) {
+	a := startAuthority(t, "", nil)
+	m := manage(t, a.site(testName))
+	settled(t, m)
+	directory := a.URL + wfe.DirectoryPath
+	key, err := decodeKey(m.entry(accountID(&config.ACME{Directory: directory})).Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := (&acme.Client{Key: key, DirectoryURL: directory, HTTPClient: a.Client()}).DeactivateReg(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	serve(t, m, a.site(testName+", new.site.example"))
+	for _, s := range settled(t, m) {
+		if s.Expires.IsZero() {
+			t.Errorf("got %+v", s)
+		}
+	}
+}
