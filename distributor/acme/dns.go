@@ -87,7 +87,8 @@ func updateZone(ctx context.Context, d *config.DNSUpdate, record, value string, 
 		return err
 	}
 	update := new(dns.Msg).SetUpdate(zone)
-	txt := []dns.RR{&dns.TXT{Hdr: dns.RR_Header{Name: record, Rrtype: dns.TypeTXT, Class: dns.ClassINET, Ttl: recordTTL}, Txt: []string{value}}}
+	header := dns.RR_Header{Name: record, Rrtype: dns.TypeTXT, Class: dns.ClassINET, Ttl: recordTTL}
+	txt := []dns.RR{&dns.TXT{Hdr: header, Txt: []string{value}}}
 	if add {
 		update.Insert(txt)
 	} else {
@@ -95,7 +96,8 @@ func updateZone(ctx context.Context, d *config.DNSUpdate, record, value string, 
 	}
 	reply, err := exchange(update)
 	if err == nil && reply.Rcode != dns.RcodeSuccess {
-		err = fmt.Errorf("the update of %s was rejected with %s: allow the key %s to change it", record, dns.RcodeToString[reply.Rcode], d.KeyName)
+		err = fmt.Errorf("the update of %s was rejected with %s: allow the key %s to change it",
+			record, dns.RcodeToString[reply.Rcode], d.KeyName)
 	}
 	return err
 }

@@ -126,7 +126,7 @@ func TestDemandedWaitApplies(t *testing.T) {
 				return true
 			})
 			m := manage(t, a.site(testName))
-			if s := settled(t, m)[0]; (time.Until(s.Next) - wait).Abs() > 10*time.Minute || rejected.Swap(-1) != 1 {
+			if s := settled(t, m)[0]; (time.Until(s.Next)-wait).Abs() > 10*time.Minute || rejected.Swap(-1) != 1 {
 				t.Fatalf("got %+v, or the request was repeated", s)
 			}
 			if names, err := m.Retry("", false); len(names) > 0 || !errors.Is(err, ErrDemandedWait) {

@@ -21,7 +21,8 @@ const (
 
 // issuedEntry returns an entry with a certificate that expires after left.
 func issuedEntry(t *testing.T, name string, left time.Duration, version int64) Entry {
-	c := certtest.New(t, &x509.Certificate{DNSNames: []string{name}, NotBefore: time.Now().Add(-90 * day), NotAfter: time.Now().Add(left)}, nil)
+	now := time.Now()
+	c := certtest.New(t, &x509.Certificate{DNSNames: []string{name}, NotBefore: now.Add(-90 * day), NotAfter: now.Add(left)}, nil)
 	cert, key := certtest.PEM(&c)
 	return Entry{Updated: version, Cert: cert, Key: key}
 }

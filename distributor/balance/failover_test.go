@@ -10,7 +10,8 @@ import (
 
 func poolFrom(t *testing.T, text string) *Pool {
 	t.Helper()
-	f, err := config.Parse("f", []byte("listeners: [{address: 127.0.0.1, port: 80}]\nroutes: [{pool: p}]\npools: [{name: p, port: 80, "+text+"}]"))
+	f, err := config.Parse("f", []byte("listeners: [{address: 127.0.0.1, port: 80}]\nroutes: [{pool: p}]\n"+
+		"pools: [{name: p, port: 80, "+text+"}]"))
 	if err != nil {
 		t.Fatal(err)
 	}

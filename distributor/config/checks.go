@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/conf/checks"
@@ -101,7 +102,9 @@ func readChecks(r *conf.Reader, w *rawPool, p *Pool) (out []Check) {
 			what.TLS.ServerName = ""
 		}
 		c := Check{Check: what, Port: uint16(in.Int(raw.Port, "port", 1, 65535, 0)), Bind: in.Addr(raw.Bind, "bind")}
-		if raw.Path.Set && conf.OneOf(in, raw.Path, "path", "rip", "rip", "vip") == "vip" {
+		if strings.HasPrefix(raw.Path.Text, "/") {
+			in.Errorf(raw.Path.Pos, "path", "%q is not rip: for the path of the URL, write uri: %s", raw.Path.Text, raw.Path.Text)
+		} else if raw.Path.Set && conf.OneOf(in, raw.Path, "path", "rip", "rip", "vip") == "vip" {
 			in.Errorf(raw.Path.Pos, "path", "vip is only available for services of directors: the real servers of a pool are checked at their own addresses")
 		}
 		if raw.Mark.Set {

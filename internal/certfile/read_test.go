@@ -14,7 +14,8 @@ import (
 )
 
 func authority(t *testing.T, name string, parent *tls.Certificate, permitted ...string) *tls.Certificate {
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, PermittedDNSDomains: permitted}
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true}
+	template.PermittedDNSDomains = permitted
 	return new(certtest.New(t, template, parent))
 }
 

@@ -1,6 +1,6 @@
 # Configuration of drover-distributor. Remove the # in front of what you need, and insert your own names and addresses.
 #
-#   drover-distributor --check                check this file
+#   drover-distributor --check --strict       check this file
 #   systemctl enable --now drover-distributor
 #   drover route http://www.example.com/      show the route and the real server for a URL, and why
 #

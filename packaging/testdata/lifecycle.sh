@@ -109,6 +109,10 @@ until_ok logged
 say "traffic"
 ip netns exec client "$drover" lab probe connect --target 10.0.0.100:80 --every 50ms --timeout 5s >"$share/connect.json" &
 connect=$!
+distributor() { on three systemctl show --property MainPID --value drover-distributor; }
+before=$(distributor)
+ip netns exec client "$drover" lab probe connect --target 10.0.0.13:8080 --every 50ms --timeout 5s >"$share/takeover.json" &
+takeover=$!
 
 for m in one two three; do cp -rp /run/machines/$m/root/etc/drover "/run/$m.before"; done
 for m in three two one; do
@@ -121,9 +125,16 @@ for m in three two one; do
   diff -r "/run/$m.before" /run/machines/$m/root/etc/drover
 done
 sleep 5
-kill -INT $connect
-wait $connect || true
+kill -INT $connect $takeover
+wait $connect $takeover || true
 on one drover status
+if [ -z "$BEFORE" ]; then # an earlier version may not be able to hand over
+  say "the package has replaced the distributor without a restart of its unit"
+  test "$(distributor)" != "$before"
+  test "$(on three systemctl show --property NRestarts --value drover-distributor)" = 0
+  grep -q '"kind":"ok"' "$share/takeover.json"
+  test "$(grep -c '"kind":"\(fail\|broken\)"' "$share/takeover.json")" = 0
+fi
 
 say "the new distributor runs as its own user"
 on three systemctl restart drover-distributor

@@ -85,18 +85,8 @@ func (m *member) watch(ctx context.Context, changed func()) {
 func (m *member) learn() (changed bool) {
 	out := m.down()
 	var list []config.Member
-	records := m.node.Records(gossip.AgentRecord)
-	live := map[netip.Addr]bool{}
-	for _, r := range records {
-		if a, ok := m.agents.Get(&r); ok && r.State == cluster.Alive {
-			live[a.Address] = true
-		}
-	}
-	for _, r := range records {
+	for _, r := range gossip.AgentRecords(m.node, &m.agents) {
 		a, ok := m.agents.Get(&r)
-		if ok && r.State != cluster.Alive && live[a.Address] {
-			continue // another node has its address now
-		}
 		// Members of failed nodes are kept: this distributor may be the one that is cut off, and health checks detect real failures.
 		if r.State == cluster.Left || !ok || a.Pool == "" || !a.Address.IsValid() || a.Weight > 65535 {
 			continue
@@ -114,7 +104,7 @@ func (m *member) learn() (changed bool) {
 		x.Out = slices.Compact(x.Out)
 		list = append(list, x)
 	}
-	list = append(list, m.unreported(records)...)
+	list = append(list, m.unreported()...)
 	slices.SortFunc(list, func(a, b config.Member) int { return cmp.Compare(a.Name, b.Name) })
 	changed = !reflect.DeepEqual(list, m.known)
 	m.known = list
@@ -125,7 +115,11 @@ func (m *member) learn() (changed bool) {
 const inheritTime = 30 * time.Second
 
 // unreported returns the inherited members for which there are no records yet.
-func (m *member) unreported(records []cluster.Record) []config.Member {
+func (m *member) unreported() []config.Member {
+	if len(m.inherited) == 0 {
+		return nil
+	}
+	records := m.node.Records(gossip.AgentRecord)
 	if m.contact.IsZero() && len(records)+len(m.node.Records(gossip.DirectorRecord)) > 0 {
 		m.contact = time.Now()
 	}

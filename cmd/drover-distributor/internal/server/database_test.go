@@ -39,7 +39,8 @@ func (s *redisSession) do(command string) (string, error) {
 	return strings.TrimSpace(line), err
 }
 
-// database is a Redis server with a status port, as a cluster manager has. It accepts writes in any role, so that a misdirected write shows.
+// database is a Redis server with a status port, as a cluster manager has. It accepts writes in any role, so that a
+// misdirected write shows.
 type database struct {
 	t                   *testing.T
 	address, statusPort string
@@ -52,7 +53,8 @@ func startDatabase(t *testing.T, statusHost string) *database {
 		t.Skip("needs redis-server")
 	}
 	at := nettest.Free(t)
-	cmd := exec.CommandContext(t.Context(), program, "--bind", "127.0.0.1", "--port", fmt.Sprint(at.Port()), "--save", "", "--dir", t.TempDir())
+	cmd := exec.CommandContext(t.Context(), program,
+		"--bind", "127.0.0.1", "--port", fmt.Sprint(at.Port()), "--save", "", "--dir", t.TempDir())
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

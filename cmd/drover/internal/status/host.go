@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
@@ -122,6 +123,10 @@ func (st *Host) Print(w io.Writer, p output.Paint, now time.Time) error {
 	return nil
 }
 
+func paintVerdict(p output.Paint, v api.Verdict) string {
+	return p.With(verdict.Color(v.State), verdict.Text(&v))
+}
+
 // printRealServer prints the VIPs of a real server, its problems, and the directors that it knows.
 func printRealServer(w io.Writer, s *api.RealServer, p output.Paint, now time.Time) error {
 	ready := 0
@@ -130,17 +135,6 @@ func printRealServer(w io.Writer, s *api.RealServer, p output.Paint, now time.Ti
 			ready++
 		}
 	}
-	verdict := p.With("32", "healthy")
-	switch {
-	case ready < len(s.VIPs):
-		verdict = p.With("31", cmdline.Plural(len(s.VIPs)-ready, "VIP")+" not ready")
-	case len(s.Down) > 0:
-		verdict = p.With("31", cmdline.Plural(len(s.Down), "service")+" down")
-	case s.SettingsError != "":
-		verdict = p.With("31", "not healthy")
-	case s.Draining:
-		verdict = p.With("33", "draining")
-	}
 	name := "real server"
 	if s.Name != "" {
 		name += " " + s.Name
@@ -148,7 +142,7 @@ func printRealServer(w io.Writer, s *api.RealServer, p output.Paint, now time.Ti
 	if s.Pool != "" {
 		name += ", pool " + s.Pool
 	}
-	fmt.Fprintf(w, "%s: %d of %s ready; %s\n", name, ready, cmdline.Plural(len(s.VIPs), "VIP"), verdict)
+	fmt.Fprintf(w, "%s: %d of %s ready; %s\n", name, ready, cmdline.Plural(len(s.VIPs), "VIP"), paintVerdict(p, verdict.OfRealServer(s)))
 	if len(s.VIPs) > 0 {
 		t := output.Table{}
 		t.Row("VIP", "STATE", "REMARK")
@@ -190,7 +184,7 @@ func printRealServer(w io.Writer, s *api.RealServer, p output.Paint, now time.Ti
 
 // printDistributor prints the pools of a distributor with their real servers.
 func printDistributor(w io.Writer, d *api.Distributor, p output.Paint, now time.Time) error {
-	up, off, servers, requests, failed := 0, 0, 0, uint64(0), uint64(0)
+	up, servers, requests, failed := 0, 0, uint64(0), uint64(0)
 	t := output.Table{}
 	t.Row("POOL", "ADDRESS", "STATE", "WEIGHT", "ACTIVE")
 	for _, pool := range d.Pools {
@@ -204,7 +198,6 @@ func printDistributor(w io.Writer, d *api.Distributor, p output.Paint, now time.
 				state = p.With("32", s.State)
 			case "off": // drained
 				state = p.With("33", s.State)
-				off++
 			}
 			t.Row("  "+s.Name, s.Address, state, fmt.Sprint(s.Weight), fmt.Sprint(s.Active))
 		}
@@ -217,12 +210,8 @@ func printDistributor(w io.Writer, d *api.Distributor, p output.Paint, now time.
 		requests += r.Requests
 		failed += r.Codes["5xx"]
 	}
-	verdict := p.With("32", "healthy")
-	if out := servers - up - off; out > 0 {
-		verdict = p.With("31", cmdline.Plural(out, "real server")+" out")
-	}
 	fmt.Fprintf(w, "distributor: %s, %d of %s in, %s (%d failed); %s\n\n", cmdline.Plural(len(d.Pools), "pool"), up, cmdline.Plural(servers, "real server"),
-		cmdline.Plural(int(requests), "request"), failed, verdict)
+		cmdline.Plural(int(requests), "request"), failed, paintVerdict(p, verdict.OfDistributor(d)))
 	if err := t.Write(w); err != nil {
 		return err
 	}
