@@ -37,8 +37,9 @@ hosts:
     addresses: [10.0.0.9]
     run:
       - {name: drover, command: [drover-director, --config, standalone.yaml], start: manual, ready: {notify: true}}
-      # Makes the requests of the director to the kernel fail.
-      - {name: refuse, command: [sh, refuse.sh], start: manual}
+      # Makes the requests of the director to the kernel fail, or hang.
+      - {name: refuse, command: [sh, netlink.sh, error=EPERM], start: manual}
+      - {name: hang, command: [sh, netlink.sh, delay_enter=100s], start: manual}
   - name: proxy
     role: real-server
     addresses: [10.0.0.20]
@@ -116,8 +117,12 @@ scenario:
   - run: {host: standalone, command: [sh, -c, "echo 'vip: []' >>standalone.yaml"]}
   - {within: 60s, until: [run: {host: monitor, command: [sh, firing.sh, standalone, DroverFileRefused]}]}
   - start: standalone/refuse
-  - {within: 60s, until: [run: {host: monitor, command: [sh, firing.sh, standalone, DroverTableUnreachable, DroverNotCompared]}]}
-  - kill: [standalone/refuse, standalone/drover]
+  - {within: 60s, until: [run: {host: monitor, command: [sh, firing.sh, standalone, DroverTableUnreachable]}]}
+  - run: {host: standalone, command: [drover, status, --check], exit: 2, output: IPVS table unreachable}
+  - stop: standalone/refuse
+  - start: standalone/hang
+  - {within: 90s, until: [run: {host: monitor, command: [sh, firing.sh, standalone, DroverNotCompared]}]}
+  - kill: [standalone/hang, standalone/drover]
 
   # The directors with BGP: maintenance, different tables, a router that keeps failing, and a partition in mode priority.
   - start: [r1/speaker, r2/speaker, r1/drover, r2/drover]

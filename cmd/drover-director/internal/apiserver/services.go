@@ -74,13 +74,13 @@ func (s *Server) Services(ctx context.Context) (*api.Services, error) { return s
 
 // services returns the state of the services. Without peers, it has the weights and counters of this director.
 func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error) {
-	table, err := s.kernel.Services(ctx)
-	if err != nil {
-		return nil, err
-	}
+	table, unlisted := s.kernel.Services(ctx)
 	st, err := s.controller.Status(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if unlisted != nil && st.Reconcile.Error == "" { // otherwise the status reports the cause, and the table is assumed to be as specified
+		return nil, unlisted
 	}
 	v := &view{now: time.Now(), errors: st.Errors, problems: st.Problems, drains: drainsOf(st), health: s.health.View(),
 		loads: s.health.Adapted(), checks: s.health.LastChecks()}
@@ -90,7 +90,9 @@ func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error
 	if peers {
 		v.tables, out.Missing = s.tables(ctx)
 	}
-	v.tables[v.node] = countersOf(table, v.drains)
+	if unlisted == nil {
+		v.tables[v.node] = countersOf(table, v.drains)
+	}
 	for name := range v.tables {
 		out.Counted = append(out.Counted, name)
 	}
