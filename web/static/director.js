@@ -103,7 +103,7 @@ function showServers(s, now) {
 				h("td", { class: "end num" }, d.weight), h("td", { class: "end num" }, count(d.counts.active), h("span", { class: "soft wide" }, ` + ${count(d.counts.inactive)}`)),
 				h("td", { class: "end num" }, perSecond(`${s.service} ${d.server}`)),
 				can && h("td", null, (d.drain ? button("Undrain…", { op: "undrain", service: s.name, server: d.name }) : button("Drain…", { op: "drain", service: s.name, server: d.name })))),
-			d.reasons?.length > 0 && h("tr", { class: "why", "data-key": d.server + " why" }, h("td", { colspan: columns }, h("ul", null, d.reasons.map((r) => h("li", null, r.text, r.change && h("span", { class: "soft" }, " → ", r.change)))))),
+			d.reasons?.length > 0 && h("tr", { class: "why", "data-key": d.server + " why" }, h("td", { colspan: columns }, h("ul", null, d.reasons.map((r) => h("li", null, r.source === "check" && d.failure && d.state !== "in" ? d.failure : r.text, r.change && h("span", { class: "soft" }, " → ", r.change)))))),
 		])),
 	), list.length > most && h("p", { class: "note soft" }, `and ${list.length - most} more, to find by name`));
 }

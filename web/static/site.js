@@ -18,7 +18,11 @@ export const failing = (d) => (d.health === "down" && !because(d, "unproven")) |
 // troubleOf returns the severity of the worst problem of the verdict that matches.
 export const troubleOf = (v, matches) => SEVERITY[v?.problems?.find(matches)?.severity] ?? "good";
 
-export const serviceTrouble = (v, s) => (s.state === "standby" ? "bad" : troubleOf(v, (p) => p.service === s.name));
+// serviceTrouble also considers the real servers, because the verdict reports one that is down in several services only once.
+export function serviceTrouble(v, s) {
+	const own = s.state === "standby" ? "bad" : troubleOf(v, (p) => p.service === s.name);
+	return own === "good" && s.servers.some((d) => serverBox(d).how === "bad") ? "warn" : own;
+}
 
 const box = (how, name, detail) => ({ how, name, detail });
 
@@ -61,23 +65,34 @@ function stage(title, boxes) {
 		rest > 0 && h("li", { class: "soft" }, `and ${rest} more`)));
 }
 
+// merged combines the paths that differ only in their services, which are the third stage.
+function merged(paths) {
+	const byRoute = new Map();
+	for (const p of paths) {
+		const route = JSON.stringify(p.stages.filter((_, i) => i !== 2));
+		if (byRoute.has(route)) byRoute.get(route).stages[2][1].push(...p.stages[2][1]);
+		else byRoute.set(route, p);
+	}
+	return [...byRoute.values()];
+}
+
 // showPaths draws the way of clients from each VIP to the real servers. Paths with problems come first.
 export function showPaths(c, services, v, chosen) {
 	const distributors = (c?.members ?? []).filter((m) => m.distributor), reached = new Set();
 	const entry = (vip) => [["VIP", [box(troubleOf(v, (p) => p.vip === vip), vip)]], ["Directors", directorBoxes(c, v, vip)]];
-	const paths = services.map((s) => {
+	const paths = merged(services.filter((s) => !chosen || s.name === chosen).map((s) => {
 		const hosts = new Set(s.servers.map((d) => hostOf(d.server))), behind = distributors.filter((m) => hosts.has(hostOf(m.address)));
 		behind.forEach((m) => reached.add(m));
 		const pools = poolBoxes(v, behind), vip = bare(addressOf(s));
-		return { key: s.service, name: s.name, stages: [...entry(vip), ["Service", [box(serviceTrouble(v, s), s.name, s.service.replace(addressOf(s) + ":", ""))]],
+		return { key: s.service, stages: [...entry(vip), ["Services", [box(serviceTrouble(v, s), s.name, s.service.replace(addressOf(s) + ":", ""))]],
 			[behind.length ? "Distributors" : "Real servers", s.servers.map(serverBox)], ...(pools.length ? [["Pools", pools]] : [])] };
-	});
+	}));
 	const used = new Set(services.map((s) => bare(addressOf(s))));
-	for (const vip of (c?.groups ?? []).flatMap((g) => g.vips ?? [])) if (!used.has(vip)) paths.push({ key: vip, stages: entry(vip) });
+	for (const vip of (c?.groups ?? []).flatMap((g) => g.vips ?? [])) if (!used.has(vip) && !chosen) paths.push({ key: vip, stages: entry(vip) });
 	const others = distributors.filter((m) => !reached.has(m) && m.state !== "left");
-	if (others.length) paths.push({ key: "distributors", stages: [["Distributors", others.map((m) => box(m.state === "alive" ? "good" : "bad", m.name))], ["Pools", poolBoxes(v, others)]] });
+	if (others.length && !chosen) paths.push({ key: "distributors", stages: [["Distributors", others.map((m) => box(m.state === "alive" ? "good" : "bad", m.name))], ["Pools", poolBoxes(v, others)]] });
 	const worst = (p) => Math.min(RANK.good, ...p.stages.flatMap(([, boxes]) => boxes.map((b) => RANK[b.how])));
-	const shown = paths.filter((p) => !chosen || p.name === chosen).map((p) => ({ p, rank: worst(p) })).sort((a, b) => a.rank - b.rank);
+	const shown = paths.map((p) => ({ p, rank: worst(p) })).sort((a, b) => a.rank - b.rank);
 	if (!shown.length) return null;
 	return h("section", { "aria-labelledby": "t-paths", "data-key": "paths" }, h("h2", { id: "t-paths" }, "Path of the traffic"),
 		h("div", { class: "card" }, shown.slice(0, MOST_PATHS).map(({ p }) => h("ol", { class: "path", "data-key": "path " + p.key }, p.stages.map(([title, boxes]) => stage(title, boxes))))),

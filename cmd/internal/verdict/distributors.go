@@ -12,6 +12,12 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
+// drainedInPool is the state of a real server with weight 0 in a pool.
+const drainedInPool = "off"
+
+// maxNamed limits the real servers that a problem lists.
+const maxNamed = 5
+
 // Pools returns the pools of the live distributors: by the name of the pool, its state on each distributor.
 func (s *Site) Pools() map[string]map[string]gossip.PoolState {
 	out := make(map[string]map[string]gossip.PoolState)
@@ -53,21 +59,42 @@ func (s *Site) checkDistributors(r *report) {
 	}
 	pools := s.Pools()
 	for _, name := range slices.Sorted(maps.Keys(pools)) {
-		checkPool(r, name, pools[name])
+		checkPool(r, name, pools[name], s.failedServers(name))
 	}
 }
 
+// failedServers returns the sorted names of the real servers of a pool that are down or ejected on any live distributor.
+func (s *Site) failedServers(pool string) (names []string) {
+	for i := range s.Cluster.Members {
+		m := &s.Cluster.Members[i]
+		if m.Distributor == nil || m.State != alive {
+			continue
+		}
+		for key, state := range m.Distributor.Out {
+			if name, ok := strings.CutPrefix(key, pool+"/"); ok && state != drainedInPool {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // checkPool evaluates a pool by its worst state on any distributor, because the clients of that distributor are affected.
-func checkPool(r *report, name string, states map[string]gossip.PoolState) {
+// down has the names of its failed real servers.
+func checkPool(r *report, name string, states map[string]gossip.PoolState, down []string) {
 	nodes := slices.Sorted(maps.Keys(states))
 	node := slices.MinFunc(nodes, func(a, b string) int { return states[a].Serving - states[b].Serving })
 	worst, where := states[node], ""
 	if slices.ContainsFunc(nodes, func(n string) bool { return states[n].Serving != worst.Serving }) {
 		where = " on distributor " + node
 	}
-	p := api.Problem{Pool: name, Node: node, Fix: "drover explain " + name + " shows the reasons"}
-	if node == "" {
-		p.Fix = ""
+	p := api.Problem{Pool: name, Node: node, Fix: "run drover explain " + name + " for the reasons"}
+	if len(down) > maxNamed {
+		down = append(down[:maxNamed:maxNamed], "others")
+	}
+	if len(down) > 0 {
+		p.Cause = "checks or requests fail for " + strings.Join(down, ", ")
 	}
 	switch {
 	case worst.Serving == 0:
@@ -88,7 +115,7 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 	serving, servers := 0, 0
 	for i := range d.Pools {
 		state := poolState(&d.Pools[i])
-		checkPool(&r, state.Name, map[string]gossip.PoolState{"": state})
+		checkPool(&r, state.Name, map[string]gossip.PoolState{"": state}, nil)
 		serving, servers = serving+state.Serving, servers+state.Servers
 	}
 	if len(d.Listeners) == 0 && len(d.Pools) == 0 && len(d.Routes) == 0 {
@@ -106,7 +133,7 @@ func poolState(p *balance.Status) gossip.PoolState {
 		switch p.Servers[i].State {
 		case "up":
 			out.Serving++
-		case "off": // drained
+		case drainedInPool:
 		default:
 			out.Down++
 		}

@@ -266,6 +266,9 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 	if svc.Checked() {
 		d.Health, d.Failure = verdict.State.String(), verdict.Failure()
 	}
+	if d.Failure != "" && a != nil && a.agent.Down[svc.ListenerKey()] != "" {
+		d.Failure = "its agent reports that " + a.agent.Down[svc.ListenerKey()]
+	}
 	d.Reasons = append(d.Reasons, v.networkReasons(svc.Name, r.Name)...)
 	for _, f := range v.reasons {
 		d.Reasons = append(d.Reasons, f(svc, r)...)
