@@ -37,9 +37,9 @@ hosts:
     addresses: [10.0.0.9]
     run:
       - {name: drover, command: [drover-director, --config, standalone.yaml], start: manual, ready: {notify: true}}
-      # Makes the requests of the director to the kernel fail, or hang.
-      - {name: refuse, command: [sh, netlink.sh, error=EPERM], start: manual}
-      - {name: hang, command: [sh, netlink.sh, delay_enter=100s], start: manual}
+      # These make the director's netlink requests fail, and its reconcile loop hang.
+      - {name: refuse, command: [sh, inject.sh, -e, "inject=sendto,sendmsg:error=EPERM"], start: manual}
+      - {name: hang, command: [sh, inject.sh, -P, /proc/sys/net/ipv4/vs/expire_nodest_conn, -e, "inject=openat:delay_enter=100s"], start: manual}
   - name: proxy
     role: real-server
     addresses: [10.0.0.20]

@@ -123,7 +123,10 @@ func TestServices(t *testing.T) {
 		"  removed* out 0+0 0 | specification: drained and removed: no connection left -> drover server undrain web removed",
 		"  draining draining 1+0 1 | agent: draining requests a drain, because its agent is being stopped; draining: 1 connection left at the deadline 1 s ago -> start drover-realserver on draining",
 		"  good in 4+4 4 | agent: 192.0.2.10 was taken off -> find out what changes it on good",
-		"  mute in 0+0 0 | gossip: mute is unreachable, its last known state stays in effect -> bring mute or its network back, or take it out: drover server drain mute",
+		"  mute in 0+0 0 | gossip: mute is unreachable, its last known state stays in effect -> bring mute or its network back, or take it " +
+			"out: drover server drain mute" +
+			" | gossip: it still gets connections although its agent is unreachable, because the service has no checks" +
+			" -> add checks to the service, or take it out: drover server drain mute",
 		"  gone out 0+0 0 | gossip: gone has left the cluster -> start drover-realserver on gone",
 		"  loud out 0+0 0 | agent: 192.0.2.10 on loud is loud: answers ARP -> fix this on loud: it is added as soon as its agent reports that the VIP is bound and ARP is suppressed",
 		"  new out 0+0 0 | agent: new does not have 192.0.2.10 yet" + soon,
