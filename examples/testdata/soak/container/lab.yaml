@@ -44,6 +44,15 @@ scenario:
   - within: 60s
     until:
       - run: &serving {host: d1, command: [drover, list], output: 'Tunnel +1 '}
+  - run: {host: web1, command: [iptables-legacy, -A, INPUT, -p, "4", -j, DROP]}
+  - within: 30s
+    until:
+      - run: {host: d1, command: [sh, -c, "drover explain web1; true"], output: "the tunnel does not work: 10.0.1.11 responds"}
+      - run: {host: web1, command: [drover, doctor], exit: 1, output: "firewall-tunnel: the firewall drops ipip packets from the director 10.0.0.5"}
+  - run: {host: web1, command: [sh, -c, "drover doctor | sed -n 's/^firewall.*Fix: //p' | sh -e"]}
+  - within: 60s
+    until:
+      - run: *serving
   # The service moves into the container.
   - stop: web1/native
   - within: 30s
