@@ -2,13 +2,14 @@ package controller
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/controller/plan"
-	"github.com/drover-lb/drover/ipvs"
 )
 
 // Names of the metrics, without the prefix "drover_director_". The number of label values is bounded: they are constants of this package,
@@ -118,9 +119,16 @@ func (m *metrics) renewed(err error) { m.renewals.WithLabelValues(result(err == 
 
 func (m *metrics) reload(ok bool) { m.reloads.WithLabelValues(result(ok)).Inc() }
 
-// tableSizer is a [Kernel] that reports the size of its connection table.
-type tableSizer interface {
-	Info(ctx context.Context) (ipvs.Info, error)
+// tableBuckets returns the size of the kernel's connection table; ok is false without IPVS.
+func tableBuckets() (n uint64, ok bool) {
+	f, err := os.Open("/proc/net/ip_vs")
+	if err != nil {
+		return 0, false
+	}
+	defer f.Close()
+	var version string
+	_, err = fmt.Fscanf(f, "IP Virtual Server version %s (size=%d)", &version, &n)
+	return n, err == nil
 }
 
 // stateCollector requests the state of the loop when it is scraped.
@@ -193,10 +201,8 @@ func (s *stateCollector) Collect(ch chan<- prometheus.Metric) {
 		gauge(s.connections, float64(st.Connections.Active), "active")
 		gauge(s.connections, float64(st.Connections.Inactive), "inactive")
 	}
-	if k, ok := s.c.opts.Kernel.(tableSizer); ok && len(st.want.Services) > 0 {
-		if info, err := k.Info(ctx); err == nil {
-			gauge(s.buckets, float64(info.ConnTableSize))
-		}
+	if n, ok := tableBuckets(); ok {
+		gauge(s.buckets, float64(n))
 	}
 	gauge(s.services, float64(len(st.want.Services)))
 	gauge(s.servers, float64(st.want.Servers()))

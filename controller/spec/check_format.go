@@ -2,6 +2,7 @@ package spec
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -126,7 +127,7 @@ func (c *Check) fields(tcp bool) string {
 	if c.Steps != "" {
 		add("steps", "%s", c.Steps)
 	}
-	if c.Kind == CheckTLS || c.Kind == CheckHTTPS || c.Kind == CheckGRPCS {
+	if slices.Contains([]CheckKind{CheckTLS, CheckHTTPS, CheckGRPCS}, c.Kind) {
 		text("server_name", c.TLS.ServerName, checks.HostOnly(c.HTTP.Host))
 		text("ca", c.TLS.CA, "")
 		text("cert", c.TLS.Cert, "")

@@ -23,6 +23,7 @@ type Translated struct {
 	Protocol Protocol
 	// Connection has the addresses before the translation. State is 0 unless it is an open TCP connection.
 	Connection
+	Unanswered bool // a TCP connection whose SYN has no reply yet
 }
 
 // Translations lists the translated flows to the given addresses, from the kernel's connection tracking.
@@ -63,6 +64,8 @@ func translationOf(f *netlink.ConntrackFlow, idle int) (t Translated, ok bool) {
 	t.Client, t.Local = at(f.Forward.SrcIP, f.Forward.SrcPort), at(f.Forward.DstIP, f.Forward.DstPort)
 	if tcp, isTCP := f.ProtoInfo.(*netlink.ProtoInfoTCP); isTCP {
 		switch tcp.State {
+		case nl.TCP_CONNTRACK_SYN_SENT:
+			t.Unanswered = true
 		case nl.TCP_CONNTRACK_SYN_RECV:
 			t.State = SynReceived
 		case nl.TCP_CONNTRACK_ESTABLISHED:

@@ -84,42 +84,6 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 	}
 }
 
-// translationInterval is how often the connection tracking is searched for a service that is down.
-const translationInterval = time.Second
-
-// listenerTracker finds services that have lost their listener. It excludes those behind destination NAT, about which the sockets of this
-// host say nothing: only the checks of the directors decide on them.
-type listenerTracker struct {
-	local.Tracker
-	translations func([]netip.Addr) ([]local.Translated, error)
-	searched     time.Time
-	down         map[local.Service]string
-}
-
-// step is like [local.Tracker.Step]. own is the address of this host, which checks may use instead of the VIP.
-func (t *listenerTracker) step(services []local.Service, listeners []local.Listener, own netip.Addr) (map[local.Service]string, bool) {
-	down, changed := t.Step(services, listeners)
-	if len(down) > 0 && (changed || time.Since(t.searched) >= translationInterval) {
-		addrs := []netip.Addr{own}
-		for s := range down {
-			addrs = append(addrs, s.At.Addr())
-		}
-		flows, _ := t.translations(addrs) // without them, the sockets are the only evidence
-		for s := range down {
-			if slices.ContainsFunc(flows, func(f local.Translated) bool {
-				return f.Protocol == s.Protocol && (f.Local == s.At || f.Local == netip.AddrPortFrom(own, s.At.Port()))
-			}) {
-				t.Forget(s)
-			}
-		}
-		t.searched = time.Now()
-		down, _ = t.Step(services, listeners)
-	}
-	changed = !maps.Equal(down, t.down)
-	t.down = down
-	return down, changed
-}
-
 // setDown records which services are down, and publishes them.
 func (m *member) setDown(down map[local.Service]string) {
 	reasons := make(map[string]string, len(down))

@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -47,23 +49,39 @@ func TestSecondAddress(t *testing.T) {
 	}
 }
 
-// A service that moves into a container loses its listener, but is not down.
+// A service that moves into a container loses its listener, but is not down. One whose container has stopped is.
 func TestListenerOfContainer(t *testing.T) {
-	web := local.Service{Protocol: local.TCP, At: netip.MustParseAddrPort("192.0.2.10:80")}
-	services, listening := []local.Service{web}, []local.Listener{{Protocol: local.TCP, At: web.At}}
-	var flows []local.Translated
-	tracker := listenerTracker{translations: func([]netip.Addr) ([]local.Translated, error) { return flows, nil }}
-	step := func(listeners []local.Listener, wantDown int, wantChange bool) {
-		t.Helper()
-		tracker.searched = tracker.searched.Add(-translationInterval)
-		if down, changed := tracker.step(services, listeners, netip.Addr{}); len(down) != wantDown || changed != wantChange {
-			t.Errorf("down: %v, changed: %t", down, changed)
+	synctest.Test(t, func(t *testing.T) {
+		web := local.Service{Protocol: local.TCP, At: netip.MustParseAddrPort("192.0.2.10:80")}
+		listening := []local.Listener{{Protocol: local.TCP, At: web.At}}
+		var flows []local.Translated
+		connect := func(unanswered bool) {
+			client := netip.AddrPortFrom(netip.MustParseAddr("198.51.100.1"), uint16(len(flows)))
+			flows = append(flows, local.Translated{Protocol: local.TCP, Unanswered: unanswered,
+				Connection: local.Connection{Client: client, Local: web.At}})
 		}
-	}
-	step(listening, 0, false)
-	step(nil, 1, true)
-	flows = []local.Translated{{Protocol: local.TCP, Connection: local.Connection{Local: web.At}}}
-	step(nil, 0, true)
-	step(listening, 0, false)
-	step(nil, 0, false)
+		tracker := listenerTracker{translations: func([]netip.Addr) ([]local.Translated, error) { return flows, nil }}
+		step := func(listeners []local.Listener, wantDown int, wantChange bool) {
+			t.Helper()
+			time.Sleep(translationGrace)
+			if down, changed := tracker.step([]local.Service{web}, listeners, netip.Addr{}); len(down) != wantDown || changed != wantChange {
+				t.Errorf("down: %v, changed: %t", down, changed)
+			}
+		}
+		step(listening, 0, false)
+		step(nil, 1, true)
+		connect(false)
+		step(nil, 0, true)
+
+		step(listening, 0, false) // only the proxy of the container ends
+		step(nil, 0, false)
+		connect(false)
+		step(nil, 0, false)
+		step(nil, 0, false)
+
+		step(listening, 0, false) // the container stops
+		step(nil, 0, false)
+		connect(true)
+		step(nil, 1, true)
+	})
 }

@@ -1,0 +1,81 @@
+package agent
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/realserver/local"
+)
+
+const (
+	// translationInterval is how often the connection tracking is searched while a service has no listener.
+	translationInterval = time.Second
+	// translationGrace is how long a service that was recently reached through destination NAT may lack both a listener and new flows.
+	translationGrace = 3 * time.Second
+)
+
+// listenerTracker finds services that have lost their listener. It excludes those that still get new flows through destination NAT, as the
+// sockets of this host say nothing about them.
+type listenerTracker struct {
+	local.Tracker
+	translations func([]netip.Addr) ([]local.Translated, error)
+	searched     time.Time
+	lost         map[local.Service]lostListener
+	down         map[local.Service]string
+}
+
+// lostListener is the moment when a service lost its listener.
+type lostListener struct {
+	when    time.Time
+	clients map[netip.AddrPort]bool // of its translated flows, which remain for minutes after a container has stopped
+}
+
+// step is like [local.Tracker.Step]. own is the address of this host, which checks may use instead of the VIP.
+func (t *listenerTracker) step(services []local.Service, listeners []local.Listener, own netip.Addr) (map[local.Service]string, bool) {
+	now := time.Now()
+	down, changed := t.Step(services, listeners)
+	if changed || len(down) > 0 && now.Sub(t.searched) >= translationInterval {
+		t.search(down, own, now)
+		down, _ = t.Step(services, listeners)
+	}
+	down = maps.Clone(down)
+	maps.DeleteFunc(down, func(s local.Service, _ string) bool {
+		return len(t.lost[s].clients) > 0 && now.Sub(t.lost[s].when) < translationGrace
+	})
+	changed = !maps.Equal(down, t.down)
+	t.down = down
+	return down, changed
+}
+
+// search forgets the services that have had a new translated flow since they lost their listener.
+func (t *listenerTracker) search(down map[local.Service]string, own netip.Addr, now time.Time) {
+	before := t.lost
+	t.lost, t.searched = make(map[local.Service]lostListener), now
+	if len(down) == 0 {
+		return
+	}
+	addrs := []netip.Addr{own}
+	for s := range down {
+		addrs = append(addrs, s.At.Addr())
+	}
+	all, _ := t.translations(addrs) // without them, the sockets are the only evidence
+	for s := range down {
+		flows := slices.DeleteFunc(slices.Clone(all), func(f local.Translated) bool {
+			return f.Protocol != s.Protocol || f.Local != s.At && f.Local != netip.AddrPortFrom(own, s.At.Port())
+		})
+		lost, known := before[s]
+		if !known {
+			lost = lostListener{when: now, clients: make(map[netip.AddrPort]bool)}
+			for _, f := range flows {
+				lost.clients[f.Client] = true
+			}
+		}
+		if slices.ContainsFunc(flows, func(f local.Translated) bool { return !f.Unanswered && !lost.clients[f.Client] }) {
+			t.Forget(s)
+		} else {
+			t.lost[s] = lost
+		}
+	}
+}
