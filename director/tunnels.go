@@ -92,3 +92,17 @@ func tunnelSources(servers []netip.Addr, vips []spec.VIP) (out []netip.Addr, mtu
 	slices.SortFunc(out, netip.Addr.Compare)
 	return out[:min(len(out), maxTunnelSources)], mtu
 }
+
+// syncConflicts returns the results of [spec.File.SyncConflicts] as they will be when the members of pools have added the VIPs of f.
+func (m *Members) syncConflicts(f *spec.File) []string {
+	pools := f.Spec.Pools()
+	m.mu.Lock()
+	members := slices.Clone(m.ready)
+	m.mu.Unlock()
+	for i := range members {
+		members[i].VIPs = pools[members[i].Pool]
+	}
+	full := *f
+	full.Spec = f.Spec.WithMembers(members)
+	return full.SyncConflicts()
+}
