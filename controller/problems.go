@@ -31,8 +31,8 @@ const (
 )
 
 const (
-	// minUnanswered is the number of packets without any reply from which a server counts as silent: those of several clients, or the
-	// retransmissions of one. Fewer may be in transit.
+	// minUnanswered is the number of packets without any reply from which a server counts as silent: the SYNs of several
+	// clients, or the retransmissions of one. Fewer may be in transit.
 	minUnanswered = 3
 	// unansweredFor is how long a server counts as silent after the last new connection.
 	unansweredFor = 2 * time.Minute

@@ -30,7 +30,7 @@ type Program struct {
 type key struct {
 	Addr     [16]byte
 	Protocol uint8
-	Block    bool // the key stands for all 256 ports with the same high byte
+	Block    bool // the key represents all 256 ports with the same high byte
 	Port     [2]byte
 	_        [4]byte
 }

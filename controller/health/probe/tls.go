@@ -7,13 +7,15 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/drover-lb/drover/internal/certfile"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // tlsConfig returns the TLS configuration of the probe. Files are read each time, because they may be renewed.
 func (w *wire) tlsConfig(protocols ...string) (*tls.Config, error) {
 	t := &w.target.Check.TLS
-	c := &tls.Config{ServerName: t.ServerName, InsecureSkipVerify: t.Insecure, NextProtos: protocols}
+	c := &tls.Config{ServerName: t.ServerName, InsecureSkipVerify: t.Insecure, NextProtos: protocols,
+		CipherSuites: certfile.ClientCipherSuites(), Renegotiation: tls.RenegotiateOnceAsClient}
 	if t.CA != "" {
 		pem, err := plaintext.ReadPEM(t.CA)
 		if err != nil {
@@ -22,6 +24,12 @@ func (w *wire) tlsConfig(protocols ...string) (*tls.Config, error) {
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("%q has no PEM certificate", t.CA)
+		}
+		if !t.Insecure { // as the distributor verifies its servers
+			c.InsecureSkipVerify = true
+			c.VerifyConnection = func(s tls.ConnectionState) error {
+				return certfile.VerifyServer(s.PeerCertificates, c.RootCAs, t.ServerName)
+			}
 		}
 	}
 	if t.Cert != "" {

@@ -1,7 +1,7 @@
 title: Tunnels without a cluster, with mixed families and checksums
 observe: |
   Agents with the key tunnel serve uploads in every combination that the example tunnels lacks. They accept packets only from the director
-  and only for VIPs, and leave a device that was made by hand alone. The doctor finds a narrow path, which the key mtu then fixes.
+  and only for VIPs, and do not change a device that was made by hand. The doctor finds a narrow path, which the key mtu then fixes.
 timeout: 300s
 memory_mib: 768
 networks:
