@@ -225,6 +225,9 @@ func (c *Core) tickContests() {
 		}
 		if r.phase == active && c.now >= t.advertAt {
 			t.advertAt = c.now + c.cfg.Lease/4
+			if len(c.candidates) == 1 { // nobody receives adverts
+				t.advertAt = Forever
+			}
 			c.advert(g, Entry{Kind: Alive})
 		}
 	}

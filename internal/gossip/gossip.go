@@ -90,6 +90,9 @@ func Options(o *settings.Options, role cluster.Role, log *slog.Logger, reg prome
 	}
 	if o.Standalone {
 		out.Insecure, out.Transport = true, cluster.Isolated()
+		const idle = 10 * time.Second // there is nobody to probe or to inform
+		t := &out.Timing
+		t.ProbeInterval, t.GossipInterval, t.PushPullInterval, t.ReconnectInterval = idle, idle, idle, idle
 	}
 	return out
 }
