@@ -26,6 +26,8 @@ type security struct {
 	deferred []byte // received part of the handshake that waits for its turn
 	unsealed []byte // small writes of this turn, which share one record
 
+	again renegotiation // only for clients
+
 	client   bool
 	notified bool   // the peer has sent close_notify
 	keeps    bool   // see [Conn.Retain]
@@ -129,6 +131,7 @@ var errLostInHandshake = errors.New("the connection was closed during the TLS ha
 
 // abandon ends the handshake of a closed connection.
 func (s *security) abandon() {
+	s.again.abandon()
 	if s.by == nil {
 		return
 	}
@@ -155,7 +158,9 @@ func (s *security) Read(p []byte) (int, error) {
 	for len(s.in) == 0 {
 		switch {
 		case !s.shaking:
-			return 0, errNoData
+			if err := s.again.await(); err != nil {
+				return 0, err
+			}
 		case s.lost || !s.by.yield(struct{}{}) || s.lost:
 			return 0, io.ErrClosedPipe
 		}
@@ -193,6 +198,10 @@ func (s *security) feed(b []byte) {
 			c.loop.deferredHandshakes.push(s)
 		}
 		s.deferred = c.loop.pool.add(s.deferred, b)
+		return
+	}
+	if s.client {
+		s.decryptFromServer(b)
 		return
 	}
 	s.decrypt(b)
@@ -263,6 +272,12 @@ func (s *security) shake() bool {
 		return false
 	}
 	s.done(s.tls.ConnectionState(), nil)
+	s.sendEarly()
+	return true
+}
+
+// sendEarly sends what was written during a handshake.
+func (s *security) sendEarly() {
 	if early := s.early; len(early) > 0 {
 		s.early = nil
 		s.encrypt(early)
@@ -271,7 +286,6 @@ func (s *security) shake() bool {
 			s.c.handler.Drained()
 		}
 	}
-	return true
 }
 
 // free releases all buffers.
@@ -309,8 +323,9 @@ func (c *Conn) seal() {
 }
 
 func (s *security) encrypt(b []byte) {
-	if s.by != nil && s.client {
+	if s.by != nil && s.client || s.again.active() {
 		s.early = s.c.loop.pool.add(s.early, b)
+		return
 	}
 	if s.by != nil || s.err != nil {
 		return
@@ -332,7 +347,7 @@ func (s *security) encrypt(b []byte) {
 // closeWrite sends close_notify, which marks the end of the data (RFC 8446, section 6.1).
 func (s *security) closeWrite() {
 	s.c.seal()
-	if s.by == nil && s.err == nil && !s.silent {
+	if s.by == nil && !s.again.active() && s.err == nil && !s.silent {
 		s.tls.CloseWrite()
 	}
 }
