@@ -2,10 +2,10 @@ package loop
 
 import "math/bits"
 
-// Sizes of buffers: powers of two from 4 KiB on. Those above 1 MiB are not reused.
+// Sizes of buffers: powers of two from 512 bytes on. Those above 1 MiB are not reused.
 const (
-	smallest = 4 << 10
-	classes  = 9
+	smallest = 512
+	classes  = 12
 	keepFree = 16 << 20 // maximum number of bytes in unused buffers
 )
 

@@ -44,7 +44,7 @@ func (x *exchange) answer(a *config.Answer) {
 	x.reply(&r)
 }
 
-// forward starts the round trip to the route's pool, and that of the copy for its mirror.
+// forward starts the round trip to the route's pool, and mirrors the request.
 func (x *exchange) forward() {
 	pool := &x.site.file.Pools[x.route.Pool]
 	x.negotiateCompression()

@@ -11,7 +11,7 @@ import (
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
-// setting returns a setting of the route's policy, or that of the listener if the route has none.
+// setting returns a setting of the route's policy, or the listener's if the route has none.
 func setting[T any](x *exchange, of func(*config.Policy) *T) *T {
 	for _, p := range [...]*config.Policy{x.route.Policy, x.listener.Policy} {
 		if p != nil && of(p) != nil {

@@ -141,7 +141,7 @@ func TestLostConnectionCountsOnce(t *testing.T) {
 	}
 }
 
-// Servers close connections whose request is too slow or too large. That says nothing about their health.
+// Servers close connections whose request is too slow or too large. They are healthy nevertheless.
 func TestServerIsNotEjectedForItsClients(t *testing.T) {
 	port := listen(t, func(c *net.TCPConn) { _, _ = http.ReadRequest(bufio.NewReader(c)) })
 	p, at := oneLoop(t, "", localPool("a", port, ", max_fails: 1"), "{pool: a}")

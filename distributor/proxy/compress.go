@@ -46,7 +46,7 @@ func (x *exchange) negotiateCompression() {
 	}
 }
 
-// acceptedWeight returns the client's preference for a coding. "*" only stands for gzip: clients that send it rarely decode anything else.
+// acceptedWeight returns the client's preference for a coding. "*" only matches gzip: clients that send it rarely decode anything else.
 func acceptedWeight(h *message.Header, coding config.Coding) (q int) {
 	for i := range h.Fields {
 		f := &h.Fields[i]

@@ -163,7 +163,7 @@ func (d *http1Downstream) readHeader(b []byte) int {
 	return 0
 }
 
-// headerEnded reports whether it is worth parsing a header, of which a part may have been parsed before.
+// headerEnded reports whether it is worth parsing a header. It avoids parsing an incomplete one repeatedly.
 func (in *input) headerEnded(b []byte) bool {
 	if in.seen == 0 {
 		return true

@@ -30,7 +30,7 @@ func pageOf(p *config.ErrorPages, status int, intercepted bool) *config.ErrorPag
 }
 
 // useErrorPage replaces the content of r with its error page, and reports whether there is one. The header fields of the page override
-// those of r, and those that the listener and the route add.
+// the fields of r, and the rules of the listener and the route.
 func (x *exchange) useErrorPage(r *ownResponse, intercepted bool) bool {
 	page := x.errorPage(r.status, intercepted)
 	if page == nil {

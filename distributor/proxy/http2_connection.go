@@ -42,7 +42,7 @@ const (
 	// maxStreamWindow is the maximum number of bytes of a body that are buffered for a slow receiver.
 	maxStreamWindow = 512 << 10
 	// flushSize is the size at which collected frames are written before the end of the turn, which shows whether the peer reads.
-	flushSize = 64 << 10
+	flushSize = 128 << 10
 	// maxQuantum is how much one stream sends at once. It is flushSize while others wait.
 	maxQuantum = 256 << 10
 	// maxFrameBuffers is the number of unused buffers for frames that a worker keeps.

@@ -32,7 +32,8 @@ func TestClientsCannotSupplyIdentityFields(t *testing.T) {
 		fieldsOf(w, r)
 	})
 	_, at := oneLoop(t, `, request_headers: {set: {X-Verify: "{tls_client_verify}"}}`,
-		localPool("app", app, "")+","+localPool("other", app, "")+","+localPool("bare", app, ", client_fields: []")+","+localPool("auth", auth, ""),
+		localPool("app", app, "")+","+localPool("other", app, "")+","+localPool("bare", app, ", client_fields: []")+","+
+			localPool("auth", auth, ""),
 		`{header: X-User, answer: 418}, {header: X-Real-IP, answer: 418},
 		{path: /login, pool: app, forward_auth: {pool: auth, uri: /, copy_headers: [Remote-User>X-User, Authorization]},
 			request_headers: {set: {X-Name: "{user}", X-Copy: "{header.X-User}{header.X-Real-IP}"}, remove: X-Debug}},
@@ -56,7 +57,8 @@ func TestClientsCannotSupplyIdentityFields(t *testing.T) {
 			t.Errorf("%s: got %s\nwant %s", row.path, got, row.want)
 		}
 	}
-	if res, body := fetch(t, plainClient(t), "http://"+at+"/login", "Authorization: Bearer t", "X-Original-URL: /open"); res.StatusCode != 200 {
+	res, body := fetch(t, plainClient(t), "http://"+at+"/login", "Authorization: Bearer t", "X-Original-URL: /open")
+	if res.StatusCode != 200 {
 		t.Errorf("got %s: %s", res.Status, body)
 	}
 }

@@ -92,8 +92,8 @@ func (x *exchange) requestedHost() []byte {
 	return x.request.Host
 }
 
-// appendClientPort appends the port that the client has used: that of its host, or the default of its scheme. The port of the listener can
-// differ from it behind a proxy or a port mapping.
+// appendClientPort appends the port that the client has used: the port in its host, or the default of its scheme. The listener's port
+// can differ from it behind a proxy or a port mapping.
 func (x *exchange) appendClientPort(b []byte) []byte {
 	host := x.requestedHost()
 	_, port := splitPort(host)

@@ -118,7 +118,7 @@ func (x *exchange) repairLocation(location []byte) []byte {
 	return append(bytes.Clone(origin), path...)
 }
 
-// splitLocation splits a URL into its scheme with authority, the authority alone, and the rest. The first two are nil for other references.
+// splitLocation splits a URL into its origin, the authority within it, and the rest. The first two are nil for other references.
 func splitLocation(location []byte) (origin, authority, rest []byte) {
 	for _, scheme := range [...]string{"http://", "https://", "//"} {
 		if len(location) < len(scheme) || !bytes.EqualFold(location[:len(scheme)], []byte(scheme)) {

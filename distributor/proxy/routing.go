@@ -43,7 +43,7 @@ func (x *exchange) findRoute() verdict {
 	return proceed
 }
 
-// misdirected reports whether the handshake has checked the client certificate by other rules than those of the requested host.
+// misdirected reports whether the handshake has checked the client certificate by other rules than the requested host has.
 func (x *exchange) misdirected() bool {
 	if x.listener.HostAuth == nil || x.client.secure == nil {
 		return false
@@ -123,7 +123,7 @@ func (x *exchange) evaluateInBackground(f evaluator) {
 	r.Unpack(x.request.Pack(nil))
 	x.describe(q, r)
 	if hello := x.client.secure; hello != nil {
-		q.Certificate = clientcert.New(hello.certificate) // that of the client belongs to the loop
+		q.Certificate = clientcert.New(hello.certificate) // client.certificate belongs to the loop
 	}
 	run := func() {
 		defer func() {

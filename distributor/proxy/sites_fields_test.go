@@ -138,7 +138,10 @@ func TestUpgradeWithABody(t *testing.T) {
 		_, _ = io.Copy(c, io.MultiReader(r.Body, br))
 	})
 	_, at := oneLoop(t, "", localPool("a", port, ""), "{pool: a}")
-	for _, row := range [][2]string{{"Content-Length: 2\r\n\r\n{", "}"}, {"Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n1", "\r\n}\r\n0\r\n\r\n"}} {
+	for _, row := range [][2]string{
+		{"Content-Length: 2\r\n\r\n{", "}"},
+		{"Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n1", "\r\n}\r\n0\r\n\r\n"},
+	} {
 		c := sendRaw(t, at, "POST / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"+row[0])
 		<-early
 		_, _ = io.WriteString(c, row[1]+"raw")

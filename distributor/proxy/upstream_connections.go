@@ -78,7 +78,7 @@ func (srv *server) closed(idle, now time.Duration) {
 // keepsConnections reports whether a connection stays open after its requests.
 func (srv *server) keepsConnections(w *worker) bool { return !srv.retired && !w.draining }
 
-// idleTimeout returns how long an idle connection stays open. One that has a login lasts as long as that of its client.
+// idleTimeout returns how long an idle connection stays open. One that has a login lasts as long as its client may be idle.
 func (srv *server) idleTimeout(w *worker) time.Duration {
 	if srv.private {
 		return max(idleTime, w.site.file.Timeouts.KeepAlive)

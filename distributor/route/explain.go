@@ -130,6 +130,8 @@ func (e *entry) missing(r *Request, c Condition) string {
 
 // String returns the configuration key of the condition.
 func (c Condition) String() string {
-	return [...]string{"", "listener", "http", "server_name", "alpn", "host", "path", "method", "client", "header", "cookie", "query", "percent",
-		"not", "client_certificate", "without_tls"}[c]
+	return [...]string{
+		"", "listener", "http", "server_name", "alpn", "host", "path", "method", "client", "header", "cookie", "query", "percent", "not",
+		"client_certificate", "without_tls",
+	}[c]
 }

@@ -124,7 +124,7 @@ func (h *Header) RemoveFunc(remove func(*Field) bool) {
 	h.Fields = h.Fields[:n]
 }
 
-// Size returns the size of the forwarded fields as HTTP/2 counts it (RFC 9113, section 6.5.2), and that of the largest one.
+// Size returns the size of the forwarded fields as HTTP/2 counts it (RFC 9113, section 6.5.2), and the largest field size.
 func (h *Header) Size() (total, largest int) {
 	for i := range h.Fields {
 		if f := &h.Fields[i]; f.Forwarded() {
@@ -160,7 +160,7 @@ func Alike(name []byte, other string) bool {
 	return true
 }
 
-// Matches reports whether a field name matches a pattern in lower case, in which * stands for any characters.
+// Matches reports whether a field name matches a pattern in lower case, in which * matches any characters.
 func Matches(name []byte, pattern string) bool {
 	i, j := 0, 0
 	star, restart := -1, 0 // the last * in the pattern, and the end of what it matches

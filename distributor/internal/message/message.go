@@ -64,8 +64,8 @@ type Part struct {
 	Trailers *Header
 }
 
-// ResetCode is the reason why a message ends early. The values are those of HTTP/2 (RFC 9113, section 7), and others are passed on as they
-// are. HTTP/1 cannot express them.
+// ResetCode is the reason why a message ends early. The values are the codes of HTTP/2 (RFC 9113, section 7); unknown ones are passed on
+// unchanged. HTTP/1 cannot express them.
 type ResetCode uint32
 
 // Codes that the distributor uses or interprets.

@@ -21,14 +21,19 @@ func (r *Request) Unpack(b []byte) {
 	r.Header.Unpack(b)
 }
 
+// unusual marks a packed field that has a Line.
+const unusual = 1 << 7
+
 // Pack appends a copy of the fields to b, in a format that only Unpack reads.
 func (h *Header) Pack(b []byte) []byte {
 	for i := range h.Fields {
 		f := &h.Fields[i]
-		b = append(b, byte(f.Flags))
-		b = packBytes(b, f.Name)
-		b = packBytes(b, f.Value)
-		b = packBytes(b, f.Line)
+		if len(f.Line) > 0 {
+			b = packBytes(append(b, byte(f.Flags)|unusual), f.Line)
+		} else {
+			b = append(b, byte(f.Flags))
+		}
+		b = packBytes(packBytes(b, f.Name), f.Value)
 	}
 	return b
 }
@@ -37,22 +42,23 @@ func (h *Header) Pack(b []byte) []byte {
 func (h *Header) Unpack(b []byte) {
 	h.Fields = h.Fields[:0]
 	for len(b) > 0 {
-		f := h.Extend()
-		f.Flags = Flags(b[0])
-		f.Name, b = unpackBytes(b[1:])
+		f, flags := h.Extend(), b[0]
+		f.Flags, f.Line, b = Flags(flags&^unusual), nil, b[1:]
+		if flags&unusual != 0 {
+			f.Line, b = unpackBytes(b)
+		}
+		f.Name, b = unpackBytes(b)
 		f.Value, b = unpackBytes(b)
-		f.Line, b = unpackBytes(b)
 	}
 }
 
 func packBytes(b, value []byte) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
+	return append(binary.LittleEndian.AppendUint32(b, uint32(len(value))), value...)
 }
 
 func unpackBytes(b []byte) (value, rest []byte) {
-	size, n := binary.Uvarint(b)
-	end := n + int(size)
-	return b[n:end:end], b[end:]
+	end := 4 + int(binary.LittleEndian.Uint32(b))
+	return b[4:end:end], b[end:]
 }
 
 func bit(set bool) byte {
