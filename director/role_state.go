@@ -2,13 +2,16 @@ package director
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/controller/spec"
 )
 
-// leasePoll is how often [Director.AwaitRole] checks a lease that has expired before the election has processed that.
-const leasePoll = 50 * time.Millisecond
+// rolePoll is how often [Director.AwaitRole] checks conditions without a notification: an expired lease, and new VIPs.
+const rolePoll = 50 * time.Millisecond
 
 // RoleState is the role of this director for a group, as role hooks see it.
 type RoleState struct {
@@ -16,32 +19,32 @@ type RoleState struct {
 	Fault  bool   // standby, and a required tracker or an interface fails
 	Epoch  uint64 // of this director's last activation; 0 before the first
 	Why    string
+	VIPs   []netip.Addr // of the group
 }
 
 // AwaitRole waits until the role for a group satisfies accept, and returns it; ok is false if ctx ends first. It only considers a role that
 // is current and that the kernel has: active requires an unexpired lease and the VIPs on their interfaces, standby their removal. A
-// standalone director is never standby.
-func (d *Director) AwaitRole(ctx context.Context, group string, accept func(RoleState) bool) (s RoleState, ok bool) {
-	g := d.Roles.groups[group]
+// standalone director is never standby. Before the first specification, another program may still manage the addresses, so no role counts.
+func (d *Director) AwaitRole(ctx context.Context, group string, accept func(RoleState) bool) (RoleState, bool) {
+	var missingSince time.Time
 	for ctx.Err() == nil {
 		updated := d.Eligibility.watch()
-		g.mu.Lock()
-		now, applied, changed := g.now, g.applied, g.changed
-		g.mu.Unlock()
-		s = RoleState{Active: now.Role == election.Active, Epoch: now.Epoch, Why: now.Why}
-		if !s.Active {
-			if why := d.Eligibility.facts(time.Now()).fault(group); why != "" {
-				s.Fault, s.Why = true, why
-			}
-		}
+		s, settled, changed := d.roleState(group)
 		var poll <-chan time.Time
 		switch {
-		case s.Active != (applied.Role == election.Active) || s.Active && now.Epoch != applied.Epoch:
-		case !s.Active && d.Settings.Standalone:
-		case s.Active && !d.Election.Leased(group): // this process was suspended
-			poll = time.After(leasePoll)
-		case accept(s):
+		case !settled || !accept(s):
+			missingSince = time.Time{}
+		case !s.Active:
 			return s, true
+		default:
+			if missingSince.IsZero() {
+				missingSince = time.Now()
+			}
+			// The controller may not have added the VIPs of a new specification yet, and the lease ends early if this process was suspended.
+			if (onThisHost(s.VIPs) || time.Since(missingSince) >= maxIncomplete) && d.Election.Leased(group) {
+				return s, true
+			}
+			poll = time.After(rolePoll)
 		}
 		select {
 		case <-ctx.Done():
@@ -51,4 +54,37 @@ func (d *Director) AwaitRole(ctx context.Context, group string, accept func(Role
 		}
 	}
 	return RoleState{}, false
+}
+
+// roleState returns the role for a group, whether it has been applied, and a channel that is closed when either may have changed.
+func (d *Director) roleState(group string) (s RoleState, settled bool, changed <-chan struct{}) {
+	g := d.Roles.groups[group]
+	g.mu.Lock()
+	now, applied, changed := g.now, g.applied, g.changed
+	g.mu.Unlock()
+	f, _ := d.Specification.InForce()
+	s = RoleState{Active: now.Role == election.Active, Epoch: now.Epoch, Why: now.Why, VIPs: d.vipsOfGroup(f, group)}
+	if s.Active {
+		return s, !f.Unknown && applied.Role == election.Active && applied.Epoch == now.Epoch, changed
+	}
+	if why := d.Eligibility.facts(time.Now()).fault(group); why != "" {
+		s.Fault, s.Why = true, why
+	}
+	return s, !f.Unknown && applied.Role != election.Active && !d.Settings.Standalone, changed
+}
+
+// vipsOfGroup returns the VIPs that follow the role for a group, sorted.
+func (d *Director) vipsOfGroup(f *spec.File, group string) (out []netip.Addr) {
+	for i := range f.Spec.VIPs {
+		if v := &f.Spec.VIPs[i]; !v.IsAnycast() && d.Roles.GroupOf(v.Group) == group {
+			out = append(out, v.Prefix.Addr())
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return out
+}
+
+func onThisHost(list []netip.Addr) bool {
+	has := local()
+	return !slices.ContainsFunc(list, func(a netip.Addr) bool { return !has(a) })
 }

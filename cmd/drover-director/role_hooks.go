@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"log/slog"
-	"strings"
 
 	"github.com/drover-lb/drover/cmd/drover-director/internal/rolehook"
 	"github.com/drover-lb/drover/controller/spec"
@@ -20,23 +19,16 @@ func (d *wiring) newRoleHooks(ctx context.Context) *rolehook.Runner {
 		KeepsVIPs: func() bool {
 			return d.director.Settings.Standalone && d.director.Specification.Own().Director.OnStop == spec.Keep
 		},
-		Environment: d.hookEnvironment,
+		Environment: d.hookEnvironment(),
 		Report: func(level slog.Level, group, text string) {
 			d.events.Put(notify.Event{Level: level, Kind: sink.RoleHook, Group: group, Text: text}, true)
 		},
 	})
 }
 
-// hookEnvironment returns the variables that describe this director and the VIPs of a group.
-func (d *wiring) hookEnvironment(group string) []string {
-	f, _ := d.director.Specification.InForce()
-	var vips []string
-	for i := range f.Spec.VIPs {
-		if v := &f.Spec.VIPs[i]; !v.IsAnycast() && d.director.Roles.GroupOf(v.Group) == group {
-			vips = append(vips, v.Prefix.Addr().String())
-		}
-	}
-	env := []string{"DROVER_EVENT_DIRECTOR=" + d.director.Settings.Name, "DROVER_EVENT_VIPS=" + strings.Join(vips, " ")}
+// hookEnvironment returns the variables that describe this director.
+func (d *wiring) hookEnvironment() []string {
+	env := []string{"DROVER_EVENT_DIRECTOR=" + d.director.Settings.Name}
 	if label := d.director.Settings.Label; label != "" {
 		env = append(env, "DROVER_EVENT_CLUSTER="+label)
 	}

@@ -40,7 +40,7 @@ func TestFloatingAddressWithoutIPVS(t *testing.T) {
 	roles := filepath.Join(h.dir, "roles")
 	filetest.Write(t, roles, "")
 	file := "director: {interface: eth0, role_hooks: [{user: root, script: [/bin/sh, -c, " +
-		"'echo $DROVER_EVENT_STATE $DROVER_EVENT_VIPS $(ip -o address show to 192.0.2.10 | wc -l) >>" + roles + "']}]}\nvips: [192.0.2.10]\n"
+		"'echo $DROVER_EVENT_STATE $DROVER_EVENT_VIPS $(ip -o address show to 192.0.2.10/31 | wc -l) >>" + roles + "']}]}\nvips: [192.0.2.10]\n"
 	h.write(file + "services: []\n")
 	p := h.startAs([]string{"env", "PATH=/nonexistent"})
 	polltest.Until(t, "the hook has run", func() bool { return filetest.Read(t, roles) != "" })
@@ -49,11 +49,13 @@ func TestFloatingAddressWithoutIPVS(t *testing.T) {
 	}
 	h.write(file + "services: [{name: web, address: 192.0.2.10, port: 80, real_servers: [192.0.2.1]}]\n")
 	polltest.Until(t, "the service is rejected", func() bool { return strings.Contains(p.Log(), "requires IPVS") })
+	h.write(strings.Replace(file, "[192.0.2.10]", "[192.0.2.10, 192.0.2.11]", 1) + "services: []\n")
+	polltest.Until(t, "the hook has run for the new VIP", func() bool { return strings.Contains(filetest.Read(t, roles), "192.0.2.11") })
 	p.Signal(unix.SIGTERM)
 	if code := p.Wait(); code != exitOK {
 		t.Errorf("exit status %d:\n%s", code, p.Log())
 	}
-	if got := filetest.Read(t, roles); got != "active 192.0.2.10 1\nstandby 192.0.2.10 0\n" {
+	if got := filetest.Read(t, roles); got != "active 192.0.2.10 1\nactive 192.0.2.10 192.0.2.11 2\nstandby 192.0.2.10 192.0.2.11 0\n" {
 		t.Errorf("roles, VIPs and the number of addresses on the host:\n%s", got)
 	}
 }

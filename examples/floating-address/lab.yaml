@@ -64,6 +64,7 @@ scenario:
     until:
       - run: {host: lb1, command: [drover, promote, lb1], output: "default: lb1 is active"}
       - connections: {probe: client/web, since: migration, min_ok: 10}
+  - run: {host: lb1, command: [test, "!", -e, /run/roles]} # role hooks wait for the specification
   - stop: lb2/keepalived
   - kill: lb1/keepalived # the address stays
   - within: 30s

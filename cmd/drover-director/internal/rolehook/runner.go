@@ -28,8 +28,8 @@ type Options struct {
 	Stopping func() bool
 	// KeepsVIPs reports whether the VIPs stay on this host after a shutdown, so that the role does not end.
 	KeepsVIPs func() bool
-	// Environment returns the variables that describe the director and a group.
-	Environment func(group string) []string
+	// Environment has the variables that describe the director.
+	Environment []string
 	// Report is called when a hook fails, and when it succeeds again.
 	Report func(level slog.Level, group, text string)
 }

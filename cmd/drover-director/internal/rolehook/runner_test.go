@@ -3,6 +3,7 @@ package rolehook
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -38,7 +39,7 @@ func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, dir: t.TempDir(), changed: make(chan struct{})}
 	filetest.Write(t, filepath.Join(f.dir, "calls"), "")
 	f.Runner = New(Options{Groups: []string{"a", "b"}, Await: f.await, Stopping: f.stopping.Load, KeepsVIPs: f.keeps.Load,
-		Environment: func(string) []string { return []string{"DIR=" + f.dir} },
+		Environment: []string{"DIR=" + f.dir},
 		Report: func(_ slog.Level, _, text string) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
@@ -142,6 +143,20 @@ func TestNewerRoleReplacesWaitingOne(t *testing.T) {
 		f.awaitCalls(strings.TrimSuffix(want, " standby5"))
 		f.finish(want)
 	}
+}
+
+func TestNewVIPRepeatsActive(t *testing.T) {
+	f := newFixture(t)
+	h := f.hook("")
+	h.Active = record("active $DROVER_EVENT_VIPS", "")
+	role := director.RoleState{Active: true, Epoch: 1, VIPs: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}
+	f.setRole(role)
+	f.Set([]sink.Hook{h})
+	f.awaitCalls("active 192.0.2.1")
+	role.VIPs = append(role.VIPs, netip.MustParseAddr("192.0.2.2"))
+	f.setRole(role)
+	f.awaitCalls("active 192.0.2.1 active 192.0.2.1 192.0.2.2")
+	f.finish("active 192.0.2.1 active 192.0.2.1 192.0.2.2 standby1")
 }
 
 func TestFaultAndStop(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,6 +39,7 @@ const (
 type call struct {
 	phase phase
 	epoch uint64
+	vips  string // only for active, which must act on each new VIP
 }
 
 // worker runs one hook for one group, one program at a time.
@@ -71,13 +73,22 @@ func (w *worker) snapshot() Status {
 func (w *worker) callFor(s director.RoleState, stopping bool) call {
 	switch {
 	case s.Active:
-		return call{active, s.Epoch}
+		return call{active, s.Epoch, vipList(s)}
 	case stopping && w.hook.Stop != nil:
-		return call{stop, s.Epoch}
+		return call{stop, s.Epoch, ""}
 	case s.Fault && w.hook.Fault != nil:
-		return call{fault, s.Epoch}
+		return call{fault, s.Epoch, ""}
 	}
-	return call{standby, s.Epoch}
+	return call{standby, s.Epoch, ""}
+}
+
+// vipList returns the VIPs of a group, separated by spaces.
+func vipList(s director.RoleState) string {
+	words := make([]string, len(s.VIPs))
+	for i, a := range s.VIPs {
+		words[i] = a.String()
+	}
+	return strings.Join(words, " ")
 }
 
 // run runs the hook for each role until the worker is retired or ctx ends.
@@ -87,21 +98,23 @@ func (w *worker) run(ctx context.Context) {
 	defer kill(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, func() { kill(errStopped) }) })()
 	var last call
+	var role director.RoleState // of last
 	for {
 		s, ok := w.awaitNext(last)
 		if !ok {
 			break
 		}
-		last = w.callFor(s, w.o.Stopping())
-		w.execute(programs, last, s.Why)
+		last, role = w.callFor(s, w.o.Stopping()), s
+		w.execute(programs, last, s)
 	}
-	final := w.callFor(director.RoleState{Fault: last.phase == fault, Epoch: last.epoch}, true)
-	if w.retired() || final == last || final.phase == standby && w.o.KeepsVIPs() {
+	role.Active, role.Why = false, "the director has stopped"
+	final := w.callFor(role, true)
+	if w.retired() || last == (call{}) || final == last || final.phase == standby && w.o.KeepsVIPs() {
 		return
 	}
 	limit, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), stopTimeout, errStopped)
 	defer cancel()
-	w.execute(limit, final, "the director has stopped")
+	w.execute(limit, final, role)
 }
 
 // awaitNext waits until the role needs another run than last, or until the hook must be repeated. ok is false if the worker has ended.
@@ -119,7 +132,7 @@ func (w *worker) awaitNext(last call) (s director.RoleState, ok bool) {
 }
 
 // execute runs the program for c, if the hook has one, and records the result.
-func (w *worker) execute(ctx context.Context, c call, why string) {
+func (w *worker) execute(ctx context.Context, c call, s director.RoleState) {
 	argv := map[phase][]string{active: w.hook.Active, standby: w.hook.Standby, fault: w.hook.Fault, stop: w.hook.Stop}[c.phase]
 	w.mu.Lock()
 	before := w.status
@@ -131,7 +144,7 @@ func (w *worker) execute(ctx context.Context, c call, why string) {
 	if argv == nil {
 		return
 	}
-	err := w.runProgram(ctx, argv, w.environment(c, why))
+	err := w.runProgram(ctx, argv, w.environment(c, s))
 
 	w.mu.Lock()
 	w.status.Running, w.status.Finished, w.status.Error = false, time.Now(), ""
@@ -150,17 +163,18 @@ func (w *worker) execute(ctx context.Context, c call, why string) {
 }
 
 // environment returns the variables for a run. They have the names that notification scripts receive.
-func (w *worker) environment(c call, why string) []string {
+func (w *worker) environment(c call, s director.RoleState) []string {
 	state := standby
 	if c.phase == active {
 		state = active
 	}
-	return append(w.o.Environment(w.group),
+	return append(slices.Clone(w.o.Environment),
+		"DROVER_EVENT_VIPS="+vipList(s),
 		"DROVER_EVENT_KIND="+sink.Role,
 		"DROVER_EVENT_GROUP="+w.group,
 		"DROVER_EVENT_STATE="+string(state),
 		"DROVER_EVENT_EPOCH="+strconv.FormatUint(c.epoch, 10),
-		"DROVER_EVENT_TEXT="+strings.ReplaceAll(why, "\x00", ""))
+		"DROVER_EVENT_TEXT="+strings.ReplaceAll(s.Why, "\x00", ""))
 }
 
 // runProgram runs a program as the user of the hook. The error contains the exit status and the first line of output.
