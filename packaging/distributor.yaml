@@ -103,7 +103,7 @@ listeners:
       - {cert: site.pem, key: site.key}
     # Clients must present a certificate from one of these authorities. The file has up to 1 MiB, and is read again when it changes. mode: required
     # (default), or optional, which also accepts clients without a certificate. Short form: the file. Default: none.
-    # hosts: limits an entry to these names; a list can have up to 100 entries, of which one may omit hosts and applies to all other names.
+    # hosts: limits an entry to these names; a list can have up to 100 entries. One of them may omit hosts, and applies to all other names.
     client_auth: [{ca: clients.pem, mode: optional}, {ca: staff.pem, hosts: [admin.example.com]}]
     min_tls_version: 1.2 # 1.0, 1.1, 1.2 (default) or 1.3
   - {address: 0.0.0.0, port: 9443, protocol: tls}
@@ -256,7 +256,7 @@ routes:
     # Whole path segments to remove from the beginning of the path for the pool, and then to add, each up to 4096 bytes; default: none.
     strip_prefix: /v1
     add_prefix: /api
-    # Prefixes to replace in the Location field of responses, and in the paths of cookies; up to 32 each, of which the first match is used.
+    # Prefixes to replace in the Location field of responses, and in the paths of cookies; up to 32 each. The first match is used.
     # rewrite_location: false changes nothing. By default, Location is rewritten only if it names the real server, or if no route matches it.
     rewrite_location: {from: "http://app.internal/api/", to: /v1/}
     rewrite_cookie_path: {from: /api, to: /v1}

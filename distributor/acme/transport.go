@@ -62,7 +62,7 @@ func (t *transport) RoundTrip(r *http.Request) (res *http.Response, err error) {
 	return res, nil
 }
 
-// demanded returns how long the server wants no further request, and the status of the response in which it said so.
+// demanded returns how long the server wants no further request, and the status of its last response.
 func (t *transport) demanded() (wait time.Duration, status int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -58,7 +58,7 @@ func (rd *reader) acmeDNS(r *conf.Reader, raw *rawACME, a *ACME) {
 	case w.KeyName.Set || w.KeyFile.Set || w.Algorithm.Set:
 		r.Errorf(raw.DNS.Pos, "", "key_name, key_file and algorithm require server, not command")
 	case rd.shared:
-		// Otherwise everyone who may change the specification could run programs that read the private keys.
+		// Otherwise any operator of the cluster could run programs that read the private keys.
 		r.Errorf(w.Command[0].Pos, "command", "is not allowed in the specification of a cluster: use server, or list the listeners in the "+
 			"file of each distributor")
 	case r.Program(w.Command, "command"):

@@ -69,7 +69,8 @@ func TestInvalidListenerKeys(t *testing.T) {
 		_, err := parseWith(keys, usualServers, "")
 		expectError(t, keys, err, want)
 	}
-	_, err := ParseShared("/etc/f", []byte("listeners: [{port: 443, protocol: https, "+acme+"dns: {command: /hook}}}]\nroutes: [{answer: 204}]"))
+	_, err := ParseShared("/etc/f", []byte("listeners: [{port: 443, protocol: https, "+acme+"dns: {command: /hook}}}]\n"+
+		"routes: [{answer: 204}]"))
 	expectError(t, "a command in a specification", err, "is not allowed in the specification")
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
-// DamageError reports a file of which only a part can be read. Functions that return it also return that part.
+// DamageError reports a partly readable file. Functions that return it also return the readable part.
 type DamageError struct {
 	Path string
 	Lost int // number of damaged blocks
@@ -159,7 +159,7 @@ func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// noDamageType keeps the text of an error, but not its type, which would promise a usable result.
+// noDamageType keeps the text of an error, but not its type, which indicates a usable result.
 func noDamageType(err error) error {
 	if err == nil {
 		return nil

@@ -76,7 +76,7 @@ func addressFor(c *cli.Context) string {
 	return address
 }
 
-// onlyDistributor reports whether this host has the socket of a distributor, but not that of a director.
+// onlyDistributor reports whether this host has a distributor's socket, but no director's socket.
 func onlyDistributor() bool {
 	_, director := os.Stat(api.DefaultSocket)
 	_, distributor := os.Stat(config.DefaultSocket)

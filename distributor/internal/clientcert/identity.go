@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 )
 
-// Identity is the verified certificate of a connection. A nil Identity stands for a client without one. Attributes are formatted on first
+// Identity is the verified certificate of a connection. A nil Identity means that the client has none. Attributes are formatted on first
 // use, so it belongs to one goroutine.
 type Identity struct {
 	certificate                           *x509.Certificate
