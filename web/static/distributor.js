@@ -111,9 +111,8 @@ function showPools(pools, traffic, measured) {
 			const from = [x.how, expand, wanted, view.chosen, view.sorting, hello.operator, measured, x.up, x.p.waiting, requests, errors, within, visible && x.servers.map((s) => [s, traffic(serverKey(s, x.p))])];
 			return keep("pool " + x.name, from, () => h("div", { class: "entry" }, h("details", { class: "card pool is-" + x.how, "data-key": "details " + x.name, "data-trouble": x.how + wanted, open: expand },
 				h("summary", null, state(x.how, x.up ? "in" : "out"), h("span", null, h("span", { class: "name" }, x.name)), h("span", { class: "num" }, `${x.up} of ${x.p.servers.length} up`),
-					h("span", { class: "num end" }, measured ? `${count(requests)} /s` : "–"), h("span", { class: "num end wide" }, errors ? `${percent(errors / requests)} errors` : ""), h("span", { class: "num end wide" }, within !== null && `p99 ${seconds(within)}`)),
-				visible && showServers(x, traffic, measured),
-				visible && h("p", { class: x.p.waiting ? "note warn" : "note soft" }, `${plural(x.p.waiting ?? 0, "request")} in the queue of `, link("pool " + x.name, x.name)))));
+					!visible && [h("span", { class: "num end" }, measured ? `${count(requests)} /s` : "–"), h("span", { class: "num end wide" }, errors ? `${percent(errors / requests)} errors` : ""), h("span", { class: "num end wide" }, within !== null && `p99 ${seconds(within)}`)]),
+				visible && showServers(x, traffic, measured))));
 		}));
 }
 
@@ -126,6 +125,8 @@ function showServers({ p, servers }, traffic, measured) {
 			h("td", { class: "end num wide" }, count(s.active)), h("td", { class: "end num wide" }, s.weight)),
 			(s.reason || s.since) && h("tr", { class: "why", "data-key": s.name + " why" },
 				h("td", { colspan: 8 }, s.reason && h("div", null, s.reason), h("span", { class: "soft" }, details(s, new Date())), " ", drainButton(s, p)))])),
+		h("tfoot", null, h("tr", null, h("th", { scope: "row", colspan: 2 }, link("pool " + p.name, "Total"), " ", h("span", { class: p.waiting ? "warn" : "soft" }, `${plural(p.waiting ?? 0, "request")} in the queue`)),
+			cells(traffic("pool " + p.name), measured), h("td", { class: "end num wide" }, count(p.servers.reduce((n, s) => n + s.active, 0))), h("td", { class: "wide" }))),
 	), list.length > MOST && h("p", { class: "note soft" }, `and ${list.length - MOST} more: sort them, or find one by its name`));
 }
 
