@@ -59,6 +59,8 @@ func (u *upstreamTLS) config(p *config.Pool, name string) *tls.Config {
 	}
 	if p.H2C {
 		c.NextProtos = []string{"h2"}
+	} else { // HTTP/2 forbids it
+		c.Renegotiation = tls.RenegotiateFreelyAsClient
 	}
 	if !p.TLS.Insecure {
 		c.VerifyConnection = func(state tls.ConnectionState) error {
