@@ -372,10 +372,10 @@ func (d *Director) follow(ctx context.Context) {
 		d.followMembership(ctx)
 		wakeup.Signal(d.custody.recheck)
 		d.Eligibility.readmit()
-		shared = d.sharing.follow(shared)
 		if d.Members.update() {
 			d.program(ctx)
 		}
+		shared = d.sharing.follow(shared) // after that, so that it applies to new members, too
 	}
 }
 

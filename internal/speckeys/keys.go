@@ -29,6 +29,8 @@ var keys = map[string]key{
 	"checks.send and expect for tcp and tls": {"services.checks.send services.checks.expect pools.checks.send pools.checks.expect",
 		func(_, check *value) bool { return check.field("type") != "udp" }},
 
+	"drained with an address": {"drained", func(v, _ *value) bool { return strings.ContainsAny(v.text, ":/") }},
+
 	"listeners.address as a list":     {"listeners.address", isList},
 	"listeners.client_auth as a list": {"listeners.client_auth", isList},
 	"listeners.client_auth.hosts":     {},
