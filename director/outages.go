@@ -61,6 +61,7 @@ func (r *reviewer) outages(old, next *spec.Spec) (out []outage) {
 	r.dropUnmonitored(&before)
 	r.dropUnmonitored(&after)
 	impacts := serviceImpacts(&before, &after, view)
+	impacts = append(impacts, vipImpacts(old, next)...)
 	if !old.Distribution.Empty() {
 		impacts = append(impacts, poolImpacts(&old.Distribution, &next.Distribution, members, r.unavailable())...)
 	}
@@ -152,6 +153,34 @@ func stateOf(svc *spec.Service, server ipvs.DestKey, results *health.Service) he
 	return v.State
 }
 
+// vipImpacts returns the removed VIPs that no service uses. In a site without services, clients reach the pools of the distributors
+// at them.
+func vipImpacts(old, next *spec.Spec) (out []impact) {
+	least := 0
+	if len(old.Services) == 0 {
+		for _, p := range old.Distribution.PoolConfigs() {
+			least = max(least, p.MinServers)
+		}
+	}
+	used := make(map[netip.Addr]bool)
+	for i := range old.Services {
+		used[old.Services[i].VIP()] = true
+	}
+	for i := range next.VIPs {
+		used[next.VIPs[i].Prefix.Addr()] = true
+	}
+	for i := range old.VIPs {
+		if a := old.VIPs[i].Prefix.Addr(); !used[a] {
+			x := impact{subject: "VIP " + a.String(), loss: "is removed", before: 1, min: least}
+			if least > 0 {
+				x.subject, x.loss = "a pool of the distributors", "loses the VIP "+a.String()
+			}
+			out = append(out, x)
+		}
+	}
+	return out
+}
+
 // unavailable returns the real servers to which a live distributor sends no requests, as "POOL/SERVER".
 func (r *reviewer) unavailable() map[string]bool {
 	out := make(map[string]bool)
@@ -170,9 +199,11 @@ func (r *reviewer) unavailable() map[string]bool {
 func poolImpacts(old, next *spec.Distribution, members []spec.Member, unavailable map[string]bool) (out []impact) {
 	after := next.Capacities(members)
 	for _, was := range old.Capacities(members) {
-		x := impact{subject: fmt.Sprintf("pool %q", was.Name), before: servingIn(&was, unavailable), min: was.MinServers}
+		x := impact{subject: fmt.Sprintf("pool %q", was.Name), min: was.MinServers}
+		x.before, _ = servingIn(&was, &was, unavailable)
 		if i := slices.IndexFunc(after, func(p spec.PoolCapacity) bool { return p.Name == was.Name }); i >= 0 {
-			x.after, x.min = servingIn(&after[i], unavailable), cmp.Or(after[i].MinServers, was.MinServers)
+			x.after, x.untested = servingIn(&after[i], &was, unavailable)
+			x.min = cmp.Or(after[i].MinServers, was.MinServers)
 		} else {
 			x.loss = "is removed"
 		}
@@ -181,12 +212,16 @@ func poolImpacts(old, next *spec.Distribution, members []spec.Member, unavailabl
 	return out
 }
 
-// servingIn counts the serving real servers of a pool.
-func servingIn(p *spec.PoolCapacity, unavailable map[string]bool) (n int) {
-	for _, name := range p.Servers {
-		if !unavailable[p.Name+"/"+name] {
-			n++
+// servingIn counts the serving real servers of p, which replaces was. Endpoints that are new in a pool with checks are untested instead.
+func servingIn(p, was *spec.PoolCapacity, unavailable map[string]bool) (serving, untested int) {
+	for endpoint, name := range p.Servers {
+		former, known := was.Servers[endpoint]
+		switch {
+		case p.Checked && !known && !slices.Contains(was.Idle, endpoint):
+			untested++
+		case !unavailable[p.Name+"/"+cmp.Or(former, name)]:
+			serving++
 		}
 	}
-	return n
+	return serving, untested
 }

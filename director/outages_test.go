@@ -17,7 +17,8 @@ services:
   - {name: web, address: 192.0.2.10, port: 80, checks: tcp, min_servers: 2, real_servers: [10.0.0.1, 10.0.0.2, 10.0.0.3, 10.0.0.4]}
   - {name: dns, address: 192.0.2.10, port: 53, pool: names}
 listeners: [{address: 0.0.0.0, port: 80}]
-pools: [{name: app, port: 80, min_servers: 1, real_servers: [{name: a, address: 10.0.1.1}, {name: b, address: 10.0.1.2}]}]
+pools: [{name: app, port: 80, checks: http, min_servers: 1,
+   real_servers: [{name: a, address: 10.0.1.1}, {name: b, address: 10.0.1.2}]}]
 routes: [{pool: app}]
 `
 	vip := netip.MustParseAddr("192.0.2.10")
@@ -55,6 +56,9 @@ routes: [{pool: app}]
 		{"pool: names", "pool: nmaes", `"dns" is left with 0 of 1`, false},
 		{"routes", "drained: [b]\nroutes", "", false},
 		{"routes", "drained: [a]\nroutes", `pool "app" is left with 0 of 1`, true},
+		{"10.0.1.1", "10.0.1.9", `pool "app" is left with 0 of 1 serving real servers until`, true},
+		{"app, port: 80", "app, port: 88", `pool "app" is left with 0 of 1`, true},
+		{"name: a,", "name: c,", "", false},
 		{"app", "other", `pool "app" is removed`, true},
 	} {
 		next := read(strings.ReplaceAll(site, tc.from, tc.to))
@@ -68,6 +72,26 @@ routes: [{pool: app}]
 		}
 		if !strings.Contains(got.text, tc.want) || (got.text == "") != (tc.want == "") || got.limited != tc.limited {
 			t.Errorf("%q for %q: got %+v, want %q", tc.to, tc.from, got, tc.want)
+		}
+	}
+}
+
+func TestRemovedVIPWithoutServices(t *testing.T) {
+	const pools = "listeners: [{address: 0.0.0.0, port: 80}]\npools: [{name: app, port: 80, min_servers: 1}]\nroutes: [{pool: app}]\n"
+	for more, limited := range map[string]bool{"": false, pools: true} {
+		f, err := spec.ParseSpec("test", []byte("vips: [192.0.2.10]\nservices: []\n"+more))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if kept := vipImpacts(&f.Spec, &f.Spec); len(kept) > 0 {
+			t.Errorf("without a change: %+v", kept)
+		}
+		impacts := vipImpacts(&f.Spec, &spec.Spec{})
+		if len(impacts) != 1 {
+			t.Fatalf("got %+v", impacts)
+		}
+		if o, ok := impacts[0].outage(); !ok || o.limited != limited {
+			t.Errorf("got %+v, want limited %t", o, limited)
 		}
 	}
 }

@@ -114,6 +114,10 @@ const drainPoll = 500 * time.Millisecond
 // awaitDrain waits until a real server is drained, and prints each change in its progress.
 func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref, one bool, server edit.ServerRef) error {
 	start, last, wait := time.Now(), "", c.Duration("wait")
+	pools, err := distributionOf(ctx, d)
+	if err != nil {
+		return err
+	}
 	progress := c.App.Writer
 	if c.String("output") == output.AsJSON {
 		progress = c.App.ErrWriter
@@ -128,7 +132,7 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref
 			text, open, expired := drainProgress(&list, ref, one, server)
 			var cluster api.Cluster
 			if !one && d.Do(ctx, "GET", "/v1/cluster", nil, &cluster) == nil {
-				if more, busy := drains.Progress(&cluster, server); more != "" {
+				if more, busy := drains.Progress(&cluster, drains.DistributorNames(pools, cluster.Members, server)); more != "" {
 					text, open = strings.TrimPrefix(text+"; "+more, "; "), open || busy
 				}
 			}
@@ -152,6 +156,19 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref
 			return fmt.Errorf("not drained after %s: %s (the drain continues; drover explain %s shows its progress)", wait, cmp.Or(last, "no director reports any progress"), strings.Trim(server.String(), `"`))
 		}
 	}
+}
+
+// distributionOf returns the configuration of the distributors in the specification.
+func distributionOf(ctx context.Context, d *api.Client) (*spec.Distribution, error) {
+	doc, err := d.Document(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f, err := spec.ParseSpec("the specification in force", []byte(doc.Content))
+	if err != nil {
+		return nil, err
+	}
+	return &f.Spec.Distribution, nil
 }
 
 // drainProgress returns the progress of a real server's drain, "" if it is not known yet.

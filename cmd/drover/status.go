@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +35,12 @@ func statusCommand() *cli.Command {
 			&cli.BoolFlag{Name: "check", Usage: "print only the verdict, and exit like a monitoring plugin"},
 			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "print as `FORMAT`: text, wide, json, yaml"},
 			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "refresh every 2 seconds until Ctrl-C"},
+		},
+		OnUsageError: func(c *cli.Context, err error, sub bool) error {
+			if err = cmdline.UsageError(c, err, sub); slices.Contains(cmdline.Arguments(c), "--check") {
+				return cli.Exit(err, exitUnknown) // status 2 would mean critical
+			}
+			return err
 		},
 		Action: func(c *cli.Context) error {
 			if c.Bool("check") {

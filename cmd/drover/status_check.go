@@ -20,6 +20,9 @@ import (
 // pluginWords are the words of monitoring plugins, by exit status.
 var pluginWords = [...]string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}
 
+// exitUnknown is the exit status of a monitoring plugin that cannot determine the state.
+const exitUnknown = 3
+
 // checkStatus prints the verdict in one line, and exits like a monitoring plugin. Any error results in the state unknown.
 func checkStatus(c *cli.Context) error {
 	var v api.Verdict
@@ -39,7 +42,7 @@ func checkStatus(c *cli.Context) error {
 	}
 	switch {
 	case err != nil:
-		return cli.Exit(err, len(pluginWords)-1)
+		return cli.Exit(err, exitUnknown)
 	case v.Code() != 0:
 		return cli.Exit("", v.Code())
 	}

@@ -31,6 +31,9 @@ func TestStatusCheck(t *testing.T) {
 			t.Errorf("exit status %d, %q, %q; want %d, %q", status, out, errs, tc.status, tc.want)
 		}
 	}
+	if status, _, errs := drover(t.Context(), "", "status", "--check", "--bogus"); status != 3 || !strings.Contains(errs, "--bogus") {
+		t.Errorf("an unknown option: exit status %d, %q", status, errs)
+	}
 }
 
 // The status of a healthy cluster stays short, however many nodes and real servers it has.

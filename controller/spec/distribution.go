@@ -144,9 +144,9 @@ func flowPair(b []byte, kv *ast.MappingValueNode) []byte {
 // distribution reads the distributor configuration in a replicated document and returns the errors that distributors would report.
 func (rd *reader) distribution(raw *rawFile, content []byte) error {
 	d := &rd.file.Spec.Distribution
-	for i, v := range raw.Drained.V {
-		if name := properName(rd.In("drained[%d]", i), v); name != "" && !slices.Contains(d.Drained, name) {
-			d.Drained = append(d.Drained, name)
+	for _, v := range raw.Drained.V { // not only proper names: the default name of a real server is its endpoint
+		if v.Text != "" && !slices.Contains(d.Drained, v.Text) {
+			d.Drained = append(d.Drained, strings.Clone(v.Text))
 		}
 	}
 	if !raw.Listeners.Set && !raw.Pools.Set && !raw.Routes.Set {

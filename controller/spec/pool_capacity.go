@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/drover-lb/drover/distributor/config"
@@ -10,7 +11,12 @@ import (
 type PoolCapacity struct {
 	Name       string
 	MinServers int
-	Servers    []string // names of the real servers that are not drained and have a weight; a host name counts as one server
+	Checked    bool
+	// Servers has the names of the real servers that are not drained and have a weight, by an opaque key for
+	// the endpoint. A host name counts as one server.
+	Servers map[string]string
+	// Idle has the keys of the others.
+	Idle []string
 }
 
 // Capacities returns the pools of a specification that was read from a document, including their members.
@@ -28,13 +34,19 @@ func (d *Distribution) Capacities(members []Member) []PoolCapacity {
 	}
 	var out []PoolCapacity
 	for _, p := range (&config.File{Pools: d.pools, Drained: d.Drained}).WithMembers(list).Pools {
-		c := PoolCapacity{Name: p.Name, MinServers: p.MinServers}
+		c := PoolCapacity{Name: p.Name, MinServers: p.MinServers, Checked: len(p.Checks) > 0, Servers: make(map[string]string)}
 		for i := range p.Names {
-			p.Servers = append(p.Servers, p.Names[i].Server)
+			s := p.Names[i].Server
+			s.Host = p.Names[i].Host
+			p.Servers = append(p.Servers, s)
 		}
 		for i := range p.Servers {
-			if s := &p.Servers[i]; s.Weight > 0 && !slices.Contains(d.Drained, s.Name) {
-				c.Servers = append(c.Servers, s.Name)
+			s := &p.Servers[i]
+			endpoint := fmt.Sprintf("%s%s%s:%d", s.Host, s.Socket, s.Address.Addr(), s.Address.Port())
+			if s.Weight > 0 && !slices.Contains(d.Drained, s.Name) {
+				c.Servers[endpoint] = s.Name
+			} else {
+				c.Idle = append(c.Idle, endpoint)
 			}
 		}
 		out = append(out, c)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -31,44 +32,58 @@ func WithDistributors(ctx context.Context, d *api.Client, server edit.ServerRef,
 		if err != nil && !errors.Is(err, ErrNoServer) {
 			return err
 		}
-		name, known := distributorName(&s.Distribution, c.Members, server)
-		if !known {
+		names := DistributorNames(&s.Distribution, c.Members, server)
+		if len(names) == 0 {
 			return err
 		}
 		list := &s.Distribution.Drained
-		i := slices.Index(*list, name)
-		if on && i < 0 {
-			*list = append(*list, name)
-		} else if !on && i >= 0 {
-			*list = slices.Delete(*list, i, i+1)
+		for _, name := range names {
+			if i := slices.Index(*list, name); on && i < 0 {
+				*list = append(*list, name)
+			} else if !on && i >= 0 {
+				*list = slices.Delete(*list, i, i+1)
+			}
 		}
 		return nil
 	}, nil
 }
 
-// distributorName returns the name of a real server in the pools of distributors, if they have it.
-func distributorName(d *spec.Distribution, members []api.Member, server edit.ServerRef) (name string, known bool) {
-	if slices.Contains(d.Drained, server.Name) { // even if it has left its pool
-		return server.Name, true
+// DistributorNames returns the names under which the pools of distributors have a real server. An address or a host name without a port
+// refers to all of its ports.
+func DistributorNames(d *spec.Distribution, members []api.Member, server edit.ServerRef) (names []string) {
+	for _, name := range d.Drained { // even if it has left its pool
+		if edit.ParseServer(name) == server {
+			names = append(names, name)
+		}
 	}
 	for _, pool := range d.PoolConfigs() {
 		for _, s := range pool.Servers {
-			if s.Name == server.Name || server.Addr.IsValid() && s.Address.Addr() == server.Addr && (server.Port == 0 || s.Address.Port() == server.Port) {
-				return s.Name, true
+			if s.Name == server.Name || isAt(server, s.Address.Addr(), s.Address.Port()) {
+				names = append(names, s.Name)
+			}
+		}
+		for _, n := range pool.Names {
+			if n.Name == server.Name || n.Host == server.Name {
+				names = append(names, n.Name)
 			}
 		}
 		for _, m := range members {
-			if a := m.Agent; a != nil && a.Pool == pool.Name && (m.Name == server.Name || server.Addr.IsValid() && a.Address == server.Addr) {
-				return m.Name, true
+			if a := m.Agent; a != nil && a.Pool == pool.Name && (m.Name == server.Name || isAt(server, a.Address, pool.Port)) {
+				names = append(names, m.Name)
 			}
 		}
 	}
-	return "", false
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func isAt(server edit.ServerRef, address netip.Addr, port uint16) bool {
+	return server.Addr.IsValid() && server.Addr == address && (server.Port == 0 || server.Port == port)
 }
 
 // Progress describes the drain of a real server on distributors; "" if none is involved. open is set while some have
-// active requests to it, or have not received the drain yet.
-func Progress(c *api.Cluster, server edit.ServerRef) (text string, open bool) {
+// active requests to it, or have not received the drain yet. names are its [DistributorNames].
+func Progress(c *api.Cluster, names []string) (text string, open bool) {
 	busy, late := 0, []string{}
 	seen := false
 	for _, m := range c.Members {
@@ -77,7 +92,12 @@ func Progress(c *api.Cluster, server edit.ServerRef) (text string, open bool) {
 			continue
 		}
 		seen = true
-		busy += d.Busy[server.Name]
+		for name, n := range d.Busy {
+			listed, _, _ := strings.Cut(name, "/") // a host name with several addresses is one server for each
+			if slices.Contains(names, name) || slices.Contains(names, listed) {
+				busy += n
+			}
+		}
 		if d.Version != c.Spec.Version {
 			late = append(late, m.Name)
 		}

@@ -2,6 +2,7 @@ package drains
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -29,7 +30,7 @@ func TestProgressOfDistributors(t *testing.T) {
 	c := api.Cluster{Spec: api.Spec{Version: "1.2"}, Members: []api.Member{{Name: "d1", State: "alive"}}}
 	expect := func(text string, open bool) {
 		t.Helper()
-		if got, o := Progress(&c, edit.ParseServer("web1")); got != text || o != open {
+		if got, o := Progress(&c, []string{"web1"}); got != text || o != open {
 			t.Errorf("got %q, %t, want %q, %t", got, o, text, open)
 		}
 	}
@@ -42,4 +43,30 @@ func TestProgressOfDistributors(t *testing.T) {
 	expect("distributors: 2 active requests", true)
 	l2.Busy = nil
 	expect("distributors: no active requests", false)
+}
+
+// Each way to refer to a server of a pool results in a drain that the specification keeps.
+func TestDistributorNames(t *testing.T) {
+	const site = `{vips: [], services: [], listeners: [{address: 0.0.0.0, port: 80}], routes: [{path: /a, pool: a}, {pool: b}], pools: [
+  {name: a, port: 8080, real_servers: [10.0.0.1, "fd00::1", app.example.com, {name: c, address: 10.0.0.3}]},
+  {name: b, port: 9090, real_servers: [10.0.0.1]}]}`
+	for server, want := range map[string]string{
+		"10.0.0.1": "10.0.0.1:8080 10.0.0.1:9090", "10.0.0.1:9090": "10.0.0.1:9090", "fd00::1": "[fd00::1]:8080",
+		"app.example.com": "app.example.com:8080", "10.0.0.3": "c", "c": "c", "10.0.0.9": "",
+	} {
+		r, err := edit.Apply([]byte(site), func(s *spec.Spec) error {
+			s.Distribution.Drained = DistributorNames(&s.Distribution, nil, edit.ParseServer(server))
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, err := spec.ParseSpec("", r.Text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(f.Spec.Distribution.Drained, " "); got != want {
+			t.Errorf("%s: drained %q, want %q", server, got, want)
+		}
+	}
 }

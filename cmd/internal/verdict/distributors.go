@@ -1,8 +1,10 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 
@@ -36,31 +38,75 @@ func (s *Site) Pools() map[string]map[string]gossip.PoolState {
 	return out
 }
 
-func (s *Site) checkDistributors(r *report) {
-	running := false
-	var failed []string
-	for i := range s.Cluster.Members {
-		switch m := &s.Cluster.Members[i]; {
-		case m.Distributor == nil:
-		case m.State == alive:
-			running = true
-			if m.Distributor.Error != "" {
-				r.add(rejected, api.Problem{Node: m.Name, Text: "distributor " + m.Name + " rejects the new configuration", Cause: m.Distributor.Error})
-			}
-		case m.State == "failed":
-			failed = append(failed, m.Name)
+// poolsInService counts the pools that have a serving real server on every distributor.
+func poolsInService(pools map[string]map[string]gossip.PoolState) (n int) {
+	for _, states := range pools {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(states)), func(p gossip.PoolState) bool { return p.Serving == 0 }) {
+			n++
 		}
 	}
-	switch {
-	case !running && s.Cluster.Distributed:
+	return n
+}
+
+func (s *Site) checkDistributors(r *report) {
+	running := make(map[string]bool) // by host
+	for i := range s.Cluster.Members {
+		if m := &s.Cluster.Members[i]; m.Distributor != nil && m.State == alive {
+			running[hostOf(m)] = true
+			if m.Distributor.Error != "" {
+				r.add(rejected, api.Problem{Node: m.Name, Text: "distributor " + m.Name + " rejects the new configuration",
+					Cause: m.Distributor.Error})
+			}
+		}
+	}
+	if len(running) == 0 && s.Cluster.Distributed {
 		r.add(noDistributor, api.Problem{Text: "no distributor serves the listeners of the specification", Fix: "start drover-distributor"})
-	case len(failed) > 0:
-		r.add(notice, api.Problem{Text: "unreachable distributors: " + strings.Join(failed, ", ")})
+	}
+	for i := range s.Cluster.Members {
+		if m := &s.Cluster.Members[i]; m.Distributor != nil && m.State != alive && !running[hostOf(m)] {
+			s.checkLostDistributor(r, m)
+		}
 	}
 	pools := s.Pools()
 	for _, name := range slices.Sorted(maps.Keys(pools)) {
 		checkPool(r, name, pools[name], s.failedServers(name))
 	}
+}
+
+// hostOf returns the address of a node without its port.
+func hostOf(m *api.Member) string {
+	host, _, _ := net.SplitHostPort(m.Address)
+	return cmp.Or(host, m.Name)
+}
+
+// checkLostDistributor evaluates a distributor that is not alive. On the host of a director, it serves the VIPs that have no services.
+func (s *Site) checkLostDistributor(r *report, m *api.Member) {
+	p := api.Problem{Node: m.Name, Text: "distributor " + m.Name + " is down", Cause: absence(m), Since: timeOf(m.Since),
+		Fix: "start drover-distributor on " + hostOf(m)}
+	needed := false
+	for i := range s.Cluster.Groups {
+		g := &s.Cluster.Groups[i]
+		j := slices.IndexFunc(g.VIPs, func(vip string) bool { return !s.hasService(vip) })
+		if j < 0 {
+			continue
+		}
+		if active := s.member(g.Active); active != nil && hostOf(active) == hostOf(m) {
+			p.Text += ", on the host that has VIP " + g.VIPs[j]
+			r.add(holderWithoutDistributor, p)
+			return
+		}
+		needed = slices.ContainsFunc(s.Cluster.Members, func(d api.Member) bool { return d.Role == "director" && hostOf(&d) == hostOf(m) })
+	}
+	if needed || m.State == "failed" {
+		r.add(distributorDown, p)
+	}
+}
+
+// hasService reports whether a service has a VIP as its address.
+func (s *Site) hasService(vip string) bool {
+	return slices.ContainsFunc(s.Services.Services, func(svc api.Service) bool {
+		return strings.Contains(svc.Service, " "+net.JoinHostPort(vip, ""))
+	})
 }
 
 // failedServers returns the sorted names of the real servers of a pool that are down or ejected on any live distributor.

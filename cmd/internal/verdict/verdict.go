@@ -127,8 +127,14 @@ func (s *Site) counts(vips []VIP) string {
 		serving += Serving(svc)
 		servers += len(svc.Servers)
 	}
-	return fmt.Sprintf("%d of %s served, %d of %s in, %d of %s in", held, cmdline.Plural(len(vips), "VIP"),
-		up, cmdline.Plural(len(s.Services.Services), "service"), serving, cmdline.Plural(servers, "real server"))
+	text, pools := fmt.Sprintf("%d of %s served", held, cmdline.Plural(len(vips), "VIP")), s.Pools()
+	if n := len(s.Services.Services); n > 0 || len(pools) == 0 {
+		text += fmt.Sprintf(", %d of %s in, %d of %s in", up, cmdline.Plural(n, "service"), serving, cmdline.Plural(servers, "real server"))
+	}
+	if len(pools) > 0 {
+		text += fmt.Sprintf(", %d of %s in", poolsInService(pools), cmdline.Plural(len(pools), "pool"))
+	}
+	return text
 }
 
 // report collects problems.

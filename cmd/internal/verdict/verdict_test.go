@@ -49,6 +49,14 @@ func withPool(s *Site, states ...gossip.PoolState) {
 	}
 }
 
+// loseDistributor changes the site to one without services, whose directors are at 10.0.0.5 and 10.0.0.6.
+func loseDistributor(s *Site, host, state string) {
+	s.Services.Services = nil
+	s.Cluster.Members[0].Address, s.Cluster.Members[1].Address = "10.0.0.5:7946", "10.0.0.6:7946"
+	s.Cluster.Members = append(s.Cluster.Members,
+		api.Member{Name: "l", Address: host + ":7947", State: state, Distributor: &api.Distributing{}})
+}
+
 func anycast(s *Site, session string) {
 	s.Cluster.Groups[0].VIPs, s.Cluster.BGPVIPs = nil, []string{"192.0.2.10"}
 	for i := range 2 {
@@ -133,6 +141,10 @@ var siteCases = []struct {
 	{"a pool is out on one distributor", func(s *Site) {
 		withPool(s, gossip.PoolState{Servers: 2, Serving: 2}, gossip.PoolState{Servers: 2, Down: 2})
 	}, "critical pool_down"},
+	{"a distributor has failed", func(s *Site) { loseDistributor(s, "10.0.0.9", "failed") }, "degraded distributor_down"},
+	{"a distributor was removed", func(s *Site) { loseDistributor(s, "10.0.0.9", "left") }, "healthy"},
+	{"no distributor on the standby", func(s *Site) { loseDistributor(s, "10.0.0.6", "left") }, "degraded distributor_down"},
+	{"no distributor at the VIP", func(s *Site) { loseDistributor(s, "10.0.0.5", "failed") }, "critical no_distributor"},
 	{"no distributor", func(s *Site) { s.Cluster.Distributed = true }, "critical no_distributor"},
 }
 

@@ -20,7 +20,8 @@ var (
 
 	descServerUp = serviceDesc("server_up", "0 if checks or the agent have marked a real server down, even if it stays in the "+
 		"table; else 1.", "server")
-	descServerWeight = serviceDesc("server_weight", "Weight of a real server in this director's IPVS table; 0 if it is drained or out.",
+	descServerDrained = serviceDesc("server_drained", "1 while a real server is drained, else 0.", "server")
+	descServerWeight  = serviceDesc("server_weight", "Weight of a real server in this director's IPVS table; 0 if it is drained or out.",
 		"server")
 	descServerNow = serviceDesc("server_open_connections",
 		"Connections of a real server in this director's IPVS table, by state (active, inactive).", "server", "state")
@@ -37,7 +38,7 @@ type verdictMetrics struct{ *Server }
 // Describe implements [prometheus.Collector].
 func (verdictMetrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descVerdict, descProblems, descServiceUp, descServing,
-		descServerUp, descServerWeight, descServerNow, descServerConns, descServerBytes, descServerLatency} {
+		descServerUp, descServerDrained, descServerWeight, descServerNow, descServerConns, descServerBytes, descServerLatency} {
 		out <- d
 	}
 }
@@ -89,6 +90,7 @@ func collectServers(out chan<- prometheus.Metric, s *api.Service) {
 		}
 		up := d.Health != health.Down.String() && !verdict.Failing(d) && (d.State != api.Out || d.Drain != nil)
 		out <- gauge(descServerUp, boolValue(up), s.Name, d.Name)
+		out <- gauge(descServerDrained, boolValue(d.Drain != nil), s.Name, d.Name)
 		out <- gauge(descServerWeight, weight, s.Name, d.Name)
 		out <- gauge(descServerNow, float64(d.Counts.Active), s.Name, d.Name, "active")
 		out <- gauge(descServerNow, float64(d.Counts.Inactive), s.Name, d.Name, "inactive")

@@ -89,9 +89,6 @@ func (v *Director) Print(w io.Writer) error {
 func (v *Director) printOverview(t io.Writer) {
 	st := v.Cluster
 	fmt.Fprintf(t, "\n%s", nodeCounts(st))
-	if pools := len(v.site().Pools()); pools > 0 {
-		fmt.Fprintf(t, ", %s of distributors", cmdline.Plural(pools, "pool"))
-	}
 	if st.Spec.Version != "" {
 		fmt.Fprintf(t, "; spec version %s", st.Spec.Version)
 	}
