@@ -61,6 +61,8 @@ func (s *sharing) run(ctx context.Context) {
 type sharedBy struct {
 	node    string
 	version cluster.Version
+	// servers is the number of real servers in the specification. A record only applies to known servers, and may arrive before them.
+	servers int
 }
 
 // follow applies the check results of an active director if they are new.
@@ -69,12 +71,16 @@ func (s *sharing) follow(last sharedBy) sharedBy {
 		last = sharedBy{}
 	}
 	others := s.peers.others()
-	anycast := slices.ContainsFunc(s.spec().VIPs, func(v spec.VIP) bool { return v.IsAnycast() })
+	inForce, servers := s.spec(), 0
+	for i := range inForce.Services {
+		servers += len(inForce.Services[i].RealServers)
+	}
+	anycast := slices.ContainsFunc(inForce.VIPs, func(v spec.VIP) bool { return v.IsAnycast() })
 	for _, r := range s.peers.node.Records(gossip.HealthRecord) {
 		if a := others[r.Node].Active; len(a) == 0 || anycast && !slices.Contains(a, s.roles.leading()) {
 			continue
 		}
-		now := sharedBy{r.Node, r.Version}
+		now := sharedBy{r.Node, r.Version, servers}
 		if now == last {
 			return last
 		}
@@ -83,7 +89,7 @@ func (s *sharing) follow(last sharedBy) sharedBy {
 			s.log.Warn("ignoring the invalid health state of another director", "director", r.Node, "error", err)
 			return now
 		}
-		s.health.SetShared(x.View(s.spec(), time.Now()))
+		s.health.SetShared(x.View(inForce, time.Now()))
 		return now
 	}
 	if anycast {

@@ -106,10 +106,32 @@ func serviceImpacts(old, next *spec.Spec, view health.View) (out []impact) {
 			x.loss = "is removed from " + was.Endpoint()
 		case removed[was.VIP()]:
 			x.loss = "loses its VIP " + was.VIP().String()
+		case losesPorts(was, now):
+			x.loss = fmt.Sprintf("loses some of its ports, from %s to %s", was.Ports.List, now.Ports.List)
 		}
 		out = append(out, x)
 	}
 	return out
+}
+
+// losesPorts reports whether a service with several ports no longer has all of them.
+func losesPorts(was, now *spec.Service) bool {
+	if !was.MultiPort() || !now.MultiPort() {
+		return false
+	}
+	kept := now.Ports.Ranges()
+	for _, r := range was.Ports.Ranges() {
+		next := int(r.First) // the lowest port of r that is not known to be kept
+		for _, k := range kept {
+			if int(k.First) <= next && next <= int(k.Last) {
+				next = int(k.Last) + 1
+			}
+		}
+		if next <= int(r.Last) {
+			return true
+		}
+	}
+	return false
 }
 
 // serviceImpact counts the serving real servers of a service before and after a change. In doubt, it assumes the worse: a server without

@@ -16,6 +16,7 @@ vips: [192.0.2.10]
 services:
   - {name: web, address: 192.0.2.10, port: 80, checks: tcp, min_servers: 2, real_servers: [10.0.0.1, 10.0.0.2, 10.0.0.3, 10.0.0.4]}
   - {name: dns, address: 192.0.2.10, port: 53, pool: names}
+  - {name: ftp, address: 192.0.2.10, port: [21, 5000-5100], min_servers: 1, real_servers: [10.0.3.1]}
 listeners: [{address: 0.0.0.0, port: 80}]
 pools: [{name: app, port: 80, checks: http, min_servers: 1,
    real_servers: [{name: a, address: 10.0.1.1}, {name: b, address: 10.0.1.2}]}]
@@ -53,6 +54,8 @@ routes: [{pool: app}]
 		{"checks: tcp", "checks: http", "", false},
 		{"address: 192.0.2.10, port: 80", "address: 192.0.2.1, port: 80", `"web" is removed`, true},
 		{"vips: [192.0.2.10]", "vips: []", "loses its VIP", true},
+		{"5000-5100", "5000-5099", `"ftp"`, true},
+		{"5000-5100", "5000-5050, 5051-5200", "", false},
 		{"pool: names", "pool: nmaes", `"dns" is left with 0 of 1`, false},
 		{"routes", "drained: [b]\nroutes", "", false},
 		{"routes", "drained: [a]\nroutes", `pool "app" is left with 0 of 1`, true},

@@ -43,6 +43,7 @@ func (s *Specification) review(r *reviewer, q *request, d *draft, out *gossip.Ch
 			forbidden = append(forbidden, o.text)
 		}
 	}
+	out.Outages = append(out.Outages, r.members.syncConflicts(d.full)...)
 	if len(forbidden) > 0 && !q.Change.AllowOutage {
 		for _, why := range out.Lacking {
 			forbidden = append(forbidden, why)

@@ -205,7 +205,6 @@ func (e *Engine) follow(v View) {
 			svc.pool.adopt(key, &x)
 			svc.follow(key, x.Memory.Factor)
 			if x.Memory.Spared {
-				svc.adoptTrial(j)
 				continue // the shared state does not show which of the checks fail
 			}
 			for _, t := range svc.targets[j] {
@@ -243,6 +242,9 @@ func (e *Engine) cause(svc *service, j int) (replied, spared bool) {
 		return !agent.Silent, false // the report of a silent agent is old
 	}
 	if remote := e.others.of(svc.spec.Key, d.DestKey); !e.leads && remote.State != Unknown {
+		if remote.Memory.Spared {
+			svc.adoptTrial(j)
+		}
 		return remote.Memory.Replied, remote.Memory.Spared
 	}
 	replied = slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.track.State == Down && t.replied })

@@ -69,6 +69,14 @@ scenario:
     until:
       - run: {host: d1, command: [drover, status, --check], exit: 1, output: 'a changed check has never passed.* 2 of 2 real servers in'}
       - run: {host: d2, command: [drover, status, --check], exit: 1, output: 'a changed check has never passed.* 2 of 2 real servers in'}
+  - run: {host: d1, command: [drover, promote, d2]} # the servers also stay in service during a rolling restart
+  - restart: d1/drover
+  - within: 30s
+    until:
+      - run: {host: d1, command: [drover, status, --check], exit: 1, output: 'a changed check has never passed.* 2 of 2 real servers in'}
+  - {within: 30s, until: [run: {host: d1, command: [drover, promote, d1]}]}
+  - wait: 1s # until its own checks have failed
+  - run: {host: d1, command: [drover, status, --check], exit: 1, output: 'a changed check has never passed.* 2 of 2 real servers in'}
   - run: {host: d1, command: [drover, rollback, --dry-run], output: '- web: check: .*port: 88'}
   - run: {host: d1, command: [drover, rollback], output: '- web: check: .*port: 88'}
   - *healthy

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/notify"
 )
 
@@ -113,6 +114,8 @@ type Member struct {
 	// Holds has the leased VIPs that a live director has on its host, and Unserved those that it should have, but does not.
 	Holds    []string `json:"holds,omitempty"`
 	Unserved []string `json:"unserved,omitempty"`
+	// Reach has how many real servers responded to a director when it last tried some.
+	Reach *gossip.Reach `json:"reach,omitempty"`
 	// Leaving is set for a director that is being removed from the voters, or has been.
 	Leaving bool `json:"leaving,omitempty"`
 	// Routing is set for directors with anycast VIPs.

@@ -20,7 +20,7 @@ func TestDistributorName(t *testing.T) {
 		{Name: "db1", Agent: &api.Agent{Pool: "db", Address: netip.MustParseAddr("10.0.0.12")}},
 	}
 	for server, want := range map[string]string{"web1": "web1", "10.0.0.11": "web1", "old": "old", "10.0.0.9": "old", "10.0.0.9:81": "", "db1": "", "10.0.0.12": ""} {
-		if got, known := distributorName(&f.Spec.Distribution, members, edit.ParseServer(server)); got != want || known != (want != "") {
+		if got := strings.Join(DistributorNames(&f.Spec.Distribution, members, edit.ParseServer(server)), " "); got != want {
 			t.Errorf("%s: got %q", server, got)
 		}
 	}
@@ -46,7 +46,7 @@ func TestProgressOfDistributors(t *testing.T) {
 }
 
 // Each way to refer to a server of a pool results in a drain that the specification keeps.
-func TestDistributorNames(t *testing.T) {
+func TestUnnamedServersAreDrained(t *testing.T) {
 	const site = `{vips: [], services: [], listeners: [{address: 0.0.0.0, port: 80}], routes: [{path: /a, pool: a}, {pool: b}], pools: [
   {name: a, port: 8080, real_servers: [10.0.0.1, "fd00::1", app.example.com, {name: c, address: 10.0.0.3}]},
   {name: b, port: 9090, real_servers: [10.0.0.1]}]}`

@@ -150,10 +150,10 @@ func Formerly(ctx context.Context, d Director, doc *api.Document, server edit.Se
 	if err != nil {
 		return nil, err
 	}
-	open := make(map[ipvs.Key]bool) // services whose previous state is not found yet
+	open := make(map[ipvs.Key]string) // the names of the services whose previous state is not found yet
 	for i := range now.Spec.Services {
 		if j := server.Index(&now.Spec.Services[i]); j >= 0 && now.Spec.Services[i].RealServers[j].InForce() == 0 {
-			open[now.Spec.Services[i].Key] = true
+			open[now.Spec.Services[i].Key] = now.Spec.Services[i].Name
 		}
 	}
 	out := make(map[string]spec.RealServer)
@@ -178,8 +178,11 @@ func Formerly(ctx context.Context, d Director, doc *api.Document, server edit.Se
 		if err != nil {
 			continue
 		}
-		for k := range open {
+		for k, name := range open {
 			svc, err := (edit.Ref{Key: k}).Find(&old.Spec)
+			if err != nil { // it may have had another address or port
+				svc, err = (edit.Ref{Name: name}).Find(&old.Spec)
+			}
 			if err != nil {
 				delete(open, k) // the service did not exist then
 				continue

@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -124,15 +125,18 @@ func (s *Site) checkVoters(r *report) {
 	}
 }
 
-// checkTrackers evaluates trackers and role hooks. A tracker that fails on a standby only matters if it prevents a takeover, which
-// checkStandby reports.
+// checkTrackers evaluates trackers and role hooks. A preference that fails on a standby matters if no other standby passes all
+// trackers. checkStandby reports the required ones.
 func (s *Site) checkTrackers(r *report) {
 	for i := range s.Cluster.Trackers {
 		t := &s.Cluster.Trackers[i]
 		switch p := (api.Problem{Node: t.Director, Text: t.String()}); {
 		case slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool { return g.Active == t.Director && t.Fails(g.Name) }):
 			r.add(trackerFails, p)
-		case !t.Required && slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool { return t.Fails(g.Name) }):
+		case t.Required:
+		case slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool { return t.Fails(g.Name) && !s.hasFitStandby(&g) }):
+			r.add(standbyTrackerFails, p)
+		case slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool { return t.Fails(g.Name) }):
 			r.add(notice, p)
 		}
 	}
@@ -142,6 +146,14 @@ func (s *Site) checkTrackers(r *report) {
 				Text: fmt.Sprintf("role hook %s failed for %s in group %s", h.Name, h.Role, h.Group), Cause: h.Error})
 		}
 	}
+}
+
+// hasFitStandby reports whether a group has a live standby on which none of its trackers fails.
+func (s *Site) hasFitStandby(g *api.Group) bool {
+	return slices.ContainsFunc(s.Cluster.Members, func(m api.Member) bool {
+		return m.Role == "director" && m.State == alive && m.Name != g.Active &&
+			!slices.ContainsFunc(s.Cluster.Trackers, func(t api.Tracker) bool { return t.Director == m.Name && t.Fails(g.Name) })
+	})
 }
 
 // checkDirector evaluates the reporting director itself.
@@ -210,16 +222,20 @@ func (s *Site) notices() []string {
 	return out
 }
 
-// Readiness returns why the reporting director could not serve its VIPs now; nil if it serves them, or could take them over. It does not
-// use the services of the site.
+// Readiness returns why the reporting director could not serve VIPs now; nil if it serves a group, or could take one over. It does not use
+// the services of the site.
 func Readiness(s *Site) error {
+	var unusable []error
 	for i := range s.Cluster.Groups {
 		switch g := &s.Cluster.Groups[i]; {
 		case g.Active == "":
-			return fmt.Errorf("no director is active for group %s: %s", g.Name, cmp.Or(g.Reason, g.Why))
+			unusable = append(unusable, fmt.Errorf("no director is active for group %s: %s", g.Name, cmp.Or(g.Reason, g.Why)))
 		case !g.Eligible && g.Active != s.Cluster.Node:
-			return fmt.Errorf("this director is not eligible for group %s: %s", g.Name, g.Reason)
+			unusable = append(unusable, fmt.Errorf("this director is not eligible for group %s: %s", g.Name, g.Reason))
 		}
+	}
+	if len(unusable) > 0 && len(unusable) == len(s.Cluster.Groups) {
+		return errors.Join(unusable...)
 	}
 	for _, v := range s.VIPs() {
 		if !v.Served() && v.Interface != "" {

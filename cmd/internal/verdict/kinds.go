@@ -35,6 +35,8 @@ var (
 	standbyUnavailable       = &kind{"standby_unavailable", api.Degraded, "director", "unable to take over"}
 	quorumAtRisk             = &kind{"quorum_at_risk", api.Degraded, "", "no voter to spare"}
 	trackerFails             = &kind{"tracker_fails", api.Degraded, "tracker", "failing on the active director"}
+	standbyTrackerFails      = &kind{"tracker_fails", api.Degraded, "tracker", "failing on the standby"}
+	serversUnreachable       = &kind{"servers_unreachable", api.Degraded, "", "no real server replies"}
 	hookFailed               = &kind{"hook_failed", api.Degraded, "role hook", "failed"}
 	routerDown               = &kind{"router_down", api.Degraded, "BGP session", "down"}
 	routing                  = &kind{"routing", api.Degraded, "", "anycast routing impaired"}

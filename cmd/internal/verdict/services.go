@@ -53,7 +53,21 @@ func blocker(s *api.Service) *api.Reason {
 	return nil
 }
 
+// checkReach evaluates whether an active director reaches any real server, which only matters for services without checks.
+func (s *Site) checkReach(r *report) {
+	unchecked := slices.ContainsFunc(s.Services.Services, func(svc api.Service) bool {
+		return Serves(&svc) && !slices.ContainsFunc(svc.Servers, func(d api.Server) bool { return d.LastCheck != nil })
+	})
+	for i := range s.Cluster.Members {
+		if m := &s.Cluster.Members[i]; unchecked && len(m.Active) > 0 && m.Reach != nil && m.Reach.Reached == 0 {
+			r.add(serversUnreachable, api.Problem{Node: m.Name, Text: fmt.Sprintf("%s reaches none of %d real servers", m.Name, m.Reach.Asked),
+				Fix: "correct their addresses or the network, and add checks to the services"})
+		}
+	}
+}
+
 func (s *Site) checkServices(r *report) {
+	s.checkReach(r)
 	reported := make(map[string]bool) // real servers: one that is down in several services counts once
 	for i := range s.Services.Services {
 		svc := &s.Services.Services[i]

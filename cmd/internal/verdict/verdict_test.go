@@ -117,7 +117,14 @@ var siteCases = []struct {
 	{"only two voters", func(s *Site) { s.Cluster.Members = s.Cluster.Members[:2] }, "degraded quorum_at_risk"},
 	{"a preference fails on the holder", func(s *Site) { s.Cluster.Trackers = []api.Tracker{{Director: "d1", State: "failing"}} },
 		"degraded tracker_fails"},
-	{"a preference fails on the standby", func(s *Site) { s.Cluster.Trackers = []api.Tracker{{Director: "d2", State: "failing"}} }, "healthy"},
+	{"a preference fails on the standby", func(s *Site) { s.Cluster.Trackers = []api.Tracker{{Director: "d2", State: "failing"}} },
+		"degraded tracker_fails"},
+	{"and another standby passes", func(s *Site) {
+		s.Cluster.Trackers, s.Cluster.Members[2].Role = []api.Tracker{{Director: "d2", State: "failing"}}, "director"
+	}, "healthy"},
+	{"no unchecked server replies", func(s *Site) {
+		s.Cluster.Members[0].Active, s.Cluster.Members[0].Reach = []string{"default"}, &gossip.Reach{Asked: 3}
+	}, "degraded servers_unreachable"},
 	{"no router", func(s *Site) { anycast(s, "active") }, "critical vip_not_served router_down"},
 
 	{"one server down", func(s *Site) { web(s).Servers[0].State = api.Out }, "degraded server_down"},
@@ -167,11 +174,12 @@ func TestReadiness(t *testing.T) {
 		change func(*Site)
 		ready  bool
 	}{
-		"active":         {func(*Site) {}, true},
-		"standby":        {func(s *Site) { s.Cluster.Groups[0].Active = "d2" }, true},
-		"not eligible":   {func(s *Site) { s.Cluster.Groups[0].Active, s.Cluster.Groups[0].Eligible = "d2", false }, false},
-		"without quorum": {func(s *Site) { s.Cluster.Groups[0].Active = "" }, false},
-		"no interface":   {func(s *Site) { s.Local.VIPs[0].State = controller.VIPNoInterface }, false},
+		"active":            {func(*Site) {}, true},
+		"standby":           {func(s *Site) { s.Cluster.Groups[0].Active = "d2" }, true},
+		"not eligible":      {func(s *Site) { s.Cluster.Groups[0].Active, s.Cluster.Groups[0].Eligible = "d2", false }, false},
+		"fit for one group": {func(s *Site) { s.Cluster.Groups = append(s.Cluster.Groups, api.Group{Active: "d2"}) }, true},
+		"without quorum":    {func(s *Site) { s.Cluster.Groups[0].Active = "" }, false},
+		"no interface":      {func(s *Site) { s.Local.VIPs[0].State = controller.VIPNoInterface }, false},
 	} {
 		s := healthySite()
 		tc.change(s)

@@ -80,6 +80,9 @@ func carryDrain(old *spec.Service, r *spec.RealServer, svc *spec.Service, pooled
 		svc.RealServers[k].Drain = r.Drain
 		return true
 	}
+	if old.Pool == "" { // the file may replace listed servers by a pool with the same hosts
+		old = svc
+	}
 	if svc.Pool == "" || svc.Pool != old.Pool || svc.Family != old.Family || !pooled(old, r) {
 		return false
 	}

@@ -242,7 +242,7 @@ func (s *Server) addAnnouncement(x *api.Member, r *cluster.Record) {
 		named := s.named(d.Spec)
 		x.Spec, x.Sync, x.Conns = &named, d.Sync, d.Conns
 		if r.State == cluster.Alive {
-			x.Active, x.Routing, x.Unfit = d.Active, d.Routing, d.Unfit
+			x.Active, x.Routing, x.Unfit, x.Reach = d.Active, d.Routing, d.Unfit, d.Reach
 		}
 	}
 }
