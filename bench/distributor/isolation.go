@@ -8,9 +8,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -34,13 +37,25 @@ func isolation() []*figures {
 	}
 }
 
-// download runs 1,000 downloads for a time, and returns the number of bytes.
+var readBytes = regexp.MustCompile(`rchar: ([0-9]+)`)
+
+// download runs 1,000 downloads for a time, and returns the number of bytes that the client has read. It ends h2load itself, which may
+// otherwise wait forever for an overloaded proxy.
 func download(ctx context.Context, p *proxy, seconds int) (float64, error) {
-	url := fmt.Sprintf("https://127.0.0.1:%d/8m", p.secure)
-	out, err := exec.CommandContext(ctx, "h2load", "-t1", "-c10", "-m100", fmt.Sprint("-D", seconds), url).CombinedOutput()
-	n := number(downloaded, out)
-	if err != nil || n == 0 || !bytes.Contains(out, []byte(" 0 4xx, 0 5xx")) {
-		return 0, errors.Join(fmt.Errorf("the downloads have failed: %s", out), err)
+	var out bytes.Buffer
+	cmd := exec.CommandContext(ctx, "h2load", "-t1", "-c10", "-m100", "-n1000000", fmt.Sprintf("https://127.0.0.1:%d/8m", p.secure))
+	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+	time.Sleep(time.Duration(seconds) * time.Second)
+	counters, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", cmd.Process.Pid))
+	_ = cmd.Process.Kill()
+	_ = cmd.Wait() // reports the signal
+	n := number(readBytes, counters)
+	if n < 8<<20 || cmd.ProcessState.Exited() {
+		return 0, errors.Join(fmt.Errorf("the downloads have failed after %.0f bytes: %s", n, &out), err)
 	}
 	return n, nil
 }

@@ -85,13 +85,12 @@ func (r *rig) fill(ctx context.Context, t *table, o options) error {
 }
 
 var (
-	rate       = regexp.MustCompile(`Requests/sec: +([0-9.]+)`)
-	latency    = regexp.MustCompile(`99% +([0-9.]+)(us|ms|s)`)
-	requests   = regexp.MustCompile(`([0-9]+) requests in `)
-	read       = regexp.MustCompile(`requests in ([0-9.]+)s, ([0-9.]+)([KMG]B) read`)
-	succeeded  = regexp.MustCompile(`([0-9]+) succeeded, 0 failed`)
-	downloaded = regexp.MustCompile(`\(([0-9]+)\) data`)
-	failures   = regexp.MustCompile(`(?m)^ +(Socket errors|Non-2xx).*$`)
+	rate      = regexp.MustCompile(`Requests/sec: +([0-9.]+)`)
+	latency   = regexp.MustCompile(`99% +([0-9.]+)(us|ms|s)`)
+	requests  = regexp.MustCompile(`([0-9]+) requests in `)
+	read      = regexp.MustCompile(`requests in ([0-9.]+)s, ([0-9.]+)([KMG]B) read`)
+	succeeded = regexp.MustCompile(`([0-9]+) succeeded, 0 failed`)
+	failures  = regexp.MustCompile(`(?m)^ +(Socket errors|Non-2xx).*$`)
 )
 
 func (r *rig) load(ctx context.Context, t *table, p *proxy, seconds int) (sample, error) {
