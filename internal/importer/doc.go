@@ -1,8 +1,4 @@
-// Package importer contains what the importers of other load balancers' configurations share: the result, which is a specification with
-// comments, and the report, which has a line for each statement of the source: translated, approximated or not translated. Each importer
-// reads one format:
-// [keepalived], [ldirectord].
-//
-// [keepalived]: https://pkg.go.dev/github.com/drover-lb/drover/internal/importer/keepalived
-// [ldirectord]: https://pkg.go.dev/github.com/drover-lb/drover/internal/importer/ldirectord
+// Package importer has what the importers of other load balancers share: reading a source, and the report with the outcome of each
+// directive. The packages keepalived, ldirectord and ipvsadm return a [Result], which is a specification with comments. The packages
+// nginx and haproxy return the configuration of a distributor, which package site builds.
 package importer

@@ -1,10 +1,12 @@
 package importer
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -63,7 +65,7 @@ func (s *Service) fit() (removed Report, why string) {
 	return removed, ""
 }
 
-// fitServers takes over the real servers that are accepted one by one, each address once.
+// fitServers keeps the real servers that are valid on their own, without duplicates.
 func (s *Service) fitServers(whole *spec.Service, try func(string, func(*spec.Service))) {
 	keys, names := make(map[ipvs.DestKey]bool), make(map[string]bool)
 	var kept []spec.RealServer
@@ -73,7 +75,7 @@ func (s *Service) fitServers(whole *spec.Service, try func(string, func(*spec.Se
 			d.Name = d.DestKey.String()
 		}
 		if keys[d.DestKey] || names[d.Name] {
-			continue // the importers report what is there twice
+			continue // the importers report duplicates
 		}
 		try("the real server "+d.DestKey.String(), func(n *spec.Service) { n.RealServers = []spec.RealServer{d} })
 		if len(s.RealServers) == 0 {
@@ -109,14 +111,17 @@ func refusal(text string) string {
 	if err == nil {
 		return ""
 	}
-	lines := strings.Split(err.Error(), "\n")
-	for i, l := range lines { // without the position, which is not one of the source
-		for _, list := range []string{"services[0]: ", "vips[0]: "} {
-			if _, rest, ok := strings.Cut(l, list); ok {
-				l = rest
-			}
-		}
-		lines[i] = strings.TrimSpace(l)
+	var list conf.Errors
+	if !errors.As(err, &list) {
+		return err.Error()
 	}
-	return strings.Join(slices.Compact(lines), "; ")
+	var reasons []string
+	for _, e := range list { // without the position and the item, which are not the source's
+		if _, key, ok := strings.Cut(e.Place, ": "); ok {
+			reasons = append(reasons, key+": "+e.Message)
+		} else {
+			reasons = append(reasons, e.Message)
+		}
+	}
+	return strings.Join(slices.Compact(reasons), "; ")
 }

@@ -16,7 +16,7 @@ func ServerPort(port uint16, s *spec.Service, forward ipvs.Forward) uint16 {
 	return port
 }
 
-// names are ports that configurations name, for hosts whose /etc/services does not have them.
+// names maps common service names to ports, for hosts whose /etc/services does not have them.
 var names = map[string]uint16{
 	"domain": 53, "ftp": 21, "http": 80, "http-alt": 8080, "https": 443, "imap": 143, "imaps": 993, "ldap": 389, "ldaps": 636,
 	"mysql": 3306, "nntp": 119,

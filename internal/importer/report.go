@@ -14,10 +14,10 @@ type Place struct {
 
 func (p Place) String() string { return fmt.Sprintf("%s:%d", p.File, p.Line) }
 
-// Outcome is the result for a statement.
+// Outcome is the result for a directive.
 type Outcome uint8
 
-// Outcomes of a statement, in ascending order of severity: if there are two, the greater one applies.
+// Outcomes of a directive, in ascending order of severity: if there are two, the greater one applies.
 const (
 	Translated    Outcome = 1 + iota // the specification has the same effect, or Drover does the same by default
 	Approximated                     // the specification has a similar effect; the note explains the difference
@@ -49,11 +49,11 @@ func Heavier(o Outcome, why string, other Outcome, also string) (Outcome, string
 	return o, why + "; " + also
 }
 
-// Note is the outcome of one statement of the source.
+// Note is the outcome of one directive of the source.
 type Note struct {
 	Place
 	Outcome
-	What string // the statement, shortened
+	What string // the directive, shortened
 	Why  string // empty for most that are translated
 }
 
@@ -65,11 +65,11 @@ func (n Note) String() string {
 	return s
 }
 
-// Report contains the notes of a source, in its order. A statement that was read several times, for example through a definition, appears
+// Report contains the notes of a source, in its order. A directive that was read several times, for example through a definition, appears
 // once for each different note.
 type Report []Note
 
-// Count returns the number of statements with that outcome.
+// Count returns the number of directives with that outcome.
 func (r Report) Count(o Outcome) int {
 	n := 0
 	for i := range r {

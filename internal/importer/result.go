@@ -26,7 +26,7 @@ type Result struct {
 type VIP struct {
 	spec.VIP
 	From   Place
-	Report *Report // what is approximated and not translated at it, or at those that follow; nil for nothing
+	Report *Report // notes for this VIP and the following ones; may be nil
 }
 
 // Service is a service with its position in the source.
@@ -34,11 +34,11 @@ type Service struct {
 	spec.Service
 	From    Place
 	Title   string   // name in the source
-	Report  Report   // approximated and untranslated statements, except those of real servers
+	Report  Report   // approximated and untranslated directives, other than for real servers
 	Servers []Report // the same for each real server, in order; may be shorter
 }
 
-// Omission is a service that was left out.
+// Omission is a service that is omitted.
 type Omission struct {
 	Before int // index of the service that it precedes
 	From   Place

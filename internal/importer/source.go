@@ -59,7 +59,7 @@ func latin1(b []byte) []byte {
 	return out
 }
 
-// Check returns an error for a statement whose characters are not known: one beyond ASCII, in a file that is not UTF-8.
+// Check returns an error for a directive whose characters are not known: one beyond ASCII, in a file that is not UTF-8.
 func (s *Source) Check(statement string) error {
 	if s.foreign && strings.ContainsFunc(statement, func(r rune) bool { return r >= utf8.RuneSelf }) {
 		return errors.New("is not UTF-8, and not only in comments: save the file as UTF-8")

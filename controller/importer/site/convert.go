@@ -59,7 +59,7 @@ type Rule struct {
 	unless [][]Atom
 }
 
-// Rules is a list of which the first match applies.
+// Rules is a list in which the first match applies.
 type Rules []Rule
 
 // Convert returns the result of an importer in the released form. It is not for use outside of this module.

@@ -32,7 +32,7 @@ func generateNginx(c choice, dir string) string {
 	return out + "}\n"
 }
 
-// locations returns up to n locations, whose prefixes begin with that of the parent.
+// locations returns up to n locations, whose prefixes begin with the parent's.
 func (g nginxGenerator) locations(parent string, n int) (out string) {
 	seen := map[string]bool{}
 	if parent == "" && g.percent(85) {

@@ -56,7 +56,7 @@ func (s server) encryptsCheck() bool {
 	return s.has("check-ssl") || s.has("ssl") && !s.has("port") && !s.has("addr")
 }
 
-// compareChecks reports the servers whose checks differ from those of the first, as a pool has the same checks for all.
+// compareChecks reports the servers whose checks differ from the first server's, as a pool has the same checks for all.
 func compareChecks(r *reader, first server, servers []server) {
 	for _, s := range servers {
 		differs := func(option string) bool { return s.options[option] != first.options[option] }

@@ -56,7 +56,7 @@ func splitRule(words []string) (action []string, c condition, err error) {
 	return words[:at], c, nil
 }
 
-// definitions returns the criteria of a term, of which one must match, with their lines.
+// definitions returns the lines of the ACL of a term. One of them must match.
 func (s state) definitions(x term) (out []*line) {
 	if x.name == "" {
 		return []*line{{words: append([]string{"acl", ""}, x.words...)}}

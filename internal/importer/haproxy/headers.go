@@ -56,7 +56,7 @@ func (r *rule) changeHeader(s state) site.Rules {
 // simpleExpression matches the expressions for field names that have an equivalent with asterisks.
 var simpleExpression = regexp.MustCompile(`^(\^?)((?:[\w-]|\.\*)+)(\$?)$`)
 
-// removedNames returns the name for the arguments of del-header, in which an asterisk stands for any text.
+// removedNames returns the name for the arguments of del-header, with an asterisk for any text.
 func removedNames(args []string) (string, error) {
 	switch m := simpleExpression.FindStringSubmatch(strings.Join(args[:min(len(args), 1)], "")); {
 	case len(args) == 1:

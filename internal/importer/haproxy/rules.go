@@ -23,7 +23,7 @@ func (t *translator) frontendRules(s state) site.Rules {
 	})
 }
 
-// rulesOf returns the rules of the current proxy. A backend does not repeat those of the defaults that it shares with the frontend.
+// rulesOf returns the rules of the current proxy. A backend does not repeat the rules of the defaults that it shares with the frontend.
 func (t *translator) rulesOf(p *section, words ...string) []*line {
 	if p != t.front && p.defaults == t.front.defaults {
 		return p.own(words...)
@@ -170,7 +170,7 @@ func (r *rule) apply(s state) site.Rules {
 		return r.next(s)
 	case "use-service":
 		if r.arg(0) == "prometheus-exporter" {
-			r.st.Approximate("the metrics are those of the distributor")
+			r.st.Approximate("clients get the distributor's metrics")
 			return r.page(s, r.line, site.Path{To: "/metrics"})
 		}
 	}

@@ -35,7 +35,7 @@ func (s *section) inherit(named map[string]*section, latest *section) {
 	}
 }
 
-// inherited returns the lines of the defaults, followed by those of the section, that begin with the words.
+// inherited returns the lines of the defaults, and then of the section, that begin with the words.
 func (s *section) inherited(words ...string) (out []*line) {
 	if s == nil {
 		return nil
@@ -107,7 +107,7 @@ func (r *reader) takeAll(words ...string) []*line {
 	return list
 }
 
-// take is takeAll for a setting of which only the last line counts. It returns nil if there is none.
+// take is takeAll for a setting whose last line counts. It returns nil if there is none.
 func (r *reader) take(words ...string) *line {
 	r.takeAll(words...)
 	l := r.last(words...)

@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
-// server is a server line with the options in force, including those of default-server. A flag has the value "on".
+// server is a server line with the options in force, including the ones from default-server. A flag has the value "on".
 type server struct {
 	*line
 	address string
@@ -93,7 +93,7 @@ func (t *translator) servers(r *reader, only string) (out []server) {
 	return out
 }
 
-// serverAddress returns the address of a real server. Without a port, it has that of the listener.
+// serverAddress returns the address of a real server. Without a port, it has the listener's.
 func serverAddress(s string, listenerPort int) (string, error) {
 	family, rest, ok := strings.Cut(s, "@")
 	if !ok || strings.HasPrefix(s, "/") {

@@ -68,7 +68,7 @@ func (s state) requestChanges() (out []site.Header) {
 	return out
 }
 
-// field returns the values that rules have given to a field, and whether it still has those of the client.
+// field returns the values that rules have given to a field, and whether it still has the client's.
 func (s state) field(name string) (values []edit, original bool) {
 	original = true
 	for _, e := range s.edits {

@@ -67,7 +67,7 @@ func (t *translator) statistics(s state, then step) site.Rules {
 	return site.Branch(requested, func() site.Rules { return rules }, func() site.Rules { return then(s) })
 }
 
-// statisticsAccess returns who may see the statistics, or why they are closed.
+// statisticsAccess returns the policy for the statistics, or why they are closed.
 func (t *translator) statisticsAccess(lines []*line, s state) (p site.Policy, causes []site.Cause) {
 	var users []string
 	for _, l := range lines {

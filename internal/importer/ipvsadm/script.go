@@ -341,7 +341,7 @@ func (nothing) Read([]byte) (int, error)    { return 0, io.EOF }
 func (nothing) Write(b []byte) (int, error) { return len(b), nil }
 func (nothing) Close() error                { return nil }
 
-// there describes a file that exists.
+// there describes an existing file.
 type there string
 
 func (t there) Name() string     { return path.Base(string(t)) }

@@ -53,7 +53,7 @@ func (t *table) change(words []string, at importer.Place, what string) (importer
 	case dropin.SetTimeouts:
 		return importer.Approximated, errors.New("not part of the specification: drover timeouts TCP TCPFIN UDP sets them")
 	case dropin.StartDaemon, dropin.StopDaemon:
-		return importer.Translated, errors.New("directors of a cluster synchronise connections by themselves")
+		return importer.Translated, errors.New("directors of a cluster synchronise connections automatically")
 	default:
 		return importer.Translated, errors.New("it changes no service")
 	}

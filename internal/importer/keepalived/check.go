@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +14,7 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// inherited returns the statement with a keyword from the innermost block that has one.
+// inherited returns the directive with a keyword from the innermost block that has one.
 func inherited(key string, blocks ...*Node) *Node {
 	var found *Node
 	for _, b := range blocks {
@@ -108,146 +107,6 @@ func (c *converter) ping(_, _, _ *Node, ch *spec.Check) []spec.Check {
 	return []spec.Check{*ch}
 }
 
-// http returns one check for each url.
-func (c *converter) http(n, server, virtual *Node, base *spec.Check) []spec.Check {
-	var out []spec.Check
-	sni := n.get("enable_sni").on()
-	name := n.get("sni_name")
-	for _, u := range n.Block {
-		if u.Words[0] != "url" {
-			continue
-		}
-		path := u.get("path")
-		if path == nil || path.arg(0) == "" {
-			u.refuse("it has no path, and keepalived ignores it, too")
-			continue
-		}
-		u.done()
-		ch := *base
-		ch.Kind = spec.CheckHTTP
-		ch.HTTP = spec.HTTPCheck{Method: "GET", URI: path.arg(0), Status: statuses(u)}
-		if h := inherited("virtualhost", u, n, server, virtual); h != nil {
-			ch.HTTP.Host = h.arg(0)
-		}
-		if n.Words[0] == "SSL_GET" {
-			ch.Kind = spec.CheckHTTPS
-			ch.TLS.Insecure = true // keepalived does not verify the certificate
-			if sni {
-				ch.TLS.ServerName = ch.HTTP.Host
-			}
-			if name != nil {
-				ch.TLS.ServerName = name.arg(0)
-			}
-			c.certificates(&ch)
-		}
-		if dg := u.get("digest"); dg != nil {
-			dg.refuse("the body is not compared with a digest: body: takes a regular expression")
-		}
-		body(u, &ch)
-		known(u, checkKeywords)
-		out = append(out, ch)
-	}
-	if len(out) == 0 {
-		n.refuse("it has no url with a path, and keepalived ignores it, too")
-	}
-	return out
-}
-
-// statuses combines the lines that list accepted statuses. Words that are neither a status nor a range have no effect.
-func statuses(u *Node) string {
-	var list []string
-	for _, n := range u.Block {
-		if n.Words[0] != "status_code" {
-			continue
-		}
-		n.done()
-		for _, w := range n.Words[1:] {
-			from, to, ranged := strings.Cut(w, "-")
-			lo, err := strconv.Atoi(from)
-			hi := lo
-			if ranged && err == nil {
-				hi, err = strconv.Atoi(to)
-			}
-			if err != nil || lo < 100 || hi > 599 || lo > hi {
-				n.approximate("%q is not a status between 100 and 599, and has no effect", w)
-				continue
-			}
-			list = append(list, w)
-		}
-	}
-	if len(list) == 0 {
-		return "200-299"
-	}
-	return strings.Join(list, ",")
-}
-
-// certificates reads the director's own certificate. Like keepalived, the check does not verify the certificate of the real server.
-func (c *converter) certificates(ch *spec.Check) {
-	if c.ssl == nil {
-		return
-	}
-	c.ssl.done()
-	if n := c.ssl.get("ca"); n != nil {
-		n.approximate("certificates of real servers are not verified, as with keepalived; to have that, replace verify: false by ca: %s",
-			n.arg(0))
-	}
-	if n := c.ssl.get("password"); n != nil {
-		n.refuse("the key must be without a password")
-	}
-	cert, key := c.ssl.get("certificate"), c.ssl.get("key")
-	if cert == nil || key == nil || !strings.HasPrefix(cert.arg(0), "/") || !strings.HasPrefix(key.arg(0), "/") {
-		for _, n := range []*Node{cert, key} {
-			if n != nil {
-				n.refuse("a certificate needs a key, and both need absolute paths")
-			}
-		}
-		return
-	}
-	ch.TLS.Cert, ch.TLS.Key = cert.arg(0), key.arg(0)
-}
-
-// body reads a regular expression, with the options that Go also supports.
-func body(u *Node, ch *spec.Check) {
-	re := u.get("regex")
-	if no := u.get("regex_no_match"); no != nil {
-		no.refuse("a check cannot require that something is missing in the response")
-		if re != nil {
-			re.refuse("regex_no_match inverts it")
-		}
-		return
-	}
-	flags := ""
-	if o := u.get("regex_options"); o != nil {
-		for _, w := range o.Words[1:] {
-			f, ok := map[string]string{"caseless": "i", "dotall": "s", "multiline": "m", "ungreedy": "U", "utf": "", "ucp": ""}[w]
-			if !ok {
-				o.approximate("%s has no effect", w)
-			}
-			flags += f
-		}
-	}
-	for _, key := range []string{"regex_stack", "regex_min_offset", "regex_max_offset"} {
-		if x := u.get(key); x != nil && key != "regex_stack" {
-			x.approximate("the first 64 KiB of the response are searched")
-		}
-	}
-	if re == nil {
-		return
-	}
-	text := ""
-	if w := quotedWords(re.text, true); len(w) == 2 {
-		text = w[1]
-	}
-	if flags != "" {
-		text = "(?" + flags + ")" + text
-	}
-	if _, err := regexp.Compile(text); err != nil {
-		re.refuse("%v", err)
-		return
-	}
-	ch.HTTP.Body = text
-}
-
 func (c *converter) smtp(n, server, _ *Node, ch *spec.Check) []spec.Check {
 	ch.Kind, ch.Helo = spec.CheckSMTP, "smtpchecker.keepalived.org"
 	if h := n.get("helo_name"); h != nil {
@@ -290,83 +149,6 @@ func (c *converter) dns(n, _, _ *Node, ch *spec.Check) []spec.Check {
 	}
 	if name := n.get("name"); name != nil {
 		ch.Name = strings.TrimSuffix(name.arg(0), ".") + "."
-	}
-	return []spec.Check{*ch}
-}
-
-// shellOnly lists words that only a shell understands. keepalived looks for a program of that name, finds none, and disables the script.
-var shellOnly = []string{"[[", "if", "for", "while", "until", "case", "!", ":", ".", "source", "exit", "cd", "(", "{"}
-
-// command returns a program with its arguments, nil if keepalived disables it.
-func (n *Node) command() []string { return n.commandOf(quotedWords(n.text, false)) }
-
-// commandOf is command for the words of the line.
-func (n *Node) commandOf(list []string) []string {
-	if len(list) < 2 {
-		n.refuse("the program is missing")
-		return nil
-	}
-	argv := quotedWords(list[1], true)
-	if len(argv) == 0 {
-		n.refuse("the program is missing")
-		return nil
-	}
-	if len(list) > 2 {
-		n.approximate("keepalived 2 runs %s without the arguments, as they are not within its quotes", argv[0])
-		argv = append(argv, list[2:]...)
-	}
-	unquoted := quotedPart.ReplaceAllString(list[1], "")
-	switch {
-	case strings.HasPrefix(argv[0], "<"): // whether a file can be opened
-		return []string{"/bin/sh", "-c", strings.Join(argv, " ")}
-	case slices.Contains(shellOnly, argv[0]):
-		n.refuse("%s is not a program, and keepalived disables the script: write [/bin/bash, -c, ...]", argv[0])
-		return nil
-	case strings.ContainsAny(unquoted, "|;<>`") || strings.Contains(unquoted, "&&"):
-		n.approximate("a shell runs it: keepalived 2 passes | > and the like as arguments")
-		return []string{"/bin/sh", "-c", strings.Join(append([]string{list[1]}, list[2:]...), " ")}
-	case !strings.Contains(argv[0], "/"):
-		return append([]string{"/usr/bin/env"}, argv...) // which looks for it in the usual directories, as keepalived does
-	case argv[0][0] != '/':
-		n.refuse("%s is not an absolute path", argv[0])
-		return nil
-	}
-	return argv
-}
-
-// quotedPart matches text that a shell takes literally.
-var quotedPart = regexp.MustCompile(`'[^']*'|"[^"]*"`)
-
-// scriptUser returns the user as which a program runs.
-func (c *converter) scriptUser(n *Node) string {
-	u := n.get("user")
-	if u == nil || u.arg(0) == "" {
-		return c.user
-	}
-	if u.arg(1) != "" {
-		u.approximate("it runs with the groups of the user")
-	}
-	return u.arg(0)
-}
-
-func (c *converter) misc(n, _, virtual *Node, ch *spec.Check) []spec.Check {
-	path := n.get("misc_path")
-	if path == nil {
-		n.refuse("it has no misc_path, and keepalived ignores it, too")
-		return nil
-	}
-	argv := path.command()
-	if argv == nil {
-		return nil
-	}
-	ch.Kind = spec.CheckScript
-	ch.Script = spec.ScriptCheck{Command: strings.Join(argv, "\n"), User: c.scriptUser(n)}
-	ch.Timeout = min(virtual.get("delay_loop").seconds(20*time.Millisecond, time.Hour, time.Minute), time.Minute)
-	if t := n.get("misc_timeout"); t != nil && t.arg(0) != "0" {
-		ch.Timeout = t.seconds(10*time.Millisecond, time.Minute, ch.Timeout)
-	}
-	if n.get("misc_dynamic") != nil {
-		ch.Script.Dynamic, ch.Script.Max = true, 253
 	}
 	return []spec.Check{*ch}
 }
@@ -414,7 +196,8 @@ func replyPattern(reply *Node, shortest int64, longest *Node) (pattern string) {
 	return ""
 }
 
-// common returns the checks for all real servers of a service, as these must be the same. If they differ, the first server with a check determines them.
+// common returns the checks for all real servers of a service, as these must be the same. If they differ, the first server with a check
+// determines them.
 func common(checks [][]spec.Check, nodes []*Node) []spec.Check {
 	perServer(checks, nodes)
 	first := slices.IndexFunc(checks, func(l []spec.Check) bool { return len(l) > 0 })
@@ -425,7 +208,8 @@ func common(checks [][]spec.Check, nodes []*Node) []spec.Check {
 		switch {
 		case slices.Equal(l, checks[first]):
 		case len(l) == 0:
-			nodes[i].approximate("keepalived does not check it; here it is checked like %s, as the checks of a service are the same for all of its real servers", nodes[first].arg(0))
+			nodes[i].approximate("keepalived does not check it; here it is checked like %s, as the checks of a service are the same for all of "+
+				"its real servers", nodes[first].arg(0))
 		default:
 			nodes[i].approximate("it is checked like %s, as the checks of a service are the same for all of its real servers", nodes[first].arg(0))
 		}
@@ -437,42 +221,4 @@ func common(checks [][]spec.Check, nodes []*Node) []spec.Check {
 		}
 	}
 	return out
-}
-
-// perServer replaces the address and the port of a real server in the arguments of its programs by environment variables, if one check can then serve
-// all real servers.
-func perServer(checks [][]spec.Check, nodes []*Node) {
-	for j := 0; len(checks) > 0 && j < len(checks[0]); j++ {
-		var changed []string
-		same := true
-		for i, l := range checks {
-			if j >= len(l) || l[j].Script.Command == "" {
-				return
-			}
-			same = same && l[j].Script.Command == checks[0][j].Script.Command
-			changed = append(changed, withVariables(l[j].Script.Command, nodes[i].arg(0), nodes[i].arg(1)))
-		}
-		if same || len(slices.Compact(slices.Clone(changed))) > 1 {
-			continue
-		}
-		for i := range checks {
-			checks[i][j].Script.Command = changed[i]
-		}
-	}
-}
-
-// withVariables returns a shell command that reads the address and the port of its real server from the environment.
-func withVariables(command, addr, port string) string {
-	args := strings.Split(command, "\n")
-	whole := regexp.MustCompile(`(^|[^0-9A-Fa-f.:])` + regexp.QuoteMeta(addr) + `($|[^0-9A-Fa-f.])`)
-	for i, arg := range args {
-		if port != "" && arg == port {
-			args[i] = `"$DROVER_PORT"`
-			continue
-		}
-		arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-		arg = whole.ReplaceAllString(arg, `$1'"$$DROVER_RIP"'$2`)
-		args[i] = strings.TrimSuffix(strings.TrimPrefix(arg, "''"), "''")
-	}
-	return "/bin/sh\n-c\nexec " + strings.Join(args, " ")
 }

@@ -25,7 +25,7 @@ var hasUser = func(name string) bool {
 	return err == nil
 }
 
-// Read reads a configuration including all included files. Syntax errors, such as a block without an end, are returned; statements that a
+// Read reads a configuration including all included files. Syntax errors, such as a block without an end, are returned; directives that a
 // specification cannot represent are in the report.
 func Read(path string, o Options) (*importer.Result, error) {
 	abs, err := filepath.Abs(path)
@@ -41,7 +41,7 @@ func Read(path string, o Options) (*importer.Result, error) {
 	return &c.out, nil
 }
 
-// converter translates statements into a specification.
+// converter translates directives into a specification.
 type converter struct {
 	options   Options
 	out       importer.Result
@@ -56,7 +56,7 @@ type converter struct {
 
 func (c *converter) all(nodes []*Node) {
 	c.keys = make(map[ipvs.Key]int)
-	for _, n := range nodes { // statements that others refer to come first, regardless of their position
+	for _, n := range nodes { // directives that others refer to come first, regardless of their position
 		switch n.Words[0] {
 		case "virtual_server_group":
 			c.groups[n.arg(0)] = n
@@ -121,7 +121,7 @@ func (c *converter) defaults(nodes []*Node) {
 	}
 }
 
-// known marks a block and its remaining statements according to their keywords.
+// known marks a block and its remaining directives according to their keywords.
 func known(n *Node, keywords map[string]handling) {
 	n.done()
 	for _, b := range n.Block {
@@ -134,7 +134,7 @@ func known(n *Node, keywords map[string]handling) {
 	}
 }
 
-// get returns the last statement with a keyword in a block, nil if there is none. Earlier ones have no effect.
+// get returns the last directive with a keyword in a block, nil if there is none. Earlier ones have no effect.
 func (n *Node) get(keys ...string) *Node {
 	if n == nil {
 		return nil

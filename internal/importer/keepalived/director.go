@@ -82,28 +82,34 @@ func (c *converter) director() {
 		return
 	}
 	v := c.instances[0]
+	name, voters := c.voters()
 	lines := append([]string{
-		"cluster:",
-		"  name: director1 # this host among the voters",
+		"cluster: # use these lines and this specification on all hosts, and change only name and priority",
+		"  name: " + name + " # this host among the voters",
 		"  key_file: cluster.key # drover keys generate /etc/drover/cluster.key, copied to all",
-	}, c.voters()...)
+	}, voters...)
 	if groups := c.groupNames(); len(groups) > 1 {
 		lines = append(lines, "  groups: ["+commandList(groups)+"]")
 	}
 	lines = append(lines, fmt.Sprintf("  priority: %d", v.priority))
+	preempt := v.preempt
 	for _, o := range c.instances[1:] {
-		if p := o.node.get("priority"); p != nil && o.priority != v.priority {
-			p.approximate("a director has one priority for all groups: drover promote NODE --group GROUP spreads them")
+		switch {
+		case o.priority != v.priority:
+			preempt = "" // it would undo drover promote
+			o.node.approximate("a director has one priority for all groups, so none preempts: drover promote NODE --group GROUP spreads them")
+		case o.preempt != v.preempt:
+			o.node.approximate("a director preempts in the same way for all groups, as for %s", v.name)
 		}
 	}
-	if v.preempt != "" {
-		lines = append(lines, "  preempt: "+v.preempt)
+	if preempt != "" {
+		lines = append(lines, "  preempt: "+preempt)
 	}
 	c.out.Director = slices.Concat(c.roleHooks(), lines, c.trackers())
 }
 
-// voters returns the lines that list the hosts: those that the file names, or two if it uses multicast.
-func (c *converter) voters() (lines []string) {
+// voters returns the name of this host, and the lines that list the hosts in the file, or two if it uses multicast.
+func (c *converter) voters() (name string, lines []string) {
 	addresses := []string{""} // this host comes first
 	if own := c.instances[0].node.get("unicast_src_ip", "mcast_src_ip"); own != nil && isAddress(own.arg(0)) {
 		addresses[0] = own.arg(0)
@@ -118,6 +124,8 @@ func (c *converter) voters() (lines []string) {
 	if len(addresses) == 1 {
 		addresses = append(addresses, "")
 	}
+	own := addresses[0]
+	slices.Sort(addresses) // so that the files of all hosts give the same list
 	if len(addresses) == 2 {
 		lines = []string{"  mode: priority # as with VRRP, a partition gives two owners; a witness prevents that: docs/floating-address.md"}
 	}
@@ -130,7 +138,7 @@ func (c *converter) voters() (lines []string) {
 		}
 		lines = append(lines, fmt.Sprintf("    - {name: director%d, address: %s}", i+1, a))
 	}
-	return lines
+	return fmt.Sprintf("director%d", slices.Index(addresses, own)+1), lines
 }
 
 func isAddress(s string) bool {

@@ -103,3 +103,35 @@ func TestUDPChecks(t *testing.T) {
 		}
 	}
 }
+
+func TestCommentsHaveNoPasswords(t *testing.T) {
+	for _, command := range []string{
+		"mysqladmin -u root -phunter2 ping", "/bin/redis-cli -a hunter2 ping", "curl -u ann:hunter2 localhost", "/bin/x --password=hunter2",
+		"curl http://ann:hunter2@localhost/ | grep ok", "/usr/bin/env PGPASSWORD=hunter2 psql",
+	} {
+		_, doc := directorFile(t, "vrrp_script s {\nscript \""+command+"\"\n}\n"+
+			vrrpInstance("V", 1, "track_script {\ns\n}\nauthentication {\nauth_pass hunter2\n}\nnotify \""+command+"\""))
+		if strings.Contains(doc, "hunter2") || !strings.Contains(doc, "replace PASSWORD") {
+			t.Errorf("%s: got\n%s", command, doc)
+		}
+	}
+}
+
+func TestBothHostsGetTheSameVoters(t *testing.T) {
+	a, _ := directorFile(t, vrrpInstance("V", 100, "unicast_src_ip 10.0.0.5\nunicast_peer {\n10.0.0.6\n}"))
+	b, _ := directorFile(t, vrrpInstance("V", 100, "unicast_src_ip 10.0.0.6\nunicast_peer {\n10.0.0.5\n}"))
+	if a.Cluster.Name == b.Cluster.Name || !slices.Equal(a.Cluster.Voters, b.Cluster.Voters) {
+		t.Errorf("got %+v and %+v", a.Cluster, b.Cluster)
+	}
+}
+
+func TestDifferencesOfInstancesAreReported(t *testing.T) {
+	script := filetest.Temp(t, "master.sh", "#!/bin/sh\nworker &\n")
+	for more, want := range map[string]string{
+		"nopreempt": "preempts in the same way", "priority 99": "so none preempts", "notify_master " + script: "are killed when it exits",
+	} {
+		if _, doc := directorFile(t, vrrpInstance("A", 1, "")+vrrpInstance("B", 2, more)); !strings.Contains(doc, want) {
+			t.Errorf("%s: want %s in\n%s", more, want, doc)
+		}
+	}
+}

@@ -1,8 +1,11 @@
 package keepalived
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
+	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,7 +42,7 @@ func (c *converter) roleHooks() []string {
 	if h.lines == nil {
 		return nil
 	}
-	return append([]string{"director:", "  role_hooks:"}, h.lines...)
+	return append([]string{"director:", "  role_hooks: # background processes are killed when a program exits"}, h.lines...)
 }
 
 // add adds the hooks of a block: one for each user of the scripts for single states, and one for the script for all states.
@@ -78,13 +81,28 @@ func (c *converter) notifyScript(n *Node) (command []string, user string) {
 		return nil, ""
 	}
 	words := quotedWords(n.text, false)
+	command = n.forComment(n.commandOf(words[:min(len(words), 2)]))
+	if command != nil && startsInBackground(command[0]) {
+		n.approximate("its background processes are killed when it exits; start them with systemctl or systemd-run")
+	}
 	if len(words) < 3 {
-		return n.commandOf(words), c.user
+		return command, c.user
 	}
 	if !hasUser(words[2]) {
 		n.approximate("keepalived reads the word after the script as a user, and this host has no such user; quote the arguments")
 	} else if len(words) > 3 {
 		n.approximate("it runs with the groups of the user")
 	}
-	return n.commandOf(words[:2]), words[2]
+	return command, words[2]
+}
+
+var background = regexp.MustCompile(`(?m)^[^#\n]*(\bnohup\b|[^&]&[ \t]*$)`)
+
+// startsInBackground reports whether a shell script on this host starts a process in the background.
+func startsInBackground(path string) bool {
+	if st, err := os.Stat(path); err != nil || !st.Mode().IsRegular() || st.Size() > 1<<20 {
+		return false
+	}
+	script, _ := os.ReadFile(path) // it may be unreadable for this user
+	return bytes.HasPrefix(script, []byte("#!")) && background.Match(script)
 }

@@ -85,13 +85,13 @@ func TestIncludes(t *testing.T) {
 func TestErrorsHaveLocations(t *testing.T) {
 	for _, tc := range []struct{ in, want string }{
 		{"virtual_server 192.0.2.1 80 {\n lb_algo rr\nvrrp_instance A {\n}\n",
-			":3: vrrp_instance stands within virtual_server of line 1: a } is missing before it"},
+			":3: vrrp_instance is inside virtual_server of line 1: a } is missing before it"},
 		{"vrrp_instance A {\n priority {{ priority }}\n}\n", ":2: {{ and {% belong to a template"},
 		{"{\n}\n", ":1: a block begins that belongs to nothing"},
 		{"$A=${B}\n$B=${A}\nx ${A}\n", ":3: the parameters of this line refer to each other in an endless loop"},
 		{"$A= \\\n x \\\n $A \\\n x\n\n$A\n", ":6: definitions are nested more than 100 deep"},
-		{"~SEQ(A,1,1000000000) x\n", ":1: ~SEQ(A,1,1000000000): it makes more than 500000 lines"},
-		{"~SEQ(A,1,100000) ~SEQ(B,1,100000) x\n", ":1: definitions and sequences make more than 500000 lines"},
+		{"~SEQ(A,1,1000000000) x\n", ":1: ~SEQ(A,1,1000000000): it produces more than 500000 lines"},
+		{"~SEQ(A,1,100000) ~SEQ(B,1,100000) x\n", ":1: definitions and sequences produce more than 500000 lines"},
 		{"include keepalived.conf\n", "files include each other more than 100 deep"},
 		{"a\nb \xe4\n", ":2: is not UTF-8"},
 	} {

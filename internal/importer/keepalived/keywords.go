@@ -2,7 +2,7 @@ package keepalived
 
 import "github.com/drover-lb/drover/internal/importer"
 
-// handling is the outcome of all statements with a keyword.
+// handling is the outcome of all directives with a keyword.
 type handling struct {
 	outcome importer.Outcome
 	why     string
@@ -68,7 +68,7 @@ var top = merged(map[string]handling{
 	forAll(missing(writeTracker), "vrrp_track_process", "track_file", "vrrp_track_file"),
 )
 
-// globals contains the statements of global_defs.
+// globals contains the directives of global_defs.
 var globals = merged(map[string]handling{
 	"no_email_faults":              similar("notify: in the director's file selects the events of a mail"),
 	"no_checker_emails":            similar("notify: in the director's file selects the events of a mail"),
@@ -78,12 +78,12 @@ var globals = merged(map[string]handling{
 	"lvs_flush":                    similar("director: {ownership: all} deletes services of other programs"),
 	"nftables_ipvs":                similar("each address and port is a service of its own"),
 	"process_names":                exact("the processes are called drover-director"),
-	"use_symlink_paths":            exact("paths are taken as they are"),
-	"script_user":                  exact("it is at each check and tracker"),
-	"default_interface":            exact("it is at each VIP"),
-	"enable_script_security":       similar("programs run as the user that is written at each check and tracker"),
+	"use_symlink_paths":            exact("symbolic links in paths are not resolved"),
+	"script_user":                  exact("each check and tracker has the user"),
+	"default_interface":            exact("each VIP has the interface"),
+	"enable_script_security":       similar("programs run as the user that each check and tracker names"),
 	"vrrp_startup_delay":           similar("a director takes part in the election as soon as it runs"),
-	"dynamic_interfaces":           exact("a VIP is added as soon as its interface is there"),
+	"dynamic_interfaces":           exact("a VIP is added as soon as its interface exists"),
 	"rs_init_notifies":             similar(healthEvents),
 	"disable_local_igmp":           similar("the kernel's connection synchronisation joins its multicast group"),
 	"vrrp_notify_priority_changes": similar(roleEvents),

@@ -19,7 +19,7 @@ const (
 	maxLine       = 1 << 20 // length of one line after substitution
 )
 
-// reader converts files to statements: it follows includes, selects the lines for this host, and substitutes parameters.
+// reader converts files to directives: it follows includes, selects the lines for this host, and substitutes parameters.
 type reader struct {
 	id     string            // of the host, for lines that begin with @
 	params map[string]string // with their names
@@ -186,7 +186,7 @@ func braces(s string) []string {
 // line handles one line without its comment: conditions, definitions, sequences and parameters, in keepalived's order.
 func (r *reader) line(s string, at Place, depth int) error {
 	if r.count++; r.count > maxStatements {
-		return &Error{at, fmt.Sprintf("definitions and sequences make more than %d lines", maxStatements)}
+		return &Error{at, fmt.Sprintf("definitions and sequences produce more than %d lines", maxStatements)}
 	}
 	if depth > maxDepth {
 		return &Error{at, fmt.Sprintf("definitions are nested more than %d deep", maxDepth)}
@@ -347,7 +347,7 @@ func sequence(s string, hex bool) ([]string, [][]string, error) {
 		fields[i] = strings.TrimSpace(fields[i])
 	}
 	if len(fields) < 2 || len(fields) > 4 || !isName(fields[0]) {
-		return nil, nil, fmt.Errorf("wanted is (NAME, START, STEP, END)")
+		return nil, nil, fmt.Errorf("expected (NAME, START, STEP, END)")
 	}
 	n := make([]int64, 0, 3)
 	for _, f := range fields[1:] {
@@ -373,7 +373,7 @@ func sequence(s string, hex bool) ([]string, [][]string, error) {
 		step = n[1]
 	}
 	if step == 0 || (end-start)/step > maxStatements {
-		return nil, nil, fmt.Errorf("it makes more than %d lines", maxStatements)
+		return nil, nil, fmt.Errorf("it produces more than %d lines", maxStatements)
 	}
 	base := 10
 	if hex {
@@ -405,7 +405,7 @@ func list(s string) ([]string, [][]string, error) {
 		groups, s = append(groups, fields), rest
 	}
 	if len(groups) < 2 || slices.ContainsFunc(groups[0], func(name string) bool { return !isName(name) }) {
-		return nil, nil, fmt.Errorf("wanted is (NAME, VALUE...)")
+		return nil, nil, fmt.Errorf("expected (NAME, VALUE...)")
 	}
 	for _, g := range groups[1:] {
 		if len(g) != len(groups[0]) {

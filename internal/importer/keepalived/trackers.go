@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/drover-lb/drover/internal/importer"
 )
 
 // tracked is a vrrp_script as an instance or a sync group tracks it.
@@ -92,7 +94,7 @@ func (c *converter) trackerKeys(t tracked) string {
 		n.refuse("it has no script")
 		return ""
 	}
-	command := script.command()
+	command := script.forComment(script.command())
 	if command == nil {
 		return ""
 	}
@@ -129,6 +131,16 @@ func unusedName(taken map[string]bool, wanted string) string {
 	}
 	taken[name] = true
 	return name
+}
+
+// forComment returns the command of a line without its passwords, as the settings for directors are a comment in the result.
+func (n *Node) forComment(command []string) []string {
+	text := strings.Join(command, "\x00")
+	if hidden := importer.HidePasswords(text); hidden != text {
+		n.approximate("replace PASSWORD in its command by the password")
+		return strings.Split(hidden, "\x00")
+	}
+	return command
 }
 
 func commandList(args []string) string {

@@ -11,7 +11,7 @@ import (
 // Place is a line of a source file.
 type Place = importer.Place
 
-// Node is a statement with the statements of its block.
+// Node is a directive with the directives of its block.
 type Node struct {
 	At       Place
 	Words    []string
@@ -23,7 +23,7 @@ type Node struct {
 	why     string
 }
 
-// mark notes what became of a statement. The outcome of the greatest weight stays, with all reasons for it.
+// mark records an outcome. The most severe one stays, with all of its reasons.
 func (n *Node) mark(o importer.Outcome, why string) {
 	n.outcome, n.why = importer.Heavier(n.outcome, n.why, o, why)
 }
@@ -34,7 +34,7 @@ func (n *Node) approximate(f string, args ...any) {
 }
 func (n *Node) refuse(f string, args ...any) { n.mark(importer.NotTranslated, fmt.Sprintf(f, args...)) }
 
-// arg returns a word behind the keyword, "" if there is none.
+// arg returns a word after the keyword, "" if there is none.
 func (n *Node) arg(i int) string {
 	if i+1 < len(n.Words) {
 		return n.Words[i+1]
@@ -43,7 +43,7 @@ func (n *Node) arg(i int) string {
 }
 
 func (n *Node) String() string {
-	s := strings.Join(n.Words, " ")
+	s := importer.HidePasswords(strings.Join(n.Words, " "))
 	if n.Words[0] == "auth_pass" || n.Words[0] == "password" {
 		s = n.Words[0]
 	}
@@ -53,7 +53,7 @@ func (n *Node) String() string {
 	return s
 }
 
-// notes appends the outcomes of the statement and its block. A statement without an outcome is not translated, and neither is its block.
+// notes appends the outcomes of the directive and its block. A directive without an outcome is not translated, and neither is its block.
 func (n *Node) notes(report importer.Report) importer.Report {
 	if n.outcome == 0 {
 		why := "keepalived has no such keyword here, and ignores it"
@@ -64,7 +64,7 @@ func (n *Node) notes(report importer.Report) importer.Report {
 	}
 	report = append(report, importer.Note{Place: n.At, Outcome: n.outcome, What: n.String(), Why: n.why})
 	if n.why != "" && untouched(n.Block) {
-		return report // the note is about the whole of it
+		return report // the note covers the block
 	}
 	for _, b := range n.Block {
 		report = b.notes(report)
@@ -87,11 +87,11 @@ var outermost = map[string]bool{
 	"vrrp_sync_group": true,
 }
 
-// builder puts lines of words together to statements with blocks.
+// builder groups lines into directives with blocks.
 type builder struct {
 	top   []*Node
 	open  []*Node // blocks that have not ended
-	last  *Node   // the statement to which a { belongs
+	last  *Node   // the directive to which a { belongs
 	extra []*Node // each } that ends no block
 }
 
@@ -127,7 +127,7 @@ func (b *builder) add(line string, at Place) error {
 			}
 			in := b.open[len(b.open)-1]
 			if outermost[n.Words[0]] {
-				return &Error{at, fmt.Sprintf("%s stands within %s of line %d: a } is missing before it", n.Words[0], in.Words[0], in.At.Line)}
+				return &Error{at, fmt.Sprintf("%s is inside %s of line %d: a } is missing before it", n.Words[0], in.Words[0], in.At.Line)}
 			}
 			in.Block = append(in.Block, n)
 		}
@@ -135,7 +135,7 @@ func (b *builder) add(line string, at Place) error {
 	return nil
 }
 
-// end returns all statements. Like keepalived, it ends blocks that have no end where the file ends, and ignores a } too many.
+// end returns all directives. Like keepalived, it ends blocks that have no end where the file ends, and ignores a surplus }.
 func (b *builder) end() []*Node {
 	for _, n := range b.extra {
 		n.refuse("it ends no block, and is ignored")
@@ -168,7 +168,7 @@ func split(s string) []string {
 	return out
 }
 
-// words splits a statement at its blanks. Double quotes hold blanks, and begin and end a word; nothing else is special.
+// words splits a directive at its blanks. Double quotes protect blanks, and begin and end a word; nothing else is special.
 func words(s string) []string {
 	var out []string
 	for {
@@ -189,7 +189,7 @@ func words(s string) []string {
 	}
 }
 
-// quotedWords splits a command line or an expression at its blanks, with both kinds of quotes. Escape sequences are those of C, and are
+// quotedWords splits a command line or an expression at its blanks, with both kinds of quotes. It has the escape sequences of C, which are
 // only decoded on request.
 func quotedWords(s string, escapes bool) []string {
 	var out []string

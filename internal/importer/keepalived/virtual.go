@@ -66,7 +66,7 @@ func (c *converter) virtualServer(n *Node) {
 	}
 }
 
-// reports returns the notes of a virtual server, and separately those of each real server that was kept.
+// reports returns the notes of a virtual server, and the notes of each remaining real server.
 func reports(n *Node, kept []*Node) (own importer.Report, servers []importer.Report) {
 	rest := *n
 	rest.Block = slices.DeleteFunc(slices.Clone(n.Block), func(b *Node) bool { return slices.Contains(kept, b) })
@@ -76,7 +76,7 @@ func reports(n *Node, kept []*Node) (own importer.Report, servers []importer.Rep
 	return rest.notes(nil), servers
 }
 
-// merge adds the real servers of a virtual server to an earlier one that the kernel finds by the same key: so does keepalived,
+// merge adds the real servers of a virtual server to an earlier one with the same key, as keepalived does,
 // and the other settings of the later one have no effect.
 func (c *converter) merge(n *Node, s *importer.Service) bool {
 	at, again := c.keys[s.Key]
@@ -84,7 +84,7 @@ func (c *converter) merge(n *Node, s *importer.Service) bool {
 		return false
 	}
 	first := &c.out.Services[at]
-	n.approximate("%s has %s already: its real servers are added there, without other settings", first.From, s.Key)
+	n.approximate("%s has %s already: its real servers are added to that service, and its other settings are ignored", first.From, s.Key)
 	for i, d := range s.RealServers {
 		if slices.ContainsFunc(first.RealServers, func(o spec.RealServer) bool { return o.DestKey == d.DestKey }) {
 			continue
@@ -101,7 +101,7 @@ func (c *converter) merge(n *Node, s *importer.Service) bool {
 		}
 		first.Servers = append(first.Servers, notes)
 	}
-	c.out.Omit(n.At, s.Title, fmt.Sprintf("%s has %s already: its real servers are there", first.From, s.Key))
+	c.out.Omit(n.At, s.Title, fmt.Sprintf("%s has %s already: its real servers are in that service", first.From, s.Key))
 	return true
 }
 
@@ -114,7 +114,8 @@ func firstServer(n *Node) string {
 	return ""
 }
 
-// family returns the address family of a service by firewall mark: the configured one, or that of the first real server without a tunnel.
+// family returns the address family of a service by firewall mark: the configured one, or the family of the first real server without a
+// tunnel.
 func family(n *Node) ipvs.Family {
 	if f := n.get("ip_family"); f != nil {
 		switch f.arg(0) {
@@ -131,144 +132,12 @@ func family(n *Node) ipvs.Family {
 	return ipvs.IPv4
 }
 
-// serviceKeys are what the kernel finds the services by.
-func (c *converter) serviceKeys(n *Node) ([]ipvs.Key, error) {
-	switch n.arg(0) {
-	case "group":
-	case "fwmark":
-		return addresses(n.Words[1:])
-	default: // a range or a prefix length is ignored
-		if a, _, cut := strings.Cut(strings.ReplaceAll(n.arg(0), "/", "-"), "-"); cut {
-			n.approximate("only %s is meant: ranges are for a virtual_server_group", a)
-			return addresses(append([]string{a}, n.Words[2:]...))
-		}
-		return addresses(n.Words[1:])
-	}
-	g := c.groups[n.arg(1)]
-	if g == nil {
-		return nil, fmt.Errorf("unknown virtual_server_group %s", n.arg(1))
-	}
-	g.done()
-	var all []ipvs.Key
-	for _, line := range g.Block {
-		keys, err := addresses(line.Words)
-		if err != nil {
-			line.refuse("%v", err)
-			continue
-		}
-		line.done()
-		all = append(all, keys...)
-	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("virtual_server_group %s has no address", n.arg(1))
-	}
-	return all, nil
-}
-
-// host reads an address. What follows it as in a range is ignored.
-func host(s string) (netip.Addr, error) {
-	if i := strings.IndexAny(s, "-/"); i >= 0 {
-		s = s[:i]
-	}
-	return netip.ParseAddr(s)
-}
-
-// maxRange limits the number of addresses in one line.
-const maxRange = 65536
-
-// addresses reads "ADDRESS [PORT]", a range of addresses with a port, or "fwmark NUMBER".
-func addresses(words []string) ([]ipvs.Key, error) {
-	if len(words) == 0 {
-		return nil, fmt.Errorf("an address is missing")
-	}
-	if words[0] == "fwmark" {
-		if len(words) < 2 {
-			return nil, fmt.Errorf("a firewall mark is missing")
-		}
-		mark, err := strconv.ParseUint(words[1], 10, 32)
-		if err != nil || mark == 0 {
-			return nil, fmt.Errorf("%q is not a firewall mark between 1 and 4294967295", words[1])
-		}
-		k := ipvs.Key{FWMark: uint32(mark)}
-		if len(words) > 2 {
-			switch words[2] {
-			case "inet":
-				k.Family = ipvs.IPv4
-			case "inet6":
-				k.Family = ipvs.IPv6
-			default:
-				return nil, fmt.Errorf("%q is neither inet nor inet6", words[2])
-			}
-		}
-		return []ipvs.Key{k}, nil
-	}
-	port := uint64(0)
-	if len(words) > 1 {
-		var err error
-		if port, err = strconv.ParseUint(words[1], 10, 16); err != nil {
-			return nil, fmt.Errorf("%q is not a port", words[1])
-		}
-	}
-	first, last, err := span(words[0])
-	if err != nil {
-		return nil, err
-	}
-	var keys []ipvs.Key
-	for a := first; ; a = a.Next() {
-		keys = append(keys, ipvs.Key{Family: ipvs.FamilyOf(a), Addr: a, Port: uint16(port)})
-		if a == last || !a.IsValid() {
-			return keys, nil
-		}
-		if len(keys) == maxRange {
-			return nil, fmt.Errorf("%s is more than %d addresses", words[0], maxRange)
-		}
-	}
-}
-
-// span reads an address, 192.0.2.3-10, 192.0.2.250-192.0.3.10 or 192.0.2.8/29.
-func span(s string) (first, last netip.Addr, err error) {
-	bad := func() (netip.Addr, netip.Addr, error) {
-		return netip.Addr{}, netip.Addr{}, fmt.Errorf("%q is neither an address nor a range of them", s)
-	}
-	if p, err := netip.ParsePrefix(s); err == nil {
-		if first = p.Addr(); first != p.Masked().Addr() {
-			return first, first, fmt.Errorf("%s is not the first address of its network: keepalived ignores it", s)
-		}
-		b := first.AsSlice()
-		for i := p.Bits(); i < len(b)*8; i++ {
-			b[i/8] |= 0x80 >> (i % 8)
-		}
-		last, _ = netip.AddrFromSlice(b)
-		return first, last, nil
-	}
-	from, to, ranged := strings.Cut(s, "-")
-	if first, err = netip.ParseAddr(from); err != nil {
-		return bad()
-	}
-	if !ranged {
-		return first, first, nil
-	}
-	if last, err = netip.ParseAddr(to); err != nil { // only its last part
-		sep := "."
-		if first.Is6() {
-			sep = ":"
-		}
-		if last, err = netip.ParseAddr(from[:strings.LastIndex(from, sep)+1] + to); err != nil {
-			return bad()
-		}
-	}
-	if last.Less(first) || last.BitLen() != first.BitLen() {
-		return bad()
-	}
-	return first, last, nil
-}
-
 // protocol is UDP where none is written, as in keepalived since 1.4.
 func protocol(vs *Node) ipvs.Protocol {
 	n := vs.get("protocol")
 	if n == nil {
 		if vs.arg(0) != "fwmark" {
-			vs.approximate("it names no protocol: keepalived takes UDP then, and so does this")
+			vs.approximate("it has no protocol; assuming UDP, as keepalived does")
 		}
 		return ipvs.UDP
 	}
@@ -279,12 +148,12 @@ func protocol(vs *Node) ipvs.Protocol {
 		return ipvs.SCTP
 	case "UDP":
 	default:
-		n.refuse("%q is none of TCP, UDP and SCTP: UDP is taken", n.arg(0))
+		n.refuse("%q is not TCP, UDP or SCTP; assuming UDP", n.arg(0))
 	}
 	return ipvs.UDP
 }
 
-// settle corrects what keepalived corrects when it has read a virtual server.
+// settle applies the corrections that keepalived makes after it has read a virtual server.
 func settle(n *Node, s *spec.Service) {
 	if s.FWMark != 0 {
 		return
@@ -371,14 +240,14 @@ func granularity(n *Node, family ipvs.Family) uint8 {
 	mask, err := netip.ParseAddr(n.arg(0))
 	if family == ipvs.IPv6 || err != nil || !mask.Is4() {
 		if family == ipvs.IPv4 {
-			n.approximate("keepalived reads a mask such as 255.255.255.0 here: the prefix length is meant")
+			n.approximate("keepalived expects a mask such as 255.255.255.0 here; assuming a prefix length")
 		}
 		return uint8(n.number(1, int64(family.Bits()), int64(family.Bits())))
 	}
 	b := mask.As4()
 	ones := bits.LeadingZeros32(^binary.BigEndian.Uint32(b[:]))
 	if ones == 0 || ones != bits.OnesCount32(binary.BigEndian.Uint32(b[:])) {
-		n.refuse("it is not ones followed by zeros: each client counts by itself")
+		n.refuse("not a valid netmask; persistence applies to each address")
 		return 32
 	}
 	return uint8(ones)
@@ -393,7 +262,7 @@ func method(block *Node, def ipvs.Destination, keys ...string) ipvs.Destination 
 		n.done()
 		forward, ok := map[string]ipvs.Forward{"NAT": ipvs.Masq, "DR": ipvs.DirectRoute, "TUN": ipvs.Tunnel}[n.arg(0)]
 		if !ok {
-			n.approximate("none of NAT, DR and TUN: keepalived ignores the line")
+			n.approximate("not NAT, DR or TUN: keepalived ignores the line")
 			continue
 		}
 		d, err := tunnel(n.Words[2:])
@@ -417,7 +286,7 @@ func tunnel(words []string) (d ipvs.Destination, err error) {
 		case "type":
 			t, ok := map[string]ipvs.TunnelType{"ipip": ipvs.TunnelIPIP, "gue": ipvs.TunnelGUE, "gre": ipvs.TunnelGRE}[value]
 			if !ok {
-				return d, fmt.Errorf("%q is none of ipip, gue and gre", value)
+				return d, fmt.Errorf("%q is not ipip, gue or gre", value)
 			}
 			d.TunnelType = t
 			i++
@@ -440,148 +309,9 @@ func tunnel(words []string) (d ipvs.Destination, err error) {
 	}
 	switch {
 	case (d.TunnelType == ipvs.TunnelGUE) != (d.TunnelPort != 0):
-		return d, errors.New("a tunnel of type gue needs a port, and no other has one")
+		return d, errors.New("a tunnel of type gue needs a port, and other types have none")
 	case d.TunnelType == ipvs.TunnelIPIP && d.TunnelFlags != 0, d.TunnelType == ipvs.TunnelGRE && d.TunnelFlags == ipvs.TunnelRemoteChecksum:
 		return d, errors.New("a tunnel of this type has no such checksum")
 	}
 	return d, nil
-}
-
-// servers reads the real servers of a virtual server, how they are checked, and what happens when they fail. It returns the
-// statements of those that the service has.
-func (c *converter) servers(n *Node, s *spec.Service, forward ipvs.Destination) (nodes []*Node) {
-	s.Health = spec.Health{OnFail: spec.Remove, Panic: 100}
-	s.Health.Quorum = uint32(n.get("quorum").number(1, 1<<31, spec.DefaultQuorum))
-	s.Health.Hysteresis = uint32(n.get("hysteresis").number(0, 1<<31, 0))
-	weight := n.get("weight").number(1, 65535, 1)
-	all := n.get("inhibit_on_failure") != nil
-	var without []*Node // inhibit_on_failure
-	var checks [][]spec.Check
-	for _, r := range n.Block {
-		if r.Words[0] != "real_server" {
-			continue
-		}
-		d, err := server(r, s, method(r, forward, "lvs_method"), weight)
-		if err != nil {
-			r.refuse("%v", err)
-			continue
-		}
-		if i := r.get("inhibit_on_failure"); i == nil && !all || i != nil && !i.on() {
-			without = append(without, r)
-		}
-		s.RealServers = append(s.RealServers, d)
-		own := c.checks(r, n, &d)
-		for i := range own {
-			if s.Port != 0 && own[i].Port == d.Port {
-				own[i].Port = 0 // the port of the real server
-			}
-		}
-		checks, nodes = append(checks, own), append(nodes, r)
-		known(r, serverKeywords)
-	}
-	if len(without) < len(nodes) {
-		s.Health.OnFail = spec.WeightZero
-		for _, r := range without {
-			r.approximate("it stays with weight 0 when it fails, like the others, which have inhibit_on_failure")
-		}
-	}
-	attainable(n, s)
-	sorry(n, s, forward)
-	s.Checks = common(checks, nodes)
-	portless(n, s)
-	if len(s.Checks) == 0 {
-		if s.Health.Sorry.Addr.IsValid() {
-			n.get("sorry_server").approximate("it has no use: without checks no real server is ever down")
-		}
-		s.Health = spec.Health{}
-	}
-	return nodes
-}
-
-// portless removes checks that have no port to connect to. Programs do without, though the key is required.
-func portless(n *Node, s *spec.Service) {
-	if s.Port != 0 {
-		return
-	}
-	s.Checks = slices.DeleteFunc(s.Checks, func(ch spec.Check) bool {
-		lacks := ch.Port == 0 && ch.Kind != spec.CheckICMP && ch.Kind != spec.CheckScript
-		if lacks {
-			n.approximate("%s checks need a connect_port, as neither the virtual server nor the real servers have a port", ch.Kind)
-		}
-		return lacks
-	})
-	for i := range s.Checks {
-		if ch := &s.Checks[i]; ch.Port == 0 && ch.Kind == spec.CheckScript {
-			ch.Port = 1
-			n.approximate("port: 1 only fills the required key of the check: the program does not use it")
-		}
-	}
-}
-
-func server(n *Node, s *spec.Service, via ipvs.Destination, weight int64) (d spec.RealServer, err error) {
-	d.Destination = via
-	if d.Addr, err = host(n.arg(0)); err != nil {
-		return d, fmt.Errorf("%q is not an address", n.arg(0))
-	}
-	n.done()
-	d.Port = s.Port
-	if p := n.arg(1); strings.Trim(p, "0") != "" {
-		port, err := strconv.ParseUint(p, 10, 16)
-		if err != nil {
-			return d, fmt.Errorf("%q is not a port", p)
-		}
-		d.Port = uint16(port)
-	}
-	if port := importer.ServerPort(d.Port, s, d.Forward); port != d.Port {
-		if s.FWMark == 0 {
-			n.approximate("the port has no effect: packets keep the port of the virtual server")
-		}
-		d.Port = port
-	}
-	d.Weight = uint32(n.get("weight").number(0, 65535, weight))
-	d.Upper = uint32(n.get("uthreshold").number(0, 1<<31-1, 0))
-	d.Lower = uint32(n.get("lthreshold").number(0, 1<<31-1, 0))
-	if d.Lower > d.Upper {
-		n.get("lthreshold").approximate("it has no effect above the uthreshold")
-		d.Lower = 0
-	}
-	d.Name = d.Addr.String()
-	if d.Port != s.Port {
-		d.Name = d.DestKey.String()
-	}
-	if name := n.get("snmp_name"); name != nil {
-		d.Name = name.arg(0)
-	}
-	if slices.ContainsFunc(s.RealServers, func(o spec.RealServer) bool { return o.DestKey == d.DestKey }) {
-		return d, fmt.Errorf("the virtual server has %s already", d.DestKey)
-	}
-	return d, nil
-}
-
-func sorry(n *Node, s *spec.Service, forward ipvs.Destination) {
-	line := n.get("sorry_server")
-	via := method(n, forward, "sorry_server_lvs_method")
-	if i := n.get("sorry_server_inhibit"); i != nil {
-		i.approximate("the sorry server is removed while the quorum is met")
-	}
-	if line == nil {
-		return
-	}
-	a, err := host(line.arg(0))
-	port, portErr := strconv.ParseUint("0"+line.arg(1), 10, 16)
-	if err != nil || portErr != nil {
-		line.refuse("not an address with a port")
-		return
-	}
-	if port == 0 {
-		port = uint64(s.Port)
-	}
-	via.DestKey, via.Weight = ipvs.DestKey{Addr: a, Port: importer.ServerPort(uint16(port), s, via.Forward)}, 1
-	if a.IsLoopback() { // the kernel passes packets to local addresses on unchanged, whatever the method
-		via = ipvs.Destination{DestKey: ipvs.DestKey{Addr: a, Port: s.Port}, Weight: 1, Forward: ipvs.DirectRoute}
-	}
-	if uint16(port) != via.Port && s.FWMark == 0 {
-		line.approximate("the port has no effect: packets keep the port of the virtual server")
-	}
-	s.Health.Sorry = via
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/drover-lb/drover/internal/importer"
 )
 
-// Read reads a configuration. Lines that have no place in a specification are in the report; an error is one of the file as such.
+// Read reads a configuration. Lines that have no place in a specification are in the report; an error means that the file cannot be read.
 func Read(path string) (*importer.Result, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -30,7 +30,7 @@ func Read(path string) (*importer.Result, error) {
 	return convert(lines), nil
 }
 
-// line is "key = value" with what became of it.
+// line is "key = value" with its outcome.
 type line struct {
 	at         importer.Place
 	key, value string
@@ -39,7 +39,7 @@ type line struct {
 	why string
 }
 
-// mark notes what became of a line. The outcome of the greatest weight stays, with all reasons for it.
+// mark records an outcome. The most severe one stays, with all of its reasons.
 func (l *line) mark(o importer.Outcome, format string, args ...any) {
 	l.Outcome, l.why = importer.Heavier(l.Outcome, l.why, o, fmt.Sprintf(format, args...))
 }
@@ -93,7 +93,7 @@ func uncommented(s string) string {
 	return s
 }
 
-// section is one virtual service, with the settings for all services behind its own.
+// section is one virtual service, with the global settings as defaults.
 type section struct {
 	head        *line
 	own, global []*line
@@ -209,7 +209,7 @@ func (l *line) known() {
 	}
 }
 
-// get returns the last line of a key, one of the service before one for all of them.
+// get returns the last line of a key. The service takes precedence over the global settings.
 func (s *section) get(key string) *line {
 	if l := last(s.own, key); l != nil {
 		return l
@@ -252,7 +252,7 @@ func (l *line) number(lo, hi, def int64) int64 {
 	}
 	n, err := strconv.ParseInt(digits.FindString(l.value), 10, 64)
 	if err != nil || n < lo {
-		l.mark(importer.NotTranslated, "not a number from %d on: %d is used", lo, def)
+		l.mark(importer.NotTranslated, "not a number of at least %d; assuming %d", lo, def)
 		return def
 	}
 	if n > hi {

@@ -19,13 +19,13 @@ import (
 // maxRange limits the number of real servers in one line.
 const maxRange = 65536
 
-// service is a virtual service, with what its checks need to know of the real servers.
+// service is a virtual service, with the details of real servers that its checks need.
 type service struct {
 	importer.Service
 	reals []real
 }
 
-// real is a real server as the source has it.
+// real is a real server of the source.
 type real struct {
 	line             *line
 	port             uint16 // as written, 0 if it is not
@@ -99,13 +99,13 @@ func netmask(l *line, family ipvs.Family) uint8 {
 	mask := uint32(b[0])<<24 | uint32(b[1])<<16 | uint32(b[2])<<8 | uint32(b[3])
 	ones := bits.LeadingZeros32(^mask)
 	if ones == 0 || ones != bits.OnesCount32(mask) {
-		l.mark(importer.NotTranslated, "not ones followed by zeros: each client counts by itself")
+		l.mark(importer.NotTranslated, "not a valid netmask; persistence applies to each address")
 		return 32
 	}
 	return uint8(ones)
 }
 
-// key reads what the kernel finds the service by: an address with a port, or a firewall mark.
+// key reads the key of the service: an address with a port, or a firewall mark.
 func (s *section) key(k *ipvs.Key) error {
 	family := ipvs.IPv4
 	if s.head.key == "virtual6" {
@@ -191,7 +191,7 @@ func (svc *service) real(l *line) error {
 	if f, ok := forwards[method]; ok {
 		d.Forward = f
 	} else {
-		l.mark(importer.NotTranslated, "none of gate, masq and ipip, and ldirectord rejects the file: gate is used")
+		l.mark(importer.NotTranslated, "not gate, masq or ipip, and ldirectord rejects the file: gate is used")
 	}
 	r := real{line: l}
 	rest = " " + rest
@@ -251,7 +251,7 @@ func (svc *service) add(r real, d spec.RealServer, first, last netip.Addr) error
 		}
 		d.Addr = a
 		if slices.ContainsFunc(svc.RealServers, func(o spec.RealServer) bool { return o.DestKey == d.DestKey }) {
-			r.line.mark(importer.Translated, "%s is there already, and counts once", d.DestKey)
+			r.line.mark(importer.Translated, "%s is a duplicate, and counts once", d.DestKey)
 			continue
 		}
 		if d.Name = a.String(); d.Port != svc.Port {

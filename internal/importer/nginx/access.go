@@ -10,7 +10,7 @@ import (
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
-// access is the translation of the directives that decide who may send a request.
+// access is the translation of the directives that accept or refuse clients.
 type access struct {
 	*leaf
 	list       []*directive // allow and deny

@@ -54,7 +54,7 @@ var omitted = site.NewKeywords(map[string]string{
 	"gunzip gunzip_buffers":       "responses are not decompressed",
 	"proxy_bind grpc_bind":        "the kernel selects the source address",
 	"http3 http3_* quic_*":        "HTTP/3 is not supported, so clients use HTTP/2",
-	"otel_* opentelemetry* opentracing* vhost_traffic_status_zone status_zone": "there are no traces, and /metrics has the statistics",
+	"otel_* opentelemetry* opentracing* vhost_traffic_status_zone status_zone": "requests are not traced, and /metrics has the statistics",
 	"ssl_password_file": "a distributor cannot read encrypted keys; decrypt them with openssl pkey -in OLD -out NEW",
 	"mail":              "mail protocols are not proxied, so their ports have no listener",
 })

@@ -17,7 +17,7 @@ type directive struct {
 	braces bool
 
 	st      *site.Statement
-	section *site.Section // its own, or that of the block around it
+	section *site.Section // its own, or the enclosing block's
 }
 
 // arguments returns the arguments of a directive that may be nil.

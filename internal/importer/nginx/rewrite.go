@@ -121,7 +121,7 @@ func (t *translator) rewrite(d *directive, s state, rest, then func(state) site.
 
 var errPathVariable = errors.New("a new path can have no variables other than captures and $uri")
 
-// rewriteOf returns the rewrite for an expanded replacement, whose captures are those of an expression on the current path.
+// rewriteOf returns the rewrite for an expanded replacement, whose captures come from an expression on the current path.
 func rewriteOf(to, e string, s state) (site.Path, error) {
 	current := "${uri}"
 	if !s.path.Changed() {

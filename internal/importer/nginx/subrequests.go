@@ -109,7 +109,7 @@ func (l *leaf) serviceHeaders(knownService bool) (out []site.Header) {
 	return out
 }
 
-// serviceField returns the field of the authentication service's response that an expanded text stands for, or "".
+// serviceField returns the field of the authentication service's response that an expanded text represents, or "".
 func (l *leaf) serviceField(value string) string {
 	for _, d := range l.scope.all("auth_request_set") {
 		if field, ok := strings.CutPrefix(variableName(d.arg(1)), "upstream_http_"); ok && "${"+variableName(d.arg(0))+"}" == value {

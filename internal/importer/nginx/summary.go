@@ -7,7 +7,7 @@ import (
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
-// public lists the directives whose arguments are no secrets, apart from the user information in URLs.
+// public lists the directives whose arguments are not secrets, apart from the user information in URLs.
 var public = site.NewKeywords(map[string]string{
 	"location server upstream listen server_name include allow deny root alias index try_files error_page limit_* auth_basic* " +
 		"auth_request auth_request_set ssl_* satisfy real_ip_* set_real_ip_from resolver proxy_redirect proxy_cookie_* proxy_cache* " +

@@ -59,7 +59,7 @@ func (t *translator) versions(s *server, l *site.Listener) {
 	}
 }
 
-// stapling translates ssl_stapling, which has no effect for certificates without an OCSP responder, such as those of Let's Encrypt.
+// stapling translates ssl_stapling, which has no effect for certificates without an OCSP responder, such as Let's Encrypt's.
 func (t *translator) stapling(s *server) {
 	if d := s.take("ssl_stapling"); d.arg(0) == "on" {
 		for _, c := range s.scope.all("ssl_certificate") {

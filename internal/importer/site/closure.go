@@ -149,7 +149,7 @@ func (c Closure) Notes() (out importer.Report) {
 // NeedsWebServer reports whether the closure is due to files or FastCGI.
 func (c Closure) NeedsWebServer() bool { return (&Action{Causes: c.Causes}).needsWebServer() }
 
-// Explains reports whether a note says no more than why the closure exists.
+// Explains reports whether a note only states the reason for the closure.
 func (c Closure) Explains(n importer.Note) bool {
 	return slices.ContainsFunc(c.Causes, func(cause Cause) bool { return cause.By != nil && cause.By.Note == n && n.Why == cause.Err.Error() })
 }

@@ -83,7 +83,7 @@ func (e Expr) Or(other Expr) Expr {
 	return out
 }
 
-// termImplies reports whether all literals of b are known to hold if those of a do.
+// termImplies reports whether all literals of b are known to hold if all literals of a do.
 func termImplies(a, b []Literal) bool {
 	return !slices.ContainsFunc(b, func(m Literal) bool { return !slices.ContainsFunc(a, func(l Literal) bool { return l.implies(m) }) })
 }

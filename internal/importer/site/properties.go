@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// methods are those of HTTP and WebDAV.
+// methods lists the methods of HTTP and WebDAV.
 var methods = strings.Fields("GET HEAD POST PUT DELETE PATCH OPTIONS CONNECT TRACE PROPFIND PROPPATCH MKCOL COPY MOVE LOCK UNLOCK")
 
 // ErrOtherMethods is the reason for a comparison of methods that also matches unusual ones.
@@ -96,7 +96,7 @@ func suffixesOf(e string) (out []string) {
 // HostWithPort is the placeholder for the Host field, which a redirect does not have.
 const HostWithPort = "{header.Host}"
 
-// RedirectOn is Redirection for a location that may contain HostWithPort. The result keeps the port if it is that of the listener.
+// RedirectOn is Redirection for a location that may contain HostWithPort. The result keeps the port if it is the listener's.
 func RedirectOn(port int, a Action, groups string) Rules {
 	with := func(host string) Rules {
 		b := a

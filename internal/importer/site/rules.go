@@ -13,7 +13,7 @@ type Rule struct {
 	Unless [][]Atom // groups whose atoms must not all match; only Resolve adds them
 }
 
-// Rules is a list of which the first match applies. Until Resolve, every request matches one of them.
+// Rules is a list in which the first match applies. Until Resolve, every request matches one of them.
 type Rules []Rule
 
 // maxRules limits the rules of a listener.

@@ -25,7 +25,7 @@ type Site struct {
 
 	// Spellings matches the request targets whose path the old proxy reads differently from a route.
 	Spellings string
-	// Closures are the places that refuse what the old proxy may have served. Resolve adds those of rules.
+	// Closures are the places that refuse what the old proxy may have served. Resolve adds the closed rules.
 	Closures []Closure
 }
 

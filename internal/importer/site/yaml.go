@@ -29,7 +29,7 @@ type node struct {
 	items  []node
 }
 
-// encode returns the node for a value. A struct is a mapping of its fields that have a yaml tag and are not zero, including those of
+// encode returns the node for a value. A struct is a mapping of its fields that have a yaml tag and are not zero, including the fields of
 // embedded structs. Options of the tag:
 //
 //	short  the field replaces the mapping if no other is set
