@@ -201,7 +201,7 @@ func expected(before, after outcome) outcome {
 	if before.status == http.StatusMethodNotAllowed && after.status == http.StatusNotFound { // for a file that nginx does not have
 		before.status = after.status
 	}
-	if !strings.HasPrefix(after.location, "/") && after.server != "" { // TEMPORARY
+	if before.location == "http://127.0.0.1:"+before.server+after.location { // a distributor corrects the server's own address
 		before.location = after.location
 	}
 	return before

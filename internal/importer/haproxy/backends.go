@@ -65,6 +65,9 @@ func (t *translator) defaultBackend(s state) site.Rules {
 		s.backend, s.by = t.front, t.front.line
 		return t.selectServer(t.front.own("use-server"), s)
 	}
+	if t.http && t.front.mode() != "http" {
+		t.front.line.st.Approximate("clients without a backend get 503, as a distributor closes no connection without a response")
+	}
 	return t.respond(s, nil, site.Answer{Status: 503})
 }
 

@@ -86,8 +86,8 @@ func (c *converter) misc(n, _, virtual *Node, ch *spec.Check) []spec.Check {
 	return []spec.Check{*ch}
 }
 
-// perServer replaces the address and the port of a real server in the arguments of its programs by environment variables, if one check can then serve
-// all real servers.
+// perServer replaces the address and the port of a real server in the arguments of its programs by environment variables, if one check can
+// then serve all real servers.
 func perServer(checks [][]spec.Check, nodes []*Node) {
 	for j := 0; len(checks) > 0 && j < len(checks[0]); j++ {
 		var changed []string
