@@ -97,6 +97,10 @@ func (c choice) request() request {
 		} else {
 			r.target = r.target[:i] + c.of(";p", ";x.php", "//", "/../") + r.target[i:len(r.target)-1]
 		}
+	} else if r.unusual = c.percent(4); r.unusual && c.percent(50) {
+		r.target += "%0a"
+	} else if r.unusual {
+		r.method = http.MethodTrace
 	}
 	r.target += c.of("", "", "", "?debug=1", "?debug=0", "?x=1&DEBUG=1", "?debug=0&debug=1", "?token=s", "?xdebug=1", "?debug=%31")
 	for _, list := range [][]string{

@@ -3,10 +3,12 @@ package nginx
 import (
 	"cmp"
 	"errors"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/drover-lb/drover/distributor/passwords"
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
@@ -119,7 +121,20 @@ func (l *leaf) basicAuth() *site.BasicAuth {
 		l.fail(d, errors.New("the realm and the file of users cannot depend on the request"))
 		return nil
 	}
+	if unsupportedUsers(l.absolute(path)) {
+		file.st.Approximate("a distributor does not start with this file, as it cannot read a line; set the passwords with htpasswd -B")
+	}
 	return &site.BasicAuth{UsersFile: l.absolute(path), Realm: site.Realm(realm)}
+}
+
+// unsupportedUsers reports whether a distributor would reject an htpasswd file. The file may exist only on the old host.
+func unsupportedUsers(path string) bool {
+	if st, err := os.Stat(path); err != nil || !st.Mode().IsRegular() {
+		return false
+	}
+	content, _ := os.ReadFile(path) // an unreadable file counts as missing
+	_, err := passwords.Parse(content)
+	return err != nil
 }
 
 func (l *leaf) rateLimit() (out *site.RateLimit) {
@@ -138,7 +153,7 @@ func (l *leaf) rateLimit() (out *site.RateLimit) {
 		if status.arg(0) != "429" || burst > 0 && !slices.Contains(d.args, "nodelay") {
 			d.st.Approximate("requests above the limit get 429, and none is delayed")
 		}
-		out = &site.RateLimit{Rate: strings.Replace(cmp.Or(zone.option("rate"), "1r/s"), "r/", "/", 1), Burst: burst + 1, By: d.st}
+		out = &site.RateLimit{Rate: strings.Replace(cmp.Or(zone.option("rate"), "1r/s"), "r/", "/", 1), Burst: burst + 1, By: zone.st}
 	}
 	return out
 }

@@ -14,7 +14,7 @@ func Read(path string) (*site.Site, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &translator{loader: l, site: &site.Site{Source: path, Spellings: "^[^?]*;"}, assigned: map[string]bool{}}
+	t := &translator{loader: l, site: &site.Site{Source: path, Spellings: "^[^?]*;", RefusesTrace: true}, assigned: map[string]bool{}}
 	t.register(list, nil)
 	http, stream := contexts(list)
 	t.translate(http, false)

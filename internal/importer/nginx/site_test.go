@@ -58,7 +58,7 @@ func TestSatisfyAny(t *testing.T) {
 		"satisfy all; allow 10.0.0.0/8; deny all; auth_basic a; auth_basic_user_file /f; ": "  - {client: 10.0.0.0/8, basic_auth: " +
 			"{users_file: /f, realm: a}, pool: 10.0.0.1}\n  - {answer: 403}\n",
 	} {
-		if got, comments := document(t, "server { location / { "+text+pass+"} }"); !strings.HasSuffix(got, "routes:\n"+want) ||
+		if got, comments := document(t, "server { location / { "+text+pass+"} }"); !strings.HasSuffix(got, "answer: 405}\n"+want) ||
 			strings.Contains(comments, "translated") {
 			t.Errorf("%s\nwant\n%s\ngot\n%s%s", text, want, comments, got)
 		}
@@ -90,6 +90,20 @@ func TestSmallSettings(t *testing.T) {
 		if got, comments := document(t, tc.text); !strings.Contains(got, tc.want) || !strings.Contains(comments, tc.comment) ||
 			tc.comment == "" && strings.Contains(comments, "line 1,") {
 			t.Errorf("%s\nwant %s and %q in\n%s%s", tc.text, tc.want, tc.comment, comments, got)
+		}
+	}
+}
+
+func TestReportNamesSplitZonesAndUnsupportedPasswords(t *testing.T) {
+	const limited = "{ limit_req zone=z; proxy_pass http://10.0.0.1; }"
+	users := filetest.Temp(t, "users", "ann:{PLAIN}secret\n")
+	for text, want := range map[string]string{
+		"location /a " + limited + " location /b " + limited:                                           "counts its requests separately",
+		"location / { auth_basic a; auth_basic_user_file " + users + "; proxy_pass http://10.0.0.1; }": "htpasswd -B",
+	} {
+		_, comments := document(t, "limit_req_zone $binary_remote_addr zone=z:1m rate=1r/s; server { "+text+" }")
+		if !strings.Contains(comments, want) || strings.Contains(comments, "secret") {
+			t.Errorf("%s: want %q in\n%s", text, want, comments)
 		}
 	}
 }

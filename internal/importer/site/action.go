@@ -15,6 +15,7 @@ type Action struct {
 	Causes []Cause // why the action is 501
 	From   *Section
 	remark string     // a comment above the route
+	guard  bool       // a refusal that Resolve has added; any policy may apply to it
 	By     *Statement // the directive that selects the pool, redirect or answer; nil for a default of the old proxy
 }
 

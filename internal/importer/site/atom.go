@@ -71,10 +71,10 @@ func (v Value) MatchesAll() bool {
 	return v.Expression() == "" || (v.Match == Regexp || v.Text == "") && !satisfiable(nil, []string{v.Expression()})
 }
 
-// ValidRegexp reports whether an expression is one of RE2.
+// ValidRegexp reports whether RE2 accepts an expression of PCRE, and reads its escapes in the same way.
 func ValidRegexp(e string) bool {
 	_, err := parseRegexp(e)
-	return err == nil
+	return err == nil && !highByte.MatchString(e)
 }
 
 func matchRegexp(e, s string) bool {

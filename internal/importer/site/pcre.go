@@ -2,6 +2,7 @@ package site
 
 import (
 	"errors"
+	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
@@ -10,10 +11,21 @@ import (
 // ErrRegexp is the reason for an expression that has no equivalent in RE2.
 var ErrRegexp = errors.New("the regular expression uses a feature that RE2 lacks, such as a lookaround or a backreference")
 
+var errHighByte = errors.New(`a route compares characters, and cannot compare single bytes above \x7f`)
+
+// An escape above \x7f is a byte in PCRE and a character in RE2. The range of all these bytes has an equivalent.
+var (
+	highByte     = regexp.MustCompile(`\\(?:x[89a-fA-F][[:xdigit:]]|x\{0*[89a-fA-F][[:xdigit:]]\}|[23][0-7][0-7])`)
+	allHighBytes = regexp.MustCompile(`(?i)\\x(?:7f|80)-\\xff`)
+)
+
 // MatchPCRE returns the condition that a text matches an expression of PCRE. test returns the condition that it matches one of RE2.
 // The common lookaheads are translated exactly; without the others, the expression is an upper bound.
 func MatchPCRE(e string, by *Statement, test func(Value) Cond) Cond {
-	if _, err := parseRegexp(e); err == nil {
+	if e = allHighBytes.ReplaceAllStringFunc(e, allHighCharacters); highByte.MatchString(e) {
+		return Unknown(by, errHighByte)
+	}
+	if ValidRegexp(e) {
 		return test(Value{Regexp, e})
 	}
 	unknown := Unknown(by, ErrRegexp)
@@ -36,6 +48,14 @@ func MatchPCRE(e string, by *Statement, test func(Value) Cond) Cond {
 		}
 	}
 	return MatchPCRE(head+"(?:)"+tail, by, test).And(unknown)
+}
+
+// allHighCharacters returns the items of a character class for a range that ends with \xff. They also match invalid UTF-8.
+func allHighCharacters(bytes string) string {
+	if bytes[2] == '7' {
+		return `\x7f[:^ascii:]`
+	}
+	return `[:^ascii:]`
 }
 
 // scanRegexp calls visit for each character outside of escapes and character classes, with the number of open groups before it.

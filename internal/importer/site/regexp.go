@@ -7,6 +7,7 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // noMatch is an expression that matches nothing.
@@ -103,6 +104,13 @@ func (p printer) class(ranges []rune) string {
 	}
 	if len(ranges) == 0 {
 		return noMatch
+	}
+	if last := len(ranges) - 1; last > 1 && ranges[0] == 0 && ranges[last] == unicode.MaxRune { // String is slow for large classes
+		gaps := slices.Clone(ranges[1:last])
+		for i := 0; i < len(gaps); i += 2 {
+			gaps[i], gaps[i+1] = gaps[i]+1, gaps[i+1]-1
+		}
+		return "[^" + (&syntax.Regexp{Op: syntax.OpCharClass, Rune: gaps}).String()[1:]
 	}
 	return (&syntax.Regexp{Op: syntax.OpCharClass, Rune: ranges}).String()
 }

@@ -66,6 +66,9 @@ func (s *Site) resolveRules(l *Listener, rules Rules) Rules {
 	rules = reachable(rules)
 	if l.requests() {
 		rules = slices.Concat(guardSpellings(rules, s.Spellings), rules)
+		if s.RefusesTrace {
+			rules = slices.Concat(guardTrace(rules), rules)
+		}
 	}
 	var parsed config.File
 	parsed.Listeners = []config.Listener{{Protocol: config.HTTPS}}
@@ -185,7 +188,7 @@ func (s *Site) noteRateLimits() {
 	for _, l := range s.Listeners {
 		shared := l.sharedPolicy().RateLimit
 		for i, r := range l.Rules {
-			if r.RateLimit != nil && (shared == nil || i == 0) {
+			if r.RateLimit != nil && (shared == nil || i == len(l.Rules)-1) {
 				counters[r.RateLimit.By]++
 			}
 		}

@@ -12,9 +12,10 @@ func (l *Listener) sharedPolicy() (p Policy) {
 	responds := slices.DeleteFunc(slices.Clone(l.Rules), func(r Rule) bool {
 		return r.Pool == "" && (r.Answer == nil || r.Causes != nil || r.By == nil && r.ErrorPages == nil)
 	})
-	p.BasicAuth = commonValue(l.Rules, func(r Rule) *BasicAuth { return r.BasicAuth })
-	p.ForwardAuth = commonValue(l.Rules, func(r Rule) *ForwardAuth { return r.ForwardAuth })
-	p.RateLimit = commonValue(l.Rules, func(r Rule) *RateLimit { return r.RateLimit })
+	translated := slices.DeleteFunc(slices.Clone(l.Rules), func(r Rule) bool { return r.guard })
+	p.BasicAuth = commonValue(translated, func(r Rule) *BasicAuth { return r.BasicAuth })
+	p.ForwardAuth = commonValue(translated, func(r Rule) *ForwardAuth { return r.ForwardAuth })
+	p.RateLimit = commonValue(translated, func(r Rule) *RateLimit { return r.RateLimit })
 	p.Compression = commonValue(forwards, func(r Rule) *Compression { return r.Compression })
 	p.ErrorPages = commonValue(responds, func(r Rule) Fields { return r.ErrorPages })
 	counts := map[string]int{}

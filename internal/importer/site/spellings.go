@@ -13,9 +13,10 @@ import (
 // /a;x.php would pass a rule against .php, and /public;x/ would count as /public/. spellings matches such targets, and the guards apply
 // the conditions to them literally.
 func guardSpellings(rules Rules, spellings string) (guards Rules) {
-	if spellings == "" || !slices.ContainsFunc(rules, func(r Rule) bool { return r.Pool != "" || r.Answer != nil && !r.Refuses() }) {
+	if spellings == "" || !slices.ContainsFunc(rules, Rule.serves) {
 		return nil
 	}
+	guards = guardCharacters(rules)
 	unusual := Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, spellings}}}
 	for i, r := range rules {
 		if !r.restricts() || len(r.Causes) == 1 && errors.Is(r.Causes[0].Err, errLeadingSlash) {
@@ -40,13 +41,47 @@ func guardSpellings(rules Rules, spellings string) (guards Rules) {
 	return guards
 }
 
+func (r Rule) serves() bool { return r.Pool != "" || r.Answer != nil && !r.Refuses() }
+
+// refusal returns a guard with one condition.
+func refusal(a Atom, status int, remark string) Rules {
+	return Rules{{When: []Atom{a}, Action: &Action{Settings: Settings{Answer: &Answer{Status: status}}, remark: remark, guard: true}}}
+}
+
+// guardCharacters refuses the characters in paths that could evade a restriction, as PCRE and RE2 treat them differently. In PCRE, $ also
+// matches before a final newline, and a dot matches no newline. If RE2 ignores the case, it takes two other characters for s and k.
+func guardCharacters(rules Rules) Rules {
+	affected := func(a Atom) bool {
+		return a.Key == KeyPath && slices.ContainsFunc(a.Values, func(v Value) bool {
+			return v.Match == Regexp && (strings.Contains(v.Text, "$") || strings.Contains(v.Text, "(?i"))
+		})
+	}
+	for i, r := range slices.Backward(rules) {
+		if r.restricts() && slices.ContainsFunc(rules[:i+1], func(e Rule) bool {
+			return slices.ContainsFunc(slices.Concat(e.When, e.Not), affected)
+		}) {
+			characters := Atom{Key: KeyPath, Values: []Value{{Regexp, `[\n\x{17f}\x{212a}]`}}}
+			return refusal(characters, http.StatusBadRequest, "The regular expressions below would misread these characters.")
+		}
+	}
+	return nil
+}
+
+// guardTrace refuses the method TRACE.
+func guardTrace(rules Rules) Rules {
+	if !slices.ContainsFunc(rules, func(r Rule) bool { return r.serves() || r.Redirect != nil }) {
+		return nil
+	}
+	return refusal(Atom{Key: KeyMethod, Values: []Value{{Exact, http.MethodTrace}}}, http.StatusMethodNotAllowed, "")
+}
+
 // guardOf returns a refusal for the requests that reach r if paths are compared literally, and the paths that are exempt from r.
 func guardOf(r Rule, earlier Rules) (guard Rule, exempt Atom) {
 	status := http.StatusBadRequest
 	if r.Answer != nil && r.Answer.Status >= 400 && r.Causes == nil {
 		status = r.Answer.Status
 	}
-	guard = Rule{When: literalPaths(r.When), Not: literalPaths(r.Not), Action: &Action{}}
+	guard = Rule{When: literalPaths(r.When), Not: literalPaths(r.Not), Action: &Action{guard: true}}
 	guard.Answer = &Answer{Status: status}
 	guard.remark = "Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize."
 	exempt.Key = KeyPath

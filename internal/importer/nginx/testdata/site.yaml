@@ -30,6 +30,7 @@ pools:
   # testdata/site/nginx.conf:38: upstream canary
   - {name: canary, balance: roundrobin, timeout: 90s, real_servers: ['10.0.0.14:3000']}
 routes:
+  - {method: TRACE, answer: 405}
   # testdata/site/sites-enabled/www:3: location /
   - {listener: 80, redirect: {location: 'https://{host}{path}{query}', status: 301}}
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
