@@ -159,3 +159,11 @@ func FuzzRead(f *testing.F) {
 		s.Report()
 	})
 }
+
+func TestFieldUnderUnknownConditionIsNotAddedAgain(t *testing.T) {
+	r := importtest.Import(t, Read, "listen a\n mode http\n bind :80\n server s 10.0.0.1:80\n"+
+		" http-response add-header X-B b if { status 200 }\n http-response add-header X-B b\n")
+	if text := string(r.Text); !strings.Contains(text, "add: {X-B: b}") || !strings.Contains(text, "never added") {
+		t.Errorf("want one field and a note in\n%s", text)
+	}
+}

@@ -89,14 +89,15 @@ func either(a, b Rules, causes []Cause) Rules {
 // commonChanges returns the changes that both lists have, and removes the fields that only one of them overwrites.
 func commonChanges(a, b []Header) (out []Header, differs bool) {
 	var others []Header
-	for i, h := range slices.Concat(a, b) {
-		switch shared := slices.Contains(a, h) && slices.Contains(b, h); {
-		case !shared:
+	unmatched := slices.Clone(b) // a list can add the same field twice
+	for _, h := range a {
+		if i := slices.Index(unmatched, h); i >= 0 {
+			out, unmatched = append(out, h), slices.Delete(unmatched, i, i+1)
+		} else {
 			others = append(others, h)
-		case i < len(a):
-			out = append(out, h)
 		}
 	}
+	others = append(others, unmatched...)
 	for _, h := range others {
 		if h.Op == OpSet || h.Op == OpRemove {
 			if strings.EqualFold(h.Name, "Host") {

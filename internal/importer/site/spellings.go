@@ -1,7 +1,6 @@
 package site
 
 import (
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,7 +18,7 @@ func guardSpellings(rules Rules, spellings string) (guards Rules) {
 	guards = guardCharacters(rules)
 	unusual := Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, spellings}}}
 	for i, r := range rules {
-		if !r.restricts() || len(r.Causes) == 1 && errors.Is(r.Causes[0].Err, errLeadingSlash) {
+		if !r.restricts() {
 			continue
 		}
 		guard, exempt := guardOf(r, rules[:i])
