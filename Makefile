@@ -16,9 +16,9 @@
 #   make soak-fuzz  run each fuzz target for FUZZTIME
 #   make soak-cluster      model checks, simulations and random faults of clusters
 #   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
-#   make soak-distributor  many connections, slow clients, random traffic, real databases
+#   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
 #   make soak-import       compare imported configurations with nginx and HAProxy
-#   make soak-labs         the long labs, and all others behind firewalls and on this host's release
+#   make soak-labs         the long labs with real applications, the alerts, and all other labs behind firewalls and on this host's release
 #   make soak-repeat       every lab ten times
 #   make page-test  test the web pages in Chromium, and the metrics in Prometheus
 #   make app-test   test Ghost, JupyterLab and Gitea behind the distributor in Chromium; installs them from conda-forge and npm into build/applications
@@ -191,6 +191,7 @@ soak-cluster: soak-tools
 	$(GO) test -count=1 -tags soak -run TestExplorerAtLength -timeout 60m ./cluster/election
 	$(GO) test -count=1 -run TestSimulation -timeout 30m ./director -args -seeds 100
 	CGO_ENABLED=1 $(GO) test -count=1 -race -timeout 30m ./director
+	DROVER_UML=$(FAST) $(GO) test -count=1 -v -run TestRandomFaults -timeout 90m -tags kernel -exec '$(LAB) exec --memory 1536 --timeout 90m --' ./cmd/internal/faulttest -args -seeds 20 -rounds 12
 
 soak-kernel: soak-tools
 	$(MAKE) kernel-test NEWEST=$(DROVER_UML)
@@ -202,10 +203,17 @@ soak-kernel: soak-tools
 soak-distributor: soak-tools
 	$(GO) test -count=1 -run 'EveryByte|ServerNames|HTTPS' -timeout 90m ./distributor/proxy -args -connections 100000
 	$(GO) test -count=1 -run SlowClients -timeout 30m ./distributor/proxy -args -connections 2500
+	$(GO) test -count=1 -run TestTorture -timeout 60m ./distributor/proxy -args -torture-seeds 20 -torture-requests 5000
+	$(call need,named=bind9)
+	$(GO) test -count=1 ./distributor/acme
 
 soak-import: soak-tools
+	$(GO) test -count=1 -timeout 60m ./internal/importer/comparison -args -configurations 1000
 
 soak-labs: soak-tools
+	$(call need,vsftpd=vsftpd redis-server=redis-server mariadbd=mariadb-server pg_ctlcluster=postgresql slapd=slapd dovecot=dovecot-imapd)
+	$(call need,python3=python3 prometheus=prometheus strace=strace pgrep=procps)
+	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout 30m -tags 'lab soak' -run TestAlerts ./examples
 	$(MAKE) lab-test NEWEST=$(DROVER_UML)
 	$(LAB) run --kernel uml --out $(BUILD)/soak $(wildcard examples/testdata/soak/*)
 	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND) -tags 'lab soak' -run TestReadmeLabs ./examples
@@ -218,6 +226,7 @@ soak-repeat: soak-tools
 page-test:
 	$(call need,chromedriver=chromium-driver prometheus=prometheus)
 	$(GO) test -count=1 -tags soak -run 'Browser|Operator|ManyServers' ./web
+	$(GO) test -count=1 -tags soak -run StandaloneOperation ./cmd/drover-distributor
 	$(GO) test -count=1 -tags soak -run Prom ./cmd/drover-director/internal/apiserver ./cmd/drover-distributor/internal/server ./cmd/internal/metricstest
 
 app-test:
