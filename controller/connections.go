@@ -215,7 +215,26 @@ func (c *Controller) Introduce() {
 // active. The last active director may have failed before it sent these connections. Adopt works for a few seconds after a change of role,
 // while the kernel accepts connections from other directors.
 func (c *Controller) Adopt(ctx context.Context, list []ServerConnection) (int, error) {
-	return c.recall(ctx, func(h *handover.Handover) (int, error) { return h.Adopt(ctx, reported(list)) })
+	return c.recall(ctx, func(h *handover.Handover) (int, error) {
+		c.adopting = time.Now()
+		return h.Adopt(ctx, reported(list))
+	})
+}
+
+// adoptWaiting completes recent calls of Adopt after a change of the table.
+func (c *Controller) adoptWaiting(ctx context.Context) {
+	if c.adopting.IsZero() {
+		return
+	}
+	if time.Since(c.adopting) > handover.OverlapFor {
+		c.adopting = time.Time{} // this call discards the rest
+	}
+	switch n, err := c.groups.recall(ctx, func(h *handover.Handover) (int, error) { return h.AdoptWaiting(ctx) }); {
+	case err != nil:
+		c.log.Warn("failed to recover connections from the real servers, some may break", "error", err)
+	case n > 0:
+		c.log.Info("connections recovered from the real servers after their first checks", "connections", n)
+	}
 }
 
 // Ended makes the kernel stop counting closed connections to real servers as active, and returns their number. The last active director may

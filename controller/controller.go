@@ -58,6 +58,7 @@ type Controller struct {
 	loaded   time.Time
 	rejected error // why the latest file was rejected
 	rejectAt time.Time
+	adopting time.Time // of the last call of Adopt; zero once its connections are no longer awaited
 
 	tick     *time.Ticker
 	started  time.Time
@@ -302,6 +303,7 @@ func (c *Controller) pass(ctx context.Context) {
 	}
 	c.summary.setTable(c.table)
 	silent := c.groups.endPass(ctx)
+	c.adoptWaiting(ctx)
 
 	c.passes++
 	c.lastPass, c.lastTook = begin, time.Since(begin)
@@ -319,6 +321,7 @@ func (c *Controller) pass(ctx context.Context) {
 // updateTable reconciles only the table.
 func (c *Controller) updateTable(ctx context.Context) {
 	c.table.update(ctx)
+	c.adoptWaiting(ctx)
 	c.summary.setTable(c.table)
 	c.summary.flush()
 }

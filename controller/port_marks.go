@@ -46,7 +46,7 @@ func (m *portMarks) problems(s *spec.Spec) (out []Problem) {
 		if m.err != nil && s.Services[i].MultiPort() {
 			out = append(out, Problem{Code: PortsUnmarked, Service: s.Services[i].Name, Outage: true,
 				Text: "its packets cannot be marked: " + m.err.Error(),
-				Fix:  "load the modules sch_ingress and cls_bpf, or use one service for each port"})
+				Fix:  "correct that, or use one service for each port"})
 		}
 	}
 	return out

@@ -91,6 +91,9 @@ func lostLargePackets(f *Facts) (out []Finding) {
 		if p == nil || !p.Answered || p.Largest >= p.Sent || reported[p.Link] {
 			continue
 		}
+		if f.Director == nil && slices.ContainsFunc(f.TunnelPaths, func(t TunnelPath) bool { return t.To == n.Address.Addr() }) {
+			continue // see narrowTunnels
+		}
 		reported[p.Link] = true
 		out = append(out, Finding{What: fmt.Sprintf("%s has MTU %d, but packets of that size do not reach %s; the largest that do have %d bytes", p.Link, p.Sent, n.Name, p.Largest),
 			Breaks:  "large packets are lost, for example those that synchronize connections between directors",

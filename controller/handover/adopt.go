@@ -48,6 +48,8 @@ func (h *Handover) Adopt(ctx context.Context, from []ServerConnection) (n int, e
 		most = SendSince
 	}
 	list := f.adoptable(from, most)
+	_, absent := f.splitByServer(from)
+	h.waiting = append(h.waiting, absent...)
 	if len(list) == 0 && !known {
 		return 0, nil
 	}
@@ -78,6 +80,34 @@ func (h *Handover) Adopt(ctx context.Context, from []ServerConnection) (n int, e
 		}
 	})
 	return n, err
+}
+
+// AdoptWaiting adopts the connections of earlier calls of Adopt whose real servers have entered the table since: after a restart, a server
+// may pass its first check later than it reports its connections. They are discarded when the backup daemon has stopped.
+func (h *Handover) AdoptWaiting(ctx context.Context) (n int, err error) {
+	if len(h.waiting) == 0 || time.Now().After(h.lingerUntil) || !h.Listens() {
+		h.waiting = nil
+		return 0, nil
+	}
+	f := h.o.Loop.Facts()
+	var present []ServerConnection
+	if present, h.waiting = f.splitByServer(h.waiting); len(present) == 0 {
+		return 0, nil
+	}
+	return h.Adopt(ctx, present)
+}
+
+// splitByServer separates the connections whose real servers are in the table from the others.
+func (f *Facts) splitByServer(list []ServerConnection) (present, absent []ServerConnection) {
+	forward := f.forwarding()
+	for _, x := range list {
+		if _, ok := forward(netip.AddrPortFrom(x.Server, x.Virtual.Port())); ok {
+			present = append(present, x)
+		} else {
+			absent = append(absent, x)
+		}
+	}
+	return present, absent
 }
 
 // adoptable returns the connections that the kernel may lack, with a packet within most.

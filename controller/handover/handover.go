@@ -134,6 +134,8 @@ type Handover struct {
 	handoffs     map[string]*handoff
 	// sent has the states that were sent to the new holder, whose information is newer since.
 	sent map[connection]string
+	// waiting has the connections that Adopt got for servers that were not in the table.
+	waiting []ServerConnection
 }
 
 // New returns a Handover without pending work.
@@ -173,7 +175,7 @@ func (h *Handover) Overlap(group string) {
 	if !h.o.Sync {
 		return
 	}
-	h.lingerUntil = time.Now().Add(OverlapFor)
+	h.lingerUntil, h.waiting = time.Now().Add(OverlapFor), nil
 	h.Linger.Reset(OverlapFor)
 	h.Hush(group)
 }

@@ -156,7 +156,7 @@ func (s *Service) ListenerKey() string {
 }
 
 // several reports whether p is a range, or a list of more than one port.
-func (p *rawPorts) several() bool { return len(p.list) > 1 || strings.Index(p.Text, "-") > 0 }
+func (p *rawPorts) several() bool { return len(p.list) > 1 || strings.IndexAny(p.Text, "-,") > 0 }
 
 // portList reads a list or range of ports, sorted. It returns nil after an error.
 func (s *serviceReader) portList() (out []PortRange) {
@@ -168,7 +168,8 @@ func (s *serviceReader) portList() (out []PortRange) {
 	for _, v := range list {
 		r, ok := parsePortRange(v.Text)
 		if !ok {
-			s.r.Errorf(v.Pos, "port", "%q is not a port between 1 and 65535, or an ascending range such as 50000-50100", v.Text)
+			s.r.Errorf(v.Pos, "port", "%q is not a port between 1 and 65535, or an ascending range such as 50000-50100; "+
+				"write a list as [80, 443]", v.Text)
 			return nil
 		}
 		if i := slices.IndexFunc(out, r.overlaps); i >= 0 {
@@ -204,7 +205,12 @@ func (s *serviceReader) multiPortKey() {
 	if s.raw.FWMark.Set {
 		k.FWMark = uint32(s.r.Int(s.raw.FWMark, "fwmark", 1, math.MaxUint32, 0))
 	} else {
-		k.FWMark = s.claims.freeMark(s.svc.Ports.defaultMark())
+		derived := s.svc.Ports.defaultMark()
+		k.FWMark = s.claims.freeMark(derived)
+		if k.FWMark != derived {
+			s.warn(s.raw.Port.Pos, s.place, "another service has the firewall mark %d that these ports get, so this one has %d; "+
+				"a changed mark ends connections: set fwmark: %[2]d on the newer of the two services", derived, k.FWMark)
+		}
 	}
 	s.port, s.keyOK = 0, k.FWMark != 0
 }

@@ -49,11 +49,12 @@ func (s *Service) memberDestination(m *Member, all []Member) (d ipvs.Destination
 	return d, ok
 }
 
-// addTunnelCheck adds a [CheckTunnel] if s needs one. Services without TCP get none, as a firewall may drop its packets.
+// addTunnelCheck adds a [CheckTunnel] if s needs one. Without TCP, a firewall may drop its SYN, so it then fails only if the server
+// responds to the same packet at its own address.
 func (s *Service) addTunnelCheck() {
-	if s.Tunnel.On && s.Transport() == ipvs.TCP && !slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Path == PathVIP }) {
+	if s.Tunnel.On && !slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Path == PathVIP && !c.ReplyOptional }) {
 		s.Checks = append(s.Checks, Check{Kind: CheckTunnel, Path: PathVIP, Interval: DefaultCheckInterval, Fast: DefaultCheckFast,
-			Timeout: DefaultCheckTimeout, Rise: DefaultRise, Fall: DefaultFall})
+			Timeout: DefaultCheckTimeout, Rise: DefaultRise, Fall: DefaultFall, ReplyOptional: s.Transport() != ipvs.TCP})
 	}
 }
 

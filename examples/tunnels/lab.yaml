@@ -67,8 +67,8 @@ scenario:
   - within: 40s
     until:
       - address: {host: d1, interface: eth0, address: 10.0.0.101, present: true}
-      - run: {host: d1, command: [drover, list], output: '(?s)(Tunnel +1 .*){12}'}
-      - run: {host: d2, command: [drover, list], output: '(?s)(Tunnel +1 .*){12}'}
+      - run: {host: d1, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
+      - run: {host: d2, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
   - start: &uploads [client/ipip4, client/gue4, client/gre4, client/ipip6, client/gue6, client/gre6]
 
   - power_off: d1
@@ -99,7 +99,7 @@ scenario:
   - within: 30s
     until:
       - run: {host: d2, command: [sh, -c, "drover explain web2; true"], output: "the tunnel does not work: 10.0.1.12 responds at its own address"}
-      - run: {host: d2, command: [sh, -c, "drover list | grep -c Tunnel"], output: '^11\b'}
+      - run: {host: d2, command: [sh, -c, "drover list | grep -c Tunnel"], output: '^12\b'}
   - stop: web2/drover
   - expect:
       - run: {host: web2, command: [sh, -c, "{ ip link; ip fou show; tc filter show dev eth0 egress; } | grep -e drover -e gue"], exit: 1}

@@ -127,6 +127,12 @@ func (s *Set) put(h *Host, l netlink.Link, name string, p *Program) (changed boo
 	if p == nil {
 		return false, nil
 	}
+	// At a later priority, the program would not see the packets that such a filter accepts.
+	for _, f := range list {
+		if a := f.Attrs(); a.Priority == priority && (f.Type() != "bpf" || a.Protocol != unix.ETH_P_ALL) {
+			return false, fmt.Errorf("a tc filter of type %s occupies priority %d: give it a higher number", f.Type(), priority)
+		}
+	}
 	if err := s.addDiscipline(h, l); err != nil {
 		return false, err
 	}

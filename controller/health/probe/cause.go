@@ -24,10 +24,10 @@ func (w *wire) replied(ctx context.Context, err error) bool {
 	switch {
 	case errors.As(err, &unexpected), errors.As(err, &exit):
 		return true
-	case late(ctx, err), errors.As(err, &file):
-		return false
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return true
+	case late(ctx, err), errors.As(err, &file):
+		return false
 	case errors.As(err, &op) && errors.As(err, new(syscall.Errno)): // no route, or a local firewall
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -27,8 +28,9 @@ type Prober struct {
 	// Greeter provides the first bytes of each connection, such as a PROXY protocol header; nil for none.
 	Greeter Greeter
 	// Socket is the path of the Unix socket that is checked instead of the address of the target; "" for TCP.
-	Socket string
-	ears   ears
+	Socket   string
+	ears     ears
+	refusals refusals
 }
 
 // Greeter provides the first bytes of a connection.
@@ -68,6 +70,9 @@ func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weigh
 	}
 	blameTunnel := w.watchTunnel(ctx)
 	weight, err = w.run(ctx)
+	if t.Check.Kind == spec.CheckUDP && t.Check.ReplyOptional {
+		err = p.refusals.filter(t, err, time.Now())
+	}
 	tunnelErr := blameTunnel(err)
 	var table *health.TableError
 	if errors.As(err, &table) {
@@ -76,19 +81,33 @@ func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weigh
 	if byIPVS {
 		p.ears.note(t.Place, late(ctx, err))
 	}
+	if err == nil {
+		return weight, nil
+	}
+	return weight, w.result(ctx, err, tunnelErr)
+}
+
+// result returns the result of a probe that ended with err. tunnelErr is the result of [wire.watchTunnel].
+func (w *wire) result(ctx context.Context, err, tunnelErr error) error {
+	c := &w.target.Check
+	dropped := "" // the interface on which this host has dropped a reply
 	if w.ear != nil && late(ctx, err) {
-		if dev := w.ear.received(); dev != "" {
-			return weight, w.ear.why(dev)
-		}
+		dropped = w.ear.received()
 	}
-	if tunnelErr != nil {
-		return weight, tunnelErr
+	var proven *health.ReplyError
+	switch {
+	case c.Kind == spec.CheckTunnel && (dropped != "" || c.ReplyOptional && !errors.As(tunnelErr, &proven)):
+		return nil // the tunnel works, or the server's firewall may drop TCP
+	case dropped != "":
+		return w.ear.why(dropped)
+	case tunnelErr != nil:
+		return tunnelErr
 	}
-	reason := plain(ctx, err, t.Check.Timeout.String())
-	if err != nil && w.replied(ctx, err) {
-		return weight, &health.ReplyError{Err: reason}
+	reason := plain(ctx, err, c.Timeout.String())
+	if w.replied(ctx, err) {
+		return &health.ReplyError{Err: reason}
 	}
-	return weight, reason
+	return reason
 }
 
 // run runs the check for its type.
@@ -271,7 +290,7 @@ func plain(ctx context.Context, err error, timeout string) error {
 	var op *net.OpError
 	var unexpected *mismatchError
 	switch {
-	case err == nil, errors.As(err, &unexpected):
+	case err == nil, errors.As(err, &unexpected), errors.Is(err, errRefusedRecently):
 		return err
 	case late(ctx, err):
 		return fmt.Errorf("no answer within %s", timeout)

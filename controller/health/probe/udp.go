@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/drover-lb/drover/controller/health"
 )
 
 // datagram sends a datagram, and passes received ones to match until it accepts one as the reply.
@@ -59,8 +57,7 @@ func (w *wire) udp(ctx context.Context) error {
 	}
 	err := w.datagram(ctx, []byte(send), func(reply []byte) (bool, error) { return true, compare(reply) })
 	if c.ReplyOptional && errors.Is(err, os.ErrDeadlineExceeded) {
-		health.SetReply(ctx, "no error")
-		return nil
+		return errSilence
 	}
 	return err
 }
