@@ -6,7 +6,7 @@ package ipvsadm
 import (
 	"io"
 
-	"github.com/drover-lb/drover/internal/importer"
+	"github.com/drover-lb/drover/controller/importer"
 	"github.com/drover-lb/drover/internal/importer/ipvsadm"
 	"github.com/drover-lb/drover/ipvs"
 )

@@ -4,7 +4,7 @@
 package ldirectord
 
 import (
-	"github.com/drover-lb/drover/internal/importer"
+	"github.com/drover-lb/drover/controller/importer"
 	"github.com/drover-lb/drover/internal/importer/ldirectord"
 )
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/controller/importer"
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
@@ -16,59 +17,39 @@ const SocketPrefix = site.SocketPrefix
 // MaxRules was the limit of routes for one condition.
 const MaxRules = 2000
 
-// Kinds of comparison.
-const (
-	Exact    = site.Exact
-	Segments = site.Segments
-	Begins   = site.Begins
-	Ends     = site.Ends
-	Contains = site.Contains
-	Below    = site.Below
-	Regexp   = site.Regexp
-	Present  = site.Present
-	Absent   = site.Absent
-)
+// Pair is a key with its value as YAML.
+type Pair site.Pair
 
-type (
-	// Atom is a condition on one property of a request.
-	Atom = site.Atom
-	// Expr is a disjunction of conjunctions.
-	Expr = site.Expr
-	// Header is a change of header fields.
-	Header = site.Header
-	// Literal is an atom or its negation.
-	Literal = site.Literal
-	// Match is a kind of comparison.
-	Match = site.Match
-	// Pair is a key with its value as YAML.
-	Pair = site.Pair
-	// Section is a part of the source.
-	Section = site.Section
-	// Statement is a directive of the source with its outcome.
-	Statement = site.Statement
-	// Value is a set of strings with which a property is compared.
-	Value = site.Value
-)
+// Header is a change of header fields.
+type Header site.Header
 
-// The constant expressions.
-var (
-	True  = site.True
-	False = site.False
-)
+// Statement is a directive of the source with its outcome.
+type Statement site.Statement
 
-// Constant returns True or False.
-func Constant(b bool) Expr {
-	if b {
-		return True
-	}
-	return False
+// Became records an outcome with its reason. The most severe outcome stays.
+func (s *Statement) Became(o importer.Outcome, why string) { (*site.Statement)(s).Became(o, why) }
+
+// Done records that the directive is translated.
+func (s *Statement) Done(why string) { s.Became(importer.Translated, why) }
+
+// Close records that the directive is approximated.
+func (s *Statement) Close(why string) { s.Became(importer.Approximated, why) }
+
+// Missing records that the directive is not translated.
+func (s *Statement) Missing(why string) { s.Became(importer.NotTranslated, why) }
+
+// Section is a part of the source.
+type Section struct {
+	importer.Place
+	Title      string
+	Statements []*Statement
 }
 
-// If returns the expression of a single condition.
-func If(a Atom) Expr { return Expr{{{Atom: a}}} }
-
-// Merge returns the disjunction.
-func Merge(a, b Expr) Expr { return a.Or(b) }
+// Add adds a directive.
+func (s *Section) Add(at importer.Place, what string) *Statement {
+	s.Statements = append(s.Statements, (*Statement)(new(site.Section).Add(at, what)))
+	return s.Statements[len(s.Statements)-1]
+}
 
 // Quote returns a text as a YAML scalar.
 func Quote(s string) string { return site.Quote(s) }

@@ -27,16 +27,6 @@ func (s *Statement) Became(o importer.Outcome, why string) {
 	}
 }
 
-// Close is the released name of Approximate.
-//
-// Deprecated: use [Statement.Approximate].
-func (s *Statement) Close(why string) { s.Approximate(why) }
-
-// Missing is the released name of Omit.
-//
-// Deprecated: use [Statement.Omit].
-func (s *Statement) Missing(why string) { s.Omit(why) }
-
 // Section is a part of the source, such as a server or a backend. Its notes become comments above the first item generated from it.
 type Section struct {
 	importer.Place
