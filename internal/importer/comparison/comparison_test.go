@@ -177,7 +177,7 @@ func (n *tally) violation(r request, before, after outcome, differs, closes bool
 		return "a request that the old proxy answers reaches a server"
 	case closes && (after.status == http.StatusNotImplemented || after.status == 0):
 		n.closed++
-	case closes && after.status == http.StatusUnauthorized, differs, r.unusual: // a closed route may ask for the password first
+	case closes && after.failsAuthentication(), differs, r.unusual: // a closed route may authenticate the client first
 	case before.refused() && before.status == after.status: // the fields of refusals do not matter
 		n.equal++
 	case before != after:

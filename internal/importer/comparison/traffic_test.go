@@ -125,6 +125,10 @@ type outcome struct {
 
 func (o outcome) refused() bool { return o.status == 0 || o.status >= 400 }
 
+func (o outcome) failsAuthentication() bool {
+	return o.status == http.StatusUnauthorized || o.status == http.StatusForbidden && strings.Contains(o.fields, "X-Who=")
+}
+
 func (r request) send() (o outcome) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(r.client)}, Timeout: time.Minute}
 	c, err := d.Dial("tcp", address)
@@ -151,6 +155,9 @@ func (r request) send() (o outcome) {
 	if scheme, rest, ok := strings.Cut(o.location, "://"); ok {
 		host, path, _ := strings.Cut(rest, "/")
 		o.location = scheme + "://" + strings.ToLower(host) + "/" + path
+	}
+	if strings.HasPrefix(string(body), "400 Bad Request") { // net/http: the proxy has forwarded a malformed request, as nginx does with $uri
+		o.server = "any"
 	}
 	if o.server != "" || o.status == http.StatusOK {
 		o.body = string(body)

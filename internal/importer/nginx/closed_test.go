@@ -69,6 +69,8 @@ func TestRestrictionsStayInForce(t *testing.T) {
 		{app + `location ~ [\x7f-\xff] { deny all; }`, request{Target: "/a"}, "app /a"},
 		{app + `location ~ \xd0 { deny all; }`, request{Target: "/%d0%b0"}, "501"},
 		{app, request{Target: "/", Method: "TRACE"}, "405"},
+		{app, request{Target: "/../etc/passwd"}, "400"},
+		{app, request{Target: "/a..b?c=/../"}, "app /a..b?c=/../"},
 		{app + `location ~ ";" { deny all; }`, request{Target: "/a;x"}, "403"},
 		{"location / { deny all; } location /open/ { proxy_pass http://app; }", request{Target: "/open;x/"}, "403"},
 		{"location / { deny all; } location /open/ { proxy_pass http://app; }", request{Target: "/open/a;x"}, "app /open/a;x"},

@@ -14,7 +14,7 @@ func Read(path string) (*site.Site, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &translator{loader: l, site: &site.Site{Source: path, Spellings: "^[^?]*;", RefusesTrace: true}, assigned: map[string]bool{}}
+	t := &translator{loader: l, site: &site.Site{Source: path, Spellings: "^[^?]*;", Refusals: refusals}, assigned: map[string]bool{}}
 	t.register(list, nil)
 	http, stream := contexts(list)
 	t.translate(http, false)
@@ -24,6 +24,13 @@ func Read(path string) (*site.Site, error) {
 	t.site.Resolve()
 	t.noteRest(list)
 	return t.site, nil
+}
+
+// refusals has TRACE and paths that leave the root. A regular expression cannot count segments, so it matches every .. segment.
+var refusals = []site.Refusal{
+	{Atom: site.Atom{Key: site.KeyHeader, Name: site.Target, Values: []site.Value{{Match: site.Regexp, Text: `^[^?]*/\.\.(?:[/?]|$)`}}},
+		Status: 400},
+	{Atom: site.Atom{Key: site.KeyMethod, Values: []site.Value{{Text: "TRACE"}}}, Status: 405},
 }
 
 // translator turns directives into a site.

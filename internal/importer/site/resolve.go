@@ -65,10 +65,7 @@ func (s *Site) mergedListeners() (out []*Listener) {
 func (s *Site) resolveRules(l *Listener, rules Rules) Rules {
 	rules = reachable(rules)
 	if l.requests() {
-		rules = slices.Concat(guardSpellings(rules, s.Spellings), rules)
-		if s.RefusesTrace {
-			rules = slices.Concat(guardTrace(rules), rules)
-		}
+		rules = slices.Concat(guardRefusals(rules, s.Refusals), guardSpellings(rules, s.Spellings), rules)
 	}
 	var parsed config.File
 	parsed.Listeners = []config.Listener{{Protocol: config.HTTPS}}

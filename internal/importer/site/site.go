@@ -25,8 +25,7 @@ type Site struct {
 
 	// Spellings matches the request targets whose path the old proxy reads differently from a route.
 	Spellings string
-	// RefusesTrace says that the old proxy forwards no request with the method TRACE.
-	RefusesTrace bool
+	Refusals  []Refusal
 	// Closures are the places that refuse what the old proxy may have served. Resolve adds the closed rules.
 	Closures []Closure
 }

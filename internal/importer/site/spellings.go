@@ -66,12 +66,20 @@ func guardCharacters(rules Rules) Rules {
 	return nil
 }
 
-// guardTrace refuses the method TRACE.
-func guardTrace(rules Rules) Rules {
-	if !slices.ContainsFunc(rules, func(r Rule) bool { return r.serves() || r.Redirect != nil }) {
-		return nil
+// Refusal is a kind of request that the old proxy refuses with any configuration.
+type Refusal struct {
+	Atom
+	Status int
+}
+
+// guardRefusals returns the rules for such requests, unless the other rules refuse everything.
+func guardRefusals(rules Rules, list []Refusal) (guards Rules) {
+	if slices.ContainsFunc(rules, func(r Rule) bool { return r.serves() || r.Redirect != nil }) {
+		for _, r := range list {
+			guards = append(guards, refusal(r.Atom, r.Status, "")...)
+		}
 	}
-	return refusal(Atom{Key: KeyMethod, Values: []Value{{Exact, http.MethodTrace}}}, http.StatusMethodNotAllowed, "")
+	return guards
 }
 
 // guardOf returns a refusal for the requests that reach r if paths are compared literally, and the paths that are exempt from r.

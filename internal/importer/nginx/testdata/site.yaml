@@ -30,6 +30,7 @@ pools:
   # testdata/site/nginx.conf:38: upstream canary
   - {name: canary, balance: roundrobin, timeout: 90s, real_servers: ['10.0.0.14:3000']}
 routes:
+  - {header: {name: ':path', regexp: '^[^?]*/\.\.(?:[/?]|$)'}, answer: 400}
   - {method: TRACE, answer: 405}
   # testdata/site/sites-enabled/www:3: location /
   - {listener: 80, redirect: {location: 'https://{host}{path}{query}', status: 301}}
