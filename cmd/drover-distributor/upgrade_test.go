@@ -69,7 +69,7 @@ func (x *installation) link(program string) {
 
 func (x *installation) configure(threads int, more string) {
 	filetest.Replace(x.t, x.file, fmt.Sprintf(`
-distributor: {threads: %d, socket: %s, acme_storage: acme.json}
+distributor: {threads: %d, socket: %s, acme_storage: acme.json, access_log: access.log}
 http: {listen: ""}
 listeners: [{name: web, address: [127.0.0.1, 127.0.0.2], port: %d}, {address: 127.0.0.1, port: %d, protocol: tcp}]
 pools: [{name: db, checks: tcp, real_servers: [{name: echo, address: "%s"}]}]
@@ -197,6 +197,34 @@ func TestReplacedProcessEndsAtItsTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	polltest.Until(t, "the session is closed", func() bool { return !echoes(session) })
+}
+
+func TestReplacedProcessFollowsLogRotation(t *testing.T) {
+	x := install(t)
+	old := x.start().Ready()
+	logged, open := nettest.Dial(t, x.tcp.String()), nettest.Dial(t, x.tcp.String())
+	echoes(logged)
+	echoes(open)
+	if _, err := x.upgrade(); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(filepath.Dir(x.file), "access.log")
+	hasOpen := func(path string) bool {
+		fds, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", old.Process.Pid))
+		return slices.ContainsFunc(fds, func(fd string) bool {
+			target, _ := os.Readlink(fd)
+			return target == path
+		})
+	}
+	_ = logged.Close()
+	polltest.Until(t, "the old process has written a line", func() bool { _, err := os.Stat(path); return err == nil })
+	if err := os.Rename(path, path+".1"); err != nil {
+		t.Fatal(err)
+	}
+	polltest.Until(t, "the old process has closed the rotated file", func() bool { return !hasOpen(path + ".1") })
+	if !echoes(open) {
+		t.Error("the old process has ended")
+	}
 }
 
 func TestSecondDistributorIsRefused(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/upgrade"
@@ -103,6 +104,8 @@ func (s *site) retire(ctx context.Context, next *upgrade.Successor) {
 	s.proxy.Retire()
 	s.reporter.reports.Store(nil)
 	s.exclusive.stop()
+	path := s.own.Distributor.AccessLog
+	opened, _ := os.Stat(path)
 	defer s.reports.Send(nil, true)
 	s.reportConnections()
 	next.Release()
@@ -114,6 +117,11 @@ func (s *site) retire(ctx context.Context, next *upgrade.Successor) {
 			return
 		case <-tick.C:
 			s.reportConnections()
+			// A log rotation signals only the current process.
+			if now, _ := os.Stat(path); !os.SameFile(opened, now) {
+				opened = now
+				s.lines.Open(path)
+			}
 		}
 	}
 }
