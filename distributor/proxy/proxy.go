@@ -224,7 +224,13 @@ func (p *Proxy) Ping(ctx context.Context) error {
 func (p *Proxy) Run(ctx context.Context) error {
 	var g errgroup.Group
 	for _, w := range p.workers {
-		g.Go(w.Run)
+		g.Go(func() error {
+			err := w.Run()
+			if w.lines != nil { // the other loops may run for days
+				w.lines.Flush()
+			}
+			return err
+		})
 	}
 	defer context.AfterFunc(ctx, func() { p.stop(p.current().file.Timeouts.Drain, (*worker).drainConnections) })()
 	return g.Wait()
