@@ -105,7 +105,7 @@ func TestLargestHolderIsShed(t *testing.T) {
 // Regular expressions that take long run in the background, with the same result. A later request is served first.
 func TestSlowRoutesDoNotStallTheLoop(t *testing.T) {
 	var routes strings.Builder
-	for i := range 20 {
+	for i := range 3 { // longer than matchOnLoop, and far from matchInBackground even with the race detector
 		fmt.Fprintf(&routes, `{path: {regexp: '(?i)[ab]+\.x%d$'}, answer: 403}, `, i)
 	}
 	port := backend(t, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("X-Sum", fmt.Sprint(len(r.RequestURI))) })

@@ -178,7 +178,7 @@ func (x *exchange) adoptIdentity(f *config.ForwardAuth, h *message.Header) {
 
 // requestedURL returns the URL that the client has requested, as far as trusted proxies report it.
 func (x *exchange) requestedURL() string {
-	return string(x.appendPathAndQuery(append([]byte(x.publicScheme()), x.request.Host...)))
+	return string(x.appendPathAndQuery(append([]byte(x.publicScheme()), x.requestedHost()...)))
 }
 
 // appendCopies appends all fields with the name from as lines with the name to.

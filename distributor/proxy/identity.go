@@ -10,7 +10,7 @@ import (
 )
 
 // identityFields are the names of the header fields in which the distributor reports who a client is, other than X-Forwarded-*: those of
-// copy_headers, and those that rules derive from a user name or a client certificate. A client must not supply them.
+// copy_headers, and those that rules derive from a user name, a client certificate or address. A client must not supply them.
 type identityFields struct {
 	// ofPool has the names that any route to a pool sets. The application trusts them regardless of the route that a request took.
 	ofPool []fieldNames
@@ -91,12 +91,14 @@ func identityFieldsOfRoute(l *config.Listener, rt *config.Route) fieldNames {
 	isIdentity := func(p config.Part) bool {
 		return p.Of == config.OfUser || ofCertificate(p.Of) || p.Of == config.OfHeader && copied.contains([]byte(p.Text))
 	}
+	isAddress := func(p config.Part) bool { return p.Of == config.OfClient }
 	for _, rules := range [...]*config.HeaderRules{l.RequestHeaders, rt.RequestHeaders} {
 		if rules == nil {
 			continue
 		}
 		for _, f := range rules.Add {
-			if slices.ContainsFunc(f.Value, isIdentity) {
+			// X-Forwarded-* and its like have rules of their own, which accept them from trusted proxies.
+			if slices.ContainsFunc(f.Value, isIdentity) || slices.ContainsFunc(f.Value, isAddress) && !isForwardedField([]byte(f.Name)) {
 				names.add(f.Name)
 			}
 		}

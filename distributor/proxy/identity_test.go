@@ -125,3 +125,12 @@ func TestChallengedConnectionBelongsToItsClient(t *testing.T) {
 	c.CloseIdleConnections()
 	polltest.Until(t, "the connection is closed", func() bool { return p.Stats().Usage().ServerConnections == 0 })
 }
+
+func TestClientsCannotSupplyFieldsWithTheirAddress(t *testing.T) {
+	_, at := oneLoop(t, ", forwarded_from: [127.0.0.0/8]", localPool("a", backend(t, fieldsOf), ""),
+		`{path: /set, pool: a, request_headers: {set: {X-Client-IP: "{client}", X-Forwarded-For: "{client}"}}}, {pool: a}`)
+	_, got := fetch(t, plainClient(t), "http://"+at+"/", "X-Client-IP: forged", "X-Forwarded-For: 192.0.2.1")
+	if strings.Contains(got, "forged") || !strings.Contains(got, "192.0.2.1") {
+		t.Errorf("got %s", got)
+	}
+}

@@ -94,7 +94,7 @@ func replaceCookiePath(cookie []byte, rules []config.Replacement) []byte {
 func (x *exchange) repairLocation(location []byte) []byte {
 	origin, authority, path := splitLocation(location)
 	internal := authority != nil && !bytes.EqualFold(authority, x.host) && x.namesServer(origin, authority)
-	if origin == nil && !isPath(path) || origin != nil && !internal && !bytes.EqualFold(authority, x.host) {
+	if origin == nil && !isPath(path) || origin != nil && !internal && !x.namesSite(origin, authority) {
 		return nil // relative, or another site
 	}
 	if len(path) == 0 || path[0] != '/' {
@@ -131,6 +131,15 @@ func splitLocation(location []byte) (origin, authority, rest []byte) {
 		return location[:end], location[len(scheme):end], location[end:]
 	}
 	return nil, nil, location
+}
+
+// namesSite reports whether a URL has the host that the client has requested. Some servers add the default port of the scheme.
+func (x *exchange) namesSite(origin, authority []byte) bool {
+	port := ":80"
+	if len(origin)-len(authority) == len("https://") {
+		port = ":443"
+	}
+	return bytes.EqualFold(authority, x.host) || bytes.EqualFold(bytes.TrimSuffix(authority, []byte(port)), x.host)
 }
 
 // namesServer reports whether a URL has the address or host name, and the port, of the server that has responded.

@@ -212,3 +212,26 @@ func TestRouteForConnectionsWithoutTLS(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestLocationWithTheDefaultPort(t *testing.T) {
+	port := backend(t, func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, r.URL.RawQuery+"/a", http.StatusFound)
+	})
+	_, at := oneLoop(t, "", localPool("a", port, ""), "{path: /wiki, strip_prefix: /wiki, pool: a}")
+	for origin, path := range map[string]string{"http://site:80": "/wiki/a", "https://site:443": "/wiki/a", "http://site:443": "/a"} {
+		got := rawExchange(t, at, "GET /wiki?"+origin+" HTTP/1.1\r\nHost: site\r\nConnection: close\r\n\r\n")
+		if !strings.Contains(got, "Location: "+origin+path+"\r\n") {
+			t.Errorf("%s: got %q", origin, got)
+		}
+	}
+}
+
+func TestSignInReturnsToTheHostOfATrustedProxy(t *testing.T) {
+	auth := backend(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })
+	_, at := oneLoop(t, ", forwarded_from: [127.0.0.0/8]", localPool("a", auth, ""),
+		`{pool: a, forward_auth: {pool: a, uri: /, sign_in: "/login?rd={url}"}}`)
+	res, _ := fetch(t, plainClient(t), "http://"+at+"/", "X-Forwarded-Host: public.example")
+	if got := res.Header.Get("Location"); !strings.Contains(got, "public.example") {
+		t.Errorf("got %s", got)
+	}
+}

@@ -130,7 +130,11 @@ func TestSlowClients(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			n := min(row.n, (int(files.Cur)-200)/row.descriptors)
 			secure := free(t)
-			p, at := serve(t, fmt.Sprintf(slowFile, time.Second+time.Duration(n)*time.Millisecond/2, port, secure)) // all clients are connected at the same time
+			timeout := time.Second + time.Duration(n)*time.Millisecond/2 // all clients are connected at the same time
+			if row.reason == "too_large" {
+				timeout = time.Minute // it must not expire first on a busy host
+			}
+			p, at := serve(t, fmt.Sprintf(slowFile, timeout, port, secure))
 			to := at
 			if strings.HasSuffix(row.name, "over TLS") {
 				to = "127.0.0.1:" + secure

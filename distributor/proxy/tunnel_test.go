@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -141,9 +142,27 @@ pools: [{name: app, port: %s, real_servers: [127.0.0.1], max_fails: 0}]
 routes: [{pool: app}]
 `
 
+// listenAndWait is like listen. The result wait blocks until serve has returned for all connections: a client can finish while its server
+// is still reading.
+func listenAndWait(t *testing.T, serve func(*net.TCPConn)) (port string, wait func()) {
+	t.Helper()
+	var serving sync.RWMutex
+	port = listen(t, func(c *net.TCPConn) {
+		serving.RLock()
+		defer serving.RUnlock()
+		_ = c.SetDeadline(time.Now().Add(time.Minute))
+		serve(c)
+	})
+	return port, func() {
+		serving.Lock()
+		defer serving.Unlock()
+	}
+}
+
 func TestEveryByteArrivesOverTCP(t *testing.T) {
-	port := listen(t, func(c *net.TCPConn) { serveTransfer(t, c, c) })
+	port, wait := listenAndWait(t, func(c *net.TCPConn) { serveTransfer(t, c, c) })
 	engines(t, func(t *testing.T, engine string) {
+		defer wait()
 		_, at := serve(t, fmt.Sprintf(onePool, engine, "tcp", port))
 		runConcurrently(t, func(seed uint64) error {
 			c, err := dial(at)
@@ -157,7 +176,7 @@ func TestEveryByteArrivesOverTCP(t *testing.T) {
 }
 
 func TestEveryByteArrivesAfterAnUpgrade(t *testing.T) {
-	port := listen(t, func(c *net.TCPConn) {
+	port, wait := listenAndWait(t, func(c *net.TCPConn) {
 		br := bufio.NewReader(c)
 		req, err := http.ReadRequest(br)
 		if err != nil {
@@ -169,6 +188,7 @@ func TestEveryByteArrivesAfterAnUpgrade(t *testing.T) {
 		io.WriteString(c, "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: parcel\r\n\r\n")
 		serveTransfer(t, c, br)
 	})
+	defer wait()
 	_, at := serve(t, fmt.Sprintf(onePool, "auto", "http", port))
 	runConcurrently(t, func(seed uint64) error {
 		c, err := dial(at)
