@@ -54,7 +54,7 @@ var misplaced = []struct {
 		"it belongs in the file of a director, or in the specification for drover apply"},
 	{[]string{"distributor", "session_tickets"}, "director", "it belongs in the file of a distributor"},
 	{[]string{"request", "keep_alive", "client", "tunnel", "drain", "upgrade"}, "tcp_fin",
-		"here, timeouts are those of the kernel (tcp, tcp_fin, udp); write the timeouts of clients in the file of each distributor"},
+		"this mapping has the kernel's timeouts (tcp, tcp_fin, udp); write the timeouts of clients in the file of each distributor"},
 	{[]string{"tcp", "tcp_fin", "udp"}, "keep_alive", "it is a timeout of the kernel, which belongs in the file of a director"},
 }
 
@@ -69,7 +69,7 @@ func (f *fields) elsewhere(key string) string {
 }
 
 var (
-	// leadingStar matches a value that starts with an asterisk and is no alias, such as *.example.com.
+	// leadingStar matches a value that starts with an asterisk and is not an alias, such as *.example.com.
 	leadingStar = regexp.MustCompile(`(?:: +|[\[,] *|- +)(\*(?:[^\w\s,\]}][^\s,\]}]*)?)(?:[\s,\]}]|$)`)
 	// innerBrace matches a value with a placeholder in braces, such as https://{host}{path}.
 	innerBrace = regexp.MustCompile(`(?:: +|[\[,] *|- +)((?:[^\s"'{}\[\],]*\{[\w.:-]+\})+[^\s{}\[\],]*)`)
