@@ -121,21 +121,17 @@ func TestExampleOfDatabaseSwitchover(t *testing.T) {
 	client, _ := api.NewClient(dir + "/s")
 	counts := []string{":0", ":0", ":0"} // of the servers that must not get writes
 	for _, up := range [][]int{{}, {0}, {}, {1, 2}, {2}, {}, {0}} {
-		for i, d := range dbs {
+		for i, d := range dbs { // in order, because a backup that passes first keeps its sessions
 			d.primary.Store(slices.Contains(up, i))
-		}
-		polltest.Until(t, fmt.Sprint("the checks find ", up), func() bool {
-			var s api.Distributor
-			if client.Do(ctx, "GET", "/v1/status", nil, &s) != nil {
-				return false
-			}
-			for i, x := range s.Pools[0].Servers {
-				if (x.State == "up") != slices.Contains(up, i) || x.State != "up" && x.Active > 0 {
+			polltest.Until(t, fmt.Sprint("the checks find ", up), func() bool {
+				var s api.Distributor
+				if client.Do(ctx, "GET", "/v1/status", nil, &s) != nil {
 					return false
 				}
-			}
-			return true
-		})
+				x := s.Pools[0].Servers[i]
+				return (x.State == "up") == slices.Contains(up, i) && (x.State == "up" || x.Active == 0)
+			})
+		}
 		for i, d := range dbs {
 			if counts[i] == "" { // the previous primary, whose connections are closed now
 				polltest.Until(t, "it has read all data", func() bool { return d.do("CLIENT KILL TYPE normal") == ":0" })
