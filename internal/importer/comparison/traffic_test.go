@@ -156,7 +156,7 @@ func (r request) send() (o outcome) {
 		host, path, _ := strings.Cut(rest, "/")
 		o.location = scheme + "://" + strings.ToLower(host) + "/" + path
 	}
-	if strings.HasPrefix(string(body), "400 Bad Request") { // net/http: the proxy has forwarded a malformed request, as nginx does with $uri
+	if string(body) == "400 Bad Request" { // from net/http: the proxy has forwarded a malformed request, as nginx does with $uri
 		o.server = "any"
 	}
 	if o.server != "" || o.status == http.StatusOK {
