@@ -290,3 +290,20 @@ func TestKeepAfterARelay(t *testing.T) {
 		}
 	})
 }
+
+// A VIP that leaves its group during a relay is removed from the loopback interface, where the fence would no longer silence it.
+func TestRelayEndsForRemovedVIP(t *testing.T) {
+	fake(t, func(w *world, k *kerneltest.Kernel) {
+		w.start(one, synced, fenced(k))
+		w.mustRole("default", Role{Active: true, Epoch: 1})
+		w.mustRole("default", Role{Epoch: 1, Relay: true})
+		if !strings.Contains(k.IP(), "192.0.2.10") {
+			t.Fatalf("the VIP is not relayed:\n%s", k.IP())
+		}
+		w.reload(strings.ReplaceAll(one, "192.0.2.10", "192.0.2.77"))
+		w.status()
+		if strings.Contains(k.IP(), "192.0.2.10") {
+			t.Errorf("the VIP is still there:\n%s", k.IP())
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -59,6 +60,7 @@ func (g *vipGroups) attachFence() {
 		if g.active(AnycastGroup) {
 			g.acceptAnycast() // first, because new groups are blocked
 		}
+		g.handover.KeepRelays(context.Background(), addrs)
 		slices.Sort(names)
 		names = slices.Compact(names)
 		g.await(func() { err = g.opts.Fence.Set(names, addrs) })

@@ -126,6 +126,20 @@ func (h *Handover) Relay(ctx context.Context, group string, over time.Duration) 
 	return held, nil
 }
 
+// KeepRelays ends the forwarding of VIPs that are no longer in the group that was given up, according to groups. It must be called before
+// the fence gets these groups, which would otherwise let this host answer for them.
+func (h *Handover) KeepRelays(ctx context.Context, groups map[netip.Addr]string) {
+	for group, f := range h.handoffs {
+		f.held = slices.DeleteFunc(f.held, func(x kernel.Held) bool {
+			moved := groups[x.Prefix.Addr()] != group
+			if moved {
+				h.removeRelayed(ctx, []kernel.Held{x})
+			}
+			return moved
+		})
+	}
+}
+
 // Besides reports whether an address is on another interface than the given one.
 func Besides(addrs []kernel.Address, vip netip.Addr, index int) bool {
 	return slices.ContainsFunc(addrs, func(a kernel.Address) bool { return a.Prefix.Addr() == vip && a.Index != index })
