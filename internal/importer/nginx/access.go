@@ -33,6 +33,9 @@ func (t *translator) accessValues(s state) string {
 func (l *leaf) access() access {
 	a := access{leaf: l, list: l.takeAll("allow", "deny"), satisfyAny: l.take("satisfy").arg(0) == "any"}
 	a.auth = site.Policy{BasicAuth: l.basicAuth(), ForwardAuth: l.forwardAuth()}
+	if a.auth.ForwardAuth != nil && own(l.server.block, "if") != nil {
+		l.scope.last("auth_request").st.Approximate("the service is always asked, whereas nginx applies the server's if blocks to that request")
+	}
 	a.limit = site.Policy{RateLimit: l.rateLimit()}
 	if a.satisfyAny && a.auth.BasicAuth != nil && a.auth.ForwardAuth != nil {
 		l.scope.last("satisfy").st.Approximate("clients need both the password and the approval of the service")

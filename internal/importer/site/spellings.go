@@ -19,6 +19,9 @@ func guardSpellings(rules Rules, spellings string) (guards Rules) {
 	unusual := Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, spellings}}}
 	for i, r := range rules {
 		if !r.restricts() {
+			if slices.ContainsFunc(rules[i+1:], Rule.restricts) {
+				guards = append(guards, guardExceptions(r, unusual)...)
+			}
 			continue
 		}
 		guard, exempt := guardOf(r, rules[:i])
@@ -34,6 +37,23 @@ func guardSpellings(rules Rules, spellings string) (guards Rules) {
 		})
 		if len(exempt.Values) > 0 { // a route exempts the request from the rule, and the old proxy does not
 			guard.When = append(slices.Clip(guard.When), exempt)
+			guards = append(guards, guard)
+		}
+	}
+	return guards
+}
+
+// guardExceptions refuses the targets that a rule excludes if paths are compared literally, and that its route would accept.
+func guardExceptions(r Rule, unusual Atom) (guards Rules) {
+	for _, a := range r.Not {
+		if a.Key == KeyPath && slices.ContainsFunc(a.Values, dependsOnParameters) {
+			guard, _ := guardOf(Rule{Action: &Action{}}, nil)
+			guard.When, guard.Not = append(literalPaths([]Atom{a}), unusual), []Atom{a}
+			for _, own := range r.When {
+				if own.Key != KeyPercent {
+					guard.When = append(guard.When, own)
+				}
+			}
 			guards = append(guards, guard)
 		}
 	}
