@@ -110,10 +110,32 @@ func readAnswers(f *Facts) func(context.Context) (func(*Facts), error) {
 		var known []Answers
 		for i := range out {
 			if failed[i] == nil {
+				out[i].identify(ctx, f.Servers)
 				known = append(known, out[i])
 			}
 		}
 		return func(f *Facts) { f.Answers = known }, errors.Join(append(errs, failed...)...)
+	}
+}
+
+// identify finds the real servers among several hosts that answer for a VIP. The neighbour table lacks servers without recent traffic.
+func (a *Answers) identify(ctx context.Context, servers []Server) {
+	contested := len(a.Others) > 1 || a.Self
+	if !contested || !slices.ContainsFunc(a.Others, func(h Host) bool { return !h.Addr.IsValid() }) {
+		return
+	}
+	results := make([]arp.Result, len(servers))
+	forEach(len(servers), func(i int) {
+		results[i], _ = arp.Prober{Interval: quiet / 3}.Probe(ctx, a.Link, servers[i].Addr, quiet) // after an error, the MAC is shown
+	})
+	for i := range a.Others {
+		h := &a.Others[i]
+		for _, r := range results {
+			same := slices.ContainsFunc(r.Answers, func(x arp.Answer) bool { return x.MAC == h.MAC })
+			if same && !h.Addr.IsValid() && r.Addr.Is4() == a.VIP.Is4() {
+				h.Addr = r.Addr
+			}
+		}
 	}
 }
 

@@ -70,6 +70,10 @@ scenario:
       - run: {host: d1, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
       - run: {host: d2, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
   - start: &uploads [client/ipip4, client/gue4, client/gre4, client/ipip6, client/gue6, client/gre6]
+  # The agents are killed right after the failover, and cannot report connections then, so the standby must know all six.
+  - within: 30s
+    until:
+      - run: {host: d2, command: [sh, -c, "drover list -c | grep ESTABLISHED | grep -c -e 192.0.2.2: -e 2001:db8::2"], output: '^6\b'}
 
   - power_off: d1
   - within: 30s
