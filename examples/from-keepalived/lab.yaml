@@ -74,6 +74,9 @@ scenario:
     kill: d1/keepalived
   - start: d1/drover
   - within: 30s
+    until: # without this, the cluster waits a minute for d2, which is not running yet
+      - run: {host: d1, command: [drover, voters, force]}
+  - within: 30s
     until:
       - run: {host: d1, command: [drover, status], output: "default  d1 "}
   - within: 30s
