@@ -257,13 +257,15 @@ func (c *cluster) finishReplacement(rng *rand.Rand) {
 			h.restart()
 		}
 	}
-	event := "voters are now " + strings.Join(names(c.voters), ", ")
-	c.await("the event "+event, func(context.Context) error {
-		if !slices.ContainsFunc(c.log.since(c.edited), func(line string) bool { return strings.Contains(line, event) }) {
-			return errors.New("no director has logged it")
-		}
-		return nil
-	})
+	for _, group := range c.groups {
+		event := fmt.Sprintf("group %s: voters are now %s", group, strings.Join(names(c.voters), ", "))
+		c.await("the event "+event, func(context.Context) error {
+			if !slices.ContainsFunc(c.log.since(c.edited), func(line string) bool { return strings.Contains(line, event) }) {
+				return errors.New("no director has logged it")
+			}
+			return nil
+		})
+	}
 	c.log.logf("test", "shutting down %v", c.leaving)
 	for _, h := range c.leaving {
 		if rng.IntN(2) == 0 {
