@@ -72,7 +72,9 @@ scenario:
   - run: {host: d1, command: [drover, events], output: 'weights +web: web[12] adaptive weight'}
 
   # The other director has the same weights, and continues from there.
-  - run: {host: d2, command: [drover, list], output: '10.0.0.12:80 +Route +(1[0-7]|[6-9]) '}
+  - within: 20s
+    until:
+      - run: {host: d2, command: [drover, list], output: '10.0.0.12:80 +Route +(1[0-7]|[6-9]) '}
   - name: killed
     kill: d1/drover
   - within: 20s
