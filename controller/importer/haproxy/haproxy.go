@@ -4,7 +4,8 @@
 package haproxy
 
 import (
-	"github.com/drover-lb/drover/controller/importer/site" //nolint:staticcheck // deprecated together
+	//lint:ignore SA1019 deprecated together
+	"github.com/drover-lb/drover/controller/importer/site"
 	"github.com/drover-lb/drover/internal/importer/haproxy"
 )
 

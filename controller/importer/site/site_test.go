@@ -4,8 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/drover-lb/drover/controller/importer/nginx" //nolint:staticcheck // the test is for the deprecated names
-	"github.com/drover-lb/drover/controller/importer/site"  //nolint:staticcheck // the same
+	//lint:ignore SA1019 the test is for the deprecated names
+	"github.com/drover-lb/drover/controller/importer/nginx"
+	"github.com/drover-lb/drover/controller/importer/site"
 	"github.com/drover-lb/drover/internal/filetest"
 )
 

@@ -33,9 +33,9 @@ func TestUnknownKeywordsCloseTheirScope(t *testing.T) {
 		{6, ".X.", []string{"agent-check", "track a/s", "frobnicate"}}, {7, "...", lines}, {8, "..X", lines}, {8, "..X", rules},
 	} {
 		for _, unknown := range tc.unknown {
-			places := make([]any, 8)
-			for i := range places {
-				places[i] = map[bool]string{true: unknown}[i+1 == tc.place]
+			var places []any
+			for i := range 8 {
+				places = append(places, map[bool]string{true: unknown}[i+1 == tc.place])
 			}
 			r, got := importtest.Import(t, Read, fmt.Sprintf(text, places...)), ""
 			for _, q := range []request{{Target: "/a"}, {Target: "/b"}, {Port: 5432}} {

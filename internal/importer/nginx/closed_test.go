@@ -34,9 +34,9 @@ func TestUnknownDirectivesCloseTheirScope(t *testing.T) {
 		"XXXXXXXX", "XXXXXXX.", ".XXX....", "XXXXXX..", ".XXX....", "..X.....", "...X....", "....X...", ".....X..", ".......X", ".......X",
 	} {
 		for _, unknown := range []string{"frobnicate on;", "frobnicate off;", "access_by_lua_block { x() }", "include missing.conf;"} {
-			places := make([]any, 11)
-			for i := range places {
-				places[i] = map[bool]string{true: unknown}[i == place]
+			var places []any
+			for i := range 11 {
+				places = append(places, map[bool]string{true: unknown}[i == place])
 			}
 			r, got := importtest.Import(t, Read, fmt.Sprintf(text, places...)), ""
 			for _, q := range requests {
