@@ -120,6 +120,7 @@ func (s *Specification) followPeers(ctx context.Context) {
 			}
 			s.catchUp(ctx, seen)
 			s.resumeOlder(ctx)
+			s.acknowledgeLate(ctx)
 		}
 	}
 }
@@ -265,5 +266,20 @@ func (s *Specification) activate(ctx context.Context, epoch uint64) {
 		case <-ctx.Done():
 		case <-time.After(time.Second):
 		}
+	}
+}
+
+// acknowledgeLate tries again to acknowledge a change of this director whose outcome is unknown. Otherwise it would stay so until the next
+// change or failover, and the VIPs that it has placed would not be served.
+func (s *Specification) acknowledgeLate(ctx context.Context) {
+	l := s.rep.Log()
+	v := l.Version()
+	if !l.Acked().Less(v) || !s.orders(v.Epoch) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpInterval/2) // other changes wait meanwhile
+	defer cancel()
+	if _, err := s.rep.Activate(ctx, v.Epoch); err != nil {
+		s.log.Debug("the latest change is still not acknowledged", "version", v, "error", err)
 	}
 }

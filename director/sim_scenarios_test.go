@@ -168,6 +168,7 @@ func TestVIPBecomesAnycast(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.found(firstVoters, "groups: [blue, green],", "green")
 		w.must(errors.Join(w.promote("d1", "blue"), w.promote("d2", "green")))
+		time.Sleep(time.Second) // until the specification is acknowledged in the new epoch
 		w.partition("d1", "d2")
 		_ = w.edit("d1", func(text string) string {
 			return strings.Replace(text, "group: green", "announce: none, group: blue", 1)
