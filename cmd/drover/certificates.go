@@ -86,7 +86,14 @@ func retryOrders(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if err := d.Do(ctx, "POST", "/v1/certificates/retry", api.RetryOrders{Name: c.Args().First(), Force: c.Bool("force")}, &out); err != nil {
 		return err
 	}
-	done, err := output.PrintAs(c.App.Writer, c.String("output"), out)
+	report := newChangeReport("")
+	for _, name := range out.Names {
+		report.add("ordering %s", name)
+	}
+	done, err := output.PrintAs(c.App.Writer, c.String("output"), struct {
+		changeReport
+		api.Retried
+	}{report, out})
 	switch {
 	case done:
 	case len(out.Names) > 0:

@@ -31,12 +31,14 @@ type changeResult struct {
 	Modified bool `json:"changed"`
 	DryRun   bool `json:"dry_run,omitempty"`
 	*api.Changed
+	Changes []string `json:"changes"` // as in [changeReport]: never null
 }
 
 // reportChange prints the result of a change in the requested format. With summary, the text includes the differences.
 func reportChange(c *cli.Context, out *api.Changed, summary bool) error {
-	if c.String("output") == output.AsJSON {
-		return output.PrintJSON(c.App.Writer, changeResult{Modified: !out.Unchanged, DryRun: out.Plan != nil, Changed: out})
+	if wantsJSON(c) {
+		result := changeResult{Modified: !out.Unchanged, DryRun: out.Plan != nil, Changed: out, Changes: append([]string{}, out.Changes...)}
+		return output.PrintJSON(c.App.Writer, result)
 	}
 	return printChanged(c.App.Writer, out, summary)
 }

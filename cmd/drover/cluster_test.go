@@ -285,7 +285,7 @@ func TestExitStatus(t *testing.T) {
 		"status --driector=x":        "unknown option --driector, did you mean --director? (drover status --help lists them)",
 		"status --json":              "unknown option --json, did you mean -o json? (drover status --help lists them)",
 		"members -json":              "unknown option -json, did you mean -o json? (drover members --help lists them)",
-		"keys list --json":           "unknown option --json (drover keys list --help lists them)",
+		"keys list --json":           "unknown option --json, did you mean -o json? (drover keys list --help lists them)",
 		"keys add " + good:           "keys add: failed to read the key file: " + good + ": mode 0644 lets others read or write it",
 		"stauts":                     `unknown command "stauts", did you mean status? (drover --help lists them)`,
 		"service lst":                `unknown command "lst", did you mean list? (drover service --help lists them)`,

@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/plan"
@@ -18,39 +21,54 @@ import (
 func diffCommand() *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "compare the kernel's table, or a file, with the current specification",
-		UsageText: "drover diff [--director ADDRESS] [FILE]",
+		UsageText: "drover diff [-o FORMAT] [--director ADDRESS] [[-f] FILE]",
 		Description: "Without FILE, it prints what the director still has to change in its kernel, which is normally nothing. With FILE, it prints what drover " +
 			"apply -f FILE would change, like drover apply --dry-run: the changes to the table in the syntax of ipvsadm, and then every " +
 			"difference between the specifications. Drains that commands have started do not count.\n\nExit status: 0 if nothing differs, 1 " +
 			"if something does.",
-		Flags:  []cli.Flag{cmdline.DirectorFlag},
+		Flags: []cli.Flag{cmdline.DirectorFlag, resultFlag,
+			&cli.PathFlag{Name: "file", Aliases: []string{"f"}, Usage: "read the specification from `FILE`; - is standard input"}},
 		Action: cmdline.Action(0, 1, diffAction),
 	}
 }
 
-func diffAction(ctx context.Context, c *cli.Context, d *api.Client) error {
+// diffKernel prints the differences between the director's kernel and the specification.
+func diffKernel(ctx context.Context, c *cli.Context, d *api.Client) error {
+	var diff api.Diff
+	if err := d.Do(ctx, "GET", "/v1/diff", nil, &diff); err != nil {
+		return err
+	}
 	w := c.App.Writer
-	if c.NArg() == 0 {
-		var diff api.Diff
-		if err := d.Do(ctx, "GET", "/v1/diff", nil, &diff); err != nil {
+	if wantsJSON(c) {
+		if err := output.PrintJSON(w, diff); err != nil {
 			return err
 		}
-		fmt.Fprintf(w, "%s# %s\n", diff.Plan, diff.Summary)
-		for _, s := range diff.Strangers {
-			fmt.Fprintf(w, "# unmanaged: %s\n", s)
-		}
-		if len(diff.Edits) > 0 {
-			fmt.Fprintf(w, "# edits that %s does not have (- in the file, + in force):\n", diff.File)
-		}
-		for _, line := range diff.Edits {
-			fmt.Fprintf(w, "# %s\n", line)
-		}
-		if !diff.Equal {
-			return cli.Exit("", 1)
-		}
-		return nil
+		w = io.Discard
 	}
-	content, want, err := readSpec(c, c.Args().First())
+	fmt.Fprintf(w, "%s# %s\n", diff.Plan, diff.Summary)
+	for _, s := range diff.Strangers {
+		fmt.Fprintf(w, "# unmanaged: %s\n", s)
+	}
+	if len(diff.Edits) > 0 {
+		fmt.Fprintf(w, "# edits that %s does not have (- in the file, + in force):\n", diff.File)
+	}
+	for _, line := range diff.Edits {
+		fmt.Fprintf(w, "# %s\n", line)
+	}
+	if !diff.Equal {
+		return cli.Exit("", 1)
+	}
+	return nil
+}
+
+func diffAction(ctx context.Context, c *cli.Context, d *api.Client) error {
+	switch {
+	case c.IsSet("file") && c.NArg() > 0:
+		return cmdline.UsageErrorf(c, "unexpected argument %q", c.Args().First())
+	case !c.IsSet("file") && c.NArg() == 0:
+		return diffKernel(ctx, c, d)
+	}
+	content, want, err := readSpec(c, cmp.Or(c.Path("file"), c.Args().First()))
 	if err != nil {
 		return err
 	}
@@ -63,7 +81,7 @@ func diffAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 		out, err = previewLocally(ctx, d, edit.Document{Text: content, Spec: &want.Spec})
 	}
 	if err == nil {
-		err = printChanged(w, out, false)
+		err = reportChange(c, out, false)
 	}
 	if err == nil && !out.Unchanged {
 		return cli.Exit("", 1)
@@ -98,7 +116,7 @@ func previewLocally(ctx context.Context, d *api.Client, next edit.Document) (*ap
 	}
 	p := plan.Diff(plan.Want(want), plan.Want(&have.Spec), plan.Owner(spec.OwnAll, nil))
 	p.Beside = spec.Compare(&have.Spec, want)
-	out.Unchanged = len(p.Beside) == 0
+	out.Version, out.Changes, out.Unchanged = doc.Version, p.Beside, len(p.Beside) == 0
 	out.Plan, err = json.Marshal(p.Text())
 	return out, err
 }

@@ -83,10 +83,7 @@ func drainAtDistributor(ctx context.Context, c *cli.Context, d *api.Client) erro
 
 // awaitPoolDrains waits until real servers, given as POOL/SERVER, are drained, and prints each change in their progress.
 func awaitPoolDrains(ctx context.Context, c *cli.Context, d *api.Client, servers []string) error {
-	progress, last := c.App.Writer, ""
-	if c.String("output") == output.AsJSON {
-		progress = c.App.ErrWriter
-	}
+	progress, last := textWriter(c), ""
 	for {
 		if list, err := d.Services(ctx); err != nil { // the socket is missing briefly during an upgrade
 			last = cmp.Or(last, err.Error())
@@ -131,8 +128,16 @@ func poolDrainProgress(list *api.Services, servers []string) (text string, state
 }
 
 func printDrainResult(c *cli.Context, out *api.DrainResult) error {
-	if c.String("output") == output.AsJSON {
-		return output.PrintJSON(c.App.Writer, out)
+	if wantsJSON(c) {
+		changes := []string{}
+		if out.Modified {
+			changes = out.Effects
+		}
+		return output.PrintJSON(c.App.Writer, struct {
+			*api.DrainResult
+			Version string   `json:"version"` // empty: a standalone distributor has no versions
+			Changes []string `json:"changes"`
+		}{DrainResult: out, Changes: changes})
 	}
 	for _, text := range out.Warnings {
 		_, _ = fmt.Fprintln(c.App.ErrWriter, "warning:", text)

@@ -30,7 +30,7 @@ func restartDistributor(c *cli.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s was not restarted: %w", distributorUnit, err)
 	}
-	_, err = fmt.Fprintf(c.App.Writer, "%s restarted: %s\n", distributorUnit, text)
+	_, err = fmt.Fprintf(textWriter(c), "%s restarted: %s\n", distributorUnit, text)
 	return err
 }
 

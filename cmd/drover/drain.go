@@ -13,7 +13,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/drains"
@@ -118,10 +117,7 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref
 	if err != nil {
 		return err
 	}
-	progress := c.App.Writer
-	if c.String("output") == output.AsJSON {
-		progress = c.App.ErrWriter
-	}
+	progress := textWriter(c)
 	for {
 		var list api.Services
 		err := d.Do(ctx, "GET", "/v1/services", nil, &list)

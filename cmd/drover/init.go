@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/starter"
 )
@@ -35,10 +36,14 @@ func initCommand() *cli.Command {
 			&cli.UintFlag{Name: "port", Value: 80,
 				Usage: "`PORT` of the service, 1 to 65535; with --floating, a port that the holder should have open, without a default"},
 			&cli.StringFlag{Name: "interface", Usage: "`NAME` of the interface for the virtual IPs on the directors (default: this host's interface with a director's address, or eth0)"},
+			resultFlag,
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
 				return cmdline.UsageErrorf(c, "unexpected argument %q", c.Args().Get(1))
+			}
+			if err := checkResultFormat(c); err != nil {
+				return err
 			}
 			dir := c.Args().First()
 			if dir == "" {
@@ -59,11 +64,14 @@ func initCommand() *cli.Command {
 			if err := writeHosts(dir, hosts); err != nil {
 				return err
 			}
-			explainHosts(c.App.Writer, dir, cluster, hosts)
 			if cluster.Priority {
 				fmt.Fprintln(c.App.ErrWriter, "WARNING: with mode: priority, a partition gives two owners: if the directors cannot reach each other, "+
 					"both hold the virtual IPs. A witness on a third host prevents that.")
 			}
+			if wantsJSON(c) {
+				return reportHosts(c.App.Writer, dir, hosts)
+			}
+			explainHosts(c.App.Writer, dir, cluster, hosts)
 			return nil
 		},
 	}
@@ -131,6 +139,32 @@ func removeInterrupted(dir string) {
 			_ = os.RemoveAll(path)
 		}
 	}
+}
+
+// writtenHost is a host in the JSON of drover init.
+type writtenHost struct {
+	Address netip.Addr `json:"address"`
+	Nodes   []string   `json:"nodes"`
+	Daemons []string   `json:"daemons"`
+	Files   []string   `json:"files"`
+}
+
+// reportHosts prints the written files as JSON.
+func reportHosts(w io.Writer, dir string, hosts []starter.Host) error {
+	report, list := newChangeReport(""), []writtenHost{}
+	for _, h := range hosts {
+		x := writtenHost{Address: h.Address, Nodes: h.Roles, Daemons: h.Daemons}
+		for _, name := range output.SortedKeys(h.Files) {
+			path := filepath.Join(dir, h.Address.String(), name)
+			x.Files = append(x.Files, path)
+			report.add("wrote %s", path)
+		}
+		list = append(list, x)
+	}
+	return output.PrintJSON(w, struct {
+		changeReport
+		Hosts []writtenHost `json:"hosts"`
+	}{report, list})
 }
 
 // explainHosts lists the files, and the commands that start the cluster.

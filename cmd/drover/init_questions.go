@@ -131,7 +131,7 @@ func isNone(list []string) bool { return len(list) == 1 && strings.EqualFold(lis
 
 // read passes the words of an option to set. If the option is missing, it asks until the answer is valid.
 func (f *initForm) read(flag, question string, set func([]string) error) error {
-	w := f.c.App.Writer
+	w := textWriter(f.c)
 	for {
 		text := f.c.String(flag)
 		if !f.c.IsSet(flag) {

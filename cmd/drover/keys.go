@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -16,6 +18,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 )
@@ -23,8 +26,9 @@ import (
 func keysCommand() *cli.Command {
 	operation := func(op, what, usage string) *cli.Command {
 		return &cli.Command{
-			Name: op, Usage: usage, UsageText: "drover keys " + op + " [--nodes NAME,...] [--director ADDRESS] " + what,
-			Flags:  []cli.Flag{cmdline.DirectorFlag, &cli.StringFlag{Name: "nodes", Usage: "only this director and the nodes in the comma-separated `LIST`"}},
+			Name: op, Usage: usage, UsageText: "drover keys " + op + " [--nodes NAME,...] [options] " + what,
+			Flags: []cli.Flag{cmdline.DirectorFlag, resultFlag,
+				&cli.StringFlag{Name: "nodes", Usage: "only this director and the nodes in the comma-separated `LIST`"}},
 			Action: cmdline.Action(1, 1, func(ctx context.Context, c *cli.Context, d *api.Client) error { return keys(ctx, c, d, op) }),
 		}
 	}
@@ -35,19 +39,16 @@ func keysCommand() *cli.Command {
 			"instead.",
 		Subcommands: []*cli.Command{
 			{
-				Name: "generate", Usage: "generate a new key", UsageText: "drover keys generate [FILE]",
+				Name: "generate", Usage: "generate a new key", UsageText: "drover keys generate [-o FORMAT] [FILE]",
 				Description: "Writes the key to FILE, which must not exist and is readable only by its owner, or to standard output.",
-				Action: func(c *cli.Context) error {
-					if c.NArg() > 1 {
-						return cli.Exit(fmt.Sprintf("unexpected argument %q", c.Args().Get(1)), 2)
-					}
-					return generateKey(c.App.Writer, c.Args().First())
-				},
+				Flags:       []cli.Flag{resultFlag},
+				Action:      generateKeyAction,
 			},
 			{
-				Name: "list", Usage: "list the fingerprints of the keys on each node, starting with the one in use", UsageText: "drover keys list [--director ADDRESS]",
-				Flags:  []cli.Flag{cmdline.DirectorFlag},
-				Action: cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error { return keys(ctx, c, d, "list") }),
+				Name: "list", Usage: "list the fingerprints of the keys on each node, starting with the one in use",
+				UsageText: "drover keys list [-o FORMAT] [--director ADDRESS]",
+				Flags:     []cli.Flag{cmdline.DirectorFlag, resultFlag},
+				Action:    cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error { return keys(ctx, c, d, "list") }),
 			},
 			operation("add", "FILE", "install a key on all nodes, in addition to the current one"),
 			operation("use", "FILE|FINGERPRINT", "switch all nodes to an installed key"),
@@ -56,15 +57,47 @@ func keysCommand() *cli.Command {
 	}
 }
 
-func generateKey(w io.Writer, path string) error {
+// generatedKey is the JSON of drover keys generate.
+type generatedKey struct {
+	changeReport
+	Fingerprint string `json:"fingerprint"`
+	File        string `json:"file,omitempty"`
+	Key         string `json:"key,omitempty"` // only without a file
+}
+
+func generateKeyAction(c *cli.Context) error {
+	if c.NArg() > 1 {
+		return cli.Exit(fmt.Sprintf("unexpected argument %q", c.Args().Get(1)), 2)
+	}
+	if err := checkResultFormat(c); err != nil {
+		return err
+	}
 	key, err := keyring.Generate()
 	if err != nil {
 		return err
 	}
-	if path == "" {
-		_, err := fmt.Fprintln(w, key)
+	raw, err := keyring.Parse(key)
+	if err != nil {
 		return err
 	}
+	out := generatedKey{changeReport: newChangeReport(""), Fingerprint: keyring.Fingerprint(raw), File: c.Args().First()}
+	if out.File == "" {
+		out.Key = key
+	} else {
+		out.add("wrote %s", out.File)
+		err = writeKey(out.File, key)
+	}
+	switch {
+	case err != nil:
+	case wantsJSON(c):
+		err = output.PrintJSON(c.App.Writer, out)
+	case out.File == "":
+		_, err = fmt.Fprintln(c.App.Writer, key)
+	}
+	return err
+}
+
+func writeKey(path, key string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
@@ -103,13 +136,18 @@ func keys(ctx context.Context, c *cli.Context, d *api.Client, op string) error {
 			defer cancel()
 		}
 	}
+	if wantsJSON(c) && op != "list" {
+		return changeKeysAsJSON(ctx, c, d, in)
+	}
 	var out []api.KeyAnswer
 	if err := d.Do(ctx, "POST", "/v1/keys", in, &out); err != nil {
 		return err
 	}
+	if wantsJSON(c) {
+		return cmp.Or(output.PrintJSON(c.App.Writer, out), keysError(out))
+	}
 	t := tabwriter.NewWriter(c.App.Writer, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "NODE\tKEYS\n")
-	failed := 0
 	for _, a := range out {
 		text := strings.Join(a.Keys, " ")
 		if a.Down {
@@ -117,15 +155,50 @@ func keys(ctx context.Context, c *cli.Context, d *api.Client, op string) error {
 		}
 		if a.Error != "" {
 			text = "FAILED: " + a.Error
-			failed++
 		}
 		fmt.Fprintf(t, "%s\t%s\n", a.Node, text)
 	}
-	if err := t.Flush(); err != nil {
+	return cmp.Or(t.Flush(), keysError(out))
+}
+
+// changeKeysAsJSON carries out a key operation, and reports the nodes whose keys differ afterwards.
+func changeKeysAsJSON(ctx context.Context, c *cli.Context, d *api.Client, in api.Key) error {
+	cluster, err := clusterBefore(ctx, c, d)
+	if err != nil {
 		return err
 	}
+	var before, after []api.KeyAnswer
+	if err := d.Do(ctx, "POST", "/v1/keys", api.Key{Op: "list"}, &before); err != nil {
+		return err
+	}
+	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout) // the list may have waited for a node that does not respond
+	defer cancel()
+	if err := d.Do(ctx, "POST", "/v1/keys", in, &after); err != nil {
+		return err
+	}
+	report := newChangeReport(cluster.Spec.Version)
+	for _, a := range after {
+		same := func(b api.KeyAnswer) bool { return b.Node == a.Node && slices.Equal(b.Keys, a.Keys) }
+		if len(a.Keys) > 0 && !slices.ContainsFunc(before, same) {
+			report.add("%s: keys are now %s", a.Node, strings.Join(a.Keys, " "))
+		}
+	}
+	return cmp.Or(output.PrintJSON(c.App.Writer, struct {
+		changeReport
+		Nodes []api.KeyAnswer `json:"nodes"`
+	}{report, after}), keysError(after))
+}
+
+// keysError returns an error if any node failed.
+func keysError(list []api.KeyAnswer) error {
+	failed := 0
+	for _, a := range list {
+		if a.Error != "" {
+			failed++
+		}
+	}
 	if failed > 0 {
-		return fmt.Errorf("%d of %d nodes failed", failed, len(out))
+		return fmt.Errorf("%d of %d nodes failed", failed, len(list))
 	}
 	return nil
 }
@@ -197,7 +270,7 @@ func confirmNodes(ctx context.Context, c *cli.Context, d *api.Client, typed bool
 		return nil, err
 	}
 	var names []string
-	t := tabwriter.NewWriter(c.App.Writer, 0, 0, 2, ' ', 0)
+	t := tabwriter.NewWriter(textWriter(c), 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "NODE\tADDRESS\tROLE\n")
 	for _, m := range cluster.Members {
 		if m.State == "alive" {
@@ -208,7 +281,7 @@ func confirmNodes(ctx context.Context, c *cli.Context, d *api.Client, typed bool
 	if err := t.Flush(); err != nil {
 		return nil, err
 	}
-	fmt.Fprint(c.App.Writer, "Do you know all of these nodes, and may they have the new key? [y/N] ")
+	fmt.Fprint(textWriter(c), "Do you know all of these nodes, and may they have the new key? [y/N] ")
 	line, err := bufio.NewReader(c.App.Reader).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os/exec"
 	"slices"
 	"strings"
@@ -12,9 +13,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/distributor/config"
 )
 
 const (
@@ -30,49 +33,84 @@ var daemons = []string{"director", "speaker", "realserver", "distributor"}
 func restartCommand() *cli.Command {
 	return &cli.Command{
 		Name: "restart", Usage: "restart the daemons of this host without losing connections",
-		UsageText: "drover restart [--force] [--director ADDRESS] [director|speaker|realserver|distributor...]",
+		UsageText: "drover restart [--force] [options] [director|speaker|realserver|distributor...]",
 		Description: "Restarts the named daemons, or all that are running. An active director first hands its VIPs over. If no other director has its " +
 			"connections, the kernel keeps forwarding during the restart, and routers keep their routes. Voters of a cluster restart one at a time, even if this command runs on all " +
 			"hosts at once. Needs systemd and root.\n\nA daemon keeps running if the installed program rejects its file, and so does the " +
 			"last director of a cluster while the others are down.\n\nA new distributor takes over the listeners, and the old one keeps its " +
 			"connections until they end.",
-		Flags: []cli.Flag{cmdline.DirectorFlag,
+		Flags: []cli.Flag{cmdline.DirectorFlag, resultFlag,
 			&cli.BoolFlag{Name: "force", Usage: "restart even the last director, or while other voters are still restarting"}},
-		Action: func(c *cli.Context) error {
-			names := c.Args().Slice()
-			for _, n := range names {
-				if !slices.Contains(daemons, n) {
-					return cmdline.UsageErrorf(c, "%q is not one of: %s", n, strings.Join(daemons, ", "))
-				}
-			}
-			named := len(names) > 0
-			if !named {
-				names = daemons
-			}
-			done := 0
-			for _, n := range names {
-				unit := "drover-" + n
-				if err := systemctl(c.Context, "is-active", "--quiet", unit); err != nil {
-					var exit *exec.ExitError
-					if !errors.As(err, &exit) {
-						return err
-					}
-					if named {
-						return fmt.Errorf("%s is not running: systemctl start %s", unit, unit)
-					}
-					continue
-				}
-				if err := restartDaemon(c, n); err != nil {
-					return err
-				}
-				done++
-			}
-			if done == 0 {
-				fmt.Fprintln(c.App.Writer, "no daemon is running on this host")
-			}
-			return nil
-		},
+		Action: restartAction,
 	}
+}
+
+func restartAction(c *cli.Context) error {
+	if err := checkResultFormat(c); err != nil {
+		return err
+	}
+	for _, n := range c.Args().Slice() {
+		if !slices.Contains(daemons, n) {
+			return cmdline.UsageErrorf(c, "%q is not one of: %s", n, strings.Join(daemons, ", "))
+		}
+	}
+	units, err := restartDaemons(c, c.Args().Slice())
+	if len(units) == 0 && err == nil {
+		err = checkUnmanagedDaemons(c)
+	}
+	switch {
+	case len(units) == 0 && err != nil:
+	case wantsJSON(c):
+		report := newChangeReport("")
+		for _, unit := range units {
+			report.add("%s restarted", unit)
+		}
+		return errors.Join(err, output.PrintJSON(c.App.Writer, struct {
+			changeReport
+			Restarted []string `json:"restarted"`
+		}{report, append([]string{}, units...)}))
+	case len(units) == 0:
+		_, err = fmt.Fprintln(c.App.Writer, "no daemon is running on this host")
+	}
+	return err
+}
+
+// restartDaemons restarts the named daemons, or all that are running. It returns the restarted units, even after an error.
+func restartDaemons(c *cli.Context, names []string) (units []string, err error) {
+	named := len(names) > 0
+	if !named {
+		names = daemons
+	}
+	for _, n := range names {
+		unit := "drover-" + n
+		if err := systemctl(c.Context, "is-active", "--quiet", unit); err != nil {
+			var exit *exec.ExitError
+			if !errors.As(err, &exit) {
+				return units, err
+			}
+			if named {
+				return units, fmt.Errorf("%s is not running: systemctl start %s", unit, unit)
+			}
+			continue
+		}
+		if err := restartDaemon(c, n); err != nil {
+			return units, err
+		}
+		units = append(units, unit)
+	}
+	return units, nil
+}
+
+// checkUnmanagedDaemons returns an error if a daemon listens on its socket although systemd reports none as active.
+func checkUnmanagedDaemons(c *cli.Context) error {
+	for _, socket := range []string{strings.TrimPrefix(c.String("director"), "unix://"), api.AgentSocket, config.DefaultSocket} {
+		if conn, err := net.DialTimeout("unix", socket, time.Second); err == nil {
+			_ = conn.Close()
+			return fmt.Errorf("nothing was restarted: %s is running (%s), but not under systemd; restart it with its own supervisor",
+				api.Daemon(socket), socket)
+		}
+	}
+	return nil
 }
 
 // restartDaemon restarts a running daemon, unless it could not come back, or its cluster cannot do without it.
@@ -96,7 +134,7 @@ func restartDaemon(c *cli.Context, daemon string) error {
 	if err := systemctl(c.Context, "restart", unit); err != nil {
 		return fmt.Errorf("%w; %s may be stopped now, see: journalctl -u %[2]s", err, unit)
 	}
-	_, err := fmt.Fprintf(c.App.Writer, "%s restarted\n", unit)
+	_, err := fmt.Fprintf(textWriter(c), "%s restarted\n", unit)
 	return err
 }
 
@@ -177,7 +215,8 @@ func handOver(c *cli.Context) (free bool) {
 			next, late := successor(&st, refused)
 			switch {
 			case next != "":
-				if err := handover(ctx, c, d, api.Handover{Group: st.Groups[group].Name, To: next, Why: "drover restart, by " + cmdline.User()}); err != nil {
+				h := api.Handover{Group: st.Groups[group].Name, To: next, Why: "drover restart, by " + cmdline.User()}
+				if _, err := requestHandover(ctx, textWriter(c), d, h); err != nil {
 					refused[next] = fmt.Errorf("%s: %w", next, err)
 				}
 				continue

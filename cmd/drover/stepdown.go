@@ -12,8 +12,8 @@ import (
 func stepdownCommand() *cli.Command {
 	return &cli.Command{
 		Name: "stepdown", Usage: "move the VIPs from the active director to another one",
-		UsageText: "drover stepdown [--group GROUP] [--director ADDRESS]",
-		Flags:     []cli.Flag{cmdline.DirectorFlag, groupFlag},
+		UsageText: "drover stepdown [--group GROUP] [-o FORMAT] [--director ADDRESS]",
+		Flags:     []cli.Flag{cmdline.DirectorFlag, groupFlag, resultFlag},
 		Action: cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
 			return handover(ctx, c, d, api.Handover{Group: c.String("group"), Why: "drover stepdown, by " + cmdline.User()})
 		}),

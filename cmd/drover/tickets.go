@@ -36,17 +36,18 @@ func ticketsCommand() *cli.Command {
 				}),
 			},
 			{
-				Name: "rotate", Usage: "rotate the keys now", UsageText: "drover tickets rotate [--force] [--director ADDRESS] [POOL]",
+				Name: "rotate", Usage: "rotate the keys now", UsageText: "drover tickets rotate [--force] [-o FORMAT] [--director ADDRESS] [POOL]",
 				Description: "Earlier sessions can still be resumed until their key expires. Exit status 4: some members lack the current keys, and would reject the " +
 					"tickets of the others.",
-				Flags:  []cli.Flag{cmdline.DirectorFlag, &cli.BoolFlag{Name: "force", Usage: "rotate even if some members lack the current keys"}},
+				Flags: []cli.Flag{cmdline.DirectorFlag, resultFlag,
+					&cli.BoolFlag{Name: "force", Usage: "rotate even if some members lack the current keys"}},
 				Action: cmdline.Action(0, 1, changeTickets("rotate")),
 			},
 			{
-				Name: "revoke", Usage: "replace all keys, which ends all earlier sessions", UsageText: "drover tickets revoke [--director ADDRESS] [POOL]",
+				Name: "revoke", Usage: "replace all keys, which ends all earlier sessions", UsageText: "drover tickets revoke [-o FORMAT] [--director ADDRESS] [POOL]",
 				Description: "Use this when a real server is decommissioned, or if its memory may have been read. Clients need one full handshake. Exit status 1: some " +
 					"servers have not loaded the new keys yet, and still accept the old ones.",
-				Flags:  []cli.Flag{cmdline.DirectorFlag},
+				Flags:  []cli.Flag{cmdline.DirectorFlag, resultFlag},
 				Action: cmdline.Action(0, 1, changeTickets("revoke")),
 			},
 			resumeCommand(),
@@ -56,11 +57,15 @@ func ticketsCommand() *cli.Command {
 
 func changeTickets(op string) func(context.Context, *cli.Context, *api.Client) error {
 	return func(ctx context.Context, c *cli.Context, d *api.Client) error {
+		before, err := clusterBefore(ctx, c, d)
+		if err != nil {
+			return err
+		}
 		var list []api.TicketPool
 		if err := d.Do(ctx, "POST", "/v1/tickets", api.TicketChange{Op: op, Pool: c.Args().First(), Who: cmdline.User(), Force: c.Bool("force")}, &list); err != nil {
 			return err
 		}
-		if err := printTickets(c.App.Writer, list, time.Now()); err != nil {
+		if err := reportTickets(c, op, before.Spec.Version, list); err != nil {
 			return err
 		}
 		late := 0
@@ -76,6 +81,21 @@ func changeTickets(op string) func(context.Context, *cli.Context, *api.Client) e
 		}
 		return nil
 	}
+}
+
+// reportTickets prints the pools whose keys op has changed.
+func reportTickets(c *cli.Context, op, version string, list []api.TicketPool) error {
+	if !wantsJSON(c) {
+		return printTickets(c.App.Writer, list, time.Now())
+	}
+	report := newChangeReport(version)
+	for _, p := range list {
+		report.add("%s: %sd the ticket keys; key %d is in use", p.Pool, op, p.Key)
+	}
+	return output.PrintJSON(c.App.Writer, struct {
+		changeReport
+		Pools []api.TicketPool `json:"pools"`
+	}{report, list})
 }
 
 func printTickets(w io.Writer, list []api.TicketPool, now time.Time) error {

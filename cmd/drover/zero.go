@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -18,7 +19,7 @@ func zeroCommand() *cli.Command {
 		Name: "zero", Usage: "reset the counters on all directors",
 		UsageText:   "drover zero [options] [SERVICE]",
 		Description: serviceArg + " Without SERVICE, it resets the counters of all services.",
-		Flags:       cmdline.Join(keyFlags, []cli.Flag{cmdline.DirectorFlag}),
+		Flags:       cmdline.Join(keyFlags, []cli.Flag{cmdline.DirectorFlag, resultFlag}),
 		Action:      cmdline.Action(0, 1, zeroAction),
 	}
 }
@@ -45,9 +46,23 @@ func zeroAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if err != nil {
 		return err
 	}
+	before, err := clusterBefore(ctx, c, d)
+	if err != nil {
+		return err
+	}
 	var out api.Zeroed
 	if err := d.Do(ctx, "POST", "/v1/zero", api.Zero{Service: name}, &out); err != nil {
 		return err
+	}
+	if wantsJSON(c) {
+		report := newChangeReport(before.Spec.Version)
+		for _, node := range out.Done {
+			report.add("%s: reset the counters of %s", cmp.Or(node, before.Node), cmp.Or(name, "all services"))
+		}
+		err = output.PrintJSON(c.App.Writer, struct {
+			changeReport
+			api.Zeroed
+		}{report, out})
 	}
 	for _, node := range output.SortedKeys(out.Failed) {
 		fmt.Fprintf(c.App.ErrWriter, "drover: failed on %s: %s\n", node, out.Failed[node])
@@ -55,5 +70,5 @@ func zeroAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if len(out.Failed) > 0 {
 		return cli.Exit("", 1)
 	}
-	return nil
+	return err
 }
