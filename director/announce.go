@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -75,25 +74,14 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 		Sync:         &now.Sync,
 		Conns:        now.Connections,
 		TableError:   now.TableError,
-		Unfit:        d.unfitFor(ctx),
 		MACs:         gossip.HardwareAddresses(),
 		DrainAges:    now.DrainAges,
 		Tunnels:      d.tunnels(&f.Spec),
 		Routing:      d.anycast.routing(now.Shape.Sum),
 	}
+	d.announceIneligibility(ctx, out)
 	if out.Routing != nil {
 		out.Routing.Order = orderText(now.Shape.Order)
-	}
-	return out
-}
-
-// unfitFor returns the groups that this director cannot serve, with the reasons.
-func (d *Director) unfitFor(ctx context.Context) map[string]string {
-	out := make(map[string]string)
-	for _, g := range d.Settings.Groups {
-		if st, err := d.Election.Status(ctx, g); err == nil && !st.Eligible && st.Role != election.Active {
-			out[g] = st.Waiting
-		}
 	}
 	return out
 }

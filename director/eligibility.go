@@ -53,20 +53,7 @@ func placementsOf(f *spec.File) (out []placement) {
 }
 
 // ineligible returns why this director cannot be active for a group; "" if it can.
-func (f *facts) ineligible(group string) string {
-	switch {
-	case f.maintenance:
-		return "maintenance"
-	case f.unfit != "":
-		return f.unfit
-	case f.excluded[group] != "":
-		return f.excluded[group]
-	case len(f.trackers) > 0:
-		return f.trackers[slices.Min(slices.Collect(maps.Keys(f.trackers)))]
-	}
-	why, _ := requiredProblem(f.configured, group)
-	return cmp.Or(f.fault(group), why)
-}
+func (f *facts) ineligible(group string) string { return f.ineligibility(group).Text }
 
 // fault returns the failure of a required tracker or an interface that makes this director ineligible for a group; "" if there is none.
 func (f *facts) fault(group string) string {

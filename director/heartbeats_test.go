@@ -57,7 +57,7 @@ func TestHeartbeats(t *testing.T) {
 			t.Errorf("initially: %s", got)
 		}
 		b.receive("web1", []byte(`{"address":"10.0.0.11","down":{"TCP 192.0.2.10:80":"no listener"}}`))
-		if got := reasons(); got != "down service down: no listener (its agent); unknown " {
+		if got := reasons(); got != "down its agent reports that no listener; unknown " {
 			t.Errorf("reported as down: %s", got)
 		}
 		send()

@@ -33,6 +33,8 @@ func (r *run) measureMachine(ctx context.Context) (stop func(), err error) {
 	text := fmt.Sprintf("the machine has %s of the required speed: timeouts are extended", percent(share))
 	if r.steady() {
 		r.slower = int(math.Round(min(1/share, 5)))
+	}
+	if r.slower > 1 {
 		text += fmt.Sprintf(", and clients send %d times fewer requests", r.slower)
 	}
 	r.out.note(text + ". Expectations do not change; those that cannot be measured are reported")

@@ -333,6 +333,7 @@ services:
         headers: ["X-Check: drover"]
         status: [200-299, 301] # default 200-399
         body: "^ok"            # a regular expression that the first 64 KiB must match; default: any body
+        weight_header: X-Weight # response header that sets the weight; 0 means idle, whatever the status. Default none
       - {type: tcp, path: rip, port: 8080, mark: 9} # mark: firewall mark of the probes; path: rip only
       - type: https            # also for tls and grpcs:
         port: 443

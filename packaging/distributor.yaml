@@ -152,7 +152,7 @@ pools:
     client_fields: [x-forwarded-for] # this is the default
     # Health checks. All must succeed; at most 16, default none. Short form: the type. Types, keys and ranges are the same as for services in
     # director.yaml, except for those that need more privileges than a distributor has: icmp, script (command:, user:, min_weight:,
-    # max_weight:), mark:, and path: vip.
+    # max_weight:), weight_header:, mark:, and path: vip.
     checks:
       - type: http        # one of tcp, tls, http, https, grpc, grpcs, dns, udp, smtp
         port: 8081        # default: the port of the real server

@@ -11,23 +11,24 @@ import (
 
 // Status describes the state of a group for operators, as far as this node knows it.
 type Status struct {
-	Group    string
-	Mode     Mode
-	Role     Role
-	Eligible bool
-	Holder   string        // the active node, "": none or unknown
-	Epoch    uint64        // of this node's last activation or campaign; on a standby, the largest known one
-	Since    time.Duration // start of the current phase
-	Until    time.Duration // Active and Yielding: when the address must be removed
-	Margin   time.Duration // time left until Until
-	Lease    time.Duration // length of the holder's lease, 0: none or unknown. Not in PriorityMode
-	Cost     time.Duration // the longest outage if the holder failed now, not counting the election; in PriorityMode only known on a standby
-	Strained string        // why this node requests leases, or waits, longer than configured; "" if it does not
-	Votes    []Vote        // candidates in LeaseMode: by voter, sorted by name
-	Lacks    Version       // newest acknowledged version, if voters reject this node because it lacks that version and no node is active
-	Acked    Version       // newest acknowledged version that this node knows
-	Waiting  string        // why this node is not active; "" if it is
-	Voters   VoterList     // voters in force; not in PriorityMode
+	Group      string
+	Mode       Mode
+	Role       Role
+	Eligible   bool
+	Holder     string        // the active node, "": none or unknown
+	Epoch      uint64        // of this node's last activation or campaign; on a standby, the largest known one
+	Since      time.Duration // start of the current phase
+	Until      time.Duration // Active and Yielding: when the address must be removed
+	Margin     time.Duration // time left until Until
+	Lease      time.Duration // length of the holder's lease, 0: none or unknown. Not in PriorityMode
+	Cost       time.Duration // the longest outage if the holder failed now, not counting the election; in PriorityMode only known on a standby
+	Strained   string        // why this node requests leases, or waits, longer than configured; "" if it does not
+	Votes      []Vote        // candidates in LeaseMode: by voter, sorted by name
+	Lacks      Version       // newest acknowledged version, if voters reject this node because it lacks that version and no node is active
+	Acked      Version       // newest acknowledged version that this node knows
+	Waiting    string        // why this node is not active; "" if it is
+	Ineligible string        // the reason that was set with the eligibility, unless Eligible
+	Voters     VoterList     // voters in force; not in PriorityMode
 }
 
 // Vote is the latest answer of a voter.
@@ -36,6 +37,8 @@ type Vote struct {
 	Granted time.Duration // expiry of the grant, 0: not granted
 	Free    bool          // it would grant the group
 	Refused string        // the reason for a refusal; "" if there was none
+	Refusal Reason        // the same for programs
+	Holder  string        // the node that it has granted the group to, if Refusal is HeldByOther
 	Heard   bool          // the voter has answered since the start
 	Silent  time.Duration // since its last answer
 }
@@ -46,6 +49,9 @@ func (c *Core) Status(now time.Duration, group string) Status {
 	g := c.group(group)
 	r := &c.candidacies[g]
 	s := Status{Group: group, Mode: c.cfg.Mode, Eligible: r.eligible, Epoch: r.epoch, Since: r.since, Acked: c.acked}
+	if !r.eligible {
+		s.Ineligible = r.why
+	}
 	switch r.phase {
 	case active:
 		s.Role, s.Holder = Active, c.cfg.Self
@@ -101,7 +107,10 @@ func (c *Core) addVotes(g int, s *Status, now time.Duration) {
 		case w.state == free:
 			out.Free = true
 		case w.state == refused:
-			out.Refused = w.reason.String()
+			out.Refused, out.Refusal = w.reason.String(), w.reason
+			if w.reason == HeldByOther {
+				out.Holder = w.name
+			}
 			if w.name != "" {
 				out.Refused += " (" + w.name + ")"
 			}

@@ -207,7 +207,7 @@ func (o *Options) voters(r *conf.Reader, w *Raw, pos conf.Pos, kind Kind) {
 	o.Address = address(r, w.Address, "address")
 	if self, ok := o.Voter(o.Name); ok {
 		if o.Address.IsValid() && o.Address != self {
-			r.Errorf(w.Address.Pos, "address", "%s is another than in voters, %s", o.Address, self)
+			r.Errorf(w.Address.Pos, "address", "%s differs from this node's address in voters, %s", o.Address, self)
 		}
 		o.Address = self
 	} else if !w.Address.Set && kind != Director && o.Name != "" {

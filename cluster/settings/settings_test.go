@@ -77,7 +77,7 @@ func TestErrors(t *testing.T) {
 		{Director, "cluster: {name: d1, key_file: /k, lease: 1s, longest_lease: 500ms, " + three + "}", `f.yaml:1:61: cluster: longest_lease: 500ms is out of range: must be between 1s and 10s`},
 		{RealServer, "cluster: {name: ww, key_file: /k, longest_lease: 7s, address: 10.0.0.4, " + three + "}", `f.yaml:1:50: cluster: longest_lease: is for directors only`},
 		{Director, "cluster: {name: d1, key_file: /k, priority: 255, " + three + "}", `f.yaml:1:45: cluster: priority: 255 is out of range: must be between 1 and 254`},
-		{Director, "cluster: {name: d1, key_file: /k, address: 10.0.0.7, " + three + "}", `f.yaml:1:44: cluster: address: 10.0.0.7:7946 is another than in voters, 10.0.0.1:7946`},
+		{Director, "cluster: {name: d1, key_file: /k, address: 10.0.0.7, " + three + "}", `f.yaml:1:44: cluster: address: 10.0.0.7:7946 differs from this node's address in voters, 10.0.0.1:7946`},
 		{RealServer, "cluster: {name: ww, key_file: /k, priority: 7, address: 10.0.0.4, " + three + "}", `f.yaml:1:45: cluster: priority: is for directors only`},
 		{Director, "cluster: {name: d1, key_file: /k, voters: [{name: d1, address: 10.0.0.1}, {name: d1, address: 10.0.0.2}]}", `f.yaml:1:82: cluster: voters[1]: name: "d1" is a voter already in line 1`},
 		{Director, "cluster: {name: d1, key_file: /k, sync: {group: 10.0.0.1}, " + three + "}", `f.yaml:1:49: cluster: sync: group: 10.0.0.1 is not a multicast address`},

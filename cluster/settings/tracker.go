@@ -200,6 +200,7 @@ func rejectServerKeys(r *conf.Reader, raw *checks.Raw) (ok bool) {
 		{"mark", "", raw.Mark},
 		{"min_weight", "", raw.MinWeight},
 		{"max_weight", "", raw.MaxWeight},
+		{"weight_header", "", raw.WeightHeader},
 	} {
 		switch {
 		case !k.value.Set:

@@ -57,6 +57,9 @@ func printChecks(w io.Writer, list []health.Report, now time.Time) {
 			if x.Name != "" {
 				name = x.Name
 			}
+			if x.Idle {
+				x.Reason = cmp.Or(x.Reason, "idle: its check reports weight 0")
+			}
 			if !x.Since.IsZero() {
 				since = output.Ago(now.Sub(x.Since))
 			}

@@ -109,6 +109,8 @@ type Request struct {
 	Headers string // lines of "Name: value"
 	Status  string // ranges such as "200-399,418"
 	Body    string // regular expression that the first MaxBody bytes must match; "" for none
+	// WeightHeader is the response header that sets the weight of the server; "" for none. Weight 0 is a success, whatever the status.
+	WeightHeader string
 }
 
 // Statuses returns the ranges in h.Status.

@@ -56,6 +56,7 @@ type Raw struct {
 	Steps        conf.At[[]conf.At[RawStep]] `yaml:"steps"`
 	RequireReply conf.Value                  `yaml:"require_reply"`
 	Protocol     conf.Value                  `yaml:"protocol"`
+	WeightHeader conf.Value                  `yaml:"weight_header"`
 }
 
 // UnmarshalYAML implements yaml.NodeUnmarshaler: a single value is the type.
@@ -97,7 +98,7 @@ func (c *Raw) only() []onlyFor {
 	exchange := []Kind{TCP, TLS, UDP}
 	return []onlyFor{
 		{"method", c.Method, http}, {"uri", c.URI, http}, {"host", c.Host, http}, {"headers", firstOf(c.Headers), http},
-		{"status", firstOf(c.Status), http}, {"body", c.Body, http},
+		{"status", firstOf(c.Status), http}, {"body", c.Body, http}, {"weight_header", c.WeightHeader, http},
 		{"server_name", c.ServerName, tls}, {"ca", c.CA, tls}, {"cert", c.Cert, tls}, {"key", c.Key, tls}, {"verify", c.Verify, tls},
 		{"service", c.Service, []Kind{GRPC, GRPCS}},
 		{"name", c.Name, []Kind{DNS}}, {"record", c.Record, []Kind{DNS}},
@@ -345,6 +346,16 @@ func (c *reader) request() {
 		h.Status = strings.Join(list, ",")
 	}
 	c.expression(raw.Body, "body", &h.Body)
+	h.WeightHeader = c.headerName(raw.WeightHeader, "weight_header")
+}
+
+// headerName reads the name of a header, and returns its canonical form.
+func (c *reader) headerName(v conf.Value, field string) string {
+	name := c.text(v, field, "")
+	if v.Set && !httpguts.ValidHeaderFieldName(v.Text) {
+		c.fail(v.Pos, field, "%.100q is not the name of a header, such as X-Weight", v.Text)
+	}
+	return textproto.CanonicalMIMEHeaderKey(name)
 }
 
 // expression reads a regular expression.

@@ -3,7 +3,6 @@ package health
 import (
 	"maps"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
@@ -94,10 +93,8 @@ func (t *target) timeout() time.Duration {
 	return t.Check.Timeout
 }
 
-const hostGone, silentHost = "host gone: ", hostGone + "no heartbeats from its agent; "
-
 // withAgent combines the results of checks with what the agent of the server reports about a service.
-func (e *Engine) withAgent(s *spec.Service, addr netip.Addr, x Track, now time.Time) Track {
+func (e *Engine) withAgent(s *spec.Service, addr netip.Addr, x finding, now time.Time) finding {
 	a := e.known[addr]
 	why := a.Down[s.ListenerKey()]
 	switch {
@@ -105,9 +102,9 @@ func (e *Engine) withAgent(s *spec.Service, addr netip.Addr, x Track, now time.T
 		if x.State != Down {
 			x.Since = now
 		}
-		x.State, x.Reason = Down, "service down: "+why+" (its agent)"
-	case a.Silent && x.State == Down && !strings.HasPrefix(x.Reason, hostGone): // the reason may come from the active director
-		x.Reason = silentHost + x.Reason
+		x.State, x.cause, x.Reason = Down, CauseNotListening, "its agent reports that "+why
+	case a.Silent && x.State == Down && x.cause != CauseHostGone: // the reason may come from the active director
+		x.cause, x.Reason = CauseHostGone, "host gone: no heartbeats from its agent; "+x.Reason
 	}
 	return x
 }

@@ -133,8 +133,9 @@ type target struct {
 	began  time.Time // start time of the probe
 	last   atomic.Pointer[LastCheck]
 
-	passed  bool // a probe has succeeded on this director
-	replied bool // the last probe failed with a [*ReplyError]
+	cause   Cause // of the last result
+	passed  bool  // a probe has succeeded on this director
+	replied bool  // the last probe failed with a [*ReplyError]
 }
 
 type result struct {
@@ -565,7 +566,7 @@ func (t *target) recordCause(err error) (changed bool) {
 		replied = t.replied && t.track.State == Down // until it is up again
 	}
 	changed = passed != t.passed || replied != t.replied
-	t.passed, t.replied = passed, replied
+	t.passed, t.replied, t.cause = passed, replied, causeOf(err, &t.Place)
 	return changed
 }
 
@@ -629,8 +630,9 @@ func (e *Engine) evaluate() {
 		for j, targets := range svc.targets {
 			d := &svc.spec.RealServers[j]
 			x := e.withAgent(svc.spec, d.Addr, e.sharedState(svc.spec, d.DestKey, worst(targets)), now)
-			weight, given := weigh(targets, d.InForce())
-			svc.inputs[j] = Input{Key: d.DestKey, Name: d.Name, Weight: weight, Given: given, State: x.State, Since: x.Since, Reason: x.Reason, Factor: svc.factor(d.DestKey)}
+			weight, given := e.weight(svc, j)
+			svc.inputs[j] = Input{Key: d.DestKey, Name: d.Name, Weight: weight, Given: given, State: x.State, Since: x.Since, Reason: x.Reason,
+				Cause: x.cause, Factor: svc.factor(d.DestKey)}
 			if x.State == Down {
 				svc.inputs[j].Replied, svc.inputs[j].Spared = e.cause(svc, j)
 			}
@@ -674,42 +676,6 @@ func (e *Engine) report(svc *service, before, now *Service, news []string) {
 	for _, text := range news {
 		e.opts.Event(Event{Service: svc.spec.Name, Text: text, Bad: now.Panics || now.Sorry || now.Unproven})
 	}
-}
-
-// weigh returns the weight of a server with a configured weight: the minimum that its checks assign. A weight of 0 is kept.
-func weigh(targets []*target, configured uint32) (least uint32, given bool) {
-	least = configured
-	for _, t := range targets {
-		if w := t.weight; w >= 0 && configured > 0 && (!given || uint32(w) < least) {
-			least, given = uint32(w), true
-		}
-	}
-	return least, given
-}
-
-// worst returns the worst state of a server's targets.
-func worst(targets []*target) Track {
-	v := Track{State: Up}
-	for _, t := range targets {
-		x := &t.track
-		reason := ""
-		if x.Reason != "" {
-			reason = string(t.Check.Kind) + " " + t.Place.To.String() + ": " + x.Reason
-		}
-		switch {
-		case x.State == Down && v.State != Down:
-			v = Track{State: Down, Since: x.Since, Reason: reason}
-		case x.State == Down:
-		case x.State == Unknown && v.State == Up:
-			v = Track{State: Unknown, Reason: reason}
-		case v.State == Up:
-			if x.Since.After(v.Since) {
-				v.Since = x.Since
-			}
-			v.Reason = cmp.Or(v.Reason, reason)
-		}
-	}
-	return v
 }
 
 // queue has the targets without a running probe, ordered by due time.

@@ -19,6 +19,7 @@ type Input struct {
 	State  State
 	Since  time.Time
 	Reason string
+	Cause  Cause   // of Reason
 	Factor float64 // load-based factor of the weight; 0 if the weights are not load-based
 	// Replied and Spared are valid if State is Down; see [Memory].
 	Replied, Spared bool
@@ -150,7 +151,7 @@ const sparedWhy = "kept, as the changed check has never passed on any server; "
 
 // verdict returns the verdict for a server at now; next is the time at which it changes without new results, zero for never.
 func (m *member) verdict(h *spec.Health, in *Input, scale uint32, coarse bool, now time.Time) (v Verdict, next time.Time) {
-	v = Verdict{State: m.state, Since: m.since, Reason: in.Reason,
+	v = Verdict{State: m.state, Since: m.since, Reason: in.Reason, Cause: in.Cause,
 		Portion: Portion{Given: in.Given, Weight: in.Weight, Factor: in.Factor, Steps: rampSteps, Scale: scale},
 		Memory:  m.Memory}
 	switch {
@@ -161,6 +162,7 @@ func (m *member) verdict(h *spec.Health, in *Input, scale uint32, coarse bool, n
 		v.Kept = true
 		v.Reason = keptWhy + in.Reason
 	case m.state == Down && in.State == Up:
+		v.Cause = CauseHeldDown
 		v.Reason = fmt.Sprintf("held down after %d failures: up in %s if its checks keep succeeding", m.Flaps, m.Hold.Sub(now).Round(time.Second))
 	case m.state == Up && !m.Ramp.IsZero() && (scale > 1 || in.Factor != 0):
 		k := rampStep(now.Sub(m.Ramp), h.SlowStart)
@@ -313,13 +315,13 @@ func (p *pool) quorum(h *spec.Health, sum uint64, unknown bool) bool {
 
 func (p *pool) quorumNews(h *spec.Health, sum uint64) string {
 	var b strings.Builder
-	word := "lost"
-	if !p.lost {
-		word = "restored"
+	if p.lost {
+		fmt.Fprintf(&b, "too few real servers are available: their total weight is %d, and quorum is %d", sum, h.Quorum)
+	} else {
+		fmt.Fprintf(&b, "enough real servers are available again: their total weight is %d", sum)
 	}
-	fmt.Fprintf(&b, "quorum %s: weight of the healthy real servers %d", word, sum)
 	if h.Sorry.Addr.IsValid() {
-		word = "is active"
+		word := "is active"
 		if !p.lost {
 			word = "is no longer active"
 		}

@@ -28,6 +28,8 @@ type ServerReport struct {
 	Factor float64   `json:"factor,omitempty"` // load-based factor of the configured weight, if enabled
 	Since  time.Time `json:"since,omitzero"`
 	Reason string    `json:"reason,omitempty"` // why it is down, or the result of the last probe
+	Cause  Cause     `json:"cause,omitempty"`  // of a failure in Reason
+	Idle   bool      `json:"idle,omitempty"`   // it is up, and a check assigns it weight 0
 }
 
 // Reports returns the services of s that are checked, in its order.
@@ -45,7 +47,8 @@ func Reports(s *spec.Spec, v View) []Report {
 		for j := range svc.RealServers {
 			d := &svc.RealServers[j]
 			x := v.of(svc.Key, d.DestKey)
-			r.Servers[j] = ServerReport{Server: d.DestKey.String(), Name: d.Name, State: x.State.String(), Kept: x.Kept, Weight: x.Weight, Factor: x.Memory.Factor, Since: x.Since, Reason: x.Reason}
+			r.Servers[j] = ServerReport{Server: d.DestKey.String(), Name: d.Name, State: x.State.String(), Kept: x.Kept,
+				Weight: x.Weight, Factor: x.Memory.Factor, Since: x.Since, Reason: x.Reason, Cause: x.Cause, Idle: x.Idle()}
 		}
 		out = append(out, r)
 	}

@@ -14,6 +14,7 @@ type LastCheck struct {
 	When  time.Time `json:"when"`
 	Took  float64   `json:"took_seconds"`
 	Error string    `json:"error,omitempty"` // "" if it succeeded
+	Cause Cause     `json:"cause,omitempty"` // of Error
 	// Failures counts how often the server's checks have marked it down since this director started.
 	Failures int `json:"times_down"`
 	// Replied is set if the probe succeeded, or the server replied with a failure.
@@ -74,7 +75,7 @@ func (t *target) record(r *result, now time.Time, down bool) {
 	x := &LastCheck{Type: string(t.Check.Kind), When: now, Took: now.Sub(r.began).Seconds(), Reply: r.reply,
 		Replied: r.err == nil || isReply(r.err)}
 	if r.err != nil {
-		x.Error = r.err.Error()
+		x.Error, x.Cause = r.err.Error(), causeOf(r.err, &t.Place)
 	}
 	if before := t.last.Load(); before != nil {
 		x.Failures = before.Failures

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -46,6 +47,8 @@ type SharedServer struct {
 	Hold   int64  `json:"hold,omitempty"`
 	Ramp   int64  `json:"ramp,omitempty"`
 	Factor int    `json:"w,omitempty"` // load-based factor of its weight, per mille; 0 means 1000
+	Cause  Cause  `json:"why,omitempty"`
+	Given  uint32 `json:"g,omitempty"` // the weight that its checks assign, plus 1; 0 if they assign none
 
 	// See [Memory].
 	Replied bool `json:"re,omitempty"`
@@ -87,11 +90,14 @@ func Share(s *spec.Spec, v View, now time.Time) Shared {
 					continue
 				}
 				n++
-				one := SharedServer{State: x.State.String(), Since: age(x.Since), Reason: sharedReason(x.Reason),
+				one := SharedServer{State: x.State.String(), Since: age(x.Since), Reason: sharedReason(x.Reason), Cause: x.Cause,
 					Flaps: x.Memory.Flaps, Fell: age(x.Memory.Fell), Ramp: age(x.Memory.Ramp),
 					Factor: perMille(x.Memory.Factor), Replied: x.Memory.Replied, Unfit: x.Memory.Unfit, Spared: x.Memory.Spared}
 				if x.Memory.Checks != x.State {
 					one.Checks = x.Memory.Checks.String()
+				}
+				if x.Portion.Given {
+					one.Given = x.Portion.Weight + 1
 				}
 				if x.Memory.Hold.After(now) {
 					one.Hold = age(x.Memory.Hold)
@@ -117,7 +123,7 @@ func (v *Verdict) rank() int {
 	switch {
 	case v.State != Up || v.Memory.Flaps > 0 || !v.Memory.Ramp.IsZero():
 		return 0
-	case perMille(v.Memory.Factor) != 0:
+	case perMille(v.Memory.Factor) != 0, v.Portion.Given:
 		return 1
 	}
 	return 2
@@ -155,12 +161,21 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 				checks = stateWords[one.Checks]
 			}
 			out.Servers[k] = Verdict{State: state, Since: when(one.Since), Reason: one.Reason,
+				Cause: cmp.Or(one.Cause, legacyCause(one.Reason)), Portion: one.portion(),
 				Memory: Memory{Checks: checks, Flaps: min(max(one.Flaps, 0), 1000), Fell: when(one.Fell), Hold: when(one.Hold), Ramp: when(one.Ramp),
 					Factor: float64(one.Factor) / 1000, Replied: one.Replied, Unfit: one.Unfit, Spared: one.Spared}}
 		}
 		v[svc.Key] = out
 	}
 	return v
+}
+
+// portion returns the weight that the checks of a server assign; zero if they assign none.
+func (s *SharedServer) portion() Portion {
+	if s.Given == 0 {
+		return Portion{}
+	}
+	return Portion{Given: true, Weight: min(s.Given-1, math.MaxUint16)}
 }
 
 // SetShared sets the state from the active director, as returned by [Shared.View]; nil if there is none. It is used while this director is
@@ -208,6 +223,9 @@ func (e *Engine) follow(v View) {
 				continue // the shared state does not show which of the checks fail
 			}
 			for _, t := range svc.targets[j] {
+				if x.Portion.Given && t.assignsWeight() {
+					t.weight = int(x.Portion.Weight)
+				}
 				if t.track.State != x.Memory.Checks {
 					t.track = Track{State: x.Memory.Checks, Since: x.Since, Reason: t.track.Reason}
 					t.replied = x.Memory.Replied
@@ -219,7 +237,7 @@ func (e *Engine) follow(v View) {
 }
 
 // sharedState returns the state of a server on the active director if this is a standby, and otherwise x.
-func (e *Engine) sharedState(s *spec.Service, server ipvs.DestKey, x Track) Track {
+func (e *Engine) sharedState(s *spec.Service, server ipvs.DestKey, x finding) finding {
 	if e.leads || e.others == nil {
 		return x
 	}
@@ -227,10 +245,11 @@ func (e *Engine) sharedState(s *spec.Service, server ipvs.DestKey, x Track) Trac
 	if remote.State == Unknown {
 		return x
 	}
+	out := finding{Track{State: remote.Memory.Checks, Since: remote.Since, Reason: remote.Reason}, remote.Cause}
 	if x.State != remote.Memory.Checks && x.Reason != "" {
-		return Track{State: remote.Memory.Checks, Since: remote.Since, Reason: fmt.Sprintf("%s (the active director); here: %s", remote.Reason, x.Reason)}
+		out.Reason = fmt.Sprintf("%s (the active director); here: %s", remote.Reason, x.Reason)
 	}
-	return Track{State: remote.Memory.Checks, Since: remote.Since, Reason: remote.Reason}
+	return out
 }
 
 // cause returns whether server j, which is down, fails with a reply, and whether it is spared; see [Memory]. A standby director uses the

@@ -93,10 +93,14 @@ func TestReasonIsNotRepeated(t *testing.T) {
 	svc := &s.Services[0]
 	server := svc.RealServers[0].DestKey
 	now := time.Now()
-	remote := Share(s, View{svc.Key: &Service{Servers: map[ipvs.DestKey]Verdict{server: {State: Down, Reason: keptWhy + silentHost + "tcp: refused", Memory: Memory{Checks: Down}}}}}, now)
-	x := remote.View(s, now)[svc.Key].Servers[server]
-	e := &Engine{known: map[netip.Addr]Agent{svc.RealServers[0].Addr: {Silent: true}}}
-	if got := e.withAgent(svc, svc.RealServers[0].Addr, Track{State: x.State, Reason: x.Reason}, now).Reason; got != silentHost+"tcp: refused" {
-		t.Errorf("%q", got)
+	// Releases without causes only send the text.
+	for cause, text := range map[Cause]string{CauseHostGone: "in other words", "": "host gone: no heartbeats from its agent; tcp: refused"} {
+		verdict := Verdict{State: Down, Reason: keptWhy + text, Cause: cause, Memory: Memory{Checks: Down}}
+		remote := Share(s, View{svc.Key: &Service{Servers: map[ipvs.DestKey]Verdict{server: verdict}}}, now)
+		x := remote.View(s, now)[svc.Key].Servers[server]
+		e := &Engine{known: map[netip.Addr]Agent{server.Addr: {Silent: true}}}
+		if got := e.withAgent(svc, server.Addr, finding{Track{State: x.State, Reason: x.Reason}, x.Cause}, now).Reason; got != text {
+			t.Errorf("%q", got)
+		}
 	}
 }

@@ -27,6 +27,7 @@ type Verdict struct {
 	State   State
 	Since   time.Time
 	Reason  string  // why it is down, or not fully up
+	Cause   Cause   // of a failure in Reason; "" if there is none
 	Weight  uint32  // relative to the other servers of the service; valid if the server is up or Kept
 	Kept    bool    // it is down, but still in use
 	Portion Portion // components of Weight

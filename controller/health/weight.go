@@ -77,6 +77,8 @@ func (f *Facts) Weight() (weight uint32, in bool) {
 func (f *Facts) evaluated() (weight uint32, in bool) {
 	v := &f.Verdict
 	switch {
+	case v.Idle() && f.Service.Protocol == ipvs.UDP && weighsByHeader(f.Service): // like a server that is down
+		return 0, false
 	case v.State == Up, v.Kept:
 		return v.Weight, true
 	case v.State == Down:

@@ -98,6 +98,7 @@ func (c *Check) fields(tcp bool) string {
 			add("status", "[%s]", strings.ReplaceAll(h.Status, ",", ", "))
 		}
 		text("body", h.Body, "")
+		text("weight_header", h.WeightHeader, "")
 	case CheckGRPC, CheckGRPCS:
 		text("service", c.Service, "")
 	case CheckDNS:

@@ -110,6 +110,9 @@ func readChecks(r *conf.Reader, w *rawPool, p *Pool) (out []Check) {
 		if raw.Mark.Set {
 			in.Errorf(raw.Mark.Pos, "mark", "is only available for services of directors: distributors may not mark packets")
 		}
+		if raw.WeightHeader.Set {
+			in.Errorf(raw.WeightHeader.Pos, "weight_header", "is only available for services of directors: remove it")
+		}
 		if ok && slices.Contains(out, c) {
 			in.Errorf(pos, "", "duplicates an earlier check")
 		}

@@ -21,9 +21,11 @@ type Director struct {
 	MACs     []string    `json:"macs,omitempty"`
 	// Drained has the members of pools that requested a drain and get no new connections from this director.
 	Drained []string `json:"drained,omitempty"`
-	// Unfit has the groups that this director cannot serve, with the reason.
+	// Unfit has the groups that this director cannot serve, with the reason after [UnfitPrefix].
 	Unfit map[string]string `json:"unfit,omitempty"`
-	Reach *Reach            `json:"reach,omitempty"`
+	// Ineligible has the same reasons with codes.
+	Ineligible map[string]Ineligibility `json:"ineligible,omitempty"`
+	Reach      *Reach                   `json:"reach,omitempty"`
 	// DrainAges has the durations of the drains that this director counts, in seconds, by the Unix times at which they were requested:
 	// the clocks of two hosts may differ or be changed.
 	DrainAges map[int64]float64 `json:"drain_ages,omitempty"`

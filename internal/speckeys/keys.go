@@ -25,6 +25,7 @@ var keys = map[string]key{
 	}},
 	"checks.steps":         {paths: "services.checks.steps pools.checks.steps"},
 	"checks.require_reply": {paths: "services.checks.require_reply pools.checks.require_reply"},
+	"checks.weight_header": {paths: "services.checks.weight_header"},
 	"checks.protocol":      {paths: "services.checks.protocol pools.checks.protocol"},
 	"checks.send and expect for tcp and tls": {"services.checks.send services.checks.expect pools.checks.send pools.checks.expect",
 		func(_, check *value) bool { return check.field("type") != "udp" }},

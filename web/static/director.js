@@ -52,8 +52,7 @@ function showRouters(c, now) {
 
 function votes(g) {
 	return h("ul", { class: "votes" }, (g.votes ?? []).map((v) => {
-		const other = v.reason?.match(/^granted to another \((.+)\)$/)?.[1]; // a director other than the one that reports this
-		const to = v.for || other;
+		const to = v.for || v.holder;
 		return h("li", null, mark(to && to === g.active ? "good" : "soft"), " ", v.voter, h("span", { class: "soft" }, to ? ` votes for ${to === v.voter ? "itself" : to}` : v.reason ? `: ${v.reason}` : ""));
 	}));
 }

@@ -71,6 +71,7 @@ type Group struct {
 	Why      string  `json:"why"`
 	Eligible bool    `json:"eligible"`
 	Reason   string  `json:"ineligible_because,omitempty"`
+	Code     string  `json:"ineligible_code,omitempty"` // of Reason: maintenance, specification, failed_to_serve or tracker
 	Votes    []Vote  `json:"votes"`
 	// Voters are the names of the voters in force. While they are being changed, a director also needs a majority of FormerVoters.
 	Voters       []string `json:"voters,omitempty"`
@@ -84,7 +85,16 @@ type Vote struct {
 	For    string  `json:"for,omitempty"`
 	Left   float64 `json:"left_seconds,omitempty"` // of its grant, a conservative estimate
 	Reason string  `json:"reason,omitempty"`       // why it does not vote for the reporting director
+	Code   string  `json:"code,omitempty"`         // of Reason: one of the following, or [election.Reason.Code]
+	Holder string  `json:"holder,omitempty"`       // the other director that has its vote
 }
+
+// Codes of a [Vote] that is not a refusal.
+const (
+	VoteFree     = "free"      // the voter would grant the group
+	VoteNotAsked = "not_asked" // the reporting director is not eligible
+	VoteSilent   = "silent"    // the voter does not respond
+)
 
 // Voters is the response to a forced change of the voters.
 type Voters struct {
@@ -103,10 +113,12 @@ type Member struct {
 	Active  []string  `json:"active,omitempty"` // groups
 	// Unfit has the groups for which a director cannot be active, with the reasons.
 	Unfit map[string]string `json:"unfit,omitempty"`
-	Spec  *Spec             `json:"spec,omitempty"`
-	Agent *Agent            `json:"agent,omitempty"`
-	Conns *Conns            `json:"connections,omitempty"`
-	Sync  *SyncReport       `json:"sync,omitempty"`
+	// Ineligible has the same reasons with codes, unless the director is of a release without codes.
+	Ineligible map[string]gossip.Ineligibility `json:"ineligible,omitempty"`
+	Spec       *Spec                           `json:"spec,omitempty"`
+	Agent      *Agent                          `json:"agent,omitempty"`
+	Conns      *Conns                          `json:"connections,omitempty"`
+	Sync       *SyncReport                     `json:"sync,omitempty"`
 	// Distributor is set only for distributors.
 	Distributor *Distributing `json:"distributor,omitempty"`
 	// Behind is set for a standby director that lacks synchronised connections: they would break if it became active now.

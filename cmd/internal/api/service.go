@@ -82,6 +82,8 @@ type Server struct {
 	Health string `json:"health,omitempty"`
 	// Failure is the reason why Health is down.
 	Failure string `json:"failure,omitempty"`
+	// Cause identifies Failure for programs.
+	Cause health.Cause `json:"cause,omitempty"`
 }
 
 // PageLink is the URL of a director's web page, with a secret that starts one session.

@@ -66,6 +66,7 @@ const (
 	ReasonUnreachable = "unreachable" // the network keeps clients from the service or server, although checks may pass
 	ReasonImpaired    = "impaired"    // the network has a problem that does not affect clients yet
 	ReasonUnmonitored = "unmonitored" // the server's agent is unreachable, and no check shows whether the server works
+	ReasonIdle        = "idle"        // a check assigns the server weight 0
 	ReasonLeft        = "left"        // the server's agent has left the cluster
 )
 

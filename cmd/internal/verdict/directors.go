@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/gossip"
 )
 
 // alive is the state of a node that takes part in the gossip.
@@ -64,12 +65,12 @@ func (s *Site) checkStandby(r *report, m *api.Member) {
 	}
 	for i := range s.Cluster.Groups {
 		g := &s.Cluster.Groups[i]
-		why := m.Unfit[g.Name]
+		why := gossip.IneligibleText(m.Ineligible, m.Unfit, g.Name)
 		if m.Name == s.Cluster.Node && !g.Eligible {
 			why = cmp.Or(g.Reason, why)
 		}
 		if why != "" && g.Active != m.Name {
-			p.Cause = strings.TrimPrefix(why, "not eligible: ")
+			p.Cause = why
 			r.add(standbyUnavailable, p)
 			return
 		}

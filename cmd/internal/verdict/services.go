@@ -91,7 +91,7 @@ func (s *Site) checkServices(r *report) {
 				r.add(serverDown, failureOf(svc, d))
 			}
 		}
-		if n := Serving(svc); !down && lacksRedundancy(n, len(svc.Servers), svc.MinServers) {
+		if n := Serving(svc); !down && lacksRedundancy(n, notIdle(svc), svc.MinServers) {
 			r.add(noRedundancy, api.Problem{Service: svc.Name, Text: shortage("service "+svc.Name, n, len(svc.Servers), svc.MinServers)})
 		}
 	}
@@ -99,7 +99,20 @@ func (s *Site) checkServices(r *report) {
 
 // isOut reports whether a real server has failed. Servers that were drained or have left their pool are out on purpose.
 func isOut(d *api.Server) bool {
-	return d.Drain == nil && !HasLeft(d) && (d.State == api.Out || Failing(d))
+	return d.Drain == nil && !HasLeft(d) && (d.State == api.Out && !isIdle(d) || Failing(d))
+}
+
+// isIdle reports whether a real server asks for no connections through its check.
+func isIdle(d *api.Server) bool { return reasonWith(d.Reasons, api.ReasonIdle) != nil }
+
+// notIdle counts the real servers of a service that are not idle.
+func notIdle(s *api.Service) (n int) {
+	for i := range s.Servers {
+		if !isIdle(&s.Servers[i]) {
+			n++
+		}
+	}
+	return n
 }
 
 // HasLeft reports whether a real server is a former member of a pool, whose agent was stopped.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/url"
@@ -18,12 +19,12 @@ import (
 // maxHeader is the maximum size of a response header, in bytes.
 const maxHeader = 64 << 10
 
-// http sends a request, without following redirects.
-func (w *wire) http(ctx context.Context) error {
+// http sends a request, without following redirects, and returns the weight that the response assigns.
+func (w *wire) http(ctx context.Context) (int, error) {
 	h := &w.target.Check.HTTP
 	u, err := url.ParseRequestURI("http://" + w.host() + h.URI)
 	if err != nil {
-		return err
+		return health.AsConfigured, err
 	}
 	req := (&http.Request{Method: h.Method, URL: u, Host: h.Host, Header: make(http.Header), Close: true}).WithContext(ctx)
 	req.Header.Set("User-Agent", "drover-check")
@@ -44,9 +45,36 @@ func (w *wire) http(ctx context.Context) error {
 	}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
-		return err
+		return health.AsConfigured, err
 	}
 	defer resp.Body.Close()
+	weight, err := headerWeight(h.WeightHeader, resp.Header.Values(h.WeightHeader))
+	if err != nil {
+		return health.AsConfigured, err
+	}
+	if weight == 0 { // the server is idle, whatever the status
+		health.SetReply(ctx, strconv.Itoa(resp.StatusCode))
+		return 0, nil
+	}
+	return weight, w.verify(ctx, resp)
+}
+
+// headerWeight returns the weight in the values of the response header name; [health.AsConfigured] if there are none.
+func headerWeight(name string, values []string) (int, error) {
+	if name == "" || len(values) == 0 {
+		return health.AsConfigured, nil
+	}
+	text := strings.Join(values, ", ")
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("header %s is %.40q, expected one whole number from 0", name, text)
+	}
+	return int(min(n, math.MaxUint16)), nil
+}
+
+// verify compares the status and body of a response with those that the check expects.
+func (w *wire) verify(ctx context.Context, resp *http.Response) error {
+	h := &w.target.Check.HTTP
 	if !expected(h, resp.StatusCode) {
 		return fmt.Errorf("status %d, expected %s", resp.StatusCode, h.Status)
 	}

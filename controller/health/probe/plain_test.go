@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"testing"
+	"time"
 )
 
 // A reason that quotes a server, including its certificate, is a single printable line.
@@ -17,7 +18,7 @@ func TestPlain(t *testing.T) {
 		{&tls.CertificateVerificationError{Err: names}, "x509: certificate is valid for a [2J , b , not web"},
 		{errors.New("the greeting is \x1b[31m554 no\r\n"), "the greeting is  [31m554 no"},
 	} {
-		if got := plain(t.Context(), tc.err, "1s"); got.Error() != tc.want {
+		if got := plain(t.Context(), tc.err, time.Second); got.Error() != tc.want {
 			t.Errorf("%q, want %q", got, tc.want)
 		}
 	}

@@ -103,7 +103,7 @@ func (w *wire) result(ctx context.Context, err, tunnelErr error) error {
 	case tunnelErr != nil:
 		return tunnelErr
 	}
-	reason := plain(ctx, err, c.Timeout.String())
+	reason := plain(ctx, err, c.Timeout)
 	if w.replied(ctx, err) {
 		return &health.ReplyError{Err: reason}
 	}
@@ -121,7 +121,7 @@ func (w *wire) run(ctx context.Context) (weight int, err error) {
 	case spec.CheckTLS:
 		err = w.tls(ctx)
 	case spec.CheckHTTP, spec.CheckHTTPS:
-		err = w.http(ctx)
+		weight, err = w.http(ctx)
 	case spec.CheckGRPC, spec.CheckGRPCS:
 		err = w.grpc(ctx)
 	case spec.CheckDNS:
@@ -284,7 +284,7 @@ func late(ctx context.Context, err error) bool {
 }
 
 // plain returns a short description of an error.
-func plain(ctx context.Context, err error, timeout string) error {
+func plain(ctx context.Context, err error, timeout time.Duration) error {
 	var errno syscall.Errno
 	var cert *tls.CertificateVerificationError
 	var op *net.OpError
@@ -293,7 +293,7 @@ func plain(ctx context.Context, err error, timeout string) error {
 	case err == nil, errors.As(err, &unexpected), errors.Is(err, errRefusedRecently):
 		return err
 	case late(ctx, err):
-		return fmt.Errorf("no answer within %s", timeout)
+		return &health.TimeoutError{After: timeout}
 	case errors.As(err, &cert):
 		err = cert.Err // its text includes names from the certificate
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):

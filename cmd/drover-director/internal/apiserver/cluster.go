@@ -127,6 +127,9 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 		role, since, _ := d.Roles.Of(name)
 		g := groupOf(&st, o, role.Why, since, lease.Now())
 		g.Active = cmp.Or(g.Active, active[name])
+		if !g.Eligible {
+			g.Code = d.Eligibility.IneligibleCode(name)
+		}
 		for _, v := range f.Spec.VIPs {
 			if s.director.Roles.GroupOf(v.Group) == name && !v.IsAnycast() {
 				g.VIPs = append(g.VIPs, v.Prefix.Addr().String())
@@ -242,7 +245,7 @@ func (s *Server) addAnnouncement(x *api.Member, r *cluster.Record) {
 		named := s.named(d.Spec)
 		x.Spec, x.Sync, x.Conns = &named, d.Sync, d.Conns
 		if r.State == cluster.Alive {
-			x.Active, x.Routing, x.Unfit, x.Reach = d.Active, d.Routing, d.Unfit, d.Reach
+			x.Active, x.Routing, x.Unfit, x.Ineligible, x.Reach = d.Active, d.Routing, d.Unfit, d.Ineligible, d.Reach
 		}
 	}
 }
@@ -298,7 +301,7 @@ func groupOf(st *election.Status, o *settings.Options, why string, since time.Ti
 		g.Why = "standalone director"
 	}
 	if !st.Eligible {
-		g.Reason = strings.TrimPrefix(st.Waiting, "not eligible: ")
+		g.Reason = st.Ineligible
 	}
 	if st.Until != election.Forever {
 		g.Margin = st.Margin.Seconds()
@@ -309,7 +312,7 @@ func groupOf(st *election.Status, o *settings.Options, why string, since time.Ti
 	for i := range st.Votes {
 		v := voteOf(&st.Votes[i], o.Name, now)
 		if !st.Eligible && st.Role == election.Standby && st.Votes[i].Refused == "" {
-			v = api.Vote{Voter: v.Voter, Reason: "not asked, because this director is not eligible"}
+			v = api.Vote{Voter: v.Voter, Code: api.VoteNotAsked, Reason: "not asked, because this director is not eligible"}
 		}
 		g.Votes = append(g.Votes, v)
 	}
@@ -318,16 +321,16 @@ func groupOf(st *election.Status, o *settings.Options, why string, since time.Ti
 
 // voteOf returns the last response of a voter to self.
 func voteOf(v *election.Vote, self string, now time.Duration) api.Vote {
-	x := api.Vote{Voter: v.Voter, Reason: v.Refused}
+	x := api.Vote{Voter: v.Voter, Reason: v.Refused, Code: v.Refusal.Code(), Holder: v.Holder}
 	switch {
 	case v.Granted > now:
 		x.For, x.Left = self, (v.Granted - now).Seconds()
 	case v.Free:
-		x.Reason = "would grant"
+		x.Code, x.Reason = api.VoteFree, "would grant"
 	case !v.Heard:
-		x.Reason = "has never responded"
+		x.Code, x.Reason = api.VoteSilent, "has never responded"
 	case v.Refused == "":
-		x.Reason = "no response for " + v.Silent.Round(time.Millisecond).String()
+		x.Code, x.Reason = api.VoteSilent, "no response for "+v.Silent.Round(time.Millisecond).String()
 	}
 	return x
 }

@@ -266,8 +266,8 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 	if svc.Checked() {
 		d.Health, d.Failure = verdict.State.String(), verdict.Failure()
 	}
-	if d.Failure != "" && a != nil && a.agent.Down[svc.ListenerKey()] != "" {
-		d.Failure = "its agent reports that " + a.agent.Down[svc.ListenerKey()]
+	if verdict.State == health.Down {
+		d.Cause = verdict.Cause
 	}
 	d.Reasons = append(d.Reasons, v.networkReasons(svc.Name, r.Name)...)
 	for _, f := range v.reasons {
@@ -410,65 +410,6 @@ func drainsOf(st *controller.Status) map[[2]string]controller.DrainStatus {
 		out[[2]string{x.Service, x.Server}] = x
 	}
 	return out
-}
-
-// checkResult returns the result of a service's checks for a real server, with the reasons for a state other than up.
-func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verdict, out []api.Reason) {
-	s := v.health[svc.Key]
-	if s == nil || !svc.Checked() {
-		return x, nil
-	}
-	x = s.Servers[r.DestKey]
-	reason := api.Reason{Source: "check", Change: "drover checks shows the probes"}
-	if !x.Since.IsZero() {
-		reason.Since = &x.Since
-	}
-	if x.Memory.Spared {
-		reason.Code = api.ReasonUnproven
-	}
-	switch {
-	case x.State == health.Down && x.Kept:
-		reason.Text = strings.TrimSuffix("is down, and kept: "+strings.TrimPrefix(x.Reason, "kept, "), ": ")
-	case x.State == health.Down:
-		reason.Text = strings.TrimSuffix("is down: "+x.Reason, ": ")
-		reason.Change = "as many successful probes as the check's rise; drover checks shows them"
-		switch {
-		case notListening(x.Reason):
-			reason.Change = fmt.Sprintf("start the program that serves port %d on %s, or have it listen on %s too; drover checks shows the "+
-				"probes", r.Port, r.Name, svc.VIP())
-			if r.Forward != ipvs.DirectRoute {
-				reason.Change = fmt.Sprintf("start the program that serves port %d on %s; drover checks shows the probes", r.Port, r.Name)
-			}
-		case v.mayLackVIP(svc, r, x.Reason):
-			reason.Change = fmt.Sprintf("the check probes the VIP, which %s may lack: %s must be on lo; run there: drover doctor --role "+
-				"realserver", r.Addr, svc.VIP())
-		}
-	case x.State == health.Unknown:
-		reason.Text = "has no check result yet and keeps its state"
-		reason.Change = "the first result; drover checks shows the probes"
-	case x.Reason != "": // up, but not at its full weight yet
-		reason.Text, reason.Change = x.Reason, "time, as long as its probes succeed"
-	default:
-		return x, nil
-	}
-	return x, append(out, reason)
-}
-
-// notListening reports whether a check failed because no program listens on the service's port.
-func notListening(reason string) bool {
-	return strings.Contains(reason, "connection refused") || strings.Contains(reason, " listens ")
-}
-
-// mayLackVIP reports whether a real server may be down because it lacks the VIP: a probe of the VIP timed out, and no
-// agent reports that the server has the VIP.
-func (v *view) mayLackVIP(svc *spec.Service, r *spec.RealServer, reason string) bool {
-	place := strings.TrimSuffix(netip.AddrPortFrom(svc.VIP(), 0).String(), "0")
-	if _, found, ok := strings.Cut(reason, " "+place); r.Forward != ipvs.DirectRoute || !ok || !strings.Contains(found, ": no answer within ") {
-		return false
-	}
-	a := v.agentAt(r.Addr)
-	return a == nil || a.state != "alive" || !slices.ContainsFunc(a.agent.VIPs,
-		func(x api.AgentVIP) bool { return x.Address == svc.VIP() && x.Ready })
 }
 
 // intendedState returns the state that follows from a weight in the specification.

@@ -166,7 +166,8 @@ func TestServicesChecked(t *testing.T) {
 	since := time.Unix(1000, 0)
 	table := tableCounters{svc.Key.String(): {Servers: map[string]*serverCounters{key(0).String(): {Weight: 1}, key(2).String(): {Weight: 1}, key(3).String(): {Weight: 0}}}}
 	v := &view{base: &f.Spec, full: &f.Spec, tables: map[string]tableCounters{"": table}, health: health.View{svc.Key: {Sorry: true, Servers: map[ipvs.DestKey]health.Verdict{
-		key(0): {State: health.Up, Since: since}, key(1): {State: health.Down, Since: since, Reason: "connection refused"},
+		key(0): {State: health.Up, Since: since}, key(1): {State: health.Down, Since: since, Reason: "connection refused",
+			Cause: health.CauseRefused},
 		key(2): {State: health.Down, Since: since, Reason: "late", Kept: true}}}}}
 	s := v.services()[0]
 	got := lineOf(s.Name, s.State, s.Counts, s.Traffic, s.Reasons)
@@ -176,7 +177,7 @@ func TestServicesChecked(t *testing.T) {
 	want := `web in 0+0 0 | check: the quorum is lost, the sorry server is active -> more healthy real servers
 10.0.0.11 in 0+0 0
 10.0.0.12 out 0+0 0 | check: is down: connection refused -> start the program that serves port 80 on 10.0.0.12, or have it listen on 192.0.2.10 too; drover checks shows the probes
-10.0.0.13 in 0+0 0 | check: is down, and kept: late -> drover checks shows the probes
+10.0.0.13 in 0+0 0 | check: is down, but stays in service because too many servers went down at once: late -> drover checks shows the probes
 10.0.0.14 drained 0+0 0 | check: has no check result yet and keeps its state -> the first result; drover checks shows the probes`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
@@ -202,25 +203,28 @@ func TestMayLackVIP(t *testing.T) {
 	}
 	svc := &f.Spec.Services[0]
 	const rise = "as many successful probes as the check's rise; drover checks shows them"
-	const lacks = "the check probes the VIP, which 192.0.2.10 may lack: 192.0.2.1 must be on lo; run there: drover doctor --role realserver"
+	const lacks = "start 192.0.2.10 or restore its network; if it is reachable, it may lack 192.0.2.1 on lo, so run there: " +
+		"drover doctor --role realserver"
 	agent := func(state string, ready bool) []agentView {
 		return []agentView{{"web1", state, time.Time{}, &api.Agent{Address: svc.RealServers[0].Addr, VIPs: []api.AgentVIP{{Address: svc.Addr, Ready: ready}}}}}
 	}
 	for _, tc := range []struct {
-		reason string
+		cause  health.Cause
 		agents []agentView
 		want   string
 	}{
-		{"http 192.0.2.1:80: no answer within 1s", nil, lacks},
-		{"http 192.0.2.1:80: no answer within 1s", agent("alive", false), lacks},
-		{"host gone: no heartbeats from its agent; http 192.0.2.1:80: no answer within 1s", agent("failed", true), lacks},
-		{"http 192.0.2.1:80: no answer within 1s", agent("alive", true), rise},
-		{"http 192.0.2.10:80: no answer within 1s", nil, rise}, // at its own address
-		{"http 192.0.2.1:80: connection refused", nil, "start the program that serves port 80 on 192.0.2.10, or have it listen on 192.0.2.1 too; drover checks shows the probes"},
+		{health.CauseTimeoutAtVIP, nil, lacks},
+		{health.CauseTimeoutAtVIP, agent("alive", false), lacks},
+		{health.CauseHostGone, agent("failed", true), "start 192.0.2.10, or restore its network"},
+		{health.CauseTimeoutAtVIP, agent("alive", true), rise},
+		{health.CauseTimeout, nil, rise},
+		{health.CauseRefused, nil, "start the program that serves port 80 on 192.0.2.10, or have it listen on 192.0.2.1 too; " +
+			"drover checks shows the probes"},
 	} {
-		v := &view{agents: tc.agents, health: health.View{svc.Key: {Servers: map[ipvs.DestKey]health.Verdict{svc.RealServers[0].DestKey: {State: health.Down, Reason: tc.reason}}}}}
+		v := &view{agents: tc.agents, health: health.View{svc.Key: {Servers: map[ipvs.DestKey]health.Verdict{svc.RealServers[0].DestKey: {State: health.Down,
+			Cause: tc.cause}}}}}
 		if _, got := v.checkResult(svc, &svc.RealServers[0]); len(got) != 1 || got[0].Change != tc.want {
-			t.Errorf("%s: %+v, want %s", tc.reason, got, tc.want)
+			t.Errorf("%s: %+v, want %s", tc.cause, got, tc.want)
 		}
 	}
 }

@@ -75,7 +75,7 @@ scenario:
             -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "service killed (kill -9)", since: killed, connections: client/web, misdirected: true, last_max: 200ms,
-              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: (service down: no process listens on TCP [0-9.:]+ any longer) '}}
+              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: its agent reports that (no process listens on TCP [0-9.:]+ any longer)'}}
   - start: web1/http
   - *whole
 
@@ -153,7 +153,7 @@ scenario:
   - *without1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "service at the real IP only", since: own, connections: client/web, misdirected: true, last_max: 200ms,
-              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: (service down: no process listens on TCP [0-9.:]+ any longer, only at [0-9.:]+)'}}
+              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: its agent reports that (no process listens on TCP [0-9.:]+ any longer, only at [0-9.:]+)'}}
   - stop: web1/own
   - start: web1/http
   - *whole

@@ -1,0 +1,76 @@
+package apiserver
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// checkResult returns the result of a service's checks for a real server, with the reasons for a state other than up.
+func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verdict, out []api.Reason) {
+	s := v.health[svc.Key]
+	if s == nil || !svc.Checked() {
+		return x, nil
+	}
+	x = s.Servers[r.DestKey]
+	reason := api.Reason{Source: "check", Change: "drover checks shows the probes"}
+	if !x.Since.IsZero() {
+		reason.Since = &x.Since
+	}
+	switch {
+	case x.Memory.Spared:
+		reason.Code = api.ReasonUnproven
+		reason.Text = joinCause("is down, but stays in service because the changed check has never passed on any server", x.Failure())
+	case x.State == health.Down && x.Kept:
+		reason.Text = joinCause("is down, but stays in service because too many servers went down at once", x.Failure())
+	case x.State == health.Down:
+		reason.Text, reason.Change = joinCause("is down", x.Reason), v.remedy(svc, r, x.Cause)
+	case x.State == health.Unknown:
+		reason.Text, reason.Change = "has no check result yet and keeps its state", "the first result; drover checks shows the probes"
+	case x.Idle():
+		reason.Code, reason.Since = api.ReasonIdle, nil
+		reason.Text, reason.Change = "is idle, because its check reports weight 0", "a weight above 0 in the result of its check"
+	case x.Reason != "": // up, but not at its full weight yet
+		reason.Text, reason.Change = x.Reason, "time, as long as its probes succeed"
+	default:
+		return x, nil
+	}
+	return x, append(out, reason)
+}
+
+// joinCause appends cause, which may be empty, to text.
+func joinCause(text, cause string) string {
+	if cause == "" {
+		return text
+	}
+	return text + ": " + cause
+}
+
+// remedy returns what would bring back a real server that is down.
+func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause health.Cause) string {
+	closed := cause == health.CauseRefused || cause == health.CauseNotListening
+	switch {
+	case closed && r.Forward == ipvs.DirectRoute:
+		return fmt.Sprintf("start the program that serves port %d on %s, or have it listen on %s too; drover checks shows the probes",
+			r.Port, r.Name, svc.VIP())
+	case closed:
+		return fmt.Sprintf("start the program that serves port %d on %s; drover checks shows the probes", r.Port, r.Name)
+	case cause == health.CauseHostGone:
+		return fmt.Sprintf("start %s, or restore its network", r.Name)
+	case cause == health.CauseTimeoutAtVIP && r.Forward == ipvs.DirectRoute && !v.hasVIP(svc, r):
+		return fmt.Sprintf("start %s or restore its network; if it is reachable, it may lack %s on lo, so run there: "+
+			"drover doctor --role realserver", r.Addr, svc.VIP())
+	}
+	return "as many successful probes as the check's rise; drover checks shows them"
+}
+
+// hasVIP reports whether the agent of a real server reports that it has the VIP of a service.
+func (v *view) hasVIP(svc *spec.Service, r *spec.RealServer) bool {
+	a := v.agentAt(r.Addr)
+	ready := func(x api.AgentVIP) bool { return x.Address == svc.VIP() && x.Ready }
+	return a != nil && a.state == "alive" && slices.ContainsFunc(a.agent.VIPs, ready)
+}

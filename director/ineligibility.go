@@ -1,0 +1,47 @@
+package director
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// ineligibility returns why this director cannot be active for a group; zero if it can.
+func (f *facts) ineligibility(group string) gossip.Ineligibility {
+	switch {
+	case f.maintenance:
+		return gossip.Ineligibility{Code: gossip.InMaintenance, Text: "maintenance"}
+	case f.unfit != "":
+		return gossip.Ineligibility{Code: gossip.SpecificationNotInForce, Text: f.unfit}
+	case f.excluded[group] != "":
+		return gossip.Ineligibility{Code: gossip.FailedToServe, Text: f.excluded[group]}
+	case len(f.trackers) > 0:
+		return gossip.Ineligibility{Code: gossip.HostFault, Text: f.trackers[slices.Min(slices.Collect(maps.Keys(f.trackers)))]}
+	}
+	pending, _ := requiredProblem(f.configured, group)
+	if why := cmp.Or(f.fault(group), pending); why != "" {
+		return gossip.Ineligibility{Code: gossip.HostFault, Text: why}
+	}
+	return gossip.Ineligibility{}
+}
+
+// IneligibleCode returns the code for the reason why this director cannot be active for a group; "" if it can.
+func (e *Eligibility) IneligibleCode(group string) string {
+	return string(e.facts(time.Now()).ineligibility(group).Code)
+}
+
+// announceIneligibility adds the groups that this director cannot serve to its announcement.
+func (d *Director) announceIneligibility(ctx context.Context, out *gossip.Director) {
+	out.Unfit, out.Ineligible = make(map[string]string), make(map[string]gossip.Ineligibility)
+	for _, g := range d.Settings.Groups {
+		if st, err := d.Election.Status(ctx, g); err == nil && !st.Eligible && st.Role != election.Active {
+			out.Unfit[g] = gossip.UnfitPrefix + st.Ineligible
+			out.Ineligible[g] = gossip.Ineligibility{Code: gossip.Code(d.Eligibility.IneligibleCode(g)), Text: st.Ineligible}
+		}
+	}
+}
