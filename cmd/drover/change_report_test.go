@@ -20,7 +20,8 @@ import (
 // withoutReport has the commands that need no change report. An entry includes the subcommands.
 var withoutReport = []string{
 	// They change nothing.
-	"status", "explain", "events", "checks", "top", "members", "history", "save", "diff", "validate", "schema", "openapi", "list", "plan", "arp",
+	"status", "explain", "events", "checks", "top", "members", "history", "save", "diff", "validate", "schema", "openapi",
+	"list", "plan", "arp",
 	"route", "compare", "import", "version", "service list", "service show", "keys list", "tickets list", "tickets check", "notify", "page",
 	"token",
 	// They do not act on a cluster or its hosts.

@@ -57,7 +57,7 @@ func replaceDistributor(ctx context.Context) (string, error) {
 	return replaceThroughSocket(ctx, d)
 }
 
-const tooOldAdvice = "when a short interruption is acceptable, run systemctl restart " + distributorUnit
+const tooOldAdvice = "a short interruption is acceptable, run systemctl restart " + distributorUnit
 
 func replaceThroughSocket(ctx context.Context, d *api.Client) (string, error) {
 	var next api.Upgraded
@@ -65,7 +65,7 @@ func replaceThroughSocket(ctx context.Context, d *api.Client) (string, error) {
 	refused, responded := errors.AsType[*api.Error](err)
 	switch {
 	case responded && refused.Status == http.StatusNotFound:
-		return "", errors.New("the running version is too old to hand over, and continues to serve; " + tooOldAdvice)
+		return "", errors.New("the running version is too old to hand over, and continues to serve; when " + tooOldAdvice)
 	case responded:
 		return "", fmt.Errorf("the running process continues to serve: %w", err)
 	case err != nil:
@@ -107,5 +107,5 @@ func replaceBySignal(ctx context.Context) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("no new process has taken over within %s, and the running one continues to serve: see journalctl -u %s; "+
-		"if its version is too old to hand over and %s", signalWait, distributorUnit, strings.TrimPrefix(tooOldAdvice, "when "))
+		"if its version is too old to hand over and %s", signalWait, distributorUnit, tooOldAdvice)
 }

@@ -38,17 +38,7 @@ func drainServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 		return cmdline.UsageErrorf(c, "--wait and --dry-run exclude each other: there is nothing to wait for")
 	}
 	start := func(ctx context.Context) error {
-		pooled, err := drains.Members(ctx, d, server)
-		if err != nil {
-			return err
-		}
-		how := drains.Start(ref, one, server, pooled, policy, time.Now())
-		if !one {
-			if how, err = drains.WithDistributors(ctx, d, server, true, how); err != nil {
-				return err
-			}
-		}
-		return suggestServer(ctx, d, server, change(ctx, c, d, how))
+		return requestDrain(ctx, c, d, drains.Request{Service: ref, One: one, Server: server, Policy: policy})
 	}
 	if wait == 0 {
 		return start(ctx)
@@ -113,10 +103,16 @@ const drainPoll = 500 * time.Millisecond
 // awaitDrain waits until a real server is drained, and prints each change in its progress.
 func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref, one bool, server edit.ServerRef) error {
 	start, last, wait := time.Now(), "", c.Duration("wait")
-	pools, err := distributionOf(ctx, d)
+	inForce, err := specificationOf(ctx, d)
 	if err != nil {
 		return err
 	}
+	members, err := clusterMembers(ctx, d)
+	if err != nil {
+		return err
+	}
+	aliases := drains.FindAliases(inForce, members, server)
+	names := append(drains.DistributorNames(&inForce.Distribution, members, server), aliases.Pools...)
 	progress := textWriter(c)
 	for {
 		var list api.Services
@@ -125,10 +121,10 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref
 			return err
 		}
 		if err == nil {
-			text, open, expired := drainProgress(&list, ref, one, server)
+			text, open, expired := drainProgress(&list, ref, one, server, aliases)
 			var cluster api.Cluster
 			if !one && d.Do(ctx, "GET", "/v1/cluster", nil, &cluster) == nil {
-				if more, busy := drains.Progress(&cluster, drains.DistributorNames(pools, cluster.Members, server)); more != "" {
+				if more, busy := drains.Progress(&cluster, names); more != "" {
 					text, open = strings.TrimPrefix(text+"; "+more, "; "), open || busy
 				}
 			}
@@ -154,8 +150,8 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref
 	}
 }
 
-// distributionOf returns the configuration of the distributors in the specification.
-func distributionOf(ctx context.Context, d *api.Client) (*spec.Distribution, error) {
+// specificationOf returns the specification in force.
+func specificationOf(ctx context.Context, d *api.Client) (*spec.Spec, error) {
 	doc, err := d.Document(ctx)
 	if err != nil {
 		return nil, err
@@ -164,11 +160,12 @@ func distributionOf(ctx context.Context, d *api.Client) (*spec.Distribution, err
 	if err != nil {
 		return nil, err
 	}
-	return &f.Spec.Distribution, nil
+	return &f.Spec, nil
 }
 
 // drainProgress returns the progress of a real server's drain, "" if it is not known yet.
-func drainProgress(list *api.Services, ref edit.Ref, one bool, server edit.ServerRef) (text string, open, expired bool) {
+func drainProgress(list *api.Services, ref edit.Ref, one bool, server edit.ServerRef,
+	aliases drains.Aliases) (text string, open, expired bool) {
 	var parts []string
 	named := func(s api.Service) bool {
 		return s.Service == ref.Key.String() || s.Name == ref.Name || s.Service == ref.Name
@@ -182,7 +179,8 @@ func drainProgress(list *api.Services, ref edit.Ref, one bool, server edit.Serve
 		for j := range s.Servers {
 			x := &s.Servers[j]
 			at := edit.ParseServer(x.Server)
-			if x.Name != server.Name && (at.Addr != server.Addr || server.Port != 0 && at.Port != server.Port) || x.Drain == nil {
+			addressed := at.Addr == server.Addr && (server.Port == 0 || at.Port == server.Port)
+			if x.Drain == nil || x.Name != server.Name && !addressed && !aliases.Has(s.Service, x.Name) {
 				continue
 			}
 			parts = append(parts, fmt.Sprintf("%s/%s: %s: %s", s.Name, x.Name, x.Drain.State, x.Drain.Text))
@@ -205,25 +203,34 @@ func undrainServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if given && weight == 0 {
 		return cmdline.UsageErrorf(c, "weight must not be 0: a drained server has weight 0 already")
 	}
-	doc, err := d.Document(ctx)
+	return requestDrain(ctx, c, d, drains.Request{Service: ref, One: one, Server: server, End: true, Weight: weight})
+}
+
+// requestDrain starts or ends a drain in the specification.
+func requestDrain(ctx context.Context, c *cli.Context, d *api.Client, q drains.Request) error {
+	members, err := clusterMembers(ctx, d)
 	if err != nil {
 		return err
 	}
-	before := make(map[string]spec.RealServer)
-	if !given && doc.Replicated {
-		if before, err = drains.Formerly(ctx, d, doc, server); err != nil {
+	var doc *api.Document
+	if q.End {
+		if doc, err = d.Document(ctx); err != nil {
 			return err
 		}
 	}
-	pooled, err := drains.Members(ctx, d, server)
+	how, err := q.Edit(ctx, d, members, doc)
 	if err != nil {
 		return err
 	}
-	end := drains.End(ref, one, server, pooled, weight, before)
-	if !one {
-		if end, err = drains.WithDistributors(ctx, d, server, false, end); err != nil {
-			return err
-		}
+	return suggestServer(ctx, d, q.Server, change(ctx, c, d, how))
+}
+
+// clusterMembers returns the nodes of the cluster; none for a standalone director of an earlier version.
+func clusterMembers(ctx context.Context, d *api.Client) ([]api.Member, error) {
+	var cluster api.Cluster
+	err := d.Do(ctx, "GET", "/v1/cluster", nil, &cluster)
+	if isStandalone(err) {
+		return nil, nil
 	}
-	return suggestServer(ctx, d, server, change(ctx, c, d, end))
+	return cluster.Members, err
 }

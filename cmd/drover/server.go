@@ -218,7 +218,8 @@ func inServices(ref edit.Ref, one bool, server edit.ServerRef, f func(edit.Ref) 
 
 // suggestServer adds the most similar name to the error for an unknown real server.
 func suggestServer(ctx context.Context, d *api.Client, server edit.ServerRef, err error) error {
-	if !errors.Is(err, drains.ErrNoServer) {
+	unknown, ok := errors.AsType[*drains.NotFoundError](err)
+	if !ok {
 		return err
 	}
 	list, other := services.Fetch(ctx, d, nil)
@@ -232,7 +233,7 @@ func suggestServer(ctx context.Context, d *api.Client, server edit.ServerRef, er
 		}
 	}
 	if meant := cmdline.DidYouMean(server.Name, names); meant != "" && !slices.Contains(names, server.Name) {
-		return errors.New(strings.TrimSuffix(err.Error(), " ("+drains.ErrNoServer.Error()+")") + meant)
+		return errors.New(unknown.Problem + meant)
 	}
 	return err
 }

@@ -149,7 +149,7 @@ func TestEdits(t *testing.T) {
 		{"server edit web/a -x 100 -y 50", "weight: 3}", "weight: 3, upper_threshold: 100, lower_threshold: 50}"},
 		{"server edit -r 10.0.0.12 -w 9", "- 10.0.0.12\n", "- {address: 10.0.0.12, weight: 9}\n"},
 		{"server delete web 10.0.0.12:80", "      - 10.0.0.12\n", ""},
-		{"server drain a", "weight: 3}", "weight: 3, drain: {since: NOW}}"},
+		{"server drain web a", "weight: 3}", "weight: 3, drain: {since: NOW}}"},
 		{"server drain web 10.0.0.12 --deadline 90s --then remove", "- 10.0.0.12\n", "- {address: 10.0.0.12, drain: {since: NOW, deadline: 1m30s, then: remove}}\n"},
 		{"server undrain web a -w 4", "weight: 3}", "weight: 4}"},
 	} {
@@ -341,7 +341,7 @@ func TestMembersOfPoolsAreKnown(t *testing.T) {
 // A server with weight 0 but no drain, as ipvsadm creates it, also gets its weight back from the history. Draining a server again keeps the original start time.
 func TestUndrainWeightZero(t *testing.T) {
 	g := newRegistry(t, site)
-	for _, line := range []string{"server edit a -w 0", "server drain a --deadline 1m", "server drain a --deadline 2m"} {
+	for _, line := range []string{"server edit a -w 0", "server drain web/a --deadline 1m", "server drain web/a --deadline 2m"} {
 		before := g.versions[0].Content
 		if status, _, errs := drover(t.Context(), "", words(line)...); status != 0 || errs != "" {
 			t.Fatalf("%s: %d, %q", line, status, errs)

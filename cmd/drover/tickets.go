@@ -44,7 +44,8 @@ func ticketsCommand() *cli.Command {
 				Action: cmdline.Action(0, 1, changeTickets("rotate")),
 			},
 			{
-				Name: "revoke", Usage: "replace all keys, which ends all earlier sessions", UsageText: "drover tickets revoke [-o FORMAT] [--director ADDRESS] [POOL]",
+				Name: "revoke", Usage: "replace all keys, which ends all earlier sessions",
+				UsageText: "drover tickets revoke [-o FORMAT] [--director ADDRESS] [POOL]",
 				Description: "Use this when a real server is decommissioned, or if its memory may have been read. Clients need one full handshake. Exit status 1: some " +
 					"servers have not loaded the new keys yet, and still accept the old ones.",
 				Flags:  []cli.Flag{cmdline.DirectorFlag, resultFlag},

@@ -22,6 +22,8 @@ type Agent struct {
 	Repairs []Repair `json:"repairs,omitempty"`
 	// SecondAddress is the address of the host in the other family, if it has one.
 	SecondAddress netip.Addr `json:"second_address,omitzero"`
+	// Pools has all pools if there are several. Pool is then the first one, and the only one that earlier versions use.
+	Pools []string `json:"pools,omitempty"`
 }
 
 // Addresses returns the addresses of the host: one, or one of each family.

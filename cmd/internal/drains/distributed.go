@@ -1,7 +1,6 @@
 package drains
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -16,36 +15,15 @@ import (
 // ErrNoServer is the error if no service has a real server.
 var ErrNoServer = errors.New("drover service list shows the existing ones")
 
-// WithDistributors extends a change of a real server's drain in all services to the pools of distributors. If on is set, it starts the
-// drain, and otherwise it ends it.
-func WithDistributors(ctx context.Context, d *api.Client, server edit.ServerRef, on bool, change edit.Change) (edit.Change, error) {
-	var c api.Cluster
-	if err := d.Do(ctx, "GET", "/v1/cluster", nil, &c); err != nil {
-		var refused *api.Error
-		if errors.As(err, &refused) { // a standalone director has no distributors
-			return change, nil
+// setDrained starts or ends the drains of real servers in the pools of distributors.
+func setDrained(d *spec.Distribution, names []string, on bool) {
+	for _, name := range names {
+		if i := slices.Index(d.Drained, name); on && i < 0 {
+			d.Drained = append(d.Drained, name)
+		} else if !on && i >= 0 {
+			d.Drained = slices.Delete(d.Drained, i, i+1)
 		}
-		return nil, err
 	}
-	return func(s *spec.Spec) error {
-		err := change(s)
-		if err != nil && !errors.Is(err, ErrNoServer) {
-			return err
-		}
-		names := DistributorNames(&s.Distribution, c.Members, server)
-		if len(names) == 0 {
-			return err
-		}
-		list := &s.Distribution.Drained
-		for _, name := range names {
-			if i := slices.Index(*list, name); on && i < 0 {
-				*list = append(*list, name)
-			} else if !on && i >= 0 {
-				*list = slices.Delete(*list, i, i+1)
-			}
-		}
-		return nil
-	}, nil
 }
 
 // DistributorNames returns the names under which the pools of distributors have a real server. An address or a host name without a port
@@ -68,7 +46,7 @@ func DistributorNames(d *spec.Distribution, members []api.Member, server edit.Se
 			}
 		}
 		for _, m := range members {
-			if a := m.Agent; a != nil && a.Pool == pool.Name && (m.Name == server.Name || isAt(server, a.Address, pool.Port)) {
+			if a := m.Agent; a != nil && a.InPool(pool.Name) && (m.Name == server.Name || isAt(server, a.Address, pool.Port)) {
 				names = append(names, m.Name)
 			}
 		}

@@ -46,12 +46,6 @@ func Members(ctx context.Context, d Director, server edit.ServerRef) (map[string
 // Start returns a change that drains a real server, in one service or in all that have it. pooled are the pool members that
 // server may refer to, by the endpoint of the service. A running drain continues with the new policy.
 func Start(ref edit.Ref, one bool, server edit.ServerRef, pooled map[string]spec.RealServer, policy func(*spec.DrainPolicy), now time.Time) edit.Change {
-	start := func(svc *spec.Service, r *spec.RealServer) {
-		if !r.Drain.On {
-			r.Drain = spec.Drain{On: true, Since: now.UTC().Truncate(time.Second), DrainPolicy: svc.Drain}
-		}
-		policy(&r.Drain.DrainPolicy)
-	}
 	return func(s *spec.Spec) error {
 		found := false
 		for i := range s.Services {
@@ -63,13 +57,13 @@ func Start(ref edit.Ref, one bool, server edit.ServerRef, pooled map[string]spec
 				}
 			}
 			if j := server.Index(svc); j >= 0 {
-				start(svc, &svc.RealServers[j])
+				startDrain(svc, &svc.RealServers[j], policy, now)
 				found = true
 			} else if m, ok := pooled[svc.Endpoint()]; ok {
 				if t := svc.Tunnel; t.On {
 					m.Forward, m.TunnelType, m.TunnelPort, m.TunnelFlags = ipvs.Tunnel, t.Type, t.Port, t.Flags
 				}
-				start(svc, &m)
+				startDrain(svc, &m, policy, now)
 				if err := edit.AddServer(edit.Ref{Key: svc.Key}, m)(s); err != nil {
 					return err
 				}
@@ -86,11 +80,26 @@ func Start(ref edit.Ref, one bool, server edit.ServerRef, pooled map[string]spec
 	}
 }
 
+func startDrain(svc *spec.Service, r *spec.RealServer, policy func(*spec.DrainPolicy), now time.Time) {
+	if !r.Drain.On {
+		r.Drain = spec.Drain{On: true, Since: now.UTC().Truncate(time.Second), DrainPolicy: svc.Drain}
+	}
+	policy(&r.Drain.DrainPolicy)
+}
+
+// NotFoundError reports an unknown real server. It wraps [ErrNoServer].
+type NotFoundError struct {
+	Problem string // without advice
+}
+
+func (e *NotFoundError) Error() string { return fmt.Sprintf("%s (%v)", e.Problem, ErrNoServer) }
+func (e *NotFoundError) Unwrap() error { return ErrNoServer }
+
 func notFoundError(ref edit.Ref, one bool, server edit.ServerRef) error {
 	if one {
-		return fmt.Errorf("the service %s has no real server %s (%w)", ref, server, ErrNoServer)
+		return &NotFoundError{fmt.Sprintf("the service %s has no real server %s", ref, server)}
 	}
-	return fmt.Errorf("no service has a real server %s (%w)", server, ErrNoServer)
+	return &NotFoundError{fmt.Sprintf("no service has a real server %s", server)}
 }
 
 // End returns a change that ends the drain of a real server. If its weight is 0, it gets weight, or its previous weight if weight is 0. before

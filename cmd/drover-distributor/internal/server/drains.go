@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/cmd/internal/drains"
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/atomicfile"
@@ -216,6 +218,12 @@ func findServers(pools []balance.Status, q api.DrainRequest) (out []api.PoolDrai
 			add(p.Name, name, "")
 		}
 	}
+	for _, l := range drains.SameHost(q.Server, nil, listingsOf(pools)) {
+		x := api.PoolDrain{Pool: l.Group, Server: l.Name}
+		if (q.Pool == "" || q.Pool == l.Group) && !slices.Contains(out, x) {
+			out = append(out, x)
+		}
+	}
 	switch {
 	case len(out) > 0:
 		return out, nil
@@ -224,6 +232,20 @@ func findServers(pools []balance.Status, q api.DrainRequest) (out []api.PoolDrai
 	}
 	return nil, gossip.Refuse(http.StatusNotFound, "no real server is called %q%s (drover service list shows them)", q.Server,
 		cmdline.DidYouMean(q.Server, names))
+}
+
+// listingsOf returns the real servers of all pools, except for those behind host names.
+func listingsOf(pools []balance.Status) (out []drains.Listing) {
+	for _, p := range pools {
+		for i := range p.Servers {
+			x := &p.Servers[i]
+			at, err := netip.ParseAddrPort(x.Address)
+			if err == nil && (x.Name == x.Address || !strings.ContainsAny(x.Name, ":/")) {
+				out = append(out, drains.Listing{Group: p.Name, Name: x.Name, Address: at.Addr()})
+			}
+		}
+	}
+	return out
 }
 
 // checkCapacity rejects drains that leave fewer than min_servers servers in service, and warns in out about pools without any.

@@ -1,0 +1,16 @@
+package gossip
+
+import "slices"
+
+// AllPools returns the pools of an agent. Earlier versions only announce Pool.
+func (a *Agent) AllPools() []string {
+	if len(a.Pools) > 0 || a.Pool == "" {
+		return a.Pools
+	}
+	return []string{a.Pool}
+}
+
+// InPool reports whether the agent is a member of a pool.
+func (a *Agent) InPool(pool string) bool {
+	return pool != "" && (pool == a.Pool || slices.Contains(a.Pools, pool))
+}
