@@ -151,7 +151,7 @@ func (s *Specification) prepare(q *request) (d draft, err error) {
 		}
 		d.content = old.Content
 	}
-	if d.shared, err = spec.ParseSpec("the specification", d.content); err == nil {
+	if d.shared, err = s.parse("the specification", d.content); err == nil {
 		d.full, err = s.Own().With(d.shared)
 	}
 	if err != nil {

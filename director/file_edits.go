@@ -58,7 +58,7 @@ func (s *Specification) openEdits(dir string) {
 // adoptEdits applies the file, together with the edits that do not conflict with its changes.
 func (s *Specification) adoptEdits() error {
 	s.mu.Lock()
-	own, base := s.own, s.edits.base
+	own, base, before, hash := s.own, s.edits.base, s.inForce, s.source.Hash
 	s.mu.Unlock()
 	l := s.rep.Log()
 	head, edited := l.Head()
@@ -79,11 +79,14 @@ func (s *Specification) adoptEdits() error {
 			f, failed = own, fmt.Errorf("the edits do not fit the file %s, which is in effect: %w", s.path, err)
 		}
 	}
-	s.recordServed(f)
+	if before == own || f == own || !f.Spec.Equal(&before.Spec) { // each edit arrives twice: when it is stored, and when it is acknowledged
+		s.recordServed(f)
+		hash = f.Spec.Hash()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inForce = f
-	s.source.Source, s.source.Hash, s.source.Version, s.source.Acked = s.path, f.Spec.Hash(), "", ""
+	s.source.Source, s.source.Hash, s.source.Version, s.source.Acked = s.path, hash, "", ""
 	if edited {
 		s.source.Version, s.source.Acked = head.Version.String(), l.Acked().String()
 	}
@@ -100,13 +103,13 @@ func (s *Specification) recordFile(ctx context.Context, epoch uint64, force bool
 	s.recording.Lock()
 	defer s.recording.Unlock()
 	s.mu.Lock()
-	own, base, content := s.own, s.edits.base, s.inForce.Spec.Format()
+	own, base, inForce := s.own, s.edits.base, s.inForce
 	s.mu.Unlock()
 	head, edited := s.rep.Log().Head()
 	if edited && base != nil && base.Equal(&own.Spec) || !edited && !force {
 		return nil
 	}
-	if !edited || !bytes.Equal(head.Content, content) {
+	if content := inForce.Spec.Format(); !edited || !bytes.Equal(head.Content, content) {
 		if _, err := s.rep.Change(ctx, epoch, replica.Version{}, content, replica.Meta{Who: "drover-director", What: "read " + filepath.Base(s.path)}); err != nil {
 			return fmt.Errorf("failed to store the content of %s: %w", s.path, err)
 		}

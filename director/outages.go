@@ -57,7 +57,7 @@ func (r *reviewer) outages(old, next *spec.Spec) (out []outage) {
 		view = r.health.View()
 	}
 	members := r.members.all()
-	before, after := old.WithMembers(members), next.WithMembers(members)
+	before, after := old.Expand(members), next.Expand(members)
 	r.dropUnmonitored(&before)
 	r.dropUnmonitored(&after)
 	impacts := serviceImpacts(&before, &after, view)
@@ -85,7 +85,7 @@ func (r *reviewer) dropUnmonitored(s *spec.Spec) {
 	}
 }
 
-// serviceImpacts returns the impact on each service of old. Both specifications include the members of their pools.
+// serviceImpacts returns the impact on each service of old that is affected. Both specifications include the members of their pools.
 func serviceImpacts(old, next *spec.Spec, view health.View) (out []impact) {
 	services := make(map[ipvs.Key]*spec.Service, len(next.Services))
 	for i := range next.Services {
@@ -100,6 +100,9 @@ func serviceImpacts(old, next *spec.Spec, view health.View) (out []impact) {
 	}
 	for i := range old.Services {
 		was, now := &old.Services[i], services[old.Services[i].Key]
+		if now != nil && was.Equal(now) && !removed[was.VIP()] {
+			continue
+		}
 		x := serviceImpact(was, cmp.Or(now, &spec.Service{}), view[was.Key])
 		switch {
 		case now == nil:

@@ -103,6 +103,6 @@ func (m *Members) syncConflicts(f *spec.File) []string {
 		members[i].VIPs = pools[members[i].Pool]
 	}
 	full := *f
-	full.Spec = f.Spec.WithMembers(members)
+	full.Spec = f.Spec.Expand(members)
 	return full.SyncConflicts()
 }

@@ -24,6 +24,12 @@ const (
 // change edits the specification: it reads the current version, applies the edits, and submits the result to the active director on condition that the
 // version is still in force. If it is not, change tries again, unless the user named a version.
 func change(ctx context.Context, c *cli.Context, d *api.Client, list ...edit.Change) error {
+	return changeService(ctx, c, d, edit.Ref{}, list...)
+}
+
+// changeService is like [change] for edits that concern only one service, which is faster in a large specification. With the zero Ref, they
+// may concern any service.
+func changeService(ctx context.Context, c *cli.Context, d *api.Client, service edit.Ref, list ...edit.Change) error {
 	given := c.String("if-version")
 	wait := changeWait
 	for try := 1; ; try++ {
@@ -36,7 +42,7 @@ func change(ctx context.Context, c *cli.Context, d *api.Client, list ...edit.Cha
 		case given != "" && given != doc.Condition():
 			return &api.Error{Status: 409, Text: fmt.Sprintf("version %s is in force, not %s", doc.Condition(), given)}
 		}
-		r, err := edit.Apply([]byte(doc.Content), list...)
+		r, err := edit.ApplyToService([]byte(doc.Content), service, list...)
 		var invalid *edit.InvalidError
 		if errors.As(err, &invalid) && try == 1 {
 			return cli.Exit(err, 2)

@@ -67,6 +67,28 @@ func sectionLabel(key string) string {
 
 // compareServices matches services by their keys, as the kernel does.
 func compareServices(old, next []Service) (lines []string) {
+	if !sameKeys(old, next) {
+		return compareByKey(old, next)
+	}
+	for i := range next {
+		if !old[i].Equal(&next[i]) {
+			lines = append(lines, compareService(&old[i], &next[i])...)
+		}
+	}
+	return lines
+}
+
+// sameKeys reports whether two lists have the same services in the same order.
+func sameKeys(a, b []Service) bool {
+	for i := range min(len(a), len(b)) {
+		if a[i].Key != b[i].Key {
+			return false
+		}
+	}
+	return len(a) == len(b)
+}
+
+func compareByKey(old, next []Service) (lines []string) {
 	index := func(list []Service) (byKey map[ipvs.Key]*Service, keys []string) {
 		byKey = make(map[ipvs.Key]*Service, len(list))
 		for i := range list {

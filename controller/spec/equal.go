@@ -9,7 +9,24 @@ import (
 // Equal reports whether s and o have equal values in the same order; nil and empty lists are equal.
 func (s *Spec) Equal(o *Spec) bool {
 	return slices.Equal(s.VIPs, o.VIPs) && s.Distribution.Equal(&o.Distribution) && slices.Equal(s.Tickets, o.Tickets) && s.Timeouts == o.Timeouts &&
-		slices.EqualFunc(s.Services, o.Services, func(a, b Service) bool { return a.Equal(&b) })
+		equalServices(s.Services, o.Services)
+}
+
+func equalServices(a, b []Service) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	for i := range a {
+		if !a[i].Equal(&b[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// equalLists is like [slices.Equal], but does not read lists that share their memory, as most do in two versions of a specification.
+func equalLists[T comparable](a, b []T) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }
 
 // Equal reports whether s and o have equal values in the same order.
@@ -17,7 +34,7 @@ func (s *Service) Equal(o *Service) bool {
 	return s.Ports == o.Ports && s.Tunnel == o.Tunnel &&
 		s.Name == o.Name && s.Service == o.Service && s.Pool == o.Pool && s.Health == o.Health && s.Drain == o.Drain &&
 		s.Adaptive == o.Adaptive && s.Everywhere == o.Everywhere &&
-		s.MinServers == o.MinServers && slices.Equal(s.Checks, o.Checks) && slices.Equal(s.RealServers, o.RealServers)
+		s.MinServers == o.MinServers && equalLists(s.Checks, o.Checks) && equalLists(s.RealServers, o.RealServers)
 }
 
 // Clone returns a deep copy of the parts of s that can be modified.
@@ -32,6 +49,8 @@ func (s *Spec) Clone() Spec {
 
 // Hash returns the SHA-256 of s, without the settings of individual directors: directors with the same hash have the same desired state.
 func (s *Spec) Hash() string {
-	sum := sha256.Sum256((&File{Spec: *s}).Format())
-	return hex.EncodeToString(sum[:])
+	w := writer{digest: sha256.New()}
+	w.file(&File{Spec: *s})
+	w.flush()
+	return hex.EncodeToString(w.digest.Sum(nil))
 }

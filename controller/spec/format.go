@@ -2,6 +2,7 @@ package spec
 
 import (
 	"fmt"
+	"hash"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -13,7 +14,12 @@ import (
 // Format returns f as a file that Load parses to the same values. Defaults are omitted, except for the settings of the director. The http
 // addresses, notification sinks and cluster options are omitted as well. Invalid values are not corrected.
 func (f *File) Format() []byte {
-	var w writer
+	w := writerFor(&f.Spec)
+	w.file(f)
+	return w.b
+}
+
+func (w *writer) file(f *File) {
 	d := &f.Director
 	w.line(0, "director:")
 	if d.Interface != "" {
@@ -40,12 +46,11 @@ func (f *File) Format() []byte {
 	w.line(1, "socket: %s", scalar(d.Socket))
 
 	w.spec(&f.Spec)
-	return w.b
 }
 
 // Format returns s as a document that ParseSpec parses to the same values.
 func (s *Spec) Format() []byte {
-	var w writer
+	w := writerFor(s)
 	w.spec(s)
 	return w.b
 }
@@ -88,6 +93,7 @@ func (w *writer) spec(s *Spec) {
 	w.list(0, "services", len(s.Services))
 	for i := range s.Services {
 		w.service(&s.Services[i])
+		w.flush()
 	}
 	if len(s.Tickets) > 0 {
 		w.line(0, "tickets:")
@@ -101,7 +107,27 @@ func (w *writer) spec(s *Spec) {
 	w.distribution(&s.Distribution)
 }
 
-type writer struct{ b []byte }
+type writer struct {
+	b      []byte
+	digest hash.Hash // receives the text instead of b; may be nil
+}
+
+// writerFor returns a writer with room for a typical specification of this size.
+func writerFor(s *Spec) writer {
+	size := 0
+	for i := range s.Services {
+		size += 112 + 128*len(s.Services[i].Checks) + 24*len(s.Services[i].RealServers)
+	}
+	return writer{b: make([]byte, 0, size)}
+}
+
+// flush passes the text to the digest, if there is one.
+func (w *writer) flush() {
+	if w.digest != nil {
+		_, _ = w.digest.Write(w.b) // never fails
+		w.b = w.b[:0]
+	}
+}
 
 func (w *writer) line(depth int, format string, args ...any) {
 	for range depth {
@@ -231,14 +257,15 @@ func commonForward(servers []RealServer) ipvs.Forward {
 
 // appendServer appends a real server, in the short form if it consists only of an address.
 func appendServer(b []byte, d *RealServer, port uint16, forward ipvs.Forward, def tunnel, drain DrainPolicy) []byte {
-	addr := d.Addr.String()
+	var buffer [48]byte
+	addr := d.Addr.AppendTo(buffer[:0])
 	var more []byte
 	add := func(key, value string) {
 		more = append(more, ", "...)
 		more = append(append(append(more, key...), ": "...), value...)
 	}
 	switch {
-	case d.Name == addr && d.Port == port, d.Name == d.DestKey.String() && d.Port != port:
+	case d.Port == port && d.Name == string(addr), d.Port != port && d.Name == d.DestKey.String():
 	default:
 		add("name", scalar(d.Name))
 	}
@@ -263,10 +290,13 @@ func appendServer(b []byte, d *RealServer, port uint16, forward ipvs.Forward, de
 	if d.Drain.On {
 		add("drain", d.Drain.text(drain))
 	}
-	if more == nil {
-		return append(b, scalar(addr)...)
+	if !d.Addr.Is4() {
+		addr = []byte(scalar(d.Addr.String()))
 	}
-	b = append(append(b, "{address: "...), scalar(addr)...)
+	if more == nil {
+		return append(b, addr...)
+	}
+	b = append(append(b, "{address: "...), addr...)
 	return append(append(b, more...), '}')
 }
 

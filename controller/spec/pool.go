@@ -46,13 +46,24 @@ func (s *Spec) PoolServices() map[string][]string {
 // not added, because its packets would be lost. A real server in the specification with the same address takes precedence. The order of
 // members is irrelevant.
 func (s *Spec) WithMembers(members []Member) Spec {
-	out := s.Clone()
+	out := s.Expand(members)
+	return out.Clone()
+}
+
+// Expand is like [Spec.WithMembers], but copies only the services with a pool. The rest is shared with s, and must not be modified.
+func (s *Spec) Expand(members []Member) Spec {
+	out := *s
+	if !s.hasPools() {
+		return out
+	}
+	out.Services = slices.Clone(s.Services)
 	members = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	for i := range out.Services {
 		svc := &out.Services[i]
 		if svc.Pool == "" {
 			continue
 		}
+		svc.Checks, svc.RealServers = slices.Clone(svc.Checks), slices.Clone(svc.RealServers)
 		svc.addTunnelCheck()
 		names := make(map[string]bool, len(svc.RealServers))
 		addrs := make(map[netip.Addr]bool, len(svc.RealServers))
@@ -79,4 +90,13 @@ func (s *Spec) WithMembers(members []Member) Spec {
 		}
 	}
 	return out
+}
+
+func (s *Spec) hasPools() bool {
+	for i := range s.Services {
+		if s.Services[i].Pool != "" {
+			return true
+		}
+	}
+	return false
 }
