@@ -24,7 +24,7 @@ const (
 // drains tracks the real servers that are being drained. Package drain decides on each step.
 type drains struct {
 	requested map[owned.Server]bool // real servers that the file drains
-	serving   map[owned.Server]bool // all other real servers of the file
+	spec      *spec.Spec            // of the file; nil before the first
 	started   map[owned.Server]bool // real servers in requested that were serving in the previous file
 	records   map[owned.Server]drain.Record
 	verdicts  map[owned.Server]drain.Verdict
@@ -42,6 +42,9 @@ type listedServer struct {
 // observe records the connections of the draining real servers.
 func (d *drains) observe(entries []ipvs.ServiceEntry) {
 	d.listed = nil
+	if len(d.requested) == 0 {
+		return
+	}
 	for i := range entries {
 		for j := range entries[i].Destinations {
 			e := &entries[i].Destinations[j]
@@ -59,18 +62,28 @@ func (d *drains) observe(entries []ipvs.ServiceEntry) {
 
 // setSpec records which real servers a specification drains.
 func (d *drains) setSpec(s *spec.Spec) {
-	before, started := d.serving, d.started
-	d.requested, d.serving, d.started = make(map[owned.Server]bool), make(map[owned.Server]bool), make(map[owned.Server]bool)
+	before, requested, started := d.spec, d.requested, d.started
+	d.spec, d.requested, d.started = s, make(map[owned.Server]bool), make(map[owned.Server]bool)
 	for i := range s.Services {
 		for j := range s.Services[i].RealServers {
 			r := &s.Services[i].RealServers[j]
-			k := owned.Server{Service: s.Services[i].Key, Server: r.DestKey}
 			if !drain.Requested(r).On {
-				d.serving[k] = true
 				continue
 			}
+			k := owned.Server{Service: s.Services[i].Key, Server: r.DestKey}
 			d.requested[k] = true
-			if before[k] || started[k] {
+			if started[k] {
+				d.started[k] = true
+			}
+		}
+	}
+	if before == nil || len(d.requested) == 0 {
+		return
+	}
+	for i := range before.Services {
+		for j := range before.Services[i].RealServers {
+			k := owned.Server{Service: before.Services[i].Key, Server: before.Services[i].RealServers[j].DestKey}
+			if d.requested[k] && !requested[k] {
 				d.started[k] = true
 			}
 		}
@@ -80,7 +93,7 @@ func (d *drains) setSpec(s *spec.Spec) {
 // released reports whether a real server has been drained and must be removed from the table.
 func (d *drains) released(service ipvs.Key, server ipvs.DestKey) bool {
 	k := owned.Server{Service: service, Server: server}
-	return d.requested[k] && d.verdicts[k].Remove
+	return len(d.requested) > 0 && d.requested[k] && d.verdicts[k].Remove
 }
 
 // DrainEvent is a step of the drain of a real server: State is serving, draining, drained or expired, and Bad means that connections were left.
@@ -117,6 +130,9 @@ func (t *table) ages() map[int64]time.Duration {
 // stepDrains advances all drains, based on the last listing.
 func (t *table) stepDrains(now time.Time) {
 	d := &t.drains
+	if len(d.requested) == 0 && len(d.records) == 0 {
+		return
+	}
 	records := make(map[owned.Server]drain.Record)
 	verdicts := make(map[owned.Server]drain.Verdict)
 	var next time.Time
@@ -273,6 +289,9 @@ func (t *table) reportDrain(s *spec.Service, r *spec.RealServer, before drain.Re
 // drainStatus returns the draining real servers in the order of the file.
 func (t *table) drainStatus(now time.Time) []DrainStatus {
 	out := []DrainStatus{}
+	if len(t.drains.verdicts) == 0 {
+		return out
+	}
 	for i := range t.file.Spec.Services {
 		s := &t.file.Spec.Services[i]
 		for j := range s.RealServers {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"log/slog"
 	"net/netip"
 	"time"
@@ -82,6 +83,8 @@ type Options struct {
 	Summary func(string)
 	// Marker is required for services with several ports.
 	Marker PortMarker
+	// ServicesByKey reads some services of Kernel, like [ipvs.Client.ServicesByKey]. If it is nil, each change lists the whole table.
+	ServicesByKey func(ctx context.Context, keys []ipvs.Key) ([]ipvs.ServiceEntry, error)
 }
 
 // clustered reports whether the director is a member of a cluster.

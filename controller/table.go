@@ -73,6 +73,7 @@ type table struct {
 	want     plan.State
 	outdated bool       // the desired state may have changed since the table was listed
 	newFile  bool       // the file has not been applied yet
+	sameSpec bool       // it has the same specification as the one that was applied before
 	have     plan.State // as last seen, without private services
 	read     bool       // have is known
 	private  plan.State // services for health checks, as last seen
@@ -82,6 +83,7 @@ type table struct {
 	fingerprint uint64
 	verified    bool      // the table with this fingerprint was in the desired state
 	listed      time.Time // when the whole table was last listed
+	compared    time.Time // the same, or when its fingerprint was found unchanged
 	heals       uint64    // passes that reverted changes of other programs
 	err         error     // why the table could not be read or changed
 
@@ -132,6 +134,7 @@ func (t *table) onPersistentDrain(f func(keep bool)) { t.keepPersistent = f }
 
 // setFile makes f the desired state. The next reconciliation retries changes that have failed.
 func (t *table) setFile(f *spec.File) {
+	t.sameSpec = t.file != nil && (t.sameSpec || !t.newFile) && t.file.Spec.Equal(&f.Spec)
 	t.file = f
 	t.addresses = maps.Clone(t.addresses)
 	maps.DeleteFunc(t.addresses, func(k ipvs.Key, _ netip.Addr) bool { return t.have.Find(k) == nil })
@@ -230,6 +233,13 @@ func (t *table) unchanged(ctx context.Context) bool {
 
 // reconcile changes the IPVS table to the desired state.
 func (t *table) reconcile(ctx context.Context) {
+	if have, ok := t.readPartially(ctx); ok {
+		verified := t.verified
+		t.correct(ctx, have)
+		t.verified = t.verified && verified
+		return
+	}
+	t.compared = time.Now()
 	if t.unchanged(ctx) {
 		return
 	}
@@ -239,6 +249,11 @@ func (t *table) reconcile(ctx context.Context) {
 		t.setError(ctx, fmt.Errorf("failed to read the IPVS table: %w", err))
 		return
 	}
+	t.correct(ctx, have)
+}
+
+// correct changes the IPVS table from have to the desired state.
+func (t *table) correct(ctx context.Context, have plan.State) {
 	t.outdated = false
 	t.stepDrains(time.Now())
 	requested := t.updateDesired(have)

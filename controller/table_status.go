@@ -8,14 +8,19 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 )
 
-// addStatus adds the state of the table, and reports whether it is as desired.
-func (t *table) addStatus(st *Status) (healthy bool) {
+// addBriefStatus adds the state of the table that is available without a pass over it.
+func (t *table) addBriefStatus(st *Status) {
 	st.Reconcile.Heals, st.Reconcile.Error = t.heals, errorText(t.err)
 	st.Connections, st.Shape, st.Pending = t.connections, t.shape, t.pending
 	st.spec, st.view, st.drained = &t.file.Spec, t.opts.Health.View(), t.drains.verdicts
-	st.Checks, st.Drains = health.Reports(st.spec, st.view), t.drainStatus(time.Now())
-	st.Problems = t.problems(st.view)
+	st.Drains = t.drainStatus(time.Now())
 	st.want, st.have = t.want, t.have
+}
+
+// addStatus adds the state of the table, and reports whether it is as desired.
+func (t *table) addStatus(st *Status) (healthy bool) {
+	t.addBriefStatus(st)
+	st.Checks, st.Problems = health.Reports(st.spec, st.view), t.problems(st.view)
 	st.names = make(map[string]string, len(st.spec.Services))
 	for i := range st.spec.Services {
 		st.names[st.spec.Services[i].Key.String()] = st.spec.Services[i].Name

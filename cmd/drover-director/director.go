@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/notify"
@@ -123,7 +124,7 @@ func (d *wiring) viewed() {
 // controllerOptions returns the controller options that do not depend on the cluster.
 func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, error) {
 	keeper, err := sysctl.New(sysctl.Options{State: filepath.Join(d.stateDir, "sysctl.json"), Holder: "director"})
-	return controller.Options{
+	o := controller.Options{
 		Kernel:    k,
 		Announcer: &announcer{Announcer: d.announcer, log: d.Log, epochs: make(map[arp.Claim]uint64)},
 		Sysctls:   keeper,
@@ -137,7 +138,11 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 		Marker:    portmark.New(),
 		Health:    d.health,
 		Drained:   d.events.Drained,
-	}, err
+	}
+	if withIPVS, ok := k.(*kernel.Kernel); ok {
+		o.ServicesByKey = withIPVS.ServicesByKey
+	}
+	return o, err
 }
 
 // join creates the director and adds it to its cluster. guard describes how the lease is enforced.

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
@@ -38,7 +37,7 @@ type view struct {
 	errors   []controller.ErrorStatus
 	problems []controller.Problem                 // of the network between this director and the real servers
 	drains   map[[2]string]controller.DrainStatus // by service and server
-	since    map[serverState]time.Time
+	since    serviceTimes
 	health   health.View
 	loads    health.Adapted
 	checks   map[ipvs.Key]map[ipvs.DestKey]health.LastCheck
@@ -277,7 +276,7 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 		d.Reasons = append(d.Reasons, api.Reason{Source: "kernel", Text: "is not in the table of " + cmp.Or(from, "this director"), Change: "the next reconciliation adds it"})
 	}
 	// The state began with the latest of its possible causes.
-	if t, ok := v.since[serverState{svc.Key, r.DestKey, intendedState(r.InForce())}]; ok {
+	if t, ok := v.since.of(serverState{svc.Key, r.DestKey, intendedState(r.InForce())}); ok {
 		d.Since = &t
 	}
 	if d.Drain != nil && d.State != api.In {
@@ -491,32 +490,12 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 			d.Reasons = append(d.Reasons, api.Reason{Source: "agent", Text: fmt.Sprintf("%s does not have %s yet", a.name, svc.VIP()),
 				Change: "it is added as soon as its agent reports that the VIP is bound and ARP is suppressed"})
 		}
-		if t, ok := v.since[serverState{svc.Key, ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}, api.Out}]; ok {
+		if t, ok := v.since.of(serverState{svc.Key, ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}, api.Out}); ok {
 			d.Since = &t
 		}
 		out = append(out, d)
 	}
 	return out
-}
-
-// stateTimes records when real servers entered their current states.
-type stateTimes struct {
-	mu    sync.Mutex // guards since
-	since map[serverState]time.Time
-}
-
-// update processes a specification that is passed to the controller, with the members of its pools.
-func (a *stateTimes) update(full *spec.Spec) {
-	a.mu.Lock()
-	a.since = updateTimes(a.since, full, time.Now())
-	a.mu.Unlock()
-}
-
-// all returns the recorded times. The map is never modified.
-func (a *stateTimes) all() map[serverState]time.Time {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.since
 }
 
 // updateTimes returns when real servers entered their current states: in, weight 0, or out after they were

@@ -1,0 +1,79 @@
+package controller
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// maxPartial is the maximum number of services that are read one by one. Each takes about twice as long as in a listing.
+const maxPartial = 200
+
+// mayReadPartially reports whether a change of the desired state can be applied without listing the whole table. Changes of other
+// programs in the remaining services are then found at the next tick, as they would be without that change.
+func (t *table) mayReadPartially() bool {
+	switch {
+	case t.opts.ServicesByKey == nil || !t.read || t.err != nil || t.want.Servers() < largeTable:
+		return false
+	case !t.outdated && !t.newFile: // a tick
+		return false
+	case t.newFile && t.sameSpec && t.verified: // operators reload an unchanged file to have the table corrected
+		return false
+	case time.Since(t.compared) > 2*t.file.Director.ReconcileInterval: // constant changes must not postpone the comparison
+		return false
+	}
+	// The shape of anycast services and the private services are only known from a listing.
+	return !hasAnycast(t.file) && t.shape.Sum == "" && len(t.private.Services) == 0 && len(t.opts.Health.Private().Services) == 0
+}
+
+// readPartially returns the table as last seen, after reading the services that must be changed or have draining servers again. ok is
+// false if the whole table must be listed.
+func (t *table) readPartially(ctx context.Context) (st plan.State, ok bool) {
+	if !t.mayReadPartially() {
+		return st, false
+	}
+	want := t.want
+	if t.outdated {
+		want = t.desiredFor(t.have)
+	}
+	keys := make(map[ipvs.Key]bool)
+	for _, o := range plan.Diff(want, t.have, t.ownership()).Ops {
+		keys[o.Service.Key] = true
+	}
+	for k := range t.drains.requested {
+		keys[k.Service] = true
+	}
+	if len(keys) > maxPartial {
+		return st, false
+	}
+	entries, err := t.opts.ServicesByKey(ctx, slices.Collect(maps.Keys(keys)))
+	if err != nil {
+		return st, false // the listing reports the error
+	}
+	t.drains.observe(entries)
+	return withServices(t.have, keys, plan.StateOf(entries)), true
+}
+
+// withServices returns a table in which the services with the given keys are replaced by those of read. It does not modify st, which other
+// goroutines use.
+func withServices(st plan.State, keys map[ipvs.Key]bool, read plan.State) plan.State {
+	if len(keys) == 0 {
+		return st
+	}
+	out := make([]plan.Service, 0, len(st.Services)+len(read.Services))
+	rest := read.Services
+	for i := range st.Services {
+		s := &st.Services[i]
+		for len(rest) > 0 && rest[0].Key.Compare(s.Key) <= 0 {
+			out, rest = append(out, rest[0]), rest[1:]
+		}
+		if !keys[s.Key] {
+			out = append(out, *s)
+		}
+	}
+	return plan.State{Services: append(out, rest...)}
+}

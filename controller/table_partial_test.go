@@ -1,0 +1,113 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/controller/kernel/kerneltest"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// manyServices returns a file with a large table, whose services have the ports from 80 on. first is the first server of the first one.
+func manyServices(first string) string {
+	var text strings.Builder
+	text.WriteString("director: {interface: eth0}\nvips: [192.0.2.10]\nservices:\n")
+	for i := range 11 {
+		fmt.Fprintf(&text, "- {address: 192.0.2.10, port: %d, real_servers: [%s", 80+i, first)
+		for j := range largeTable / 10 {
+			fmt.Fprintf(&text, ", 10.0.1.%d", j+1)
+		}
+		text.WriteString("]}\n")
+		first = "10.0.0.1"
+	}
+	return text.String()
+}
+
+// startPartial starts a director that can read single services, and returns a function that counts its listings of the whole table.
+func startPartial(w *world, k *kerneltest.Kernel, text string) (listings func() int) {
+	var partial atomic.Int64
+	w.start(text, func(o *Options) {
+		o.ServicesByKey = func(ctx context.Context, keys []ipvs.Key) ([]ipvs.ServiceEntry, error) {
+			partial.Add(1)
+			all, err := k.Services(ctx)
+			return slices.DeleteFunc(all, func(e ipvs.ServiceEntry) bool { return !slices.Contains(keys, e.Key) }), err
+		}
+	})
+	time.Sleep(w.interval + time.Millisecond) // until the table has been verified
+	w.status()
+	return func() int { return int(k.Lists()) - int(partial.Load()) }
+}
+
+func TestChangeOfLargeTableReadsOnlyItsServices(t *testing.T) {
+	fake(t, func(w *world, k *kerneltest.Kernel) {
+		text := manyServices("10.0.0.1")
+		listings := startPartial(w, k, text)
+		// Another program has deleted the server that is about to be edited.
+		k.Hand(ipvs.DelDest(webKey, ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 80}))
+		for _, text := range []string{
+			manyServices("{address: 10.0.0.1, weight: 5}"),
+			manyServices("{address: 10.0.0.1, weight: 5}"), // a replicated change arrives twice
+			strings.Replace(text, "port: 85", "port: 79", 1),
+			text,
+		} {
+			before := listings()
+			w.reload(text)
+			if st := w.status(); !st.Healthy || listings() != before {
+				t.Errorf("%d listings, status %+v, errors %v", listings()-before, st.Reconcile, st.Errors)
+			}
+			w.wantTable(text)
+		}
+	})
+}
+
+func TestDrainInLargeTableCountsConnections(t *testing.T) {
+	fake(t, func(w *world, k *kerneltest.Kernel) {
+		startPartial(w, k, manyServices("10.0.0.1"))
+		server := ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 80}
+		k.SetCounts(webKey, server, ipvs.Counts{Active: 3})
+		w.reload(manyServices("{address: 10.0.0.1, drain: true}"))
+		time.Sleep(3 * drainIntervalLarge)
+		if d := w.status().Drains; len(d) != 1 || d[0].State != "draining" || d[0].Active != 3 {
+			t.Errorf("with connections: %+v", d)
+		}
+		k.SetCounts(webKey, server, ipvs.Counts{})
+		time.Sleep(3 * drainIntervalLarge)
+		if d := w.status().Drains; len(d) != 1 || d[0].State != "drained" {
+			t.Errorf("without connections: %+v", d)
+		}
+	})
+}
+
+func TestManualEditIsCorrectedDespitePartialReads(t *testing.T) {
+	other := webKey
+	other.Port = 85
+	manual := dest(ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 85}, 9)
+	t.Run("constant changes", func(t *testing.T) {
+		fake(t, func(w *world, k *kerneltest.Kernel) {
+			text := manyServices("10.0.0.1")
+			startPartial(w, k, text)
+			k.Hand(ipvs.SetDest(other, manual))
+			for i := range 6 {
+				text = manyServices(fmt.Sprintf("{address: 10.0.0.1, weight: %d}", 2+i))
+				w.reload(text)
+				time.Sleep(w.interval / 2)
+			}
+			w.wantTable(text)
+		})
+	})
+	t.Run("unchanged file", func(t *testing.T) {
+		fake(t, func(w *world, k *kerneltest.Kernel) {
+			text := manyServices("10.0.0.1")
+			startPartial(w, k, text)
+			k.Hand(ipvs.SetDest(other, manual))
+			w.reload(text)
+			w.wantTable(text)
+		})
+	})
+}
