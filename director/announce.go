@@ -104,7 +104,7 @@ func (d *Director) Report(ctx context.Context) KernelReport {
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
 	applied := d.custody.applied.Load() // the controller completes its pass before it reports
-	st, err := d.Controller.Status(ctx)
+	st, err := d.Controller.BriefStatus(ctx)
 	if err != nil {
 		out.Sync.Error = err.Error()
 		return out

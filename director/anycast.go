@@ -82,13 +82,26 @@ func (e *anycast) run(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		e.evaluate(ctx)
+		var next <-chan time.Time
+		if !e.unused() {
+			next = tick.C
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-next:
 		case <-e.recheck:
 		}
 	}
+}
+
+// unused reports whether there is nothing to evaluate before the specification or this director's file changes.
+func (e *anycast) unused() bool {
+	f := e.d.served()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.d.Settings.Standalone && !e.served && f.BGP == nil &&
+		!slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return v.IsAnycast() })
 }
 
 // evaluate adds the VIPs to this host once their requirements are met, and updates the routes.
@@ -233,7 +246,7 @@ func (e *anycast) inKernel(ctx context.Context) (served bool, here []netip.Addr,
 	e.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
-	st, err := e.d.Controller.Status(ctx)
+	st, err := e.d.Controller.BriefStatus(ctx)
 	if err != nil {
 		return served, here, nil
 	}

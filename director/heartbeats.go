@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -35,10 +36,11 @@ func (x *heartbeat) silentAfter() time.Duration { return max(x.Every()*2+x.Every
 // heartbeats receives the heartbeats of the agents on real servers, and passes them to the health checks.
 type heartbeats struct {
 	health *health.Engine
+	first  chan struct{} // capacity 1: there is an agent again
 
 	mu        sync.Mutex            // guards what follows
 	agents    map[string]*heartbeat // by node
-	nextCheck time.Time             // when run checks next; zero if it does not run
+	nextCheck time.Time             // when run checks next; zero if it does not run, or waits for an agent
 	stalled   time.Time             // when this process was last found to be starved of CPU, which makes heartbeats seem late
 }
 
@@ -75,7 +77,7 @@ func (x *heartbeat) inheritSlack(old *heartbeat, stalled time.Time) {
 }
 
 func newHeartbeats(h *health.Engine) *heartbeats {
-	return &heartbeats{health: h, agents: make(map[string]*heartbeat)}
+	return &heartbeats{health: h, first: make(chan struct{}, 1), agents: make(map[string]*heartbeat)}
 }
 
 // receive processes a heartbeat.
@@ -98,6 +100,9 @@ func (b *heartbeats) receive(from string, message []byte) {
 	b.checkStall(now.when)
 	if old != nil {
 		now.inheritSlack(old, b.stalled)
+	}
+	if len(b.agents) == 0 {
+		wakeup.Signal(b.first)
 	}
 	b.agents[from] = now
 	if now.Load != nil && *now.Load >= 0 {
@@ -131,16 +136,30 @@ func (b *heartbeats) passOn() {
 
 // run detects late and silent agents until ctx ends.
 func (b *heartbeats) run(ctx context.Context) {
-	timer := time.NewTimer(time.Until(b.checkAgents(time.Now())))
+	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-b.first:
 		case <-timer.C:
+		}
+		if !b.pause() {
 			timer.Reset(time.Until(b.checkAgents(time.Now())))
 		}
 	}
+}
+
+// pause suspends the checks if there are no agents, and reports whether it has done so.
+func (b *heartbeats) pause() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.agents) > 0 {
+		return false
+	}
+	b.nextCheck = time.Time{}
+	return true
 }
 
 // checkAgents marks late and silent agents, unless this process was starved of CPU, and returns the time of the next check.

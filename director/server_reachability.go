@@ -2,6 +2,7 @@ package director
 
 import (
 	"context"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -59,13 +60,16 @@ func (r *reach) run(ctx context.Context) {
 	tick := time.NewTicker(reachInterval)
 	defer tick.Stop()
 	misses := 0
+	var chosen reachTargets
 	for {
 		s := r.spec()
+		list := chosen.update(s, ownAddresses())
 		var checked map[netip.Addr]contact
 		if r.checks != nil {
-			checked = contacts(s, r.checks.LastChecks())
+			checked = contacts(s, r.checks.LastChecksAt(func(a netip.Addr) bool {
+				return slices.ContainsFunc(list, func(x netip.AddrPort) bool { return x.Addr() == a })
+			}))
 		}
-		list := targets(s, local())
 		now := gossip.Reach{Asked: len(list), Reached: countReached(ctx, list, checked)}
 		if ctx.Err() != nil {
 			return
@@ -93,6 +97,22 @@ func (r *reach) run(ctx context.Context) {
 	}
 }
 
+// reachTargets remembers the result of [targets], which sorts all real servers.
+type reachTargets struct {
+	spec *spec.Spec
+	own  map[netip.Addr]bool
+	list []netip.AddrPort
+}
+
+// update returns the real servers to try. own has the addresses of this host.
+func (t *reachTargets) update(s *spec.Spec, own map[netip.Addr]bool) []netip.AddrPort {
+	if t.spec == nil || !t.spec.Equal(s) || !maps.Equal(t.own, own) {
+		t.list = targets(s, among(own))
+	}
+	t.spec, t.own = s, own
+	return t.list
+}
+
 // targets returns the real servers to try, spread evenly over all real servers except those on this host.
 func targets(s *spec.Spec, local func(netip.Addr) bool) []netip.AddrPort {
 	var all []netip.AddrPort
@@ -116,10 +136,18 @@ func targets(s *spec.Spec, local func(netip.Addr) bool) []netip.AddrPort {
 }
 
 // local returns a function that reports whether an address belongs to this host.
-func local() func(netip.Addr) bool {
+func local() func(netip.Addr) bool { return among(ownAddresses()) }
+
+// among returns a function that reports whether an address is one of own, or a loopback address.
+func among(own map[netip.Addr]bool) func(netip.Addr) bool {
+	return func(a netip.Addr) bool { return own[a] || a.IsLoopback() }
+}
+
+// ownAddresses returns the addresses of this host; none if they cannot be listed.
+func ownAddresses() map[netip.Addr]bool {
 	list, err := net.InterfaceAddrs()
 	if err != nil {
-		return netip.Addr.IsLoopback
+		return nil
 	}
 	own := make(map[netip.Addr]bool, len(list))
 	for _, a := range list {
@@ -127,7 +155,7 @@ func local() func(netip.Addr) bool {
 			own[p.Addr().Unmap()] = true
 		}
 	}
-	return func(a netip.Addr) bool { return own[a] || a.IsLoopback() }
+	return own
 }
 
 // contact is the latest result of the checks of a real server.
@@ -141,7 +169,7 @@ func contacts(s *spec.Spec, last map[ipvs.Key]map[ipvs.DestKey]health.LastCheck)
 	out := make(map[netip.Addr]contact)
 	for i := range s.Services {
 		svc := &s.Services[i]
-		if slices.ContainsFunc(svc.Checks, func(c spec.Check) bool {
+		if len(last[svc.Key]) == 0 || slices.ContainsFunc(svc.Checks, func(c spec.Check) bool {
 			return c.ReplyOptional || c.Kind == spec.CheckScript || c.Kind == spec.CheckTunnel
 		}) {
 			continue

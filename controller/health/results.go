@@ -2,8 +2,10 @@ package health
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -31,24 +33,39 @@ func SetReply(ctx context.Context, text string) {
 	}
 }
 
-// checked has the assigned targets of each real server.
-type checked map[ipvs.Key]map[ipvs.DestKey][]*target
+// checked has the services with their assigned targets.
+type checked []checkedService
+
+type checkedService struct {
+	spec    *spec.Service
+	targets [][]*target // by server
+}
 
 // LastChecks returns the latest result for each real server that has one.
 func (e *Engine) LastChecks() map[ipvs.Key]map[ipvs.DestKey]LastCheck {
+	return e.LastChecksAt(func(netip.Addr) bool { return true })
+}
+
+// LastChecksAt is like [Engine.LastChecks] for the real servers with selected addresses.
+func (e *Engine) LastChecksAt(selected func(netip.Addr) bool) map[ipvs.Key]map[ipvs.DestKey]LastCheck {
 	all := e.checked.Load()
 	if all == nil {
 		return nil
 	}
-	out := make(map[ipvs.Key]map[ipvs.DestKey]LastCheck, len(*all))
-	for service, servers := range *all {
-		of := make(map[ipvs.DestKey]LastCheck, len(servers))
-		for server, targets := range servers {
+	out := make(map[ipvs.Key]map[ipvs.DestKey]LastCheck)
+	for _, svc := range *all {
+		for j, targets := range svc.targets {
+			server := svc.spec.RealServers[j].DestKey
+			if !selected(server.Addr) {
+				continue
+			}
+			if out[svc.spec.Key] == nil {
+				out[svc.spec.Key] = make(map[ipvs.DestKey]LastCheck)
+			}
 			if x, ok := lastOf(targets); ok {
-				of[server] = x
+				out[svc.spec.Key][server] = x
 			}
 		}
-		out[service] = of
 	}
 	return out
 }
@@ -88,13 +105,9 @@ func (t *target) record(r *result, now time.Time, down bool) {
 
 // publish makes the assigned targets available to LastChecks.
 func (e *Engine) publish() {
-	all := make(checked, len(e.services))
-	for key, svc := range e.services {
-		of := make(map[ipvs.DestKey][]*target, len(svc.targets))
-		for j, targets := range svc.targets {
-			of[svc.spec.RealServers[j].DestKey] = targets
-		}
-		all[key] = of
+	all := make(checked, 0, len(e.services))
+	for _, svc := range e.services {
+		all = append(all, checkedService{svc.spec, svc.targets})
 	}
 	e.checked.Store(&all)
 }
