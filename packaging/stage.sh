@@ -32,6 +32,7 @@ for f in packaging/starter/*; do
 done
 
 for section in 1 5 8; do put 644 "$to/share/man/man$section" "$man"/*."$section"; done
+put 644 "$to/share/drover/schema" packaging/schema/*.json
 install -D -m 644 cmd/drover/internal/completion/scripts/drover.bash "$to/share/bash-completion/completions/drover"
 install -D -m 644 cmd/drover/internal/completion/scripts/drover.zsh "$to/share/zsh/site-functions/_drover"
 install -D -m 644 cmd/drover/internal/completion/scripts/drover.fish "$to/share/fish/vendor_completions.d/drover.fish"
@@ -39,7 +40,7 @@ install -D -m 644 cmd/drover/internal/completion/scripts/drover.fish "$to/share/
 # Same layout as in the repository, so that links between pages and to examples work.
 install -D -m 644 LICENSE "$doc/copyright"
 install -m 644 "$man/THIRD-PARTY-LICENSES" "$doc/"
-for f in README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs/*.md docs/*.png packaging/*.yaml packaging/prometheus/* \
+for f in README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs/*.md docs/reference/*.md docs/*.png packaging/*.yaml packaging/prometheus/* \
   $(find examples -name testdata -prune -o -type f ! -name '*.go' -print); do
   install -D -m 644 "$f" "$doc/$f"
 done

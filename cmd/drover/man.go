@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/cmd/internal/keyref"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
 )
 
@@ -31,8 +32,7 @@ func statusesOf(c *cli.Command) string {
 
 func manCommand() *cli.Command {
 	return &cli.Command{
-		Name: "man", Hidden: true, Usage: "write the manual pages", UsageText: "drover man DIR [REFERENCE...]",
-		Description: "A REFERENCE is the commented file with every key of a daemon's configuration, such as packaging/director.yaml.",
+		Name: "man", Hidden: true, Usage: "write the manual pages", UsageText: "drover man DIR",
 		Action: func(c *cli.Context) error {
 			if c.NArg() == 0 {
 				return cmdline.UsageErrorf(c, "expected a directory")
@@ -42,14 +42,8 @@ func manCommand() *cli.Command {
 				return err
 			}
 			pages := manPages(c.App)
-			for _, path := range c.Args().Tail() {
-				b, err := os.ReadFile(path)
-				if err != nil {
-					return err
-				}
-				name := filepath.Base(path)
-				daemon := "drover-" + strings.TrimSuffix(name, ".yaml")
-				pages[daemon+".yaml.5"] = manpage.Reference(daemon, "/etc/drover/"+name, string(b))
+			for _, f := range keyref.Files() {
+				pages[f.ManName()+".5"] = f.Man()
 			}
 			for name, text := range pages {
 				if err := renameio.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {

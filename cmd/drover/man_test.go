@@ -12,7 +12,7 @@ import (
 // There is a page for each command, which lists all of its options and contains no accidental roff requests.
 func TestManPages(t *testing.T) {
 	dir := t.TempDir()
-	if status, out, errs := drover(t.Context(), "", "man", dir, "../../packaging/director.yaml"); status != 0 || out != "" || errs != "" {
+	if status, out, errs := drover(t.Context(), "", "man", dir); status != 0 || out != "" || errs != "" {
 		t.Fatalf("%d, %q, %q", status, out, errs)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.1"))
@@ -51,8 +51,17 @@ func TestManPages(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, page)
 		}
 	}
-	if page := filetest.Read(t, filepath.Join(dir, "drover-director.yaml.5")); !strings.Contains(page, "\n\\fB/etc/drover/director.yaml\\fR\n") {
+	if page := filetest.Read(t, filepath.Join(dir, "drover-director.yaml.5")); !strings.Contains(page, "/etc/drover/director.yaml\\fR\n") {
 		t.Errorf("no path in\n%s", page)
+	}
+	references, err := filepath.Glob(filepath.Join(dir, "*.5"))
+	if err != nil || len(references) < 4 {
+		t.Fatal(references, err)
+	}
+	files = append(files, references...)
+	page = filetest.Read(t, filepath.Join(dir, "drover-specification.yaml.5"))
+	if want := "\\%services.checks.interval\\fR\nThe time between two probes."; !strings.Contains(page, want) {
+		t.Errorf("no %q in\n%s", want, page)
 	}
 	groff, err := exec.LookPath("groff")
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 // Parse must reject a file with located errors, or return a File whose references are all valid.
 func FuzzParse(f *testing.F) {
-	f.Add(filetest.Read(f, "../../packaging/distributor.yaml"))
+	f.Add(filetest.Read(f, "testdata/large.yaml"))
 	f.Add(example)
 	f.Add("listeners: [{address: '::', port: 80}]\npools: [{name: a, checks: {type: http, status: []}}]\nroutes: [{pool: a, path: [{regexp: '('}]}]")
 	f.Add("cluster: {name: l1}\nroutes: {}")

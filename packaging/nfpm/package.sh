@@ -10,7 +10,8 @@ own=$root/usr/share/doc/drover
 # contents deb|rpm PACKAGE: print nfpm's list of the files in a package
 contents() {
   echo "contents:"
-  [ "$2" != drover ] || find "$root/etc/drover" "$own" -type d | while read -r d; do echo "  - {type: dir, dst: \"${d#"$root"}\"}"; done
+  [ "$2" != drover ] || find "$root/etc/drover" "$root/usr/share/drover" "$own" -type d |
+    while read -r d; do echo "  - {type: dir, dst: \"${d#"$root"}\"}"; done
   find "$root" ! -type d | LC_ALL=C sort | while read -r f; do
     src=$f dst=${f#"$root"} type=file
     case $dst in
