@@ -40,7 +40,7 @@ func FuzzParse(f *testing.F) {
 			}
 			for i := range file.Pools {
 				for _, s := range file.Pools[i].Servers {
-					if !s.Address.IsValid() || s.Address.Port() == 0 || s.Weight < 0 {
+					if s.Socket == "" && (!s.Address.IsValid() || s.Address.Port() == 0) || s.Weight < 0 {
 						t.Errorf("pool %d has the server %+v", i, s)
 					}
 				}
