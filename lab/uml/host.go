@@ -29,6 +29,7 @@ type Options struct {
 	Stdin       *os.File  // default: none
 	Stdout      io.Writer // console of the guest: standard output and errors of the command
 	Line        *os.File  // a socket that is connected to the guest's serial line [Serial]; default: none
+	Tap         string    // an existing tap device of the host that is connected to the guest's interface vec0; default: none
 }
 
 // Serial is the device of [Options.Line] in the guest.
@@ -51,6 +52,10 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 	}
 	if strings.ContainsAny(self+o.Share, " \"\t\n") {
 		return fmt.Errorf("failed to boot: the paths %q and %q must not contain spaces, because they are passed on the kernel command line", self, o.Share)
+	}
+	devices, err := deviceWords(&o)
+	if err != nil {
+		return err
 	}
 	if o.MemoryMiB == 0 {
 		o.MemoryMiB = 1024
@@ -76,10 +81,7 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 		"uml_dir=" + umlDir + "/", "umid=lab",
 		envJob + "=" + o.Share,
 	}
-	if o.Line != nil {
-		words = append(words, "ssl0=fd:3")
-	}
-	cmd := exec.CommandContext(ctx, k.Binary, words...)
+	cmd := exec.CommandContext(ctx, k.Binary, append(words, devices...)...)
 	if o.Line != nil {
 		cmd.ExtraFiles = []*os.File{o.Line}
 	}
