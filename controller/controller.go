@@ -39,6 +39,7 @@ type Controller struct {
 	table    *table
 	settings *settings
 	marks    *portMarks
+	proxy    kubeProxy
 	state    *stateFile
 
 	inputs       chan input

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/netip"
+	"os"
 	"slices"
 	"time"
 
@@ -211,6 +212,7 @@ func (c *Controller) status() *Status {
 	}
 	vips, table, settings := c.groups.addStatus(st), c.table.addStatus(st), c.settings.addStatus(st)
 	st.Problems = append(st.Problems, c.marks.problems(&c.file.Spec)...)
+	st.Problems = append(st.Problems, c.proxy.problems(&c.file.Spec, os.DirFS("/proc/net"), time.Now())...)
 	st.Healthy = c.marks.err == nil && ready && c.rejected == nil && vips && table && settings
 	return st
 }

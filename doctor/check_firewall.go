@@ -139,7 +139,7 @@ func droppedConnections(f *Facts) (out []Finding) {
 	for _, d := range f.expectedPackets() {
 		d.state = "new"
 		c := droppingChain(f.Firewall, d.packet)
-		if c == nil {
+		if c == nil || f.lostToKubeProxy(d.packet) {
 			continue
 		}
 		at := place{d.protocol, d.to, cmp.Or(d.ports.First, d.port)}
@@ -213,7 +213,7 @@ func droppedInvalid(f *Facts) (out []Finding) {
 		}
 		p.state = "invalid"
 		c := droppingChain(f.Firewall, p)
-		if c == nil {
+		if c == nil || f.lostToKubeProxy(p) {
 			continue
 		}
 		reported = append(reported, d.to)

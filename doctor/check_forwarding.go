@@ -58,7 +58,7 @@ func exempt(c *Chain, p *packet) string {
 func divertedPackets(f *Facts) (out []Finding) {
 	for _, s := range f.services() {
 		p := f.firstDiverted(s)
-		if p == nil {
+		if p == nil || p.diverted != nil && ofKubeProxy(*p.diverted) {
 			continue
 		}
 		x := Finding{Breaks: fmt.Sprintf("they do not reach service %q, although its checks pass", s.Name)}

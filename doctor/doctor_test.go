@@ -303,6 +303,7 @@ func TestFaults(t *testing.T) {
 			"open-files: drover-distributor can open at most 1024 files: it serves about 512 clients at a time, and others wait. Fix: prlimit --pid 7 --nofile=1048576:1048576  # and LimitNOFILE=1048576 in its unit"},
 		{goodDistributor, func(f *Facts) { f.Settings[portRange] = "60000 60999" },
 			"source-ports: net.ipv4.ip_local_port_range is 60000 60999, which is 1000 ports: only that many connections to one real server are possible at a time, and further requests get 502. Fix: sysctl -w 'net.ipv4.ip_local_port_range=32768 60999'"},
+		{goodDirector, rules(kubeProxyRules), kubeProxyFinding},
 		{goodNAT, rules(docker),
 			`firewall-forward: the chain FORWARD drops the replies of 198.51.100.11, which this director must forward with masquerading: ` +
 				`clients of service "web" get no reply. Fix: iptables -t filter -I FORWARD -s 198.51.100.0/24 -j ACCEPT`},

@@ -35,6 +35,8 @@ func init() { // the checks refer to nothing here, but the compiler cannot know
 		{"vip-elsewhere", addressed, "a virtual IP is on the wrong interface, and the host answers for it there", false, misplacedVIPs},
 		{"program", addressed, "a program or a password file that the configuration names is missing", false, missingPrograms},
 		{"vip-netmask", allRoles, "an address on `lo` has the netmask of a subnet, so the host cannot reach that subnet", false, wideNetmasks},
+		{"kube-proxy", directors, "the director is a Kubernetes node, and kube-proxy takes the packets of Services before IPVS sees them",
+			false, directorOnNode},
 		{"firewall-port", allRoles, "the firewall drops new connections to a service or a listener, or messages from other nodes or from routers", false, droppedConnections},
 		{"firewall-invalid", directors, "the firewall drops packets to a virtual IP that connection tracking considers INVALID", false, droppedInvalid},
 		{"firewall-divert", directors, "a rule takes the packets of a service before IPVS sees them, or changes the mark of several ports",
