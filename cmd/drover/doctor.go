@@ -30,7 +30,8 @@ func doctorCommand() *cli.Command {
 			"command line or a daemon's file is invalid.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "fix", Usage: "apply the safe fixes: kernel settings, modules and offloads, file modes"},
-			&cli.BoolFlag{Name: "json", Usage: "print the complete results as JSON"},
+			&cli.BoolFlag{Name: "json", Usage: "print the complete results as JSON, like -o json"},
+			resultFlag,
 			&cli.StringFlag{Name: "role", Usage: "check only this `ROLE`: director, realserver, distributor (default: all daemons that run here or have a file in " + doctor.DefaultDir + ")"},
 			&cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "the `FILE` of the daemon, with --role; default: the one that the daemon reads"},
 		},
@@ -40,6 +41,7 @@ func doctorCommand() *cli.Command {
 
 // examined is the output of drover doctor --json.
 type examined struct {
+	changeReport
 	Findings []doctor.Finding `json:"findings"`
 	Mended   []doctor.Finding `json:"mended,omitempty"`
 	Missed   []string         `json:"not_looked_at,omitempty"`
@@ -48,6 +50,9 @@ type examined struct {
 func doctorAction(c *cli.Context) error {
 	if c.Args().Present() {
 		return cmdline.UsageErrorf(c, "unexpected argument %q", c.Args().First())
+	}
+	if err := checkResultFormat(c); err != nil {
+		return err
 	}
 	o := doctor.Options{File: c.String("config"), Ask: func(ctx context.Context, socket, path string, out any) error {
 		d, err := api.NewClient(socket)
@@ -75,31 +80,39 @@ func doctorAction(c *cli.Context) error {
 	} else if err != nil {
 		return cli.Exit(err, 2)
 	}
-	out := examined{Findings: doctor.Examine(f), Missed: f.Missed}
+	out := examined{changeReport: newChangeReport(""), Findings: doctor.Examine(f), Missed: f.Missed}
+	return out.repairAndPrint(ctx, c)
+}
+
+// repairAndPrint applies the fixes if requested, prints the results, and returns the exit status.
+func (e *examined) repairAndPrint(ctx context.Context, c *cli.Context) (err error) {
 	var failed []error
 	if c.Bool("fix") {
-		out.Mended, out.Findings, failed = repair(ctx, out.Findings)
+		e.Mended, e.Findings, failed = repair(ctx, e.Findings)
 	}
-	if c.Bool("json") {
-		err = output.PrintJSON(c.App.Writer, out)
+	for _, x := range e.Mended {
+		e.add("%s: %s", x.ID, x.Command)
+	}
+	if c.Bool("json") || wantsJSON(c) {
+		err = output.PrintJSON(c.App.Writer, e)
 	} else {
-		_, err = fmt.Fprint(c.App.Writer, out.text(output.PaintFor(c)))
+		_, err = fmt.Fprint(c.App.Writer, e.text(output.PaintFor(c)))
 	}
-	if n := out.safe(); n > 0 && !c.Bool("fix") {
-		fmt.Fprintf(c.App.ErrWriter, "%d of %d can be fixed with: drover doctor --fix\n", n, len(out.Findings))
+	if n := e.safe(); n > 0 && !c.Bool("fix") {
+		fmt.Fprintf(c.App.ErrWriter, "%d of %d can be fixed with: drover doctor --fix\n", n, len(e.Findings))
 	}
-	for _, m := range out.Missed {
+	for _, m := range e.Missed {
 		fmt.Fprintf(c.App.ErrWriter, "drover: could not check %s\n", m)
 	}
-	for _, e := range failed {
-		fmt.Fprintf(c.App.ErrWriter, "drover: %v\n", e)
+	for _, failure := range failed {
+		fmt.Fprintf(c.App.ErrWriter, "drover: %v\n", failure)
 	}
 	switch {
 	case err != nil:
 		return err
-	case slices.ContainsFunc(out.Findings, func(x doctor.Finding) bool { return x.ID == doctor.ConfigurationFile }):
+	case slices.ContainsFunc(e.Findings, func(x doctor.Finding) bool { return x.ID == doctor.ConfigurationFile }):
 		return cli.Exit("", 2)
-	case len(out.Findings) > 0 || len(out.Missed) > 0:
+	case len(e.Findings) > 0 || len(e.Missed) > 0:
 		return cli.Exit("", 1)
 	}
 	return nil
