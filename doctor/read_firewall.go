@@ -95,12 +95,17 @@ func firstOf(ctx context.Context, commands ...string) (string, error) {
 
 // nftables reports whether this network namespace has nftables tables with the names that iptables uses, and whether it has others.
 func nftables() (ofIPTables, native bool, err error) {
-	if !inKernel("nf_tables") { // the query would load the module
+	_, err = os.Stat("/proc/modules")
+	modular, present := err == nil, inKernel("nf_tables")
+	if modular && !present { // the query would load the module
 		return false, false, nil
 	}
 	r := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETTABLE, unix.NLM_F_DUMP)
 	r.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
 	list, err := r.Execute(unix.NETLINK_NETFILTER, 0)
+	if !present && (errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT)) { // built without nftables, or without nfnetlink
+		return false, false, nil
+	}
 	if err != nil {
 		return false, false, fmt.Errorf("the tables of nftables: %w", err)
 	}
