@@ -48,8 +48,9 @@ func TestRecipe(t *testing.T) {
 			r.await("TCP", "^a<10.0.0.12=12 a<10.244.1.1=12$", func() string { return count("client", "tcp", cluster, 24) })
 		})
 		r.step("replies bypass the director", func() {
-			r.expect("packets in and out", "^[1-9A-F][0-9A-F]* 0$",
-				r.guest("ip netns exec d1 awk 'NR == 3 { print $2, $3 }' /proc/net/ip_vs_stats"))
+			r.await("packets in and out", "^[1-9A-F][0-9A-F]* 0$", func() string {
+				return r.guest("ip netns exec d1 awk 'NR == 3 { print $2, $3 }' /proc/net/ip_vs_stats")
+			})
 		})
 		r.step("pods that call the address bypass the director", func() {
 			r.await("TCP", `^a<\S+ b<\S+ c<\S+$`, func() string { return count("c", "tcp", local, 24) })
