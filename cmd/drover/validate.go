@@ -171,11 +171,9 @@ func kindOfFile(path string, content []byte) string {
 	switch {
 	case has("director", "bgp"), has("services") && has("cluster", "http"):
 		return directorFile
-	case has("distributor", "session_tickets"):
-		return distributorFile
-	case has("services"):
+	case has("services", "drained"):
 		return specFile
-	case has("listeners", "pools", "routes"):
+	case has("distributor", "session_tickets", "listeners", "pools", "routes"):
 		return distributorFile
 	}
 	for _, kind := range fileKinds {

@@ -40,7 +40,8 @@ var scalars = [...]struct {
 	scalar
 }{
 	{"text", scalar{noun: "text"}},
-	{"bool", scalar{noun: "`true` or `false`", pattern: `^([Tt][Rr][Uu][Ee]|[Ff][Aa][Ll][Ss][Ee]|[Yy][Ee][Ss]|[Nn][Oo]|[Oo]([Nn]|[Ff][Ff]))$`}},
+	{"bool", scalar{noun: "`true` or `false`",
+		pattern: `^([Tt][Rr][Uu][Ee]|[Ff][Aa][Ll][Ss][Ee]|[Yy][Ee][Ss]|[Nn][Oo]|[Oo]([Nn]|[Ff][Ff]))$`}},
 	{"int", scalar{"integer", `^\+?[0-9]+$`, number}},
 	{"number", scalar{"number", `^\+?([0-9]+\.?[0-9]*|\.[0-9]+)([Ee][+-]?[0-9]+)?$`, number}},
 	{"duration", scalar{"duration", durationPattern, duration}},
