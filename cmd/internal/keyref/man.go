@@ -19,7 +19,7 @@ func (f *File) Man() string {
 	p.Text(roff("`" + f.path + "`"))
 	p.Section("DESCRIPTION")
 	p.Text(roff("The file is in YAML. Unknown keys are rejected; `drover validate FILE` checks it on any machine. Durations have a unit, " +
-		"as in `250ms`, `5s` or `1h30m`. A name such as `a.b` stands for the key `b` in the mapping `a`, or in each entry of the list `a`."))
+		"as in `250ms`, `5s` or `1h30m`. A name such as `a.b` means the key `b` in the mapping `a`, or in each entry of the list `a`."))
 	p.Section("KEYS")
 	for _, e := range f.entries() {
 		lines := strings.Split(e.text, "\n")

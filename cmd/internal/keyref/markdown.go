@@ -29,7 +29,7 @@ func (f *File) markdown() string {
 	var b strings.Builder
 	paragraph := func(text string) { b.WriteString(wrap(text, "", pageWidth) + "\n\n") }
 	b.WriteString(generatedNote + "# Keys of " + f.path[strings.LastIndex(f.path, "/")+1:] + "\n\n")
-	paragraph(fmt.Sprintf("`%s` is %s. A heading such as `a.b` stands for the key `b` in the mapping `a`, or in each entry of the list `a`. "+
+	paragraph(fmt.Sprintf("`%s` is %s. A heading such as `a.b` means the key `b` in the mapping `a`, or in each entry of the list `a`. "+
 		"The [index](README.md) has the keys of all files by name.", f.path, f.title))
 	paragraph("Top-level keys: " + links(f.root().children))
 	entries := f.entries()

@@ -20,7 +20,7 @@ var (
 	// structural matches errors that the schema must find too.
 	structural = regexp.MustCompile(`unknown field|expected a (list|mapping|single value)|is neither true nor false|is not a whole number b|` +
 		`has no unit|is not a valid duration|is not an IPv4 or IPv6 address`)
-	// hasTopLevelKey avoids parsing most texts that are no configuration.
+	// hasTopLevelKey avoids parsing most texts that are not configuration files.
 	hasTopLevelKey = regexp.MustCompile(`(?m)^\{?(vips|services|cluster|listeners|pools?|routes|director|distributor|bgp|http):`)
 )
 

@@ -115,6 +115,9 @@ func (b *schemaBuilder) element(k *key) (out []object) {
 			out = append(out, object{"enum": enum(f.words)})
 		default:
 			out = append(out, scalarSchema(f))
+			if f.min == "0s" { // 0 needs no unit
+				out = append(out, object{"const": 0})
+			}
 		}
 	}
 	return out
@@ -189,8 +192,6 @@ func scalarSchema(f form) object {
 		out["minimum"], out["maximum"] = json.Number(f.min), json.Number(f.max)
 	case s.measure == length:
 		out["minLength"], out["maxLength"] = json.Number(f.min), json.Number(f.max)
-	case f.min == "0s": // 0 needs no unit
-		out["type"], out["minimum"], out["maximum"] = []string{"string", "integer"}, 0, 0
 	}
 	return out
 }
