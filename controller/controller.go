@@ -182,7 +182,10 @@ func (c *Controller) requestPass(after time.Duration) {
 
 // setFile makes f the current file.
 func (c *Controller) setFile(f *spec.File, path string) {
-	c.file, c.path, c.hash, c.loaded = f, path, f.Spec.Hash(), time.Now()
+	if c.file == nil || !c.file.Spec.Equal(&f.Spec) {
+		c.hash = "" // calculated for the next status
+	}
+	c.file, c.path, c.loaded = f, path, time.Now()
 	c.rejected, c.rejectAt = nil, time.Time{}
 	// The table first: the services of a VIP must be known before the VIP is added.
 	c.table.setFile(f)
@@ -281,8 +284,10 @@ func (c *Controller) input(in input) {
 		return
 	}
 	c.metrics.reload(true)
+	if interval := in.file.Director.ReconcileInterval; interval != c.file.Director.ReconcileInterval {
+		c.tick.Reset(interval)
+	}
 	c.setFile(in.file, in.path)
-	c.tick.Reset(c.file.Director.ReconcileInterval)
 }
 
 // save writes the state file. st already contains the part of the VIP groups.

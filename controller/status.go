@@ -186,6 +186,9 @@ func (c *Controller) status() *Status {
 		ready = true
 	default:
 	}
+	if c.hash == "" {
+		c.hash = c.file.Spec.Hash()
+	}
 	d := &c.file.Director
 	st := &Status{
 		Version: c.opts.Version,
