@@ -18,9 +18,9 @@ const kubeProxyRules = `*filter
 -A KUBE-SERVICES -d 10.0.0.100/32 -p tcp -m tcp --dport 80 -j DNAT --to-destination 10.244.1.2:80
 `
 
-const kubeProxyFinding = "kube-proxy: this director is a Kubernetes node (chain KUBE-SERVICES of table nat): kube-proxy forwards or drops " +
-	"the packets to the address of a Service before IPVS sees them. Fix: drover maintenance on  " +
-	"# then move the director to a host that is not a node: docs/kubernetes.md"
+const kubeProxyFinding = "kube-proxy: this director is a Kubernetes node (chain KUBE-SERVICES of table nat): " +
+	"kube-proxy forwards or drops the packets to the address of a Service before IPVS sees them. " +
+	"Fix: drover maintenance on  # then move the director to a host that is not a node: docs/kubernetes.md"
 
 func TestKubeProxyAndOtherFindings(t *testing.T) {
 	floating := goodDirector()
@@ -31,8 +31,8 @@ func TestKubeProxyAndOtherFindings(t *testing.T) {
 		want  []string
 	}{
 		"a floating address on a node": {floating.settled(), kubeProxyRules, nil},
-		"a node with a closed firewall": {goodDirector(), kubeProxyRules + "*raw\n:PREROUTING ACCEPT [0:0]\n-A PREROUTING -d 10.0.0.100 -j DROP\n",
-			[]string{"kube-proxy", "firewall-port"}},
+		"a node with a closed firewall": {goodDirector(),
+			kubeProxyRules + "*raw\n:PREROUTING ACCEPT [0:0]\n-A PREROUTING -d 10.0.0.100 -j DROP\n", []string{"kube-proxy", "firewall-port"}},
 	} {
 		rules(x.rules)(x.facts)
 		var got []string
