@@ -17,8 +17,7 @@ func schemaCommand() *cli.Command {
 		UsageText: "drover schema KIND\ndrover schema --key NAME [KIND]",
 		Description: "KIND is one of: " + strings.Join(keyref.Kinds(), ", ") + ". The specification is the file for drover apply, such as " +
 			"site.yaml.\n\n" +
-			"A schema lets editors complete and check keys. drover validate also checks the ranges of durations, and rules that involve " +
-			"several keys.",
+			"A schema lets editors complete and check keys. drover validate also checks rules that involve several keys.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "key", Usage: "print the meaning, range and default of the key `NAME`, such as rise or bgp.hold_time"},
 		},

@@ -231,7 +231,7 @@ func TestRanges(t *testing.T) {
 				if !slices.Contains(stricter, t.key.path+" "+limit) {
 					t.accept(t.key.element(limit), t.needs(limit)...)
 				}
-				t.reject(t.key.element(beyond(f.scalar, limit, step)), m == number, t.needs(limit)...)
+				t.reject(t.key.element(beyond(f.scalar, limit, step)), true, t.needs(limit)...)
 			}
 			if f.scalar == "seconds" {
 				t.reject(beyond("duration", f.min, 1), false)
@@ -252,7 +252,7 @@ func beyond(scalar, limit string, step int) string {
 		unit = time.Second
 	}
 	d, _ := time.ParseDuration(limit)
-	return (d + time.Duration(step)*unit).String()
+	return strconv.FormatInt((d+time.Duration(step)*unit).Milliseconds(), 10) + "ms"
 }
 
 func (t trial) checkLength(f form) {

@@ -19,7 +19,7 @@ type object = map[string]any
 // Schema returns the JSON Schema of the file, in draft 7, which editors support best.
 //
 // It accepts everything that the parser does: null for an optional key, quoted numbers and booleans, and numbers as text. It does not
-// check the ranges of durations and quoted numbers, or rules that involve several keys.
+// check the ranges of quoted numbers and of durations such as 1.5s or 1h30m, or rules that involve several keys.
 func (f *File) Schema() []byte {
 	b := schemaBuilder{definitions: object{}}
 	out := b.mapping(f.root())
@@ -178,7 +178,7 @@ func scalarSchema(f form) object {
 		out["type"] = []string{"number", "string"}
 	case "asdot":
 		out["type"], out["exclusiveMinimum"], out["exclusiveMaximum"] = []string{"number", "string"}, 0, 65536
-	case "text", "file", "regexp", "name", "label":
+	case "text", "file", "regexp", "name", "label", "title", "netmask":
 		out["type"] = []string{"string", "number", "boolean"}
 	default:
 		out["type"] = "string"
@@ -192,6 +192,8 @@ func scalarSchema(f form) object {
 		out["minimum"], out["maximum"] = json.Number(f.min), json.Number(f.max)
 	case s.measure == length:
 		out["minLength"], out["maxLength"] = json.Number(f.min), json.Number(f.max)
+	default:
+		out["allOf"] = []object{{"pattern": durationRangePattern(f.bounds)}}
 	}
 	return out
 }
