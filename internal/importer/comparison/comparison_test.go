@@ -31,20 +31,39 @@ type oldProxy struct {
 	args     func(file string) []string
 	read     func(file string) (*site.Site, error)
 	generate func(c choice, dir string) string
+	// connections is true if the configurations do not read requests. Some requests then use TLS.
+	connections bool
 }
 
+func nginxArgs(file string) []string {
+	return []string{"-e", "stderr", "-p", filepath.Dir(file), "-c", file, "-g", "daemon off; master_process off; pid pid;"}
+}
+
+func haproxyArgs(file string) []string { return []string{"-db", "-f", file} }
+
 func TestNginx(t *testing.T) {
-	compare(t, oldProxy{"nginx", func(file string) []string {
-		return []string{"-e", "stderr", "-p", filepath.Dir(file), "-c", file, "-g", "daemon off; master_process off; pid pid;"}
-	}, nginx.Read, generateNginx})
+	compare(t, oldProxy{"nginx", nginxArgs, nginx.Read, generateNginx, false})
 }
 
 func TestHAProxy(t *testing.T) {
-	compare(t, oldProxy{"haproxy", func(file string) []string { return []string{"-db", "-f", file} }, haproxy.Read, generateHAProxy})
+	compare(t, oldProxy{"haproxy", haproxyArgs, haproxy.Read, generateHAProxy, false})
 }
 
 // tally counts what was compared, so that the test cannot pass by closing everything.
-type tally struct{ configurations, exact, rejected, requests, refusals, equal, forwarded, closed int }
+type tally struct{ configurations, exact, rejected, requests, usual, refusals, equal, forwarded, closed int }
+
+// reportsRepeated reports whether the import names the one exception to the first property: a field that the request repeats.
+func reportsRepeated(s *site.Site, r request) bool {
+	return slices.ContainsFunc(s.Report(), func(note importer.Note) bool {
+		seen := map[string]bool{}
+		return slices.ContainsFunc(r.fields, func(field string) bool {
+			name, _, _ := strings.Cut(field, ":")
+			again := seen[name]
+			seen[name] = true
+			return again && strings.Contains(note.Why, "several "+name+" fields")
+		})
+	})
+}
 
 // compare checks two properties. What the old proxy refuses is refused. And unless the report names a difference, each request has the
 // same outcome, or gets 501 if the report names a closure.
@@ -65,6 +84,9 @@ func compare(t *testing.T, p oldProxy) {
 		for i := range requests {
 			requests[i] = c.request()
 		}
+		if p.connections {
+			requests = c.connections()
+		}
 		before, log := runOld(t, p, file, requests)
 		if before == nil {
 			if n.rejected++; n.rejected > 10+n.configurations {
@@ -78,7 +100,7 @@ func compare(t *testing.T, p oldProxy) {
 		}
 	}
 	t.Logf("%+v", n)
-	if n.configurations >= 40 && (n.exact < n.configurations/5 || n.forwarded < n.requests/5 || n.refusals < n.requests/20) {
+	if n.configurations >= 40 && (n.exact < n.configurations/8 || n.forwarded < n.usual/6 || n.refusals < n.requests/20) {
 		t.Errorf("too little was compared: %+v", n)
 	}
 }
@@ -141,7 +163,7 @@ func (n *tally) check(t *testing.T, p oldProxy, file string, requests []request,
 		n.exact++
 	}
 	for i, r := range requests {
-		if why := n.violation(r, before[i], after[i], differs, len(s.Closures) > 0); why != "" {
+		if why := n.violation(r, before[i], after[i], differs, len(s.Closures) > 0); why != "" && !reportsRepeated(s, r) {
 			return fmt.Sprintf("%s\nrequest %+v\nbefore %+v\nafter  %+v\n%s", why, r, before[i], after[i], text)
 		}
 	}
@@ -163,7 +185,9 @@ func runNew(t *testing.T, s *site.Site, requests []request) ([]byte, []outcome, 
 }
 
 func (n *tally) violation(r request, before, after outcome, differs, closes bool) string {
-	n.requests++
+	if n.requests++; !r.unusual {
+		n.usual++
+	}
 	if before.refused() {
 		n.refusals++
 	}

@@ -70,7 +70,8 @@ func (g haproxyGenerator) criterion() string {
 		"hdr_beg(X-Role) gu", "req.fhdr(X-Role) guest", "hdr_reg(X-Role) ^g.*t$", "hdr(X-Staff) -m found", "hdr(X-Staff) 1",
 		"hdr_cnt(X-Token) eq 0",
 		"cook(beta) 1", "cook(beta) -m found", "src 127.1.0.0/16", "src 127.1.2.9", "ssl_fc", "dst_port 8080", "var(txn.p) -m beg /a",
-		"var(txn.flag) -m bool", "http_auth(staff)",
+		"var(txn.flag) -m bool", "http_auth(staff)", "cook_end(beta) 1", "cook_reg(beta) ^.$", "hdr_end(X-Role) est", "hdr_reg(X-Role) ^..$",
+		"hdr(X-Role) -i é", "hdr(X-Role) -m found", "path_reg ^/.{2}/", "path_sub admin", "path_reg /x.php", "path,url_dec -m reg ^/./",
 	)
 }
 

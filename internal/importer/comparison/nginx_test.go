@@ -45,7 +45,8 @@ func (g nginxGenerator) locations(parent string, n int) (out string) {
 		}
 		isRegexp := strings.HasPrefix(kind, "~")
 		if isRegexp {
-			path = g.of(`\.php$`, `\.(css|php)$`, `^/a/(.*)$`, `/admin`, `/\.(?!well-known)`, `^/(?!a/|v1/).*x`, `(?<!a)/b/`, `^/v\d/(?<rest>.+)`)
+			path = g.of(`\.php$`, `\.(css|php)$`, `^/a/(.*)$`, `/admin`, `/\.(?!well-known)`, `^/(?!a/|v1/).*x`, `(?<!a)/b/`, `^/v\d/(?<rest>.+)`,
+				`"^/.{2}/"`, `^/a/.*\.php$`, `/x.php`, `^/[^/]/`)
 		}
 		if !seen[path] {
 			seen[path] = true
@@ -108,7 +109,8 @@ func (g nginxGenerator) statement(inLocation bool) string {
 		"$http_x_role = staff", "$http_x_role ~* ^staff", "$http_x_role !~ guest", `$http_x_token = ""`, "$http_x_staff", "$cookie_beta = 1",
 		"$request_method = POST", "$request_method !~ ^(GET|HEAD)$", "$host = b.test", `$host ~ ^x\.`, `$http_host != "a.test"`,
 		`$uri ~ \.php$`, "$uri = /a/x", "$remote_addr = 127.0.0.9", `$remote_addr ~ ^127\.1\.`, "$scheme = http", "$request_uri = /a",
-		"$http_x_forwarded_for", `$args = ""`,
+		"$http_x_forwarded_for", `$args = ""`, "$http_x_role ~ ^..$", "$http_x_role !~ ^.$", "$http_x_role !~* ^staff", "$cookie_beta != 1",
+		"$cookie_beta", "$http_x_token != s", "$http_x_role !~* ^é",
 	)
 	action := g.of("return 403; ", "return 403; ", "return 200 ok; ", "return 301 https://$host$request_uri; ", "set $mark 1; ",
 		"break; ", g.rewrite())

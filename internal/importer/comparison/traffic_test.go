@@ -24,6 +24,7 @@ func startServers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		l = helloListener{l, port}
 		s := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if port == "9009" {
 				w.Header().Set("X-Who", "ann")
@@ -62,6 +63,8 @@ type request struct {
 	fields                       []string
 	// unusual requests have a spelling that a distributor is documented to treat differently. They only must not get further than before.
 	unusual bool
+	// hello makes the client begin with a ClientHello, which has the host as its server name.
+	hello bool
 }
 
 // choice picks from lists at random.
@@ -90,12 +93,9 @@ func (c choice) request() request {
 	if r.target == "" {
 		r.target = "/"
 	}
-	if r.unusual = c.percent(12); r.unusual {
-		i := 1 + c.IntN(len(r.target))
-		if r.target += "/"; c.percent(50) && r.target[i] != '/' {
-			r.target = r.target[:i] + fmt.Sprintf("%%%02x", r.target[i]) + r.target[i+1:len(r.target)-1]
-		} else {
-			r.target = r.target[:i] + c.of(";p", ";x.php", "//", "/../") + r.target[i:len(r.target)-1]
+	if r.unusual = c.percent(16); r.unusual {
+		if r.target = c.respell(r.target); c.percent(40) {
+			r.target = c.respell(r.target)
 		}
 	} else if r.unusual = c.percent(4); r.unusual && c.percent(50) {
 		r.target += "%0a"
@@ -114,7 +114,40 @@ func (c choice) request() request {
 			r.fields = append(r.fields, c.of(list...))
 		}
 	}
+	if c.percent(15) {
+		r.unusual, r.fields = true, slices.Insert(r.fields, c.IntN(len(r.fields)+1), c.unusualField())
+	}
 	return r
+}
+
+// respell encodes a character of a path, or inserts something that proxies read differently.
+func (c choice) respell(path string) string {
+	i := 1 + c.IntN(len(path))
+	switch {
+	case strings.Contains(path[max(0, i-2):i], "%"):
+		return path
+	case i < len(path) && c.percent(35) && path[i] != '/' && path[i] != '%':
+		return path[:i] + fmt.Sprintf("%%%02x", path[i]) + path[i+1:]
+	case i < len(path) && c.percent(20) && path[i] != '%':
+		return path[:i] + c.of("%c3%a9", "%c5%bf", "%e2%84%aa", "%ff") + path[i+1:]
+	}
+	return path[:i] + c.of(";p", ";x.php", ";%2ephp", "//", "/./", "/../", "%c3%a9", "%20", "%2a", "%3f", "%3b", "%0a") + path[i:]
+}
+
+// unusualField returns a field with quotes, stray separators or characters outside ASCII. It may repeat the name of another.
+func (c choice) unusualField() string {
+	var value string
+	if c.percent(50) {
+		for range 1 + c.IntN(3) {
+			value += c.of("beta=1", "beta=1", "beta=0", "beta = 1", "beta= 1", "beta=1 ", `beta="1"`, "beta=", "beta", "b x=1", `a="x`, `y"`,
+				`a="\"`, `beta="x,1"`, "beta=é") + c.of("; ", ";", ", ", ",")
+		}
+		return "Cookie: " + strings.TrimRight(value, c.of("; ,", "; ,", " "))
+	}
+	for range 1 + c.IntN(3) {
+		value += c.of("guest", "staff", "s", "ſtaff", "gueſt", "é", "éé", "É", `"a`, `b"`, `"\"`, `"guest"`, "", "0", "1") + c.of(", ", ",", " ,")
+	}
+	return c.of("X-Role: ", "X-Role: ", "X-Role: ", "X-Token: ", "X-Staff: ") + strings.TrimRight(value, ", ")
 }
 
 // outcome is what a client observes.
@@ -138,6 +171,9 @@ func (r request) send() (o outcome) {
 	defer c.Close()                   //nolint:errcheck // nothing is left to send
 	_ = c.(*net.TCPConn).SetLinger(0) // leaves no socket in TIME_WAIT
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
+	if r.hello {
+		return sendHello(c, r.host)
+	}
 	lines := slices.Concat([]string{r.method + " " + r.target + " HTTP/1.1", "Host: " + r.host}, r.fields)
 	_, _ = io.WriteString(c, strings.Join(lines, "\r\n")+"\r\n\r\n")
 	response, err := http.ReadResponse(bufio.NewReader(c), nil)

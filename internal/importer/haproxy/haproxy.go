@@ -9,7 +9,7 @@ import (
 )
 
 // spellings matches the targets whose path has parameters, or encodes a character that needs no encoding. HAProxy compares both as is.
-const spellings = `^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))`
+const spellings = `^[^?]*(?:;|` + site.NeedlessEscape + `)`
 
 // Read translates the file at path, or all files of a directory that end in .cfg.
 func Read(path string) (*site.Site, error) {
@@ -75,6 +75,7 @@ type frontend struct {
 
 	// What the conditions have looked at.
 	readsHello, readsHostPort, readsHostCase bool
+	ambiguities                              []site.Ambiguity
 }
 
 // maxSteps limits the rules that are evaluated for one listener.
@@ -99,6 +100,7 @@ func (t *translator) listener(b *bind) {
 	} else if l.Rules = t.frontendRules(state{hello: true}); t.readsHello {
 		l.Protocol, l.Plain = site.TLS, t.frontendRules(state{})
 	}
+	l.Ambiguities = t.ambiguities
 	if b.strictSNI {
 		l.Rules = t.requireServerName(l.Rules)
 	}

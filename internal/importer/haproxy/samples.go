@@ -73,7 +73,7 @@ func (x sample) convert(m matcher) (_ matcher, c conversion, err error) {
 			m.patterns = slices.Clone(m.patterns)
 			m.patterns = slices.DeleteFunc(m.patterns, func(p pattern) bool {
 				return !p.fold && m.how != "reg" &&
-					p.text != strings.ToLower(p.text)
+					p.text != site.LowerASCII(p.text)
 			})
 			for i := range m.patterns {
 				m.patterns[i].fold = true
@@ -200,6 +200,9 @@ func (t *translator) matchServerName(m matcher, s state) site.Cond {
 			return site.Unknown(nil, err)
 		}
 		c := site.TestServerName(v)
+		if !p.fold {
+			t.bind.st.Approximate("server names match in any letter case, as with -i, so rules also apply to other spellings of a name")
+		}
 		if c.Causes() != nil && s.routing && m.how != "reg" && !c.Assumed().IsNever() { // clients choose the name, so this opens nothing
 			t.bind.st.Approximate("a server name selects a backend only if the pattern matches whole labels at its end")
 			c = c.Assumed()
@@ -259,15 +262,29 @@ func testMethod(v site.Value) site.Cond {
 	return site.TestMethod(v)
 }
 
+var errChangedPath = errors.New("a route cannot compare the encoding or the parameters of a changed path")
+
 // testPath returns the condition on the path. Routes decode it and drop its parameters, so patterns for these use the target.
 func testPath(p site.Path, values []site.Value, decoded bool) site.Cond {
+	if !decoded {
+		values = slices.Clone(values)
+		for i, v := range values {
+			if v.Match == site.Regexp { // the delimiters of path_dir; only a decoded path can have a question mark
+				values[i].Text = strings.NewReplacer("(?:^|[/?])", "/", "(?:[/?]|$)", "(?:/|$)").Replace(v.Text)
+			}
+		}
+	}
 	isLiteral := func(v site.Value) bool {
-		return strings.Contains(v.Text, ";") || !decoded && strings.Contains(v.Text, "%")
+		return strings.Contains(v.Text, ";") || !decoded && (strings.Contains(v.Text, "%") || !p.Changed() && site.DependsOnEscapes(v))
+	}
+	if !decoded && p.Changed() && !slices.ContainsFunc(values, isLiteral) && slices.ContainsFunc(values, site.DependsOnEscapes) {
+		encoded, unknown := testField(site.Target, "^[^?]*%"), site.Unknown(nil, errChangedPath)
+		return p.Test(values...).And(encoded.Not()).Or(encoded.And(unknown))
 	}
 	literal := slices.DeleteFunc(slices.Clone(values), func(v site.Value) bool { return !isLiteral(v) })
 	c := site.Test(site.KeyHeader, site.Target, embedded(site.RawPath, literal)...)
 	if len(literal) > 0 && (p.Changed() || decoded) {
-		c = site.Unknown(nil, errors.New("a route cannot compare the encoding or the parameters of a changed path"))
+		c = site.Unknown(nil, errChangedPath)
 	}
 	return p.Test(slices.DeleteFunc(slices.Clone(values), isLiteral)...).Or(c)
 }
@@ -288,9 +305,6 @@ func (t *translator) matchBase(m matcher, s state) site.Cond {
 	return out
 }
 
-// listItem is a value of hdr(), which splits fields at commas.
-var listItem = site.Piece{Start: `(?:^|,)\s*`, End: `\s*(?:,|$)`, Excluded: ",", Anywhere: true}
-
 // matchFields evaluates the samples of header fields.
 func (t *translator) matchFields(x sample, m matcher, s state, converted conversion) (_ site.Cond, ok bool) {
 	present := matcher{how: "found"}
@@ -303,7 +317,7 @@ func (t *translator) matchFields(x sample, m matcher, s state, converted convers
 	case "hdr_cnt", "fhdr_cnt":
 		return m.count(t.matchHeader(sample{fetch: "fhdr", arg: x.arg}, present, s, converted)), true
 	case "cook", "cook_cnt":
-		test := func(values ...site.Value) site.Cond { return site.Test(site.KeyCookie, x.arg, values...) }
+		test := func(values ...site.Value) site.Cond { return t.testCookie(x.arg, values) }
 		added, original := s.field("Cookie")
 		if x.fetch == "cook_cnt" {
 			return m.count(present.text(test)), original && added == nil
@@ -345,7 +359,7 @@ func (t *translator) matchHeader(x sample, m matcher, s state, converted convers
 	}
 	return out.Or(m.text(func(values ...site.Value) site.Cond {
 		if x.fetch == "hdr" {
-			values = embedded(listItem, values)
+			return t.testListItems(x.arg, values)
 		}
 		return site.Test(site.KeyHeader, x.arg, values...)
 	}))

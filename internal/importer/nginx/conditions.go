@@ -222,7 +222,8 @@ func (t *translator) matchField(name string, s state, values []site.Value) site.
 	case kind == "http" && rest != "":
 		return t.matchHeader(rest, values)
 	case kind == "cookie" && rest != "":
-		field, piece = "Cookie", firstItem("^", rest, ";", "[ ]*")
+		field, piece = "Cookie", firstItem("^", rest, ";", " ")
+		t.noteCookie(rest, piece, values)
 	case kind == "arg" && rest != "" && !s.path.QueryChanged():
 		piece = firstItem(piece.Start, rest, "&", "")
 	case name != "args" || s.path.QueryChanged():
@@ -241,7 +242,11 @@ func (t *translator) matchField(name string, s state, values []site.Value) site.
 
 // firstItem returns the value of the first item with a name in a list such as a=1&b=2. nginx ignores the case of the name.
 func firstItem(start, name, separator, space string) site.Piece {
-	other := site.NotStartingWith([]string{name + "="}, separator+strings.Trim(space, "[]*"), "[^"+separator+"]*", "")
+	words := []string{name + "="}
+	if space != "" {
+		words, space = append(words, space), space+"*"
+	}
+	other := site.NotStartingWith(words, separator, "[^"+separator+"]*", "")
 	return site.Piece{
 		Start:    start + "(?i:(?:" + other + separator + space + ")*" + regexp.QuoteMeta(name) + "=)",
 		End:      "(?:" + separator + "|$)",
@@ -255,9 +260,9 @@ func (t *translator) matchHeader(variable string, values []site.Value) site.Cond
 		return site.Unknown(nil, site.ErrForwarded)
 	}
 	test := func(values ...site.Value) site.Cond {
-		c := site.Test(site.KeyHeader, name, values...)
+		c := t.testFirst(name, values)
 		if strings.Contains(variable, "_") && t.server.keepsUnderscores() {
-			c = c.Or(site.Test(site.KeyHeader, variable, values...))
+			c = c.Or(t.testFirst(variable, values))
 		}
 		return c
 	}

@@ -14,7 +14,8 @@ func Read(path string) (*site.Site, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &translator{loader: l, site: &site.Site{Source: path, Spellings: "^[^?]*;", Refusals: refusals}, assigned: map[string]bool{}}
+	t := &translator{loader: l, site: &site.Site{Source: path, Spellings: "^[^?]*;", Decodes: true, Refusals: refusals}}
+	t.assigned = map[string]bool{}
 	t.register(list, nil)
 	http, stream := contexts(list)
 	t.translate(http, false)
@@ -145,6 +146,7 @@ func (t *translator) translate(top *scope, stream bool) {
 		if causes := slices.Concat(x.causes, translate(l)); len(causes) > 0 {
 			t.site.CloseListener(l, causes...)
 		} else {
+			l.Ambiguities, l.FirstFields = x.ambiguities, x.firstFields
 			t.site.Listeners = append(t.site.Listeners, l)
 		}
 	}

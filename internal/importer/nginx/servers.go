@@ -23,6 +23,9 @@ type socket struct {
 	causes        []site.Cause // why it gets no listener
 
 	forwarded bool // the listener has forwarded_from
+
+	ambiguities []site.Ambiguity
+	firstFields []site.FirstField
 }
 
 // server is a server block on one socket.

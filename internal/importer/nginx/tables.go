@@ -82,7 +82,7 @@ func (b *table) keysOf(line *directive, hostnames bool) []site.Value {
 	case hostnames || strings.HasPrefix(key, "~"):
 		return hostValues(key)
 	}
-	return []site.Value{{Text: strings.ToLower(strings.TrimPrefix(key, `\`))}}
+	return []site.Value{{Text: site.LowerASCII(strings.TrimPrefix(key, `\`))}}
 }
 
 // compare orders entries by precedence, and keys that exclude each other by their value.

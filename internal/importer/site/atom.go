@@ -74,7 +74,8 @@ func (v Value) MatchesAll() bool {
 // ValidRegexp reports whether RE2 accepts an expression of PCRE, and reads its escapes in the same way.
 func ValidRegexp(e string) bool {
 	_, err := parseRegexp(e)
-	return err == nil && !highByte.MatchString(e)
+	rewritten, ok := bytewise(e)
+	return err == nil && ok && rewritten == e && !highByte.MatchString(e)
 }
 
 func matchRegexp(e, s string) bool {
@@ -87,7 +88,8 @@ func (v Value) Fold() Value {
 	if v.Match != Regexp && strings.ToLower(v.Text) == strings.ToUpper(v.Text) {
 		return v
 	}
-	return Value{Regexp, "(?i)" + v.Expression()}
+	e, _ := bytewise("(?i)" + v.Expression()) // MatchPCRE reports the expressions that have no equivalent
+	return Value{Regexp, e}
 }
 
 // After returns the value for the rest of the strings that begin with prefix. ok is false if the expression is not supported.

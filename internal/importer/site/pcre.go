@@ -25,6 +25,10 @@ func MatchPCRE(e string, by *Statement, test func(Value) Cond) Cond {
 	if e = allHighBytes.ReplaceAllStringFunc(e, allHighCharacters); highByte.MatchString(e) {
 		return Unknown(by, errHighByte)
 	}
+	e, ok := bytewise(e)
+	if !ok {
+		return Unknown(by, errHighByte)
+	}
 	if ValidRegexp(e) {
 		return test(Value{Regexp, e})
 	}
@@ -48,6 +52,34 @@ func MatchPCRE(e string, by *Statement, test func(Value) Cond) Cond {
 		}
 	}
 	return MatchPCRE(head+"(?:)"+tail, by, test).And(unknown)
+}
+
+// highText matches characters outside ASCII, with the group that bytewise may have given them, and a quantifier.
+var highText = regexp.MustCompile(`(?:\(\?-i:)?[[:^ascii:]]+[?*+{]?`)
+
+// bytewise returns an expression in which characters outside ASCII keep their case, as they are bytes to PCRE. ok is false if it has
+// such characters in a class or before a quantifier, or classes that RE2 defines differently.
+func bytewise(e string) (_ string, ok bool) {
+	if unescaped := strings.ReplaceAll(e, `\\`, ""); strings.Contains(strings.ToLower(unescaped), `\p`) || strings.Contains(unescaped, `\v`) {
+		return e, false
+	}
+	texts := highText.FindAllStringIndex(e, -1)
+	if texts == nil {
+		return e, true
+	}
+	outside := map[int]bool{}
+	scanRegexp(e, func(i, _ int) { outside[i] = true })
+	out := e
+	for _, at := range slices.Backward(texts) {
+		text := e[at[0]:at[1]]
+		if !outside[at[0]] || strings.ContainsAny(text[len(text)-1:], "?*+{") {
+			return e, false
+		}
+		if text[0] != '(' && strings.Contains(e, "(?i") {
+			out = out[:at[0]] + "(?-i:" + text + ")" + out[at[1]:]
+		}
+	}
+	return out, true
 }
 
 // allHighCharacters returns the items of a character class for a range that ends with \xff. They also match invalid UTF-8.

@@ -30,9 +30,16 @@ func hasBoundary(re *syntax.Regexp) bool {
 type printer struct {
 	begin, end string // replace ^ and $
 	excluded   string // characters that the result never matches
+	// char, if set, returns the expression for one character out of the ranges.
+	char func(ranges []rune) string
 }
 
 func (p printer) print(re *syntax.Regexp) string {
+	if p.char != nil && len(re.Sub) == 0 {
+		if text := p.chars(re); text != "" {
+			return text
+		}
+	}
 	switch re.Op {
 	case syntax.OpNoMatch:
 		return noMatch
@@ -62,6 +69,26 @@ func (p printer) print(re *syntax.Regexp) string {
 	default:
 		return re.String()
 	}
+}
+
+// chars prints the characters of a literal or a class with char. It returns "" for other expressions.
+func (p printer) chars(re *syntax.Regexp) (out string) {
+	switch re.Op {
+	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return p.char([]rune{0, unicode.MaxRune})
+	case syntax.OpCharClass:
+		return p.char(re.Rune)
+	case syntax.OpLiteral:
+		for _, c := range re.Rune {
+			ranges := []rune{c, c}
+			if re.Flags&syntax.FoldCase != 0 && c <= unicode.MaxASCII && unicode.IsLetter(c) {
+				ranges = []rune{unicode.ToUpper(c), unicode.ToUpper(c), unicode.ToLower(c), unicode.ToLower(c)}
+			}
+			out += p.char(ranges)
+		}
+	default:
+	}
+	return out
 }
 
 func (p printer) printAll(list []*syntax.Regexp) (out []string) {
@@ -105,6 +132,9 @@ func (p printer) class(ranges []rune) string {
 	if len(ranges) == 0 {
 		return noMatch
 	}
+	if len(ranges) == 2 && ranges[0] == ranges[1] && p.excluded == "" {
+		return regexp.QuoteMeta(string(ranges[0]))
+	}
 	if last := len(ranges) - 1; last > 1 && ranges[0] == 0 && ranges[last] == unicode.MaxRune { // String is slow for large classes
 		gaps := slices.Clone(ranges[1:last])
 		for i := 0; i < len(gaps); i += 2 {
@@ -117,7 +147,7 @@ func (p printer) class(ranges []rune) string {
 
 func (p printer) repetition(re *syntax.Regexp) string {
 	text, sub := p.print(re.Sub[0]), re.Sub[0]
-	if sub.Op != syntax.OpAnyChar && sub.Op != syntax.OpCharClass && len(text) != 1 {
+	if p.char != nil || sub.Op != syntax.OpAnyChar && sub.Op != syntax.OpCharClass && len(text) != 1 {
 		text = "(?:" + text + ")"
 	}
 	switch {

@@ -25,7 +25,9 @@ type Site struct {
 
 	// Spellings matches the request targets whose path the old proxy reads differently from a route.
 	Spellings string
-	Refusals  []Refusal
+	// Decodes is true if the old proxy decodes and normalizes a path before it compares it.
+	Decodes  bool
+	Refusals []Refusal
 	// Closures are the places that refuse what the old proxy may have served. Resolve adds the closed rules.
 	Closures []Closure
 }
@@ -66,6 +68,9 @@ type Listener struct {
 	Plain Rules // of a tls listener: for connections that do not begin with a ClientHello
 	From  []*Section
 	By    *Statement
+
+	Ambiguities []Ambiguity
+	FirstFields []FirstField
 }
 
 // ListenerSettings are the keys of a listener other than its address and protocol.

@@ -2,6 +2,7 @@ package site
 
 import (
 	"net/http"
+	"regexp/syntax"
 	"slices"
 	"strings"
 )
@@ -11,11 +12,33 @@ import (
 // Routes match the decoded path without parameters, whereas the old proxy keeps the parameters, and perhaps the encoding. So
 // /a;x.php would pass a rule against .php, and /public;x/ would count as /public/. spellings matches such targets, and the guards apply
 // the conditions to them literally.
-func guardSpellings(rules Rules, spellings string) (guards Rules) {
-	if spellings == "" || !slices.ContainsFunc(rules, Rule.serves) {
+func (s *Site) guardSpellings(rules Rules) Rules {
+	if s.Spellings == "" || !slices.ContainsFunc(rules, Rule.serves) {
 		return nil
 	}
-	guards = guardCharacters(rules)
+	guards := guardLiterally(rules, s.Spellings)
+	if s.Decodes && guards != nil {
+		guards = append(guardEncodedParameters(rules), guards...)
+	}
+	return append(guardCharacters(rules), guards...)
+}
+
+// guardEncodedParameters refuses the paths with parameters that the old proxy decodes or normalizes, as no condition sees the result.
+func guardEncodedParameters(rules Rules) Rules {
+	changed := NeedlessEscape + `|%0[aA]|/\.?/`
+	if slices.ContainsFunc(comparedTexts(rules), func(a Atom) bool { return a.Key == KeyPath && DependsOnEscapes(a.Values[0]) }) {
+		changed = `%|/\.?/`
+	}
+	target := func(e string) Atom {
+		return Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, "^[^?]*" + e}}}
+	}
+	guards := refusal(target(";"), http.StatusBadRequest, "The routes below cannot decode or normalize a path with parameters.")
+	guards[0].When = append(guards[0].When, target("(?:"+changed+")"))
+	return guards
+}
+
+// guardLiterally returns the guards that apply the restrictions to the targets that match spellings.
+func guardLiterally(rules Rules, spellings string) (guards Rules) {
 	unusual := Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, spellings}}}
 	for i, r := range rules {
 		if !r.restricts() {
@@ -72,7 +95,8 @@ func refusal(a Atom, status int, remark string) Rules {
 func guardCharacters(rules Rules) Rules {
 	affected := func(a Atom) bool {
 		return a.Key == KeyPath && slices.ContainsFunc(a.Values, func(v Value) bool {
-			return v.Match == Regexp && (strings.Contains(v.Text, "$") || strings.Contains(v.Text, "(?i"))
+			re, err := parseRegexp(strings.TrimSuffix(v.Text, ".*"))
+			return v.Match == Regexp && (err != nil || hasOp(re, syntax.OpEndText, syntax.OpAnyChar) || strings.Contains(v.Text, "(?i"))
 		})
 	}
 	for i, r := range slices.Backward(rules) {

@@ -34,6 +34,13 @@ routes:
   - {method: TRACE, answer: 405}
   # testdata/site/sites-enabled/www:3: location /
   - {listener: 80, redirect: {location: 'https://{host}{path}{query}', status: 301}}
+  # The conditions below would misread these values.
+  - {header: {name: Origin, regexp: '[\x{17f}\x{212a}]'}, answer: 400}
+  # The routes below cannot decode or normalize a path with parameters.
+  - header:
+      - {name: ':path', regexp: '^[^?]*;'}
+      - {name: ':path', regexp: '^[^?]*(?:%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e)|%0[aA]|/\.?/)'}
+    answer: 400
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
   - path: {regexp: '^/admin/'}
     header: [{name: ':path', regexp: '^[^?]*/\.ht'}, {name: ':path', regexp: '^[^?]*;'}]
