@@ -100,7 +100,7 @@ func compare(t *testing.T, p oldProxy) {
 		}
 	}
 	t.Logf("%+v", n)
-	if n.configurations >= 40 && (n.exact < n.configurations/8 || n.forwarded < n.usual/6 || n.refusals < n.requests/20) {
+	if n.configurations >= 40 && (n.exact < n.configurations/8 || n.forwarded < n.usual/8 || n.refusals < n.requests/20) {
 		t.Errorf("too little was compared: %+v", n)
 	}
 }

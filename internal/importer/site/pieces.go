@@ -43,5 +43,6 @@ func DependsOnBlanks(v Value) bool {
 
 // DependsOnPadding reports whether a text can match the value only because a blank precedes it.
 func DependsOnPadding(v Value) bool {
-	return DependsOnBlanks(v) && satisfiable([]string{`^[ \t]\S`, v.Expression()}, []string{Piece{Start: `^[ \t]`, End: "$"}.Embed(v).Expression()})
+	trimmed := Piece{Start: `^[ \t]`, End: "$"}.Embed(v)
+	return DependsOnBlanks(v) && satisfiable([]string{`^[ \t]\S`, v.Expression()}, []string{trimmed.Expression()})
 }
