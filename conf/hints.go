@@ -53,8 +53,6 @@ var misplaced = []struct {
 	{[]string{"vips", "services", "director"}, "distributor",
 		"it belongs in the file of a director, or in the specification for drover apply"},
 	{[]string{"distributor", "session_tickets"}, "director", "it belongs in the file of a distributor"},
-	{[]string{"request", "keep_alive", "client", "tunnel", "drain", "upgrade"}, "tcp_fin",
-		"this mapping has the kernel's timeouts (tcp, tcp_fin, udp); write the timeouts of clients in the file of each distributor"},
 	{[]string{"tcp", "tcp_fin", "udp"}, "keep_alive", "it is a timeout of the kernel, which belongs in the file of a director"},
 }
 

@@ -32,7 +32,7 @@ type Members struct {
 func (m *Members) With(s *spec.Spec) spec.Spec {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return s.WithMembers(m.ready)
+	return s.Expand(m.ready)
 }
 
 // all returns the members of all pools. The result must not be modified.
@@ -47,7 +47,7 @@ func (m *Members) withDraining(f *spec.File) (full *spec.File, draining []string
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := *f
-	out.Spec = f.Spec.WithMembers(m.ready)
+	out.Spec = f.Spec.Expand(m.ready)
 	return &out, slices.Clone(m.draining)
 }
 
@@ -129,7 +129,7 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 		for _, x := range m.repaired.unreported(r.Node, a.Repairs) {
 			m.events(Event{Level: slog.LevelWarn, Kind: sink.Health, Server: r.Node, Text: fmt.Sprintf("%s: %s", r.Node, x.What)})
 		}
-		s := spec.Member{Name: r.Node, Pool: a.Pool, Address: a.Address, Weight: a.Weight}
+		s := spec.Member{Name: r.Node, Weight: a.Weight}
 		if a.Draining {
 			s.Drain = drainOf(&a)
 			draining = append(draining, r.Node)
@@ -139,13 +139,22 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 				s.VIPs = append(s.VIPs, v.Address)
 			}
 		}
-		out = append(out, s)
-		if a.SecondAddress.IsValid() && a.SecondAddress.Is4() != a.Address.Is4() {
-			s.Address = a.SecondAddress
-			out = append(out, s)
-		}
+		out = appendMemberships(out, s, &a)
 	}
 	return out, draining
+}
+
+// appendMemberships appends a copy of m for each pool and address family of its agent.
+func appendMemberships(list []spec.Member, m spec.Member, a *gossip.Agent) []spec.Member {
+	for _, pool := range a.AllPools() {
+		m.Pool, m.Address = pool, a.Address
+		list = append(list, m)
+		if a.SecondAddress.IsValid() && a.SecondAddress.Is4() != a.Address.Is4() {
+			m.Address = a.SecondAddress
+			list = append(list, m)
+		}
+	}
+	return list
 }
 
 // drainOf returns the drain that an agent has requested. Without a duration, the drain waits until the agent's connections have ended.

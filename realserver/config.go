@@ -42,8 +42,10 @@ type Config struct {
 	Cluster *settings.Options
 	// Learn is set if the file has no VIPs: the directors of the cluster send those of Pool.
 	Learn bool
-	// Pool is the pool to which the real server belongs; "" for a witness or a statically configured server.
+	// Pool is the first pool to which the real server belongs; "" for a witness or a statically configured server.
 	Pool string
+	// Pools has all of them if there are several; see [Config.AllPools].
+	Pools []string
 	// Address is the destination of packets from the directors, by default the address in the cluster.
 	Address netip.Addr
 	Weight  uint32 // in the pool, 0 .. 65535, default 1
@@ -68,7 +70,7 @@ type rawConfig struct {
 	CheckInterval conf.Value            `yaml:"check_interval"`
 	OnStop        conf.Value            `yaml:"on_stop"`
 	Cluster       conf.At[settings.Raw] `yaml:"cluster"`
-	Pool          conf.Value            `yaml:"pool"`
+	Pool          conf.At[conf.List]    `yaml:"pool"`
 	Address       conf.List             `yaml:"address"`
 	Weight        conf.Value            `yaml:"weight"`
 	Drain         conf.Value            `yaml:"drain"`
@@ -77,17 +79,22 @@ type rawConfig struct {
 	Tunnel        conf.At[rawTunnel]    `yaml:"tunnel"`
 }
 
-// Load reads the file at path. Invalid content results in an error of type [conf.Errors].
+// Load reads the file at path. Invalid content results in an error of type [conf.Errors]. If the file has no address in the
+// cluster, Load detects it; it stays invalid if that fails.
 func Load(path string) (*Config, error) {
 	var raw rawConfig
 	r, err := conf.Load(path, &raw)
 	if err != nil {
 		return nil, err
 	}
-	return validate(path, r, &raw)
+	c, err := validate(path, r, &raw)
+	if err == nil && c.Cluster != nil && c.Cluster.DetectAddress() == nil && !c.Address.IsValid() {
+		c.Address = c.Cluster.Address.Addr()
+	}
+	return c, err
 }
 
-// Parse is like Load for content in memory; errors refer to it by name.
+// Parse is like Load for content in memory, and does not depend on this host; errors refer to it by name.
 func Parse(name string, content []byte) (*Config, error) {
 	var raw rawConfig
 	r, err := conf.Parse(name, content, &raw)
@@ -171,10 +178,8 @@ func (c *Config) member(name string, r *conf.Reader, raw *rawConfig) {
 	c.Drain = r.Duration(raw.Drain, "drain", 0, time.Hour, DefaultDrain)
 	c.Load = load.Read(r, raw.Load)
 	c.Tickets = keyfile.Read(r, raw.Tickets)
-	c.Pool = raw.Pool.Text
+	c.readPools(r, raw.Pool)
 	switch {
-	case raw.Pool.Set && !settings.ValidName(c.Pool):
-		r.Errorf(raw.Pool.Pos, "pool", "%q must be %s", c.Pool, settings.NameRule)
 	case raw.Pool.Set && !raw.Cluster.Set:
 		r.Errorf(raw.Pool.Pos, "pool", "requires cluster")
 	case raw.Weight.Set && !raw.Pool.Set:

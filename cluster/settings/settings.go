@@ -70,11 +70,11 @@ type Sync struct {
 
 // Options has the cluster settings of one node. Voters are in the order of the file.
 type Options struct {
-	Name    string         // of this node
-	Address netip.AddrPort // this node's gossip address
-	Label   string         // of the cluster
-	KeyFile string         // a relative path is resolved against the directory of the configuration file
-	Voters  []Voter
+	Name    string           // of this node
+	Address netip.AddrPort   // this node's gossip address
+	Label   string           // of the cluster
+	KeyFile string           // a relative path is resolved against the directory of the configuration file
+	Voters  []Voter          // may be empty for a node without a vote, if it has Join
 	Join    []netip.AddrPort // in addition to the voters
 
 	Groups []string // of VIPs, at least one
@@ -193,11 +193,19 @@ func Read(r *conf.Reader, raw conf.At[Raw], kind Kind, path string) *Options {
 }
 
 func (o *Options) voters(r *conf.Reader, w *Raw, pos conf.Pos, kind Kind) {
+	if len(w.Voters.V) == 0 && len(w.Join) > 0 && kind != Director {
+		o.readJoinOnly(r, w, pos, kind)
+		return
+	}
 	if !w.Voters.Set || len(w.Voters.V) == 0 {
 		if w.Voters.Pos != (conf.Pos{}) {
 			pos = w.Voters.Pos
 		}
-		r.Errorf(pos, "voters", "is required: the directors, and a third node if there are two, each with name and address")
+		other := ""
+		if kind != Director {
+			other = "; a node without a vote may have join instead, with the addresses of the directors"
+		}
+		r.Errorf(pos, "voters", "is required: the directors, and a third node if there are two, each with name and address%s", other)
 		return
 	}
 	if n := len(w.Voters.V); n > MaxVoters {

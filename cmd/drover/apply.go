@@ -44,47 +44,70 @@ func applyAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	return applyFile(ctx, c, d, path, !c.Bool("end-drains"))
 }
 
+// specInput is a specification that the user has provided.
+type specInput struct {
+	content []byte // UTF-8
+	file    *spec.File
+	// ifVersion is the version that has no VIPs and services, if the input is a distributor's file; otherwise "".
+	ifVersion string
+}
+
 // readSpec reads a specification from a file, or from the standard input if path is "-".
-func readSpec(c *cli.Context, path string) (content []byte, s *spec.File, err error) {
+func readSpec(ctx context.Context, c *cli.Context, d *api.Client, path string) (out specInput, err error) {
 	in := c.App.Reader
 	if path == "-" {
 		path = "standard input"
 	} else {
 		f, err := os.Open(path)
 		if err != nil {
-			return nil, nil, cli.Exit(err, 2)
+			return out, cli.Exit(err, 2)
 		}
 		defer f.Close()
 		in = f
 	}
-	content, err = io.ReadAll(io.LimitReader(in, api.MaxSpec+1))
+	content, err := io.ReadAll(io.LimitReader(in, api.MaxSpec+1))
 	if err == nil && len(content) > api.MaxSpec {
 		err = fmt.Errorf("%s: exceeds the %d MiB limit for a specification", path, api.MaxSpec>>20)
 	}
 	if err != nil {
-		return nil, nil, cli.Exit(err, 2)
+		return out, cli.Exit(err, 2)
 	}
-	s, err = spec.ParseSpec(path, content)
+	s, err := spec.ParseSpec(path, content)
+	completed := false
+	if err != nil {
+		var full []byte
+		if full, completed = completeDistributorFile(content); completed {
+			content = full
+			s, err = spec.ParseSpec(path, content)
+		}
+	}
 	if err != nil {
 		fmt.Fprintln(c.App.ErrWriter, err)
-		return nil, nil, cli.Exit("", 2)
+		return out, cli.Exit("", 2)
 	}
 	for _, w := range s.Warnings {
 		fmt.Fprintf(c.App.ErrWriter, "%s (warning)\n", w)
 	}
-	content, err = plaintext.Decode(content)
-	return content, s, err
+	if completed {
+		if out.ifVersion, err = requireNoServices(ctx, d, path); err != nil {
+			return out, err
+		}
+	}
+	out.file = s
+	out.content, err = plaintext.Decode(content)
+	return out, err
 }
 
 // applyFile replaces the specification with a file. With keepDrains, the drains that commands have started continue.
 func applyFile(ctx context.Context, c *cli.Context, d *api.Client, path string, keepDrains bool) error {
-	content, _, err := readSpec(c, path)
+	input, err := readSpec(ctx, c, d, path)
 	if err != nil {
 		return err
 	}
 	var out api.Changed
-	in := api.Change{Content: string(content), Who: cmdline.User(), What: whatFor(c), IfVersion: c.String("if-version"),
-		DryRun: c.Bool("dry-run"), Force: c.Bool("force"), KeepDrains: keepDrains, AllowOutage: c.Bool("allow-outage")}
+	in := api.Change{Content: string(input.content), Who: cmdline.User(), What: whatFor(c),
+		IfVersion: cmp.Or(c.String("if-version"), input.ifVersion),
+		DryRun:    c.Bool("dry-run"), Force: c.Bool("force"), KeepDrains: keepDrains, AllowOutage: c.Bool("allow-outage")}
 	if err := d.Do(ctx, "PUT", "/v1/spec", in, &out); err != nil {
 		return err
 	}

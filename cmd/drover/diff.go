@@ -68,11 +68,11 @@ func diffAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	case !c.IsSet("file") && c.NArg() == 0:
 		return diffKernel(ctx, c, d)
 	}
-	content, want, err := readSpec(c, cmp.Or(c.Path("file"), c.Args().First()))
+	input, err := readSpec(ctx, c, d, cmp.Or(c.Path("file"), c.Args().First()))
 	if err != nil {
 		return err
 	}
-	out := new(api.Changed)
+	content, want, out := input.content, input.file, new(api.Changed)
 	err = d.Do(ctx, "PUT", "/v1/spec", api.Change{Content: string(content), DryRun: true, Force: true, KeepDrains: true, AllowOutage: true},
 		out)
 	var refused *api.Error

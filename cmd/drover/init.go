@@ -20,11 +20,13 @@ import (
 
 func initCommand() *cli.Command {
 	return &cli.Command{
-		Name: "init", Usage: "write the files of a new cluster for all of its hosts",
+		Name: "init", Usage: "write the files of a new cluster, or add hosts to them",
 		UsageText: "drover init [--vip LIST --directors LIST --servers LIST] [DIR]\n" +
-			"drover init --floating [--vip LIST --directors LIST --port PORT] [DIR]",
+			"drover init --floating [--vip LIST --directors LIST --port PORT] [DIR]\n" +
+			"drover init --add [--servers LIST] [--pool LIST] [--distributors LIST] [DIR]",
 		Description: "Asks for missing addresses. The files go to DIR/ADDRESS for each host, with the key of the cluster, ready to\n" +
-			"copy to /etc/drover there. DIR must not exist; the default is drover-cluster. Nothing else is changed.",
+			"copy to /etc/drover there. DIR must not exist; the default is drover-cluster. Nothing else is changed.\n\n" +
+			"With --add, DIR must exist, and only the files of the named hosts change. An agent that such a host has joins the new pools.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "vip", Usage: "virtual IPs that clients connect to: `LIST` of unused addresses"},
 			&cli.StringFlag{Name: "directors", Usage: "hosts that share the virtual IPs: `LIST` of ADDRESS or NAME=ADDRESS"},
@@ -36,6 +38,9 @@ func initCommand() *cli.Command {
 			&cli.UintFlag{Name: "port", Value: 80,
 				Usage: "`PORT` of the service, 1 to 65535; with --floating, a port that the holder should have open, without a default"},
 			&cli.StringFlag{Name: "interface", Usage: "`NAME` of the interface for the virtual IPs on the directors (default: this host's interface with a director's address, or eth0)"},
+			&cli.BoolFlag{Name: "add", Usage: "add --servers and --distributors to the existing files in DIR"},
+			&cli.StringFlag{Name: "pool", Value: "web", Usage: "with --add: `LIST` of pools for the real servers"},
+			&cli.StringFlag{Name: "distributors", Usage: "with --add: hosts for distributors: `LIST` of ADDRESS or NAME=ADDRESS"},
 			resultFlag,
 		},
 		Action: func(c *cli.Context) error {
@@ -49,8 +54,11 @@ func initCommand() *cli.Command {
 			if dir == "" {
 				dir = "drover-cluster"
 			}
+			if c.Bool("add") {
+				return addHosts(c, dir)
+			}
 			if _, err := os.Lstat(dir); err == nil {
-				return fmt.Errorf("%s already exists: name another directory, or remove it", dir)
+				return fmt.Errorf("%s already exists: name another directory, or add hosts to it with --add", dir)
 			}
 			cluster, err := askForCluster(c)
 			if err != nil {
@@ -119,16 +127,19 @@ func writeHosts(dir string, hosts []starter.Host) error {
 			return err
 		}
 		for name, text := range h.Files {
-			mode := os.FileMode(0o644)
-			if name == "cluster.key" {
-				mode = 0o600
-			}
-			if err := os.WriteFile(filepath.Join(of, name), []byte(text), mode); err != nil {
+			if err := os.WriteFile(filepath.Join(of, name), []byte(text), modeOf(name)); err != nil {
 				return err
 			}
 		}
 	}
 	return os.Rename(unfinished, dir)
+}
+
+func modeOf(file string) os.FileMode {
+	if file == starter.KeyFile {
+		return 0o600
+	}
+	return 0o644
 }
 
 // removeInterrupted removes the temporary directories of earlier runs that were killed, as they contain cluster keys. Writing one takes less than a second.
@@ -147,15 +158,16 @@ type writtenHost struct {
 	Nodes   []string   `json:"nodes"`
 	Daemons []string   `json:"daemons"`
 	Files   []string   `json:"files"`
+	Restart bool       `json:"restart_agent,omitempty"`
 }
 
 // reportHosts prints the written files as JSON.
 func reportHosts(w io.Writer, dir string, hosts []starter.Host) error {
 	report, list := newChangeReport(""), []writtenHost{}
 	for _, h := range hosts {
-		x := writtenHost{Address: h.Address, Nodes: h.Roles, Daemons: h.Daemons}
+		x := writtenHost{Address: h.Address, Nodes: h.Roles, Daemons: append([]string{}, h.Daemons...), Restart: h.Restart}
 		for _, name := range output.SortedKeys(h.Files) {
-			path := filepath.Join(dir, h.Address.String(), name)
+			path := filepath.Join(dir, h.Dir, name)
 			x.Files = append(x.Files, path)
 			report.add("wrote %s", path)
 		}
@@ -171,32 +183,41 @@ func reportHosts(w io.Writer, dir string, hosts []starter.Host) error {
 func explainHosts(w io.Writer, dir string, c *starter.Cluster, hosts []starter.Host) {
 	fmt.Fprintf(w, "Wrote the files of %d hosts to %s. Each director.yaml names the interface for the virtual IPs: %s.\n\n", len(hosts), dir, c.Interface)
 	fmt.Fprintf(w, "Install the package on each host, then copy the files and start the daemons as root:\n\n")
-	local := localAddresses()
-	remote := func(a netip.Addr) string { // returns the prefix of commands for a host
-		if local[a] != "" {
-			return ""
-		}
-		return fmt.Sprintf("ssh root@%s ", a)
-	}
 	for _, h := range hosts {
-		files := filepath.Join(dir, h.Address.String(), "*")
-		fmt.Fprintf(w, "# %s\n", strings.Join(h.Roles, ", "))
-		if remote(h.Address) == "" {
-			fmt.Fprintf(w, "cp -p %s /etc/drover/\n", files)
-		} else {
-			target := h.Address.String()
-			if h.Address.Is6() {
-				target = "[" + target + "]"
-			}
-			fmt.Fprintf(w, "scp -p %s root@%s:/etc/drover/\n", files, target)
-		}
-		fmt.Fprintf(w, "%ssystemctl enable --now %s\n", remote(h.Address), strings.Join(h.Daemons, " "))
+		explainHost(w, h, filepath.Join(dir, h.Dir, "*"))
 	}
-	first := remote(c.Directors[0].Address)
+	first := commandPrefix(c.Directors[0].Address)
 	what := "services"
 	if c.Floating {
 		what = "virtual IPs"
 	}
 	fmt.Fprintf(w, "\nThen apply the %s, and check their status:\n\n", what)
 	fmt.Fprintf(w, "%sdrover apply -f /etc/drover/site.yaml\n%sdrover status\n", first, first)
+}
+
+// commandPrefix returns what precedes a command for a host; "" for this one.
+func commandPrefix(a netip.Addr) string {
+	if localAddresses()[a] != "" {
+		return ""
+	}
+	return fmt.Sprintf("ssh root@%s ", a)
+}
+
+// explainHost lists the commands that copy files to a host, and start its daemons.
+func explainHost(w io.Writer, h starter.Host, files string) {
+	prefix, target := commandPrefix(h.Address), h.Address.String()
+	if h.Address.Is6() {
+		target = "[" + target + "]"
+	}
+	lines := []string{"# " + strings.Join(h.Roles, ", "), fmt.Sprintf("scp -p %s root@%s:/etc/drover/", files, target)}
+	if prefix == "" {
+		lines[1] = fmt.Sprintf("cp -p %s /etc/drover/", files)
+	}
+	if h.Restart {
+		lines = append(lines, prefix+"drover restart realserver")
+	}
+	if len(h.Daemons) > 0 {
+		lines = append(lines, prefix+"systemctl enable --now "+strings.Join(h.Daemons, " "))
+	}
+	_, _ = fmt.Fprintln(w, strings.Join(lines, "\n"))
 }

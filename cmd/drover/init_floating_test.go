@@ -52,7 +52,7 @@ func TestInitFloatingAddress(t *testing.T) {
 	}
 }
 
-// Agents need the same mode as the directors.
+// Agents have no vote in mode priority, so they only need the addresses of the directors.
 func TestInitPriorityModeWithServers(t *testing.T) {
 	t.Chdir(t.TempDir())
 	options := "init --mode priority --vip 10.0.0.100 --directors 10.0.0.5,10.0.0.6 --servers 10.0.0.5,10.0.0.6"
@@ -60,7 +60,7 @@ func TestInitPriorityModeWithServers(t *testing.T) {
 		t.Fatal(errs)
 	}
 	text, _ := os.ReadFile("drover-cluster/10.0.0.5/realserver.yaml")
-	if f, err := realserver.Parse("realserver.yaml", text); err != nil || f.Cluster.Mode != settings.Priority {
+	if f, err := realserver.Parse("realserver.yaml", text); err != nil || len(f.Cluster.Join) != 2 {
 		t.Errorf("%v\n%s", err, text)
 	}
 }

@@ -40,6 +40,8 @@ func askForCluster(c *cli.Context) (*starter.Cluster, error) {
 func (f *initForm) options() error {
 	port, mode := f.c.Uint("port"), settings.Mode(f.c.String("mode"))
 	switch {
+	case f.c.IsSet("distributors") || f.c.IsSet("pool"):
+		return errors.New("--distributors or --pool needs --add: write the files of the cluster first")
 	case port < 1 || port > 65535:
 		return fmt.Errorf("--port %d: must be 1 to 65535", port)
 	case mode != settings.Lease && mode != settings.Priority:
@@ -127,6 +129,11 @@ func (f *initForm) trackedPort() error {
 	return err
 }
 
+// splitList splits a list at commas and white space.
+func splitList(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(", \t\r\n", r) })
+}
+
 func isNone(list []string) bool { return len(list) == 1 && strings.EqualFold(list[0], "none") }
 
 // read passes the words of an option to set. If the option is missing, it asks until the answer is valid.
@@ -143,7 +150,7 @@ func (f *initForm) read(flag, question string, set func([]string) error) error {
 			}
 			text = line
 		}
-		list := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(", \t\r\n", r) })
+		list := splitList(text)
 		err := errors.New("a value is required")
 		if len(list) > 0 {
 			err = set(list)

@@ -23,7 +23,7 @@ func TestInit(t *testing.T) {
 		t.Fatal(errs)
 	}
 	files, err := filepath.Glob("asked/*/*")
-	if err != nil || len(files) != 10 {
+	if err != nil || len(files) != 17 {
 		t.Fatalf("%q, %v", files, err)
 	}
 	for _, path := range files {

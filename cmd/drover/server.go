@@ -187,7 +187,7 @@ func addServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if err := options(&r); err != nil {
 		return cli.Exit(err, 2)
 	}
-	return change(ctx, c, d, edit.AddServer(ref, r))
+	return changeService(ctx, c, d, ref, edit.AddServer(ref, r))
 }
 
 // inServices applies a change to a real server in one service, or in all that list it.
@@ -274,7 +274,8 @@ func editServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if err != nil {
 		return err
 	}
-	return change(ctx, c, d, unlessMember(ctx, d, ref, one, server), inServices(ref, one, server, func(r edit.Ref) edit.Change { return edit.EditServer(r, server, options) }))
+	return changeService(ctx, c, d, ref, unlessMember(ctx, d, ref, one, server),
+		inServices(ref, one, server, func(r edit.Ref) edit.Change { return edit.EditServer(r, server, options) }))
 }
 
 func deleteServer(ctx context.Context, c *cli.Context, d *api.Client) error {
@@ -282,5 +283,6 @@ func deleteServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if err != nil {
 		return err
 	}
-	return change(ctx, c, d, unlessMember(ctx, d, ref, one, server), inServices(ref, one, server, func(r edit.Ref) edit.Change { return edit.DeleteServer(r, server) }))
+	return changeService(ctx, c, d, ref, unlessMember(ctx, d, ref, one, server),
+		inServices(ref, one, server, func(r edit.Ref) edit.Change { return edit.DeleteServer(r, server) }))
 }

@@ -342,7 +342,7 @@ func editService(ctx context.Context, c *cli.Context, d *api.Client) error {
 		}
 		return edit.AddVIP(netip.PrefixFrom(svc.VIP(), svc.VIP().BitLen()))(s)
 	}
-	return change(ctx, c, d, vip, edit.EditService(ref, options))
+	return changeService(ctx, c, d, ref, vip, edit.EditService(ref, options))
 }
 
 func deleteService(ctx context.Context, c *cli.Context, d *api.Client) error {

@@ -19,6 +19,9 @@ type Distribution struct {
 	Drained []string
 
 	pools []config.Pool // derived from Pools when the specification was read
+
+	timeouts  string // the pairs of a flow mapping
+	accessLog string // in flow style
 }
 
 // PoolConfigs returns the pools of a specification that was read from a document, as distributors use them. The result must not be changed.
@@ -26,11 +29,15 @@ func (d *Distribution) PoolConfigs() []config.Pool { return d.pools }
 
 // Equal reports whether d and o have equal elements in the same order.
 func (d *Distribution) Equal(o *Distribution) bool {
-	return slices.Equal(d.Listeners, o.Listeners) && slices.Equal(d.Pools, o.Pools) && slices.Equal(d.Routes, o.Routes) && slices.Equal(d.Drained, o.Drained)
+	return slices.Equal(d.Listeners, o.Listeners) && slices.Equal(d.Pools, o.Pools) && slices.Equal(d.Routes, o.Routes) &&
+		slices.Equal(d.Drained, o.Drained) && d.timeouts == o.timeouts && d.accessLog == o.accessLog
 }
 
 func (d *Distribution) clone() Distribution {
-	return Distribution{slices.Clone(d.Listeners), slices.Clone(d.Pools), slices.Clone(d.Routes), slices.Clone(d.Drained), d.pools}
+	c := *d
+	c.Listeners, c.Pools = slices.Clone(d.Listeners), slices.Clone(d.Pools)
+	c.Routes, c.Drained = slices.Clone(d.Routes), slices.Clone(d.Drained)
+	return c
 }
 
 // Empty reports whether there is no configuration for distributors.
@@ -49,11 +56,17 @@ type keyed struct {
 // Format returns d as a document for config.ParseShared.
 func (d *Distribution) Format() []byte {
 	var w writer
+	if d.timeouts != "" { // a whole specification has them together with those of directors
+		w.line(0, "timeouts: {%s}", d.timeouts)
+	}
 	w.distribution(d)
 	return w.b
 }
 
 func (w *writer) distribution(d *Distribution) {
+	if d.accessLog != "" {
+		w.line(0, "distributor: {access_log: %s}", d.accessLog)
+	}
 	for _, x := range d.lists() {
 		if len(x.list) == 0 {
 			continue
@@ -70,6 +83,7 @@ func (w *writer) distribution(d *Distribution) {
 
 // settings returns the elements for comparisons.
 func (d *Distribution) settings() (lines []string) {
+	lines = d.settingLines()
 	for _, x := range d.lists() {
 		for _, e := range x.list {
 			lines = append(lines, strings.TrimSuffix(x.key, "s")+": "+e)
@@ -150,19 +164,23 @@ func (rd *reader) distribution(raw *rawFile, content []byte) error {
 		}
 	}
 	if !raw.Listeners.Set && !raw.Pools.Set && !raw.Routes.Set {
-		return nil
+		rd.noDistributorSettings(raw)
+		return rd.Err()
 	}
 	f, err := config.ParseShared(rd.name, content)
 	if err != nil {
 		return err
 	}
 	d.Listeners, d.Pools, d.Routes, d.pools = raw.Listeners.V, raw.Pools.V, raw.Routes.V, f.Pools
+	d.timeouts, _ = raw.Timeouts.V.distributorTimeouts()
+	d.accessLog = string(raw.Distributor.V.AccessLog.V)
 	rd.file.Warnings = append(rd.file.Warnings, f.Warnings...)
 	return nil
 }
 
 // noDistribution rejects keys in a director's own file that are only allowed in the replicated specification.
 func (rd *reader) noDistribution(raw *rawFile) {
+	rd.noDistributorSettings(raw)
 	for _, x := range []struct {
 		set bool
 		pos conf.Pos

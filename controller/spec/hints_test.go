@@ -25,7 +25,7 @@ func TestCommonMistakesGetHints(t *testing.T) {
 		{service("scheduler: rr, real_servers: [10.0.0.1, {address: 10.0.0.2, weight: 0}]"), ""},
 		{service(`real_servers: [10.0.0.1:80, {address: "10.0.0.2:80"}]`), ""},
 		{service("real_servers: [10.0.0.1:81]"), "81 differs from the service's port 80"},
-		{service("real_servers: []") + "timeouts: {keep_alive: 5s}", "timeouts of clients in the file of each distributor"},
+		{service("real_servers: []") + "timeouts: {keep_alive: 5s}", "is for distributors, and requires listeners"},
 		{distributed("balance: rr", "{pool: a}"), "did you mean roundrobin?"},
 		{distributed("scheduler: rr", "{pool: a}"), "did you mean balance?"},
 		{distributed("", "{uri: /a, pool: a}"), "did you mean path?"},

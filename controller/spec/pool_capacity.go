@@ -23,7 +23,7 @@ type PoolCapacity struct {
 func (d *Distribution) Capacities(members []Member) []PoolCapacity {
 	var list []config.Member
 	for i, m := range members {
-		if i > 0 && members[i-1].Name == m.Name { // its address in the other family
+		if i > 0 && members[i-1].Name == m.Name && members[i-1].Pool == m.Pool { // its address in the other family
 			continue
 		}
 		x := config.Member{Name: m.Name, Pool: m.Pool, Address: m.Address, Weight: int(m.Weight)}

@@ -28,6 +28,8 @@ type (
 		Pools     conf.At[rawElements] `yaml:"pools"`
 		Routes    conf.At[rawElements] `yaml:"routes"`
 		Drained   conf.At[conf.List]   `yaml:"drained"`
+
+		Distributor conf.At[rawDistributor] `yaml:"distributor"`
 	}
 
 	rawDirector struct {

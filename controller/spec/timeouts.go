@@ -15,6 +15,14 @@ type rawTimeouts struct {
 	TCP    conf.Value `yaml:"tcp"`
 	TCPFin conf.Value `yaml:"tcp_fin"`
 	UDP    conf.Value `yaml:"udp"`
+
+	// For distributors:
+	Request   conf.Value `yaml:"request"`
+	KeepAlive conf.Value `yaml:"keep_alive"`
+	Client    conf.Value `yaml:"client"`
+	Tunnel    conf.Value `yaml:"tunnel"`
+	Drain     conf.Value `yaml:"drain"`
+	Upgrade   conf.Value `yaml:"upgrade"`
 }
 
 func (rd *reader) timeouts(raw *rawFile) {

@@ -34,6 +34,8 @@ type File struct {
 
 	// Warnings are settings that are valid but probably a mistake. They are formatted like errors.
 	Warnings conf.Errors
+
+	explicit explicitSettings // only for a specification, and a file that uses one
 }
 
 // Options configure this distributor.

@@ -101,6 +101,8 @@ func read(name string, r *conf.Reader, raw *rawFile) (*File, error) {
 	rd.clustered = raw.Cluster.Set
 	if rd.file.Replicated = raw.replicated(); !rd.file.Replicated {
 		rd.serves(raw)
+	} else {
+		rd.file.explicit = explicitIn(raw)
 	}
 	rd.tickets(&raw.SessionTickets)
 	if err := r.Err(); err != nil {

@@ -12,7 +12,9 @@ import (
 // rawShared reads listeners, pools and routes from a document that also has other keys.
 type rawShared struct {
 	rawFile
-	drained conf.List
+	drained     conf.List
+	timeouts    conf.At[rawSharedTimeouts]
+	distributor conf.At[rawSharedDistributor]
 }
 
 // UnmarshalYAML implements yaml.NodeUnmarshaler.
@@ -34,6 +36,10 @@ func (s *rawShared) UnmarshalYAML(n ast.Node) error {
 			err = s.Pools.UnmarshalYAML(kv.Value)
 		case "routes":
 			err = s.Routes.UnmarshalYAML(kv.Value)
+		case "timeouts":
+			err = s.timeouts.UnmarshalYAML(kv.Value)
+		case "distributor":
+			err = s.distributor.UnmarshalYAML(kv.Value)
 		case "drained":
 			err = s.drained.UnmarshalYAML(kv.Value)
 		}
@@ -62,6 +68,7 @@ func ParseShared(name string, content []byte) (*File, error) {
 	rd := newReader(name, r)
 	rd.clustered, rd.shared = true, true
 	rd.serves(&raw.rawFile)
+	rd.sharedSettings(&raw)
 	rd.file.Drained = raw.drained.Texts()
 	if err := r.Err(); err != nil {
 		return nil, err
@@ -70,10 +77,12 @@ func ParseShared(name string, content []byte) (*File, error) {
 	return rd.file, nil
 }
 
-// With returns f with the shared configuration of the cluster that [ParseShared] returned.
+// With returns f with the shared configuration of the cluster that [ParseShared] returned. The timeouts and the access log of f take
+// precedence.
 func (f *File) With(shared *File) *File {
 	out := *f
 	out.Listeners, out.Pools, out.Routes, out.Drained = shared.Listeners, shared.Pools, shared.Routes, shared.Drained
+	out.inherit(shared)
 	out.Warnings = slices.Concat(f.Warnings, shared.Warnings)
 	return &out
 }

@@ -3,5 +3,4 @@ cluster:
   name: l1-distributor
   address: 10.0.0.11:7947
   key_file: cluster.key
-  lease: 1s
-  voters: [{name: d1, address: 10.0.0.5}, {name: d2, address: 10.0.0.6}, {name: s3, address: 10.0.0.23, director: false}]
+  join: [10.0.0.5, 10.0.0.6]

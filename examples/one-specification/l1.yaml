@@ -1,7 +1,3 @@
 # The agent on the distributor's host: it gets the VIPs of the services with "pool: edge".
-pool: edge
-cluster:
-  address: 10.0.0.11
-  key_file: cluster.key
-  lease: 1s
-  voters: [{name: d1, address: 10.0.0.5}, {name: d2, address: 10.0.0.6}, {name: s3, address: 10.0.0.23, director: false}]
+pool: [batch, edge]
+cluster: {key_file: cluster.key, join: [10.0.0.5, 10.0.0.6]}

@@ -1,7 +1,3 @@
-# A real server of the distributors' pool.
-pool: app
-cluster:
-  address: 10.0.0.21
-  key_file: cluster.key
-  lease: 1s
-  voters: [{name: d1, address: 10.0.0.5}, {name: d2, address: 10.0.0.6}, {name: s3, address: 10.0.0.23, director: false}]
+# A real server of the distributors' pool. It has no vote, so it only needs the key and addresses to join.
+pool: [batch, app]
+cluster: {key_file: cluster.key, join: [10.0.0.5, 10.0.0.6]}

@@ -35,9 +35,18 @@ func PublishVoters(n *cluster.Node, o *settings.Options, m lease.Membership, nex
 }
 
 // Directors returns the directors of a cluster for a node that is none of them. named are those in its file. Those that they know as
-// voters are added, because the file may be older or newer than the list in force.
+// voters are added, because the file may be older or newer than the list in force. If the file names none, all nodes with the role of a
+// director count.
 func Directors(n *cluster.Node, named []string) []string {
 	out := slices.Clone(named)
+	if len(named) == 0 {
+		for _, r := range n.Records(DirectorRecord) {
+			if m, ok := n.Member(r.Node); ok && m.Role == cluster.Director {
+				out = append(out, m.Name)
+			}
+		}
+		return out
+	}
 	for _, r := range n.Records(VotersRecord) {
 		var v Voters
 		if !slices.Contains(named, r.Node) || json.Unmarshal(r.Value, &v) != nil {
@@ -52,9 +61,10 @@ func Directors(n *cluster.Node, named []string) []string {
 	return out
 }
 
-// IsVoter reports whether a node votes: because its file names it, or because the list in force still does.
+// IsVoter reports whether a node votes: because its file names it, or because the list in force still does. Without voters in its
+// file, it never votes, as it then lacks the other settings of the election, too.
 func IsVoter(o *settings.Options) bool {
-	if _, votes := o.Voter(o.Name); votes || NotesDir == "" || o.Mode == settings.Priority {
+	if _, votes := o.Voter(o.Name); votes || NotesDir == "" || len(o.Voters) == 0 || o.Mode == settings.Priority {
 		return votes
 	}
 	f, err := lease.OpenVoters(NotesDir, o.Name)

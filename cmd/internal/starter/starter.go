@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/cmd/internal/keyref"
 	"github.com/drover-lb/drover/controller/spec"
 )
 
@@ -42,6 +43,8 @@ type Host struct {
 	Roles   []string // the names of its nodes
 	Daemons []string // the units to start
 	Files   map[string]string
+	Dir     string // its directory in the set
+	Restart bool   // its agent is running, and its file has changed
 }
 
 // ParseVIPs parses VIPs, each with an optional prefix length, and stores them in c.
@@ -75,7 +78,8 @@ func parseAddress(text string) (netip.Addr, error) {
 	return a, spec.CheckUnicast(a)
 }
 
-// ParseNodes parses nodes written as ADDRESS or NAME=ADDRESS. Nodes without a name are called prefix1, prefix2 and so on.
+// ParseNodes parses nodes written as ADDRESS or NAME=ADDRESS. Nodes without a name are called prefix1, prefix2 and so on; with an
+// empty prefix, their names stay empty.
 func ParseNodes(list []string, prefix string) ([]Node, error) {
 	var out []Node
 	for i, text := range list {
@@ -87,6 +91,8 @@ func ParseNodes(list []string, prefix string) ([]Node, error) {
 		switch {
 		case err != nil:
 			return nil, err
+		case !named && prefix == "":
+			name = ""
 		case !settings.ValidName(name):
 			return nil, fmt.Errorf("%q: a name must be %s", name, settings.NameRule)
 		}
@@ -186,7 +192,7 @@ func (c *Cluster) Hosts(key string) []Host {
 		i := slices.IndexFunc(out, func(h Host) bool { return h.Address == a })
 		if i < 0 {
 			i = len(out)
-			out = append(out, Host{Address: a, Files: map[string]string{"cluster.key": key + "\n"}})
+			out = append(out, Host{Address: a, Dir: a.String(), Files: map[string]string{KeyFile: key + "\n"}})
 		}
 		return &out[i]
 	}
@@ -195,14 +201,19 @@ func (c *Cluster) Hosts(key string) []Host {
 		h := host(d.Address)
 		h.add(d.Name, "drover-director", "director.yaml", fmt.Sprintf("director: {interface: %s}\ncluster:\n  name: %s\n  key_file: cluster.key\n%s", quote(c.Interface), d.Name, voters))
 		h.Files["director.yaml"] += c.trackers()
-		h.Files["site.yaml"] = c.site()
+		h.put("site.yaml", "specification", c.site())
 	}
 	agent := func(n Node, serves string) {
 		own := n.Address.String()
 		if c.hasDirector(n.Address) {
 			own = netip.AddrPortFrom(n.Address, agentPort).String()
 		}
-		host(n.Address).add(n.Name, "drover-realserver", "realserver.yaml", fmt.Sprintf("%s\ncluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n%s", serves, n.Name, quote(own), voters))
+		peers := voters
+		if !slices.Contains(c.voters(), n) {
+			peers = joinLine(c.directorAddresses())
+		}
+		text := fmt.Sprintf("%s\ncluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n%s", serves, n.Name, quote(own), peers)
+		host(n.Address).add(n.Name, "drover-realserver", agentFile, text)
 	}
 	for _, s := range c.Servers {
 		agent(s, "pool: web")
@@ -215,7 +226,37 @@ func (c *Cluster) Hosts(key string) []Host {
 
 func (h *Host) add(name, unit, file, text string) {
 	h.Roles, h.Daemons = append(h.Roles, name), append(h.Daemons, unit)
-	h.Files[file] = "# Written by \"drover init\". \"man " + unit + ".yaml\" has every key.\n" + text
+	h.put(file, strings.TrimSuffix(file, ".yaml"), "# Written by \"drover init\". \"man "+unit+".yaml\" has every key.\n"+text)
+}
+
+// put adds a file of a kind, with its JSON Schema for editors.
+func (h *Host) put(file, kind, text string) {
+	ref := keyref.Find(kind)
+	h.Files[file], h.Files[ref.SchemaName()] = ref.EditorComment()+text, string(ref.Schema())
+}
+
+func (c *Cluster) directorAddresses() (out []netip.AddrPort) {
+	for _, d := range c.Directors {
+		out = append(out, netip.AddrPortFrom(d.Address, settings.DefaultPort))
+	}
+	return out
+}
+
+// joinLine returns the line that a node without a vote has in place of the voters.
+func joinLine(directors []netip.AddrPort) string {
+	var list []string
+	for _, at := range directors {
+		list = append(list, formatAddress(at))
+	}
+	return "  join: [" + strings.Join(list, ", ") + "] # one that responds is enough\n"
+}
+
+// formatAddress returns a gossip address as a YAML value, without the default port.
+func formatAddress(at netip.AddrPort) string {
+	if at.Port() == settings.DefaultPort {
+		return quote(at.Addr().String())
+	}
+	return quote(at.String())
 }
 
 func (c *Cluster) voterList() string {
@@ -223,7 +264,7 @@ func (c *Cluster) voterList() string {
 	if c.Priority {
 		b.WriteString("  mode: priority # WARNING: if the two directors cannot reach each other, both hold the VIPs\n")
 	}
-	b.WriteString("  voters: # the same on all nodes\n")
+	b.WriteString("  voters: # the same on all voters\n")
 	for _, v := range c.voters() {
 		role := ""
 		if !slices.Contains(c.Directors, v) {

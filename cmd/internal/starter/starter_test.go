@@ -2,6 +2,7 @@ package starter
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,7 +26,7 @@ func cluster(t *testing.T, vips, directors, servers string) *Cluster {
 	return c
 }
 
-// The daemons accept the written files, and all nodes have the same voters.
+// The daemons accept the written files, and all voters have the same list.
 func TestFilesAreValid(t *testing.T) {
 	for _, x := range []struct{ vips, directors, servers, voters string }{
 		{"10.0.0.100", "10.0.0.11 10.0.0.12", "10.0.0.11 10.0.0.12 10.0.0.13", "director1 director2 web3"},
@@ -56,6 +57,12 @@ func TestFilesAreValid(t *testing.T) {
 					f, err := realserver.Parse(name, []byte(text))
 					if err != nil {
 						t.Errorf("%v\n%s", err, text)
+						continue
+					}
+					if !slices.Contains(strings.Fields(x.voters), f.Cluster.Name) {
+						if len(f.Cluster.Voters) > 0 || len(f.Cluster.Join) != len(c.Directors) {
+							t.Errorf("a node without a vote must only name the directors' addresses:\n%s", text)
+						}
 						continue
 					}
 					for _, v := range f.Cluster.Voters {

@@ -91,7 +91,7 @@ func (m *member) learn() (changed bool) {
 		if r.State == cluster.Left || !ok || a.Pool == "" || !a.Address.IsValid() || a.Weight > 65535 {
 			continue
 		}
-		x := config.Member{Name: r.Node, Pool: a.Pool, Address: a.Address, Weight: int(a.Weight), Out: out[a.Address]}
+		x := config.Member{Name: r.Node, Address: a.Address, Weight: int(a.Weight), Out: out[a.Address]}
 		for service := range a.Down {
 			if at, err := netip.ParseAddrPort(service[strings.LastIndexByte(service, ' ')+1:]); err == nil {
 				x.Out = append(x.Out, at.Port())
@@ -102,10 +102,12 @@ func (m *member) learn() (changed bool) {
 		}
 		slices.Sort(x.Out)
 		x.Out = slices.Compact(x.Out)
-		list = append(list, x)
+		for _, x.Pool = range a.AllPools() {
+			list = append(list, x)
+		}
 	}
 	list = append(list, m.unreported()...)
-	slices.SortFunc(list, func(a, b config.Member) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(list, func(a, b config.Member) int { return cmp.Compare(a.Name, b.Name) })
 	changed = !reflect.DeepEqual(list, m.known)
 	m.known = list
 	return changed

@@ -296,7 +296,7 @@ func (s *site) reload(why string) {
 		s.names.Refresh(host)
 	}
 	s.shareTickets()
-	s.lines.Open(f.Distributor.AccessLog)
+	s.lines.Open(f.AccessLogPath())
 	s.page.Use(f.HTTP)
 	configcheck.Warn(s.Log, f)
 	s.Log.Info("file read", "why", why, "path", s.Config, "listeners", len(f.Listeners), "pools", len(f.Pools), "routes", len(f.Routes))

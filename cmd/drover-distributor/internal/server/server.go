@@ -68,7 +68,7 @@ func RunUpgradable(ctx context.Context, o *daemon.Process, u Upgrades) error {
 	logging := newGroup(context.Background())
 	logging.start(s.lines.Run)
 	defer logging.stop()
-	s.lines.Open(s.own.Distributor.AccessLog)
+	s.lines.Open(s.own.AccessLogPath())
 	s.proxy.Log(s.lines)
 	defer s.proxy.FlushLog(true)
 	s.lasting.start(func(ctx context.Context) { flushLog(ctx, s.proxy) })

@@ -4,6 +4,7 @@ package agent
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -154,6 +155,10 @@ func reload(a *realserver.Agent, current *atomic.Pointer[realserver.Config], cha
 		o.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", "cluster and pool can be changed only by a restart")
 		return
 	}
+	if cfg.Cluster != nil && len(cfg.Cluster.Voters) == 0 && cfg.Address == cfg.Cluster.Address.Addr() {
+		// The routes of this host may have changed, but the node keeps its address until it restarts.
+		cfg.Cluster.Address, cfg.Address = before.Cluster.Address, before.Cluster.Address.Addr()
+	}
 	o.Log.Info("file read", "why", why, "path", o.Config, "vips", len(cfg.VIPs))
 	current.Store(cfg)
 	if cfg.Tunnels == nil { // completed with what the directors announce
@@ -168,5 +173,6 @@ func sameCluster(a, b *realserver.Config) bool {
 	if a.Cluster == nil || b.Cluster == nil {
 		return a.Cluster == b.Cluster
 	}
-	return a.Pool == b.Pool && a.Cluster.Name == b.Cluster.Name && a.Cluster.Label == b.Cluster.Label && a.Cluster.Fingerprint() == b.Cluster.Fingerprint()
+	return slices.Equal(a.AllPools(), b.AllPools()) && a.Cluster.Name == b.Cluster.Name && a.Cluster.Label == b.Cluster.Label &&
+		a.Cluster.Fingerprint() == b.Cluster.Fingerprint()
 }

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -33,7 +34,10 @@ type member struct {
 	keeper *lease.Keeper // nil if it does not vote
 	// directorNames are the directors that may request the connections of this host.
 	directorNames []string
-	changed       chan struct{} // capacity 1
+	// discovered are the directors that the cluster has announced, if the file has no voters.
+	discovered   atomic.Pointer[[]settings.Voter]
+	voteExpected bool          // used only by the goroutine of follow
+	changed      chan struct{} // capacity 1
 	// drainStart is when this host requested a drain; nil before that.
 	drainStart    atomic.Pointer[time.Time]
 	down          atomic.Pointer[map[string]string] // services that are down here; nil before the first check
@@ -68,7 +72,7 @@ func (m *member) drain(ctx context.Context, c *realserver.Config, vips []netip.A
 	now := time.Now()
 	m.drainStart.Store(&now)
 	wakeup.Signal(m.changed)
-	m.log.Info("draining", "pool", c.Pool, "most", c.Drain)
+	m.log.Info("draining", "pool", strings.Join(c.AllPools(), ","), "most", c.Drain)
 	confirmation, cancel := context.WithTimeout(ctx, min(confirmTimeout, c.Drain))
 	defer cancel()
 	for !m.drained() {
@@ -132,6 +136,12 @@ func (m *member) drained() bool {
 }
 
 func newMember(o *settings.Options, cfg *realserver.Config, log *slog.Logger) (*member, error) {
+	if err := o.DetectAddress(); err != nil {
+		return nil, err
+	}
+	if !cfg.Address.IsValid() {
+		cfg.Address = o.Address.Addr()
+	}
 	role := cluster.RealServer
 	if !cfg.Learn && len(cfg.VIPs) == 0 {
 		role = cluster.Witness
@@ -201,6 +211,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *re
 	var tunnels *realserver.Tunnels
 	for {
 		c := cfg()
+		m.discoverDirectors(c.Cluster)
 		if d := m.director(gossip.HardwareAddresses()); d != localDirector {
 			switch {
 			case d != "":
@@ -211,7 +222,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *re
 			localDirector = d
 			a.SetDirector(d != "")
 		}
-		vips, ok := m.poolVIPs(c.Pool)
+		vips, ok := m.poolVIPs(c.AllPools()...)
 		if ok {
 			a.SetDirector(localDirector != "") // until now, this may have been derived from the state of the host
 		}
@@ -223,7 +234,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *re
 				next.VIPs = vips
 			}
 			if c.Learn && !slices.Equal(vips, learned) {
-				m.log.Info("updated the VIPs of the pool", "pool", c.Pool, "vips", vips)
+				m.log.Info("updated the VIPs of the pool", "pool", strings.Join(c.AllPools(), ","), "vips", vips)
 			}
 			if !slices.Equal(next.VIPs, learned) || c != before || !reflect.DeepEqual(next.Tunnels, tunnels) {
 				learned, before, tunnels = next.VIPs, c, next.Tunnels
@@ -276,17 +287,19 @@ func (m *member) director(macs []string) string {
 	return ""
 }
 
-// poolVIPs returns the sorted VIPs of a pool. It includes the VIPs of all directors, so that a VIP is added before traffic arrives and
+// poolVIPs returns the sorted VIPs of pools. It includes the VIPs of all directors, so that a VIP is added before traffic arrives and
 // removed after it has ended. ok is false until a director is known: then nothing may change.
-func (m *member) poolVIPs(pool string) (vips []netip.Addr, ok bool) {
+func (m *member) poolVIPs(pools ...string) (vips []netip.Addr, ok bool) {
 	for r, d := range m.directors() {
 		if r.State == cluster.Left || d.Spec.Hash == "" {
 			continue
 		}
 		ok = true
-		for _, a := range d.Pools[pool] {
-			if !slices.Contains(vips, a) && len(vips) < realserver.MaxVIPs {
-				vips = append(vips, a)
+		for _, pool := range pools {
+			for _, a := range d.Pools[pool] {
+				if !slices.Contains(vips, a) && len(vips) < realserver.MaxVIPs {
+					vips = append(vips, a)
+				}
 			}
 		}
 	}

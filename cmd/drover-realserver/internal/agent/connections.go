@@ -19,7 +19,7 @@ func (m *member) serveRecall(_ context.Context, from string, request []byte) ([]
 	if err := json.Unmarshal(request, &q); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(m.directorNames, from) {
+	if !m.isDirector(from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
 	}
 	list, err := connectionsTo(q.VIPs)

@@ -38,7 +38,7 @@ func (m *member) watchLoad(ctx context.Context, cfg func() *realserver.Config) {
 			return
 		case <-m.loadWatch:
 			want := cfg().Load
-			if want != nil && !m.loadWanted(cfg().Pool) {
+			if want != nil && !slices.ContainsFunc(cfg().AllPools(), m.loadWanted) {
 				want = nil
 			}
 			if want == by {

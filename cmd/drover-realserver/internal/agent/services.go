@@ -40,7 +40,7 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 		case <-ctx.Done():
 			return
 		case <-m.serviceWatch:
-			services = m.services(cfg().Pool)
+			services = m.services(cfg().AllPools()...)
 			switch wanted := len(services) > 0; {
 			case wanted && !ticking:
 				ticker.Reset(checkInterval)
@@ -119,7 +119,7 @@ func (m *member) sendHeartbeat(c *realserver.Config, every time.Duration) {
 			return
 		}
 	}
-	for _, v := range c.Cluster.Voters {
+	for _, v := range m.knownDirectors(c.Cluster) {
 		if x, ok := m.node.Member(v.Name); !v.Director || !ok || x.State != cluster.Alive {
 			continue
 		}
@@ -132,18 +132,20 @@ func (m *member) sendHeartbeat(c *realserver.Config, every time.Duration) {
 // maxHeartbeat limits the size of a heartbeat, in bytes.
 const maxHeartbeat = 1000
 
-// services returns the services of a pool that directors announce.
-func (m *member) services(pool string) (out []local.Service) {
-	if pool == "" {
+// services returns the services of pools that directors announce.
+func (m *member) services(pools ...string) (out []local.Service) {
+	if len(pools) == 0 {
 		return nil
 	}
 	for r, d := range m.directors() {
 		if r.State != cluster.Alive {
 			continue
 		}
-		for _, text := range d.Services[pool] {
-			if s, ok := parseService(text); ok && !slices.Contains(out, s) {
-				out = append(out, s)
+		for _, pool := range pools {
+			for _, text := range d.Services[pool] {
+				if s, ok := parseService(text); ok && !slices.Contains(out, s) {
+					out = append(out, s)
+				}
 			}
 		}
 	}

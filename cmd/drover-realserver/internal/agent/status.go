@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -16,7 +17,7 @@ import (
 
 // agentRecord returns the state of an agent as announced to directors. m is nil outside a cluster.
 func agentRecord(m *member, c *realserver.Config, st realserver.Status) api.Agent {
-	out := api.Agent{Pool: c.Pool, Address: c.Address, Weight: c.Weight, VIPs: []api.AgentVIP{}}
+	out := api.Agent{Pool: c.Pool, Pools: c.Pools, Address: c.Address, Weight: c.Weight, VIPs: []api.AgentVIP{}}
 	for _, x := range st.Repairs {
 		out.Repairs = append(out.Repairs, api.Repair{When: x.When.UTC(), What: x.What, VIP: x.VIP})
 	}
@@ -42,7 +43,7 @@ func readiness(a api.Agent) error {
 		return errors.New("the host is draining")
 	}
 	if a.Pool != "" && len(a.VIPs) == 0 {
-		return fmt.Errorf("no director has announced a VIP for the pool %s", a.Pool)
+		return fmt.Errorf("no director has announced a VIP for the pool %s", strings.Join(a.AllPools(), " or "))
 	}
 	for _, v := range a.VIPs {
 		if !v.Ready {

@@ -19,13 +19,16 @@ import (
 func (m *member) tunnels(c *realserver.Config) *realserver.Tunnels {
 	var announced []gossip.Tunnels
 	for r, d := range m.directors() {
-		if d.Tunnels == nil || !slices.Contains(m.directorNames, r.Node) && r.State != cluster.Alive {
+		if d.Tunnels == nil || !m.isDirector(r.Node) && r.State != cluster.Alive {
 			continue
 		}
 		if r.State == cluster.Left { // it may return, but its specification is outdated
 			d.Tunnels.Pools = nil
 		}
 		announced = append(announced, *d.Tunnels)
+	}
+	for _, d := range m.knownDirectors(nil) { // as for those in the file
+		announced = append(announced, gossip.Tunnels{Sources: []netip.Addr{d.Address.Addr()}})
 	}
 	return tunnelsOf(c, m.second(), announced)
 }
@@ -45,7 +48,9 @@ func tunnelsOf(c *realserver.Config, second netip.Addr, announced []gossip.Tunne
 	out.MTU = cmp.Or(c.Tunnel.MTU, mtu, realserver.DefaultTunnelMTU)
 	var all []gossip.Tunnel
 	for _, t := range announced {
-		all = append(all, t.Pools[c.Pool]...)
+		for _, pool := range c.AllPools() {
+			all = append(all, t.Pools[pool]...)
+		}
 	}
 	slices.SortFunc(all, func(a, b gossip.Tunnel) int {
 		return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Port, b.Port), cmp.Compare(a.Checksum, b.Checksum))

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -25,7 +26,9 @@ func MissingOnHost(c *realserver.Config) (out []string) {
 			out = append(out, what+": "+why)
 		}
 	}
-	if c.Cluster != nil {
+	if c.Cluster != nil && !c.Cluster.Address.IsValid() {
+		add("cluster", "address is required, as this host has no route to another node in join")
+	} else if c.Cluster != nil {
 		add("cluster", app.AddressProblem(c.Cluster.Address.Addr()))
 		add("cluster", c.Cluster.Mistaken())
 		if c.Address.IsValid() && c.Address != c.Cluster.Address.Addr() {
@@ -118,6 +121,8 @@ func Check(path string, stdout, stderr io.Writer) error {
 	}
 	has := cmdline.Plural(len(cfg.VIPs), "VIP") + " on " + cfg.Device
 	switch {
+	case len(cfg.Pools) > 1:
+		has = "a member of the pools " + strings.Join(cfg.Pools, ", ") + "; its VIPs come from the directors"
 	case cfg.Learn:
 		has = "a member of the pool " + cfg.Pool + "; its VIPs come from the directors"
 	case len(cfg.VIPs) == 0:

@@ -124,7 +124,9 @@ func outAt(members []api.Member, server string) (why []api.Reason, atAll bool) {
 func Announced(members []api.Member) (out []config.Member) {
 	for _, m := range members {
 		if a := m.Agent; a != nil && m.State != "left" {
-			out = append(out, config.Member{Name: m.Name, Pool: a.Pool, Address: a.Address, Weight: int(a.Weight)})
+			for _, pool := range a.AllPools() {
+				out = append(out, config.Member{Name: m.Name, Pool: pool, Address: a.Address, Weight: int(a.Weight)})
+			}
 		}
 	}
 	return out

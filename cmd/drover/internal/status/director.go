@@ -368,7 +368,8 @@ func printServers(t io.Writer, st *api.Cluster, now time.Time) {
 					n++
 				}
 			}
-			pool, weight, ready = cmp.Or(a.Pool, "(static)"), fmt.Sprint(a.Weight), fmt.Sprintf("%d of %s", n, cmdline.Plural(len(a.VIPs), "VIP"))
+			pool = cmp.Or(strings.Join(a.AllPools(), ","), "(static)")
+			weight, ready = fmt.Sprint(a.Weight), fmt.Sprintf("%d of %s", n, cmdline.Plural(len(a.VIPs), "VIP"))
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.State, output.Ago(now.Sub(m.Since)), pool, weight, ready, cmp.Or(outBecause(m), "-"))
 	}

@@ -140,7 +140,7 @@ func printRealServer(w io.Writer, s *api.RealServer, p output.Paint, now time.Ti
 		name += " " + s.Name
 	}
 	if s.Pool != "" {
-		name += ", pool " + s.Pool
+		name += ", pool " + strings.Join(s.AllPools(), ",")
 	}
 	fmt.Fprintf(w, "%s: %d of %s ready; %s\n", name, ready, cmdline.Plural(len(s.VIPs), "VIP"), paintVerdict(p, verdict.OfRealServer(s)))
 	if len(s.VIPs) > 0 {

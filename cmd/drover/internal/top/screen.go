@@ -331,6 +331,7 @@ func (s *Screen) columns(widths []int) []int {
 
 // head describes the active directors and their leases.
 func (s *Screen) head() []string {
+	warning := -1 // index of its line
 	var out []string
 	after := s.after()
 	if after == nil {
@@ -368,6 +369,7 @@ func (s *Screen) head() []string {
 			}
 			out = append(out, strings.Join(groups, "; "))
 			if n := len(c.Warnings); n > 0 {
+				warning = len(out)
 				out = append(out, fmt.Sprintf("WARNING: %s", c.Warnings[0]))
 			}
 		}
@@ -377,7 +379,7 @@ func (s *Screen) head() []string {
 	}
 	for i := range out {
 		out[i] = cut(out[i], s.width)
-		if s.trouble != "" && i == len(out)-1 || strings.HasPrefix(out[i], "WARNING: ") {
+		if s.trouble != "" && i == len(out)-1 || i == warning {
 			out[i] = s.Paint.With("31", out[i])
 		}
 	}

@@ -1,0 +1,52 @@
+package agent
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// knownDirectors returns the directors in the file, or those that the cluster has announced if the file has no voters.
+func (m *member) knownDirectors(o *settings.Options) []settings.Voter {
+	if o != nil && len(o.Voters) > 0 {
+		return o.Voters
+	}
+	if list := m.discovered.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// isDirector reports whether a node is a director of this cluster.
+func (m *member) isDirector(name string) bool {
+	if len(m.directorNames) > 0 {
+		return slices.Contains(m.directorNames, name)
+	}
+	x, ok := m.node.Member(name)
+	return ok && x.Role == cluster.Director
+}
+
+// discoverDirectors updates the directors of an agent whose file has no voters.
+func (m *member) discoverDirectors(o *settings.Options) {
+	if o == nil || len(o.Voters) > 0 {
+		return
+	}
+	var list []settings.Voter
+	for _, r := range m.node.Records(gossip.DirectorRecord) {
+		if x, ok := m.node.Member(r.Node); ok && x.Role == cluster.Director {
+			list = append(list, settings.Voter{Name: x.Name, Address: x.Address, Director: true})
+		}
+	}
+	m.discovered.Store(&list)
+	expected := slices.ContainsFunc(m.node.Records(gossip.VotersRecord), func(r cluster.Record) bool {
+		var v gossip.Voters
+		return r.State == cluster.Alive && json.Unmarshal(r.Value, &v) == nil && slices.Contains(slices.Concat(v.InForce, v.Newest()), o.Name)
+	})
+	if expected && !m.voteExpected {
+		m.log.Warn("the cluster counts this node as a voter, but it does not vote because its file has no voters; copy them from a director")
+	}
+	m.voteExpected = expected
+}
