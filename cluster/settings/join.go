@@ -67,3 +67,17 @@ func sourceAddress(to netip.AddrPort) (netip.Addr, error) {
 	}
 	return from.Addr().Unmap(), err
 }
+
+// Peers returns the nodes that the file names: the voters, or else the addresses in Join, which are assumed to be directors.
+func (o *Options) Peers() []Voter {
+	if len(o.Voters) > 0 {
+		return o.Voters
+	}
+	var out []Voter
+	for _, at := range o.Join {
+		if at != o.Address {
+			out = append(out, Voter{Name: at.Addr().String(), Address: at, Director: true})
+		}
+	}
+	return out
+}

@@ -37,9 +37,11 @@ func TestInitAdds(t *testing.T) {
 		want map[string]string // a part of each file that changes
 	}{
 		{"--servers 10.0.0.15", map[string]string{"15/cluster.key": filetest.Read(t, "s/10.0.0.11/cluster.key"),
-			"15/realserver.yaml": "pool: web\ncluster:\n  name: web4\n  address: 10.0.0.15\n  key_file: cluster.key\n  join: [10.0.0.11, 10.0.0.12]"}},
+			"15/realserver.yaml": "pool: web\ncluster:\n  name: web4\n  address: 10.0.0.15\n" +
+				"  key_file: cluster.key\n  join: [10.0.0.11, 10.0.0.12]"}},
 		{"--servers 10.0.0.15,web1=10.0.0.11", nil},
-		{"--servers db=10.0.0.12 --pool web,db", map[string]string{"12/realserver.yaml": "[web, db]\ncluster:\n  name: db\n  address: \"10.0.0.12:7947"}},
+		{"--servers db=10.0.0.12 --pool web,db", map[string]string{
+			"12/realserver.yaml": "[web, db]\ncluster:\n  name: db\n  address: \"10.0.0.12:7947"}},
 		{"--distributors 10.0.0.11", map[string]string{"11/realserver.yaml": "pool: [web, distributors]\n",
 			"11/distributor.yaml": "name: web1-distributor\n  address: \"10.0.0.11:7948\""}},
 		{"--distributors 10.0.0.11", nil},
