@@ -5,7 +5,6 @@ package packaging
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -56,22 +55,8 @@ func quickStart(t *testing.T) string {
 // traffic, and removes it. DEBIAN selects another Debian release than the one of this host, and BEFORE a directory with packages of an
 // earlier version.
 func TestPackageLifecycle(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("making a Debian root needs root")
-	}
-	suite := os.Getenv("DEBIAN")
-	if suite == "" {
-		suite = strings.TrimSpace(run(t, "sh", "-c", `. /etc/os-release && echo "$VERSION_CODENAME"`))
-	}
-	share, err := filepath.Abs("../build/packages-test/" + suite)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run(t, "sh", "-c", `rm -rf "$1/1" "$1/2" && mkdir -p "$1/1" "$1/2" && cp testdata/*.sh "$1/"`, "sh", share)
-	if _, err := os.Stat(share + "/root"); err != nil {
-		run(t, "sh", "-c", `rm -rf --one-file-system "$1/new" && # an interrupted mmdebstrap leaves mounts behind
-			unshare --mount mmdebstrap --variant=minbase --include=systemd,systemd-sysv,iproute2,kmod,rpm,chrony "$2" "$1/new" && mv "$1/new" "$1/root"`, "sh", share, suite)
-	}
+	share := debianRoot(t, "packages-test", "rpm,chrony")
+	run(t, "sh", "-c", `rm -rf "$1/1" "$1/2" && mkdir -p "$1/1" "$1/2"`, "sh", share)
 	for _, release := range []string{"1", "2"} {
 		from := "../build/packages"
 		if before := os.Getenv("BEFORE"); before != "" && release == "1" {
@@ -82,22 +67,7 @@ func TestPackageLifecycle(t *testing.T) {
 		run(t, "sh", "-c", `cp "$1"/*.deb "$1"/*.rpm "$2/"`, "sh", from, filepath.Join(share, release))
 	}
 	write(t, share+"/quick_start.sh", quickStart(t))
-	drover, err := filepath.Abs("../build/drover")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(t.Context(), drover, "lab", "exec", "--memory", "6000", "--share", share, "--", "env", "BEFORE="+os.Getenv("BEFORE"), "sh", share+"/lifecycle.sh", share, drover)
-	log, err := os.Create(share + "/lifecycle.log") // shows the progress, because the test takes several minutes
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
-	err = cmd.Run()
-	t.Logf("%s", filetest.Read(t, log.Name()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	runInLab(t, share, "lifecycle", "BEFORE="+os.Getenv("BEFORE"))
 	for name, want := range map[string]int{"connect.json": 200, "distributor.json": 5, "routed.json": 200} {
 		b := filetest.Read(t, filepath.Join(share, name))
 		failed := strings.Count(b, `"kind":"fail"`) + strings.Count(b, `"kind":"broken"`)

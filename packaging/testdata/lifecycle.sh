@@ -3,7 +3,7 @@
 set -e
 share=$1 drover=$2
 . "$share/machines.sh"
-say() { echo "== $(cut -d. -f1 /proc/uptime) s: $*"; }
+. "$share/steps.sh"
 
 # Print the logs of the daemons after a failure.
 trap 'status=$?; [ $status = 0 ] || for m in one two three; do
@@ -11,18 +11,6 @@ trap 'status=$?; [ $status = 0 ] || for m in one two three; do
   on $m journalctl --no-pager -n 60 -u "drover-*" || true
   on $m drover events | tail -n 20 || true
 done; exit $status' EXIT
-
-# until_ok COMMAND...: repeat a command until it succeeds, for up to five minutes
-until_ok() {
-  end=$(($(cut -d. -f1 /proc/uptime) + 300))
-  while [ "$(cut -d. -f1 /proc/uptime)" -lt $end ]; do
-    if "$@" >/run/last 2>&1; then return; fi
-    sleep 0.2
-  done
-  say "timed out: $*"
-  cat /run/last
-  exit 1
-}
 
 # traces NAME: list all files, users and groups of a machine, except for the data of dpkg, apt and systemd, and for logs and temporary files
 traces() {

@@ -1,6 +1,13 @@
 # Functions for machines in a lab's kernel, each with a fresh Debian and systemd as its first process. Source this file in "drover lab exec".
 # $share/root is the initial root directory of all machines.
 
+# The root directory of a lab is a chroot. As on a real host, it must be the root of the mount namespace: otherwise "runc exec" ends up
+# outside its container, and /proc shows wrong paths for units with their own mounts. This runs the script again after moving it there.
+if [ -z "$MOVED" ]; then
+  cd /
+  MOVED=1 exec unshare --mount nsenter --target $$ --mount --wd sh -c 'mount -nc --move . / && exec chroot . sh "$@"' sh "$0" "$@"
+fi
+
 prepare() {
   mkdir -p /run/machines
   mount -t cgroup2 cgroup2 /sys/fs/cgroup

@@ -1,0 +1,15 @@
+# Functions for the steps of a test. Source this file.
+
+say() { echo "== $(cut -d. -f1 /proc/uptime) s: $*"; }
+
+# until_ok COMMAND...: repeat a command until it succeeds, for up to five minutes
+until_ok() {
+  end=$(($(cut -d. -f1 /proc/uptime) + 300))
+  while [ "$(cut -d. -f1 /proc/uptime)" -lt $end ]; do
+    if "$@" >/run/last 2>&1; then return; fi
+    sleep 0.2
+  done
+  say "timed out: $*"
+  cat /run/last
+  exit 1
+}
