@@ -30,7 +30,7 @@ func (f *Facts) expectedPackets() (out []expected) {
 	if c == nil {
 		return out
 	}
-	for _, v := range c.Voters {
+	for _, v := range c.Peers() {
 		if v.Name == c.Name || v.Address.Addr().Is6() != c.Address.Addr().Is6() {
 			continue
 		}

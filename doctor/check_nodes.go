@@ -105,7 +105,7 @@ func lostLargePackets(f *Facts) (out []Finding) {
 // aDirector returns the address of a director of the cluster; "" if there is none.
 func (f *Facts) aDirector() string {
 	if c := f.cluster(); c != nil {
-		for _, v := range c.Voters {
+		for _, v := range c.Peers() {
 			if v.Director {
 				return v.Address.Addr().String()
 			}

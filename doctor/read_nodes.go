@@ -44,7 +44,7 @@ func readNodes(f *Facts) func(context.Context) (func(*Facts), error) {
 			return nil, nil
 		}
 		var out []Node
-		for _, v := range c.Voters {
+		for _, v := range c.Peers() {
 			if v.Name != c.Name && !f.local(v.Address.Addr()) {
 				out = append(out, Node{Voter: v})
 			}
