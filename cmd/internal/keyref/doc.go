@@ -15,8 +15,8 @@
 //	  example: 5s
 //	  The time between two probes.
 //
-// The names after the slash limit a key to some variants of the mapping. The kind of the file is a variant, and so is the name after the
-// slash in a type such as {check/pool}, for that mapping and all below it.
+// The names after the slash limit a key or an inclusion to some variants of the mapping. The kind of the file is a variant, and so is
+// the name after the slash in a type such as {check/pool}, for that mapping and all below it.
 //
 // A type is one or more forms, separated by " | ". "list of" or "one or list of" can precede them, with an optional length, as in
 // "list 0..16 of". A form is a list of words such as (arp, bgp), a mapping such as {check}, or one of the scalars in scalars.go, with an

@@ -45,6 +45,7 @@ var setup = map[string]string{
 	"director":              "{vips: []}",
 	"cluster.name":          "{address: 10.0.0.41, voters: [{name: other, address: 10.0.0.5}]}",
 	"cluster.address":       "{name: node1}",
+	"cluster.join":          "{name: director2, address: 10.0.0.6, voters: [{name: other, address: 10.0.0.5}]}",
 	"cluster.voters":        "{name: node1, address: 10.0.0.41}",
 	"services.persistence":  "{protocol: udp}",
 	"pools.real_servers":    "{checks: tcp}",
@@ -161,6 +162,10 @@ func (f *File) parse(text string) (any, error) {
 		return nil, err
 	}
 	shared, _ := config.ParseShared("f.yaml", []byte(text)) // nil if the specification has no listeners
+	if shared != nil {
+		own, _ := config.Parse("f.yaml", []byte("cluster: {name: l1, address: 10.0.0.41, key_file: k, "+someVoters+"}"))
+		shared = own.With(shared)
+	}
 	c.Spec.Distribution = spec.Distribution{}
 	return []any{effectiveDirector(c), effectiveDistributor(shared)}, nil
 }

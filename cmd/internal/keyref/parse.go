@@ -80,9 +80,6 @@ func (c catalog) begin(line string) (*mapping, error) {
 
 func (m *mapping) add(line string) error {
 	switch {
-	case line[0] == '+':
-		m.keys = append(m.keys, &description{include: line[1:]})
-		return nil
 	case line[0] != ' ':
 		head, typ, _ := strings.Cut(line, ": ")
 		name, variants, limited := strings.Cut(head, "/")
@@ -91,6 +88,10 @@ func (m *mapping) add(line string) error {
 			d.variants = strings.Split(variants, ",")
 		}
 		m.keys = append(m.keys, d)
+		if included, ok := strings.CutPrefix(name, "+"); ok {
+			d.include = included
+			return nil
+		}
 		return d.parseType(typ)
 	case len(m.keys) == 0:
 		return errors.New("expected a key")
@@ -208,13 +209,13 @@ func (c catalog) addChildren(k *key, name string, variants []string) error {
 		return fmt.Errorf("%s: the mapping %q is not defined", k.path, name)
 	}
 	for _, d := range m.keys {
+		if d.variants != nil && !slices.ContainsFunc(d.variants, func(v string) bool { return slices.Contains(variants, v) }) {
+			continue
+		}
 		if d.include != "" {
 			if err := c.addChildren(k, d.include, variants); err != nil {
 				return err
 			}
-			continue
-		}
-		if d.variants != nil && !slices.ContainsFunc(d.variants, func(v string) bool { return slices.Contains(variants, v) }) {
 			continue
 		}
 		child, err := c.resolve(d, k, variants)

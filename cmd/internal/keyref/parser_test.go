@@ -277,7 +277,7 @@ func TestWords(t *testing.T) {
 		}
 		for _, w := range words {
 			if !slices.Contains(stricter, t.key.path+" "+w) {
-				t.accept(t.key.element(w), t.needs(w)...)
+				t.accept(t.key.element(strconv.Quote(w)), t.needs(w)...)
 			}
 		}
 		_, err := t.try(t.key.element(nonsense))
@@ -344,7 +344,7 @@ func TestListLengths(t *testing.T) {
 			return
 		}
 		_, err := t.try(slices.Repeat([]any{t.example()}, limit+1))
-		if err == nil || !regexp.MustCompile(`(at most|limit of|between 1 and) `+t.key.count.max+`\b`).MatchString(err.Error()) {
+		if err == nil || !regexp.MustCompile(`(at most|limit of|between 1 and|1 to) `+t.key.count.max+`\b`).MatchString(err.Error()) {
 			t.Errorf("%d entries: %.300v", limit+1, err)
 		}
 		if t.key.count.min == "0" {
