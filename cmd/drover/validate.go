@@ -153,6 +153,9 @@ func parseAs(kind, name string, content []byte) (conf.Errors, error) {
 		if len(content) > api.MaxSpec {
 			return nil, fmt.Errorf("%s: exceeds the %d MiB limit for a specification", name, api.MaxSpec>>20)
 		}
+		if completed, ok := completeDistributorFile(content); ok { // as drover apply does
+			content = completed
+		}
 		parse = spec.ParseSpec
 	}
 	f, err := parse(name, content)
@@ -171,7 +174,7 @@ func kindOfFile(path string, content []byte) string {
 	switch {
 	case has("director", "bgp"), has("services") && has("cluster", "http"):
 		return directorFile
-	case has("services", "drained"):
+	case has("services", "drained"), has("listeners") && !has("cluster", "http", "session_tickets") && filepath.Base(path) == "site.yaml":
 		return specFile
 	case has("distributor", "session_tickets", "listeners", "pools", "routes"):
 		return distributorFile

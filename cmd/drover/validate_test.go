@@ -35,3 +35,21 @@ func TestValidate(t *testing.T) {
 		t.Errorf("--strict: exit status %d, %q, %q", status, out, errs)
 	}
 }
+
+// Validation accepts the specifications for distributors that drover apply accepts.
+func TestValidateSpecificationForDistributors(t *testing.T) {
+	const routing = "listeners: [{address: 0.0.0.0, port: 80}]\npools: [{name: app, port: 80}]\nroutes: [{pool: app}]\n"
+	for name, text := range map[string]string{
+		"site.yaml": routing,
+		"a.yaml":    routing + "vips: []\nservices: []\ndistributor: {access_log: '-'}\n",
+	} {
+		status, out, errs := drover(t.Context(), "", "validate", filetest.Temp(t, name, text))
+		if status != 0 || !strings.HasSuffix(out, ": valid (specification)\n") {
+			t.Errorf("%s: exit status %d, %q, %q", name, status, out, errs)
+		}
+	}
+	status, _, errs := drover(t.Context(), "", "validate", filetest.Temp(t, "l1.yaml", routing))
+	if status != 2 || !strings.Contains(errs, "real_servers: is required") {
+		t.Errorf("as the file of a standalone distributor: exit status %d, %q", status, errs)
+	}
+}

@@ -13,10 +13,10 @@ var allKeys string
 type File struct {
 	Kind string // as in "drover validate --as"
 
-	path     string   // the usual one
-	reader   string   // the manual page of the program that reads it, such as drover-director(8)
-	title    string   // a noun phrase
-	required []string // keys that this kind requires, although others that share their description do not
+	path     string     // the usual one
+	reader   string     // the manual page of the program that reads it, such as drover-director(8)
+	title    string     // a noun phrase
+	required [][]string // sets of top-level keys; a file must have all keys of one set
 	catalog  func() catalog
 }
 
@@ -34,8 +34,9 @@ func Files() []*File { return filesOf(embedded) }
 
 func filesOf(c func() catalog) []*File {
 	return []*File{
-		{Kind: "specification", path: "site.yaml", reader: "drover-apply(1)", catalog: c, required: []string{"vips", "services"},
-			title: "the specification that the directors of a cluster replicate"},
+		{Kind: "specification", path: "site.yaml", reader: "drover-apply(1)", catalog: c,
+			required: [][]string{{"vips", "services"}, {"listeners"}},
+			title:    "the specification that the directors of a cluster replicate"},
 		{Kind: "director", path: "/etc/drover/director.yaml", reader: "drover-director(8)", catalog: c,
 			title: "the configuration of a director"},
 		{Kind: "realserver", path: "/etc/drover/realserver.yaml", reader: "drover-realserver(8)", catalog: c,

@@ -24,7 +24,11 @@ func (f *File) Schema() []byte {
 	b := schemaBuilder{definitions: object{}}
 	out := b.mapping(f.root())
 	if f.required != nil {
-		out["required"] = f.required
+		var sets []object
+		for _, keys := range f.required {
+			sets = append(sets, object{"required": keys})
+		}
+		out["anyOf"] = sets
 	}
 	out["$schema"] = "http://json-schema.org/draft-07/schema#"
 	out["title"] = "Drover: " + f.title
