@@ -2,9 +2,10 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/drover/internal/status"
+	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/nettest"
 )
 
@@ -83,20 +85,38 @@ func TestStoppedDaemons(t *testing.T) {
 		t.Errorf("starter files: %q", got)
 	}
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "distributor.yaml"), []byte("# site\nlisteners: []\n"), 0o644); err != nil {
+	sockets := map[string]bool{filepath.Join(dir, "none"): true, deadSocket(t): true, statusSocket(t, "{}"): false, "": false}
+	for socket, stopped := range sockets {
+		filetest.Write(t, filepath.Join(dir, "director.yaml"), fmt.Sprintf("director: {socket: %q}\nvips: []\nservices: []\n", socket))
+		filetest.Write(t, filepath.Join(dir, "distributor.yaml"),
+			fmt.Sprintf("distributor: {socket: %q}\nlisteners: [{address: 10.0.0.1, port: 80}]\nroutes: [{answer: 204}]\n", socket))
+		var want []string
+		if stopped {
+			want = []string{"drover-director", "drover-distributor"}
+		}
+		if got := status.Stopped(dir); !slices.Equal(got, want) {
+			t.Errorf("socket %q: got %q, want %q", socket, got, want)
+		}
+	}
+}
+
+// deadSocket returns the socket that a killed daemon leaves behind.
+func deadSocket(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "s")
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if got := status.Stopped(dir); !slices.Equal(got, []string{"drover-distributor"}) {
-		t.Errorf("a configured distributor: %q", got)
-	}
-	for _, socket := range []string{dir, `""`} {
-		text := "distributor: {socket: " + socket + "}\nlisteners: [{name: web, address: 10.0.0.1, port: 80}]\npools: [{name: app, real_servers: [{address: 10.0.0.11:80}]}]\nroutes: [{pool: app}]\n"
-		if err := os.WriteFile(filepath.Join(dir, "distributor.yaml"), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		if got := status.Stopped(dir); len(got) > 0 {
-			t.Errorf("a distributor that runs with socket %s: %q", socket, got)
-		}
+	l.SetUnlinkOnClose(false)
+	_ = l.Close()
+	return path
+}
+
+func TestDeadSocketDoesNotHideOtherDaemons(t *testing.T) {
+	st, ok, err := status.FetchHost(t.Context(), statusSocket(t, `{"name": "web1"}`), deadSocket(t))
+	if !ok || err != nil || st.RealServer.Name != "web1" || st.Distributor != nil {
+		t.Errorf("got %+v, %v, %v", st, ok, err)
 	}
 }
 

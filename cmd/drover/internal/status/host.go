@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -29,7 +31,7 @@ type Host struct {
 	Distributor *api.Distributor `json:"distributor,omitempty"`
 }
 
-// FetchHost queries the daemons that have a socket on this host. ok is false if there are none.
+// FetchHost queries the daemons that listen on these sockets. ok is false if there are none.
 func FetchHost(ctx context.Context, agent, distributor string) (st *Host, ok bool, err error) {
 	st = new(Host)
 	for _, x := range []struct {
@@ -45,7 +47,7 @@ func FetchHost(ctx context.Context, agent, distributor string) (st *Host, ok boo
 			return d.Do(ctx, "GET", "/v1/status", nil, st.Distributor)
 		}},
 	} {
-		if _, err := os.Stat(x.socket); err != nil {
+		if !listening(x.socket) {
 			continue
 		}
 		ok = true
@@ -64,19 +66,28 @@ func FetchHost(ctx context.Context, agent, distributor string) (st *Host, ok boo
 	return st, ok, nil
 }
 
-// Stopped returns the daemons that are configured in a directory, but have no socket on this host.
+// Stopped returns the daemons that are configured in a directory, but do not listen on their socket.
 func Stopped(etc string) (out []string) {
 	for _, name := range []string{"director", "realserver", "distributor"} {
 		path := filepath.Join(etc, name+".yaml")
 		if _, err := conf.Load(path, new(struct{})); err == nil || errors.Is(err, os.ErrNotExist) {
 			continue // the installed starter files consist of comments, and any key is unknown here
 		}
-		socket := socketOf(name, path)
-		if _, err := os.Stat(socket); socket != "" && errors.Is(err, os.ErrNotExist) {
+		if socket := socketOf(name, path); socket != "" && !listening(socket) {
 			out = append(out, "drover-"+name)
 		}
 	}
 	return out
+}
+
+// listening reports whether a daemon may be listening on a Unix socket. A killed daemon leaves its socket behind, which then refuses
+// connections. Other errors, such as a missing permission or a full backlog, do not show that the daemon has ended.
+func listening(socket string) bool {
+	conn, err := net.DialTimeout("unix", socket, time.Second)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // socketOf returns the socket of a daemon, "" for none. If this user cannot read the daemon's file, it is the default.
