@@ -74,7 +74,7 @@ func runDirector(ctx context.Context, opts options) error {
 	stopProber := func() { release(closeProber) }
 	defer stopProber()
 	d.health = health.New(health.Options{Prober: prober, Direct: func() bool { return prober.NAT.Open() != nil }, Marks: file.Director.CheckMark, Log: log.With("component", "health"),
-		Event: d.events.Health, Viewed: d.viewed})
+		Event: d.events.Health, Viewed: d.viewed, Poller: newPoller(prober, log)})
 	d.server = apiserver.New(apiserver.Options{Config: opts.Config, Kernel: k, CheckMark: file.Director.CheckMark, Health: d.health, Events: d.events, Notifications: d.notifications, Log: log})
 	co, err := d.controllerOptions(k)
 	if err != nil {

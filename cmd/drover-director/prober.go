@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/health/dnat"
 	"github.com/drover-lb/drover/controller/health/probe"
 )
@@ -41,4 +42,14 @@ func newProber(mark uint32, log *slog.Logger) (p *probe.Prober, stop func()) {
 			log.Warn("failed to remove the filters of health checks, which are harmless", "error", err)
 		}
 	})
+}
+
+// newPoller returns the poller for the simple checks of p; nil if it cannot be created.
+func newPoller(p *probe.Prober, log *slog.Logger) health.Poller {
+	poller, err := probe.NewPoller(p)
+	if err != nil {
+		log.Warn("TCP and HTTP checks need more CPU time than usual", "error", err)
+		return nil
+	}
+	return poller
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // Agent is the status that the agent of a real server reports, and whether its heartbeats arrive.
@@ -39,7 +38,7 @@ func (e *Engine) SetAgents(agents map[netip.Addr]Agent) {
 	e.agentsSet = e.agentsSet || !same
 	e.mu.Unlock()
 	if !same {
-		wakeup.Signal(e.wake)
+		e.signal()
 	}
 }
 
@@ -70,7 +69,7 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 
 // hurry starts a probe of a target now, unless one is running.
 func (e *Engine) hurry(t *target, now time.Time) {
-	if t.cancel == nil && t.due.After(now) {
+	if t.cancel == nil && t.polled == nil && t.due.After(now) {
 		t.due = now
 		e.reorder = true
 	}
@@ -78,11 +77,14 @@ func (e *Engine) hurry(t *target, now time.Time) {
 
 // press limits the time until the next result of a target: the total time of a running probe becomes that of a new one.
 func (e *Engine) press(t *target, now time.Time) {
-	if t.cancel == nil {
+	switch end := t.began.Add(t.timeout()); {
+	case t.cancel != nil:
+		time.AfterFunc(end.Sub(now), t.cancel) // immediately if that time has passed
+	case t.polled == nil:
 		e.hurry(t, now)
-		return
+	case end.Before(t.polled.Deadline):
+		t.polled.Deadline = end
 	}
-	time.AfterFunc(t.began.Add(t.timeout()).Sub(now), t.cancel) // immediately if that time has passed
 }
 
 // timeout returns the timeout of a probe.

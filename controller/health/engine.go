@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -53,6 +52,8 @@ type Options struct {
 	Event func(Event)
 	// Viewed is called after each new View, and must not block.
 	Viewed func()
+	// Poller runs the probes that it supports instead of the Prober; nil for none. [Engine.Run] closes it.
+	Poller Poller
 }
 
 // Event is a change of a service or of one of its real servers. Existing programs read its flags, which result in the kind and level of a notification.
@@ -95,8 +96,11 @@ type Engine struct {
 	// The following fields belong to the goroutine of Run.
 
 	current   *spec.Spec
-	path      bool // applied value of viaVIP
-	targets   map[Target]*target
+	path      bool      // applied value of viaVIP
+	origin    time.Time // of the slots in which probes start
+	checks    map[spec.Check]*spec.Check
+	targets   map[targetKey]*target
+	spare     []*Polled // ended probes, for reuse
 	queue     queue
 	waiting   []*target // targets that wait for their private service
 	inFlight  int
@@ -120,7 +124,7 @@ type Engine struct {
 
 // target is a probe with its state and the servers that share it.
 type target struct {
-	Target
+	targetKey
 	track  Track
 	due    time.Time
 	queued bool // otherwise it is running, or waits for its service
@@ -129,7 +133,8 @@ type target struct {
 	weight int  // from the last successful result
 	silent bool // the agent of the server is silent
 	slack  time.Duration
-	cancel func()    // cancels the running probe; nil if there is none
+	cancel func()    // cancels the probe that runs in a goroutine; nil if there is none
+	polled *Polled   // the probe that the Poller runs; nil if there is none
 	began  time.Time // start time of the probe
 	last   atomic.Pointer[LastCheck]
 
@@ -172,8 +177,8 @@ func New(o Options) *Engine {
 	o.InFlight = cmp.Or(o.InFlight, DefaultInFlight)
 	e := &Engine{
 		opts: o, log: o.Log, changed: make(chan struct{}, 1), wake: make(chan struct{}, 1), results: make(chan result, o.InFlight),
-		current: &spec.Spec{}, targets: make(map[Target]*target), services: make(map[ipvs.Key]*service), dirty: make(map[ipvs.Key]bool),
-		tabled: make(map[netip.Addr]tabled),
+		current: &spec.Spec{}, targets: make(map[targetKey]*target), services: make(map[ipvs.Key]*service), dirty: make(map[ipvs.Key]bool),
+		tabled: make(map[netip.Addr]tabled), checks: make(map[spec.Check]*spec.Check), origin: time.Now(),
 	}
 	e.marks.first = o.Marks
 	e.view.Store(&View{})
@@ -205,7 +210,7 @@ func (e *Engine) SetSpec(s *spec.Spec) {
 	e.mu.Lock()
 	e.spec = s
 	e.mu.Unlock()
-	wakeup.Signal(e.wake)
+	e.signal()
 }
 
 // SetPath sets whether this host forwards packets by firewall mark. Otherwise, all probes use the real servers' own addresses.
@@ -215,7 +220,7 @@ func (e *Engine) SetPath(viaVIP bool) {
 	e.viaVIP = viaVIP
 	e.mu.Unlock()
 	if !same {
-		wakeup.Signal(e.wake)
+		e.signal()
 	}
 }
 
@@ -233,7 +238,7 @@ func (e *Engine) Programmed(st plan.State) {
 	e.news = e.news || !same
 	e.mu.Unlock()
 	if !same {
-		wakeup.Signal(e.wake)
+		e.signal()
 	}
 }
 
@@ -245,7 +250,11 @@ func (e *Engine) Run(ctx context.Context) error {
 	defer running.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	for {
+	if p := e.opts.Poller; p != nil {
+		defer p.Close()
+		context.AfterFunc(ctx, p.Wake)
+	}
+	for ctx.Err() == nil {
 		e.accept()
 		e.revive()
 		e.adapt(time.Now())
@@ -263,24 +272,9 @@ func (e *Engine) Run(ctx context.Context) error {
 		if !e.adapting.IsZero() {
 			wait = min(wait, time.Until(e.adapting.Add(adapt.Every)))
 		}
-		timer.Reset(max(wait, 0))
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-e.wake:
-		case <-timer.C:
-		case r := <-e.results:
-			e.result(r)
-			for more := true; more; {
-				select {
-				case r := <-e.results:
-					e.result(r)
-				default:
-					more = false
-				}
-			}
-		}
+		e.await(ctx, &running, timer, max(wait, 0))
 	}
+	return nil
 }
 
 // accept applies the values that other goroutines have set.
@@ -312,8 +306,9 @@ func (e *Engine) accept() {
 			e.current = s
 			e.tryAgain(time.Now())
 		}
+		rerouted := path != e.path
 		e.path, e.rewired = path, false
-		e.assign(previous, time.Now())
+		e.assign(previous, rerouted, time.Now())
 	}
 	if heard || s != nil {
 		e.updateAgents(agents, time.Now())
@@ -330,123 +325,22 @@ func (e *Engine) accept() {
 	}
 }
 
-// assign creates the targets of the current spec, which replaces previous. Unchanged targets keep their state, as do those for which only
-// the path changes.
-func (e *Engine) assign(previous *spec.Spec, now time.Time) {
-	former := make(map[ipvs.Key]*spec.Service, len(previous.Services))
-	for i := range previous.Services {
-		former[previous.Services[i].Key] = &previous.Services[i]
-	}
-	old, before := e.targets, e.services
-	e.targets, e.services = make(map[Target]*target), make(map[ipvs.Key]*service)
-	used := make(map[via]bool)
-	e.follows = false
-	for i := range e.current.Services {
-		s := &e.current.Services[i]
-		if !s.Checked() {
-			continue
-		}
-		svc := &service{spec: s, targets: make([][]*target, len(s.RealServers)), pool: &pool{}, inputs: make([]Input, len(s.RealServers))}
-		if b := before[s.Key]; b != nil {
-			svc.pool = b.pool
-			svc.adaptive = b.adaptive
-		}
-		svc.trial = newTrial(s, former[s.Key], before[s.Key])
-		svc.adaptive.set(s)
-		e.follows = e.follows || s.Adaptive.On
-		for k := range s.Checks {
-			c := &s.Checks[k]
-			svc.within = max(svc.within, minWithin, 2*(c.Interval+time.Duration(c.Fall)*(c.Fast+c.Timeout)))
-		}
-		e.services[s.Key] = svc
-		for j := range s.RealServers {
-			d := &s.RealServers[j].Destination
-			for k := range s.Checks {
-				c := &s.Checks[k]
-				path := c.Path
-				if !e.path || d.Forward == ipvs.Masq { // these servers do not have the VIP
-					path = spec.PathRIP
-				}
-				t := e.target(old, Target{*c, s.Place(c, path, d)}, now)
-				if t.track.State == Unknown {
-					t.track = inherited(before[s.Key], c, d.DestKey)
-				}
-				if n := len(t.users); n == 0 || t.users[n-1] != s.Key {
-					t.users = append(t.users, s.Key)
-				}
-				svc.targets[j] = append(svc.targets[j], t)
-				if e.byTable(&t.Place) {
-					used[viaOf(t.Place)] = true
-				}
-			}
-		}
-	}
-	e.queue = e.queue[:0]
-	for _, t := range old {
-		t.gone = e.targets[t.Target] != t
-	}
-	for _, t := range e.targets {
-		if t.queued {
-			e.queue = append(e.queue, t)
-		}
-	}
-	heap.Init(&e.queue)
-	e.marks.assign(used)
-	private := e.marks.table()
-	e.private.Store(&private)
-	e.publish()
-	clear(e.dirty)
-	for k := range e.services {
-		e.dirty[k] = true
-	}
-	e.evaluated, e.fresh = time.Time{}, true
-}
-
 // enqueue puts a target into the queue.
 func (e *Engine) enqueue(t *target) {
 	t.queued = true
 	heap.Push(&e.queue, t)
 }
 
-// target returns the target for a key, from the old or new ones, or a new one.
-func (e *Engine) target(old map[Target]*target, key Target, now time.Time) *target {
-	if t := e.targets[key]; t != nil {
-		return t
-	}
-	t := old[key]
-	if t == nil {
-		t = &target{Target: key, due: now, queued: true, weight: AsConfigured}
-	}
-	t.users = nil
-	e.targets[key] = t
-	return t
-}
-
-// inherited returns the state of the same check of the same server with another path, if there was one.
-func inherited(before *service, c *spec.Check, k ipvs.DestKey) Track {
-	if before == nil {
-		return Track{}
-	}
-	for j := range before.spec.RealServers {
-		if before.spec.RealServers[j].DestKey != k {
-			continue
-		}
-		for _, t := range before.targets[j] {
-			if t.Check == *c {
-				return Track{State: t.track.State, Since: t.track.Since, Reason: t.track.Reason}
-			}
-		}
-	}
-	return Track{}
-}
-
 // start starts the probes that are due, and returns the time until the next one.
 func (e *Engine) start(ctx context.Context, running *sync.WaitGroup) time.Duration {
 	now := time.Now()
-	for len(e.queue) > 0 && e.inFlight < e.opts.InFlight {
+	for started := 0; len(e.queue) > 0 && e.inFlight < e.opts.InFlight; started++ {
 		t := e.queue[0]
-		if wait := t.due.Sub(now); wait > 0 {
-			return wait
+		if t.due.After(now) {
+			return time.Until(t.due)
+		}
+		if started == maxBurst && e.opts.Poller != nil {
+			return 0
 		}
 		heap.Pop(&e.queue)
 		t.queued = false
@@ -458,19 +352,10 @@ func (e *Engine) start(ctx context.Context, running *sync.WaitGroup) time.Durati
 				continue
 			}
 		}
-		t.due = now.Add(jitter(e.interval(t)))
+		t.due = e.nextProbe(now, e.interval(t))
 		e.inFlight++
 		e.probes.Add(1)
-		target := t.Target
-		target.Check.Timeout = t.timeout()
-		ctx, cancel := context.WithTimeout(ctx, target.Check.Timeout)
-		t.cancel, t.began = cancel, now
-		running.Go(func() {
-			defer cancel()
-			r := result{t: t, began: now}
-			r.weight, r.err = e.opts.Prober.Probe(context.WithValue(ctx, replyKey{}, &r.reply), target, mark)
-			e.results <- r // the channel has room for all running probes
-		})
+		e.launch(ctx, running, t, mark)
 	}
 	return time.Hour
 }
@@ -490,7 +375,7 @@ func (e *Engine) interval(t *target) time.Duration {
 func (e *Engine) pace(now time.Time) {
 	if e.leads {
 		for _, t := range e.targets {
-			if latest := now.Add(jitter(e.interval(t))); t.due.After(latest) {
+			if latest := e.nextProbe(now, e.interval(t)); t.due.After(latest) {
 				t.due = latest
 			}
 		}
@@ -500,11 +385,6 @@ func (e *Engine) pace(now time.Time) {
 		e.dirty[k] = true
 	}
 	e.evaluated = time.Time{}
-}
-
-// jitter returns d ± 10%.
-func jitter(d time.Duration) time.Duration {
-	return d + time.Duration((rand.Float64()-0.5)/5*float64(d))
 }
 
 // result processes the result of a probe.
@@ -522,7 +402,7 @@ func (e *Engine) result(r result) {
 		return
 	}
 	if e.exhausted(r.err, now) {
-		t.due = now.Add(jitter(t.Check.Interval))
+		t.due = e.nextProbe(now, t.Check.Interval)
 		e.enqueue(t)
 		return
 	}
@@ -546,7 +426,7 @@ func (e *Engine) result(r result) {
 		t.weight = r.weight
 	}
 	if was != t.track.Changing() {
-		t.due = r.began.Add(jitter(e.interval(t)))
+		t.due = e.nextProbe(r.began, e.interval(t))
 	}
 	if t.due.Before(now) {
 		t.due = now

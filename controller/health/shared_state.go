@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -184,7 +183,7 @@ func (e *Engine) SetShared(v View) {
 	e.mu.Lock()
 	e.shared, e.sharedSet = v, true
 	e.mu.Unlock()
-	wakeup.Signal(e.wake)
+	e.signal()
 }
 
 // SetLead sets whether this director is active. A standby director uses the state from the active one, and checks less often.
@@ -194,7 +193,7 @@ func (e *Engine) SetLead(active bool) {
 	e.lead = active
 	e.mu.Unlock()
 	if !same {
-		wakeup.Signal(e.wake)
+		e.signal()
 	}
 }
 

@@ -49,7 +49,7 @@ func (svc *service) updateTrial() {
 	for _, targets := range svc.targets {
 		for _, t := range targets {
 			if t.passed {
-				delete(svc.trial.checks, t.Check)
+				delete(svc.trial.checks, *t.Check)
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func (svc *service) spares(j int) bool {
 	if !svc.trial.spared[k] {
 		return false
 	}
-	return !slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.track.State == Down && !svc.trial.checks[t.Check] })
+	return !slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.track.State == Down && !svc.trial.checks[*t.Check] })
 }
 
 // adoptTrial copies from the active director that server j is spared. A director that has started after the change does not know which

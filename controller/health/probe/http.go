@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -21,20 +20,9 @@ const maxHeader = 64 << 10
 
 // http sends a request, without following redirects, and returns the weight that the response assigns.
 func (w *wire) http(ctx context.Context) (int, error) {
-	h := &w.target.Check.HTTP
-	u, err := url.ParseRequestURI("http://" + w.host() + h.URI)
+	req, err := newRequest(&w.target.Check, w.host())
 	if err != nil {
 		return health.AsConfigured, err
-	}
-	req := (&http.Request{Method: h.Method, URL: u, Host: h.Host, Header: make(http.Header), Close: true}).WithContext(ctx)
-	req.Header.Set("User-Agent", "drover-check")
-	for line := range strings.SplitSeq(h.Headers, "\n") {
-		if name, value, ok := strings.Cut(line, ": "); ok {
-			req.Header.Add(name, value)
-		}
-	}
-	if w.target.Check.Kind == spec.CheckHTTPS {
-		u.Scheme = "https"
 	}
 	transport := http.Transport{
 		DialContext:            func(ctx context.Context, _, _ string) (net.Conn, error) { return w.dial(ctx, "tcp") },
@@ -43,20 +31,52 @@ func (w *wire) http(ctx context.Context) (int, error) {
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeader,
 	}
-	resp, err := transport.RoundTrip(req)
+	resp, err := transport.RoundTrip(req.WithContext(ctx))
 	if err != nil {
 		return health.AsConfigured, err
 	}
 	defer resp.Body.Close()
-	weight, err := headerWeight(h.WeightHeader, resp.Header.Values(h.WeightHeader))
+	h := &w.target.Check.HTTP
+	weight, reply, err := evaluate(h, resp)
+	health.SetReply(ctx, reply)
+	if err == nil && weight != 0 && h.Body == "" && w.socket != "" { // otherwise the program could fail to write the rest, and log that
+		_, _ = io.CopyN(io.Discard, resp.Body, spec.MaxBody)
+	}
+	return weight, err
+}
+
+// newRequest returns the request of a check; host is its destination.
+func newRequest(c *spec.Check, host string) (*http.Request, error) {
+	u, err := url.ParseRequestURI("http://" + host + c.HTTP.URI)
 	if err != nil {
-		return health.AsConfigured, err
+		return nil, err
 	}
-	if weight == 0 { // the server is idle, whatever the status
-		health.SetReply(ctx, strconv.Itoa(resp.StatusCode))
-		return 0, nil
+	if c.Kind == spec.CheckHTTPS {
+		u.Scheme = "https"
 	}
-	return weight, w.verify(ctx, resp)
+	req := &http.Request{Method: c.HTTP.Method, URL: u, Host: c.HTTP.Host, Header: http.Header{"User-Agent": {"drover-check"}}, Close: true}
+	for line := range strings.SplitSeq(c.HTTP.Headers, "\n") {
+		if name, value, ok := strings.Cut(line, ": "); ok {
+			req.Header.Add(name, value)
+		}
+	}
+	return req, nil
+}
+
+// evaluate compares a response with the one that a check expects. It returns the weight that the response assigns, and its status if
+// that is accepted.
+func evaluate(h *spec.HTTPCheck, resp *http.Response) (weight int, reply string, err error) {
+	weight, err = headerWeight(h.WeightHeader, resp.Header.Values(h.WeightHeader))
+	switch {
+	case err != nil:
+		return health.AsConfigured, "", err
+	case weight == 0: // the server is idle, whatever the status
+	case !expected(h, resp.StatusCode):
+		return weight, "", fmt.Errorf("status %d, expected %s", resp.StatusCode, h.Status)
+	case h.Body != "":
+		err = matchBody(h.Body, resp)
+	}
+	return weight, strconv.Itoa(resp.StatusCode), err
 }
 
 // headerWeight returns the weight in the values of the response header name; [health.AsConfigured] if there are none.
@@ -72,29 +92,18 @@ func headerWeight(name string, values []string) (int, error) {
 	return int(min(n, math.MaxUint16)), nil
 }
 
-// verify compares the status and body of a response with those that the check expects.
-func (w *wire) verify(ctx context.Context, resp *http.Response) error {
-	h := &w.target.Check.HTTP
-	if !expected(h, resp.StatusCode) {
-		return fmt.Errorf("status %d, expected %s", resp.StatusCode, h.Status)
-	}
-	health.SetReply(ctx, strconv.Itoa(resp.StatusCode))
-	if h.Body == "" {
-		if w.socket != "" { // otherwise the program could fail to write the rest, and log that
-			_, _ = io.CopyN(io.Discard, resp.Body, spec.MaxBody)
-		}
-		return nil
-	}
+// matchBody returns an error unless the start of the body matches a regular expression.
+func matchBody(expr string, resp *http.Response) error {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, spec.MaxBody))
 	if err != nil {
 		return err
 	}
-	re, err := regexp.Compile(h.Body)
+	re, err := compile(expr)
 	if err != nil {
 		return err
 	}
 	if !re.Match(body) {
-		return fmt.Errorf("status %d, but the first %d bytes of the body do not match %q", resp.StatusCode, len(body), h.Body)
+		return fmt.Errorf("status %d, but the first %d bytes of the body do not match %q", resp.StatusCode, len(body), expr)
 	}
 	return nil
 }

@@ -152,6 +152,7 @@ type wire struct {
 	socket  string  // the same
 
 	progress *progress
+	resumed  net.Conn // the connection that a [Poller] has opened; nil for none
 }
 
 // host returns the destination as the host of a URL.
@@ -173,6 +174,9 @@ func (w *wire) dial(ctx context.Context, network string) (net.Conn, error) {
 
 // connect opens the socket for the path of the probe.
 func (w *wire) connect(ctx context.Context, network string) (net.Conn, error) {
+	if w.resumed != nil {
+		return w.resumed, nil
+	}
 	if w.socket != "" {
 		return w.dialSocket(ctx)
 	}

@@ -1,0 +1,150 @@
+package health
+
+import (
+	"container/heap"
+	"maps"
+	"time"
+
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// targetKey is a [Target] whose check is shared with all equal ones: a check is several times as large as the state of a probe.
+type targetKey struct {
+	Check *spec.Check // from [Engine.intern]
+	Place spec.Place
+}
+
+// assign creates the targets of the current spec, which replaces previous. Unchanged targets keep their state, as do those for which only
+// the path changes. Unless rerouted is set, unchanged services are kept as a whole.
+func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
+	former := make(map[ipvs.Key]*spec.Service, len(previous.Services))
+	for i := range previous.Services {
+		former[previous.Services[i].Key] = &previous.Services[i]
+	}
+	for _, t := range e.targets {
+		t.users = t.users[:0]
+	}
+	before := e.services
+	e.services, e.follows = make(map[ipvs.Key]*service, len(before)), false
+	for i := range e.current.Services {
+		s := &e.current.Services[i]
+		if !s.Checked() {
+			continue
+		}
+		svc := before[s.Key]
+		if svc == nil || rerouted || !svc.spec.Equal(s) || len(svc.trial.checks) > 0 || s.Adaptive.On {
+			svc = e.newService(s, former[s.Key], svc, now)
+			e.dirty[s.Key] = true
+		}
+		svc.spec = s
+		svc.register()
+		e.services[s.Key], e.follows = svc, e.follows || s.Adaptive.On
+	}
+	maps.DeleteFunc(e.dirty, func(k ipvs.Key, _ bool) bool { return e.services[k] == nil })
+	e.marks.assign(e.sweep())
+	private := e.marks.table()
+	e.private.Store(&private)
+	e.publish()
+	e.evaluated, e.fresh = time.Time{}, true
+}
+
+// newService returns the state of s, which replaces old. before is the state of old; both may be nil.
+func (e *Engine) newService(s, old *spec.Service, before *service, now time.Time) *service {
+	svc := &service{spec: s, targets: make([][]*target, len(s.RealServers)), pool: &pool{}, inputs: make([]Input, len(s.RealServers))}
+	if before != nil {
+		svc.pool, svc.adaptive = before.pool, before.adaptive
+	}
+	svc.trial = newTrial(s, old, before)
+	svc.set(s)
+	for k := range s.Checks {
+		c := e.intern(&s.Checks[k])
+		svc.within = max(svc.within, minWithin, 2*(c.Interval+time.Duration(c.Fall)*(c.Fast+c.Timeout)))
+		for j := range s.RealServers {
+			d := &s.RealServers[j].Destination
+			path := c.Path
+			if !e.path || d.Forward == ipvs.Masq { // these servers do not have the VIP
+				path = spec.PathRIP
+			}
+			t := e.target(targetKey{c, s.Place(c, path, d)}, now)
+			if t.track.State == Unknown {
+				t.track = inherited(before, c, d.DestKey)
+			}
+			svc.targets[j] = append(svc.targets[j], t)
+		}
+	}
+	return svc
+}
+
+// register adds the service to the users of its targets.
+func (svc *service) register() {
+	for _, targets := range svc.targets {
+		for _, t := range targets {
+			if n := len(t.users); n == 0 || t.users[n-1] != svc.spec.Key {
+				t.users = append(t.users, svc.spec.Key)
+			}
+		}
+	}
+}
+
+// intern returns the copy of c that all targets with an equal check share.
+func (e *Engine) intern(c *spec.Check) *spec.Check {
+	shared := e.checks[*c]
+	if shared == nil {
+		shared = new(*c)
+		e.checks[*c] = shared
+	}
+	return shared
+}
+
+// target returns the target for a key, and creates it if necessary.
+func (e *Engine) target(key targetKey, now time.Time) *target {
+	t := e.targets[key]
+	if t == nil {
+		t = &target{targetKey: key, due: now, queued: true, weight: AsConfigured}
+		e.targets[key] = t
+	}
+	return t
+}
+
+// sweep removes the targets and checks without users, and builds the queue. It returns the real servers that need a private service.
+func (e *Engine) sweep() map[via]bool {
+	used, checks := make(map[via]bool), make(map[*spec.Check]bool, len(e.checks))
+	clear(e.queue)
+	e.queue = e.queue[:0]
+	for key, t := range e.targets {
+		if len(t.users) == 0 {
+			t.gone = true
+			delete(e.targets, key)
+			continue
+		}
+		checks[t.Check] = true
+		if t.queued {
+			e.queue = append(e.queue, t)
+		}
+		if e.byTable(&t.Place) {
+			used[viaOf(t.Place)] = true
+		}
+	}
+	heap.Init(&e.queue)
+	maps.DeleteFunc(e.checks, func(_ spec.Check, c *spec.Check) bool { return !checks[c] })
+	return used
+}
+
+// inherited returns the state of the same check of the same server with another path, if there was one.
+func inherited(before *service, c *spec.Check, k ipvs.DestKey) Track {
+	if before == nil {
+		return Track{}
+	}
+	for j := range before.spec.RealServers {
+		if before.spec.RealServers[j].DestKey != k {
+			continue
+		}
+		for _, t := range before.targets[j] {
+			if t.Check == c {
+				return Track{State: t.track.State, Since: t.track.Since, Reason: t.track.Reason}
+			}
+		}
+	}
+	return Track{}
+}
