@@ -39,6 +39,9 @@ var sections = []struct {
 	{"dropin", dropin},
 	{"resident", resident},
 	{"checks", checks},
+	{"keepalived-checks", versusChecks},
+	{"keepalived-edit", versusEdit},
+	{"keepalived-resident", versusResident},
 	{"routers", routers},
 }
 
@@ -342,5 +345,6 @@ func (g *guest) director(enter func(*exec.Cmd) error, content func(dir string) [
 	if err := os.WriteFile(file, content(dir), 0o644); err != nil {
 		return nil, err
 	}
-	return g.start(dir, enter, g.program("drover-director"), "--config", file, "--state-dir", filepath.Join(dir, "state"))
+	return g.start(dir, enter, g.program("drover-director"), "--config", file, "--state-dir", filepath.Join(dir, "state"),
+		"--data-dir", filepath.Join(dir, "data"))
 }

@@ -1,4 +1,4 @@
-// Command bench compares Drover with ipvsadm on the same real kernel, and prints tables.
+// Command bench compares Drover with ipvsadm and keepalived on the same real kernel, and prints tables.
 //
 //	bench --programs build --out build/bench.json
 //
@@ -28,7 +28,7 @@ import (
 )
 
 // hostTimeout limits the run time of the whole benchmark.
-const hostTimeout = 30 * time.Minute
+const hostTimeout = 60 * time.Minute
 
 // resultFile is the name of the result in the directory that the guest shares with the host.
 const resultFile = "bench.json"

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -160,8 +161,11 @@ func reload(ctx context.Context, g *guest) (Section, error) {
 	return s, err
 }
 
-// watched is the service of the server whose weight changes.
-type watched struct{ service ipvs.ServiceEntry }
+// watched is the server whose weight changes.
+type watched struct {
+	service ipvs.ServiceEntry
+	server  netip.Addr
+}
 
 func findServer(ctx context.Context, c *ipvs.Client) (watched, error) {
 	list, err := c.ListServices(ctx)
@@ -170,7 +174,7 @@ func findServer(ctx context.Context, c *ipvs.Client) (watched, error) {
 	}
 	for _, s := range list {
 		if s.Addr == square.vip(0) && s.Port == uint16(port(0)) {
-			return watched{s}, nil
+			return watched{s, server(0)}, nil
 		}
 	}
 	return watched{}, errors.New("the first service is not in the table")
@@ -182,13 +186,13 @@ func (w watched) await(ctx context.Context, c *ipvs.Client, weight int) error {
 	for deadline := time.Now().Add(daemonTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		found := false
 		err := c.EachDestination(ctx, list, func(_ int, d *ipvs.DestinationEntry) {
-			found = found || d.Addr == server(0) && d.Weight == uint32(weight)
+			found = found || d.Addr == w.server && d.Weight == uint32(weight)
 		})
 		if err != nil || found {
 			return err
 		}
 	}
-	return fmt.Errorf("the weight of %s was not changed to %d within %s", server(0), weight, daemonTimeout)
+	return fmt.Errorf("the weight of %s was not changed to %d within %s", w.server, weight, daemonTimeout)
 }
 
 // metrics queries the metrics of a director. It returns those without labels, and the constants above.

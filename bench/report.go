@@ -48,6 +48,8 @@ func (f Figure) String() string {
 	switch {
 	case !f.Measured():
 		return "-"
+	case f.Unit == Seconds && m > 0 && m < 1e-3:
+		return fmt.Sprintf("%.0f µs", m*1e6)
 	case f.Unit == Seconds && m < 1:
 		return fmt.Sprintf("%.1f ms", m*1e3)
 	case f.Unit == Seconds:
@@ -228,6 +230,9 @@ func (r *Report) Print(w io.Writer) error {
 			ratio, yes := "-", ""
 			if v := row.Ratio(); !math.IsNaN(v) && !math.IsInf(v, 0) {
 				ratio = fmt.Sprintf("%.1f", v)
+				if v < 2 {
+					ratio = fmt.Sprintf("%.2f", v)
+				}
 			}
 			if ok, has := row.Met(); has {
 				of++

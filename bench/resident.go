@@ -28,7 +28,6 @@ func resident(ctx context.Context, g *guest) (Section, error) {
 		Notes: []string{
 			fmt.Sprintf("memory and CPU during %s without changes; CPU is user and system time, in percent of one core", idleTime),
 			"a system call in this kernel costs about twenty times as much as on real hardware, so the CPU figures are upper bounds",
-			"most of the director's CPU time is used to renew the VIPs once per second",
 		},
 	}
 	var director, agent usage

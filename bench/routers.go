@@ -24,11 +24,6 @@ const (
 	// uploads is the number of client connections per director: enough to use all directors, but not so many that they slow each other
 	// down.
 	uploads = 24
-	// many is the number of directors for which the throughput is calculated.
-	many = 8
-	// syncBytes is the size of the synchronisation messages for each connection of another director: four datagrams of 72 bytes plus
-	// headers, for the end of the handshake, of each direction, and of the connection.
-	syncBytes = 4 * (72 + 42)
 )
 
 const vip = "198.51.100.10"
@@ -40,7 +35,6 @@ func routers(ctx context.Context, g *guest) (Section, error) {
 		Title: fmt.Sprintf("Several active directors: uploads over %d connections per director, through links of %d Mbit/s", uploads, cable/1_000_000),
 		Notes: []string{
 			"a router distributes the connections over the directors (ECMP, by address and port); the real servers respond directly",
-			fmt.Sprintf("%d directors: calculated from the throughput of each of %d, minus the synchronisation messages from the others (%d bytes per connection of 1 MB)", many, directors, syncBytes),
 		},
 	}
 	rows := make([]Row, directors)
@@ -64,9 +58,7 @@ func routers(ctx context.Context, g *guest) (Section, error) {
 	if err := g.repeat(measure...); err != nil {
 		return s, errors.Join(err, site.loggedErrors())
 	}
-	each := rows[directors-1].Drover.Median() / directors
-	sync := each * (many - 1) * syncBytes / 1e6
-	s.Rows = append(rows, Row{What: fmt.Sprintf("%d directors, calculated", many), Drover: Figure{Unit: Rate, Samples: []float64{many * (each - sync)}}})
+	s.Rows = rows
 	return s, nil
 }
 

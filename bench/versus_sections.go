@@ -1,0 +1,160 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/google/renameio/v2"
+
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// versusChecks compares the CPU time of health checks.
+func versusChecks(ctx context.Context, g *guest) (Section, error) {
+	s := Section{
+		Title: "Checks: CPU time per check, with 100 real servers that are checked every second",
+		Peer:  "keepalived",
+		Notes: []string{
+			fmt.Sprintf("all CPU time of the program during %s, divided by the connections that its real servers have accepted", checksTime),
+			"both programs run at the same time, on separate networks",
+			"at the VIP: Drover's default path, compared with keepalived's checks of the real servers' own addresses",
+		},
+	}
+	for _, x := range []struct {
+		row         Row
+		check, path string
+	}{
+		{Row{What: "TCP", Target: Target{Ratio: 1.2}}, "tcp", "rip"},
+		{Row{What: "HTTP", Target: Target{Ratio: 1.2}}, "http", "rip"},
+		{Row{What: "TCP at the VIP"}, "tcp", "vip"},
+		{Row{What: "HTTP at the VIP"}, "http", "vip"},
+	} {
+		record := func(c *contender, used counters) error {
+			if used.probes == 0 {
+				return c.failed(errors.New("no checks have arrived"))
+			}
+			c.figure(&x.row).took(used.cpu / time.Duration(used.probes))
+			return nil
+		}
+		err := g.contend(ctx, workload{shape{1, 100}, x.check, x.path, time.Second}, func(drover, keepalived *contender) error {
+			return g.repeat(func() error { return observe(ctx, checksSettle, checksTime, []*contender{drover, keepalived}, record) })
+		})
+		if s.Rows = append(s.Rows, x.row); err != nil {
+			return s, fmt.Errorf("%s: %w", x.row.What, err)
+		}
+	}
+	return s, nil
+}
+
+// versusEdit compares the time for changing one weight in a small and in a large table.
+func versusEdit(ctx context.Context, g *guest) (Section, error) {
+	s := Section{
+		Title: "Editing: one weight, in services of 10 real servers",
+		Peer:  "keepalived",
+		Notes: []string{
+			"drover: from the start of `drover server edit` until it has ended and the kernel has the weight; the change is stored on disk",
+			"keepalived: from SIGHUP until the kernel has the weight; its file was changed before",
+		},
+	}
+	small, large := Row{What: "100 real servers"}, Row{What: "10,000 real servers"}
+	err := g.contend(ctx, workload{shape: shape{10, 10}}, func(a, b *contender) error {
+		return g.contend(ctx, workload{shape: wide}, func(c, d *contender) error {
+			return g.repeat(g.editor(ctx, a, &small), g.editor(ctx, b, &small), g.editor(ctx, c, &large), g.editor(ctx, d, &large))
+		})
+	})
+	if s.Rows = []Row{small, large}; err != nil {
+		return s, err
+	}
+	growth := Row{What: "10,000 divided by 100", Target: atMost(3)}
+	growth.Drover.counted(Count, math.Round(10*large.Drover.Median()/small.Drover.Median())/10)
+	growth.Peer.counted(Count, math.Round(10*large.Peer.Median()/small.Peer.Median())/10)
+	s.Rows = append(s.Rows, growth)
+	return s, nil
+}
+
+// editor returns a function that gives the first real server another weight, and records the time in a row.
+func (g *guest) editor(ctx context.Context, c *contender, row *Row) func() error {
+	weight := 1
+	edit := func() error {
+		client, err := ipvs.Dial(ctx, ipvs.Config{})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = client.Close() }()
+		key := ipvs.Key{Family: ipvs.IPv4, Protocol: ipvs.TCP, Addr: checkedVIP, Port: uint16(c.port(0))}
+		first := watched{ipvs.ServiceEntry{Service: ipvs.Service{Key: key}}, checkedServer(0)}
+		began := time.Now()
+		if c.isPeer {
+			err = c.cmd.Process.Signal(syscall.SIGHUP)
+		} else {
+			_, err = command(ctx, nil, nil, g.program("drover"), "server", "edit", "--socket", filepath.Join(c.dir, "director.sock"),
+				"--weight", strconv.Itoa(weight), "service0", first.server.String())
+		}
+		if err == nil {
+			err = first.await(ctx, client, weight)
+		}
+		if err == nil {
+			c.figure(row).took(time.Since(began))
+		}
+		return err
+	}
+	return func() error {
+		weight++
+		if c.isPeer {
+			if err := renameio.WriteFile(filepath.Join(c.dir, "file"), c.keepalivedConf(weight), 0o644); err != nil {
+				return err
+			}
+		}
+		if err := sleep(ctx, time.Second); err != nil { // until the previous contender has finished its work in the background
+			return err
+		}
+		return c.host().Do(edit)
+	}
+}
+
+// versusResident compares the memory, CPU time and wake-ups of programs that only wait or check.
+func versusResident(ctx context.Context, g *guest) (Section, error) {
+	const mib, interval = 1 << 20, 30 * time.Second
+	s := Section{
+		Title: "Resident: no changes and no traffic; 10,000 real servers are " + wide.String(),
+		Peer:  "keepalived",
+		Notes: []string{
+			"consecutive periods of a minute, in which drover-director does all its periodic work; CPU in percent of one core",
+			fmt.Sprintf("checks: TCP, every %s, for drover-director at the VIP; memory is the sum of the RSS of the processes", interval),
+			"wake-ups: voluntary context switches of all threads; drover-director renews its VIP every second, keepalived runs without VRRP",
+		},
+	}
+	checked := Row{What: "10,000 real servers with checks, memory", Target: atMost(60 * mib)}
+	unchecked := Row{What: "10,000 real servers without checks, memory"}
+	cpu := Row{What: "10,000 real servers without checks, CPU", Target: atMost(0.5)}
+	wakeups := Row{What: "2 real servers without checks, wake-ups per second", Target: atMost(50)}
+	record := func(c *contender, used counters) error {
+		switch {
+		case c.check != "":
+			c.figure(&checked).counted(Bytes, used.resident)
+		case c.shape == wide:
+			c.figure(&unchecked).counted(Bytes, used.resident)
+			c.figure(&cpu).counted(Percent, 100*used.cpu.Seconds()/used.period.Seconds())
+		default:
+			c.figure(&wakeups).counted(Count, math.Round(10*used.sleeps/used.period.Seconds())/10)
+		}
+		return nil
+	}
+	measure := func(all ...*contender) error {
+		return g.repeat(func() error { return observe(ctx, checksSettle, time.Minute, all, record) })
+	}
+	err := g.contend(ctx, workload{shape: shape{1, 2}}, func(a, b *contender) error {
+		return g.contend(ctx, workload{shape: wide}, func(c, d *contender) error { return measure(a, b, c, d) })
+	})
+	if err == nil {
+		err = g.contend(ctx, workload{wide, "tcp", "vip", interval}, func(a, b *contender) error { return measure(a, b) })
+	}
+	s.Rows = []Row{checked, unchecked, cpu, wakeups}
+	return s, err
+}
