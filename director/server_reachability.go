@@ -24,6 +24,9 @@ import (
 const (
 	// reachInterval is how often the director checks that it reaches real servers.
 	reachInterval = 2 * time.Second
+	// maxReachInterval limits the interval of a standalone director, which doubles while the result stays the same. Only its verdict
+	// depends on the result, as no other director could take over.
+	maxReachInterval = 16 * time.Second
 	// reachTimeout limits the duration of one attempt.
 	reachTimeout = time.Second
 	// reachServers limits the number of real servers per round, because one response is enough.
@@ -59,7 +62,7 @@ func (r *reach) result() *gossip.Reach {
 func (r *reach) run(ctx context.Context) {
 	tick := time.NewTicker(reachInterval)
 	defer tick.Stop()
-	misses := 0
+	misses, interval := 0, reachInterval
 	var chosen reachTargets
 	for {
 		s := r.spec()
@@ -83,6 +86,12 @@ func (r *reach) run(ctx context.Context) {
 		r.mu.Unlock()
 		if news {
 			r.changed()
+		}
+		if r.peers.o.Standalone {
+			if interval = min(2*interval, maxReachInterval); news {
+				interval = reachInterval
+			}
+			tick.Reset(interval)
 		}
 		why := ""
 		if misses >= reachFailures {
