@@ -250,7 +250,7 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 	if x, ok := v.checks[svc.Key][r.DestKey]; ok {
 		d.LastCheck = &x
 	}
-	member := a != nil && a.agent.Pool != "" && a.agent.Pool == svc.Pool && a.name == r.Name
+	member := a != nil && a.agent.InPool(svc.Pool) && a.name == r.Name
 	d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member)...)
 	if a != nil {
 		d.Reasons = append(d.Reasons, a.problems(svc.VIP(), v.now)...)
@@ -470,7 +470,7 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	}
 	for i := range v.agents {
 		a := &v.agents[i]
-		if a.agent == nil || a.agent.Pool != svc.Pool || !a.agent.Address.IsValid() ||
+		if a.agent == nil || !a.agent.InPool(svc.Pool) || !a.agent.Address.IsValid() ||
 			slices.ContainsFunc(svc.RealServers, func(d spec.RealServer) bool {
 				return d.Addr == a.agent.Address ||
 					d.Addr == a.agent.SecondAddress
