@@ -86,13 +86,16 @@ func countersOf(table []ipvs.ServiceEntry, drains map[[2]string]controller.Drain
 	out := make(tableCounters, len(table))
 	for i := range table {
 		s := &serviceCounters{Traffic: trafficOf(&table[i].Stats), Servers: make(map[string]*serverCounters, len(table[i].Destinations))}
+		key, servers := table[i].Key.String(), make([]serverCounters, len(table[i].Destinations))
 		for j := range table[i].Destinations {
 			d := &table[i].Destinations[j]
-			x := drains[[2]string{table[i].Key.String(), d.DestKey.String()}]
-			s.Servers[d.DestKey.String()] = &serverCounters{Drain: x.State, Progress: x.Text, Weight: d.Weight, Traffic: trafficOf(&d.Stats),
+			server := d.DestKey.String()
+			x := drains[[2]string{key, server}]
+			servers[j] = serverCounters{Drain: x.State, Progress: x.Text, Weight: d.Weight, Traffic: trafficOf(&d.Stats),
 				Counts: api.Counts{Active: uint64(d.Counts.Active), Inactive: uint64(d.Counts.Inactive), Persistent: uint64(d.Counts.Persistent)}}
+			s.Servers[server] = &servers[j]
 		}
-		out[table[i].Key.String()] = s
+		out[key] = s
 	}
 	return out
 }
@@ -107,7 +110,7 @@ func (v *view) services() []api.Service {
 	for _, vip := range v.full.VIPs {
 		groups[vip.Prefix.Addr()] = vip.Group
 	}
-	out := []api.Service{}
+	out := make([]api.Service, 0, len(v.full.Services))
 	for i := range v.full.Services {
 		out = append(out, v.service(&v.full.Services[i], &v.base.Services[i], groups))
 	}
@@ -116,7 +119,8 @@ func (v *view) services() []api.Service {
 
 func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) api.Service {
 	s := api.Service{Name: full.Name, Service: full.Endpoint(), Scheduler: full.Scheduler, Pool: full.Pool, Group: groups[full.VIP()],
-		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In, Servers: []api.Server{},
+		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In,
+		Servers:    make([]api.Server, 0, len(full.RealServers)),
 		MinServers: full.MinServers}
 	key := full.Key.String()
 	from := v.node // the director whose connection counts are shown
@@ -148,13 +152,9 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) a
 	}
 	s.Reasons = append(s.Reasons, v.networkReasons(full.Name, "")...)
 	s.Reasons = append(s.Reasons, healthReasons(v.health[full.Key])...)
-	listed := make(map[ipvs.DestKey]bool, len(base.RealServers))
-	for j := range base.RealServers {
-		listed[base.RealServers[j].DestKey] = true
-	}
 	for j := range full.RealServers {
-		d := v.server(&s, full, &full.RealServers[j], from)
-		d.Listed = listed[full.RealServers[j].DestKey]
+		d := v.server(&s, key, full, &full.RealServers[j], from)
+		d.Listed = j < len(base.RealServers) // the members of its pool follow
 		s.Servers = append(s.Servers, d)
 		s.Counts.Add(d.Counts)
 	}
@@ -230,12 +230,12 @@ func kernelError(e *controller.ErrorStatus) api.Reason {
 	return api.Reason{Source: "kernel", Text: fmt.Sprintf("rejects %q: %s", e.Change, e.Error), Since: &since, Change: fmt.Sprintf("failed %d times, retrying", e.Tries)}
 }
 
-// server returns the state of a real server of the service.
-func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, from string) api.Server {
+// server returns the state of a real server of the service. key is the text of the service's key.
+func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.RealServer, from string) api.Server {
 	d := api.Server{Name: r.Name, Server: r.DestKey.String(), Forward: r.Forward.String(), Weight: r.Weight}
-	progress := v.addCounters(s, svc.Key.String(), &d, from)
+	progress := v.addCounters(s, key, &d, from)
 	for _, e := range v.errors {
-		if e.Service == svc.Key.String() && e.Server == d.Server {
+		if e.Service == key && e.Server == d.Server {
 			d.Reasons = append(d.Reasons, kernelError(&e))
 		}
 	}
@@ -243,12 +243,12 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 	if a != nil {
 		d.Node = a.name
 	}
-	d.Drain = v.drain(svc, r, &d, &progress)
+	d.Drain = v.drain(key, &d, &progress)
 	if x, ok := v.loads[svc.Key][r.DestKey]; ok {
 		d.Adaptive = &api.Adaptive{Factor: x.Factor, Load: round3(x.Load), Mean: round3(x.Mean), Text: health.Adaption(x)}
 	}
 	if x, ok := v.checks[svc.Key][r.DestKey]; ok {
-		d.LastCheck = &x
+		d.LastCheck = new(x)
 	}
 	member := a != nil && a.agent.InPool(svc.Pool) && a.name == r.Name
 	d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member)...)
@@ -283,10 +283,10 @@ func (v *view) server(s *api.Service, svc *spec.Service, r *spec.RealServer, fro
 		d.Since = &d.Drain.Since
 	}
 	if len(reasons) > 0 && d.State != api.In && !verdict.Since.IsZero() {
-		d.Since = &verdict.Since
+		d.Since = new(verdict.Since)
 	}
 	if d.State == api.In && verdict.State == health.Up && d.LastCheck != nil && d.LastCheck.Failures > 0 && (d.Since == nil || verdict.Since.After(*d.Since)) {
-		d.Since = &verdict.Since // it was down
+		d.Since = new(verdict.Since) // it was down
 	}
 	return d
 }
@@ -360,14 +360,14 @@ func joinText(text, more string) string {
 }
 
 // drain returns the progress of a drain, with the connection counts of the active director.
-func (v *view) drain(svc *spec.Service, r *spec.RealServer, d *api.Server, progress *serverCounters) *api.Drain {
-	x, ok := v.drains[[2]string{svc.Key.String(), r.DestKey.String()}]
+func (v *view) drain(service string, d *api.Server, progress *serverCounters) *api.Drain {
+	x, ok := v.drains[[2]string{service, d.Server}]
 	if !ok {
 		return nil
 	}
 	out := &api.Drain{State: x.State, Since: x.Since, Then: x.Then, Text: x.Text}
 	if !x.Until.IsZero() {
-		out.Until = &x.Until
+		out.Until = new(x.Until)
 	}
 	if d.State == api.Out {
 		if x.Then == spec.DrainRemove && x.State == drain.Draining.String() { // the table of the active director is authoritative
