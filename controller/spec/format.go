@@ -101,7 +101,7 @@ func (w *writer) spec(s *Spec) {
 	for i := range s.Tickets {
 		w.line(1, "- %s", s.Tickets[i].Format())
 	}
-	if text := FormatTimeouts(s.Timeouts); text != "" {
+	if text := s.formatAllTimeouts(); text != "" {
 		w.line(0, "timeouts: %s", text)
 	}
 	w.distribution(&s.Distribution)
