@@ -93,7 +93,7 @@ func (g *guest) editor(ctx context.Context, c *contender, row *Row) func() error
 		if c.isPeer {
 			err = c.cmd.Process.Signal(syscall.SIGHUP)
 		} else {
-			_, err = command(ctx, nil, nil, g.program("drover"), "server", "edit", "--socket", filepath.Join(c.dir, "director.sock"),
+			_, err = command(ctx, nil, nil, g.program("drover"), "server", "edit", "--director", filepath.Join(c.dir, "director.sock"),
 				"--weight", strconv.Itoa(weight), "service0", first.server.String())
 		}
 		if err == nil {
