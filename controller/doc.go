@@ -20,6 +20,12 @@
 //   - To release a VIP, it does the reverse: it stops the announcement, removes the address, and deletes the services last. With an address
 //     but no service, the host would reset established connections.
 //
+// # Large tables
+//
+// From 1,000 real servers on, a tick only compares the fingerprint of the table, which is listed if that has changed, and once a minute. With
+// [Options.ServicesByKey], a new specification or a change of health only reads the services that it affects; the next tick
+// then lists the table.
+//
 // # VIPs
 //
 // A VIP has a limited lifetime on its interface. The loop renews it each time a quarter of the lifetime has passed. If the process is killed
