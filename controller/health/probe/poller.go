@@ -2,6 +2,7 @@ package probe
 
 import (
 	"context"
+	"net/netip"
 	"os"
 	"sync/atomic"
 	"syscall"
@@ -28,6 +29,8 @@ type Poller struct {
 	handed  []*health.Polled // by the last Wait
 	polled  time.Time        // when the events were last read
 
+	sources map[netip.Addr]netip.Addr // of the last connection to each real server with NAT, which saves a system call
+
 	events   [64]unix.EpollEvent
 	ready    int                // number of events
 	readable func(uintptr) bool // calls readEvents; created once
@@ -44,6 +47,7 @@ func NewPoller(p *Prober) (*Poller, error) {
 	}
 	_ = unix.SetNonblock(fd, true) // if it fails, so does SetReadDeadline
 	l := &Poller{prober: p, fd: fd, file: os.NewFile(uintptr(fd), "epoll"), running: make(map[int32]*attempt)}
+	l.sources = make(map[netip.Addr]netip.Addr)
 	l.readable = func(uintptr) bool { return l.readEvents() }
 	if err = l.file.SetReadDeadline(time.Time{}); err == nil {
 		l.raw, err = l.file.SyscallConn()

@@ -98,8 +98,12 @@ func (a *attempt) configure(to netip.Addr, mark uint32) bool {
 		from = netip.IPv6Unspecified()
 	}
 	a.port, a.freePort = a.nat.TakePort()
+	source := netip.AddrPortFrom(from, a.port)
+	if a.Target.Check.Kind == spec.CheckTCP && a.socket.bind(source) == 0 { // its reset leaves no TIME_WAIT that would block the port
+		return true
+	}
 	_ = a.socket.setOption(unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
-	return a.socket.bind(netip.AddrPortFrom(from, a.port)) == 0
+	return a.socket.bind(source) == 0
 }
 
 // established processes the outcome of connecting, which may have been known for the time absent.
@@ -108,7 +112,7 @@ func (l *Poller) established(a *attempt, events uint32, absent time.Duration) {
 	if events&(unix.EPOLLERR|unix.EPOLLHUP) != 0 {
 		errno = a.socket.pendingError()
 	}
-	if (errno == 0 || errno == unix.ECONNREFUSED) && !a.reachedTarget(errno == 0) {
+	if (errno == 0 || errno == unix.ECONNREFUSED) && !l.reachedTarget(a, errno == 0) {
 		l.release(a)
 		l.hand(a, func(ctx context.Context) (int, error) { return l.prober.Probe(ctx, a.Target, a.Mark) })
 		return
@@ -129,15 +133,25 @@ func (l *Poller) established(a *attempt, events uint32, absent time.Duration) {
 
 // reachedTarget reports whether a connection was accepted or refused by its target. It was not if the NAT has missed its packets, or if
 // the socket has connected to itself, which is possible if nothing listens on a local port.
-func (a *attempt) reachedTarget(accepted bool) bool {
+func (l *Poller) reachedTarget(a *attempt, accepted bool) bool {
 	to := a.Target.Place.To
 	switch {
 	case a.nat == nil:
 		return !accepted || to.Port() < firstUnprivileged || a.socket.localAddr() != to
-	case accepted:
-		return a.nat.Done(unix.IPPROTO_TCP, a.socket.localAddr(), to)
+	case !accepted:
+		return a.wire().changed(nil, unix.IPPROTO_TCP, a.port)
 	}
-	return a.wire().changed(nil, unix.IPPROTO_TCP, a.port)
+	via := a.Target.Place.Via.Addr
+	if source, ok := l.sources[via]; ok && !a.Target.Check.Bind.IsValid() &&
+		a.nat.Done(unix.IPPROTO_TCP, netip.AddrPortFrom(source, a.port), to) {
+		return true
+	}
+	if len(l.sources) >= spec.CheckMarks {
+		clear(l.sources)
+	}
+	own := a.socket.localAddr()
+	l.sources[via] = own.Addr()
+	return a.nat.Done(unix.IPPROTO_TCP, own, to)
 }
 
 // wire returns the state of the attempt as the Prober has it.
