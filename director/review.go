@@ -33,6 +33,9 @@ func (s *Specification) review(r *reviewer, q *request, d *draft, out *gossip.Ch
 	}
 	out.Changes = spec.Compare(current.Spec, &d.shared.Spec)
 	out.Unchanged = q.Change.DryRun && len(out.Changes) == 0
+	if head, stored := s.rep.Log().Head(); stored && q.Change.DryRun {
+		out.Version = head.Version.String() // a pipeline passes it to --if-version, so that it applies exactly what it has previewed
+	}
 	if n := len(out.Changes); n > maxChanges {
 		out.Changes = append(out.Changes[:maxChanges:maxChanges], fmt.Sprintf("~ %d more differences", n-maxChanges))
 	}

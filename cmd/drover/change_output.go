@@ -27,7 +27,7 @@ const maxSummary = 12
 
 // changeResult is the result of a change for programs.
 type changeResult struct {
-	// Modified is set if the specification has other values now, or would have them after a dry run.
+	// Modified is set if the change has made a new version, or if a dry run has found other values.
 	Modified bool `json:"changed"`
 	DryRun   bool `json:"dry_run,omitempty"`
 	*api.Changed
@@ -38,6 +38,9 @@ type changeResult struct {
 func reportChange(c *cli.Context, out *api.Changed, summary bool) error {
 	if wantsJSON(c) {
 		result := changeResult{Modified: !out.Unchanged, DryRun: out.Plan != nil, Changed: out, Changes: append([]string{}, out.Changes...)}
+		if result.Modified && len(result.Changes) == 0 && !result.DryRun {
+			result.Changes = []string{"~ the text of the specification"}
+		}
 		return output.PrintJSON(c.App.Writer, result)
 	}
 	return printChanged(c.App.Writer, out, summary)

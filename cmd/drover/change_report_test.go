@@ -155,6 +155,7 @@ func TestReportsWithoutChangeAndAfterFailures(t *testing.T) {
 		changed               bool
 	}{
 		{"server undrain web1", "PUT /v1/spec", unchanged, 0, false},
+		{"apply -f -", "PUT /v1/spec", `{"version":"1.3"}`, 0, true}, // only comments differ
 		{"diff -f -", "PUT /v1/spec", unchanged, 0, false},
 		{"diff -f -", "PUT /v1/spec", `{"changes":["+ x"],"plan":""}`, 1, true},
 		{"promote d1", "POST /v1/handover", `{"groups":[{"name":"default","active":"d1"}]}`, 0, false},
