@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strconv"
 	"time"
 )
@@ -29,6 +30,18 @@ func headerFields(ctx context.Context, p *proxy, o options) ([2]float64, error) 
 		with, shares = append(with, cpu[0]*1e6), append(shares, 100*(1-cpu[1]/cpu[0]))
 	}
 	return [2]float64{middle(with), middle(shares)}, nil
+}
+
+var succeeded = regexp.MustCompile(`([0-9]+) succeeded, 0 failed`)
+
+// number returns the first group of a regular expression as a number, or 0.
+func number(r *regexp.Regexp, b []byte) float64 {
+	m := r.FindSubmatch(b)
+	if m == nil {
+		return 0
+	}
+	v, _ := strconv.ParseFloat(string(m[1]), 64)
+	return v
 }
 
 // fixedLoad returns the CPU seconds that a proxy uses for each of n requests over persistent connections.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -31,9 +32,6 @@ type figures struct {
 
 func others() []*figures {
 	return []*figures{
-		{Name: "latency", Title: fmt.Sprintf("%d requests per second over 64 connections; latencies are measured from the scheduled time", dueRate), Columns: []string{"p50 ms", "p99 ms"}, measure: func(ctx context.Context, p *proxy, o options) ([2]float64, error) {
-			return latencies(ctx, o, dueRate, plain(p))
-		}},
 		{Name: "header-fields", Title: "Default header fields for servers (X-Forwarded-*), compared with client_fields: []", Columns: []string{"CPU us/request", "% of it"}, measure: headerFields, own: true},
 		{Name: "handshakes", Title: "Full TLS 1.3 handshakes (X25519, ECDSA P-256), with one request each", Columns: []string{"CPU us", "handshakes/s"}, measure: handshakes(false, false)},
 		{Name: "resumed", Title: "Resumed TLS 1.3 handshakes (X25519), with one request each", Columns: []string{"CPU us", "handshakes/s"}, measure: handshakes(false, true)},
@@ -45,15 +43,13 @@ func others() []*figures {
 	}
 }
 
-const (
-	dueRate  = 10_000
-	idleOnes = 3000
-)
+const idleOnes = 3000
 
 func (r *rig) figures(ctx context.Context, f *figures, o options) error {
 	f.Samples = map[string][][2]float64{}
 	for range o.rounds {
-		for _, p := range r.proxies {
+		for _, i := range rand.Perm(len(r.proxies)) {
+			p := r.proxies[i]
 			if f.own && !p.own {
 				continue
 			}
@@ -73,7 +69,7 @@ func (r *rig) figures(ctx context.Context, f *figures, o options) error {
 }
 
 func (f *figures) print(w io.Writer, proxies []*proxy) {
-	fmt.Fprintf(w, "\n%s\n", f.Title)
+	fmt.Fprintf(w, "\n%s: %s\n", f.Name, f.Title)
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	for _, c := range f.Columns {
 		fmt.Fprintf(tw, "\t%s", c)
@@ -105,6 +101,9 @@ func get(c net.Conn, br *bufio.Reader) error {
 	res, err := http.ReadResponse(br, nil)
 	if err != nil {
 		return err
+	}
+	if res.StatusCode != http.StatusOK {
+		return fmt.Errorf("got status %d", res.StatusCode)
 	}
 	_, err = io.Copy(io.Discard, res.Body)
 	return err

@@ -1,156 +1,129 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"math"
 	"math/rand/v2"
-	"os/exec"
-	"regexp"
+	"os"
 	"slices"
-	"strconv"
 	"text/tabwriter"
 	"time"
 )
 
-// table is the result of one kind of load for all proxies.
+// table is the result of one workload at one rate, for all proxies.
 type table struct {
 	Name    string              `json:"name"`
 	Title   string              `json:"title"`
-	Per     string              `json:"per"` // unit of work for the CPU time
+	Rate    float64             `json:"rate,omitempty"` // requests per second that are sent; 0: as many as the proxy takes
 	Samples map[string][]sample `json:"samples"`
 
-	args  []string // for wrk, or with TLS for h2load
-	count int      // TLS: number of requests per second of measurement; with a fixed duration, the handshakes would have more weight for slow proxies
-	http2 bool
-	path  string
-	bytes bool // compare the throughput instead of the request rate
-	tls   bool
+	workload *workload
+	halfOf   *table // if non-nil, Rate is half of what the fastest other proxy has reached there
 }
 
 type sample struct {
-	Rate    float64 `json:"rate"`    // per second
-	CPU     float64 `json:"cpu"`     // CPU seconds of the proxy per unit of work
-	P99     float64 `json:"p99"`     // seconds
-	Foreign float64 `json:"foreign"` // CPUs used by other processes
+	Rate    float64  `json:"rate"`          // responses per second
+	CPU     float64  `json:"cpu"`           // CPU seconds of the proxy per response
+	Busy    float64  `json:"busy"`          // CPUs used by the proxy
+	P50     float64  `json:"p50"`           // seconds
+	P99     *float64 `json:"p99,omitempty"` // seconds; nil with fewer than 100 responses
+	Bytes   float64  `json:"bytes"`         // of a body, as the client receives it
+	Foreign float64  `json:"foreign"`       // CPUs used by other processes
 }
 
-func tables() []*table {
-	return []*table{
-		{Name: "keep-alive", Title: "Small responses, 64 persistent connections", Per: "request", args: []string{"-c64"}, path: "/"},
-		{Name: "close", Title: "One connection per request, 64 concurrently", Per: "request", args: []string{"-c64", "-H", "Connection: close"}, path: "/"},
-		{Name: "large", Title: "Responses of 64 MiB, 4 connections", Per: "GB", args: []string{"-c4"}, path: "/large", bytes: true},
-		{Name: "https", Title: "https: small responses, 64 persistent connections", Per: "request", args: []string{"-c64"}, count: 10_000, path: "/", tls: true},
-		{Name: "https-64k", Title: "https: responses of 64 KiB, 16 persistent connections", Per: "request", args: []string{"-c16"}, count: 2000, path: "/64k", tls: true},
-		{Name: "https-10m", Title: "https: responses of 10 MiB, 4 persistent connections", Per: "request", args: []string{"-c4"}, count: 30, path: "/10m", tls: true},
-		{Name: "http2", Title: "HTTP/2 over TLS: small responses, 16 connections with 16 streams each", Per: "request", args: []string{"-c16", "-m16"}, count: 5000, path: "/", tls: true, http2: true},
+// lightLoad is the rate of a small site, at which waking up dominates the cost of a request.
+const lightLoad = 100
+
+func tables() (all []*table) {
+	saturated := func(name, title string, w *workload) *table {
+		t := &table{Name: name, Title: title, workload: w}
+		all = append(all, t)
+		return t
+	}
+	both := func(name, title string, w *workload) {
+		full := saturated(name, title, w)
+		all = append(all, &table{Name: name + "-half", Title: title, workload: w, halfOf: full})
+	}
+	api, n := []string{"/api/items"}, len(small)
+	both("http", "HTTP/1.1: small responses, 128 connections", &workload{connections: 128, paths: api, size: n})
+	secure := &workload{connections: 128, tls: true, paths: api, size: n}
+	const secureTitle = "HTTP/1.1 over TLS: small responses, 128 connections"
+	both("https", secureTitle, secure)
+	all = append(all, &table{Name: "https-light", Title: secureTitle, workload: secure, Rate: lightLoad})
+	both("http2", "HTTP/2 over TLS: small responses, 16 connections with 8 streams",
+		&workload{connections: 16, streams: 8, tls: true, paths: api, size: n})
+	both("site", "A site: HTTP/2, 200 routes, header rules, access log, TLS to the servers, 30 KB", browsers("identity"))
+	both("site-gzip", "The site with gzip", browsers("gzip, deflate"))
+	both("site-zstd", "The site for clients that also accept zstd", browsers("gzip, deflate, br, zstd"))
+	both("grpc", "gRPC over TLS: unary calls of 100 bytes, 16 connections with 8 streams", grpcClients(false))
+	both("grpc-stream", "gRPC over TLS: messages of 100 bytes on 128 lasting streams", grpcClients(true))
+	saturated("close", "HTTP/1.1: one connection per request, 64 at once", &workload{connections: 64, reconnects: true, paths: api, size: n})
+	saturated("large", "HTTP/1.1: responses of 64 MiB, 4 connections",
+		&workload{connections: 4, files: true, paths: []string{"/large"}, size: large})
+	saturated("https-10m", "HTTP/1.1 over TLS: responses of 10 MiB, 4 connections",
+		&workload{connections: 4, tls: true, files: true, paths: []string{"/10m"}, size: 10 << 20})
+	return all
+}
+
+func grpcClients(streaming bool) *workload {
+	return &workload{
+		connections: 16, streams: 8, tls: true, grpc: true, streaming: streaming, paths: []string{"/shop.Cart/Get"}, size: len(grpcMessage),
+		fields: [][2]string{{"content-type", "application/grpc"}, {"te", "trailers"}, {"user-agent", "grpc-go/1.70"}},
 	}
 }
 
-// foreign is the number of CPUs that other processes may use during a measurement. If they use more, the measurement is repeated, up to
-// repeats times. If they use more than hopeless, repeating it would only take longer.
+// foreign is the number of CPUs that other processes may use during a measurement. If they use more, the measurement is repeated once. If
+// they use more than hopeless, repeating it would only take longer.
 const (
 	foreign  = 0.15
-	repeats  = 2
-	hopeless = 1
+	hopeless = 0.5
 )
 
+// fill measures a table, and first the one that determines its rate.
 func (r *rig) fill(ctx context.Context, t *table, o options) error {
+	proxies := r.proxies
+	if t.workload.site {
+		proxies = r.sites
+	}
+	if full := t.halfOf; full != nil {
+		if full.Samples == nil {
+			if err := r.fill(ctx, full, o); err != nil {
+				return err
+			}
+		}
+		t.Rate = math.Round(slices.Max(full.ofOthers(proxies, func(s sample) float64 { return s.Rate })) / 2)
+	}
 	t.Samples = map[string][]sample{}
 	for range o.rounds {
-		for _, i := range rand.Perm(len(r.proxies)) {
-			p := r.proxies[i]
-			var best sample
-			for try := range repeats {
-				s, err := r.load(ctx, t, p, o.seconds)
-				if err != nil && try+1 < repeats {
-					continue // a machine that is busy with other work may cause timeouts
-				}
-				if err != nil {
-					return fmt.Errorf("%s: %w", p.name, err)
-				}
-				if best.Rate == 0 || s.Foreign < best.Foreign {
-					best = s
-				}
-				if best.Foreign < foreign || s.Foreign > hopeless {
-					break
+		for _, i := range rand.Perm(len(proxies)) {
+			p := proxies[i]
+			s, err := r.load(ctx, t, p, o)
+			if err == nil && s.Foreign >= foreign && s.Foreign < hopeless {
+				var second sample
+				if second, err = r.load(ctx, t, p, o); second.Foreign < s.Foreign {
+					s = second
 				}
 			}
-			t.Samples[p.name] = append(t.Samples[p.name], best)
+			if err != nil {
+				return fmt.Errorf("%s: %w", p.name, err)
+			}
+			t.Samples[p.name] = append(t.Samples[p.name], s)
 		}
 	}
 	return nil
 }
 
-var (
-	rate      = regexp.MustCompile(`Requests/sec: +([0-9.]+)`)
-	latency   = regexp.MustCompile(`99% +([0-9.]+)(us|ms|s)`)
-	requests  = regexp.MustCompile(`([0-9]+) requests in `)
-	read      = regexp.MustCompile(`requests in ([0-9.]+)s, ([0-9.]+)([KMG]B) read`)
-	succeeded = regexp.MustCompile(`([0-9]+) succeeded, 0 failed`)
-	failures  = regexp.MustCompile(`(?m)^ +(Socket errors|Non-2xx).*$`)
-)
-
-func (r *rig) load(ctx context.Context, t *table, p *proxy, seconds int) (sample, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(seconds+120)*time.Second)
-	defer cancel()
-	args := append([]string{"-t1", "--latency", "-d" + strconv.Itoa(seconds)}, t.args...)
-	url := fmt.Sprintf("http://127.0.0.1:%d%s", p.port, t.path)
-	if t.tls {
-		url = fmt.Sprintf("https://127.0.0.1:%d%s", p.secure, t.path)
+func (r *rig) load(ctx context.Context, t *table, p *proxy, o options) (sample, error) {
+	if err := os.Truncate(p.log, 0); err != nil {
+		return sample{}, err
 	}
-	tool := "wrk"
-	if t.tls {
-		tool, args = "h2load", append([]string{"-t1", "--groups=X25519", "-n" + strconv.Itoa(t.count*seconds)}, t.args...)
-		if !t.http2 {
-			args = append(args, "--h1")
-		}
+	port := p.port
+	if t.workload.tls {
+		port = p.secure
 	}
-	cmd := exec.CommandContext(ctx, tool, append(args, url)...)
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	all, back, own := busy(), used(r.back.Pid), used(p.process.Pid)
-	begin := time.Now()
-	if err := cmd.Run(); err != nil {
-		return sample{}, fmt.Errorf("%s: %w: %s", tool, err, out.String())
-	}
-	took := time.Since(begin).Seconds()
-	all, back, own = busy()-all, used(r.back.Pid)-back, used(p.process.Pid)-own
-	client := (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
-	if bad := failures.Find(out.Bytes()); bad != nil {
-		return sample{}, fmt.Errorf("%s reported%s", tool, bad)
-	}
-	n, at := number(requests, out.Bytes()), number(rate, out.Bytes())
-	if t.tls {
-		n = number(succeeded, out.Bytes())
-		at = n / took
-	}
-	if m := read.FindSubmatch(out.Bytes()); m != nil && t.bytes {
-		seconds, _ := strconv.ParseFloat(string(m[1]), 64)
-		n, _ = strconv.ParseFloat(string(m[2]), 64)
-		n *= map[string]float64{"KB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30}[string(m[3])] / 1e9
-		at = n / seconds
-	}
-	if n == 0 || at == 0 {
-		return sample{}, fmt.Errorf("the output of %s has no figures: %s", tool, out.String())
-	}
-	s := sample{Rate: at, CPU: own / n, Foreign: (all - back - own - client) / took}
-	if m := latency.FindSubmatch(out.Bytes()); m != nil {
-		v, _ := strconv.ParseFloat(string(m[1]), 64)
-		s.P99 = v * map[string]float64{"us": 1e-6, "ms": 1e-3, "s": 1}[string(m[2])]
-	}
-	return s, nil
-}
-
-func number(r *regexp.Regexp, b []byte) float64 {
-	m := r.FindSubmatch(b)
-	if m == nil {
-		return 0
-	}
-	v, _ := strconv.ParseFloat(string(m[1]), 64)
-	return v
+	return r.generator.measure(ctx, t.workload, port, p.process.Pid, t.Rate, time.Duration(o.seconds)*time.Second)
 }
 
 func (t *table) median(proxy string, of func(sample) float64) float64 {
@@ -161,50 +134,74 @@ func (t *table) median(proxy string, of func(sample) float64) float64 {
 	return middle(v)
 }
 
-// middle returns the median; NaN without values.
+// middle returns the median. It is NaN if there are no values, or if one of them is.
 func middle(v []float64) float64 {
-	if len(v) == 0 {
+	if len(v) == 0 || slices.ContainsFunc(v, math.IsNaN) {
 		return math.NaN()
 	}
 	slices.Sort(v)
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
-// best returns the lowest CPU time of all proxies except Drover.
-func best(proxies []*proxy, cpu func(string) float64) float64 {
-	least := math.NaN()
+// ofOthers returns the medians of all proxies except Drover.
+func (t *table) ofOthers(proxies []*proxy, of func(sample) float64) (v []float64) {
 	for _, p := range proxies {
-		if v := cpu(p.name); !p.own && !(v >= least) {
-			least = v
+		if !p.own {
+			v = append(v, t.median(p.name, of))
 		}
 	}
-	return least
+	return v
+}
+
+// figure formats a number, or a dash for one that was not measured.
+func figure(format string, v float64) string {
+	if math.IsNaN(v) {
+		return "-"
+	}
+	return fmt.Sprintf(format, v)
 }
 
 func (t *table) print(w io.Writer, proxies []*proxy) {
-	fmt.Fprintf(w, "\n%s\n", t.Title)
+	load := "as fast as possible"
+	if t.Rate > 0 {
+		load = fmt.Sprintf("%.0f per second", t.Rate)
+	}
+	fmt.Fprintf(w, "\n%s: %s; %s\n", t.Name, t.Title, load)
+	cpu := func(s sample) float64 { return s.CPU }
+	least := slices.Min(t.ofOthers(proxies, cpu))
+	columns := []struct {
+		title, format string
+		of            func(sample) float64
+	}{
+		{"per second", "%.0f", func(s sample) float64 { return s.Rate }},
+		{"CPU us", "%.1f", func(s sample) float64 { return s.CPU * 1e6 }},
+		{"best other/this", "%.2f", func(s sample) float64 { return least / s.CPU }},
+		{"busy", "%.2f", func(s sample) float64 { return s.Busy }},
+		{"p50 ms", "%.2f", func(s sample) float64 { return s.P50 * 1e3 }},
+		{"p99 ms", "%.2f", func(s sample) float64 {
+			if s.P99 == nil {
+				return math.NaN()
+			}
+			return *s.P99 * 1e3
+		}},
+		{"bytes", "%.0f", func(s sample) float64 { return s.Bytes }},
+		{"foreign", "%.2f", func(s sample) float64 { return s.Foreign }},
+	}
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	unit, small := "requests/s", 1e6
-	cpu := "CPU us/" + t.Per
-	if t.bytes {
-		unit, small, cpu = "GB/s", 1, "CPU s/"+t.Per
+	for _, c := range columns {
+		fmt.Fprintf(tw, "\t%s", c.title)
 	}
-	fmt.Fprintf(tw, "\t%s\t%s\tbest other/this\tp99 ms\tforeign\t\n", unit, cpu)
-	cpuOf := func(name string) float64 { return t.median(name, func(s sample) float64 { return s.CPU }) }
-	least := best(proxies, cpuOf)
+	disturbed := false
 	for _, p := range proxies {
-		if len(t.Samples[p.name]) == 0 {
-			continue
+		fmt.Fprintf(tw, "\t\n%s", p.name)
+		for _, c := range columns {
+			fmt.Fprintf(tw, "\t%s", figure(c.format, t.median(p.name, c.of)))
 		}
-		fmt.Fprintf(tw, "%s\t%.5g\t%.3g\t%.2f\t%.2f\t%.2f\t\n", p.name,
-			t.median(p.name, func(s sample) float64 { return s.Rate }), cpuOf(p.name)*small, least/cpuOf(p.name),
-			t.median(p.name, func(s sample) float64 { return s.P99 })*1e3, t.median(p.name, func(s sample) float64 { return s.Foreign }))
+		disturbed = disturbed || slices.ContainsFunc(t.Samples[p.name], func(s sample) bool { return s.Foreign >= foreign })
 	}
-	tw.Flush()
-	for _, samples := range t.Samples {
-		if slices.ContainsFunc(samples, func(s sample) bool { return s.Foreign >= foreign }) {
-			fmt.Fprintf(w, "Other processes used more than %g CPUs during some measurements: only the CPU times are roughly comparable.\n", foreign)
-			return
-		}
+	fmt.Fprintln(tw, "\t")
+	_ = tw.Flush()
+	if disturbed {
+		fmt.Fprintf(w, "Other processes used more than %g CPUs during some measurements: only the CPU times are roughly comparable.\n", foreign)
 	}
 }

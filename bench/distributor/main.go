@@ -2,10 +2,9 @@
 //
 //	distributor --programs build --out build/distributor.json
 //
-// The load generator, the proxies and their servers share the CPUs of this machine, so only ratios within one run are meaningful. The most
-// important figure is the CPU time of a proxy per request. All proxies run in each round, in random order, with the same number of threads;
-// a figure is the median of the rounds. Measurements are repeated if other processes use the machine. Everything listens only on loopback
-// addresses.
+// Each thread of a proxy has a CPU of its own; clients and servers use the others. The most important figure is the CPU time of a proxy per
+// request, and only ratios within one run are meaningful. All proxies run in each round, in random order; a figure is the median of the
+// rounds. Measurements are repeated if other processes use the machine. Everything listens only on loopback addresses.
 package main
 
 import (
@@ -26,7 +25,7 @@ import (
 )
 
 // limit is the maximum run time of the whole benchmark.
-const limit = 25 * time.Minute
+const limit = time.Hour
 
 type options struct {
 	programs string
@@ -48,8 +47,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 	flags.StringVar(&o.programs, "programs", "build", "measure the drover-distributor in `DIR`")
 	flags.StringVar(&o.out, "out", "build/distributor.json", "write the figures, with every sample, to `FILE`")
 	flags.IntVar(&o.rounds, "rounds", 5, "take the median of `N` rounds, 1 to 99")
-	flags.IntVar(&o.seconds, "seconds", 2, "`N` seconds per measurement, 1 to 60")
-	flags.IntVar(&o.threads, "threads", 2, "run each proxy with `N` threads, 1 to 64")
+	flags.IntVar(&o.seconds, "seconds", 1, "`N` seconds per measurement, 1 to 60")
+	flags.IntVar(&o.threads, "threads", 1, "run each proxy with `N` threads on as many CPUs, 1 to 64")
 	haproxy := flags.String("haproxy", "haproxy", "compare with these `PROGRAMS`, separated by commas")
 	nginx := flags.String("nginx", "nginx", "compare with these `PROGRAMS`, separated by commas")
 	only := flags.String("only", "", "measure the tables whose name matches `REGEXP`")

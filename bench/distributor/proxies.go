@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -23,60 +24,57 @@ func named(name, program string) (string, error) {
 	return name + " " + string(version.Find(out)), nil
 }
 
-// competitors writes the configurations of all proxies. They are equivalent: TLS 1.2 and 1.3, HTTP/2, X-Forwarded-For, three routes, and
-// persistent connections to the servers.
-func competitors(dir string, o options, app, static int) (out []*proxy, err error) {
-	add := func(name, file, config string, command func(file string) []string, own bool) error {
-		ports, err := freePorts(3)
-		if err != nil {
-			return err
-		}
-		file = filepath.Join(dir, file)
-		config = strings.NewReplacer("${threads}", strconv.Itoa(o.threads), "${http}", strconv.Itoa(ports[0]), "${https}", strconv.Itoa(ports[1]),
-			"${rsa}", strconv.Itoa(ports[2]), "${app}", strconv.Itoa(app), "${static}", strconv.Itoa(static), "${dir}", dir).Replace(config)
-		out = append(out, &proxy{name: name, port: ports[0], secure: ports[1], rsa: ports[2], own: own, command: command(file)})
+// configurations are equivalent configurations of the proxies, with placeholders such as ${http}.
+type configurations struct{ haproxy, nginx, drover string }
+
+// competitors writes the configurations of all proxies to files whose names begin with prefix. servers has the placeholders for the ports of
+// the servers, each followed by its value.
+func competitors(dir, prefix string, o options, all configurations, servers []string) (out []*proxy, err error) {
+	free, err := freePorts(3 * (len(o.haproxy) + len(o.nginx) + 2)) // at once: proxies that got the same port would share it silently
+	if err != nil {
+		return nil, err
+	}
+	add := func(p *proxy, id, config string) error {
+		ports := free[3*len(out):]
+		file := filepath.Join(dir, prefix+id+".conf")
+		p.port, p.secure, p.rsa, p.log, p.command = ports[0], ports[1], ports[2], file+".access", append(p.command, file)
+		out = append(out, p)
+		config = strings.NewReplacer(append(servers, "${threads}", strconv.Itoa(o.threads), "${dir}", dir, "${log}", p.log,
+			"${http}", strconv.Itoa(p.port), "${https}", strconv.Itoa(p.secure), "${rsa}", strconv.Itoa(p.rsa))...).Replace(config)
 		return os.WriteFile(file, []byte(config), 0o644)
 	}
 	for i, program := range o.haproxy {
-		name, err := named("haproxy", program)
-		if err != nil {
-			return nil, err
-		}
-		if err := add(name, fmt.Sprintf("haproxy%d.cfg", i), haproxyConf, func(file string) []string { return []string{program, "-db", "-f", file} }, false); err != nil {
-			return nil, err
-		}
+		name, failed := named("haproxy", program)
+		err = errors.Join(err, failed, add(&proxy{name: name, command: []string{program, "-db", "-f"}}, fmt.Sprint("haproxy", i), all.haproxy))
 	}
 	for i, program := range o.nginx {
-		name, err := named("nginx", program)
-		if err != nil {
-			return nil, err
-		}
-		id := fmt.Sprintf("nginx%d", i)
-		if err := add(name, id+".conf", nginxConf(dir, id, o.threads, nginxServers), func(file string) []string {
-			return []string{program, "-p", dir, "-e", filepath.Join(dir, id+".log"), "-c", file}
-		}, false); err != nil {
-			return nil, err
-		}
+		name, failed := named("nginx", program)
+		id := fmt.Sprint("nginx", i)
+		p := &proxy{name: name, command: []string{program, "-p", dir, "-e", filepath.Join(dir, prefix+id+".log"), "-c"}}
+		err = errors.Join(err, failed, add(p, id, nginxConf(dir, prefix+id, o.threads, all.nginx)))
 	}
 	engines := []string{"epoll"}
 	if loop.Probe() == nil {
 		engines = append(engines, "io_uring")
 	}
 	for _, engine := range engines {
-		if err := add("drover, "+engine, engine+".yaml", `distributor: {threads: ${threads}, socket: "", engine: `+engine+distributorConf, func(file string) []string {
-			return []string{filepath.Join(o.programs, "drover-distributor"), "--log-level", "error", "--config", file}
-		}, true); err != nil {
-			return nil, err
-		}
+		command := []string{filepath.Join(o.programs, "drover-distributor"), "--log-level", "error", "--config"}
+		p := &proxy{name: "drover, " + engine, own: true, command: command}
+		err = errors.Join(err, add(p, engine, strings.ReplaceAll(all.drover, "${engine}", engine)))
 	}
-	return out, nil
+	return out, err
 }
 
-const haproxyConf = `global
+// All proxies use the cipher that browsers prefer.
+const (
+	haproxyGlobal = `global
   nbthread ${threads}
   maxconn 4000
   tune.ssl.cachesize 20000
-defaults
+  ssl-default-bind-ciphersuites TLS_AES_128_GCM_SHA256
+  ssl-default-server-ciphersuites TLS_AES_128_GCM_SHA256
+`
+	haproxyDefaults = `defaults
   mode http
   timeout connect 5s
   timeout client 60s
@@ -84,39 +82,48 @@ defaults
   option forwardfor
   option splice-response
   http-reuse always
-frontend web
+`
+	nginxCommon = `
+  ssl_protocols TLSv1.2 TLSv1.3; ssl_session_cache shared:all:10m; ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;
+  client_max_body_size 0; proxy_http_version 1.1; proxy_max_temp_file_size 0; proxy_buffer_size 32k; proxy_buffers 8 32k;`
+)
+
+// basicConfigurations have TLS 1.2 and 1.3, HTTP/2, X-Forwarded-For, a few routes, and persistent connections to the servers. All versions
+// of nginx support the form "listen ... http2".
+var basicConfigurations = configurations{
+	haproxy: haproxyGlobal + haproxyDefaults + `frontend web
   bind 127.0.0.1:${http}
   bind 127.0.0.1:${https} ssl crt ${dir}/site.pem alpn h2,http/1.1
   bind 127.0.0.1:${rsa} ssl crt ${dir}/rsa.pem alpn h2,http/1.1
   http-request redirect scheme https if { path_beg /redirect }
-  use_backend static if { path /static } || { path_beg /static/ }
+  use_backend api if { path_beg /api/ }
+  use_backend grpc if { path_beg /shop.Cart/ }
   default_backend app
 backend app
   server app 127.0.0.1:${app}
-backend static
-  server static 127.0.0.1:${static}
-`
-
-// nginxServers allows a single connection to carry all streams of a run. All versions support the form "listen ... http2".
-const nginxServers = `
-  ssl_protocols TLSv1.2 TLSv1.3; ssl_session_cache shared:all:10m;
+backend api
+  server api 127.0.0.1:${api}
+backend grpc
+  server grpc 127.0.0.1:${grpc} proto h2
+`,
+	nginx: nginxCommon + `
   upstream app { server 127.0.0.1:${app}; keepalive 256; keepalive_requests 1000000000; }
-  upstream static { server 127.0.0.1:${static}; keepalive 256; }
+  upstream api { server 127.0.0.1:${api}; keepalive 256; keepalive_requests 1000000000; }
+  upstream grpc { server 127.0.0.1:${grpc}; keepalive 256; keepalive_requests 1000000000; }
+  proxy_set_header Connection ""; proxy_set_header Host $http_host; proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
   server {
     listen 127.0.0.1:${http} reuseport backlog=4096;
     listen 127.0.0.1:${https} ssl http2 reuseport backlog=4096; ssl_certificate site.crt; ssl_certificate_key site.key;
-    proxy_http_version 1.1; proxy_set_header Connection ""; proxy_set_header Host $http_host;
-    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for; proxy_max_temp_file_size 0;
     location /redirect { return 302 https://$host$request_uri; }
-    location /static { proxy_pass http://static; }
+    location /api/ { proxy_pass http://api; }
+    location /shop.Cart/ { grpc_pass grpc://grpc; }
     location / { proxy_pass http://app; }
   }
   server {
     listen 127.0.0.1:${rsa} ssl http2 reuseport backlog=4096; ssl_certificate rsa.crt; ssl_certificate_key rsa.key;
     location / { proxy_pass http://app; }
-  }`
-
-const distributorConf = `}
+  }`,
+	drover: `distributor: {threads: ${threads}, socket: "", engine: ${engine}}
 http: {listen: ""}
 listeners:
   - {address: 127.0.0.1, port: ${http}}
@@ -124,11 +131,14 @@ listeners:
   - {address: 127.0.0.1, port: ${rsa}, protocol: https, certificates: [{cert: rsa.crt, key: rsa.key}]}
 pools:
   - {name: app, port: ${app}, real_servers: [127.0.0.1]}
-  - {name: static, port: ${static}, real_servers: [127.0.0.1]}
+  - {name: api, port: ${api}, real_servers: [127.0.0.1]}
+  - {name: grpc, port: ${grpc}, protocol: h2c, real_servers: [127.0.0.1]}
   - {name: bare, port: ${app}, client_fields: [], real_servers: [127.0.0.1]}
 routes:
   - {path: /redirect, redirect: "https://{host}{path}"}
-  - {path: /static, pool: static}
+  - {path: /api, pool: api}
+  - {path: /shop.Cart, pool: grpc}
   - {path: /bare, pool: bare}
   - {pool: app}
-`
+`,
+}

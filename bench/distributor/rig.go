@@ -7,6 +7,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -30,18 +32,22 @@ type proxy struct {
 	secure  int // port of https, with an ECDSA certificate
 	rsa     int // port of https, with an RSA certificate
 	own     bool
+	log     string // path of the access log, which is also its standard output
 	command []string
 	process *os.Process
 }
 
 func (p *proxy) address() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p.port)) }
 
-// rig has the processes that run all the time: the proxies, of which only the measured one is not idle, and the server behind them.
+// rig has the processes that run all the time: the proxies, of which only the measured one is not idle, and the servers behind them.
 type rig struct {
-	dir     string
-	proxies []*proxy
-	back    *os.Process
-	stderr  io.Writer
+	dir       string
+	proxies   []*proxy
+	sites     []*proxy    // the same programs, with the configurations for a site
+	back      *os.Process // the file server
+	generator *generator
+	cpus      *cpus
+	stderr    io.Writer
 }
 
 const small = "about a hundred bytes, which is a typical size for the response of an API to a simple request..\n"
@@ -59,54 +65,90 @@ func newRig(ctx context.Context, o options, stderr io.Writer) (_ *rig, err error
 			r.close()
 		}
 	}()
+	if r.cpus, err = divideCPUs(o.threads); err != nil {
+		return nil, err
+	}
+	if err := writeFiles(dir); err != nil {
+		return nil, err
+	}
+	servers, err := r.startServers(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if r.proxies, err = competitors(dir, "basic-", o, basicConfigurations, servers); err != nil {
+		return nil, err
+	}
+	if err := r.startProxies(ctx, r.proxies); err != nil {
+		return nil, err
+	}
+	if r.sites, err = competitors(dir, "site-", o, siteConfigurations, servers); err != nil {
+		return nil, err
+	}
+	return r, r.startProxies(ctx, r.sites)
+}
+
+// writeFiles writes the files that the servers and the configurations need.
+func writeFiles(dir string) error {
 	if err := os.Chmod(dir, 0o755); err != nil { // the servers run as other users
-		return nil, err
+		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "large"), make([]byte, large), 0o644); err != nil {
-		return nil, err
-	}
-	for name, size := range map[string]int{"64k": 64 << 10, "8m": 8 << 20, "10m": 10 << 20} {
-		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, size), 0o644); err != nil {
-			return nil, err
+	for name, content := range map[string][]byte{
+		"large":        make([]byte, large),
+		"8m":           make([]byte, 8<<20),
+		"10m":          make([]byte, 10<<20),
+		"regexps.txt":  []byte(lines("%s", siteRegexps)),
+		"prefixes.map": []byte(lines("%s/ app", sitePrefixes)),
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
+			return err
 		}
 	}
 	curve, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	prime, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if err := errors.Join(certificate(filepath.Join(dir, "site"), curve), certificate(filepath.Join(dir, "rsa"), prime)); err != nil {
-		return nil, err
-	}
-	ports, err := freePorts(2)
+	return errors.Join(certificate(filepath.Join(dir, "site"), curve), certificate(filepath.Join(dir, "rsa"), prime))
+}
+
+// startServers starts the generator and the file server. It returns the placeholders for their ports, each followed by its value.
+func (r *rig) startServers(ctx context.Context, o options) ([]string, error) {
+	pem, file := filepath.Join(r.dir, "site.pem"), filepath.Join(r.dir, "back.conf")
+	pair, err := tls.LoadX509KeyPair(pem, pem)
 	if err != nil {
 		return nil, err
 	}
-	app, static := ports[0], ports[1]
-	back := nginxConf(dir, "back", 1, fmt.Sprintf(`
-  server { listen 127.0.0.1:%d backlog=4096; location / { return 200 %q; } location ~ ^/(large|64k|8m|10m)$ { root %s; } }
-  server { listen 127.0.0.1:%d; location / { return 200 "static\n"; } }`, app, small, dir, static))
-	if err := os.WriteFile(filepath.Join(dir, "back.conf"), []byte(back), 0o644); err != nil {
+	if r.generator, err = newGenerator(pair); err != nil {
 		return nil, err
 	}
-	if r.back, err = r.start([]string{o.nginx[0], "-p", dir, "-e", filepath.Join(dir, "back.log"), "-c", filepath.Join(dir, "back.conf")}); err != nil {
+	ports, err := freePorts(1)
+	if err != nil {
 		return nil, err
 	}
-	if r.proxies, err = competitors(dir, o, app, static); err != nil {
+	back := nginxConf(r.dir, "back", 1, fmt.Sprintf(`
+  server { listen 127.0.0.1:%d backlog=4096; location / { return 200 %q; } location ~ ^/(large|8m|10m)$ { root %s; } }`,
+		ports[0], small, r.dir))
+	if err := os.WriteFile(file, []byte(back), 0o644); err != nil {
 		return nil, err
 	}
-	for _, p := range r.proxies {
-		if p.process, err = r.start(p.command); err != nil {
-			return nil, err
+	if r.back, err = r.start([]string{o.nginx[0], "-p", r.dir, "-e", filepath.Join(r.dir, "back.log"), "-c", file}, nil); err != nil {
+		return nil, err
+	}
+	g, app := r.generator, strconv.Itoa(ports[0])
+	servers := []string{"${app}", app, "${api}", strconv.Itoa(g.plain), "${pages}", strconv.Itoa(g.secure), "${grpc}", strconv.Itoa(g.h2)}
+	return servers, await(ctx, "127.0.0.1:"+app)
+}
+
+func (r *rig) startProxies(ctx context.Context, proxies []*proxy) error {
+	for _, p := range proxies {
+		if err := r.restart(ctx, p); err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
 		}
-		if err := await(ctx, p.address()); err != nil {
-			return nil, fmt.Errorf("%s: %w", p.name, err)
-		}
 	}
-	return r, nil
+	return nil
 }
 
 // certificate writes a certificate and its key to path.crt and path.key, and both together to path.pem.
@@ -156,9 +198,9 @@ func freePorts(n int) ([]int, error) {
 }
 
 // start starts a command that ends with this program.
-func (r *rig) start(command []string) (*os.Process, error) {
+func (r *rig) start(command []string, stdout io.Writer) (*os.Process, error) {
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Stderr = r.stderr
+	cmd.Stdout, cmd.Stderr = stdout, r.stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("failed to start: %w", err)
@@ -166,10 +208,19 @@ func (r *rig) start(command []string) (*os.Process, error) {
 	return cmd.Process, nil
 }
 
-// restart replaces the process of a proxy with a new one.
+// restart replaces the process of a proxy, if any, with a new one.
 func (r *rig) restart(ctx context.Context, p *proxy) (err error) {
 	end(p.process)
-	if p.process, err = r.start(p.command); err != nil {
+	log, err := os.OpenFile(p.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	err = r.cpus.onProxyCPUs(func() (err error) {
+		p.process, err = r.start(p.command, log)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	return await(ctx, p.address())
@@ -185,15 +236,18 @@ func await(ctx context.Context, address string) error {
 		}
 		select {
 		case <-ctx.Done():
-			return errors.Join(errors.New("the proxy does not accept connections"), err)
+			return errors.Join(fmt.Errorf("nothing listens on %s", address), err)
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
 }
 
 func (r *rig) close() {
-	for _, p := range r.proxies {
+	for _, p := range slices.Concat(r.proxies, r.sites) {
 		end(p.process)
+	}
+	if r.generator != nil {
+		_ = r.generator.close() // its failure has ended a measurement
 	}
 	end(r.back)
 	os.RemoveAll(r.dir)
