@@ -52,14 +52,20 @@ type Pool struct {
 // Encoder returns an encoder that writes to w. If the response is long-lived, such as an event stream, or maxActive encoders are in use, it
 // returns an encoder that needs little memory and compresses less. zstd has no such encoder; then Encoder returns nil.
 func (p *Pool) Encoder(coding string, w io.Writer, long bool) Encoder {
-	small := long || p.active >= maxActive
-	idle := &p.gzip
-	switch {
+	switch small := long || p.active >= maxActive; {
 	case small && coding == "zstd":
 		return nil
 	case small:
 		return &stateless{w: w}
-	case coding == "zstd":
+	}
+	return p.Borrow(coding, w)
+}
+
+// Borrow returns an encoder that writes to w, regardless of how many are in use. The caller must release it before it waits for anything.
+// Consecutive callers thus get the same encoder, whose tables stay in the CPU's cache.
+func (p *Pool) Borrow(coding string, w io.Writer) Encoder {
+	idle := &p.gzip
+	if coding == "zstd" {
 		idle = &p.zstd
 	}
 	p.active++
@@ -71,7 +77,7 @@ func (p *Pool) Encoder(coding string, w io.Writer, long bool) Encoder {
 	}
 	if coding == "zstd" {
 		e, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstdLevels[p.Level]), zstd.WithEncoderConcurrency(1),
-			zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true))
+			zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
 		if err != nil {
 			panic("compress: " + err.Error()) // the options are constants
 		}

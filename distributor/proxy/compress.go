@@ -92,7 +92,7 @@ func (x *exchange) startEncoding(r *message.Response, space []byte) []byte {
 		space = message.AppendLine(space, "Vary", "Accept-Encoding")
 	}
 	weak := unchanged && c.weak
-	if !unchanged && x.selectEncoder() {
+	if !unchanged && x.selectEncoder(r.Length) {
 		r.Remove("content-length")
 		r.Remove("accept-ranges") // ranges of the server refer to the uncompressed content
 		r.Length, weak = message.Unknown, true
@@ -108,14 +108,19 @@ func (x *exchange) startEncoding(r *message.Response, space []byte) []byte {
 	return space
 }
 
-// selectEncoder sets x.encoding if the response has a body, and reports whether the response has the coding of x.compression.
-func (x *exchange) selectEncoder() bool {
+// selectEncoder sets x.encoding if the response has a body, and reports whether the response has the coding of x.compression. length is
+// that of the body, or negative.
+func (x *exchange) selectEncoder(length int64) bool {
 	c, shared := &x.compression, &x.client.w.compressor
 	if c.coding == "" || x.toHead {
 		return c.coding != ""
 	}
 	pool := &shared.pools[c.rules.Level]
 	pool.Level = c.rules.Level
+	if 0 <= length && length <= compressPiece && !x.trip.streams && !x.client.w.Crowded() {
+		x.encoding, x.trip.endsAtLength = &encoding{x: x, whole: true}, false
+		return true
+	}
 	e := pool.Encoder(string(c.coding), shared, x.trip.streams)
 	if e == nil && c.gzip {
 		c.coding = config.Gzip
@@ -133,7 +138,7 @@ func (x *exchange) stopEncoding() {
 		w := x.client.w
 		w.compressor.pools[x.compression.rules.Level].Release(e.encoder)
 		e.input.free(w)
-		e.encoder, x.encoding = nil, nil
+		e.encoder, e.stopped, x.encoding = nil, true, nil
 	}
 }
 
@@ -166,17 +171,24 @@ func (c *compressor) roomFor(x *compression) int {
 
 // encoding compresses the body of a response.
 type encoding struct {
-	x         *exchange
-	encoder   compress.Encoder // nil after the exchange has ended
-	input     spool            // content that waits for its turn
-	scheduled bool             // Continue will be called
-	flushes   bool             // Flush will be called
+	x       *exchange
+	encoder compress.Encoder // nil after the exchange has ended, and while a whole body is being collected
+	// whole is true for a body that is known to be short. It is compressed in one step when it is complete, which takes less time and gives
+	// a smaller result, and needs no encoder of its own.
+	whole     bool
+	stopped   bool  // the exchange has ended
+	input     spool // content that waits for its turn
+	scheduled bool  // Continue will be called
+	flushes   bool  // Flush will be called
 }
 
 // room returns how much to read from the server. After 0, Continue resumes it.
 func (e *encoding) room() int {
-	if e.scheduled {
+	switch {
+	case e.scheduled:
 		return 0
+	case e.whole:
+		return compressPiece
 	}
 	return e.x.client.w.compressor.roomFor(&e.x.compression)
 }
@@ -184,6 +196,15 @@ func (e *encoding) room() int {
 // write compresses a part of the body, as far as the budget of the turn allows.
 func (e *encoding) write(p message.Part) {
 	w := e.x.client.w
+	if e.whole && (!p.End || e.input.used()) {
+		e.input.add(w, p)
+		if p.End && w.compressor.spent < compressPerTurn {
+			e.Continue()
+		} else if p.End {
+			e.schedule()
+		}
+		return
+	}
 	for !e.scheduled && w.compressor.spent < compressPerTurn {
 		n := e.compress(p)
 		if n == len(p.Data) {
@@ -207,6 +228,9 @@ func (e *encoding) compress(p message.Part) int {
 	w := e.x.client.w
 	n := min(len(p.Data), compressPiece)
 	w.compressor.spent += n
+	if c := &e.x.compression; e.encoder == nil { // stopEncoding releases it below, as the body ends
+		e.encoder = w.compressor.pools[c.rules.Level].Borrow(string(c.coding), &w.compressor)
+	}
 	_, _ = e.encoder.Write(p.Data[:n]) // cannot fail, because it writes to memory
 	if p.End && n == len(p.Data) {
 		_ = e.encoder.Close()
@@ -233,13 +257,13 @@ func (e *encoding) send(p message.Part) {
 // Continue implements [loop.Task].
 func (e *encoding) Continue() {
 	e.scheduled = false
-	if e.encoder == nil {
+	if e.stopped {
 		return
 	}
 	x := e.x
 	defer x.client.Rescue()
 	n := e.compress(e.input.part(x.client.w))
-	if e.encoder == nil {
+	if e.stopped {
 		return
 	}
 	e.input.taken += n
