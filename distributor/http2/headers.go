@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"golang.org/x/net/http2/hpack"
+
+	"github.com/drover-lb/drover/distributor/internal/message"
 )
 
 // block is a header block that is being received, in a HEADERS frame and any number of CONTINUATION frames.
@@ -283,6 +285,13 @@ func validName(s string) bool {
 }
 
 func validValue(s string) bool {
+	// Skip eight bytes at once while none is below 0x20, for which the subtraction sets the top bit.
+	const ones = 0x0101010101010101
+	for b := message.Bytes(s); len(b) >= 8; b, s = b[8:], s[8:] {
+		if x := binary.LittleEndian.Uint64(b); (x-0x20*ones)&^x&(0x80*ones) != 0 {
+			break
+		}
+	}
 	for i := range len(s) {
 		if c := s[i]; c < ' ' && (c == '\r' || c == '\n' || c == 0) {
 			return false

@@ -82,5 +82,8 @@ func (l *Loop) Buffered() int { return l.pool.lent }
 // Hold appends b to the buffered data of a connection. The loop lends the memory until Free.
 func (l *Loop) Hold(held, b []byte) []byte { return l.pool.add(held, b) }
 
-// Free returns the memory of a buffer from Hold.
+// Lend returns an empty buffer for size bytes, which must not grow beyond that. The loop lends the memory until Free.
+func (l *Loop) Lend(size int) []byte { return l.pool.get(size) }
+
+// Free returns the memory of a buffer from Hold or Lend.
 func (l *Loop) Free(held []byte) { l.pool.put(held) }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"sync/atomic"
+	"syscall"
 	"time"
 	"unsafe"
 
@@ -197,7 +198,8 @@ func (c *Conn) send(more []byte) int {
 	var errno unix.Errno
 	for {
 		if len(more) == 0 {
-			n, _, errno = unix.RawSyscall6(unix.SYS_SENDTO, uintptr(c.fd), uintptr(unsafe.Pointer(unsafe.SliceData(pending))), uintptr(len(pending)), unix.MSG_NOSIGNAL, 0, 0)
+			n, _, errno = syscall.RawSyscall6(unix.SYS_SENDTO, uintptr(c.fd), uintptr(unsafe.Pointer(unsafe.SliceData(pending))),
+				uintptr(len(pending)), unix.MSG_NOSIGNAL, 0, 0)
 		} else {
 			iov := l.iov[:0]
 			if len(pending) > 0 {

@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -233,7 +234,9 @@ func (l *Loop) putPipe(p *pipe, used bool) {
 // receive reads once into the buffer of the loop. It returns 0 if there was no data, or after reporting the end of the stream to the
 // handler.
 func (c *Conn) receive(size int) int {
-	n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd), uintptr(unsafe.Pointer(unsafe.SliceData(c.loop.buf))), uintptr(size), 0, 0, 0)
+	// Package unix would add two calls through assembly to each read.
+	n, _, errno := syscall.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd), uintptr(unsafe.Pointer(unsafe.SliceData(c.loop.buf))),
+		uintptr(size), 0, 0, 0)
 	return c.received(int(n), errno, size)
 }
 

@@ -48,6 +48,5 @@ func (s *spool) free(w *worker) {
 
 // holdRequest returns a packed copy of a request, in memory of the loop.
 func (w *worker) holdRequest(r *message.Request) []byte {
-	w.packed = r.Pack(w.packed[:0])
-	return w.Hold(nil, w.packed)
+	return r.Pack(w.Lend(r.PackedSize()))
 }

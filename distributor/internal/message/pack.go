@@ -12,6 +12,16 @@ func (r *Request) Pack(b []byte) []byte {
 	return r.Header.Pack(b)
 }
 
+// PackedSize returns an upper limit for the number of bytes that Pack appends.
+func (r *Request) PackedSize() int {
+	n := 8 + 2 + 3*4 + len(r.Method) + len(r.Target) + len(r.Host)
+	for i := range r.Fields {
+		f := &r.Fields[i]
+		n += 1 + 3*4 + len(f.Line) + len(f.Name) + len(f.Value)
+	}
+	return n
+}
+
 // Unpack sets r to the request that Pack has written. r refers to b afterwards.
 func (r *Request) Unpack(b []byte) {
 	r.Length, r.Body, r.Upgrade = int64(binary.LittleEndian.Uint64(b)), b[8] != 0, b[9] != 0
