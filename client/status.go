@@ -1,0 +1,51 @@
+package client
+
+import (
+	"context"
+	"net/http"
+)
+
+// Status is the verdict of a director on its cluster.
+type Status struct {
+	_ extensible
+	// State is healthy, degraded (clients are served, but a part has failed), critical (some clients are not served) or unknown.
+	State   string `json:"state"`
+	Summary string `json:"summary"` // the most severe problems, for people; "" if there are none
+}
+
+// Status returns the verdict. It needs the role viewer, operator or admin.
+func (c *Client) Status(ctx context.Context) (*Status, error) {
+	out := new(Status)
+	if err := c.do(ctx, http.MethodGet, "/v1/verdict", false, nil, out); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// Service is a virtual service.
+type Service struct {
+	_        extensible
+	Name     string   `json:"name"`
+	Endpoint string   `json:"service"` // such as "TCP 192.0.2.10:80"
+	State    string   `json:"state"`   // "in" if it gets new connections
+	Servers  []Server `json:"servers"`
+}
+
+// Server is a real server of a service.
+type Server struct {
+	_       extensible
+	Name    string `json:"name"`
+	Address string `json:"server"` // with the port
+	State   string `json:"state"`  // in, draining, drained or out
+}
+
+// Services returns the state of the services. A deployer only gets its own.
+func (c *Client) Services(ctx context.Context) ([]Service, error) {
+	var out struct {
+		Services []Service `json:"services"`
+	}
+	if err := c.do(ctx, http.MethodGet, "/v1/services", false, nil, &out); err != nil {
+		return nil, err
+	}
+	return out.Services, nil
+}
