@@ -3,13 +3,13 @@ package web
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/subtle"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"slices"
@@ -17,16 +17,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/web/settings"
 )
 
-const (
-	minToken = 16 // characters
-	maxUsers = 1000
-	// reloadInterval is the maximum age of loaded files, so that replaced certificates and removed users take effect without a restart.
-	reloadInterval = time.Second
-)
+// reloadInterval is the maximum age of loaded files, so that replaced certificates and removed users take effect without a restart.
+const reloadInterval = time.Second
 
 // person is the user of a request.
 type person struct {
@@ -44,13 +41,6 @@ func personOf(r *http.Request) person {
 	return p
 }
 
-// user is a line of the users file.
-type user struct {
-	person
-	token [sha256.Size]byte
-	has   bool // has a token; otherwise only a certificate
-}
-
 // keys manages the TLS files, and reloads them when they change.
 type keys struct {
 	files settings.TLS
@@ -60,13 +50,13 @@ type keys struct {
 	looked time.Time
 	stamps string // modification times and sizes of the loaded files
 	tls    *tls.Config
-	users  []user
+	users  []access.Account
 	err    error
 }
 
 // read returns the current configuration. If files are invalid, the previous one remains active, except for users: if their file is invalid,
 // no user has access.
-func (k *keys) read() (*tls.Config, []user, error) {
+func (k *keys) read() (*tls.Config, []access.Account, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if now := time.Now(); now.Sub(k.looked) < reloadInterval {
@@ -136,8 +126,8 @@ func readTLS(f *settings.TLS) (*tls.Config, error) {
 	return c, nil
 }
 
-// readUsers reads lines of the form ROLE NAME [TOKEN]. Errors never contain tokens.
-func readUsers(path string) ([]user, error) {
+// readUsers reads the users file.
+func readUsers(path string) ([]access.Account, error) {
 	b, err := readFile(path, true)
 	if err != nil {
 		return nil, err
@@ -145,37 +135,7 @@ func readUsers(path string) ([]user, error) {
 	if _, err := plaintext.Decode(b); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	var out []user
-	names := make(map[string]bool)
-	n := 0
-	for line := range strings.Lines(string(b)) {
-		n++
-		bad := func(format string, args ...any) ([]user, error) {
-			return nil, fmt.Errorf("%s:%d: %s", path, n, fmt.Sprintf(format, args...))
-		}
-		w := strings.Fields(line)
-		if len(w) == 0 || strings.HasPrefix(w[0], "#") {
-			continue
-		}
-		if len(w) < 2 || len(w) > 3 || w[0] != "viewer" && w[0] != "operator" {
-			return bad("must be \"viewer NAME TOKEN\" or \"operator NAME TOKEN\", without TOKEN for client certificates")
-		}
-		u := user{person: person{name: w[1], operator: w[0] == "operator"}}
-		if names[u.name] {
-			return bad("%q is a duplicate", u.name)
-		}
-		names[u.name] = true
-		if len(w) == 3 {
-			if len(w[2]) < minToken {
-				return bad("the token of %q is too short: must be at least %d characters, for example from openssl rand -hex 24", u.name, minToken)
-			}
-			u.token, u.has = sha256.Sum256([]byte(w[2])), true
-		}
-		if out = append(out, u); len(out) > maxUsers {
-			return bad("more than %d users", maxUsers)
-		}
-	}
-	return out, nil
+	return access.ParseUsers(path, string(b))
 }
 
 // readFile reads a text file. Any bytes are allowed between certificates.
@@ -206,45 +166,65 @@ func CheckFiles(o *settings.Options) (missing, err error) {
 	return missing, err
 }
 
-// identify authenticates requests by client certificate or token, and rejects all others.
+// identify admits the users of the page, and rejects all other requests.
 func (k *keys) identify(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, users, _ := k.read()
-		p := who(r, users)
-		if p.name == "" {
+		u := k.authenticate(r)
+		if u == nil {
 			w.Header().Set("WWW-Authenticate", `Basic realm="Drover: a name and its token", charset="UTF-8"`)
 			http.Error(w, "a client certificate or a token is required", http.StatusUnauthorized)
 			return
 		}
-		known := p
-		p.still = func() bool {
-			_, users, _ := k.read()
-			now := who(r, users)
-			return now.name == known.name && now.operator == known.operator
+		p := person{name: u.Name, operator: u.Role == access.Operator || u.Role == access.Admin, still: func() bool { return k.still(r, u) }}
+		if !p.operator && u.Role != access.Viewer {
+			http.Error(w, fmt.Sprintf("%s has the role %s, which has no access to the page and the metrics", u.Name, u.Grant()), http.StatusForbidden)
+			return
 		}
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), personKey{}, p)))
 	})
 }
 
-func who(r *http.Request, users []user) person {
+// still reports whether the credentials of r still belong to u, with the same role.
+func (k *keys) still(r *http.Request, u *access.User) bool {
+	now := k.authenticate(r)
+	return now != nil && now.Name == u.Name && now.Grant() == u.Grant()
+}
+
+// authenticate returns the user of a request, by its client certificate or else its token; nil if there is none.
+func (k *keys) authenticate(r *http.Request) *access.User {
+	_, users, _ := k.read()
+	i := -1
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
 		name := r.TLS.PeerCertificates[0].Subject.CommonName
-		for i := range users {
-			if users[i].name == name {
-				return users[i].person
-			}
+		i = slices.IndexFunc(users, func(a access.Account) bool { return a.Name == name })
+	}
+	if i < 0 {
+		name, token, named := r.BasicAuth()
+		if !named {
+			token, _ = bearerToken(r)
 		}
+		sum := sha256.Sum256([]byte(token))
+		i = slices.IndexFunc(users, func(a access.Account) bool { return a.HasToken(sum) && (!named || name == a.Name) })
 	}
-	name, token, named := r.BasicAuth()
-	if !named {
-		token, _ = strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	if i < 0 {
+		return nil
 	}
-	sum := sha256.Sum256([]byte(token))
-	for i := range users {
-		u := &users[i]
-		if u.has && subtle.ConstantTimeCompare(u.token[:], sum[:]) == 1 && (!named || name == u.name) {
-			return u.person
-		}
+	u := users[i].User
+	u.From, _, _ = net.SplitHostPort(r.RemoteAddr)
+	return &u
+}
+
+// bearerToken returns the token in the Authorization header, or the whole value if it does not have the scheme Bearer.
+func bearerToken(r *http.Request) (token string, bearer bool) {
+	value := r.Header.Get("Authorization")
+	if scheme, token, ok := strings.Cut(value, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		return strings.TrimSpace(token), true
 	}
-	return person{}
+	return value, false
+}
+
+// certifies reports whether the server's certificate is valid for a host name.
+func (k *keys) certifies(name string) bool {
+	c, _, _ := k.read()
+	return c != nil && c.Certificates[0].Leaf != nil && c.Certificates[0].Leaf.VerifyHostname(name) == nil
 }

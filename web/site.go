@@ -45,6 +45,9 @@ type Options struct {
 	// Change makes a change, or returns its effect if the request is a dry run. It is nil if changes are not supported. If the error has a
 	// method HTTPStatus, the response has that status.
 	Change func(ctx context.Context, who string, request json.RawMessage) (any, error)
+	// API handles the requests below /v1/ at addresses with TLS, after their user has been authenticated. It must check the user's role.
+	// It is nil if the daemon has no API.
+	API    http.Handler
 	Charts *Charts // nil for none
 	Log    *slog.Logger
 }
@@ -122,7 +125,7 @@ func (s *Site) handler(o *settings.Options, keys *keys) http.Handler {
 		h = s.withSession(h)
 	}
 	h = http.NewCrossOriginProtection().Handler(h)
-	return s.withProbes(s.guard(o, h))
+	return s.withProbes(s.withAPI(o, keys, s.guard(o, h)))
 }
 
 // withProbes passes /healthz and /readyz to the daemon. Supervisors and load balancers request them under any host name and without

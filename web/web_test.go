@@ -332,7 +332,7 @@ func TestFileEncodings(t *testing.T) {
 		}
 	}
 	users, err := readUsers(o.TLS.Users)
-	if err != nil || len(users) != 1 || users[0].name != "vera" || users[0].token != sha256.Sum256([]byte("0123456789abcdef-v")) {
+	if err != nil || len(users) != 1 || users[0].Name != "vera" || !users[0].HasToken(sha256.Sum256([]byte("0123456789abcdef-v"))) {
 		t.Errorf("got %+v, %v", users, err)
 	}
 }
@@ -340,7 +340,7 @@ func TestFileEncodings(t *testing.T) {
 func TestUsersFileErrors(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
 	for text, want := range map[string]string{
-		"admin eve 0123456789abcdef":             `:1: must be "viewer NAME TOKEN"`,
+		"root eve 0123456789abcdef":              ":1: the role must be viewer, operator, admin or deployer:SERVICE",
 		"# x\nviewer eve secret":                 `:2: the token of "eve" is too short`,
 		"viewer eve\nviewer eve":                 `:2: "eve" is a duplicate`,
 		"viewer eve 0123456789abcdef and more":   ":1: must be",

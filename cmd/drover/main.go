@@ -36,12 +36,14 @@ func commands() []*cli.Command {
 		under("State", statusCommand(), explainCommand(), eventsCommand(), checksCommand(), topCommand(), membersCommand(), doctorCommand(), pageCommand()),
 		under("Services and real servers", serviceCommand(), serverCommand(), applyCommand(), diffCommand(), historyCommand(), rollbackCommand(), saveCommand(), restoreCommand(),
 			validateCommand(), timeoutsCommand(), zeroCommand()),
-		under("Cluster", promoteCommand(), stepdownCommand(), maintenanceCommand(), restartCommand(), notifyCommand(), ticketsCommand(), keysCommand(), votersCommand()),
+		under("Cluster", promoteCommand(), stepdownCommand(), maintenanceCommand(), restartCommand(), notifyCommand(), ticketsCommand(), keysCommand(),
+			tokenCommand(), votersCommand()),
 		under("Kernel and network of this host", listCommand(), planCommand(), ipvsadmCommand(), arpCommand()),
 		under("Distributors", routeCommand(), certificatesCommand(), compareCommand()),
 		under("Setup and migration", initCommand(), importCommand(), labCommand(), completionCommand(), completionWordsCommand(), manCommand(), versionCommand()),
 	)
 	cmdline.AddExamples(list, "", helpExamples)
+	cmdline.AddRemoteOptions(list)
 	return list
 }
 
@@ -57,6 +59,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	line := typed(args)
 	list := []*cli.Command{listCommand()}
 	cmdline.AddExamples(list, "", helpExamples)
+	cmdline.AddRemoteOptions(list)
 	// For list, setting up the other commands would add a tenth to the start time.
 	if len(args) < 2 || !list[0].HasName(args[1]) {
 		list = commands()

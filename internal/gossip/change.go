@@ -13,6 +13,8 @@ type Handover struct {
 	Group string `json:"group,omitempty"` // "": every group
 	To    string `json:"to,omitempty"`    // "": any
 	Why   string `json:"why,omitempty"`
+	// By is the user that the client claims to be. The director that receives the request appends the real one to Why.
+	By string `json:"by,omitempty"`
 	// Force hands over even if To lacks acknowledged changes, which are then lost.
 	Force bool `json:"force,omitempty"`
 	// Forwarded means that another director forwarded the request.
@@ -21,17 +23,14 @@ type Handover struct {
 
 // Change distributes a new specification to all directors.
 type Change struct {
-	Content   string `json:"content"`
-	Who       string `json:"who,omitempty"`
-	What      string `json:"what,omitempty"`
-	IfVersion string `json:"if_version,omitempty"` // apply only if this is the version in force, or NoVersion
-	DryRun    bool   `json:"dry_run,omitempty"`
-	// Force permits VIPs that other hosts use.
-	Force bool `json:"force,omitempty"`
-	// KeepDrains carries the drains that commands have started over into Content.
-	KeepDrains bool `json:"keep_drains,omitempty"`
-	// AllowOutage overrides min_servers.
-	AllowOutage bool `json:"allow_outage,omitempty"`
+	Content     string `json:"content" doc:"The specification, as YAML text of at most 8 MiB."`
+	Who         string `json:"who,omitempty" doc:"Ignored over HTTPS, where the history records the authenticated user."`
+	What        string `json:"what,omitempty" doc:"The message for the history."`
+	IfVersion   string `json:"if_version,omitempty" doc:"Fail with 409 unless this version is in force; none if there must be none yet."`
+	DryRun      bool   `json:"dry_run,omitempty" doc:"Only return the effects."`
+	Force       bool   `json:"force,omitempty" doc:"Permit VIPs that other hosts use."`
+	KeepDrains  bool   `json:"keep_drains,omitempty" doc:"Carry the drains that commands have started over into content."`
+	AllowOutage bool   `json:"allow_outage,omitempty" doc:"Override min_servers."`
 }
 
 // Changed is the response to a Change.

@@ -1,29 +1,21 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/http/httptrace"
-	"net/netip"
 	"net/url"
-	"os"
-	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/apiconn"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
 // MaxBody limits the size of a request and a response, in bytes.
-const MaxBody = 16 << 20
+const MaxBody = apiconn.MaxBody
 
 // MaxSpec limits the size of a replicated specification, in bytes: about 150,000 real servers.
 const MaxSpec = 8 << 20
@@ -32,13 +24,7 @@ const MaxSpec = 8 << 20
 const DefaultSocket = spec.DefaultSocket
 
 // ErrNoDirector is returned if no director responded.
-type ErrNoDirector struct {
-	Err   error
-	Where string // path or URL
-}
-
-func (e *ErrNoDirector) Error() string { return e.Err.Error() }
-func (e *ErrNoDirector) Unwrap() error { return e.Err }
+type ErrNoDirector = apiconn.NoResponseError
 
 // AgentSocket is the socket of a real server's agent, for its status and, on a voter, for restart requests.
 const AgentSocket = "/run/drover/realserver.sock"
@@ -55,37 +41,29 @@ func Daemon(socket string) string {
 }
 
 // Client sends requests to a director.
-type Client struct {
-	where string
-	base  string
-	http  *http.Client
-}
+type Client struct{ conn *apiconn.Conn }
 
-// NewClient returns a client for the path of a socket, optionally as unix:///PATH, or for an http URL of this host. Directors
-// listen only on their sockets, whose permissions control the access. A tunnel makes the socket of another host
-// available, for example ssh -L 8080:/run/drover/director.sock.
-func NewClient(where string) (*Client, error) {
+// NewClient returns a client without credentials; see [Connect].
+func NewClient(where string) (*Client, error) { return Connect(where, apiconn.Credentials{}) }
+
+// Connect returns a client for the path of a socket, an http URL of a tunnel to a socket, or a comma-separated list of https URLs.
+// The credentials are only used for the latter.
+func Connect(where string, credentials apiconn.Credentials) (*Client, error) {
 	if where == "" {
 		where = DefaultSocket
 	}
-	if path, ok := strings.CutPrefix(where, "unix://"); ok && strings.HasPrefix(path, "/") {
-		where = path
+	conn, err := apiconn.New(apiconn.Split(where), Daemon(where), credentials)
+	if err != nil {
+		return nil, err
 	}
-	if strings.HasPrefix(where, "/") {
-		d := &net.Dialer{Timeout: 2 * time.Second}
-		return &Client{where: where, base: "http://director", http: &http.Client{Transport: &http.Transport{
-			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return d.DialContext(ctx, "unix", where) },
-		}}}, nil
-	}
-	u, err := url.Parse(where)
-	if err != nil || u.Scheme != "http" || u.Host == "" {
-		return nil, fmt.Errorf("director %q is neither the path of a socket nor http://127.0.0.1:PORT", where)
-	}
-	if ip, err := netip.ParseAddr(u.Hostname()); u.Hostname() != "localhost" && (err != nil || !ip.IsLoopback()) {
-		return nil, fmt.Errorf("director %q is on another host: directors listen at their sockets only; ssh -L 8080:%s HOST makes a tunnel, and --director http://127.0.0.1:8080 uses it", where, DefaultSocket)
-	}
-	return &Client{where: where, base: strings.TrimSuffix(where, "/"), http: &http.Client{}}, nil
+	return &Client{conn}, nil
 }
+
+// Remote reports whether the client uses HTTPS, where the role of its user limits the requests.
+func (c *Client) Remote() bool { return c.conn.Remote() }
+
+// Pin makes the client stay with the first director that responds.
+func (c *Client) Pin() { c.conn.Pin() }
 
 // Document returns the specification in force.
 func (c *Client) Document(ctx context.Context) (*Document, error) {
@@ -113,75 +91,31 @@ func (c *Client) Version(ctx context.Context, version string) (*Entry, error) {
 
 // Do sends in as JSON unless it is nil, and decodes the response into out unless that is nil. ctx limits the wait. An error
 // is an [*Error] if the director rejected the request, and an [*ErrNoDirector] if none responded. If in is a [Change] that a director may
-// have received, the error is always an [*Error] with its outcome.
+// have received, the error is always an [*Error] with its outcome. Over HTTPS, that applies to every request that changes something.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
-	if !isChange(in) {
-		return c.do(ctx, method, path, in, out)
-	}
-	var connected atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	err := c.do(httptrace.WithClientTrace(ctx, trace), method, path, in, out)
-	var refused *Error
-	switch {
-	case err == nil || !connected.Load():
-		return err
-	case errors.As(err, &refused):
-		return gossip.InferOutcome(refused)
-	}
-	return gossip.UnknownOutcome(err)
-}
-
-func (c *Client) do(ctx context.Context, method, path string, in, out any) error {
-	var body io.Reader
+	r := apiconn.Request{Method: method, Path: path, Change: isChange(in) || c.Remote() && method != http.MethodGet && !isDryRun(in)}
 	if in != nil {
-		b, err := json.Marshal(in)
-		if err != nil {
+		var err error
+		if r.Body, err = json.Marshal(in); err != nil {
 			return err
 		}
-		body = bytes.NewReader(b)
 	}
-	req, err := http.NewRequestWithContext(ctx, method, c.base+path, body)
-	if err != nil {
+	err := c.conn.Do(ctx, r, out)
+	if unknown, ok := errors.AsType[*apiconn.UnknownOutcomeError](err); ok {
+		if isChange(in) {
+			return gossip.UnknownOutcome(unknown.Err)
+		}
+		return &Error{Status: http.StatusServiceUnavailable, Outcome: Unknown, Text: fmt.Sprintf("%v; drover status shows the state", err)}
+	}
+	refused, ok := errors.AsType[*apiconn.ResponseError](err)
+	if !ok {
 		return err
 	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		if ctx.Err() != nil {
-			err = context.Cause(ctx)
-		}
-		text := "no response from %s at %s: %w"
-		var op *net.OpError
-		if errors.As(err, &op) && op.Op == "dial" {
-			text, err = "cannot connect to %s at %s: %w", op.Err
-			var call *os.SyscallError
-			if errors.As(err, &call) {
-				err = call.Err
-			}
-		}
-		return &ErrNoDirector{fmt.Errorf(text, Daemon(c.where), c.where, err), c.where}
+	e := new(Error)
+	_ = json.Unmarshal(refused.Body, e) // it may be the response of another program
+	e.Status, e.Text = refused.Status, refused.Text
+	if isChange(in) {
+		return gossip.InferOutcome(e)
 	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, MaxBody+1))
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return &ErrNoDirector{fmt.Errorf("lost the connection to %s at %s: %w", Daemon(c.where), c.where, context.Cause(ctx)), c.where}
-	case err != nil:
-		return &ErrNoDirector{fmt.Errorf("lost the connection to %s at %s: %w", Daemon(c.where), c.where, err), c.where}
-	case len(b) > MaxBody:
-		return fmt.Errorf("the response of %s exceeds %d bytes", c.where, MaxBody)
-	}
-	if resp.StatusCode/100 != 2 {
-		e := &Error{Status: resp.StatusCode}
-		if json.Unmarshal(b, e) != nil || e.Text == "" {
-			e.Text = fmt.Sprintf("the director at %s returned %s", c.where, resp.Status)
-		}
-		return e
-	}
-	if out == nil {
-		return nil
-	}
-	if err := json.Unmarshal(b, out); err != nil {
-		return fmt.Errorf("invalid response of %s: %w", c.where, err)
-	}
-	return nil
+	return e
 }

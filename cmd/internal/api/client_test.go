@@ -29,7 +29,7 @@ func serve(t *testing.T, h http.HandlerFunc) (*Client, *httptest.Server) {
 }
 
 func TestNewClientErrors(t *testing.T) {
-	for _, where := range []string{"director.sock", "127.0.0.1:80", "https://d1", "http://", "http:/d1", "unix://run/x", "unix:/run/x", "http://[::1", " /run/x"} {
+	for _, where := range []string{"director.sock", "127.0.0.1:80", "http://", "http:/d1", "unix://run/x", "unix:/run/x", "http://[::1", " /run/x"} {
 		if c, err := NewClient(where); c != nil || err == nil || err.Error() != fmt.Sprintf("director %q is neither the path of a socket nor http://127.0.0.1:PORT", where) {
 			t.Errorf("%q: %v, %v", where, c, err)
 		}
@@ -39,13 +39,10 @@ func TestNewClientErrors(t *testing.T) {
 			t.Errorf("%q: %v, %v", where, c, err)
 		}
 	}
-	for where, want := range map[string]string{"unix:///run/x": "/run/x", "/run/x": "/run/x", "http://localhost:8080": "http://localhost:8080", "http://[::1]:80": "http://[::1]:80"} {
-		if c, err := NewClient(where); err != nil || c.where != want {
+	for _, where := range []string{"", "unix:///run/x", "/run/x", "/run/x,y", "http://localhost:8080", "http://[::1]:80"} {
+		if c, err := NewClient(where); err != nil || c.Remote() {
 			t.Errorf("%q: %+v, %v", where, c, err)
 		}
-	}
-	if c, err := NewClient(""); err != nil || c.where != DefaultSocket {
-		t.Errorf("no address: %+v, %v", c, err)
 	}
 }
 
@@ -64,13 +61,13 @@ func TestDo(t *testing.T) {
 	for _, c := range []*Client{overTCP, overSocket} {
 		var e Event
 		if err := c.Do(t.Context(), "PUT", "/v1/x?after=3", Maintenance{On: true}, &e); err != nil || e.Seq != 7 || e.Kind != "PUT /v1/x?after=3" || e.Text != `{"on":true}` {
-			t.Errorf("%s: %+v, %v", c.where, e, err)
+			t.Errorf("%+v, %v", e, err)
 		}
 		if err := c.Do(t.Context(), "GET", "/v1/x", nil, &e); err != nil || e.Kind != "GET /v1/x" || e.Text != "" {
-			t.Errorf("%s: %+v, %v", c.where, e, err)
+			t.Errorf("%+v, %v", e, err)
 		}
 		if err := c.Do(t.Context(), "GET", "/v1/x", nil, nil); err != nil {
-			t.Errorf("%s, response ignored: %v", c.where, err)
+			t.Errorf("response ignored: %v", err)
 		}
 	}
 	if err := overTCP.Do(t.Context(), "PUT", "/", func() {}, nil); err == nil {
@@ -114,10 +111,6 @@ func TestErrorResponses(t *testing.T) {
 	}
 }
 
-type roundTrip func(*http.Request) (*http.Response, error)
-
-func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
 func TestNoDirector(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "absent")
 	socket, err := NewClient(path)
@@ -126,23 +119,14 @@ func TestNoDirector(t *testing.T) {
 	}
 	closed, s := serve(t, nil)
 	s.Close()
-	broken, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+	broken, brokenAt := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "100")
 		io.WriteString(w, `{"seq"`)
 	})
-	hung, _ := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	stuck, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		w.(http.Flusher).Flush()
-		<-r.Context().Done()
-	})
+	hung, hungAt := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	enough := errors.New("enough")
 	over, cancel := context.WithTimeoutCause(t.Context(), 10*time.Millisecond, enough)
 	defer cancel()
-	later, end := context.WithCancelCause(t.Context())
-	stuck.http.Transport = roundTrip(func(r *http.Request) (*http.Response, error) {
-		defer end(enough) // after the header of the response
-		return http.DefaultTransport.RoundTrip(r)
-	})
 	for _, tc := range []struct {
 		ctx    context.Context
 		c      *Client
@@ -151,9 +135,8 @@ func TestNoDirector(t *testing.T) {
 	}{
 		{t.Context(), socket, syscall.ENOENT, "cannot connect to the director at " + path + ": "},
 		{t.Context(), closed, syscall.ECONNREFUSED, "cannot connect to the director at " + s.URL + "/: "},
-		{t.Context(), broken, io.ErrUnexpectedEOF, "lost the connection to the director at " + broken.where + ": "},
-		{over, hung, enough, "no response from the director at " + hung.where + ": enough"},
-		{later, stuck, enough, "lost the connection to the director at " + stuck.where + ": enough"},
+		{t.Context(), broken, io.ErrUnexpectedEOF, "lost the connection to the director at " + brokenAt.URL + "/: "},
+		{over, hung, enough, "no response from the director at " + hungAt.URL + "/: enough"},
 	} {
 		err := tc.c.Do(tc.ctx, "GET", "/v1/cluster", nil, new(Cluster))
 		var none *ErrNoDirector
@@ -169,18 +152,18 @@ func TestNoDirector(t *testing.T) {
 func TestInvalidResponses(t *testing.T) {
 	// Leading white space gives a valid response any length.
 	for length, good := range map[int]bool{MaxBody: true, MaxBody + 1: false} {
-		c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		c, s := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, strings.Repeat(" ", length-2)+"{}")
 		})
 		err := c.Do(t.Context(), "GET", "/", nil, new(Cluster))
-		if want := fmt.Sprintf("the response of %s exceeds %d bytes", c.where, MaxBody); good != (err == nil) || !good && err.Error() != want {
+		if want := fmt.Sprintf("the response of %s exceeds %d bytes", s.URL+"/", MaxBody); good != (err == nil) || !good && err.Error() != want {
 			t.Errorf("%d bytes: %v", length, err)
 		}
 	}
 	for _, body := range []string{"", "<html>", "[]", `{"groups": 7}`, `{} {}`, `{"started": "yesterday"}`, `{"members": [{"agent": {"address": "x"}}]}`} {
-		c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })
+		c, s := serve(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })
 		err := c.Do(t.Context(), "GET", "/", nil, new(Cluster))
-		if err == nil || !strings.HasPrefix(err.Error(), "invalid response of "+c.where+": ") {
+		if err == nil || !strings.HasPrefix(err.Error(), "invalid response of "+s.URL+"/: ") {
 			t.Errorf("%s: %v", body, err)
 		}
 	}

@@ -32,11 +32,26 @@ func Lineage(history []Entry) []Entry {
 
 // isChange reports whether the body of a request changes the specification.
 func isChange(body any) bool {
+	switch body.(type) {
+	case Change, *Change, ServerDrain, *ServerDrain:
+		return !isDryRun(body)
+	}
+	return false
+}
+
+// isDryRun reports whether the body of a request only asks for the effects of a change.
+func isDryRun(body any) bool {
 	switch c := body.(type) {
 	case Change:
-		return !c.DryRun
+		return c.DryRun
 	case *Change:
-		return !c.DryRun
+		return c.DryRun
+	case ServerDrain:
+		return c.DryRun
+	case *ServerDrain:
+		return c.DryRun
+	case DrainRequest:
+		return c.DryRun
 	}
 	return false
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/access"
 )
 
 type callerKey struct{}
@@ -50,8 +52,11 @@ func callerID(cred *unix.Ucred) uint32 {
 }
 
 // Caller returns the sender of a request for the history: claimed, in the form USER@HOST, if the kernel confirms the user, and otherwise the real user
-// with claimed in parentheses. Requests from within this process keep claimed.
+// with claimed in parentheses. Requests from within this process keep claimed. For a request over TLS, it is always the authenticated user.
 func Caller(ctx context.Context, claimed string) string {
+	if u := access.FromContext(ctx); u != nil {
+		return u.String()
+	}
 	id, ok := ctx.Value(callerKey{}).(uint32)
 	if !ok {
 		return claimed

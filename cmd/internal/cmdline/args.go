@@ -43,7 +43,7 @@ var passThrough = []string{"lab on", "lab exec"}
 
 // Arrange moves options in front of the other arguments of their command, where the library expects them: users of
 // ipvsadm and most other programs write them anywhere. It splits combined short options. Arguments after
-// "--" are not options. --director may also precede the command.
+// "--" are not options. --director and its credentials may also precede the command.
 func Arrange(app *cli.App, args []string) []string {
 	if len(args) == 0 {
 		return args
@@ -76,8 +76,8 @@ func Arrange(app *cli.App, args []string) []string {
 			for _, o := range SplitShortOptions(flags, a) {
 				f := Option(flags, o)
 				to := &out
-				if f == nil && len(commands) > 0 && Option([]cli.Flag{DirectorFlag}, o) != nil {
-					f, to = DirectorFlag, &held
+				if f == nil && len(commands) > 0 && connectionOption(o) != nil {
+					f, to = connectionOption(o), &held
 				}
 				if opt, ok := f.(*OptionalFlag); ok && !strings.Contains(o, "=") {
 					value := opt.Absent

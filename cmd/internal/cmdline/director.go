@@ -17,6 +17,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/apiconn"
 )
 
 // Exit statuses in addition to 0, 1 and 2.
@@ -29,7 +30,7 @@ const (
 // ClusterTimeout limits a request to a director.
 const ClusterTimeout = 15 * time.Second
 
-var DirectorFlag = &cli.StringFlag{Name: "director", EnvVars: []string{"DROVER_DIRECTOR"}, Value: api.DefaultSocket, DefaultText: api.DefaultSocket, Usage: "connect to the director at `ADDRESS`: its socket, or http://127.0.0.1:PORT of a tunnel"}
+var DirectorFlag = &cli.StringFlag{Name: "director", EnvVars: []string{"DROVER_DIRECTOR"}, Value: api.DefaultSocket, DefaultText: api.DefaultSocket, Usage: "connect to the director at `ADDRESS`: its socket, or https://HOST:PORT, with commas between several"}
 
 var ForceFlag = &cli.BoolFlag{Name: "force", Usage: "add a VIP even if another host uses it"}
 
@@ -54,9 +55,9 @@ func WithDirector(c *cli.Context, f func(context.Context, *cli.Context, *api.Cli
 	if c.IsSet("if-version") && strings.TrimSpace(c.String("if-version")) == "" {
 		return UsageErrorf(c, "--if-version is empty: write a version, or %s if there is no specification yet", api.NoVersion)
 	}
-	d, err := api.NewClient(addressFor(c))
+	d, err := Connect(c, addressFor(c))
 	if err != nil {
-		return cli.Exit(err, 2)
+		return err
 	}
 	ctx, cancel := ContextWithTimeout(c, ClusterTimeout)
 	defer cancel()
@@ -102,6 +103,8 @@ func ExitError(err error) error {
 func adviceFor(err *api.ErrNoDirector) string {
 	daemon, group := api.Daemon(err.Where), SocketGroup(err.Where)
 	switch {
+	case apiconn.IsRemote(err.Where):
+		return remoteAdvice(err)
 	case errors.Is(err, fs.ErrPermission) && group != "":
 		return fmt.Sprintf("only root and members of the group %[1]s may use it: sudo usermod -aG %[1]s $USER, then log in again", group)
 	case errors.Is(err, fs.ErrPermission):

@@ -51,7 +51,7 @@ var hints = map[string]string{
 // ReplaceSynonyms replaces synonyms of commands, and "help COMMAND..." by the help of that command.
 func ReplaceSynonyms(list []*cli.Command, args []string) []string {
 	at := 1
-	for at < len(args) && strings.HasPrefix(args[at], "--"+DirectorFlag.Name) {
+	for at < len(args) && strings.HasPrefix(args[at], "--") && connectionOption(args[at]) != nil {
 		if at++; !strings.Contains(args[at-1], "=") {
 			at++
 		}

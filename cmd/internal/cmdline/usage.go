@@ -35,7 +35,7 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 	option := typedOption(c, strings.TrimPrefix(name, "-"))
 	name = strings.TrimLeft(option, "-")
 	if root {
-		if Option([]cli.Flag{DirectorFlag}, option) != nil {
+		if connectionOption(option) != nil {
 			return cli.Exit("a command is missing after "+option, 2)
 		}
 		flags = []cli.Flag{DirectorFlag, cli.HelpFlag, cli.VersionFlag}

@@ -26,6 +26,7 @@ import (
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/gossip/gossiptest"
 	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/notify"
 )
 
 // joined returns the API of a director of a cluster that does not run. dir has its file, its key and its data.
@@ -41,6 +42,9 @@ func joined(t *testing.T, dir, text string) *Server {
 	log := slog.New(slog.DiscardHandler)
 	checks := health.New(health.Options{Prober: &probe.Prober{}, Log: log})
 	s := New(Options{Config: path, Kernel: &tableKernel{}, Health: checks, Events: events.NewLog(log), Log: log})
+	if s.notifications, err = events.NewNotifications(file, s.events, notify.Options{Log: log, Registry: prometheus.NewRegistry()}); err != nil {
+		t.Fatal(err)
+	}
 	announcer, err := arp.NewAnnouncer(arp.Options{Log: log})
 	if err != nil {
 		t.Fatal(err)
@@ -56,6 +60,7 @@ func joined(t *testing.T, dir, text string) *Server {
 		t.Fatal(err)
 	}
 	s.Attach(d, "")
+	s.notifications.SetDirector(d)
 	return s
 }
 

@@ -25,7 +25,7 @@ func (s *Server) planFor(ctx context.Context, next *spec.Spec, ownership spec.Ow
 }
 
 // plan returns the changes that a specification would make to the table of this director.
-func (s *Server) plan(ctx context.Context, in api.Plan) (any, error) {
+func (s *Server) plan(ctx context.Context, in api.Plan) (*api.Planned, error) {
 	if err := s.director.Specification.AwaitKnown(ctx); err != nil && in.Replicated {
 		return nil, err
 	}

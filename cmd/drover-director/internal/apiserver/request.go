@@ -1,12 +1,15 @@
 package apiserver
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
@@ -19,8 +22,11 @@ func decodeBody(r *http.Request, out any) error {
 		return errLongBody
 	}
 	b, err := io.ReadAll(io.LimitReader(r.Body, api.MaxBody+1))
+	if long, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return gossip.Refuse(http.StatusRequestEntityTooLarge, "the request body exceeds the limit of %d bytes", long.Limit)
+	}
 	if err != nil {
-		return err
+		return notMade(err)
 	}
 	if len(b) > api.MaxBody {
 		return errLongBody
@@ -28,7 +34,14 @@ func decodeBody(r *http.Request, out any) error {
 	if b, err = plaintext.Decode(b); err != nil { // encoding/json would replace invalid UTF-8
 		return gossip.Refuse(http.StatusBadRequest, "the request body is not valid JSON: %v", err)
 	}
-	if err := json.Unmarshal(b, out); err != nil {
+	err = json.Unmarshal(b, out)
+	if _, drain := out.(*api.ServerDrain); err == nil && (drain || access.FromContext(r.Context()) != nil) {
+		// A misspelt dry_run or service must not make a change. The older routes of the socket have always ignored unknown fields.
+		strict := json.NewDecoder(bytes.NewReader(b))
+		strict.DisallowUnknownFields()
+		err = strict.Decode(out)
+	}
+	if err != nil {
 		return gossip.Refuse(http.StatusBadRequest, "invalid request body: %v", err)
 	}
 	return nil

@@ -1,4 +1,4 @@
-// Package apiserver implements the API of a director: the /v1 routes at its socket, and the metrics of its services.
+// Package apiserver implements the API of a director: the /v1 routes at its socket and its TLS listener, and the metrics of its services.
 package apiserver
 
 import (
@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -19,11 +18,11 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/keyshare"
+	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/notify"
 )
 
 const (
@@ -99,91 +98,12 @@ func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: statusTimeout}))
 	app.HandleProbes(mux, s.alive, s.ready)
-	s.routeState(mux)
-	s.routeSpecification(mux)
-	s.routeCluster(mux)
+	s.table().Register(mux)
 	return mux
 }
 
-// routeState adds the endpoints for the state of this host.
-func (s *Server) routeState(mux *http.ServeMux) {
-	mux.HandleFunc("GET /v1/status", withoutBody(s.Status))
-	mux.HandleFunc("GET /v1/verdict", withoutBody(s.Verdict))
-	mux.HandleFunc("GET /v1/checks", withoutBody(func(ctx context.Context) ([]health.Report, error) {
-		st, err := s.controller.Status(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return st.Checks, nil
-	}))
-	mux.HandleFunc("GET /v1/events", respond(s.serveEvents))
-	mux.HandleFunc("GET /v1/notify", withoutBody(func(context.Context) ([]notify.Status, error) { return s.notifications.Sinks(), nil }))
-	mux.HandleFunc("POST /v1/notify/test", withBody(func(ctx context.Context, x api.SinkTest) (any, error) {
-		x.Who = app.Caller(ctx, x.Who)
-		return s.notifications.Test(ctx, x)
-	}))
-	mux.HandleFunc("POST /v1/page", withoutBody(s.pageLink))
-	mux.HandleFunc("GET /v1/routing", withoutBody(func(ctx context.Context) (*api.Routing, error) { return s.Routing(ctx), nil }))
-	mux.HandleFunc("GET /v1/services", withoutBody(s.Services))
-	mux.HandleFunc("GET /v1/diff", withoutBody(s.diff))
-	mux.HandleFunc("POST /v1/plan", withBody(s.plan))
-	mux.HandleFunc("GET /v1/timeouts", withoutBody(func(ctx context.Context) ([]api.NodeTimeouts, error) { return s.timeouts(ctx, api.Timeouts{}) }))
-	mux.HandleFunc("PUT /v1/timeouts", withBody(func(ctx context.Context, t api.Timeouts) (any, error) {
-		if t == (api.Timeouts{}) {
-			return nil, gossip.Refuse(http.StatusBadRequest, "the request has no timeout")
-		}
-		if err := s.specifiedTimeouts(); err != nil {
-			return nil, err
-		}
-		return s.timeouts(ctx, t)
-	}))
-	mux.HandleFunc("POST /v1/zero", withBody(func(ctx context.Context, z api.Zero) (any, error) { return s.resetCounters(ctx, z) }))
-}
-
-// routeSpecification adds the endpoints for the specification and its history.
-func (s *Server) routeSpecification(mux *http.ServeMux) {
-	change := respond(func(ctx context.Context, r *http.Request) (any, error) {
-		ch, err := decodeChange(r)
-		if err != nil {
-			return nil, err
-		}
-		return s.Change(ctx, ch, r.PathValue("version"))
-	})
-	mux.HandleFunc("GET /v1/spec", withoutBody(func(ctx context.Context) (*api.Document, error) {
-		err := s.director.Specification.AwaitKnown(ctx)
-		return s.Document(), err
-	}))
-	mux.HandleFunc("PUT /v1/spec", change)
-	mux.HandleFunc("GET /v1/history", withoutBody(s.History))
-	mux.HandleFunc("GET /v1/history/{version}", respond(func(ctx context.Context, r *http.Request) (any, error) { return s.Version(ctx, r.PathValue("version")) }))
-	mux.HandleFunc("POST /v1/history/{version}/rollback", change)
-}
-
-// routeCluster adds the endpoints for the cluster.
-func (s *Server) routeCluster(mux *http.ServeMux) {
-	mux.HandleFunc("GET /v1/cluster", withoutBody(s.Cluster))
-	mux.HandleFunc("POST /v1/handover", withBody(func(ctx context.Context, h api.Handover) (any, error) {
-		what, by, _ := strings.Cut(h.Why, ", by ")
-		if by = app.Caller(ctx, by); by != "" {
-			h.Why = what + ", by " + by
-		}
-		if err := s.Handover(ctx, h); err != nil {
-			return nil, err
-		}
-		return s.clusterState(ctx)
-	}))
-	mux.HandleFunc("POST /v1/maintenance", withBody(func(ctx context.Context, x api.Maintenance) (any, error) { return x, s.maintenance(ctx, x) }))
-	mux.HandleFunc("POST /v1/voters/force", withoutBody(func(ctx context.Context) (api.Voters, error) {
-		voters, err := s.director.ForceVoters(ctx)
-		return api.Voters{Voters: voters}, err
-	}))
-	mux.HandleFunc("POST /v1/restart", respond(func(ctx context.Context, _ *http.Request) (any, error) {
-		return s.director.AwaitRestart(ctx)
-	}))
-	mux.HandleFunc("POST /v1/keys", withBody(func(ctx context.Context, k api.Key) (any, error) { return s.keys(ctx, k) }))
-	mux.HandleFunc("GET /v1/tickets", respond(func(context.Context, *http.Request) (any, error) { return s.tickets.List(), nil }))
-	mux.HandleFunc("POST /v1/tickets", withBody(s.changeTickets))
-}
+// UserHandler returns the handler for the authenticated users of the TLS listener.
+func (s *Server) UserHandler() http.Handler { return s.table().ForUsers(s.log) }
 
 // Status returns the state of this director.
 func (s *Server) Status(ctx context.Context) (*controller.Status, error) {
@@ -207,7 +127,7 @@ func (s *Server) Events() []api.Event {
 func (s *Server) AddEvent(level slog.Level, kind, text string) { s.events.Add(level, kind, "%s", text) }
 
 // serveEvents handles GET /v1/events.
-func (s *Server) serveEvents(ctx context.Context, r *http.Request) (any, error) {
+func (s *Server) serveEvents(ctx context.Context, r *http.Request) ([]api.Event, error) {
 	after, err := strconv.ParseUint(r.FormValue("after"), 10, 64)
 	if err != nil && r.FormValue("after") != "" {
 		return nil, gossip.Refuse(http.StatusBadRequest, "after: %v", err)
@@ -240,19 +160,24 @@ func (s *Server) pageLink(ctx context.Context) (*api.PageLink, error) {
 }
 
 // withoutBody responds with the result of f.
-func withoutBody[T any](f func(context.Context) (T, error)) http.HandlerFunc {
-	return respond(func(ctx context.Context, _ *http.Request) (any, error) { return f(ctx) })
+func withoutBody[Out any](f func(context.Context) (Out, error)) routes.Handler {
+	return withRequest[routes.NoBody](func(ctx context.Context, _ *http.Request) (Out, error) { return f(ctx) })
 }
 
 // withBody decodes the JSON body of a request, and responds with the result of f.
-func withBody[T any](f func(context.Context, T) (any, error)) http.HandlerFunc {
-	return respond(func(ctx context.Context, r *http.Request) (any, error) {
-		var in T
+func withBody[In, Out any](f func(context.Context, In) (Out, error)) routes.Handler {
+	return withRequest[In](func(ctx context.Context, r *http.Request) (out Out, err error) {
+		var in In
 		if err := decodeBody(r, &in); err != nil {
-			return nil, err
+			return out, err
 		}
 		return f(ctx, in)
 	})
+}
+
+// withRequest responds with the result of f, which reads the request itself. In is the type of its body.
+func withRequest[In, Out any](f func(context.Context, *http.Request) (Out, error)) routes.Handler {
+	return routes.Typed[In, Out](respond(func(ctx context.Context, r *http.Request) (any, error) { return f(ctx, r) }))
 }
 
 // respond writes the result of f as JSON. f has a time limit.

@@ -45,7 +45,7 @@ func newTickets(d *director.Director, ev *events.Log, log *slog.Logger) *keyshar
 func (s *Server) ShareTickets(ctx context.Context) { s.tickets.Run(ctx) }
 
 // changeTickets changes the session ticket keys on the active director.
-func (s *Server) changeTickets(ctx context.Context, ch api.TicketChange) (any, error) {
+func (s *Server) changeTickets(ctx context.Context, ch api.TicketChange) ([]api.TicketPool, error) {
 	ch.Who = app.Caller(ctx, ch.Who)
 	who, _, err := s.director.Specification.Leader(ctx, true)
 	switch {

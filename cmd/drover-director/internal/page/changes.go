@@ -15,7 +15,6 @@ import (
 	"github.com/drover-lb/drover/cmd/drover-director/internal/apiserver"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/drains"
-	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/notify/sink"
@@ -110,21 +109,14 @@ func (p *changer) drain(ctx context.Context, who string, w *changeRequest) (*cha
 	if err != nil {
 		return nil, err
 	}
-	server, one := edit.ParseServer(w.Server), w.Service != ""
-	ref := edit.Ref{Name: w.Service}
-	pooled, err := drains.Members(ctx, p.director, server)
+	cluster, err := p.director.LocalCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var how edit.Change
-	if w.Op == "drain" {
-		how = drains.Start(ref, one, server, pooled, func(*spec.DrainPolicy) {}, time.Now())
-	} else {
-		before, err := drains.Formerly(ctx, p.director, doc, server)
-		if err != nil {
-			return nil, err
-		}
-		how = drains.End(ref, one, server, pooled, 0, before)
+	q := drains.Request{Service: edit.Ref{Name: w.Service}, One: w.Service != "", Server: edit.ParseServer(w.Server), End: w.Op == "undrain"}
+	how, err := q.Edit(ctx, p.director, cluster.Members, doc)
+	if err != nil {
+		return nil, err
 	}
 	r, err := edit.Apply([]byte(doc.Content), how)
 	if err != nil {

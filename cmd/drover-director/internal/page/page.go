@@ -23,8 +23,8 @@ const (
 func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site {
 	changes := changer{director: d, log: log}
 	return web.New(web.Options{
-		Change: changes.change,
-		Kind:   "director", Version: app.Version(), Default: settings.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
+		Change: changes.change, API: d.UserHandler(),
+		Kind: "director", Version: app.Version(), Default: settings.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
 		Parts: []web.Part{
 			part("status", func(ctx context.Context) (*controller.Status, error) { return d.Status(ctx) }, "want", "have", "pending", "checks", "drains", "sysctls", "writes"),
 			part("cluster", d.LocalCluster, "checks"), // without the drains of all directors: collecting them takes seconds while a director fails

@@ -1,0 +1,104 @@
+package apiserver
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/app"
+	"github.com/drover-lb/drover/cmd/internal/routes"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/notify/sink"
+)
+
+// maxReason limits the reason of a handover in events, in bytes.
+const maxReason = 200
+
+func (s *Server) checkReports(ctx context.Context) ([]health.Report, error) {
+	st, err := s.controller.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return st.Checks, nil
+}
+
+func (s *Server) testSinks(ctx context.Context, x api.SinkTest) ([]api.SinkTested, error) {
+	x.Who = app.Caller(ctx, x.Who)
+	return s.notifications.Test(ctx, x)
+}
+
+func (s *Server) setTimeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeouts, error) {
+	if t == (api.Timeouts{}) {
+		return nil, gossip.Refuse(http.StatusBadRequest, "the request has no timeout")
+	}
+	if err := s.specifiedTimeouts(); err != nil {
+		return nil, err
+	}
+	return s.timeouts(ctx, t)
+}
+
+// knownDocument returns the specification in force, once this director knows it.
+func (s *Server) knownDocument(ctx context.Context) (*api.Document, error) {
+	err := s.director.Specification.AwaitKnown(ctx)
+	return s.Document(), err
+}
+
+func (s *Server) serveApply(ctx context.Context, r *http.Request) (*api.Changed, error) {
+	ch, err := decodeChange(r)
+	if err != nil {
+		return nil, err
+	}
+	return s.Change(ctx, ch, "")
+}
+
+func (s *Server) serveRollback(ctx context.Context, r *http.Request) (*api.Changed, error) {
+	ch, err := decodeChange(r)
+	if err != nil {
+		return nil, err
+	}
+	version := r.PathValue("version")
+	if u := routes.Restricted(ctx); u != nil {
+		history, err := s.History(ctx)
+		switch {
+		case ch.Force || ch.AllowOutage:
+			return nil, routes.Forbid(u, "use --force or --allow-outage")
+		case err != nil:
+			return nil, notMade(err)
+		case !slices.ContainsFunc(api.Lineage(history), func(e api.Entry) bool { return e.Version == version }):
+			return nil, gossip.Refuse(http.StatusNotFound, "%q is not an earlier version; drover history lists them", version)
+		}
+	}
+	return s.Change(ctx, ch, version)
+}
+
+func (s *Server) serveHandover(ctx context.Context, h api.Handover) (*api.Cluster, error) {
+	if u := routes.Restricted(ctx); u != nil && (h.To == "" || h.Group != "" || h.Force) {
+		return nil, routes.Forbid(u, "step down, or use --group or --force; it may run drover promote NODE")
+	}
+	if h.By == "" { // earlier clients put their user into the reason
+		h.Why, h.By, _ = strings.Cut(h.Why, ", by ")
+	}
+	if by := app.Caller(ctx, h.By); by != "" {
+		h.Why = plaintext.Line(h.Why, maxReason) + ", by " + by
+	}
+	if u := access.FromContext(ctx); u != nil {
+		h.Forwarded = false
+		s.AddEvent(slog.LevelInfo, sink.Handover, fmt.Sprintf("%s requests a handover over the API", u))
+	}
+	if err := s.Handover(ctx, h); err != nil {
+		return nil, err
+	}
+	return s.clusterState(ctx)
+}
+
+func (s *Server) forceVoters(ctx context.Context) (api.Voters, error) {
+	voters, err := s.director.ForceVoters(ctx)
+	return api.Voters{Voters: voters}, err
+}

@@ -1,0 +1,48 @@
+package apiserver
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/routes/routestest"
+	"github.com/drover-lb/drover/internal/polltest"
+)
+
+// The document has every route, and describes the responses of a running director.
+func TestOpenAPI(t *testing.T) {
+	const services = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, real_servers: [10.0.0.11, 10.0.0.12]}]\n"
+	d, _, stop := running(t, t.TempDir(), "director: {interface: eth0, socket: \"\"}\n"+services)
+	defer stop()
+	d.SetLoginLink(func(string) (string, error) { return "http://127.0.0.1:9180/#login=x", nil })
+	polltest.Until(t, "the director is ready", func() bool { return d.ready(t.Context()) == nil })
+	c := routestest.New(t, d.Handler(prometheus.NewRegistry()), "../../../../docs/openapi/director.json")
+
+	content := fmt.Sprintf(`{"content": %q`, strings.Replace(services, "10.0.0.12", "10.0.0.13", 1))
+	c.Send("POST /v1/plan", content+"}", 200)
+	c.Send("PUT /v1/spec", content+`, "dry_run": true}`, 200)
+	var changed api.Changed
+	if err := json.Unmarshal([]byte(c.Send("PUT /v1/spec", content+"}", 200)), &changed); err != nil {
+		t.Fatal(err)
+	}
+	c.Send("PUT /v1/spec", content+`, "if_version": "9.9"}`, 409)
+	c.Send("POST /v1/servers/drain", `{"server": "10.0.0.11", "deadline_seconds": 30}`, 200)
+	for _, path := range strings.Fields("verdict status services checks events routing notify timeouts spec diff history cluster tickets " +
+		"servers/drain?server=10.0.0.11 history/" + changed.Version) {
+		c.Send("GET /v1/"+path, "", 200)
+	}
+	c.Send("POST /v1/servers/undrain", `{"server": "10.0.0.11"}`, 200)
+	c.Send("POST /v1/history/"+changed.Version+"/rollback", "{}", 200)
+	c.Send("PUT /v1/timeouts", `{"tcp": 900}`, 200)
+	c.Send("POST /v1/zero", "{}", 200)
+	c.Send("POST /v1/page", "", 200)
+	c.Send("POST /v1/maintenance", `{"on": false}`, 200)
+	c.Send("POST /v1/restart", "", 200)
+	c.Send("POST /v1/handover", "{}", 422)
+	c.Send("POST /v1/keys", `{"op": "list"}`, 422)
+	c.Complete("POST /v1/handover", "POST /v1/keys", "POST /v1/voters/force", "POST /v1/tickets", "POST /v1/notify/test")
+}

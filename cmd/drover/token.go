@@ -1,0 +1,55 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/internal/access"
+)
+
+func init() {
+	helpExamples["token"] = []string{"token admin pipeline pipeline.token", "token deployer:web deploy deploy.token >> /etc/drover/page.users"}
+}
+
+func tokenCommand() *cli.Command {
+	return &cli.Command{
+		Name: "token", Usage: "create a token for the API and the web page",
+		UsageText: "drover token ROLE NAME FILE",
+		Description: "Writes a new token to FILE, and prints the line that admits it. Add that line to the file of http: tls: users_file on " +
+			"every director. It has only a hash of the token.\n\nROLE is viewer (reads the state), operator (also drains, promotes and rolls " +
+			"back), admin (also reads and changes the specification), or deployer:LIST (only drains and undrains). LIST has names of services " +
+			"or of pools of distributors, separated by commas; pool=NAME also covers all services that use the pool.",
+		Action: tokenAction,
+	}
+}
+
+func tokenAction(c *cli.Context) error {
+	if c.NArg() != 3 || c.Args().Get(2) == "-" {
+		return cmdline.UsageErrorf(c, "a role, a name and a file for the token are required")
+	}
+	token, line, err := access.NewToken(c.Args().Get(0), c.Args().Get(1))
+	if err != nil {
+		return cmdline.UsageErrorf(c, "%v", err)
+	}
+	path := c.Args().Get(2)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%s already exists: remove it, or name another file for the token", path)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(f, token)
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		_, err = fmt.Fprintln(c.App.Writer, line)
+	}
+	if err != nil {
+		_ = os.Remove(path) // no line admits it
+	}
+	return err
+}

@@ -1,0 +1,189 @@
+// Package routes serves a table of API routes, on a socket and to the users of a TLS listener, and describes it as an OpenAPI document.
+package routes
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/app"
+	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// maxSmallBody limits the body of a request over TLS, in bytes, unless its route has a LargeBody.
+const maxSmallBody = 64 << 10
+
+// Roles are the roles that may use a route over TLS. Users of the socket may use every route.
+type Roles []access.Role
+
+// The sets of roles. nil admits nobody either, but fails [Table.Validate].
+var (
+	SocketOnly = Roles{}
+	Admins     = Roles{access.Admin}
+	Operators  = Roles{access.Operator, access.Admin}
+	Viewers    = Roles{access.Viewer, access.Operator, access.Admin}
+)
+
+// With returns r and another role. The handler must enforce the scope of that role.
+func (r Roles) With(role access.Role) Roles { return append(slices.Clone(r), role) }
+
+// Route is one operation of an API.
+type Route struct {
+	Pattern string // of [http.ServeMux], with a method
+	ID      string // operationId, from which generators name their functions; it must not change
+	Roles   Roles
+	// Doc is a summary, optionally followed by a line break and details.
+	Doc string
+	// Query has the descriptions of the query parameters, by name. Over TLS, others are rejected.
+	Query     map[string]string
+	LargeBody bool // the handler limits the body itself
+	Handler   Handler
+}
+
+// Handler is an HTTP handler with the Go types of its JSON bodies.
+type Handler struct {
+	http.Handler
+	In, Out reflect.Type
+}
+
+// NoBody is the type of a request without a body.
+type NoBody struct{}
+
+// Typed returns h with the types that it reads and writes.
+func Typed[In, Out any](h http.Handler) Handler {
+	return Handler{Handler: h, In: reflect.TypeFor[In](), Out: reflect.TypeFor[Out]()}
+}
+
+// Table has all /v1 routes of a daemon.
+type Table []Route
+
+// Validate returns an error if a route lacks its roles or its description.
+func (t Table) Validate() error {
+	ids := make(map[string]bool)
+	for _, r := range t {
+		switch {
+		case r.Roles == nil:
+			return fmt.Errorf("%s: Roles is not set: decide who may use the route over TLS", r.Pattern)
+		case r.ID == "" || ids[r.ID] || r.Doc == "":
+			return fmt.Errorf("%s: needs a unique ID and a Doc", r.Pattern)
+		case !strings.HasPrefix(r.Pattern, "GET ") && len(r.Roles) > 0 && r.Handler.In == reflect.TypeFor[NoBody]():
+			return fmt.Errorf("%s: a change over TLS must read a body, because clients repeat a request whose body they have not sent", r.Pattern)
+		}
+		ids[r.ID] = true
+	}
+	return nil
+}
+
+// Register adds all routes to the mux of a socket.
+func (t Table) Register(mux *http.ServeMux) {
+	for _, r := range t {
+		mux.Handle(r.Pattern, r.Handler)
+	}
+}
+
+// ForUsers returns the handler for requests that have an [access.User]. It logs their changes, and attempts that their role forbids.
+func (t Table) ForUsers(log *slog.Logger) http.Handler {
+	mux := http.NewServeMux()
+	for _, route := range t {
+		mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) { route.serveUser(w, r, log) })
+	}
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		var allowed []string
+		for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete} {
+			other := *r
+			other.Method = method
+			if _, pattern := mux.Handler(&other); pattern != "/" {
+				allowed = append(allowed, method)
+			}
+		}
+		if len(allowed) == 0 {
+			reject(w, http.StatusNotFound, "there is no route %s; /v1/openapi.json lists the routes", r.URL.EscapedPath())
+			return
+		}
+		w.Header().Set("Allow", strings.Join(allowed, ", "))
+		reject(w, http.StatusMethodNotAllowed, "the method of %s must be %s", r.URL.EscapedPath(), strings.Join(allowed, " or "))
+	})
+	return mux
+}
+
+func (route *Route) serveUser(w http.ResponseWriter, r *http.Request, log *slog.Logger) {
+	u := access.FromContext(r.Context())
+	if u == nil {
+		reject(w, http.StatusUnauthorized, "the request has no user")
+		return
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		recorder := &statusRecorder{ResponseWriter: w}
+		w = recorder
+		defer func() { log.Info("API request", "who", u.String(), "route", route.Pattern, "status", recorder.status) }()
+	}
+	switch {
+	case len(route.Roles) == 0:
+		reject(w, http.StatusForbidden, "%s is only available on the daemon's socket", route.Pattern)
+		return
+	case !slices.Contains(route.Roles, u.Role):
+		reject(w, http.StatusForbidden, "%s has the role %s, but %s needs %s", u.Name, u.Grant(), route.Pattern, route.Roles.join(" or "))
+		return
+	}
+	for name := range r.URL.Query() { // ?dry_run=true must not make a change
+		if route.Query[name] == "" {
+			reject(w, http.StatusBadRequest, "%s has no query parameter %q", route.Pattern, name)
+			return
+		}
+	}
+	if !route.LargeBody {
+		r.Body = http.MaxBytesReader(w, r.Body, maxSmallBody)
+	}
+	route.Handler.ServeHTTP(w, r)
+}
+
+func (r Roles) join(separator string) string {
+	names := make([]string, len(r))
+	for i, role := range r {
+		names[i] = string(role)
+	}
+	return strings.Join(names, separator)
+}
+
+func reject(w http.ResponseWriter, status int, format string, args ...any) {
+	app.WriteJSON(w, status, api.Error{Text: fmt.Sprintf(format, args...), Outcome: gossip.NotMade})
+}
+
+// Forbid returns the error for a request whose content exceeds the role of u. what completes "may not".
+func Forbid(u *access.User, what string, args ...any) error {
+	return &api.Error{Status: http.StatusForbidden, Outcome: gossip.NotMade,
+		Text: fmt.Sprintf("%s has the role %s, and may not %s", u.Name, u.Grant(), fmt.Sprintf(what, args...))}
+}
+
+// statusRecorder records the status of a response.
+type statusRecorder struct {
+	http.ResponseWriter
+	status int
+}
+
+// WriteHeader implements [http.ResponseWriter].
+func (w *statusRecorder) WriteHeader(status int) {
+	w.status = status
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Restricted returns the user of a request, unless it may use all options of a route: then it returns nil. That applies to admins, and
+// to the users of a socket.
+func Restricted(ctx context.Context) *access.User {
+	if u := access.FromContext(ctx); u != nil && u.Role != access.Admin {
+		return u
+	}
+	return nil
+}
+
+// EventsQuery describes the parameters of GET /v1/events.
+var EventsQuery = map[string]string{
+	"after": "Only the events whose seq is greater. Each daemon has its own sequence, which restarts with it.",
+	"wait":  "If there are none, wait for up to this duration, such as 10s. At most 20s.",
+}

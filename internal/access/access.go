@@ -1,0 +1,88 @@
+// Package access defines the users of a daemon's TLS listener: their roles, and the file that lists them.
+package access
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Role is the first word of a line in the users file.
+type Role string
+
+// The roles.
+const (
+	Viewer   Role = "viewer"   // reads the state
+	Operator Role = "operator" // also drains, promotes and rolls back
+	Admin    Role = "admin"    // also reads and changes the specification
+	Deployer Role = "deployer" // only drains and undrains, within its scope
+)
+
+// poolPrefix marks a name in a scope that refers to a pool and to all services that use it.
+const poolPrefix = "pool="
+
+// User is an authenticated user.
+type User struct {
+	Name  string
+	Role  Role
+	Scope []string // of a Deployer, as written
+	// From is the IP address from which the user sent the current request.
+	From string
+}
+
+// String returns the user as the history shows it: NAME@ADDRESS.
+func (u *User) String() string { return u.Name + "@" + u.From }
+
+// Grant returns the role with its scope, as in the users file.
+func (u *User) Grant() string {
+	if len(u.Scope) == 0 {
+		return string(u.Role)
+	}
+	return string(u.Role) + ":" + strings.Join(u.Scope, ",")
+}
+
+// CoversService reports whether the scope includes a service. pool is the pool that the service uses, or "".
+func (u *User) CoversService(name, pool string) bool {
+	return u.Role != Deployer || slices.Contains(u.Scope, name) || pool != "" && slices.Contains(u.Scope, poolPrefix+pool)
+}
+
+// CoversPool reports whether the scope includes a pool of distributors.
+func (u *User) CoversPool(name string) bool { return u.CoversService(name, name) }
+
+// ParseGrant parses ROLE, or deployer:NAME,NAME. The error does not quote text, which may be a misplaced token.
+func ParseGrant(text string) (role Role, scope []string, err error) {
+	name, list, scoped := strings.Cut(text, ":")
+	switch role = Role(name); role {
+	case Viewer, Operator, Admin:
+		if scoped {
+			return "", nil, fmt.Errorf("the role %s cannot be limited to services; only %s can", role, Deployer)
+		}
+		return role, nil, nil
+	case Deployer:
+		scope = strings.Split(list, ",")
+		if slices.ContainsFunc(scope, invalidScope) {
+			return "", nil, fmt.Errorf("the role %s needs names of services or pools, without wildcards or spaces, such as %[1]s:web,pool=app", role)
+		}
+		return role, scope, nil
+	}
+	return "", nil, fmt.Errorf("the role must be %s, %s, %s or %s:SERVICE", Viewer, Operator, Admin, Deployer)
+}
+
+func invalidScope(item string) bool {
+	name := strings.TrimPrefix(item, poolPrefix)
+	return name == "" || strings.ContainsAny(name, "*?=") || !isWord(name)
+}
+
+type userKey struct{}
+
+// NewContext returns the context for a request of u.
+func NewContext(ctx context.Context, u *User) context.Context {
+	return context.WithValue(ctx, userKey{}, u)
+}
+
+// FromContext returns the user of a request. It is nil for requests on a socket, whose users may do everything.
+func FromContext(ctx context.Context) *User {
+	u, _ := ctx.Value(userKey{}).(*User)
+	return u
+}
