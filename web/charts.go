@@ -19,7 +19,11 @@ type Charts struct {
 }
 
 // chartShare limits the time spent on recording: the pause after each call is at least chartShare times as long as the call.
-const chartShare = 100
+// It is shorter if the charts would otherwise have gaps, but never less than minChartShare times as long.
+const chartShare, minChartShare = 500, 100
+
+// maxChartPause is the longest pause that leaves no gap in the charts.
+const maxChartPause = 11 * trends.Step
 
 // record fills the charts until ctx ends. It always runs, so that the charts have data when the page opens.
 func (s *Site) record(ctx context.Context) {
@@ -41,7 +45,8 @@ func (s *Site) record(ctx context.Context) {
 		if s.Charts.Marks != nil {
 			s.Charts.Marks(s.trends)
 		}
-		t.Reset(max(trends.Step-time.Since(began), chartShare*time.Since(began)))
+		took := time.Since(began)
+		t.Reset(max(trends.Step-took, min(chartShare*took, maxChartPause-took), minChartShare*took))
 	}
 }
 

@@ -17,7 +17,8 @@ const (
 	perCoarse  = int(coarseStep / Step)
 	coarseBins = int(24 * time.Hour / coarseStep)
 
-	// MaxRows is the maximum number of services, or of routes, pools and real servers, with their own charts. Each needs about 17 KiB.
+	// MaxRows is the maximum number of services, or of routes, pools and real servers, with their own charts. Each needs about 3 KiB,
+	// and up to 19 KiB if all its values keep changing.
 	MaxRows = 1000
 
 	// rateSteps is the number of steps over which the rate of a counter is calculated. The kernel updates its counters every two seconds, so
@@ -75,9 +76,9 @@ type Recorder struct {
 	lastMark uint64
 }
 
-// series has a ring of fine and one of coarse values for each column. A ring stores step i at index i modulo its length.
+// series has a ring of fine and one of coarse values for each column.
 type series struct {
-	fine, coarse [][]float32
+	fine, coarse []ring
 	seen         int // last step with a value
 }
 
@@ -136,10 +137,10 @@ func (r *Recorder) skip(step int) {
 	for _, s := range r.rows {
 		for i := range r.columns {
 			for k := max(r.steps, step-fineSteps+1); k <= step; k++ {
-				s.fine[i][k%fineSteps] = none
+				s.fine[i].set(k, none)
 			}
 			for k := max((r.steps+perCoarse-1)/perCoarse, step/perCoarse-coarseBins+1); k <= step/perCoarse; k++ {
-				s.coarse[i][k%coarseBins] = none
+				s.coarse[i].set(k, none)
 			}
 		}
 	}
@@ -204,30 +205,20 @@ func (r *Recorder) keep(name string, values []float64, step int) {
 // add stores the values of one step.
 func (s *series) add(columns []Column, values []float64, step int) {
 	for i, v := range values {
-		s.fine[i][step%fineSteps] = float32(v)
-		bin := &s.coarse[i][step/perCoarse%coarseBins]
-		switch old := float64(*bin); {
+		s.fine[i].set(step, float32(v))
+		bin := step / perCoarse
+		switch old := float64(s.coarse[i].at(bin)); {
 		case math.IsNaN(v):
+			continue
 		case math.IsNaN(old):
-			*bin = float32(v)
 		case columns[i].Kind == Peak:
-			*bin = float32(max(old, v))
+			v = max(old, v)
 		default: // mean of the known values
 			n := float64(step % perCoarse)
-			*bin = float32((old*n + v) / (n + 1))
+			v = (old*n + v) / (n + 1)
 		}
+		s.coarse[i].set(bin, float32(v))
 	}
-}
-
-func rings(columns, length int) [][]float32 {
-	out := make([][]float32, columns)
-	for i := range out {
-		out[i] = make([]float32, length)
-		for k := range out[i] {
-			out[i][k] = float32(math.NaN())
-		}
-	}
-	return out
 }
 
 // forget removes services that have not existed for longer than the charts cover.

@@ -50,7 +50,7 @@ func (r *Recorder) View(name string, day bool, now time.Time) (v View, ok bool) 
 	for _, ring := range rings {
 		values := make([]Number, 0, last-first+1)
 		for k := first; k <= last; k++ {
-			values = append(values, Number(ring[k%length]))
+			values = append(values, Number(ring.at(k)))
 		}
 		v.Values = append(v.Values, values)
 	}
@@ -75,7 +75,7 @@ func (r *Recorder) Recent(n int) map[string][]Number {
 			continue
 		}
 		for k := from; k < r.steps; k++ {
-			out[name] = append(out[name], Number(s.fine[0][k%fineSteps]))
+			out[name] = append(out[name], Number(s.fine[0].at(k)))
 		}
 	}
 	return out
