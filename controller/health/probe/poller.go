@@ -152,7 +152,8 @@ func (l *Poller) watch(a *attempt) unix.Errno {
 	l.serial++
 	a.serial = l.serial
 	e := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET, Fd: a.serial}
-	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_CTL, uintptr(l.fd), unix.EPOLL_CTL_ADD, uintptr(a.socket), uintptr(unsafe.Pointer(&e)), 0, 0)
+	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_CTL, uintptr(l.fd), unix.EPOLL_CTL_ADD, uintptr(a.socket),
+		uintptr(unsafe.Pointer(&e)), 0, 0)
 	if errno == 0 {
 		l.running[a.serial] = a
 	}

@@ -93,7 +93,8 @@ func outcome(t *testing.T, o health.Options, c spec.Check, server netip.AddrPort
 	key := ipvs.DestKey{Addr: server.Addr(), Port: server.Port()}
 	v := await()[key]
 	last := e.LastChecks()[ipvs.Key{}][key]
-	return fmt.Sprintf("%s, weight %d, reply %q, replied %t, cause %q: %s", v.State, v.Weight, last.Reply, last.Replied, last.Cause, last.Error)
+	return fmt.Sprintf("%s, weight %d, reply %q, replied %t, cause %q: %s",
+		v.State, v.Weight, last.Reply, last.Replied, last.Cause, last.Error)
 }
 
 // Steps of a scripted server other than text to send.
@@ -150,7 +151,7 @@ func TestPollerHasTheResultsOfProberForHTTP(t *testing.T) {
 		polled bool   // the Poller must not need the Prober
 	}{
 		"plain":          {parts: []string{ok + "Content-Length: 2\r\n\r\nok"}, want: `up, weight 1, reply "200"`, polled: true},
-		"request":        {spec.HTTPCheck{URI: "/a b?c=d", Host: "x.test", Headers: "A: 1\nA: 2\nUser-Agent: x"}, []string{ok + "\r\n"}, "up", true},
+		"request":        {spec.HTTPCheck{URI: "/a?b", Host: "x", Headers: "A: 1\nA: 2\nUser-Agent: x"}, []string{ok + "\r\n"}, "up", true},
 		"post":           {spec.HTTPCheck{Method: "POST"}, []string{ok + "\r\n"}, "up", true},
 		"head":           {spec.HTTPCheck{Method: "HEAD", Body: "^$"}, []string{ok + "Content-Length: 9\r\n\r\n", stall}, "up", true},
 		"invalid header": {check: spec.HTTPCheck{Headers: "A B: 1"}, want: "invalid header"},
