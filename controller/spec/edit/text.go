@@ -308,6 +308,10 @@ func (p *patcher) service(n ast.Node, old, want *spec.Service) {
 		p.insert(n, field{"real_servers", "[" + strings.Join(more, ", ") + "]"})
 		return
 	}
+	if want.Pool != "" && len(gone) > 0 && len(want.RealServers) == 0 { // as before a member was listed for its drain
+		p.remove(n, key)
+		return
+	}
 	p.list(key, gone, more)
 }
 
