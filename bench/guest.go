@@ -41,7 +41,8 @@ var sections = []struct {
 	{"checks", checks},
 	{"keepalived-checks", versusChecks},
 	{"keepalived-edit", versusEdit},
-	{"keepalived-resident", versusResident},
+	{"keepalived-idle", versusIdle},
+	{"keepalived-memory", versusMemory},
 	{"routers", routers},
 }
 

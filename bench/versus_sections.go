@@ -118,43 +118,54 @@ func (g *guest) editor(ctx context.Context, c *contender, row *Row) func() error
 	}
 }
 
-// versusResident compares the memory, CPU time and wake-ups of programs that only wait or check.
-func versusResident(ctx context.Context, g *guest) (Section, error) {
-	const mib, interval = 1 << 20, 30 * time.Second
+// versusIdle compares the CPU time, memory and wake-ups of programs that only wait.
+func versusIdle(ctx context.Context, g *guest) (Section, error) {
 	s := Section{
-		Title: "Resident: no changes and no traffic; 10,000 real servers are " + wide.String(),
+		Title: "Idle: no checks, changes or traffic; 10,000 real servers are " + wide.String(),
 		Peer:  "keepalived",
 		Notes: []string{
-			"consecutive periods of a minute, in which drover-director does all its periodic work; CPU in percent of one core",
-			fmt.Sprintf("checks: TCP, every %s, for drover-director at the VIP; memory is the sum of the RSS of the processes", interval),
-			"wake-ups: voluntary context switches of all threads; drover-director renews its VIP every second, keepalived runs without VRRP",
+			"consecutive periods of a minute; CPU in percent of one core; memory is the sum of the RSS of the processes",
+			"wake-ups: voluntary context switches of all threads",
+			"drover-director renews its VIP, corrects changes of the table and records charts; keepalived, without VRRP, does none of this",
 		},
 	}
-	checked := Row{What: "10,000 real servers with checks, memory", Target: atMost(60 * mib)}
-	unchecked := Row{What: "10,000 real servers without checks, memory"}
-	cpu := Row{What: "10,000 real servers without checks, CPU", Target: atMost(0.5)}
-	wakeups := Row{What: "2 real servers without checks, wake-ups per second", Target: atMost(50)}
+	memory := Row{What: "10,000 real servers, memory"}
+	cpu := Row{What: "10,000 real servers, CPU", Target: atMost(0.5)}
+	wakeups := Row{What: "2 real servers, wake-ups per second", Target: atMost(50)}
 	record := func(c *contender, used counters) error {
-		switch {
-		case c.check != "":
-			c.figure(&checked).counted(Bytes, used.resident)
-		case c.shape == wide:
-			c.figure(&unchecked).counted(Bytes, used.resident)
+		if c.shape == wide {
+			c.figure(&memory).counted(Bytes, used.resident)
 			c.figure(&cpu).counted(Percent, 100*used.cpu.Seconds()/used.period.Seconds())
-		default:
+		} else {
 			c.figure(&wakeups).counted(Count, math.Round(10*used.sleeps/used.period.Seconds())/10)
 		}
 		return nil
 	}
-	measure := func(all ...*contender) error {
-		return g.repeat(func() error { return observe(ctx, checksSettle, time.Minute, all, record) })
-	}
 	err := g.contend(ctx, workload{shape: shape{1, 2}}, func(a, b *contender) error {
-		return g.contend(ctx, workload{shape: wide}, func(c, d *contender) error { return measure(a, b, c, d) })
+		return g.contend(ctx, workload{shape: wide}, func(c, d *contender) error {
+			return g.repeat(func() error { return observe(ctx, 0, time.Minute, []*contender{a, b, c, d}, record) })
+		})
 	})
-	if err == nil {
-		err = g.contend(ctx, workload{wide, "tcp", "vip", interval}, func(a, b *contender) error { return measure(a, b) })
+	s.Rows = []Row{memory, cpu, wakeups}
+	return s, err
+}
+
+// versusMemory compares the memory of programs that check a large table.
+func versusMemory(ctx context.Context, g *guest) (Section, error) {
+	const mib, interval = 1 << 20, 30 * time.Second
+	s := Section{
+		Title: fmt.Sprintf("Memory: 10,000 real servers (%s), each with a TCP check every %s", wide, interval),
+		Peer:  "keepalived",
+		Notes: []string{"the sum of the RSS of the processes, read once a minute; drover-director checks at the VIP"},
 	}
-	s.Rows = []Row{checked, unchecked, cpu, wakeups}
+	memory := Row{What: "resident", Target: atMost(60 * mib)}
+	record := func(c *contender, used counters) error {
+		c.figure(&memory).counted(Bytes, used.resident)
+		return nil
+	}
+	err := g.contend(ctx, workload{wide, "tcp", "vip", interval}, func(drover, keepalived *contender) error {
+		return g.repeat(func() error { return observe(ctx, 0, time.Minute, []*contender{drover, keepalived}, record) })
+	})
+	s.Rows = []Row{memory}
 	return s, err
 }
