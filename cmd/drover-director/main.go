@@ -58,7 +58,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 	// The heap is small and the CPU mostly idle: collect garbage more often to save memory.
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(50)
+		debug.SetGCPercent(25)
 	}
 	gossip.NotesDir = c.String("data-dir")
 	return runDirector(ctx, options{Process: p, stateDir: c.String("state-dir"), dataDir: c.String("data-dir")})
