@@ -12,6 +12,7 @@ import (
 func TestListingAndDeletingMemberRestoresText(t *testing.T) {
 	web, address := Ref{Name: "web"}, netip.MustParseAddr("10.0.0.1")
 	member := spec.RealServer{Destination: ipvs.Destination{DestKey: ipvs.DestKey{Addr: address}, Weight: 1, Forward: ipvs.DirectRoute}}
+	member.Drain.On = true
 	for _, service := range []string{
 		"  - name: web\n    address: 192.0.2.10\n    port: 80\n    pool: web # agents\n",
 		"  - {name: web, address: 192.0.2.10, port: 80, pool: web}\n",

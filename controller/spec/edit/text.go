@@ -308,7 +308,7 @@ func (p *patcher) service(n ast.Node, old, want *spec.Service) {
 		p.insert(n, field{"real_servers", "[" + strings.Join(more, ", ") + "]"})
 		return
 	}
-	if want.Pool != "" && len(gone) > 0 && len(want.RealServers) == 0 { // as before a member was listed for its drain
+	if want.Pool != "" && len(want.RealServers) == 0 && len(gone) == 1 && old.RealServers[0].Drain.On { // it was listed for the drain
 		p.remove(n, key)
 		return
 	}
