@@ -51,7 +51,10 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 
 // newService returns the state of s, which replaces old. before is the state of old; both may be nil.
 func (e *Engine) newService(s, old *spec.Service, before *service, now time.Time) *service {
-	svc := &service{spec: s, targets: make([][]*target, len(s.RealServers)), pool: &pool{}, inputs: make([]Input, len(s.RealServers))}
+	svc := &service{spec: s, targets: make([][]*target, len(s.RealServers)), pool: &pool{}}
+	if s.Adaptive.On {
+		svc.inputs = make([]Input, len(s.RealServers))
+	}
 	if before != nil {
 		svc.pool, svc.adaptive = before.pool, before.adaptive
 	}

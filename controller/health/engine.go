@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -156,7 +157,7 @@ type service struct {
 	spec    *spec.Service
 	targets [][]*target // by server
 	pool    *pool
-	inputs  []Input
+	inputs  []Input       // of the last evaluation; only kept for load-based weights
 	next    time.Time     // time of the next evaluation without new results; zero: never
 	within  time.Duration // failures within this time count as simultaneous
 	trial   trial
@@ -500,6 +501,7 @@ func (e *Engine) evaluate() {
 	now := time.Now()
 	old := e.View()
 	loud := false
+	var scratch []Input
 	view := make(View, len(e.services))
 	for k := range e.services {
 		view[k] = old[k]
@@ -507,6 +509,9 @@ func (e *Engine) evaluate() {
 	for k := range e.dirty {
 		svc := e.services[k]
 		svc.updateTrial()
+		if !svc.spec.Adaptive.On {
+			svc.inputs = slices.Grow(scratch[:0], len(svc.targets))[:len(svc.targets)]
+		}
 		for j, targets := range svc.targets {
 			d := &svc.spec.RealServers[j]
 			x := e.withAgent(svc.spec, d.Addr, e.sharedState(svc.spec, d.DestKey, worst(targets)), now)
@@ -525,6 +530,9 @@ func (e *Engine) evaluate() {
 		view[k] = out
 		loud = loud || !out.same(old[k])
 		e.report(svc, old[k], out, news)
+		if !svc.spec.Adaptive.On {
+			scratch, svc.inputs = svc.inputs, nil
+		}
 	}
 	e.view.Store(&view)
 	e.views.Add(1)
