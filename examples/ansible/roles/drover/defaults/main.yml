@@ -7,7 +7,7 @@
 
 # Directors: the interface for the virtual IPs.
 drover_interface: eth0
-# Real servers: their pool.
+# Real servers: their pool, or a list of pools.
 drover_pool: web
 # Set this for a voter that is added to a running cluster, or that has lost its disk.
 drover_existing: false
