@@ -57,6 +57,8 @@ on one drover status
 say "the second run changes nothing"
 play cluster.yml
 unchanged
+play cluster.yml --check
+unchanged
 
 while [ ! -e /run/stop ]; do
   get http://10.0.0.100/ || true
@@ -81,6 +83,7 @@ agent() { on three systemctl show --property MainPID --value drover-realserver; 
 before=$(agent)
 play cluster.yml -e '{"drover_realserver_config": {"drain": "2m"}}'
 test "$(agent)" != "$before"
+grep -A1 'Apply the specification' /run/play | grep '^ok:'
 until_ok in_service 2
 
 touch /run/stop

@@ -46,7 +46,7 @@
     state: started
   loop: "{{ drover_daemons | reject('eq', 'distributor') }}"
 
-# Exit status 3: no director is active yet.
+# It fails until a director is active. Exit status 2 means that the file is invalid. Comments and layout do not count as a change.
 - name: Apply the specification
   ansible.builtin.command:
     cmd: drover apply -f - --message ansible --output json {{ '--dry-run' if ansible_check_mode else '' }}
@@ -55,10 +55,10 @@
   run_once: true
   check_mode: false
   register: drover_apply
-  until: drover_apply.rc != 3
+  until: drover_apply.rc in [0, 2]
   retries: 30
   delay: 2
-  changed_when: drover_apply.rc == 0 and (drover_apply.stdout | from_json).changed
+  changed_when: drover_apply.rc == 0 and (drover_apply.stdout | from_json).changes | length > 0
 
 # A distributor only becomes ready when it has a specification.
 - name: Start the distributor
