@@ -26,7 +26,7 @@ var withoutReport = []string{
 	"token",
 	// They do not act on a cluster or its hosts.
 	"lab", "man", "completion",
-	// Its options and output are those of ipvsadm.
+	// It has the options and output of ipvsadm.
 	"ipvsadm",
 	// Its report depends on the host, and has its own tests.
 	"doctor",

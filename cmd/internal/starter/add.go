@@ -29,7 +29,7 @@ func (s *Set) AddServer(n Node, pools []string) error {
 	return err
 }
 
-// AddDistributor adds a distributor, and adds the agent of its host to [DistributorPool]. n.Name is that of the agent, and may be empty.
+// AddDistributor adds a distributor, and adds the agent of its host to [DistributorPool]. n.Name names the agent, and may be empty.
 func (s *Set) AddDistributor(n Node) error {
 	agent, err := s.addAgent(n, "proxy", []string{DistributorPool})
 	if err != nil || s.find(n.Address, distributorFile) != nil {

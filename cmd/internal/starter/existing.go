@@ -147,7 +147,7 @@ func (s *Set) find(host netip.Addr, file string) *existingNode {
 	return nil
 }
 
-// members returns the names and gossip addresses that are in use, including those of voters whose files are elsewhere.
+// members returns the names and gossip addresses that are in use, even by voters whose files are elsewhere.
 func (s *Set) members() []settings.Voter {
 	out := slices.Clone(s.director.options.Voters)
 	for _, n := range s.nodes {
