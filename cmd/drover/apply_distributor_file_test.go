@@ -74,6 +74,13 @@ func TestTimeoutsOfDirectorsAndDistributors(t *testing.T) {
 	if f.Timeouts.Request != 3*time.Second || f.Timeouts.Client != 8*time.Second || !f.Timeouts.ClientSet || f.AccessLogPath() != "/own.log" {
 		t.Errorf("the own file must take precedence: %+v, %+v", f.Timeouts, f.Distributor)
 	}
+	first, err := spec.ParseSpec("f", []byte(both))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, err := spec.ParseSpec("formatted", first.Spec.Format()); err != nil || !again.Spec.Equal(&first.Spec) {
+		t.Errorf("formatting loses settings: %v\n%s", err, first.Spec.Format())
+	}
 	for text, want := range map[string]string{
 		empty + "timeouts: {request: 7s}":                                      "requires listeners",
 		empty + "timeouts: {request: soon}\n" + distributorOnly:                "3:21: timeouts: request",

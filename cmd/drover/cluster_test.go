@@ -112,11 +112,11 @@ func TestCommands(t *testing.T) {
 		Names  string
 		want   string
 	}{
-		{"promote d1", string(st), `POST /v1/handover {"to":"d1","why":"drover promote, by ` + cmdline.User() + `"}`, "blue: d1 is active\ngreen: no director is active\n"},
-		{"promote --force d1", string(st), `POST /v1/handover {"to":"d1","why":"drover promote, by ` + cmdline.User() + `","force":true}`, "blue: d1 is active\ngreen: no director is active\n"},
-		{"promote d1 -g green", string(st), `POST /v1/handover {"group":"green","to":"d1","why":"drover promote, by ` + cmdline.User() + `"}`, "green: no director is active\n"},
-		{"promote -g green d1", string(st), `POST /v1/handover {"group":"green","to":"d1","why":"drover promote, by ` + cmdline.User() + `"}`, "green: no director is active\n"},
-		{"stepdown -g blue", string(st), `POST /v1/handover {"group":"blue","why":"drover stepdown, by ` + cmdline.User() + `"}`, "blue: d1 is active\n"},
+		{"promote d1", string(st), `POST /v1/handover {"to":"d1","why":"drover promote","by":"` + cmdline.User() + `"}`, "blue: d1 is active\ngreen: no director is active\n"},
+		{"promote --force d1", string(st), `POST /v1/handover {"to":"d1","why":"drover promote","by":"` + cmdline.User() + `","force":true}`, "blue: d1 is active\ngreen: no director is active\n"},
+		{"promote d1 -g green", string(st), `POST /v1/handover {"group":"green","to":"d1","why":"drover promote","by":"` + cmdline.User() + `"}`, "green: no director is active\n"},
+		{"promote -g green d1", string(st), `POST /v1/handover {"group":"green","to":"d1","why":"drover promote","by":"` + cmdline.User() + `"}`, "green: no director is active\n"},
+		{"stepdown -g blue", string(st), `POST /v1/handover {"group":"blue","why":"drover stepdown","by":"` + cmdline.User() + `"}`, "blue: d1 is active\n"},
 		{"maintenance on", `{"on":true}`, `POST /v1/maintenance {"on":true}`, ""},
 		{"maintenance on --force", `{"on":true,"force":true}`, `POST /v1/maintenance {"on":true,"force":true}`, ""},
 		{"maintenance off", `{"on":false}`, `POST /v1/maintenance {"on":false}`, ""},
@@ -295,7 +295,7 @@ func TestExitStatus(t *testing.T) {
 		"promote d1 d2":              `promote: unexpected argument "d2" (usage: `,
 		"maintenance maybe":          `maintenance: "maybe" is neither on nor off`,
 		"status -o xml":              `status: output "xml" is not one of: text, wide, json, yaml`,
-		"status --director 10.0.0.1": `director "10.0.0.1" is neither the path of a socket nor http://127.0.0.1:PORT`,
+		"status --director 10.0.0.1": `director "10.0.0.1" is neither the path of a socket nor http`,
 		"apply":                      "apply: -f is missing (usage: ",
 		"plan":                       "plan: -f is missing (usage: ",
 		"apply -f " + missing:        "open " + missing + ": no such file or directory",

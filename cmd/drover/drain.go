@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"slices"
+	"net/url"
 	"strings"
 	"time"
 
@@ -103,41 +103,24 @@ const drainPoll = 500 * time.Millisecond
 // awaitDrain waits until a real server is drained, and prints each change in its progress.
 func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref, one bool, server edit.ServerRef) error {
 	start, last, wait := time.Now(), "", c.Duration("wait")
-	inForce, err := specificationOf(ctx, d)
+	fetch, err := progressSource(ctx, d, drains.Request{Service: ref, One: one, Server: server})
 	if err != nil {
 		return err
 	}
-	members, err := clusterMembers(ctx, d)
-	if err != nil {
-		return err
-	}
-	aliases := drains.FindAliases(inForce, members, server)
-	names := append(drains.DistributorNames(&inForce.Distribution, members, server), aliases.Pools...)
-	progress := textWriter(c)
 	for {
-		var list api.Services
-		err := d.Do(ctx, "GET", "/v1/services", nil, &list)
+		p, err := fetch()
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
-		if err == nil {
-			text, open, expired := drainProgress(&list, ref, one, server, aliases)
-			var cluster api.Cluster
-			if !one && d.Do(ctx, "GET", "/v1/cluster", nil, &cluster) == nil {
-				if more, busy := drains.Progress(&cluster, names); more != "" {
-					text, open = strings.TrimPrefix(text+"; "+more, "; "), open || busy
-				}
-			}
-			if text != "" && text != last {
-				fmt.Fprintln(progress, text)
-				last = text
-			}
-			if expired {
-				return errors.New("the deadline has passed with connections left")
-			}
-			if text != "" && !open {
-				return nil
-			}
+		if p.Text != "" && p.Text != last {
+			_, _ = fmt.Fprintln(textWriter(c), p.Text)
+			last = p.Text
+		}
+		switch p.State {
+		case api.Expired:
+			return errors.New("the deadline has passed with connections left")
+		case api.Drained:
+			return nil
 		}
 		select {
 		case <-time.After(drainPoll):
@@ -163,32 +146,63 @@ func specificationOf(ctx context.Context, d *api.Client) (*spec.Spec, error) {
 	return &f.Spec, nil
 }
 
-// drainProgress returns the progress of a real server's drain, "" if it is not known yet.
-func drainProgress(list *api.Services, ref edit.Ref, one bool, server edit.ServerRef,
-	aliases drains.Aliases) (text string, open, expired bool) {
-	var parts []string
-	named := func(s api.Service) bool {
-		return s.Service == ref.Key.String() || s.Name == ref.Name || s.Service == ref.Name
+// progressSource returns a function that fetches the progress of a drain. On the socket, it only uses routes that all versions have.
+func progressSource(ctx context.Context, d *api.Client, q drains.Request) (func() (api.DrainProgress, error), error) {
+	if d.Remote() {
+		in := serverDrain(q)
+		path := "/v1/servers/drain?" + url.Values{"service": {in.Service}, "server": {in.Server}}.Encode()
+		return func() (p api.DrainProgress, err error) {
+			err = d.Do(ctx, "GET", path, nil, &p)
+			return p, err
+		}, nil
 	}
-	one = one && slices.ContainsFunc(list.Services, named) // otherwise it was selected by address and port
-	for i := range list.Services {
-		s := &list.Services[i]
-		if one && !named(*s) {
-			continue
+	inForce, err := specificationOf(ctx, d)
+	return func() (api.DrainProgress, error) {
+		list, err := d.Services(ctx)
+		if err != nil {
+			return api.DrainProgress{}, err
 		}
-		for j := range s.Servers {
-			x := &s.Servers[j]
-			at := edit.ParseServer(x.Server)
-			addressed := at.Addr == server.Addr && (server.Port == 0 || at.Port == server.Port)
-			if x.Drain == nil || x.Name != server.Name && !addressed && !aliases.Has(s.Service, x.Name) {
-				continue
-			}
-			parts = append(parts, fmt.Sprintf("%s/%s: %s: %s", s.Name, x.Name, x.Drain.State, x.Drain.Text))
-			open = open || x.Drain.State == api.Draining
-			expired = expired || x.Drain.State == api.Expired
+		cluster, err := fetchCluster(ctx, d)
+		if err != nil {
+			return api.DrainProgress{}, err
 		}
+		return q.Progress(inForce, list, cluster).DrainProgress, nil
+	}, err
+}
+
+// serverDrain returns the service and the server of a request in the form of the API.
+func serverDrain(q drains.Request) api.ServerDrain {
+	in := api.ServerDrain{Service: q.Service.Name, Server: q.Server.Name, Weight: q.Weight}
+	if q.Service.Key != (ipvs.Key{}) {
+		in.Service = q.Service.Key.String()
 	}
-	return strings.Join(parts, "; "), open, expired
+	if q.Server.Addr.IsValid() {
+		in.Server = q.Server.String()
+	}
+	return in
+}
+
+// requestRemoteDrain has the director edit the specification, which most roles may not read.
+func requestRemoteDrain(ctx context.Context, c *cli.Context, d *api.Client, q drains.Request) error {
+	in, path := serverDrain(q), "/v1/servers/drain"
+	if q.End {
+		path = "/v1/servers/undrain"
+	}
+	if q.One && in.Service == "" {
+		return cmdline.UsageErrorf(c, "SERVICE is empty")
+	}
+	if c.IsSet("deadline") {
+		in.Deadline = new(c.Duration("deadline").Seconds())
+	}
+	if c.IsSet("then") {
+		in.Then = c.String("then")
+	}
+	in.What, in.IfVersion, in.DryRun, in.AllowOutage = whatFor(c), c.String("if-version"), c.Bool("dry-run"), c.Bool("allow-outage")
+	var out api.Changed
+	if err := d.Do(ctx, "POST", path, in, &out); err != nil {
+		return err
+	}
+	return reportChange(c, &out, false)
 }
 
 func undrainServer(ctx context.Context, c *cli.Context, d *api.Client) error {
@@ -208,7 +222,10 @@ func undrainServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 
 // requestDrain starts or ends a drain in the specification.
 func requestDrain(ctx context.Context, c *cli.Context, d *api.Client, q drains.Request) error {
-	members, err := clusterMembers(ctx, d)
+	if d.Remote() {
+		return requestRemoteDrain(ctx, c, d, q)
+	}
+	cluster, err := fetchCluster(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -218,19 +235,19 @@ func requestDrain(ctx context.Context, c *cli.Context, d *api.Client, q drains.R
 			return err
 		}
 	}
-	how, err := q.Edit(ctx, d, members, doc)
+	how, err := q.Edit(ctx, d, cluster.Members, doc)
 	if err != nil {
 		return err
 	}
 	return suggestServer(ctx, d, q.Server, change(ctx, c, d, how))
 }
 
-// clusterMembers returns the nodes of the cluster; none for a standalone director of an earlier version.
-func clusterMembers(ctx context.Context, d *api.Client) ([]api.Member, error) {
-	var cluster api.Cluster
-	err := d.Do(ctx, "GET", "/v1/cluster", nil, &cluster)
+// fetchCluster returns the state of the cluster. It is empty for a standalone director of an earlier version.
+func fetchCluster(ctx context.Context, d *api.Client) (*api.Cluster, error) {
+	cluster := new(api.Cluster)
+	err := d.Do(ctx, "GET", "/v1/cluster", nil, cluster)
 	if isStandalone(err) {
-		return nil, nil
+		return cluster, nil
 	}
-	return cluster.Members, err
+	return cluster, err
 }

@@ -22,7 +22,8 @@ func promoteCommand() *cli.Command {
 		Flags: []cli.Flag{cmdline.DirectorFlag, groupFlag, resultFlag,
 			&cli.BoolFlag{Name: "force", Usage: "promote it even if it lacks acknowledged changes, which are then lost"}},
 		Action: cmdline.Action(1, 1, func(ctx context.Context, c *cli.Context, d *api.Client) error {
-			return handover(ctx, c, d, api.Handover{Group: c.String("group"), To: c.Args().First(), Force: c.Bool("force"), Why: "drover promote, by " + cmdline.User()})
+			return handover(ctx, c, d, api.Handover{Group: c.String("group"), To: c.Args().First(), Force: c.Bool("force"),
+				Why: "drover promote", By: cmdline.User()})
 		}),
 	}
 }

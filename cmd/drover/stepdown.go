@@ -15,7 +15,7 @@ func stepdownCommand() *cli.Command {
 		UsageText: "drover stepdown [--group GROUP] [-o FORMAT] [--director ADDRESS]",
 		Flags:     []cli.Flag{cmdline.DirectorFlag, groupFlag, resultFlag},
 		Action: cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
-			return handover(ctx, c, d, api.Handover{Group: c.String("group"), Why: "drover stepdown, by " + cmdline.User()})
+			return handover(ctx, c, d, api.Handover{Group: c.String("group"), Why: "drover stepdown", By: cmdline.User()})
 		}),
 	}
 }

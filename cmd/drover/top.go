@@ -9,7 +9,6 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/drover/internal/top"
-	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/distributor/config"
 )
@@ -58,9 +57,9 @@ func topAction(c *cli.Context) error {
 	if s == nil {
 		return cmdline.UsageErrorf(c, "--sort (%q) must be one of: name, connections, packets, bytes, requests, active", c.String("sort"))
 	}
-	d, err := api.NewClient(topAddress(c.String("director"), c.IsSet("director")))
+	d, err := cmdline.Connect(c, topAddress(c.String("director"), c.IsSet("director")))
 	if err != nil {
-		return cli.Exit(err, 2)
+		return err
 	}
 	if count > 0 {
 		return top.Print(c, d, s, interval, count)
