@@ -91,13 +91,14 @@ func (g *apiGate) checkOrigin(w http.ResponseWriter, r *http.Request) bool {
 	name := origin.Host(r.Host)
 	_, bearer := bearerToken(r)
 	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	mayBeForm := r.Method != http.MethodGet && r.Method != http.MethodHead && !bearer && mediaType != "application/json"
 	switch {
 	case !g.site.known(name, g.options) && !g.keys.certifies(name):
 		rejectRequest(w, http.StatusMisdirectedRequest,
 			"%q is not a known name of this host: to allow it, set http: hosts: [%[1]s] in this daemon's file", name)
 	case g.origins.Check(r) != nil:
 		rejectRequest(w, http.StatusForbidden, "requests from pages of other sites are rejected")
-	case r.Method != http.MethodGet && r.Method != http.MethodHead && !bearer && mediaType != "application/json" && g.keys.authenticate(r) != nil:
+	case mayBeForm && g.keys.authenticate(r) != nil:
 		// A form can send neither this type nor a bearer token.
 		rejectRequest(w, http.StatusUnsupportedMediaType, "the request must have the header Content-Type: application/json")
 	default:

@@ -177,7 +177,8 @@ func (k *keys) identify(next http.Handler) http.Handler {
 		}
 		p := person{name: u.Name, operator: u.Role == access.Operator || u.Role == access.Admin, still: func() bool { return k.still(r, u) }}
 		if !p.operator && u.Role != access.Viewer {
-			http.Error(w, fmt.Sprintf("%s has the role %s, which has no access to the page and the metrics", u.Name, u.Grant()), http.StatusForbidden)
+			text := fmt.Sprintf("%s has the role %s, which has no access to the page and the metrics", u.Name, u.Grant())
+			http.Error(w, text, http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), personKey{}, p)))

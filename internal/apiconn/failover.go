@@ -74,7 +74,8 @@ func mayFailOver(r *Request, err error) bool {
 		return !r.Change || e.Outcome == NotMade
 	}
 	// Each director has its own users, names and limits.
-	return e.foreign || e.Status == http.StatusUnauthorized || e.Status == http.StatusMisdirectedRequest || e.Status == http.StatusTooManyRequests
+	return e.foreign || e.Status == http.StatusUnauthorized || e.Status == http.StatusMisdirectedRequest ||
+		e.Status == http.StatusTooManyRequests
 }
 
 // summarize returns the error of a request that has failed at every director. It has the status of the most relevant response, if any.

@@ -3,7 +3,7 @@ package api
 // ServerDrain is the body of POST /v1/servers/drain and POST /v1/servers/undrain, where the director edits the specification itself.
 type ServerDrain struct {
 	Server  string `json:"server" doc:"The name of the real server, its address, or its address and port. Required."`
-	Service string `json:"service,omitempty" doc:"Only in this service. Default: in all services and pools of distributors that have the server."`
+	Service string `json:"service,omitempty" doc:"Only in this service. Default: in all services, and in the pools of distributors."`
 
 	Deadline *float64 `json:"deadline_seconds,omitempty" doc:"Of a drain; 0 for none. Default: that of the service."`
 	Then     string   `json:"then,omitempty" doc:"What happens at the end of a drain: keep or remove. Default: that of the service."`

@@ -30,7 +30,8 @@ const (
 // ClusterTimeout limits a request to a director.
 const ClusterTimeout = 15 * time.Second
 
-var DirectorFlag = &cli.StringFlag{Name: "director", EnvVars: []string{"DROVER_DIRECTOR"}, Value: api.DefaultSocket, DefaultText: api.DefaultSocket, Usage: "connect to the director at `ADDRESS`: its socket, or https://HOST:PORT, with commas between several"}
+var DirectorFlag = &cli.StringFlag{Name: "director", EnvVars: []string{"DROVER_DIRECTOR"}, Value: api.DefaultSocket,
+	DefaultText: api.DefaultSocket, Usage: "connect to the director at `ADDRESS`: its socket, or a list of https://HOST:PORT"}
 
 var ForceFlag = &cli.BoolFlag{Name: "force", Usage: "add a VIP even if another host uses it"}
 

@@ -52,7 +52,8 @@ func addRemoteOptions(c *cli.Command, socketOnly bool) {
 	if action := c.Action; socketOnly && action != nil {
 		c.Action = func(c *cli.Context) error {
 			if apiconn.IsRemote(c.String(DirectorFlag.Name)) {
-				return cli.Exit(c.Command.HelpName+" does not work over HTTPS: run it on the director's host, without --director and $DROVER_DIRECTOR", 2)
+				return cli.Exit(c.Command.HelpName+" does not work over HTTPS: run it on the director's host, "+
+					"without --director and $DROVER_DIRECTOR", 2)
 			}
 			return action(c)
 		}

@@ -27,7 +27,8 @@ type Info struct {
 	Encodings map[reflect.Type]reflect.Type
 }
 
-const errorDoc = "The request has failed. 400: it is invalid. 401: the token or certificate is unknown. 403: the role does not permit it. " +
+const errorDoc = "The request has failed. 400: it is invalid. 401: the token or certificate is unknown. " +
+	"403: the role does not permit it. " +
 	"404: it refers to something that does not exist. 409: the specification has another version. 412: the change violates min_servers. " +
 	"413: it is too large. 422: the daemon cannot do this in its configuration. 429: the user has too many requests. " +
 	`503: the daemon cannot do this now. Repeat a change only if the status is 4xx or the outcome is "not made".`

@@ -42,7 +42,8 @@ func joined(t *testing.T, dir, text string) *Server {
 	log := slog.New(slog.DiscardHandler)
 	checks := health.New(health.Options{Prober: &probe.Prober{}, Log: log})
 	s := New(Options{Config: path, Kernel: &tableKernel{}, Health: checks, Events: events.NewLog(log), Log: log})
-	if s.notifications, err = events.NewNotifications(file, s.events, notify.Options{Log: log, Registry: prometheus.NewRegistry()}); err != nil {
+	s.notifications, err = events.NewNotifications(file, s.events, notify.Options{Log: log, Registry: prometheus.NewRegistry()})
+	if err != nil {
 		t.Fatal(err)
 	}
 	announcer, err := arp.NewAnnouncer(arp.Options{Log: log})

@@ -108,8 +108,9 @@ func (s *Server) specificationRoutes() routes.Table {
 		}),
 		Doc: "Get a version of the specification with its content",
 	}, {
-		Pattern: "POST /v1/history/{version}/rollback", ID: "rollBack", Roles: routes.Operators, Handler: withRequest[api.Change](s.serveRollback),
-		Doc: "Restore a version of the specification\ncontent is ignored. force and allow_outage need the role admin.",
+		Pattern: "POST /v1/history/{version}/rollback", ID: "rollBack", Roles: routes.Operators,
+		Handler: withRequest[api.Change](s.serveRollback),
+		Doc:     "Restore a version of the specification\ncontent is ignored. force and allow_outage need the role admin.",
 	}}
 }
 

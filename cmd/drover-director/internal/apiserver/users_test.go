@@ -63,8 +63,8 @@ func newSite(t *testing.T) *site {
 	dir := t.TempDir()
 	d, _, stop := apiserver.Running(t, dir, "director: {interface: eth0, socket: \"\"}\n"+siteText)
 	t.Cleanup(stop)
-	files := &settings.TLS{Listen: []netip.AddrPort{nettest.Free(t)}, Cert: filepath.Join(dir, "page.pem"), Key: filepath.Join(dir, "page.key"),
-		Users: filepath.Join(dir, "users")}
+	files := &settings.TLS{Listen: []netip.AddrPort{nettest.Free(t)}, Cert: filepath.Join(dir, "page.pem"),
+		Key: filepath.Join(dir, "page.key"), Users: filepath.Join(dir, "users")}
 	cert := certtest.New(t, &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, DNSNames: []string{"lb.example"}}, nil)
 	certtest.Write(t, &cert, files.Cert, files.Key)
 	users := ""
@@ -92,7 +92,8 @@ func newSite(t *testing.T) *site {
 
 // client returns a client for a user. Its first director is down.
 func (s *site) client(user string) *client.Client {
-	c, err := client.New(client.Config{Directors: []string{"https://" + nettest.Free(s.t).String(), s.url}, Token: user + tokenSuffix, CAFile: s.ca})
+	down := "https://" + nettest.Free(s.t).String()
+	c, err := client.New(client.Config{Directors: []string{down, s.url}, Token: user + tokenSuffix, CAFile: s.ca})
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/drover-lb/drover/cmd/drover-distributor/internal/upgrade"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
+	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -31,7 +31,7 @@ var (
 	errUpgrading = gossip.Refuse(http.StatusServiceUnavailable, "the distributor is being replaced: try again in a few seconds")
 )
 
-// handler serves the API on the distributor's socket. Routes that a director also has return the same types.
+// handler serves the API on the distributor's socket.
 func (s *site) handler() http.Handler {
 	reg := prometheus.NewRegistry()
 	register(reg, s.reporter, s.lines, s.LogDropped)
@@ -40,32 +40,7 @@ func (s *site) handler() http.Handler {
 		ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: metricsTimeout,
 	}))
 	app.HandleProbes(mux, s.proxy.Ping, s.ready)
-	for pattern, get := range map[string]func() any{
-		"GET /v1/status":       func() any { return s.reporter.status() },
-		"GET /v1/distribution": func() any { return s.distribution.Load() },
-		"GET /v1/services":     func() any { return s.reporter.services() },
-		"GET /v1/checks":       func() any { return s.reporter.checkReports() },
-		"GET /v1/certificates": func() any { return s.certificateList() },
-		"GET /v1/drains":       func() any { return append([]api.PoolDrain{}, s.reporter.view.Load().drains...) },
-	} {
-		mux.HandleFunc(pattern, respond(func(*http.Request) (any, error) { return get(), nil }))
-	}
-	mux.HandleFunc("POST /v1/certificates/retry", withBody(s.retryOrders))
-	mux.HandleFunc("GET /v1/events", respond(s.serveEvents))
-	mux.HandleFunc("POST /v1/drains", withBody(func(ctx context.Context, q api.DrainRequest) (any, error) {
-		return s.changeDrains(ctx, app.Caller(ctx, q.Who), q)
-	}))
-	mux.HandleFunc("POST /v1/page", respond(func(r *http.Request) (any, error) {
-		link, err := s.page.LoginLink(app.Caller(r.Context(), ""))
-		if err != nil {
-			return nil, gossip.Refuse(http.StatusConflict, "%v", err)
-		}
-		return api.PageLink{URL: link}, nil
-	}))
-	mux.HandleFunc("POST /v1/upgrade", func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(2 * upgrade.StartTimeout))
-		respond(func(*http.Request) (any, error) { return s.upgrade() })(w, r)
-	})
+	s.table().Register(mux)
 	return mux
 }
 
@@ -111,9 +86,14 @@ func respond(f func(*http.Request) (any, error)) http.HandlerFunc {
 	}
 }
 
-// withBody is like respond for requests with a JSON body.
-func withBody[T any](f func(context.Context, T) (any, error)) http.HandlerFunc {
-	return respond(func(r *http.Request) (any, error) {
+// withoutBody responds with the result of f.
+func withoutBody[Out any](f func(context.Context) Out) routes.Handler {
+	return routes.Typed[routes.NoBody, Out](respond(func(r *http.Request) (any, error) { return f(r.Context()), nil }))
+}
+
+// withBody is like respond for requests with a JSON body. Out is the type of the result.
+func withBody[Out, T any](f func(context.Context, T) (any, error)) routes.Handler {
+	return routes.Typed[T, Out](respond(func(r *http.Request) (any, error) {
 		var in T
 		d := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxRequest))
 		d.DisallowUnknownFields()
@@ -121,5 +101,5 @@ func withBody[T any](f func(context.Context, T) (any, error)) http.HandlerFunc {
 			return nil, gossip.Refuse(http.StatusBadRequest, "invalid request: %v", err)
 		}
 		return f(r.Context(), in)
-	})
+	}))
 }

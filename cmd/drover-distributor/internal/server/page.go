@@ -32,6 +32,7 @@ func (s *site) newPage(source http.Handler) *web.Site {
 			}},
 		},
 		Charts: recent.charts(),
+		API:    s.table().ForUsers(s.Log),
 	}
 	if s.member == nil {
 		o.Change = s.changeFromPage

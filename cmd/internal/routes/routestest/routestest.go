@@ -18,7 +18,7 @@ import (
 // Checker sends requests to a daemon, and validates them and their responses against its document.
 type Checker struct {
 	t        *testing.T
-	handler  http.Handler
+	patterns http.ServeMux // of the document
 	compiler *jsonschema.Compiler
 	// succeeded has all operations of the document as "METHOD PATH", and whether one has returned 200.
 	succeeded map[string]bool
@@ -28,7 +28,7 @@ type Checker struct {
 func New(t *testing.T, h http.Handler, path string) *Checker {
 	t.Helper()
 	w := httptest.NewRecorder()
-	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/openapi.json", nil))
+	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/v1/openapi.json", nil))
 	if w.Code != http.StatusOK {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
@@ -40,7 +40,7 @@ func New(t *testing.T, h http.Handler, path string) *Checker {
 	if stored, err := os.ReadFile(path); err != nil || !bytes.Equal(stored, w.Body.Bytes()) {
 		t.Errorf("%s is outdated (%v): run this test with -update", path, err)
 	}
-	c := &Checker{t: t, handler: h, compiler: jsonschema.NewCompiler(), succeeded: make(map[string]bool)}
+	c := &Checker{t: t, compiler: jsonschema.NewCompiler(), succeeded: make(map[string]bool)}
 	doc, _ := c.parse(w.Body.String()).(map[string]any)
 	closeObjects(doc)
 	c.compiler.AssertFormat()
@@ -51,7 +51,9 @@ func New(t *testing.T, h http.Handler, path string) *Checker {
 	for path, item := range paths {
 		operations, _ := item.(map[string]any)
 		for method := range operations {
-			c.succeeded[strings.ToUpper(method)+" "+path] = false
+			pattern := strings.ToUpper(method) + " " + path
+			c.succeeded[pattern] = false
+			c.patterns.Handle(pattern, h)
 		}
 	}
 	c.Send("GET /v1/openapi.json", "", http.StatusOK)
@@ -75,12 +77,12 @@ func closeObjects(v any) {
 	}
 }
 
-// Send sends "METHOD TARGET" to the handler, which must be an [http.ServeMux], expects a status, and returns the response.
+// Send sends "METHOD TARGET" to the daemon, expects a status, and returns the response.
 func (c *Checker) Send(route, body string, status int) string {
 	c.t.Helper()
 	method, target, _ := strings.Cut(route, " ")
-	w, r := httptest.NewRecorder(), httptest.NewRequest(method, target, strings.NewReader(body))
-	c.handler.ServeHTTP(w, r)
+	w, r := httptest.NewRecorder(), httptest.NewRequest(method, "http://localhost"+target, strings.NewReader(body))
+	c.patterns.ServeHTTP(w, r)
 	if _, known := c.succeeded[r.Pattern]; !known || w.Code != status {
 		c.t.Errorf("%s (documented: %v): %d %s, want %d", route, known, w.Code, w.Body, status)
 		return w.Body.String()
