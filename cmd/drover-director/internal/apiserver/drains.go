@@ -52,6 +52,9 @@ func (s *Server) changeDrain(ctx context.Context, in *api.ServerDrain, end bool)
 			return nil, notMade(gossip.Refuse(http.StatusConflict, "version %s is in force, not %s", ch.IfVersion, in.IfVersion))
 		}
 		out, err := s.Change(ctx, ch, "")
+		if err == nil && routes.Restricted(ctx) != nil {
+			out.Warnings = nil // they may quote any part of the specification
+		}
 		if refused, ok := errors.AsType[*api.Error](err); !ok || !refused.Conflict() || in.IfVersion != "" || time.Now().After(deadline) {
 			return out, err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/json"
 	"errors"
 	"io"
@@ -50,7 +51,7 @@ services:
 // tokenSuffix follows the name of a user in its token.
 const tokenSuffix = "-0123456789abcdef"
 
-// site is a standalone director whose page has an address with TLS and one without.
+// site is a director whose page has an address with TLS and one without.
 type site struct {
 	t          *testing.T
 	server     *apiserver.Server
@@ -59,12 +60,24 @@ type site struct {
 	http       *http.Client
 }
 
+// newSite returns a standalone director with siteText.
 func newSite(t *testing.T) *site {
+	s := startSite(t, siteText)
+	polltest.Until(t, "the director has its services", func() bool {
+		list, err := s.client("admin").Services(t.Context())
+		return err == nil && len(list) == 2
+	})
+	return s
+}
+
+func startSite(t *testing.T, text string) *site {
 	dir := t.TempDir()
-	d, _, stop := apiserver.Running(t, dir, "director: {interface: eth0, socket: \"\"}\n"+siteText)
+	d, _, stop := apiserver.Running(t, dir, "director: {interface: eth0, socket: \"\"}\n"+text)
 	t.Cleanup(stop)
 	files := &settings.TLS{Listen: []netip.AddrPort{nettest.Free(t)}, Cert: filepath.Join(dir, "page.pem"),
-		Key: filepath.Join(dir, "page.key"), Users: filepath.Join(dir, "users")}
+		Key: filepath.Join(dir, "page.key"), Users: filepath.Join(dir, "users"), ClientCA: filepath.Join(dir, "admin.pem")}
+	admin := certtest.New(t, &x509.Certificate{Subject: pkix.Name{CommonName: "admin"}}, nil)
+	certtest.Write(t, &admin, files.ClientCA, filepath.Join(dir, "admin.key"))
 	cert := certtest.New(t, &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, DNSNames: []string{"lb.example"}}, nil)
 	certtest.Write(t, &cert, files.Cert, files.Key)
 	users := ""
@@ -83,9 +96,11 @@ func newSite(t *testing.T) *site {
 	s := &site{t: t, server: d, url: "https://" + files.Listen[0].String(), plain: "http://" + plain.String(), ca: files.Cert,
 		http: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}}
 	t.Cleanup(s.http.CloseIdleConnections)
-	polltest.Until(t, "the director serves its services", func() bool {
-		list, err := s.client("admin").Services(t.Context())
-		return err == nil && len(list) == 2
+	polltest.Until(t, "both addresses listen", func() bool {
+		return !slices.ContainsFunc([]string{s.url, s.plain}, func(url string) bool {
+			res, err := s.http.Get(url)
+			return err != nil || res.Body.Close() != nil
+		})
 	})
 	return s
 }
@@ -275,5 +290,23 @@ func TestClient(t *testing.T) {
 	var history []api.Entry
 	if err := json.Unmarshal([]byte(body), &history); err != nil || history[0].Who != "deployer@127.0.0.1" || history[0].What != "drain web1" {
 		t.Errorf("history: %s, %v", body, err)
+	}
+}
+
+func TestClientCertificate(t *testing.T) {
+	s := newSite(t)
+	dir := filepath.Dir(s.ca)
+	forged := certtest.New(t, &x509.Certificate{Subject: pkix.Name{CommonName: "admin"}}, nil)
+	certtest.Write(t, &forged, dir+"/forged.pem", dir+"/forged.key")
+	for name, admitted := range map[string]bool{"/admin": true, "/forged": false} {
+		c, err := client.New(client.Config{Directors: []string{s.url}, CAFile: s.ca, CertFile: dir + name + ".pem", KeyFile: dir + name + ".key"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = c.Drain(t.Context(), "", "web1", client.Options{})
+		if (err == nil) != admitted || errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Errorf("%s: %v", name, err)
+		}
+		c.Close()
 	}
 }

@@ -1,0 +1,52 @@
+package client_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/drover-lb/drover/client"
+	"github.com/drover-lb/drover/internal/nettest"
+)
+
+// The tests of the director's API use this package with a real director.
+
+func TestOnlyStandardLibrary(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.Name}}{{end}}", ".").CombinedOutput()
+	if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != "apiconn client" {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestOutcomeOnSocket(t *testing.T) {
+	for response, unknown := range map[string]bool{
+		"":                                      true,
+		`{"error": "x"}`:                        true,
+		`{"error": "x", "outcome": "unknown"}`:  true,
+		`{"error": "x", "outcome": "not made"}`: false,
+	} {
+		socket := filepath.Join(t.TempDir(), "s")
+		c, err := client.New(client.Config{Directors: []string{socket}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Drain(t.Context(), "", "web1", client.Options{}); err == nil || errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Errorf("without a director: %v", err)
+		}
+		nettest.ServeHTTP(t, socket, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if response == "" {
+				panic(http.ErrAbortHandler)
+			}
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = io.WriteString(w, response)
+		}))
+		if _, err := c.Drain(t.Context(), "", "web1", client.Options{}); err == nil || errors.Is(err, client.ErrOutcomeUnknown) != unknown {
+			t.Errorf("%q: %v", response, err)
+		}
+		c.Close()
+	}
+}

@@ -1,0 +1,29 @@
+package routes
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/drover-lb/drover/internal/access"
+)
+
+// A route without roles is refused even to admins, and so is a request without a user.
+func TestDenyByDefault(t *testing.T) {
+	handler := Typed[NoBody, string](http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the handler was called") }))
+	table := Table{
+		{Pattern: "GET /v1/new", ID: "new", Doc: "New", Handler: handler},
+		{Pattern: "GET /v1/open", ID: "open", Doc: "Open", Roles: Viewers, Handler: handler},
+	}
+	if table.Validate() == nil {
+		t.Error("the table is valid")
+	}
+	for path, u := range map[string]*access.User{"/v1/new": {Name: "a", Role: access.Admin}, "/v1/open": nil} {
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(access.NewContext(t.Context(), u), "GET", path, nil)
+		table.ForUsers(slog.New(slog.DiscardHandler)).ServeHTTP(w, r)
+		if w.Code != http.StatusForbidden && w.Code != http.StatusUnauthorized {
+			t.Errorf("%s: %d", path, w.Code)
+		}
+	}
+}
