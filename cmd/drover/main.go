@@ -35,7 +35,7 @@ func commands() []*cli.Command {
 	list := slices.Concat(
 		under("State", statusCommand(), explainCommand(), eventsCommand(), checksCommand(), topCommand(), membersCommand(), doctorCommand(), pageCommand()),
 		under("Services and real servers", serviceCommand(), serverCommand(), applyCommand(), diffCommand(), historyCommand(), rollbackCommand(), saveCommand(), restoreCommand(),
-			validateCommand(), timeoutsCommand(), zeroCommand()),
+			validateCommand(), schemaCommand(), timeoutsCommand(), zeroCommand()),
 		under("Cluster", promoteCommand(), stepdownCommand(), maintenanceCommand(), restartCommand(), notifyCommand(), ticketsCommand(),
 			keysCommand(), tokenCommand(), votersCommand()),
 		under("Kernel and network of this host", listCommand(), planCommand(), ipvsadmCommand(), arpCommand()),
