@@ -39,7 +39,7 @@ func replaceDistributor(ctx context.Context) (string, error) {
 	if _, failed := errors.AsType[*exec.ExitError](err); failed {
 		return "", fmt.Errorf("the running process continues to serve, because the new one could not start:\n%s", strings.TrimSpace(string(out)))
 	}
-	socket := config.DefaultSocket
+	socket := distributorSocket
 	if f, err := config.Load(installedDistributorFile); err == nil {
 		socket = f.Distributor.Socket
 	}

@@ -49,6 +49,7 @@ var helpExamples = map[string][]string{
 	"save":             {"save", "save > saved.yaml"},
 	"restore":          {"restore saved.yaml", "restore --dry-run saved.yaml"},
 	"validate":         {"validate site.yaml", "validate director.yaml realserver.yaml"},
+	"schema":           {"schema specification > specification.schema.json", "schema --key max_ttl"},
 	"certificates":     {"certificates", "certificates --retry www.example.com"},
 	"lab probe upload": {"lab probe upload --target 192.0.2.10:7", "lab probe upload --target 192.0.2.10:7 --size 1000000"},
 	"diff":             {"diff", "diff site.yaml"},

@@ -101,9 +101,12 @@ func restartDaemons(c *cli.Context, names []string) (units []string, err error) 
 	return units, nil
 }
 
+// The default sockets of the other daemons. Tests replace them, so that daemons on their host are not affected.
+var agentSocket, distributorSocket = api.AgentSocket, config.DefaultSocket
+
 // checkUnmanagedDaemons returns an error if a daemon listens on its socket although systemd reports none as active.
 func checkUnmanagedDaemons(c *cli.Context) error {
-	for _, socket := range []string{strings.TrimPrefix(c.String("director"), "unix://"), api.AgentSocket, config.DefaultSocket} {
+	for _, socket := range []string{strings.TrimPrefix(c.String("director"), "unix://"), agentSocket, distributorSocket} {
 		if conn, err := net.DialTimeout("unix", socket, time.Second); err == nil {
 			_ = conn.Close()
 			return fmt.Errorf("nothing was restarted: %s is running (%s), but not under systemd; restart it with its own supervisor",
@@ -142,7 +145,7 @@ func restartDaemon(c *cli.Context, daemon string) error {
 func prepareRestart(c *cli.Context, daemon string) error {
 	socket := c.String("director")
 	if daemon == "realserver" {
-		socket = api.AgentSocket
+		socket = agentSocket
 	}
 	next, found := nextInvocation(daemon, socket)
 	// The file of a director that leaves its cluster only becomes valid with its turn.

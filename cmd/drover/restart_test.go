@@ -29,6 +29,9 @@ esac
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	agent, distributor := agentSocket, distributorSocket
+	agentSocket, distributorSocket = filepath.Join(dir, "agent"), filepath.Join(dir, "distributor")
+	t.Cleanup(func() { agentSocket, distributorSocket = agent, distributor })
 	return filepath.Join(dir, "log")
 }
 
