@@ -13,7 +13,7 @@ import (
 
 func schemaCommand() *cli.Command {
 	return &cli.Command{
-		Name: "schema", Hidden: true, Usage: "print the JSON Schema of a configuration file, or describe a key",
+		Name: "schema", Usage: "print the JSON Schema of a configuration file, or describe a key",
 		UsageText: "drover schema KIND\ndrover schema --key NAME [KIND]",
 		Description: "KIND is one of: " + strings.Join(keyref.Kinds(), ", ") + ". The specification is the file for drover apply, such as " +
 			"site.yaml.\n\n" +
