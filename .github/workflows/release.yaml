@@ -18,10 +18,11 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: make packages ARCHS="amd64 arm64"
-      - run: sha256sum -- *.deb *.rpm > SHA256SUMS
-        working-directory: build/packages
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." -- *.deb *.rpm SHA256SUMS
-        working-directory: build/packages
+      - run: make packages image ARCHS="amd64 arm64"
+      - run: mkdir build/release && cp build/packages/*.deb build/packages/*.rpm build/image/*.oci.tar build/release/
+      - run: sha256sum -- drover* > SHA256SUMS
+        working-directory: build/release
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." -- drover* SHA256SUMS
+        working-directory: build/release
         env:
           GH_TOKEN: ${{ github.token }}
