@@ -6,6 +6,7 @@
 #   make lint       run gofmt, vet, staticcheck, golangci-lint on new code, and govulncheck if its database can be reached
 #   make install    install programs, units and example configurations below $(DESTDIR)$(PREFIX); make uninstall removes them
 #   make packages   build deb and rpm for this host's architecture in build/packages (ARCHS="amd64 arm64" for both)
+#   make image      build the container image as an OCI archive in build/image (ARCHS as for packages)
 #   make generate   update generated files
 #
 #   make faults     measure the effect of each fault of a director or real server in 20 rounds, compared with keepalived
@@ -18,11 +19,14 @@
 #   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
 #   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
 #   make soak-import       compare imported configurations with nginx and HAProxy
+#   make soak-kubernetes   directors in front of a real API server and kube-proxies, from conda-forge; needs root and micromamba
 #   make soak-labs         the long labs with real applications, the alerts, and all other labs behind firewalls and on this host's release
 #   make soak-repeat       every lab ten times
 #   make page-test  test the web pages in Chromium, and the metrics in Prometheus
 #   make app-test   test Ghost, JupyterLab and Gitea behind the distributor in Chromium; installs them from conda-forge and npm into build/applications
 #   make packages-test  install, upgrade and remove the packages on fresh systems
+#   make image-test     run each daemon from the image with runc
+#   make ansible-test   install a cluster with examples/ansible, and deploy to it under traffic
 #   make vuln       run govulncheck
 #
 # If Debian packages are missing, the targets install them as root or with sudo, or list them. The kernel for labs needs no root: its
@@ -74,17 +78,17 @@ KERNEL_PKGS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xarg
 # The tests in files with this tag. The other tests of these packages need no kernel, and run in `make unit`.
 KERNEL_TESTS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xargs -r sed -n 's/^func \(\(Test\|Example\)[A-Za-z0-9_]*\).*/\1/p' | sort -u | paste -sd'|')
 
-.PHONY: all build demo test unit kernel-test lab-test bench bench-distributor faults soak page-test app-test lint vuln generate install uninstall packages packages-test man kernel newest clean
+.PHONY: all build demo test unit kernel-test lab-test bench bench-distributor faults soak page-test app-test lint vuln generate install uninstall packages packages-test image image-test ansible-test man kernel newest clean
 
 all: build
 
 build:
 	$(GO) build $(FLAGS) -o $(BUILD)/ ./cmd/...
 
-# $(call need,COMMAND=PACKAGE...) installs the Debian packages of missing commands.
+# $(call need,COMMAND=PACKAGE...) installs the Debian packages of missing commands. A file can take the place of a command.
 define need
 	@missing=; for p in $(1); do \
-	  PATH="$$PATH:/usr/sbin:/sbin" command -v "$${p%%=*}" >/dev/null || missing="$$missing $${p##*=}"; done; \
+	  PATH="$$PATH:/usr/sbin:/sbin" command -v "$${p%%=*}" >/dev/null || [ -f "/$${p%%=*}" ] || missing="$$missing $${p##*=}"; done; \
 	if [ -z "$$missing" ]; then exit 0; \
 	elif [ "$$(id -u)" = 0 ]; then apt-get -qq update && apt-get -qq -y install --no-install-recommends $$missing >/dev/null; \
 	elif sudo -n true 2>/dev/null; then sudo apt-get -qq update && sudo apt-get -qq -y install --no-install-recommends $$missing >/dev/null; \
@@ -112,16 +116,18 @@ demo:
 	@echo "The timeline as a picture: build/lab/one-director/timeline.svg"
 	@echo "To watch a lab in your browser: build/drover lab run --page one-director"
 
+NGINX_STREAM := usr/lib/nginx/modules/ngx_stream_module.so=libnginx-mod-stream
+
 test: unit kernel-test lab-test
 
 # These packages use a single goroutine, so the race detector has nothing to find.
-PURE := cluster/election controller/adapt controller/spec controller/spec/edit distributor/route
+PURE := cmd/internal/keyref cluster/election controller/adapt controller/spec controller/spec/edit distributor/route
 
 # Simulators and property tests run without the race detector, because they take many steps. The slowest package comes first. More packages
 # run in parallel than there are CPUs, because their tests often wait.
 unit:
 	$(call need,gcc=gcc gcc=libc6-dev bash=bash zsh=zsh fish=fish nginx=nginx-light haproxy=haproxy apache2=apache2-bin curl=curl jq=jq ip=iproute2)
-	$(call need,redis-server=redis-server openssl=openssl)
+	$(call need,redis-server=redis-server openssl=openssl $(NGINX_STREAM))
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=10 $(GO) test -p 4 -race -short -vet=off ./distributor/proxy $$($(GO) list ./... | grep -v $(PURE:%=-e '/%$$'))
 	$(GO) test -vet=off $(addprefix ./,$(PURE)) ./cluster/replica ./controller/health ./controller/plan
 	$(GO) test -vet=off -run TestRecoversFromFaults ./cluster
@@ -146,7 +152,7 @@ lab-test: newest
 AGENTS ?= 10 100 1000
 
 bench: kernel bench-distributor
-	$(call need,ipvsadm=ipvsadm)
+	$(call need,ipvsadm=ipvsadm keepalived=keepalived)
 	$(GO) build -o $(BUILD)/bench ./bench
 	$(BUILD)/bench --programs $(BUILD) --out $(BUILD)/bench.json
 	DROVER_SCALE="$(AGENTS)" DROVER_SCALE_OUT=$(BUILD)/scale.json $(GO) test -tags bench -count=1 -run TestScale -timeout 30m ./cmd/drover-director
@@ -170,11 +176,11 @@ faults: newest
 	  $(LAB) faults --kernel uml --rounds $(ROUNDS) --out $(BUILD)/$$group examples/testdata/$$group/* || failed="$$failed $$group"; done; \
 	if [ -n "$$failed" ]; then echo "not as expected:$$failed" >&2; exit 1; fi
 
-SOAK := soak-cluster soak-kernel soak-distributor soak-import soak-labs soak-repeat soak-fuzz
+SOAK := soak-cluster soak-kernel soak-distributor soak-import soak-kubernetes soak-labs soak-repeat soak-fuzz
 
 .PHONY: $(SOAK) soak-tools
 
-soak: $(SOAK) page-test app-test packages-test
+soak: $(SOAK) page-test app-test packages-test image-test ansible-test
 
 soak-tools: newest
 	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived ldirectord=ldirectord iptables-legacy=iptables)
@@ -208,7 +214,18 @@ soak-distributor: soak-tools
 	$(GO) test -count=1 ./distributor/acme
 
 soak-import: soak-tools
+	$(call need,$(NGINX_STREAM))
 	$(GO) test -count=1 -timeout 60m ./internal/importer/comparison -args -configurations 1000
+
+KUBE := $(BUILD)/kubernetes/bin
+
+$(KUBE)/kubectl:
+	micromamba create -q -y -p $(BUILD)/kubernetes --override-channels -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd
+
+soak-kubernetes: newest $(KUBE)/kubectl
+	$(call need,ip=iproute2 nft=nftables iptables=iptables socat=socat openssl=openssl unshare=util-linux sysctl=procps)
+	KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags soak -timeout 60m ./cmd/internal/kubetest
+	KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST) $(GO) test -count=1 -tags soak -run TestRecipe ./cmd/internal/kubetest -args -proxy-mode iptables
 
 soak-labs: soak-tools
 	$(call need,vsftpd=vsftpd redis-server=redis-server mariadbd=mariadb-server pg_ctlcluster=postgresql slapd=slapd dovecot=dovecot-imapd)
@@ -238,6 +255,7 @@ lint:
 	$(GO) vet -tags $(ALL_TAGS) ./...
 	$(GO) tool staticcheck -tags $(ALL_TAGS) ./...
 	$(GOLANGCI) run
+	$(GO) vet -C packaging/image .
 	GO='$(GO)' packaging/vuln.sh $(BUILD)/tools
 
 vuln:
@@ -245,10 +263,11 @@ vuln:
 
 generate:
 	$(GO) generate ./...
+	$(GO) test ./cmd/drover-director/internal/apiserver ./cmd/drover-distributor/internal/server -run TestOpenAPI -update
 
 # The man pages are generated by programs for the build host, also when cross-compiling. DROVER_UML keeps the paths of this host out of them.
 man:
-	GOOS= GOARCH= DROVER_UML='~/.cache/drover/uml' $(GO) run $(FLAGS) ./cmd/drover man $(BUILD)/man packaging/director.yaml packaging/realserver.yaml packaging/distributor.yaml
+	GOOS= GOARCH= DROVER_UML='~/.cache/drover/uml' $(GO) run $(FLAGS) ./cmd/drover man $(BUILD)/man
 	for d in drover-director drover-realserver drover-distributor drover-speaker; do \
 	  GOOS= GOARCH= $(GO) run $(FLAGS) ./cmd/$$d --man > $(BUILD)/man/$$d.8 || exit 1; done
 	GOARCH= GO='$(GO)' packaging/licenses.sh > $(BUILD)/man/THIRD-PARTY-LICENSES
@@ -285,6 +304,29 @@ packages: man
 packages-test: newest
 	$(call need,mmdebstrap=mmdebstrap rpm=rpm pgrep=procps nsenter=util-linux bird=bird2 openssl=openssl lintian=lintian rpmlint=rpmlint)
 	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags soak -timeout 60m -run 'Reproducible|Lint|Life|OlderGo' ./packaging
+
+# An OCI archive with all daemons for each of ARCHS. Like the packages, it is reproducible.
+image: export SOURCE_DATE_EPOCH := $(shell $(GIT) log -1 --format=%ct 2>/dev/null || stat -c %Y CHANGELOG.md)
+image:
+	rm -rf $(BUILD)/image
+	@set -e; for ARCH in $(ARCHS); do \
+	  dir=$(BUILD)/image/$$ARCH; \
+	  GOOS=linux GOARCH=$$ARCH $(GO) build $(FLAGS) -o $$dir/ ./cmd/...; \
+	  GOARCH= GO='$(GO)' packaging/licenses.sh > $$dir/THIRD-PARTY-LICENSES; \
+	  GOOS= GOARCH= $(GO) run -C packaging/image . -programs $$dir -arch $$ARCH -version $(VERSION) -epoch $$SOURCE_DATE_EPOCH \
+	    -out $(BUILD)/image/drover_$(VERSION)_$$ARCH.oci.tar $(CURDIR)/LICENSE $$dir/THIRD-PARTY-LICENSES; \
+	  rm -r $$dir; \
+	done
+
+# Runs every daemon from the image with runc, with the capabilities that docs/containers.md lists.
+image-test: newest
+	$(call need,runc=runc umoci=umoci skopeo=skopeo jq=jq bird=bird2 curl=curl ip=iproute2)
+	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags soak -timeout 30m -run '^TestImage' ./packaging
+
+# Installs a cluster with examples/ansible on three fresh Debian systems, and deploys to it under traffic.
+ansible-test: newest
+	$(call need,mmdebstrap=mmdebstrap ansible-playbook=ansible-core ssh=openssh-client pgrep=procps nsenter=util-linux curl=curl)
+	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags soak -timeout 60m -run '^TestAnsible' ./packaging
 
 clean:
 	rm -rf $(BUILD)

@@ -260,7 +260,7 @@ func (s *Specification) parsed(text []byte, version string) (*spec.File, error) 
 	if last.file != nil && bytes.Equal(last.text, text) {
 		return last.file, nil
 	}
-	f, err := spec.ParseSpec("version "+version, text)
+	f, err := s.parse("version "+version, text)
 	if err == nil {
 		s.mu.Lock()
 		s.lastParsed = parsedText{text, f}

@@ -30,6 +30,10 @@ var keys = map[string]key{
 	"checks.send and expect for tcp and tls": {"services.checks.send services.checks.expect pools.checks.send pools.checks.expect",
 		func(_, check *value) bool { return check.field("type") != "udp" }},
 
+	"timeouts for distributors": {paths: "timeouts.request timeouts.keep_alive timeouts.client timeouts.tunnel timeouts.drain " +
+		"timeouts.upgrade"},
+	"distributor.access_log": {},
+
 	"drained with an address": {"drained", func(v, _ *value) bool { return strings.ContainsAny(v.text, ":/") }},
 
 	"listeners.address as a list":     {"listeners.address", isList},
