@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/internal/access"
 )
@@ -19,11 +20,12 @@ func init() {
 func tokenCommand() *cli.Command {
 	return &cli.Command{
 		Name: "token", Usage: "create a token for the API and the web page",
-		UsageText: "drover token ROLE NAME FILE",
+		UsageText: "drover token [-o FORMAT] ROLE NAME FILE",
 		Description: "Writes a new token to FILE, and prints the line that admits it. Add that line to the file of http: tls: users_file on " +
 			"every director. It has only a hash of the token.\n\nROLE is viewer (reads the state), operator (also drains, promotes and rolls " +
 			"back), admin (also reads and changes the specification), or deployer:LIST (only drains and undrains). LIST has names of services " +
 			"or of pools of distributors, separated by commas; pool=NAME also covers all services that use the pool.",
+		Flags:  []cli.Flag{resultFlag},
 		Action: tokenAction,
 	}
 }
@@ -31,6 +33,9 @@ func tokenCommand() *cli.Command {
 func tokenAction(c *cli.Context) error {
 	if c.NArg() != 3 || c.Args().Get(2) == "-" {
 		return cmdline.UsageErrorf(c, "a role, a name and a file for the token are required")
+	}
+	if err := checkResultFormat(c); err != nil {
+		return err
 	}
 	token, line, err := access.NewToken(c.Args().Get(0), c.Args().Get(1))
 	if err != nil {
@@ -46,10 +51,25 @@ func tokenAction(c *cli.Context) error {
 	}
 	_, err = fmt.Fprintln(f, token)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		_, err = fmt.Fprintln(c.App.Writer, line)
+		err = printUser(c, path, line)
 	}
 	if err != nil {
 		_ = os.Remove(path) // no line admits it
 	}
 	return err
+}
+
+// printUser prints the line of the users file for the token at path.
+func printUser(c *cli.Context, path, line string) error {
+	if !wantsJSON(c) {
+		_, err := fmt.Fprintln(c.App.Writer, line)
+		return err
+	}
+	report := newChangeReport("")
+	report.add("wrote %s", path)
+	return output.PrintJSON(c.App.Writer, struct {
+		changeReport
+		File string `json:"file"`
+		User string `json:"user"`
+	}{report, path, line})
 }

@@ -75,6 +75,7 @@ func TestAutomationManual(t *testing.T) {
 		fails 2 drover --director ./none.sock --token-file deploy.token status
 		fails 3 drover --ca-file "" status
 		fails 1 drover token admin pipeline pipeline.token
+		drover token -o json viewer vera vera.token | grep '"user": "viewer vera sha256 '
 		unset DROVER_TOKEN_FILE
 		fails 2 drover status
 		export DROVER_TOKEN=$(cat deploy.token)

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/client"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/apiserver"
@@ -308,5 +309,24 @@ func TestClientCertificate(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		c.Close()
+	}
+}
+
+// A user that is removed from the file gets no further events, even from a request that is already waiting.
+func TestRemovedUser(t *testing.T) {
+	s := newSite(t)
+	ended := make(chan time.Duration)
+	go func() {
+		start := time.Now()
+		defer func() { ended <- time.Since(start) }()
+		s.send(s.url, "viewer", "GET /v1/events?after=1000000&wait=20s", "")
+	}()
+	users := filepath.Join(filepath.Dir(s.ca), "users")
+	filetest.Write(t, users, strings.Replace(filetest.Read(t, users), "viewer viewer", "#", 1))
+	if took := <-ended; took >= 20*time.Second {
+		t.Error("the request has waited until its end")
+	}
+	if status, body := s.send(s.url, "viewer", "GET /v1/verdict", ""); status != http.StatusUnauthorized {
+		t.Errorf("%d %s", status, body)
 	}
 }
