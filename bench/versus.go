@@ -286,11 +286,8 @@ func voluntarySwitches(pid int) (sum float64, err error) {
 	return sum, nil
 }
 
-// observe waits for settle, and then calls record with the usage of each program in the same period.
-func observe(ctx context.Context, settle, period time.Duration, all []*contender, record func(*contender, counters) error) error {
-	if err := sleep(ctx, settle); err != nil {
-		return err
-	}
+// observe calls record with the usage of each program in the same period.
+func observe(ctx context.Context, period time.Duration, all []*contender, record func(*contender, counters) error) error {
 	before, began := make([]counters, len(all)), make([]time.Time, len(all))
 	for i, c := range all {
 		var err error

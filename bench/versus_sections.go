@@ -17,11 +17,12 @@ import (
 
 // versusChecks compares the CPU time of health checks.
 func versusChecks(ctx context.Context, g *guest) (Section, error) {
+	const period = 8 * time.Second
 	s := Section{
 		Title: "Checks: CPU time per check, with 100 real servers that are checked every second",
 		Peer:  "keepalived",
 		Notes: []string{
-			fmt.Sprintf("all CPU time of the program during %s, divided by the connections that its real servers have accepted", checksTime),
+			fmt.Sprintf("all CPU time of the program during %s, divided by the connections that its real servers have accepted", period),
 			"both programs run at the same time, on separate networks",
 			"at the VIP: Drover's default path, compared with keepalived's checks of the real servers' own addresses",
 		},
@@ -43,7 +44,10 @@ func versusChecks(ctx context.Context, g *guest) (Section, error) {
 			return nil
 		}
 		err := g.contend(ctx, workload{shape{1, 100}, x.check, x.path, time.Second}, func(drover, keepalived *contender) error {
-			return g.repeat(func() error { return observe(ctx, checksSettle, checksTime, []*contender{drover, keepalived}, record) })
+			if err := sleep(ctx, checksSettle); err != nil {
+				return err
+			}
+			return g.repeat(func() error { return observe(ctx, period, []*contender{drover, keepalived}, record) })
 		})
 		if s.Rows = append(s.Rows, x.row); err != nil {
 			return s, fmt.Errorf("%s: %w", x.row.What, err)
@@ -143,7 +147,7 @@ func versusIdle(ctx context.Context, g *guest) (Section, error) {
 	}
 	err := g.contend(ctx, workload{shape: shape{1, 2}}, func(a, b *contender) error {
 		return g.contend(ctx, workload{shape: wide}, func(c, d *contender) error {
-			return g.repeat(func() error { return observe(ctx, 0, time.Minute, []*contender{a, b, c, d}, record) })
+			return g.repeat(func() error { return observe(ctx, time.Minute, []*contender{a, b, c, d}, record) })
 		})
 	})
 	s.Rows = []Row{memory, cpu, wakeups}
@@ -164,7 +168,7 @@ func versusMemory(ctx context.Context, g *guest) (Section, error) {
 		return nil
 	}
 	err := g.contend(ctx, workload{wide, "tcp", "vip", interval}, func(drover, keepalived *contender) error {
-		return g.repeat(func() error { return observe(ctx, 0, time.Minute, []*contender{drover, keepalived}, record) })
+		return g.repeat(func() error { return observe(ctx, time.Minute, []*contender{drover, keepalived}, record) })
 	})
 	s.Rows = []Row{memory}
 	return s, err
