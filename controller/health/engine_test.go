@@ -285,7 +285,8 @@ func TestEngineUsesAgentReports(t *testing.T) {
 		if got := states(e.View(), s, 0) + ", " + states(e.View(), s, 1); got != "down up, up up" {
 			t.Errorf("the agent reports down: %s", got)
 		}
-		if got := e.View().of(s.Services[0].Key, s.Services[0].RealServers[0].DestKey).Reason; got != "its agent reports that connection refused" {
+		got := e.View().of(s.Services[0].Key, s.Services[0].RealServers[0].DestKey).Reason
+		if got != "its agent reports that connection refused" {
 			t.Errorf("reason %q", got)
 		}
 		e.SetAgents(map[netip.Addr]Agent{server: {}})
@@ -302,7 +303,8 @@ func TestEngineUsesAgentReports(t *testing.T) {
 			t.Errorf("after a new spec: %s", got)
 		}
 	})
-	if got := strings.Join(log[len(log)-3:], "\n"); !strings.Contains(got, "s0: 10.0.0.1 is down: its agent reports that connection refused\ns0: 10.0.0.1 is up") {
+	got := strings.Join(log[len(log)-3:], "\n")
+	if !strings.Contains(got, "s0: 10.0.0.1 is down: its agent reports that connection refused\ns0: 10.0.0.1 is up") {
 		t.Errorf("events:\n%s", got)
 	}
 }

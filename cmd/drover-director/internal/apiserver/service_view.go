@@ -275,20 +275,28 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	if d.State == api.Out && len(d.Reasons) == 0 {
 		d.Reasons = append(d.Reasons, api.Reason{Source: "kernel", Text: "is not in the table of " + cmp.Or(from, "this director"), Change: "the next reconciliation adds it"})
 	}
-	// The state began with the latest of its possible causes.
-	if t, ok := v.since.of(serverState{svc.Key, r.DestKey, intendedState(r.InForce())}); ok {
-		d.Since = &t
-	}
-	if d.Drain != nil && d.State != api.In {
-		d.Since = &d.Drain.Since
-	}
-	if len(reasons) > 0 && d.State != api.In && !verdict.Since.IsZero() {
-		d.Since = new(verdict.Since)
-	}
-	if d.State == api.In && verdict.State == health.Up && d.LastCheck != nil && d.LastCheck.Failures > 0 && (d.Since == nil || verdict.Since.After(*d.Since)) {
-		d.Since = new(verdict.Since) // it was down
-	}
+	d.Since = v.stateSince(svc, r, &d, &verdict, len(reasons) > 0)
 	return d
+}
+
+// stateSince returns when a real server entered its state: at the latest of its possible causes; nil if that is unknown. byChecks is set
+// if its checks are among the reasons.
+func (v *view) stateSince(svc *spec.Service, r *spec.RealServer, d *api.Server, verdict *health.Verdict, byChecks bool) (since *time.Time) {
+	if t, ok := v.since.of(serverState{svc.Key, r.DestKey, intendedState(r.InForce())}); ok {
+		since = &t
+	}
+	wasDown := verdict.State == health.Up && d.LastCheck != nil && d.LastCheck.Failures > 0
+	switch {
+	case d.State == api.In:
+		if wasDown && (since == nil || verdict.Since.After(*since)) {
+			return new(verdict.Since)
+		}
+	case byChecks && !verdict.Since.IsZero():
+		return new(verdict.Since)
+	case d.Drain != nil:
+		return &d.Drain.Since
+	}
+	return since
 }
 
 // addCounters sets the counters of a real server, and its state according to the kernel of the director from. It returns that kernel's

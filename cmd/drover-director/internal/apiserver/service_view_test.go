@@ -221,8 +221,9 @@ func TestMayLackVIP(t *testing.T) {
 		{health.CauseRefused, nil, "start the program that serves port 80 on 192.0.2.10, or have it listen on 192.0.2.1 too; " +
 			"drover checks shows the probes"},
 	} {
-		v := &view{agents: tc.agents, health: health.View{svc.Key: {Servers: map[ipvs.DestKey]health.Verdict{svc.RealServers[0].DestKey: {State: health.Down,
-			Cause: tc.cause}}}}}
+		v := &view{agents: tc.agents, health: health.View{svc.Key: {Servers: map[ipvs.DestKey]health.Verdict{
+			svc.RealServers[0].DestKey: {State: health.Down,
+				Cause: tc.cause}}}}}
 		if _, got := v.checkResult(svc, &svc.RealServers[0]); len(got) != 1 || got[0].Change != tc.want {
 			t.Errorf("%s: %+v, want %s", tc.cause, got, tc.want)
 		}
