@@ -58,7 +58,7 @@ func (t *table) readPartially(ctx context.Context) (st plan.State, ok bool) {
 	return withServices(t.have, keys, plan.StateOf(entries)), true
 }
 
-// withServices returns a table in which the services with the given keys are replaced by those of read. It does not modify st, which other
+// withServices returns st without the services that have the given keys, plus the services in read. It does not modify st, which other
 // goroutines use.
 func withServices(st plan.State, keys map[ipvs.Key]bool, read plan.State) plan.State {
 	if len(keys) == 0 {

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// maxPatterns limits the number of compiled expressions that are kept. Those of removed checks stay until it is reached.
+// maxPatterns limits the number of compiled expressions that are kept. Removed checks count until it is reached.
 const maxPatterns = 4096
 
 // patterns has compiled regular expressions by their text. Compiling one takes as long as the rest of a check.

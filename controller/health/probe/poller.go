@@ -119,7 +119,7 @@ func (l *Poller) step(until time.Time) {
 // sleep waits for events until a time, or until Wake is called.
 func (l *Poller) sleep(until time.Time) {
 	_ = l.file.SetReadDeadline(until)
-	if !l.woken.Load() { // after the deadline is set, which may have replaced that of Wake
+	if !l.woken.Load() { // checked last: the new deadline may have replaced the one that Wake has set
 		_ = l.raw.Read(l.readable) // the only error is the deadline
 	}
 }

@@ -71,7 +71,7 @@ func TestPollerAtVIP(t *testing.T) {
 			}
 		}
 	}
-	// Without the filters, the probe is refused at the real server's own address, which says nothing about the VIP.
+	// Without the filters, the probe is refused at the real server's own address, which proves nothing about the VIP.
 	run(t, "tc qdisc del dev eth0 clsact")
 	if resumed, err := pollOnce(t, poller, target(0, tcp, 80)); !resumed || err != nil {
 		t.Errorf("after the filters were removed: %v (by the Prober: %t)", err, resumed)
