@@ -24,6 +24,7 @@ func versusChecks(ctx context.Context, g *guest) (Section, error) {
 		Notes: []string{
 			fmt.Sprintf("all CPU time of the program during %s, divided by the connections that its real servers have accepted", period),
 			"both programs run at the same time, on separate networks",
+			"the lab's kernel counts CPU time in ticks, and includes the time that it waits for the host: use an idle machine",
 			"at the VIP: Drover's default path, compared with keepalived's checks of the real servers' own addresses",
 		},
 	}
