@@ -44,7 +44,12 @@ func (u *User) Grant() string {
 
 // CoversService reports whether the scope includes a service. pool is the pool that the service uses, or "".
 func (u *User) CoversService(name, pool string) bool {
-	return u.Role != Deployer || slices.Contains(u.Scope, name) || pool != "" && slices.Contains(u.Scope, poolPrefix+pool)
+	return u.Role != Deployer || u.lists(name) || pool != "" && u.lists(poolPrefix+pool)
+}
+
+// lists reports whether the scope has an item. A space would end the scope in the users file, so it is written as %20 there.
+func (u *User) lists(item string) bool {
+	return slices.Contains(u.Scope, strings.ReplaceAll(item, " ", "%20"))
 }
 
 // CoversPool reports whether the scope includes a pool of distributors.

@@ -8,7 +8,7 @@ import (
 )
 
 func TestNewToken(t *testing.T) {
-	token, line, err := NewToken("deployer:web,pool=app", "ci")
+	token, line, err := NewToken("deployer:web,pool=app,my%20shop", "ci")
 	if err != nil || strings.Contains(line, token) {
 		t.Fatalf("%q, %v", line, err)
 	}
@@ -26,7 +26,7 @@ func TestNewToken(t *testing.T) {
 			t.Errorf("service and pool %q: got %v", service, got)
 		}
 	}
-	if !ci.CoversPool("web") || !ci.CoversPool("app") || ci.CoversPool("web2") {
+	if !ci.CoversService("my shop", "") || !ci.CoversPool("web") || !ci.CoversPool("app") || ci.CoversPool("web2") {
 		t.Error("wrong pools")
 	}
 	for _, name := range []string{"", "a b", "a\nadmin b", "a:b"} {

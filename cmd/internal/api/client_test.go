@@ -31,7 +31,8 @@ func serve(t *testing.T, h http.HandlerFunc) (*Client, *httptest.Server) {
 func TestNewClientErrors(t *testing.T) {
 	for _, where := range []string{"director.sock", "127.0.0.1:80", "http://", "http:/d1", "unix://run/x", "unix:/run/x", "http://[::1",
 		" /run/x"} {
-		if c, err := NewClient(where); c != nil || err == nil || err.Error() != fmt.Sprintf("director %q is neither the path of a socket nor https://HOST:PORT", where) {
+		want := fmt.Sprintf("director %q is neither the path of a socket nor https://HOST:PORT", where)
+		if c, err := NewClient(where); c != nil || err == nil || err.Error() != want {
 			t.Errorf("%q: %v, %v", where, c, err)
 		}
 	}
@@ -162,7 +163,7 @@ func TestInvalidResponses(t *testing.T) {
 		}
 	}
 	for _, body := range []string{"", "<html>", "[]", `{"groups": 7}`, `{} {}`, `{"started": "yesterday"}`, `{"members": [{"agent": {"address": "x"}}]}`} {
-		c, s := serve(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })
+		c, s := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) })
 		err := c.Do(t.Context(), "GET", "/", nil, new(Cluster))
 		if err == nil || !strings.HasPrefix(err.Error(), "invalid response of "+s.URL+"/: ") {
 			t.Errorf("%s: %v", body, err)
