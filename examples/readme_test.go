@@ -80,7 +80,7 @@ func systemctl(args []string) error {
 	}
 }
 
-// hosts are the machines of a new user: a director and real servers with the addresses in the README, behind a router.
+// hosts are the machines of a new user: a director and real servers with the addresses in the guide, behind a router.
 type hosts struct {
 	list []string // name=address, the router first
 	vips []string
@@ -93,7 +93,7 @@ func hostsFor(t *testing.T, director string) hosts {
 	t.Helper()
 	f, err := spec.Parse("director.yaml", []byte(director))
 	if err != nil || len(f.Spec.Services) == 0 || len(f.Spec.Services[0].RealServers) == 0 {
-		t.Fatalf("the README's file for a director has no service with real servers: %v\n%s", err, director)
+		t.Fatalf("the guide's file for a director has no service with real servers: %v\n%s", err, director)
 	}
 	s := &f.Spec.Services[0]
 	h := hosts{port: s.Port}
@@ -210,14 +210,20 @@ func inClone(command string) bool {
 	return slices.Contains([]string{"make", "git", "cd", "go"}, strings.Fields(command)[0]) || strings.HasPrefix(strings.TrimPrefix(command, "./"), "build/")
 }
 
-// The commands in the README work in a fresh clone, one after the other, with the documented results. [TestExamples] runs its labs, and TestReadmeLabs
-// runs them in this order; this test prepares the kernel that they need.
+// The commands in the README work in a fresh clone, and install what the standalone director of docs/getting-started.md needs.
+// [TestExamples] runs the README's labs, and TestReadmeLabs runs them in order; this test prepares the kernel that they need.
 func TestReadme(t *testing.T) {
 	t.Parallel()
 	page, err := pages.Read("../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, standalone, _ := strings.Cut(filetest.Read(t, "../docs/getting-started.md"), "\n## One director\n")
+	guide, err := pages.Read(filetest.Temp(t, "standalone.md", standalone))
+	if err != nil {
+		t.Fatal(err)
+	}
+	page.Commands, page.Files = append(page.Commands, guide.Commands...), guide.Files
 	n := arrive(t)
 	var onDirector, onServers []string
 	installed := false
@@ -239,24 +245,17 @@ func TestReadme(t *testing.T) {
 	if !installed {
 		n.run(t, n.clone, "make", "install")
 	}
-	if len(onServers) == 0 { // one section covers both
-		for _, c := range onDirector {
-			if strings.Contains(c, "drover-director") {
-				onServers = append(onServers, strings.ReplaceAll(c, "drover-director", "drover-realserver"))
-			}
-		}
-	}
 	const directorFile = "/etc/drover/director.yaml"
 	for _, name := range []string{directorFile, "/etc/drover/realserver.yaml"} {
 		if len(page.Named(name)) == 0 {
-			t.Fatalf("the README has no %s, but the files %q", name, page.Files)
+			t.Fatalf("the guide has no %s, but the files %q", name, page.Files)
 		}
 		filetest.Write(t, filepath.Join(n.root, name), page.Named(name)[0])
 	}
 	dir := filepath.Dir(n.clone)
 	for name, typed := range map[string][]string{"director": onDirector, "servers": onServers} {
 		if !slices.ContainsFunc(typed, func(c string) bool { return strings.HasPrefix(c, "systemctl ") }) {
-			t.Fatalf("the README starts nothing on the %s: %q", name, typed)
+			t.Fatalf("the guide starts nothing on the %s: %q", name, typed)
 		}
 		filetest.Write(t, filepath.Join(dir, name), strings.Join(typed, "\n")+"\n")
 	}
