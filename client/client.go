@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"github.com/drover-lb/drover/internal/apiconn"
@@ -69,7 +70,9 @@ type Error struct {
 	Status  int
 	Message string // for people; its wording may change
 
-	unknown bool
+	// AddressesInUse has the new VIPs of a source that the specification or other hosts use.
+	AddressesInUse []netip.Addr
+	unknown        bool
 }
 
 func (e *Error) Error() string { return e.Message }
@@ -93,7 +96,9 @@ func (c *Client) do(ctx context.Context, method, path string, change bool, in, o
 	}
 	if e, ok := errors.AsType[*apiconn.ResponseError](err); ok {
 		unknown := e.Outcome == apiconn.Unknown || change && e.Status >= 500 && e.Outcome != apiconn.NotMade
-		return &Error{Status: e.Status, Message: e.Text, unknown: unknown}
+		var details struct{ Addresses []netip.Addr }
+		_ = json.Unmarshal(e.Body, &details) // it may be the response of a proxy
+		return &Error{Status: e.Status, Message: e.Text, AddressesInUse: details.Addresses, unknown: unknown}
 	}
 	return err
 }

@@ -37,19 +37,7 @@ func newVIPs(old, next *spec.Spec) (out []spec.VIP) {
 func (s *Specification) rejectUsedAddresses(ctx context.Context, d *draft) error {
 	f, _ := s.InForce()
 	vips := newVIPs(&f.Spec, &d.shared.Spec)
-	if len(vips) == 0 {
-		return nil
-	}
-	used := s.nodeAddresses()
-	var claims []arp.Claim
-	for _, v := range vips {
-		if a := v.Prefix.Addr(); used[a] == "" && !v.IsAnycast() {
-			claims = append(claims, arp.Claim{Interface: cmp.Or(v.Interface, f.Director.Interface), Addr: a})
-		}
-	}
-	if s.inUse != nil && len(claims) > 0 {
-		maps.Copy(used, s.inUse(ctx, claims))
-	}
+	used := s.usedAddresses(ctx, vips)
 	i := slices.IndexFunc(vips, func(v spec.VIP) bool { return used[v.Prefix.Addr()] != "" })
 	if i < 0 {
 		return nil
@@ -57,6 +45,26 @@ func (s *Specification) rejectUsedAddresses(ctx context.Context, d *draft) error
 	a := vips[i].Prefix.Addr()
 	err := spec.VIPError("the specification", d.content, a, fmt.Sprintf("%s is %s: must be an address that no host uses (drover apply --force accepts it)", a, used[a]))
 	return gossip.Refuse(http.StatusBadRequest, "%v", err)
+}
+
+// usedAddresses returns those VIPs that other hosts use, with descriptions of these hosts.
+func (s *Specification) usedAddresses(ctx context.Context, vips []spec.VIP) map[netip.Addr]string {
+	if len(vips) == 0 {
+		return nil
+	}
+	nodes, used := s.nodeAddresses(), make(map[netip.Addr]string)
+	var claims []arp.Claim
+	for _, v := range vips {
+		if a := v.Prefix.Addr(); nodes[a] != "" {
+			used[a] = nodes[a]
+		} else if !v.IsAnycast() {
+			claims = append(claims, arp.Claim{Interface: cmp.Or(v.Interface, s.Written().Director.Interface), Addr: a})
+		}
+	}
+	if s.inUse != nil && len(claims) > 0 {
+		maps.Copy(used, s.inUse(ctx, claims))
+	}
+	return used
 }
 
 // nodeAddresses returns descriptions of the cluster nodes and routers by address.

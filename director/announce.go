@@ -63,6 +63,7 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 	out := &gossip.Director{
 		Spec:         d.Specification.Source(),
 		Cluster:      d.Election.Membership().Identity.Cluster(),
+		Sources:      d.Specification.sources.versions(),
 		Keys:         speckeys.All(),
 		StorageError: d.Specification.storageError(),
 		Pools:        f.Spec.Pools(),

@@ -37,19 +37,13 @@ type request struct {
 	Change   gossip.Change `json:"change"`
 	Rollback string        `json:"rollback,omitempty"` // restore this version; Change then has no content
 	From     string        `json:"from"`               // the director that received the request
+	Source   string        `json:"source,omitempty"`   // "": the specification
 }
 
 // Change makes a change, here or through the active director, and returns once it is acknowledged. If rollback is a version, Change
 // restores that version instead. An error means that the change was not made, unless it is a [*gossip.Error] with an unknown outcome.
 func (s *Specification) Change(ctx context.Context, c gossip.Change, rollback string) (*gossip.Changed, error) {
-	if c.IfVersion == (replica.Version{}).String() { // as a base, the zero version is no condition
-		c.IfVersion = gossip.NoVersion
-	}
-	out, err := s.change(ctx, request{Change: c, Rollback: rollback, From: s.o.Name})
-	if err == nil || errors.Is(err, ErrNotReplicated) {
-		return out, err
-	}
-	return nil, withOutcome(err)
+	return s.ChangeSource(ctx, "", c, rollback)
 }
 
 // withOutcome returns the error of a change with its outcome. Errors after which it may have been made have one already.
@@ -132,8 +126,8 @@ func parseCondition(version string) (replica.Version, error) {
 	return replica.ParseVersion(version)
 }
 
-// prepare parses and validates a request.
-func (s *Specification) prepare(q *request) (d draft, err error) {
+// readDraft returns the condition and the content of a request.
+func (s *Specification) readDraft(q *request) (d draft, err error) {
 	if d.base, err = parseCondition(q.Change.IfVersion); err != nil {
 		return d, gossip.Refuse(http.StatusBadRequest, "if-version: %v, or %s", err, gossip.NoVersion)
 	}
@@ -142,14 +136,22 @@ func (s *Specification) prepare(q *request) (d draft, err error) {
 		if d.rollback, err = replica.ParseVersion(q.Rollback); err != nil {
 			return d, gossip.Refuse(http.StatusBadRequest, "%v", err)
 		}
-		old, err := s.rep.Log().Get(d.rollback)
+		old, err := s.logOf(q.Source).Get(d.rollback)
 		if err != nil {
 			return d, gossip.Refuse(http.StatusNotFound, "%v", err)
 		}
-		if s.rep.Log().Outcome(old.Change) == replica.Discarded && !q.Change.Force {
+		if s.logOf(q.Source).Outcome(old.Change) == replica.Discarded && !q.Change.Force {
 			return d, gossip.Refuse(http.StatusBadRequest, "version %v was discarded; --force applies it nevertheless", old.Change)
 		}
 		d.content = old.Content
+	}
+	return d, nil
+}
+
+// prepare parses and validates a request.
+func (s *Specification) prepare(q *request) (d draft, err error) {
+	if d, err = s.readDraft(q); err != nil {
+		return d, err
 	}
 	if d.shared, err = s.parse("the specification", d.content); err == nil {
 		d.full, err = s.Own().With(d.shared)
@@ -162,6 +164,9 @@ func (s *Specification) prepare(q *request) (d draft, err error) {
 
 // order makes a change. Only the active director may call it.
 func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*gossip.Changed, error) {
+	if q.Source != "" {
+		return s.orderSource(ctx, epoch, &q)
+	}
 	d, err := s.prepare(&q)
 	if err != nil {
 		return nil, err
@@ -176,7 +181,7 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 		return nil, err
 	}
 	if q.Change.DryRun {
-		if out.Plan, err = s.dryRun(ctx, &d.full.Spec); err != nil {
+		if out.Plan, err = s.dryRun(ctx, s.WithSources(&d.full.Spec)); err != nil {
 			return nil, err
 		}
 		return out, nil
@@ -198,6 +203,12 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 		return nil, err
 	}
 	s.events.add(slog.LevelInfo, "spec", "%v, by %s", res, cmp.Or(meta.Who, "somebody"))
+	describeResult(&res, out)
+	return out, nil
+}
+
+// describeResult adds the version of a change to out, and where it is stored.
+func describeResult(res *replica.Result, out *gossip.Changed) {
 	out.Version, out.Unchanged, out.Stored = res.Change.String(), res.Unchanged, res.Stored
 	if len(res.Missing) > 0 {
 		out.Missing = make(map[string]string)
@@ -205,7 +216,6 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 			out.Missing[node] = why.Error()
 		}
 	}
-	return out, nil
 }
 
 // validate compares a change with the specification in force and the state of the cluster, and returns what it finds.
@@ -217,6 +227,9 @@ func (s *Specification) validate(ctx context.Context, q *request, d *draft) (*go
 		return nil, err
 	}
 	if !q.Change.Force {
+		if err := s.protectSources(d); err != nil {
+			return nil, err
+		}
 		if err := s.rejectUsedAddresses(ctx, d); err != nil {
 			return nil, err
 		}
@@ -259,13 +272,17 @@ func withoutRouters(vips []spec.VIP, others map[string]gossip.Director) map[stri
 	return out
 }
 
+// store makes the draft the newest change of a log.
+func (d *draft) store(ctx context.Context, rep *replica.Replicator, epoch uint64, meta replica.Meta) (replica.Result, error) {
+	if d.rollback != (replica.Version{}) {
+		return rep.Rollback(ctx, epoch, d.base, d.rollback, meta)
+	}
+	return rep.Change(ctx, epoch, d.base, d.content, meta)
+}
+
 // replicate stores a change on all directors, and returns once it is acknowledged.
 func (s *Specification) replicate(ctx context.Context, epoch uint64, d *draft, meta replica.Meta) (res replica.Result, err error) {
-	if d.rollback != (replica.Version{}) {
-		res, err = s.rep.Rollback(ctx, epoch, d.base, d.rollback, meta)
-	} else {
-		res, err = s.rep.Change(ctx, epoch, d.base, d.content, meta)
-	}
+	res, err = d.store(ctx, s.rep, epoch, meta)
 	switch {
 	case errors.Is(err, replica.ErrConflict):
 		return res, gossip.Refuse(http.StatusConflict, "%v", err)

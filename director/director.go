@@ -139,7 +139,8 @@ func New(o Options) (*Director, error) {
 	}
 	d.Specification.election, d.peers.election = d.Election, d.Election
 	d.custody = newCustody(d)
-	d.Eligibility = newEligibility(eligibilityOptions{Groups: c.Groups, Trackers: c.Trackers, Specification: d.Specification.InForce, SetEligible: d.setEligible,
+	d.Eligibility = newEligibility(eligibilityOptions{Groups: c.Groups, Trackers: c.Trackers,
+		Specification: d.Specification.withoutSources, SetEligible: d.setEligible,
 		Substitute: d.peers.substitute, Event: o.Event, Log: o.Log})
 	d.addressTimeout = gossip.Stranded(d.Node, func(why error) {
 		if o.Waiting != nil {
@@ -177,7 +178,7 @@ func New(o Options) (*Director, error) {
 	d.vips = &vips{events: d.events, peers: d.peers, served: d.served, roles: d.Roles, election: d.Election,
 		reannouncer: &reannouncer{announce: o.Announce, vips: make(map[netip.Addr]*announcement)}}
 	d.vips.watcher = arp.NewWatcher(o.Log.With("component", "watch"), d.vips.conflict)
-	d.reach = &reach{peers: d.peers, spec: d.spec, checks: o.Health, eligibility: d.Eligibility, changed: announce}
+	d.reach = &reach{peers: d.peers, spec: d.writtenSpec, checks: o.Health, eligibility: d.Eligibility, changed: announce}
 	d.sharing = &sharing{log: o.Log, peers: d.peers, health: o.Health, spec: d.spec, roles: d.Roles, changed: make(chan struct{}, 1)}
 	d.recall = &recall{log: o.Log, events: d.events, peers: d.peers, spec: d.Specification, roles: d.Roles, adopt: d.Controller.Adopt, ended: d.Controller.Ended}
 	d.connections = &connections{o: c, log: o.Log, events: d.events, peers: d.peers, election: d.Election, start: time.Now()}
@@ -257,6 +258,12 @@ func (d *Director) spec() *spec.Spec {
 	return &s
 }
 
+// writtenSpec is like spec, but without the VIPs and services of sources, which must not affect the eligibility.
+func (d *Director) writtenSpec() *spec.Spec {
+	s := d.Members.With(&d.Specification.Written().Spec)
+	return &s
+}
+
 // Run runs the director and its controller until ctx ends. It then hands over the groups and leaves the cluster. The functions in also run
 // until ctx or gossip ends. If Run fails before ctx ends, it leaves the kernel unchanged, as if the process had been killed.
 func (d *Director) Run(ctx context.Context, also ...func(context.Context)) error {
@@ -288,6 +295,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	defer stopController(nil)
 	if d.Specification.close != nil {
 		defer d.Specification.close()
+		defer d.Specification.sources.close()
 	}
 	requested := ctx
 	ctx, cancel := context.WithCancel(ctx)

@@ -49,6 +49,11 @@ func placementsOf(f *spec.File) (out []placement) {
 			out = append(out, p)
 		}
 	}
+	for _, source := range f.Spec.Sources { // whether or not it has VIPs now
+		if p := (placement{source.Group, f.Director.Interface}); p.iface != "" && !slices.Contains(out, p) {
+			out = append(out, p)
+		}
+	}
 	return out
 }
 

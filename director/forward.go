@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
@@ -26,7 +27,7 @@ var errLeaderChanged = &gossip.Error{Status: http.StatusServiceUnavailable, Code
 func (s *Specification) submit(ctx context.Context, q request) (*gossip.Changed, error) {
 	var unknown error // of an earlier attempt that may have made the change
 	for end := time.Now().Add(settleTimeout); ; {
-		before := s.rep.Log().Version()
+		before := s.logOf(q.Source).Version()
 		out, again, err := s.attempt(ctx, q)
 		if errors.Is(err, cluster.ErrRestarted) && !q.Change.DryRun {
 			// The change may have been made, and others after it. Therefore repeat it only on top of the previous version.
@@ -68,7 +69,11 @@ func (s *Specification) attempt(ctx context.Context, q request) (out *gossip.Cha
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
-	answer, err := s.peers.node.Request(ctx, leader, gossip.KindChange, b)
+	kind := gossip.KindChange
+	if q.Source != "" {
+		kind = gossip.KindSourceChange
+	}
+	answer, err := s.peers.node.Request(ctx, leader, kind, b)
 	var remote *cluster.RemoteError
 	switch {
 	case err == nil:
@@ -91,10 +96,11 @@ func notSent(err error) bool {
 
 // refusal is the response to a forwarded change that has failed.
 type refusal struct {
-	Text    string         `json:"refused"`
-	Status  int            `json:"status"`
-	Code    gossip.Code    `json:"code,omitempty"`
-	Outcome gossip.Outcome `json:"outcome,omitempty"`
+	Text      string         `json:"refused"`
+	Status    int            `json:"status"`
+	Code      gossip.Code    `json:"code,omitempty"`
+	Outcome   gossip.Outcome `json:"outcome,omitempty"`
+	Addresses []netip.Addr   `json:"addresses,omitempty"`
 }
 
 // decodeForwarded decodes the response to a forwarded change; see [Specification.attempt].
@@ -109,7 +115,7 @@ func decodeForwarded(answer []byte) (_ *gossip.Changed, again bool, _ error) {
 	if out.Text == "" {
 		return &out.Changed, false, nil
 	}
-	err := gossip.InferOutcome(&gossip.Error{Status: out.Status, Text: out.Text, Code: out.Code, Outcome: out.Outcome})
+	err := gossip.InferOutcome(&gossip.Error{Status: out.Status, Text: out.Text, Code: out.Code, Outcome: out.Outcome, Addresses: out.Addresses})
 	return nil, err.Code == gossip.LeaderChanged, err
 }
 
@@ -126,7 +132,7 @@ func (s *Specification) serveForwarded(ctx context.Context, from string, payload
 	out, err := s.change(ctx, q)
 	if err != nil {
 		e := withOutcome(err)
-		return json.Marshal(refusal{e.Text, e.Status, e.Code, e.Outcome})
+		return json.Marshal(refusal{e.Text, e.Status, e.Code, e.Outcome, e.Addresses})
 	}
 	return json.Marshal(out)
 }

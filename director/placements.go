@@ -153,7 +153,7 @@ func (p *placements) followSkipped(head *replica.Entry) {
 			p.distrust(head.Change)
 			return
 		}
-		p.place(f.Spec.VIPs, e.Change)
+		p.place(p.spec.WithSources(&f.Spec).VIPs, e.Change)
 	}
 }
 

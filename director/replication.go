@@ -37,6 +37,9 @@ func (s *Specification) openStored(o *Options) error {
 	case s.o.Standalone && o.DataDir != "":
 		s.openEdits(o.DataDir)
 	}
+	if s.rep != nil {
+		s.sources.open(o.DataDir)
+	}
 	return nil
 }
 
@@ -71,7 +74,11 @@ func (s *Specification) epoch() uint64 {
 	if s.rep == nil {
 		return 0
 	}
-	return s.rep.Log().Epoch()
+	epoch := s.rep.Log().Epoch()
+	for _, l := range s.sources.all() {
+		epoch = max(epoch, l.Log().Epoch())
+	}
+	return epoch
 }
 
 // run applies the stored specification, and catches up with new directors, until ctx ends.
@@ -87,6 +94,9 @@ func (s *Specification) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-s.sources.updated:
+			s.sources.adopt()
+			s.replaced(ctx)
 		case <-s.rep.Changed():
 			if err := s.adopt(); err != nil {
 				s.events.add(slog.LevelError, "spec", "version %v is stored, but cannot be applied: %v", s.rep.Log().Version(), err)
@@ -151,6 +161,7 @@ func (s *Specification) catchUp(ctx context.Context, seen map[string]uint64) {
 			s.log.Warn("failed to compare the specification with another director, retrying", "peer", name, "error", err)
 		}
 	}
+	s.sources.catchUp(ctx, others)
 	for name := range seen {
 		if x, ok := s.peers.node.Member(name); !ok || x.State != cluster.Alive {
 			delete(seen, name)

@@ -31,13 +31,10 @@ func (s *Specification) review(r *reviewer, q *request, d *draft, out *gossip.Ch
 			return gossip.Refuse(http.StatusBadRequest, "%v", err)
 		}
 	}
-	out.Changes = spec.Compare(current.Spec, &d.shared.Spec)
+	out.Changes = limitChanges(spec.Compare(current.Spec, &d.shared.Spec))
 	out.Unchanged = q.Change.DryRun && len(out.Changes) == 0
 	if head, stored := s.rep.Log().Head(); stored && q.Change.DryRun {
 		out.Version = head.Version.String() // a pipeline passes it to --if-version, so that it applies exactly what it has previewed
-	}
-	if n := len(out.Changes); n > maxChanges {
-		out.Changes = append(out.Changes[:maxChanges:maxChanges], fmt.Sprintf("~ %d more differences", n-maxChanges))
 	}
 	var forbidden []string
 	for _, o := range r.outages(current.Spec, &d.shared.Spec) {
@@ -55,6 +52,14 @@ func (s *Specification) review(r *reviewer, q *request, d *draft, out *gossip.Ch
 			strings.Join(forbidden, "; "))
 	}
 	return nil
+}
+
+// limitChanges shortens a list of differences to maxChanges.
+func limitChanges(list []string) []string {
+	if n := len(list); n > maxChanges {
+		return append(list[:maxChanges:maxChanges], fmt.Sprintf("~ %d more differences", n-maxChanges))
+	}
+	return list
 }
 
 // newest returns the specification that the next change replaces. It may be stored, but not in force yet.

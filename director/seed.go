@@ -78,7 +78,7 @@ func (s *Specification) openSeed(dataDir string, k controller.Addresses) {
 		return
 	}
 	s.seed = d
-	former, _ := s.InForce()
+	former := s.Written()
 	// Otherwise the cluster may have served its own specification meanwhile.
 	continues := len(left) > 0 && len(newVIPs(&former.Spec, &d.file.Spec)) < len(d.file.Spec.VIPs)
 	if d.base != head.Change || stored && !continues {
@@ -120,7 +120,7 @@ func (s *Specification) retireSeed() {
 	if err := errors.Join(os.RemoveAll(former), os.Rename(s.seed.dir, former)); err != nil {
 		s.events.add(slog.LevelWarn, "spec", "failed to set the files of the standalone director aside: %v", err)
 	}
-	if f, _ := s.InForce(); f.Spec.Equal(&s.seed.file.Spec) {
+	if s.Written().Spec.Equal(&s.seed.file.Spec) {
 		s.events.add(slog.LevelInfo, "spec", "the cluster serves the specification that this director served when it was standalone")
 		return
 	}

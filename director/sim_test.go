@@ -27,7 +27,8 @@ const recovery = 30 * time.Second
 
 // site returns a specification with the VIP in a group.
 func site(group string) string {
-	return "vips: [{address: 192.0.2.100, group: " + group + "}]\nservices: []\n"
+	return "vips: [{address: 192.0.2.100, group: " + group + "}]\nservices: []\n" +
+		"sources: [{name: k8s, addresses: [192.0.2.128/26], group: " + group + "}]\n"
 }
 
 // found starts a cluster that serves the VIP in a group.
@@ -114,6 +115,7 @@ func runChaos(w *world, seed int) {
 	for i := range 2 {
 		clients.Go(func() { c.client(ctx, i, rand.New(rand.NewPCG(uint64(seed), uint64(i)))) })
 	}
+	clients.Go(func() { c.sourceClient(ctx, rand.New(rand.NewPCG(uint64(seed), 47))) })
 	faults := []func(){c.crash, c.isolate, c.deposeDuringChange, c.reinstall, c.moveVIP, c.replace, c.changeElection, c.promoteTwice}
 	for _, i := range c.random.Perm(len(faults)) {
 		faults[i]()
@@ -196,6 +198,7 @@ func (c *chaos) recover() {
 	c.converge()
 	time.Sleep(3 * time.Second)
 	c.converge()
+	c.convergeSource()
 	text := c.content(c.directors()[0])
 	for line, err := range c.results {
 		var refused *gossip.Error

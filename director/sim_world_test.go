@@ -357,7 +357,9 @@ func (w *world) reconnect() {
 }
 
 // holders returns the hosts that would answer an ARP request for the VIP, and those that serve it as an anycast VIP.
-func (w *world) holders() (arp, anycast []string) {
+func (w *world) holders() (arp, anycast []string) { return w.holdersOf(simVIP) }
+
+func (w *world) holdersOf(vip netip.Addr) (arp, anycast []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, h := range w.hosts {
@@ -365,10 +367,10 @@ func (w *world) holders() (arp, anycast []string) {
 		lo, _ := h.kernel.Link(context.Background(), "lo")
 		for _, a := range addresses {
 			switch {
-			case a.Prefix.Addr() != simVIP:
+			case a.Prefix.Addr() != vip:
 			case a.Index == lo.Index:
 				anycast = append(anycast, name)
-			case h.fence.answers(simVIP):
+			case h.fence.answers(vip):
 				arp = append(arp, name)
 			}
 		}
@@ -391,6 +393,9 @@ func (w *world) sample(ctx context.Context) {
 	time.Sleep(time.Millisecond / 3) // between the events of the hosts
 	for ; ctx.Err() == nil; time.Sleep(sampleInterval) {
 		arp, anycast := w.holders()
+		if sourced, _ := w.holdersOf(sourceVIP); len(sourced) > 1 && len(arp) <= 1 {
+			arp = sourced
+		}
 		w.mu.Lock()
 		if len(arp)+len(anycast) == 0 {
 			w.gaps++

@@ -46,6 +46,7 @@ type Specification struct {
 	dir            string             // of the replicated specification; "" if it is not replicated
 	cluster        election.ClusterID // in clusterFile; used only by the goroutine of run
 	reviewer       *reviewer
+	sources        *sources
 	seed           *seed         // nil unless this director was standalone before this start
 	peersChanged   chan struct{} // capacity 1: other directors have announced changes
 	recording      sync.Mutex    // held while the content of the file is recorded
@@ -79,15 +80,28 @@ func newSpecification(o *settings.Options, f *spec.File, path string, log *slog.
 		peersChanged: make(chan struct{}, 1),
 		emptyPools:   func(*spec.Spec) map[string]string { return nil },
 		source:       gossip.Spec{Source: path, Hash: f.Spec.Hash()}}
+	s.sources = &sources{s: s, updated: make(chan struct{}, 1), logs: make(map[string]*sourceLog), problems: make(map[string]string)}
 	if f.Replicated {
 		s.source = gossip.Spec{Source: "replicated"} // without a hash, it is not mistaken for a specification without VIPs
 	}
 	return s
 }
 
-// InForce returns the specification in force, without the members of pools. unfit is the reason why a newer one is not in force; "" if
-// there is none.
+// InForce returns the specification in force, with its sources but without the members of pools. unfit is the reason why a newer one is
+// not in force; "" if there is none.
 func (s *Specification) InForce() (f *spec.File, unfit string) {
+	f, unfit = s.withoutSources()
+	f, _ = s.sources.merge(f)
+	return f, unfit
+}
+
+// Written returns the specification in force as people have written it, without the VIPs and services of its sources.
+func (s *Specification) Written() *spec.File {
+	f, _ := s.withoutSources()
+	return f
+}
+
+func (s *Specification) withoutSources() (f *spec.File, unfit string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.inForce, s.unfit
@@ -96,8 +110,10 @@ func (s *Specification) InForce() (f *spec.File, unfit string) {
 // current returns the specification in force, and the replicated change from which it comes, if any.
 func (s *Specification) current() (*spec.File, replica.Entry) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.inForce, s.adopted
+	f, adopted := s.inForce, s.adopted
+	s.mu.Unlock()
+	f, _ = s.sources.merge(f)
+	return f, adopted
 }
 
 // Own returns this director's own settings.
@@ -288,6 +304,7 @@ func (s *Specification) serveDistribution(ctx context.Context, _ string, _ []byt
 
 // warnings returns the problems of the specification on this director.
 func (s *Specification) warnings() (out []string) {
+	out = s.sources.warnings(s.Written())
 	if s.Replicated() {
 		if lost := s.rep.Lost(); lost != nil {
 			out = append(out, fmt.Sprintf("%s: %v; its IPVS table stays as it is", s.o.Name, lost))

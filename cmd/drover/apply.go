@@ -27,7 +27,7 @@ func applyCommand() *cli.Command {
 			&cli.StringFlag{Name: "if-version", Usage: "fail unless `VERSION` is the current one"},
 			&cli.StringFlag{Name: "message", Aliases: []string{"m"}, Usage: "record `TEXT` in the history (default: the command)"},
 			&cli.BoolFlag{Name: "end-drains", Usage: "end the drains that commands have started"},
-			dryRunFlag, outageFlag, cmdline.ForceFlag, resultFlag,
+			sourceFlag, dryRunFlag, outageFlag, cmdline.ForceFlag, resultFlag,
 		},
 		Action: cmdline.Action(0, 1, applyAction),
 	}
@@ -72,9 +72,13 @@ func readSpec(ctx context.Context, c *cli.Context, d *api.Client, path string) (
 	if err != nil {
 		return out, cli.Exit(err, 2)
 	}
-	s, err := spec.ParseSpec(path, content)
+	parse, sourced := spec.ParseSpec, c.String("source") != ""
+	if sourced {
+		parse = func(name string, content []byte) (*spec.File, error) { return spec.ParseSource(name, content, nil) }
+	}
+	s, err := parse(path, content)
 	completed := false
-	if err != nil {
+	if err != nil && !sourced {
 		var full []byte
 		if full, completed = completeDistributorFile(content); completed {
 			content = full
@@ -108,7 +112,11 @@ func applyFile(ctx context.Context, c *cli.Context, d *api.Client, path string, 
 	in := api.Change{Content: string(input.content), Who: cmdline.User(), What: whatFor(c),
 		IfVersion: cmp.Or(c.String("if-version"), input.ifVersion),
 		DryRun:    c.Bool("dry-run"), Force: c.Bool("force"), KeepDrains: keepDrains, AllowOutage: c.Bool("allow-outage")}
-	if err := d.Do(ctx, "PUT", "/v1/spec", in, &out); err != nil {
+	route := "/v1/spec"
+	if name := c.String("source"); name != "" {
+		route = api.SourcePath(name)
+	}
+	if err := d.Do(ctx, "PUT", route, in, &out); err != nil {
 		return err
 	}
 	return reportChange(c, &out, true)

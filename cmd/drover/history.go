@@ -20,10 +20,10 @@ import (
 func historyCommand() *cli.Command {
 	return &cli.Command{
 		Name: "history", Usage: "list the changes of the specification, newest first",
-		UsageText: "drover history [-o FORMAT] [--director ADDRESS] [VERSION]",
+		UsageText: "drover history [--source NAME] [-o FORMAT] [--director ADDRESS] [VERSION]",
 		Description: "With VERSION, it prints that specification. A change without a mark is in force, unless a later one has replaced it. " +
 			"The cluster has continued without one that is marked as discarded. One that is not acknowledged yet can still end either way.",
-		Flags:  []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
+		Flags:  []cli.Flag{cmdline.DirectorFlag, sourceFlag, output.OutputFlag},
 		Action: cmdline.Action(0, 1, historyAction),
 	}
 }
@@ -31,7 +31,7 @@ func historyCommand() *cli.Command {
 func historyAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	if v := c.Args().First(); v != "" {
 		var e api.Entry
-		if err := d.Do(ctx, "GET", "/v1/history/"+url.PathEscape(v), nil, &e); err != nil {
+		if err := d.Do(ctx, "GET", api.HistoryPath(c.String("source"))+"/"+url.PathEscape(v), nil, &e); err != nil {
 			return err
 		}
 		if done, err := output.PrintAs(c.App.Writer, c.String("output"), &e); done {
@@ -41,7 +41,7 @@ func historyAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 		return err
 	}
 	var list []api.Entry
-	if err := d.Do(ctx, "GET", "/v1/history", nil, &list); err != nil {
+	if err := d.Do(ctx, "GET", api.HistoryPath(c.String("source")), nil, &list); err != nil {
 		return err
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), list); done {

@@ -59,7 +59,7 @@ func elementsOf(sections []keyed, key string) []string {
 // sectionLabel returns the prefix for the elements of a top-level key.
 func sectionLabel(key string) string {
 	switch key {
-	case "vips", "listeners", "pools", "routes":
+	case "vips", "listeners", "pools", "routes", "sources":
 		key = strings.TrimSuffix(key, "s")
 	}
 	return key + ": "

@@ -9,7 +9,7 @@ import (
 // Equal reports whether s and o have equal values in the same order; nil and empty lists are equal.
 func (s *Spec) Equal(o *Spec) bool {
 	return slices.Equal(s.VIPs, o.VIPs) && s.Distribution.Equal(&o.Distribution) && slices.Equal(s.Tickets, o.Tickets) && s.Timeouts == o.Timeouts &&
-		equalServices(s.Services, o.Services)
+		slices.EqualFunc(s.Sources, o.Sources, Source.equal) && equalServices(s.Services, o.Services)
 }
 
 func equalServices(a, b []Service) bool {
@@ -40,6 +40,7 @@ func (s *Service) Equal(o *Service) bool {
 // Clone returns a deep copy of the parts of s that can be modified.
 func (s *Spec) Clone() Spec {
 	c := Spec{VIPs: slices.Clone(s.VIPs), Services: slices.Clone(s.Services), Tickets: slices.Clone(s.Tickets), Timeouts: s.Timeouts, Distribution: s.Distribution.clone()}
+	c.Sources = cloneSources(s.Sources)
 	for i := range c.Services {
 		c.Services[i].Checks = slices.Clone(c.Services[i].Checks)
 		c.Services[i].RealServers = slices.Clone(c.Services[i].RealServers)

@@ -104,6 +104,7 @@ func (w *writer) spec(s *Spec) {
 	if text := s.formatAllTimeouts(); text != "" {
 		w.line(0, "timeouts: %s", text)
 	}
+	w.sources(s.Sources)
 	w.distribution(&s.Distribution)
 }
 

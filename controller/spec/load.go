@@ -121,6 +121,7 @@ func ParseTree(name string, content []byte) (*File, ast.Node, error) {
 	rd.readServices(&raw)
 	rd.tickets(&raw)
 	rd.timeouts(&raw)
+	rd.sources(&raw)
 	if err := r.Err(); err != nil {
 		return nil, nil, err
 	}
@@ -161,6 +162,9 @@ func (f *File) With(shared *File) (*File, error) {
 			return nil, fmt.Errorf("VIP %s is in group %q, but the groups of the cluster are: %s", v.Prefix, v.Group, strings.Join(o.Groups, ", "))
 		}
 	}
+	if err := out.checkSourceGroups(); err != nil {
+		return nil, err
+	}
 	return &out, nil
 }
 
@@ -191,6 +195,9 @@ func read(name string, r *conf.Reader, raw *rawFile) (*File, error) {
 		}
 		rd.warn(raw.Cluster.V.Voters.Pos, "cluster", "%d voters tolerate the failure of %s; one more voter would tolerate %d", n, may, n/2)
 	}
+	if raw.Cluster.Set && raw.Sources.Set {
+		r.Errorf(raw.Sources.Pos, "sources", "belong in the replicated specification, with vips and services: use drover apply")
+	}
 	if rd.file.Cluster != nil && !raw.VIPs.Set && !raw.Services.Set {
 		rd.file.Replicated, rd.file.Unknown = true, true
 		if raw.Tickets.Set {
@@ -208,6 +215,7 @@ func read(name string, r *conf.Reader, raw *rawFile) (*File, error) {
 	rd.readServices(raw)
 	rd.tickets(raw)
 	rd.timeouts(raw)
+	rd.sources(raw)
 	for i := range rd.file.Spec.Services {
 		s, w := &rd.file.Spec.Services[i], &raw.Services.V[i].V
 		in := rd.In("%s", label("services", i, w.Name))
@@ -252,8 +260,9 @@ type reader struct {
 	name string
 	file *File
 	// shared is set when reading the specification for all directors, whose own files define the default interface.
-	shared bool
-	vip    map[netip.Addr]conf.Pos // locations of the VIPs that were read
+	shared  bool
+	maxName int                     // see nameLimit
+	vip     map[netip.Addr]conf.Pos // locations of the VIPs that were read
 }
 
 // warn adds a warning, for values that are allowed but probably unintended.
@@ -481,7 +490,7 @@ func groupName(r *conf.Reader, v conf.Value) string {
 }
 
 // properName reads the name of an object. It returns "" if the name is missing or invalid.
-func properName(r *conf.Reader, v conf.Value) string {
+func properName(r *conf.Reader, v conf.Value, maxName int) string {
 	if !v.Set {
 		return ""
 	}

@@ -22,6 +22,7 @@ type (
 		Services conf.At[[]conf.At[rawService]] `yaml:"services"`
 		Tickets  conf.At[[]conf.At[rawTickets]] `yaml:"tickets"`
 		Timeouts conf.At[rawTimeouts]           `yaml:"timeouts"`
+		Sources  conf.At[[]conf.At[rawSource]]  `yaml:"sources"`
 
 		// For distributors:
 		Listeners conf.At[rawElements] `yaml:"listeners"`

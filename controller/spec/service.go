@@ -124,7 +124,7 @@ type tunnel struct {
 }
 
 func (s *serviceReader) read() {
-	s.svc.Name = properName(s.r, s.raw.Name)
+	s.svc.Name = properName(s.r, s.raw.Name, s.nameLimit())
 	s.persistent = s.raw.Persistence.Set
 	s.key()
 	s.scheduling()
@@ -466,7 +466,7 @@ func (s *serviceReader) servers() {
 // server reads a real server; ok is false if any part of it is invalid.
 func (s *serviceReader) server(r *conf.Reader, raw *rawServer, pos conf.Pos) (d RealServer, ok bool) {
 	ok = true
-	d.Name = properName(r, raw.Name)
+	d.Name = properName(r, raw.Name, s.nameLimit())
 	if raw.Name.Set && d.Name == "" {
 		ok = false
 	}

@@ -19,6 +19,7 @@ type Spec struct {
 	Services []Service
 	Tickets  []PoolTickets // pools that do not use the defaults
 	Timeouts ipvs.Timeouts // of connections in the kernel
+	Sources  []Source
 
 	Distribution Distribution
 }

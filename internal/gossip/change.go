@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"strings"
 )
 
@@ -70,12 +71,17 @@ type Code string
 // LeaderChanged means that the director is not the active one, and has changed nothing.
 const LeaderChanged Code = "leader_changed"
 
+// AddressInUse means that new VIPs of a source are in use.
+const AddressInUse Code = "address_in_use"
+
 // Error is returned by a director that did not execute a request, or does not know whether it did.
 type Error struct {
 	Status  int     `json:"-"` // HTTP status
 	Text    string  `json:"error"`
 	Code    Code    `json:"code,omitempty"`
 	Outcome Outcome `json:"outcome,omitempty"` // of a change of the specification
+	// Addresses has the VIPs that an error with the code AddressInUse is about.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
 }
 
 // UnknownOutcome returns the error for a change that may have been made.

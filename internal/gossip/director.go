@@ -23,6 +23,8 @@ type Director struct {
 	Drained []string `json:"drained,omitempty"`
 	// Unfit has the groups that this director cannot serve, with the reason after [UnfitPrefix].
 	Unfit map[string]string `json:"unfit,omitempty"`
+	// Sources has the newest versions of the sources, by name.
+	Sources map[string]SourceVersion `json:"sources,omitempty"`
 	// Ineligible has the same reasons with codes.
 	Ineligible map[string]Ineligibility `json:"ineligible,omitempty"`
 	Reach      *Reach                   `json:"reach,omitempty"`
@@ -112,4 +114,10 @@ type SyncReport struct {
 	Error   string   `json:"error,omitempty"`
 	// Subnets are the subnets of the interface on which the daemons run.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
+}
+
+// SourceVersion has the newest version of a source that a director has stored, and the newest acknowledged one.
+type SourceVersion struct {
+	Version string `json:"version"`
+	Acked   string `json:"acked"`
 }

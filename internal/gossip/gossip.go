@@ -30,6 +30,9 @@ const (
 
 	KindDistribution byte = 9  // requests of distributors for their configuration, JSON
 	KindCertificates byte = 10 // requests among distributors, JSON of CertificatesRequest
+
+	KindSourceReplica byte = 11 // requests of package replica for a source, after its name and a newline
+	KindSourceChange  byte = 12 // like KindChange, for a source: releases without sources would take it for the specification
 )
 
 // Keys of records.

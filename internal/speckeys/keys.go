@@ -34,6 +34,8 @@ var keys = map[string]key{
 		"timeouts.upgrade"},
 	"distributor.access_log": {},
 
+	"sources": {},
+
 	"drained with an address": {"drained", func(v, _ *value) bool { return strings.ContainsAny(v.text, ":/") }},
 
 	"listeners.address as a list":     {"listeners.address", isList},

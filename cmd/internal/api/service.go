@@ -50,6 +50,9 @@ type Service struct {
 	Traffic   Traffic  `json:"traffic"`
 	Servers   []Server `json:"servers"`
 
+	// Source is the source that owns the service; "" for the specification.
+	Source string `json:"source,omitempty"`
+
 	MinServers int `json:"min_servers,omitempty"`
 
 	// Announce is set for an anycast VIP: bgp, or none if another program advertises it. Active is then the director that

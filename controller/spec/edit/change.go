@@ -51,6 +51,14 @@ func (r Ref) Find(s *spec.Spec) (*spec.Service, error) {
 	for i := range s.Services {
 		names[i] = s.Services[i].Name
 	}
+	if len(s.Sources) > 0 {
+		owners := make([]string, len(s.Sources))
+		for i := range s.Sources {
+			owners[i] = s.Sources[i].Name
+		}
+		return nil, fmt.Errorf("service %s is not in the specification: %s; only its owner can change a service of a source (%s)", r,
+			listed("the services are", names), listed("the sources are", owners))
+	}
 	return nil, fmt.Errorf("service %s does not exist: %s", r, listed("the services are", names))
 }
 

@@ -355,12 +355,15 @@ func (s *Server) History(ctx context.Context) ([]api.Entry, error) {
 	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
 		return nil, err
 	}
-	l := s.director.Specification.Log()
+	return entriesOf(s.director.Specification.Log()), nil
+}
+
+func entriesOf(l replica.Log) []api.Entry {
 	out := []api.Entry{}
 	for _, e := range l.List() {
 		out = append(out, entryOf(e, l, false))
 	}
-	return out, nil
+	return out
 }
 
 // Version returns a version of the specification with its content.
@@ -371,11 +374,14 @@ func (s *Server) Version(ctx context.Context, version string) (*api.Entry, error
 	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
 		return nil, err
 	}
+	return versionIn(s.director.Specification.Log(), version)
+}
+
+func versionIn(l replica.Log, version string) (*api.Entry, error) {
 	v, err := replica.ParseVersion(version)
 	if err != nil {
 		return nil, gossip.Refuse(http.StatusBadRequest, "%v", err)
 	}
-	l := s.director.Specification.Log()
 	e, err := l.Get(v)
 	if err != nil {
 		return nil, gossip.Refuse(http.StatusNotFound, "%v", err)

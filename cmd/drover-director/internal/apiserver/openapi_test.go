@@ -15,7 +15,8 @@ import (
 
 // The document has every route, and describes the responses of a running director.
 func TestOpenAPI(t *testing.T) {
-	const services = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, real_servers: [10.0.0.11, 10.0.0.12]}]\n"
+	const services = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, real_servers: [10.0.0.11, 10.0.0.12]}]\n" +
+		"sources: [{name: k8s, addresses: [192.0.2.128/26]}]\n"
 	d, _, stop := running(t, t.TempDir(), "director: {interface: eth0, socket: \"\"}\n"+services)
 	defer stop()
 	d.SetLoginLink(func(string) (string, error) { return "http://127.0.0.1:9180/#login=x", nil })
@@ -37,6 +38,15 @@ func TestOpenAPI(t *testing.T) {
 	}
 	c.Send("POST /v1/servers/undrain", `{"server": "10.0.0.11"}`, 200)
 	c.Send("POST /v1/history/"+changed.Version+"/rollback", "{}", 200)
+	source := c.Send("PUT /v1/sources/k8s", `{"content": "vips: [192.0.2.130]\nservices: []"}`, 200)
+	if err := json.Unmarshal([]byte(source), &changed); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{"", "/history", "/history/" + changed.Version} {
+		c.Send("GET /v1/sources/k8s"+path, "", 200)
+	}
+	c.Send("POST /v1/sources/k8s/history/"+changed.Version+"/rollback", "{}", 200)
+	c.Send("GET /v1/sources/other", "", 404)
 	c.Send("PUT /v1/timeouts", `{"tcp": 900}`, 200)
 	c.Send("POST /v1/zero", "{}", 200)
 	c.Send("POST /v1/page", "", 200)

@@ -36,7 +36,7 @@ func (s *Server) plan(ctx context.Context, in api.Plan) (*api.Planned, error) {
 		if err != nil {
 			return nil, gossip.Refuse(http.StatusBadRequest, "%v", err)
 		}
-		next = &f.Spec
+		next = s.director.Specification.WithSources(&f.Spec)
 	}
 	p, err := s.planFor(ctx, s.withMembers(next), spec.Ownership(in.Ownership))
 	if err != nil {

@@ -37,7 +37,7 @@ var apiInfo = routes.Info{Daemon: "director", Socket: api.DefaultSocket, Encodin
 // Viewers and operators may do what the page lets them do. The page does not show the text of the specification, which can contain
 // password hashes and the headers of checks.
 func (s *Server) table() routes.Table {
-	return slices.Concat(s.stateRoutes(), s.specificationRoutes(), s.drainRoutes(), s.clusterRoutes()).WithDocument(apiInfo)
+	return slices.Concat(s.stateRoutes(), s.specificationRoutes(), s.sourceRoutes(), s.drainRoutes(), s.clusterRoutes()).WithDocument(apiInfo)
 }
 
 func (s *Server) stateRoutes() routes.Table {

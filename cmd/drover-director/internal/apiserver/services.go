@@ -62,7 +62,7 @@ func (s *Server) Document() *api.Document {
 		}
 		return out
 	}
-	written, _ := s.specifications()
+	written := &current.Written().Spec
 	return &api.Document{Content: string(written.Format()), Path: s.path, Replicated: current.Editable(), Version: s.named(current.Source()).Version}
 }
 
@@ -105,6 +105,12 @@ func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error
 	v.lacking = s.director.Members.Lacking(v.base)
 	v.since, out.Version = s.stateTimes.all(), s.named(s.director.Specification.Source()).Version
 	out.Services = v.services()
+	if sources := v.base.Sources; len(sources) > 0 {
+		written := s.director.Specification.Written().Spec.Addresses()
+		for i := range out.Services {
+			out.Services[i].Source = ownerOf(&v.base.Services[i], sources, written)
+		}
+	}
 	return out, nil
 }
 

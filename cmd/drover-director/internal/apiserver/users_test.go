@@ -148,10 +148,11 @@ func (s *site) send(base, user, route, body string, header ...string) (int, stri
 func TestRolesOfRoutes(t *testing.T) {
 	deployer := []string{"getOpenAPI", "getServices", "getDrainProgress", "drainServer", "undrainServer"}
 	viewer := []string{"getOpenAPI", "getServices", "getDrainProgress", "getVerdict", "getStatus", "getChecks", "getEvents", "getRouting",
-		"getSinks", "getHistory", "getCluster"}
+		"getSinks", "getSourceHistory", "getHistory", "getCluster"}
 	operator := slices.Concat(viewer, []string{"drainServer", "undrainServer", "rollBack", "handOver"})
 	admin := slices.Concat(operator, []string{"testSinks", "getTimeouts", "setTimeouts", "resetCounters", "getSpecification",
-		"applySpecification", "getDiff", "plan", "getVersion", "setMaintenance"})
+		"applySpecification", "getDiff", "plan", "getVersion", "setMaintenance", "getSource", "applySource",
+		"getSourceVersion", "rollBackSource"})
 	s := newSite(t)
 	table := apiserver.Table(s.server)
 	if err := table.Validate(); err != nil {

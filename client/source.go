@@ -1,0 +1,46 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"unicode/utf8"
+)
+
+// Source has the VIPs and services that a program owns, and what it needs to choose them.
+type Source struct {
+	_       extensible
+	Name    string `json:"name"`
+	Version string `json:"version"` // for [Client.ApplySource]; "none" before the first change
+	Content string `json:"content"` // as it was applied
+
+	Addresses []netip.Prefix    `json:"addresses"` // the ranges that its VIPs must be in
+	Reserved  []netip.Addr      `json:"reserved"`  // the addresses in these ranges that the specification uses
+	Skipped   map[string]string `json:"skipped"`   // the services that are not served, with the reasons
+
+	Leader    bool           `json:"leader"`    // the responding director orders changes
+	Epoch     uint64         `json:"epoch"`     // of the leader; it changes with each takeover
+	Directors []netip.Addr   `json:"directors"` // the addresses of the directors
+	Networks  []netip.Prefix `json:"networks"`  // the subnets of the interface on which the responding director serves the VIPs
+}
+
+// Source returns a source that the specification declares. It needs the role admin.
+func (c *Client) Source(ctx context.Context, name string) (*Source, error) {
+	out := new(Source)
+	if err := c.do(ctx, http.MethodGet, "/v1/sources/"+url.PathEscape(name), false, nil, out); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ApplySource replaces the VIPs and services of a source with YAML or JSON text. Unless ifVersion is "", that version must be in force.
+// If new VIPs are in use, nothing is changed, and [Error].AddressesInUse has them. It needs the role admin.
+func (c *Client) ApplySource(ctx context.Context, name string, content []byte, ifVersion string) (*Result, error) {
+	if !utf8.Valid(content) { // encoding/json would replace the invalid bytes
+		return nil, errors.New("the content is not UTF-8")
+	}
+	body := map[string]any{"content": string(content)}
+	return c.change(ctx, http.MethodPut, "/v1/sources/"+url.PathEscape(name), body, Options{IfVersion: ifVersion})
+}

@@ -1,0 +1,144 @@
+package apiserver
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/routes"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+func (s *Server) sourceRoutes() routes.Table {
+	return routes.Table{{
+		Pattern: "GET /v1/sources/{name}", ID: "getSource", Roles: routes.Admins, Handler: withRequest[routes.NoBody](s.serveSource),
+		Doc: "Get the VIPs and services of a source as YAML text, with the addresses that it may use",
+	}, {
+		Pattern: "PUT /v1/sources/{name}", ID: "applySource", Roles: routes.Admins, Handler: withRequest[api.Change](s.changeSource),
+		LargeBody: true,
+		Doc: "Replace the VIPs and services of a source on all directors\nIf new VIPs are in use, nothing is changed, and the error has " +
+			"the code address_in_use and lists them in addresses.",
+	}, {
+		Pattern: "GET /v1/sources/{name}/history", ID: "getSourceHistory", Roles: routes.Viewers,
+		Handler: withRequest[routes.NoBody](func(ctx context.Context, r *http.Request) ([]api.Entry, error) {
+			l, err := s.sourceLog(ctx, r)
+			return entriesOf(l), err
+		}),
+		Doc: "List the versions of a source, newest first, without their content",
+	}, {
+		Pattern: "GET /v1/sources/{name}/history/{version}", ID: "getSourceVersion", Roles: routes.Admins,
+		Handler: withRequest[routes.NoBody](func(ctx context.Context, r *http.Request) (*api.Entry, error) {
+			l, err := s.sourceLog(ctx, r)
+			if err != nil {
+				return nil, err
+			}
+			return versionIn(l, r.PathValue("version"))
+		}),
+		Doc: "Get a version of a source with its content",
+	}, {
+		Pattern: "POST /v1/sources/{name}/history/{version}/rollback", ID: "rollBackSource", Roles: routes.Admins,
+		Handler: withRequest[api.Change](s.changeSource),
+		Doc:     "Restore a version of a source\ncontent is ignored.",
+	}}
+}
+
+func (s *Server) sourceLog(ctx context.Context, r *http.Request) (replica.Log, error) {
+	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
+		return replica.Log{}, err
+	}
+	return s.director.Specification.SourceLog(ctx, r.PathValue("name"))
+}
+
+func (s *Server) changeSource(ctx context.Context, r *http.Request) (*api.Changed, error) {
+	ch, err := decodeChange(r)
+	if err != nil {
+		return nil, err
+	}
+	if len(ch.Content) > api.MaxSpec {
+		return nil, errLongSpec
+	}
+	out, err := s.director.Specification.ChangeSource(ctx, r.PathValue("name"), ch, r.PathValue("version"))
+	if errors.Is(err, director.ErrNotReplicated) {
+		return nil, NotReplicatedError(s.path)
+	}
+	return out, err
+}
+
+func (s *Server) serveSource(ctx context.Context, r *http.Request) (*api.Source, error) {
+	l, err := s.sourceLog(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	current := s.director.Specification
+	written := current.Written()
+	out := &api.Source{Name: r.PathValue("name"), Version: gossip.NoVersion, Skipped: make(map[string]string)}
+	source := written.Spec.Source(out.Name)
+	if source == nil {
+		return nil, gossip.Refuse(http.StatusNotFound, "source %s has just been removed", out.Name)
+	}
+	if head, ok := l.Head(); ok {
+		out.Version, out.Content = head.Change.String(), string(head.Content)
+	}
+	used := slices.SortedFunc(maps.Keys(written.Spec.Addresses()), netip.Addr.Compare)
+	out.Addresses, out.Reserved = source.Addresses, slices.DeleteFunc(used, func(a netip.Addr) bool { return !source.Contains(a) })
+	for _, x := range current.Skipped() {
+		if x.Source == out.Name && x.Service != "" {
+			out.Skipped[x.Service] = x.Why
+		}
+	}
+	if leader, epoch, err := current.Leader(ctx, false); err == nil && leader == s.director.Settings.Name {
+		out.Leader, out.Epoch = true, epoch
+	}
+	s.addTopology(out)
+	return out, nil
+}
+
+// addTopology adds the addresses of the directors, and the subnets of this one.
+func (s *Server) addTopology(out *api.Source) {
+	f, _ := s.director.Specification.InForce()
+	vips := f.Spec.Addresses()
+	for _, p := range interfacePrefixes(f.Director.Interface) {
+		if !vips[p.Addr()] && !p.Addr().IsLinkLocalUnicast() {
+			out.Directors, out.Networks = append(out.Directors, p.Addr()), append(out.Networks, p.Masked())
+		}
+	}
+	for _, m := range s.director.Node.Members() {
+		if a := m.Address.Addr().Unmap(); m.Role == cluster.Director && m.State != cluster.Left && !s.director.Settings.Standalone {
+			out.Directors = append(out.Directors, a)
+		}
+	}
+	slices.SortFunc(out.Directors, netip.Addr.Compare)
+	out.Directors = slices.Compact(out.Directors)
+}
+
+// interfacePrefixes returns the addresses of an interface; none if it does not exist.
+func interfacePrefixes(name string) (out []netip.Prefix) {
+	link, err := net.InterfaceByName(name)
+	if err != nil {
+		return nil
+	}
+	list, _ := link.Addrs() // it may have disappeared
+	for _, a := range list {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// ownerOf returns the source of a service in force; "" if it is in the specification, which has the addresses in written.
+func ownerOf(svc *spec.Service, sources []spec.Source, written map[netip.Addr]bool) string {
+	if i := slices.IndexFunc(sources, func(x spec.Source) bool { return x.Contains(svc.Addr) }); i >= 0 && !written[svc.VIP()] {
+		return sources[i].Name
+	}
+	return ""
+}

@@ -1,0 +1,207 @@
+package director
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/wakeup"
+)
+
+// ChangeSource is like [Specification.Change] for the VIPs and services of a source. It changes the specification if source is "".
+func (s *Specification) ChangeSource(ctx context.Context, source string, c gossip.Change, rollback string) (*gossip.Changed, error) {
+	if c.IfVersion == (replica.Version{}).String() { // as a base, the zero version is no condition
+		c.IfVersion = gossip.NoVersion
+	}
+	out, err := s.change(ctx, request{Change: c, Rollback: rollback, From: s.o.Name, Source: source})
+	if err == nil || errors.Is(err, ErrNotReplicated) {
+		return out, err
+	}
+	return nil, withOutcome(err)
+}
+
+// SourceLog returns the history of a source, after fetching the newer versions that other directors have announced.
+func (s *Specification) SourceLog(ctx context.Context, name string) (replica.Log, error) {
+	if _, err := declaration(&s.Written().Spec, name); err != nil {
+		return replica.Log{}, err
+	}
+	s.sources.catchUp(ctx, s.peers.others())
+	s.sources.adopt()
+	return s.sources.history(name), nil
+}
+
+// Skipped returns the VIPs and services of sources that are not in force.
+func (s *Specification) Skipped() []spec.Skipped {
+	_, skipped := s.sources.merge(s.Written())
+	return skipped
+}
+
+// WithSources returns another specification as it would be served, with the VIPs and services of its sources.
+func (s *Specification) WithSources(written *spec.Spec) *spec.Spec {
+	f := *s.Own()
+	f.Spec = *written
+	merged, _ := f.WithSources(s.sources.inForce())
+	return &merged.Spec
+}
+
+// logOf returns the log of a source, or of the specification if source is "".
+func (s *Specification) logOf(source string) replica.Log {
+	if source == "" {
+		return s.rep.Log()
+	}
+	return s.sources.history(source)
+}
+
+func declaration(written *spec.Spec, name string) (*spec.Source, error) {
+	if source := written.Source(name); source != nil {
+		return source, nil
+	}
+	return nil, gossip.Refuse(http.StatusNotFound, "the specification has no source %.100q: add it, such as "+
+		"sources: [{name: NAME, addresses: [192.0.2.128/26]}]", name)
+}
+
+// orderSource changes a source. Only the active director may call it.
+func (s *Specification) orderSource(ctx context.Context, epoch uint64, q *request) (*gossip.Changed, error) {
+	leave, err := s.awaitTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	written := *s.Own()
+	written.Spec = *s.newest().Spec
+	source, err := declaration(&written.Spec, q.Source)
+	if err != nil {
+		return nil, err
+	}
+	s.sources.catchUp(ctx, s.peers.others())
+	s.sources.adopt()
+	d, err := s.readDraft(q)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.logOf(q.Source).CheckBase(d.base); err != nil {
+		return nil, gossip.Refuse(http.StatusConflict, "source %s: %v", q.Source, err)
+	}
+	if d.shared, err = spec.ParseSource("source "+q.Source, d.content, source); err != nil {
+		return nil, gossip.Refuse(http.StatusBadRequest, "%v", err)
+	}
+	out, err := s.reviewSource(ctx, q, &written, d.shared)
+	if err == nil && !q.Change.DryRun {
+		err = s.storeSource(ctx, epoch, q, &d, out)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// reviewSource validates the next content of a source against the specification and the network, and describes its effects.
+func (s *Specification) reviewSource(ctx context.Context, q *request, written, next *spec.File) (*gossip.Changed, error) {
+	if written.Director.Interface == "" {
+		return nil, gossip.Refuse(http.StatusBadRequest, "sources use the default interface: set director: interface in the directors' files")
+	}
+	contents := s.sources.inForce()
+	old := cmp.Or(contents[q.Source], &spec.Spec{})
+	if !q.Change.Force {
+		if err := s.rejectUsedSourceAddresses(ctx, written, newVIPs(old, &next.Spec)); err != nil {
+			return nil, err
+		}
+	}
+	out := &gossip.Changed{Changes: limitChanges(spec.Compare(old, &next.Spec))}
+	out.Unchanged = q.Change.DryRun && len(out.Changes) == 0
+	for _, w := range next.Warnings {
+		out.Warnings = append(out.Warnings, w.Error())
+	}
+	_, before := written.WithSources(contents)
+	merged, skipped := written.WithSources(with(contents, q.Source, &next.Spec))
+	for i := range skipped {
+		if x := &skipped[i]; x.Source != q.Source && !slices.Contains(before, *x) {
+			return nil, gossip.Refuse(http.StatusBadRequest, "source %s has a service %q already: choose another name", x.Source, x.Service)
+		}
+	}
+	own := slices.DeleteFunc(skipped, func(x spec.Skipped) bool { return x.Source != q.Source })
+	out.Warnings = append(out.Warnings, describeSkipped(own)...)
+	var err error
+	if q.Change.DryRun {
+		out.Plan, err = s.dryRun(ctx, &merged.Spec)
+	}
+	return out, err
+}
+
+// rejectUsedSourceAddresses returns an error with all those new VIPs of a source that the specification or another host uses.
+func (s *Specification) rejectUsedSourceAddresses(ctx context.Context, written *spec.File, vips []spec.VIP) error {
+	reserved, used := written.Spec.Addresses(), make(map[netip.Addr]string)
+	vips = slices.DeleteFunc(vips, func(v spec.VIP) bool {
+		if a := v.Prefix.Addr(); reserved[a] {
+			used[a] = "an address of the specification"
+		}
+		return reserved[v.Prefix.Addr()]
+	})
+	maps.Copy(used, s.usedAddresses(ctx, vips))
+	if len(used) == 0 {
+		return nil
+	}
+	list := slices.SortedFunc(maps.Keys(used), netip.Addr.Compare)
+	return &gossip.Error{Status: http.StatusBadRequest, Code: gossip.AddressInUse, Addresses: list,
+		Text: fmt.Sprintf("%s is %s: a VIP must be an address that no host uses", list[0], used[list[0]])}
+}
+
+// storeSource replicates a change of a source, and completes out.
+func (s *Specification) storeSource(ctx context.Context, epoch uint64, q *request, d *draft, out *gossip.Changed) error {
+	l, err := s.sources.log(q.Source)
+	if err != nil {
+		return err
+	}
+	meta := replica.Meta{Who: plaintext.Clip(q.Change.Who, replica.MaxWho), What: plaintext.Clip(q.Change.What, replica.MaxWhat)}
+	res, err := d.store(ctx, l.Replicator, epoch, meta)
+	s.sources.adopt()
+	wakeup.Signal(s.sources.updated)
+	switch {
+	case errors.Is(err, replica.ErrConflict):
+		return gossip.Refuse(http.StatusConflict, "source %s: %v", q.Source, err)
+	case errors.Is(err, replica.ErrNotAcknowledged), errors.Is(err, replica.ErrLeftOver):
+		return gossip.UnknownOutcome(fmt.Errorf("source %s: %w", q.Source, err))
+	case err != nil:
+		return fmt.Errorf("source %s on director %q: %w", q.Source, s.o.Name, err)
+	}
+	if !res.Unchanged {
+		s.events.add(slog.LevelInfo, "spec", "source %s: %v, by %s", q.Source, res, cmp.Or(meta.Who, "somebody"))
+	}
+	describeResult(&res, out)
+	return nil
+}
+
+// protectSources rejects a change of the specification after which VIPs or services of a source would no longer be served.
+func (s *Specification) protectSources(d *draft) error {
+	current := *s.Own()
+	if current.Spec = *s.newest().Spec; len(current.Spec.Sources) == 0 {
+		return nil
+	}
+	contents := s.sources.inForce()
+	_, before := current.WithSources(contents)
+	_, after := d.full.WithSources(contents)
+	lost := describeSkipped(slices.DeleteFunc(after, func(x spec.Skipped) bool {
+		return slices.ContainsFunc(before, func(o spec.Skipped) bool { return o.VIP == x.VIP && o.Service == x.Service })
+	}))
+	for _, source := range current.Spec.Sources {
+		if c := contents[source.Name]; c != nil && len(c.VIPs) > 0 && d.full.Spec.Source(source.Name) == nil {
+			lost = append(lost, fmt.Sprintf("source %s is removed, although it has VIPs", source.Name))
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	return gossip.Refuse(http.StatusBadRequest, "the change is rejected, because after it %s (drover apply --force accepts that)",
+		strings.Join(lost, "; "))
+}
