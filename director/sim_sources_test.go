@@ -96,7 +96,7 @@ func TestSourceAndSpecificationAreSeparate(t *testing.T) {
 			w.must(w.write("d2", sourceText(fmt.Sprint("s", n))))
 		}
 		if n := s.Log().Len(); n != 1 {
-			t.Errorf("the specification has %d versions", n)
+			w.t.Errorf("the specification has %d versions", n)
 		}
 		own := strings.Replace(site("default"), "services: []", "services: [{name: web, address: 192.0.2.100, port: 80, real_servers: []}]", 1)
 		w.must(w.edit("d1", func(string) string { return own }))
@@ -108,9 +108,9 @@ func TestSourceAndSpecificationAreSeparate(t *testing.T) {
 			strings.Replace(own, "name: web", "name: s59", 1),
 			strings.Replace(own, "192.0.2.100, port", "192.0.2.130, port", 1),
 		} {
-			_, err := s.Change(t.Context(), gossip.Change{Content: text}, "")
+			_, err := s.Change(w.t.Context(), gossip.Change{Content: text}, "")
 			if refused, ok := errors.AsType[*gossip.Error](err); !ok || refused.Status != 400 || !strings.Contains(refused.Text, "source k8s") {
-				t.Errorf("%s: %v", text, err)
+				w.t.Errorf("%s: %v", text, err)
 			}
 		}
 
@@ -118,15 +118,15 @@ func TestSourceAndSpecificationAreSeparate(t *testing.T) {
 		w.must(w.edit("d1", func(string) string { return taken })) // with force
 		w.awaitServed("web", "d1", "d2")
 		if got := w.director("d2").Warnings(); !slices.Contains(got, "service s59 of source k8s is not served: the specification uses 192.0.2.130") {
-			t.Errorf("warnings: %q", got)
+			w.t.Errorf("warnings: %q", got)
 		}
 		for _, name := range []string{"d1", "d2"} {
 			refused, ok := errors.AsType[*gossip.Error](w.write(name, "vips: [192.0.2.131, 192.0.2.132]\nservices: []"))
 			if !ok || refused.Code != gossip.AddressInUse || fmt.Sprint(refused.Addresses) != "[192.0.2.131]" {
-				t.Errorf("through %s: %+v", name, refused)
+				w.t.Errorf("through %s: %+v", name, refused)
 			}
 			if why := w.director(name).Eligibility.why("default"); why != "" {
-				t.Errorf("%s is not eligible: %s", name, why)
+				w.t.Errorf("%s is not eligible: %s", name, why)
 			}
 		}
 		w.must(w.edit("d1", func(string) string { return own }))
