@@ -85,7 +85,7 @@ func (f *figures) print(w io.Writer, proxies []*proxy) {
 			for _, s := range f.Samples[p.name] {
 				v = append(v, s[i])
 			}
-			fmt.Fprintf(tw, "\t%.3g", middle(v))
+			fmt.Fprintf(tw, "\t%.4g", middle(v))
 		}
 		fmt.Fprintln(tw, "\t")
 	}

@@ -27,8 +27,8 @@ func named(name, program string) (string, error) {
 // configurations are equivalent configurations of the proxies, with placeholders such as ${http}.
 type configurations struct{ haproxy, nginx, drover string }
 
-// competitors writes the configurations of all proxies to files whose names begin with prefix. servers has the placeholders for the ports of
-// the servers, each followed by its value.
+// competitors writes the configurations of all proxies to files whose names begin with prefix. servers has the placeholders for the ports
+// of the servers, each followed by its value.
 func competitors(dir, prefix string, o options, all configurations, servers []string) (out []*proxy, err error) {
 	free, err := freePorts(3 * (len(o.haproxy) + len(o.nginx) + 2)) // at once: proxies that got the same port would share it silently
 	if err != nil {
