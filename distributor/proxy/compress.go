@@ -92,7 +92,7 @@ func (x *exchange) startEncoding(r *message.Response, space []byte) []byte {
 		space = message.AppendLine(space, "Vary", "Accept-Encoding")
 	}
 	weak := unchanged && c.weak
-	if !unchanged && x.selectEncoder(r.Length) {
+	if !unchanged && x.selectEncoder(r) {
 		r.Remove("content-length")
 		r.Remove("accept-ranges") // ranges of the server refer to the uncompressed content
 		r.Length, weak = message.Unknown, true
@@ -108,16 +108,15 @@ func (x *exchange) startEncoding(r *message.Response, space []byte) []byte {
 	return space
 }
 
-// selectEncoder sets x.encoding if the response has a body, and reports whether the response has the coding of x.compression. length is
-// that of the body, or negative.
-func (x *exchange) selectEncoder(length int64) bool {
+// selectEncoder sets x.encoding if the response has a body, and reports whether the response has the coding of x.compression.
+func (x *exchange) selectEncoder(r *message.Response) bool {
 	c, shared := &x.compression, &x.client.w.compressor
 	if c.coding == "" || x.toHead {
 		return c.coding != ""
 	}
 	pool := &shared.pools[c.rules.Level]
 	pool.Level = c.rules.Level
-	if 0 <= length && length <= compressPiece && !x.trip.streams && !x.client.w.Crowded() {
+	if x.collectsBody(r) {
 		x.encoding, x.trip.endsAtLength = &encoding{x: x, whole: true}, false
 		return true
 	}
@@ -130,6 +129,12 @@ func (x *exchange) selectEncoder(length int64) bool {
 		x.encoding, x.trip.endsAtLength = &encoding{x: x, encoder: e}, false
 	}
 	return e != nil
+}
+
+// collectsBody reports whether to wait for the whole body before compressing it. Applications opt out as they do with nginx.
+func (x *exchange) collectsBody(r *message.Response) bool {
+	short := 0 <= r.Length && r.Length <= compressPiece
+	return short && !x.trip.streams && !x.client.w.Crowded() && !r.Lists("X-Accel-Buffering", "no")
 }
 
 // stopEncoding releases the encoder when the exchange has ended, successfully or not.

@@ -2,6 +2,8 @@ package proxy
 
 import (
 	"bytes"
+	"compress/gzip"
+	"io"
 	"net/http"
 	"strconv"
 	"testing"
@@ -42,6 +44,28 @@ func TestShortResponsesNeedNoEncoderOfTheirOwn(t *testing.T) {
 			if got := decoded(t, res); !bytes.Equal(got, content(i)) {
 				t.Fatalf("response %d has other content: %d bytes, want %d", i, len(got), len(content(i)))
 			}
+		}
+	})
+}
+
+func TestShortResponsesCanOptOutOfBeingCollected(t *testing.T) {
+	text := words(20_000)
+	server := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/plain")
+		w.Header().Set("Content-Length", strconv.Itoa(2*len(text)))
+		w.Header().Set("X-Accel-Buffering", "no")
+		_, _ = w.Write(text)
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	}
+	eachProtocol(t, ", compression: true", "", "{path: /h1, pool: h1}, {pool: h2}", server, func(t *testing.T, c *http.Client, url string) {
+		from, err := gzip.NewReader(request(t, c, "GET", url+"/a", "Accept-Encoding: gzip").Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := make([]byte, len(text))
+		if _, err := io.ReadFull(from, got); err != nil || !bytes.Equal(got, text) {
+			t.Errorf("the first half has not arrived unchanged: %v", err)
 		}
 	})
 }
