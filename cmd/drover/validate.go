@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/cmd/internal/keyref"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
@@ -37,9 +38,9 @@ func validateCommand() *cli.Command {
 	return &cli.Command{
 		Name: "validate", Usage: "check configuration files and specifications, on any machine",
 		UsageText: "drover validate [--as KIND] [--strict] FILE...",
-		Description: "It needs no root, no daemon and no IPVS, and reads only the given files; - is standard input. The keys of a file " +
-			"determine its kind. To check a file together with its host, such as its interfaces and certificates, run the daemon there " +
-			"with --check.\n\n" +
+		Description: "It needs no root, no daemon and no IPVS, and reads only the given files; - is standard input. The kind of a file " +
+			"follows from its comment for editors, a standard name such as site.yaml or director.yaml, or else its keys. To check a file " +
+			"together with its host, such as its interfaces and certificates, run the daemon there with --check.\n\n" +
 			"Exit status: 0 if all files are valid, otherwise 2.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "as", Usage: "treat the files as `KIND`: " + strings.Join(fileKinds, ", ")},
@@ -84,6 +85,9 @@ func validateFile(c *cli.Context, path string) error {
 	}
 	kind := cmp.Or(c.String("as"), kindOfFile(path, content))
 	warnings, err := parseOnAnyHost(kind, path, content)
+	if err != nil && !c.IsSet("as") && declaredKind(path, content) == "" {
+		return fmt.Errorf("%w\n%s: was read as %s, because of its keys; --as selects another kind", err, path, kind)
+	}
 	if err != nil {
 		return err
 	}
@@ -165,8 +169,28 @@ func parseAs(kind, name string, content []byte) (conf.Errors, error) {
 	return f.Warnings, nil
 }
 
-// kindOfFile derives the kind of a file from its top-level keys, or from its name if several kinds have these keys.
+// declaredKind returns the kind that the comment for editors or a standard file name gives a file; "" if there is none.
+func declaredKind(path string, content []byte) string {
+	first, _, _ := strings.Cut(string(content[:min(len(content), 1024)]), "\n")
+	for _, kind := range fileKinds {
+		if strings.Contains(first, "$schema=") && strings.HasSuffix(strings.TrimSpace(first), keyref.Find(kind).SchemaName()) {
+			return kind
+		}
+	}
+	switch name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)); {
+	case name == "site":
+		return specFile
+	case slices.Contains(fileKinds, name):
+		return name
+	}
+	return ""
+}
+
+// kindOfFile returns the declared kind of a file. Without one, it uses the top-level keys, and the name if several kinds have these keys.
 func kindOfFile(path string, content []byte) string {
+	if kind := declaredKind(path, content); kind != "" {
+		return kind
+	}
 	keys := topLevelKeys(content)
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(keys, name) })
@@ -174,7 +198,7 @@ func kindOfFile(path string, content []byte) string {
 	switch {
 	case has("director", "bgp"), has("services") && has("cluster", "http"):
 		return directorFile
-	case has("services", "drained"), has("listeners") && !has("cluster", "http", "session_tickets") && filepath.Base(path) == "site.yaml":
+	case has("services", "drained"):
 		return specFile
 	case has("distributor", "session_tickets", "listeners", "pools", "routes"):
 		return distributorFile

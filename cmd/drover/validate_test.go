@@ -53,3 +53,20 @@ func TestValidateSpecificationForDistributors(t *testing.T) {
 		t.Errorf("as the file of a standalone distributor: exit status %d, %q", status, errs)
 	}
 }
+
+// A damaged file must not pass as another kind.
+func TestValidateUsesTheDeclaredKind(t *testing.T) {
+	const vips = "vips: [192.0.2.10]\n"
+	for _, tc := range []struct{ name, text, want string }{
+		{"site.yaml", vips, "services: is required"},
+		{"site.yml", vips + "services: []\ndirector: {interface: eth0}\n", "belongs in its own file"},
+		{"a.yaml", "# yaml-language-server: $schema=specification.schema.json\r\n" + vips, "services: is required"},
+		{"director.yaml", vips + "services: []\n", "interface: is required"},
+		{"a.yaml", vips + "servces: []\n", "was read as realserver, because of its keys"},
+	} {
+		status, out, errs := drover(t.Context(), "", "validate", filetest.Temp(t, tc.name, tc.text))
+		if status != 2 || !strings.Contains(errs, tc.want) {
+			t.Errorf("%s, %q: exit status %d, %q, %q", tc.name, tc.text, status, out, errs)
+		}
+	}
+}
