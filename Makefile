@@ -233,7 +233,7 @@ soak-labs: soak-tools
 	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout 30m -tags 'lab soak' -run TestAlerts ./examples
 	$(MAKE) lab-test NEWEST=$(DROVER_UML)
 	$(LAB) run --kernel uml --out $(BUILD)/soak $(wildcard examples/testdata/soak/*)
-	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND) -tags 'lab soak' -run TestReadmeLabs ./examples
+	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND) -tags 'lab soak' -run 'TestReadmeLabs|TestRecipes$$' ./examples
 	for f in ufw firewalld; do $(LAB) run --kernel uml --firewall $$f $(dir $(wildcard examples/*/lab.yaml)) || exit 1; done
 
 soak-repeat: soak-tools

@@ -248,23 +248,39 @@ func (g *vipGroups) replyDeferred() {
 // roleErr explains which VIPs of a group do not match its role; nil if all do.
 func (g *vipGroups) roleErr(group string) error {
 	var errs []error
+	var vips []netip.Addr
 	for _, k := range g.keysIn(group) {
 		v := g.vips.known[k]
 		switch {
 		case v == nil:
 			errs = append(errs, fmt.Errorf("VIP %s has not been checked yet", k))
 		case g.active(group) && (v.announced() || v.hidden && !v.held), !g.active(group) && v.off():
+			continue
 		case v.err != nil:
 			errs = append(errs, fmt.Errorf("VIP %s: %s: %w", k, v.state, v.err))
 		default:
 			errs = append(errs, fmt.Errorf("VIP %s: %s", k, v.state))
 		}
+		vips = append(vips, k.Prefix.Addr())
 	}
-	if err := errors.Join(g.fenceErr, g.dropErrs[group]); err != nil && len(errs) > 0 && !g.active(group) {
+	if len(errs) == 0 {
+		return nil
+	}
+	if err := errors.Join(g.fenceErr, g.dropErrs[group]); err != nil && !g.active(group) {
 		errs = append(errs, fmt.Errorf("and the kernel may not silence it: %w", err))
 	}
-	return errors.Join(errs...)
+	return &RoleError{VIPs: vips, Err: errors.Join(errs...)}
 }
+
+// RoleError is returned by [Controller.SetRole] if some VIPs do not match the role.
+type RoleError struct {
+	VIPs []netip.Addr
+	Err  error
+}
+
+func (e *RoleError) Error() string { return e.Err.Error() }
+
+func (e *RoleError) Unwrap() error { return e.Err }
 
 // String returns active or standby.
 func (r *role) String() string {

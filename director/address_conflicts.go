@@ -43,8 +43,8 @@ func (s *Specification) rejectUsedAddresses(ctx context.Context, d *draft) error
 		return nil
 	}
 	a := vips[i].Prefix.Addr()
-	err := spec.VIPError("the specification", d.content, a, fmt.Sprintf("%s is %s: must be an address that no host uses (drover apply --force accepts it)", a, used[a]))
-	return gossip.Refuse(http.StatusBadRequest, "%v", err)
+	why := fmt.Sprintf("%s is %s: must be an address that no host uses (drover apply --force accepts it)", a, used[a])
+	return gossip.Refuse(http.StatusBadRequest, "%v", spec.VIPError("the specification", d.content, a, why))
 }
 
 // usedAddresses returns those VIPs that other hosts use, with descriptions of these hosts.

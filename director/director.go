@@ -193,7 +193,7 @@ func New(o Options) (*Director, error) {
 	if c.Standalone {
 		r.setRole = func(context.Context, string, controller.Role) error { return nil }
 	}
-	r.forced = d.Specification.abandonLost
+	r.forced, r.onlySources = d.Specification.abandonLost, d.Specification.onlySources
 	r.lifetime = func() time.Duration { return d.Specification.Own().Director.VIPLifetime }
 	r.successor, r.inherited = d.preferredSuccessor, d.Specification.seed.serving
 	r.extendInherited() // before the controller attaches the fence

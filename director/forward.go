@@ -115,7 +115,8 @@ func decodeForwarded(answer []byte) (_ *gossip.Changed, again bool, _ error) {
 	if out.Text == "" {
 		return &out.Changed, false, nil
 	}
-	err := gossip.InferOutcome(&gossip.Error{Status: out.Status, Text: out.Text, Code: out.Code, Outcome: out.Outcome, Addresses: out.Addresses})
+	err := gossip.InferOutcome(&gossip.Error{Status: out.Status, Text: out.Text, Code: out.Code, Outcome: out.Outcome,
+		Addresses: out.Addresses})
 	return nil, err.Code == gossip.LeaderChanged, err
 }
 

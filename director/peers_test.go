@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/gossiptest"
@@ -44,6 +46,7 @@ func withPeer(t *testing.T, f func(t *testing.T, d *Director, announce func(goss
 		d := &Director{Settings: o, Node: d1, Election: k, peers: others, Roles: newRoles(o, log, func(Event) {}, others)}
 		d.Eligibility = newEligibility(eligibilityOptions{Groups: o.Groups, Specification: func() (*spec.File, string) { return &spec.File{}, "" }, SetEligible: k.SetEligible, Substitute: others.substitute, Event: func(Event) {}, Log: log})
 		d.Roles.exclude = d.Eligibility.exclude
+		d.Roles.onlySources = (&Specification{inForce: &spec.File{}}).onlySources
 		d.connections = &connections{o: o, log: log, events: func(Event) {}, peers: others, election: k, start: time.Now()}
 		f(t, d, func(x gossip.Director) {
 			t.Helper()
@@ -160,6 +163,10 @@ func TestGiveAwayIncompleteGroup(t *testing.T) {
 			t.Errorf("another group: %q", got)
 		}
 		announce(gossip.Director{Unfit: map[string]string{"other": "maintenance"}})
+		sourced := &controller.RoleError{VIPs: []netip.Addr{sourceVIP}, Err: broken}
+		if d.Roles.giveAway(t.Context(), "default", sourced) || why(t, d) != "" {
+			t.Error("given away because of the VIP of a source")
+		}
 		if !d.Roles.giveAway(t.Context(), "default", broken) || why(t, d) != "it had the lease, but failed to add the VIPs: VIP 192.0.2.10/32 on eth0: failed: no room" {
 			t.Errorf("not given away: %q", why(t, d))
 		}

@@ -49,8 +49,10 @@ type Roles struct {
 	fence    Fence                                                            // nil if the kernel has none
 	lifetime func() time.Duration                                             // of a VIP on its interface
 	exclude  func(ctx context.Context, group, why string)                     // temporarily leaves a group to others
-	started  func(ctx context.Context, r election.RoleChange)                 // became active; the kernel may not have the role yet
-	changed  func()                                                           // called when a role may have changed in the kernel
+	// onlySources reports whether an error of setRole only concerns VIPs of sources.
+	onlySources func(error) bool
+	started     func(ctx context.Context, r election.RoleChange) // became active; the kernel may not have the role yet
+	changed     func()                                           // called when a role may have changed in the kernel
 
 	successor func(group string) string                        // the director that should get a group next; "": any
 	inherited func() bool                                      // see [seed.inherited]
@@ -267,7 +269,7 @@ func (r *Roles) hold(ctx context.Context, g *role, now election.RoleChange, news
 // It returns whether it did.
 func (r *Roles) giveAway(ctx context.Context, group string, why error) bool {
 	other := r.peers.substitute(group)
-	if other == "" {
+	if other == "" || r.onlySources(why) {
 		return false
 	}
 	r.events.add(slog.LevelError, "role", "group %s: stepping down in favour of %s: %v", group, other, why)

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -268,6 +270,13 @@ func (x *sources) warnings(f *spec.File) (out []string) {
 		}
 	}
 	return out
+}
+
+// onlySources reports whether the controller has only failed for VIPs of sources, which must not make this director step down.
+func (s *Specification) onlySources(err error) bool {
+	failed, ok := errors.AsType[*controller.RoleError](err)
+	written := s.Written().Spec.Addresses()
+	return ok && !slices.ContainsFunc(failed.VIPs, func(a netip.Addr) bool { return written[a] })
 }
 
 // describeSkipped returns a limited number of messages. A VIP is only mentioned if none of its services is.

@@ -16,7 +16,7 @@ func TestSourceDeclarations(t *testing.T) {
 		`{name: a, addresses: [192.0.2.7]}, {name: b, addresses: [192.0.2.0/24]}`:            `overlaps 192.0.2.7/32 of source "a"`,
 	} {
 		f, err := ParseSpec("f", []byte("vips: []\nservices: []\nsources: ["+text+"]\n"+
-			"listeners: [{port: 80}]\npools: [{name: p, real_servers: [\"10.0.0.1:80\"]}]\nroutes: [{pool: p}]\n"))
+			"listeners: [{address: 192.0.2.1, port: 80}]\npools: [{name: p, real_servers: [\"10.0.0.1:80\"]}]\nroutes: [{pool: p}]\n"))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}

@@ -32,6 +32,9 @@ func Explain(list []api.Service, p output.Paint, now time.Time) string {
 		if by := ServedBy(&s); by != "" {
 			fmt.Fprintf(&b, ", served by %s", by)
 		}
+		if s.Source != "" {
+			fmt.Fprintf(&b, "; it belongs to source %s", s.Source)
+		}
 		b.WriteString("\n")
 		explainRouters(&b, &s)
 		why("  ", s.Reasons)
