@@ -239,6 +239,7 @@ func (s *Specification) validate(ctx context.Context, q *request, d *draft) (*go
 		out.Warnings = append(out.Warnings, w.Error())
 	}
 	out.Warnings = append(out.Warnings, d.full.SyncConflicts()...)
+	out.Warnings = append(out.Warnings, s.undrainedInSources(&d.shared.Spec)...)
 	if err := s.review(s.reviewer, q, d, out); err != nil {
 		return nil, err
 	}

@@ -102,6 +102,12 @@ func TestSourceAndSpecificationAreSeparate(t *testing.T) {
 		w.must(w.edit("d1", func(string) string { return own }))
 		w.awaitServed("web s59", "d1", "d2")
 
+		drained := strings.Replace(own, "real_servers: []", "real_servers: [{address: 10.1.0.1, drain: true}]", 1)
+		out, err := s.Change(w.t.Context(), gossip.Change{Content: drained}, "")
+		if err != nil || !slices.Contains(out.Warnings, "10.1.0.1 is drained, but still gets connections from source k8s") {
+			w.t.Errorf("a drain: %+v, %v", out, err)
+		}
+
 		for _, text := range []string{
 			own[:strings.Index(own, "sources:")],
 			strings.Replace(own, "128/26", "192/26", 1),

@@ -205,3 +205,31 @@ func (s *Specification) protectSources(d *draft) error {
 	return gossip.Refuse(http.StatusBadRequest, "the change is rejected, because after it %s (drover apply --force accepts that)",
 		strings.Join(lost, "; "))
 }
+
+// undrainedInSources returns a warning for each host that next drains, but that a source still sends connections to.
+func (s *Specification) undrainedInSources(next *spec.Spec) (out []string) {
+	contents := s.sources.inForce()
+	for _, source := range next.Sources {
+		used := serverAddresses(cmp.Or(contents[source.Name], &spec.Spec{}), false)
+		for a := range serverAddresses(next, true) {
+			if used[a] {
+				out = append(out, fmt.Sprintf("%s is drained, but still gets connections from source %s", a, source.Name))
+			}
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// serverAddresses returns the addresses of the real servers that are drained, or of the others.
+func serverAddresses(s *spec.Spec, drained bool) map[netip.Addr]bool {
+	out := make(map[netip.Addr]bool)
+	for i := range s.Services {
+		for j := range s.Services[i].RealServers {
+			if r := &s.Services[i].RealServers[j]; r.Drain.On == drained {
+				out[r.Addr] = true
+			}
+		}
+	}
+	return out
+}

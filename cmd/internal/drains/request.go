@@ -42,6 +42,9 @@ func (q Request) Edit(ctx context.Context, d Director, members []api.Member, doc
 		direct = End(q.Service, q.One, q.Server, pooled, q.Weight, before)
 	}
 	return func(s *spec.Spec) error {
+		if _, err := q.Service.Find(s); q.One && len(s.Sources) > 0 && err != nil {
+			return err // which names the owners
+		}
 		aliases := FindAliases(s, members, q.Server)
 		err := direct(s)
 		if err != nil && !errors.Is(err, ErrNoServer) {

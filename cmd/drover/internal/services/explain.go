@@ -53,7 +53,9 @@ func Explain(list []api.Service, p output.Paint, now time.Time) string {
 			fmt.Fprintf(&b, ": weight %d, %d active and %d inactive connections\n", d.Weight, d.Counts.Active, d.Counts.Inactive)
 			if len(d.Reasons) == 0 {
 				from := "it is listed in the specification"
-				if !d.Listed {
+				if s.Source != "" {
+					from = "it is listed in source " + s.Source
+				} else if !d.Listed {
 					from = fmt.Sprintf("%s is a member of the pool %s, with the VIP bound and ARP suppressed", d.Node, s.Pool)
 				}
 				fmt.Fprintf(&b, "    - no problem: %s\n", from)
