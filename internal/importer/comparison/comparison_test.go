@@ -197,7 +197,7 @@ func (n *tally) violation(r request, before, after outcome, differs, closes bool
 		return "a refused request reaches a server"
 	case before.refused() && !after.refused() && !r.unusual:
 		return "a refused request is not refused"
-	case before.server == "" && after.server != "" && !r.unusual:
+	case before.server == "" && after.server != "":
 		return "a request that the old proxy answers reaches a server"
 	case closes && (after.status == http.StatusNotImplemented || after.status == 0):
 		n.closed++

@@ -40,11 +40,16 @@ func guardEncodedParameters(rules Rules) Rules {
 // guardLiterally returns the guards that apply the restrictions to the targets that match spellings.
 func guardLiterally(rules Rules, spellings string) (guards Rules) {
 	unusual := Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, spellings}}}
+	forwards := slices.ContainsFunc(rules, func(r Rule) bool { return r.Pool != "" })
+	// A redirect or a fixed response also keeps requests from the servers, for example to send clients to a login page.
+	protects := func(r Rule) bool { return r.restricts() || forwards && r.Pool == "" }
 	for i, r := range rules {
 		if !r.restricts() {
-			if slices.ContainsFunc(rules[i+1:], Rule.restricts) {
+			if slices.ContainsFunc(rules[i+1:], Rule.restricts) || r.Pool != "" && slices.ContainsFunc(rules[i+1:], protects) {
 				guards = append(guards, guardExceptions(r, unusual)...)
 			}
+		}
+		if !protects(r) {
 			continue
 		}
 		guard, exempt := guardOf(r, rules[:i])
@@ -146,7 +151,7 @@ func guardOf(r Rule, earlier Rules) (guard Rule, exempt Atom) {
 			continue
 		}
 		own, _ := r.path()
-		if path, _ := e.path(); e.Redirect == nil && !own.implies(path) {
+		if path, _ := e.path(); e.Redirect == nil && (r.restricts() || e.Pool != "") && !own.implies(path) {
 			exempt.Values = append(exempt.Values, path.Values...)
 		}
 		if len(e.When) > 0 && termImplies(r.literals(), Rule{Not: e.Not}.literals()) && !e.random() {

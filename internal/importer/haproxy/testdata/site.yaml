@@ -66,6 +66,12 @@ pools:
     real_servers: ['10.0.0.31:3000']
   - {name: statistics, real_servers: ['127.0.0.1:9181']}
 routes:
+  # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
+  - listener: 80
+    path: {regexp: '^/\.well-known/acme-challenge/'}
+    header: {name: ':path', regexp: '^[^?]*(?:;|%(?i:2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f|7e))'}
+    not: {header: {name: ':path', regexp: '^/\.well-known/acme-challenge/'}}
+    answer: 400
   - listener: 80
     not: {path: {regexp: '^/\.well-known/acme-challenge/'}}
     redirect: {location: 'https://{host}{path}{query}', status: 301}
