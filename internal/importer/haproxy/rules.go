@@ -84,6 +84,7 @@ func (t *translator) run(rules []*line, s state, then step) site.Rules {
 	l.done()
 	next := func(s state) site.Rules { return t.run(rules[1:], s, then) }
 	words, c, err := splitRule(l.words)
+	s.helloAwaited = s.helloAwaited || t.awaitsHello(l, c, s)
 	if t.budget--; t.budget < 0 {
 		err = site.ErrTooComplex
 	}

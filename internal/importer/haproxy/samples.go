@@ -176,10 +176,10 @@ func (t *translator) matchConnection(x sample, m matcher, s state) (_ site.Cond,
 		}
 		return site.Test(site.KeyClient, "", values...), true
 	case "ssl_hello_type":
-		t.readsHello = true
+		t.readHello(s)
 		return site.Constant(s.hello).And(m.number(1)), !t.http
 	case "ssl_sni":
-		t.readsHello = true
+		t.readHello(s)
 		return site.Constant(s.hello).And(t.matchServerName(m, s)), !t.http
 	case "ssl_fc_sni":
 		return site.Constant(t.bind.ssl).And(t.matchServerName(m, s)), true

@@ -21,6 +21,7 @@ type state struct {
 	users    map[string]bool // whether the request has the password of a user in a list, by the key of the list
 
 	hello        bool // the connection begins with a ClientHello
+	helloAwaited bool // HAProxy has waited for the ClientHello
 	host         hostSpelling
 	inConnection bool // tcp-request connection is being evaluated, before the PROXY protocol
 	inResponse   bool
