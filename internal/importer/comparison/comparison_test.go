@@ -100,7 +100,11 @@ func compare(t *testing.T, p oldProxy) {
 		}
 	}
 	t.Logf("%+v", n)
-	if n.configurations >= 40 && (n.exact < n.configurations/8 || n.forwarded < n.usual/8 || n.refusals < n.requests/20) {
+	part := 5
+	if n.configurations < 200 { // the shares vary more in a small sample
+		part = 8
+	}
+	if n.configurations >= 40 && (n.exact < n.configurations/part || n.forwarded < n.usual/part || n.refusals < n.requests/20) {
 		t.Errorf("too little was compared: %+v", n)
 	}
 }
