@@ -158,7 +158,7 @@ bench: kernel bench-distributor
 	DROVER_SCALE="$(AGENTS)" DROVER_SCALE_OUT=$(BUILD)/scale.json $(GO) test -tags bench -count=1 -run TestScale -timeout 30m ./cmd/drover-director
 
 bench-distributor: build
-	$(call need,haproxy=haproxy nginx=nginx-light wrk=wrk h2load=nghttp2-client)
+	$(call need,haproxy=haproxy nginx=nginx-light h2load=nghttp2-client)
 	$(GO) build -o $(BUILD)/bench-distributor ./bench/distributor
 	$(BUILD)/bench-distributor --programs $(BUILD) --out $(BUILD)/distributor.json
 
