@@ -25,8 +25,12 @@ func (w *wire) http(ctx context.Context) (int, error) {
 		return health.AsConfigured, err
 	}
 	transport := http.Transport{
-		DialContext:            func(ctx context.Context, _, _ string) (net.Conn, error) { return w.dial(ctx, "tcp") },
-		DialTLSContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return w.dialTLS(ctx, "http/1.1") },
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return awaitingRequest(w.dial(ctx, "tcp"))
+		},
+		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return awaitingRequest(w.dialTLS(ctx, "http/1.1"))
+		},
 		DisableKeepAlives:      true,
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeader,
@@ -43,6 +47,15 @@ func (w *wire) http(ctx context.Context) (int, error) {
 		_, _ = io.CopyN(io.Discard, resp.Body, spec.MaxBody)
 	}
 	return weight, err
+}
+
+// awaitingRequest makes a new connection hold back the response until the request is sent. Some servers respond without reading it, such
+// as scripts that xinetd starts.
+func awaitingRequest(c net.Conn, err error) (net.Conn, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &resumedConn{Conn: c, requested: make(chan struct{})}, nil
 }
 
 // newRequest returns the request of a check; host is its destination.
