@@ -106,13 +106,17 @@ func (t *Updater) Run(ctx context.Context) {
 			t.report(nil, nil)
 		}
 		close(delivered)
+		var heartbeat <-chan time.Time
+		if last != nil { // without routers, only Set brings work
+			heartbeat = tick.C
+		}
 		select {
 		case <-ctx.Done():
 			if c != nil {
 				c.Close()
 			}
 			return
-		case <-tick.C:
+		case <-heartbeat:
 		case <-t.wake:
 		}
 	}
