@@ -1,0 +1,65 @@
+//go:build lab && soak
+
+package examples
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/pages"
+)
+
+// The recipes work as typed, on the cluster of the quick start. testdata/recipes/play.sh builds the machines and checks the results.
+func TestRecipes(t *testing.T) {
+	dir := t.TempDir()
+	quickStart, err := pages.Read("../docs/quick-start.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	filetest.Write(t, filepath.Join(dir, "quick-start"), strings.Join(quickStart.Commands, "\n")+"\n")
+	var names []string
+	for _, section := range strings.Split(filetest.Read(t, "../docs/recipes.md"), "\n## ")[1:] {
+		heading, _, _ := strings.Cut(section, "\n")
+		name := strings.ReplaceAll(strings.ToLower(heading), " ", "-")
+		filetest.Write(t, filepath.Join(dir, name), recipeScript(section))
+		names = append(names, name)
+	}
+	files, err := filepath.Abs("testdata/recipes")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, drover(t), "lab", "exec", "--memory", "1024", "--timeout", "20m", "--",
+		"sh", filepath.Join(files, "play.sh"), filepath.Dir(drover(t)), files, dir)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	t.Logf("%s", out)
+	for _, name := range names {
+		if !strings.Contains(string(out), "verified: "+name+"\n") {
+			t.Errorf("play.sh does not verify the recipe %s", name)
+		}
+	}
+}
+
+// recipeScript returns a shell script that writes the specification of a recipe and runs its commands.
+func recipeScript(section string) string {
+	var b strings.Builder
+	for _, block := range regexp.MustCompile("(?s)```(sh|yaml)\n(.*?)```").FindAllStringSubmatch(section, -1) {
+		if block[1] == "yaml" {
+			fmt.Fprintf(&b, "cat >site.yaml <<'EOF'\n%sEOF\n", block[2])
+		} else {
+			b.WriteString(block[2])
+		}
+	}
+	return b.String()
+}

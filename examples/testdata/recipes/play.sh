@@ -1,0 +1,133 @@
+#!/bin/sh
+# Runs the quick start and docs/recipes.md as root in the lab's kernel, and checks each result from a client.
+# $1 is the directory of the programs, $2 this directory, and $3 has a script for each recipe.
+set -eu
+export WORK=/run/recipes FILES="$2" PATH="$2/bin:$1:$PATH:/usr/sbin:/sbin" no_proxy='*'
+recipes=$3
+mkdir -p $WORK
+trap '[ $? = 0 ] || { on 11 drover status -o wide; tail -n 10 $WORK/*.log; }' EXIT
+
+on() { host=$1 && shift && ssh "root@10.0.0.$host" "$@"; }
+
+eventually() {
+	end=$(($(date +%s) + 90))
+	until "$@" >$WORK/last 2>&1; do
+		[ "$(date +%s)" -lt $end ] || { echo "not true after 90 s: $*" && cat $WORK/last && exit 1; }
+		sleep 0.5
+	done
+}
+
+# machine starts a host with an empty disk and a web server. /run is private, except for $WORK.
+machine() {
+	address=10.0.0.$1
+	rm -rf "${WORK:?}/$address"
+	for dir in etc/drover home run/drover run/recipes; do mkdir -p "$WORK/$address/$dir"; done
+	unshare --net --mount --uts sh -ec "cd $WORK/$address; hostname $address
+		mount -t tmpfs none /var/lib; mkdir /var/lib/drover
+		mkdir lower; mount --bind /etc lower; mount -t tmpfs none /etc; ln -s \$PWD/lower/* /etc/; rm -f /etc/drover
+		mkdir /etc/drover; mount --bind etc/drover /etc/drover
+		mount --rbind $WORK run/recipes; mount --rbind run /run
+		echo \$\$ >pid; exec sleep infinity" &
+	eventually test -s "$WORK/$address/pid"
+	ip link add "m$1" type veth peer name eth0 netns "$(cat "$WORK/$address/pid")"
+	ip link set "m$1" master lan up
+	on "$1" "ip link set lo up; ip address add $address/24 dev eth0; ip link set eth0 up; systemctl enable --now nginx"
+}
+
+# serves succeeds if exactly the given machines respond at a URL, and no request fails.
+serves() {
+	url=$1 && shift
+	set -- "$(printf '10.0.0.%s\n' "$@")"
+	got=$(curl -sS --max-time 5 --fail-early --cacert $WORK/site.pem -H 'Connection: close' "$url/?[1-24]") || return
+	echo "$got" | sort | uniq -c
+	[ "$(echo "$got" | sort -u)" = "$1" ]
+}
+
+# recipe types a recipe on machine 1. verified restores the specification of the quick start, unless the next recipe builds on this one.
+recipe() { current=$1 && on 11 sh -ex "$recipes/$1"; }
+verified() {
+	eventually on 11 drover status --check
+	echo "verified: $current"
+	[ "${1-}" = keep ] || on 11 drover apply --end-drains -f /etc/drover/site.yaml
+}
+
+ip link add lan address 02:00:00:00:00:01 type bridge
+ip address add 10.0.0.1/24 dev lan
+ip link set lan up
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=site -addext subjectAltName=IP:10.0.0.100 \
+	-out $WORK/site.pem -keyout $WORK/site.key
+for n in 11 12 13 14 15; do machine $n; done
+
+while read -r command <&3; do
+	case $command in
+	apt*) ;;
+	"drover init"*)
+		on 11 "$command"
+		for n in 11 12 13; do on 11 "scp -p drover-cluster/10.0.0.$n/* root@10.0.0.$n:/etc/drover/"; done
+		;;
+	*drover-realserver) for n in 11 12 13; do on $n "$command"; done ;;
+	*drover-director) for n in 11 12; do on $n "$command"; done ;;
+	*) on 11 "$command" ;;
+	esac
+done 3<"$recipes/quick-start"
+web=http://10.0.0.100
+eventually serves $web 11 12 13
+
+recipe add-a-server
+eventually serves $web 11 12 13 14
+verified
+
+recipe remove-a-server
+eventually serves $web 11 12 13
+verified
+
+recipe add-a-service
+eventually serves $web:8080 11 12 13
+verified
+
+recipe add-a-vip
+eventually serves http://10.0.0.101 11 12 13
+verified
+
+recipe change-a-check
+eventually on 13 grep -q /health /run/access.log
+eventually serves $web 11 12 13
+verified keep
+
+recipe roll-back
+on 11 'drover diff /etc/drover/site.yaml; drover diff site.yaml'
+verified
+
+before=$(for n in 11 12 13; do on $n cat /run/nginx.pid; done)
+(while [ ! -e $WORK/deployed ]; do curl -fsS --max-time 10 -o /dev/null $web || exit; sleep 0.2; done) &
+client=$!
+recipe a-rolling-deployment
+touch $WORK/deployed
+wait $client
+for n in 11 12 13; do if echo "$before" | grep -x "$(on $n cat /run/nginx.pid)"; then exit 1; fi; done
+eventually serves $web 11 12 13
+verified
+
+ip link delete m12
+for pid in $(on 12 'cat /run/*.pid') $(cat $WORK/10.0.0.12/pid); do kill -KILL "$pid"; done
+eventually serves $web 11 13
+machine 12
+recipe replace-a-director
+eventually on 11 drover promote director2
+on 12 'ip address show dev eth0 | grep 10.0.0.100; drover diff /etc/drover/site.yaml'
+eventually serves $web 11 12 13
+verified
+
+on 11 cp -p $WORK/site.pem $WORK/site.key .
+recipe a-distributor-with-tls-behind-the-directors
+eventually serves https://10.0.0.100 11 12 13
+on 11 drover server drain web2 --wait 1m
+on 11 drover explain https | grep 'web2.*drain'
+eventually serves https://10.0.0.100 11 13
+on 11 drover server undrain web2
+verified keep
+
+recipe real-servers-without-an-agent
+eventually serves $web 11 12 13 15
+drover arp --hosts 10.0.0.11,10.0.0.12 10.0.0.100
+verified keep
