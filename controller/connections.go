@@ -155,10 +155,22 @@ func (g *vipGroups) followSync(ctx context.Context) {
 		return
 	}
 	g.backupOnly()
+	released := len(g.awaitsBackup) > 0 // a group that is released during Follow waits for the next call
 	moved, hears := g.handover.Follow(ctx)
+	if released {
+		g.unblockReleased() // even after a failure: a real server on this host must not stay unreachable
+	}
 	g.vips.unsaved = g.vips.unsaved || moved
 	if hears {
 		g.requestPass(handover.HeardEvery)
+	}
+}
+
+// unblockReleased lets the fence accept packets for the groups that waited for the backup daemon.
+func (g *vipGroups) unblockReleased() {
+	if len(g.awaitsBackup) > 0 {
+		clear(g.awaitsBackup)
+		g.updateFence()
 	}
 }
 

@@ -220,6 +220,10 @@ func (g *vipGroups) becomeStandby(ctx context.Context, rc roleChange, was bool) 
 	}
 	if held == nil {
 		g.blockGroup(rc.group)
+		// IPVS forwards until the backup daemon runs. If this host is also a real server, packets from the next director would loop.
+		if was && g.opts.Sync != nil && !g.stopping && !g.handover.Listens() {
+			g.awaitsBackup[rc.group] = true
+		}
 	}
 	keys := g.keysIn(rc.group)
 	g.vips.stopAnnouncing(keys)

@@ -97,7 +97,7 @@ func (g *vipGroups) updateFence() {
 			delete(g.lifted, group)
 			continue
 		}
-		off := true
+		off := !g.awaitsBackup[group]
 		for _, k := range g.keysIn(group) {
 			v := g.vips.known[k]
 			off = off && v != nil && v.off()

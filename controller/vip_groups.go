@@ -73,6 +73,7 @@ type vipGroups struct {
 	fenced           bool             // the fence knows the addresses of this file
 	resetsSuppressed bool             // resets were suppressed at startup
 	lifted           map[string]bool  // by group: whether the fence accepts all packets; missing if unknown
+	awaitsBackup     map[string]bool  // by group: it was released, and stays blocked until the backup daemon has been started
 	fenceErr         error            // why the fence is not attached to all interfaces
 	dropErrs         map[string]error // by group: why it could not be blocked or unblocked
 }
@@ -96,6 +97,8 @@ func newVIPGroups(opts *Options, m *metrics, t tableState, requestPass func(time
 		vips:        newVIPs(opts.Kernel, opts.Log),
 		lifted:      make(map[string]bool),
 		dropErrs:    make(map[string]error),
+
+		awaitsBackup: make(map[string]bool),
 	}
 	g.handover = handover.New(handover.Options{Sync: opts.Sync != nil, Both: opts.Sync != nil && opts.Sync.Mode == SyncBoth, Kernel: opts.Kernel, Fence: opts.Fence, Loop: loop{g}, Log: opts.Log})
 	g.vips.save, g.vips.renewed = g.save, m.renewed
@@ -362,6 +365,7 @@ func (g *vipGroups) rejectRoles() {
 	g.acquire()
 	defer g.release()
 	g.stopping = true
+	g.unblockReleased() // no daemon is started from now on
 	for _, rc := range g.deferred {
 		rc.reply <- errStopped
 	}
