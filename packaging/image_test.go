@@ -27,7 +27,7 @@ func buildImage(t *testing.T, dir string) string {
 	return paths[0]
 }
 
-func TestImageIsReproducible(t *testing.T) {
+func TestImageBuildsAreIdentical(t *testing.T) {
 	copied := t.TempDir()
 	run(t, "sh", "-c", `cd .. && git ls-files -co --exclude-standard -z | tar -c --null -T - | tar -x -C "$1"`, "sh", copied)
 	if filetest.Read(t, buildImage(t, "..")) != filetest.Read(t, buildImage(t, copied)) {

@@ -22,7 +22,7 @@ type options struct {
 	created  time.Time
 }
 
-// tag returns the name of the image. No registry serves "localhost/", so a runtime never pulls a stranger's image instead.
+// tag returns the name of the image. No registry serves "localhost/", so a runtime never pulls an unrelated image instead.
 func (o *options) tag() string {
 	return "localhost/drover:" + regexp.MustCompile(`[^\w.-]`).ReplaceAllString(o.version, "-")
 }
