@@ -239,7 +239,7 @@ func (s *Specification) validate(ctx context.Context, q *request, d *draft) (*go
 		out.Warnings = append(out.Warnings, w.Error())
 	}
 	out.Warnings = append(out.Warnings, d.full.SyncConflicts()...)
-	out.Warnings = append(out.Warnings, s.undrainedInSources(&d.shared.Spec)...)
+	out.Outages = s.undrainedInSources(&d.shared.Spec) // unlike Warnings, these are shown to every user
 	if err := s.review(s.reviewer, q, d, out); err != nil {
 		return nil, err
 	}

@@ -104,7 +104,7 @@ func TestSourceAndSpecificationAreSeparate(t *testing.T) {
 
 		drained := strings.Replace(own, "real_servers: []", "real_servers: [{address: 10.1.0.1, drain: true}]", 1)
 		out, err := s.Change(w.t.Context(), gossip.Change{Content: drained}, "")
-		if err != nil || !slices.Contains(out.Warnings, "10.1.0.1 is drained, but still gets connections from source k8s") {
+		if err != nil || !slices.Contains(out.Outages, "10.1.0.1 is drained, but still gets connections from source k8s") {
 			w.t.Errorf("a drain: %+v, %v", out, err)
 		}
 

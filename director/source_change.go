@@ -131,7 +131,7 @@ func (s *Specification) reviewSource(ctx context.Context, q *request, written, n
 		}
 	}
 	own := slices.DeleteFunc(skipped, func(x spec.Skipped) bool { return x.Source != q.Source })
-	out.Warnings = append(out.Warnings, describeSkipped(own)...)
+	out.Outages = describeSkipped(own)
 	var err error
 	if q.Change.DryRun {
 		out.Plan, err = s.dryRun(ctx, &merged.Spec)

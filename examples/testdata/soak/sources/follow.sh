@@ -3,4 +3,4 @@
 set -e
 nodes=$(jq -n '$ARGS.positional | map({Address: .})' --args "$@")
 echo "$nodes" | jq '{vips: ["10.0.0.130"], services: [{name: "shop", address: "10.0.0.130", port: 80,
-  checks: ["tcp"], real_servers: map(.Address)}]}' | drover apply --source consul -f -
+  checks: ["tcp"], real_servers: map(.Address) | unique}]}' | drover apply --source consul -f -

@@ -1,7 +1,7 @@
 title: A script owns a service next to the specification
 observe: |
-  A script writes a source through a standby director. Watch: clients are served, changes of the specification leave the
-  source alone, and the other director takes it over.
+  A script writes a source through a standby director. Watch: clients are served, changes of the specification do not
+  affect the source, and the other director takes it over.
 timeout: 150s
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
