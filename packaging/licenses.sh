@@ -1,7 +1,8 @@
 #!/bin/sh
-# licenses.sh: print the licenses and notices of Go and of all linked modules. GO is the Go command.
+# licenses.sh [MODULE]: print the licenses and notices of Go and of all linked modules. MODULE is the directory of a nested module, such
+# as kubernetes. GO is the Go command.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../${1:-}"
 go=${GO:-go}
 export GOOS=linux CGO_ENABLED=0
 
@@ -20,7 +21,7 @@ section() {
   [ -n "$found" ] || { echo "licenses.sh: $1 has no license file in $2" >&2; exit 1; }
 }
 
-modules=$($go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}' ./cmd/... | LC_ALL=C sort -u)
+modules=$($go list -deps -f '{{with .Module}}{{if not (or .Main (eq .Path "github.com/drover-lb/drover"))}}{{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}' ./cmd/... | LC_ALL=C sort -u)
 cat <<'END'
 The programs of Drover contain Go's runtime and standard library, and the modules below. Each is under its own license, and its source is
 available under its name and version, such as by "go mod download MODULE@VERSION".

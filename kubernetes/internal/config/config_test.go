@@ -1,0 +1,53 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+func TestLoad(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "kubernetes.yaml")
+	if _, err := Load(path); err == nil {
+		t.Error("a missing file is accepted")
+	}
+	for text, want := range map[string]string{
+		"# nothing\n":                          "Source:k8s Class:drover-lb.github.io/direct Default:false NodeSelector: HealthPort:10256}",
+		"\ufeffkubeconfig: a\r\nsource: b\r\n": "Kubeconfig:" + dir + "/a ",
+		"api_servers: [10.0.0.11:6443]":        "APIServers:[10.0.0.11:6443]",
+		"health_port: 0":                       "HealthPort:0}",
+		"\nclas: x":                            "line 2: field clas not found",
+		"default: perhaps":                     "line 1",
+		"class: ''":                            "class is empty",
+		"health_port: 65536":                   "between 1 and 65535",
+		"api_servers: ['https://a:6443']":      "api_servers[0]",
+		"source: a\n---\nsource: b":            "one YAML document",
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c, err := Load(path)
+		if got := fmt.Sprintf("%+v %v", c, err); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestKeysAreDocumented(t *testing.T) {
+	pages := map[string]string{"../../../docs/kubernetes.md": "\n| `%s` |", "../../packaging/drover-kubernetes.8": "\n.B %s\n"}
+	for path, format := range pages {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for field := range reflect.TypeFor[Config]().Fields() {
+			if key := field.Tag.Get("yaml"); !strings.Contains(string(text), fmt.Sprintf(format, key)) {
+				t.Errorf("%s lacks the key %s", path, key)
+			}
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+)
+
+// maxName is the limit of a source for the name of a real server. Names of nodes have up to 253 bytes.
+const maxName = 150
+
+// selectNodes returns the real servers of each family, and warnings about nodes that the directors cannot reach. Nodes that leave, or no
+// longer match the selector, are drained until they are deleted, so that their connections continue.
+func selectNodes(in *Input, current *content) (map[Family][]realServer, []Event) {
+	// Of two Nodes with one address, the newer one has replaced the other.
+	nodes := slices.SortedFunc(slices.Values(in.Nodes), func(a, b Node) int {
+		return cmp.Or(b.Created.Compare(a.Created), compareObjects(a.Object, b.Object))
+	})
+	servers, listed, seen := make(map[Family][]realServer), current.servers(), make(map[netip.Addr]bool)
+	var events []Event
+	for _, n := range nodes {
+		name, drain := serverName(n.Name), n.Leaving || !n.Selected
+		if !n.Selected && len(listed[name]) == 0 {
+			continue
+		}
+		for _, f := range []Family{IPv4, IPv6} {
+			otherFamily := func(a netip.Addr) bool { return familyOf(a) != f }
+			own := slices.DeleteFunc(slices.Clone(n.Internal), otherFamily)
+			if len(n.Internal) == 0 { // a kubelet that restarts can clear the addresses briefly
+				own = slices.DeleteFunc(slices.SortedFunc(maps.Keys(listed[name]), netip.Addr.Compare), otherFamily)
+			}
+			i := reachable(own, in.Networks, listed[name])
+			switch {
+			case i >= 0 && !seen[own[i]]:
+				seen[own[i]] = true
+				servers[f] = append(servers[f], realServer{name, own[i], drain})
+			case i < 0 && len(own) > 0 && hasFamily(in.Ranges, f) && !drain:
+				events = append(events, Event{n.Object, NodeSkipped, fmt.Sprintf("this node gets no %s traffic of load balancers, because %s is "+
+					"not in a subnet of the directors", f, own[0])})
+			}
+		}
+	}
+	for _, list := range servers {
+		slices.SortFunc(list, func(a, b realServer) int { return cmp.Compare(a.Name, b.Name) })
+	}
+	return servers, events
+}
+
+// reachable returns the index of the address of a node that is in a subnet of the director; -1 if none is. While the director has no
+// subnet of that family, for example because its interface is restarted, the addresses in the source stay.
+func reachable(own []netip.Addr, networks []netip.Prefix, listed map[netip.Addr]bool) int {
+	return slices.IndexFunc(own, func(a netip.Addr) bool { return within(networks, a) || listed[a] && !hasFamily(networks, familyOf(a)) })
+}
+
+func hasFamily(list []netip.Prefix, f Family) bool {
+	return slices.ContainsFunc(list, func(p netip.Prefix) bool { return familyOf(p.Addr()) == f })
+}
+
+func serverName(node string) string {
+	if len(node) <= maxName {
+		return node
+	}
+	return fmt.Sprintf("%.*s-%08x", maxName-9, node, hash(node))
+}

@@ -1,0 +1,6 @@
+#!/bin/sh
+# Restarts a running drover-kubernetes after an upgrade, which does not affect traffic.
+set -e
+[ -d /run/systemd/system ] || exit 0
+systemctl daemon-reload
+systemctl try-restart drover-kubernetes
