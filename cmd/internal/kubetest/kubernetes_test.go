@@ -144,8 +144,8 @@ func (r *rig) createService(name, fields string) {
 	r.request("APPLY", servicesPath+"/"+name, fmt.Sprintf(`apiVersion: v1
 kind: Service
 metadata: {name: %s}
-spec: {type: LoadBalancer, loadBalancerClass: drover.test/direct, allocateLoadBalancerNodePorts: false, ipFamilyPolicy: RequireDualStack,
-  ports: [{name: t, port: 80}, {name: u, port: 80, protocol: UDP}], %s}`, name, fields))
+spec: {type: LoadBalancer, loadBalancerClass: drover-lb.github.io/direct, allocateLoadBalancerNodePorts: false,
+  ipFamilyPolicy: RequireDualStack, ports: [{name: t, port: 80}, {name: u, port: 80, protocol: UDP}], %s}`, name, fields))
 }
 
 // publish writes addresses to the status of a Service, from which kube-proxy learns them.

@@ -83,3 +83,6 @@ ports: [{name: t, port: 80}, {name: u, port: 80, protocol: UDP}]
 endpoints: [%s]`, slice, service, family, strings.Join(list, ", ")))
 	}
 }
+
+// removePod disconnects a pod from its node, which breaks its connections.
+func (r *rig) removePod(name string) { r.shell("ip -n %s link delete eth0", name) }

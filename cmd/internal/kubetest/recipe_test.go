@@ -10,10 +10,10 @@ import (
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
-// example returns the first block of YAML in a section of the manual.
+// example returns the first block of code in a section of the manual.
 func example(t *testing.T, heading string) string {
 	_, section, _ := strings.Cut(filetest.Read(t, "../../../docs/kubernetes.md"), "# "+heading+"\n")
-	m := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(section)
+	m := regexp.MustCompile("(?s)```[a-z]+\n(.*?)```").FindStringSubmatch(section)
 	if m == nil {
 		t.Fatalf("docs/kubernetes.md has no example in %q", heading)
 	}

@@ -25,7 +25,7 @@ var (
 const envDir = "DROVER_KUBETEST_DIR"
 
 // patience limits every wait. It is long, because the API server starts slowly on a busy machine.
-const patience = 2 * time.Minute
+const patience = 90 * time.Second
 
 // rig is a Kubernetes cluster behind two directors.
 type rig struct {
