@@ -26,8 +26,8 @@ func TestExamplesOfImports(t *testing.T) {
 				source = "defaults\n    mode http\n" + source
 			}
 			file := filetest.Temp(t, name+".conf", source)
-			status, out, errs := drover(t.Context(), "", "import", name, file)
-			if status != 0 || strings.Count(errs, "\n") > 1 {
+			status, out, errs := drover(t.Context(), "", "import", name, "--strict", file)
+			if status != 0 {
 				t.Errorf("%s: exit status %d: %s", m[2], status, errs)
 			}
 			var lines []string

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -40,6 +41,9 @@ func printSiteReport(c *cli.Context, s *importsite.Site) {
 		fmt.Fprint(w, keepWebServer)
 	}
 	printGroup(w, "Behaves differently:", report, func(n importer.Note) bool { return n.Outcome != importer.Translated && !printed[n] })
+	if caveats := s.Caveats(); len(caveats) > 0 {
+		_, _ = fmt.Fprintf(w, "Also different, which --strict accepts:\n  %s\n", strings.Join(caveats, "\n  "))
+	}
 	printGroup(w, "Translated or harmless:", report, func(n importer.Note) bool { return n.Outcome == importer.Translated && c.Bool("all") })
 	if c.Bool("all") {
 		fmt.Fprintln(w, importsite.GeneralDifferences)

@@ -28,6 +28,10 @@ func (t *translator) testListItems(field string, values []site.Value) site.Cond 
 // testCookie returns the condition that a cookie matches one of the values.
 func (t *translator) testCookie(name string, values []site.Value) site.Cond {
 	name = regexp.QuoteMeta(name)
+	if slices.ContainsFunc(values, func(v site.Value) bool { return v.Matches("") }) {
+		// HAProxy first splits the field at commas and trims the parts, and then overlooks an empty cookie at the end of a part.
+		t.refuse("Cookie", `(?:^|[;,])\s*`+name+`=\s*,|,\s*`+name+`=$`)
+	}
 	if slices.ContainsFunc(values, site.Value.MatchesAll) { // HAProxy overlooks an empty cookie at the end, unless it has a space
 		return testField("Cookie", cookieStart+`(?:`+name+`=.|\s+`+name+`\s*=|`+name+`\s+=)`)
 	}

@@ -139,6 +139,10 @@ func (t *translator) matchTable(name string, s state, test func(state) site.Cond
 	return out
 }
 
+func dependsOnCase(v site.Value) bool {
+	return !strings.HasPrefix(v.Text, "(?i)") && strings.ToLower(v.Text) != strings.ToUpper(v.Text)
+}
+
 func folded(values []site.Value, fold bool) []site.Value {
 	out := slices.Clone(values)
 	for i := 0; fold && i < len(out); i++ {
@@ -179,6 +183,9 @@ func (t *translator) matchVariable(name string, s state, fold bool, values []sit
 	case "ssl_preread_server_name", "ssl_server_name":
 		if s.plain {
 			return matchText("", values)
+		}
+		if !fold && slices.ContainsFunc(exact, dependsOnCase) {
+			t.server.st.Approximate("server names match in any letter case, so conditions also apply to other spellings of a name")
 		}
 		return anyOf(exact, site.TestServerName)
 	}

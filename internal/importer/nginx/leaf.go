@@ -162,6 +162,8 @@ func (l *leaf) files(pass, tryFiles *directive) site.Rules {
 		l.fail(by, site.ErrWebServer)
 	case root != nil:
 		l.fail(root[0], site.ErrWebServer)
+	case l.causes == nil:
+		l.site.AddCaveat("requests that nginx would serve from its built-in root directory, such as its welcome page, get 404")
 	}
 	if l.causes != nil && strings.HasPrefix(l.blockOf(l.state).arg(len(l.blockOf(l.state).args)-1), "/.well-known/acme-challenge") {
 		l.causes[0].Err = fmt.Errorf("%w, so certificates are no longer renewed; use acme: in the https listener", site.ErrWebServer)

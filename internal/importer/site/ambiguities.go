@@ -121,9 +121,12 @@ func exempts(rules Rules, match Atom) bool {
 	same := func(a Atom) bool {
 		return a.sameProperty(match) && slices.ContainsFunc(a.Values, func(v Value) bool { return slices.Contains(match.Values, v) })
 	}
+	protects := protection(rules)
 	for i, r := range rules {
-		if r.restricts() && slices.ContainsFunc(r.Not, same) || slices.ContainsFunc(r.When, same) &&
-			slices.ContainsFunc(rules[i+1:], func(later Rule) bool { return !r.Refuses() && later.restricts() && r.overlaps(later) }) {
+		evaded := func(later Rule) bool {
+			return (!r.Refuses() && later.restricts() || r.Pool != "" && protects(later)) && r.overlaps(later)
+		}
+		if protects(r) && slices.ContainsFunc(r.Not, same) || slices.ContainsFunc(r.When, same) && slices.ContainsFunc(rules[i+1:], evaded) {
 			return true
 		}
 	}

@@ -30,6 +30,8 @@ type Site struct {
 	Refusals []Refusal
 	// Closures are the places that refuse what the old proxy may have served. Resolve adds the closed rules.
 	Closures []Closure
+
+	caveats []string
 }
 
 // Globals are the top-level keys of the file.

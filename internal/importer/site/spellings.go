@@ -40,9 +40,7 @@ func guardEncodedParameters(rules Rules) Rules {
 // guardLiterally returns the guards that apply the restrictions to the targets that match spellings.
 func guardLiterally(rules Rules, spellings string) (guards Rules) {
 	unusual := Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, spellings}}}
-	forwards := slices.ContainsFunc(rules, func(r Rule) bool { return r.Pool != "" })
-	// A redirect or a fixed response also keeps requests from the servers, for example to send clients to a login page.
-	protects := func(r Rule) bool { return r.restricts() || forwards && r.Pool == "" }
+	protects := protection(rules)
 	for i, r := range rules {
 		if !r.restricts() {
 			if slices.ContainsFunc(rules[i+1:], Rule.restricts) || r.Pool != "" && slices.ContainsFunc(rules[i+1:], protects) {
@@ -69,6 +67,13 @@ func guardLiterally(rules Rules, spellings string) (guards Rules) {
 		}
 	}
 	return guards
+}
+
+// protection returns a test for the rules that keep requests from the servers. In addition to restrictions, these are redirects and fixed
+// responses, which may send clients to a login page.
+func protection(rules Rules) func(Rule) bool {
+	forwards := slices.ContainsFunc(rules, func(r Rule) bool { return r.Pool != "" })
+	return func(r Rule) bool { return r.restricts() || forwards && r.Pool == "" }
 }
 
 // guardExceptions refuses the targets that a rule excludes if paths are compared literally, and that its route would accept.
@@ -104,8 +109,9 @@ func guardCharacters(rules Rules) Rules {
 			return v.Match == Regexp && (err != nil || hasOp(re, syntax.OpEndText, syntax.OpAnyChar) || strings.Contains(v.Text, "(?i"))
 		})
 	}
+	protects := protection(rules)
 	for i, r := range slices.Backward(rules) {
-		if r.restricts() && slices.ContainsFunc(rules[:i+1], func(e Rule) bool {
+		if protects(r) && slices.ContainsFunc(rules[:i+1], func(e Rule) bool {
 			return slices.ContainsFunc(slices.Concat(e.When, e.Not), affected)
 		}) {
 			characters := Atom{Key: KeyPath, Values: []Value{{Regexp, `[\n\x{17f}\x{212a}]`}}}
