@@ -7,6 +7,7 @@
 #   make install    install programs, units and example configurations below $(DESTDIR)$(PREFIX); make uninstall removes them
 #   make packages   build deb and rpm for this host's architecture in build/packages (ARCHS="amd64 arm64" for both)
 #   make image      build the container image as an OCI archive in build/image (ARCHS as for packages)
+#   make drover-kubernetes  build the controller for Kubernetes, which is a module of its own, into build/
 #   make generate   update generated files
 #
 #   make faults     measure the effect of each fault of a director or real server in 20 rounds, compared with keepalived
@@ -78,12 +79,17 @@ KERNEL_PKGS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xarg
 # The tests in files with this tag. The other tests of these packages need no kernel, and run in `make unit`.
 KERNEL_TESTS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xargs -r sed -n 's/^func \(\(Test\|Example\)[A-Za-z0-9_]*\).*/\1/p' | sort -u | paste -sd'|')
 
-.PHONY: all build demo test unit kernel-test lab-test bench bench-distributor faults soak page-test app-test lint vuln generate install uninstall packages packages-test image image-test ansible-test man kernel newest clean
+.PHONY: all build drover-kubernetes demo test unit kernel-test lab-test bench bench-distributor faults soak page-test app-test lint vuln generate install uninstall packages packages-test image image-test ansible-test man kernel newest clean
 
 all: build
 
 build:
 	$(GO) build $(FLAGS) -o $(BUILD)/ ./cmd/...
+
+KUBE_FLAGS := -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
+
+drover-kubernetes:
+	$(GO) build -C kubernetes $(KUBE_FLAGS) -o $(BUILD)/ ./cmd/...
 
 # $(call need,COMMAND=PACKAGE...) installs the Debian packages of missing commands. A file can take the place of a command.
 define need
@@ -132,6 +138,7 @@ unit:
 	$(GO) test -vet=off $(addprefix ./,$(PURE)) ./cluster/replica ./controller/health ./controller/plan
 	$(GO) test -vet=off -run TestRecoversFromFaults ./cluster
 	$(GO) test -vet=off ./director -args -seeds 3
+	CGO_ENABLED=1 $(GO) test -C kubernetes -race -vet=off ./internal/plan ./internal/config ./internal/reconcile
 
 # Packages whose tests use iptables, which the kernel of Debian unstable does not support in labs.
 FIREWALL_PKGS := ./controller/health/probe
@@ -222,7 +229,7 @@ KUBE := $(BUILD)/kubernetes/bin
 $(KUBE)/kubectl:
 	micromamba create -q -y -p $(BUILD)/kubernetes --override-channels -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd
 
-soak-kubernetes: newest $(KUBE)/kubectl
+soak-kubernetes: newest drover-kubernetes $(KUBE)/kubectl
 	$(call need,ip=iproute2 nft=nftables iptables=iptables socat=socat openssl=openssl unshare=util-linux sysctl=procps)
 	KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags soak -timeout 60m ./cmd/internal/kubetest
 	KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST) $(GO) test -count=1 -tags soak -run TestRecipe ./cmd/internal/kubetest -args -proxy-mode iptables
@@ -260,6 +267,7 @@ lint:
 
 vuln:
 	GO='$(GO)' packaging/vuln.sh $(BUILD)/tools
+	GO='$(GO)' packaging/vuln.sh $(BUILD)/tools -C kubernetes
 
 generate:
 	$(GO) generate ./...
@@ -296,6 +304,8 @@ packages: man
 	  export ARCH; \
 	  GOOS=linux GOARCH=$$ARCH $(GO) build $(FLAGS) -o $(BUILD)/packages/$$ARCH/ ./cmd/...; \
 	  packaging/nfpm/package.sh $(BUILD)/packages/$$ARCH $(BUILD)/man $(BUILD)/packages; \
+	  GOOS=linux GOARCH=$$ARCH $(GO) build -C kubernetes $(KUBE_FLAGS) -o $(BUILD)/packages/$$ARCH/kubernetes/ ./cmd/...; \
+	  GO='$(GO)' kubernetes/packaging/package.sh $(BUILD)/packages/$$ARCH/kubernetes $(BUILD)/packages; \
 	  rm -r $(BUILD)/packages/$$ARCH; \
 	done
 
