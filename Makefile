@@ -263,7 +263,9 @@ lint:
 	$(GO) tool staticcheck -tags $(ALL_TAGS) ./...
 	$(GOLANGCI) run
 	$(GO) vet -C packaging/image .
-	GO='$(GO)' packaging/vuln.sh $(BUILD)/tools
+	$(GO) vet -C kubernetes ./...
+	cd kubernetes && $(GOLANGCI) run
+	$(MAKE) vuln
 
 vuln:
 	GO='$(GO)' packaging/vuln.sh $(BUILD)/tools
