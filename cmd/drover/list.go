@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/internal/apiconn"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/ipvs/ipvsadm"
 )
@@ -109,6 +110,9 @@ func listUsage(text string) error {
 
 // checkList rejects combinations that the flag parser accepts.
 func checkList(c *cli.Context) error {
+	if apiconn.IsRemote(c.String("director")) {
+		return listUsage("this lists the table of this host, but --director or $DROVER_DIRECTOR names another: use drover service list")
+	}
 	if c.NArg() > 0 {
 		return listUsage(fmt.Sprintf("unexpected argument %q, did you mean drover service list?", c.Args().First()))
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -107,7 +108,7 @@ func (s *Site) checkVoters(r *report) {
 		voters = s.Cluster.Groups[0].Voters // those in force
 	}
 	for _, name := range voters {
-		if m := s.member(name); m == nil || m.State != alive {
+		if m := s.member(name); m == nil || m.State != alive || s.ignoresVotes(name) {
 			missing = append(missing, name)
 		}
 	}
@@ -115,6 +116,10 @@ func (s *Site) checkVoters(r *report) {
 	p := api.Problem{Text: fmt.Sprintf("%d of %d voters are alive", left, len(voters)), Fix: "add a third voter, such as a real server"}
 	if len(missing) > 0 {
 		p.Fix = "restore " + strings.Join(missing, ", ")
+	}
+	if i := slices.IndexFunc(missing, s.ignoresVotes); i >= 0 {
+		p.Text = fmt.Sprintf("%d of %d voters can vote", left, len(voters))
+		p.Fix = fmt.Sprintf("give %s the same voters, groups, mode and lease as the others, and restart it", missing[i])
 	}
 	switch majority := len(voters)/2 + 1; {
 	case len(voters) > 1 && left <= majority:
@@ -124,6 +129,15 @@ func (s *Site) checkVoters(r *report) {
 		p.Cause = "missing: " + strings.Join(missing, ", ")
 		r.add(notice, p)
 	}
+}
+
+// ignoresVotes reports whether a voter cannot vote in this cluster although it is alive, because its settings differ.
+func (s *Site) ignoresVotes(voter string) bool {
+	return slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool {
+		return slices.ContainsFunc(g.Votes, func(v api.Vote) bool {
+			return v.Voter == voter && (v.Code == election.OtherConfig.Code() || v.Code == election.OtherCluster.Code())
+		})
+	})
 }
 
 // checkTrackers evaluates trackers and role hooks. A preference that fails on a standby matters if no other standby passes all

@@ -114,6 +114,8 @@ var siteCases = []struct {
 	{"the standby is not eligible", func(s *Site) { s.Cluster.Members[1].Unfit = map[string]string{"default": "maintenance"} },
 		"degraded standby_unavailable"},
 	{"the witness has failed", func(s *Site) { s.Cluster.Members[2].State = "failed" }, "degraded quorum_at_risk"},
+	{"a voter with another lease", func(s *Site) { s.Cluster.Groups[0].Votes = []api.Vote{{Voter: "w", Code: "other_settings"}} },
+		"degraded quorum_at_risk"},
 	{"only two voters", func(s *Site) { s.Cluster.Members = s.Cluster.Members[:2] }, "degraded quorum_at_risk"},
 	{"a preference fails on the holder", func(s *Site) { s.Cluster.Trackers = []api.Tracker{{Director: "d1", State: "failing"}} },
 		"degraded tracker_fails"},
