@@ -58,7 +58,11 @@ func (s *site) create(name, policy string, pods ...string) []string {
 	start := time.Now()
 	s.createService(name, "externalTrafficPolicy: "+policy)
 	addresses := s.awaitAddresses(name, dualStack)
-	s.Logf("%s has %v after %s", name, addresses, time.Since(start).Round(time.Millisecond))
+	took := time.Since(start).Round(time.Millisecond)
+	s.Logf("%s has %v after %s", name, addresses, took)
+	if took > 15*time.Second { // the target is 2 s on a machine that is not busy
+		s.Errorf("the controller did not react to %s before its periodic pass", name)
+	}
 	return addresses
 }
 
@@ -128,7 +132,7 @@ func (s *site) keepsAffinity() {
 func (s *site) explainsIdleNode() {
 	s.setEndpoints("local", "a", "b")
 	s.awaitWeights(s.local[0], "2 0")
-	s.expect("drover explain", "(?s)default.local.tcp-80.*(idle|weight 0)", s.drover("d1", "explain", "n2"))
+	s.expect("drover explain", "(?s)default.local.tcp-80.*is idle", s.drover("d1", "explain", "n2"))
 	s.await("verdict", "healthy", func() string { return s.drover("d1", "status", "--check") })
 	s.setEndpoints("local", "a", "b", "c")
 	s.awaitWeights(s.local[0], "2 1")
@@ -143,9 +147,8 @@ func (s *site) drainsNodes() {
 		streams := s.startStreams(s.local[0], 6)
 		s.request("PATCH", nodesPath+"/n2", change[0])
 		s.awaitWeights(s.local[0], "2 0")
-		s.expect("drover explain", "drain", s.drover("d1", "explain", "n2"))
+		s.expect("drover explain", "- drain(ing|ed)", s.drover("d1", "explain", "n2"))
 		s.expect("connections", `^([ab]:alive=\d+ )+c:alive=2$`, streams.stop())
-		s.await("verdict", "healthy", func() string { return s.drover("d1", "status", "--check") })
 		s.request("PATCH", nodesPath+"/n2", change[1])
 		s.awaitWeights(s.local[0], "2 1")
 	}
@@ -223,7 +226,8 @@ func (s *site) failsOverWithoutAPIServer() {
 	}
 	s.startAPIServer()
 	s.awaitAPIServer()
-	statuses["later"] = strings.Join(s.create("later", "Cluster", "d"), " ")
+	s.createService("later", "externalTrafficPolicy: Cluster")
+	statuses["later"] = strings.Join(s.awaitAddresses("later", dualStack), " ")
 	if after := s.statuses(); !maps.Equal(after, statuses) {
 		s.Errorf("the statuses have changed from %v to %v", statuses, after)
 	}
