@@ -38,6 +38,7 @@ func TestServices(t *testing.T) {
 		r.request("DELETE", servicesPath+"/web", "")
 		s.local, s.cluster = s.create("local", "Local", "a", "b", "c"), s.create("cluster", "Cluster", "a")
 		r.awaitWeights(s.local[0], "2 1")
+		r.awaitServed("tcp", s.cluster[0], 4, `^a<\S+=2 a<\S+=2$`) // both kube-proxies know the address
 
 		r.step("both policies, protocols and families", s.servesClients)
 		r.step("requested, taken and freed addresses", s.allocatesAddresses)
@@ -182,17 +183,20 @@ func (s *site) replacesPods() {
 	s.expect("writes of the source", "^0$", fmt.Sprint(s.sourceWrites()-writes))
 }
 
+// restartsKubeProxy restarts it on the only node with pods. These pods stay: in nftables mode, kube-proxy 1.34.3 leaves the chain of an
+// endpoint empty if that is removed just before a restart and then returns.
 func (s *site) restartsKubeProxy() {
-	s.setEndpoints("local", "d")
-	s.awaitWeights(s.local[0], "1 0")
+	s.setEndpoints("local", "d", "e")
+	s.awaitWeights(s.local[0], "2 0")
 	load, streams := s.startLoad(s.local[0]), s.startStreams(s.local[0], 4)
 	s.kill("n1")
 	s.await("drover explain", "refused", func() string { return s.drover("d1", "explain", "n1") })
 	s.startKubeProxy("n1")
+	s.await("verdict", "healthy", func() string { return s.drover("d1", "status", "--check") })
 	s.setEndpoints("local", "d", "e", "f")
 	s.awaitWeights(s.local[0], "2 1")
 	s.expect("requests", noFailures, load.stop())
-	s.expect("connections", "^d:alive=4$", streams.stop())
+	s.expect("connections", `^([de]:alive=\d ?)+$`, streams.stop())
 }
 
 func (s *site) changesSpecification() {
