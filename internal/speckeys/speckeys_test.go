@@ -1,6 +1,7 @@
 package speckeys
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -36,33 +37,50 @@ func TestUsed(t *testing.T) {
 	}
 }
 
-// Each key in the reference files is released, or listed here.
+// schema is the part of a JSON Schema that leads to keys.
+type schema struct {
+	Ref                     string `json:"$ref"`
+	Items                   *schema
+	AnyOf, AllOf            []*schema
+	Properties, Definitions map[string]*schema
+}
+
+// fields returns the keys of a mapping, or of the mappings in a list.
+func (s *schema) fields(root *schema) map[string]*schema {
+	out := make(map[string]*schema)
+	for _, other := range append(slices.Concat(s.AnyOf, s.AllOf), s.Items, root.Definitions[strings.TrimPrefix(s.Ref, "#/definitions/")]) {
+		if other != nil {
+			maps.Copy(out, other.fields(root))
+		}
+	}
+	maps.Copy(out, s.Properties)
+	return out
+}
+
+// Each key of the specification is released, or listed here.
 func TestEveryNewKeyIsListed(t *testing.T) {
 	released := strings.Fields(filetest.Read(t, "testdata/released.txt"))
+	var root schema
+	if err := json.Unmarshal([]byte(filetest.Read(t, "../../packaging/schema/specification.schema.json")), &root); err != nil {
+		t.Fatal(err)
+	}
 	checked := 0
-	var check func(path string, v *value)
-	check = func(path string, v *value) {
-		for _, item := range v.items {
-			check(path, item)
-		}
-		for name, f := range v.fields {
+	var check func(path string, s *schema)
+	check = func(path string, s *schema) {
+		for name, f := range s.fields(&root) {
 			checked++
 			switch full := path + "." + name; {
 			case slices.ContainsFunc(byPath()[full], func(key string) bool { return keys[key].form == nil }):
 			case !slices.Contains(released, name):
 				t.Errorf("%s is new, and must be listed in keys.go", full)
-			case !slices.Contains([]string{"set", "add", "add_on_success", "headers", "error_pages"}, name): // their keys are values
+			default:
 				check(full, f)
 			}
 		}
 	}
-	for _, file := range []string{"director", "distributor"} {
-		w := walker{anchors: make(map[string]*value)}
-		root := w.read(parse(t, filetest.Read(t, "../../packaging/"+file+".yaml")))
-		for _, section := range []string{"vips", "services", "tickets", "listeners", "pools", "routes"} {
-			if v := root.fields[section]; v != nil {
-				check(section, v)
-			}
+	for section, s := range root.Properties {
+		if byPath()[section] == nil || section == "drained" {
+			check(section, s)
 		}
 	}
 	if checked < 200 {
