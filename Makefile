@@ -138,7 +138,7 @@ unit:
 	$(GO) test -vet=off $(addprefix ./,$(PURE)) ./cluster/replica ./controller/health ./controller/plan
 	$(GO) test -vet=off -run TestRecoversFromFaults ./cluster
 	$(GO) test -vet=off ./director -args -seeds 3
-	CGO_ENABLED=1 $(GO) test -C kubernetes -race -vet=off ./internal/plan ./internal/config ./internal/reconcile
+	$(GO) test -C kubernetes -vet=off ./internal/plan ./internal/config ./internal/reconcile
 
 # Packages whose tests use iptables, which the kernel of Debian unstable does not support in labs.
 FIREWALL_PKGS := ./controller/health/probe

@@ -195,13 +195,13 @@ func read(name string, r *conf.Reader, raw *rawFile) (*File, error) {
 		}
 		rd.warn(raw.Cluster.V.Voters.Pos, "cluster", "%d voters tolerate the failure of %s; one more voter would tolerate %d", n, may, n/2)
 	}
-	if raw.Cluster.Set && raw.Sources.Set {
-		r.Errorf(raw.Sources.Pos, "sources", "belong in the replicated specification, with vips and services: use drover apply")
-	}
 	if rd.file.Cluster != nil && !raw.VIPs.Set && !raw.Services.Set {
 		rd.file.Replicated, rd.file.Unknown = true, true
 		if raw.Tickets.Set {
 			r.Errorf(raw.Tickets.Pos, "tickets", "belong in the replicated specification, with vips and services: use drover apply")
+		}
+		if raw.Sources.Set {
+			r.Errorf(raw.Sources.Pos, "sources", "belong in the replicated specification, with vips and services: use drover apply")
 		}
 		if raw.Timeouts.Set {
 			r.Errorf(raw.Timeouts.Pos, "timeouts", "belong in the replicated specification, with vips and services: use drover apply")
