@@ -108,7 +108,7 @@ func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error
 	if sources := v.base.Sources; len(sources) > 0 {
 		written := s.director.Specification.Written().Spec.Addresses()
 		for i := range out.Services {
-			out.Services[i].Source = ownerOf(&v.base.Services[i], sources, written)
+			setOwner(&out.Services[i], ownerOf(&v.base.Services[i], sources, written))
 		}
 	}
 	return out, nil

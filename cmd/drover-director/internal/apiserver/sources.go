@@ -142,3 +142,24 @@ func ownerOf(svc *spec.Service, sources []spec.Source, written map[netip.Addr]bo
 	}
 	return ""
 }
+
+// setOwner records the source of a service, if any, and replaces the advice to edit it with commands.
+func setOwner(s *api.Service, source string) {
+	if source == "" {
+		return
+	}
+	s.Source = source
+	advise := func(reasons []api.Reason) {
+		for i := range reasons {
+			if reasons[i].Source == "specification" {
+				reasons[i].Change = "the program that writes source " + source
+			}
+		}
+	}
+	for i := range s.Servers {
+		advise(s.Servers[i].Reasons)
+	}
+	if len(s.Servers) == 0 {
+		advise(s.Reasons)
+	}
+}
