@@ -151,9 +151,12 @@ kernel-test: newest
 # The labs take a few minutes in total, but much longer on a slow machine, because they adapt their waiting times.
 LAB_BOUND := 80m
 
+# The longest labs, which only `make soak` runs.
+LONG_LABS := adaptive-weights|replace-every-host
+
 lab-test: newest
 	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived iptables-legacy=iptables nginx=nginx-light openssl=openssl bird=bird2 haproxy=haproxy)
-	DROVER_UML=$(FAST) DROVER_UML_FIREWALL=$(DROVER_UML) DROVER=$(BUILD)/drover $(GO) test -count=1 -parallel 4 -timeout $(LAB_BOUND) -tags lab ./examples
+	DROVER_UML=$(FAST) DROVER_UML_FIREWALL=$(DROVER_UML) DROVER=$(BUILD)/drover $(GO) test -count=1 -parallel 4 -timeout $(LAB_BOUND) -tags lab -skip 'TestExamples/^($(LONG_LABS))$$' ./examples
 
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
@@ -238,7 +241,7 @@ soak-labs: soak-tools
 	$(call need,vsftpd=vsftpd redis-server=redis-server mariadbd=mariadb-server pg_ctlcluster=postgresql slapd=slapd dovecot=dovecot-imapd)
 	$(call need,python3=python3 prometheus=prometheus strace=strace pgrep=procps)
 	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout 30m -tags 'lab soak' -run TestAlerts ./examples
-	$(MAKE) lab-test NEWEST=$(DROVER_UML)
+	$(MAKE) lab-test NEWEST=$(DROVER_UML) LONG_LABS=
 	$(LAB) run --kernel uml --out $(BUILD)/soak $(wildcard examples/testdata/soak/*)
 	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND) -tags 'lab soak' -run 'TestReadmeLabs|TestRecipes$$' ./examples
 	for f in ufw firewalld; do $(LAB) run --kernel uml --firewall $$f $(dir $(wildcard examples/*/lab.yaml)) || exit 1; done
