@@ -204,7 +204,24 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 	}
 	s.events.add(slog.LevelInfo, "spec", "%v, by %s", res, cmp.Or(meta.Who, "somebody"))
 	describeResult(&res, out)
+	if s.edits != nil {
+		s.awaitAdoption(ctx, res.Version)
+	}
 	return out, nil
+}
+
+// awaitAdoption waits briefly until an edit is in force. A standalone director returns the specification in force to the next command,
+// which would otherwise not see this change.
+func (s *Specification) awaitAdoption(ctx context.Context, v replica.Version) {
+	ctx, cancel := context.WithTimeout(ctx, outcomeTimeout)
+	defer cancel()
+	for updated := s.nextUpdate(); versionOf(s.Source().Version).Less(v); updated = s.nextUpdate() {
+		select {
+		case <-updated:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // describeResult adds the version of a change to out, and where it is stored.
