@@ -152,7 +152,7 @@ kernel-test: newest
 LAB_BOUND := 80m
 
 # The longest labs, which only `make soak` runs.
-LONG_LABS := adaptive-weights|replace-every-host
+LONG_LABS := adaptive-weights|replace-every-host|partitions|rolling-restart|tls-tickets
 
 lab-test: newest
 	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived iptables-legacy=iptables nginx=nginx-light openssl=openssl bird=bird2 haproxy=haproxy)
