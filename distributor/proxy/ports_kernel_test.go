@@ -21,7 +21,7 @@ func TestMoreConnectionsThanLocalPorts(t *testing.T) {
 	if err := errors.Join(err, netlink.LinkSetUp(lo)); err != nil {
 		t.Fatal(err)
 	}
-	port := listenAt(t, "127.0.0.1", func(c *net.TCPConn) {
+	port := listen(t, func(c *net.TCPConn) {
 		io.Copy(c, c)
 		c.Close()
 	})

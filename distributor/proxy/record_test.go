@@ -120,7 +120,7 @@ func TestAccessLogCountsBytes(t *testing.T) {
 }
 
 func TestAccessLogCountsBytesOfConnections(t *testing.T) {
-	port := listenAt(t, "127.0.0.1", func(c *net.TCPConn) {
+	port := listen(t, func(c *net.TCPConn) {
 		if n, _ := io.Copy(io.Discard, c); n > 0 {
 			c.Write(make([]byte, 2*n))
 		}

@@ -23,7 +23,8 @@ import (
 // listenOnSecondAddress listens on 127.0.0.2. Connections to the same port of 127.0.0.1 are refused, or time out if silent is true.
 func listenOnSecondAddress(t *testing.T, silent bool, serve func(*net.TCPConn)) (port string) {
 	t.Helper()
-	port = listenAt(t, "127.0.0.2", serve)
+	port = free(t)
+	nettest.Serve(t, "tcp", "127.0.0.2:"+port, func(c net.Conn) { serve(c.(*net.TCPConn)) })
 	if !silent {
 		return port
 	}
@@ -40,7 +41,7 @@ func listenOnSecondAddress(t *testing.T, silent bool, serve func(*net.TCPConn)) 
 		return fd
 	}
 	deaf, fd := &unix.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()}, socket()
-	if err := errors.Join(unix.Bind(fd, deaf), unix.Listen(fd, 0)); err != nil {
+	if err := errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.Bind(fd, deaf), unix.Listen(fd, 0)); err != nil {
 		t.Fatal(err)
 	}
 	for range 3 { // no process accepts them; then the backlog is full, and the kernel ignores further SYNs

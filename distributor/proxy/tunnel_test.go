@@ -105,14 +105,7 @@ func sendTransfer(c duplex, br io.Reader, p transfer) error {
 // listen serves connections until the test ends, and returns the port.
 func listen(t testing.TB, serve func(*net.TCPConn)) string {
 	t.Helper()
-	return listenAt(t, "127.0.0.1", serve)
-}
-
-func listenAt(t testing.TB, address string, serve func(*net.TCPConn)) string {
-	t.Helper()
-	ln := nettest.Serve(t, "tcp", address+":0", func(c net.Conn) { serve(c.(*net.TCPConn)) })
-	port := nettest.Port(ln)
-	return port
+	return nettest.Port(nettest.Serve(t, "tcp", "127.0.0.1:0", func(c net.Conn) { serve(c.(*net.TCPConn)) }))
 }
 
 func dial(at string) (*net.TCPConn, error) {

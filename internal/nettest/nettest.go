@@ -92,8 +92,9 @@ func ServeHTTP(t testing.TB, socket string, h http.Handler) {
 	t.Cleanup(func() { s.Close() })
 }
 
-// Free returns an address on which nothing listens, for a program that opens the port itself. The port stays reserved until the end of the
-// test: a bound socket keeps the kernel from assigning it, and allows a listener, as both have SO_REUSEADDR.
+// Free returns an address of 127.0.0.1 on which nothing listens, for a program that opens the port itself. Until the end of the test, the
+// TCP port is reserved on all addresses, so a test can also use it on 127.0.0.2: a bound socket keeps the kernel from assigning it, and
+// allows a listener, as both have SO_REUSEADDR.
 func Free(t testing.TB) netip.AddrPort {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
@@ -104,13 +105,23 @@ func Free(t testing.TB) netip.AddrPort {
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
 		t.Fatal(err)
 	}
-	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	if err := unix.Bind(fd, &unix.SockaddrInet4{Addr: loopback.As4()}); err != nil {
+	if err := unix.Bind(fd, &unix.SockaddrInet4{}); err != nil {
 		t.Fatal(err)
 	}
 	a, err := unix.Getsockname(fd)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return netip.AddrPortFrom(loopback, uint16(a.(*unix.SockaddrInet4).Port))
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(a.(*unix.SockaddrInet4).Port))
+}
+
+// RefusingUDP returns an address that refuses datagrams until the end of the test. A socket that is connected elsewhere reserves the port.
+func RefusingUDP(t testing.TB) string {
+	t.Helper()
+	c, err := net.Dial("udp", "127.0.0.1:9")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c.LocalAddr().String()
 }

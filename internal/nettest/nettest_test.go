@@ -1,9 +1,12 @@
 package nettest
 
 import (
+	"errors"
 	"io"
 	"net"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestFree(t *testing.T) {
@@ -15,5 +18,16 @@ func TestFree(t *testing.T) {
 	Serve(t, "tcp", at, func(c net.Conn) { io.WriteString(c, "a") })
 	if b, err := io.ReadAll(Dial(t, at)); string(b) != "a" || err != nil {
 		t.Errorf("got %q, %v", b, err)
+	}
+}
+
+func TestFreeReservesOtherAddresses(t *testing.T) {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Close(fd) }()
+	if err := unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 2}, Port: int(Free(t).Port())}); !errors.Is(err, unix.EADDRINUSE) {
+		t.Errorf("got %v, want EADDRINUSE", err)
 	}
 }

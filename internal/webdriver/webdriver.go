@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/internal/nettest"
 )
 
 const (
@@ -39,13 +41,8 @@ func New(t testing.TB, args ...string) *Browser {
 	if err != nil {
 		t.Fatal("chromedriver is not installed: apt-get install chromium-driver")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := l.Addr().(*net.TCPAddr)
-	l.Close()
-	cmd := exec.Command(driver, fmt.Sprintf("--port=%d", at.Port))
+	at := nettest.Free(t)
+	cmd := exec.Command(driver, fmt.Sprintf("--port=%d", at.Port()))
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -121,7 +121,7 @@ func TestDatagrams(t *testing.T) {
 
 // Streams with a lifetime are replaced regularly, which does not count as a break; if one cannot be opened, the probe retries.
 func TestStreamsWithALifetime(t *testing.T) {
-	l := nettest.Listen(t, "tcp", "127.0.0.1:0")
+	l := nettest.Listen(t, "tcp", nettest.Free(t).String())
 	var opened atomic.Int64
 	var closed atomic.Int64
 	s := measure(t, func(ctx context.Context, w *Writer) error {

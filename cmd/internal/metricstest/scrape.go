@@ -3,7 +3,6 @@ package metricstest
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -11,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/internal/nettest"
 )
 
 // Scrape makes Debian's Prometheus scrape a daemon, with the packaged alerts, and waits until all rules are evaluated and the
@@ -21,12 +22,7 @@ func Scrape(t *testing.T, at, question, want string) {
 	if err != nil {
 		t.Fatal("prometheus is not installed: make page-test does that")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	api, dir := l.Addr().String(), t.TempDir()
-	l.Close()
+	api, dir := nettest.Free(t).String(), t.TempDir()
 	rules := packaged(t, "prometheus/drover.rules.yaml")
 	config := filepath.Join(dir, "prometheus.yaml")
 	if err := os.WriteFile(config, fmt.Appendf(nil, `

@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/nettest"
 )
 
 // say returns the address of a server that sends a text, and then waits for the end of the connection.
@@ -21,11 +22,6 @@ func say(t *testing.T, text string) string {
 }
 
 func TestRepliesAreDistinguishedFromSilence(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed := l.Addr().String()
 	unavailable := serve(t, func(c net.Conn) {
 		_, _ = c.Read(make([]byte, 1000))
 		_, _ = io.WriteString(c, "HTTP/1.0 503 No\r\n\r\n")
@@ -35,8 +31,8 @@ func TestRepliesAreDistinguishedFromSilence(t *testing.T) {
 		check, addr string
 		reply       bool
 	}{
-		{"type: tcp, timeout: 5s", closed, true},
-		{"type: udp, timeout: 5s, send: x", closed, true},
+		{"type: tcp, timeout: 5s", nettest.Free(t).String(), true},
+		{"type: udp, timeout: 5s, send: x", nettest.RefusingUDP(t), true},
 		{"type: http, timeout: 5s", unavailable, true},
 		{"type: http, timeout: 5s", hangsUp, true},
 		{"type: smtp, timeout: 5s", say(t, "421 busy\r\n"), true},
@@ -44,7 +40,6 @@ func TestRepliesAreDistinguishedFromSilence(t *testing.T) {
 		{"type: http, timeout: 50ms", silent(t), false},
 		{"type: tls, timeout: 5s, server_name: x, ca: /nowhere", silent(t), false},
 	}
-	_ = l.Close()
 	for _, tc := range tests {
 		c := check(t, "{path: rip, "+tc.check+"}")
 		ctx, cancel := context.WithTimeout(t.Context(), c.Timeout)

@@ -166,9 +166,13 @@ func TestUDP(t *testing.T) {
 		{`send: "a\x01", expect: "^got a\x01$"`, echo, ""},
 		{`send: ping, expect: pong`, echo, `the reply of 8 bytes does not match "pong"`},
 		{`send: ping`, silentServer, "no answer within 100ms"},
-		{`send: ping`, nettest.Free(t).String(), "connection refused"},
+		{`send: ping`, nettest.RefusingUDP(t), "connection refused"},
 	} {
-		if got := ask(t, "{type: udp, path: rip, timeout: 100ms, "+tc.check+"}", tc.addr); got != tc.want {
+		timeout := "5s"
+		if tc.addr == silentServer {
+			timeout = "100ms"
+		}
+		if got := ask(t, "{type: udp, path: rip, timeout: "+timeout+", "+tc.check+"}", tc.addr); got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.check, got, tc.want)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/net/dns/dnsmessage"
+
+	"github.com/drover-lb/drover/internal/nettest"
 )
 
 // greeter sends a greeting in two parts, and then echoes lines in upper case.
@@ -56,14 +58,9 @@ func TestSteps(t *testing.T) {
 func TestUDPWithoutReply(t *testing.T) {
 	quiet := udpServer(t, func([]byte) [][]byte { return nil })
 	echo := udpServer(t, func(b []byte) [][]byte { return [][]byte{b} })
-	c, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = c.Close()
 	for _, tc := range []struct{ check, addr, want string }{
 		{"require_reply: false, timeout: 50ms", quiet, ""},
-		{"require_reply: false, timeout: 5s, send: x", c.LocalAddr().String(), "connection refused"},
+		{"require_reply: false, timeout: 5s, send: x", nettest.RefusingUDP(t), "connection refused"},
 		{"require_reply: false, timeout: 5s, send: x, expect: y", echo, `the reply of 1 bytes does not match "y"`},
 		{`timeout: 5s, steps: [{send: '\xe3\0', expect: '^\xe3\x00$'}]`, echo, ""},
 		{`timeout: 5s, send: '\n', expect: '^\\n$'`, echo, ""}, // the key send of udp has no escapes
