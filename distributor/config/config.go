@@ -243,6 +243,8 @@ type Route struct {
 	Clients     []netip.Prefix
 	ServerNames []Host // from the ClientHello
 	ALPN        []string
+	// ServerNameRegexp must match the server name as the client has sent it; nil: no condition.
+	ServerNameRegexp *regexp.Regexp
 	// WithoutTLS matches only connections of a tls listener that do not begin with a ClientHello. These match no other route.
 	WithoutTLS bool
 
