@@ -57,7 +57,7 @@ func (e *entry) clientMismatch(r *Request, path []byte) Condition {
 		return WithoutTLS
 	case e.Certificate != nil && (r.Certificate == nil || !r.Certificate.Matches(e.Certificate)):
 		return Certificate
-	case len(e.ServerNames) > 0 && !anyServerName(e.ServerNames, r.ServerName):
+	case (len(e.ServerNames) > 0 || e.ServerNameRegexp != nil) && !e.matchesServerName(r.ServerName):
 		return ServerName
 	case len(e.ALPN) > 0 && !anyProtocol(e.ALPN, r.ALPN):
 		return Protocol

@@ -11,8 +11,9 @@ import (
 
 // Table finds routes. It is immutable and safe for concurrent use.
 type Table struct {
-	routes    []config.Route
-	listeners []list // by index
+	routes      []config.Route
+	listeners   []list // by index
+	checksNames bool   // a route has server_name_regexp
 }
 
 type entry struct {
@@ -28,6 +29,7 @@ func New(f *config.File) *Table {
 	fit := make([][]entry, len(f.Listeners))
 	for i := range f.Routes {
 		e := entry{Route: &f.Routes[i], index: i, share: share(f.Routes[i].Percent)}
+		t.checksNames = t.checksNames || usesServerNameRegexp(&f.Routes[i])
 		for l := range f.Listeners {
 			if f.Fits(e.Route, l) {
 				fit[l] = append(fit[l], e)
@@ -44,6 +46,9 @@ func New(f *config.File) *Table {
 func (t *Table) Match(r *Request) (int, Refusal) {
 	if why := r.parse(); why != None {
 		return -1, why
+	}
+	if t.checksNames && !validServerName(r.ServerName) {
+		return -1, BadHost
 	}
 	routes := &t.listeners[r.Listener]
 	if len(r.Method) == 0 {
