@@ -13,18 +13,20 @@ type list struct {
 	// If many routes have hosts, they are indexed by host. Each bucket keeps their order.
 	anyHost      bucket            // routes without a host
 	exact, below map[string]bucket // exact names, and the domains of wildcards; nil without an index
+	filtered     bool              // a route has a prefilter
 }
 
 // few is the number up to which searching all routes is faster than using an index.
 const few = 16
 
 func newList(all []entry) list {
-	n := 0
+	n, filtered := 0, false
 	for i := range all {
 		n += len(all[i].Hosts)
+		filtered = filtered || all[i].filter != nil
 	}
 	if n <= few {
-		return list{all: newBucket(all)}
+		return list{all: newBucket(all), filtered: filtered}
 	}
 	var anyHost []entry
 	exact, below := map[string][]entry{}, map[string][]entry{}
@@ -40,7 +42,7 @@ func newList(all []entry) list {
 			}
 		}
 	}
-	return list{anyHost: newBucket(anyHost), exact: buckets(exact), below: buckets(below)}
+	return list{anyHost: newBucket(anyHost), exact: buckets(exact), below: buckets(below), filtered: filtered}
 }
 
 // add appends e to the routes of a key, unless it is already the last one.
@@ -60,6 +62,9 @@ func buckets(m map[string][]entry) map[string]bucket {
 
 // first returns the index of the first matching route, or -1. path is one interpretation of the request's path.
 func (l *list) first(r *Request, path []byte) int {
+	if l.filtered {
+		r.pairs.setPath(path)
+	}
 	if l.exact == nil {
 		return l.all.before(r, path, -1)
 	}
@@ -128,7 +133,7 @@ func before(routes []entry, r *Request, path []byte, best int) int {
 		if best >= 0 && routes[i].index > best {
 			break
 		}
-		if routes[i].mismatch(r, path) == Fits {
+		if routes[i].filter.admits(&r.pairs) && routes[i].mismatch(r, path) == Fits {
 			return routes[i].index
 		}
 	}

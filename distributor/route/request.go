@@ -30,6 +30,7 @@ type Request struct {
 	lower     [256]byte // storage for host in lower case
 	readings  [4][]byte // storage for the interpretations of the path; grows to the longest
 	parameter []byte    // storage for a decoded name or value of the query
+	pairs     pairSet   // of the current interpretation, if a route has a prefilter
 	captured  captured
 	meter     meter
 }

@@ -18,9 +18,10 @@ type Table struct {
 
 type entry struct {
 	*config.Route
-	index int
-	share uint64 // Route.Percent as a fraction of 2^64
-	group bool   // it is one of the groups in Route.Not
+	index  int
+	filter prefilter
+	share  uint64 // Route.Percent as a fraction of 2^64
+	group  bool   // it is one of the groups in Route.Not
 }
 
 // New returns the table for the routes of f. It keeps a reference to f.
@@ -28,7 +29,7 @@ func New(f *config.File) *Table {
 	t := &Table{routes: f.Routes, listeners: make([]list, len(f.Listeners))}
 	fit := make([][]entry, len(f.Listeners))
 	for i := range f.Routes {
-		e := entry{Route: &f.Routes[i], index: i, share: share(f.Routes[i].Percent)}
+		e := entry{Route: &f.Routes[i], index: i, share: share(f.Routes[i].Percent), filter: newPrefilter(f.Routes[i].Paths)}
 		t.checksNames = t.checksNames || usesServerNameRegexp(&f.Routes[i])
 		for l := range f.Listeners {
 			if f.Fits(e.Route, l) {
