@@ -41,8 +41,8 @@ func (c *cluster) await(what string, condition func(context.Context) error) {
 	}
 }
 
-// watchARP sends ARP requests for the VIP until the test ends, and fails it if two hosts reply to one.
-func (c *cluster) watchARP() {
+// watchARP sends ARP requests for a VIP until the test ends, and fails it if two hosts reply to one.
+func (c *cluster) watchARP(vip string, observe func(replied []*host, changed bool)) {
 	hosts := map[string]*host{}
 	for _, h := range slices.Concat(c.members, c.spares) {
 		hosts[h.machine.MACs[0].String()] = h
@@ -62,7 +62,11 @@ func (c *cluster) watchARP() {
 			for _, mac := range e.Answered {
 				replied = append(replied, hosts[mac])
 			}
-			c.observe(replied, !slices.Equal(replied, previous))
+			changed := !slices.Equal(replied, previous)
+			if changed && (len(replied) > 1 || len(replied) == 1 && !replied[0].director) {
+				c.t.Errorf("at %.2f, %v replied to one ARP request for %s", c.log.now().Seconds(), replied, vip)
+			}
+			observe(replied, changed)
 			previous = replied
 		})
 		if err = errors.Join(err, cmd.Wait()); c.ctx.Err() == nil {
@@ -82,9 +86,6 @@ func (c *cluster) observe(replied []*host, changed bool) {
 		return
 	}
 	c.holder.Store(replied[0])
-	if len(replied) > 1 || !replied[0].director {
-		c.t.Errorf("at %.2f, %v replied to one ARP request for the VIP", c.log.now().Seconds(), replied)
-	}
 }
 
 // checkService returns an error unless a director has the VIP, and a client reaches the pool through it.
@@ -143,5 +144,5 @@ func (cl *clients) checkConverged(ctx context.Context) error {
 			return fmt.Errorf("a read through %s failed: %w", h.name, err)
 		}
 	}
-	return nil
+	return cl.source.checkConverged(ctx)
 }

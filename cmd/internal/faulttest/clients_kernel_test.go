@@ -22,6 +22,7 @@ import (
 
 // initialSpec ends with the real servers of the ledger, so that a client can append one.
 var initialSpec = fmt.Sprintf(`vips: [{address: %[1]s, group: green}]
+sources: [{name: %[4]s, addresses: [%[5]s/32], group: green}]
 services:
   - {name: echo, address: %[1]s, port: %[2]d, scheduler: rr, pool: web, checks: tcp, health: {flap_hold: 0s}}
   - name: ledger
@@ -31,7 +32,7 @@ services:
     real_servers:
       - 10.0.1.1
       - 10.0.1.2
-`, vip, echoPort, ledgerPort)
+`, vip, echoPort, ledgerPort, sourceName, sourceVIP)
 
 // groupKey is the key of a state for the group of the VIP.
 const groupKey = "group"
@@ -59,6 +60,7 @@ type clients struct {
 	c       *cluster
 	serial  atomic.Int64 // makes the value of each change unique
 	running sync.WaitGroup
+	source  sourceWriter
 
 	mu      sync.Mutex // guards history
 	history []*operation
@@ -80,6 +82,8 @@ func (cl *clients) start(rng *rand.Rand) (stop func()) {
 			}
 		})
 	}
+	own := rand.New(rand.NewPCG(rng.Uint64(), 0))
+	cl.running.Go(func() { cl.source.run(ctx, own) })
 	return func() {
 		cancel()
 		cl.running.Wait()

@@ -237,7 +237,7 @@ func (h *host) limitDisk(full bool) {
 
 // weights returns the weights of the real servers in the host's kernel, by port and address.
 func (h *host) weights(ctx context.Context) (map[uint16]state, error) {
-	out := map[uint16]state{echoPort: {}, ledgerPort: {}}
+	out := map[uint16]state{echoPort: {}, ledgerPort: {}, sourcePort: {}}
 	return out, h.machine.Do(func() error {
 		conn, err := ipvs.Dial(ctx, ipvs.Config{})
 		if err != nil {

@@ -62,7 +62,7 @@ func (d *deck) deal(rng *rand.Rand) fault {
 func runSeed(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	c := newCluster(t, seed)
-	cl := &clients{c: c}
+	cl := &clients{c: c, source: sourceWriter{c: c}}
 	previousRound, thisRound := 0, 0
 	t.Cleanup(func() {
 		cl.running.Wait()
@@ -74,13 +74,15 @@ func runSeed(t *testing.T, seed uint64) {
 			fmt.Println(strings.Join(c.log.since(previousRound), "\n"))
 		}
 	})
-	c.watchARP()
+	c.watchARP(vip, c.observe)
+	c.watchARP(sourceVIP, func([]*host, bool) {})
 	c.await("the first specification", func(context.Context) error {
 		if status, text := c.members[0].drover(initialSpec, "apply", "-f", "-"); status != 0 {
 			return errors.New(text)
 		}
 		return nil
 	})
+	c.await("the first source", func(context.Context) error { return cl.source.write(c.members[0]) })
 	c.await("service", c.checkService)
 	c.await("convergence", cl.checkConverged)
 
@@ -101,7 +103,8 @@ func runSeed(t *testing.T, seed uint64) {
 			changes[o.outcome]++
 		}
 	}
-	t.Logf("%d operations; changes: %v; %d ARP requests", len(cl.operations()), changes, c.requests.Load())
+	t.Logf("%d operations; changes: %v; %d of the source; %d ARP requests", len(cl.operations()), changes, cl.source.acknowledged,
+		c.requests.Load())
 }
 
 // runRound injects faults while clients are running, repairs them, and waits until the cluster is healthy.

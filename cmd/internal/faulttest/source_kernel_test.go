@@ -1,0 +1,96 @@
+//go:build kernel
+
+package faulttest
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
+)
+
+const (
+	sourceName   = "program"
+	sourceVIP    = "10.0.0.101"
+	sourcePort   = 82
+	sourceServer = "10.0.1.3"
+)
+
+// sourceWriter is a program that owns a source. Each of its changes gives the only real server another weight.
+type sourceWriter struct {
+	c      *cluster
+	weight int
+	// possible has the weights that may be in force: that of the last acknowledged change, and those with an unknown outcome.
+	possible     []int
+	last         int // the weight of the last acknowledged change
+	acknowledged int // the number of such changes
+}
+
+func sourceContent(weight int) string {
+	return fmt.Sprintf("vips: [%[1]s]\nservices:\n  - {name: owned, address: %[1]s, port: %[2]d, real_servers: [{address: %s, weight: %d}]}\n",
+		sourceVIP, sourcePort, sourceServer, weight)
+}
+
+// write replaces the source through a director.
+func (w *sourceWriter) write(h *host) error {
+	ctx, cancel := context.WithTimeout(w.c.ctx, cmdline.ClusterTimeout)
+	defer cancel()
+	w.weight++
+	var response api.Changed
+	err := h.api.Do(ctx, http.MethodPut, api.SourcePath(sourceName), api.Change{Content: sourceContent(w.weight)}, &response)
+	w.c.log.logf("source", "%s: weight %d: %s: version %s is on %v: %v", h.name, w.weight, outcomeOf(err), response.Version, response.Stored, err)
+	switch outcomeOf(err) {
+	case inForce:
+		w.possible = append(slices.DeleteFunc(w.possible, func(x int) bool { return x == w.last }), w.weight)
+		w.last = w.weight
+		w.acknowledged++
+	case unknown:
+		w.possible = append(w.possible, w.weight)
+	case notMade:
+	}
+	return err
+}
+
+// run writes through random directors until ctx ends.
+func (w *sourceWriter) run(ctx context.Context, rng *rand.Rand) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Duration(rng.IntN(1000)) * time.Millisecond):
+			_ = w.write(pick(rng, *w.c.targets.Load())) // it records the outcome
+		}
+	}
+}
+
+// checkConverged returns an error unless all directors have the same possible content, also in their kernels. run must have returned.
+func (w *sourceWriter) checkConverged(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
+	defer cancel()
+	allowed := w.possible
+	for _, h := range w.c.directors() {
+		var source api.Source
+		if err := h.api.Do(ctx, http.MethodGet, api.SourcePath(sourceName), nil, &source); err != nil {
+			return err
+		}
+		i := slices.IndexFunc(allowed, func(weight int) bool { return sourceContent(weight) == source.Content })
+		if i < 0 {
+			return fmt.Errorf("version %s of the source on %s has none of the weights %v: %s", source.Version, h.name, allowed, source.Content)
+		}
+		allowed = allowed[i : i+1]
+		table, err := h.weights(ctx)
+		if err != nil {
+			return err
+		}
+		if wrong := table[sourcePort].difference(state{sourceServer: fmt.Sprint(allowed[0])}); len(wrong) > 0 {
+			return fmt.Errorf("the kernel of %s has wrong weights for the source: %s", h.name, strings.Join(wrong, ", "))
+		}
+	}
+	return nil
+}
