@@ -33,6 +33,10 @@ func (d *Director) electionEvent(e election.Event) {
 		d.mismatched[e.Peer] = time.Now()
 		d.mu.Unlock()
 		d.events.add(slog.LevelError, "election", "%s has different voters, groups, mode or lease in its file, so votes between it and this director are ignored", e.Peer)
+	case election.MismatchFixed:
+		d.mu.Lock()
+		delete(d.mismatched, e.Peer)
+		d.mu.Unlock()
 	case election.ForeignCluster:
 		d.events.add(slog.LevelError, "election", "%s", foreignWarning(e.Peer))
 	case election.TooManyPeers:

@@ -2,6 +2,7 @@ package director
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -16,10 +17,15 @@ const rejectedPacketsTTL = time.Hour
 func (d *Director) Warnings() []string {
 	out := d.Specification.warnings()
 	d.mu.Lock()
-	for peer, when := range d.mismatched {
-		out = append(out, fmt.Sprintf("the file of %s differs in voters, groups, mode or lease (noticed %s): votes between it and this director are ignored", peer, when.Format(time.DateTime)))
-	}
+	mismatched := maps.Clone(d.mismatched)
 	d.mu.Unlock()
+	for peer, when := range mismatched {
+		if m, ok := d.peers.node.Member(peer); ok && m.State != cluster.Alive {
+			continue // it may have been removed for good
+		}
+		out = append(out, fmt.Sprintf("the file of %s differs in voters, groups, mode or lease (noticed %s): "+
+			"votes between it and this director are ignored", peer, when.Format(time.DateTime)))
+	}
 	for _, name := range d.peers.membership().foreign {
 		out = append(out, foreignWarning(name))
 	}

@@ -147,6 +147,16 @@ func TestOtherConfig(t *testing.T) {
 	if s := n.core("d1").Status(n.now, "g"); !strings.Contains(s.Waiting, "d2 is active with other settings") {
 		t.Errorf("status is %q", s.Waiting)
 	}
+	fixed := func(e Event) bool { return e.Kind == MismatchFixed && e.Peer == "d1" }
+	if slices.ContainsFunc(n.event, fixed) {
+		t.Error("d1 is reported as fixed while it differs")
+	}
+	n.core("d1").cfg.Lease = 500 * ms
+	n.restart("d1")
+	n.run(n.now + 5*time.Second)
+	if !slices.ContainsFunc(n.event, fixed) {
+		t.Error("d1 is not reported as fixed")
+	}
 }
 
 // The message that a group is free may be lost.
