@@ -59,7 +59,7 @@ func (g *apiGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	u := g.keys.authenticate(r)
 	if u == nil {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="Drover"`)
-		rejectRequest(w, http.StatusUnauthorized, "a token or a client certificate of a user in http: tls: users_file is required")
+		rejectRequest(w, http.StatusUnauthorized, "%s", whyUnknown(r))
 		return
 	}
 	ctx, cancel := context.WithCancel(access.NewContext(r.Context(), u))
@@ -83,6 +83,18 @@ func (g *apiGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer g.site.feed.hurry()
 	}
 	g.site.API.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// whyUnknown returns why a request has no user.
+func whyUnknown(r *http.Request) string {
+	switch {
+	case r.Header.Get("Authorization") != "":
+		return "the token belongs to no user in http: tls: users_file of this host: add the line that drover token has printed"
+	case r.TLS != nil && len(r.TLS.VerifiedChains) > 0:
+		return fmt.Sprintf("the client certificate is for %.100q, which is not a user in http: tls: users_file of this host",
+			r.TLS.PeerCertificates[0].Subject.CommonName)
+	}
+	return "a token or a client certificate of a user in http: tls: users_file is required"
 }
 
 // checkOrigin rejects requests that another site may have sent through a user's browser, which adds the client certificate or the

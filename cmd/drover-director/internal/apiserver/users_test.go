@@ -166,8 +166,8 @@ func TestRolesOfRoutes(t *testing.T) {
 				t.Errorf("%s as %s: %d %.200s", route, user, status, body)
 			}
 		}
-		for _, user := range []string{"", "stranger"} {
-			if status, body := s.send(s.url, user, route, "{}"); status != http.StatusUnauthorized {
+		for user, want := range map[string]string{"": "is required", "stranger": "belongs to no user"} {
+			if status, body := s.send(s.url, user, route, "{}"); status != http.StatusUnauthorized || !strings.Contains(body, want) {
 				t.Errorf("%s as %q: %d %.200s", route, user, status, body)
 			}
 		}
