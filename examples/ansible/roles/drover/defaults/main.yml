@@ -12,6 +12,8 @@ drover_pool: web
 # Set this for a voter that is added to a running cluster, or that has lost its disk.
 drover_existing: false
 
+# Keys of the cluster mapping on which all voters must agree, such as {lease: 1s, groups: [blue, green]}.
+drover_voter_config: {}
 # Further keys for the files of the daemons, such as {drain: 2m} or {cluster: {trackers: [...]}}.
 drover_director_config: {}
 drover_realserver_config: {}
