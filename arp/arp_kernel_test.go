@@ -4,6 +4,7 @@ package arp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -323,7 +324,8 @@ func TestAnnouncerFollowsTheInterface(t *testing.T) {
 		t.Helper()
 		select {
 		case err := <-errs:
-			for slices.Contains(before, err) {
+			// An announcement can fail before the announcer has been notified of the change.
+			for slices.Contains(before, err) || want != nil && errors.As(err, new(unix.Errno)) {
 				err = <-errs
 			}
 			if err != want {
