@@ -208,10 +208,13 @@ func (s *Specification) protectSources(d *draft) error {
 
 // undrainedInSources returns a warning for each host that next drains, but that a source still sends connections to.
 func (s *Specification) undrainedInSources(next *spec.Spec) (out []string) {
-	contents := s.sources.inForce()
+	if len(next.Sources) == 0 {
+		return nil
+	}
+	contents, drained := s.sources.inForce(), serverAddresses(next, true)
 	for _, source := range next.Sources {
 		used := serverAddresses(cmp.Or(contents[source.Name], &spec.Spec{}), false)
-		for a := range serverAddresses(next, true) {
+		for a := range drained {
 			if used[a] {
 				out = append(out, fmt.Sprintf("%s is drained, but still gets connections from source %s", a, source.Name))
 			}
