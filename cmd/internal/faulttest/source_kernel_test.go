@@ -44,7 +44,8 @@ func (w *sourceWriter) write(h *host) error {
 	w.weight++
 	var response api.Changed
 	err := h.api.Do(ctx, http.MethodPut, api.SourcePath(sourceName), api.Change{Content: sourceContent(w.weight)}, &response)
-	w.c.log.logf("source", "%s: weight %d: %s: version %s is on %v: %v", h.name, w.weight, outcomeOf(err), response.Version, response.Stored, err)
+	w.c.log.logf("source", "%s: weight %d: %s: version %s is on %v: %v", h.name, w.weight, outcomeOf(err),
+		response.Version, response.Stored, err)
 	switch outcomeOf(err) {
 	case inForce:
 		w.possible = append(slices.DeleteFunc(w.possible, func(x int) bool { return x == w.last }), w.weight)
