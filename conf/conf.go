@@ -176,7 +176,9 @@ func ParseTree(name string, content []byte, raw any) (r *Reader, body ast.Node, 
 	if err != nil {
 		err = cmp.Or(unseen(content, err), indentationHint(content, err), err)
 	} else if body != nil {
-		whole, err = fill(body, raw)
+		if whole, err = fill(body, raw); err != nil && specialSpaceAtKey.Match(content) {
+			err = cmp.Or(unseen(content, err), err)
+		}
 	}
 	if err != nil {
 		err = cmp.Or(foreign(content), syntaxHint(content, err), err)

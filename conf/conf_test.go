@@ -107,6 +107,8 @@ func TestErrorsHaveLocationAndLimit(t *testing.T) {
 		{"keepalived.conf", "# mine\r\nvrrp_instance LAN {\r\n}\r\n", `f.yaml:2:1: expected YAML with keys such as vips: and services:, but found a keepalived configuration: convert it with drover import keepalived FILE`},
 		{"ldirectord.cf", "checktimeout = 2\nvirtual = 192.0.2.10:80\n\treal = 10.0.0.11:80 gate\n", `f.yaml:1:1: expected YAML with keys such as vips: and services:, but found an ldirectord configuration: convert it with drover import ldirectord FILE`},
 		{"a no-break space", "name:\u00a0a\nevery: 5s\n", `f.yaml:1:6: the line has a special space character, as used on web pages (U+00A0): replace it with a normal space`},
+		{"a no-break space in a mapping", "opt:\n  address:\u00a0a\n",
+			`f.yaml:2:11: the line has a special space character, as used on web pages (U+00A0): replace it with a normal space`},
 		{"a tab", "servers:\n\t- address: 10.0.0.1\n", `f.yaml:2:1: the line begins with a tab: YAML requires spaces`},
 		{"a fence", "```yaml\nname: a\n```\n", `f.yaml:1:1: the line is a Markdown code fence: remove it`},
 		{"two documents", "name: a\n---\nname: b\n", `f.yaml:3:5: more than one YAML document in the file: expected exactly one`},

@@ -48,6 +48,9 @@ var odd = []struct {
 	{regexp.MustCompile(`[\x{a0}\x{2000}-\x{200b}\x{202f}\x{3000}\x{feff}]`), "the line has a special space character, as used on web pages (%U): replace it with a normal space", true},
 }
 
+// specialSpaceAtKey matches a special space in the indentation or after a key. The result can be valid YAML with another structure.
+var specialSpaceAtKey = regexp.MustCompile(`(?m)^[ -]*(\w+:)?[\x{a0}\x{2000}-\x{200b}\x{202f}\x{3000}]`)
+
 // unseen describes an invisible problem in the line where the YAML library failed; nil if there is none.
 func unseen(content []byte, err error) error {
 	var at *Error
