@@ -1,6 +1,7 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -77,7 +78,12 @@ func (s *Specification) attempt(ctx context.Context, q request) (out *gossip.Cha
 	var remote *cluster.RemoteError
 	switch {
 	case err == nil:
-		return decodeForwarded(answer)
+		out, again, err = decodeForwarded(answer)
+		if e, ok := errors.AsType[*gossip.Error](err); ok && e.Status == http.StatusBadRequest && q.Source == "" {
+			// An older director reports a new key as unknown, without the fix.
+			err = cmp.Or(s.rejectNewKeys(&q, &draft{content: []byte(q.Change.Content)}), err)
+		}
+		return out, again, err
 	case notSent(err):
 		return nil, true, fmt.Errorf("the change was not made, because the active director cannot be reached: %w", err)
 	case errors.As(err, &remote):

@@ -1,0 +1,43 @@
+package director
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/speckeys"
+)
+
+func TestNewKeysNeedAllDirectors(t *testing.T) {
+	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), _ func()) {
+		store, err := replica.Open(t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = store.Close() }()
+		s := &Specification{peers: d.peers}
+		if s.rep, err = replica.New(replica.Options{Node: "d1", Store: store, Peers: d.peers}); err != nil {
+			t.Fatal(err)
+		}
+		const old, sources = "vips: []\nservices: []\n", "sources: [{name: a, addresses: [192.0.2.128/26]}]\n"
+		const rejected = "line 3: sources is not supported by the version on d2"
+		for _, tc := range []struct {
+			keys          []string
+			content, want string
+		}{
+			{nil, old, "<nil>"},
+			{nil, old + sources, rejected},
+			{slices.DeleteFunc(speckeys.All(), func(key string) bool { return key == "sources" }), old + sources, rejected},
+			{speckeys.All(), old + sources, "<nil>"},
+		} {
+			announce(gossip.Director{Keys: tc.keys})
+			err := s.rejectNewKeys(&request{Change: gossip.Change{Force: true}}, &draft{content: []byte(tc.content)})
+			if !strings.Contains(fmt.Sprint(err), tc.want) {
+				t.Errorf("d2 supports %d keys, %q: got %v, want %s", len(tc.keys), tc.content, err, tc.want)
+			}
+		}
+	})
+}
