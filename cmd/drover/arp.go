@@ -33,7 +33,7 @@ func arpCommand() *cli.Command {
 			&cli.IntFlag{Name: "count", Aliases: []string{"c"}, Usage: "send `N` requests, 200ms apart (default: until the end of --wait)"},
 			&cli.DurationFlag{Name: "wait", Aliases: []string{"w"}, Value: arpWait, Usage: "wait `TIME` for replies (default: 1s, or with --count until 500ms after the last request)"},
 			&cli.StringSliceFlag{Name: "hosts", Usage: "comma-separated `LIST` of addresses and networks to search for the hosts that answer"},
-			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "table", Usage: "`FORMAT`: table or json"},
+			cmdline.NewFormatFlag("table", "json"),
 		},
 		OnUsageError: func(c *cli.Context, err error, _ bool) error {
 			return arpUsage("%v", cmdline.TimeError(c.Command.Flags, err))

@@ -12,14 +12,15 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
 )
 
 var (
 	outageFlag = &cli.BoolFlag{Name: "allow-outage", Usage: "make the change even if it violates min_servers"}
 	dryRunFlag = &cli.BoolFlag{Name: "dry-run", Usage: "print what would change, and change nothing"}
 	// resultFlag is the format of the result of a change. longResultFlag is the same for commands in which -o means --ops.
-	resultFlag     = &cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "print the result as `FORMAT`: text, json"}
-	longResultFlag = &cli.StringFlag{Name: "output", Value: "text", Usage: resultFlag.Usage}
+	resultFlag     = cmdline.NewFormatFlag("text", "json")
+	longResultFlag = cmdline.NewFormatFlag("text", "json").WithoutAlias()
 )
 
 // maxSummary limits the lines in the summary of a change.

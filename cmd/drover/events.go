@@ -25,7 +25,7 @@ func eventsCommand() *cli.Command {
 	}
 }
 
-var eventFlag = &cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "print as `FORMAT`: text, json"}
+var eventFlag = cmdline.NewFormatFlag("text", "json")
 
 // wanted reports whether an event passes the filters of the command line.
 func wanted(c *cli.Context, e *api.Event, now time.Time) bool {

@@ -56,7 +56,7 @@ func listCommand() *cli.Command {
 			&cli.BoolFlag{Name: "exact", Usage: "exact numbers instead of K, M, G and T (powers of 1000)"},
 			&cli.BoolFlag{Name: "nosort", Usage: "keep the kernel's order"},
 			&cli.BoolFlag{Name: "numeric", Aliases: []string{"n"}, Usage: "ignored: the output is always numeric"},
-			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "table", Usage: "`FORMAT`: table or json"},
+			cmdline.NewFormatFlag("table", "json"),
 			&cli.BoolFlag{Name: "cluster", Usage: "the same as drover service list"},
 			&cli.StringFlag{Name: "director", EnvVars: cmdline.DirectorFlag.EnvVars, Usage: "with --cluster: ask the director at `ADDRESS`"},
 		},

@@ -62,7 +62,7 @@ func TestListHelp(t *testing.T) {
 	if status != 0 || err != nil {
 		t.Fatal(status, err)
 	}
-	for _, want := range []string{"--stats", "--connections", "-c", "table or json", "ipvsadm -Ln", "CAP_NET_ADMIN"} {
+	for _, want := range []string{"--stats", "--connections", "-c", "table, json", "ipvsadm -Ln", "CAP_NET_ADMIN"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}

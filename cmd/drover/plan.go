@@ -37,7 +37,7 @@ func planCommand() *cli.Command {
 			"drained.\n\nExit status: 0 with or without changes, 1 if the table cannot be read, 2 if the file is invalid.",
 		Flags: []cli.Flag{
 			&cli.PathFlag{Name: "file", Aliases: []string{"f"}, Usage: "the director's `FILE`, or a specification"},
-			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "print as `FORMAT`: text, json"},
+			cmdline.NewFormatFlag("text", "json"),
 			&cli.StringFlag{Name: "ownership", Usage: "`WHICH` services to delete if the file lacks them: all, or listed for those that Drover added or adopted (default: the setting in the file)"},
 			&cli.PathFlag{Name: "state-dir", Value: "/run/drover", Usage: "the director's state `DIR`, which records the services that it added"},
 		},

@@ -35,7 +35,7 @@ func routeCommand() *cli.Command {
 			&cli.StringFlag{Name: "client", Value: "192.0.2.1", Usage: "the `ADDRESS` of the client"},
 			&cli.StringFlag{Name: "listener", Usage: "`NAME` or port of the listener (default: the one with the port of the URL, or the first for its scheme)"},
 			&cli.StringSliceFlag{Name: "alpn", Usage: "a `PROTOCOL` that the client offers in its TLS handshake; may be repeated"},
-			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "print as `FORMAT`: text, json"},
+			cmdline.NewFormatFlag("text", "json"),
 		},
 		Action: runRoute,
 	}

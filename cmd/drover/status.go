@@ -33,7 +33,7 @@ func statusCommand() *cli.Command {
 			"Exit status with --check: 0 healthy, 1 degraded, 2 critical, 3 unknown. Without it, the verdict does not affect the exit status.",
 		Flags: []cli.Flag{cmdline.DirectorFlag,
 			&cli.BoolFlag{Name: "check", Usage: "print only the verdict, and exit like a monitoring plugin"},
-			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "print as `FORMAT`: text, wide, json, yaml"},
+			cmdline.NewFormatFlag("text", "wide", "json", "yaml"),
 			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "refresh every 2 seconds until Ctrl-C"},
 		},
 		OnUsageError: func(c *cli.Context, err error, sub bool) error {

@@ -148,16 +148,6 @@ func DidYouMean(text string, list []string) string {
 	return ""
 }
 
-// formats returns the formats listed by the option --output; nil without that option.
-func formats(flags []cli.Flag) []string {
-	f, ok := Option(flags, "output").(*cli.StringFlag)
-	if !ok {
-		return nil
-	}
-	_, list, _ := strings.Cut(f.Usage, ": ")
-	return strings.Split(list, ", ")
-}
-
 // checkFormat returns an error for an --output format that the option does not list.
 func checkFormat(c *cli.Context) error {
 	list := formats(c.Command.Flags)

@@ -151,9 +151,8 @@ func values(f cli.Flag, path []string, from Source) []candidate {
 	case "sort":
 		return plain("name", "connections", "packets", "bytes", "requests", "active")
 	case "output":
-		if d, ok := f.(cli.DocGenerationFlag); ok {
-			_, list, _ := strings.Cut(strings.ReplaceAll(d.GetUsage(), " or ", ", "), ": ")
-			return plain(strings.Split(list, ", ")...)
+		if output, ok := f.(*cmdline.FormatFlag); ok {
+			return plain(output.Formats...)
 		}
 	case "request":
 		return plain("GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH")

@@ -5,7 +5,8 @@ import (
 	"io"
 
 	"github.com/goccy/go-yaml"
-	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
 )
 
 // Output formats in addition to text.
@@ -16,9 +17,9 @@ const (
 	AsName = "name"
 )
 
-var OutputFlag = &cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "print as `FORMAT`: text, json, yaml"}
+var OutputFlag = cmdline.NewFormatFlag("text", "json", "yaml")
 
-var FormatFlag = &cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text", Usage: "print as `FORMAT`: text, wide, name, json, yaml"}
+var FormatFlag = cmdline.NewFormatFlag("text", "wide", "name", "json", "yaml")
 
 func PrintJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)

@@ -299,7 +299,7 @@ func (s *Screen) lines() []string {
 	}
 	keys := "q quit  sort: n name  c connections  p packets  b bytes  a active  s servers  arrows scroll"
 	if routed {
-		keys = strings.Replace(keys, "  a active", "  r requests  a active", 1)
+		keys = "q quit  sort: n name  c connections  p packets  b bytes  r requests  a active  s servers  arrows scroll"
 	}
 	if len(rows) > room {
 		keys = fmt.Sprintf("%d-%d of %d  ", s.scroll+1, min(s.scroll+room, len(rows)), len(rows)) + keys
