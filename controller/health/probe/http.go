@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"net/url"
@@ -98,11 +97,11 @@ func headerWeight(name string, values []string) (int, error) {
 		return health.AsConfigured, nil
 	}
 	text := strings.Join(values, ", ")
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
+	if text == "" || strings.Trim(text, "0123456789") != "" {
 		return 0, fmt.Errorf("header %s is %.40q, expected one whole number from 0", name, text)
 	}
-	return int(min(n, math.MaxUint16)), nil
+	n, _ := strconv.ParseUint(text, 10, 16) // a larger number gives the maximum
+	return int(n), nil
 }
 
 // matchBody returns an error unless the start of the body matches a regular expression.
