@@ -121,10 +121,11 @@ func updateHosts(dir string, hosts []starter.Host) error {
 }
 
 const distributorAdvice = `
-To put the distributors behind a virtual IP, give a service in site.yaml "pool: distributors", add lines such as these, and apply it:
+To put the distributors behind a virtual IP, add a service with "pool: distributors" to site.yaml. Give it a port that is
+free on their hosts, such as 8000. Then add lines such as these, and apply the file:
 
-listeners: [{address: 0.0.0.0, port: 80}]
-pools: [{name: web, port: 8080}]
+listeners: [{address: 0.0.0.0, port: 8000}]
+pools: [{name: web, port: 80}]
 routes: [{pool: web}]
 `
 
