@@ -88,7 +88,8 @@ func index(files []*File) string {
 		}
 	}
 	b.WriteString("\n" + wrap("`drover schema --key NAME` prints the same descriptions. [Configuration](../configuration.md) explains the "+
-		"syntax of values, validation, and when a change takes effect.", "", pageWidth) + "\n\n## Index\n\n| key | described in |\n|---|---|\n")
+		"syntax of values, validation, and when a change takes effect. The keys of [`kubernetes.yaml`](../kubernetes.md#configuration) "+
+		"and [`lab.yaml`](../lab-file.md) are not in this index.", "", pageWidth) + "\n\n## Index\n\n| key | described in |\n|---|---|\n")
 	for _, name := range slices.Sorted(maps.Keys(places)) {
 		fmt.Fprintf(&b, "| `%s` | %s |\n", name, strings.Join(places[name], ", "))
 	}

@@ -87,7 +87,13 @@ verified
 
 recipe add-a-vip
 eventually serves http://10.0.0.101 11 12 13
+verified keep
+
+recipe change-or-remove-a-vip
+for n in 11 12 13; do eventually on $n '! ip address show | grep 10.0.0.100/'; done
+eventually serves http://10.0.0.101 11 12 13
 verified
+eventually serves $web 11 12 13
 
 recipe change-a-check
 eventually on 13 grep -q /health /run/access.log
