@@ -96,7 +96,8 @@ services:
 		probes.set("10.0.0.11", true)
 		time.Sleep(time.Second)
 		expect("one is down", "10.0.0.12")
-		if c := w.status().Checks; len(c) != 1 || c[0].Servers[0].State != "down" || c[0].Servers[0].Reason != "tcp 192.0.2.10:80: connection refused" {
+		const reason = "the tcp check of 192.0.2.10:80 failed (connection refused)"
+		if c := w.status().Checks; len(c) != 1 || c[0].Servers[0].State != "down" || c[0].Servers[0].Reason != reason {
 			t.Errorf("checks %+v", c)
 		}
 		// A private service that another program deletes is added again by the next pass, without a message.

@@ -127,7 +127,7 @@ func nextStep(h *gossip.Handover, st *election.Status, self, group, noSuccessor 
 	case h.To == self && active:
 		return noStep, "", nil
 	case h.To == self && !st.Eligible:
-		return noStep, "", fmt.Errorf("%s cannot take group %s: %s", self, group, st.Waiting)
+		return noStep, "", fmt.Errorf("%s is not eligible for group %s (%s)", self, group, st.Ineligible)
 	case h.To == self:
 		return takeOver, "", nil
 	case h.Forwarded && !active:
@@ -158,9 +158,8 @@ func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) err
 		return fmt.Errorf("director %s %s", node, state)
 	}
 	_, err = r.peers.node.Request(ctx, node, gossip.KindHandover, b)
-	var remote *cluster.RemoteError
-	if errors.As(err, &remote) && strings.HasPrefix(remote.Text, node+" ") {
-		return errors.New(remote.Text) // which names the director already
+	if remote, ok := errors.AsType[*cluster.RemoteError](err); ok {
+		return errors.New(remote.Text) // the errors of serveHandover name the director that they are about
 	}
 	return err
 }
@@ -172,7 +171,7 @@ func (r *Roles) serveHandover(ctx context.Context, from string, request []byte) 
 		return nil, err
 	}
 	if err := r.peers.admit(from); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s rejects the handover: %w", r.o.Name, err)
 	}
 	h.Forwarded = true
 	r.events.add(slog.LevelInfo, "handover", "forwarded by %s: %s", from, h.Why)

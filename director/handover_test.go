@@ -12,7 +12,7 @@ import (
 func TestNextStep(t *testing.T) {
 	active := election.Status{Role: election.Active, Eligible: true, Holder: "d1"}
 	standby := election.Status{Eligible: true, Holder: "d2", Waiting: "d2 has the lease"}
-	unfit := election.Status{Holder: "d2", Waiting: "not eligible: maintenance"}
+	unfit := election.Status{Holder: "d2", Ineligible: "maintenance"}
 	for _, tc := range []struct {
 		name        string
 		h           gossip.Handover
@@ -25,7 +25,7 @@ func TestNextStep(t *testing.T) {
 		{"to itself, which is active", gossip.Handover{To: "d1"}, active, "", noStep, "", ""},
 		{"to itself", gossip.Handover{To: "d1"}, standby, "", takeOver, "", ""},
 		{"to itself, as another one asks", gossip.Handover{To: "d1", Forwarded: true}, standby, "", takeOver, "", ""},
-		{"to itself, which cannot", gossip.Handover{To: "d1"}, unfit, "", noStep, "", "d1 cannot take group g: not eligible: maintenance"},
+		{"to itself, which cannot", gossip.Handover{To: "d1"}, unfit, "", noStep, "", "d1 is not eligible for group g (maintenance)"},
 		{"to another one", gossip.Handover{To: "d3"}, standby, "", askOther, "d3", ""},
 		{"to another one, from here", gossip.Handover{To: "d3"}, active, "", askOther, "d3", ""},
 		{"to anybody, from here", gossip.Handover{}, active, "", stepDown, "", ""},

@@ -73,12 +73,13 @@ func TestHeartbeats(t *testing.T) {
 		}
 		send()
 		time.Sleep(220 * time.Millisecond)
-		if got := reasons(); !strings.HasPrefix(got, "down host gone: no heartbeats from its agent; tcp 10.0.0.11:80: ") || !strings.HasSuffix(got, "; unknown ") {
+		const gone = "down its agent sends no heartbeats, and the tcp check of 10.0.0.11:80 failed"
+		if got := reasons(); !strings.HasPrefix(got, gone) || !strings.HasSuffix(got, "; unknown ") {
 			t.Errorf("0.42 s after the last heartbeat: %s", got)
 		}
 		b.receive("web1", []byte(`{"address":"10.0.0.11","last":true}`)) // its services no longer need it
 		time.Sleep(time.Second)
-		if got := reasons(); strings.Contains(got, "host gone") {
+		if got := reasons(); strings.Contains(got, "no heartbeats") {
 			t.Errorf("after its last heartbeat: %s", got)
 		}
 		send()

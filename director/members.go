@@ -68,11 +68,11 @@ func (m *Members) Lacking(s *spec.Spec) (out map[string]string) {
 		if out == nil {
 			out = make(map[string]string)
 		}
-		there := "there is none yet"
+		there := "no pool has members yet"
 		if names := slices.Sorted(maps.Keys(pools)); len(names) == 1 {
-			there = "there is: " + names[0]
+			there = "the only pool is " + names[0]
 		} else if len(names) > 1 {
-			there = "there are: " + strings.Join(names, ", ")
+			there = "the pools are " + strings.Join(names, ", ")
 		}
 		out[p] = fmt.Sprintf("no node is a member of pool %q; %s", p, there)
 	}

@@ -86,9 +86,10 @@ func TestEmptyPools(t *testing.T) {
 		pools []string
 		want  []string
 	}{
-		{nil, []string{`no node is a member of pool "wbe"; there is none yet`, `no node is a member of pool "web"; there is none yet`}},
-		{[]string{"web", "web"}, []string{`no node is a member of pool "wbe"; there is: web`}},
-		{[]string{"web", "mail"}, []string{`no node is a member of pool "wbe"; there are: mail, web`}},
+		{nil, []string{`no node is a member of pool "wbe"; no pool has members yet`,
+			`no node is a member of pool "web"; no pool has members yet`}},
+		{[]string{"web", "web"}, []string{`no node is a member of pool "wbe"; the only pool is web`}},
+		{[]string{"web", "mail"}, []string{`no node is a member of pool "wbe"; the pools are mail, web`}},
 		{[]string{"web", "wbe"}, nil},
 	} {
 		m := &Members{}

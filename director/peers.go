@@ -141,7 +141,7 @@ func (p *peers) substitute(group string) string {
 func (p *peers) successors(group, active string) (some bool, why []string) {
 	unfit := make(map[string]string)
 	for r, d := range p.announcements {
-		unfit[r.Node] = gossip.IneligibleText(d.Ineligible, d.Unfit, group)
+		unfit[r.Node] = gossip.IneligibilityOf(d.Ineligible, d.Unfit, group).Text
 	}
 	for _, name := range p.membership().directors {
 		m, seen := p.node.Member(name)

@@ -38,7 +38,7 @@ func requiredProblem(list []gossip.Tracker, group string) (why string, pending b
 		switch t := &list[i]; {
 		case !t.Required || !t.Fails(group):
 		case t.State == gossip.TrackerFailing:
-			return fmt.Sprintf("tracker %s: %s", t.Name, t.Reason), false
+			return fmt.Sprintf("tracker %s fails (%s)", t.Name, t.Reason), false
 		case !pending && group != controller.AnycastGroup:
 			why, pending = fmt.Sprintf("tracker %s has no result yet", t.Name), true
 		}

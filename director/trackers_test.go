@@ -47,13 +47,14 @@ func TestRequiredTrackerOfOneGroup(t *testing.T) {
 	runtest.Start(t, e.run)
 	polltest.Until(t, "the director is eligible", func() bool { return e.why("primary") == "" })
 	status.Store(http.StatusServiceUnavailable)
-	const want = "tracker is-primary: status 503, expected 200"
-	polltest.Until(t, "the failure is reported", func() bool { return events.texts() == "1 tracker "+want })
+	const want = "tracker is-primary fails (status 503, expected 200)"
+	const event = "tracker is-primary: status 503, expected 200"
+	polltest.Until(t, "the failure is reported", func() bool { return events.texts() == "1 tracker "+event })
 	if e.why("primary") != want || e.why("replica") != "" || e.why(controller.AnycastGroup) != "" {
 		t.Errorf("primary: %q, replica: %q, anycast: %q", e.why("primary"), e.why("replica"), e.why(controller.AnycastGroup))
 	}
 	status.Store(http.StatusOK)
-	polltest.Until(t, "the recovery is reported", func() bool { return strings.HasSuffix(events.texts(), "recovered: "+want) })
+	polltest.Until(t, "the recovery is reported", func() bool { return strings.HasSuffix(events.texts(), "recovered: "+event) })
 }
 
 // Routers keep sending packets to a director that restarts, so only a failure withdraws its anycast VIPs.
@@ -63,7 +64,7 @@ func TestAnycastIgnoresPendingTrackers(t *testing.T) {
 		t.Errorf("before the first run: %q", got)
 	}
 	e.setResult(e.tracking[0], "down")
-	if got := e.why(controller.AnycastGroup); got != "tracker uplink: down" {
+	if got := e.why(controller.AnycastGroup); got != "tracker uplink fails (down)" {
 		t.Errorf("after a failure: %q", got)
 	}
 }

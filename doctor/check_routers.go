@@ -147,7 +147,7 @@ func (f *Facts) routerFix(p *Session) string {
 	case settings.CauseUnreachable:
 		return "ip route get " + p.Address.String() + "; ping -c 3 " + p.Address.String()
 	}
-	if strings.Contains(p.Why, " AS ") || strings.Contains(p.Why, "password") { // reported by an older speaker
+	if p.Cause == "" && (strings.Contains(p.Why, " AS ") || strings.Contains(p.Why, "password")) { // reported by an older speaker
 		return edit("as, and peers: as and password_file, as the router has them")
 	}
 	return "ping " + p.Address.String() + "  # and " + f.page("routers.md") + " has the router's side"

@@ -86,17 +86,17 @@ func (r Reason) String() string {
 	case NoReason:
 		return "none"
 	case HeldByOther:
-		return "granted to another"
+		return "has granted the lease to another director"
 	case Reserved:
-		return "reserved for a successor"
+		return "has reserved the lease for a successor"
 	case Silent:
 		return "has just started"
 	case OldEpoch:
 		return "has granted a newer epoch"
 	case OldVersion:
-		return "knows of a newer acknowledged spec"
+		return "knows of a newer acknowledged specification"
 	case NewSession:
-		return "new session"
+		return "has started a new session"
 	case OldList:
 		return "does not accept this director's list of voters"
 	case OtherCluster:

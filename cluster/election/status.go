@@ -107,12 +107,9 @@ func (c *Core) addVotes(g int, s *Status, now time.Duration) {
 		case w.state == free:
 			out.Free = true
 		case w.state == refused:
-			out.Refused, out.Refusal = w.reason.String(), w.reason
+			out.Refused, out.Refusal = refusalText(w.reason, w.name), w.reason
 			if w.reason == HeldByOther {
 				out.Holder = w.name
-			}
-			if w.name != "" {
-				out.Refused += " (" + w.name + ")"
 			}
 			if s.Holder == "" && s.Role == Standby && w.reason == HeldByOther && w.left > now {
 				s.Holder = w.name
@@ -120,6 +117,19 @@ func (c *Core) addVotes(g int, s *Status, now time.Duration) {
 		}
 		s.Votes = append(s.Votes, out)
 	}
+}
+
+// refusalText describes a refusal, with the voter as the omitted subject. name is the director that the voter names, if any.
+func refusalText(why Reason, name string) string {
+	switch {
+	case name == "":
+		return why.String()
+	case why == HeldByOther:
+		return "has granted the lease to " + name
+	case why == Reserved:
+		return "has reserved the lease for " + name
+	}
+	return fmt.Sprintf("%s (%s)", why, name)
 }
 
 // missingVersion returns the newest acknowledged version if voters reject this node because it lacks that version and no node is active.

@@ -40,7 +40,8 @@ routes: [{pool: db}]`, x.socket, x.web, x.tcp.Port(), x.echo, nettest.Free(t)))
 		out, _ := cmd.CombinedOutput()
 		return fmt.Sprintf("%sstatus %d", out, cmd.ProcessState.ExitCode())
 	}
-	polltest.Until(t, "a2 is down", func() bool { return strings.Contains(drover("events"), "db/a2 is down: tcp: connection refused") })
+	const down = "db/a2 is down: the tcp check failed (connection refused)"
+	polltest.Until(t, "a2 is down", func() bool { return strings.Contains(drover("events"), down) })
 	session := nettest.Dial(t, x.tcp.String())
 	echoes(session)
 	for _, step := range [][2]string{

@@ -47,10 +47,10 @@ func printChecks(w io.Writer, list []health.Report, now time.Time) {
 	fmt.Fprintf(w, "SERVICE\tREAL SERVER\tSTATE\tSINCE\tREASON\n")
 	for _, s := range list {
 		if s.Panics {
-			fmt.Fprintf(w, "%s\t-\tPANIC\t-\tpanic mode: too many went down at once, all stay in service\n", s.Name)
+			fmt.Fprintf(w, "%s\t-\tPANIC\t-\tthe servers stay in service, because too many went down at once\n", s.Name)
 		}
 		if s.Sorry {
-			fmt.Fprintf(w, "%s\t-\tSORRY\t-\tthe quorum is lost, the sorry server is active\n", s.Name)
+			fmt.Fprintf(w, "%s\t-\tSORRY\t-\tthe sorry server is active, because too few real servers are up\n", s.Name)
 		}
 		for _, x := range s.Servers {
 			name, since := x.Server, "-"

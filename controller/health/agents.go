@@ -95,6 +95,14 @@ func (t *target) timeout() time.Duration {
 	return t.Check.Timeout
 }
 
+// hostGone returns the reason for [CauseHostGone]. failure describes the failed check, and may be empty.
+func hostGone(failure string) string {
+	if failure == "" {
+		return "its agent sends no heartbeats"
+	}
+	return "its agent sends no heartbeats, and " + failure
+}
+
 // withAgent combines the results of checks with what the agent of the server reports about a service.
 func (e *Engine) withAgent(s *spec.Service, addr netip.Addr, x finding, now time.Time) finding {
 	a := e.known[addr]
@@ -106,7 +114,7 @@ func (e *Engine) withAgent(s *spec.Service, addr netip.Addr, x finding, now time
 		}
 		x.State, x.cause, x.Reason = Down, CauseNotListening, "its agent reports that "+why
 	case a.Silent && x.State == Down && x.cause != CauseHostGone: // the reason may come from the active director
-		x.cause, x.Reason = CauseHostGone, "host gone: no heartbeats from its agent; "+x.Reason
+		x.cause, x.Reason = CauseHostGone, hostGone(x.Reason)
 	}
 	return x
 }

@@ -75,7 +75,7 @@ func worst(targets []*target) finding {
 		x := &t.track
 		reason := ""
 		if x.Reason != "" {
-			reason = string(t.Check.Kind) + " " + t.Place.To.String() + ": " + x.Reason
+			reason = "the " + string(t.Check.Kind) + " check of " + t.Place.To.String() + " failed (" + x.Reason + ")"
 		}
 		switch {
 		case x.State == Down && v.State != Down:

@@ -162,8 +162,8 @@ func TestEngineTracksServers(t *testing.T) {
 			t.Errorf("%d probes in 10 s", after-before)
 		}
 	})
-	want := "s0: 10.0.0.1 is up\ns0: 10.0.0.2 is down: tcp 10.0.0.2:80: connection refused\n" +
-		"s0: 10.0.0.2 is up\ns0: 10.0.0.1 is down: tcp 10.0.0.1:80: no route to host"
+	want := "s0: 10.0.0.1 is up\ns0: 10.0.0.2 is down: the tcp check of 10.0.0.2:80 failed (connection refused)\n" +
+		"s0: 10.0.0.2 is up\ns0: 10.0.0.1 is down: the tcp check of 10.0.0.1:80 failed (no route to host)"
 	if got := strings.Join(log, "\n"); got != want {
 		t.Errorf("events:\n%s", got)
 	}
@@ -335,7 +335,8 @@ func TestEngineProbesSilentHosts(t *testing.T) {
 				if got := states(e.View(), s, 0); got != want {
 					t.Errorf("dead %v, %s later: %s", dead, time.Since(begin), got)
 				}
-				if reason := e.View().of(s.Services[0].Key, s.Services[0].RealServers[0].DestKey).Reason; dead && !strings.HasPrefix(reason, "host gone: no heartbeats from its agent; tcp 10.0.0.1:80: ") {
+				reason := e.View().of(s.Services[0].Key, s.Services[0].RealServers[0].DestKey).Reason
+				if dead && !strings.HasPrefix(reason, "its agent sends no heartbeats, and the tcp check of 10.0.0.1:80 failed") {
 					t.Errorf("reason %q", reason)
 				}
 			})

@@ -143,27 +143,17 @@ func (p *pool) scale(h *spec.Health, inputs []Input, now time.Time) uint32 {
 	return 1
 }
 
-// keptWhy is the beginning of the reason for a server that is down but stays in use.
-const keptWhy = "kept, as too many went down at once; "
-
-// sparedWhy is the beginning of the reason for a server that stays in use because the check that it fails is on trial.
-const sparedWhy = "kept, as the changed check has never passed on any server; "
-
 // verdict returns the verdict for a server at now; next is the time at which it changes without new results, zero for never.
 func (m *member) verdict(h *spec.Health, in *Input, scale uint32, coarse bool, now time.Time) (v Verdict, next time.Time) {
 	v = Verdict{State: m.state, Since: m.since, Reason: in.Reason, Cause: in.Cause,
 		Portion: Portion{Given: in.Given, Weight: in.Weight, Factor: in.Factor, Steps: rampSteps, Scale: scale},
 		Memory:  m.Memory}
 	switch {
-	case m.Spared:
+	case m.Spared, m.suspect:
 		v.Kept = true
-		v.Reason = sparedWhy + in.Reason
-	case m.suspect:
-		v.Kept = true
-		v.Reason = keptWhy + in.Reason
 	case m.state == Down && in.State == Up:
 		v.Cause = CauseHeldDown
-		v.Reason = fmt.Sprintf("held down after %d failures: up in %s if its checks keep succeeding", m.Flaps, m.Hold.Sub(now).Round(time.Second))
+		v.Reason = fmt.Sprintf("it is held down for another %s, because it has failed %d times", m.Hold.Sub(now).Round(time.Second), m.Flaps)
 	case m.state == Up && !m.Ramp.IsZero() && (scale > 1 || in.Factor != 0):
 		k := rampStep(now.Sub(m.Ramp), h.SlowStart)
 		if coarse {

@@ -48,7 +48,7 @@ func Reports(s *spec.Spec, v View) []Report {
 			d := &svc.RealServers[j]
 			x := v.of(svc.Key, d.DestKey)
 			r.Servers[j] = ServerReport{Server: d.DestKey.String(), Name: d.Name, State: x.State.String(), Kept: x.Kept,
-				Weight: x.Weight, Factor: x.Memory.Factor, Since: x.Since, Reason: x.Reason, Cause: x.Cause, Idle: x.Idle()}
+				Weight: x.Weight, Factor: x.Memory.Factor, Since: x.Since, Reason: x.Explanation(), Cause: x.Cause, Idle: x.Idle()}
 		}
 		out = append(out, r)
 	}

@@ -111,10 +111,12 @@ func Share(s *spec.Spec, v View, now time.Time) Shared {
 	return out
 }
 
-// sharedReason omits reasons that the other directors determine themselves.
+// sharedReason shortens a reason to maxSharedReason.
 func sharedReason(s string) string {
-	s = strings.TrimPrefix(strings.TrimPrefix(s, keptWhy), sparedWhy)
-	return s[:min(len(s), maxSharedReason)]
+	if len(s) <= maxSharedReason {
+		return s
+	}
+	return strings.ToValidUTF8(s[:maxSharedReason-len("...")], "") + "..."
 }
 
 // rank returns 0 for states that a standby director needs first, and 2 for those that it would assume anyway.
@@ -245,8 +247,12 @@ func (e *Engine) sharedState(s *spec.Service, server ipvs.DestKey, x finding) fi
 		return x
 	}
 	out := finding{Track{State: remote.Memory.Checks, Since: remote.Since, Reason: remote.Reason}, remote.Cause}
-	if x.State != remote.Memory.Checks && x.Reason != "" {
-		out.Reason = fmt.Sprintf("%s (the active director); here: %s", remote.Reason, x.Reason)
+	switch {
+	case x.State == remote.Memory.Checks || x.Reason == "":
+	case remote.Reason == "":
+		out.Reason = fmt.Sprintf("the active director reports it as %s, although here %s", remote.Memory.Checks, x.Reason)
+	default:
+		out.Reason = fmt.Sprintf("on the active director %s, whereas here %s", remote.Reason, x.Reason)
 	}
 	return out
 }

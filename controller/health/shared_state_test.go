@@ -95,7 +95,7 @@ func TestReasonIsNotRepeated(t *testing.T) {
 	now := time.Now()
 	// Releases without causes only send the text.
 	for cause, text := range map[Cause]string{CauseHostGone: "in other words", "": "host gone: no heartbeats from its agent; tcp: refused"} {
-		verdict := Verdict{State: Down, Reason: keptWhy + text, Cause: cause, Memory: Memory{Checks: Down}}
+		verdict := Verdict{State: Down, Reason: text, Kept: true, Cause: cause, Memory: Memory{Checks: Down}}
 		remote := Share(s, View{svc.Key: &Service{Servers: map[ipvs.DestKey]Verdict{server: verdict}}}, now)
 		x := remote.View(s, now)[svc.Key].Servers[server]
 		e := &Engine{known: map[netip.Addr]Agent{server.Addr: {Silent: true}}}

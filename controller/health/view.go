@@ -1,8 +1,8 @@
 package health
 
 import (
+	"cmp"
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/controller/plan"
@@ -70,10 +70,22 @@ func (v View) known() View {
 	return v
 }
 
-// Failure returns why a server is down, without the remark that it is kept; "" if it is not down.
+// Failure returns why a server is down; "" if it is not down.
 func (v *Verdict) Failure() string {
 	if v.State != Down {
 		return ""
 	}
-	return strings.TrimPrefix(strings.TrimPrefix(v.Reason, keptWhy), sparedWhy)
+	return v.Reason
+}
+
+// Explanation returns the reason for the state of a server, and why it stays in service if it is kept.
+func (v *Verdict) Explanation() string {
+	failure := cmp.Or(v.Reason, "its checks fail")
+	switch {
+	case v.Memory.Spared:
+		return failure + ", but it stays in service because the changed check has never passed on any server"
+	case v.Kept:
+		return failure + ", but it stays in service because too many servers went down at once"
+	}
+	return v.Reason
 }

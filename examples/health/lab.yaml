@@ -101,7 +101,7 @@ scenario:
   - stop: web3/own
   - start: web3/http
   - *whole
-  - run: {host: director, command: [drover, events], output: 'web: web3 is down: http 10.0.0.100:80: connection refused(.|\n)*web: web3 is up'}
+  - run: {host: director, command: [drover, events], output: 'web: web3 is down: the http check of 10.0.0.100:80 failed .connection refused(.|\n)*web: web3 is up'}
 
   # The director's own cable. If all servers fail at once, it is just as likely that the director cannot reach them: they
   # stay in the table, and clients are served as soon as the director is connected again.

@@ -16,14 +16,26 @@ const (
 	HostFault               Code = "tracker"         // a tracker fails, or an interface is down
 )
 
+// Sentence describes the reason, with the director as the subject.
+func (x Ineligibility) Sentence(director string) string {
+	if x.Code == InMaintenance {
+		return director + " is in maintenance"
+	}
+	return director + " is not eligible because " + x.Text
+}
+
 // UnfitPrefix begins the values of [Director.Unfit]. It is part of the protocol, because releases without codes remove it.
 const UnfitPrefix = "not eligible: "
 
-// IneligibleText returns why a director cannot be active for a group, from the fields Ineligible and Unfit that it announces; "" if it
-// can. Releases without codes only announce Unfit.
-func IneligibleText(ineligible map[string]Ineligibility, unfit map[string]string, group string) string {
-	if why := ineligible[group].Text; why != "" {
+// IneligibilityOf returns why a director cannot be active for a group, from the fields Ineligible and Unfit that it announces; the text is
+// empty if it can. Releases without codes only announce Unfit.
+func IneligibilityOf(ineligible map[string]Ineligibility, unfit map[string]string, group string) Ineligibility {
+	if why := ineligible[group]; why.Text != "" {
 		return why
 	}
-	return strings.TrimPrefix(unfit[group], UnfitPrefix)
+	why := Ineligibility{Text: strings.TrimPrefix(unfit[group], UnfitPrefix)}
+	if why.Text == "maintenance" {
+		why.Code = InMaintenance
+	}
+	return why
 }

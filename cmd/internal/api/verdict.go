@@ -101,11 +101,11 @@ func (t *Tracker) Fails(group string) bool {
 
 // String describes a tracker that fails.
 func (t *Tracker) String() string {
-	kind := "preference"
+	kind := "optional"
 	if t.Required {
 		kind = "required"
 	}
-	return fmt.Sprintf("%s: tracker %s fails: %s (%s)", t.Director, t.Name, t.Reason, kind)
+	return fmt.Sprintf("the %s tracker %s fails on %s (%s)", kind, t.Name, t.Director, t.Reason)
 }
 
 // Hook is the state of a role hook for one group, on the reporting director.

@@ -31,7 +31,8 @@ type request struct {
 	Change *api.TicketChange `json:"change,omitempty"`
 }
 
-// rejectedPrefix marks the response to a member that must not have the keys. Other errors are temporary.
+// rejectedPrefix marks the response to a member that must not have the keys. Other errors are temporary. It is the code of
+// this response in the protocol, is never shown, and must not change.
 const rejectedPrefix = "refused: "
 
 // holder is a node that has announced the version of its keys.

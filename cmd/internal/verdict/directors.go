@@ -32,8 +32,8 @@ func (s *Site) checkElection(r *report) {
 	for i := range s.Cluster.Groups {
 		g := &s.Cluster.Groups[i]
 		if g.Active == "" && !slices.Contains(r.kinds, vipDown) {
-			r.add(noActive, api.Problem{Text: "no director is active for group " + g.Name, Cause: cmp.Or(g.Reason, g.Why), Since: timeOf(g.Since),
-				Fix: "restore a director that is eligible, and a majority of the voters"})
+			r.add(noActive, api.Problem{Text: "no director is active for group " + g.Name, Cause: g.WhyStandby(s.Cluster.Node),
+				Since: timeOf(g.Since), Fix: "restore a director that is eligible, and a majority of the voters"})
 		}
 		for _, rival := range g.Rivals {
 			p := api.Problem{Node: rival.Name, Text: fmt.Sprintf("both %s and %s report that they are active for group %s", g.Active, rival.Name,
@@ -59,19 +59,22 @@ func (s *Site) checkStandby(r *report, m *api.Member) {
 	p := api.Problem{Node: m.Name, Text: m.Name + " could not take over"}
 	if m.State != alive {
 		if m.Voter || slices.Contains(s.Cluster.Directors, m.Name) { // otherwise it was removed from the cluster
-			p.Cause, p.Since, p.Fix = absence(m), timeOf(m.Since), "start drover-director on "+m.Name+", or restore its network"
+			p.Cause, p.Since, p.Fix = m.Absence(), timeOf(m.Since), "start drover-director on "+m.Name+", or restore its network"
 			r.add(standbyUnavailable, p)
 		}
 		return
 	}
 	for i := range s.Cluster.Groups {
 		g := &s.Cluster.Groups[i]
-		why := gossip.IneligibleText(m.Ineligible, m.Unfit, g.Name)
-		if m.Name == s.Cluster.Node && !g.Eligible {
-			why = cmp.Or(g.Reason, why)
+		why := m.Ineligibility(g.Name)
+		if m.Name == s.Cluster.Node && !g.Eligible && g.Reason != "" {
+			why = g.Ineligibility()
 		}
-		if why != "" && g.Active != m.Name {
-			p.Cause = why
+		if why.Text != "" && g.Active != m.Name {
+			p.Cause = why.Text
+			if why.Code == gossip.InMaintenance {
+				p.Cause, p.Fix = "it is in maintenance", "run drover maintenance off on "+m.Name
+			}
 			r.add(standbyUnavailable, p)
 			return
 		}
@@ -80,17 +83,6 @@ func (s *Site) checkStandby(r *report, m *api.Member) {
 		r.add(notice, api.Problem{Node: m.Name, Text: m.Name + " is behind in synchronising connections",
 			Cause: "some would break if it took over now"})
 	}
-}
-
-// absence describes why a node is not alive.
-func absence(m *api.Member) string {
-	switch m.State {
-	case "left":
-		return "it was stopped"
-	case "failed":
-		return "it is unreachable"
-	}
-	return "it has never been seen"
 }
 
 // checkVoters evaluates whether a majority of the voters would remain after one more failure.
@@ -244,9 +236,9 @@ func Readiness(s *Site) error {
 	for i := range s.Cluster.Groups {
 		switch g := &s.Cluster.Groups[i]; {
 		case g.Active == "":
-			unusable = append(unusable, fmt.Errorf("no director is active for group %s: %s", g.Name, cmp.Or(g.Reason, g.Why)))
+			unusable = append(unusable, fmt.Errorf("no director is active for group %s: %s", g.Name, g.WhyStandby(s.Cluster.Node)))
 		case !g.Eligible && g.Active != s.Cluster.Node:
-			unusable = append(unusable, fmt.Errorf("this director is not eligible for group %s: %s", g.Name, g.Reason))
+			unusable = append(unusable, fmt.Errorf("group %s cannot move here: %s", g.Name, g.WhyStandby(s.Cluster.Node)))
 		}
 	}
 	if len(unusable) > 0 && len(unusable) == len(s.Cluster.Groups) {

@@ -81,7 +81,7 @@ func hostOf(m *api.Member) string {
 
 // checkLostDistributor evaluates a distributor that is not alive. On the host of a director, it serves the VIPs that have no services.
 func (s *Site) checkLostDistributor(r *report, m *api.Member) {
-	p := api.Problem{Node: m.Name, Text: "distributor " + m.Name + " is down", Cause: absence(m), Since: timeOf(m.Since),
+	p := api.Problem{Node: m.Name, Text: "distributor " + m.Name + " is down", Cause: m.Absence(), Since: timeOf(m.Since),
 		Fix: "start drover-distributor on " + hostOf(m)}
 	needed := false
 	for i := range s.Cluster.Groups {

@@ -18,7 +18,8 @@ func OfRealServer(s *api.RealServer) api.Verdict {
 			ready++
 			continue
 		}
-		r.add(vipNotReady, api.Problem{VIP: v.Address.String(), Text: fmt.Sprintf("VIP %s is %s", v.Address, v.Phase), Cause: v.Reason})
+		r.add(vipNotReady, api.Problem{VIP: v.Address.String(), Text: fmt.Sprintf("VIP %s is not ready", v.Address),
+			Cause: v.Problem("this host")})
 	}
 	for _, service := range slices.Sorted(maps.Keys(s.Down)) {
 		r.add(serviceDown, api.Problem{Service: service, Text: service + " is down", Cause: s.Down[service]})

@@ -66,7 +66,7 @@ func (s *Site) leasedVIP(g *api.Group, address string, here *controller.VIPStatu
 		v.Director = s.Cluster.Node
 		v.setLocal(here)
 	case g.Active == "":
-		v.Director, v.State, v.Since, v.Remark = "none", notServed, g.Since, cmp.Or(g.Reason, g.Why)
+		v.Director, v.State, v.Since, v.Remark = "none", notServed, g.Since, g.WhyStandby(s.Cluster.Node)
 	case g.Active == s.Cluster.Node:
 		v.setLocal(here)
 	case holder != nil && holder.State != alive:

@@ -1,6 +1,7 @@
 package apiserver
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,31 +24,22 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 	}
 	switch {
 	case x.Memory.Spared:
-		reason.Code = api.ReasonUnproven
-		reason.Text = joinCause("is down, but stays in service because the changed check has never passed on any server", x.Failure())
+		reason.Code, reason.Text = api.ReasonUnproven, "is down: "+x.Explanation()
 	case x.State == health.Down && x.Kept:
-		reason.Text = joinCause("is down, but stays in service because too many servers went down at once", x.Failure())
+		reason.Text = "is down: " + x.Explanation()
 	case x.State == health.Down:
-		reason.Text, reason.Change = joinCause("is down", x.Reason), v.remedy(svc, r, x.Cause)
+		reason.Text, reason.Change = "is down: "+cmp.Or(x.Reason, "its checks fail"), v.remedy(svc, r, x.Cause)
 	case x.State == health.Unknown:
-		reason.Text, reason.Change = "has no check result yet and keeps its state", "the first result; drover checks shows the probes"
+		reason.Text, reason.Change = "has no check result yet and keeps its state", "wait for the first result; drover checks shows the probes"
 	case x.Idle():
 		reason.Code, reason.Since = api.ReasonIdle, nil
-		reason.Text, reason.Change = "is idle, because its check reports weight 0", "a weight above 0 in the result of its check"
+		reason.Text, reason.Change = "is idle, because its check reports weight 0", "make its check report a weight above 0"
 	case x.Reason != "": // up, but not at its full weight yet
-		reason.Text, reason.Change = x.Reason, "time, as long as its probes succeed"
+		reason.Text, reason.Change = x.Reason, "wait; drover checks shows the probes"
 	default:
 		return x, nil
 	}
 	return x, append(out, reason)
-}
-
-// joinCause appends cause, which may be empty, to text.
-func joinCause(text, cause string) string {
-	if cause == "" {
-		return text
-	}
-	return text + ": " + cause
 }
 
 // remedy returns what would bring back a real server that is down.
@@ -59,13 +51,15 @@ func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause health.Cause)
 			r.Port, r.Name, svc.VIP())
 	case closed:
 		return fmt.Sprintf("start the program that serves port %d on %s; drover checks shows the probes", r.Port, r.Name)
+	case cause == health.CauseHeldDown:
+		return "wait, or lower flap_hold"
 	case cause == health.CauseHostGone:
 		return fmt.Sprintf("start %s, or restore its network", r.Name)
 	case cause == health.CauseTimeoutAtVIP && r.Forward == ipvs.DirectRoute && !v.hasVIP(svc, r):
 		return fmt.Sprintf("start %s or restore its network; if it is reachable, it may lack %s on lo, so run there: "+
 			"drover doctor --role realserver", r.Addr, svc.VIP())
 	}
-	return "as many successful probes as the check's rise; drover checks shows them"
+	return "make the server pass its checks; drover checks shows the probes"
 }
 
 // hasVIP reports whether the agent of a real server reports that it has the VIP of a service.

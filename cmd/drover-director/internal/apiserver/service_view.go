@@ -193,14 +193,14 @@ func (v *view) networkReasons(service, server string) (out []api.Reason) {
 
 // healthReasons returns why a service uses servers that are not up; h may be nil.
 func healthReasons(h *health.Service) []api.Reason {
-	r := api.Reason{Source: "check", Change: "more healthy real servers"}
+	r := api.Reason{Source: "check", Change: "restore the real servers that are down"}
 	switch {
 	case h == nil:
 		return nil
 	case h.Sorry:
-		r.Code, r.Text = api.ReasonSorry, "the quorum is lost, the sorry server is active"
+		r.Code, r.Text = api.ReasonSorry, "the sorry server is active, because too few real servers are up"
 	case h.Panics:
-		r.Code, r.Text = api.ReasonPanic, "panic mode: too many real servers went down at once, all stay in service"
+		r.Code, r.Text = api.ReasonPanic, "panic mode keeps the real servers in service, because too many went down at once"
 	case h.Unproven:
 		r.Code, r.Text = api.ReasonUnproven, "a changed check has never passed on any real server, so the servers that were up stay in service"
 		r.Change = "correct the check, or undo the change with drover rollback"
@@ -212,7 +212,7 @@ func healthReasons(h *health.Service) []api.Reason {
 
 // whyUnserved returns why no real server takes new connections.
 func (v *view) whyUnserved(s *api.Service) api.Reason {
-	r := api.Reason{Source: "specification", Text: "no real server takes new connections", Change: "what the servers below need"}
+	r := api.Reason{Source: "specification", Text: "no real server takes new connections", Change: "restore one of its real servers"}
 	switch why := v.lacking[s.Pool]; {
 	case len(s.Servers) > 0:
 	case s.Pool == "":
@@ -227,7 +227,8 @@ func (v *view) whyUnserved(s *api.Service) api.Reason {
 
 func kernelError(e *controller.ErrorStatus) api.Reason {
 	since := e.Since
-	return api.Reason{Source: "kernel", Text: fmt.Sprintf("rejects %q: %s", e.Change, e.Error), Since: &since, Change: fmt.Sprintf("failed %d times, retrying", e.Tries)}
+	return api.Reason{Source: "kernel", Text: fmt.Sprintf("the kernel rejects %q: %s", e.Change, e.Error), Since: &since,
+		Change: fmt.Sprintf("fix the cause; the director keeps retrying (attempts so far: %d)", e.Tries)}
 }
 
 // server returns the state of a real server of the service. key is the text of the service's key.
@@ -350,7 +351,8 @@ func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agen
 	case r.Drain.On:
 		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "is drained"), Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
 	case r.Weight == 0 && member && a.agent.Weight == 0:
-		return []api.Reason{{Source: "agent", Text: joinText(a.name+" announces weight 0", how), Change: "weight in the file of the agent of " + a.name}}
+		return []api.Reason{{Source: "agent", Text: joinText(a.name+" announces weight 0", how),
+			Change: "raise weight in the file of the agent on " + a.name}}
 	case r.Weight == 0:
 		return []api.Reason{{Source: "specification", Text: joinText("weight 0", how), Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
 	}
@@ -453,7 +455,8 @@ func (a *agentView) problems(vip netip.Addr, now time.Time) (out []api.Reason) {
 		out = append(out, api.Reason{Source: "gossip", Code: api.ReasonLeft, Text: a.name + " has left the cluster", Since: &since,
 			Change: "start drover-realserver on " + a.name})
 	default:
-		out = append(out, api.Reason{Source: "gossip", Text: a.name + " is unreachable, its last known state stays in effect", Since: &since, Change: "bring " + a.name + " or its network back, or take it out: drover server drain " + a.name})
+		out = append(out, api.Reason{Source: "gossip", Text: a.name + " is unreachable, so its last known state stays in effect", Since: &since,
+			Change: "restore " + a.name + " or its network, or run drover server drain " + shellWord(a.name)})
 	}
 	for _, x := range slices.Backward(a.agent.Repairs) {
 		if age := now.Sub(x.When); age < repairVisible && (!x.VIP.IsValid() || x.VIP == vip) {
@@ -463,8 +466,8 @@ func (a *agentView) problems(vip netip.Addr, now time.Time) (out []api.Reason) {
 	}
 	for _, x := range a.agent.VIPs {
 		if x.Address == vip && !x.Ready {
-			out = append(out, api.Reason{Source: "agent", Text: strings.TrimSuffix(fmt.Sprintf("%s on %s is %s: %s", vip, a.name, x.Phase, x.Reason), ": "),
-				Change: "fix this on " + a.name + ": it is added as soon as its agent reports that the VIP is bound and ARP is suppressed"})
+			out = append(out, api.Reason{Source: "agent", Text: x.Problem(a.name),
+				Change: "run drover doctor on " + a.name + "; the server is added as soon as it has the VIP and ARP is suppressed"})
 		}
 	}
 	return out

@@ -59,7 +59,7 @@ func TestServices(t *testing.T) {
 		{"good", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.33"), Weight: 7, VIPs: vip(true, "silent", ""),
 			Repairs: []api.Repair{{When: time.Now().Add(-time.Hour), What: "an old one"}, {When: time.Now().Add(-time.Minute), What: "192.0.2.99 was taken off", VIP: ip("192.0.2.99")}, // of another service
 				{When: time.Now().Add(-time.Minute), What: "192.0.2.10 was taken off", VIP: ip("192.0.2.10")}}}},
-		{"loud", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.34"), Weight: 1, VIPs: vip(false, "loud", "answers ARP")}},
+		{"loud", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.34"), Weight: 1, VIPs: vip(false, "answered", "proxy")}},
 		{"mute", "failed", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.35"), Weight: 1, VIPs: vip(true, "silent", "")}},
 		{"new", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.36"), Weight: 1}},
 		{"other", "alive", time.Time{}, &api.Agent{Pool: "mail", Address: ip("10.0.0.37"), Weight: 1}},
@@ -117,18 +117,20 @@ func TestServices(t *testing.T) {
 		"  listed* in 1+2 57 | check: slow -> be quick",
 		"  heavy* draining 9+0 1 | specification: weight 0 -> drover server undrain web heavy",
 		"  idle* drained 0+0 1 | specification: weight 0 -> drover server undrain web idle",
-		`  refused* out 0+0 0 | kernel: rejects "-a -t 192.0.2.10:80 -r 10.0.0.24:80": no room -> failed 3 times, retrying`,
+		`  refused* out 0+0 0 | kernel: the kernel rejects "-a -t 192.0.2.10:80 -r 10.0.0.24:80": no room -> ` +
+			`fix the cause; the director keeps retrying (attempts so far: 3)`,
 		"  lost* out 0+0 0 | kernel: is not in the table of d1 -> the next reconciliation adds it",
 		"  going* draining 7+5 1 | specification: draining: 12 connections, 25 s left -> drover server undrain web going",
 		"  removed* out 0+0 0 | specification: drained and removed: no connection left -> drover server undrain web removed",
 		"  draining draining 1+0 1 | agent: draining requests a drain, because its agent is being stopped; draining: 1 connection left at the deadline 1 s ago -> start drover-realserver on draining",
 		"  good in 4+4 4 | agent: 192.0.2.10 was taken off -> find out what changes it on good",
-		"  mute in 0+0 0 | gossip: mute is unreachable, its last known state stays in effect -> bring mute or its network back, or take it " +
-			"out: drover server drain mute" +
+		"  mute in 0+0 0 | gossip: mute is unreachable, so its last known state stays in effect -> restore mute or its network, " +
+			"or run drover server drain mute" +
 			" | gossip: it still gets connections although its agent is unreachable, because the service has no checks" +
 			" -> add checks to the service, or take it out: drover server drain mute",
 		"  gone out 0+0 0 | gossip: gone has left the cluster -> start drover-realserver on gone",
-		"  loud out 0+0 0 | agent: 192.0.2.10 on loud is loud: answers ARP -> fix this on loud: it is added as soon as its agent reports that the VIP is bound and ARP is suppressed",
+		"  loud out 0+0 0 | agent: loud would answer ARP requests for 192.0.2.10 (proxy) -> " +
+			"run drover doctor on loud; the server is added as soon as it has the VIP and ARP is suppressed",
 		"  new out 0+0 0 | agent: new does not have 192.0.2.10 yet" + soon,
 		"  six out 0+0 0 | agent: its address is fd00::1, but the service needs the address family of 192.0.2.10 -> list it in real_servers with an address of that family",
 		"blue standby 0+0 0 | election: no director is active for group blue -> see drover status",
@@ -174,11 +176,13 @@ func TestServicesChecked(t *testing.T) {
 	for _, d := range s.Servers {
 		got += "\n" + lineOf(d.Name, d.State, d.Counts, d.Traffic, d.Reasons)
 	}
-	want := `web in 0+0 0 | check: the quorum is lost, the sorry server is active -> more healthy real servers
+	want := `web in 0+0 0 | check: the sorry server is active, because too few real servers are up -> ` +
+		`restore the real servers that are down
 10.0.0.11 in 0+0 0
 10.0.0.12 out 0+0 0 | check: is down: connection refused -> start the program that serves port 80 on 10.0.0.12, or have it listen on 192.0.2.10 too; drover checks shows the probes
-10.0.0.13 in 0+0 0 | check: is down, but stays in service because too many servers went down at once: late -> drover checks shows the probes
-10.0.0.14 drained 0+0 0 | check: has no check result yet and keeps its state -> the first result; drover checks shows the probes`
+10.0.0.13 in 0+0 0 | check: is down: late, but it stays in service because too many servers went down at once -> ` +
+		`drover checks shows the probes
+10.0.0.14 drained 0+0 0 | check: has no check result yet and keeps its state -> wait for the first result; drover checks shows the probes`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
@@ -202,7 +206,7 @@ func TestMayLackVIP(t *testing.T) {
 		t.Fatal(err)
 	}
 	svc := &f.Spec.Services[0]
-	const rise = "as many successful probes as the check's rise; drover checks shows them"
+	const rise = "make the server pass its checks; drover checks shows the probes"
 	const lacks = "start 192.0.2.10 or restore its network; if it is reachable, it may lack 192.0.2.1 on lo, so run there: " +
 		"drover doctor --role realserver"
 	agent := func(state string, ready bool) []agentView {

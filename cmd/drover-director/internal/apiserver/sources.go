@@ -152,7 +152,7 @@ func setOwner(s *api.Service, source string) {
 	advise := func(reasons []api.Reason) {
 		for i := range reasons {
 			if reasons[i].Source == "specification" {
-				reasons[i].Change = "the program that writes source " + source
+				reasons[i].Change = "use the program that writes source " + source
 			}
 		}
 	}

@@ -61,9 +61,9 @@ func (x *reporter) pools() []balance.Status {
 			s.Checked, s.CheckSeconds = r.Began, r.Took.Seconds()
 			switch {
 			case r.Track.State == risefall.Down, s.State == "down" && r.Reason != "":
-				s.Reason = string(r.Check.Kind) + ": " + r.Reason
+				s.Reason = "the " + string(r.Check.Kind) + " check failed (" + r.Reason + ")"
 			case s.State == "down":
-				s.Reason = string(r.Check.Kind) + ": no result yet"
+				s.Reason = "the " + string(r.Check.Kind) + " check has no result yet"
 			}
 		}
 	}

@@ -47,7 +47,7 @@ func readiness(a api.Agent) error {
 	}
 	for _, v := range a.VIPs {
 		if !v.Ready {
-			return fmt.Errorf("the VIP %s is not ready (%s): %s", v.Address, v.Phase, v.Reason)
+			return errors.New(v.Problem("this host"))
 		}
 	}
 	return nil

@@ -42,7 +42,7 @@ func ExplainVIP(c *api.Cluster, g *api.Group, vip string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "VIP %s (group %s) is held by %s", vip, g.Name, cmp.Or(g.Active, "no director"))
 	if g.Active == "" {
-		b.WriteString(": " + cmp.Or(g.Reason, g.Why))
+		b.WriteString(": " + g.WhyStandby(c.Node))
 	} else {
 		b.WriteString(", which " + strings.Join(WhyActive(c, g), "; "))
 	}
@@ -51,9 +51,9 @@ func ExplainVIP(c *api.Cluster, g *api.Group, vip string) string {
 		switch m := &c.Members[i]; {
 		case m.Role != "director" || m.Name == g.Active:
 		case m.State != "alive":
-			fmt.Fprintf(&b, "  - %s cannot take over, its state is: %s\n", m.Name, m.State)
+			fmt.Fprintf(&b, "  - %s cannot take over, because %s\n", m.Name, m.Absence())
 		case m.Unfit[g.Name] != "":
-			fmt.Fprintf(&b, "  - %s is %s\n", m.Name, m.Unfit[g.Name])
+			fmt.Fprintf(&b, "  - %s\n", m.Ineligibility(g.Name).Sentence(m.Name))
 		default:
 			fmt.Fprintf(&b, "  - %s is on standby, and could take over\n", m.Name)
 		}

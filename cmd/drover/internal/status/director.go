@@ -250,7 +250,7 @@ func printGroups(t io.Writer, st *api.Cluster, now time.Time) {
 	for _, g := range st.Groups {
 		why := g.Why
 		if !g.Eligible {
-			why = "not eligible: " + g.Reason
+			why = g.WhyStandby(st.Node)
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", g.Name, cmp.Or(g.Active, "none"), g.Role, output.Ago(now.Sub(g.Since)), g.Epoch, output.Left(g.Margin), why)
 	}
@@ -379,34 +379,24 @@ func printServers(t io.Writer, st *api.Cluster, now time.Time) {
 func outBecause(m *api.Member) string {
 	a := m.Agent
 	switch {
-	case m.State == "failed":
-		return "host gone: no gossip from it"
 	case m.State != "alive":
-		return m.State
+		return m.Absence()
 	case m.Role == "witness":
 		return ""
 	case a == nil:
-		return "has announced nothing"
+		return "its agent has announced nothing"
 	case a.Draining:
-		return "draining"
+		return "its agent is being stopped"
 	}
 	for _, v := range a.VIPs {
 		if !v.Ready {
-			return fmt.Sprintf("%s %s: %s", vipTrouble(v), v.Address, v.Reason)
+			return v.Problem("it")
 		}
 	}
 	if len(a.Down) > 0 {
-		return "service down: " + a.Down[slices.Min(slices.Collect(maps.Keys(a.Down)))]
+		return a.Down[slices.Min(slices.Collect(maps.Keys(a.Down)))]
 	}
 	return ""
-}
-
-// vipTrouble summarises the problem of a VIP on a real server.
-func vipTrouble(v api.AgentVIP) string {
-	if v.Phase == "answered" {
-		return "ARP not silent"
-	}
-	return "VIP not bound"
 }
 
 // joined formats a list of addresses for a table.

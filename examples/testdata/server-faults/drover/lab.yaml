@@ -93,7 +93,7 @@ scenario:
             -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "host killed (power off)", since: power, connections: client/web, misdirected: true, last_max: 500ms,
-              reason: {host: d1, command: [drover, explain, web/web2], output: 'is down: (host gone: no heartbeats from its agent)'}}
+              reason: {host: d1, command: [drover, explain, web/web2], output: 'is down: (its agent sends no heartbeats)'}}
   - power_on: web2
   - *whole
 
@@ -111,7 +111,7 @@ scenario:
             -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "cable cut", since: cut, connections: client/web, misdirected: true, last_max: 500ms,
-              reason: {host: d1, command: [drover, explain, web/web3], output: 'is down: (host gone: no heartbeats from its agent)'}}
+              reason: {host: d1, command: [drover, explain, web/web3], output: 'is down: (its agent sends no heartbeats)'}}
   - restore: web3
   - *whole
 
@@ -121,7 +121,7 @@ scenario:
   - *without1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "service hung", since: hung, connections: client/web, misdirected: true,
-              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: (http [0-9.:]+: no answer within 400ms)'}}
+              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: the http check of [0-9.:]+ failed .(no answer within 400ms)'}}
   - resume: web1/http
   - *whole
 
