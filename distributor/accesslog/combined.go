@@ -22,7 +22,7 @@ func (r *Request) AppendCombined(dst []byte, f Format) []byte {
 		address = r.Client.Addr()
 	}
 	dst = append(address.AppendTo(dst), " - \n ["...)
-	dst = r.Time.AppendFormat(dst, "02/Jan/2006:15:04:05 -0700")
+	dst = appendCommonTime(dst, r.Time)
 	dst = append(dst, `] "`...)
 	if len(r.Method) > 0 {
 		dst = append(escaped(append(escaped(dst, r.Method), ' '), r.Target), ' ')
@@ -73,13 +73,13 @@ func quoted[T string | []byte](dst []byte, s T) []byte {
 
 // escaped appends s, with \xHH for quotes, backslashes and everything except printable ASCII, like nginx.
 func escaped[T string | []byte](dst []byte, s T) []byte {
-	for _, c := range []byte(s) {
-		if c < ' ' || c > '~' || c == '"' || c == '\\' {
+	start := 0
+	for i := range len(s) {
+		if c := s[i]; c-' ' > '~'-' ' || c == '"' || c == '\\' {
 			const digits = "0123456789ABCDEF"
-			dst = append(dst, '\\', 'x', digits[c>>4], digits[c&15])
-			continue
+			dst = append(append(dst, s[start:i]...), '\\', 'x', digits[c>>4], digits[c&15])
+			start = i + 1
 		}
-		dst = append(dst, c)
 	}
-	return dst
+	return append(dst, s[start:]...)
 }

@@ -24,7 +24,7 @@ type Request struct {
 // Append appends the beginning of a JSON line to dst.
 func (r *Request) Append(dst []byte) []byte {
 	dst = append(dst, `{"time":"`...)
-	dst = r.Time.UTC().AppendFormat(dst, "2006-01-02T15:04:05.000000Z07:00")
+	dst = appendUTCTime(dst, r.Time)
 	dst = append(dst, `","client":"`...)
 	dst = r.Client.AppendTo(dst)
 	dst = append(dst, '"')
