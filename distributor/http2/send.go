@@ -31,27 +31,57 @@ func (c *Conn) Send(s *Stream, b []byte, end bool) int {
 	}
 	sent := 0
 	for sent < len(b) {
-		n := int(min(int64(len(b)-sent), maxFrame, s.window, c.window))
-		if n <= 0 {
+		n := c.appendDataHeader(s, len(b)-sent, end)
+		if n == 0 {
 			return sent
 		}
-		flags := byte(0)
-		if end && sent+n == len(b) {
-			flags = flagEndStream
-		}
-		c.Out = append(appendFrame(c.Out, n, frameData, flags, s.ID), b[sent:sent+n]...)
-		s.window -= int64(n)
-		c.window -= int64(n)
+		c.Out = append(c.Out, b[sent:sent+n]...)
 		sent += n
-		c.discountOverhead()
 	}
-	if end {
-		if len(b) == 0 {
-			c.Out = appendFrame(c.Out, 0, frameData, flagEndStream, s.ID)
-		}
+	if end && len(b) == 0 {
+		c.Out = appendFrame(c.Out, 0, frameData, flagEndStream, s.ID)
 		c.localEnded(s)
 	}
 	return sent
+}
+
+// SendVector is like [Conn.Send], but does not copy b, which must not be empty. It appends all output so far to vector, as parts of b and of
+// Out, and empties Out. The caller must write these parts before it uses c again.
+func (c *Conn) SendVector(vector [][]byte, s *Stream, b []byte, end bool) (_ [][]byte, sent int) {
+	if s.localEnded {
+		return vector, len(b)
+	}
+	for from := 0; sent < len(b); from = len(c.Out) {
+		n := c.appendDataHeader(s, len(b)-sent, end)
+		if n == 0 {
+			break
+		}
+		vector = append(vector, c.Out[from:], b[sent:sent+n])
+		sent += n
+	}
+	if sent > 0 {
+		c.Out = c.Out[:0]
+	}
+	return vector, sent
+}
+
+// appendDataHeader appends the header of a DATA frame for as many of the remaining bytes as the windows allow, and returns their number. If that is
+// 0, it appends nothing.
+func (c *Conn) appendDataHeader(s *Stream, remaining int, end bool) int {
+	n := int(min(int64(remaining), maxFrame, s.window, c.window))
+	if n <= 0 {
+		return 0
+	}
+	s.window -= int64(n)
+	c.window -= int64(n)
+	c.discountOverhead()
+	flags := byte(0)
+	if end && n == remaining {
+		flags = flagEndStream
+		c.localEnded(s)
+	}
+	c.Out = appendFrame(c.Out, n, frameData, flags, s.ID)
+	return n
 }
 
 // discountOverhead lowers the count of frames without data after a frame with data: a peer answers data with PING and WINDOW_UPDATE.

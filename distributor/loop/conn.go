@@ -183,7 +183,12 @@ func (c *Conn) written() {
 		return
 	}
 	c.send(nil)
-	if rest := c.out[c.sent:]; len(rest) > 0 && len(rest) <= cap(c.out)/4 { // do not keep a large buffer for a slow reader
+	c.shrink()
+}
+
+// shrink replaces a large buffer that a slow reader would occupy with little data.
+func (c *Conn) shrink() {
+	if rest := c.out[c.sent:]; len(rest) > 0 && len(rest) <= cap(c.out)/4 && c.flags&retained == 0 {
 		small := append(c.loop.pool.get(len(rest)), rest...)
 		c.loop.pool.put(c.out)
 		c.out, c.sent = small, 0

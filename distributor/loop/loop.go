@@ -363,6 +363,7 @@ func (c *Conn) flushDirty() {
 	c.seal()
 	c.flags &^= dirty
 	c.flush()
+	c.shrink()
 }
 
 func (l *Loop) runFlushers() {

@@ -7,19 +7,11 @@ import (
 	"iter"
 )
 
-// Types and framing of TLS records (RFC 5246, section 6.2.1).
-const (
-	recordChangeCipherSpec = 20
-	recordHandshake        = 22
-	recordHeaderSize       = 5
-)
-
 // renegotiation lets a server repeat the TLS 1.2 handshake, as Apache and IIS do to request a client certificate. crypto/tls performs it
 // within Read, which must then block. The types of the server's records show when that begins and ends, and Read runs in a coroutine in
 // between.
 type renegotiation struct {
-	header      [recordHeaderSize]byte  // of the current record
-	have, left  int                     // bytes of the header so far, and bytes missing from the record
+	recordCursor
 	previous    byte                    // type of the last complete record
 	established bool                    // no handshake is in progress
 	resume      func() (struct{}, bool) // nil unless the server has begun another handshake
@@ -34,19 +26,13 @@ func (r *renegotiation) scan(b []byte) (n int) {
 		if r.have == 0 && r.established && b[n] == recordHandshake {
 			return n
 		}
-		if r.have < recordHeaderSize {
-			copied := copy(r.header[r.have:], b[n:])
-			if r.have, n = r.have+copied, n+copied; r.have < recordHeaderSize {
-				return n
-			}
-			r.left = int(r.header[3])<<8 | int(r.header[4])
-		}
-		taken := min(r.left, len(b)-n)
-		if r.left, n = r.left-taken, n+taken; r.left > 0 {
+		taken, complete := r.advance(b[n:])
+		n += taken
+		if !complete {
 			return n
 		}
 		finished := r.previous == recordChangeCipherSpec && r.header[0] == recordHandshake
-		r.have, r.previous = 0, r.header[0]
+		r.previous = r.header[0]
 		if finished {
 			r.established = true
 			return n

@@ -14,8 +14,9 @@ import (
 type security struct {
 	c       *Conn
 	tls     *tls.Conn
-	in      []byte     // read from the socket, but not yet by crypto/tls
-	by      *handshake // nil after the handshake
+	in      []byte       // read from the socket, but not yet by crypto/tls
+	cursor  recordCursor // at the beginning of in
+	by      *handshake   // nil after the handshake
 	done    func(tls.ConnectionState, error)
 	err     error // result of the handshake
 	shaking bool  // during the handshake
@@ -27,6 +28,7 @@ type security struct {
 	unsealed []byte // small writes of this turn, which share one record
 
 	again renegotiation // only for clients
+	idle  idleRecords   // only for servers
 
 	client   bool
 	notified bool   // the peer has sent close_notify
@@ -153,7 +155,8 @@ func (noData) Temporary() bool { return true }
 
 var errNoData net.Error = noData{}
 
-// Read implements [net.Conn] for crypto/tls.
+// Read implements [net.Conn] for crypto/tls. It stops at the end of a record: crypto/tls then reuses the beginning of its buffer for the
+// next one, instead of moving data and doubling the buffer.
 func (s *security) Read(p []byte) (int, error) {
 	for len(s.in) == 0 {
 		switch {
@@ -165,7 +168,11 @@ func (s *security) Read(p []byte) (int, error) {
 			return 0, io.ErrClosedPipe
 		}
 	}
-	n := copy(p, s.in)
+	n, complete := s.cursor.advance(s.in[:min(len(p), len(s.in))])
+	if complete {
+		s.idle.count++
+	}
+	copy(p, s.in[:n])
 	s.in = s.in[n:]
 	return n, nil
 }
@@ -176,7 +183,7 @@ func (s *security) Write(b []byte) (int, error) {
 		return 0, io.ErrClosedPipe
 	}
 	if s.gathers {
-		s.c.out = append(s.c.out, b...)
+		s.c.out = s.c.loop.pool.add(s.c.out, b)
 	} else {
 		s.c.write(b)
 	}
@@ -232,6 +239,9 @@ func (s *security) decrypt(b []byte) {
 			var more int
 			more, err = s.tls.Read(l.plain[n:])
 			n += more
+			if s.idle.exceeded(more, l.now) {
+				err = errIdleRecords
+			}
 		}
 		if n > 0 {
 			c.deliver(l.plain[:n])
@@ -271,7 +281,9 @@ func (s *security) shake() bool {
 		}
 		return false
 	}
-	s.done(s.tls.ConnectionState(), nil)
+	state := s.tls.ConnectionState()
+	s.idle = idleRecords{limited: !s.client && state.Version == tls.VersionTLS13}
+	s.done(state, nil)
 	s.sendEarly()
 	return true
 }
@@ -337,7 +349,7 @@ func (s *security) encrypt(b []byte) {
 	if s.c.flags&(closed|broken) != 0 {
 		return
 	}
-	s.c.reserve(len(b) + (len(b)/maxRecord+1)*maxOverhead)
+	s.c.reserve(sealedSize(len(b)))
 	s.gathers = true
 	s.tls.Write(b)
 	s.gathers = false
