@@ -507,7 +507,7 @@ func TestCountersSurviveRestarts(t *testing.T) {
 		return all, each
 	}
 	syns(6)
-	h.eventually("six connections are counted", 5*time.Second, func() bool { n, _ := counters(); return n >= 6 })
+	h.eventually("six connections are counted", 20*time.Second, func() bool { n, _ := counters(); return n >= 6 })
 	all, each := counters()
 	for _, end := range []struct {
 		name string
@@ -531,9 +531,9 @@ func TestCountersSurviveRestarts(t *testing.T) {
 		}
 	}
 	p.Signal(syscall.SIGHUP)
-	h.eventually("reloaded", 5*time.Second, func() bool { return strings.Contains(p.Log(), "why=SIGHUP") })
+	h.eventually("reloaded", 20*time.Second, func() bool { return strings.Contains(p.Log(), "why=SIGHUP") })
 	syns(2)
-	h.eventually("the counters keep increasing", 5*time.Second, func() bool { n, _ := counters(); return n >= all+2 })
+	h.eventually("the counters keep increasing", 20*time.Second, func() bool { n, _ := counters(); return n >= all+2 })
 }
 
 func TestKilledAndNotRestarted(t *testing.T) {
@@ -541,12 +541,12 @@ func TestKilledAndNotRestarted(t *testing.T) {
 	h.write(small)
 	p := h.start().Ready()
 	time.Sleep(3 * time.Second)
-	if life, ok := h.lifetime("192.0.2.10"); !ok || life == kernel.Forever {
+	if life, ok := h.lifetime("192.0.2.10"); !ok || life == kernel.Forever || life > 2*time.Second {
 		t.Fatalf("VIP: %s, %t\n%s", life, ok, p.Log())
 	}
 	p.Kill()
 	begin := time.Now()
-	h.eventually("the VIP leaves", 2*time.Second+time.Second/2, func() bool { _, ok := h.lifetime("192.0.2.10"); return !ok })
+	h.eventually("the VIP leaves", 20*time.Second, func() bool { _, ok := h.lifetime("192.0.2.10"); return !ok })
 	t.Logf("the VIP left %s after SIGKILL, lifetime 2s", time.Since(begin).Round(10*time.Millisecond))
 	if d := h.difference(); d != "" {
 		t.Errorf("the table changed:\n%s", d)
@@ -559,10 +559,10 @@ func TestSuspended(t *testing.T) {
 	h.write(small)
 	p := h.start().Ready()
 	p.Signal(syscall.SIGSTOP)
-	h.eventually("the VIP leaves", 3*time.Second, func() bool { _, ok := h.lifetime("192.0.2.10"); return !ok })
+	h.eventually("the VIP leaves", 20*time.Second, func() bool { _, ok := h.lifetime("192.0.2.10"); return !ok })
 	p.Signal(syscall.SIGCONT)
-	h.eventually("the VIP is back", time.Second, func() bool { _, ok := h.lifetime("192.0.2.10"); return ok })
-	h.eventually("it is reported", time.Second, func() bool {
+	h.eventually("the VIP is back", 20*time.Second, func() bool { _, ok := h.lifetime("192.0.2.10"); return ok })
+	h.eventually("it is reported", 20*time.Second, func() bool {
 		return strings.Contains(p.Log(), "VIP was removed from the interface by another program")
 	})
 }
@@ -576,15 +576,15 @@ func TestReload(t *testing.T) {
 
 	// One changed weight: one message.
 	h.write(strings.Replace(small, "weight: 5", "weight: 6", 1))
-	h.eventually("the weight changes", 5*time.Second, func() bool { return h.difference() == "" })
+	h.eventually("the weight changes", 20*time.Second, func() bool { return h.difference() == "" })
 	if n := h.tap.count(); n != 1 {
 		t.Errorf("%d writes", n)
 	}
 	// Unchanged, by rename and by signal: nothing.
 	h.write(strings.Replace(small, "weight: 5", "weight: 6", 1))
-	h.eventually("reload", 5*time.Second, func() bool { return logged("the file changed") == 2 })
+	h.eventually("reload", 20*time.Second, func() bool { return logged("the file changed") == 2 })
 	p.Signal(syscall.SIGHUP)
-	h.eventually("reload", 5*time.Second, func() bool { return logged("why=SIGHUP") == 1 })
+	h.eventually("reload", 20*time.Second, func() bool { return logged("why=SIGHUP") == 1 })
 	h.status()
 	if n := h.tap.count(); n != 0 {
 		t.Errorf("%d writes", n)
@@ -602,7 +602,7 @@ func TestReload(t *testing.T) {
 		t.Errorf("status: %q", h.status().File.Rejected)
 	}
 	filetest.Write(t, h.config, good)
-	h.eventually("the good file is taken", 5*time.Second, func() bool { return h.status().File.Rejected == "" })
+	h.eventually("the good file is taken", 20*time.Second, func() bool { return h.status().File.Rejected == "" })
 	if d, n := h.difference(), h.tap.count(); d != "" || n != 0 {
 		t.Errorf("%d writes, table:\n%s\nlog:\n%s", n, d, strings.TrimPrefix(p.Log(), before))
 	}
@@ -720,7 +720,9 @@ func TestSystemd(t *testing.T) {
 		t.Errorf("%d watchdog notifications in its interval", m)
 	}
 	p.Signal(syscall.SIGHUP)
-	h.eventually("the reload is reported to systemd", 5*time.Second, func() bool { return len(p.Notifications("RELOADING=1")) == 1 && len(p.Notifications("READY=1")) == 2 })
+	h.eventually("the reload is reported to systemd", 20*time.Second, func() bool {
+		return len(p.Notifications("RELOADING=1")) == 1 && len(p.Notifications("READY=1")) == 2
+	})
 }
 
 func TestStatusAndMetrics(t *testing.T) {

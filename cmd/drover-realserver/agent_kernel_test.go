@@ -638,7 +638,11 @@ func TestMemoryAndCPUTime(t *testing.T) {
 		t.Skip("measured in the lab, where the test is not built with the race detector")
 	}
 	w := newWorld(t)
-	p := w.start().Ready()
+	program, err := filepath.Abs("../../build/drover-realserver") // the test binary is larger
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := w.startCommand(exec.Command(program, "--config", w.config)).Ready()
 	number := func(file, pattern string) int {
 		m := regexp.MustCompile(pattern).FindStringSubmatch(filetest.Read(t, fmt.Sprintf("/proc/%d/%s", p.Cmd.Process.Pid, file)))
 		if m == nil {

@@ -18,7 +18,7 @@ func TestClockOfGuest(t *testing.T) {
 	} else if seq&1 != 0 {
 		t.Fatal("programs are sent to the kernel for the time")
 	}
-	const apart = 200 * time.Microsecond
+	const apart = 2 * time.Millisecond // on a busy host, the readings that calibrate the clock are off by up to 0.5 ms
 	last := time.Now()
 	for end := last.Add(5 * time.Second); last.Before(end); {
 		var before, after unix.Timespec
