@@ -106,7 +106,7 @@ func parseURL(address string) (endpoint, error) {
 		return endpoint{}, errors.New("the URL of a director must not contain a user or a token: put the token into a file")
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 		return endpoint{}, fmt.Errorf("director %q is neither the path of a socket nor https://HOST:PORT", address)
-	case u.RawQuery != "" || u.Fragment != "" || strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), "/v1"):
+	case strings.ContainsAny(address, "?#") || strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), "/v1"):
 		return endpoint{}, fmt.Errorf("director %q must end after the port, such as %s://%s", address, u.Scheme, u.Host)
 	}
 	ip, _ := netip.ParseAddr(u.Hostname())

@@ -14,6 +14,8 @@ func FuzzParseURL(f *testing.F) {
 	for _, seed := range []string{"https://d1:9443/", "HTTP://[::1]:80", "http://localhost.example", "https://u:p@d1", "https://d1/v1", "d1"} {
 		f.Add(seed)
 	}
+	f.Add("https://d1:9443?")
+	f.Add("https://d1:9443/#")
 	f.Fuzz(func(t *testing.T, address string) {
 		e, err := parseURL(address)
 		if err != nil {
