@@ -7,7 +7,8 @@ for file in $(grep -rl --include='*_test.go' --exclude-dir=build '^func Fuzz' .)
   for target in $(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' "$file"); do
     count=$((count + 1))
     echo "$target in ${file%/*}"
-    "${GO:-go}" test -vet=off -run '^$' -fuzz "^$target\$" -fuzztime "$1" -fuzzminimizetime 5x "${file%/*}" || failed="$failed $target"
+    # -C, because a target can be in a nested module
+    "${GO:-go}" test -C "${file%/*}" -vet=off -run '^$' -fuzz "^$target\$" -fuzztime "$1" -fuzzminimizetime 5x . || failed="$failed $target"
   done
 done
 [ -z "$failed" ] || { echo "failed:$failed" >&2; exit 1; }

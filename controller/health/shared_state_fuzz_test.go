@@ -18,6 +18,7 @@ func FuzzSharedView(f *testing.F) {
 	for _, server := range []string{`{"s":"up","g":70000,"f":-1}`, `{"s":"down","c":"up","t":-5,"r":"host gone: x","sp":true}`, `{"s":"x"}`} {
 		f.Add([]byte(`{"cut":true,"services":{"TCP 192.0.2.10:80":{"10.0.0.11:80":` + server + `,"10.0.0.12:80":{"s":"up"}}}}`))
 	}
+	configured := file.Spec.Services[0].RealServers[0].DestKey
 	f.Fuzz(func(t *testing.T, record []byte) {
 		var shared Shared
 		if json.Unmarshal(record, &shared) != nil {
@@ -25,7 +26,7 @@ func FuzzSharedView(f *testing.F) {
 		}
 		for _, service := range shared.View(&file.Spec, time.Unix(1e9, 0)) {
 			for key, v := range service.Servers {
-				if key != file.Spec.Services[0].RealServers[0].DestKey || v.State == Unknown || v.Portion.Weight > math.MaxUint16 || v.Memory.Flaps < 0 {
+				if key != configured || v.State == Unknown || v.Portion.Weight > math.MaxUint16 || v.Memory.Flaps < 0 {
 					t.Errorf("%s has the verdict %+v", key, v)
 				}
 			}

@@ -9,6 +9,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("[check] short: type\n\ntype: (tcp, http)\n  required: yes\n  The type.\n  - more\n+other\n")
 	f.Add("[a]\nb/x,y: one or list 0..16 of duration 20ms..1h | {a/x}\n  default: 1s\n")
 	f.Add("key: bool\n")
+	f.Add("[a]\n+\n")
 	f.Add("[a]\n  text\n[a]\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		c := catalog{}

@@ -88,7 +88,7 @@ func (m *mapping) add(line string) error {
 			d.variants = strings.Split(variants, ",")
 		}
 		m.keys = append(m.keys, d)
-		if included, ok := strings.CutPrefix(name, "+"); ok {
+		if included, ok := strings.CutPrefix(name, "+"); ok && included != "" {
 			d.include = included
 			return nil
 		}
