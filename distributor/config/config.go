@@ -97,6 +97,7 @@ type Listener struct {
 	MoreAddresses []netip.AddrPort // in addition to Address, with the same port
 	MinTLSVersion uint16           // https only; a version of crypto/tls, or 0 for TLS 1.2
 	HostAuth      []HostAuth       // https only; replaces ClientAuth for some host names
+	HeaderLimit   *HeaderLimit     // nil: only the limits of the protocols apply
 }
 
 // Addresses returns all addresses of the listener.

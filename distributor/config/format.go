@@ -25,6 +25,9 @@ func (f *File) Conditions(r *Route) (out []Condition) {
 	add("listener", texts(r.Listeners, func(i *int) string { return f.Listeners[*i].Name }))
 	add("client", texts(r.Clients, str))
 	add("server_name", texts(r.ServerNames, str))
+	if r.ServerNameRegexp != nil {
+		add("server_name_regexp", []string{strings.TrimPrefix(r.ServerNameRegexp.String(), "(?s)")})
+	}
 	add("alpn", r.ALPN)
 	if r.WithoutTLS {
 		add("without_tls", []string{"true"})

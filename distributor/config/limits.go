@@ -73,14 +73,19 @@ func bodySize(r *conf.Reader, v conf.Value) *int64 {
 	if !v.Set {
 		return nil
 	}
-	var n int64
-	parts := size.FindStringSubmatch(v.Text)
-	if parts != nil && sizes[parts[2]] > 0 {
-		if n, _ = strconv.ParseInt(parts[1], 10, 64); n <= maxBody/sizes[parts[2]] {
-			n *= sizes[parts[2]]
-			return &n
-		}
+	if n, ok := parseSize(v.Text, maxBody); ok {
+		return &n
 	}
 	r.Errorf(v.Pos, "max_body_size", "%q %s", v.Text, bodySizeExpected)
 	return nil
+}
+
+// parseSize returns the number of bytes in a text such as 10MiB. ok is false if the text is invalid or exceeds limit.
+func parseSize(text string, limit int64) (n int64, ok bool) {
+	parts := size.FindStringSubmatch(text)
+	if parts == nil || sizes[parts[2]] == 0 {
+		return 0, false
+	}
+	n, _ = strconv.ParseInt(parts[1], 10, 64)
+	return n * sizes[parts[2]], n <= limit/sizes[parts[2]]
 }

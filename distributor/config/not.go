@@ -19,6 +19,7 @@ type rawConditions struct {
 	Query      oneOrMore[rawField] `yaml:"query"`
 
 	ClientCertificate conf.At[rawCertificateCondition] `yaml:"client_certificate"`
+	ServerNameRegexp  conf.Value                       `yaml:"server_name_regexp"`
 }
 
 // maxNot is the maximum number of groups in the not condition of a route.
@@ -33,7 +34,8 @@ func (x *routeReader) not() {
 	for i := range x.raw.Not {
 		w := &x.raw.Not[i].V
 		group := routeReader{reader: x.reader, r: x.r.In("not"), raw: &rawRoute{Client: w.Client, ServerName: w.ServerName, ALPN: w.ALPN, Host: w.Host, Path: w.Path,
-			Method: w.Method, Header: w.Header, Cookie: w.Cookie, Query: w.Query, ClientCertificate: w.ClientCertificate}}
+			Method: w.Method, Header: w.Header, Cookie: w.Cookie, Query: w.Query, ClientCertificate: w.ClientCertificate,
+			ServerNameRegexp: w.ServerNameRegexp}}
 		group.connection()
 		group.request()
 		if len(x.file.Conditions(&group.out)) == 0 && !x.r.Stopped() {

@@ -63,7 +63,7 @@ func (f *File) Fits(r *Route, listener int) bool {
 		(!r.ofTLS() || p == HTTPS || p == TLS) && (!r.WithoutTLS || p == TLS)
 }
 
-func (r *Route) ofTLS() bool { return len(r.ServerNames)+len(r.ALPN) > 0 }
+func (r *Route) ofTLS() bool { return len(r.ServerNames)+len(r.ALPN) > 0 || r.ServerNameRegexp != nil }
 
 func (f *File) matchingListeners(r *Route) (out []int) {
 	for i := range f.Listeners {
@@ -93,12 +93,17 @@ func (r *Route) hides(other *Route) bool {
 		excludes(r.Not, other.Not) && (r.Percent >= 100 || r.Salt == other.Salt && other.Percent <= r.Percent) &&
 		covers(r.Clients, other.Clients, func(a, b netip.Prefix) bool { return a.Bits() <= b.Bits() && a.Contains(b.Addr()) }) &&
 		covers(r.ServerNames, other.ServerNames, Host.covers) &&
+		r.coversServerNameRegexp(other) &&
 		covers(r.ALPN, other.ALPN, equal) &&
 		covers(r.Hosts, other.Hosts, Host.covers) &&
 		covers(r.Paths, other.Paths, Path.covers) &&
 		covers(r.Methods, other.Methods, equal) &&
 		r.Certificate.covers(other.Certificate) &&
 		contained(r.Headers, other.Headers) && contained(r.Cookies, other.Cookies) && contained(r.Queries, other.Queries)
+}
+
+func (r *Route) coversServerNameRegexp(other *Route) bool {
+	return r.ServerNameRegexp == nil || other.ServerNameRegexp != nil && r.ServerNameRegexp.String() == other.ServerNameRegexp.String()
 }
 
 func equal(a, b string) bool { return a == b }

@@ -68,7 +68,8 @@ type (
 		ACME        conf.At[rawACME]        `yaml:"acme"`        // see acme.go
 		RequestID   conf.Value              `yaml:"request_id"`  // see logging.go
 
-		MinTLSVersion conf.Value `yaml:"min_tls_version"`
+		MinTLSVersion conf.Value              `yaml:"min_tls_version"`
+		HeaderLimit   conf.At[rawHeaderLimit] `yaml:"header_limit"` // see header_limit.go
 	}
 
 	rawCertificate struct {
@@ -181,6 +182,8 @@ type (
 
 		RewriteLocation   oneOrMore[rawReplacement] `yaml:"rewrite_location"` // see response_paths.go
 		RewriteCookiePath oneOrMore[rawReplacement] `yaml:"rewrite_cookie_path"`
+
+		ServerNameRegexp conf.Value `yaml:"server_name_regexp"`
 	}
 
 	rawPath struct {

@@ -214,6 +214,7 @@ func (rd *reader) readListeners(list conf.At[[]conf.At[rawListener]]) {
 		rd.certificates(r, &raw, &l)
 		rd.clientAuth(r.In("client_auth"), w.ClientAuth, &l)
 		l.MinTLSVersion = minTLSVersion(r, w.MinTLSVersion, l.Protocol)
+		l.HeaderLimit = headerLimit(r.In("header_limit"), &w.HeaderLimit, l.Protocol)
 		port := w.Port.Text
 		l.Name = name(r, w.Name)
 		if _, taken := rd.listeners[port]; l.Name == "" && !taken {

@@ -83,6 +83,9 @@ func (x *routeReader) connection() {
 	}
 	x.out.Clients = prefixes(x.r, x.raw.Client, "client")
 	x.out.ServerNames = x.hosts(x.raw.ServerName, "server_name")
+	if x.raw.ServerNameRegexp.Set {
+		x.out.ServerNameRegexp = expression(x.r.In("server_name_regexp"), x.raw.ServerNameRegexp)
+	}
 	for _, v := range x.raw.ALPN {
 		if v.Text == "" || len(v.Text) > 255 {
 			x.r.Errorf(v.Pos, "alpn", "%q is not a protocol such as h2: must be 1 to 255 bytes", v.Text)

@@ -96,6 +96,7 @@ const (
 // run performs the steps of the request, from the current one on. A step that has waited runs again, and finds its result.
 func (x *exchange) run() {
 	steps := [...]func(*exchange) verdict{
+		(*exchange).checkHeaderLimit,
 		(*exchange).answerChallenge,
 		(*exchange).findRoute,
 		(*exchange).checkLimits,

@@ -84,6 +84,9 @@ func (e *entry) why(f *config.File, c Condition, r *Request, path string) string
 		is = f.Listeners[r.Listener].Name
 	case ServerName:
 		is = string(r.ServerName)
+		if len(e.ServerNames) == 0 || anyServerName(e.ServerNames, r.ServerName) {
+			return fmt.Sprintf("server name %q does not match server_name_regexp", is)
+		}
 	case Protocol:
 		return "the client offers none of the protocols " + want
 	case Host:

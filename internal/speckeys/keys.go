@@ -42,6 +42,7 @@ var keys = map[string]key{
 	"listeners.client_auth as a list": {"listeners.client_auth", isList},
 	"listeners.client_auth.hosts":     {},
 	"listeners.min_tls_version":       {},
+	"listeners.header_limit":          {},
 	"listeners.acme.dns":              {},
 	"compression.level":               {paths: "listeners.compression.level routes.compression.level"},
 
@@ -57,6 +58,7 @@ var keys = map[string]key{
 		"pools.sticky.domain pools.sticky.max_age"},
 
 	"routes.client_certificate":  {paths: "routes.client_certificate routes.not.client_certificate"},
+	"routes.server_name_regexp":  {paths: "routes.server_name_regexp routes.not.server_name_regexp"},
 	"routes.without_tls":         {},
 	"routes.rewrite_location":    {},
 	"routes.rewrite_cookie_path": {},
