@@ -35,10 +35,10 @@ func (c choice) connections() (out []request) {
 		out = append(out, request{client: client, method: http.MethodGet, target: "/", host: "a.test"})
 		for range 3 {
 			host := c.of("a.test", "a.test", "b.test", "x.b.test", "c.example", "")
-			if c.percent(15) {
-				host = strings.ToUpper(host)
+			if c.percent(25) {
+				host = c.of(strings.ToUpper(host), strings.Replace(host, "x", "X", 1), strings.Replace(host, "test", "Test", 1))
 			}
-			out = append(out, request{client: client, host: host, hello: true})
+			out = append(out, request{client: client, host: host, hello: true, late: c.percent(30)})
 		}
 	}
 	return out
@@ -95,7 +95,8 @@ func generateStream(c choice, _ string) string {
 		"\ngeo $inside { default 127.0.0.1:9001; 127.1.0.0/16 app; 127.1.2.0/24 " + c.of(`""`, "127.0.0.1:9002") + "; }\n" +
 		"map $ssl_preread_server_name $named { hostnames; " + c.of("", "default app; ", "default $inside; ") +
 		c.of("a.test", ".b.test", "*.test", `""`) + " 127.0.0.1:9001; " +
-		c.of("", `c.example ""; `, `~^x\. 127.0.0.1:9002; `, `~\.b\.test$ 127.0.0.1:9002; `, "c.example $inside; ") + "}\n" +
+		c.of("", `c.example ""; `, `~^x\. 127.0.0.1:9002; `, `~\.b\.test$ 127.0.0.1:9002; `, "c.example $inside; ",
+			`~*^x\. ""; `, `~^(?!x) 127.0.0.1:9002; `, `~[A-Z] ""; `, "x.* 127.0.0.1:9002; ") + "}\n" +
 		"server { listen 8080; " + c.of("", "ssl_preread on; ", "ssl_preread on; ") + c.repeat(3, access) +
 		"proxy_pass " + c.of("app", "127.0.0.1:9001", "$inside", "$named", "$named") + "; }\n}\n"
 }
@@ -105,7 +106,8 @@ func generateTCP(c choice, dir string) string {
 	_ = os.WriteFile(filepath.Join(dir, "clients"), []byte("127.1.2.0/24\n"), 0o600) // HAProxy rejects the configuration without it
 	hello := func() string {
 		return "{ " + c.of("req.ssl_hello_type 1", "req.ssl_sni -i a.test", "req.ssl_sni -i -m end .b.test",
-			"req.ssl_sni -i b.test c.example", "req.ssl_sni -m found", "req.ssl_sni -m beg x.", "req.ssl_sni,lower a.test") + " }"
+			"req.ssl_sni -i b.test c.example", "req.ssl_sni -m found", "req.ssl_sni -m beg x.", "req.ssl_sni,lower a.test",
+			"req.ssl_sni a.test", "req.ssl_sni b.test A.TEST", "req.ssl_sni -m end .b.test", "req.ssl_sni -i -m sub b.t", `req.ssl_sni -m reg ^[a-c]\.`) + " }"
 	}
 	anything := func() string { return c.of(g.client(), hello()) }
 	rule := func(head string, term func() string) func() string {
@@ -116,13 +118,15 @@ func generateTCP(c choice, dir string) string {
 	access := func(phase string, term func() string) func() string {
 		return func() string { return rule("tcp-request "+phase+c.of(" accept", " reject"), term)() }
 	}
+	usually := func(line string) string { return c.of("", line, line, line, line, line) }
 	out := "global\n nbthread 1\n maxconn 100\ndefaults\n timeout connect 1m\n timeout client 1m\n timeout server 1m\n" +
-		"frontend f\n bind :8080\n tcp-request inspect-delay 1m\n" + c.repeat(1, access("connection", g.client)) +
+		"frontend f\n bind :8080\n" + usually(" tcp-request inspect-delay 1m\n") + c.repeat(1, access("connection", g.client)) +
 		c.repeat(1, access("session", g.client)) +
-		" tcp-request content reject if { req.ssl_hello_type 2 }\n" + // waits for the first bytes, so that no rule races with them
+		c.of("", "", " tcp-request content reject if { req.ssl_hello_type 2 }\n", " tcp-request content capture req.ssl_sni len 9\n") +
 		c.repeat(2, access("content", anything)) +
-		" tcp-request content accept if { req.ssl_hello_type 1 }\n" + c.repeat(2, rule("use_backend two", anything)) +
+		usually(" tcp-request content accept if { req.ssl_hello_type 1 }\n") + c.repeat(2, rule("use_backend two", anything)) +
 		c.of("", " default_backend one\n", " default_backend one\n", " default_backend one\n")
-	return out + "backend one\n" + c.repeat(1, access("content", g.client)) + " server s 127.0.0.1:9001\n" +
+	return out + "backend one\n" + usually(" tcp-request inspect-delay 1m\n") + c.repeat(1, access("content", anything)) +
+		" server s 127.0.0.1:9001\n" +
 		"backend two\n server s 127.0.0.1:9002\n"
 }

@@ -23,6 +23,7 @@ func generateHAProxy(c choice, dir string) string {
 		rules = g.repeat(1, func() string { return " use_backend two " + g.of("if ", "unless ") + g.client() + "\n" })
 	}
 	out := "global\n nbthread 1\n maxconn 100\n" +
+		g.of("", "", "", " tune.bufsize 8192\n", " tune.bufsize 32768\n tune.maxrewrite 4096\n", " tune.http.maxhdr 50\n") +
 		"userlist staff\n group admins\n user ann password $1$salt$IXp9zPHZ94CMcVBXaZFPN/ groups admins\n" +
 		"defaults\n timeout connect 1m\n timeout client 1m\n timeout server 1m\n" +
 		"frontend web\n bind :8080\n mode " + mode + "\n" + g.acls(mode) + g.repeat(2, g.connectionRule) + rules

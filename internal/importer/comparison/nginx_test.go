@@ -10,12 +10,19 @@ type nginxGenerator struct {
 	dir string
 }
 
-func generateNginx(c choice, dir string) string {
-	g := nginxGenerator{c, dir}
-	out := "events {}\nhttp {\naccess_log off;\n"
+// nginxFiles returns the directives that keep nginx from writing outside of a directory.
+func nginxFiles(dir string) string {
+	out := "access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		out += kind + "_temp_path " + dir + "/" + kind + ";\n"
 	}
+	return out
+}
+
+func generateNginx(c choice, dir string) string {
+	g := nginxGenerator{c, dir}
+	out := "events {}\nhttp {\n" + nginxFiles(dir)
+	out += g.of("", "", "", "large_client_header_buffers 2 4k;\n", "large_client_header_buffers 3 16k;\n", "client_header_buffer_size 8k;\n")
 	out += "upstream app { server 127.0.0.1:9003; }\n" +
 		"geo $inside { default 0; 127.1.0.0/16 1; 127.1.2.0/24 0; }\n" +
 		"map " + g.of("$http_x_role", "$arg_debug", "$cookie_beta", "$inside", "$request_method:$http_x_role", "$uri", "$host") + " $flag {\n" +
@@ -25,7 +32,7 @@ func generateNginx(c choice, dir string) string {
 	for i := range 1 + g.IntN(3) {
 		out += "server {\n listen 8080;\n server_name " +
 			[]string{"a.test", g.of("b.test", ".b.test", "*.test", `~^(?P<sub>.+)\.b\.test$`), "c.*"}[i] +
-			";\n set $mark 0;\n" + g.repeat(1, g.setting) + g.repeat(1, func() string { return g.statement(false) }) +
+			";\n" + g.rarely(" large_client_header_buffers 8 4k;\n") + " set $mark 0;\n" + g.repeat(1, g.setting) + g.repeat(1, func() string { return g.statement(false) }) +
 			" location @app { " + g.repeat(1, g.setting) + " proxy_pass http://127.0.0.1:9002; }\n" +
 			" location = /auth { internal; proxy_pass http://127.0.0.1:9009; }\n" + g.locations("", 4) + "}\n"
 	}

@@ -65,6 +65,8 @@ type request struct {
 	unusual bool
 	// hello makes the client begin with a ClientHello, which has the host as its server name.
 	hello bool
+	// late delays the ClientHello, so that HAProxy usually evaluates its rules without it.
+	late bool
 }
 
 // choice picks from lists at random.
@@ -73,6 +75,13 @@ type choice struct{ *rand.Rand }
 func (c choice) of(list ...string) string { return list[c.IntN(len(list))] }
 
 func (c choice) percent(n int) bool { return c.IntN(100) < n }
+
+func (c choice) rarely(text string) string {
+	if c.percent(3) {
+		return text
+	}
+	return ""
+}
 
 // repeat joins up to n results of f.
 func (c choice) repeat(n int, f func() string) (out string) {
@@ -117,7 +126,34 @@ func (c choice) request() request {
 	if c.percent(15) {
 		r.unusual, r.fields = true, slices.Insert(r.fields, c.IntN(len(r.fields)+1), c.unusualField())
 	}
+	if c.percent(6) {
+		c.pad(&r)
+	}
 	return r
+}
+
+// pad makes the header large. Sizes near a limit are unusual, as the limit of an import can be 1 KiB lower.
+func (c choice) pad(r *request) {
+	count, size := 1, 1500
+	if c.percent(80) {
+		shapes := [][2]int{{1, 4096}, {1, 8192}, {1, 15000}, {2, 7500}, {3, 2048}, {5, 4096}, {4, 8000}, {9, 4000}, {45, 20}, {98, 20}, {98, 150}}
+		shape := shapes[c.IntN(len(shapes))]
+		r.unusual, count, size = true, shape[0], shape[1]+(c.IntN(21)-10)*(1+shape[1]/400*c.IntN(2))
+	}
+	if count == 1 && c.percent(30) {
+		separator := map[bool]string{false: "?", true: "&"}[strings.Contains(r.target, "?")]
+		r.target += separator + "pad=" + strings.Repeat("x", size)
+		return
+	}
+	for i := range count {
+		r.fields = append(r.fields, padding(i, size))
+	}
+}
+
+// padding returns a field that has a size in bytes, including the end of its line.
+func padding(n, size int) string {
+	name := fmt.Sprintf("P%03d: ", n)
+	return name + strings.Repeat("x", size-len(name)-len("\r\n"))
 }
 
 // respell encodes a character of a path, or inserts something that proxies read differently.
@@ -171,6 +207,9 @@ func (r request) send() (o outcome) {
 	defer c.Close()                   //nolint:errcheck // nothing is left to send
 	_ = c.(*net.TCPConn).SetLinger(0) // leaves no socket in TIME_WAIT
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
+	if r.late {
+		time.Sleep(3 * time.Millisecond) // the properties must hold at any timing
+	}
 	if r.hello {
 		return sendHello(c, r.host)
 	}

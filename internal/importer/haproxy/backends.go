@@ -25,14 +25,13 @@ func (t *translator) selectBackend(uses []*line, s state) site.Rules {
 	if rules, ok := t.byUsers(c, l, s, func(s state) site.Rules { return t.selectBackend(uses, s) }); ok {
 		return rules
 	}
-	routing := s
-	routing.routing = true
+	s.line = l
 	percent, c, random := randomShare(c, s)
-	holds := t.test(c, l, routing)
+	holds := t.test(c, l, s)
 	if err != nil {
 		holds = holds.And(site.Unknown(l.st, err))
 	}
-	use := func() site.Rules { return t.dynamicBackend(l, (&line{words: words}).word(1), routing, s) }
+	use := func() site.Rules { return t.dynamicBackend(l, (&line{words: words}).word(1), s) }
 	if random {
 		rules := use()
 		if len(rules) != 1 || rules[0].Pool == "" || holds.Causes() != nil {
@@ -72,7 +71,7 @@ func (t *translator) defaultBackend(s state) site.Rules {
 }
 
 // dynamicBackend returns the rules for the name of a backend, which may have one sample. If no backend has it, the default applies.
-func (t *translator) dynamicBackend(l *line, format string, routing, s state) site.Rules {
+func (t *translator) dynamicBackend(l *line, format string, s state) site.Rules {
 	parts := formatPart.FindAllStringIndex(format, -1)
 	if parts == nil {
 		return t.useBackend(l, format, s)
@@ -97,7 +96,7 @@ func (t *translator) dynamicBackend(l *line, format string, routing, s state) si
 	}
 	out := use(table.fallback)
 	for _, e := range slices.Backward(table.entries) {
-		out = site.Branch(t.match(x, e.matcher, routing).Of(l.st), func() site.Rules { return use(e.value) }, func() site.Rules { return out })
+		out = site.Branch(t.match(x, e.matcher, s).Of(l.st), func() site.Rules { return use(e.value) }, func() site.Rules { return out })
 	}
 	return out
 }
@@ -186,7 +185,6 @@ func (t *translator) selectServer(uses []*line, s state) site.Rules {
 		return site.Close(l.st, err)
 	}
 	l.st.Approximate("the server has a pool of its own, so no other replaces it while it is down")
-	s.routing = true
 	return site.Branch(t.test(c, l, s), func() site.Rules { return t.forward(s, l.word(1)) },
 		func() site.Rules { return t.selectServer(uses[1:], s) })
 }

@@ -144,6 +144,8 @@ func (t *translator) bindOptions(b *bind, options []string) {
 	}
 	if b.verifies() && b.ca == "" {
 		b.fail(errors.New("verify needs ca-file"))
+	} else if b.verifies() {
+		site.NoteAuthorities(b.ca, b.st)
 	}
 }
 

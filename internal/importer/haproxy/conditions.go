@@ -77,6 +77,7 @@ var predefined = map[string]string{
 
 // test evaluates the condition of a line.
 func (t *translator) test(c condition, by *line, s state) site.Cond {
+	s.line = by
 	out := site.Never
 	for _, all := range c.anyOf {
 		conjunction := site.Always

@@ -36,6 +36,7 @@ func Read(path string) (*site.Site, error) {
 	global := newReader(t.global)
 	global.takeAll("ssl-default-bind-options")
 	global.takeAll("external-check")
+	t.headerLimit = headerLimit(global)
 	t.closedAll = global.finish(nil)
 	for _, b := range t.binds() {
 		t.listener(b)
@@ -60,6 +61,8 @@ type translator struct {
 	logs      bool
 	pagePool  string
 
+	headerLimit site.HeaderLimit
+
 	*frontend // whose rules are being built
 }
 
@@ -75,6 +78,7 @@ type frontend struct {
 
 	// What the conditions have looked at.
 	readsHello, readsHostPort, readsHostCase bool
+	racing                                   *line // the first one that may read the ClientHello before it has arrived
 	ambiguities                              []site.Ambiguity
 }
 
@@ -97,7 +101,7 @@ func (t *translator) listener(b *bind) {
 	}
 	if t.http {
 		l.Rules = t.byHostSpelling()
-	} else if l.Rules = t.frontendRules(state{hello: true}); t.readsHello {
+	} else if l.Rules = t.helloRules(); t.readsHello {
 		l.Protocol, l.Plain = site.TLS, t.frontendRules(state{})
 	}
 	l.Ambiguities = t.ambiguities
@@ -133,7 +137,7 @@ func (t *translator) frontendSettings(l *site.Listener) []site.Cause {
 	}
 	t.pages, l.MaxPerClient = t.errorPages(r), t.connectionLimit()
 	if t.http {
-		l.Protocol = site.HTTP
+		l.Protocol, l.HeaderLimit = site.HTTP, t.headerLimit
 	} else {
 		t.idleTimeout(t.front, "client")
 	}

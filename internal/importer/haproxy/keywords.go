@@ -42,9 +42,8 @@ var harmless = site.NewKeywords(map[string]string{
 
 // omitted lists the lines that change the behaviour, but whose absence opens nothing, with the consequence.
 var omitted = site.NewKeywords(map[string]string{
-	"email-alert":                   "no mail is sent; notify: of the directors reports events",
-	"tune.bufsize tune.http.maxhdr": "the header of a request can have 64 KiB",
-	"source":                        "the kernel selects the source address",
+	"email-alert": "no mail is sent; notify: of the directors reports events",
+	"source":      "the kernel selects the source address",
 	"maxconnrate maxsessrate maxsslrate rate-limit": "new connections are accepted at once instead of at a limited rate",
 	"errorloc* errorfiles http-error":               "clients get the distributor's own error responses",
 	"retry-on":                                      "a request is repeated only if its server cannot be reached or has not processed it",

@@ -84,14 +84,15 @@ func (t *translator) run(rules []*line, s state, then step) site.Rules {
 	l.done()
 	next := func(s state) site.Rules { return t.run(rules[1:], s, then) }
 	words, c, err := splitRule(l.words)
-	s.helloAwaited = s.helloAwaited || t.awaitsHello(l, c, s)
 	if t.budget--; t.budget < 0 {
 		err = site.ErrTooComplex
 	}
 	r := rule{translator: t, line: l, next: next, accept: then}
 	switch verb := r.parse(words); {
-	case t.limits[l], harmlessActions.Has(verb):
+	case t.limits[l]:
 		return next(s)
+	case harmlessActions.Has(verb):
+		return t.awaitHello(&r, c, s, next)
 	case err != nil:
 		return site.Close(l.st, err)
 	case l.err != nil && !errors.Is(l.err, errConditionalBlock):
@@ -103,11 +104,13 @@ func (t *translator) run(rules []*line, s state, then step) site.Rules {
 	if limited, others, ok := r.limit(c, s); ok {
 		return site.Branch(t.test(others, l, s), func() site.Rules { return limited(s) }, func() site.Rules { return next(s) })
 	}
-	holds := t.test(c, l, s)
-	if l.err != nil {
-		holds = holds.And(site.Unknown(l.st, l.err))
-	}
-	return site.Branch(holds, func() site.Rules { return r.apply(s) }, func() site.Rules { return next(s) })
+	return t.awaitHello(&r, c, s, func(s state) site.Rules {
+		holds := t.test(c, l, s)
+		if l.err != nil {
+			holds = holds.And(site.Unknown(l.st, l.err))
+		}
+		return site.Branch(holds, func() site.Rules { return r.apply(s) }, func() site.Rules { return next(s) })
+	})
 }
 
 // harmlessActions affect only logs, priorities and counters. A condition on a counter is translated or closed on its own.

@@ -58,7 +58,7 @@ func (s state) resolve(x sample) (_ sample, _ state, found, ok bool) {
 		return x, s, found, !found && !strings.Contains(x.arg, ",") && (strings.HasPrefix(x.arg, "txn.") || strings.HasPrefix(x.arg, "req."))
 	}
 	then := *v.state
-	then.users, then.routing = s.users, s.routing
+	then.users = s.users
 	return then.resolve(sample{v.fetch, v.arg, slices.Concat(v.converters, x.converters)})
 }
 
@@ -180,9 +180,9 @@ func (t *translator) matchConnection(x sample, m matcher, s state) (_ site.Cond,
 		return site.Constant(s.hello).And(m.number(1)), !t.http
 	case "ssl_sni":
 		t.readHello(s)
-		return site.Constant(s.hello).And(t.matchServerName(m, s)), !t.http
+		return site.Constant(s.hello).And(matchServerName(m)), !t.http
 	case "ssl_fc_sni":
-		return site.Constant(t.bind.ssl).And(t.matchServerName(m, s)), true
+		return site.Constant(t.bind.ssl).And(matchServerName(m)), true
 	case "ssl_c_used", "ssl_fc_has_crt":
 		verified := site.Constant(t.bind.verifies()).And(site.Test(site.KeyCertificate, "", site.Value{Match: site.Present}))
 		return m.boolean(verified), true
@@ -192,27 +192,19 @@ func (t *translator) matchConnection(x sample, m matcher, s state) (_ site.Cond,
 	return site.Never, false
 }
 
-func (t *translator) matchServerName(m matcher, s state) site.Cond {
-	out := site.Never
-	for _, p := range m.patterns {
-		v, err := m.value(p.text)
-		if err != nil {
-			return site.Unknown(nil, err)
-		}
-		c := site.TestServerName(v)
-		if !p.fold {
-			t.bind.st.Approximate("server names match in any letter case, as with -i, so rules also apply to other spellings of a name")
-		}
-		if c.Causes() != nil && s.routing && m.how != "reg" && !c.Assumed().IsNever() { // clients choose the name, so this opens nothing
-			t.bind.st.Approximate("a server name selects a backend only if the pattern matches whole labels at its end")
-			c = c.Assumed()
-		}
-		out = out.Or(c)
-	}
+func matchServerName(m matcher) site.Cond {
 	if m.how == "found" {
-		return site.Unknown(nil, site.ErrServerName)
+		return site.HasServerName
 	}
-	return out
+	spelled, out := matcher{how: m.how}, site.Never
+	for _, p := range m.patterns {
+		if v, err := m.value(p.text); p.fold && err == nil && (v.Match != site.Regexp || site.ValidRegexp(v.Text)) {
+			out = out.Or(site.TestServerName(v))
+		} else {
+			spelled.patterns = append(spelled.patterns, p)
+		}
+	}
+	return out.Or(spelled.text(site.TestSpelledName))
 }
 
 // matchTarget evaluates the samples of the request line.

@@ -12,6 +12,7 @@ type state struct {
 	proxy   *section // whose rules and ACLs apply
 	backend *section // nil until one is selected
 	by      *line    // that has selected the backend
+	line    *line    // whose condition is being evaluated
 
 	edits    []edit // of the request's fields, in order
 	response []site.Header
@@ -20,12 +21,11 @@ type state struct {
 	limits   site.Policy
 	users    map[string]bool // whether the request has the password of a user in a list, by the key of the list
 
-	hello        bool // the connection begins with a ClientHello
-	helloAwaited bool // HAProxy has waited for the ClientHello
+	hello        bool // a ClientHello has arrived
+	early        bool // a ClientHello is still to arrive
 	host         hostSpelling
 	inConnection bool // tcp-request connection is being evaluated, before the PROXY protocol
 	inResponse   bool
-	routing      bool // the condition selects a backend
 }
 
 // edit is a change of the request's fields as HAProxy makes it.

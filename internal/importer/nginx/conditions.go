@@ -139,8 +139,18 @@ func (t *translator) matchTable(name string, s state, test func(state) site.Cond
 	return out
 }
 
-func dependsOnCase(v site.Value) bool {
-	return !strings.HasPrefix(v.Text, "(?i)") && strings.ToLower(v.Text) != strings.ToUpper(v.Text)
+// testServerName returns the condition that a ClientHello has a server name that matches one of the values.
+func testServerName(values []site.Value, fold bool) site.Cond {
+	var spelled []site.Value
+	out := site.Never
+	for _, v := range values {
+		if fold || v.Match == site.Regexp && strings.HasPrefix(v.Text, "(?i)") {
+			out = out.Or(site.TestServerName(v))
+		} else {
+			spelled = append(spelled, v)
+		}
+	}
+	return out.Or(site.TestSpelledName(spelled...))
 }
 
 func folded(values []site.Value, fold bool) []site.Value {
@@ -184,10 +194,7 @@ func (t *translator) matchVariable(name string, s state, fold bool, values []sit
 		if s.plain {
 			return matchText("", values)
 		}
-		if !fold && slices.ContainsFunc(exact, dependsOnCase) {
-			t.server.st.Approximate("server names match in any letter case, so conditions also apply to other spellings of a name")
-		}
-		return anyOf(exact, site.TestServerName)
+		return testServerName(exact, fold).Or(site.HasServerName.Not().And(matchText("", values)))
 	}
 	return t.matchField(name, s, values)
 }

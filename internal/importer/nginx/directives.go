@@ -25,7 +25,7 @@ var harmless = site.NewKeywords(map[string]string{
 		"limit_req_log_level limit_conn_log_level limit_conn_status auth_delay": "tunes nginx",
 	"client_body_buffer_size client_body_temp_path client_body_in_* proxy_buffering proxy_buffers proxy_busy_buffers_size " +
 		"proxy_temp_* proxy_max_temp_file_size proxy_request_buffering chunked_transfer_encoding": "bodies are streamed",
-	"client_header_buffer_size proxy_buffer_size":                              "headers can have 64 KiB",
+	"proxy_buffer_size": "headers can have 64 KiB",
 	"client_header_timeout client_body_timeout send_timeout keepalive_timeout": "",
 	"server_tokens":      "a distributor does not send its version",
 	"proxy_http_version": "servers get HTTP/1.1",
@@ -51,7 +51,6 @@ var omitted = site.NewKeywords(map[string]string{
 	"charset charset_types charset_map source_charset override_charset":                  "responses keep the character set of the server",
 	"limit_rate limit_rate_after proxy_limit_rate proxy_upload_rate proxy_download_rate": "the bandwidth is not limited",
 	"brotli brotli_* zstd zstd_*": "responses are not compressed with this algorithm; compression: true uses zstd and gzip",
-	"large_client_header_buffers": "the header of a request can have 64 KiB",
 	"gunzip gunzip_buffers":       "responses are not decompressed",
 	"proxy_bind grpc_bind":        "the kernel selects the source address",
 	"http3 http3_* quic_*":        "HTTP/3 is not supported, so clients use HTTP/2",

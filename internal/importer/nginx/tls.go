@@ -142,6 +142,7 @@ func (t *translator) authority(s *server) string {
 	if depth != nil {
 		depth.st.Approximate("chains of any length are accepted if an authority has signed them")
 	}
+	site.NoteAuthorities(t.absolute(ca.arg(0)), ca.st)
 	return t.absolute(ca.arg(0))
 }
 

@@ -102,6 +102,7 @@ func (v Value) After(prefix string) (_ Value, ok bool) {
 const (
 	KeyClient      = "client"
 	KeyServerName  = "server_name"
+	KeySpelledName = "server_name_regexp" // the server name as the client has sent it; never matches without one
 	KeyHost        = "host"
 	KeyPath        = "path"
 	KeyMethod      = "method"

@@ -12,7 +12,7 @@ func (s *Site) AddCaveat(text string) {
 // Caveats returns the differences between the programs that affect this site. Unlike notes, they leave the translation exact.
 func (s *Site) Caveats() (out []string) {
 	if slices.ContainsFunc(s.Listeners, (*Listener).requests) {
-		out = append(out, "the header of a request can have 64 KiB, so servers get some requests that the old proxy refused for their size",
+		out = append(out, "a header that is too large gets 431; the limit can be 1 KiB lower than before, and is at most 64 KiB and 256 fields",
 			"paths that begin with // and other ambiguous requests get 400")
 	}
 	if slices.ContainsFunc(s.Listeners, (*Listener).dependsOnPath) {
@@ -22,10 +22,20 @@ func (s *Site) Caveats() (out []string) {
 		}
 		out = append(out, text+", so such a request can get another pool, target or redirect, or 400")
 	}
+	if s.hasRule(func(r Rule) bool { return r.StripPrefix != "" }) {
+		out = append(out, "servers also get X-Forwarded-Prefix with the prefix that a route has removed")
+	}
+	if s.Decodes && s.hasRule(func(r Rule) bool { return r.Rewrite.Changed() || r.StripPrefix != "" || r.AddPrefix != "" }) {
+		out = append(out, "a changed path keeps the client's percent-encoding, such as %c3 or %2F, which nginx decodes and encodes again")
+	}
 	if slices.ContainsFunc(s.Pools, func(p *Pool) bool { return p.Hash != Hash{} }) {
 		out = append(out, "hashes differ, so a client or key can move to another server once")
 	}
 	return append(out, s.caveats...)
+}
+
+func (s *Site) hasRule(match func(Rule) bool) bool {
+	return slices.ContainsFunc(s.Listeners, func(l *Listener) bool { return slices.ContainsFunc(l.Rules, match) })
 }
 
 func (l *Listener) dependsOnPath() bool {

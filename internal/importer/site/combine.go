@@ -108,3 +108,13 @@ func commonChanges(a, b []Header) (out []Header, differs bool) {
 	}
 	return out, others != nil
 }
+
+// Restrict closes the connections that rules forward, but that other does not.
+func Restrict(rules, other Rules, cause Cause) Rules {
+	return Combine(other, rules, []Cause{cause}, func(x, y *Action) *Action {
+		if x.Pool == "" && y.Pool != "" {
+			return nil
+		}
+		return y
+	})
+}

@@ -51,14 +51,31 @@ func IsHostName(s string) bool {
 	})
 }
 
-// ErrServerName is the reason for a pattern of server names that is not a list of names and wildcards.
-var ErrServerName = errors.New("a route compares the server name with whole names, or with wildcards such as *.example.com")
+// HasServerName is the condition that a ClientHello has a server name.
+var HasServerName = Test(KeySpelledName, "", Value{Match: Present})
 
-// TestServerName returns the condition that the server name of a ClientHello matches a value in any letter case.
+// TestSpelledName returns the condition that a ClientHello has a server name that matches one of the values, in the same letter case.
+func TestSpelledName(values ...Value) Cond {
+	var names, others []Value
+	for _, v := range values {
+		if v.Match == Exact && IsHostName(v.Text) {
+			names = append(names, v)
+		} else if v != (Value{}) {
+			others = append(others, v)
+		}
+	}
+	lower := Test(KeySpelledName, "", Value{Regexp, "[A-Z]"}).Not()
+	return Test(KeyServerName, "", names...).And(lower).Or(Test(KeySpelledName, "", others...))
+}
+
+// TestServerName returns the condition that a ClientHello has a server name that matches a value in any letter case.
 func TestServerName(v Value) Cond {
+	if v.Match == Regexp && !ValidRegexp(v.Text) {
+		return Unknown(nil, ErrRegexp)
+	}
 	if v.Match == Exact || v.Match == Below {
 		if v.Text = strings.ToLower(v.Text); !IsHostName(v.Text) {
-			return Unknown(nil, ErrServerName)
+			return TestSpelledName(v.Fold())
 		}
 		return Test(KeyServerName, "", v)
 	}
@@ -75,7 +92,7 @@ func TestServerName(v Value) Cond {
 		}
 	}
 	if v.Matches("") || satisfiable([]string{hostName, e}, covered) {
-		return Test(KeyServerName, "", values...).Or(Unknown(nil, ErrServerName))
+		return TestSpelledName(Value{Regexp, "(?i)" + strings.TrimPrefix(v.Expression(), "(?i)")})
 	}
 	return Test(KeyServerName, "", values...)
 }
@@ -118,5 +135,5 @@ func Percent(p float64, pool string) Cond {
 
 // OnServerName reports whether the rule depends on the server name of a ClientHello.
 func (r Rule) OnServerName() bool {
-	return slices.ContainsFunc(r.literals(), func(l Literal) bool { return l.Key == KeyServerName })
+	return slices.ContainsFunc(r.literals(), func(l Literal) bool { return l.Key == KeyServerName || l.Key == KeySpelledName })
 }

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ type (
 	// Conditions are the conditions of a route.
 	Conditions struct {
 		ServerName  []string         `yaml:"server_name,one"`
+		SpelledName string           `yaml:"server_name_regexp"`
 		ALPN        []string         `yaml:"alpn,one"`
 		Host        []string         `yaml:"host,one"`
 		Path        []pathCondition  `yaml:"path,one"`
@@ -142,6 +144,8 @@ func conditionsOf(atoms []Atom) (c Conditions) {
 			c.Path = pathConditions(a.Values)
 		case a.Key == KeyPercent:
 			c.Percent = a.Values[0].Text
+		case a.Key == KeySpelledName:
+			c.SpelledName = cmp.Or(a.expression(), ".")
 		case a.Key == KeyCertificate:
 			c.Certificate = new(true)
 		case fields[a.Key] != nil:

@@ -83,6 +83,7 @@ type ListenerSettings struct {
 	ProxyFrom     []string      `yaml:"proxy_from,one"`
 	ForwardedFrom []string      `yaml:"forwarded_from,one"`
 	MaxPerClient  int           `yaml:"max_connections_per_client"`
+	HeaderLimit   HeaderLimit   `yaml:"header_limit"`
 	More          []Pair        `yaml:",raw"`
 }
 

@@ -6,7 +6,7 @@ timeouts: {request: 10s, client: 50s}
 distributor: {access_log: '-'}
 listeners:
   # testdata/site.cfg:32: frontend http
-  - {address: 0.0.0.0, port: 80, error_pages: {503: /etc/haproxy/errors/503.http}}
+  - {address: 0.0.0.0, port: 80, header_limit: {size: 14848, fields: 100}, error_pages: {503: /etc/haproxy/errors/503.http}}
   # testdata/site.cfg:38: frontend https
   #   line 43, approximated: tcp-request connection reject if { src -f etc/blocked.txt }: the client gets 403, as a distributor closes no
   #     connection without a response
@@ -22,11 +22,15 @@ listeners:
     protocol: https
     certificates: [{cert: /etc/haproxy/site.pem, key: /etc/haproxy/site.pem}]
     max_connections_per_client: 50
+    header_limit: {size: 14848, fields: 100}
     error_pages: {503: /etc/haproxy/errors/503.http}
     response_headers: {remove: Server}
   # testdata/site.cfg:90: listen stats
   #   line 92, approximated: stats enable: the distributor's read-only page replaces the statistics, at /stats/
-  - {address: 0.0.0.0, port: 8404, request_headers: {set: {Host: '127.0.0.1:9181'}, remove: Authorization}}
+  - address: 0.0.0.0
+    port: 8404
+    header_limit: {size: 14848, fields: 100}
+    request_headers: {set: {Host: '127.0.0.1:9181'}, remove: Authorization}
 pools:
   # testdata/site.cfg:57: backend letsencrypt
   - {name: letsencrypt, balance: roundrobin, timeout: 50s, connect_timeout: 5s, real_servers: ['127.0.0.1:8888']}

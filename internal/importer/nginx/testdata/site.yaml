@@ -10,7 +10,7 @@ timeouts: {keep_alive: 65s}
 distributor: {access_log: {path: '-', format: combined}}
 listeners:
   # testdata/site/sites-enabled/www:1: server
-  - {address: 0.0.0.0, port: 80}
+  - {address: 0.0.0.0, port: 80, header_limit: {size: 8k, buffers: 4}}
   # testdata/site/sites-enabled/www:5: server
   #   testdata/site/snippets/ssl.conf:1, approximated: ssl_certificate /etc/letsencrypt/live/example.com/fullchain.pem: certbot's renewal
   #     stops if it needs the old proxy; replace certificates of the listener by acme: {names: [...]}
@@ -18,6 +18,7 @@ listeners:
     port: 443
     protocol: https
     certificates: [{cert: /etc/letsencrypt/live/example.com/fullchain.pem, key: /etc/letsencrypt/live/example.com/privkey.pem}]
+    header_limit: {size: 8k, buffers: 4}
     max_body_size: 1m
     compression: {algorithms: [gzip], types: [text/html, text/css, application/json], min_size: 20}
     request_headers: {remove: ['*.*', '*_*']}

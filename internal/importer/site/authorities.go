@@ -1,0 +1,17 @@
+package site
+
+import (
+	"os"
+
+	"github.com/drover-lb/drover/internal/certfile"
+)
+
+// NoteAuthorities reports a file for client_auth that a distributor rejects, such as one that also has a private key.
+func NoteAuthorities(file string, by *Statement) {
+	if _, err := os.ReadFile(file); err != nil { // it may be on another host
+		return
+	}
+	if _, err := certfile.Authorities(file, true); err != nil {
+		by.Approximate("a distributor does not start until the certificates have a file of their own: " + err.Error())
+	}
+}
