@@ -15,7 +15,9 @@ const (
 	MaxHeaderList = 64 << 10 // bytes, counted as in RFC 9113, 10.5.1
 	maxFrame      = 16 << 10 // payload of a received or sent frame
 	maxBlock      = 4 * MaxHeaderList
-	maxOverhead   = 1000 // frames that transfer no data, between two calls of Forgive
+	maxFragments  = 1000     // frames of a header block
+	maxKept       = 16 << 10 // size of a header above which its memory is not kept for the next one
+	maxOverhead   = 1000     // frames that transfer no data, between two calls of Forgive
 	connWindow    = 4 << 20
 	maxGrowth     = 4 << 20   // of the receive windows of all streams together
 	initialWindow = 1<<16 - 1 // of a stream and of a connection, until SETTINGS or WINDOW_UPDATE changes it

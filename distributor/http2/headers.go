@@ -20,7 +20,34 @@ type block struct {
 	size   int  // of the header list
 	raw    int  // bytes of the block
 	late   bool // it was in flight when we reset its stream
+
+	frames  int
+	encoded []byte // the fragments so far, if there are several
 }
+
+// blockEnds reports whether b has the remaining frames of a header block, or enough of them to reject it. Until then, the block stays in
+// the buffer of the caller, who limits the memory of all connections.
+func blockEnds(b []byte, id uint32) bool {
+	for frames, total := 0, 0; frames < maxFragments && total <= maxBlock; frames++ {
+		if len(b) < 9 {
+			return false
+		}
+		size := int(b[0])<<16 | int(b[1])<<8 | int(b[2])
+		switch {
+		case b[3] != frameContinuation || binary.BigEndian.Uint32(b[5:])&(1<<31-1) != id || size > maxFrame:
+			return true
+		case len(b) < 9+size:
+			return false
+		case b[4]&flagEndHeaders != 0:
+			return true
+		}
+		b, total = b[9+size:], total+9+size
+	}
+	return true
+}
+
+// BeginsHeader reports whether b, for which [Conn.Next] needs more bytes, is an incomplete header block.
+func (c *Conn) BeginsHeader(b []byte) bool { return c.ready && len(b) > 3 && b[3] == frameHeaders }
 
 func (c *Conn) headers(flags byte, id uint32, b []byte) (Event, error) {
 	if id == 0 {
@@ -83,21 +110,40 @@ func (c *Conn) checkNewStream(id uint32) error {
 	return nil
 }
 
-// fragment decodes a part of a header block.
+// fragment handles a part of a header block. The decoder gets the block as a whole, because it would keep its own buffer forever.
 func (c *Conn) fragment(flags byte, b []byte) (Event, error) {
 	if c.block.raw += len(b) + 9; c.block.raw > maxBlock {
 		return Event{}, &Error{EnhanceYourCalm, "a header block is larger than 256 KiB"}
 	}
-	if _, err := c.dec.Write(b); err != nil {
-		return Event{}, &Error{CompressionError, err.Error()}
+	if c.block.frames++; c.block.frames > maxFragments {
+		return Event{}, &Error{EnhanceYourCalm, "a header block has more than 1,000 frames"}
 	}
 	if flags&flagEndHeaders == 0 {
+		c.block.encoded = append(c.block.encoded, b...)
 		return Event{}, c.countOverhead()
+	}
+	joined := c.block.encoded != nil
+	if joined {
+		b, c.block.encoded = append(c.block.encoded, b...), nil
+	}
+	if _, err := c.dec.Write(b); err != nil {
+		return Event{}, &Error{CompressionError, err.Error()}
 	}
 	if err := c.dec.Close(); err != nil {
 		return Event{}, &Error{CompressionError, err.Error()}
 	}
+	if joined {
+		c.releaseInput()
+	}
 	return c.finishBlock()
+}
+
+// releaseInput makes the decoder drop its reference to the last block. It decodes another one, which does not change the table.
+func (c *Conn) releaseInput() {
+	c.dec.SetEmitEnabled(false)
+	_, _ = c.dec.Write([]byte{0x82})
+	_ = c.dec.Close()
+	c.dec.SetEmitEnabled(true)
 }
 
 // emit receives a field from the decoder.
@@ -113,6 +159,9 @@ func (c *Conn) finishBlock() (Event, error) {
 	id, s := k.id, k.stream
 	k.id, k.stream = 0, nil
 	e := Event{Kind: Headers, Stream: s, Fields: k.fields, End: k.end, TooLarge: k.size > MaxHeaderList}
+	if k.size > maxKept {
+		k.fields = nil
+	}
 	e, err := c.blockEvent(id, s, e)
 	if s == nil && e.Stream == nil && !c.client && !k.late && !k.end { // the request was rejected or ignored, but its body follows
 		c.abandoned.add(id, initialWindow)
@@ -311,6 +360,9 @@ func (c *Conn) SendHeaders(s *Stream, end bool) {
 	}
 	b := c.enc.block
 	c.enc.block = b[:0]
+	if len(b) > maxKept {
+		c.enc.block = nil
+	}
 	kind, flags := byte(frameHeaders), byte(0)
 	if end {
 		flags = flagEndStream

@@ -3,8 +3,8 @@ package http2
 import "encoding/binary"
 
 // Next parses one frame, or a part of a DATA frame, at the beginning of b, and returns its length and the event. It returns 0 if more bytes
-// are needed; the next call must then begin with the same bytes. After an error, which is always an [*Error], Out contains a GOAWAY frame
-// with the reason.
+// are needed, which includes the remaining frames of a header block; the next call must then begin with the same bytes. After an error,
+// which is always an [*Error], Out contains a GOAWAY frame with the reason.
 func (c *Conn) Next(b []byte) (n int, e Event, err error) {
 	n, e, err = c.next(b)
 	if err == nil && c.resets > maxResets {
@@ -39,7 +39,7 @@ func (c *Conn) next(b []byte) (n int, e Event, err error) {
 		return 0, e, &Error{ProtocolError, "the first frame is not SETTINGS"}
 	case kind == frameData:
 		return c.beginData(b, size, flags, id)
-	case len(b) < 9+size:
+	case len(b) < 9+size, kind == frameHeaders && flags&flagEndHeaders == 0 && !blockEnds(b[9+size:], id):
 		return 0, e, nil
 	}
 	e, err = c.frame(kind, flags, id, b[9:9+size])
@@ -244,13 +244,20 @@ func (c *Conn) settings(flags byte, id uint32, b []byte) (Event, error) {
 	case flags&flagAck != 0:
 		return Event{}, c.countOverhead()
 	}
-	e := Event{}
+	e, before := Event{}, c.initial
 	for ; len(b) > 0; b = b[6:] {
 		widened, err := c.applySetting(binary.BigEndian.Uint16(b), binary.BigEndian.Uint32(b[2:]))
 		if err != nil {
 			return e, err
 		} else if widened {
 			e.Kind = Writable
+		}
+	}
+	if more := c.initial - before; more != 0 { // once per frame, which can repeat the setting thousands of times
+		for _, s := range c.streams {
+			if s.window += more; s.window > 1<<31-1 {
+				return e, &Error{FlowControlError, "the window of a stream is larger than 2^31-1"}
+			}
 		}
 	}
 	c.Out = appendFrame(c.Out, 0, frameSettings, flagAck, 0)
@@ -279,11 +286,6 @@ func (c *Conn) applySetting(name uint16, v uint32) (widened bool, err error) {
 		}
 		more := int64(v) - c.initial
 		c.initial = int64(v)
-		for _, s := range c.streams {
-			if s.window += more; s.window > 1<<31-1 {
-				return false, &Error{FlowControlError, "the window of a stream is larger than 2^31-1"}
-			}
-		}
 		return more > 0, nil
 	case 5: // ignored: sent frames are never larger than the smallest allowed maximum
 		if v < 16<<10 || v > 1<<24-1 {

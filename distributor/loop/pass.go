@@ -17,6 +17,7 @@ type passage struct {
 	full     uint8 // consecutive reads that filled the buffer
 	splices  bool
 	counter  *int64 // counts the received bytes; may be nil
+	waited   *bool  // is set when the receiver is blocked; may be nil
 }
 
 const (
@@ -48,6 +49,13 @@ func (c *Conn) Pass(to *Conn, n int64) {
 func (c *Conn) CountPassed(n *int64) {
 	if c.passes != nil {
 		c.passes.counter = n
+	}
+}
+
+// ReportThrottling sets *waited if the current Pass must wait for its receiver.
+func (c *Conn) ReportThrottling(waited *bool) {
+	if c.passes != nil {
+		c.passes.waited = waited
 	}
 }
 
@@ -83,7 +91,13 @@ func (p *passage) move() {
 		if p.splices && to.sent < len(to.out) && to.flags&(blocked|connecting) == 0 {
 			to.flush() // data that was written before must be sent first
 		}
-		if from.passes != p || to.flags&(blocked|connecting) != 0 {
+		if from.passes != p {
+			return
+		}
+		if to.flags&(blocked|connecting) != 0 {
+			if p.waited != nil {
+				*p.waited = true
+			}
 			return // continues when the other connection is writable
 		}
 		to.Release() // the following data is not retained

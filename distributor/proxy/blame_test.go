@@ -38,8 +38,8 @@ func containsAll(text string, parts ...string) bool {
 	return true
 }
 
-// fragileServer leaves /open unfinished until /finish arrives. Like real servers, it ends the whole connection after a large header or many
-// resets.
+// fragileServer leaves /open unfinished until /finish arrives. Like real servers, it ends the whole connection after a large header,
+// trailers or many resets.
 func fragileServer(t *testing.T, settings ...http2.Setting) string {
 	type stream struct {
 		p  *framePeer
@@ -55,9 +55,12 @@ func fragileServer(t *testing.T, settings ...http2.Setting) string {
 		}
 		h, ok := f.(*http2.MetaHeadersFrame)
 		switch {
-		case resets[p] > 200, ok && strings.Contains(fmt.Sprint(h.Fields), strings.Repeat("Z", 9000)):
+		case resets[p] > 200, ok && (h.PseudoValue("path") == "" || strings.Contains(fmt.Sprint(h.Fields), strings.Repeat("Z", 9000))):
 			_ = p.conn.Close()
-		case !ok || h.PseudoValue("path") == "":
+		case !ok || h.PseudoValue("path") == "/silent":
+		case h.PseudoValue("path") == "/invalid":
+			resets[p]++
+			_ = p.WriteRSTStream(h.StreamID, http2.ErrCodeProtocol)
 		case h.PseudoValue("path") == "/finish":
 			s := <-open
 			_ = s.p.headers(s.id, true, "x-sum", "1")
@@ -75,6 +78,14 @@ func fragileServer(t *testing.T, settings ...http2.Setting) string {
 // What one client sends neither ends the request of another on a shared connection, nor ejects the server.
 func TestClientCannotBreakSharedConnection(t *testing.T) {
 	large := strings.Repeat("Z", 12_000)
+	withTrailers := func(fields ...string) func(*testing.T, *framePeer) string {
+		return func(t *testing.T, c *framePeer) string {
+			_ = c.request(1, "POST", "/", false, fields...)
+			c.await(t, 1)
+			_ = c.headers(1, true, "x-sum", "1")
+			return c.await(t, 1)
+		}
+	}
 	limit := []http2.Setting{{ID: http2.SettingMaxHeaderListSize, Val: 8192}}
 	for _, row := range []struct {
 		name     string
@@ -90,12 +101,33 @@ func TestClientCannotBreakSharedConnection(t *testing.T) {
 			_ = c.request(1, "GET", "/", true, "cookie", large)
 			return c.await(t, 1)
 		}, "502"},
-		{"large trailers", nil, func(t *testing.T, c *framePeer) string {
-			_ = c.request(1, "POST", "/", false)
-			c.await(t, 1)
-			_ = c.headers(1, true, "x-large", large)
+		{"trailers after a body without a length", nil, withTrailers(), "INTERNAL_ERROR"},
+		{"announced trailers", nil, withTrailers("content-length", "0", "trailer", "x-sum"), "INTERNAL_ERROR"},
+		{"unannounced trailers", nil, withTrailers("content-length", "0"), "INTERNAL_ERROR"},
+		{"trailers of a gRPC call", nil, withTrailers("content-type", "application/grpc"), "INTERNAL_ERROR"},
+		{"unannounced trailers before the response", nil, func(t *testing.T, c *framePeer) string {
+			_ = c.request(1, "POST", "/silent", false, "content-length", "0")
+			_ = c.headers(1, true, "x-sum", "1")
 			return c.await(t, 1)
-		}, "INTERNAL_ERROR"},
+		}, "400"},
+		{"cancellations at once", nil, func(t *testing.T, c *framePeer) string {
+			for id := uint32(1); id < 480; id += 2 {
+				_ = c.request(id, "GET", "/", true)
+				c.await(t, id)
+			}
+			for id := uint32(1); id < 480; id += 2 {
+				_ = c.WriteRSTStream(id, http2.ErrCodeCancel)
+			}
+			_ = c.request(481, "GET", "/", true)
+			return c.await(t, 481)
+		}, "200"},
+		{"resets by the server", nil, func(t *testing.T, c *framePeer) (last string) {
+			for id := uint32(1); id < 440; id += 2 {
+				_ = c.request(id, "GET", "/invalid", true)
+				last = c.await(t, id)
+			}
+			return last
+		}, "PROTOCOL_ERROR"},
 		{"many cancellations", nil, func(t *testing.T, c *framePeer) (last string) {
 			for id := uint32(1); id < 600; id += 2 {
 				_ = c.request(id, "GET", "/", true)

@@ -12,17 +12,19 @@ type http2Session struct {
 	client    *client
 	announced bool // the client has been notified that the connection will end
 	ending    bool // the connection is closed after its last stream
+	awaited   bool // the timeout for the next request header is running
 }
 
 // Limits of what may wait for an HTTP/2 client. The lower ones apply while the loop is crowded.
 const (
 	maxPendingToClient, maxPendingCrowded = 512 << 10, 64 << 10 // in the socket's buffer; then its frames are no longer read
 	maxHeld, maxHeldCrowded               = 16 << 20, 1 << 20   // in the buffers of its streams; then new streams are refused
+	maxIncompleteCrowded                  = 17 << 10            // of a header block: more than one frame
 )
 
 // speakHTTP2 changes the connection to HTTP/2.
 func (c *client) speakHTTP2() *http2Session {
-	h := &http2Session{client: c}
+	h := &http2Session{client: c, awaited: true}
 	h.http2Conn = http2Conn{w: c.w, conn: &c.Conn, core: http2.NewServer(), side: h}
 	c.Handle(h)
 	c.Expire(c.timeouts().Request)
@@ -36,6 +38,20 @@ func (h *http2Session) maxPending() int {
 		return maxPendingCrowded
 	}
 	return maxPendingToClient
+}
+
+// incomplete implements [http2Side]. It applies the limits for incomplete headers. Unlike a stream, a header block cannot be cancelled.
+func (h *http2Session) incomplete(b []byte) {
+	switch {
+	case !h.core.BeginsHeader(b):
+	case len(b) > maxIncompleteCrowded && h.w.Crowded():
+		h.w.counts.Refuse(stats.TooLarge)
+		h.core.GoAway(http2.EnhanceYourCalm, errCrowded.Reason)
+		h.close()
+	case !h.awaited && h.core.Streams() == 0 && !h.w.draining:
+		h.awaited = true
+		h.conn.Expire(h.client.timeouts().Request)
+	}
 }
 
 // violated implements [http2Side].
@@ -91,6 +107,7 @@ func resetCodeOf(e *http2.Event) message.ResetCode {
 // open starts a request.
 func (h *http2Session) open(e *http2.Event) {
 	w, c := h.w, h.client
+	h.awaited = false
 	if h.held > maxHeld || w.Crowded() && h.buffered() > maxHeldCrowded {
 		w.counts.Refuse(stats.MemoryLimit)
 		h.core.Reset(e.Stream, http2.RefusedStream)
@@ -160,6 +177,9 @@ func (h *http2Session) Expired() {
 	h.prepare()
 	switch {
 	case h.core.Streams() == 0:
+		if h.core.BeginsHeader(h.input.held) && !w.draining {
+			w.counts.Refuse(stats.SlowClient)
+		}
 		h.core.GoAway(http2.NoError, "")
 		h.close()
 		return

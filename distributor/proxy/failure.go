@@ -28,6 +28,7 @@ const (
 	causeSlowClient // the client does not send its body
 	causeSlowReader // the client does not read the response
 	causeLargeHeader
+	causeTrailers // the request has trailers, but shares its connection to the server
 	causes
 )
 
@@ -48,6 +49,7 @@ var refusals = [causes]refusal{
 	causeSlowClient:   {http.StatusRequestTimeout, stats.SlowClient, "timeout while receiving the request body"},
 	causeSlowReader:   {http.StatusRequestTimeout, stats.SlowReader, "timeout while sending the response"},
 	causeLargeHeader:  {http.StatusRequestHeaderFieldsTooLarge, stats.TooLarge, "the header exceeds the limit of the server"},
+	causeTrailers:     {http.StatusBadRequest, stats.BadRequest, "the request has trailers, but no Trailer field that announces them"},
 }
 
 // logMessages are the messages about a server, by cause. Causes without one are not the server's.
@@ -66,6 +68,8 @@ var (
 	errSwitched    = errors.New("status 101 without an upgrade request")
 	errUnprocessed = errors.New("the server did not process the request")
 	errDown        = errors.New("the server is down")
+
+	errHTTP11Required = errors.New("the server requires HTTP/1.1: set the protocol of the pool to http or https")
 )
 
 // failure describes a failed attempt.

@@ -34,6 +34,8 @@ type http2Side interface {
 	event(*http2.Event) int
 	// violated is called after a connection error. The frames end with a GOAWAY.
 	violated(error)
+	// incomplete is called with the received bytes that cannot be processed until more arrive.
+	incomplete([]byte)
 	// maxPending returns how much output may wait for the peer before its frames are no longer read. Most frames have no flow control.
 	maxPending() int
 }
@@ -86,6 +88,7 @@ func (p *http2Conn) consume(b []byte) []byte {
 			return nil
 		}
 		if n == 0 {
+			p.side.incomplete(b)
 			break
 		}
 		b = b[n:]
@@ -210,7 +213,7 @@ func (s *http2Stream) write(p message.Part) (n int, complete bool) {
 		}
 		c.prepare()
 		piece := p.Data[n:min(n+maxQuantum, len(p.Data))]
-		sent := c.core.Send(s.core, piece, ends && n+len(piece) == len(p.Data))
+		sent := c.sendData(s.core, piece, ends && n+len(piece) == len(p.Data))
 		if sent == 0 {
 			return n, false
 		}

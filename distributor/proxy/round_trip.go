@@ -26,7 +26,8 @@ type roundTrip struct {
 	chunked      bool // the request body has no length
 	upgrade      bool
 	private      bool // the request authenticates its connection
-	large        bool // the header may exceed what the server accepts
+	large        bool // the header, or the presence of trailers, may exceed what the server accepts
+	alone        bool // the request does not share an HTTP/2 connection
 	claimsStream bool // the request is a gRPC call
 	streams      bool // the response is a stream of messages with long pauses
 	endsAtLength bool // the requester cannot use trailers after a body with a length
@@ -95,7 +96,10 @@ func (t *roundTrip) start(r *message.Request) {
 	t.safe, t.toHead = r.Safe(), string(r.Method) == "HEAD"
 	t.chunked, t.upgrade = r.Body && r.Length < 0, r.Upgrade
 	t.private = authenticatesConnection(&r.Header, "Authorization") || authenticatesConnection(&r.Header, "Proxy-Authorization")
-	t.large = t.config().H2C && needsOwnConnection(r)
+	if t.config().H2C {
+		t.large = hasLargeHeader(r)
+		t.alone = t.needsOwnConnection(r)
+	}
 	t.ended = t.ended || !r.Body
 	t.live, t.repeatable = r, true
 	t.begin()
@@ -274,13 +278,22 @@ func (t *roundTrip) detach() {
 func (t *roundTrip) connectionLost(err error, excused bool) {
 	f := failure{cause: causeUnreachable, err: err, excused: excused}
 	if t.up.connected() {
-		f.cause, f.excused = causeBrokenOff, excused || t.provoked()
+		f.cause = causeBrokenOff
 	}
 	t.upstreamFailed(f)
 }
 
 // upstreamFailed aborts the upstream, and repeats the request or gives up.
 func (t *roundTrip) upstreamFailed(f failure) {
+	switch f.cause {
+	case causeBrokenOff, causeReset, causeInvalid:
+		f.excused = f.excused || t.provoked()
+	case causeUnprocessed:
+		f.excused = f.excused || t.large || !t.repeatable
+		// A server that limits the requests per connection still serves the first one.
+		t.alone = t.alone || t.tries == attempts-1
+	default:
+	}
 	up := t.up
 	t.up, t.transmitted = nil, false
 	up.abort(message.Cancel)
@@ -361,7 +374,8 @@ func (t *roundTrip) timerExpired() {
 	f := failure{cause: waitingFor, err: errUnreachable}
 	if waitingFor != causeUnreachable {
 		f.err = fmt.Errorf("no progress for %s", limit)
-		f.excused = t.streams // a stream may be idle because its client asks for nothing
+		s, multiplexed := t.up.(*http2Upstream)
+		f.excused = t.streams || multiplexed && s.starved() // a stream may be idle because its client asks for nothing
 	}
 	t.upstreamFailed(f)
 }

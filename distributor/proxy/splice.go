@@ -43,6 +43,7 @@ func (u *http1Upstream) spliceResponse() {
 	if d, ok := x.down.(*http1Downstream); ok && d.current.writer.Expects(n) {
 		u.Pass(&d.Conn, n)
 		u.CountPassed(&x.record.sent)
+		u.ReportThrottling(&x.trip.throttled)
 	}
 }
 

@@ -73,6 +73,7 @@ func (u *http1Upstream) sendHeader(r *message.Request) {
 // sendBody implements [upstream].
 func (u *http1Upstream) sendBody(p message.Part) {
 	u.trip.sent += int64(len(p.Data)) + p.Spliced
+	u.trip.large = u.trip.large || p.Trailers != nil
 	u.w.writePart(&u.Conn, &u.writer, &p)
 	if p.End && u.state == awaitingRequest {
 		u.w.Later(u)
@@ -161,7 +162,7 @@ func (u *http1Upstream) readHeader(b []byte) int {
 		return 0
 	}
 	if err != nil {
-		t.upstreamFailed(failure{cause: causeInvalid, err: err, excused: t.large})
+		t.upstreamFailed(failure{cause: causeInvalid, err: err})
 		return len(b)
 	}
 	parsed.Message(r)

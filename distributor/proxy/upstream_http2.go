@@ -22,11 +22,11 @@ type http2Link struct {
 
 	ready     bool // the first SETTINGS have arrived
 	served    bool // it has served a request
-	exclusive bool // its only request could make the server close it
+	exclusive bool // it has a request that must not share it: see needsOwnConnection
 	retired   bool // it takes no new requests
 
-	resets      int // streams that we have reset since resetsSince
-	resetsSince time.Duration
+	resets, resetsBefore int // streams that either side has reset since resetsSince, and in the period before
+	resetsSince          time.Duration
 }
 
 const (
@@ -37,6 +37,8 @@ const (
 	lossTimeout = 15 * time.Second
 	// stallTime is how long a connection may be without a window before new requests use another one.
 	stallTime = 100 * time.Millisecond
+	// codeHTTP11Required is the reset with which IIS rejects NTLM over HTTP/2.
+	codeHTTP11Required http2.ErrCode = 0xd
 	// maxPendingToServer is how much output may wait for a server before its frames are no longer read.
 	maxPendingToServer = 4 << 20
 
@@ -46,10 +48,18 @@ const (
 
 	// Servers also close connections with many resets; Netty after 200 in 30 s. A link is replaced well before.
 	maxLinkResets, linkResetPeriod = 64, 30 * time.Second
+	// maxResetsAtRisk limits the sum of recent resets and open streams, because clients can cancel all of those at once.
+	maxResetsAtRisk = 190
 )
 
-// needsOwnConnection reports whether the header of a request is too large to risk the requests of others.
-func needsOwnConnection(r *message.Request) bool {
+// needsOwnConnection reports whether a request would put others on its connection at risk. Besides a large header, that is a body that can
+// use up the window of the connection while the server does not read it, or that can have trailers. gRPC servers keep that window open.
+func (t *roundTrip) needsOwnConnection(r *message.Request) bool {
+	return t.large || r.Body && (r.Has("trailer") || !t.claimsStream && (r.Length < 0 || r.Length > keepBody))
+}
+
+// hasLargeHeader reports whether the header of a request may exceed the limits of an HTTP/2 server.
+func hasLargeHeader(r *message.Request) bool {
 	total, largest := http2.RequestSize(r)
 	return total > maxSharedHeader || largest > maxSharedField || len(r.Fields) > maxSharedFields
 }
@@ -69,7 +79,7 @@ func (s *http2Upstream) assign(srv *server) (opened bool, err error) {
 	t := s.trip
 	var h *http2Link
 	for _, other := range srv.links {
-		if other.admits(t.large) {
+		if other.admits(t.alone) {
 			h = other
 			break
 		}
@@ -80,7 +90,7 @@ func (s *http2Upstream) assign(srv *server) (opened bool, err error) {
 		}
 	}
 	s.link, s.on = h, &h.http2Conn
-	h.exclusive, t.reused = t.large, h.served
+	h.exclusive, t.reused = t.alone, h.served
 	s.queued = !h.ready || !h.core.Room()
 	if s.queued {
 		h.opening = append(h.opening, s)
@@ -99,7 +109,11 @@ func (h *http2Link) admits(exclusive bool) bool {
 	case !h.ready:
 		return len(h.opening) < cmp.Or(h.server.streams, assumedStreams)
 	}
-	return h.core.Room() || allowed == 0 // an overloaded server would allow no streams on another connection either
+	return h.hasRoom() || allowed == 0 // an overloaded server would allow no streams on another connection either
+}
+
+func (h *http2Link) hasRoom() bool {
+	return h.core.Room() && h.core.Streams()+h.resets+h.resetsBefore < maxResetsAtRisk
 }
 
 // stalled reports whether the server has stopped taking data, for example because one request has used up the connection's window.
@@ -127,6 +141,9 @@ func (srv *server) dialLink(a *attempt) (*http2Link, error) {
 
 // maxPending implements [http2Side].
 func (h *http2Link) maxPending() int { return maxPendingToServer }
+
+// incomplete implements [http2Side].
+func (h *http2Link) incomplete([]byte) {}
 
 // violated implements [http2Side].
 func (h *http2Link) violated(err error) {
@@ -167,7 +184,7 @@ func (h *http2Link) openWaiting() {
 	for len(h.opening) > 0 {
 		s := h.opening[0]
 		s.leaveOpening()
-		if !h.core.Room() {
+		if !h.hasRoom() {
 			opened, err := s.assign(h.server)
 			if err != nil {
 				s.trip.connectionLost(err, false)
@@ -201,7 +218,7 @@ func (h *http2Link) eachStream(f func(*http2Upstream)) {
 // goAway handles GOAWAY: the server accepts no more requests, and has not processed the streams above last.
 func (h *http2Link) goAway(last uint32) {
 	h.stopAdmitting()
-	excused := h.exclusive
+	excused := false
 	h.eachStream(func(s *http2Upstream) {
 		if s.core == nil || s.core.ID > last {
 			s.trip.upstreamFailed(failure{cause: causeUnprocessed, err: errUnprocessed, excused: excused})
@@ -226,7 +243,7 @@ func (h *http2Link) retire() {
 
 func (h *http2Link) countReset() {
 	if now := h.w.Now(); now-h.resetsSince >= linkResetPeriod {
-		h.resets, h.resetsSince = 0, now
+		h.resets, h.resetsBefore, h.resetsSince = 0, h.resets, now
 	}
 	h.resets++
 	if h.resets >= maxLinkResets {
@@ -349,26 +366,37 @@ func (s *http2Upstream) sendHeader(r *message.Request) {
 
 // sendBody implements [upstream].
 func (s *http2Upstream) sendBody(p message.Part) {
-	if p.Trailers != nil && !s.link.accepts(p.Trailers) {
-		s.trip.upstreamFailed(failure{cause: causeLargeHeader})
+	if p.Trailers != nil && len(p.Trailers.Fields) == 0 { // all were removed
+		p.Trailers = nil
+	}
+	if p.Trailers != nil && !s.prepareTrailers(p.Trailers) {
 		return
 	}
 	s.trip.sent += int64(len(p.Data))
 	s.send(p)
 }
 
-// accepts reports whether trailers can be sent without risking the requests of others.
-func (h *http2Link) accepts(trailers *message.Header) bool {
-	total, largest := trailers.Size()
-	_, allowed := h.core.Allowed()
-	if total <= maxSharedHeader && largest <= maxSharedField && len(trailers.Fields) <= maxSharedFields {
-		return total <= allowed
+// prepareTrailers reserves the connection for a request with trailers, or fails that request. nginx and grpc-go close the whole connection
+// when they receive any.
+func (s *http2Upstream) prepareTrailers(trailers *message.Header) bool {
+	size, _ := trailers.Size()
+	switch _, allowed := s.on.core.Allowed(); {
+	case size > allowed:
+		s.trip.upstreamFailed(failure{cause: causeLargeHeader})
+	case s.link.hasOthers(s):
+		s.trip.upstreamFailed(failure{cause: causeTrailers})
+	default:
+		s.trip.large = true
+		s.link.stopAdmitting()
+		return true
 	}
-	alone := h.core.Streams() == 1
-	if alone {
-		h.stopAdmitting()
-	}
-	return alone && total <= allowed
+	return false
+}
+
+// hasOthers reports whether other requests than s still need the connection.
+func (h *http2Link) hasOthers(s *http2Upstream) (found bool) {
+	h.eachStream(func(other *http2Upstream) { found = found || other != s })
+	return found
 }
 
 func (s *http2Upstream) event(e *http2.Event) {
@@ -381,15 +409,29 @@ func (s *http2Upstream) event(e *http2.Event) {
 		s.receiveHeader(e)
 	case e.Kind != http2.Reset:
 		s.receiveBody(e)
+	default:
+		s.receiveReset(e)
+	}
+}
+
+func (s *http2Upstream) receiveReset(e *http2.Event) {
+	t := s.trip
+	if e.Code != http2.NoError { // servers also limit the resets that a client provokes
+		s.link.countReset()
+	}
+	if e.Code == codeHTTP11Required { // this is no failure of the server, but only the operator can fix it
+		s.link.server.logFailure(s.on.w, failure{cause: causeReset, err: errHTTP11Required}, t.config().Name)
+	}
+	switch {
 	case e.Violation:
 		t.upstreamFailed(failure{cause: causeInvalid, err: fmt.Errorf("invalid frames on the stream: %s", e.Code)})
 	case e.Code == http2.RefusedStream && !s.answered:
-		t.upstreamFailed(failure{cause: causeUnprocessed, err: errUnprocessed, excused: t.large})
+		t.upstreamFailed(failure{cause: causeUnprocessed, err: errUnprocessed})
 	case e.Code == http2.NoError && s.left == 0:
 		t.receiveBody(message.Part{End: true})
 	default:
 		err := fmt.Errorf("the server reset the stream: %s", e.Code)
-		t.upstreamFailed(failure{cause: causeReset, err: err, code: message.ResetCode(e.Code), excused: t.provoked()})
+		t.upstreamFailed(failure{cause: causeReset, err: err, code: message.ResetCode(e.Code)})
 	}
 }
 
@@ -439,6 +481,11 @@ func (s *http2Upstream) resume() {
 	if s.trip != nil && s.unacknowledged > 0 && s.trip.responseRoom() > 0 {
 		s.acknowledge()
 	}
+}
+
+// starved reports whether the request waits because others have used up the window of the connection.
+func (s *http2Upstream) starved() bool {
+	return s.core != nil && s.held.used() && s.core.Window() > 0 && s.on.core.Window() <= 0 && s.on.core.Streams() > 1
 }
 
 // drained is called when the stream can take more data.
