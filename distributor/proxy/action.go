@@ -52,6 +52,9 @@ func (x *exchange) forward() {
 	x.trip.endsAtLength = x.version != versionHTTP2
 	// Only HTTP/2 carries gRPC, and its servers may send their first header after any time.
 	x.trip.claimsStream = x.grpc && pool.H2C
+	if x.trip.body.trailers != nil {
+		x.filterEarlyTrailers()
+	}
 	if x.route.Mirror != nil {
 		x.startMirror()
 	}
@@ -71,7 +74,7 @@ func (x *exchange) requestBody(p message.Part) {
 		return
 	}
 	if p.Trailers != nil {
-		x.removeIdentityTrailers(p.Trailers)
+		x.filterTrailers(p.Trailers)
 	}
 	if x.mirror != nil {
 		x.mirror.sendBody(p)

@@ -61,6 +61,9 @@ func identityFieldsOf(f *config.File) *identityFields {
 		if rt.Pool >= 0 {
 			id.ofPool[rt.Pool].add(names...)
 		}
+		for _, pool := range authPools(&f.Listeners[l], rt) {
+			id.ofPool[pool].add(names...)
+		}
 	})
 	eachRoute(func(_ int, rt *config.Route) {
 		if rt.Mirror != nil {
@@ -74,8 +77,21 @@ func identityFieldsOf(f *config.File) *identityFields {
 		if rt.Mirror != nil {
 			id.ofListener[l].add(id.ofPool[rt.Mirror.Pool]...)
 		}
+		for _, pool := range authPools(&f.Listeners[l], rt) {
+			id.ofListener[l].add(id.ofPool[pool]...)
+		}
 	})
 	return id
+}
+
+// authPools returns the pools of the authentication services of a listener and a route.
+func authPools(l *config.Listener, rt *config.Route) (pools []int) {
+	for _, p := range [...]*config.Policy{l.Policy, rt.Policy} {
+		if p != nil && p.ForwardAuth != nil && p.ForwardAuth.Pool >= 0 {
+			pools = append(pools, p.ForwardAuth.Pool)
+		}
+	}
+	return pools
 }
 
 func identityFieldsOfRoute(l *config.Listener, rt *config.Route) fieldNames {
@@ -125,10 +141,27 @@ func (x *exchange) trusts(name []byte) bool {
 	return x.trusted && !bytes.ContainsAny(name, "!#$%&'*+.^_`|~")
 }
 
-// removeIdentityTrailers removes identity fields from the trailers of a request, which some servers merge into its header.
-func (x *exchange) removeIdentityTrailers(h *message.Header) {
+// filterTrailers removes identity fields, and those that header rules set or remove, from the trailers of a request. Some servers merge
+// trailers into the header.
+func (x *exchange) filterTrailers(h *message.Header) {
 	names := x.site.identity.ofListener[x.listenerIndex]
-	h.RemoveFunc(func(f *message.Field) bool { return names.contains(f.Name) || isForwardedField(f.Name) })
+	var changes headerChanges
+	changes.rules[0] = x.listener.RequestHeaders
+	if x.route != nil {
+		changes.rules[1] = x.route.RequestHeaders
+	}
+	h.RemoveFunc(func(f *message.Field) bool {
+		return names.contains(f.Name) || isForwardedField(f.Name) || changes.removesFromRequest(f)
+	})
+}
+
+// filterEarlyTrailers filters trailers that have waited for the steps, because they may have arrived before the route was known.
+func (x *exchange) filterEarlyTrailers() {
+	w, body := x.client.w, &x.trip.body
+	h := body.part(w).Trailers
+	x.filterTrailers(h)
+	w.packed = h.Pack(w.packed[:0])
+	body.trailers = append(body.trailers[:0], w.packed...)
 }
 
 // isForwardedField reports whether an application could take name for X-Forwarded-*, X-Real-IP or Forwarded.
