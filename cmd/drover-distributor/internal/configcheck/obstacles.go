@@ -24,6 +24,11 @@ func Obstacles(path string, strict bool) []string {
 	if err := proxy.Check(f); err != nil {
 		out = append(out, err.Error())
 	}
+	if f.Distributor.Engine == config.EngineUring {
+		if err := loop.Probe(); err != nil {
+			out = append(out, "engine io_uring: "+err.Error())
+		}
+	}
 	if !strict {
 		return out
 	}
