@@ -107,7 +107,8 @@ func generateTCP(c choice, dir string) string {
 	hello := func() string {
 		return "{ " + c.of("req.ssl_hello_type 1", "req.ssl_sni -i a.test", "req.ssl_sni -i -m end .b.test",
 			"req.ssl_sni -i b.test c.example", "req.ssl_sni -m found", "req.ssl_sni -m beg x.", "req.ssl_sni,lower a.test",
-			"req.ssl_sni a.test", "req.ssl_sni b.test A.TEST", "req.ssl_sni -m end .b.test", "req.ssl_sni -i -m sub b.t", `req.ssl_sni -m reg ^[a-c]\.`) + " }"
+			"req.ssl_sni a.test", "req.ssl_sni b.test A.TEST", "req.ssl_sni -m end .b.test", "req.ssl_sni -i -m sub b.t",
+			`req.ssl_sni -m reg ^[a-c]\.`) + " }"
 	}
 	anything := func() string { return c.of(g.client(), hello()) }
 	rule := func(head string, term func() string) func() string {

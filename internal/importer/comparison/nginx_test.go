@@ -32,7 +32,8 @@ func generateNginx(c choice, dir string) string {
 	for i := range 1 + g.IntN(3) {
 		out += "server {\n listen 8080;\n server_name " +
 			[]string{"a.test", g.of("b.test", ".b.test", "*.test", `~^(?P<sub>.+)\.b\.test$`), "c.*"}[i] +
-			";\n" + g.rarely(" large_client_header_buffers 8 4k;\n") + " set $mark 0;\n" + g.repeat(1, g.setting) + g.repeat(1, func() string { return g.statement(false) }) +
+			";\n" + g.rarely(" large_client_header_buffers 8 4k;\n") + " set $mark 0;\n" +
+			g.repeat(1, g.setting) + g.repeat(1, func() string { return g.statement(false) }) +
 			" location @app { " + g.repeat(1, g.setting) + " proxy_pass http://127.0.0.1:9002; }\n" +
 			" location = /auth { internal; proxy_pass http://127.0.0.1:9009; }\n" + g.locations("", 4) + "}\n"
 	}

@@ -41,6 +41,7 @@ func TestServerNamesAndLateHellos(t *testing.T) {
 		{delay + wait + "use_backend b if { req.ssl_sni -i -m beg db }", outside, "DB1.test", "b"},
 		{delay + wait + "use_backend b if { req.ssl_sni -m found }", outside, "", "closed"},
 		{delay + wait + useB, outside, "A.test", "b"},
+		{delay + "tcp-request content reject unless { req.ssl_sni -m sub a }\nuse_backend b if { req.ssl_sni -m sub b }", outside, "b", "closed"},
 
 		{delay + accept + "{ src 10.0.0.1 }\n" + wait + useB, inside, "a.test", "closed"},
 		{delay + accept + "{ src 10.0.0.1 }\n" + wait + useB, outside, "a.test", "b"},

@@ -2,6 +2,7 @@ package site
 
 import (
 	"cmp"
+	"errors"
 	"reflect"
 	"slices"
 
@@ -167,16 +168,35 @@ func (s *Site) connectionRules(l *Listener, rules Rules) (out Rules) {
 			s.Closures = append(s.Closures, Closure{Subject: describe(l, r), Effect: "is now closed", Causes: allowed.Of(l.By).causes})
 		}
 		for _, term := range allowed.must {
-			for _, x := range choose(term, Rules{r}, nil) {
-				if _, err := checkRule(x); err != nil { // such as too many exclusions
-					s.Closures = append(s.Closures, Closure{Subject: describe(l, r), Effect: "is now closed", Causes: []Cause{{l.By, err}}})
-					return out
-				}
-				out = append(out, x)
+			restricted, err := r.restrictedTo(term)
+			if err != nil {
+				effect := "is now closed, as are the connections for later routes"
+				s.Closures = append(s.Closures, Closure{Subject: describe(l, r), Effect: effect, Causes: []Cause{{l.By, err}}})
+				return out
 			}
+			out = append(out, slices.DeleteFunc(restricted, func(x Rule) bool { return !isReachable(x, out) })...)
 		}
 	}
 	return out
+}
+
+var errTwoExpressions = errors.New("a route has one regular expression for the server name, and these connections must match two")
+
+// restrictedTo returns the rule with further conditions, or no rule if they contradict its own.
+func (r Rule) restrictedTo(term []Literal) (Rules, error) {
+	out, ok := Rules{r}, true
+	for _, l := range term {
+		if l.Not {
+			out = out.without(l.Atom)
+		} else if out, ok = out.only(l.Atom); !ok {
+			return nil, errTwoExpressions
+		}
+	}
+	if len(out) == 0 {
+		return nil, nil
+	}
+	_, err := checkRule(out[0]) // it may have too many exclusions
+	return out, err
 }
 
 // noteRateLimits reports the limits that are split, as each route of a distributor counts on its own.
