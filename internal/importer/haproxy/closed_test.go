@@ -143,6 +143,11 @@ func TestCommentsHaveNoSecrets(t *testing.T) {
 		acl key hdr(X-Key),crc32 hunter2
 		http-request deny unless key || { urlp(key),crc32 hunter2 } || { http_auth(u) }
 		http-request set-header Authorization "Basic hunter2%[pid]"
+		http-request deny if { path /a } { http_auth_bearer -m str hunter2 } || { http_auth_pass hunter2 }
+		http-request deny if { path /b } { src,hmac(sha256,hunter2),hex a }
+		http-request deny if { path /c } { capture.req.hdr(0) hunter2 }
+		http-request redirect prefix https://a.test/?a=1&key=hunter2%[pid] if { path /d }
+		server t ann:hunter2@10.0.0.2:80 set-proxy-v2-tlv-fmt(0xE0) hunter2
 		http-request lua.check hunter2
 		stats auth a:hunter2
 		stats scope .

@@ -24,16 +24,26 @@ var visibleActions = site.NewKeywords(map[string]string{
 
 // secretBefore matches the words that may be followed by a secret, or contain one.
 var secretBefore = regexp.MustCompile(`^(req\.|res\.)?(f?hdr|s?cook|url|query|pathq|base|var|str\(|body|payload|set-var)|` +
-	`^(string|lf-string|set-cookie|agent-send|location|set-query|set-uri|cookie)$|://.*@`)
+	`^(string|lf-string|set-cookie|agent-send|location|set-query|set-uri|cookie)$|^set-proxy-v2-tlv`)
+
+// publicSample matches the samples that are compared with addresses, names, paths or numbers. Any other may be compared with a secret.
+var publicSample = regexp.MustCompile(`^(?:src|dst|sc\d?_|path(?:_\w+)?(?:,|$)|method|ssl_fc(?:_sni\w*)?(?:,|$)|ssl_c_(?:used|verify)|` +
+	`(?:req[._])?(?:ssl_(?:sni|hello_type)|len|ver|body_size|f?hdr\w*\((?i:host)\))|` +
+	`always_|nbsrv|srv_|be_|fe_|rand|status|http_auth(?:_group)?\()`)
+
+// converterArguments matches the converters of a sample from the first one that has arguments, which may be keys.
+var converterArguments = regexp.MustCompile(`,\w+\(.*`)
 
 // summary returns the line for comments and the report, without the words that could be passwords.
 func (l *line) summary() string {
 	out := slices.Clone(l.words[:min(l.visible(), len(l.words))])
 	for i, w := range out {
-		isName := i == 0 || i == 1 && !ruleKeywords.Has(l.word(0)) || i == 1 && l.word(0) == "use_backend"
-		if !isName && secretBefore.MatchString(w) && !strings.Contains(strings.ToLower(w), "(host)") {
-			if out = out[:i+1]; strings.Contains(w, "@") || strings.HasPrefix(w, "str") && strings.Contains(w, "(") {
-				out = out[:i]
+		if shown, last := l.visiblePart(i); last {
+			if out = out[:i]; shown != "" {
+				out = append(out, shown)
+			}
+			if shown != w {
+				return strings.Join(out, " ") + " …"
 			}
 			break
 		}
@@ -42,6 +52,22 @@ func (l *line) summary() string {
 		out = append(out, "…")
 	}
 	return strings.Join(out, " ")
+}
+
+// visiblePart returns what may be shown of a word, and whether the words after it must be hidden.
+func (l *line) visiblePart(i int) (shown string, last bool) {
+	w := l.word(i)
+	isName := i == 0 || i == 1 && !ruleKeywords.Has(l.word(0)) || i == 1 && l.word(0) == "use_backend"
+	isSample := i == 2 && l.word(0) == "acl" || i > 0 && l.word(i-1) == "{"
+	switch shown = converterArguments.ReplaceAllString(w, ""); {
+	case isName:
+		return w, false
+	case strings.HasPrefix(w, "str("):
+		return "", true
+	case isSample:
+		return shown, shown != w || !publicSample.MatchString(w)
+	}
+	return w, secretBefore.MatchString(w) && !strings.Contains(strings.ToLower(w), "(host)")
 }
 
 // visible returns how many words at the beginning of the line may be shown.

@@ -44,7 +44,7 @@ func (n *Node) arg(i int) string {
 
 func (n *Node) String() string {
 	s := importer.HidePasswords(strings.Join(n.Words, " "))
-	if n.Words[0] == "auth_pass" || n.Words[0] == "password" {
+	if keyword := n.Words[0]; strings.Contains(keyword, "pass") || strings.Contains(keyword, "secret") || keyword == "key" {
 		s = n.Words[0]
 	}
 	if len(s) > 60 {

@@ -142,6 +142,8 @@ func TestCommentsHaveNoSecrets(t *testing.T) {
 	r := importtest.Import(t, Read, upstreams+`env KEY=hunter2; server { ldap_password hunter2; secure_link_secret hunter2;
 		secure_link_md5 "$uri hunter2"; set $key hunter2; if ($http_x_key != hunter2) { return 403 hunter2; }
 		if ($http_x_key ~ "(?<!a)hunter2") { return 403; } proxy_set_header Authorization "Basic hunter2$pid";
+		ssl_certificate_key "data:BEGIN KEY hunter2"; ssl_conf_command A hunter2; location /b { try_files $uri /a.php?$args&key=hunter2; }
+		location /c { auth_request /missing?key=hunter2; proxy_pass http://ann:a/hunter2@app; }
 		location / { proxy_pass http://ann:hunter2@app/x?key=hunter2; } location /a { frobnicate hunter2 { } } }`)
 	text := fmt.Sprint(r.Site.Report(), r.Site.Closures)
 	for line := range strings.Lines(r.Text) {

@@ -15,15 +15,16 @@ var public = site.NewKeywords(map[string]string{
 		"proxy_timeout map geo split_clients mirror expires gzip* proxy_pass grpc_pass fastcgi_pass uwsgi_pass scgi_pass rewrite": "",
 })
 
-// secretInURL matches the user information and the query of a URL.
-var secretInURL = regexp.MustCompile(`(://)[^/]*@|(\?)\w+=.*`)
+// private lists the directives that match a prefix in public or harmless, but whose arguments may be secrets.
+var private = site.NewKeywords(map[string]string{"env secure_link* ssl_conf_command proxy_cache_key proxy_cache_bypass": ""})
 
 // summary returns the directive for comments and the report, without the arguments that could be passwords.
 func (d *directive) summary() string {
 	args := d.args
 	keep := 0
 	switch {
-	case public.Has(d.name), harmless.Has(d.name) && len(args) == 1 && d.name != "env" && !strings.HasPrefix(d.name, "secure_link"):
+	case private.Has(d.name):
+	case public.Has(d.name), harmless.Has(d.name) && len(args) == 1:
 		keep = len(args)
 	case d.name == "set", d.name == "return", strings.HasSuffix(d.name, "_header"), d.name == "if":
 		keep = 1
@@ -33,7 +34,10 @@ func (d *directive) summary() string {
 		if i >= keep && a != "on" && a != "off" && !onlyVariables.MatchString(a) {
 			return strings.Join(words, " ") + " …"
 		}
-		words = append(words, secretInURL.ReplaceAllString(a, "$1$2…"))
+		if before, _, inline := strings.Cut(a, "data:"); inline { // a key, which has spaces
+			a = before + "data:…"
+		}
+		words = append(words, a)
 	}
 	return strings.Join(words, " ")
 }

@@ -151,5 +151,7 @@ func (c Closure) NeedsWebServer() bool { return (&Action{Causes: c.Causes}).need
 
 // Explains reports whether a note only states the reason for the closure.
 func (c Closure) Explains(n importer.Note) bool {
-	return slices.ContainsFunc(c.Causes, func(cause Cause) bool { return cause.By != nil && cause.By.Note == n && n.Why == cause.Err.Error() })
+	return slices.ContainsFunc(c.Causes, func(cause Cause) bool {
+		return cause.By != nil && cause.By.Note == n && n.Why == withoutSecrets(cause.Err.Error())
+	})
 }

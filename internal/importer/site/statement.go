@@ -2,6 +2,7 @@ package site
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer"
@@ -23,7 +24,7 @@ func (s *Statement) Omit(why string) { s.Became(importer.NotTranslated, why) }
 // Became records an outcome with its reason.
 func (s *Statement) Became(o importer.Outcome, why string) {
 	if s != nil {
-		s.Outcome, s.Why = importer.Heavier(s.Outcome, s.Why, o, why)
+		s.Outcome, s.Why = importer.Heavier(s.Outcome, s.Why, o, withoutSecrets(why))
 	}
 }
 
@@ -36,10 +37,15 @@ type Section struct {
 
 // Add adds a directive. what appears in comments, so it must not contain secrets.
 func (s *Section) Add(at importer.Place, what string) *Statement {
-	st := &Statement{importer.Note{Place: at, What: plaintext.Line(what, 120)}}
+	st := &Statement{importer.Note{Place: at, What: plaintext.Line(withoutSecrets(what), 120)}}
 	s.Statements = append(s.Statements, st)
 	return st
 }
+
+// secretInURL matches the user information, the query and the inline data of a URL. The groups precede them.
+var secretInURL = regexp.MustCompile(`(://)\S*@|(^|\s)[^\s:@/]+:\S*@|([?&])[\w.-]+=\S*|(\bdata:)\S+`)
+
+func withoutSecrets(text string) string { return secretInURL.ReplaceAllString(text, "$1$2$3$4…") }
 
 // ErrUnknown is the reason for a directive that is neither translated nor listed as harmless.
 var ErrUnknown = errors.New("the importer does not know this directive, which might restrict, redirect or overwrite")
