@@ -64,7 +64,7 @@ func (t *translator) bindLine(s *section, l *line, addresses string, options []s
 	b := bind{line: l, section: s}
 	t.bindOptions(&b, options)
 	for text := range strings.SplitSeq(addresses, ",") {
-		if strings.HasPrefix(text, "quic") && strings.Contains(text, "@") {
+		if isQUIC(text) {
 			l.st.Omit("HTTP/3 is not supported, so clients use HTTP/2")
 			continue
 		}
@@ -83,6 +83,10 @@ func (t *translator) bindLine(s *section, l *line, addresses string, options []s
 		}
 	}
 	return out
+}
+
+func isQUIC(address string) bool {
+	return strings.HasPrefix(address, "quic") && strings.Contains(address, "@")
 }
 
 // bindAddress reads an address with a port or a range of ports. With an error, it returns what it knows.

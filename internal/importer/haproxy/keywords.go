@@ -3,6 +3,7 @@ package haproxy
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/drover-lb/drover/internal/importer/site"
 )
@@ -20,10 +21,14 @@ var harmless = site.NewKeywords(map[string]string{
 	"mode enabled disabled description id node localpeer setenv presetenv default-path ca-base crt-base ssl-server-verify": "",
 	"daemon user group uid gid chroot pidfile master-worker mworker-max-reloads nbproc nbthread thread-group* cpu-map cpu-policy " +
 		"cpu-set numa-cpu-mapping bind-process ulimit-n fd-hard-limit strict-limits quiet debug zero-warning set-dumpable setcap " +
-		"expose-* insecure-* unix-bind grace hard-stop-after close-spread-time cluster-secret": "set in the systemd unit, or not needed",
+		"cpu-affinity max-threads-per-group prealloc-fd no-memory-trimming anonkey debug.counters warn-blocked-traffic-after " +
+		"stats-file guid expose-* insecure-* unix-bind grace " +
+		"hard-stop-after close-spread-time cluster-secret": "set in the systemd unit, or not needed",
 	"maxconn maxsslconn maxpipes maxzlibmem maxcomp* fullconn backlog": "a distributor sizes its own resources",
 	"tune.* spread-checks max-spread-checks busy-polling noepoll nopoll nosplice noreuseport nogetaddrinfo hash-type hash-balance-factor " +
-		"http-reuse max-keep-alive-queue harden.* profiling.* httpclient.* timeout:client-fin timeout:server-fin timeout:tarpit " +
+		"http-reuse max-keep-alive-queue noevports nokqueue noktls limited-quic harden.reject-privileged-ports.quic hash-preserve-affinity " +
+		"max-session-srv-conns pp2-never-send-local h2-workaround-bogus-websocket-clients profiling.* httpclient.* " +
+		"timeout:client-fin timeout:server-fin timeout:tarpit " +
 		"timeout:client-hs clitcpka-* srvtcpka-* option:tcpka option:clitcpka option:srvtcpka option:splice-* option:tcp-smart-* " +
 		"option:nolinger option:abortonclose option:prefer-last-server option:http-no-delay option:http-buffer-request " +
 		"option:http-use-htx option:idle-close-on-response option:independent-streams option:independant-streams " +
@@ -33,17 +38,20 @@ var harmless = site.NewKeywords(map[string]string{
 	"option:http-server-close option:http-keep-alive option:httpclose option:forceclose option:http-pretend-keepalive": "connections are kept",
 	"option:redispatch": "a request is sent to another server if one cannot be reached",
 	"timeout:client timeout:http-request timeout:http-keep-alive timeout:tunnel": "",
-	"h1-case-adjust* option:h1-case-adjust-*":                                    "the letter case of field names is kept",
 	"server-state-* load-server-state-from-file":                                 "a reload keeps the state of servers",
 	"ssl-default-bind-ciphers* ssl-default-server-ciphers* ssl-default-bind-curves ssl-default-server-curves ssl-default-server-options " +
-		"ssl-dh-param-file ssl-load-extra-* ssl-mode-async ssl-engine": "a distributor selects secure TLS parameters",
-	"acl stick-table lua-load* lua-prepend-path 51degrees* deviceatlas* wurfl* set-var*": "has no effect unless a rule uses it",
+		"ssl-dh-param-file ssl-load-extra-* ssl-mode-async ssl-engine ssl-provider* ssl-propquery " +
+		"ssl-skip-self-issued-ca": "a distributor selects secure TLS parameters",
+	"h1-case-adjust* acl stick-table lua-load* lua-prepend-path " +
+		"51degrees* deviceatlas* wurfl* set-var*": "has no effect unless a rule uses it",
 })
 
 // omitted lists the lines that change the behaviour, but whose absence opens nothing, with the consequence.
 var omitted = site.NewKeywords(map[string]string{
-	"email-alert": "no mail is sent; notify: of the directors reports events",
-	"source":      "the kernel selects the source address",
+	"option:h1-case-adjust-*": "field names keep the letter case of their sender",
+	"ocsp-update.*":           "no OCSP responses are sent",
+	"email-alert":             "no mail is sent; notify: of the directors reports events",
+	"source":                  "the kernel selects the source address",
 	"maxconnrate maxsessrate maxsslrate rate-limit": "new connections are accepted at once instead of at a limited rate",
 	"errorloc* errorfiles http-error":               "clients get the distributor's own error responses",
 	"retry-on":                                      "a request is repeated only if its server cannot be reached or has not processed it",
@@ -80,6 +88,7 @@ func (r *reader) finish(otherSide site.Keywords) []site.Cause {
 		keyword := l.keyword()
 		consequence, isOmitted := omitted.Lookup(keyword)
 		switch {
+		case keyword == "bind" && isQUIC(l.word(1)) && !strings.Contains(l.word(1), ","): // it has no listener, even in an .if block
 		case otherSide.Has(keyword), ruleKeywords.Has(keyword) && keyword != "stats", keyword == "acl":
 		case l.err != nil && (!harmless.Has(keyword) || keyword == "mode" || keyword == "disabled" || keyword == "enabled"):
 			r.fail(l, l.err)

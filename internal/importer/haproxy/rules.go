@@ -115,7 +115,7 @@ func (t *translator) run(rules []*line, s state, then step) site.Rules {
 
 // harmlessActions affect only logs, priorities and counters. A condition on a counter is translated or closed on its own.
 var harmlessActions = site.NewKeywords(map[string]string{
-	"capture set-log-level set-nice set-priority-* set-tos set-mark disable-l7-retry track-sc* sc-inc-* sc-set-* sc-add-* " +
+	"capture set-log-level set-nice set-priority-* disable-l7-retry track-sc* sc-inc-* sc-set-* sc-add-* " +
 		"wait-for-body wait-for-handshake strict-mode": "",
 })
 
@@ -153,6 +153,9 @@ func (r *rule) apply(s state) site.Rules {
 		return r.next(r.setVariable(s))
 	case "set-header", "add-header", "del-header", "replace-header", "replace-value":
 		return r.changeHeader(s)
+	case "set-mark", "set-tos", "set-fc-mark", "set-fc-tos", "set-bc-mark", "set-bc-tos":
+		r.st.Omit("packets are not marked, so firewall and routing rules for the mark no longer apply")
+		return r.next(s)
 	case "cache-use", "cache-store":
 		r.st.Omit("a distributor has no cache, so servers get every request")
 		return r.next(s)

@@ -22,7 +22,8 @@ var harmless = site.NewKeywords(map[string]string{
 		"preread_buffer_size preread_timeout proxy_socket_keepalive grpc_socket_keepalive grpc_buffer_size proxy_protocol_timeout " +
 		"proxy_ssl_session_reuse grpc_ssl_session_reuse proxy_next_upstream_t* grpc_next_upstream_t* proxy_ignore_client_abort " +
 		"proxy_half_close gzip_buffers gzip_comp_level gzip_window gzip_hash gzip_disable gzip_http_version gzip_vary gzip_proxied " +
-		"limit_req_log_level limit_conn_log_level limit_conn_status auth_delay": "tunes nginx",
+		"limit_req_log_level limit_conn_log_level limit_conn_status keepalive_min_timeout proxy_send_lowat ssl_certificate_cache " +
+		"ssl_object_cache_inheritable google_perftools_profiles": "tunes nginx",
 	"client_body_buffer_size client_body_temp_path client_body_in_* proxy_buffering proxy_buffers proxy_busy_buffers_size " +
 		"proxy_temp_* proxy_max_temp_file_size proxy_request_buffering chunked_transfer_encoding": "bodies are streamed",
 	"proxy_buffer_size": "headers can have 64 KiB",
@@ -39,7 +40,8 @@ var harmless = site.NewKeywords(map[string]string{
 		"disable_symlinks recursive_error_pages": "applies only to files that nginx serves",
 	"fastcgi_* uwsgi_* scgi_* memcached_*": "applies only to requests that nginx passes on with this protocol",
 	"limit_req_zone limit_conn_zone proxy_cache_* proxy_no_cache sub_filter_* ssi_* lua_package_path lua_package_cpath " +
-		"lua_shared_dict lua_load_resty_core js_path js_import modsecurity_rules*": "has no effect on its own",
+		"lua_shared_dict lua_load_resty_core js_path js_import modsecurity_rules* proxy_store_access addition_types userid_* " +
+		"image_filter_* dav_access": "has no effect on its own",
 	"valid_referers secure_link secure_link_md5 secure_link_secret geoip_* geoip2 modern_browser* " +
 		"ancient_browser* js_set perl_set": "only defines variables",
 })
@@ -51,6 +53,7 @@ var omitted = site.NewKeywords(map[string]string{
 	"charset charset_types charset_map source_charset override_charset":                  "responses keep the character set of the server",
 	"limit_rate limit_rate_after proxy_limit_rate proxy_upload_rate proxy_download_rate": "the bandwidth is not limited",
 	"brotli brotli_* zstd zstd_*": "responses are not compressed with this algorithm; compression: true uses zstd and gzip",
+	"auth_delay":                  "a failed authentication is not delayed",
 	"gunzip gunzip_buffers":       "responses are not decompressed",
 	"proxy_bind grpc_bind":        "the kernel selects the source address",
 	"http3 http3_* quic_*":        "HTTP/3 is not supported, so clients use HTTP/2",
@@ -68,12 +71,23 @@ var switches = site.NewKeywords(map[string]string{
 // reasons explains why unsupported directives close their scope.
 var reasons = site.NewKeywords(map[string]string{
 	"sub_filter add_before_body add_after_body ssi image_filter xslt_stylesheet proxy_set_body": "a distributor does not change bodies",
-	"proxy_method proxy_pass_request_*":      "a distributor forwards the method, header and body of a request",
-	"proxy_cookie_domain proxy_cookie_flags": "a distributor changes only the path of cookies; set the attribute in the application",
-	"modsecurity":                            "a distributor has no such filter; run one behind it, as a pool",
-	"ssl_crl ssl_ocsp":                       "a distributor does not check whether client certificates are revoked",
+	"proxy_method proxy_pass_request_*":             "a distributor forwards the method, header and body of a request",
+	"proxy_cookie_domain proxy_cookie_flags":        "a distributor changes only the path of cookies; set the attribute in the application",
+	"proxy_cache_purge":                             "a distributor has no cache, and would forward the requests that purge it",
+	"ssl_session_fetch_by_* ssl_session_store_by_*": "a distributor runs no code",
+	"modsecurity":      "a distributor has no such filter; run one behind it, as a pool",
+	"ssl_crl ssl_ocsp": "a distributor does not check whether client certificates are revoked",
 	"lua_* js_* perl* access_by_* rewrite_by_* content_by_* set_by_* header_filter_by_* body_filter_by_*": "a distributor runs no code",
 })
+
+// exceptions are the directives that match a prefix in harmless, but restrict requests or run code.
+var exceptions = site.NewKeywords(map[string]string{"proxy_cache_purge ssl_session_fetch_by_* ssl_session_store_by_*": ""})
+
+// harmlessReason returns why a directive is harmless. ok is false if it is not known to be.
+func harmlessReason(name string) (why string, ok bool) {
+	why, ok = harmless.Lookup(name)
+	return why, ok && !exceptions.Has(name)
+}
 
 // untranslated returns the directives in a scope that none of the readers has translated, and that are not known to be safe.
 // irrelevant are the prefixes of known directives that nginx ignores for these requests.
@@ -83,7 +97,7 @@ func (t *translator) untranslated(s *scope, irrelevant []string, readers ...read
 			causes = append(causes, site.Cause{By: d.st, Err: err})
 			continue
 		}
-		_, isHarmless := harmless.Lookup(d.name)
+		_, isHarmless := harmlessReason(d.name)
 		_, isSwitch := switches.Lookup(d.name)
 		consequence, isOmitted := omitted.Lookup(d.name)
 		inForce := s.last(d.name)
@@ -112,7 +126,7 @@ func (t *translator) noteRest(list []*directive) {
 		if d.st == nil {
 			continue
 		}
-		why, isHarmless := harmless.Lookup(d.name)
+		why, isHarmless := harmlessReason(d.name)
 		switch {
 		case t.missing[d] != nil:
 			d.st.Omit(t.missing[d].Error())

@@ -1,0 +1,46 @@
+package nginx
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/drover-lb/drover/internal/importer/importtest"
+	"github.com/drover-lb/drover/internal/importer/site"
+)
+
+func TestDirectivesThatResembleHarmlessOnes(t *testing.T) {
+	for directive, want := range map[string]string{
+		"proxy_cache_purge PURGE from 127.0.0.1;":     "501",
+		"ssl_session_fetch_by_lua_file /a.lua;":       "501",
+		"proxy_cache_valid 1m; proxy_send_lowat 100;": "app /",
+	} {
+		r := importtest.Import(t, Read, upstreams+"server { listen 80 ssl;"+tls+directive+app+"}")
+		if got := r.Outcome(request{Target: "/"}); got != want {
+			t.Errorf("%s: got %s, want %s\n%s", directive, got, want, r.Text)
+		}
+	}
+}
+
+func TestHeaderLimit(t *testing.T) {
+	for directives, want := range map[string]site.HeaderLimit{
+		"":                                    {Size: "8k", Buffers: 4},
+		"large_client_header_buffers 4 128k;": {},
+		"client_header_buffer_size 128k;":     {},
+		"client_header_buffer_size 48k;":      {Size: "48k"},
+		"large_client_header_buffers 2 1k;":   {Size: "1k", Buffers: 3},
+		"large_client_header_buffers 8 16k; server { server_name b.test; large_client_header_buffers 2 32k; }": {Size: "16k", Buffers: 2},
+	} {
+		r := importtest.Import(t, Read, upstreams+directives+"server {"+app+"}")
+		if got := r.Site.Listeners[0].HeaderLimit; got != want {
+			t.Errorf("%s: got %+v, want %+v", directives, got, want)
+		}
+	}
+}
+
+func TestCaveatsOfChangedPaths(t *testing.T) {
+	r := importtest.Import(t, Read, upstreams+"server { location /a/ { proxy_pass http://app/; } }")
+	if text := fmt.Sprint(r.Site.Caveats()); !strings.Contains(text, "X-Forwarded-Prefix") || !strings.Contains(text, "percent-encoding") {
+		t.Error(text)
+	}
+}
