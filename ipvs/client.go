@@ -72,6 +72,8 @@ type Client struct {
 	out    []byte
 	names  names
 	dests  []DestinationEntry // of one service, while it is read
+	// services is the length of the last list of services, and the initial capacity of the next.
+	services int
 }
 
 // Dial connects to the kernel's IPVS, and loads the module ip_vs if needed. It returns an [*ErrModule] if the kernel has no IPVS, and

@@ -176,12 +176,16 @@ func (c *Client) list(op *operation, passes int) ([]ServiceEntry, error) {
 
 // dumpServices lists the services without destinations, in the kernel's order, without duplicates.
 func (c *Client) dumpServices(op *operation) ([]ServiceEntry, error) {
-	var services []ServiceEntry
+	services := slices.Grow([]ServiceEntry(nil), c.services)
 	c.reads.Add(1)
 	c.begin(cmdGetService, unix.NLM_F_DUMP)
 	_, err := c.exchange(op, c.collectServices(&services))
 	if err != nil {
 		return nil, err
+	}
+	c.services = len(services)
+	if len(services) == 0 {
+		return nil, nil
 	}
 	return unique(services, serviceKey, Key.Compare), nil
 }
