@@ -22,7 +22,8 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 	for i := range previous.Services {
 		former[previous.Services[i].Key] = &previous.Services[i]
 	}
-	for _, t := range e.targets {
+	for t := range e.targets.all() {
+		clear(t.users)
 		t.users = t.users[:0]
 	}
 	before := e.services
@@ -83,8 +84,8 @@ func (e *Engine) newService(s, old *spec.Service, before *service, now time.Time
 func (svc *service) register() {
 	for _, targets := range svc.targets {
 		for _, t := range targets {
-			if n := len(t.users); n == 0 || t.users[n-1] != svc.spec.Key {
-				t.users = append(t.users, svc.spec.Key)
+			if n := len(t.users); n == 0 || t.users[n-1] != svc {
+				t.users = append(t.users, svc)
 			}
 		}
 	}
@@ -102,10 +103,10 @@ func (e *Engine) intern(c *spec.Check) *spec.Check {
 
 // target returns the target for a key, and creates it if necessary.
 func (e *Engine) target(key targetKey, now time.Time) *target {
-	t := e.targets[key]
+	t := e.targets.find(key)
 	if t == nil {
 		t = &target{targetKey: key, due: now, queued: true, weight: AsConfigured}
-		e.targets[key] = t
+		e.targets.add(t)
 	}
 	return t
 }
@@ -115,12 +116,11 @@ func (e *Engine) sweep() map[via]bool {
 	used, checks := make(map[via]bool), make(map[*spec.Check]bool, len(e.checks))
 	clear(e.queue)
 	e.queue = e.queue[:0]
-	for key, t := range e.targets {
-		if len(t.users) == 0 {
-			t.gone = true
-			delete(e.targets, key)
-			continue
-		}
+	e.targets.deleteFunc(func(t *target) bool {
+		t.gone = len(t.users) == 0
+		return t.gone
+	})
+	for t := range e.targets.all() {
 		checks[t.Check] = true
 		if t.queued {
 			e.queue = append(e.queue, t)

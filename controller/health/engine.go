@@ -100,7 +100,7 @@ type Engine struct {
 	path      bool      // applied value of viaVIP
 	origin    time.Time // of the slots in which probes start
 	checks    map[spec.Check]*spec.Check
-	targets   map[targetKey]*target
+	targets   targetSet
 	spare     []*Polled // ended probes, for reuse
 	queue     queue
 	waiting   []*target // targets that wait for their private service
@@ -129,7 +129,7 @@ type target struct {
 	track  Track
 	due    time.Time
 	queued bool // otherwise it is running, or waits for its service
-	users  []ipvs.Key
+	users  []*service
 	gone   bool
 	weight int  // from the last successful result
 	silent bool // the agent of the server is silent
@@ -137,7 +137,7 @@ type target struct {
 	cancel func()    // cancels the probe that runs in a goroutine; nil if there is none
 	polled *Polled   // the probe that the Poller runs; nil if there is none
 	began  time.Time // start time of the probe
-	last   atomic.Pointer[LastCheck]
+	last   atomic.Pointer[lastResult]
 
 	cause   Cause // of the last result
 	passed  bool  // a probe has succeeded on this director
@@ -178,7 +178,7 @@ func New(o Options) *Engine {
 	o.InFlight = cmp.Or(o.InFlight, DefaultInFlight)
 	e := &Engine{
 		opts: o, log: o.Log, changed: make(chan struct{}, 1), wake: make(chan struct{}, 1), results: make(chan result, o.InFlight),
-		current: &spec.Spec{}, targets: make(map[targetKey]*target), services: make(map[ipvs.Key]*service), dirty: make(map[ipvs.Key]bool),
+		current: &spec.Spec{}, targets: make(targetSet), services: make(map[ipvs.Key]*service), dirty: make(map[ipvs.Key]bool),
 		tabled: make(map[netip.Addr]tabled), checks: make(map[spec.Check]*spec.Check), origin: time.Now(),
 	}
 	e.marks.first = o.Marks
@@ -375,7 +375,7 @@ func (e *Engine) interval(t *target) time.Duration {
 // pace brings forward targets that are due later than the current interval of this director.
 func (e *Engine) pace(now time.Time) {
 	if e.leads {
-		for _, t := range e.targets {
+		for t := range e.targets.all() {
 			if latest := e.nextProbe(now, e.interval(t)); t.due.After(latest) {
 				t.due = latest
 			}
@@ -434,8 +434,8 @@ func (e *Engine) result(r result) {
 	}
 	e.enqueue(t)
 	if changed || weighed || was || t.track.Changing() {
-		for _, k := range t.users {
-			e.dirty[k] = true
+		for _, svc := range t.users {
+			e.dirty[svc.spec.Key] = true
 		}
 	}
 }

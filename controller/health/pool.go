@@ -27,7 +27,12 @@ type Input struct {
 
 // pool has the state of a service's servers. It is only changed by its step function, which receives the current time.
 type pool struct {
-	members map[ipvs.DestKey]*member
+	// last is the result of the last step, whose verdicts have all state of the servers; nil before the first.
+	last *Service
+	// adopted has the servers whose state was copied from another director since then.
+	adopted map[ipvs.DestKey]member
+	// members has the servers in the order of the inputs during a step, and is nil otherwise.
+	members []member
 	panics  bool // too many servers went down at once: the problem may be on this host
 	lost    bool // the quorum is lost
 	spares  bool // servers stay in use although they fail a check on trial
@@ -73,37 +78,27 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 	if p.born.IsZero() {
 		p.born = now
 	}
-	if p.members == nil {
-		p.members = make(map[ipvs.DestKey]*member)
-	}
 	wake := func(t time.Time) {
 		if t.After(now) && (next.IsZero() || t.Before(next)) {
 			next = t
 		}
 	}
 	out = &Service{Servers: make(map[ipvs.DestKey]Verdict, len(inputs))}
+	p.members = make([]member, len(inputs))
 	for i := range inputs {
-		in := &inputs[i]
-		m := p.members[in.Key]
-		if m == nil {
-			m = &member{Memory: Memory{Unfit: true}}
-			p.members[in.Key] = m
-		}
-		m.damp(h, in, now, now.Sub(p.born) >= settling)
-	}
-	if len(p.members) > len(inputs) {
-		p.forget(inputs)
+		p.members[i] = p.member(inputs[i].Key)
+		p.members[i].damp(h, &inputs[i], now, now.Sub(p.born) >= settling)
 	}
 	p.release(h, inputs, now)
 	news = append(news, p.suspect(h, inputs, now, within)...)
 	for i := range inputs {
-		wake(p.members[inputs[i].Key].Hold)
+		wake(p.members[i].Hold)
 	}
 	scale := p.scale(h, inputs, now)
 	sum, unknown := uint64(0), false
 	for i := range inputs {
 		in := &inputs[i]
-		m := p.members[in.Key]
+		m := &p.members[i]
 		v, again := m.verdict(h, in, scale, p.coarse, now)
 		wake(again)
 		out.Servers[in.Key] = v
@@ -121,14 +116,28 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 		news = append(news, p.quorumNews(h, sum))
 	}
 	out.Panics, out.Sorry = p.panics, p.lost && h.Sorry.Addr.IsValid()
+	p.last, p.adopted, p.members = out, nil, nil
 	return out, next, news
+}
+
+// member returns the state of a server between two steps.
+func (p *pool) member(k ipvs.DestKey) member {
+	if m, ok := p.adopted[k]; ok {
+		return m
+	}
+	if p.last != nil {
+		if v, ok := p.last.Servers[k]; ok {
+			return member{Memory: v.Memory, state: v.State, since: v.Since, suspect: v.Kept && !v.Memory.Spared}
+		}
+	}
+	return member{Memory: Memory{Unfit: true}}
 }
 
 // scale returns the number by which all weights are multiplied at now, so that load-based factors and slow starts can use fractions of them.
 func (p *pool) scale(h *spec.Health, inputs []Input, now time.Time) uint32 {
 	ramping := false
 	for i := range inputs {
-		m := p.members[inputs[i].Key]
+		m := &p.members[i]
 		if m.state != Up || now.Sub(m.Ramp) >= h.SlowStart {
 			m.Ramp = time.Time{}
 		}
@@ -175,12 +184,12 @@ func (p *pool) release(h *spec.Health, inputs []Input, now time.Time) {
 		return
 	}
 	for i := range inputs {
-		if inputs[i].Weight > 0 && p.members[inputs[i].Key].state == Up {
+		if inputs[i].Weight > 0 && p.members[i].state == Up {
 			return
 		}
 	}
 	for i := range inputs {
-		if m := p.members[inputs[i].Key]; inputs[i].Weight > 0 && m.Checks == Up {
+		if m := &p.members[i]; inputs[i].Weight > 0 && m.Checks == Up {
 			m.Hold = now
 			m.enter(h, &inputs[i], now, true)
 		}
@@ -230,23 +239,10 @@ func (m *member) enter(h *spec.Health, in *Input, now time.Time, late bool) {
 
 // adopt copies the state of a server from another director.
 func (p *pool) adopt(k ipvs.DestKey, v *Verdict) {
-	if p.members == nil {
-		p.members = make(map[ipvs.DestKey]*member)
+	if p.adopted == nil {
+		p.adopted = make(map[ipvs.DestKey]member)
 	}
-	p.members[k] = &member{Memory: v.Memory, state: v.State, since: v.Since}
-}
-
-// forget removes the servers that no longer exist.
-func (p *pool) forget(inputs []Input) {
-	there := make(map[ipvs.DestKey]bool, len(inputs))
-	for i := range inputs {
-		there[inputs[i].Key] = true
-	}
-	for k := range p.members {
-		if !there[k] {
-			delete(p.members, k)
-		}
-	}
+	p.adopted[k] = member{Memory: v.Memory, state: v.State, since: v.Since}
 }
 
 // suspect determines whether the checks may be wrong instead of the servers: more than the threshold of the servers that were not down
@@ -264,7 +260,7 @@ func (p *pool) suspect(h *spec.Health, inputs []Input, now time.Time, within tim
 		if inputs[i].Weight == 0 {
 			continue
 		}
-		m := p.members[inputs[i].Key]
+		m := &p.members[i]
 		if m.state != Down || recent(m) {
 			all++
 		}
@@ -275,7 +271,7 @@ func (p *pool) suspect(h *spec.Health, inputs []Input, now time.Time, within tim
 	before := p.panics
 	p.panics = fallen > 0 && fallen*100 > h.Panic*all
 	for i := range inputs {
-		m := p.members[inputs[i].Key]
+		m := &p.members[i]
 		m.suspect = p.panics && m.state == Down && recent(m) && inputs[i].Weight > 0
 	}
 	switch {

@@ -2,6 +2,8 @@ package health
 
 import (
 	"context"
+	"iter"
+	"maps"
 	"net/netip"
 	"time"
 
@@ -34,7 +36,7 @@ func SetReply(ctx context.Context, text string) {
 }
 
 // checked has the services with their assigned targets.
-type checked []checkedService
+type checked map[ipvs.Key]checkedService
 
 type checkedService struct {
 	spec    *spec.Service
@@ -53,34 +55,65 @@ func (e *Engine) LastChecksAt(selected func(netip.Addr) bool) map[ipvs.Key]map[i
 		return nil
 	}
 	out := make(map[ipvs.Key]map[ipvs.DestKey]LastCheck)
-	for _, svc := range *all {
-		for j, targets := range svc.targets {
-			server := svc.spec.RealServers[j].DestKey
-			if !selected(server.Addr) {
-				continue
-			}
-			if out[svc.spec.Key] == nil {
-				out[svc.spec.Key] = make(map[ipvs.DestKey]LastCheck)
-			}
-			if x, ok := lastOf(targets); ok {
-				out[svc.spec.Key][server] = x
-			}
+	for k := range *all {
+		if results := maps.Collect(e.LastChecksOf(k, selected)); len(results) > 0 {
+			out[k] = results
 		}
 	}
 	return out
 }
 
+// LastChecksOf is like [Engine.LastChecksAt] for one service, and builds no maps. If selected is nil, it returns all real servers.
+func (e *Engine) LastChecksOf(service ipvs.Key, selected func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, LastCheck] {
+	return func(yield func(ipvs.DestKey, LastCheck) bool) {
+		all := e.checked.Load()
+		if all == nil {
+			return
+		}
+		svc := (*all)[service]
+		for j, targets := range svc.targets {
+			server := svc.spec.RealServers[j].DestKey
+			if selected != nil && !selected(server.Addr) {
+				continue
+			}
+			if x, ok := lastOf(targets); ok && !yield(server, x) {
+				return
+			}
+		}
+	}
+}
+
+// lastResult is the immutable form in which a target stores its [LastCheck], in less than half of the memory.
+type lastResult struct {
+	when     time.Time
+	took     time.Duration
+	texts    *resultTexts // shared with the previous result if they are equal
+	failures int32
+	replied  bool
+}
+
+// resultTexts are the fields of a [LastCheck] that rarely change.
+type resultTexts struct {
+	reply, err string
+	cause      Cause
+}
+
+// noTexts is shared by all results without a reply and an error.
+var noTexts = new(resultTexts)
+
 // lastOf returns the most important result: failures take precedence over successes, then the slowest one.
 func lastOf(targets []*target) (out LastCheck, ok bool) {
 	failures := 0
 	for _, t := range targets {
-		x := t.last.Load()
-		if x == nil {
+		r := t.last.Load()
+		if r == nil {
 			continue
 		}
+		x := LastCheck{Type: string(t.Check.Kind), Reply: r.texts.reply, When: r.when, Took: r.took.Seconds(), Error: r.texts.err,
+			Cause: r.texts.cause, Failures: int(r.failures), Replied: r.replied}
 		failures = max(failures, x.Failures)
 		if failed := x.Error != ""; !ok || failed && out.Error == "" || failed == (out.Error != "") && x.Took > out.Took {
-			out, ok = *x, true
+			out, ok = x, true
 		}
 	}
 	out.Failures = failures
@@ -89,25 +122,28 @@ func lastOf(targets []*target) (out LastCheck, ok bool) {
 
 // record stores a result for LastChecks; down is set if it marked the server down.
 func (t *target) record(r *result, now time.Time, down bool) {
-	x := &LastCheck{Type: string(t.Check.Kind), When: now, Took: now.Sub(r.began).Seconds(), Reply: r.reply,
-		Replied: r.err == nil || isReply(r.err)}
-	if r.err != nil {
-		x.Error, x.Cause = r.err.Error(), causeOf(r.err, &t.Place)
-	}
+	x := &lastResult{when: now, took: now.Sub(r.began), texts: noTexts, replied: r.err == nil || isReply(r.err)}
 	if before := t.last.Load(); before != nil {
-		x.Failures = before.Failures
+		x.failures, x.texts = before.failures, before.texts
+	}
+	texts := resultTexts{reply: r.reply}
+	if r.err != nil {
+		texts.err, texts.cause = r.err.Error(), causeOf(r.err, &t.Place)
+	}
+	if texts != *x.texts {
+		x.texts = new(texts)
 	}
 	if down {
-		x.Failures++
+		x.failures++
 	}
 	t.last.Store(x)
 }
 
 // publish makes the assigned targets available to LastChecks.
 func (e *Engine) publish() {
-	all := make(checked, 0, len(e.services))
-	for _, svc := range e.services {
-		all = append(all, checkedService{svc.spec, svc.targets})
+	all := make(checked, len(e.services))
+	for k, svc := range e.services {
+		all[k] = checkedService{svc.spec, svc.targets}
 	}
 	e.checked.Store(&all)
 }

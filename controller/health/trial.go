@@ -32,9 +32,7 @@ func newTrial(s, old *spec.Service, before *service) (t trial) {
 	}
 	for i := range old.RealServers {
 		k := old.RealServers[i].DestKey
-		if before == nil || before.trial.spared[k] {
-			t.spared[k] = true
-		} else if m := before.pool.members[k]; m != nil && m.state == Up {
+		if before == nil || before.trial.spared[k] || before.pool.member(k).state == Up {
 			t.spared[k] = true
 		}
 	}
