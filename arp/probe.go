@@ -68,12 +68,12 @@ func (p Prober) Probe(ctx context.Context, iface string, addr netip.Addr, window
 		p.Interval = DefaultInterval
 	}
 	switch {
-	case !addr.IsValid() || addr.IsUnspecified() || addr.IsMulticast() || addr.IsLoopback() || addr.Is4In6() || addr.Zone() != "":
-		return res, fmt.Errorf("%s is not an address that a host on a link can have", addr)
+	case !isHostAddr(addr):
+		return res, errNoHostAddr(addr)
 	case window <= 0 || p.Interval < time.Millisecond || p.Count < 0:
 		return res, fmt.Errorf("window %s, interval %s, count %d: must be above 0, at least 1ms, at least 0", window, p.Interval, p.Count)
 	}
-	conn, mac, err := res.listen()
+	conn, mac, err := listenForClaims(iface, &res)
 	if err != nil {
 		return res, err
 	}
@@ -126,28 +126,40 @@ func (p Prober) Probe(ctx context.Context, iface string, addr netip.Addr, window
 	}
 }
 
-// listen opens a socket for the frames that can claim the address, and selects the source address of the requests. mac is the
-// interface's.
-func (r *Result) listen() (conn *packet.Conn, mac frame.MAC, err error) {
-	ifi, err := net.InterfaceByName(r.Interface)
+// isHostAddr reports whether a host on a link can have addr.
+func isHostAddr(addr netip.Addr) bool {
+	return addr.IsValid() && !addr.IsUnspecified() && !addr.IsMulticast() && !addr.IsLoopback() && !addr.Is4In6() && addr.Zone() == ""
+}
+
+func errNoHostAddr(addr netip.Addr) error {
+	return fmt.Errorf("%s is not an address that a host on a link can have", addr)
+}
+
+// listenForClaims opens a socket for the frames that can claim the addresses of results, which have the same family, and selects the
+// source addresses of their requests. mac is the interface's.
+func listenForClaims(iface string, results ...*Result) (conn *packet.Conn, mac frame.MAC, err error) {
+	ifi, err := net.InterfaceByName(iface)
 	if err != nil {
-		return nil, mac, fmt.Errorf("interface %q: %w", r.Interface, err)
+		return nil, mac, fmt.Errorf("interface %q: %w", iface, err)
 	}
 	mac, ok := frame.Ethernet(ifi)
 	if !ok {
-		return nil, mac, fmt.Errorf("interface %q: %w", r.Interface, errNotEthernet)
+		return nil, mac, fmt.Errorf("interface %q: %w", iface, errNotEthernet)
 	}
 	if ifi.Flags&net.FlagUp == 0 || ifi.Flags&net.FlagRunning == 0 {
-		return nil, mac, fmt.Errorf("interface %q: %w", r.Interface, errDown)
+		return nil, mac, fmt.Errorf("interface %q: %w", iface, errDown)
 	}
 	addrs, err := ifi.Addrs()
 	if err != nil {
-		return nil, mac, fmt.Errorf("failed to list the addresses of %q: %w", r.Interface, err)
+		return nil, mac, fmt.Errorf("failed to list the addresses of %q: %w", iface, err)
 	}
-	r.Source = source(addrs, r.Addr)
-	filter, proto := claimFilter(r.Addr)
+	targets := make([]netip.Addr, len(results))
+	for i, r := range results {
+		r.Source, targets[i] = source(addrs, r.Addr), r.Addr
+	}
+	filter, proto := claimFilter(targets...)
 	if conn, err = packet.Listen(ifi, packet.Raw, int(proto), &packet.Config{Filter: filter}); err != nil {
-		return nil, mac, hint(fmt.Errorf("failed to open a packet socket on %s: %w", r.Interface, err))
+		return nil, mac, hint(fmt.Errorf("failed to open a packet socket on %s: %w", iface, err))
 	}
 	return conn, mac, nil
 }
@@ -208,8 +220,8 @@ func source(addrs []net.Addr, target netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// claimFilter makes the kernel drop frames that cannot claim addr, which are almost all frames on a busy host.
-func claimFilter(addr netip.Addr) ([]bpf.RawInstruction, frame.EtherType) {
+// claimFilter makes the kernel drop frames that cannot claim one of addrs, which are almost all frames on a busy host.
+func claimFilter(addrs ...netip.Addr) ([]bpf.RawInstruction, frame.EtherType) {
 	const all = 2048
 	prog, proto := []bpf.Instruction{
 		bpf.LoadAbsolute{Off: frame.HeaderLen + 6, Size: 1}, // next header
@@ -220,14 +232,14 @@ func claimFilter(addr netip.Addr) ([]bpf.RawInstruction, frame.EtherType) {
 		bpf.RetConstant{Val: all},
 		bpf.RetConstant{Val: 0},
 	}, frame.TypeIPv6
-	if addr.Is4() {
-		b := addr.As4()
-		prog, proto = []bpf.Instruction{
-			bpf.LoadAbsolute{Off: frame.HeaderLen + 14, Size: 4}, // sender's address
-			bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: binary.BigEndian.Uint32(b[:]), SkipTrue: 1},
-			bpf.RetConstant{Val: all},
-			bpf.RetConstant{Val: 0},
-		}, frame.TypeARP
+	if addrs[0].Is4() {
+		prog, proto = []bpf.Instruction{bpf.LoadAbsolute{Off: frame.HeaderLen + 14, Size: 4}}, frame.TypeARP // sender's address
+		for _, addr := range addrs {
+			prog = append(prog,
+				bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: binary.BigEndian.Uint32(addr.AsSlice()), SkipTrue: 1},
+				bpf.RetConstant{Val: all})
+		}
+		prog = append(prog, bpf.RetConstant{Val: 0})
 	}
 	raw, err := bpf.Assemble(prog)
 	if err != nil {

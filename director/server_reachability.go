@@ -2,6 +2,7 @@ package director
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"net"
 	"net/netip"
@@ -11,9 +12,9 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp"
-	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/controller/spec"
@@ -69,9 +70,10 @@ func (r *reach) run(ctx context.Context) {
 		list := chosen.update(s, ownAddresses())
 		var checked map[netip.Addr]contact
 		if r.checks != nil {
-			checked = contacts(s, r.checks.LastChecksAt(func(a netip.Addr) bool {
+			listed := func(a netip.Addr) bool {
 				return slices.ContainsFunc(list, func(x netip.AddrPort) bool { return x.Addr() == a })
-			}))
+			}
+			checked = contacts(s, func(k ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck] { return r.checks.LastChecksOf(k, listed) })
 		}
 		now := gossip.Reach{Asked: len(list), Reached: countReached(ctx, list, checked)}
 		if ctx.Err() != nil {
@@ -174,16 +176,16 @@ type contact struct {
 }
 
 // contacts returns the latest results of the checks by server. It omits services whose checks can succeed without a reply.
-func contacts(s *spec.Spec, last map[ipvs.Key]map[ipvs.DestKey]health.LastCheck) map[netip.Addr]contact {
+func contacts(s *spec.Spec, last func(ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck]) map[netip.Addr]contact {
 	out := make(map[netip.Addr]contact)
 	for i := range s.Services {
 		svc := &s.Services[i]
-		if len(last[svc.Key]) == 0 || slices.ContainsFunc(svc.Checks, func(c spec.Check) bool {
+		if !svc.Checked() || slices.ContainsFunc(svc.Checks, func(c spec.Check) bool {
 			return c.ReplyOptional || c.Kind == spec.CheckScript || c.Kind == spec.CheckTunnel
 		}) {
 			continue
 		}
-		for server, x := range last[svc.Key] {
+		for server, x := range last(svc.Key) {
 			if x.When.After(out[server.Addr].when) {
 				out[server.Addr] = contact{x.When, x.Replied}
 			}
@@ -192,52 +194,82 @@ func contacts(s *spec.Spec, last map[ipvs.Key]map[ipvs.DestKey]health.LastCheck)
 	return out
 }
 
-// countReached returns the number of servers that respond. It opens no connections, because some servers count them as failed logins.
+// countReached returns the number of servers that have just replied to a check, or else respond to ARP or an echo request. It opens no
+// connections, because some servers count them as failed logins.
 func countReached(ctx context.Context, list []netip.AddrPort, checked map[netip.Addr]contact) int {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
+	var unknown []netip.Addr
+	for _, a := range list {
+		if last := checked[a.Addr()]; !last.replied || time.Since(last.when) >= reachInterval {
+			unknown = append(unknown, a.Addr())
+		}
+	}
 	var n atomic.Int64
 	var wg sync.WaitGroup
-	for _, a := range list {
+	for link, servers := range groupByLink(unknown) {
 		wg.Go(func() {
-			if responds(ctx, a.Addr(), checked[a.Addr()]) {
-				n.Add(1)
+			if link.name != "" {
+				if found, err := arp.Responders(ctx, link.name, servers, reachTimeout); err == nil {
+					n.Add(int64(len(found)))
+					return
+				}
+			}
+			for _, server := range servers {
+				wg.Go(func() {
+					// A router may block ICMP, so the latest check counts regardless of its age: standby directors check rarely.
+					if checked[server].replied || respondsToPing(ctx, server) {
+						n.Add(1)
+					}
+				})
 			}
 		})
 	}
 	wg.Wait()
-	return int(n.Load())
+	return len(list) - len(unknown) + int(n.Load())
 }
 
-// responds reports whether a server has just replied to a check, or else answers ARP or an echo request. Behind a router, which may block
-// ICMP, the latest check counts regardless of its age, because standby directors check rarely.
-func responds(ctx context.Context, server netip.Addr, last contact) bool {
-	if last.replied && time.Since(last.when) < reachInterval {
-		return true
-	}
-	if link := neighbourOn(server); link != "" {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		p := arp.Prober{Interval: reachTimeout / 4, Notify: func(frame.MAC, frame.Kind, time.Duration) { cancel() }}
-		if result, err := p.Probe(ctx, link, server, reachTimeout); err == nil {
-			return len(result.Answers) > 0
-		}
-	}
-	if last.replied {
-		return true
-	}
+func respondsToPing(ctx context.Context, server netip.Addr) bool {
 	ping := health.Target{Check: spec.Check{Kind: spec.CheckICMP}, Place: spec.Place{To: netip.AddrPortFrom(server, 0)}}
 	_, err := new(probe.Prober).Probe(ctx, ping, 0)
 	return err == nil
 }
 
-// neighbourOn returns the Ethernet interface on which a server is reached without a router; otherwise "".
-func neighbourOn(server netip.Addr) string {
-	routes, err := netlink.RouteGet(server.AsSlice())
-	if err != nil || len(routes) == 0 || routes[0].Gw != nil || routes[0].Via != nil {
-		return ""
+// serverLink is an Ethernet interface on which servers of one address family are reached without a router. name is "" for all others.
+type serverLink struct {
+	name string
+	ipv4 bool
+}
+
+// groupByLink returns servers by the interface on which they are neighbours.
+func groupByLink(servers []netip.Addr) map[serverLink][]netip.Addr {
+	if len(servers) == 0 {
+		return nil
 	}
-	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
+	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return map[serverLink][]netip.Addr{{}: servers}
+	}
+	defer h.Close()
+	names := make(map[int]string) // by index
+	out := make(map[serverLink][]netip.Addr)
+	for _, server := range servers {
+		link := serverLink{ipv4: server.Is4()}
+		if routes, err := h.RouteGet(server.AsSlice()); err == nil && len(routes) > 0 && routes[0].Gw == nil && routes[0].Via == nil {
+			index := routes[0].LinkIndex
+			if _, known := names[index]; !known {
+				names[index] = ethernetName(h, index)
+			}
+			link.name = names[index]
+		}
+		out[link] = append(out[link], server)
+	}
+	return out
+}
+
+// ethernetName returns the name of an interface; "" unless it is an Ethernet interface.
+func ethernetName(h *netlink.Handle, index int) string {
+	link, err := h.LinkByIndex(index)
 	if err != nil || link.Attrs().EncapType != "ether" {
 		return ""
 	}

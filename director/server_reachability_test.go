@@ -2,6 +2,8 @@ package director
 
 import (
 	"context"
+	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -39,7 +41,9 @@ func TestTargets(t *testing.T) {
 func TestChecksShowReachability(t *testing.T) {
 	server := ipvs.DestKey{Addr: netip.MustParseAddr("127.0.0.1"), Port: 80}
 	s := &spec.Spec{Services: []spec.Service{{Checks: []spec.Check{{Kind: spec.CheckTCP}}}}}
-	last := map[ipvs.Key]map[ipvs.DestKey]health.LastCheck{{}: {server: {When: time.Now(), Replied: true}}}
+	last := func(ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck] {
+		return maps.All(map[ipvs.DestKey]health.LastCheck{server: {When: time.Now(), Replied: true}})
+	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // nothing can be sent
 	list := []netip.AddrPort{netip.AddrPortFrom(server.Addr, 80)}
