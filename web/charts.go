@@ -25,6 +25,15 @@ const chartShare, minChartShare = 500, 100
 // maxChartPause is the longest pause that leaves no gap in the charts.
 const maxChartPause = 11 * trends.Step
 
+// Record adds values to the charts that the daemon has determined for another purpose. That replaces the calls of [Charts].Rows for as long
+// as the charts have no gap. Record does not block.
+func (s *Site) Record(rows map[string]trends.Row) {
+	select {
+	case s.rows <- rows:
+	default:
+	}
+}
+
 // record fills the charts until ctx ends. It always runs, so that the charts have data when the page opens.
 func (s *Site) record(ctx context.Context) {
 	t := time.NewTimer(0)
@@ -33,6 +42,11 @@ func (s *Site) record(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case rows := <-s.rows:
+			s.trends.Add(time.Now(), rows)
+			s.recordMarks()
+			t.Reset(maxChartPause)
+			continue
 		case <-t.C:
 		}
 		began := time.Now()
@@ -42,11 +56,15 @@ func (s *Site) record(ctx context.Context) {
 		if err == nil { // otherwise the charts have a gap
 			s.trends.Add(time.Now(), rows)
 		}
-		if s.Charts.Marks != nil {
-			s.Charts.Marks(s.trends)
-		}
+		s.recordMarks()
 		took := time.Since(began)
 		t.Reset(max(trends.Step-took, min(chartShare*took, maxChartPause-took), minChartShare*took))
+	}
+}
+
+func (s *Site) recordMarks() {
+	if s.Charts.Marks != nil {
+		s.Charts.Marks(s.trends)
 	}
 }
 

@@ -56,9 +56,10 @@ type Options struct {
 type Site struct {
 	Options
 	feed     *feed
-	trends   *trends.Recorder      // nil without Charts
-	host     string                // host name
-	other    chan settings.Options // of capacity one
+	trends   *trends.Recorder           // nil without Charts
+	rows     chan map[string]trends.Row // of capacity one; see [Site.Record]
+	host     string                     // host name
+	other    chan settings.Options      // of capacity one
 	inForce  atomic.Pointer[settings.Options]
 	sessions sessions
 }
@@ -71,6 +72,7 @@ func New(o Options) *Site {
 	host, _ := os.Hostname()
 	s := &Site{Options: o, feed: newFeed(o.Source, o.Parts), host: strings.ToLower(host), other: make(chan settings.Options, 1)}
 	if o.Charts != nil {
+		s.rows = make(chan map[string]trends.Row, 1)
 		s.trends = trends.New(o.Charts.Columns, time.Now())
 	}
 	return s

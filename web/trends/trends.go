@@ -18,7 +18,7 @@ const (
 	coarseBins = int(24 * time.Hour / coarseStep)
 
 	// MaxRows is the maximum number of services, or of routes, pools and real servers, with their own charts. Each needs about 3 KiB,
-	// and up to 19 KiB if all its values keep changing.
+	// and up to 10 KiB if all its values keep changing.
 	MaxRows = 1000
 
 	// rateSteps is the number of steps over which the rate of a counter is calculated. The kernel updates its counters every two seconds, so
@@ -79,7 +79,9 @@ type Recorder struct {
 // series has a ring of fine and one of coarse values for each column.
 type series struct {
 	fine, coarse []ring
-	seen         int // last step with a value
+	// latest has the latest value of each coarse ring at full precision, so that rounding errors do not accumulate in a mean.
+	latest []float64
+	seen   int // last step with a value
 }
 
 // counters has the latest values of one row's counters, oldest first.
@@ -190,6 +192,7 @@ func (r *Recorder) keep(name string, values []float64, step int) {
 			return
 		}
 		s = &series{fine: rings(len(values), fineSteps), coarse: rings(len(values), coarseBins), seen: step - 1}
+		s.latest = make([]float64, len(values))
 		r.rows[name] = s
 	}
 	first := step
@@ -207,16 +210,17 @@ func (s *series) add(columns []Column, values []float64, step int) {
 	for i, v := range values {
 		s.fine[i].set(step, float32(v))
 		bin := step / perCoarse
-		switch old := float64(s.coarse[i].at(bin)); {
+		switch old := s.latest[i]; {
 		case math.IsNaN(v):
 			continue
-		case math.IsNaN(old):
+		case math.IsNaN(float64(s.coarse[i].at(bin))): // the first value of the bin
 		case columns[i].Kind == Peak:
 			v = max(old, v)
 		default: // mean of the known values
 			n := float64(step % perCoarse)
 			v = (old*n + v) / (n + 1)
 		}
+		s.latest[i] = v
 		s.coarse[i].set(bin, float32(v))
 	}
 }
