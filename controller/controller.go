@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -263,7 +264,9 @@ func (c *Controller) Run(ctx context.Context) error {
 				c.groups.renew(ctx) // with the new lifetime
 			}
 		case reply := <-c.requests:
-			reply <- c.status()
+			st := c.status()
+			st.Checks = health.Reports(st.spec, st.view)
+			reply <- st
 		case <-heartbeat:
 		}
 	}

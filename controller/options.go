@@ -85,6 +85,9 @@ type Options struct {
 	Marker PortMarker
 	// ServicesByKey reads some services of Kernel, like [ipvs.Client.ServicesByKey]. If it is nil, each change lists the whole table.
 	ServicesByKey func(ctx context.Context, keys []ipvs.Key) ([]ipvs.ServiceEntry, error)
+	// Verified is called with each listing of the whole table that showed the desired state, so that others need not list it again. It
+	// must not block, and may keep the listing. It may be nil.
+	Verified func(listing []ipvs.ServiceEntry)
 }
 
 // clustered reports whether the director is a member of a cluster.

@@ -5,15 +5,24 @@ import "context"
 // BriefStatus is like [Controller.Status], at a cost that does not depend on the size of the table. It only has the groups, VIPs, sync
 // daemons, connections, shape and drains, the error of the reconciliation, and what [Status.AwaitsServers] needs.
 func (c *Controller) BriefStatus(ctx context.Context) (*Status, error) {
-	reply := make(chan *Status, 1)
-	collect := func() {
+	return c.collectStatus(ctx, func() *Status {
 		st := new(Status)
 		c.groups.addStatus(st)
 		c.table.addBriefStatus(st)
-		reply <- st
-	}
+		return st
+	})
+}
+
+// StatusWithoutChecks is like [Controller.Status] without Checks, which has an entry for each real server.
+func (c *Controller) StatusWithoutChecks(ctx context.Context) (*Status, error) {
+	return c.collectStatus(ctx, c.status)
+}
+
+// collectStatus calls collect on the goroutine of Run.
+func (c *Controller) collectStatus(ctx context.Context, collect func() *Status) (*Status, error) {
+	reply := make(chan *Status, 1)
 	select {
-	case c.recalls <- collect:
+	case c.recalls <- func() { reply <- collect() }:
 		return <-reply, nil
 	case <-c.done:
 		return nil, errStopped

@@ -206,13 +206,18 @@ func (t *table) list(ctx context.Context) (st plan.State, err error) {
 	if err != nil {
 		return plan.State{}, err
 	}
+	return t.observe(entries), nil
+}
+
+// observe processes a listing, and returns its state without the private services.
+func (t *table) observe(entries []ipvs.ServiceEntry) (st plan.State) {
 	t.connections = count(entries, t.file.Director.CheckMark)
 	t.shape = t.shapeOf(entries)
 	t.drains.observe(entries)
 	t.replies = t.replies.observe(entries, time.Now())
 	st, t.private = plan.Split(plan.StateOf(entries), t.file.Director.CheckMark)
 	t.publish()
-	return st, nil
+	return st
 }
 
 // unchanged reports whether the table need not be listed, because it was in the desired state and its fingerprint has not changed since.
@@ -226,7 +231,8 @@ func (t *table) unchanged(ctx context.Context) bool {
 		t.verified = false
 		return false
 	}
-	same := t.verified && t.fingerprint == sum && !t.newFile && t.err == nil && len(t.pending.Ops) == 0 && time.Since(t.listed) < listEvery
+	due := time.Since(t.listed) >= listEvery-t.file.Director.ReconcileInterval/2 // at the nearest tick
+	same := t.verified && t.fingerprint == sum && !t.newFile && t.err == nil && len(t.pending.Ops) == 0 && !due
 	t.fingerprint, t.verified = sum, same
 	return same
 }
@@ -244,12 +250,15 @@ func (t *table) reconcile(ctx context.Context) {
 		return
 	}
 	t.listed = time.Now()
-	have, err := t.list(ctx)
+	entries, err := t.kernel.Services(ctx)
 	if err != nil {
 		t.setError(ctx, fmt.Errorf("failed to read the IPVS table: %w", err))
 		return
 	}
-	t.correct(ctx, have)
+	t.correct(ctx, t.observe(entries))
+	if t.verified && t.opts.Verified != nil {
+		t.opts.Verified(entries)
+	}
 }
 
 // correct changes the IPVS table from have to the desired state.

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/drover-lb/drover/controller/health"
 )
 
 // addBriefStatus adds the state of the table that is available without a pass over it.
@@ -20,7 +18,7 @@ func (t *table) addBriefStatus(st *Status) {
 // addStatus adds the state of the table, and reports whether it is as desired.
 func (t *table) addStatus(st *Status) (healthy bool) {
 	t.addBriefStatus(st)
-	st.Checks, st.Problems = health.Reports(st.spec, st.view), t.problems(st.view)
+	st.Problems = t.problems(st.view)
 	st.names = make(map[string]string, len(st.spec.Services))
 	for i := range st.spec.Services {
 		st.names[st.spec.Services[i].Key.String()] = st.spec.Services[i].Name

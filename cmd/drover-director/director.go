@@ -138,6 +138,7 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 		Marker:    portmark.New(),
 		Health:    d.health,
 		Drained:   d.events.Drained,
+		Verified:  d.server.OfferListing,
 	}
 	if withIPVS, ok := k.(*kernel.Kernel); ok {
 		o.ServicesByKey = withIPVS.ServicesByKey

@@ -104,8 +104,8 @@ func (s *Site) checkLostDistributor(r *report, m *api.Member) {
 
 // hasService reports whether a service has a VIP as its address.
 func (s *Site) hasService(vip string) bool {
-	return slices.ContainsFunc(s.Services.Services, func(svc api.Service) bool {
-		return strings.Contains(svc.Service, " "+net.JoinHostPort(vip, ""))
+	return slices.ContainsFunc(s.Tally.endpoints, func(endpoint string) bool {
+		return strings.Contains(endpoint, " "+net.JoinHostPort(vip, ""))
 	})
 }
 

@@ -55,11 +55,8 @@ func blocker(s *api.Service) *api.Reason {
 
 // checkReach evaluates whether an active director reaches any real server, which only matters for services without checks.
 func (s *Site) checkReach(r *report) {
-	unchecked := slices.ContainsFunc(s.Services.Services, func(svc api.Service) bool {
-		return Serves(&svc) && !slices.ContainsFunc(svc.Servers, func(d api.Server) bool { return d.LastCheck != nil })
-	})
 	for i := range s.Cluster.Members {
-		if m := &s.Cluster.Members[i]; unchecked && len(m.Active) > 0 && m.Reach != nil && m.Reach.Reached == 0 {
+		if m := &s.Cluster.Members[i]; s.Tally.unchecked && len(m.Active) > 0 && m.Reach != nil && m.Reach.Reached == 0 {
 			r.add(serversUnreachable, api.Problem{Node: m.Name, Text: fmt.Sprintf("%s reaches none of %d real servers", m.Name, m.Reach.Asked),
 				Fix: "correct their addresses or the network, and add checks to the services"})
 		}
@@ -68,33 +65,59 @@ func (s *Site) checkReach(r *report) {
 
 func (s *Site) checkServices(r *report) {
 	s.checkReach(r)
-	reported := make(map[string]bool) // real servers: one that is down in several services counts once
-	for i := range s.Services.Services {
-		svc := &s.Services.Services[i]
-		if svc.State != api.Standby && !Serves(svc) { // without an active director, the VIP is reported
-			r.add(serviceDown, outageOf(svc))
+	r.problems, r.kinds = append(r.problems, s.Tally.report.problems...), append(r.kinds, s.Tally.report.kinds...)
+}
+
+// Tally is the part of a verdict that follows from the services. It keeps none of their real servers, so a large site can be evaluated
+// one service at a time. The zero value has no services.
+type Tally struct {
+	report    report
+	reported  map[string]bool // real servers: one that is down in several services counts once
+	endpoints []string        // of all services
+	up        int             // services that serve their clients
+	serving   int             // real servers that get new connections and are not down
+	servers   int
+	unchecked bool // a service without checks serves its clients
+}
+
+// Add evaluates the next service.
+func (t *Tally) Add(svc *api.Service) {
+	r, serves, serving := &t.report, Serves(svc), Serving(svc)
+	t.endpoints = append(t.endpoints, svc.Service)
+	t.serving, t.servers = t.serving+serving, t.servers+len(svc.Servers)
+	if serves {
+		t.up++
+		t.unchecked = t.unchecked || !slices.ContainsFunc(svc.Servers, func(d api.Server) bool { return d.LastCheck != nil })
+	} else if svc.State != api.Standby { // without an active director, the VIP is reported
+		r.add(serviceDown, outageOf(svc))
+	}
+	if why := reasonWith(svc.Reasons, api.ReasonUnproven); why != nil {
+		r.add(checkUnproven, api.Problem{Service: svc.Name, Text: "service " + svc.Name + " is not monitored", Cause: why.Text, Fix: why.Change})
+	}
+	if down := t.addFailures(svc, serves); !down && lacksRedundancy(serving, notIdle(svc), svc.MinServers) {
+		r.add(noRedundancy, api.Problem{Service: svc.Name, Text: shortage("service "+svc.Name, serving, len(svc.Servers), svc.MinServers)})
+	}
+}
+
+// addFailures adds the real servers of a service that have failed, and reports whether there are any.
+func (t *Tally) addFailures(svc *api.Service, serves bool) (down bool) {
+	for j := range svc.Servers {
+		d := &svc.Servers[j]
+		if !isOut(d) {
+			continue
 		}
-		if why := reasonWith(svc.Reasons, api.ReasonUnproven); why != nil {
-			r.add(checkUnproven, api.Problem{Service: svc.Name, Text: "service " + svc.Name + " is not monitored", Cause: why.Text, Fix: why.Change})
-		}
-		down := false
-		for j := range svc.Servers {
-			d := &svc.Servers[j]
-			if !isOut(d) {
-				continue
+		down = true
+		if d.State == api.In && d.Health != health.Down.String() && serves { // it gets its share of the clients
+			t.report.add(blackHole, failureOf(svc, d))
+		} else if !t.reported[d.Name] {
+			if t.reported == nil {
+				t.reported = make(map[string]bool)
 			}
-			down = true
-			if d.State == api.In && d.Health != health.Down.String() && Serves(svc) { // it gets its share of the clients
-				r.add(blackHole, failureOf(svc, d))
-			} else if !reported[d.Name] {
-				reported[d.Name] = true
-				r.add(serverDown, failureOf(svc, d))
-			}
-		}
-		if n := Serving(svc); !down && lacksRedundancy(n, notIdle(svc), svc.MinServers) {
-			r.add(noRedundancy, api.Problem{Service: svc.Name, Text: shortage("service "+svc.Name, n, len(svc.Servers), svc.MinServers)})
+			t.reported[d.Name] = true
+			t.report.add(serverDown, failureOf(svc, d))
 		}
 	}
+	return down
 }
 
 // isOut reports whether a real server has failed. Servers that were drained or have left their pool are out on purpose.

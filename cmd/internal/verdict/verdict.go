@@ -49,6 +49,8 @@ type Site struct {
 	Local    *Local
 	Services *api.Services
 	Now      time.Time
+	// Tally replaces Services unless it is nil.
+	Tally *Tally
 }
 
 // age returns the time since t, in whole seconds.
@@ -56,6 +58,13 @@ func (s *Site) age(t time.Time) time.Duration { return s.Now.Sub(t).Round(time.S
 
 // Of returns the verdict on a site.
 func Of(s *Site) api.Verdict {
+	if s.Tally == nil {
+		s = new(*s)
+		s.Tally = new(Tally)
+		for i := range s.Services.Services {
+			s.Tally.Add(&s.Services.Services[i])
+		}
+	}
 	var r report
 	vips := s.VIPs()
 	s.checkVIPs(&r, vips)
@@ -65,7 +74,7 @@ func Of(s *Site) api.Verdict {
 	s.checkDistributors(&r)
 	s.checkDirector(&r)
 	s.checkTrackers(&r)
-	if len(vips) == 0 && len(s.Services.Services) == 0 && len(s.Pools()) == 0 && s.Cluster.SpecUnknown == "" {
+	if len(vips) == 0 && len(s.Tally.endpoints) == 0 && len(s.Pools()) == 0 && s.Cluster.SpecUnknown == "" {
 		r.add(empty, api.Problem{Text: "there are no VIPs and no services",
 			Fix: "define them with drover apply -f FILE, or in the director's file"})
 	}
@@ -113,22 +122,14 @@ func Sentence(p *api.Problem) string {
 
 // counts describes how much of the site works.
 func (s *Site) counts(vips []VIP) string {
-	held, up, serving, servers := 0, 0, 0, 0
+	held, up, serving, servers := 0, s.Tally.up, s.Tally.serving, s.Tally.servers
 	for i := range vips {
 		if vips[i].Served() {
 			held++
 		}
 	}
-	for i := range s.Services.Services {
-		svc := &s.Services.Services[i]
-		if Serves(svc) {
-			up++
-		}
-		serving += Serving(svc)
-		servers += len(svc.Servers)
-	}
 	text, pools := fmt.Sprintf("%d of %s served", held, cmdline.Plural(len(vips), "VIP")), s.Pools()
-	if n := len(s.Services.Services); n > 0 || len(pools) == 0 {
+	if n := len(s.Tally.endpoints); n > 0 || len(pools) == 0 {
 		text += fmt.Sprintf(", %d of %s in, %d of %s in", up, cmdline.Plural(n, "service"), serving, cmdline.Plural(servers, "real server"))
 	}
 	if len(pools) > 0 {

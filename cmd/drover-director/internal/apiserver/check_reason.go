@@ -19,9 +19,6 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 	}
 	x = s.Servers[r.DestKey]
 	reason := api.Reason{Source: "check", Change: "drover checks shows the probes"}
-	if !x.Since.IsZero() {
-		reason.Since = &x.Since
-	}
 	switch {
 	case x.Memory.Spared:
 		reason.Code, reason.Text = api.ReasonUnproven, "is down: "+x.Explanation()
@@ -32,12 +29,15 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 	case x.State == health.Unknown:
 		reason.Text, reason.Change = "has no check result yet and keeps its state", "wait for the first result; drover checks shows the probes"
 	case x.Idle():
-		reason.Code, reason.Since = api.ReasonIdle, nil
+		reason.Code = api.ReasonIdle
 		reason.Text, reason.Change = "is idle, because its check reports weight 0", "make its check report a weight above 0"
 	case x.Reason != "": // up, but not at its full weight yet
 		reason.Text, reason.Change = x.Reason, "wait; drover checks shows the probes"
 	default:
 		return x, nil
+	}
+	if !x.Since.IsZero() && reason.Code != api.ReasonIdle {
+		reason.Since = new(x.Since)
 	}
 	return x, append(out, reason)
 }

@@ -29,7 +29,7 @@ func (s *Server) Cluster(ctx context.Context) (*api.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if st, err := s.controller.Status(ctx); err == nil && len(st.Drains) > 0 {
+	if st, err := s.controller.BriefStatus(ctx); err == nil && len(st.Drains) > 0 {
 		if list, err := s.Services(ctx); err == nil {
 			out.Drains = drainedServers(list.Services)
 		}
@@ -39,6 +39,22 @@ func (s *Server) Cluster(ctx context.Context) (*api.Cluster, error) {
 
 // LocalCluster returns the state of the cluster as known to this director, without querying others.
 func (s *Server) LocalCluster(ctx context.Context) (*api.Cluster, error) {
+	out, err := s.clusterWithoutChecks(ctx)
+	if err == nil {
+		s.addChecks(ctx, out)
+	}
+	return out, err
+}
+
+// addChecks adds the state of each checked real server, unless the controller does not respond.
+func (s *Server) addChecks(ctx context.Context, c *api.Cluster) {
+	if st, err := s.controller.Status(ctx); err == nil {
+		c.Checks = st.Checks
+	}
+}
+
+// clusterWithoutChecks is like [Server.LocalCluster] without the state of each real server.
+func (s *Server) clusterWithoutChecks(ctx context.Context) (*api.Cluster, error) {
 	out, err := s.clusterState(ctx)
 	if err == nil && s.notifications != nil {
 		out.Notify = s.notifications.Sinks()
@@ -78,16 +94,13 @@ func (s *Server) needsCluster(why string) error {
 	return nil
 }
 
-// clusterState returns everything that this director knows about the cluster.
+// clusterState returns what this director knows about the cluster, except for checks, notifications and hooks.
 func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 	d, o := s.director, s.director.Settings
 	now := d.Report(ctx)
 	out := &api.Cluster{
 		Node: o.Name, Label: o.Label, Mode: string(o.Mode), Lease: o.Lease.Seconds(), Fingerprint: o.Fingerprint(), Started: s.start,
 		Maintenance: d.Eligibility.Maintenance(), Fence: s.guard, Spec: s.named(d.Specification.Source()), Sync: now.Sync, Warnings: append(d.Warnings(), d.VoterWarnings(ctx)...),
-	}
-	if st, err := d.Controller.Status(ctx); err == nil {
-		out.Checks = st.Checks
 	}
 	out.Members = membersOf(d.Node.Members(), o, s.start)
 	out.ID = d.Election.Membership().Identity.Cluster().String()

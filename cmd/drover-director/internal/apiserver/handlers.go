@@ -95,7 +95,11 @@ func (s *Server) serveHandover(ctx context.Context, h api.Handover) (*api.Cluste
 	if err := s.Handover(ctx, h); err != nil {
 		return nil, err
 	}
-	return s.clusterState(ctx)
+	out, err := s.clusterState(ctx)
+	if err == nil {
+		s.addChecks(ctx, out)
+	}
+	return out, err
 }
 
 func (s *Server) forceVoters(ctx context.Context) (api.Voters, error) {

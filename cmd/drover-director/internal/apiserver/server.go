@@ -23,6 +23,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 const (
@@ -54,6 +55,8 @@ type Server struct {
 	stateTimes    stateTimes
 	rivals        rivalTimes
 	decodedAgents gossip.Decoded[api.Agent]
+	listings      chan []ipvs.ServiceEntry // unbuffered, so that a listing is never stale; see [Server.OfferListing]
+	newObserver   func() ServiceObserver   // nil for none; see [Server.ShareSurveys]
 
 	// Set by Attach.
 	controller *controller.Controller
@@ -68,7 +71,8 @@ type Server struct {
 
 // New returns a server without a director, which [Server.Attach] adds.
 func New(o Options) *Server {
-	return &Server{path: o.Config, kernel: publicTable{Kernel: o.Kernel, mark: o.CheckMark}, health: o.Health, events: o.Events, notifications: o.Notifications, log: o.Log}
+	return &Server{path: o.Config, kernel: publicTable{Kernel: o.Kernel, mark: o.CheckMark}, health: o.Health, events: o.Events,
+		notifications: o.Notifications, log: o.Log, listings: make(chan []ipvs.ServiceEntry)}
 }
 
 // Configure adds the callbacks of the server to the options of its director.
@@ -107,9 +111,14 @@ func (s *Server) UserHandler() http.Handler { return s.table().ForUsers(s.log) }
 
 // Status returns the state of this director.
 func (s *Server) Status(ctx context.Context) (*controller.Status, error) {
+	return awaitStatus(ctx, s.controller.Status)
+}
+
+// awaitStatus calls get, which waits for the reconcile loop, with a timeout.
+func awaitStatus(ctx context.Context, get func(context.Context) (*controller.Status, error)) (*controller.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	st, err := s.controller.Status(ctx)
+	st, err := get(ctx)
 	if err != nil {
 		return nil, gossip.Refuse(http.StatusServiceUnavailable, "the reconcile loop does not respond: %v", err)
 	}

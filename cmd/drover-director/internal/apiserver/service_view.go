@@ -40,7 +40,8 @@ type view struct {
 	since    serviceTimes
 	health   health.View
 	loads    health.Adapted
-	checks   map[ipvs.Key]map[ipvs.DestKey]health.LastCheck
+	// local provides the checks and the own entry of tables, one service at a time; nil for none.
+	local *serviceCursor
 	// localOnly is set if tables has only this director's, which then replaces that of the active director.
 	localOnly bool
 	// hasAddress reports whether an address is on an interface of this host; nil if that is unknown.
@@ -85,19 +86,26 @@ type serverCounters struct {
 func countersOf(table []ipvs.ServiceEntry, drains map[[2]string]controller.DrainStatus) tableCounters {
 	out := make(tableCounters, len(table))
 	for i := range table {
-		s := &serviceCounters{Traffic: trafficOf(&table[i].Stats), Servers: make(map[string]*serverCounters, len(table[i].Destinations))}
-		key, servers := table[i].Key.String(), make([]serverCounters, len(table[i].Destinations))
-		for j := range table[i].Destinations {
-			d := &table[i].Destinations[j]
-			server := d.DestKey.String()
-			x := drains[[2]string{key, server}]
-			servers[j] = serverCounters{Drain: x.State, Progress: x.Text, Weight: d.Weight, Traffic: trafficOf(&d.Stats),
-				Counts: api.Counts{Active: uint64(d.Counts.Active), Inactive: uint64(d.Counts.Inactive), Persistent: uint64(d.Counts.Persistent)}}
-			s.Servers[server] = &servers[j]
-		}
+		s := &serviceCounters{Servers: make(map[string]*serverCounters, len(table[i].Destinations))}
+		key := table[i].Key.String()
+		s.fill(&table[i], key, make([]serverCounters, len(table[i].Destinations)), drains)
 		out[key] = s
 	}
 	return out
+}
+
+// fill sets the counters from a service, whose key has the given text. servers is the memory for those of its real servers.
+func (s *serviceCounters) fill(e *ipvs.ServiceEntry, key string, servers []serverCounters, drains map[[2]string]controller.DrainStatus) {
+	s.Traffic = trafficOf(&e.Stats)
+	clear(s.Servers)
+	for j := range e.Destinations {
+		d := &e.Destinations[j]
+		server := d.DestKey.String()
+		x := drains[[2]string{key, server}]
+		servers[j] = serverCounters{Drain: x.State, Progress: x.Text, Weight: d.Weight, Traffic: trafficOf(&d.Stats),
+			Counts: api.Counts{Active: uint64(d.Counts.Active), Inactive: uint64(d.Counts.Inactive), Persistent: uint64(d.Counts.Persistent)}}
+		s.Servers[server] = &servers[j]
+	}
 }
 
 func trafficOf(s *ipvs.Stats) api.Traffic {
@@ -106,23 +114,34 @@ func trafficOf(s *ipvs.Stats) api.Traffic {
 
 // services returns the state of each service, in the order of the specification.
 func (v *view) services() []api.Service {
+	out := make([]api.Service, 0, len(v.full.Services))
+	v.eachService(func(s *api.Service) {
+		out = append(out, *s)
+		out[len(out)-1].Servers = slices.Clone(s.Servers)
+	})
+	return out
+}
+
+// eachService calls f with the state of each service, in the order of the specification. The next call reuses the memory of the service
+// and of its list of real servers.
+func (v *view) eachService(f func(*api.Service)) {
 	groups := make(map[netip.Addr]string)
 	for _, vip := range v.full.VIPs {
 		groups[vip.Prefix.Addr()] = vip.Group
 	}
-	out := make([]api.Service, 0, len(v.full.Services))
+	s := api.Service{Servers: []api.Server{}}
 	for i := range v.full.Services {
-		out = append(out, v.service(&v.full.Services[i], &v.base.Services[i], groups))
+		s = v.service(&v.full.Services[i], &v.base.Services[i], groups, s.Servers[:0])
+		f(&s)
 	}
-	return out
 }
 
-func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string) api.Service {
+// service returns the state of a service, whose real servers it appends to servers.
+func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string, servers []api.Server) api.Service {
 	s := api.Service{Name: full.Name, Service: full.Endpoint(), Scheduler: full.Scheduler, Pool: full.Pool, Group: groups[full.VIP()],
-		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In,
-		Servers:    make([]api.Server, 0, len(full.RealServers)),
-		MinServers: full.MinServers}
+		Command: plan.Op{Kind: plan.AddService, Service: full.Service}.String(), State: api.In, Servers: servers, MinServers: full.MinServers}
 	key := full.Key.String()
+	v.local.load(full.Key, key, v.drains)
 	from := v.node // the director whose connection counts are shown
 	if v.active != nil {
 		s.Active = v.active[s.Group]
@@ -248,9 +267,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	if x, ok := v.loads[svc.Key][r.DestKey]; ok {
 		d.Adaptive = &api.Adaptive{Factor: x.Factor, Load: round3(x.Load), Mean: round3(x.Mean), Text: health.Adaption(x)}
 	}
-	if x, ok := v.checks[svc.Key][r.DestKey]; ok {
-		d.LastCheck = new(x)
-	}
+	d.LastCheck = v.local.lastCheck(r.DestKey)
 	member := a != nil && a.agent.InPool(svc.Pool) && a.name == r.Name
 	d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member)...)
 	if a != nil {
@@ -284,7 +301,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 // if its checks are among the reasons.
 func (v *view) stateSince(svc *spec.Service, r *spec.RealServer, d *api.Server, verdict *health.Verdict, byChecks bool) (since *time.Time) {
 	if t, ok := v.since.of(serverState{svc.Key, r.DestKey, intendedState(r.InForce())}); ok {
-		since = &t
+		since = new(t)
 	}
 	wasDown := verdict.State == health.Up && d.LastCheck != nil && d.LastCheck.Failures > 0
 	switch {

@@ -2,6 +2,8 @@ package apiserver
 
 import (
 	"fmt"
+	"iter"
+	"maps"
 	"net/netip"
 	"strings"
 	"testing"
@@ -189,7 +191,9 @@ func TestServicesChecked(t *testing.T) {
 	if d := s.Servers[1]; d.Since == nil || !d.Since.Equal(since) {
 		t.Errorf("out since %v", d.Since)
 	}
-	v.checks = map[ipvs.Key]map[ipvs.DestKey]health.LastCheck{svc.Key: {key(0): {Failures: 1}}}
+	v.local = newServiceCursor(nil, func(ipvs.Key, func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, health.LastCheck] {
+		return maps.All(map[ipvs.DestKey]health.LastCheck{key(0): {Failures: 1}})
+	})
 	if d := v.services()[0].Servers[0]; d.Since == nil || !d.Since.Equal(since) {
 		t.Errorf("in again since %v", d.Since)
 	}

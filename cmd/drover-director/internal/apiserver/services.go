@@ -74,36 +74,10 @@ func (s *Server) Services(ctx context.Context) (*api.Services, error) { return s
 
 // services returns the state of the services. Without peers, it has the weights and counters of this director.
 func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error) {
-	table, unlisted := s.kernel.Services(ctx)
-	st, err := s.controller.Status(ctx)
+	v, out, err := s.listedView(ctx, peers)
 	if err != nil {
 		return nil, err
 	}
-	if unlisted != nil && st.Reconcile.Error == "" { // otherwise the status reports the cause, and the table is assumed to be as specified
-		return nil, unlisted
-	}
-	v := &view{now: time.Now(), errors: st.Errors, problems: st.Problems, drains: drainsOf(st), health: s.health.View(),
-		loads: s.health.Adapted(), checks: s.health.LastChecks()}
-	out := &api.Services{When: v.now}
-	v.node, out.Node, v.standalone = s.director.Settings.Name, s.director.Settings.Name, s.director.Settings.Standalone
-	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), !peers, localAddresses()
-	if peers {
-		v.tables, out.Missing = s.tables(ctx)
-	}
-	if unlisted == nil {
-		v.tables[v.node] = countersOf(table, v.drains)
-	}
-	for name := range v.tables {
-		out.Counted = append(out.Counted, name)
-	}
-	slices.Sort(out.Counted)
-	v.agents, v.routing, v.synced = s.agents(), s.routing(), s.director.Settings.Sync.Enabled
-	if v.active, err = s.activeDirectors(ctx); err != nil {
-		return nil, err
-	}
-	v.base, v.full = s.specifications()
-	v.lacking = s.director.Members.Lacking(v.base)
-	v.since, out.Version = s.stateTimes.all(), s.named(s.director.Specification.Source()).Version
 	out.Services = v.services()
 	if sources := v.base.Sources; len(sources) > 0 {
 		written := s.director.Specification.Written().Spec.Addresses()
@@ -112,6 +86,47 @@ func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error
 		}
 	}
 	return out, nil
+}
+
+// listedView lists the kernel's table, and returns the result of newView.
+func (s *Server) listedView(ctx context.Context, peers bool) (*view, *api.Services, error) {
+	table, unlisted := s.kernel.Services(ctx)
+	return s.newView(ctx, table, unlisted, peers)
+}
+
+// newView returns the inputs of the list of services, and that list without its services. unlisted is the error of the listing table.
+func (s *Server) newView(ctx context.Context, table []ipvs.ServiceEntry, unlisted error, peers bool) (*view, *api.Services, error) {
+	st, err := s.controller.StatusWithoutChecks(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if unlisted != nil && st.Reconcile.Error == "" { // otherwise the status reports the cause, and the table is assumed to be as specified
+		return nil, nil, unlisted
+	}
+	v := &view{now: time.Now(), errors: st.Errors, problems: st.Problems, drains: drainsOf(st), health: s.health.View(),
+		loads: s.health.Adapted()}
+	out := &api.Services{When: v.now}
+	v.node, out.Node, v.standalone = s.director.Settings.Name, s.director.Settings.Name, s.director.Settings.Standalone
+	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), !peers, localAddresses()
+	if peers {
+		v.tables, out.Missing = s.tables(ctx)
+	}
+	v.local = newServiceCursor(table, s.health.LastChecksOf)
+	if unlisted == nil {
+		v.tables[v.node] = v.local.table
+	}
+	for name := range v.tables {
+		out.Counted = append(out.Counted, name)
+	}
+	slices.Sort(out.Counted)
+	v.agents, v.routing, v.synced = s.agents(), s.routing(), s.director.Settings.Sync.Enabled
+	if v.active, err = s.activeDirectors(ctx); err != nil {
+		return nil, nil, err
+	}
+	v.base, v.full = s.specifications()
+	v.lacking = s.director.Members.Lacking(v.base)
+	v.since, out.Version = s.stateTimes.all(), s.named(s.director.Specification.Source()).Version
+	return v, out, nil
 }
 
 // localAddresses returns a function that reports whether an address is on an interface of this host. It lists them on first use.
@@ -213,7 +228,7 @@ func (s *Server) serveTable(ctx context.Context, from string, request []byte) ([
 		if err != nil {
 			return nil, err
 		}
-		st, err := s.controller.Status(ctx)
+		st, err := s.controller.BriefStatus(ctx)
 		if err != nil { // the controller is busy: return the counters without drains
 			st = &controller.Status{}
 		}

@@ -26,21 +26,30 @@ const (
 
 // site returns the inputs of the verdict. It does not query other nodes.
 func (s *Server) site(ctx context.Context) (*verdict.Site, error) {
-	st, err := s.Status(ctx)
+	site, err := s.siteWithoutServices(ctx)
 	if err != nil {
-		return nil, err
-	}
-	site := &verdict.Site{Local: verdict.LocalOf(st), Now: time.Now()}
-	if site.Cluster, err = s.LocalCluster(ctx); err != nil {
 		return nil, err
 	}
 	site.Services, err = s.services(ctx, false)
 	return site, err
 }
 
+// siteWithoutServices returns the inputs of the verdict whose size does not depend on the number of real servers.
+func (s *Server) siteWithoutServices(ctx context.Context) (*verdict.Site, error) {
+	st, err := awaitStatus(ctx, s.controller.StatusWithoutChecks)
+	if err != nil {
+		return nil, err
+	}
+	site := &verdict.Site{Local: verdict.LocalOf(st), Now: time.Now()}
+	if site.Cluster, err = s.clusterWithoutChecks(ctx); err != nil {
+		return nil, err
+	}
+	return site, nil
+}
+
 // Verdict returns whether clients are served, and whether they would still be after one more failure.
 func (s *Server) Verdict(ctx context.Context) (*api.Verdict, error) {
-	site, err := s.site(ctx)
+	site, _, err := s.survey(ctx, nil)
 	if err != nil {
 		v := verdict.Unavailable(err)
 		return &v, nil
@@ -51,13 +60,13 @@ func (s *Server) Verdict(ctx context.Context) (*api.Verdict, error) {
 
 // alive returns an error if the reconcile loop does not respond.
 func (s *Server) alive(ctx context.Context) error {
-	_, err := s.Status(ctx)
+	_, err := awaitStatus(ctx, s.controller.BriefStatus)
 	return err
 }
 
 // ready returns why this director could not serve its VIPs. A standby that could take over is ready.
 func (s *Server) ready(ctx context.Context) error {
-	st, err := s.Status(ctx)
+	st, err := awaitStatus(ctx, s.controller.StatusWithoutChecks)
 	switch {
 	case err != nil:
 		return err
@@ -68,7 +77,7 @@ func (s *Server) ready(ctx context.Context) error {
 	case s.director.Specification.Source().Hash == "":
 		return errors.New("the director has no specification yet")
 	}
-	c, err := s.LocalCluster(ctx)
+	c, err := s.clusterWithoutChecks(ctx)
 	if err != nil {
 		return err
 	}
@@ -78,13 +87,13 @@ func (s *Server) ready(ctx context.Context) error {
 // WatchVerdict adds an event for each change of the verdict's state, until ctx ends.
 func (s *Server) WatchVerdict(ctx context.Context) {
 	w := verdictWatch{reported: api.Healthy}
+	schedule := surveySchedule{listings: s.listings}
 	for pause := verdictInterval; ; {
-		select {
-		case <-ctx.Done():
+		listing := schedule.await(ctx, pause)
+		if ctx.Err() != nil {
 			return
-		case <-time.After(pause):
 		}
-		site, err := s.site(ctx)
+		site, servers, err := s.survey(ctx, listing)
 		if err != nil {
 			continue
 		}
@@ -94,17 +103,9 @@ func (s *Server) WatchVerdict(ctx context.Context) {
 		}
 		pause = verdictInterval
 		if v.State == w.reported { // otherwise the next evaluation confirms a change
-			pause = verdictPause(site.Services)
+			pause = min(verdictInterval+verdictPerServer*time.Duration(servers), maxVerdictInterval)
 		}
 	}
-}
-
-func verdictPause(list *api.Services) time.Duration {
-	pause := verdictInterval
-	for i := range list.Services {
-		pause += verdictPerServer * time.Duration(len(list.Services[i].Servers))
-	}
-	return min(pause, maxVerdictInterval)
 }
 
 // verdictWatch filters short changes of the verdict, such as a failover.

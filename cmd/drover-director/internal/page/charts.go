@@ -26,11 +26,9 @@ func charts(d *apiserver.Server) *web.Charts {
 			{Name: "Slowest health check", Unit: "s", Kind: trends.Peak},
 		},
 		Rows: func(ctx context.Context) (map[string]trends.Row, error) {
-			list, err := d.Services(ctx)
-			if err != nil {
-				return nil, err
-			}
-			return chartRows(list), nil
+			var rows map[string]trends.Row
+			err := d.ObserveServices(ctx, newChartRows(func(all map[string]trends.Row) { rows = all }))
+			return rows, err
 		},
 		Marks: func(r *trends.Recorder) {
 			for _, x := range d.Events() {
@@ -42,29 +40,45 @@ func charts(d *apiserver.Server) *web.Charts {
 	}
 }
 
-// chartRows returns the values of each service, and the totals under "". A real server that is out of several services counts once.
-func chartRows(list *api.Services) map[string]trends.Row {
-	rows := make(map[string]trends.Row, len(list.Services)+1)
-	basis := strings.Join(list.Counted, ",")
-	out := make(map[string]bool)
-	connections, slowest := 0.0, 0.0
-	for i := range list.Services {
-		s := &list.Services[i]
-		unserved, took := 0.0, 0.0
-		for _, r := range s.Servers {
-			if r.State == api.Out && r.Drain == nil {
-				unserved++
-				out[r.Name] = true
-			}
-			if r.LastCheck != nil {
-				took = max(took, r.LastCheck.Took)
-			}
+// chartRows collects the values of each service, and the totals under "". A real server that is out of several services counts once.
+type chartRows struct {
+	rows                 map[string]trends.Row
+	out                  map[string]bool // names of real servers
+	connections, slowest float64
+	done                 func(map[string]trends.Row)
+}
+
+// newChartRows returns an observer that calls done with the rows of all services.
+func newChartRows(done func(map[string]trends.Row)) apiserver.ServiceObserver {
+	return &chartRows{rows: make(map[string]trends.Row), out: make(map[string]bool), done: done}
+}
+
+// Add implements [apiserver.ServiceObserver].
+func (c *chartRows) Add(s *api.Service) {
+	unserved, took := 0.0, 0.0
+	for i := range s.Servers {
+		r := &s.Servers[i]
+		if r.State == api.Out && r.Drain == nil {
+			unserved++
+			c.out[r.Name] = true
 		}
-		current := float64(s.Counts.Active + s.Counts.Inactive)
-		rows[s.Service] = trends.Row{Basis: basis, Values: []float64{float64(s.Traffic.Connections), current, unserved, took}}
-		connections += current
-		slowest = max(slowest, took)
+		if r.LastCheck != nil {
+			took = max(took, r.LastCheck.Took)
+		}
 	}
-	rows[""] = trends.Row{Basis: basis, Values: []float64{0, connections, float64(len(out)), slowest}}
-	return rows
+	current := float64(s.Counts.Active + s.Counts.Inactive)
+	c.rows[s.Service] = trends.Row{Values: []float64{float64(s.Traffic.Connections), current, unserved, took}}
+	c.connections += current
+	c.slowest = max(c.slowest, took)
+}
+
+// End implements [apiserver.ServiceObserver].
+func (c *chartRows) End(counted []string) {
+	c.rows[""] = trends.Row{Values: []float64{0, c.connections, float64(len(c.out)), c.slowest}}
+	basis := strings.Join(counted, ",")
+	for name, row := range c.rows {
+		row.Basis = basis
+		c.rows[name] = row
+	}
+	c.done(c.rows)
 }

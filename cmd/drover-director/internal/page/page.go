@@ -22,7 +22,7 @@ const (
 // New returns the web page of a director. metrics serves /metrics.
 func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site {
 	changes := changer{director: d, log: log}
-	return web.New(web.Options{
+	site := web.New(web.Options{
 		Change: changes.change, API: d.UserHandler(),
 		Kind: "director", Version: app.Version(), Default: settings.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
 		Parts: []web.Part{
@@ -42,6 +42,8 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 		},
 		Charts: charts(d),
 	})
+	d.ShareSurveys(func() apiserver.ServiceObserver { return newChartRows(site.Record) })
+	return site
 }
 
 // part returns a part of the page: the result of get as JSON, without some keys.

@@ -1,0 +1,110 @@
+package apiserver
+
+import (
+	"context"
+	"time"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// listingGrace is how much longer than maxVerdictInterval the verdict waits for a listing of the controller, which has the same interval.
+const listingGrace = 2 * time.Second
+
+// ServiceObserver receives the states of all services, one at a time.
+type ServiceObserver interface {
+	// Add receives the next service. It must not keep the service or its list of real servers.
+	Add(*api.Service)
+	// End is called after the last service, with the names of the directors whose counters are included.
+	End(counted []string)
+}
+
+// ObserveServices passes the result of [Server.Services] to o, without the owners of the services and with a fraction of the memory.
+func (s *Server) ObserveServices(ctx context.Context, o ServiceObserver) error {
+	v, head, err := s.listedView(ctx, true)
+	if err != nil {
+		return err
+	}
+	v.eachService(o.Add)
+	o.End(head.Counted)
+	return nil
+}
+
+// ShareSurveys makes [Server.WatchVerdict] pass the services of a large standalone site to a new observer once a minute, which then need
+// not call [Server.ObserveServices]. Call it before WatchVerdict.
+func (s *Server) ShareSurveys(newObserver func() ServiceObserver) { s.newObserver = newObserver }
+
+// OfferListing offers a current listing of the kernel's table to [Server.WatchVerdict]. It does not block.
+func (s *Server) OfferListing(listing []ipvs.ServiceEntry) {
+	select {
+	case s.listings <- listing:
+	default:
+	}
+}
+
+// surveySchedule decides when WatchVerdict evaluates the site.
+type surveySchedule struct {
+	listings <-chan []ipvs.ServiceEntry
+	borrowed bool // the last survey used a listing of the controller
+}
+
+// await waits until the next survey is due, and returns the listing for it; nil if the survey must list the table. At the maximum pause,
+// surveys follow the listings of the controller, because a listing is most of their cost.
+func (w *surveySchedule) await(ctx context.Context, pause time.Duration) (listing []ipvs.ServiceEntry) {
+	var offered <-chan []ipvs.ServiceEntry
+	var listen <-chan time.Time
+	if pause >= maxVerdictInterval {
+		pause += listingGrace
+		if w.borrowed { // the controller lists the table more often while it changes
+			listen = time.After(maxVerdictInterval / 2)
+		} else {
+			offered = w.listings
+		}
+	}
+	w.borrowed = false
+	for due := time.After(pause); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-due:
+			return nil
+		case <-listen:
+			offered = w.listings
+		case listing = <-offered:
+			w.borrowed = true
+			return listing
+		}
+	}
+}
+
+// survey is like [Server.site], but tallies the services instead of keeping them. It lists the table if listing is nil. servers is the
+// number of real servers.
+func (s *Server) survey(ctx context.Context, listing []ipvs.ServiceEntry) (site *verdict.Site, servers int, err error) {
+	if site, err = s.siteWithoutServices(ctx); err != nil {
+		return nil, 0, err
+	}
+	var observer ServiceObserver
+	var unlisted error
+	if listing == nil {
+		listing, unlisted = s.kernel.Services(ctx)
+	} else if s.newObserver != nil && s.director.Settings.Standalone { // in a cluster, observers need the counters of all directors
+		observer = s.newObserver()
+	}
+	v, head, err := s.newView(ctx, listing, unlisted, false)
+	if err != nil {
+		return nil, 0, err
+	}
+	site.Tally = new(verdict.Tally)
+	v.eachService(func(svc *api.Service) {
+		servers += len(svc.Servers)
+		site.Tally.Add(svc)
+		if observer != nil {
+			observer.Add(svc)
+		}
+	})
+	if observer != nil {
+		observer.End(head.Counted)
+	}
+	return site, servers, nil
+}

@@ -1,0 +1,102 @@
+package apiserver
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+func TestSurveySchedule(t *testing.T) {
+	const second = time.Second
+	for _, tc := range []struct {
+		name          string
+		pause, offers time.Duration // offers is the interval of the controller's listings
+		want          []time.Duration
+		borrowed      bool
+	}{
+		{"a small site", 2 * second, 700 * time.Millisecond, []time.Duration{2 * second, 4 * second}, false},
+		{"an idle controller", time.Minute, time.Minute, []time.Duration{60 * second, 120 * second, 180 * second}, true},
+		{"a busy controller", time.Minute, 7 * second, []time.Duration{7 * second, 42 * second, 77 * second}, true},
+		{"no listings", time.Minute, time.Hour, []time.Duration{62 * second, 124 * second}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, start := New(Options{}), time.Now()
+			go func() {
+				for {
+					select {
+					case <-t.Context().Done():
+						return
+					case <-time.After(tc.offers):
+						s.OfferListing([]ipvs.ServiceEntry{{}})
+					}
+				}
+			}()
+			schedule := surveySchedule{listings: s.listings}
+			for _, want := range tc.want {
+				if listing := schedule.await(t.Context(), tc.pause); time.Since(start) != want || (listing != nil) != tc.borrowed {
+					t.Errorf("%s: a survey after %s with the listing %v, want %s", tc.name, time.Since(start), listing, want)
+				}
+			}
+		})
+	}
+}
+
+// serviceList is a [ServiceObserver] that keeps everything.
+type serviceList struct{ api.Services }
+
+func (l *serviceList) Add(s *api.Service) {
+	kept := *s
+	kept.Servers = slices.Clone(s.Servers)
+	l.Services.Services = append(l.Services.Services, kept)
+}
+
+func (l *serviceList) End(counted []string) { l.Counted = counted }
+
+// A survey takes the state of each service from its listing, and passes it to the verdict and the observer.
+func TestSurveyUsesItsListing(t *testing.T) {
+	d, _, _ := running(t, t.TempDir(), `director: {interface: eth0, socket: ""}
+vips: [192.0.2.10]
+services:
+  - {name: web, address: 192.0.2.10, port: 80, real_servers: [10.0.0.11, 10.0.0.12]}
+  - {name: lost, address: 192.0.2.10, port: 81, real_servers: [10.0.0.11]}
+  - {name: partial, address: 192.0.2.10, port: 82, real_servers: [10.0.0.11, 10.0.0.12]}
+`)
+	<-d.director.Ready()
+	_, full := d.specifications()
+	entry := func(service, servers int) ipvs.ServiceEntry {
+		svc := &full.Services[service]
+		e := ipvs.ServiceEntry{Service: svc.Service}
+		for _, r := range svc.RealServers[:servers] {
+			e.Destinations = append(e.Destinations, ipvs.DestinationEntry{Destination: r.Destination, Counts: ipvs.Counts{Active: 3}})
+		}
+		return e
+	}
+	var seen serviceList
+	d.ShareSurveys(func() ServiceObserver { return &seen })
+	site, servers, err := d.survey(t.Context(), []ipvs.ServiceEntry{entry(0, 2), entry(2, 1)})
+	if err != nil || servers != 5 || len(seen.Counted) != 1 {
+		t.Fatalf("%d real servers, counters of %v: %v", servers, seen.Counted, err)
+	}
+	var states []string
+	var active []uint64
+	for _, s := range seen.Services.Services {
+		active = append(active, s.Counts.Active)
+		for _, r := range s.Servers {
+			states = append(states, r.State)
+		}
+	}
+	if !slices.Equal(states, []string{api.In, api.In, api.Out, api.In, api.Out}) || !slices.Equal(active, []uint64{6, 0, 3}) {
+		t.Errorf("states %v, connections %v", states, active)
+	}
+	got := verdict.Of(site)
+	site.Tally, site.Services = nil, &seen.Services
+	if want := verdict.Of(site); !reflect.DeepEqual(got, want) || len(got.Problems) < 3 {
+		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
