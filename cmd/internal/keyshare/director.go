@@ -139,20 +139,23 @@ func (d *Director) Run(ctx context.Context) {
 	defer stop()
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
-	for {
+	for due := tick.C; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-records:
 		case <-d.changed:
-		case <-tick.C:
+		case <-due:
 		}
-		d.update(ctx)
+		due = tick.C
+		if !d.update(ctx) { // the first member of a pool arrives with a record
+			due, d.active = nil, time.Time{}
+		}
 	}
 }
 
-// update updates the keys of all pools.
-func (d *Director) update(ctx context.Context) {
+// update updates the keys of all pools, and reports whether there are any pools.
+func (d *Director) update(ctx context.Context) bool {
 	epoch, active := d.o.Active()
 	switch {
 	case !active:
@@ -177,6 +180,7 @@ func (d *Director) update(ctx context.Context) {
 		d.updatePool(ctx, pool, used, members, epoch, active)
 	}
 	d.publish()
+	return len(pools) > 0
 }
 
 // updatePool updates the keys of one pool.
