@@ -111,6 +111,9 @@ func (l *Poller) established(a *attempt, events uint32, absent time.Duration) {
 	var errno unix.Errno
 	if events&(unix.EPOLLERR|unix.EPOLLHUP) != 0 {
 		errno = a.socket.pendingError()
+		if a.Target.Check.Kind == spec.CheckTCP && resetAfterAccept(errno) {
+			errno = 0
+		}
 	}
 	if (errno == 0 || errno == unix.ECONNREFUSED) && !l.reachedTarget(a, errno == 0) {
 		l.release(a)

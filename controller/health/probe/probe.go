@@ -269,6 +269,9 @@ func (w *wire) source() (netip.Addr, error) {
 // the server. After steps it closes the connection normally, so that a final QUIT is delivered.
 func (w *wire) tcp(ctx context.Context) error {
 	c, err := w.dial(ctx, "tcp")
+	if w.target.Check.Steps == "" && resetAfterAccept(err) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -280,6 +283,12 @@ func (w *wire) tcp(ctx context.Context) error {
 		_ = t.SetLinger(0)
 	}
 	return c.Close()
+}
+
+// resetAfterAccept reports whether an error of connecting means that the server has accepted the connection and then reset it. A reset
+// instead of the handshake is ECONNREFUSED. A plain TCP check must pass, as it does if the reset arrives a little later.
+func resetAfterAccept(err error) bool {
+	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // late reports whether err was caused by the timeout; connections may report that slightly before ctx ends.
