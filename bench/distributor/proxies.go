@@ -36,7 +36,11 @@ func competitors(dir, prefix string, o options, all configurations, servers []st
 	}
 	add := func(p *proxy, id, config string) error {
 		ports := free[3*len(out):]
-		file := filepath.Join(dir, prefix+id+".conf")
+		// Each proxy has its own directory. The distributor watches that of its configuration, so the logs of the others would wake it.
+		file := filepath.Join(dir, prefix+id, "proxy.conf")
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
 		p.port, p.secure, p.rsa, p.log, p.command = ports[0], ports[1], ports[2], file+".access", append(p.command, file)
 		out = append(out, p)
 		config = strings.NewReplacer(append(servers, "${threads}", strconv.Itoa(o.threads), "${dir}", dir, "${log}", p.log,
@@ -113,22 +117,22 @@ backend grpc
   proxy_set_header Connection ""; proxy_set_header Host $http_host; proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
   server {
     listen 127.0.0.1:${http} reuseport backlog=4096;
-    listen 127.0.0.1:${https} ssl http2 reuseport backlog=4096; ssl_certificate site.crt; ssl_certificate_key site.key;
+    listen 127.0.0.1:${https} ssl http2 reuseport backlog=4096; ssl_certificate ../site.crt; ssl_certificate_key ../site.key;
     location /redirect { return 302 https://$host$request_uri; }
     location /api/ { proxy_pass http://api; }
     location /shop.Cart/ { grpc_pass grpc://grpc; }
     location / { proxy_pass http://app; }
   }
   server {
-    listen 127.0.0.1:${rsa} ssl http2 reuseport backlog=4096; ssl_certificate rsa.crt; ssl_certificate_key rsa.key;
+    listen 127.0.0.1:${rsa} ssl http2 reuseport backlog=4096; ssl_certificate ../rsa.crt; ssl_certificate_key ../rsa.key;
     location / { proxy_pass http://app; }
   }`,
 	drover: `distributor: {threads: ${threads}, socket: "", engine: ${engine}}
 http: {listen: ""}
 listeners:
   - {address: 127.0.0.1, port: ${http}}
-  - {address: 127.0.0.1, port: ${https}, protocol: https, certificates: [{cert: site.crt, key: site.key}]}
-  - {address: 127.0.0.1, port: ${rsa}, protocol: https, certificates: [{cert: rsa.crt, key: rsa.key}]}
+  - {address: 127.0.0.1, port: ${https}, protocol: https, certificates: [{cert: ${dir}/site.crt, key: ${dir}/site.key}]}
+  - {address: 127.0.0.1, port: ${rsa}, protocol: https, certificates: [{cert: ${dir}/rsa.crt, key: ${dir}/rsa.key}]}
 pools:
   - {name: app, port: ${app}, real_servers: [127.0.0.1]}
   - {name: api, port: ${api}, real_servers: [127.0.0.1]}

@@ -124,13 +124,13 @@ backend app
   upstream app { server 127.0.0.1:${pages}; keepalive 256; keepalive_requests 1000000000; }
   server {
     listen 127.0.0.1:${http};
-    listen 127.0.0.1:${https} ssl http2 reuseport backlog=4096; ssl_certificate site.crt; ssl_certificate_key site.key;
+    listen 127.0.0.1:${https} ssl http2 reuseport backlog=4096; ssl_certificate ../site.crt; ssl_certificate_key ../site.key;
     access_log ${log} combined buffer=32k flush=1s;
     limit_req zone=clients burst=1000000 nodelay;
     proxy_set_header Connection ""; proxy_set_header Host $http_host; proxy_set_header X-Forwarded-For $remote_addr;
     proxy_set_header X-Real-IP $remote_addr; proxy_set_header X-Debug ""; proxy_hide_header X-Powered-By;
     add_header Strict-Transport-Security max-age=31536000; add_header X-Content-Type-Options nosniff;
-    proxy_ssl_verify on; proxy_ssl_name localhost; proxy_ssl_trusted_certificate site.crt;
+    proxy_ssl_verify on; proxy_ssl_name localhost; proxy_ssl_trusted_certificate ../site.crt;
     proxy_ssl_protocols TLSv1.3; proxy_ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;
     gzip on; gzip_types application/json; gzip_vary on;
 ` + lines(`    location ~ "%s" { return 403; }`, siteRegexps) + lines("    location %s/ { proxy_pass https://app; }", sitePrefixes) + "  }",
@@ -141,13 +141,13 @@ listeners:
   - address: 127.0.0.1
     port: ${https}
     protocol: https
-    certificates: [{cert: site.crt, key: site.key}]
+    certificates: [{cert: ${dir}/site.crt, key: ${dir}/site.key}]
     rate_limit: 1000000/s
     compression: true
     request_headers: {set: {X-Real-IP: "{client}"}, remove: X-Debug}
     response_headers: {set: {Strict-Transport-Security: max-age=31536000, X-Content-Type-Options: nosniff}, remove: X-Powered-By}
 pools:
-  - {name: app, port: ${pages}, protocol: https, tls: {server_name: localhost, ca: site.crt}, real_servers: [127.0.0.1]}
+  - {name: app, port: ${pages}, protocol: https, tls: {server_name: localhost, ca: ${dir}/site.crt}, real_servers: [127.0.0.1]}
 routes:
 ` + lines("  - {path: {regexp: '%s'}, answer: 403}", siteRegexps) + lines("  - {path: %s, pool: app}", sitePrefixes),
 }
