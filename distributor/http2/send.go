@@ -45,8 +45,8 @@ func (c *Conn) Send(s *Stream, b []byte, end bool) int {
 	return sent
 }
 
-// SendVector is like [Conn.Send], but does not copy b, which must not be empty. It appends all output so far to vector, as parts of b and of
-// Out, and empties Out. The caller must write these parts before it uses c again.
+// SendVector is like [Conn.Send], but does not copy b, which must not be empty. If it can send anything, it appends all output so far to
+// vector, as parts of b and of Out, and empties Out. The caller must write these parts before it uses c again.
 func (c *Conn) SendVector(vector [][]byte, s *Stream, b []byte, end bool) (_ [][]byte, sent int) {
 	if s.localEnded {
 		return vector, len(b)
@@ -65,8 +65,8 @@ func (c *Conn) SendVector(vector [][]byte, s *Stream, b []byte, end bool) (_ [][
 	return vector, sent
 }
 
-// appendDataHeader appends the header of a DATA frame for as many of the remaining bytes as the windows allow, and returns their number. If that is
-// 0, it appends nothing.
+// appendDataHeader appends the header of a DATA frame for as many of the remaining bytes as the windows allow, and returns their number.
+// If that is 0, it appends nothing.
 func (c *Conn) appendDataHeader(s *Stream, remaining int, end bool) int {
 	n := int(min(int64(remaining), maxFrame, s.window, c.window))
 	if n <= 0 {

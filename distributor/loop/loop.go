@@ -4,14 +4,12 @@
 package loop
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -64,6 +62,7 @@ type Loop struct {
 	next     int64   // no timeout expires before this time
 	looked   int64   // last check of the timeouts
 	now      int64
+	pause    int64 // last interval between two turns that exceeded hiddenWait, in ms
 	serial   uint32
 	open     int
 	dialed   int // open connections that this side has initiated
@@ -209,7 +208,8 @@ func (l *Loop) Run() error {
 			return fmt.Errorf("failed to wait for events: %w", err)
 		}
 		began := time.Since(started)
-		l.now, l.spent = int64(began/time.Millisecond)+1, 0
+		l.setClock(began)
+		l.spent = 0
 		for i := range max(n, 0) {
 			l.event(&l.events[i])
 		}
@@ -226,34 +226,6 @@ func (l *Loop) Run() error {
 		l.call(l.TurnEnded)
 	}
 	return nil
-}
-
-// hidden is the time in ms for which a loop waits without informing the Go runtime. See [Loop.wait].
-const hidden = 8
-
-// wait waits for events for up to ms milliseconds; -1 means forever. First it blocks in a raw system call, which looks like a computation
-// to the Go runtime. If the runtime knew, its monitor would take away the processor (P) and look for blocked threads every 20 µs, which
-// costs a tenth of the CPU time of a loop under load. A garbage collection interrupts the call with a signal.
-func (l *Loop) wait(ms int) (int, error) {
-	limit := hidden
-	if ms >= 0 {
-		limit = min(ms, hidden)
-	}
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epfd), uintptr(unsafe.Pointer(&l.events[0])), uintptr(len(l.events)), uintptr(limit), 0, 0)
-	if errno != 0 && errno != unix.EINTR {
-		return 0, errno
-	}
-	if errno != 0 {
-		n = 0
-	}
-	if n > 0 || ms == limit {
-		return int(n), nil
-	}
-	known, err := unix.EpollWait(l.epfd, l.events, ms)
-	if errors.Is(err, unix.EINTR) {
-		return 0, nil
-	}
-	return known, err
 }
 
 func (l *Loop) shutdown() {

@@ -6,8 +6,8 @@ const batchSize = 128 << 10
 // Encrypted reports whether the connection uses TLS.
 func (c *Conn) Encrypted() bool { return c.secure != nil }
 
-// WriteVector is like a [Conn.Write] of all parts joined together. On a connection with TLS, it encrypts them through one buffer of the size
-// of a record, which stays in the CPU's cache, and sends small amounts at the end of the turn.
+// WriteVector is like a [Conn.Write] of all parts joined together. On a connection with TLS, it encrypts them through one buffer for a
+// record, which stays in the CPU's cache, and sends small amounts at the end of the turn.
 func (c *Conn) WriteVector(parts [][]byte) {
 	s := c.secure
 	if s == nil || s.keeps || s.by != nil || s.err != nil || s.again.active() {
