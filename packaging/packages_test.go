@@ -34,7 +34,7 @@ func TestReproducible(t *testing.T) {
 	copied := t.TempDir()
 	run(t, "sh", "-c", `cd .. && git ls-files -co --exclude-standard -z | tar -c --null -T - | tar -x -C "$1"`, "sh", copied)
 	first, second := build(t, "..", known...), build(t, copied, known...)
-	if len(first) != 8 {
+	if len(first) != 3*2*2 { // drover, drover-lab and drover-kubernetes, as deb and rpm, for two architectures
 		t.Errorf("%d packages", len(first))
 	}
 	for name, b := range first {
