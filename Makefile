@@ -21,7 +21,8 @@
 #   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
 #   make soak-import       compare imported configurations with nginx and HAProxy
 #   make soak-kubernetes   directors in front of a real API server and kube-proxies, from conda-forge; needs root and micromamba
-#   make soak-labs         the long labs with real applications, the alerts, and all other labs behind firewalls and on this host's release
+#   make soak-labs         the long labs with real applications, the alerts, and all other labs on this host's release
+#   make soak-firewalls    the labs behind the rules of ufw and firewalld
 #   make soak-repeat       every lab ten times
 #   make page-test  test the web pages in Chromium, and the metrics in Prometheus
 #   make app-test   test Ghost, JupyterLab and Gitea behind the distributor in Chromium; installs them from conda-forge and npm into build/applications
@@ -186,7 +187,7 @@ faults: newest
 	  $(LAB) faults --kernel uml --rounds $(ROUNDS) --out $(BUILD)/$$group examples/testdata/$$group/* || failed="$$failed $$group"; done; \
 	if [ -n "$$failed" ]; then echo "not as expected:$$failed" >&2; exit 1; fi
 
-SOAK := soak-cluster soak-kernel soak-distributor soak-import soak-kubernetes soak-labs soak-repeat soak-fuzz
+SOAK := soak-cluster soak-kernel soak-distributor soak-import soak-kubernetes soak-labs soak-firewalls soak-repeat soak-fuzz
 
 .PHONY: $(SOAK) soak-tools
 
@@ -211,7 +212,7 @@ soak-cluster: soak-tools
 
 soak-kernel: soak-tools
 	$(MAKE) kernel-test NEWEST=$(DROVER_UML)
-	$(GO) test -count=1 -run 'GeneratedLines|MatchesIpvsadm' -timeout 25m $(KERNEL) ./ipvs/ipvsadm/dropin -args -lines 5000 -all
+	DROVER_UML=$(FAST) $(GO) test -count=1 -run 'GeneratedLines|MatchesIpvsadm' -timeout 25m $(KERNEL) ./ipvs/ipvsadm/dropin -args -lines 5000 -all
 	$(GO) test -count=1 -run KernelImport -timeout 25m $(KERNEL) ./cmd/drover -args -samples
 	$(GO) test -count=1 -run 'KilledAtRandomMoments|BadFileAtStart|RestartWithRouters' -timeout 15m $(KERNEL) ./cmd/drover-director -args -kills 40 -one-in 1
 	$(GO) test -count=1 -v -run 'ActiveKilledDuringChanges|ColdStart|TruncatedState|FullDisk' -timeout 20m -tags 'kernel soak' $(IN_KERNEL) ./cmd/drover-director -args -active-kills 50
@@ -244,6 +245,8 @@ soak-labs: soak-tools
 	$(MAKE) lab-test NEWEST=$(DROVER_UML) LONG_LABS=
 	$(LAB) run --kernel uml --out $(BUILD)/soak $(wildcard examples/testdata/soak/*)
 	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND) -tags 'lab soak' -run 'TestReadmeLabs|TestRecipes$$' ./examples
+
+soak-firewalls: soak-tools
 	for f in ufw firewalld; do $(LAB) run --kernel uml --firewall $$f $(dir $(wildcard examples/*/lab.yaml)) || exit 1; done
 
 soak-repeat: soak-tools
