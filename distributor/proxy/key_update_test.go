@@ -48,7 +48,8 @@ func (k *keyUpdater) update() {
 func TestKeyUpdatesAreLimited(t *testing.T) {
 	cert, key := certificateFiles(t)
 	port := backend(t, func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) })
-	_, at := oneLoop(t, fmt.Sprintf(", protocol: https, certificates: [{cert: %s, key: %s}]", cert, key), localPool("a", port, ""), "{pool: a}")
+	listener := fmt.Sprintf(", protocol: https, certificates: [{cert: %s, key: %s}]", cert, key)
+	_, at := oneLoop(t, listener, localPool("a", port, ""), "{pool: a}")
 	for updates, served := range map[int]bool{10: true, 1000: false} {
 		var log bytes.Buffer
 		raw := nettest.Dial(t, at)
