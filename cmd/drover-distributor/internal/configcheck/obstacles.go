@@ -2,10 +2,13 @@ package configcheck
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"strconv"
+	"strings"
+	"sync"
 
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/distributor/config"
@@ -38,14 +41,15 @@ func Obstacles(path string, strict bool) []string {
 	return append(out, occupiedAddresses(f)...)
 }
 
-// occupiedAddresses returns the addresses of listeners that another program uses. While a distributor runs, they are assumed to be its own.
+// occupiedAddresses returns the addresses of listeners that another program than a distributor uses.
 func occupiedAddresses(f *config.File) (out []string) {
-	if distributorRuns() {
-		return nil
-	}
+	own := sync.OnceValues(distributorPorts)
 	for i := range f.Listeners {
 		for _, at := range f.Listeners[i].Addresses() {
-			if loop.CheckUnused(at) != nil {
+			if loop.CheckUnused(at) == nil {
+				continue
+			}
+			if ports, known := own(); known && !ports[at.Port()] {
 				out = append(out, fmt.Sprintf("listener %s: another program listens on %s", f.Listeners[i].Name, at))
 			}
 		}
@@ -53,12 +57,46 @@ func occupiedAddresses(f *config.File) (out []string) {
 	return out
 }
 
-// distributorRuns reports whether another process has the name of this one.
-func distributorRuns() bool {
+// distributorPorts returns the ports on which other processes with the name of this one listen. known is false if this user may not
+// inspect one of them.
+func distributorPorts() (ports map[uint16]bool, known bool) {
 	own, _ := os.ReadFile("/proc/self/comm")
-	paths, _ := filepath.Glob("/proc/[0-9]*/comm")
-	return slices.ContainsFunc(paths, func(path string) bool {
-		name, err := os.ReadFile(path)
-		return err == nil && bytes.Equal(name, own) && path != fmt.Sprintf("/proc/%d/comm", os.Getpid())
-	})
+	processes, _ := filepath.Glob("/proc/[0-9]*")
+	listening, ports := listeningSockets(), map[uint16]bool{}
+	for _, dir := range processes {
+		if name, err := os.ReadFile(dir + "/comm"); err != nil || !bytes.Equal(name, own) || dir == fmt.Sprint("/proc/", os.Getpid()) {
+			continue
+		}
+		files, err := os.ReadDir(dir + "/fd")
+		if errors.Is(err, os.ErrPermission) || len(listening) == 0 {
+			return nil, false
+		}
+		for _, file := range files {
+			target, err := os.Readlink(dir + "/fd/" + file.Name())
+			if errors.Is(err, os.ErrPermission) {
+				return nil, false
+			}
+			if port, ok := listening[target]; ok {
+				ports[port] = true
+			}
+		}
+	}
+	return ports, true
+}
+
+// listeningSockets returns the ports of all listening TCP sockets, by their names in /proc/PID/fd.
+func listeningSockets() map[string]uint16 {
+	const address, state, inode, listen = 1, 3, 9, "0A" // see proc_net(5)
+	out := map[string]uint16{}
+	for _, path := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+		table, _ := os.ReadFile(path)
+		for line := range strings.Lines(string(table)) {
+			if f := strings.Fields(line); len(f) > inode && f[state] == listen {
+				_, digits, _ := strings.Cut(f[address], ":")
+				port, _ := strconv.ParseUint(digits, 16, 16)
+				out["socket:["+f[inode]+"]"] = uint16(port)
+			}
+		}
+	}
+	return out
 }

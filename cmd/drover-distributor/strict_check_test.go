@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -44,6 +46,28 @@ func TestStrictCheckOfTheEngine(t *testing.T) {
 		status := run([]string{"drover-distributor", "--check", "--strict", "--config", path}, &out, &out)
 		if status != want || strings.Contains(out.String(), "io_uring") != (want == 2) {
 			t.Errorf("%s: got %d, %s", engine, status, &out)
+		}
+	}
+}
+
+// The addresses of a running distributor are no obstacle, but those of other programs are.
+func TestStrictCheckOfOccupiedAddresses(t *testing.T) {
+	x := install(t)
+	named := filepath.Join(t.TempDir(), fmt.Sprint("strict", os.Getpid())) // the check inspects all processes with this name
+	if err := os.Rename(x.program, named); err != nil {
+		t.Fatal(err)
+	}
+	x.program = named
+	x.start().Ready()
+	other := filepath.Join(t.TempDir(), "other.yaml")
+	_, port, _ := strings.Cut(x.echo, ":")
+	filetest.Write(t, other, "{listeners: [{address: 127.0.0.1, port: "+port+"}], routes: [{answer: 204}]}")
+	for file, want := range map[string]int{x.file: 0, other: 2} {
+		cmd := exec.CommandContext(t.Context(), x.program, "--check", "--strict", "--config", file)
+		cmd.Env = append(os.Environ(), asDaemon+"=1")
+		out, _ := cmd.CombinedOutput()
+		if status := cmd.ProcessState.ExitCode(); status != want || bytes.Contains(out, []byte("another program")) != (want == 2) {
+			t.Errorf("%s: got %d, %s", file, status, out)
 		}
 	}
 }
