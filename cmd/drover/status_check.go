@@ -65,9 +65,13 @@ func fetchVerdict(ctx context.Context, c *cli.Context, d *api.Client) (v api.Ver
 	err = d.Do(ctx, "GET", "/v1/verdict", nil, &v)
 	switch {
 	case isStandalone(err): // or any other director without this route
-		site, _, err := fetchSite(ctx, d)
+		site, fields, err := fetchSite(ctx, d)
 		if err != nil {
 			return v, err
+		}
+		if isDistributor(fields) {
+			host, err := fetchDistributor(ctx, d)
+			return hostVerdict(host), err
 		}
 		return site.Verdict(), nil
 	case !onlyOtherDaemons(c, err):
