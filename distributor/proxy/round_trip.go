@@ -27,7 +27,7 @@ type roundTrip struct {
 	upgrade      bool
 	private      bool // the request authenticates its connection
 	large        bool // the header, or the presence of trailers, may exceed what the server accepts
-	alone        bool // the request does not share an HTTP/2 connection
+	exclusive    bool // the request does not share an HTTP/2 connection
 	claimsStream bool // the request is a gRPC call
 	streams      bool // the response is a stream of messages with long pauses
 	endsAtLength bool // the requester cannot use trailers after a body with a length
@@ -98,7 +98,7 @@ func (t *roundTrip) start(r *message.Request) {
 	t.private = authenticatesConnection(&r.Header, "Authorization") || authenticatesConnection(&r.Header, "Proxy-Authorization")
 	if t.config().H2C {
 		t.large = hasLargeHeader(r)
-		t.alone = t.needsOwnConnection(r)
+		t.exclusive = t.needsOwnConnection(r)
 	}
 	t.ended = t.ended || !r.Body
 	t.live, t.repeatable = r, true
@@ -291,7 +291,7 @@ func (t *roundTrip) upstreamFailed(f failure) {
 	case causeUnprocessed:
 		f.excused = f.excused || t.large || !t.repeatable
 		// A server that limits the requests per connection still serves the first one.
-		t.alone = t.alone || t.tries == attempts-1
+		t.exclusive = t.exclusive || t.tries == attempts-1
 	default:
 	}
 	up := t.up

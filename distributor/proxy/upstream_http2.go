@@ -79,7 +79,7 @@ func (s *http2Upstream) assign(srv *server) (opened bool, err error) {
 	t := s.trip
 	var h *http2Link
 	for _, other := range srv.links {
-		if other.admits(t.alone) {
+		if other.admits(t.exclusive) {
 			h = other
 			break
 		}
@@ -90,7 +90,7 @@ func (s *http2Upstream) assign(srv *server) (opened bool, err error) {
 		}
 	}
 	s.link, s.on = h, &h.http2Conn
-	h.exclusive, t.reused = t.alone, h.served
+	h.exclusive, t.reused = t.exclusive, h.served
 	s.queued = !h.ready || !h.core.Room()
 	if s.queued {
 		h.opening = append(h.opening, s)
@@ -419,7 +419,7 @@ func (s *http2Upstream) receiveReset(e *http2.Event) {
 	if e.Code != http2.NoError { // servers also limit the resets that a client provokes
 		s.link.countReset()
 	}
-	if e.Code == codeHTTP11Required { // this is no failure of the server, but only the operator can fix it
+	if e.Code == codeHTTP11Required { // the server has not failed, but the operator must change the pool
 		s.link.server.logFailure(s.on.w, failure{cause: causeReset, err: errHTTP11Required}, t.config().Name)
 	}
 	switch {
