@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -57,7 +58,9 @@ func fragileServer(t *testing.T, settings ...http2.Setting) string {
 		switch {
 		case resets[p] > 200, ok && (h.PseudoValue("path") == "" || strings.Contains(fmt.Sprint(h.Fields), strings.Repeat("Z", 9000))):
 			_ = p.conn.Close()
-		case !ok || h.PseudoValue("path") == "/silent":
+		case !ok:
+		case h.PseudoValue("path") == "/silent":
+			_ = p.WriteWindowUpdate(0, 1<<20)
 		case h.PseudoValue("path") == "/invalid":
 			resets[p]++
 			_ = p.WriteRSTStream(h.StreamID, http2.ErrCodeProtocol)
@@ -110,6 +113,11 @@ func TestClientCannotBreakSharedConnection(t *testing.T) {
 			_ = c.headers(1, true, "x-sum", "1")
 			return c.await(t, 1)
 		}, "400"},
+		{"single bytes", []http2.Setting{{ID: http2.SettingInitialWindowSize, Val: 1 << 20}}, func(t *testing.T, c *framePeer) string {
+			const header = "POST /silent HTTP/1.1\r\nHost: a\r\nContent-Type: application/grpc\r\nTransfer-Encoding: chunked\r\n\r\n"
+			got := rawExchange(t, c.conn.RemoteAddr().String(), header+strings.Repeat("1\r\nx\r\n", maxLinkTinyFrames))
+			return strconv.FormatBool(strings.Contains(got, "parts of one byte"))
+		}, "true"},
 		{"cancellations at once", nil, func(t *testing.T, c *framePeer) string {
 			for id := uint32(1); id < 480; id += 2 {
 				_ = c.request(id, "GET", "/", true)

@@ -29,6 +29,7 @@ const (
 	causeSlowReader // the client does not read the response
 	causeLargeHeader
 	causeTrailers // the request has trailers, but shares its connection to the server
+	causeTinyFrames
 	causes
 )
 
@@ -50,6 +51,7 @@ var refusals = [causes]refusal{
 	causeSlowReader:   {http.StatusRequestTimeout, stats.SlowReader, "timeout while sending the response"},
 	causeLargeHeader:  {http.StatusRequestHeaderFieldsTooLarge, stats.TooLarge, "the header exceeds the limit of the server"},
 	causeTrailers:     {http.StatusBadRequest, stats.BadRequest, "the request has trailers, but no Trailer field that announces them"},
+	causeTinyFrames:   {http.StatusBadRequest, stats.BadRequest, "the request body arrives in too many parts of one byte"},
 }
 
 // logMessages are the messages about a server, by cause. Causes without one are not the server's.

@@ -27,6 +27,7 @@ type http2Link struct {
 
 	resets, resetsBefore int // streams that either side has reset since resetsSince, and in the period before
 	resetsSince          time.Duration
+	tinyFrames           int // see allowTinyFrame
 }
 
 const (
@@ -50,6 +51,9 @@ const (
 	maxLinkResets, linkResetPeriod = 64, 30 * time.Second
 	// maxResetsAtRisk limits the sum of recent resets and open streams, because clients can cancel all of those at once.
 	maxResetsAtRisk = 190
+
+	// nginx closes a connection after about 4 million DATA frames with a single byte.
+	maxLinkTinyFrames, maxStreamTinyFrames = 100_000, 1000
 )
 
 // needsOwnConnection reports whether a request would put others on its connection at risk. Besides a large header, that is a body that can
@@ -329,12 +333,13 @@ func (h *http2Link) closeIfDown() {
 // http2Upstream is the stream of one round trip.
 type http2Upstream struct {
 	http2Stream
-	link     *http2Link
-	trip     *roundTrip // nil after release
-	queued   bool       // it is in link.opening
-	answered bool       // the final header has arrived
-	bodiless bool       // the response has no content, even if the server sends some
-	left     int64      // bytes of the response body that are still expected, or message.Unknown
+	link       *http2Link
+	trip       *roundTrip // nil after release
+	queued     bool       // it is in link.opening
+	answered   bool       // the final header has arrived
+	bodiless   bool       // the response has no content, even if the server sends some
+	left       int64      // bytes of the response body that are still expected, or message.Unknown
+	tinyFrames int32      // see allowTinyFrame
 }
 
 func (s *http2Upstream) leaveOpening() {
@@ -372,8 +377,26 @@ func (s *http2Upstream) sendBody(p message.Part) {
 	if p.Trailers != nil && !s.prepareTrailers(p.Trailers) {
 		return
 	}
+	if len(p.Data) == 1 && !s.allowTinyFrame() {
+		s.trip.upstreamFailed(failure{cause: causeTinyFrames})
+		return
+	}
 	s.trip.sent += int64(len(p.Data))
 	s.send(p)
+}
+
+// allowTinyFrame counts a frame with a single byte, and reports whether it can be sent without risking the requests of others.
+func (s *http2Upstream) allowTinyFrame() bool {
+	h := s.link
+	h.tinyFrames++
+	s.tinyFrames = min(s.tinyFrames+1, maxStreamTinyFrames)
+	if h.tinyFrames < maxLinkTinyFrames {
+		return true
+	}
+	if !h.retired {
+		h.stopAdmitting()
+	}
+	return s.tinyFrames < maxStreamTinyFrames || h.core.Streams() == 1
 }
 
 // prepareTrailers reserves the connection for a request with trailers, or fails that request. nginx and grpc-go close the whole connection
