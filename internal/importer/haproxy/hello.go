@@ -14,7 +14,7 @@ import (
 var errRace = errors.New("HAProxy refuses these connections if their ClientHello arrives late; add tcp-request inspect-delay, and make " +
 	"the first tcp-request content rule wait for the ClientHello, such as with accept if { req.ssl_hello_type 1 }")
 
-// waiting stands for the outcome of a connection for which the frontend waits, which is the same as if the ClientHello had been there.
+// waiting marks the connections for which the frontend waits. Their outcome is the same as with an early ClientHello.
 var waiting = site.Action{Settings: site.Settings{Pool: "(waiting)"}}
 
 // helloRules returns the rules for the connections that begin with a ClientHello. They refuse what HAProxy refuses at either timing.

@@ -12,7 +12,7 @@ import (
 type headerBuffers struct{ count, size int }
 
 // headerLimit returns the limit of the listener. nginx uses the buffers of the default server until it has read the Host field, and
-// those of the requested server afterwards, so the lowest values apply.
+// then the buffers of the requested server, so the lowest values apply.
 func (t *translator) headerLimit() site.HeaderLimit {
 	own := map[*server]headerBuffers{}
 	lowest := headerBuffers{site.MaxHeaderFields, site.MaxHeaderSize}
