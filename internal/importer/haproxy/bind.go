@@ -76,6 +76,7 @@ func (t *translator) bindLine(s *section, l *line, addresses string, options []s
 		}
 		for b.port = first; b.port <= last; b.port++ {
 			if b.address, b.implied = "0.0.0.0", true; address == "::" && !b.v6only {
+				t.site.AddCaveat(site.MappedAddresses)
 				out = append(out, new(b))
 			}
 			b.address, b.implied = address, false

@@ -26,3 +26,17 @@ func TestLinesThatResembleHarmlessOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadMovesHashedClientsOnlyOnRequest(t *testing.T) {
+	for lines, want := range map[string]int{
+		"balance source": 10_000,
+		"stick-table type ip size 1k\nstick on src":                  10_000,
+		"balance uri\nhash-balance-factor 125":                       10_000,
+		"balance uri\nhash-type consistent\nhash-balance-factor 125": 125,
+	} {
+		r := importtest.Import(t, Read, "listen a\nmode http\nbind :80\nserver s 10.0.0.1:80\n"+lines+"\n")
+		if got := r.File.Pools[0].Hash.Factor; got != want {
+			t.Errorf("%q: got %d, want %d\n%s", lines, got, want, r.Text)
+		}
+	}
+}

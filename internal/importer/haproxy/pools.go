@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -35,6 +36,7 @@ func (t *translator) backend(b *section, only string) backend {
 	t.members(r, servers, &p)
 	t.checks(r, servers, &p)
 	t.balance(r, &p)
+	boundLoad(r, &p)
 	t.persistence(r, &p)
 	t.poolOptions(r, &p)
 	out := backend{pages: t.errorPages(r)}
@@ -107,6 +109,14 @@ func (t *translator) balance(r *reader, p *site.Pool) {
 		l.st.Omit("the server with the fewest connections is used, as a pool hashes only the client, the path, a cookie or a field")
 	default:
 		r.fail(l, site.ErrUnknown)
+	}
+}
+
+// boundLoad translates hash-balance-factor, which applies only to consistent hashes.
+func boundLoad(r *reader, p *site.Pool) {
+	n, _ := strconv.Atoi(r.take("hash-balance-factor").word(1))
+	if n > 100 && p.Hash.By != "" && r.last("hash-type").word(1) == "consistent" {
+		p.Hash.Factor = min(n, site.MaxBalanceFactor)
 	}
 }
 

@@ -44,3 +44,10 @@ func TestCaveatsOfChangedPaths(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestLoadDoesNotMoveHashedClients(t *testing.T) {
+	r := importtest.Import(t, Read, "upstream app { ip_hash; server 10.0.0.1; server 10.0.0.2; } server {"+app+"}")
+	if got := r.File.Pools[0].Hash.Factor; got != site.MaxBalanceFactor {
+		t.Errorf("got %d\n%s", got, r.Text)
+	}
+}

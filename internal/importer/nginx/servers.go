@@ -115,6 +115,7 @@ func (t *translator) listenAddresses(d *directive) (addresses []string, port int
 	}
 	if a == netip.IPv6Unspecified() && slices.Contains(d.args, "ipv6only=off") {
 		addresses = []string{"0.0.0.0"}
+		t.site.AddCaveat(site.MappedAddresses)
 	}
 	return append(addresses, a.String()), port, true
 }

@@ -9,6 +9,9 @@ func (s *Site) AddCaveat(text string) {
 	}
 }
 
+// MappedAddresses is the caveat for an IPv6 socket that also accepts IPv4 connections.
+const MappedAddresses = "the addresses of IPv4 clients no longer have the prefix ::ffff: in header fields and logs"
+
 // Caveats returns the differences between the programs that affect this site. Unlike notes, they leave the translation exact.
 func (s *Site) Caveats() (out []string) {
 	if slices.ContainsFunc(s.Listeners, (*Listener).requests) {

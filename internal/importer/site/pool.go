@@ -49,9 +49,13 @@ type ServerTLS struct {
 
 // Hash is the attribute of a request that selects its server.
 type Hash struct {
-	By   string `yaml:"by,short"`
-	Name string `yaml:"name"`
+	By     string `yaml:"by,short"`
+	Name   string `yaml:"name"`
+	Factor int    `yaml:"balance_factor"` // 0: as in the old proxies, load does not move a key to another server
 }
+
+// MaxBalanceFactor lets one of up to 100 equal servers have all requests.
+const MaxBalanceFactor = 10_000
 
 // Sticky is the cookie that keeps a client on its server.
 type Sticky struct {
@@ -99,6 +103,9 @@ type Step struct {
 // AddPool adds a pool under an unused name, unless an equal one from the same section exists. It returns the name, or why a
 // distributor would reject the pool.
 func (s *Site) AddPool(p Pool) (string, error) {
+	if p.Hash.By != "" && p.Hash.Factor == 0 {
+		p.Hash.Factor = MaxBalanceFactor
+	}
 	for _, have := range s.Pools {
 		if have.From == p.From && reflect.DeepEqual(have.PoolSettings, p.PoolSettings) {
 			return have.Name, nil
