@@ -15,10 +15,11 @@ func TestRecordReplacesRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
 		row := func(v float64) map[string]trends.Row { return map[string]trends.Row{"": {Values: []float64{v}}} }
-		s := New(Options{Charts: &Charts{Columns: []trends.Column{{Kind: trends.Gauge}}, Rows: func(context.Context) (map[string]trends.Row, error) {
+		rows := func(context.Context) (map[string]trends.Row, error) {
 			calls.Add(1)
 			return row(1), nil
-		}}})
+		}
+		s := New(Options{Charts: &Charts{Columns: []trends.Column{{Kind: trends.Gauge}}, Rows: rows}})
 		go s.record(t.Context())
 		time.Sleep(time.Second)
 		for range 3 {

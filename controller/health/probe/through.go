@@ -58,8 +58,8 @@ func (w *wire) through(ctx context.Context, network string) (net.Conn, error) {
 	}
 }
 
-// changed reports whether packets from a port were sent to the VIP; c is nil if the connection was refused or reset. If a reply has come from
-// another address, the route has changed, or the filter or the mark was removed.
+// changed reports whether packets from a port were sent to the VIP; c is nil if the connection was refused or reset. If a reply has come
+// from another address, the route has changed, or the filter or the mark was removed.
 func (w *wire) changed(c net.Conn, protocol uint8, port uint16) bool {
 	if c != nil {
 		return w.nat.Done(protocol, w.own(c), w.target.Place.To)
