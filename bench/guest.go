@@ -57,6 +57,10 @@ type guest struct {
 
 func inGuest(ctx context.Context, o options, stderr io.Writer) error {
 	g := &guest{options: o, log: stderr}
+	// The real servers run in this process, and keepalived may check 10,000 of them at once.
+	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 1 << 16, Max: 1 << 16}); err != nil {
+		return fmt.Errorf("failed to raise the limit of file descriptors: %w", err)
+	}
 	var err error
 	if g.ipvsadm, err = findIpvsadm(); err != nil {
 		return err
