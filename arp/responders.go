@@ -21,8 +21,8 @@ const (
 	responderRequests = 4
 )
 
-// Responders returns those of addrs that another host on an interface claims, in the order of their responses. It sends the requests of
-// [Prober.Probe] from a single socket, up to four per address within window, and returns as soon as all addresses are claimed. The
+// Responders returns the addresses in addrs that another host on an interface claims, in the order of the responses. It sends the requests
+// of [Prober.Probe] from a single socket, up to four per address within window, and returns as soon as all addresses are claimed. The
 // addresses must have the same family. If ctx ends earlier, Responders returns without an error.
 func Responders(ctx context.Context, iface string, addrs []netip.Addr, window time.Duration) ([]netip.Addr, error) {
 	if len(addrs) == 0 || len(addrs) > MaxResponders || window <= 0 {

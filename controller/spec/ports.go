@@ -50,6 +50,9 @@ func parsePortRange(text string) (r PortRange, ok bool) {
 
 // Ranges returns the ports in ascending order.
 func (p *Ports) Ranges() (out []PortRange) {
+	if p.List == "" { // most services, in each pass of the controller
+		return nil
+	}
 	for text := range strings.SplitSeq(p.List, ",") {
 		if r, ok := parsePortRange(text); ok {
 			out = append(out, r)

@@ -94,7 +94,7 @@ func countersOf(table []ipvs.ServiceEntry, drains map[[2]string]controller.Drain
 	return out
 }
 
-// fill sets the counters from a service, whose key has the given text. servers is the memory for those of its real servers.
+// fill sets the counters from a service, whose key has the given text. servers has room for each real server.
 func (s *serviceCounters) fill(e *ipvs.ServiceEntry, key string, servers []serverCounters, drains map[[2]string]controller.DrainStatus) {
 	s.Traffic = trafficOf(&e.Stats)
 	clear(s.Servers)
