@@ -116,6 +116,9 @@ func statusAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	}
 	v.Paint = output.PaintFor(c)
 	if v.Wide = c.String("output") == output.AsWide; v.Wide || c.String("output") == "text" {
+		if isDistributor(all) {
+			return printDistributor(ctx, c, d)
+		}
 		return v.Print(c.App.Writer)
 	}
 	if v.Cluster.Mode == api.Standalone { // a standalone director has the sinks and the sessions under separate keys
