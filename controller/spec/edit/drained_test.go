@@ -22,7 +22,7 @@ func TestDrainedServersOfDistributors(t *testing.T) {
 		{[]string{"web1"}, text + "\ndrained: [web1]\n"},
 		{[]string{"web1", "web2"}, text + "\ndrained: [web1, web2]\n"},
 		{[]string{"web2"}, text + "\ndrained: [web2]\n"},
-		{nil, text + "\ndrained: []\n"},
+		{nil, text + "\n"},
 	} {
 		out, err := Apply([]byte(step), set(row.names...))
 		if err != nil {

@@ -166,6 +166,10 @@ func (p *patcher) drained(body []*ast.MappingValueNode, old, want *spec.Spec) {
 		}
 	}
 	key := pair(body, "drained")
+	if key != nil && len(after) == 0 && len(gone) > 0 && !p.inFlow(key) { // the applied file need not have the key
+		p.cut(p.lines[p.line(p.offset(key.GetToken()))], p.lineEnd(p.end(key.Value)), "")
+		return
+	}
 	if key != nil || len(more) == 0 {
 		p.list(key, gone, more)
 		return
@@ -325,7 +329,9 @@ func strip(s *spec.Service) string {
 // server updates a real server.
 func (p *patcher) server(n ast.Node, svc *spec.Service, old, want *spec.RealServer, forward ipvs.Forward, drain spec.DrainPolicy) {
 	text := want.Format(svc.Port, forward, drain)
-	if pairs(n) == nil { // the short form
+	m, _ := n.(*ast.MappingNode)
+	onlyDrained := m != nil && m.IsFlowStyle && len(m.Values) == 2 && old.Drain.On && !strings.HasPrefix(text, "{")
+	if pairs(n) == nil || onlyDrained { // the short form, which it had before the drain
 		p.cut(p.start(n), p.end(n), text)
 		return
 	}
