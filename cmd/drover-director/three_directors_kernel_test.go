@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -157,7 +158,11 @@ func weightOf(content string) int {
 func (c *threeDirectors) has(i int) string {
 	c.t.Helper()
 	var d api.Document
-	if err := c.do(i, http.MethodGet, "/v1/spec", nil, &d); err != nil {
+	err := c.do(i, http.MethodGet, "/v1/spec", nil, &d)
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Status == http.StatusServiceUnavailable {
+		return "" // it has not received the specification yet
+	}
+	if err != nil {
 		c.t.Fatalf("d%d: %v\n%s", i+1, err, c.running[i].Log())
 	}
 	return d.Content
