@@ -22,6 +22,8 @@ type object = map[string]any
 type Info struct {
 	Daemon string // such as "director"
 	Socket string // its default path
+	// SocketOnly is set if the daemon has no TLS listener.
+	SocketOnly bool
 	// Encodings has, for each type with its own MarshalJSON method, a type with the same encoding, or the type itself if the method only
 	// fills in fields.
 	Encodings map[reflect.Type]reflect.Type
@@ -46,7 +48,11 @@ func (t Table) WithDocument(info Info) Table {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(doc)
 	}
-	t = append(slices.Clone(t), Route{Pattern: "GET /v1/openapi.json", ID: "getOpenAPI", Roles: Viewers.With(access.Deployer),
+	roles := Viewers.With(access.Deployer)
+	if info.SocketOnly {
+		roles = SocketOnly
+	}
+	t = append(slices.Clone(t), Route{Pattern: "GET /v1/openapi.json", ID: "getOpenAPI", Roles: roles,
 		Doc: "Get this document", Handler: Typed[NoBody, object](http.HandlerFunc(serve))})
 	return t
 }
@@ -63,25 +69,22 @@ func (t Table) OpenAPI(info Info) ([]byte, error) {
 		paths[path][strings.ToLower(method)] = t[i].operation(s)
 	}
 	failure := object{"description": errorDoc, "content": jsonContent(s.of(reflect.TypeFor[api.Error]()))}
-	doc, err := json.MarshalIndent(object{
-		"openapi": "3.1.0",
-		"info": object{"title": "Drover " + info.Daemon, "version": "1",
-			"description": "The API of a " + info.Daemon + ". Its socket, " + info.Socket + ", serves every route without credentials. " +
-				"The addresses of `http: tls` in its file serve each route to the roles in `x-roles`. Later versions may add routes and fields."},
-		"servers": []object{{"url": "https://{host}:{port}",
-			"variables": object{"host": object{"default": "localhost"}, "port": object{"default": "9443"}}}},
-		"security": []object{{"token": []string{}}, {"certificate": []string{}}},
-		"paths":    paths,
-		"components": object{
-			"schemas":   s.named,
-			"responses": object{"Error": failure},
-			"securitySchemes": object{
-				"token":       object{"type": "http", "scheme": "bearer", "description": "A token from `drover token`."},
-				"certificate": object{"type": "mutualTLS", "description": "A client certificate whose common name is in the users file."},
-			},
-		},
-	}, "", " ")
-	return append(doc, '\n'), errors.Join(err, s.err, t.Validate())
+	about := "The API of a " + info.Daemon + ". Its socket, " + info.Socket + ", serves every route without credentials. "
+	components := object{"schemas": s.named, "responses": object{"Error": failure}}
+	doc := object{"openapi": "3.1.0", "paths": paths, "components": components}
+	if !info.SocketOnly {
+		about += "The addresses of `http: tls` in its file serve each route to the roles in `x-roles`. "
+		doc["servers"] = []object{{"url": "https://{host}:{port}",
+			"variables": object{"host": object{"default": "localhost"}, "port": object{"default": "9443"}}}}
+		doc["security"] = []object{{"token": []string{}}, {"certificate": []string{}}}
+		components["securitySchemes"] = object{
+			"token":       object{"type": "http", "scheme": "bearer", "description": "A token from `drover token`."},
+			"certificate": object{"type": "mutualTLS", "description": "A client certificate whose common name is in the users file."},
+		}
+	}
+	doc["info"] = object{"title": "Drover " + info.Daemon, "version": "1", "description": about + "Later versions may add routes and fields."}
+	text, err := json.MarshalIndent(doc, "", " ")
+	return append(text, '\n'), errors.Join(err, s.err, t.Validate())
 }
 
 func (route *Route) operation(s *schemas) object {

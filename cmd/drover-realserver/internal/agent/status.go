@@ -1,17 +1,11 @@
 package agent
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
-	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/realserver"
 )
 
@@ -51,39 +45,4 @@ func readiness(a api.Agent) error {
 		}
 	}
 	return nil
-}
-
-// handler serves the requests on the agent's socket. m is nil outside a cluster.
-func handler(m *member, a *realserver.Agent, cfg func() *realserver.Config) http.Handler {
-	started := time.Now()
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
-		c, st := cfg(), a.Status()
-		out := api.RealServer{Version: app.Version(), Started: started, SettingsError: st.Settings, Agent: agentRecord(m, c, st)}
-		if c.Cluster != nil {
-			out.Name = c.Cluster.Name
-		}
-		if m != nil {
-			for r := range m.directors() {
-				out.Directors = append(out.Directors, api.NodeState{Name: r.Node, State: r.State.String()})
-			}
-		}
-		app.WriteJSON(w, http.StatusOK, out)
-	})
-	mux.HandleFunc("GET /v1/tunnels", func(w http.ResponseWriter, _ *http.Request) {
-		app.WriteJSON(w, http.StatusOK, cmp.Or(a.Status().Tunnels, &realserver.Tunnels{}))
-	})
-	app.HandleProbes(mux, nil, func(context.Context) error { return readiness(agentRecord(m, cfg(), a.Status())) })
-	if m != nil && m.keeper != nil { // only voters take part in a rolling restart
-		voters := cfg().Cluster.Names()
-		mux.HandleFunc("POST /v1/restart", func(w http.ResponseWriter, r *http.Request) {
-			turn, err := gossip.AwaitRestart(r.Context(), m.node, voters)
-			if err != nil {
-				app.WriteJSON(w, http.StatusInternalServerError, api.Error{Text: err.Error()})
-				return
-			}
-			app.WriteJSON(w, http.StatusOK, turn)
-		})
-	}
-	return mux
 }
