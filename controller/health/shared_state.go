@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -60,20 +61,25 @@ const (
 	maxShared = 300
 	// maxSharedReason is the maximum length of a reason, in bytes.
 	maxSharedReason = 100
+	// maxSharedSize is the maximum size of the servers as JSON, in bytes. A record of the cluster may have 64 KiB.
+	maxSharedSize = 63 << 10
 )
 
 var stateWords = map[string]State{"up": Up, "down": Down}
 
-// Share converts a view at now. Servers that are not simply up come first.
+// Share converts a view at now. Servers that are not simply up come first. If many have failed, their reasons may be omitted.
 func Share(s *spec.Spec, v View, now time.Time) Shared {
-	age := func(t time.Time) int64 {
-		if t.IsZero() {
-			return 0
-		}
-		return cmp.Or(now.Sub(t).Milliseconds(), 1) // 0 represents an unset time
+	out, fits := share(s, v, now, true)
+	if !fits {
+		out, _ = share(s, v, now, false)
 	}
+	return out
+}
+
+// share converts servers until they exceed maxSharedSize, and reports whether they have stayed within it.
+func share(s *spec.Spec, v View, now time.Time, reasons bool) (_ Shared, fits bool) {
 	out := Shared{Services: make(map[string]map[string]SharedServer)}
-	n := 0
+	n, size := 0, 0
 	// First servers that are not up, then those with a history, then the others.
 	for _, rank := range []int{0, 1, 2} {
 		for i := range s.Services {
@@ -84,31 +90,49 @@ func Share(s *spec.Spec, v View, now time.Time) Shared {
 				if x.State == Unknown || x.rank() != rank {
 					continue
 				}
-				if n == maxShared {
+				if n == maxShared || size > maxSharedSize {
 					out.Cut = out.Cut || rank == 2
 					continue
 				}
 				n++
-				one := SharedServer{State: x.State.String(), Since: age(x.Since), Reason: sharedReason(x.Reason), Cause: x.Cause,
-					Flaps: x.Memory.Flaps, Fell: age(x.Memory.Fell), Ramp: age(x.Memory.Ramp),
-					Factor: perMille(x.Memory.Factor), Replied: x.Memory.Replied, Unfit: x.Memory.Unfit, Spared: x.Memory.Spared}
-				if x.Memory.Checks != x.State {
-					one.Checks = x.Memory.Checks.String()
+				service, server, one := svc.Key.String(), k.String(), x.shared(now)
+				if !reasons {
+					one.Reason = ""
 				}
-				if x.Portion.Given {
-					one.Given = x.Portion.Weight + 1
+				if out.Services[service] == nil {
+					out.Services[service] = make(map[string]SharedServer)
+					size += len(service) + len(`"":{},`)
 				}
-				if x.Memory.Hold.After(now) {
-					one.Hold = age(x.Memory.Hold)
-				}
-				if out.Services[svc.Key.String()] == nil {
-					out.Services[svc.Key.String()] = make(map[string]SharedServer)
-				}
-				out.Services[svc.Key.String()][k.String()] = one
+				out.Services[service][server] = one
+				encoded, _ := json.Marshal(one) // it has only strings and numbers
+				size += len(server) + len(`"":,`) + len(encoded)
 			}
 		}
 	}
-	return out
+	return out, size <= maxSharedSize
+}
+
+// shared converts a verdict at now.
+func (v *Verdict) shared(now time.Time) SharedServer {
+	age := func(t time.Time) int64 {
+		if t.IsZero() {
+			return 0
+		}
+		return cmp.Or(now.Sub(t).Milliseconds(), 1) // 0 represents an unset time
+	}
+	one := SharedServer{State: v.State.String(), Since: age(v.Since), Reason: sharedReason(v.Reason), Cause: v.Cause,
+		Flaps: v.Memory.Flaps, Fell: age(v.Memory.Fell), Ramp: age(v.Memory.Ramp),
+		Factor: perMille(v.Memory.Factor), Replied: v.Memory.Replied, Unfit: v.Memory.Unfit, Spared: v.Memory.Spared}
+	if v.Memory.Checks != v.State {
+		one.Checks = v.Memory.Checks.String()
+	}
+	if v.Portion.Given {
+		one.Given = v.Portion.Weight + 1
+	}
+	if v.Memory.Hold.After(now) {
+		one.Hold = age(v.Memory.Hold)
+	}
+	return one
 }
 
 // sharedReason shortens a reason to maxSharedReason.

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -9,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -102,5 +104,27 @@ func TestReasonIsNotRepeated(t *testing.T) {
 		if got := e.withAgent(svc, server.Addr, finding{Track{State: x.State, Reason: x.Reason}, x.Cause}, now).Reason; got != text {
 			t.Errorf("%q", got)
 		}
+	}
+}
+
+// When most servers fail at once, the other directors still learn of it.
+func TestSharedStateFitsIntoRecord(t *testing.T) {
+	text := "vips: ['2001:db8:1234:5678::10']\nservices:\n"
+	for i := range maxShared {
+		text += fmt.Sprintf("  - {address: '2001:db8:1234:5678::10', port: %d, real_servers: ['2001:db8:1234:5678::11']}\n", 10000+i)
+	}
+	f, err := spec.ParseSpec("test", []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	now, v := time.Now(), View{}
+	down := Verdict{State: Down, Since: now, Reason: strings.Repeat("x", 200), Memory: Memory{Checks: Down, Flaps: 1, Fell: now, Unfit: true}}
+	for i := range f.Spec.Services {
+		svc := &f.Spec.Services[i]
+		v[svc.Key] = &Service{Servers: map[ipvs.DestKey]Verdict{svc.RealServers[0].DestKey: down}}
+	}
+	shared := Share(&f.Spec, v, now)
+	if b, err := json.Marshal(shared); err != nil || len(b) > cluster.MaxValue || len(shared.Services) != maxShared {
+		t.Errorf("%d services in %d bytes, %v", len(shared.Services), len(b), err)
 	}
 }
