@@ -200,10 +200,11 @@ func (c *contender) serve(l net.Listener) {
 func (c *contender) stop() (err error) {
 	if c.daemon != nil {
 		pids, _ := c.pids() // none if it has ended
-		err = c.kill()
-		for _, pid := range pids[min(1, len(pids)):] {
+		// kill also waits for the checker of keepalived, which would take minutes to remove a large table on a busy machine.
+		for _, pid := range pids {
 			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended with its parent
 		}
+		err = c.kill()
 	}
 	for _, l := range c.listeners {
 		_ = l.Close()
