@@ -24,8 +24,8 @@ hosts:
       - &agent {name: drover, command: [drover-realserver, --config, realserver.yaml], ready: {notify: true}}
       - &ftp {name: ftp, command: [sh, -e, server.sh, ftp]}
       - &redis {name: redis, command: [sh, -e, server.sh, redis]}
-      - {name: mariadb, command: [sh, -e, server.sh, mariadb]}
-      - {name: postgresql, command: [sh, -e, server.sh, postgresql]}
+      - {name: mariadb, command: [sh, -e, server.sh, mariadb], start: manual}
+      - {name: postgresql, command: [sh, -e, server.sh, postgresql], start: manual}
       - {name: role, probe: http, listen: "0.0.0.0:8008"} # in place of Patroni
       - {name: ldap, command: [sh, -e, server.sh, ldap]}
       - {name: imap, command: [sh, -e, server.sh, imap]}
@@ -34,6 +34,7 @@ hosts:
     addresses: [10.0.0.12]
     run: [*agent, *ftp, *redis]
 scenario:
+  - start: [one/mariadb, one/postgresql] # their first start would starve that of the director
   - within: 300s
     until:
       - run: {host: director, command: [sh, -c, "drover checks | grep -v ' up '"], output: '\ASERVICE[^\n]*\n?\z'}

@@ -12,9 +12,10 @@ ftp)
 redis)
 	exec redis-server --protected-mode no --save '' ;;
 mariadb)
-	mariadb-install-db --no-defaults --datadir="$PWD/data" --skip-test-db --innodb-log-file-size=8M >/dev/null
+	small=--loose-innodb-buffer-pool-size-max=128M # by default, it reserves more address space than user-mode Linux has
+	mariadb-install-db --no-defaults --datadir="$PWD/data" --skip-test-db --innodb-log-file-size=8M $small >/dev/null
 	echo "CREATE USER 'check'@'10.0.0.%';" >init.sql
-	exec mariadbd --no-defaults --user=root --datadir="$PWD/data" --socket=/run/mariadb.sock --init-file="$PWD/init.sql" \
+	exec mariadbd --no-defaults $small --user=root --datadir="$PWD/data" --socket=/run/mariadb.sock --init-file="$PWD/init.sql" \
 		--skip-name-resolve --innodb-buffer-pool-size=16M --innodb-log-file-size=8M --innodb-use-native-aio=0 ;;
 postgresql)
 	chown nobody .

@@ -11,7 +11,7 @@ bgp:
 vips: [{address: 198.51.100.10, announce: bgp}, {address: 198.51.100.11, announce: bgp}, {address: "2001:db8:100::10", announce: bgp}]
 services:
   - {name: web, address: 198.51.100.10, port: 80, checks: [tcp], real_servers: [10.0.0.11, 10.0.0.12], health: {panic_threshold: 100}}
-  - {name: web6, address: "2001:db8:100::10", port: 80, checks: [tcp], real_servers: ["fd00::11", "fd00::12"]}
+  - {name: web6, address: "2001:db8:100::10", port: 80, checks: [tcp], real_servers: ["fd00::11", "fd00::12"], health: {panic_threshold: 99}}
   - {name: echo, address: 198.51.100.10, port: 7, checks: [tcp], real_servers: [10.0.0.11, 10.0.0.12], health: {panic_threshold: 100}}
-  - {name: echo6, address: "2001:db8:100::10", port: 7, checks: [tcp], real_servers: ["fd00::11", "fd00::12"]}
+  - {name: echo6, address: "2001:db8:100::10", port: 7, checks: [tcp], real_servers: ["fd00::11", "fd00::12"], health: {panic_threshold: 99}}
   - {name: shop, address: 198.51.100.11, port: 8080, checks: [tcp], real_servers: [10.0.0.11], health: {sorry_server: 10.0.0.12}}

@@ -128,7 +128,7 @@ scenario:
     until:
       - run: {host: r1, command: [ip, route, show, 198.51.100.10], output: '\A\z'}
       - run: {host: r2, command: [ip, route, show, 198.51.100.10], output: '\A\z'}
-  # By default the last servers stay in service. Another site would be preferred.
+  # With panic_threshold: 99, the last servers stay in service. Another site would be preferred.
   - within: 20s
     until:
       - run: {host: r1, command: [birdc, -s, bird.ctl, show, route, "2001:db8:100::10/128", all], output: 'as_path:( 65001){6}$'}
