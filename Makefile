@@ -215,7 +215,7 @@ soak-kernel: soak-tools
 	DROVER_UML=$(FAST) $(GO) test -count=1 -run 'GeneratedLines|MatchesIpvsadm' -timeout 25m $(KERNEL) ./ipvs/ipvsadm/dropin -args -lines 5000 -all
 	$(GO) test -count=1 -run KernelImport -timeout 25m $(KERNEL) ./cmd/drover -args -samples
 	$(GO) test -count=1 -run 'KilledAtRandomMoments|BadFileAtStart|RestartWithRouters' -timeout 15m $(KERNEL) ./cmd/drover-director -args -kills 40 -one-in 1
-	$(GO) test -count=1 -v -run 'ActiveKilledDuringChanges|ColdStart|TruncatedState|FullDisk' -timeout 20m -tags 'kernel soak' $(IN_KERNEL) ./cmd/drover-director -args -active-kills 50
+	DROVER_UML=$(FAST) $(GO) test -count=1 -v -run 'ActiveKilledDuringChanges|ColdStart|TruncatedState|FullDisk' -timeout 20m -tags 'kernel soak' $(IN_KERNEL) ./cmd/drover-director -args -active-kills 50
 
 soak-distributor: soak-tools
 	$(GO) test -count=1 -run 'EveryByte|ServerNames|HTTPS' -timeout 90m ./distributor/proxy -args -connections 100000
