@@ -34,7 +34,7 @@ func (l *leaf) access() access {
 	a := access{leaf: l, list: l.takeAll("allow", "deny"), satisfyAny: l.take("satisfy").arg(0) == "any"}
 	a.auth = site.Policy{BasicAuth: l.basicAuth(), ForwardAuth: l.forwardAuth()}
 	if a.auth.ForwardAuth != nil && own(l.server.block, "if") != nil {
-		l.scope.last("auth_request").st.Approximate("the service is always asked, whereas nginx applies the server's if blocks to that request")
+		l.checkServerConditions(l.scope.last("auth_request"))
 	}
 	a.limit = site.Policy{RateLimit: l.rateLimit()}
 	if a.satisfyAny && a.auth.BasicAuth != nil && a.auth.ForwardAuth != nil {

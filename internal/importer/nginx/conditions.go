@@ -233,6 +233,8 @@ func (t *translator) matchField(name string, s state, values []site.Value) site.
 	kind, rest, _ := strings.Cut(name, "_")
 	field, piece := site.Target, site.Piece{Start: `^[^?]*\?`, End: "$"}
 	switch {
+	case s.noQuery && (kind == "arg" || name == "args"):
+		return matchText("", values)
 	case kind == "http" && rest != "":
 		return t.matchHeader(rest, values)
 	case kind == "cookie" && rest != "":

@@ -51,3 +51,16 @@ func TestLoadDoesNotMoveHashedClients(t *testing.T) {
 		t.Errorf("got %d\n%s", got, r.Text)
 	}
 }
+
+func TestServerConditionsApplyToAuthRequest(t *testing.T) {
+	for condition, want := range map[string]string{
+		"$arg_token != s": "501", "$uri !~ ^/a/": "501",
+		"$arg_debug": "app /a/?token=s", "$uri ~ ^/b": "app /a/?token=s", "$http_x_role = guest": "app /a/?token=s",
+	} {
+		r := importtest.Import(t, Read, upstreams+"server { if ("+condition+`) { return 403; }
+			location / { auth_request /check; proxy_pass http://app; } location = /check { internal; proxy_pass http://other; } }`)
+		if got := r.Outcome(request{Target: "/a/?token=s"}); got != want {
+			t.Errorf("%s: got %s, want %s\n%s", condition, got, want, r.Text)
+		}
+	}
+}

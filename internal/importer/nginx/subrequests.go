@@ -3,6 +3,7 @@ package nginx
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -78,6 +79,24 @@ func (l *leaf) forwardAuth() *site.ForwardAuth {
 		l.causes = append(l.causes, closed[0].Causes...)
 	}
 	return out
+}
+
+// checkServerConditions closes the leaf if an if block of the server can apply to the subrequest of auth_request although it has not
+// applied to the client's request. A subrequest has its own path and query.
+func (l *leaf) checkServerConditions(auth *directive) {
+	auth.st.Approximate("the service is always asked, whereas nginx applies the server's if blocks to that request")
+	path, _, hasQuery := strings.Cut(auth.arg(0), "?")
+	client := state{scope: l.server.scope, vars: l.vars}
+	sub := state{scope: l.server.scope, vars: l.vars, path: site.Path{To: path, DropQuery: hasQuery}, noQuery: !hasQuery}
+	for _, d := range l.server.block {
+		if d.name != "if" {
+			continue
+		}
+		forClient, _ := l.condition(d, client)
+		if forSub, _ := l.condition(d, sub); !forSub.IsNever() && !reflect.DeepEqual(forSub, forClient) {
+			l.fail(d, errors.New("the condition can also hold for the subrequest of auth_request, and make it fail; move it into the locations"))
+		}
+	}
 }
 
 // subrequestIgnores are the prefixes of directives that do not affect a subrequest, or only its discarded response.

@@ -23,6 +23,7 @@ type state struct {
 	relocate bool // a rewrite has changed the path since the location was selected
 	detached bool // after "rewrite ... break": proxy_pass no longer replaces the prefix of the location
 	hops     int  // locations that were selected so far
+	noQuery  bool // a subrequest, which does not inherit the query
 	plain    bool // stream: the connection does not begin with a ClientHello
 }
 
