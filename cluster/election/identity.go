@@ -25,7 +25,7 @@ func (id ClusterID) MarshalText() ([]byte, error) { return []byte(id.String()), 
 // UnmarshalText parses the result of String.
 func (id *ClusterID) UnmarshalText(text []byte) error {
 	n, err := strconv.ParseUint("0"+string(text), 16, 64)
-	if err != nil {
+	if err != nil || len(text) != 0 && len(text) != 16 { // a truncated ID would be that of another cluster
 		return fmt.Errorf("cluster ID %.20q must be 16 hexadecimal digits", text)
 	}
 	*id = ClusterID(n)
