@@ -13,6 +13,6 @@ vips:
   - {address: 198.51.100.11, announce: bgp}
   - {address: "2001:db8:100::10", announce: bgp}
 services:
-  - {name: web, address: 198.51.100.10, port: 80, checks: [tcp], real_servers: [10.0.1.11]}
+  - {name: web, address: 198.51.100.10, port: 80, checks: [tcp], real_servers: [10.0.1.11], health: {panic_threshold: 99}}
   - {name: api, address: 198.51.100.11, port: 80, checks: [tcp], real_servers: [10.0.1.11]}
   - {name: web6, address: "2001:db8:100::10", port: 80, checks: [tcp], real_servers: ["fd00:1::11"]}
