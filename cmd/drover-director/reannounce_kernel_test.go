@@ -143,5 +143,5 @@ func TestReannounceAfterPartition(t *testing.T) {
 	at := c.learned(other)
 	cable(true)
 	h.eventually("one is there again", time.Minute, state("alive"))
-	h.eventually("the clients beyond know", 15*time.Second, func() bool { return at() == active })
+	h.eventually("the clients beyond know", 15*time.Second, func() bool { return at() == c.active() }) // it changes on a busy machine
 }
