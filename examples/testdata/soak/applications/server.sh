@@ -27,6 +27,6 @@ ldap)
 	exec slapd -d 0 -f conf -h ldap:/// ;;
 imap)
 	printf '%s\n' 'protocols = imap' 'listen = *' 'ssl = no' "base_dir = $PWD/run" "state_dir = $PWD/state" 'log_path = /dev/stderr' \
-		'passdb {' 'driver = static' '}' >conf
+		'passdb {' 'driver = static' '}' 'service imap-login {' 'service_count = 0' 'process_min_avail = 1' '}' >conf # no process per check
 	exec dovecot -F -c conf ;;
 esac
