@@ -21,7 +21,8 @@
 #   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
 #   make soak-import       compare imported configurations with nginx and HAProxy
 #   make soak-kubernetes   directors in front of a real API server and kube-proxies, from conda-forge; needs root and micromamba
-#   make soak-labs         the long labs with real applications, the alerts, and all other labs on this host's release
+#   make soak-labs         the alerts, the recipes of the manual, and all labs on this host's release
+#   make soak-scenarios    the long labs, with real applications and routers
 #   make soak-firewalls    the labs behind the rules of ufw and firewalld
 #   make soak-repeat       every lab ten times
 #   make page-test  test the web pages in Chromium, and the metrics in Prometheus
@@ -187,7 +188,7 @@ faults: newest
 	  $(LAB) faults --kernel uml --rounds $(ROUNDS) --out $(BUILD)/$$group examples/testdata/$$group/* || failed="$$failed $$group"; done; \
 	if [ -n "$$failed" ]; then echo "not as expected:$$failed" >&2; exit 1; fi
 
-SOAK := soak-cluster soak-kernel soak-distributor soak-import soak-kubernetes soak-labs soak-firewalls soak-repeat soak-fuzz
+SOAK := soak-cluster soak-kernel soak-distributor soak-import soak-kubernetes soak-labs soak-scenarios soak-firewalls soak-repeat soak-fuzz
 
 .PHONY: $(SOAK) soak-tools
 
@@ -239,12 +240,15 @@ soak-kubernetes: newest drover-kubernetes $(KUBE)/kubectl
 	KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST) $(GO) test -count=1 -tags soak -run TestRecipe ./cmd/internal/kubetest -args -proxy-mode iptables
 
 soak-labs: soak-tools
-	$(call need,vsftpd=vsftpd redis-server=redis-server mariadbd=mariadb-server pg_ctlcluster=postgresql slapd=slapd dovecot=dovecot-imapd)
-	$(call need,python3=python3 prometheus=prometheus strace=strace pgrep=procps)
+	$(call need,prometheus=prometheus pgrep=procps)
 	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout 30m -tags 'lab soak' -run TestAlerts ./examples
 	$(MAKE) lab-test NEWEST=$(DROVER_UML) LONG_LABS=
-	$(LAB) run --kernel uml --out $(BUILD)/soak $(wildcard examples/testdata/soak/*)
 	DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND) -tags 'lab soak' -run 'TestReadmeLabs|TestRecipes$$' ./examples
+
+soak-scenarios: soak-tools
+	$(call need,vsftpd=vsftpd redis-server=redis-server mariadbd=mariadb-server pg_ctlcluster=postgresql slapd=slapd dovecot=dovecot-imapd)
+	$(call need,python3=python3 strace=strace pgrep=procps)
+	printf '%s\n' $(wildcard examples/testdata/soak/*) | xargs -P 2 -n 1 $(LAB) run --kernel uml --out $(BUILD)/soak
 
 soak-firewalls: soak-tools
 	for f in ufw firewalld; do $(LAB) run --kernel uml --firewall $$f $(dir $(wildcard examples/*/lab.yaml)) || exit 1; done
