@@ -143,8 +143,9 @@ func (c *Conn) deliver(b []byte) {
 		n := int(min(p.left, int64(len(b))))
 		p.to.Write(b[:n])
 		p.received(int64(n))
-		if b = b[n:]; p.left == 0 {
-			p.move()
+		// Even if the receiver is blocked: the handler must learn of the end before it gets the bytes that follow.
+		if b = b[n:]; p.left == 0 && c.passes == p {
+			p.finish()
 		}
 	}
 	if len(b) > 0 && c.flags&closed == 0 {

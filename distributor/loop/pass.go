@@ -105,11 +105,7 @@ func (p *passage) move() {
 		case p.held > 0:
 			moved += p.toPeer()
 		case p.left == 0:
-			p.end()
-			if from.flags&readable != 0 {
-				from.later()
-			}
-			from.handler.Passed()
+			p.finish()
 			return
 		case from.flags&(readable|paused|closed|ended|queued) != readable:
 			p.rest()
@@ -124,6 +120,16 @@ func (p *passage) move() {
 			moved += p.copy()
 		}
 	}
+}
+
+// finish ends a passage that has forwarded all of its bytes.
+func (p *passage) finish() {
+	p.to.Release()
+	p.end()
+	if p.from.flags&readable != 0 {
+		p.from.later()
+	}
+	p.from.handler.Passed()
 }
 
 // rest returns the pipe to the loop while no data arrives.
