@@ -242,7 +242,7 @@ func TestFlood(t *testing.T) {
 	}
 	goroutines, memory, lines := runtime.NumGoroutine(), heap(), log.lines()
 	in := func() int { return int(a.metric(t, metricBytes, "direction", "in", "transport", "packet")) }
-	sent, base := 0, in()
+	sent, base, began := 0, in(), time.Now()
 	for i := range packets {
 		n := 1 + r.IntN(len(buf)-1)
 		for j := 0; j < n; j += 8 {
@@ -284,7 +284,7 @@ func TestFlood(t *testing.T) {
 	if m := heap(); m > memory+8<<20 {
 		t.Errorf("%d bytes of heap, %d before", m, memory)
 	}
-	if n := log.lines() - lines; n > 100 {
+	if n := log.lines() - lines; n > 100+10*int(time.Since(began).Seconds()) { // the log is limited per second
 		t.Errorf("%d lines logged", n)
 	}
 	if !sees(a, "b") || !sees(b, "a") {
