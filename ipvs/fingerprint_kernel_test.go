@@ -4,10 +4,12 @@ package ipvs
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"testing"
 
+	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/ipvs/ipvstest"
 )
 
@@ -24,15 +26,18 @@ func TestKernelFingerprintOfLargeTable(t *testing.T) {
 		}
 	}
 	apply(t, c, commands...)
-	text, err := os.ReadFile("/proc/thread-self/net/ip_vs")
-	if err != nil || len(text) < procChunks*procChunk {
-		t.Fatalf("read %d bytes: %v", len(text), err)
-	}
-	want, err := fingerprint(t.Context(), bytes.NewReader(text))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := c.Fingerprint(t.Context()); err != nil || got != want {
-		t.Errorf("got %x, %v; want %x", got, err, want)
-	}
+	// Recent kernels enlarge their table of services in the background, which changes the order of the lines.
+	polltest.Until(t, "the fingerprint is that of the whole file", func() bool {
+		text, err := os.ReadFile("/proc/thread-self/net/ip_vs")
+		if err != nil || len(text) < procChunks*procChunk {
+			t.Logf("read %d bytes: %v", len(text), err)
+			return false
+		}
+		want, errText := fingerprint(t.Context(), bytes.NewReader(text))
+		got, err := c.Fingerprint(t.Context())
+		if err := errors.Join(errText, err); err != nil {
+			t.Fatal(err)
+		}
+		return got == want
+	})
 }
