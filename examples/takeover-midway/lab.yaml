@@ -103,7 +103,7 @@ scenario:
   - within: 20s
     until:
       - run: {host: d2, command: [drover, checks], output: '(?s)web +- +PANIC.*web1 +down.*web2 +down.*web3 +down'}
-  - run: {host: d2, command: [drover, explain, web], output: "too many real servers went down at once"}
+  - run: {host: d2, command: [drover, explain, web], output: "too many went down at once"}
   - run: {host: d2, command: [ipvsadm, -Ln], output: '(?s)10.0.0.11:80 +Route +[1-9].*10.0.0.12:80 +Route +[1-9].*10.0.0.13:80 +Route +[1-9]'}
   - run: {host: d2, command: [drover, status, --check], exit: 2, output: 'panic mode'}
   - resume: web1/http
