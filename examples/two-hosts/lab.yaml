@@ -95,9 +95,12 @@ scenario:
   # remove the server for that time.
   - name: back
     start: h2/director
-  - within: 30s # it has received the five streams
+  - within: 30s # it has received the streams that h1 counts as active
     until:
-      - run: {host: h1, command: [drover, status, -o, wide], output: 'h2 +alive .* backup +([5-9]|\d\d+) active'}
+      - run:
+          host: h1
+          command: [sh, -c, "drover status -o wide | sed -nE 's/.* (master|backup) +([1-9][0-9]*) active.*/\\2/p' | xargs | awk '{print ($2 >= $1 && NF == 2)}'"]
+          output: '^1$'
   - name: killed
     kill: h1/director
   - wait: 1s
