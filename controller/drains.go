@@ -253,36 +253,32 @@ func (r roleSet) countsSince(s *spec.Service, groups map[netip.Addr]string) time
 // director started to count connections.
 func (t *table) reportDrain(s *spec.Service, r *spec.RealServer, before drain.Record, old, v drain.Verdict, counts, now time.Time) {
 	report := func(bad bool, format string, args ...any) {
-		text := fmt.Sprintf("%s/%s: ", s.Name, r.Name) + fmt.Sprintf(format, args...)
+		text := fmt.Sprintf(format, append([]any{s.Name + "/" + r.Name}, args...)...)
 		t.opts.Drained(DrainEvent{Service: s.Name, Server: r.Name, State: v.State.String(), Text: text, Bad: bad})
 	}
 	if v.State == drain.Serving {
-		report(false, "no longer drained, after %s", now.Sub(before.Since).Round(time.Second))
+		report(false, "%s is no longer drained, after %s", now.Sub(before.Since).Round(time.Second))
 		return
 	}
 	if before.Since.IsZero() || !before.Since.Equal(v.Since) {
-		report(false, "draining: %s", v.Progress(now))
+		report(false, "%s is draining (%s)", v.Progress(now))
 	}
 	if v.State == old.State || before.Done && v.State == drain.Drained {
 		return
-	}
-	end := "it is kept with weight 0"
-	switch {
-	case v.Remove && v.State == drain.Expired:
-		end = "it is taken out, and they are cut"
-	case v.Remove:
-		end = "it is taken out"
 	}
 	// A standby does not count connections, and the director that did has already reported the end.
 	if t.opts.clustered() && !v.Counts.Known || !old.Counts.Known && v.Since.Before(counts) {
 		return
 	}
-	switch v.State {
-	case drain.Drained:
-		report(false, "drained after %s: %s", now.Sub(v.Since).Round(time.Second), end)
-	case drain.Expired:
-		report(true, "%s: %s", v.Progress(now), end)
-	case drain.Serving, drain.Draining:
+	switch took := now.Sub(v.Since).Round(time.Second); {
+	case v.State == drain.Drained && v.Remove:
+		report(false, "%s is drained after %s, and is removed from the table", took)
+	case v.State == drain.Drained:
+		report(false, "%s is drained after %s, and stays in the table with weight 0", took)
+	case v.State == drain.Expired && v.Remove:
+		report(true, "%s was not drained in time (%s), and is removed from the table, which breaks its connections", v.Progress(now))
+	case v.State == drain.Expired:
+		report(true, "%s was not drained in time (%s), and stays in the table with weight 0", v.Progress(now))
 	}
 }
 

@@ -45,7 +45,7 @@ func drainTest(t *testing.T, f func(w *drainWorld)) {
 				d.mu.Lock()
 				defer d.mu.Unlock()
 				text := e.Text
-				if e.Service != "web" || !strings.HasPrefix(text, "web/"+e.Server+": ") || e.State == "" {
+				if e.Service != "web" || !strings.HasPrefix(text, "web/"+e.Server+" ") || e.State == "" {
 					d.t.Errorf("an event of nothing: %+v", e)
 				}
 				if e.Bad {
@@ -105,7 +105,8 @@ func TestDrainEndsWithTheLastConnection(t *testing.T) {
 		w.expect("inactive ones count", halfIn, "draining", "1 connection, none of them active, over in 5 s")
 		w.counts(0, 0)
 		w.expect("none is left", oneOut, "drained", "no connection left")
-		w.wantEvents("web/10.0.0.11: draining: 3 connections, 30 s left", "web/10.0.0.11: drained after 2s: it is taken out")
+		w.wantEvents("web/10.0.0.11 is draining (3 connections, 30 s left)",
+			"web/10.0.0.11 is drained after 2s, and is removed from the table")
 		if st := w.status(); st.Reconcile.Heals != 0 || !st.Healthy {
 			t.Errorf("healed %d times, healthy %t", st.Reconcile.Heals, st.Healthy)
 		}
@@ -113,7 +114,7 @@ func TestDrainEndsWithTheLastConnection(t *testing.T) {
 		w.expect("it stays out", oneOut, "drained", "no connection left")
 		w.reload(drained(""))
 		w.expect("undrained", addAll, "", "")
-		w.wantEvents("web/10.0.0.11: no longer drained, after 1h0m2s")
+		w.wantEvents("web/10.0.0.11 is no longer drained, after 1h0m2s")
 	})
 }
 
@@ -123,11 +124,11 @@ func TestDrainSettles(t *testing.T) {
 		w.counts(1, 40)
 		w.start(drained(", drain: {settle: 3s, then: remove}"))
 		w.expect("drained", halfIn, "draining", "41 connections, no deadline")
-		w.wantEvents("web/10.0.0.11: draining: 0 connections, no deadline")
+		w.wantEvents("web/10.0.0.11 is draining (0 connections, no deadline)")
 		w.counts(0, 41)
 		time.Sleep(4 * time.Second)
 		w.expect("settled", oneOut, "drained", "no active connection left, and 41 that clients have closed")
-		w.wantEvents("web/10.0.0.11: drained after 4s: it is taken out")
+		w.wantEvents("web/10.0.0.11 is drained after 4s, and is removed from the table")
 	})
 }
 
@@ -136,12 +137,13 @@ func TestDrainDeadline(t *testing.T) {
 		w.counts(2, 0)
 		w.start(drained(", drain: {deadline: 30s, then: remove}"))
 		w.expect("drained", halfIn, "draining", "2 connections, 29 s left")
-		w.wantEvents("web/10.0.0.11: draining: 0 connections, 30 s left")
+		w.wantEvents("web/10.0.0.11 is draining (0 connections, 30 s left)")
 		time.Sleep(30*time.Second - 2*drainInterval - time.Second)
 		w.expect("soon", halfIn, "draining", "2 connections, 1 s left")
 		time.Sleep(time.Second)
 		w.expect("over", oneOut, "expired", "2 connections left at the deadline 1 s ago")
-		w.wantEvents("BAD web/10.0.0.11: 2 connections left at the deadline 0 s ago: it is taken out, and they are cut")
+		w.wantEvents("BAD web/10.0.0.11 was not drained in time (2 connections left at the deadline 0 s ago), " +
+			"and is removed from the table, which breaks its connections")
 		w.reload(drained(", drain: {deadline: 30s}"))
 		w.expect("kept instead", halfIn, "expired", "2 connections left at the deadline 1 s ago")
 	})
@@ -155,7 +157,8 @@ func TestWeightZeroIsADrain(t *testing.T) {
 		w.expect("weight 0", halfIn, "draining", "1 connection, no deadline")
 		w.counts(0, 0)
 		w.expect("weight 0", halfIn, "drained", "no connection left")
-		w.wantEvents("web/10.0.0.11: draining: 0 connections, no deadline", "web/10.0.0.11: drained after 1s: it is kept with weight 0")
+		w.wantEvents("web/10.0.0.11 is draining (0 connections, no deadline)",
+			"web/10.0.0.11 is drained after 1s, and stays in the table with weight 0")
 	})
 }
 
@@ -180,7 +183,8 @@ func TestDrainSurvivesRestart(t *testing.T) {
 			w.expect("started again", halfIn, "draining", "2 connections, 19 s left")
 			w.counts(0, 0)
 			w.expect("none is left", oneOut, "drained", "no connection left")
-			w.wantEvents("web/10.0.0.11: draining: 0 connections, 30 s left", "web/10.0.0.11: drained after 12s: it is taken out")
+			w.wantEvents("web/10.0.0.11 is draining (0 connections, 30 s left)",
+				"web/10.0.0.11 is drained after 12s, and is removed from the table")
 			w.k.Journal()
 			restart()
 			w.expect("it stays out", oneOut, "drained", "no connection left")
@@ -208,20 +212,21 @@ func TestDrainAndTakeover(t *testing.T) {
 		w.expect("active", halfIn, "draining", "3 connections, 13 s left")
 		w.counts(0, 0)
 		w.expect("active", oneOut, "drained", "no connection left")
-		w.wantEvents("web/10.0.0.11: draining: 0 connections, 25 s left", "web/10.0.0.11: drained after 17s: it is taken out")
+		w.wantEvents("web/10.0.0.11 is draining (0 connections, 25 s left)",
+			"web/10.0.0.11 is drained after 17s, and is removed from the table")
 	})
 	drainTest(t, func(w *drainWorld) {
 		w.start(drained(", drain: {deadline: 30s, then: remove}"), member)
 		time.Sleep(30 * time.Second)
 		w.expect("standby at the deadline", oneOut, "expired", "0 connections left at the deadline 1 s ago")
-		w.wantEvents("web/10.0.0.11: draining: 0 connections, 30 s left") // the active director reports the end
+		w.wantEvents("web/10.0.0.11 is draining (0 connections, 30 s left)") // the active director reports the end
 	})
 	// A director does not repeat what the previous one has already reported.
 	drainTest(t, func(w *drainWorld) {
 		w.counts(0, 0)
 		w.start(drained(fmt.Sprintf(", drain: {since: %q}", time.Now().Add(-5*time.Hour).UTC().Format(time.RFC3339))), member)
 		w.expect("standby", halfIn, "draining", "0 connections, no deadline")
-		w.wantEvents("web/10.0.0.11: draining: 0 connections, no deadline")
+		w.wantEvents("web/10.0.0.11 is draining (0 connections, no deadline)")
 		w.mustRole("default", Role{Active: true, Epoch: 1})
 		w.expect("active", halfIn, "drained", "no connection left")
 		w.wantEvents()

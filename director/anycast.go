@@ -358,8 +358,8 @@ func (e *anycast) whyBehind() string {
 	if leaving {
 		return "this director is being stopped"
 	}
-	if why := e.d.Eligibility.why(controller.AnycastGroup); why != "" {
-		return why
+	if why := e.d.Eligibility.facts(time.Now()).ineligibility(controller.AnycastGroup); why.Text != "" {
+		return why.Sentence("this director")
 	}
 	// At least half of the voters must be reachable. The speakers of dead directors keep advertising for a while, and must not be preferred
 	// to this director.

@@ -83,7 +83,8 @@ func (s *Specification) leader(ctx context.Context) (name string, epoch uint64, 
 	case st.Role == election.Active:
 		return s.o.Name, st.Epoch, nil
 	case st.Holder == "" || st.Holder == s.o.Name: // or this director was active before its restart
-		return "", 0, gossip.Refuse(http.StatusServiceUnavailable, "no director is active (%s), and only an active one makes changes", st.Waiting)
+		return "", 0, gossip.Refuse(http.StatusServiceUnavailable, "no director is active (%s), and only an active one makes changes",
+			s.roles.whyStandby(&st))
 	}
 	return st.Holder, 0, nil
 }

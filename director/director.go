@@ -190,6 +190,7 @@ func New(o Options) (*Director, error) {
 	}
 	r := d.Roles
 	r.election, r.setRole, r.fence, r.exclude, r.started, r.changed = d.Election, d.Controller.SetRole, o.Fence, d.Eligibility.exclude, d.started, d.roleChanged
+	r.whyStandby = d.Eligibility.whyStandby
 	if c.Standalone {
 		r.setRole = func(context.Context, string, controller.Role) error { return nil }
 	}

@@ -232,9 +232,9 @@ func (e *Eligibility) setTracker(name, why string) {
 	case old == why:
 		return
 	case why != "":
-		e.events.add(slog.LevelWarn, "tracker", "%s", why)
+		e.events.add(slog.LevelWarn, "tracker", "this director is not eligible because %s", why)
 	default:
-		e.events.add(slog.LevelInfo, "tracker", "recovered: %s", old)
+		e.events.add(slog.LevelInfo, "tracker", "this problem has ended: %s", old)
 	}
 	e.update()
 }
@@ -285,10 +285,14 @@ func (e *Eligibility) interfaceNames() (out []string) {
 // setInterface records the problem of an interface; "" if there is none.
 func (e *Eligibility) setInterface(name, why string) {
 	e.mu.Lock()
+	old := e.interfaces[name]
 	e.interfaces[name] = why
 	e.mu.Unlock()
-	if why != "" {
+	switch {
+	case why != "":
 		e.events.add(slog.LevelWarn, "tracker", "%s", why)
+	case old != "":
+		e.events.add(slog.LevelInfo, "tracker", "interface %s is up again", name)
 	}
 	e.update()
 }

@@ -129,7 +129,8 @@ func TestEligibility(t *testing.T) {
 	e.stop()
 	e.setMaintenance(true)
 	expect("no changes after stop", nil)
-	if got := events.texts(); got != "1 tracker interface none1 has no carrier, 2 maintenance maintenance is on, 3 maintenance maintenance is off, 4 maintenance maintenance is on" {
+	if got := events.texts(); got != "1 tracker interface none1 has no carrier, 2 maintenance maintenance is on, "+
+		"3 tracker interface none1 is up again, 4 maintenance maintenance is off, 5 maintenance maintenance is on" {
 		t.Errorf("events: %s", got)
 	}
 	if got := e.interfaceNames(); len(got) != 3 || got[0] != "none0" || got[1] != "none1" || got[2] != "lo" {
@@ -154,7 +155,9 @@ func TestTrackers(t *testing.T) {
 			t.Errorf("%+v: %q", step, why("default"))
 		}
 	}
-	if got := events.texts(); got != "1 tracker b is bad, 2 tracker a is bad, 3 tracker recovered: b is bad, 4 tracker recovered: a is bad" {
+	const want = "1 tracker this director is not eligible because b is bad, 2 tracker this director is not eligible because a is bad, " +
+		"3 tracker this problem has ended: b is bad, 4 tracker this problem has ended: a is bad"
+	if got := events.texts(); got != want {
 		t.Errorf("events: %s", got)
 	}
 }

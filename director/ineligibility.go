@@ -35,6 +35,14 @@ func (e *Eligibility) IneligibleCode(group string) string {
 	return string(e.facts(time.Now()).ineligibility(group).Code)
 }
 
+// whyStandby returns why this director is not active, according to the state of a group's election.
+func (e *Eligibility) whyStandby(st *election.Status) string {
+	if why := e.facts(time.Now()).ineligibility(st.Group); why.Text != "" {
+		return why.Sentence("this director")
+	}
+	return st.Waiting
+}
+
 // announceIneligibility adds the groups that this director cannot serve to its announcement.
 func (d *Director) announceIneligibility(ctx context.Context, out *gossip.Director) {
 	out.Unfit, out.Ineligible = make(map[string]string), make(map[string]gossip.Ineligibility)

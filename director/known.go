@@ -39,7 +39,7 @@ func (s *Specification) Known(ctx context.Context) error {
 	case st.Acked != election.Version{}:
 		return unknown("the voters know version %v", st.Acked)
 	case st.Holder == "" || st.Holder == s.o.Name:
-		return unknown("no director is active (%s)", st.Waiting)
+		return unknown("no director is active (%s)", s.roles.whyStandby(&st))
 	case !announced:
 		return unknown("the active director %s cannot be reached", st.Holder)
 	}

@@ -49,6 +49,8 @@ type Roles struct {
 	fence    Fence                                                            // nil if the kernel has none
 	lifetime func() time.Duration                                             // of a VIP on its interface
 	exclude  func(ctx context.Context, group, why string)                     // temporarily leaves a group to others
+	// whyStandby returns why this director is not active.
+	whyStandby func(*election.Status) string
 	// onlySources reports whether an error of setRole only concerns VIPs of sources.
 	onlySources func(error) bool
 	started     func(ctx context.Context, r election.RoleChange) // became active; the kernel may not have the role yet
@@ -330,8 +332,8 @@ func (r *Roles) await(ctx context.Context, group string, want election.Role) err
 		case <-changed:
 		case <-ctx.Done():
 			why := ""
-			if st, err := r.election.Status(context.WithoutCancel(ctx), group); err == nil {
-				why = ": " + st.Waiting
+			if st, err := r.election.Status(context.WithoutCancel(ctx), group); err == nil && st.Role != election.Active {
+				why = " (" + r.whyStandby(&st) + ")"
 			}
 			return fmt.Errorf("%s is not %s for group %s: %w%s", r.o.Name, want, group, context.Cause(ctx), why)
 		}

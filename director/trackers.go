@@ -99,9 +99,9 @@ func (e *Eligibility) setResult(t *tracking, reason string) {
 	e.update() // before the event, because writing the log may block
 	switch {
 	case reason != "":
-		e.events.add(slog.LevelWarn, sink.Tracker, "tracker %s: %s", t.settings.Name, reason)
+		e.events.add(slog.LevelWarn, sink.Tracker, "tracker %s fails (%s)", t.settings.Name, reason)
 	case old != "":
-		e.events.add(slog.LevelInfo, sink.Tracker, "recovered: tracker %s: %s", t.settings.Name, old)
+		e.events.add(slog.LevelInfo, sink.Tracker, "tracker %s passes again", t.settings.Name)
 	}
 }
 

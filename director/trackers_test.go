@@ -48,13 +48,12 @@ func TestRequiredTrackerOfOneGroup(t *testing.T) {
 	polltest.Until(t, "the director is eligible", func() bool { return e.why("primary") == "" })
 	status.Store(http.StatusServiceUnavailable)
 	const want = "tracker is-primary fails (status 503, expected 200)"
-	const event = "tracker is-primary: status 503, expected 200"
-	polltest.Until(t, "the failure is reported", func() bool { return events.texts() == "1 tracker "+event })
+	polltest.Until(t, "the failure is reported", func() bool { return events.texts() == "1 tracker "+want })
 	if e.why("primary") != want || e.why("replica") != "" || e.why(controller.AnycastGroup) != "" {
 		t.Errorf("primary: %q, replica: %q, anycast: %q", e.why("primary"), e.why("replica"), e.why(controller.AnycastGroup))
 	}
 	status.Store(http.StatusOK)
-	polltest.Until(t, "the recovery is reported", func() bool { return strings.HasSuffix(events.texts(), "recovered: "+event) })
+	polltest.Until(t, "the recovery is reported", func() bool { return strings.HasSuffix(events.texts(), "tracker is-primary passes again") })
 }
 
 // Routers keep sending packets to a director that restarts, so only a failure withdraws its anycast VIPs.

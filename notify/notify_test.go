@@ -224,7 +224,7 @@ func TestOldEventsAreDropped(t *testing.T) {
 		if got := w.count("ops"); got != "queued 0, sent 0, dropped 2" {
 			t.Errorf("%s", got)
 		}
-		if got, want := w.troubles(), "sink ops: dropping events: connection refused"; got != want {
+		if got, want := w.troubles(), "sink ops is dropping events (connection refused)"; got != want {
 			t.Errorf("trouble %q, want %q", got, want)
 		}
 		if last := f.when[len(f.when)-1].Sub(begin); last < time.Minute || last > 5*time.Minute {
@@ -498,7 +498,7 @@ func TestSetKeepsQueue(t *testing.T) {
 		if got, want := w.count("ops"), "queued 0, sent 2, dropped 0"; got != want || len(w.Status()) != 2 || w.Status()[0].Name != "new" {
 			t.Errorf("%s, %+v", got, w.Status())
 		}
-		if got := w.troubles(); got != "sink gone: dropping events: the sink has been removed from the file" {
+		if got := w.troubles(); got != "sink gone is dropping events (the sink has been removed from the file)" {
 			t.Errorf("trouble %q", got)
 		}
 		w.add("c") // below the new level

@@ -144,7 +144,7 @@ func (q *queue) count(n uint64, why error) {
 	q.lost += n
 	q.mu.Unlock()
 	if first {
-		q.reportProblem(slog.LevelError, fmt.Sprintf("sink %s: dropping events: %v", q.name, why))
+		q.reportProblem(slog.LevelError, fmt.Sprintf("sink %s is dropping events (%v)", q.name, why))
 	}
 }
 

@@ -52,10 +52,10 @@ routes: [{pool: db}]`, x.socket, x.web, x.tcp.Port(), x.echo, nettest.Free(t)))
 		{"server drain a3", "did you mean"},
 		{"server drain a1", "min_servers is 1: wait for other servers, or use --allow-outage\nstatus 1"},
 		{"server drain --allow-outage --dry-run a1", "(dry run)\nstatus 0"},
-		{"disable server --allow-outage --wait 1s db/a1", "not drained within 1s: db/a1: draining: 1 connection"},
+		{"disable server --allow-outage --wait 1s db/a1", "not drained within 1s: db/a1 is draining (1 connection"},
 		{"explain a1", "drover server undrain a1"},
 		{"server undrain " + x.echo, "db/a1 is no longer drained\nstatus 0"},
-		{"server drain --wait 1m a2", "db/a2: drained: no connections are left\nstatus 0"},
+		{"server drain --wait 1m a2", "db/a2 is drained (no connection left)\nstatus 0"},
 	} {
 		if got := drover(step[0]); !strings.Contains(got, step[1]) {
 			t.Errorf("drover %s: got\n%s\nwant %s", step[0], got, step[1])

@@ -104,7 +104,7 @@ func awaitPoolDrains(ctx context.Context, c *cli.Context, d *api.Client, servers
 		select {
 		case <-time.After(drainPoll):
 		case <-ctx.Done():
-			return fmt.Errorf("not drained within %s: %s (the drain continues; drover explain shows its progress)", c.Duration("wait"), last)
+			return fmt.Errorf("not drained within %s: %s; the drain continues, and drover explain shows its progress", c.Duration("wait"), last)
 		}
 	}
 }
@@ -120,8 +120,8 @@ func poolDrainProgress(list *api.Services, servers []string) (text string, state
 			if !slices.ContainsFunc(servers, func(s string) bool { return name == s || strings.HasPrefix(name, s+"/") }) {
 				continue
 			}
-			drain := cmp.Or(x.Drain, &api.Drain{State: api.In, Text: "it gets requests again"})
-			parts, states[drain.State] = append(parts, fmt.Sprintf("%s: %s: %s", name, drain.State, drain.Text)), true
+			drain := cmp.Or(x.Drain, &api.Drain{State: api.In})
+			parts, states[drain.State] = append(parts, name+" "+drain.Predicate()), true
 		}
 	}
 	return strings.Join(parts, "; "), states

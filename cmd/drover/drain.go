@@ -128,7 +128,8 @@ func awaitDrain(ctx context.Context, c *cli.Context, d *api.Client, ref edit.Ref
 			if c.Context.Err() != nil { // interrupted
 				wait = time.Since(start).Round(100 * time.Millisecond)
 			}
-			return fmt.Errorf("not drained after %s: %s (the drain continues; drover explain %s shows its progress)", wait, cmp.Or(last, "no director reports any progress"), strings.Trim(server.String(), `"`))
+			return fmt.Errorf("not drained after %s: %s; the drain continues, and drover explain %s shows its progress", wait,
+				cmp.Or(last, "no director reports any progress"), strings.Trim(server.String(), `"`))
 		}
 	}
 }

@@ -363,15 +363,20 @@ func TestDrainWait(t *testing.T) {
 			{Name: "a", Server: "10.0.0.11:80", Listed: true, Drain: &api.Drain{State: state, Text: text, Until: &until}}, {Name: "10.0.0.12", Server: "10.0.0.12:80", Listed: true}}}}}
 	}
 	at(api.Drained, "no connection left")
-	if status, out, errs := drover(t.Context(), "", words("server drain web a --wait 20s")...); status != 0 || errs != "" || !strings.HasSuffix(out, "\nweb/a: drained: no connection left\n") {
+	if status, out, errs := drover(t.Context(), "", words("server drain web a --wait 20s")...); status != 0 || errs != "" ||
+		!strings.HasSuffix(out, "\nweb/a is drained (no connection left)\n") {
 		t.Errorf("%d, %q, %q", status, out, errs)
 	}
 	at(api.Expired, "3 connections left at the deadline 0 s ago")
-	if status, out, errs := drover(t.Context(), "", words("server drain 10.0.0.11 --wait 20s")...); status != 1 || errs != "drover: the deadline has passed with connections left\n" || !strings.Contains(out, "web/a: expired: 3 connections left") {
+	if status, out, errs := drover(t.Context(), "", words("server drain 10.0.0.11 --wait 20s")...); status != 1 ||
+		errs != "drover: the deadline has passed with connections left\n" ||
+		!strings.Contains(out, "web/a was not drained in time (3 connections left") {
 		t.Errorf("%d, %q, %q", status, out, errs)
 	}
 	at(api.Draining, "3 connections, 9 s left")
-	if status, out, errs := drover(t.Context(), "", words("server drain web a --wait 1s")...); status != 1 || !strings.HasPrefix(errs, "drover: not drained after 1s: web/a: draining: 3 connections, 9 s left (the drain continues") || strings.Count(out, "9 s left") != 1 {
+	if status, out, errs := drover(t.Context(), "", words("server drain web a --wait 1s")...); status != 1 ||
+		!strings.HasPrefix(errs, "drover: not drained after 1s: web/a is draining (3 connections, 9 s left); the drain continues") ||
+		strings.Count(out, "9 s left") != 1 {
 		t.Errorf("%d, %q, %q", status, out, errs)
 	}
 }
@@ -390,7 +395,8 @@ func TestDrainWaitInterrupted(t *testing.T) {
 	}
 	status, _, errs := drover(ctx, "", words("server drain web a --wait 10m")...)
 	took, rest, _ := strings.Cut(strings.TrimPrefix(errs, "drover: not drained after "), ": ")
-	if d, err := time.ParseDuration(took); status != 1 || err != nil || d > time.Minute || !strings.Contains(rest, "(the drain continues; drover explain ") {
+	if d, err := time.ParseDuration(took); status != 1 || err != nil || d > time.Minute ||
+		!strings.Contains(rest, "; the drain continues, and drover explain ") {
 		t.Errorf("%d, %q", status, errs)
 	}
 }

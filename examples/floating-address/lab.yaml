@@ -95,7 +95,7 @@ scenario:
   - name: both-stopped
     stop: lb2/haproxy
   - until:
-      - log: {process: lb2/drover, since: both-stopped, matches: "tracker haproxy: connection refused"}
+      - log: {process: lb2/drover, since: both-stopped, matches: 'tracker haproxy fails \(connection refused'}
   - wait: 2500ms # longer than a director waits before it requests a group again
   - expect:
       - holders: {address: 10.0.0.100, since: both-stopped, hosts: [lb2]}

@@ -75,7 +75,7 @@ scenario:
   - within: 10s
     until:
       - run: {host: d2, command: [cat, /run/diary], output: 'health: web: web2 is down: '}
-      - run: {host: d2, command: [drover, status], output: 'WARNING: notify: sink hook has been failing for \S+: .*connection refused \(\d queued, 0 dropped\)'}
+      - run: {host: d2, command: [drover, status], output: 'WARNING: notifications to hook have been failing for \S+ \(.*connection refused\), with \d queued and 0 dropped'}
   - start: web2/http
   - within: 10s
     until:

@@ -61,8 +61,8 @@ scenario:
   - run: {host: d1, command: [drover, apply, -f, without-web1.yaml]}
   - within: 40s
     until:
-      - run: {host: d1, command: [drover, explain, web/web1], output: "drained: no (active )?connection left"}
-      - run: {host: d1, command: [drover, explain, echo/web1], output: "drained: no (active )?connection left"}
+      - run: {host: d1, command: [drover, explain, web/web1], output: 'is drained \(no (active )?connection left'}
+      - run: {host: d1, command: [drover, explain, echo/web1], output: 'is drained \(no (active )?connection left'}
   - stop: [web1/http, web1/echo, web1/drover]
   - start: web1/drover
   - start: web1/http

@@ -95,7 +95,7 @@ scenario:
   # A real server is drained without interrupting service.
   - name: drained
     within: 30s
-    run: {host: d2, command: [drover, server, drain, web/web2, --wait, 20s], output: "web/web2: drained"}
+    run: {host: d2, command: [drover, server, drain, web/web2, --wait, 20s], output: "web/web2 is drained"}
   - run: {host: d1, command: [drover, explain, web/web2], output: "drover server undrain web web2"}
   - run: {host: d1, command: [drover, server, undrain, web/web2], output: "on 2 of 2"}
 

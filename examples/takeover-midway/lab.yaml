@@ -73,7 +73,7 @@ scenario:
     until:
       - run: {host: d1, command: [drover, explain, web/web3], output: "slow start: [1-9]0% of its weight"}
       - run: {host: d2, command: [drover, explain, web/web3], output: "slow start: [1-9]0% of its weight"} # as replicated by d1
-  - run: {host: d1, command: [drover, explain, echo/web1], output: "draining: 2 connections"}
+  - run: {host: d1, command: [drover, explain, echo/web1], output: 'is draining \(2 connections'}
   - name: killed
     kill: d1/drover
   - within: 20s
@@ -83,7 +83,7 @@ scenario:
   - within: 20s
     until:
       - run: {host: d2, command: [drover, explain, web/web3], output: "slow start: [2-9]0% of its weight"}
-      - run: {host: d2, command: [drover, explain, echo/web1], output: "draining: 2 connections"}
+      - run: {host: d2, command: [drover, explain, echo/web1], output: 'is draining \(2 connections'}
       - run: {host: d2, command: [drover, checks], output: '(?s)web1 +up.*web2 +down.*web3 +up'}
   - expect:
       - share: {probe: client/web, server: web2, since: killed, max: 0%}

@@ -159,7 +159,7 @@ function showDrains(list, now) {
 			rates.set(key, { most, seen: +now });
 			const done = d.drain.state === "drained" ? 1 : most ? 1 - left / most : 0;
 			return h("li", { "data-key": key }, h("span", { class: "soft" }, since(d.drain.since, now)), mark(d.drain.state === "expired" ? "warn" : d.drain.state === "drained" ? "good" : "soft"),
-				h("span", null, h("strong", null, d.name), ` of ${s.name}: ${d.drain.state}, ${d.drain.text}`, d.drain.until && d.drain.state === "draining" && h("span", { class: "soft" }, ` (until ${clock(d.drain.until)}, then ${d.drain.then === "remove" ? "removed" : "kept with weight 0"})`)),
+				h("span", null, h("strong", null, d.name), ` of ${s.name} ${d.drain.state === "expired" ? "was not drained in time" : `is ${d.drain.state}`} (${d.drain.text})`, d.drain.until && d.drain.state === "draining" && h("span", { class: "soft" }, `; at ${clock(d.drain.until)}, it will be ${d.drain.then === "remove" ? "removed" : "kept with weight 0"}`)),
 				h("progress", { max: 1, value: done.toFixed(2), "aria-label": `drain of ${d.name} of ${s.name}` }));
 		})));
 }

@@ -107,6 +107,19 @@ type Drain struct {
 	Text  string     `json:"text"`            // such as "12 connections, 25 s left"
 }
 
+// Predicate describes the drain in a sentence that has the real server as its omitted subject.
+func (d *Drain) Predicate() string {
+	switch d.State {
+	case Draining:
+		return "is draining (" + d.Text + ")"
+	case Drained:
+		return "is drained (" + d.Text + ")"
+	case Expired:
+		return "was not drained in time (" + d.Text + ")"
+	}
+	return "is no longer drained"
+}
+
 // Adaptive is the weight of a real server according to its load, as received by the reporting director.
 type Adaptive struct {
 	Factor float64 `json:"factor"` // of the configured weight

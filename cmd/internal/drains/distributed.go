@@ -2,12 +2,12 @@ package drains
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
 )
@@ -84,9 +84,9 @@ func Progress(c *api.Cluster, names []string) (text string, open bool) {
 	case !seen:
 		return "", false
 	case len(late) > 0:
-		return "distributors that have not received it yet: " + strings.Join(late, ", "), true
+		return "the drain has not reached " + strings.Join(late, ", ") + " yet", true
 	case busy > 0:
-		return fmt.Sprintf("distributors: %d active requests", busy), true
+		return "the distributors have " + cmdline.Plural(busy, "active request"), true
 	}
-	return "distributors: no active requests", false
+	return "the distributors have no active requests", false
 }

@@ -38,11 +38,11 @@ func TestProgressOfDistributors(t *testing.T) {
 	l1, l2 := &api.Distributing{Version: "1.1"}, &api.Distributing{Version: "1.2", Busy: map[string]int{"web1": 2}}
 	c.Members = append(c.Members, api.Member{Name: "l1", State: "alive", Distributor: l1}, api.Member{Name: "l2", State: "alive", Distributor: l2},
 		api.Member{Name: "l3", State: "failed", Distributor: &api.Distributing{Version: "1.0"}})
-	expect("distributors that have not received it yet: l1", true)
+	expect("the drain has not reached l1 yet", true)
 	l1.Version = "1.2"
-	expect("distributors: 2 active requests", true)
+	expect("the distributors have 2 active requests", true)
 	l2.Busy = nil
-	expect("distributors: no active requests", false)
+	expect("the distributors have no active requests", false)
 }
 
 // Each way to refer to a server of a pool results in a drain that the specification keeps.

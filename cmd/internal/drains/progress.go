@@ -48,7 +48,7 @@ func (q Request) Progress(s *spec.Spec, list *api.Services, cluster *api.Cluster
 				drain = &api.Drain{State: api.Draining, Text: "the director has not counted its connections yet"}
 			}
 			if drain != nil {
-				out.add(drain.State, fmt.Sprintf("%s/%s: %s: %s", svc.Name, x.Name, drain.State, drain.Text))
+				out.add(drain.State, fmt.Sprintf("%s/%s %s", svc.Name, x.Name, drain.Predicate()))
 				out.Services = append(out.Services, svc)
 			}
 		}

@@ -219,8 +219,8 @@ func (s *Site) notices() []string {
 	}
 	for i := range c.Notify {
 		if n := &c.Notify[i]; !n.Failing.IsZero() {
-			out = append(out, fmt.Sprintf("notify: sink %s has been failing for %s: %s (%d queued, %d dropped)", n.Name, s.age(n.Failing),
-				n.Error, n.Queued, n.Dropped))
+			out = append(out, fmt.Sprintf("notifications to %s have been failing for %s (%s), with %d queued and %d dropped", n.Name,
+				s.age(n.Failing), n.Error, n.Queued, n.Dropped))
 		}
 	}
 	for _, name := range l.Strangers {

@@ -61,7 +61,7 @@ func TestAutomationManual(t *testing.T) {
 	})
 	filetest.Write(t, filepath.Join(dir, "site.yaml"), strings.Replace(siteText, "10.0.0.21", "10.0.0.22", 1))
 	shell(strings.Join(blocks["sh"][1:], "")+"drover --token-file pipeline.token history",
-		"10.0.0.22", `"changed": true`, "pipeline@127.", "web/web1: drained", "deploy@127.")
+		"10.0.0.22", `"changed": true`, "pipeline@127.", "web/web1 is drained", "deploy@127.")
 
 	// fails STATUS COMMAND... expects an exit status.
 	exports, _, _ := strings.Cut(blocks["sh"][1], "drover validate")

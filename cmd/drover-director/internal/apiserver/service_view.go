@@ -356,35 +356,29 @@ func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agen
 	switch {
 	case d.Drain == nil || !r.Drain.On && d.State != api.Draining:
 	case d.State == api.Out:
-		how = "drained and removed: " + d.Drain.Text
+		how = "was removed from the table after its drain (" + d.Drain.Text + ")"
 	case d.State == api.In:
 		how = "is about to be drained"
 	default:
-		how = d.State + ": " + d.Drain.Text
+		how = fmt.Sprintf("is %s (%s)", d.State, d.Drain.Text)
 	}
 	switch {
 	case r.Drain.On && member && a.agent.Draining:
-		return []api.Reason{{Source: "agent", Text: joinText(a.name+" requests a drain, because its agent is being stopped", how), Change: "start drover-realserver on " + a.name}}
+		return []api.Reason{{Source: "agent", Text: cmp.Or(how, "is drained") + " because its agent is being stopped",
+			Change: "start drover-realserver on " + a.name}}
 	case r.Drain.On:
 		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "is drained"), Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
 	case r.Weight == 0 && member && a.agent.Weight == 0:
-		return []api.Reason{{Source: "agent", Text: joinText(a.name+" announces weight 0", how),
+		return []api.Reason{{Source: "agent", Text: cmp.Or(how, "gets no new connections") + " because its agent announces weight 0",
 			Change: "raise weight in the file of the agent on " + a.name}}
 	case r.Weight == 0:
-		return []api.Reason{{Source: "specification", Text: joinText("weight 0", how), Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
+		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "gets no new connections") + " because its weight is 0",
+			Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
 	}
 	return nil
 }
 
 func round3(x float64) float64 { return math.Round(x*1000) / 1000 }
-
-// joinText appends more, which may be empty, to text.
-func joinText(text, more string) string {
-	if more == "" {
-		return text
-	}
-	return text + "; " + more
-}
 
 // drain returns the progress of a drain, with the connection counts of the active director.
 func (v *view) drain(service string, d *api.Server, progress *serverCounters) *api.Drain {
@@ -398,7 +392,7 @@ func (v *view) drain(service string, d *api.Server, progress *serverCounters) *a
 	}
 	if d.State == api.Out {
 		if x.Then == spec.DrainRemove && x.State == drain.Draining.String() { // the table of the active director is authoritative
-			out.State, out.Text = drain.Drained.String(), "taken out"
+			out.State, out.Text = drain.Drained.String(), "no connection left"
 		}
 		return out
 	}

@@ -173,13 +173,13 @@ func (l drainList) change(found []api.PoolDrain, q api.DrainRequest, who string,
 			next = slices.DeleteFunc(next, func(d api.PoolDrain) bool {
 				return d.Pool == x.Pool && (belongsTo(x.Server, d.Server) || belongsTo(d.Server, x.Server))
 			})
-			e.State, e.Text, effect = api.In, name+": drain ended by "+who, name+" is no longer drained"
+			e.State, e.Text, effect = api.In, who+" has ended the drain of "+name, name+" is no longer drained"
 		case next.of(x.Pool, x.Server) == nil:
 			if x.Since, x.Who = time.Now(), who; q.Deadline > 0 {
 				x.Until = x.Since.Add(time.Duration(q.Deadline * float64(time.Second)))
 			}
 			next = append(next, x)
-			e.State, e.Text = api.Draining, name+": drain started by "+who
+			e.State, e.Text = api.Draining, who+" has started to drain "+name
 		}
 		if len(next) == before {
 			effect = name + map[bool]string{true: " is not drained", false: " is already drained"}[q.End]

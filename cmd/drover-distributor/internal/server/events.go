@@ -98,7 +98,7 @@ func eventOf(x *balance.ServerStatus, before, now string) (api.Event, bool) {
 	case now == "up" && (before == "down" || before == "failed"):
 		return api.Event{Kind: "health", Level: "info", State: "up", Text: " is up"}, true
 	case now == api.Drained && before != "":
-		return api.Event{Kind: "drain", Level: "info", State: api.Drained, Text: " is drained: no connections are left"}, true
+		return api.Event{Kind: "drain", Level: "info", State: api.Drained, Text: " is drained"}, true
 	}
 	return api.Event{}, false
 }

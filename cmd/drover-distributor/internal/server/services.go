@@ -73,7 +73,7 @@ func serverOf(x *balance.ServerStatus, drain *api.PoolDrain, results []check.Res
 	switch {
 	case drain != nil:
 		d.Drain, d.Since = progressOf(drain, x.Active), &drain.Since
-		d.Reasons = []api.Reason{{Source: "drain", Text: "drained by " + drain.Who, Since: d.Since, Change: "drover server undrain " + x.Name}}
+		d.Reasons = []api.Reason{{Source: "drain", Text: drain.Who + " has drained it", Since: d.Since, Change: "drover server undrain " + x.Name}}
 	case x.State == "off":
 		d.Reasons = []api.Reason{{Source: "specification", Text: "its weight is 0"}}
 	case x.State == "failed":
@@ -103,7 +103,7 @@ func progressOf(d *api.PoolDrain, active int) *api.Drain {
 	}
 	switch left := time.Until(d.Until); {
 	case active == 0:
-		out.State, out.Text = api.Drained, "no connections are left"
+		out.State, out.Text = api.Drained, "no connection left"
 	case out.Until == nil:
 	case left <= 0:
 		out.State = api.Expired

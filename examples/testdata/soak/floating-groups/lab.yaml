@@ -61,7 +61,7 @@ scenario:
   - name: h2-failed
     stop: h2/web
   - until:
-      - log: {process: h2/drover, since: h2-failed, matches: "tracker web: connection refused"}
+      - log: {process: h2/drover, since: h2-failed, matches: 'tracker web fails \(connection refused'}
   - stop: h1/web
   - until:
       - address: {host: h3, interface: eth0, address: 10.0.0.100}
