@@ -65,3 +65,12 @@ func TestReportOfUnmeasuredValues(t *testing.T) {
 		}
 	}
 }
+
+// The summary of a lab that has ended at a step explains why it failed although all expectations held.
+func TestReportOfFailedStep(t *testing.T) {
+	var b strings.Builder
+	(&account{w: &b}).summary(&Report{Steps: []StepReport{{Text: "run", Error: "exit status 1"}}, Expectations: []Expectation{{Held: true}}})
+	if want := "FAILED: 1 of 1 expectations held, but a step failed, "; !strings.Contains(b.String(), want) {
+		t.Errorf("no %q in\n%s", want, b.String())
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -304,6 +305,9 @@ func (a *account) summary(rep *Report) {
 	slow := ""
 	if unmeasured > 0 {
 		slow = fmt.Sprintf(", %d not measured, because the machine had %s of the required speed", unmeasured, percent(rep.Machine))
+	}
+	if slices.ContainsFunc(rep.Steps, func(s StepReport) bool { return s.Error != "" }) {
+		slow += ", but a step failed"
 	}
 	verdict := a.paint(green, "passed")
 	if !rep.Passed {
