@@ -153,12 +153,14 @@ kernel-test: newest
 # The labs take a few minutes in total, but much longer on a slow machine, because they adapt their waiting times.
 LAB_BOUND := 80m
 
+LAB_TEST = DROVER_UML=$(FAST) DROVER_UML_FIREWALL=$(DROVER_UML) DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND)
+
 # The longest labs, which only `make soak` runs.
 LONG_LABS := adaptive-weights|replace-every-host|partitions|rolling-restart|tls-tickets
 
 lab-test: newest
 	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived iptables-legacy=iptables nginx=nginx-light openssl=openssl bird=bird2 haproxy=haproxy)
-	DROVER_UML=$(FAST) DROVER_UML_FIREWALL=$(DROVER_UML) DROVER=$(BUILD)/drover $(GO) test -count=1 -parallel 4 -timeout $(LAB_BOUND) -tags lab -skip 'TestExamples/^($(LONG_LABS))$$' ./examples
+	$(LAB_TEST) -parallel 4 -tags lab -skip 'TestExamples/^($(LONG_LABS))$$' ./examples
 
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
@@ -248,13 +250,13 @@ soak-labs: soak-tools
 soak-scenarios: soak-tools
 	$(call need,vsftpd=vsftpd redis-server=redis-server mariadbd=mariadb-server pg_ctlcluster=postgresql slapd=slapd dovecot=dovecot-imapd)
 	$(call need,python3=python3 strace=strace pgrep=procps)
-	printf '%s\n' $(wildcard examples/testdata/soak/*) | xargs -P 2 -n 1 $(LAB) run --kernel uml --out $(BUILD)/soak
+	$(LAB_TEST) -v -parallel 2 -tags 'lab soak' -run TestScenarios ./examples
 
 soak-firewalls: soak-tools
 	for f in ufw firewalld; do $(LAB) run --kernel uml --firewall $$f $(dir $(wildcard examples/*/lab.yaml)) || exit 1; done
 
 soak-repeat: soak-tools
-	for i in 1 2 3 4 5 6 7 8 9 10; do DROVER=$(BUILD)/drover $(GO) test -count=1 -parallel 4 -timeout $(LAB_BOUND) -tags lab ./examples || exit 1; done
+	for i in 1 2 3 4 5 6 7 8 9 10; do $(LAB_TEST) -parallel 4 -tags lab ./examples || exit 1; done
 
 # Tests the web pages of directors and distributors in Debian's Chromium, and metrics and alerts in its Prometheus.
 page-test:

@@ -70,15 +70,17 @@ func TestExamples(t *testing.T) {
 	}
 }
 
+// useFirewallKernel selects a kernel with iptables, which not every kernel for labs has.
+func useFirewallKernel(cmd *exec.Cmd) {
+	if dir := os.Getenv("DROVER_UML_FIREWALL"); dir != "" {
+		cmd.Env = append(os.Environ(), "DROVER_UML="+dir)
+	}
+}
+
 // Directors also work behind the rules of an ordinary firewall. `make soak` runs all examples behind each supported firewall.
 func TestBehindAFirewall(t *testing.T) {
 	t.Parallel()
-	withTables := func(cmd *exec.Cmd) { // not every kernel for labs has iptables
-		if dir := os.Getenv("DROVER_UML_FIREWALL"); dir != "" {
-			cmd.Env = append(os.Environ(), "DROVER_UML="+dir)
-		}
-	}
-	if out, status := labRun(t, withTables, "--firewall", "firewalld", "dual-stack"); status != 0 {
+	if out, status := labRun(t, useFirewallKernel, "--firewall", "firewalld", "dual-stack"); status != 0 {
 		t.Errorf("exit status %d\n%s", status, out)
 	}
 	if out, status := labRun(t, nil, "--firewall", "ufx", "dual-stack"); status != 2 || !strings.Contains(out, `firewall "ufx" is not one of: none, ufw, firewalld`) {

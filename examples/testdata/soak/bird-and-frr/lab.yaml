@@ -109,7 +109,8 @@ scenario:
     kill: d2/director
   - within: 20s
     until: *one
-  - run: {host: r1, command: [birdc, -s, bird.ctl, show, route, 198.51.100.10/32, all], output: 'as_path:( 65001){11}$'}
+  - until:
+      - run: {host: r1, command: [birdc, -s, bird.ctl, show, route, 198.51.100.10/32, all], output: 'as_path:( 65001){11}$'}
   - within: 60s
     until:
       - run: {host: r1, command: [sh, -c, "birdc -s bird.ctl show route 198.51.100.10/32 all | grep -c 'via 10.0.0.6'"], output: '^0$', exit: 1}

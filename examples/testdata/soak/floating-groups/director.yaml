@@ -24,7 +24,7 @@ cluster:
   groups: [primary, replica, web]
   voters: [{name: h1, address: 10.0.0.5}, {name: h2, address: 10.0.0.6}, {name: h3, address: 10.0.0.7}]
   trackers:
-    - {name: primary, groups: [primary], every: 200ms, timeout: 5s, command: [/usr/bin/test, -e, /run/primary]}
-    - {name: replica, groups: [replica], every: 200ms, timeout: 5s, command: [/usr/bin/test, "!", -e, /run/primary]}
+    - {name: primary, groups: [primary], every: 1s, timeout: 5s, command: [/usr/bin/test, -e, /run/primary]}
+    - {name: replica, groups: [replica], every: 1s, timeout: 5s, command: [/usr/bin/test, "!", -e, /run/primary]}
     - {name: web, groups: [web], every: 200ms, timeout: 5s, check: {type: http, port: 80}, required: false}
   preempt: true
