@@ -48,11 +48,12 @@ routes: [{pool: db}]`, x.socket, x.web, x.tcp.Port(), x.echo, nettest.Free(t)))
 		{"explain a2", "connection refused"},
 		{"checks", "connection refused"},
 		{"show stat", "connection refused"},
+		{"top -n 1", x.tcp.String()}, // the listener
 		{"certificates --socket " + x.socket, "no listener has certificates"},
 		{"server drain a3", "did you mean"},
 		{"server drain a1", "min_servers is 1: wait for other servers, or use --allow-outage\nstatus 1"},
 		{"server drain --allow-outage --dry-run a1", "(dry run)\nstatus 0"},
-		{"disable server --allow-outage --wait 1s db/a1", "not drained within 1s: db/a1 is draining (1 connection"},
+		{"disable server --allow-outage --wait 1s db/a1", "not drained after 1s: db/a1 is draining (1 connection"},
 		{"explain a1", "drover server undrain a1"},
 		{"server undrain " + x.echo, "db/a1 is no longer drained\nstatus 0"},
 		{"server drain --wait 1m a2", "db/a2 is drained (no connection left)\nstatus 0"},
@@ -68,7 +69,7 @@ routes: [{pool: db}]`, x.socket, x.web, x.tcp.Port(), x.echo, nettest.Free(t)))
 	b.Resize(1280, 900)
 	b.Open(link)
 	const main = "return document.getElementById('main').innerText"
-	for _, text := range []string{"up for", "checked", "5 B sent, 5 B received", "0 requests in the queue", "drain started", "Undrain"} {
+	for _, text := range []string{"up for", "checked", "5 B sent, 5 B received", "0 requests in the queue", "has started to drain", "Undrain"} {
 		b.Await(main, text)
 	}
 	b.Screenshot(os.Getenv("DROVER_PAGE_OUT"), "standalone-distributor")

@@ -2,9 +2,7 @@ package top
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -22,12 +20,6 @@ func lookDistributor(ctx context.Context, d *api.Client) (*sample, error) {
 	err := d.Do(ctx, "GET", "/v1/status", nil, s.distributor)
 	s.services.When = time.Now()
 	return s, err
-}
-
-// isDistributor reports whether err is a distributor's response to a request that only directors support.
-func isDistributor(err error) bool {
-	var refused *api.Error
-	return errors.As(err, &refused) && refused.HTTPStatus() == http.StatusNotFound
 }
 
 // requestGroups returns the rows for distributors: the one that was queried, or all of the cluster.

@@ -22,18 +22,16 @@ func look(ctx context.Context, d *api.Client) (*sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
 	defer cancel()
 	s := &sample{services: new(api.Services), cluster: new(api.Cluster)}
-	if err := d.Do(ctx, "GET", "/v1/services", nil, s.services); isDistributor(err) {
-		return lookDistributor(ctx, d)
-	} else if err != nil {
-		return nil, err
-	}
 	var refused *api.Error
 	if err := d.Do(ctx, "GET", "/v1/cluster", nil, s.cluster); errors.As(err, &refused) {
+		if x, err := lookDistributor(ctx, d); err == nil && x.distributor.Engine != "" {
+			return x, nil
+		}
 		s.cluster = nil // a standalone director
 	} else if err != nil {
 		return nil, err
 	}
-	return s, nil
+	return s, d.Do(ctx, "GET", "/v1/services", nil, s.services)
 }
 
 // sampleEvery takes samples until rates are known, which takes two updates of the kernel's counters.
