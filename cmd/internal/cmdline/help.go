@@ -62,7 +62,7 @@ func UsageLine(c *cli.Command, name string) string {
 	switch {
 	case c.UsageText != "":
 		return c.UsageText
-	case len(c.Subcommands) > 0:
+	case slices.ContainsFunc(c.Subcommands, func(x *cli.Command) bool { return x.Name != "help" }): // the library adds help
 		return name + " COMMAND"
 	case len(c.Flags) > 0:
 		name += " [options]"
