@@ -106,7 +106,8 @@ func (p *process) argv() ([]string, error) {
 
 // environ returns the environment of programs on the lab's hosts.
 func environ(bin string, extra ...string) []string {
-	env := []string{"PATH=" + bin + ":/run/drover-lab/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+	sbin := filepath.Join(bin, "../sbin") // the daemons of packages that were unpacked into a directory
+	env := []string{"PATH=" + bin + ":" + sbin + ":/run/drover-lab/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
 		"HOME=/root", "LANG=C.UTF-8", "NO_COLOR=1"}
 	for _, kv := range os.Environ() {
 		if strings.HasPrefix(kv, "GO") || strings.HasPrefix(kv, "DROVER_") || strings.HasPrefix(kv, "LD_LIBRARY_PATH=") {

@@ -302,18 +302,18 @@ func (a *account) summary(rep *Report) {
 			unmeasured++
 		}
 	}
-	slow := ""
+	remarks := ""
 	if unmeasured > 0 {
-		slow = fmt.Sprintf(", %d not measured, because the machine had %s of the required speed", unmeasured, percent(rep.Machine))
+		remarks = fmt.Sprintf(", %d not measured, because the machine had %s of the required speed", unmeasured, percent(rep.Machine))
 	}
 	if slices.ContainsFunc(rep.Steps, func(s StepReport) bool { return s.Error != "" }) {
-		slow += ", but a step failed"
+		remarks += ", but a step failed"
 	}
 	verdict := a.paint(green, "passed")
 	if !rep.Passed {
 		verdict = a.paint(red, "FAILED")
 	}
-	fmt.Fprintf(a.w, "\n%s: %d of %d expectations held%s, %s\n", verdict, held, len(rep.Expectations), slow, round(rep.Took))
+	fmt.Fprintf(a.w, "\n%s: %d of %d expectations held%s, %s\n", verdict, held, len(rep.Expectations), remarks, round(rep.Took))
 }
 
 func has(rep *Report, kinds ...string) bool {
