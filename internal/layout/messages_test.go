@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path"
@@ -17,6 +18,7 @@ import (
 var (
 	phrase       = regexp.MustCompile(`[a-z]{2}[:,]? [a-z]{2}| [a-zA-Z]{2,} |[a-z]{2}[:,] .$`)
 	searchFunc   = regexp.MustCompile(`^(Contains|Index|LastIndex|Cut|EqualFold|(Has|Cut|Trim)(Prefix|Suffix))$`)
+	sentinelText = regexp.MustCompile(`(^|\.)[eE]rr[A-Z]\w*\.(Text|Error\(\))$`)
 	scriptSearch = regexp.MustCompile(`(\.(includes|startsWith|endsWith|indexOf)\(|[=!]== |case )"[^"]*[a-z]{2}:? [a-z][^"]*"`)
 )
 
@@ -75,9 +77,9 @@ func searchesIn(t *testing.T, name string) (found []string) {
 				if x.Kind == token.STRING && phrase.MatchString(x.Value) {
 					found = append(found, x.Value)
 				}
-			case *ast.CallExpr:
-				if f, ok := x.Fun.(*ast.SelectorExpr); ok && isSearch && f.Sel.Name == "Error" {
-					found = append(found, "Error()")
+			case *ast.SelectorExpr, *ast.CallExpr:
+				if text := types.ExprString(x); sentinelText.MatchString(text) || isSearch && strings.HasSuffix(text, ".Error()") {
+					found = append(found, text)
 				}
 			}
 		}
