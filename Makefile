@@ -107,7 +107,7 @@ kernel: build
 	@$(LAB) kernel --dir $(DROVER_UML)
 
 # The kernel of Debian unstable, if it can be downloaded. It runs the processes of a lab three times faster, so the lab distorts measurements
-# less, and future directors will have a similar kernel. `make soak` also runs all tests on the kernel of this host's release.
+# less, and future directors will have a similar kernel. `make soak` also runs the kernel tests and the examples on the kernel of this host's release.
 NEWEST := $(BUILD)/uml-sid
 
 FAST = $(shell [ -x $(NEWEST)/usr/bin/linux.uml ] && echo $(NEWEST) || echo $(DROVER_UML))

@@ -1,5 +1,5 @@
 // Command drover-ipvsadm is only `drover ipvsadm`: a replacement for ipvsadm 1.31, or for ipvsadm-save or ipvsadm-restore if called through a
-// link with that name. Without the rest of drover, it has a fifth of the size and starts in half the time.
+// link with that name. Without the rest of drover, it is much smaller and starts faster.
 package main
 
 import (

@@ -16,6 +16,7 @@ import (
 // keepWebServer explains how to serve the closed paths that need files or FastCGI.
 const keepWebServer = `To serve files and FastCGI, keep nginx behind the distributor for just these paths:
   1. In nginx, replace the listen lines by:  listen 127.0.0.1:8088; set_real_ip_from 127.0.0.1; real_ip_header X-Forwarded-For;
+     absolute_redirect off;
   2. Add the pool:  {name: nginx, real_servers: ["127.0.0.1:8088"]}
   3. In the routes of these paths, replace "answer: 501" by "pool: nginx".
 `

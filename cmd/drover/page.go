@@ -15,7 +15,7 @@ func pageCommand() *cli.Command {
 		Name: "page", Usage: "print a link to the web page that allows changes there",
 		UsageText: "drover page [--director ADDRESS]",
 		Description: "The link works once, within 5 minutes, in a browser on this host. To use it on another machine, first open an SSH tunnel to the page's " +
-			"port: ssh -L 9180:127.0.0.1:9180 DIRECTOR. The link grants the same access as the director's socket, for at most 8 hours. The history " +
+			"port: ssh -L 9180:127.0.0.1:9180 DIRECTOR. The link allows all changes that the page offers, for at most 8 hours. The history " +
 			"records changes with your name.",
 		Flags: []cli.Flag{cmdline.DirectorFlag},
 		Action: cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {

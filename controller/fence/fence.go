@@ -50,9 +50,8 @@ type groupState struct {
 
 // Options configures a Fence; the zero value is useful.
 type Options struct {
-	// Hold is how long after its deadline a group stays silent by default. It must be at least
-	// as long as its addresses can be on the interfaces without renewal. After that, packets for
-	// them can only be meant for a real server on this host, which has them on its loopback. 0 is forever. [Fence.SetHold] extends it.
+	// Hold is how long the fence drops packets for a group after its deadline; 0 is forever. [Fence.SetHold] extends it.
+	// It must be at least the lifetime of the group's addresses. Once they have expired, the packets are for a real server on this host.
 	Hold time.Duration
 	// Relay is how long after its deadline packets for a group are still accepted, although ARP and neighbour solicitations are
 	// not answered: the time in which no other host has its addresses, as long as clocks are right. Less than Hold.

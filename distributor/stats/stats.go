@@ -26,7 +26,7 @@ const (
 	HostMismatch                // 400
 	BadTarget                   // 400
 	AmbiguousPath               // 400
-	NoServer                    // 503: no server is up
+	NoServer                    // 503: the pool has no server that may be used
 	QueueFull                   // 503
 	QueueTimeout                // 503
 	Unreachable                 // 502

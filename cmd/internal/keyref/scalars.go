@@ -64,7 +64,7 @@ var scalars = [...]struct {
 	{"range", scalar{noun: "range in the form `FIRST-LAST`", pattern: `^[0-9]+ *- *[0-9]+$`}},
 	{"asdot", scalar{noun: "AS number in the form `1.10`", pattern: `^[0-9]+\.[0-9]+$`}},
 	{"rate", scalar{noun: "rate in the form `N/s`, `N/m` or `N/h`", pattern: `^[0-9]{1,7}r?/[smh]$`}},
-	{"size", scalar{noun: "size in bytes, or with one of the units kB, MB, GB, KiB, MiB and GiB",
+	{"size", scalar{noun: "size in bytes, or with one of the units kB, MB, GB, KiB (k), MiB (m) and GiB (g)",
 		pattern: `^[0-9]{1,16} ?(B|[kKmMgG]|[kKMG]B|[KMG]iB)?$`}},
 	{"headers", scalar{noun: "mapping of header names to values"}},
 }

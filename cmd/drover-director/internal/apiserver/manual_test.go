@@ -27,8 +27,8 @@ func TestAutomationManual(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	text := strings.NewReplacer(`"10.0.0.1:9443"`, `"`+up.String()+`"`, "10.0.0.1:9443", down, "10.0.0.2:9443", up.String(),
-		"IP:10.0.0.2", "IP:"+up.Addr().String(), "/etc/drover", dir).Replace(filetest.Read(t, "../../../../docs/automation.md"))
+	text := strings.NewReplacer(`"10.0.0.11:9443"`, `"`+up.String()+`"`, "10.0.0.11:9443", down, "10.0.0.12:9443", up.String(),
+		"IP:10.0.0.12", "IP:"+up.Addr().String(), "/etc/drover", dir).Replace(filetest.Read(t, "../../../../docs/automation.md"))
 	blocks := make(map[string][]string)
 	for _, m := range regexp.MustCompile("(?s)```(\\w+)\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		blocks[m[1]] = append(blocks[m[1]], m[2])
