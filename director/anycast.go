@@ -352,19 +352,20 @@ func (e *anycast) ready(ctx context.Context, s *spec.Spec, since time.Time) bool
 
 // whyBehind returns why routers should prefer other directors; "" if they should not.
 func (e *anycast) whyBehind() string {
+	name := e.d.Settings.Name // other nodes show the text too
 	e.mu.Lock()
 	leaving := e.leaving
 	e.mu.Unlock()
 	if leaving {
-		return "this director is being stopped"
+		return name + " is being stopped"
 	}
 	if why := e.d.Eligibility.facts(time.Now()).ineligibility(controller.AnycastGroup); why.Text != "" {
-		return why.Sentence("this director")
+		return why.Sentence(name)
 	}
 	// At least half of the voters must be reachable. The speakers of dead directors keep advertising for a while, and must not be preferred
 	// to this director.
 	if reachable, n := e.reachable(); 2*reachable < n {
-		return fmt.Sprintf("this director reaches only %d of %d voters and may miss decisions of the active director", reachable, n)
+		return fmt.Sprintf("%s reaches only %d of %d voters and may miss decisions of the active director", name, reachable, n)
 	}
 	return ""
 }

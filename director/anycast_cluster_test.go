@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,7 +55,8 @@ func TestStartWithoutMajority(t *testing.T) {
 			time.Sleep(evaluateInterval)
 		}
 		r := d.anycast.routing("")
-		if !slices.Equal(r.VIPs, []netip.Addr{netip.MustParseAddr("198.51.100.10")}) || r.Behind != "this director reaches only 1 of 3 voters and may miss decisions of the active director" {
+		if !slices.Equal(r.VIPs, []netip.Addr{netip.MustParseAddr("198.51.100.10")}) ||
+			!strings.HasSuffix(r.Behind, " reaches only 1 of 3 voters and may miss decisions of the active director") {
 			t.Errorf("%+v", r)
 		}
 	})

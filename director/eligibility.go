@@ -217,6 +217,14 @@ func (e *Eligibility) Maintenance() bool {
 	return e.maintenance
 }
 
+// recoveries are the events for the end of a problem, by the name of the built-in tracker.
+var recoveries = map[string]string{
+	"address":    "this director can use its cluster address again",
+	"ipvs":       "the IPVS table no longer prevents this director from being active",
+	"membership": "this director is a voter",
+	"reach":      "unreachable real servers no longer prevent this director from being active",
+}
+
 // setTracker records the problem that a built-in tracker has found; "" if there is none. A problem prevents this director from being active
 // for any group.
 func (e *Eligibility) setTracker(name, why string) {
@@ -234,7 +242,7 @@ func (e *Eligibility) setTracker(name, why string) {
 	case why != "":
 		e.events.add(slog.LevelWarn, "tracker", "this director is not eligible because %s", why)
 	default:
-		e.events.add(slog.LevelInfo, "tracker", "this problem has ended: %s", old)
+		e.events.add(slog.LevelInfo, "tracker", "%s", recoveries[name])
 	}
 	e.update()
 }

@@ -144,19 +144,20 @@ func TestTrackers(t *testing.T) {
 	e := newEligibility(eligibilityOptions{Groups: []string{"default"}, Specification: func() (*spec.File, string) { return &spec.File{}, "" }, SetEligible: k.SetEligible, Event: events.event, Log: slog.New(slog.DiscardHandler)})
 	e.update()
 	for _, step := range []struct{ key, why, want string }{
-		{"tracker b", "b is bad", "b is bad"},
-		{"tracker a", "a is bad", "a is bad"},
-		{"tracker a", "a is bad", "a is bad"},
-		{"tracker b", "", "a is bad"},
-		{"tracker a", "", ""},
-		{"tracker a", "", ""},
+		{"reach", "b is bad", "b is bad"},
+		{"ipvs", "a is bad", "a is bad"},
+		{"ipvs", "a is bad", "a is bad"},
+		{"reach", "", "a is bad"},
+		{"ipvs", "", ""},
+		{"ipvs", "", ""},
 	} {
 		if e.setTracker(step.key, step.why); why("default") != step.want {
 			t.Errorf("%+v: %q", step, why("default"))
 		}
 	}
 	const want = "1 tracker this director is not eligible because b is bad, 2 tracker this director is not eligible because a is bad, " +
-		"3 tracker this problem has ended: b is bad, 4 tracker this problem has ended: a is bad"
+		"3 tracker unreachable real servers no longer prevent this director from being active, " +
+		"4 tracker the IPVS table no longer prevents this director from being active"
 	if got := events.texts(); got != want {
 		t.Errorf("events: %s", got)
 	}

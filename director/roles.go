@@ -76,7 +76,8 @@ type role struct {
 // newRoles returns the initial roles of a director.
 func newRoles(o *settings.Options, log *slog.Logger, events events, peers *peers) *Roles {
 	r := &Roles{o: o, log: log, events: events, peers: peers, groups: make(map[string]*role),
-		successor: func(string) string { return "" }, inherited: func() bool { return false }}
+		successor: func(string) string { return "" }, inherited: func() bool { return false },
+		whyStandby: func(st *election.Status) string { return st.Waiting }}
 	for _, g := range o.Groups {
 		r.groups[g] = &role{group: g, updated: make(chan struct{}, 1), since: time.Now(), changed: make(chan struct{}),
 			now: election.RoleChange{Group: g, Role: election.Standby, Why: "just started"}}

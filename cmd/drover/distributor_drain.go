@@ -104,7 +104,7 @@ func awaitPoolDrains(ctx context.Context, c *cli.Context, d *api.Client, servers
 		select {
 		case <-time.After(drainPoll):
 		case <-ctx.Done():
-			return fmt.Errorf("not drained within %s: %s; the drain continues, and drover explain shows its progress", c.Duration("wait"), last)
+			return fmt.Errorf("not drained after %s: %s; the drain continues, and drover explain shows its progress", c.Duration("wait"), last)
 		}
 	}
 }

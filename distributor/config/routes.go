@@ -51,7 +51,7 @@ func (rd *reader) readRoutes(list conf.At[[]conf.At[rawRoute]]) {
 	}
 }
 
-// forgeable warns about conditions on header fields that clients can forge.
+// forgeable warns about conditions on header fields that only trusted proxies may send.
 func (x *routeReader) forgeable() {
 	for i, f := range x.out.Headers {
 		if name := strings.ToLower(f.Name); !strings.HasPrefix(name, "x-forwarded-") && name != "forwarded" {
@@ -60,8 +60,8 @@ func (x *routeReader) forgeable() {
 		for j := range x.file.Listeners {
 			l := &x.file.Listeners[j]
 			if l.Protocol.Requests() && len(l.ForwardedFrom) == 0 && (x.out.Listeners == nil || slices.Contains(x.out.Listeners, j)) {
-				x.warn(x.raw.Header[i].Pos, label("routes", len(x.file.Routes), x.raw.Name), "header: any client of listener %s can forge %s, and servers receive the distributor's own value: "+
-					"list trusted proxies in forwarded_from", l.Name, f.Name)
+				x.warn(x.raw.Header[i].Pos, label("routes", len(x.file.Routes), x.raw.Name),
+					"header: listener %s ignores %s, which clients could forge: list trusted proxies in forwarded_from", l.Name, f.Name)
 				break
 			}
 		}

@@ -105,7 +105,7 @@ func parseURL(address string) (endpoint, error) {
 	case strings.Contains(address, "@") && strings.Contains(address, "://"):
 		return endpoint{}, errors.New("the URL of a director must not contain a user or a token: put the token into a file")
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		return endpoint{}, fmt.Errorf("director %q is neither the path of a socket nor https://HOST:PORT", address)
+		return endpoint{}, fmt.Errorf("director %q is neither the absolute path of a socket nor https://HOST:PORT", address)
 	case strings.ContainsAny(address, "?#") || strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), "/v1"):
 		return endpoint{}, fmt.Errorf("director %q must end after the port, such as %s://%s", address, u.Scheme, u.Host)
 	}

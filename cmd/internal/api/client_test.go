@@ -31,7 +31,7 @@ func serve(t *testing.T, h http.HandlerFunc) (*Client, *httptest.Server) {
 func TestNewClientErrors(t *testing.T) {
 	for _, where := range []string{"director.sock", "127.0.0.1:80", "http://", "http:/d1", "unix://run/x", "unix:/run/x", "http://[::1",
 		" /run/x"} {
-		want := fmt.Sprintf("director %q is neither the path of a socket nor https://HOST:PORT", where)
+		want := fmt.Sprintf("director %q is neither the absolute path of a socket nor https://HOST:PORT", where)
 		if c, err := NewClient(where); c != nil || err == nil || err.Error() != want {
 			t.Errorf("%q: %v, %v", where, c, err)
 		}

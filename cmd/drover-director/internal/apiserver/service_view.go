@@ -355,24 +355,24 @@ func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agen
 	how := ""
 	switch {
 	case d.Drain == nil || !r.Drain.On && d.State != api.Draining:
-	case d.State == api.Out:
-		how = "was removed from the table after its drain (" + d.Drain.Text + ")"
+	case d.State == api.Out && d.Drain.Then == spec.DrainRemove:
+		how = "was removed from the table by its drain"
 	case d.State == api.In:
 		how = "is about to be drained"
 	default:
-		how = fmt.Sprintf("is %s (%s)", d.State, d.Drain.Text)
+		how = d.Drain.Predicate()
 	}
 	switch {
 	case r.Drain.On && member && a.agent.Draining:
-		return []api.Reason{{Source: "agent", Text: cmp.Or(how, "is drained") + " because its agent is being stopped",
+		return []api.Reason{{Source: "agent", Text: "its agent is being stopped, and it " + cmp.Or(how, "is drained"),
 			Change: "start drover-realserver on " + a.name}}
 	case r.Drain.On:
 		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "is drained"), Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
 	case r.Weight == 0 && member && a.agent.Weight == 0:
-		return []api.Reason{{Source: "agent", Text: cmp.Or(how, "gets no new connections") + " because its agent announces weight 0",
+		return []api.Reason{{Source: "agent", Text: "its agent announces weight 0, and it " + cmp.Or(how, "gets no new connections"),
 			Change: "raise weight in the file of the agent on " + a.name}}
 	case r.Weight == 0:
-		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "gets no new connections") + " because its weight is 0",
+		return []api.Reason{{Source: "specification", Text: "has weight 0, and " + cmp.Or(how, "gets no new connections"),
 			Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
 	}
 	return nil
@@ -392,7 +392,7 @@ func (v *view) drain(service string, d *api.Server, progress *serverCounters) *a
 	}
 	if d.State == api.Out {
 		if x.Then == spec.DrainRemove && x.State == drain.Draining.String() { // the table of the active director is authoritative
-			out.State, out.Text = drain.Drained.String(), "no connection left"
+			out.State, out.Text = drain.Drained.String(), "removed from the table"
 		}
 		return out
 	}

@@ -117,16 +117,15 @@ func TestServices(t *testing.T) {
 	want := []string{
 		"web in 22+11 111",
 		"  listed* in 1+2 57 | check: slow -> be quick",
-		"  heavy* draining 9+0 1 | specification: gets no new connections because its weight is 0 -> drover server undrain web heavy",
-		"  idle* drained 0+0 1 | specification: gets no new connections because its weight is 0 -> drover server undrain web idle",
+		"  heavy* draining 9+0 1 | specification: has weight 0, and gets no new connections -> drover server undrain web heavy",
+		"  idle* drained 0+0 1 | specification: has weight 0, and gets no new connections -> drover server undrain web idle",
 		`  refused* out 0+0 0 | kernel: the kernel rejects "-a -t 192.0.2.10:80 -r 10.0.0.24:80": no room -> ` +
 			`fix the cause; the director keeps retrying (attempts so far: 3)`,
 		"  lost* out 0+0 0 | kernel: is not in the table of d1 -> the next reconciliation adds it",
 		"  going* draining 7+5 1 | specification: is draining (12 connections, 25 s left) -> drover server undrain web going",
-		"  removed* out 0+0 0 | specification: was removed from the table after its drain (no connection left) -> " +
-			"drover server undrain web removed",
-		"  draining draining 1+0 1 | agent: is draining (1 connection left at the deadline 1 s ago) " +
-			"because its agent is being stopped -> start drover-realserver on draining",
+		"  removed* out 0+0 0 | specification: was removed from the table by its drain -> drover server undrain web removed",
+		"  draining draining 1+0 1 | agent: its agent is being stopped, and it was not drained in time " +
+			"(1 connection left at the deadline 1 s ago) -> start drover-realserver on draining",
 		"  good in 4+4 4 | agent: 192.0.2.10 was taken off -> find out what changes it on good",
 		"  mute in 0+0 0 | gossip: mute is unreachable, so its last known state stays in effect -> restore mute or its network, " +
 			"or run drover server drain mute" +

@@ -311,7 +311,7 @@ func printRouting(t io.Writer, st *api.Cluster, now time.Time) {
 		}
 		first := func(remark string) string {
 			if r.Behind != "" {
-				remark = strings.TrimPrefix(remark+"; not preferred, because "+r.Behind, "; ")
+				remark = strings.TrimPrefix(remark+"; not preferred ("+r.Behind+")", "; ")
 			}
 			if r.Error != "" {
 				remark = strings.TrimPrefix(remark+"; "+r.Error, "; ")

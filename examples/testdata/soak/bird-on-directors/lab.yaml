@@ -66,7 +66,7 @@ scenario:
     until:
       - run: {host: router, command: [ip, route, show, 198.51.100.10], output: '^198.51.100.10 via 10.0.0.6 '}
       - run: {host: router, command: [ip, -6, route, show, "2001:db8:100::10"], output: '^2001:db8:100::10 via fd00::6 '}
-      - run: {host: d1, command: [drover, status], output: 'd1 +none .* not preferred, because this director is in maintenance'}
+      - run: {host: d1, command: [drover, status], output: 'd1 +none .* not preferred \(d1 is in maintenance'}
   - run: {host: d1, command: [drover, maintenance, "off"]}
   - within: 20s
     until: *both

@@ -105,7 +105,7 @@ scenario:
   - within: 20s
     until:
       - run: {host: router, command: [sh, -c, "ip route show 198.51.100.10 | grep -c nexthop"], output: '^2$'}
-      - run: {host: d3, command: [drover, status], output: "not preferred, because this director reaches only 1 of 3 voters"}
+      - run: {host: d3, command: [drover, status], output: "not preferred [(]d3 reaches only 1 of 3 voters"}
   - join: {from: d3, to: d1}
   - join: {from: d3, to: d2}
   - within: 40s
