@@ -200,7 +200,8 @@ soak-tools: newest
 	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived ldirectord=ldirectord iptables-legacy=iptables)
 	$(call need,haproxy=haproxy nginx=nginx-light apache2=apache2-bin openssl=openssl curl=curl jq=jq bird=bird2 vtysh=frr)
 
-FUZZTIME ?= 45s
+# About 75 targets, each with a build of its own, must take less than an hour.
+FUZZTIME ?= 30s
 
 soak-fuzz:
 	GO='$(GO)' packaging/fuzz.sh $(FUZZTIME)

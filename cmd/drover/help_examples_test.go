@@ -54,7 +54,7 @@ func TestSynonyms(t *testing.T) {
 	nowhere := []string{"--director", t.TempDir() + "/none"}
 	for line, want := range map[string]string{
 		"drain web1":             "3 no director",
-		"--director x drain x":   "2 the path of a socket",
+		"--director x drain x":   "2 the absolute path of a socket",
 		"undrain web1":           "3 no director",
 		"services":               "3 no director",
 		"get svc -owide":         "3 no director",
