@@ -58,6 +58,8 @@ scenario:
   - run: {host: web2, command: *second}
   - start: [web2/drover, d3/drover, d3/changes]
   - restart: d2/drover
+  - until: # like drover restart, which lets one voter return before the next one stops
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +default +d1 +\d'}
   - kill: web1/drover # as drover restart does: the VIP stays
   - start: web1/drover
   - within: 30s
@@ -84,6 +86,8 @@ scenario:
   - start: d4/drover
   - kill: web2/drover
   - start: web2/drover
+  - until:
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'web2 +default +d1 +\d'}
   - restart: d3/drover
   - within: 30s
     until:
