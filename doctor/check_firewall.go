@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller/spec"
 )
 
@@ -26,18 +27,22 @@ func (f *Facts) expectedPackets() (out []expected) {
 	}
 	out = append(out, f.expectedByListeners()...)
 	out = append(out, f.expectedFromRouters()...)
-	c := f.cluster()
-	if c == nil {
-		return out
+	for _, c := range f.clusters() {
+		out = append(out, f.expectedFromNodes(c)...)
 	}
+	return out
+}
+
+// expectedFromNodes returns the packets from other hosts of the cluster that must reach the daemon with the settings c.
+func (f *Facts) expectedFromNodes(c *settings.Options) (out []expected) {
 	for _, v := range c.Peers() {
-		if v.Name == c.Name || v.Address.Addr().Is6() != c.Address.Addr().Is6() {
+		if v.Name == c.Name || v.Address.Addr() == c.Address.Addr() || v.Address.Addr().Is6() != c.Address.Addr().Is6() {
 			continue
 		}
 		for _, protocol := range []string{"tcp", "udp"} {
 			out = append(out, expected{packet: packet{link: f.interfaceOf(c.Address.Addr()), protocol: protocol, from: v.Address.Addr(), to: c.Address.Addr(), port: c.Address.Port()}, harm: "this host cannot communicate with the other nodes of the cluster"})
 		}
-		if f.Director != nil && v.Director && c.Sync.Enabled {
+		if f.Director != nil && c == f.Director.Cluster && v.Director && c.Sync.Enabled {
 			group := c.Sync.Group
 			if !group.IsValid() {
 				group = netip.AddrFrom4([4]byte{224, 0, 0, 81})

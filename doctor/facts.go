@@ -223,18 +223,22 @@ func (f *Facts) daemon(r Role) *Daemon {
 	return nil
 }
 
-// cluster returns the cluster settings of this host, which are the same for all of its daemons; nil outside a cluster.
-func (f *Facts) cluster() *settings.Options {
-	switch {
-	case f.Director != nil && f.Director.Cluster != nil:
-		return f.Director.Cluster
-	case f.RealServer != nil && f.RealServer.Cluster != nil:
-		return f.RealServer.Cluster
-	case f.Distributor != nil:
-		return f.Distributor.Cluster
+// clusters returns the cluster settings of each daemon of this host that has some, the director's first. Each has its own name and port.
+func (f *Facts) clusters() (out []*settings.Options) {
+	if f.Director != nil {
+		out = append(out, f.Director.Cluster)
 	}
-	return nil
+	if f.RealServer != nil {
+		out = append(out, f.RealServer.Cluster)
+	}
+	if f.Distributor != nil {
+		out = append(out, f.Distributor.Cluster)
+	}
+	return slices.DeleteFunc(out, func(c *settings.Options) bool { return c == nil })
 }
+
+// cluster returns the settings that all daemons of this host share, such as the voters; nil outside a cluster.
+func (f *Facts) cluster() *settings.Options { return cmp.Or(f.clusters()...) }
 
 // vip is a virtual IP of this host.
 type vip struct {
