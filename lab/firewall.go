@@ -10,7 +10,7 @@ import (
 )
 
 // clusterPorts are the ports for communication between directors and other nodes, and for IPVS connection synchronisation.
-var clusterPorts = []uint16{7946, 8848}
+var clusterPorts = []uint16{7946, 7947, 7948, 8848}
 
 // protect installs the rules of the selected firewall on a director, with the ports of its clients open.
 func (r *run) protect(ctx context.Context, host string) error {
