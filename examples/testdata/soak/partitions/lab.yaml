@@ -149,6 +149,10 @@ scenario:
         - within: 20s
           until:
             - run: {host: d2, command: [drover, status], output: "default  d2 "}
+        - name: replaced # after up to four leases, which a busy machine lengthens
+          wait: 0s
+        - until:
+            - connections: {probe: client/web, since: replaced, min_ok: 1}
         - name: deafened
           wait: 10s
         - expect:
