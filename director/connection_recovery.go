@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,8 +23,10 @@ const (
 	// again those that did not respond or are new. New clients take precedence; existing ones retransmit their packets after 200 ms at the
 	// earliest (TCP_RTO_MIN of the kernel).
 	recallDelay = 100 * time.Millisecond
-	// recallTimeout limits the wait for a response: a host that failed together with its director may not have been detected yet.
-	recallTimeout = 250 * time.Millisecond
+	// recallTimeout limits the first wait for a response: a host that failed together with its director may not have been detected yet.
+	// It doubles with each attempt, up to maxRecallTimeout, for real servers that are busy.
+	recallTimeout    = 250 * time.Millisecond
+	maxRecallTimeout = time.Second
 	// recallFor is how long the director keeps asking. After a role change, the kernel receives synchronised connections for slightly longer,
 	// and then resets those that it does not know.
 	recallFor = 3 * time.Second
@@ -49,8 +53,9 @@ type recall struct {
 // and none were if no other director had them. It ends when the role changes.
 func (r *recall) run(ctx context.Context, group string) {
 	answered, first := make(map[string]bool), true
-	r.repeat(ctx, group, recallDelay, func(ctx context.Context, vips []netip.Addr) bool {
-		list, _ := r.askConnections(ctx, vips, answered)
+	defer r.reportSilent(ctx, group, answered)
+	r.repeat(ctx, group, recallDelay, func(ctx context.Context, vips []netip.Addr, timeout time.Duration) bool {
+		list, _ := r.askConnections(ctx, vips, answered, timeout)
 		if len(list) == 0 && !first { // the first call also reports ended connections to the kernel
 			return true
 		}
@@ -67,13 +72,27 @@ func (r *recall) run(ctx context.Context, group string) {
 	})
 }
 
+// reportSilent logs the real servers that were asked for their connections, but have not responded.
+func (r *recall) reportSilent(ctx context.Context, group string, answered map[string]bool) {
+	var silent []string
+	for _, name := range slices.Sorted(maps.Keys(answered)) {
+		if !answered[name] {
+			silent = append(silent, name)
+		}
+	}
+	if len(silent) > 0 && ctx.Err() == nil && r.roles.isActive(group) {
+		r.log.Warn("real servers have not reported their connections: those that were not synchronised may break",
+			"group", group, "servers", len(silent), "first", silent[0])
+	}
+}
+
 // removeEnded removes ended connections from the kernel's count, because the last active director may have failed before it reported them:
 // the real servers no longer have them, and their clients have been silent since before the servers were asked.
 func (r *recall) removeEnded(ctx context.Context, group string) {
 	answered := make(map[string]bool)
-	r.repeat(ctx, group, endedDelay, func(ctx context.Context, vips []netip.Addr) bool {
+	r.repeat(ctx, group, endedDelay, func(ctx context.Context, vips []netip.Addr, timeout time.Duration) bool {
 		asked := time.Now()
-		list, complete := r.askConnections(ctx, vips, answered)
+		list, complete := r.askConnections(ctx, vips, answered, timeout)
 		if len(complete) == 0 {
 			return true
 		}
@@ -89,13 +108,14 @@ func (r *recall) removeEnded(ctx context.Context, group string) {
 	})
 }
 
-// repeat calls f with the VIPs of a group, first after a delay, until it returns false, [recallFor] has passed or the role changes.
-func (r *recall) repeat(ctx context.Context, group string, after time.Duration, f func(ctx context.Context, vips []netip.Addr) bool) {
+// repeat calls f with the VIPs of a group and the timeout for requests, first after a delay, until it returns false, [recallFor] has
+// passed or the role changes.
+func (r *recall) repeat(ctx context.Context, group string, after time.Duration, f func(context.Context, []netip.Addr, time.Duration) bool) {
 	_, _, changed := r.roles.Of(group)
 	ctx, cancel := context.WithTimeout(ctx, recallFor)
 	defer cancel()
 	vips := r.spec.vipsOf(group)
-	for {
+	for timeout := recallTimeout; ; timeout = min(2*timeout, maxRecallTimeout) {
 		select {
 		case <-time.After(after):
 		case <-changed:
@@ -103,16 +123,17 @@ func (r *recall) repeat(ctx context.Context, group string, after time.Duration, 
 		case <-ctx.Done():
 			return
 		}
-		if !r.roles.isActive(group) || !f(ctx, vips) {
+		if !r.roles.isActive(group) || !f(ctx, vips, timeout) {
 			return
 		}
 		after = recallDelay
 	}
 }
 
-// askConnections asks the real servers that have not responded yet for their connections to VIPs, and records those that do. complete has
-// the addresses of the servers whose lists are complete.
-func (r *recall) askConnections(ctx context.Context, vips []netip.Addr, answered map[string]bool) (list []controller.ServerConnection, complete []netip.Addr) {
+// askConnections asks the real servers that have not responded yet for their connections to VIPs, and records whether they do.
+// complete has the addresses of the servers whose lists are complete.
+func (r *recall) askConnections(ctx context.Context, vips []netip.Addr, answered map[string]bool,
+	timeout time.Duration) (list []controller.ServerConnection, complete []netip.Addr) {
 	question, err := json.Marshal(gossip.Recall{VIPs: vips})
 	if err != nil {
 		return nil, nil
@@ -121,7 +142,7 @@ func (r *recall) askConnections(ctx context.Context, vips []netip.Addr, answered
 	for _, x := range r.peers.node.Records(gossip.AgentRecord) {
 		var agent gossip.Agent
 		if !answered[x.Node] && x.State == cluster.Alive && json.Unmarshal(x.Value, &agent) == nil && len(agent.VIPs) > 0 {
-			servers[x.Node] = &agent
+			servers[x.Node], answered[x.Node] = &agent, false
 		}
 	}
 	var mu sync.Mutex // guards answered and the results
@@ -129,7 +150,7 @@ func (r *recall) askConnections(ctx context.Context, vips []netip.Addr, answered
 	group.SetLimit(recallConcurrency)
 	for name, agent := range servers {
 		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, recallTimeout)
+			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			var a gossip.Recalled
 			b, err := r.peers.node.Request(ctx, name, gossip.KindRecall, question)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -90,7 +91,7 @@ func TestAskConnections(t *testing.T) {
 		answered := make(map[string]bool)
 		for round, want := range [][4]int32{{1, 1, 1, 1}, {1, 1, 2, 2}, {0, 1, 2, 3}} { // connections, and the number of requests to each
 			began := time.Now()
-			list, _ := r.askConnections(t.Context(), []netip.Addr{conn.Virtual.Addr()}, answered)
+			list, _ := r.askConnections(t.Context(), []netip.Addr{conn.Virtual.Addr()}, answered, recallTimeout)
 			if took := time.Since(began); took > recallTimeout {
 				t.Errorf("round %d took %s", round, took)
 			}
@@ -145,6 +146,45 @@ func TestRecallEnded(t *testing.T) {
 		r.removeEnded(t.Context(), "default")
 		if want := []string{"[10.0.0.11] 2", "[10.0.0.12] 0"}; !slices.Equal(results, want) {
 			t.Errorf("%q, want %q", results, want)
+		}
+	})
+}
+
+// A busy real server that needs longer than the first timeout still has its connections recovered, and one that never responds is logged.
+func TestRecallFromBusyServers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var net clustertest.Network
+		d1, _ := gossiptest.Join(t, &net, "d1", cluster.Director)
+		vip := netip.MustParseAddr("192.0.2.10")
+		conn := gossip.Connection{Client: netip.MustParseAddrPort("198.51.100.7:40000"), Virtual: netip.AddrPortFrom(vip, 80)}
+		for name, delay := range map[string]time.Duration{"busy": 3 * recallTimeout, "hung": time.Hour} {
+			n, _ := gossiptest.JoinWith(t, &net, name, cluster.RealServer, func(n *cluster.Node) {
+				n.HandleRequest(gossip.KindRecall, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+					select {
+					case <-time.After(delay):
+						return json.Marshal(gossip.Recalled{Connections: []gossip.Connection{conn}})
+					case <-ctx.Done():
+						return nil, ctx.Err()
+					}
+				})
+			}, d1.Address().String())
+			agent := gossip.Agent{Address: netip.MustParseAddr("10.0.0.11"), VIPs: []gossip.AgentVIP{{Address: vip}}}
+			if err := gossip.Publish(n, gossip.AgentRecord, agent); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(10 * time.Second) // the gossip settles
+
+		var log strings.Builder
+		r, adopted := activeRecall(d1), 0
+		r.log = slog.New(slog.NewTextHandler(&log, nil))
+		r.adopt = func(_ context.Context, list []controller.ServerConnection) (int, error) {
+			adopted += len(list)
+			return len(list), nil
+		}
+		r.run(t.Context(), "default")
+		if adopted != 1 || !strings.Contains(log.String(), "servers=1 first=hung") {
+			t.Errorf("adopted %d connections, want 1; log: %s", adopted, log.String())
 		}
 	})
 }
