@@ -112,6 +112,9 @@ NEWEST := $(BUILD)/uml-sid
 
 FAST = $(shell [ -x $(NEWEST)/usr/bin/linux.uml ] && echo $(NEWEST) || echo $(DROVER_UML))
 
+# Kernels that run at the same time. Older ones need three times the CPU time.
+GUESTS = $(if $(filter $(DROVER_UML),$(FAST)),2,4)
+
 newest: kernel
 	@$(LAB) kernel --suite sid --dir $(NEWEST) && DROVER_UML=$(NEWEST) $(LAB) exec --memory 512 -- true || \
 	  { rm -rf $(NEWEST); echo "using the kernel of this system's release instead" >&2; }
@@ -147,7 +150,7 @@ FIREWALL_PKGS := ./controller/health/probe
 
 kernel-test: newest
 	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived iptables-legacy=iptables)
-	@DROVER_UML=$(FAST) $(GO) test -count=1 -p 4 -timeout 12m -run '^($(KERNEL_TESTS))$$' $(KERNEL) $(filter-out $(FIREWALL_PKGS),$(KERNEL_PKGS))
+	@DROVER_UML=$(FAST) $(GO) test -count=1 -p $(GUESTS) -timeout 12m -run '^($(KERNEL_TESTS))$$' $(KERNEL) $(filter-out $(FIREWALL_PKGS),$(KERNEL_PKGS))
 	@$(GO) test -count=1 -timeout 12m -run '^($(KERNEL_TESTS))$$' $(KERNEL) $(FIREWALL_PKGS)
 
 # The labs take a few minutes in total, but much longer on a slow machine, because they adapt their waiting times.
@@ -160,7 +163,7 @@ LONG_LABS := adaptive-weights|replace-every-host|partitions|rolling-restart|tls-
 
 lab-test: newest
 	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived iptables-legacy=iptables nginx=nginx-light openssl=openssl bird=bird2 haproxy=haproxy)
-	$(LAB_TEST) -parallel 4 -tags lab -skip 'TestExamples/^($(LONG_LABS))$$' ./examples
+	$(LAB_TEST) -parallel $(GUESTS) -tags lab -skip 'TestExamples/^($(LONG_LABS))$$' ./examples
 
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
@@ -257,7 +260,7 @@ soak-firewalls: soak-tools
 	for f in ufw firewalld; do $(LAB) run --kernel uml --firewall $$f $(dir $(wildcard examples/*/lab.yaml)) || exit 1; done
 
 soak-repeat: soak-tools
-	for i in 1 2 3 4 5 6 7 8 9 10; do $(LAB_TEST) -parallel 4 -tags lab ./examples || exit 1; done
+	for i in 1 2 3 4 5 6 7 8 9 10; do $(LAB_TEST) -parallel $(GUESTS) -tags lab ./examples || exit 1; done
 
 # Tests the web pages of directors and distributors in Debian's Chromium, and metrics and alerts in its Prometheus.
 page-test:
