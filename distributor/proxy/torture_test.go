@@ -88,6 +88,10 @@ func (x *torture) plan(id int) *torturePlan {
 	if faults := [...]string{"cancel", "abort", "early", "denied"}; r.IntN(5) == 0 {
 		p.fault = faults[r.IntN(len(faults))]
 	}
+	if p.fault == "abort" && len(p.response) == 0 {
+		// The response would be complete, and the next request on its connection would fail, because a POST is not repeated.
+		p.response = x.content[:1]
+	}
 	if p.fault == "denied" {
 		p.features |= tortureAuth
 	}
