@@ -146,7 +146,8 @@ func (h *host) start() {
 		return
 	}
 	h.c.log.logf(h.name, "starting")
-	cmd := exec.Command(filepath.Join(h.c.programs, "drover-"+h.program()))
+	// All hosts share one CPU. With their usual priority, the daemons would starve the commands and the threads of the kernel.
+	cmd := exec.Command("setpriv", "--bounding-set=-sys_nice", filepath.Join(h.c.programs, "drover-"+h.program()))
 	h.daemon = daemontest.Start(withoutLog{h.c.t}, cmd, func(cmd *exec.Cmd) error {
 		cmd.Stdout = &logWriter{timeline: h.c.log, source: h.name}
 		cmd.Stderr = cmd.Stdout

@@ -8,14 +8,10 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 var (
@@ -28,22 +24,8 @@ var (
 )
 
 func TestRandomFaults(t *testing.T) {
-	raisePriority(t)
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, seed) })
-	}
-}
-
-// raisePriority gives the test and the processes that it starts the nice value of voting daemons. All share one CPU, so on a busy machine
-// the daemons would otherwise starve the commands.
-func raisePriority(t *testing.T) {
-	threads, err := os.ReadDir("/proc/self/task")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, thread := range threads {
-		id, _ := strconv.Atoi(thread.Name())
-		_ = unix.Setpriority(unix.PRIO_PROCESS, id, -15) // the thread may have ended
 	}
 }
 
