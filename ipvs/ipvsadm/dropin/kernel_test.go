@@ -157,8 +157,10 @@ func state(t *testing.T, c *ipvs.Client) string {
 
 // procTable returns the content of /proc for a table with the given number of services. The kernel generates the text page by page, and may
 // move services in between. In that case some are missing and others are listed twice, so the function reads again.
+// Services for the same mark in both address families also have equal lines; they are still there at the next read.
 func procTable(t *testing.T, services int) string {
 	t.Helper()
+	previous := ""
 	for end := time.Now().Add(10 * time.Second); ; {
 		text := sortBlocks(filetest.Read(t, "/proc/thread-self/net/ip_vs"))
 		n, seen := 0, make(map[string]bool)
@@ -168,9 +170,10 @@ func procTable(t *testing.T, services int) string {
 				seen[line] = true
 			}
 		}
-		if n == services && len(seen) == n || time.Now().After(end) {
+		if n == services && (len(seen) == n || text == previous) || time.Now().After(end) {
 			return text
 		}
+		previous = text
 	}
 }
 
@@ -259,6 +262,10 @@ func (d *differential) compare(t *testing.T) {
 					t.Fatalf("ipvsadm %s on both tables differs\nhave %+v\nwant %+v", args, have, s.lists[j])
 				}
 			}
+			continue
+		}
+		if s.want.status == -1 { // for example for "-b ,"
+			t.Logf("%s: the original crashes", s)
 			continue
 		}
 		have, want := dropIn(s.stdin, s.args...), s.want
