@@ -48,7 +48,7 @@ routes: [{pool: db}]`, x.socket, x.web, x.tcp.Port(), x.echo, nettest.Free(t)))
 		{"explain a2", "connection refused"},
 		{"checks", "connection refused"},
 		{"show stat", "connection refused"},
-		{"top -n 1", x.tcp.String()}, // the listener
+		{"top -n 1", "listener"},
 		{"certificates --socket " + x.socket, "no listener has certificates"},
 		{"server drain a3", "did you mean"},
 		{"server drain a1", "min_servers is 1: wait for other servers, or use --allow-outage\nstatus 1"},
@@ -76,7 +76,7 @@ routes: [{pool: db}]`, x.socket, x.web, x.tcp.Port(), x.echo, nettest.Free(t)))
 	b.Click(`button[aria-label="Undrain a2 of db"]`)
 	b.Await("return document.getElementById('ask').innerText", "Undrain a2?")
 	b.Click("button.do")
-	b.Await(main, "db/a2: drain ended")
+	b.Await(main, "has ended the drain of db/a2")
 	if text := b.Console(); text != "" {
 		t.Errorf("the browser has logged: %s", text)
 	}
