@@ -16,7 +16,9 @@
 #
 #   make soak       run all long tests, that is, the following targets
 #   make soak-fuzz  run each fuzz target for FUZZTIME
-#   make soak-cluster      model checks, simulations and random faults of clusters
+#   make soak-election     model checks of the election, and stalled voters
+#   make soak-cluster      simulations of clusters, and floods of packets
+#   make soak-faults       random faults of real clusters
 #   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
 #   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
 #   make soak-import       compare imported configurations with nginx and HAProxy
@@ -193,7 +195,8 @@ faults: newest
 	  $(LAB) faults --kernel uml --rounds $(ROUNDS) --out $(BUILD)/$$group examples/testdata/$$group/* || failed="$$failed $$group"; done; \
 	if [ -n "$$failed" ]; then echo "not as expected:$$failed" >&2; exit 1; fi
 
-SOAK := soak-cluster soak-kernel soak-distributor soak-import soak-kubernetes soak-labs soak-scenarios soak-firewalls soak-repeat soak-fuzz
+SOAK := soak-election soak-cluster soak-faults soak-kernel soak-distributor soak-import soak-kubernetes soak-labs soak-scenarios \
+  soak-firewalls soak-repeat soak-fuzz
 
 .PHONY: $(SOAK) soak-tools
 
@@ -209,12 +212,16 @@ FUZZTIME ?= 30s
 soak-fuzz:
 	GO='$(GO)' packaging/fuzz.sh $(FUZZTIME)
 
-soak-cluster: soak-tools
-	DROVER_SOAK_PACKETS=1000000 $(GO) test -count=1 -run Flood -timeout 10m ./cluster
+soak-election:
 	$(GO) test -count=1 -tags soak -run TestStalledProcesses -timeout 30m ./cluster/lease
 	$(GO) test -count=1 -tags soak -run TestExplorerAtLength -timeout 60m ./cluster/election
+
+soak-cluster: soak-tools
+	DROVER_SOAK_PACKETS=1000000 $(GO) test -count=1 -run Flood -timeout 10m ./cluster
 	$(GO) test -count=1 -run TestSimulation -timeout 30m ./director -args -seeds 100
 	CGO_ENABLED=1 $(GO) test -count=1 -race -timeout 30m ./director
+
+soak-faults: soak-tools
 	DROVER_UML=$(FAST) $(GO) test -count=1 -v -run TestRandomFaults -timeout 90m -tags kernel -exec '$(LAB) exec --memory 1536 --timeout 90m --' ./cmd/internal/faulttest -args -seeds 20 -rounds 12
 
 soak-kernel: soak-tools
