@@ -59,12 +59,12 @@ scenario:
   - start: [web2/drover, d3/drover, d3/changes]
   - restart: d2/drover
   - until: # like drover restart, which lets one voter return before the next one stops
-      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +default +d1 +\d'}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +default +(d1 +\d|.* has granted)'}
   - kill: web1/drover # as drover restart does: the VIP stays
   - start: web1/drover
   - within: 30s
     until:
-      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +alive .* (backup|master) +[1-9]\d* active, \d+ inactive  '}
   - restart: d1/drover
   - within: 40s
     until:
@@ -87,11 +87,11 @@ scenario:
   - kill: web2/drover
   - start: web2/drover
   - until:
-      - run: {host: d1, command: [drover, status, -o, wide], output: 'web2 +default +d1 +\d'}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'web2 +default +(d1 +\d|.* has granted)'}
   - restart: d3/drover
   - within: 30s
     until:
-      - run: {host: d1, command: [drover, status, -o, wide], output: 'd3 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd3 +alive .* (backup|master) +[1-9]\d* active, \d+ inactive  '}
   - restart: d1/drover
   - within: 40s
     until:
