@@ -69,7 +69,7 @@ routes: [{pool: db}]`, x.socket, x.web, x.tcp.Port(), x.echo, nettest.Free(t)))
 	b.Resize(1280, 900)
 	b.Open(link)
 	const main = "return document.getElementById('main').innerText"
-	for _, text := range []string{"up for", "checked", "5 B sent, 5 B received", "0 requests in the queue", "has started to drain", "Undrain"} {
+	for _, text := range []string{"up for", "checked", "5 B sent, 5 B received", "0 requests in the queue", "started to drain", "Undrain"} {
 		b.Await(main, text)
 	}
 	b.Screenshot(os.Getenv("DROVER_PAGE_OUT"), "standalone-distributor")

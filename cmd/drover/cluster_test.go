@@ -410,7 +410,8 @@ func TestPrintStatus(t *testing.T) {
 			Members: []api.Member{
 				{Name: "d1", Role: "director", State: "alive", Since: now, Voter: true, Active: []string{"default"}, Routing: &api.Routing{VIPs: []netip.Addr{netip.MustParseAddr("198.51.100.10")}, Table: "a",
 					Routers: []api.Router{{Address: netip.MustParseAddr("10.0.0.1"), State: "established", Since: now, BFD: "up"}, {Address: netip.MustParseAddr("10.0.0.2"), State: "active", Since: now, Why: "the router is away"}}}},
-				{Name: "d2", Role: "director", State: "alive", Since: now, Voter: true, Routing: &api.Routing{VIPs: []netip.Addr{netip.MustParseAddr("198.51.100.10")}, Table: "b",
+				{Name: "d2", Role: "director", State: "alive", Since: now, Voter: true, Routing: &api.Routing{
+					VIPs: []netip.Addr{netip.MustParseAddr("198.51.100.10")}, Table: "b",
 					Behind:  "d2 is in maintenance",
 					Routers: []api.Router{{Address: netip.MustParseAddr("10.0.0.1"), State: "established", Since: now, BFD: "up"}}}},
 				{Name: "d3", Role: "director", State: "alive", Since: now, Voter: true, Routing: &api.Routing{Table: "a", Error: "no speaker answers"}},

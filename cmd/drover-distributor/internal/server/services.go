@@ -73,7 +73,8 @@ func serverOf(x *balance.ServerStatus, drain *api.PoolDrain, results []check.Res
 	switch {
 	case drain != nil:
 		d.Drain, d.Since = progressOf(drain, x.Active), &drain.Since
-		d.Reasons = []api.Reason{{Source: "drain", Text: drain.Who + " has requested its drain", Since: d.Since, Change: "drover server undrain " + x.Name}}
+		d.Reasons = []api.Reason{{Source: "drain", Text: drain.Who + " has requested its drain", Since: d.Since,
+			Change: "drover server undrain " + x.Name}}
 	case x.State == "off":
 		d.Reasons = []api.Reason{{Source: "specification", Text: "its weight is 0"}}
 	case x.State == "failed":
