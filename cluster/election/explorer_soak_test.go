@@ -19,7 +19,8 @@ func TestExplorerAtLength(t *testing.T) {
 	}
 	for _, test := range []exploration{
 		{name: "versions do not matter", broken: broken{ignoreVersion: true}, faults: 2, only: []action{crash}, quiet: true, change: true},
-		{name: "a voter confirms a version that is not on its disk", broken: broken{confirmEarly: true}, faults: 3, only: []action{crash, isolate}, quiet: true, change: true},
+		{name: "a voter confirms a version that is not on its disk", broken: broken{confirmEarly: true}, faults: 3, only: []action{crash},
+			change: true}, // not quiet: the voter must crash while it writes
 		{name: "a candidate claims to hold what it does not", broken: broken{claimHeld: true}, faults: 3, only: []action{crash, isolate}, quiet: true},
 	} {
 		t.Run(test.name, test.mustFail)
