@@ -76,8 +76,8 @@ func versionOf(text string) replica.Version {
 	return v
 }
 
-// awaitCopies waits until the other live directors have every acknowledged change. One that has just returned may still lack some, and
-// this director may never start again.
+// awaitCopies waits until the other live directors have every acknowledged change, also of sources. One that has just
+// returned may still lack some, and this director may never start again.
 func (s *Specification) awaitCopies(ctx context.Context) {
 	if !s.Replicated() {
 		return
@@ -86,9 +86,10 @@ func (s *Specification) awaitCopies(ctx context.Context) {
 	defer stop()
 	timeout := time.After(copyTimeout)
 	for {
-		others, here := s.peers.others(), s.Source()
+		others, here, sources := s.peers.others(), s.Source(), s.sources.versions()
 		maps.DeleteFunc(others, func(_ string, x gossip.Director) bool {
-			return x.Spec.Error != "" || hasVersion(x.Spec.Version, here.Acked) || hasVersion(x.Spec.Version, here.Version)
+			return x.Spec.Error != "" ||
+				(hasVersion(x.Spec.Version, here.Acked) || hasVersion(x.Spec.Version, here.Version)) && hasSources(x.Sources, sources)
 		})
 		if len(others) == 0 {
 			return
@@ -98,8 +99,8 @@ func (s *Specification) awaitCopies(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-timeout:
-			s.events.add(slog.LevelWarn, "spec", "stopping although %v lack version %s: keep the disk of this director until they have it",
-				slices.Sorted(maps.Keys(others)), here.Acked)
+			s.events.add(slog.LevelWarn, "spec", "stopping although %v lack acknowledged changes: keep the disk of this director until they have them",
+				slices.Sorted(maps.Keys(others)))
 			return
 		}
 	}

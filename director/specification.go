@@ -306,6 +306,7 @@ func (s *Specification) serveDistribution(ctx context.Context, _ string, _ []byt
 func (s *Specification) warnings() (out []string) {
 	out = s.sources.warnings(s.Written())
 	if s.Replicated() {
+		out = append(out, s.sources.missingCopies()...)
 		if lost := s.rep.Lost(); lost != nil {
 			out = append(out, fmt.Sprintf("%s: %v; its IPVS table stays as it is", s.o.Name, lost))
 		}

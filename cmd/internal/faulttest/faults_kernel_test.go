@@ -266,6 +266,7 @@ func (c *cluster) finishReplacement(rng *rand.Rand) {
 			return nil
 		})
 	}
+	c.await("the copies of the source", c.checkSourceCopied)
 	c.log.logf("test", "shutting down %v", c.leaving)
 	for _, h := range c.leaving {
 		if rng.IntN(2) == 0 {

@@ -95,3 +95,19 @@ func (w *sourceWriter) checkConverged(ctx context.Context) error {
 	}
 	return nil
 }
+
+// checkSourceCopied returns an error while the status of a director warns that another one lacks the source.
+func (c *cluster) checkSourceCopied(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
+	defer cancel()
+	for _, h := range c.directors() {
+		var st api.Cluster
+		if err := h.api.Do(ctx, http.MethodGet, "/v1/cluster", nil, &st); err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(st.Warnings, func(w string) bool { return strings.Contains(w, "does not have source") }); i >= 0 {
+			return fmt.Errorf("%s warns: %s", h.name, st.Warnings[i])
+		}
+	}
+	return nil
+}
