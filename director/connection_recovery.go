@@ -112,9 +112,7 @@ func (r *recall) removeEnded(ctx context.Context, group string) {
 // passed or the role changes.
 func (r *recall) repeat(ctx context.Context, group string, after time.Duration, f func(context.Context, []netip.Addr, time.Duration) bool) {
 	_, _, changed := r.roles.Of(group)
-	ctx, cancel := context.WithTimeout(ctx, recallFor)
-	defer cancel()
-	vips := r.spec.vipsOf(group)
+	vips, end := r.spec.vipsOf(group), time.Now().Add(recallFor)
 	for timeout := recallTimeout; ; timeout = min(2*timeout, maxRecallTimeout) {
 		select {
 		case <-time.After(after):
@@ -123,7 +121,8 @@ func (r *recall) repeat(ctx context.Context, group string, after time.Duration, 
 		case <-ctx.Done():
 			return
 		}
-		if !r.roles.isActive(group) || !f(ctx, vips, timeout) {
+		left := time.Until(end) // it only limits the requests, so that the last responses are still used
+		if left <= 0 || !r.roles.isActive(group) || !f(ctx, vips, min(timeout, left)) {
 			return
 		}
 		after = recallDelay
