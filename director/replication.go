@@ -161,7 +161,7 @@ func (s *Specification) catchUp(ctx context.Context, seen map[string]uint64) {
 			s.log.Warn("failed to compare the specification with another director, retrying", "peer", name, "error", err)
 		}
 	}
-	s.sources.catchUp(ctx, others)
+	s.sources.catchUp(ctx, s.peers.sourceHolders())
 	for name := range seen {
 		if x, ok := s.peers.node.Member(name); !ok || x.State != cluster.Alive {
 			delete(seen, name)

@@ -1,6 +1,8 @@
 package director
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -8,23 +10,45 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
-// The status warns of a director without a source, and the only director that has it waits for a copy before it stops.
-func TestOnlyCopyOfSource(t *testing.T) {
+// blockSources prevents a director from storing sources, until the result is called.
+func (w *world) blockSources(name string) (unblock func()) {
+	path := filepath.Join(w.host(name).disk, sourcesDir)
+	w.must(os.MkdirAll(filepath.Dir(path), 0o700))
+	w.must(os.WriteFile(path, nil, 0o600))
+	return func() {
+		w.must(os.Remove(path))
+		w.must(os.MkdirAll(filepath.Join(path, "k8s"), 0o700))
+	}
+}
+
+// New directors that have not fetched a source before the voters change warn of that, and get it from the removed ones.
+func TestSourceOutlivesAllDirectors(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.found([]string{"d1", "d2", "w1"}, "", "default")
+		w.must(w.write("d1", sourceText("kept")))
+		next := []string{"d3", "d4", "w1"}
+		unblock := []func(){w.blockSources("d3"), w.blockSources("d4")}
+		for _, name := range []string{"d3", "d4"} {
+			w.configure(name, next, "existing: true,")
+			w.boot(name)
+		}
+		for _, name := range []string{"w1", "d2", "d1"} {
+			w.configure(name, next, "")
+			w.shutDown(name)
+			w.boot(name)
+			time.Sleep(3 * time.Second)
+		}
+		w.until(recovery, "the voters have changed", func() bool {
+			return slices.Equal(w.director("d3").peers.membership().directors, next[:2])
+		})
+		const warning = "d4 does not have source k8s yet: keep d1 running until it does"
+		w.until(recovery, "d3 warns", func() bool { return slices.Contains(w.director("d3").Warnings(), warning) })
 		w.shutDown("d2")
-		time.Sleep(5 * time.Second)
-		w.must(w.write("d1", sourceText("new")))
-		w.partition("d2", "d1")
-		w.boot("d2")
-		const warning = "d2 does not have source k8s yet: keep d1 running until it does"
-		w.until(recovery, "d1 warns", func() bool { return slices.Contains(w.director("d1").Warnings(), warning) })
-		w.shutDown("d1")
-		w.expect(w.events(), "stopping although [d2] lack acknowledged changes")
-		w.heal()
-		w.boot("d1")
-		w.awaitServed("new", "d1", "d2")
-		w.until(recovery, "the warning ends", func() bool { return !slices.Contains(w.director("d1").Warnings(), warning) })
+		w.expect(w.events(), "stopping although [d3 d4] lack acknowledged changes")
+		unblock[0]()
+		unblock[1]()
+		w.awaitServed("kept", "d3", "d4")
+		w.until(recovery, "the warning ends", func() bool { return !slices.Contains(w.director("d3").Warnings(), warning) })
 	})
 }
 

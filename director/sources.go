@@ -147,7 +147,10 @@ type sourcePeers struct {
 
 func (p sourcePeers) Request(ctx context.Context, peer string, request []byte) ([]byte, error) {
 	if err := p.sameCluster(peer); err != nil {
-		return nil, err
+		_, current := p.others()[peer]
+		if _, holds := p.sourceHolders()[peer]; current || !holds {
+			return nil, err
+		}
 	}
 	return p.node.Request(ctx, peer, gossip.KindSourceReplica, append([]byte(p.name+"\n"), request...))
 }
