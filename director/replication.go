@@ -280,6 +280,18 @@ func (s *Specification) activate(ctx context.Context, epoch uint64) {
 	}
 }
 
+// activateAfterSplit is like activate for a director that has stayed active after a split brain. Restating its version discards the changes
+// of the other side, so it first leaves time to fetch those, and only restates a version that is still unacknowledged then.
+func (s *Specification) activateAfterSplit(ctx context.Context, epoch uint64) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(5 * catchUpInterval):
+		if l := s.rep.Log(); l.Acked().Less(l.Version()) && s.orders(epoch) {
+			s.activate(ctx, epoch)
+		}
+	}
+}
+
 // acknowledgeLate tries again to acknowledge a change of this director whose outcome is unknown. Otherwise it would stay so until the next
 // change or failover, and the VIPs that it has placed would not be served.
 func (s *Specification) acknowledgeLate(ctx context.Context) {

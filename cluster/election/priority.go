@@ -162,8 +162,20 @@ func (c *Core) handleAdvert(from string, m *Message) {
 				c.contestStepDown(g, "asked to hand over", from)
 			}
 		}
+		c.overtakeEpochs(g)
 	}
 	c.tickContests()
+}
+
+// overtakeEpochs starts a new epoch if this node stays active although another one has begun a later epoch. Nodes that have seen that
+// epoch reject the changes of earlier ones.
+func (c *Core) overtakeEpochs(g int) {
+	if r := &c.candidacies[g]; r.phase == active && c.knownEpochs[g] > r.epoch {
+		c.knownEpochs[g]++
+		r.epoch, c.contests[g].advertAt = c.knownEpochs[g], c.now
+		c.reportRole(g, Active, "it outranks a director that was active too")
+		c.out.Roles[len(c.out.Roles)-1].Continued = true
+	}
 }
 
 // handleAlive records that peer p is active for a group.
