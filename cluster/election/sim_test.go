@@ -444,7 +444,11 @@ func (c *Core) memory(m []uint64) []uint64 {
 		}
 		m = append(m, uint64(t.successor), c.grantedEpochs[g], uint64(r.phase), r.epoch, uint64(r.deadline))
 		for i := range r.votes {
-			m = append(m, uint64(r.votes[i].state), uint64(r.votes[i].until))
+			state := r.votes[i].state
+			if r.phase == waiting && state != granted {
+				state = unknown // a packet of another incarnation may cause a probe, whose answers grant nothing
+			}
+			m = append(m, uint64(state), uint64(r.votes[i].until))
 		}
 	}
 	for i := range c.peers {
