@@ -99,7 +99,7 @@ func (s *Specification) awaitCopies(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-timeout:
-			s.events.add(slog.LevelWarn, "spec", "stopping although %v lack acknowledged changes: keep the disk of this director until they have them",
+			s.events.add(slog.LevelWarn, "spec", "stopping although %v lack acknowledged changes: keep this disk until they have them",
 				slices.Sorted(maps.Keys(others)))
 			return
 		}
