@@ -157,9 +157,7 @@ func TestReinstalledWithoutActiveDirector(t *testing.T) {
 		w.expect(w.waiting("d2"), "if they are lost for good, run: drover voters force")
 		_, err := w.director("d2").ForceVoters(w.t.Context())
 		w.must(err)
-		if got := w.clusterID("d2"); got != id {
-			w.t.Errorf("d2 is in cluster %v, want %v", got, id)
-		}
+		w.until(recovery, "d2 is in the same cluster again", func() bool { return w.clusterID("d2") == id })
 	})
 }
 
