@@ -66,6 +66,7 @@ scenario:
       - run: {host: d1, command: [drover, apply, -f, site.yaml]}
   - within: 40s
     until:
+      - run: {host: d1, command: [drover, promote, d1]} # the following steps need d1
       - address: {host: d1, interface: eth0, address: 10.0.0.101, present: true}
       - run: {host: d1, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
       - run: {host: d2, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
