@@ -121,6 +121,8 @@ func (g *vipGroups) setFile(f *spec.File) {
 	g.file = f
 	g.keys, g.vips.groups, g.vips.byOthers = keysOf(f), groupsOf(f), advertisedByOthers(f)
 	g.groups, g.fenced = slices.Compact(slices.Sorted(maps.Values(g.vips.groups))), false
+	// The fence blocks a lifted group again when the group has lost its last VIP.
+	maps.DeleteFunc(g.lifted, func(group string, _ bool) bool { return !slices.Contains(g.groups, group) })
 	g.opts.Health.SetLead(g.usesOwnChecks()) // the groups of f may be newer than the roles
 	g.vips.lifetimeInFile = f.Director.VIPLifetime
 	if g.renewal != nil {

@@ -48,6 +48,11 @@ type groupState struct {
 	Relay    uint64 // until then, packets pass, but requests for the address do not
 }
 
+// running reports whether a lease or a relay lets packets pass at now. A lifted group has neither.
+func (st *groupState) running(now uint64) bool {
+	return st.Deadline != forever && max(st.Deadline, st.Relay) >= now
+}
+
 // Options configures a Fence; the zero value is useful.
 type Options struct {
 	// Hold is how long the fence drops packets for a group after its deadline; 0 is forever. [Fence.SetHold] extends it.
@@ -239,8 +244,8 @@ func missing(part string, err error) error {
 // Clock returns the clock with which the kernel compares deadlines.
 func (f *Fence) Clock() Clock { return f.clock }
 
-// Set replaces the interfaces and the guarded addresses with their groups. A new
-// group is silent. A missing interface is attached by a later Repair; the error
+// Set replaces the interfaces and the guarded addresses with their groups. A group that had no addresses is silent,
+// unless [Fence.Extend] or [Fence.Relay] is in effect for it. A missing interface is attached by a later Repair; the error
 // names it and wraps fs.ErrNotExist. Set does as much as possible even if it returns an error.
 func (f *Fence) Set(interfaces []string, groups map[netip.Addr]string) error {
 	f.mu.Lock()
@@ -345,20 +350,24 @@ func (f *Fence) indexLocked(group string) (uint32, error) {
 	return i, nil
 }
 
-// forget releases the indices of all other groups.
-func (f *Fence) forget(but []string) {
-	used := make(map[string]bool, len(but))
-	for _, g := range but {
+// forget releases the indices of groups without addresses, unless their lease or relay is still running: the holder of a group
+// that gets its first address may never report its deadline again.
+func (f *Fence) forget(guarded []string) {
+	used := make(map[string]bool, len(guarded))
+	for _, g := range guarded {
 		used[g] = true
 	}
 	f.groupMu.Lock()
 	defer f.groupMu.Unlock()
+	now := uint64(f.clock.now())
 	for g, i := range f.groups {
-		if !used[g] {
-			delete(f.groups, g)
-			delete(f.hushed, g)
-			f.free = append(f.free, i)
+		var st groupState
+		if used[g] || f.groupMap.Lookup(i, &st) != nil || st.running(now) {
+			continue
 		}
+		delete(f.groups, g)
+		delete(f.hushed, g)
+		f.free = append(f.free, i)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"net"
 	"net/netip"
 	"os"
@@ -374,6 +375,31 @@ func TestLease(t *testing.T) {
 	}
 	if err := f.Repair(); !errors.Is(err, fs.ErrClosed) {
 		t.Errorf("repair after close: %v", err)
+	}
+}
+
+// A holder in mode priority reports its deadline once, possibly long before its group gets an address.
+func TestFirstAddressOfAGroup(t *testing.T) {
+	p := newPair(t)
+	f := p.open(Options{Hold: time.Hour, Relay: time.Millisecond})
+	onlyMail := map[netip.Addr]string{vip4: "mail", other: "mail"}
+	for _, tt := range []struct {
+		name    string
+		prepare func() error
+		answers bool
+	}{
+		{"endless lease", func() error { return f.Extend("web", math.MaxInt64) }, true},
+		{"lease", func() error { return f.Extend("web", Now()+time.Hour) }, true},
+		{"expired lease", func() error { return f.Extend("web", Now()-time.Second) }, false},
+		{"dropped", func() error { return f.Drop("web") }, false},
+		{"lifted", func() error { return f.Lift("web") }, false},
+	} {
+		must(t, tt.prepare())
+		for _, when := range []string{"first address", "first address again"} {
+			must(t, f.Set([]string{"eth0"}, onlyMail))
+			set(t, f) // vip4 moves from another group, vip6 is new
+			p.want(f, tt.name+", "+when, map[netip.Addr]bool{vip4: tt.answers, vip6: tt.answers, other: false})
+		}
 	}
 }
 
