@@ -87,9 +87,11 @@ func (e *Engine) press(t *target, now time.Time) {
 	}
 }
 
-// timeout returns the timeout of a probe.
+// timeout returns the timeout of a probe. A silent agent shortens it until the server is down: only a probe with the configured timeout can
+// confirm the failure, or show that the server is merely slow.
 func (t *target) timeout() time.Duration {
-	if t.silent {
+	down := t.track.State == Down && t.history.silent
+	if t.silent && !down && !t.slow {
 		return min(t.Check.Timeout, silentTimeout+t.slack)
 	}
 	return t.Check.Timeout

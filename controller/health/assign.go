@@ -57,7 +57,7 @@ func (e *Engine) newService(s, old *spec.Service, before *service, now time.Time
 		svc.inputs = make([]Input, len(s.RealServers))
 	}
 	if before != nil {
-		svc.pool, svc.adaptive = before.pool, before.adaptive
+		svc.pool, svc.adaptive, svc.suspicions = before.pool, before.adaptive, before.suspicions
 	}
 	svc.trial = newTrial(s, old, before)
 	svc.set(s)

@@ -26,6 +26,12 @@
 // have lost its network; a [*ReplyError] proves that it has not. A trial keeps the servers that were up before a check was added or
 // altered, until that check passes on any server, because it may contain a typing error.
 //
+// # Provisional failures
+//
+// Removing a server from the table resets its connections, so a server that falls silent first gets weight 0 ([Verdict.Provisional]). It
+// is removed once it has failed as often as its check requires, and has stayed silent while another server of the service replied. If no
+// other server replies, and panic mode does not keep it, it is removed after a grace period. Standby directors follow the active one.
+//
 // # The VIP path
 //
 // With direct routing, a probe of the real server's own address does not show whether the server has the VIP and whether the service listens

@@ -121,6 +121,7 @@ type Engine struct {
 	follows   bool      // a service has load-based weights
 	adapting  time.Time // time of the last update of load-based weights; zero: none
 	starved   time.Time // time of the last log message about exhausted resources on this host
+	own       ownAddresses
 }
 
 // target is a probe with its state and the servers that share it.
@@ -142,6 +143,9 @@ type target struct {
 	cause   Cause // of the last result
 	passed  bool  // a probe has succeeded on this director
 	replied bool  // the last probe failed with a [*ReplyError]
+	slow    bool  // the agent is silent, but the last reply took longer than [silentTimeout] allows
+	awaited bool  // the next result may confirm the failure of a server
+	history history
 }
 
 type result struct {
@@ -161,6 +165,8 @@ type service struct {
 	next    time.Time     // time of the next evaluation without new results; zero: never
 	within  time.Duration // failures within this time count as simultaneous
 	trial   trial
+	// suspicions has the servers whose failure this director has yet to confirm.
+	suspicions map[ipvs.DestKey]suspicion
 	adaptive
 }
 
@@ -412,17 +418,14 @@ func (e *Engine) result(r result) {
 		reason = r.err.Error()
 	}
 	was := t.track.Changing()
-	fall := t.Check.Fall
-	if t.silent {
-		fall = 1 // the silent agent and the probe agree
-	}
-	changed := t.track.Add(reason, now, t.Check.Rise, fall)
+	changed := t.add(&r, reason, now)
 	t.record(&r, now, changed && t.track.State == Down)
 	if reason != "" && !was && e.byTable(&t.Place) {
 		wakeup.Signal(e.changed) // another program may have deleted private services
 	}
 	weighed := reason == "" && r.weight != t.weight
-	changed = t.recordCause(r.err) || changed
+	changed = t.recordCause(r.err) || changed || t.awaited
+	t.awaited = false
 	if reason == "" {
 		t.weight = r.weight
 	}
@@ -438,6 +441,17 @@ func (e *Engine) result(r result) {
 			e.dirty[svc.spec.Key] = true
 		}
 	}
+}
+
+// add updates the state of t with a result, and reports whether it has changed. reason is "" for a success.
+func (t *target) add(r *result, reason string, now time.Time) (changed bool) {
+	t.history.add(r)
+	t.slow = t.silent && !t.history.silent && now.Sub(r.began) > silentTimeout+t.slack
+	fall := t.Check.Fall
+	if t.silent {
+		fall = 1 // the silent agent and the probe agree
+	}
+	return t.track.Add(reason, now, t.Check.Rise, fall)
 }
 
 // recordCause records the kind of a result, and reports whether it affects panic mode or a trial.
@@ -526,7 +540,8 @@ func (e *Engine) evaluate() {
 		svc.pool.fine, svc.pool.coarse = svc.fine(), svc.spec.Everywhere
 		out, next, news := svc.pool.step(&rules, svc.inputs, now, svc.within)
 		svc.next = next
-		e.wakeAt(next)
+		e.markProvisional(svc, old[k], out, now)
+		e.wakeAt(svc.next)
 		view[k] = out
 		loud = loud || !out.same(old[k])
 		e.report(svc, old[k], out, news)

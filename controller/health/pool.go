@@ -199,8 +199,11 @@ func (p *pool) release(h *spec.Health, inputs []Input, now time.Time) {
 // damp processes the state of a server.
 func (m *member) damp(h *spec.Health, in *Input, now time.Time, late bool) {
 	before := m.Checks
+	if m.Spared && !in.Spared && in.State == Down && !in.Replied {
+		m.Fell = now // it was in service until it fell silent
+	}
 	m.Checks, m.Factor, m.Replied, m.Spared = in.State, in.Factor, in.Replied, in.Spared
-	m.Unfit = in.State != Up && (m.Unfit || in.Replied)
+	m.Unfit = in.State != Up && !in.Spared && (m.Unfit || in.Replied)
 	if before == Up && in.State == Down {
 		if age := now.Sub(m.Fell); h.FlapHold > 0 {
 			m.Flaps -= min(m.Flaps, int(age/(h.FlapHold*flapMemory)))
@@ -242,7 +245,7 @@ func (p *pool) adopt(k ipvs.DestKey, v *Verdict) {
 	if p.adopted == nil {
 		p.adopted = make(map[ipvs.DestKey]member)
 	}
-	p.adopted[k] = member{Memory: v.Memory, state: v.State, since: v.Since}
+	p.adopted[k] = member{Memory: v.Memory, state: v.State, since: v.Since, suspect: v.Kept && !v.Memory.Spared}
 }
 
 // suspect determines whether the checks may be wrong instead of the servers: more than the threshold of the servers that were not down
@@ -250,7 +253,7 @@ func (p *pool) adopt(k ipvs.DestKey, v *Verdict) {
 // only while no other server replies, because a reply proves that the network of this host works.
 func (p *pool) suspect(h *spec.Health, inputs []Input, now time.Time, within time.Duration) []string {
 	all, fallen := 0, 0
-	anyFailure := h.Panic != spec.DefaultPanic || h.PanicWritten || h.Sorry.Addr.IsValid()
+	anyFailure := countsReplies(h)
 	replies := slices.ContainsFunc(inputs, func(in Input) bool { return in.Replied })
 	recent := func(m *member) bool {
 		counts := !m.Spared && (anyFailure || !replies && !m.Unfit)
@@ -261,7 +264,7 @@ func (p *pool) suspect(h *spec.Health, inputs []Input, now time.Time, within tim
 			continue
 		}
 		m := &p.members[i]
-		if m.state != Down || recent(m) {
+		if m.state != Down || m.Spared || recent(m) {
 			all++
 		}
 		if m.state == Down && recent(m) {

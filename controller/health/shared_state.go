@@ -54,6 +54,10 @@ type SharedServer struct {
 	Replied bool `json:"re,omitempty"`
 	Unfit   bool `json:"un,omitempty"`
 	Spared  bool `json:"sp,omitempty"`
+
+	// See [Verdict].
+	Kept        bool `json:"k,omitempty"`
+	Provisional bool `json:"pv,omitempty"`
 }
 
 const (
@@ -122,7 +126,8 @@ func (v *Verdict) shared(now time.Time) SharedServer {
 	}
 	one := SharedServer{State: v.State.String(), Since: age(v.Since), Reason: sharedReason(v.Reason), Cause: v.Cause,
 		Flaps: v.Memory.Flaps, Fell: age(v.Memory.Fell), Ramp: age(v.Memory.Ramp),
-		Factor: perMille(v.Memory.Factor), Replied: v.Memory.Replied, Unfit: v.Memory.Unfit, Spared: v.Memory.Spared}
+		Factor: perMille(v.Memory.Factor), Replied: v.Memory.Replied, Unfit: v.Memory.Unfit, Spared: v.Memory.Spared,
+		Kept: v.Kept, Provisional: v.Provisional}
 	if v.Memory.Checks != v.State {
 		one.Checks = v.Memory.Checks.String()
 	}
@@ -186,7 +191,7 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 				checks = stateWords[one.Checks]
 			}
 			out.Servers[k] = Verdict{State: state, Since: when(one.Since), Reason: one.Reason,
-				Cause: cmp.Or(one.Cause, legacyCause(one.Reason)), Portion: one.portion(),
+				Cause: cmp.Or(one.Cause, legacyCause(one.Reason)), Portion: one.portion(), Kept: one.Kept, Provisional: one.Provisional,
 				Memory: Memory{Checks: checks, Flaps: min(max(one.Flaps, 0), 1000), Fell: when(one.Fell), Hold: when(one.Hold), Ramp: when(one.Ramp),
 					Factor: float64(one.Factor) / 1000, Replied: one.Replied, Unfit: one.Unfit, Spared: one.Spared}}
 		}
@@ -296,5 +301,5 @@ func (e *Engine) cause(svc *service, j int) (replied, spared bool) {
 		return remote.Memory.Replied, remote.Memory.Spared
 	}
 	replied = slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.track.State == Down && t.replied })
-	return replied, !agent.Silent && svc.spares(j)
+	return replied, (replied || !agent.Silent) && svc.spares(j) // a reply shows that only the agent is late
 }

@@ -32,12 +32,14 @@ type Verdict struct {
 	Kept    bool    // it is down, but still in use
 	Portion Portion // components of Weight
 	Memory  Memory
+	// Provisional is set if it is down, but its failure is not confirmed. It then keeps its connections.
+	Provisional bool
 }
 
 // same reports whether s and o result in the same table.
 func (s *Service) same(o *Service) bool {
 	return o != nil && s.Panics == o.Panics && s.Sorry == o.Sorry && maps.EqualFunc(s.Servers, o.Servers, func(a, b Verdict) bool {
-		return a.State == b.State && a.Weight == b.Weight && a.Kept == b.Kept
+		return a.State == b.State && a.Weight == b.Weight && a.Kept == b.Kept && a.Provisional == b.Provisional
 	})
 }
 

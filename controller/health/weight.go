@@ -55,8 +55,8 @@ type Facts struct {
 // loop and plans use only this function. The rules are:
 //
 //   - The checks are evaluated first. A server that is up, or down but kept, has its [Portion]. A server that is down is removed, or has
-//     weight 0 if on_fail is set to that and the protocol is not UDP. A server with an unknown state remains as it is in the kernel; see
-//     [spec.Service].Everywhere.
+//     weight 0 if on_fail is set to that and the protocol is not UDP. While its failure is provisional, it stays in the kernel with
+//     weight 0. A server with an unknown state remains as it is in the kernel; see [spec.Service].Everywhere.
 //   - A drained server has weight 0. It is removed at the end of the drain, unless it must be kept.
 //   - While the sorry server is in use, all others have weight 0, or are removed if the scheduler would still select them.
 func (f *Facts) Weight() (weight uint32, in bool) {
@@ -67,7 +67,7 @@ func (f *Facts) Weight() (weight uint32, in bool) {
 	if f.Server.Drain.On || f.Sorry {
 		weight = 0
 	}
-	if f.Sorry && !quiet(&f.Service.Service) {
+	if f.Sorry && needsFallback(&f.Service.Service) {
 		in = false
 	}
 	return weight, in && !f.Released
@@ -81,6 +81,8 @@ func (f *Facts) evaluated() (weight uint32, in bool) {
 		return 0, false
 	case v.State == Up, v.Kept:
 		return v.Weight, true
+	case v.Provisional && (f.InKernel != nil || f.Service.Everywhere):
+		return 0, true
 	case v.State == Down:
 		// UDP does not signal the end of a connection: the kernel would send packets from the same port to a server with weight 0 forever.
 		return 0, f.Service.Reaction().OnFail == spec.WeightZero && f.Service.Protocol != ipvs.UDP
@@ -100,10 +102,22 @@ func (f *Facts) evaluated() (weight uint32, in bool) {
 	return weight, true
 }
 
-// quiet reports whether the scheduler ignores servers with weight 0. Without the fallback flag, sh and mh drop the connections of clients
-// that are assigned to such a server.
-func quiet(s *ipvs.Service) bool {
-	return s.Scheduler != "sh" && s.Scheduler != "mh" || s.Flags&ipvs.Sched1 != 0
+// needsFallback reports whether the scheduler drops the connections of clients that it assigns to a server with weight 0.
+func needsFallback(s *ipvs.Service) bool {
+	return (s.Scheduler == "sh" || s.Scheduler == "mh") && s.Flags&ipvs.Sched1 == 0
+}
+
+// fallBack makes the scheduler of s skip server r, to which Drover has given weight 0. The fallback flag does not affect other clients.
+func fallBack(s *plan.Service, r *spec.RealServer) {
+	if needsFallback(&s.Service) {
+		s.Flags |= ipvs.Sched1
+	}
+	if s.Scheduler == "mh" && r.Weight > 0 {
+		if s.Slots == nil {
+			s.Slots = make(map[ipvs.DestKey]uint32)
+		}
+		s.Slots[r.DestKey] = r.Weight
+	}
 }
 
 // Table has the inputs for the kernel's table.
@@ -131,6 +145,10 @@ func (t *Table) Wanted() plan.State {
 		if v := t.View[svc.Key]; f.Checked && v != nil && v.Sorry {
 			f.Sorry = true
 			out.Servers = append(out.Servers, svc.Health.Sorry)
+			if needsFallback(&svc.Service) { // the other servers get the flag below, and so keep their connections
+				f.Service = new(*svc)
+				f.Service.Flags |= ipvs.Sched1
+			}
 		}
 		for j := range svc.RealServers {
 			d := svc.RealServers[j].Destination
@@ -140,11 +158,8 @@ func (t *Table) Wanted() plan.State {
 				f.InKernel = listed.Find(d.DestKey)
 			}
 			if weight, in := f.Weight(); in {
-				if d.Weight > 0 && weight == 0 && svc.Scheduler == "mh" {
-					if out.Slots == nil {
-						out.Slots = make(map[ipvs.DestKey]uint32)
-					}
-					out.Slots[d.DestKey] = d.Weight
+				if weight == 0 && (d.Weight > 0 || f.Server.Drain.On) {
+					fallBack(&out, f.Server)
 				}
 				d.Weight = weight
 				out.Servers = append(out.Servers, d)

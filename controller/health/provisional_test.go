@@ -1,0 +1,224 @@
+package health
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/runtest"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// network is a Prober with a letter for each server: u is up, l is up but takes 500 ms, r replies with a failure, and s is silent until the
+// timeout. Servers that are up reject the path /typo, and do not reply to /filtered.
+type network struct {
+	mu     sync.Mutex
+	states string
+}
+
+func (n *network) Probe(ctx context.Context, t Target, _ uint32) (int, error) {
+	time.Sleep(time.Millisecond)
+	n.mu.Lock()
+	state := n.states[t.Place.To.Addr().As4()[3]-1]
+	n.mu.Unlock()
+	takes := time.Duration(0)
+	switch {
+	case state == 's', t.Check.HTTP.URI == "/filtered":
+		takes = time.Hour
+	case state == 'l':
+		takes = 500 * time.Millisecond
+	}
+	select {
+	case <-ctx.Done():
+		return AsConfigured, &TimeoutError{t.Check.Timeout}
+	case <-time.After(takes):
+	}
+	if state == 'r' || t.Check.HTTP.URI == "/typo" {
+		return AsConfigured, &ReplyError{errors.New("status 503")}
+	}
+	return AsConfigured, nil
+}
+
+// site has two directors with simulated kernels. The second follows the first until it takes over.
+type site struct {
+	t         *testing.T
+	network   network
+	servers   string
+	spec      *spec.Spec
+	engines   [2]*Engine
+	tables    [2]plan.State
+	revision  uint64 // of the last shared view
+	tookOver  bool
+	removed   [2]map[ipvs.DestKey]bool
+	stopFirst func()
+}
+
+func (s *site) apply(options string) {
+	const text = "{vips: [192.0.2.10], services: [{address: 192.0.2.10, port: 80, %s, real_servers: [%s]}]}"
+	f, err := spec.ParseSpec("test", fmt.Appendf(nil, text, options, s.servers))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.spec = &f.Spec
+	for _, e := range s.engines {
+		e.SetSpec(s.spec)
+	}
+}
+
+// set changes the states of the servers. A capital letter means that the agent is silent.
+func (s *site) set(states string) {
+	s.network.mu.Lock()
+	s.network.states = strings.ToLower(states)
+	s.network.mu.Unlock()
+	agents := make(map[netip.Addr]Agent)
+	for i, c := range states {
+		agents[s.spec.Services[0].RealServers[i].Addr] = Agent{Silent: c < 'a'}
+	}
+	for _, e := range s.engines {
+		e.SetAgents(agents)
+	}
+}
+
+// wait reconciles the tables for some time.
+func (s *site) wait(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		time.Sleep(20 * time.Millisecond)
+		if n := s.engines[0].Revision(); n != s.revision && !s.tookOver {
+			s.revision = n
+			text, err := json.Marshal(Share(s.spec, s.engines[0].View(), time.Now()))
+			var shared Shared
+			if err := errors.Join(err, json.Unmarshal(text, &shared)); err != nil {
+				s.t.Fatal(err)
+			}
+			s.engines[1].SetShared(shared.View(s.spec, time.Now()))
+		}
+		synctest.Wait()
+		for i, e := range s.engines {
+			next := Want(s.spec, e.View(), s.tables[i])
+			for _, o := range plan.Diff(next, s.tables[i], nil).Ops {
+				if o.Kind == plan.DeleteServer {
+					s.removed[i][o.Server.DestKey] = true
+				}
+			}
+			s.tables[i] = next
+		}
+	}
+}
+
+// table describes each server on a director: its weight, or x if it has ever been removed, which resets its connections.
+func (s *site) table(director int) (out string) {
+	for _, r := range s.spec.Services[0].RealServers {
+		if d := s.tables[director].Services[0].Find(r.DestKey); d == nil || s.removed[director][r.DestKey] {
+			out += "x"
+		} else {
+			out += fmt.Sprint(d.Weight)
+		}
+	}
+	return out
+}
+
+// step runs an action, waits, and compares the tables of the directors that run.
+func (s *site) step(line string) {
+	words := strings.Fields(line)
+	switch action := words[0]; {
+	case action == "takeover":
+		s.tookOver = true
+		s.engines[1].SetLead(true)
+	case action == "restart":
+		s.stopFirst()
+		s.start(0)
+		s.engines[0].SetSpec(s.spec)
+	case action[0] == '/':
+		s.apply("checks: {type: http, uri: " + action + "}")
+	case action != "-":
+		s.set(action)
+	}
+	d, err := time.ParseDuration(words[1])
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.wait(d)
+	for i := range s.engines {
+		if got := s.table(i); got != words[2] && (i == 1 || !s.tookOver) {
+			s.t.Fatalf("%s: director %d has %s", line, i, got)
+		}
+	}
+}
+
+func (s *site) start(director int) {
+	e := New(Options{Prober: &s.network})
+	e.own = ownAddresses{addresses: []netip.Addr{netip.MustParseAddr("10.0.1.1")}, listed: time.Now().Add(time.Hour)}
+	e.SetLead(director == 0)
+	s.engines[director], s.revision = e, 0
+	stop := runtest.Start(s.t, e.Run)
+	s.t.Cleanup(stop)
+	if director == 0 {
+		s.stopFirst = stop
+	}
+}
+
+// Each step has an action, a time to wait, and the expected table.
+func TestProvisionalFailures(t *testing.T) {
+	const (
+		http   = "checks: http"
+		rare   = "checks: {type: http, interval: 30s}"
+		sorry  = http + ", health: {sorry_server: 10.0.0.99}"
+		half   = http + ", health: {panic_threshold: 50}"
+		three  = "10.0.0.1, 10.0.0.2, 10.0.0.3"
+		single = "10.0.0.1"
+	)
+	for _, tc := range []struct{ name, options, servers, steps string }{
+		{"a dead server", http, three, "suu 4.2s 011; - 3s x11"},
+		{"a dead host with an agent", http, three, "Suu 200ms 011; - 3s x11"},
+		{"a long interval does not delay the removal", rare, three, "Suu 200ms 011; - 3s x11"},
+		{"a reply is final", http, three, "ruu 1.7s x11"},
+		{"a stalled host", http, three, "Suu 1s 011; uuu 5s 111"},
+		{"a late agent and one bad reply", http, three, "Ruu 100ms 011; uuu 5s 111"},
+		{"a late agent and a slow server", http, three, "luu 3s 111; Luu 30s 111"},
+		{"held down after two stalls", http, three, "Suu 1s 011; uuu 5s 111; Suu 1s 011; uuu 8s 011; - 10s 111"},
+		{"servers fall silent one by one", http, three, "Sss 200ms 011; - 1m 111; uuu 5s 111"},
+		{"servers fall silent between rare checks", rare, three, "Sss 200ms 011; - 2m 111; uuu 40s 111"},
+		{"siblings take long to fall", "checks: {type: http, fall: 20}", three, "Sss 15s 011; - 1m 111"},
+		{"servers return one by one", http, three, "sss 1m 111; uss 4s 100; uus 4s 110; uuu 4s 111"},
+		{"a server does not return", http, three, "sss 1m 111; uus 4s 110; - 10s 11x"},
+		{"a takeover during a failure", http, three, "Suu 200ms 011; takeover 1s 011; - 12s x11"},
+		{"a takeover after a long panic", http, three, "sss 1m 111; takeover 1m 111; uuu 5s 111"},
+		{"a restart without a network", http, three, "sss 1s 111; restart 6s 000; uuu 5s 111"},
+		{"a restart does not add a dead server", http, three, "suu 10s x11; restart 4s x11"},
+		{"the only server", http, single, "s 1m 1; u 5s 1"},
+		{"a sorry server and a lost network", sorry, three, "sss 8s 000; uuu 5s 111"},
+		{"a sorry server and a hash", "scheduler: sh, " + sorry, three, "sss 8s 000; uuu 5s 111"},
+		{"a sorry server and a dead server", sorry, single, "s 5s 0; - 12s x"},
+		{"a threshold that counts replies", half, three, "ruu 3s 011; rru 3s 111; uuu 5s 111"},
+		{"a threshold that is not reached", half, three, "ruu 3s 011; - 9s x11"},
+		{"a server on this host proves nothing", http, "10.0.1.1, 10.0.0.2", "us 8s 10; uu 5s 11"},
+		{"UDP", "protocol: udp, checks: {type: udp, send: ping, expect: pong}, health: {on_fail: weight_0}", three, "Suu 200ms 011; - 3s x11"},
+		{"a rejected check and late agents", http, three, "/typo 5s 111; UUU 30s 111"},
+		{"a rejected check and a dead host", http, three, "/typo 5s 111; Suu 200ms 011; - 13s x11"},
+		{"a rejected check and a lost network", http, three, "/typo 30s 111; SSS 1m 111; uuu 5s 111"},
+		{"a filtered check and late agents", http, three, "/filtered 30s 111; UUU 30s 111; uuu 1s 111"},
+		{"a filtered check and one late agent", http, three, "/filtered 30s 111; Uuu 30s 011; uuu 1s 111"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &site{t: t, servers: tc.servers, network: network{states: "uuu"}, removed: [2]map[ipvs.DestKey]bool{{}, {}}}
+				s.start(0)
+				s.start(1)
+				s.apply(tc.options)
+				s.wait(2 * time.Second)
+				for line := range strings.SplitSeq(tc.steps, ";") {
+					s.step(line)
+				}
+			})
+		})
+	}
+}
