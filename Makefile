@@ -131,7 +131,8 @@ demo:
 
 NGINX_STREAM := usr/lib/nginx/modules/ngx_stream_module.so=libnginx-mod-stream
 
-test: unit kernel-test lab-test
+test:
+	@$(GO) run ./internal/tools/testsummary build/logs/test.log $(MAKE) --no-print-directory unit kernel-test lab-test
 
 # These packages use a single goroutine, so the race detector has nothing to find.
 PURE := cmd/internal/keyref cluster/election controller/adapt controller/spec controller/spec/edit distributor/route
@@ -282,6 +283,7 @@ app-test:
 
 lint:
 	@test -z "$$(gofmt -l . | tee /dev/stderr)" || { echo "gofmt: the files above are not formatted" >&2; exit 1; }
+	$(GO) run ./internal/tools/ifassign b983e2e0
 	$(GO) vet -tags $(ALL_TAGS) ./...
 	$(GO) tool staticcheck -tags $(ALL_TAGS) ./...
 	$(GOLANGCI) run
