@@ -24,18 +24,18 @@ func IsModprobe() bool { return filepath.Base(os.Args[0]) == "modprobe" }
 
 // Init is the main function of PID 1 in the guest. It does not return.
 func Init() {
-	share := os.Getenv(envJob)
 	res := result{}
 	var j job
-	err := setUp(share, &j)
+	err := setUp(os.Getenv(envJob), &j)
 	if err == nil {
+		j.Env = append(j.Env, envJob+"="+controlMount)
 		res.Exit, err = run(j)
 	}
 	if err != nil {
 		res.Error = err.Error()
 	}
-	if err := writeJSON(share, "exit.json", res); err != nil {
-		fmt.Fprintf(os.Stderr, "lab: failed to write the result: %v\n", err)
+	if err := writeJSON(controlMount, "exit.json", res); err != nil {
+		fmt.Fprintf(os.Stderr, "lab: failed to write the result %+v: %v\n", res, err)
 	}
 	unix.Sync()
 	_ = os.WriteFile("/proc/sys/kernel/printk", []byte("0"), 0) // suppress the kernel's last messages on the user's terminal
@@ -64,13 +64,13 @@ var links = []struct{ target, path string }{
 }
 
 // setUp prepares the guest's file systems and network, and reads the job.
-func setUp(share string, j *job) error {
+func setUp(control string, j *job) error {
 	// The shared directory must have the same path below the new root, and it may be below /tmp, which is still the host's. So everything is
 	// prepared below a tmpfs and entered with chroot.
 	if err := unix.Mount("proc", "/proc", "proc", 0, ""); err != nil {
 		return fmt.Errorf("failed to mount /proc: %w", err)
 	}
-	if err := readJSON(share, "job.json", j); err != nil {
+	if err := readJSON(control, "job.json", j); err != nil {
 		return fmt.Errorf("failed to read the job: %w", err)
 	}
 	if err := insertModule(j.Modules, "overlay"); err != nil {
@@ -87,8 +87,8 @@ func setUp(share string, j *job) error {
 	if err := unix.Mount("overlay", "/tmp/root", "overlay", 0, "lowerdir=/,upperdir=/tmp/upper,workdir=/tmp/work"); err != nil {
 		return fmt.Errorf("failed to mount a writable layer over the host's files: %w", err)
 	}
-	if err := unix.Mount("none", "/tmp/root"+share, "hostfs", 0, share); err != nil {
-		return fmt.Errorf("failed to mount the share %q: %w", share, err)
+	if err := mountHostDirs("/tmp/root", j.Share, control); err != nil {
+		return err
 	}
 	if err := unix.Chroot("/tmp/root"); err != nil {
 		return err
@@ -134,6 +134,20 @@ func setUp(share string, j *job) error {
 		if err := insertModule(j.Modules, m); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// mountHostDirs mounts the writable directories of the host below root.
+func mountHostDirs(root, share, control string) error {
+	if err := unix.Mount("none", root+share, "hostfs", 0, share); err != nil {
+		return fmt.Errorf("failed to mount the share %q: %w", share, err)
+	}
+	if err := os.MkdirAll(root+controlMount, 0o755); err != nil {
+		return err
+	}
+	if err := unix.Mount("none", root+controlMount, "hostfs", 0, control); err != nil {
+		return fmt.Errorf("failed to mount the control directory %q: %w", control, err)
 	}
 	return nil
 }

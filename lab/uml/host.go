@@ -50,8 +50,9 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 	if err != nil {
 		return err
 	}
-	if strings.ContainsAny(self+o.Share, " \"\t\n") {
-		return fmt.Errorf("failed to boot: the paths %q and %q must not contain spaces, because they are passed on the kernel command line", self, o.Share)
+	if strings.ContainsAny(self+os.TempDir(), " \"\t\n") {
+		return fmt.Errorf("failed to boot: the paths %q and %q must not contain spaces, because they are passed on the kernel command line",
+			self, os.TempDir())
 	}
 	devices, err := deviceWords(&o)
 	if err != nil {
@@ -60,15 +61,8 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 	if o.MemoryMiB == 0 {
 		o.MemoryMiB = 1024
 	}
-	if err := os.Remove(filepath.Join(o.Share, "exit.json")); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	j := job{Argv: o.Argv, Env: o.Env, Dir: o.Dir, Interactive: o.Interactive, LoadModules: o.Modules,
-		Modules: filepath.Join(k.Modules, k.Release), Counter: counterIsClock()}
-	if err := writeJSON(o.Share, "job.json", j); err != nil {
-		return err
-	}
-	umlDir, err := os.MkdirTemp("", "drover-uml-")
+	umlDir, err := createControlDir(job{Argv: o.Argv, Env: o.Env, Dir: o.Dir, Share: o.Share, Interactive: o.Interactive,
+		LoadModules: o.Modules, Modules: filepath.Join(k.Modules, k.Release), Counter: counterIsClock()})
 	if err != nil {
 		return err
 	}
@@ -79,7 +73,7 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 		"init=" + self, "con=null", "con0=fd:0,fd:1", "quiet", "loglevel=1", "selinux=0", "panic=-1",
 		"seccomp=auto", // the faster way to run processes, if the kernel and the host support it (since 6.16)
 		"uml_dir=" + umlDir + "/", "umid=lab",
-		envJob + "=" + o.Share,
+		envJob + "=" + umlDir,
 	}
 	cmd := exec.CommandContext(ctx, k.Binary, append(words, devices...)...)
 	if o.Line != nil {
@@ -116,7 +110,7 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 	}
 	busyCtx, idle := context.WithCancel(ctx)
 	var busy sync.WaitGroup
-	busy.Go(func() { serveBusy(busyCtx, o.Share) })
+	busy.Go(func() { serveBusy(busyCtx, umlDir) })
 	waitErr := cmd.Wait()
 	idle()
 	busy.Wait()
@@ -125,7 +119,7 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 		return context.Cause(ctx)
 	}
 	var res result
-	if err := readJSON(o.Share, "exit.json", &res); err != nil {
+	if err := readJSON(umlDir, "exit.json", &res); err != nil {
 		return fmt.Errorf("the kernel ended without a result (%v, %w); end of its output:\n%s%s", waitErr, err, console.last(), kernelLog.String())
 	}
 	if res.Error != "" {
@@ -135,6 +129,21 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 		return &ExitError{res.Exit}
 	}
 	return nil
+}
+
+// createControlDir returns a new directory with the job. Several guests can use one shared directory, so it has no files of theirs.
+func createControlDir(j job) (string, error) {
+	if _, err := os.Stat(j.Share + "/."); err != nil {
+		return "", fmt.Errorf("cannot share the directory: %w", err)
+	}
+	dir, err := os.MkdirTemp("", "drover-uml-")
+	if err != nil {
+		return "", err
+	}
+	if err := writeJSON(dir, "job.json", j); err != nil {
+		return "", errors.Join(err, os.RemoveAll(dir))
+	}
+	return dir, nil
 }
 
 // counterIsClock reports whether the CPU's time stamp counter runs at a constant rate.

@@ -9,15 +9,19 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// envJob passes the path of the shared directory to the guest: unknown parameters on the kernel command line become environment variables of
-// PID 1 (Documentation/admin-guide/kernel-parameters).
-const envJob = "DROVER_UML_SHARE"
+// envJob is the path of the control directory, through which the host and one guest exchange files. Unknown parameters on the kernel
+// command line become environment variables of PID 1 (Documentation/admin-guide/kernel-parameters).
+const envJob = "DROVER_UML_CONTROL"
+
+// controlMount is the path of the control directory in the guest.
+const controlMount = "/.drover-lab"
 
 // job is the request from the host to the guest.
 type job struct {
 	Argv        []string
 	Env         []string
 	Dir         string
+	Share       string // writable directory of the host
 	Modules     string // directory with the modules of the kernel's release
 	Interactive bool
 	LoadModules []string
@@ -30,16 +34,16 @@ type result struct {
 	Error string // why the command could not be run; Exit is then invalid
 }
 
-func writeJSON(share, name string, v any) error {
+func writeJSON(dir, name string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(filepath.Join(share, name), b, 0o644)
+	return renameio.WriteFile(filepath.Join(dir, name), b, 0o644)
 }
 
-func readJSON(share, name string, v any) error {
-	b, err := os.ReadFile(filepath.Join(share, name))
+func readJSON(dir, name string, v any) error {
+	b, err := os.ReadFile(filepath.Join(dir, name))
 	if err != nil {
 		return err
 	}
