@@ -43,6 +43,7 @@ func labRun(t *testing.T, configure func(*exec.Cmd), args ...string) (string, in
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute) // the lab has its own bounds, which are longer on a slow machine
 	defer cancel()
+	args, reports := withReports(t, args)
 	cmd := exec.CommandContext(ctx, drover(t), append([]string{"lab", "run", "--kernel", "uml"}, args...)...)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &out, 5*time.Second
@@ -51,6 +52,7 @@ func labRun(t *testing.T, configure func(*exec.Cmd), args ...string) (string, in
 		configure(cmd)
 	}
 	err := cmd.Run()
+	keepIfFailed(t, reports, out.Bytes())
 	var ee *exec.ExitError
 	if err != nil && !errors.As(err, &ee) {
 		t.Fatalf("%v: %v\n%s", cmd.Args, err, out.String())
@@ -157,7 +159,11 @@ func TestClosedOutput(t *testing.T) {
 // A lab with an unmet expectation fails, and reports the measured value.
 func TestUnmetExpectationFails(t *testing.T) {
 	t.Parallel()
-	out, status := labRun(t, nil, "testdata/false-expectation")
+	dir := t.TempDir()
+	out, status := labRun(t, nil, "--out", dir, "testdata/false-expectation")
+	if log, err := os.ReadFile(dir + "/false-expectation/processes.log"); err != nil || !bytes.Contains(log, []byte("web1/daemon: started")) {
+		t.Errorf("the daemon's log is not kept: %v\n%s", err, log)
+	}
 	if status != 1 {
 		t.Errorf("exit status %d, want 1\n%s", status, out)
 	}

@@ -35,6 +35,7 @@ type Report struct {
 	Tables       []TableReport `json:"tables"`
 	Faults       []FaultReport `json:"faults,omitempty"`
 	timeline     *timeline     // nil without a connect probe
+	log          []byte        // output of all processes; only set if the lab has failed
 }
 
 // StepReport is a completed step.
@@ -140,7 +141,7 @@ func (r *run) summarise(ctx context.Context) {
 	r.report.timeline = r.makeTimeline(w)
 }
 
-// Write writes report.json and, if connections were measured, timeline.svg to dir.
+// Write writes report.json and, if connections were measured, timeline.svg to dir. A failed lab also writes processes.log.
 func (rep *Report) Write(dir string) error {
 	b, err := json.MarshalIndent(rep, "", "  ")
 	if err != nil {
@@ -148,6 +149,11 @@ func (rep *Report) Write(dir string) error {
 	}
 	if err := renameio.WriteFile(filepath.Join(dir, "report.json"), append(b, '\n'), 0o644); err != nil {
 		return err
+	}
+	if rep.log != nil {
+		if err := renameio.WriteFile(filepath.Join(dir, "processes.log"), rep.log, 0o644); err != nil {
+			return err
+		}
 	}
 	if rep.timeline == nil {
 		return nil

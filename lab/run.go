@@ -137,6 +137,9 @@ func Run(whole context.Context, c *Config, o Options) (rep *Report, err error) {
 	r.report.Machine = r.pace.share(probe.Window{From: r.start, To: probe.Now()})
 	r.out.summary(r.report)
 	late := context.Cause(ctx)
+	if late != nil || failed != nil || !r.report.Passed {
+		r.report.log = r.mergedLog()
+	}
 	if o.After != nil {
 		if failed == nil && r.report.Passed {
 			r.resume(whole)

@@ -21,3 +21,9 @@ jobs:
           fetch-depth: 0 # make lint compares with an earlier commit
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: build/logs
+          retention-days: 14

@@ -100,6 +100,7 @@ func runLab(c *cli.Context, cfg *lab.Config, where string) error {
 		if err := os.MkdirAll(out, 0o755); err != nil {
 			return err
 		}
+		_ = os.Remove(filepath.Join(out, "processes.log")) // only exists if an earlier run has failed
 	}
 	colour := c.Bool("colour") || term.IsTerminal(int(os.Stdout.Fd())) && os.Getenv("NO_COLOR") == ""
 	if where == "uml" {
@@ -219,7 +220,7 @@ func runLabInUML(c *cli.Context, cfg *lab.Config, out string, colour bool) error
 }
 
 func copyReports(from, to string) error {
-	for _, name := range []string{"report.json", "timeline.svg"} {
+	for _, name := range []string{"report.json", "timeline.svg", "processes.log"} {
 		b, err := os.ReadFile(filepath.Join(from, name))
 		if errors.Is(err, os.ErrNotExist) {
 			continue

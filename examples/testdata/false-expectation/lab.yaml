@@ -12,6 +12,7 @@ hosts:
     addresses: [10.0.0.11]
     run:
       - {name: http, probe: http, listen: 0.0.0.0:80}
+      - {name: daemon, command: [sh, -c, "echo started; exec sleep 600"], ready: {output: started}}
 scenario:
   - wait: 500ms
   - name: cut
