@@ -53,13 +53,13 @@ func (g *apiGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "no-store")
-	if !g.checkOrigin(w, r) {
+	u, err := g.keys.authenticate(r)
+	if !g.checkOrigin(w, r, err == nil) {
 		return
 	}
-	u := g.keys.authenticate(r)
-	if u == nil {
+	if err != nil {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="Drover"`)
-		rejectRequest(w, http.StatusUnauthorized, "%s", whyUnknown(r))
+		rejectRequest(w, http.StatusUnauthorized, "%v", err)
 		return
 	}
 	ctx, cancel := context.WithCancel(access.NewContext(r.Context(), u))
@@ -85,32 +85,20 @@ func (g *apiGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.site.API.ServeHTTP(w, r.WithContext(ctx))
 }
 
-// whyUnknown returns why a request has no user.
-func whyUnknown(r *http.Request) string {
-	switch {
-	case r.Header.Get("Authorization") != "":
-		return "the token belongs to no user in http: tls: users_file of this host: add the line that drover token has printed"
-	case r.TLS != nil && len(r.TLS.VerifiedChains) > 0:
-		return fmt.Sprintf("the client certificate is for %.100q, which is not a user in http: tls: users_file of this host",
-			r.TLS.PeerCertificates[0].Subject.CommonName)
-	}
-	return "a token or a client certificate of a user in http: tls: users_file is required"
-}
-
 // checkOrigin rejects requests that another site may have sent through a user's browser, which adds the client certificate or the
 // password of the page by itself. It reports whether r may continue.
-func (g *apiGate) checkOrigin(w http.ResponseWriter, r *http.Request) bool {
+func (g *apiGate) checkOrigin(w http.ResponseWriter, r *http.Request, authenticated bool) bool {
 	name := origin.Host(r.Host)
-	_, bearer := bearerToken(r)
+	_, bearer := access.BearerToken(r)
 	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	mayBeForm := r.Method != http.MethodGet && r.Method != http.MethodHead && !bearer && mediaType != "application/json"
 	switch {
-	case !g.site.known(name, g.options) && !g.keys.certifies(name):
+	case !g.site.known(name, g.options) && !g.keys.Current().Certifies(name):
 		rejectRequest(w, http.StatusMisdirectedRequest,
 			"%q is not a known name of this host: to allow it, set http: hosts: [%[1]s] in this daemon's file", name)
 	case g.origins.Check(r) != nil:
 		rejectRequest(w, http.StatusForbidden, "requests from pages of other sites are rejected")
-	case mayBeForm && g.keys.authenticate(r) != nil:
+	case mayBeForm && authenticated:
 		// A form can send neither this type nor a bearer token.
 		rejectRequest(w, http.StatusUnsupportedMediaType, "the request must have the header Content-Type: application/json")
 	default:
@@ -124,7 +112,7 @@ func (g *apiGate) cancelIfRemoved(ctx context.Context, cancel context.CancelFunc
 	defer cancel()
 	for g.keys.still(r, u) {
 		select {
-		case <-time.After(reloadInterval):
+		case <-time.After(access.ReloadInterval):
 		case <-ctx.Done():
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/web/settings"
 )
 
@@ -16,7 +17,7 @@ func TestProbes(t *testing.T) {
 			http.Error(w, "secret", http.StatusServiceUnavailable)
 		}
 	})})
-	h := s.handler(&settings.Options{}, &keys{log: discard})
+	h := s.handler(&settings.Options{}, &keys{access.NewCredentials(access.Files{})})
 	for path, want := range map[string]int{"/healthz": http.StatusOK, "/readyz": http.StatusServiceUnavailable} {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("GET", "https://other.example"+path, nil))

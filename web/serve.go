@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/web/settings"
 )
 
@@ -30,6 +31,7 @@ const (
 // Run serves the addresses in o, or those of a later call of Use, until ctx ends. If it cannot listen on an address, it retries, and the
 // daemon continues to work.
 func (s *Site) Run(ctx context.Context, o settings.Options) {
+	defer s.Monitor.Flush()
 	var recording sync.WaitGroup
 	defer recording.Wait()
 	if s.trends != nil {
@@ -72,11 +74,14 @@ func (s *Site) run(ctx context.Context, o *settings.Options) {
 	for _, a := range s.plain(o) {
 		all.Go(func() { s.answer(ctx, a, o, nil) })
 	}
-	if o.TLS != nil {
-		keys := &keys{files: *o.TLS, log: s.Log}
-		for _, a := range o.TLS.Listen {
-			all.Go(func() { s.answer(ctx, a, o, keys) })
-		}
+	if o.TLS == nil {
+		s.Monitor.SetReport(nil)
+		return
+	}
+	keys := &keys{access.NewCredentials(filesOf(o.TLS))}
+	all.Go(func() { keys.watch(ctx, s.Monitor) })
+	for _, a := range o.TLS.Listen {
+		all.Go(func() { s.answer(ctx, a, o, keys) })
 	}
 }
 
@@ -111,8 +116,13 @@ func (s *Site) answer(ctx context.Context, a netip.AddrPort, o *settings.Options
 func (s *Site) serve(ctx context.Context, l net.Listener, o *settings.Options, keys *keys) error {
 	var b bound
 	srv := &http.Server{
-		Handler:           s.handler(o, keys),
-		ConnState:         b.changed,
+		Handler: s.handler(o, keys),
+		ConnState: func(c net.Conn, state http.ConnState) {
+			b.changed(c, state)
+			if state == http.StateClosed {
+				auditHandshake(s.Monitor, c)
+			}
+		},
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,

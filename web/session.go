@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/web/settings"
 )
 
@@ -130,6 +131,7 @@ func (s *Site) login(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(map[string]string{"error": err.Error()})
 		return
 	}
+	access.AuditName(r.Context(), p.name)
 	_ = json.NewEncoder(w).Encode(map[string]any{"token": token, "who": p.name})
 }
 
@@ -146,6 +148,7 @@ func (s *Site) withSession(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if token := r.Header.Get(sessionHeader); token != "" && local(r) {
 			if p := s.sessions.person(token); p.name != "" {
+				access.AuditName(r.Context(), p.name)
 				r = r.WithContext(context.WithValue(r.Context(), personKey{}, p))
 			}
 		}

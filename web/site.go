@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/origin"
 	"github.com/drover-lb/drover/web/settings"
 	"github.com/drover-lb/drover/web/trends"
@@ -50,6 +51,8 @@ type Options struct {
 	API    http.Handler
 	Charts *Charts // nil for none
 	Log    *slog.Logger
+	// Monitor receives the audit trail and the state of the TLS files. If it is nil, they are only logged.
+	Monitor *access.Monitor
 }
 
 // Site is the web page and the metrics endpoint of a daemon.
@@ -68,6 +71,9 @@ type Site struct {
 func New(o Options) *Site {
 	if o.Log == nil {
 		o.Log = discard
+	}
+	if o.Monitor == nil {
+		o.Monitor = access.NewMonitor("web", o.Log)
 	}
 	host, _ := os.Hostname()
 	s := &Site{Options: o, feed: newFeed(o.Source, o.Parts), host: strings.ToLower(host), other: make(chan settings.Options, 1)}
@@ -127,7 +133,7 @@ func (s *Site) handler(o *settings.Options, keys *keys) http.Handler {
 		h = s.withSession(h)
 	}
 	h = http.NewCrossOriginProtection().Handler(h)
-	return s.withProbes(s.withAPI(o, keys, s.guard(o, h)))
+	return s.withProbes(s.Monitor.Audit(s.withAPI(o, keys, s.guard(o, h))))
 }
 
 // withProbes passes /healthz and /readyz to the daemon. Supervisors and load balancers request them under any host name and without

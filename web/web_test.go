@@ -4,17 +4,16 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/certtest"
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/nettest"
@@ -210,7 +210,8 @@ func TestPermissions(t *testing.T) {
 	const file = "# permissions\nviewer vera 0123456789abcdef-v\noperator otto 0123456789abcdef-o\noperator carol\n"
 	filetest.Write(t, users, file)
 	changed := make(chan string, 1)
-	s := site(Options{Change: func(_ context.Context, who string, request json.RawMessage) (any, error) {
+	logged := make(chan string, 100)
+	s := site(Options{Log: slog.New(slog.NewTextHandler(lines(logged), nil)), Change: func(_ context.Context, who string, request json.RawMessage) (any, error) {
 		changed <- who + " " + string(request)
 		return "done", nil
 	}})
@@ -288,6 +289,19 @@ func TestPermissions(t *testing.T) {
 		}
 	}
 
+	forged := &tls.Config{RootCAs: trusted, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return certificate(t, dir, "forged", nil), nil
+	}}
+	if res, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: forged}}).Get("https://" + a.String()); err == nil {
+		t.Errorf("a forged certificate gets %s, %v", res.Status, res.Body.Close())
+	}
+	for _, want := range []string{
+		`user="" address=127.0.0.1 action=query route="GET /metrics" status=401`, `who=vera@127.0.0.1`, `who=otto@127.0.0.1`,
+		"who=mallory@127.0.0.1", "the certificate for forged is not valid",
+	} {
+		polltest.Until(t, "the audit trail has "+want, func() bool { return len(logged) > 0 && strings.Contains(<-logged, want) })
+	}
+
 	r, err := http.NewRequest("GET", "https://"+a.String()+"/live", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -331,30 +345,10 @@ func TestFileEncodings(t *testing.T) {
 			}
 		}
 	}
-	users, err := readUsers(o.TLS.Users)
-	if err != nil || len(users) != 1 || users[0].Name != "vera" || !users[0].HasToken(sha256.Sum256([]byte("0123456789abcdef-v"))) {
-		t.Errorf("got %+v, %v", users, err)
-	}
-}
-
-func TestUsersFileErrors(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "users")
-	for text, want := range map[string]string{
-		"root eve 0123456789abcdef":              ":1: the role must be viewer, operator, admin or deployer:SERVICE",
-		"# x\nviewer eve secret":                 `:2: the token of "eve" is too short`,
-		"viewer eve\nviewer eve":                 `:2: "eve" is a duplicate`,
-		"viewer eve 0123456789abcdef and more":   ":1: must be",
-		"# x\nviewer j\xfcrgen 0123456789abcdef": ": line 2: is not UTF-8 (byte 0xfc, in Latin-1 ü)",
-	} {
-		filetest.Write(t, path, text)
-		_, err := readUsers(path)
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(fmt.Sprint(err), "secret") {
-			t.Errorf("%q: got %v, want %q", text, err, want)
-		}
-	}
-	filetest.Chmod(t, path, 0o644)
-	if _, err := readUsers(path); err == nil || !strings.Contains(err.Error(), "mode 0644") {
-		t.Errorf("got %v", err)
+	r := httptest.NewRequest("GET", "/", nil)
+	r.SetBasicAuth("vera", "0123456789abcdef-v")
+	if _, err := access.NewCredentials(filesOf(o.TLS)).Current().Authenticate(r); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -203,7 +203,8 @@ func (d *wiring) run(ctx context.Context, file *spec.File, read app.Signature, s
 		group.Go(func() error { return d.awaitIPVS(groupCtx) })
 	}
 	group.Go(func() error {
-		return d.director.Run(groupCtx, d.server.ShareTickets, d.events.WatchCertificates(d.director.Node), d.director.FollowTrackers)
+		return d.director.Run(groupCtx, d.server.ShareTickets, d.events.WatchCertificates(d.director.Node), d.director.FollowTrackers,
+			d.server.ShareHostFiles)
 	})
 	group.Go(func() error {
 		d.Follow(groupCtx, d.director.Ready(), func(why string) { r.reload(groupCtx, why) }, read)

@@ -3,14 +3,19 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 func init() {
@@ -20,12 +25,13 @@ func init() {
 func tokenCommand() *cli.Command {
 	return &cli.Command{
 		Name: "token", Usage: "create a token for the API and the web page",
-		UsageText: "drover token [-o FORMAT] ROLE NAME FILE",
+		UsageText: "drover token [--expires WHEN] [-o FORMAT] ROLE NAME FILE",
 		Description: "Writes a new token to FILE, and prints the line that admits it. Add that line to the file of http: tls: users_file on " +
-			"every director. It has only a hash of the token.\n\nROLE is viewer (reads the state), operator (also drains, promotes and rolls " +
+			"every director. It has only a hash of the token. A user can have several tokens.\n\nROLE is viewer (reads the state), operator (also drains, promotes and rolls " +
 			"back), admin (also reads and changes the specification), or deployer:LIST (only drains and undrains). LIST has names of services " +
 			"or of pools of distributors, separated by commas; pool=NAME also covers all services that use the pool.",
-		Flags:  []cli.Flag{resultFlag},
+		Flags: []cli.Flag{resultFlag,
+			&cli.StringFlag{Name: "expires", Usage: "let the token expire at `WHEN`: a date, a time in RFC 3339, or a duration such as 90d or 12h"}},
 		Action: tokenAction,
 	}
 }
@@ -37,7 +43,15 @@ func tokenAction(c *cli.Context) error {
 	if err := checkResultFormat(c); err != nil {
 		return err
 	}
-	token, line, err := access.NewToken(c.Args().Get(0), c.Args().Get(1))
+	var expires time.Time
+	if text := c.String("expires"); c.IsSet("expires") {
+		expires = expiryOf(text, time.Now())
+		if !expires.After(time.Now()) {
+			return cmdline.UsageErrorf(c, "--expires %q must be in the future: a date such as 2030-01-31, a time such as 2030-01-31T18:00:00Z, "+
+				"or a duration such as 90d or 12h", text)
+		}
+	}
+	token, line, err := access.NewToken(c.Args().Get(0), c.Args().Get(1), expires)
 	if err != nil {
 		return cmdline.UsageErrorf(c, "%v", err)
 	}
@@ -62,6 +76,9 @@ func tokenAction(c *cli.Context) error {
 // printUser prints the line of the users file for the token at path.
 func printUser(c *cli.Context, path, line string) error {
 	if !wantsJSON(c) {
+		if endsWithinLine(c.App.Writer) {
+			line = "\n" + line
+		}
 		_, err := fmt.Fprintln(c.App.Writer, line)
 		return err
 	}
@@ -72,4 +89,28 @@ func printUser(c *cli.Context, path, line string) error {
 		File string `json:"file"`
 		User string `json:"user"`
 	}{report, path, line})
+}
+
+// expiryOf returns the time for a value of --expires; zero if it is invalid.
+func expiryOf(text string, now time.Time) time.Time {
+	if number, ok := strings.CutSuffix(text, "d"); ok {
+		if days, err := strconv.ParseUint(number, 10, 16); err == nil {
+			return now.AddDate(0, 0, int(days))
+		}
+	}
+	if d, err := time.ParseDuration(text); err == nil {
+		return now.Add(d)
+	}
+	t, _ := access.ParseExpiry(text)
+	return t
+}
+
+// endsWithinLine reports whether w is a file whose last line has no line end. Appending to that line would invalidate it.
+func endsWithinLine(w io.Writer) bool {
+	out, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	b, err := plaintext.ReadFile(fmt.Sprint("/proc/self/fd/", out.Fd()), plaintext.MaxFile) // out is not open for reading
+	return err == nil && len(b) > 0 && b[len(b)-1] != '\n'
 }

@@ -168,34 +168,13 @@ func (s *servedCertificates) status() (out []CertificateStatus) {
 
 func statusOf(l *config.Listener, source string, pair *tls.Certificate) CertificateStatus {
 	x := pair.Leaf
-	names := x.DNSNames
-	for _, a := range x.IPAddresses {
-		names = append(names[:len(names):len(names)], a.String())
-	}
-	if len(names) == 0 {
-		names = []string{x.Subject.CommonName}
-	}
-	return CertificateStatus{Listener: l.Name, Names: names, Source: source, Begins: x.NotBefore, Expires: x.NotAfter}
+	return CertificateStatus{Listener: l.Name, Names: certfile.Names(x), Source: source, Begins: x.NotBefore, Expires: x.NotAfter}
 }
-
-// expiryWarning is how long before the expiry warnings start, unless a quarter of the certificate's lifetime is shorter.
-const expiryWarning = 14 * 24 * time.Hour
 
 // Warning returns a warning about the validity of the certificate, or "" if it is valid for long enough.
 func (c *CertificateStatus) Warning(now time.Time) string {
-	left := c.Expires.Sub(now)
 	what := fmt.Sprintf("listener %s: the certificate of %s (%s)", c.Listener, c.Names[0], c.Source)
-	switch {
-	case now.Before(c.Begins):
-		return fmt.Sprintf("%s is not valid before %s: correct the clock of this host, or replace the certificate", what, c.Begins.UTC().Format(time.DateTime))
-	case left <= 0:
-		return fmt.Sprintf("%s expired on %s: renew it", what, c.Expires.UTC().Format(time.DateOnly))
-	case left > min(expiryWarning, c.Expires.Sub(c.Begins)/4):
-		return ""
-	case left > 48*time.Hour:
-		return fmt.Sprintf("%s expires in %d days, on %s: renew it", what, left/(24*time.Hour), c.Expires.UTC().Format(time.DateOnly))
-	}
-	return fmt.Sprintf("%s expires in %d hours: renew it", what, left/time.Hour)
+	return certfile.ValidityWarning(what, c.Begins, c.Expires, now)
 }
 
 // CertificateWarnings returns warnings for the certificates in a configuration that have expired or will expire soon.

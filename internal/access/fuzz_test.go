@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func FuzzParseUsers(f *testing.F) {
@@ -13,11 +14,7 @@ func FuzzParseUsers(f *testing.F) {
 	f.Add("admin ann short\n")
 	f.Add("viewer bob\nadmin bob\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		accounts, err := ParseUsers("users", text)
-		if err != nil && (accounts != nil || !strings.HasPrefix(err.Error(), "users:")) {
-			t.Fatalf("%d accounts with the error %q", len(accounts), err)
-		}
-		names := make(map[string]bool)
+		accounts, invalid := ParseUsers("users", text, true)
 		for _, a := range accounts {
 			role, scope, err := ParseGrant(a.Grant())
 			switch {
@@ -27,10 +24,9 @@ func FuzzParseUsers(f *testing.F) {
 				t.Errorf("the deployer %q has no scope", a.Name)
 			case a.HasToken(sha256.Sum256(nil)):
 				t.Errorf("%q accepts an empty token", a.Name)
-			case names[a.Name]:
-				t.Errorf("%q has two accounts", a.Name)
+			case slices.ContainsFunc(invalid, func(e *LineError) bool { return e.Line == a.Line }):
+				t.Errorf("line %d is invalid, but has an account", a.Line)
 			}
-			names[a.Name] = true
 		}
 	})
 }
@@ -40,15 +36,16 @@ func FuzzNewToken(f *testing.F) {
 	f.Add("admin", "ann")
 	f.Add("deployer:web,pool=app", "#ci")
 	f.Add("viewer", "bob\nadmin eve")
+	f.Add("viewer", `"Carol \ Smith`)
 	f.Add("deployer:a\u00a0b", "x")
 	f.Fuzz(func(t *testing.T, grant, name string) {
-		token, line, err := NewToken(grant, name)
+		token, line, err := NewToken(grant, name, time.Time{})
 		if err != nil {
 			return
 		}
-		got, err := ParseUsers("users", line)
-		if err != nil || len(got) != 1 || got[0].Name != name || got[0].Grant() != grant || !got[0].HasToken(sha256.Sum256([]byte(token))) {
-			t.Errorf("%q parses to %+v, %v", line, got, err)
+		got, invalid := ParseUsers("users", line, true)
+		if invalid != nil || len(got) != 1 || got[0].Name != name || got[0].Grant() != grant || !got[0].HasToken(sha256.Sum256([]byte(token))) {
+			t.Errorf("%q parses to %+v, %v", line, got, invalid)
 		}
 	})
 }

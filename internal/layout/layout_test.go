@@ -62,6 +62,7 @@ var rules = []struct {
 	{"lab/probe", []string{"arp"}, "measures from outside"},
 	{"lab", []string{"lab", "conf", "ipvs", "controller/plan"}, "runs the programs, not their packages"},
 	{"internal", nil, "leaves"},
+	{"internal/access", []string{"internal/certfile", "internal/plaintext"}, "users, their files and the audit trail; independent of daemons"},
 	{"internal/program", []string{"internal/plaintext"}, "runs external programs, and reports their first line"},
 	{"internal/webdriver", []string{"internal/nettest"}, "controls a browser in tests"},
 	{"internal/gossip", []string{"cluster", "internal/version"}, "messages between nodes; independent of their processing"},

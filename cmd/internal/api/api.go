@@ -33,6 +33,9 @@ type Cluster struct {
 	Claims    []Claim   `json:"claims,omitempty"`
 	Trackers  []Tracker `json:"trackers,omitempty"` // of all live directors
 	Hooks     []Hook    `json:"role_hooks,omitempty"`
+	// Differences and Access are about the files that each live director keeps itself.
+	Differences []Difference    `json:"differences,omitempty"`
+	Access      []AccessProblem `json:"access_problems,omitempty"`
 	// SpecUnknown is the reason why the reporting director does not know the specification; "" if it does.
 	SpecUnknown string `json:"spec_unknown,omitempty"`
 	// Withheld has the VIPs that the reporting director does not serve although it has the role for them, with the reasons.

@@ -21,6 +21,7 @@ type Distributor struct {
 	Certificates []Certificate     `json:"certificates,omitempty"` // of https listeners
 	// Warnings are about rejected configurations, and certificates that expire soon or could not be obtained.
 	Warnings []string `json:"warnings,omitempty"`
+	Notices  []string `json:"notices,omitempty"` // problems that do not affect the verdict
 	// Replaced are the IDs of earlier processes that still have connections after an upgrade.
 	Replaced []int `json:"replaced,omitempty"`
 }

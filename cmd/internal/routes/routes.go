@@ -4,7 +4,6 @@ package routes
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"reflect"
 	"slices"
@@ -43,7 +42,9 @@ type Route struct {
 	// Query has the descriptions of the query parameters, by name. Over TLS, others are rejected.
 	Query     map[string]string
 	LargeBody bool // the handler limits the body itself
-	Handler   Handler
+	// Action is the action in the audit trail, unless it follows from the method.
+	Action  access.Action
+	Handler Handler
 }
 
 // Handler is an HTTP handler with the Go types of its JSON bodies.
@@ -87,11 +88,37 @@ func (t Table) Register(mux *http.ServeMux) {
 	}
 }
 
-// ForUsers returns the handler for requests that have an [access.User]. It logs their changes, and attempts that their role forbids.
-func (t Table) ForUsers(log *slog.Logger) http.Handler {
+// Audited returns the table for a socket, whose requests m adds to the audit trail unless it is nil.
+func (t Table) Audited(m *access.Monitor) Table {
+	if m == nil {
+		return t
+	}
+	out := slices.Clone(t)
+	for i, route := range t {
+		out[i].Handler.Handler = m.Audit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			route.describe(r.Context())
+			if r.Method != http.MethodGet || route.Action != "" {
+				access.AuditName(r.Context(), app.Caller(r.Context(), ""))
+			}
+			route.Handler.ServeHTTP(w, r)
+		}))
+	}
+	return out
+}
+
+// describe adds the route to the audit trail of a request.
+func (route *Route) describe(ctx context.Context) {
+	access.AuditRoute(ctx, route.Pattern)
+	if route.Action != "" {
+		access.AuditAction(ctx, route.Action)
+	}
+}
+
+// ForUsers returns the handler for requests that have an [access.User].
+func (t Table) ForUsers() http.Handler {
 	mux := http.NewServeMux()
 	for _, route := range t {
-		mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) { route.serveUser(w, r, log) })
+		mux.HandleFunc(route.Pattern, route.serveUser)
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		var allowed []string
@@ -112,16 +139,12 @@ func (t Table) ForUsers(log *slog.Logger) http.Handler {
 	return mux
 }
 
-func (route *Route) serveUser(w http.ResponseWriter, r *http.Request, log *slog.Logger) {
+func (route *Route) serveUser(w http.ResponseWriter, r *http.Request) {
+	route.describe(r.Context())
 	u := access.FromContext(r.Context())
 	if u == nil {
 		reject(w, http.StatusUnauthorized, "the request has no user")
 		return
-	}
-	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		recorder := &statusRecorder{ResponseWriter: w}
-		w = recorder
-		defer func() { log.Info("API request", "who", u.String(), "route", route.Pattern, "status", recorder.status) }()
 	}
 	switch {
 	case len(route.Roles) == 0:
@@ -159,18 +182,6 @@ func reject(w http.ResponseWriter, status int, format string, args ...any) {
 func Forbid(u *access.User, what string, args ...any) error {
 	return &api.Error{Status: http.StatusForbidden, Outcome: gossip.NotMade,
 		Text: fmt.Sprintf("%s has the role %s, and may not %s", u.Name, u.Grant(), fmt.Sprintf(what, args...))}
-}
-
-// statusRecorder records the status of a response.
-type statusRecorder struct {
-	http.ResponseWriter
-	status int
-}
-
-// WriteHeader implements [http.ResponseWriter].
-func (w *statusRecorder) WriteHeader(status int) {
-	w.status = status
-	w.ResponseWriter.WriteHeader(status)
 }
 
 // Restricted returns the user of a request, unless it may use all options of a route: then it returns nil. That applies to admins, and

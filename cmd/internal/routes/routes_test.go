@@ -1,7 +1,6 @@
 package routes
 
 import (
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -21,7 +20,7 @@ func TestDenyByDefault(t *testing.T) {
 	}
 	for path, u := range map[string]*access.User{"/v1/new": {Name: "a", Role: access.Admin}, "/v1/open": nil} {
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(access.NewContext(t.Context(), u), "GET", path, nil)
-		table.ForUsers(slog.New(slog.DiscardHandler)).ServeHTTP(w, r)
+		table.ForUsers().ServeHTTP(w, r)
 		if w.Code != http.StatusForbidden && w.Code != http.StatusUnauthorized {
 			t.Errorf("%s: %d", path, w.Code)
 		}

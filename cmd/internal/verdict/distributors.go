@@ -170,6 +170,9 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 	for _, text := range d.Warnings {
 		r.add(warning, api.Problem{Text: text})
 	}
+	for _, text := range d.Notices {
+		r.add(notice, api.Problem{Text: text})
+	}
 	return r.verdict(fmt.Sprintf("%s, %d of %s in", cmdline.Plural(len(d.Pools), "pool"), serving, cmdline.Plural(servers, "real server")))
 }
 

@@ -46,6 +46,8 @@ var (
 	distributorDown          = &kind{"distributor_down", api.Degraded, "distributor", "down"}
 	poolImpaired             = &kind{"pool_impaired", api.Degraded, "pool", "impaired"}
 	rejected                 = &kind{"configuration_rejected", api.Degraded, "", "new configuration rejected"}
+	accessProblem            = &kind{"access", api.Degraded, "problem", "in the files of the API"}
+	directorsDiffer          = &kind{"directors_differ", api.Degraded, "", "directors differ"}
 	networkProblem           = &kind{"network", api.Degraded, "network problem", "found"}
 	hostProblem              = &kind{"host", api.Degraded, "", "kernel not in the desired state"}
 	draining                 = &kind{"draining", api.Degraded, "", "draining"}

@@ -157,6 +157,7 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 	}
 	s.rivals.mark(out.Groups, out.Members, o.Name, time.Now())
 	s.addVerdictInputs(ctx, out, &f.Spec)
+	s.addHostFiles(out)
 	removeFormerHolders(out.Members, out.Groups)
 	out.Warnings = append(out.Warnings, s.tickets.Trouble()...)
 	switch {

@@ -31,6 +31,7 @@ var errNoServerGiven = gossip.Refuse(http.StatusBadRequest, "server is required:
 
 // changeDrain starts or ends a drain. The edit applies only to the version against which the user's scope was checked.
 func (s *Server) changeDrain(ctx context.Context, in *api.ServerDrain, end bool) (*api.Changed, error) {
+	access.AuditDryRun(ctx, in.DryRun)
 	q, err := parseDrain(in, end)
 	if err == nil {
 		err = checkDrainOptions(routes.Restricted(ctx), in)

@@ -37,7 +37,7 @@ func TestMetricsMatchDocumentation(t *testing.T) {
 	}
 	go c.Run(t.Context())
 	d := standalone(t, apiFile, c, &tableKernel{})
-	reg.MustRegister(serviceMetrics{d}, described{verdictMetrics{d}}, routingMetrics{d}, leaseMetrics{})
+	reg.MustRegister(serviceMetrics{d}, described{verdictMetrics{d}}, routingMetrics{d}, leaseMetrics{}, d.monitor)
 	if _, err := notify.New(notify.Options{Registry: reg}); err != nil {
 		t.Fatal(err)
 	}

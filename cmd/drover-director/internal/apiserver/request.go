@@ -73,6 +73,7 @@ func decodeChange(r *http.Request) (ch api.Change, err error) {
 	case body.IfVersion != nil:
 		ch.IfVersion = *body.IfVersion
 	}
+	access.AuditDryRun(r.Context(), ch.DryRun)
 	ch.Who = app.Caller(r.Context(), ch.Who)
 	return ch, err
 }

@@ -87,17 +87,17 @@ func (s *Server) stateRoutes() routes.Table {
 func (s *Server) specificationRoutes() routes.Table {
 	return routes.Table{{
 		Pattern: "GET /v1/spec", ID: "getSpecification", Roles: routes.Admins, Handler: withoutBody(s.knownDocument),
-		Doc: "Get the specification in force, as YAML text",
+		Doc: "Get the specification in force, as YAML text", Action: access.ReadSpec,
 	}, {
 		Pattern: "PUT /v1/spec", ID: "applySpecification", Roles: routes.Admins, Handler: withRequest[api.Change](s.serveApply), LargeBody: true,
 		Doc: "Replace the specification on all directors\nAny director accepts the change, and forwards it to the active one. " +
 			"Set keep_drains, as drover apply does: otherwise the drains that commands have started end.",
 	}, {
 		Pattern: "GET /v1/diff", ID: "getDiff", Roles: routes.Admins, Handler: withoutBody(s.diff),
-		Doc: "Compare the table of this director's kernel with the specification",
+		Doc: "Compare the table of this director's kernel with the specification", Action: access.ReadSpec,
 	}, {
 		Pattern: "POST /v1/plan", ID: "plan", Roles: routes.Admins, Handler: withBody(s.plan), LargeBody: true,
-		Doc: "Get the changes that another file would make to the table of this director\nNothing is changed.",
+		Doc: "Get the changes that another file would make to the table of this director\nNothing is changed.", Action: access.Preview,
 	}, {
 		Pattern: "GET /v1/history", ID: "getHistory", Roles: routes.Viewers, Handler: withoutBody(s.History),
 		Doc: "List the versions of the specification, newest first, without their content",
@@ -106,7 +106,7 @@ func (s *Server) specificationRoutes() routes.Table {
 		Handler: withRequest[routes.NoBody](func(ctx context.Context, r *http.Request) (*api.Entry, error) {
 			return s.Version(ctx, r.PathValue("version"))
 		}),
-		Doc: "Get a version of the specification with its content",
+		Doc: "Get a version of the specification with its content", Action: access.ReadSpec,
 	}, {
 		Pattern: "POST /v1/history/{version}/rollback", ID: "rollBack", Roles: routes.Operators,
 		Handler: withRequest[api.Change](s.serveRollback),

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/digests"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
@@ -22,6 +23,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/director"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -54,6 +56,8 @@ type Server struct {
 	log           *slog.Logger
 	stateTimes    stateTimes
 	rivals        rivalTimes
+	monitor       *access.Monitor
+	comparer      digests.Comparer
 	decodedAgents gossip.Decoded[api.Agent]
 	listings      chan []ipvs.ServiceEntry // unbuffered, so that a listing is never stale; see [Server.OfferListing]
 	newObserver   func() ServiceObserver   // nil for none; see [Server.ShareSurveys]
@@ -71,8 +75,10 @@ type Server struct {
 
 // New returns a server without a director, which [Server.Attach] adds.
 func New(o Options) *Server {
-	return &Server{path: o.Config, kernel: publicTable{Kernel: o.Kernel, mark: o.CheckMark}, health: o.Health, events: o.Events,
-		notifications: o.Notifications, log: o.Log, listings: make(chan []ipvs.ServiceEntry)}
+	s := &Server{path: o.Config, kernel: publicTable{Kernel: o.Kernel, mark: o.CheckMark}, health: o.Health, events: o.Events,
+		notifications: o.Notifications, log: o.Log, listings: make(chan []ipvs.ServiceEntry), monitor: access.NewMonitor("director", o.Log)}
+	s.monitor.OnProblem = s.accessProblem
+	return s
 }
 
 // Configure adds the callbacks of the server to the options of its director.
@@ -88,9 +94,9 @@ func (s *Server) Attach(d *director.Director, fencing string) {
 	d.Node.HandleRequest(gossip.KindTable, s.serveTable)
 }
 
-// Collectors returns the metrics of the verdict, of the services, of BGP and of leases.
+// Collectors returns the metrics of the verdict, of the services, of BGP, of the API and of leases.
 func (s *Server) Collectors() []prometheus.Collector {
-	out := []prometheus.Collector{serviceMetrics{s}, verdictMetrics{s}, routingMetrics{s}}
+	out := []prometheus.Collector{serviceMetrics{s}, verdictMetrics{s}, routingMetrics{s}, s.monitor}
 	if s.director.Settings.Mode == settings.Lease {
 		out = append(out, leaseMetrics{s.director.Settings.Groups, s.director.Election})
 	}
@@ -102,12 +108,12 @@ func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: statusTimeout}))
 	app.HandleProbes(mux, s.alive, s.ready)
-	s.table().Register(mux)
+	s.table().Audited(s.monitor).Register(mux)
 	return mux
 }
 
 // UserHandler returns the handler for the authenticated users of the TLS listener.
-func (s *Server) UserHandler() http.Handler { return s.table().ForUsers(s.log) }
+func (s *Server) UserHandler() http.Handler { return s.table().ForUsers() }
 
 // Status returns the state of this director.
 func (s *Server) Status(ctx context.Context) (*controller.Status, error) {

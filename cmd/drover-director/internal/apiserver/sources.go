@@ -15,13 +15,14 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
 func (s *Server) sourceRoutes() routes.Table {
 	return routes.Table{{
 		Pattern: "GET /v1/sources/{name}", ID: "getSource", Roles: routes.Admins, Handler: withRequest[routes.NoBody](s.serveSource),
-		Doc: "Get the VIPs and services of a source as YAML text, with the addresses that it may use",
+		Doc: "Get the VIPs and services of a source as YAML text, with the addresses that it may use", Action: access.ReadSpec,
 	}, {
 		Pattern: "PUT /v1/sources/{name}", ID: "applySource", Roles: routes.Admins, Handler: withRequest[api.Change](s.changeSource),
 		LargeBody: true,
@@ -43,7 +44,7 @@ func (s *Server) sourceRoutes() routes.Table {
 			}
 			return versionIn(l, r.PathValue("version"))
 		}),
-		Doc: "Get a version of a source with its content",
+		Doc: "Get a version of a source with its content", Action: access.ReadSpec,
 	}, {
 		Pattern: "POST /v1/sources/{name}/history/{version}/rollback", ID: "rollBackSource", Roles: routes.Admins,
 		Handler: withRequest[api.Change](s.changeSource),

@@ -81,7 +81,7 @@ func startSite(t *testing.T, text string) *site {
 	certtest.Write(t, &admin, files.ClientCA, filepath.Join(dir, "admin.key"))
 	cert := certtest.New(t, &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, DNSNames: []string{"lb.example"}}, nil)
 	certtest.Write(t, &cert, files.Cert, files.Key)
-	users := ""
+	users := "admin admin # a certificate\n"
 	for _, line := range []string{"viewer viewer", "operator operator", "admin admin", "deployer:web deployer"} {
 		users += line + " " + strings.Fields(line)[1] + tokenSuffix + "\n"
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/drains"
 	"github.com/drover-lb/drover/controller/spec/edit"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/notify/sink"
 	"github.com/drover-lb/drover/web"
@@ -64,6 +65,7 @@ func (p *changer) change(ctx context.Context, who string, request json.RawMessag
 	if err := json.Unmarshal(request, &w); err != nil {
 		return nil, gossip.Refuse(http.StatusBadRequest, "invalid request body: %v", err)
 	}
+	access.AuditDryRun(ctx, w.DryRun)
 	var out *changeResult
 	var err error
 	switch w.Op {

@@ -23,7 +23,7 @@ const (
 func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site {
 	changes := changer{director: d, log: log}
 	site := web.New(web.Options{
-		Change: changes.change, API: d.UserHandler(),
+		Change: changes.change, API: d.UserHandler(), Monitor: d.Monitor(),
 		Kind: "director", Version: app.Version(), Default: settings.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
 		Parts: []web.Part{
 			part("status", func(ctx context.Context) (*controller.Status, error) { return d.Status(ctx) }, "want", "have", "pending", "checks", "drains", "sysctls", "writes"),

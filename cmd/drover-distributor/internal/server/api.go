@@ -35,12 +35,13 @@ var (
 func (s *site) handler() http.Handler {
 	reg := prometheus.NewRegistry()
 	register(reg, s.reporter, s.lines, s.LogDropped)
+	reg.MustRegister(s.monitor)
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{
 		ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: metricsTimeout,
 	}))
 	app.HandleProbes(mux, s.proxy.Ping, s.ready)
-	s.table().Register(mux)
+	s.table().Audited(s.monitor).Register(mux)
 	return mux
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/resolve"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/web"
@@ -43,6 +44,7 @@ type site struct {
 	checks       *health.Checker
 	lines        *accesslog.Log
 	page         *web.Site
+	monitor      *access.Monitor
 	rates        rates
 	keys         app.Signature // of the file with session ticket keys
 
@@ -211,7 +213,8 @@ func (s *site) learn(ctx context.Context) {
 		}
 	}
 	d := api.Distributing{Version: s.distribution.Load().Version, Error: s.rejected, Engine: string(s.proxy.Engine())}
-	d.Certificates = s.expiry.warnings
+	failures, notices := s.reporter.accessProblems()
+	d.Certificates = slices.Concat(s.expiry.warnings, failures, notices)
 	d.Requests = s.rates.at(time.Now(), func() []stats.Totals { return s.proxy.Stats().Read().Pools })
 	pools := s.reporter.pools()
 	d.PoolStates = poolStates(pools, s.rates.latency)

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/distributor/check"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/nettest"
 )
 
@@ -36,5 +37,6 @@ routes: [{pool: app}]
 	x.checks.Await(t.Context())
 	x.view.Store(&view{file: f})
 	register(reg, x, accesslog.New(log), nil)
+	reg.MustRegister(access.NewMonitor("distributor", log))
 	reg.Check(t, "../../../../docs/metrics.md", "Distributors")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/web"
 	"github.com/drover-lb/drover/web/settings"
@@ -32,7 +33,7 @@ func (s *site) newPage(source http.Handler) *web.Site {
 			}},
 		},
 		Charts: recent.charts(),
-		API:    s.table().ForUsers(s.Log),
+		API:    s.table().ForUsers(), Monitor: s.monitor,
 	}
 	if s.member == nil {
 		o.Change = s.changeFromPage
@@ -49,6 +50,7 @@ func (s *site) changeFromPage(ctx context.Context, who string, request json.RawM
 	if err := json.Unmarshal(request, &in); err != nil || in.Do != "drain" && in.Do != "undrain" {
 		return nil, gossip.Refuse(http.StatusBadRequest, "invalid request: do must be drain or undrain")
 	}
+	access.AuditDryRun(ctx, in.Try)
 	out, err := s.changeDrains(ctx, who, api.DrainRequest{Pool: in.Service, Server: in.Server, End: in.Do == "undrain", DryRun: in.Try})
 	if err != nil {
 		return nil, err

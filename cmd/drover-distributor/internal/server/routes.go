@@ -25,7 +25,7 @@ func (s *site) table() routes.Table {
 	}, {
 		Pattern: "GET /v1/distribution", ID: "getDistribution", Roles: routes.Admins,
 		Handler: withoutBody(func(context.Context) *api.Distribution { return s.distribution.Load() }),
-		Doc:     "Get the configuration that the distributor has received from its cluster",
+		Doc:     "Get the configuration that the distributor has received from its cluster", Action: access.ReadSpec,
 	}, {
 		Pattern: "GET /v1/services", ID: "getServices", Roles: routes.Viewers.With(access.Deployer), Handler: withoutBody(s.visiblePools),
 		Doc: "List the pools and their real servers, in the form of services\nA deployer only sees its own pools.",
@@ -82,6 +82,7 @@ func (s *site) visibleDrains(ctx context.Context) []api.PoolDrain {
 }
 
 func (s *site) serveDrain(ctx context.Context, q api.DrainRequest) (out any, err error) {
+	access.AuditDryRun(ctx, q.DryRun)
 	u, who := routes.Restricted(ctx), app.Caller(ctx, q.Who)
 	switch {
 	case u == nil || s.member != nil: // a member rejects all drains

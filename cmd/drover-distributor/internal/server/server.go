@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/resolve"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -105,7 +106,7 @@ func newSite(ctx context.Context, o *daemon.Process, u Upgrades) (*site, error) 
 	}
 	configcheck.Warn(o.Log, f)
 	s := &site{
-		Process: o, upgrades: u, own: f, lines: accesslog.New(o.Log), events: newEventLog(),
+		Process: o, upgrades: u, own: f, lines: accesslog.New(o.Log), events: newEventLog(), monitor: access.NewMonitor("distributor", o.Log),
 		tasks: make(chan func()), renamed: make(chan struct{}, 1), learned: make(chan struct{}, 1), checked: make(chan struct{}, 1),
 	}
 	s.distribution.Store(new(api.Distribution))
@@ -179,7 +180,7 @@ func (s *site) openProxy() (err error) {
 	}
 	s.proxy.OnFailure(s.names.Refresh)
 	s.acme = s.newACME(s.exclusive.ctx)
-	s.reporter = &reporter{proxy: s.proxy, checks: s.checks, started: time.Now()}
+	s.reporter = &reporter{proxy: s.proxy, checks: s.checks, monitor: s.monitor, started: time.Now()}
 	s.applied(f)
 	s.shareTickets()
 	return nil

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/risefall"
 )
 
@@ -22,6 +24,7 @@ import (
 type reporter struct {
 	proxy    *proxy.Proxy
 	checks   *check.Checker
+	monitor  *access.Monitor // may be nil
 	started  time.Time
 	view     atomic.Pointer[view]
 	warnings atomic.Pointer[[]string]        // see [site.problems]
@@ -70,6 +73,21 @@ func (x *reporter) pools() []balance.Status {
 	return out
 }
 
+// accessProblems returns the problems in the files of the API.
+func (x *reporter) accessProblems() (failures, notices []string) {
+	if x.monitor == nil {
+		return nil, nil
+	}
+	for _, p := range cmp.Or(x.monitor.Report(), &access.Report{}).Problems {
+		if p.Notice {
+			notices = append(notices, p.Text)
+		} else {
+			failures = append(failures, p.Text)
+		}
+	}
+	return failures, notices
+}
+
 func (x *reporter) status() api.Distributor {
 	p, f := x.proxy, x.view.Load().file
 	r := p.Stats().Read()
@@ -77,8 +95,9 @@ func (x *reporter) status() api.Distributor {
 		Version: app.Version(), PID: os.Getpid(), Started: x.started, Engine: string(p.Engine()), Routes: []api.RouteTraffic{},
 		Pools: x.pools(), Refused: map[string]uint64{},
 	}
+	out.Warnings, out.Notices = x.accessProblems()
 	if w := x.warnings.Load(); w != nil {
-		out.Warnings = *w
+		out.Warnings = slices.Concat(*w, out.Warnings)
 	}
 	for _, old := range x.previous() {
 		out.Replaced = append(out.Replaced, old.PID)

@@ -234,7 +234,7 @@ func printDistributor(w io.Writer, d *api.Distributor, p output.Paint, now time.
 			}
 		}
 	}
-	for _, text := range d.Warnings {
+	for _, text := range slices.Concat(d.Warnings, d.Notices) {
 		notes = append(notes, "WARNING: "+text)
 	}
 	for _, pid := range d.Replaced {

@@ -1,0 +1,99 @@
+package apiserver
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/notify/sink"
+)
+
+// Monitor returns the audit trail of the API, and the state of its files.
+func (s *Server) Monitor() *access.Monitor { return s.monitor }
+
+// accessProblem adds an event for a new problem in the files of the API.
+func (s *Server) accessProblem(p access.Problem) {
+	level := slog.LevelError
+	if p.Notice {
+		level = slog.LevelWarn
+	}
+	s.AddEvent(level, sink.Reload, p.Text)
+}
+
+// ShareHostFiles publishes the state of the files that this director keeps itself, and compares them with the others, until ctx ends.
+func (s *Server) ShareHostFiles(ctx context.Context) {
+	for failed := false; ; {
+		var problems []access.Problem
+		r := s.monitor.Report()
+		if r != nil {
+			problems = r.Problems
+		}
+		node := s.director.Node
+		err := errors.Join(gossip.Publish(node, gossip.DigestsRecord, s.digests(r)), gossip.Publish(node, gossip.AccessRecord, problems))
+		if err != nil && !failed {
+			s.log.Warn("failed to announce the state of this director's files", "error", err)
+		}
+		failed = err != nil
+		s.differences()
+		select {
+		case <-time.After(access.ReloadInterval):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// digests returns everything that must be equal on all directors, but is not replicated. r is nil without a TLS listener.
+func (s *Server) digests(r *access.Report) gossip.Digests {
+	const subjectAPI = "http: tls"
+	switch {
+	case r != nil:
+		return gossip.Digests{
+			subjectAPI:  {Sum: "on", Origin: "API enabled", Optional: true},
+			"users":     {Sum: r.UsersDigest, Origin: r.Users},
+			"client_ca": {Sum: r.ClientCADigest, Origin: cmp.Or(r.ClientCA, "not set")},
+		}
+	case s.ownFile().HTTP.TLS == nil:
+		return gossip.Digests{subjectAPI: {Sum: "off", Origin: "no API", Optional: true}}
+	}
+	return nil // the files have not been read yet
+}
+
+func (s *Server) differences() []api.Difference {
+	return s.comparer.Compare(s.recordsOfDirectors(gossip.DigestsRecord), time.Now())
+}
+
+// recordsOfDirectors returns the records with a key, without those of nodes that are down, leave, or belong to another cluster.
+func (s *Server) recordsOfDirectors(key string) []cluster.Record {
+	excluded := slices.Concat(s.director.Foreign(), s.director.Leaving())
+	return slices.DeleteFunc(s.director.Node.Records(key), func(r cluster.Record) bool {
+		return r.State != cluster.Alive || slices.Contains(excluded, r.Node)
+	})
+}
+
+// addHostFiles adds the problems in the files that each director keeps itself.
+func (s *Server) addHostFiles(c *api.Cluster) {
+	c.Differences = s.differences()
+	add := func(node string, problems []access.Problem) {
+		for _, p := range problems {
+			c.Access = append(c.Access, api.AccessProblem{Node: node, Text: p.Text, Notice: p.Notice})
+		}
+	}
+	if r := s.monitor.Report(); r != nil {
+		add(c.Node, r.Problems)
+	}
+	for _, r := range s.recordsOfDirectors(gossip.AccessRecord) {
+		var problems []access.Problem
+		if r.Node != c.Node && json.Unmarshal(r.Value, &problems) == nil {
+			add(r.Node, problems)
+		}
+	}
+}
