@@ -115,6 +115,7 @@ func New(opts Options, f *spec.File, path string) (*Controller, error) {
 	c.groups = newVIPGroups(&c.opts, c.metrics, c.table, c.requestPass, c.save, c.summary.setVIPs)
 	c.table.connect(c.groups)
 	c.table.onPersistentDrain(c.settings.keepPersistent)
+	c.table.onSettings(c.settings.setFile)
 	c.setFile(f, path)
 	return c, nil
 }
@@ -191,7 +192,6 @@ func (c *Controller) setFile(f *spec.File, path string) {
 	// The table first: the services of a VIP must be known before the VIP is added.
 	c.table.setFile(f)
 	c.groups.setFile(f)
-	c.settings.setFile(f)
 	c.summary.setTable(c.table)
 	c.summary.setRejected(false)
 }
@@ -245,6 +245,10 @@ func (c *Controller) Run(ctx context.Context) error {
 			c.updateTable(ctx)
 		case <-c.table.drainsDue():
 			c.updateTable(ctx) // the kernel does not report when a connection ends, and the fingerprint of the table does not change either
+		case <-c.table.oldPathsDue():
+			if c.table.countOldPaths(ctx) {
+				c.updateTable(ctx)
+			}
 		case <-c.opts.Kernel.Changed():
 			switch check, wait := c.groups.handleChanges(c.opts.Kernel.Changes()); {
 			case check && wait > 0:

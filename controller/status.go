@@ -47,6 +47,7 @@ type Status struct {
 	Checks      []health.Report `json:"checks"`
 	Drains      []DrainStatus   `json:"drains"` // draining real servers
 	Problems    []Problem       `json:"problems,omitempty"`
+	Paths       []PathStatus    `json:"paths,omitempty"` // changes of forwarding, tunnels or ports in progress
 
 	want, have plan.State
 	names      map[string]string

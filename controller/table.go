@@ -68,6 +68,8 @@ type table struct {
 	requestPass func(after time.Duration)
 	// keepPersistent sets whether persistent clients stay on servers with weight 0; it may be nil.
 	keepPersistent func(bool)
+	// needSettings sets the file from which the kernel settings follow; it may be nil.
+	needSettings func(*spec.File)
 
 	file     *spec.File
 	want     plan.State
@@ -93,6 +95,8 @@ type table struct {
 	shape       Shape             // the zero value without anycast VIPs, or before the table was listed
 	connections *ConnectionStatus // nil before the table was listed
 	drains      drains
+	paths       paths
+	oldPaths    oldPaths
 	replies     replyCounters
 	addresses   map[ipvs.Key]netip.Addr // VIPs of the services with several ports that are in the file or the kernel; never modified
 	owned       map[ipvs.Key]struct{}   // services that this director owns
@@ -105,6 +109,8 @@ type publishedTable struct {
 	read        bool // have is known
 	connections uint64
 	addresses   map[ipvs.Key]netip.Addr
+	spec        *spec.Spec
+	paths       []PathStatus
 }
 
 var _ tableState = (*table)(nil)
@@ -120,6 +126,7 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		save:        save,
 		failing:     make(failures),
 		drains:      drains{records: make(map[owned.Server]drain.Record), timer: idleTimer()},
+		oldPaths:    oldPaths{timer: idleTimer()},
 		owned:       make(map[ipvs.Key]struct{}),
 		addresses:   make(map[ipvs.Key]netip.Addr),
 		modules:     make(map[string]bool),
@@ -132,6 +139,9 @@ func (t *table) connect(v vipState) { t.vips = v }
 // onPersistentDrain sets the function that makes persistent clients stay on servers with weight 0, or not.
 func (t *table) onPersistentDrain(f func(keep bool)) { t.keepPersistent = f }
 
+// onSettings sets the function that receives the file from which the kernel settings follow.
+func (t *table) onSettings(f func(*spec.File)) { t.needSettings = f }
+
 // setFile makes f the desired state. The next reconciliation retries changes that have failed.
 func (t *table) setFile(f *spec.File) {
 	t.sameSpec = t.file != nil && (t.sameSpec || !t.newFile) && t.file.Spec.Equal(&f.Spec)
@@ -143,7 +153,8 @@ func (t *table) setFile(f *spec.File) {
 			t.addresses[s.Key] = s.VIP()
 		}
 	}
-	t.opts.Health.SetSpec(&f.Spec)
+	t.stepPaths(t.have)
+	t.sharePaths()
 	t.drains.setSpec(&f.Spec)
 	t.want = t.desiredFor(t.have)
 	t.publish()
@@ -156,6 +167,11 @@ func (t *table) setFile(f *spec.File) {
 // inherit adopts the services and drains of a predecessor.
 func (t *table) inherit(st *owned.State) {
 	t.owned = st.Services
+	if len(st.Paths) > 0 {
+		t.paths = pathsOf(st.Paths)
+		t.sharePaths()
+		t.publish()
+	}
 	for k, r := range st.Drains {
 		t.drains.records[k] = drain.Record{Asked: r.Asked, Since: r.Since, Done: r.Done}
 	}
@@ -174,7 +190,8 @@ func (t *table) record(st *owned.State) {
 	for k, r := range t.drains.records {
 		st.Drains[k] = owned.Drain{Asked: r.Asked, Since: r.Since, Done: r.Done}
 	}
-	t.drains.unsaved = false
+	st.Paths = t.paths.saved()
+	t.drains.unsaved, t.oldPaths.unsaved = false, false
 }
 
 // update reconciles the table even if its fingerprint is unchanged, because the desired state may have changed.
@@ -186,8 +203,11 @@ func (t *table) update(ctx context.Context) {
 // drainsDue returns the channel that receives a value when the next step of a drain is due.
 func (t *table) drainsDue() <-chan time.Time { return t.drains.timer.C }
 
-// stopTimer stops the timer for the next step of a drain.
-func (t *table) stopTimer() { t.drains.timer.Stop() }
+// stopTimer stops the timers of drains and old paths.
+func (t *table) stopTimer() {
+	t.drains.timer.Stop()
+	t.oldPaths.timer.Stop()
+}
 
 // summary returns the size of the table, the number of changes that the kernel rejects, and the error if it cannot be read or changed.
 func (t *table) summary() (size string, rejected int, err error) {
@@ -213,7 +233,7 @@ func (t *table) list(ctx context.Context) (st plan.State, err error) {
 func (t *table) observe(entries []ipvs.ServiceEntry) (st plan.State) {
 	t.connections = count(entries, t.file.Director.CheckMark)
 	t.shape = t.shapeOf(entries)
-	t.drains.observe(entries)
+	t.drains.observe(t.paths.withOldPorts(entries))
 	t.replies = t.replies.observe(entries, time.Now())
 	st, t.private = plan.Split(plan.StateOf(entries), t.file.Director.CheckMark)
 	t.publish()
@@ -265,6 +285,10 @@ func (t *table) reconcile(ctx context.Context) {
 func (t *table) correct(ctx context.Context, have plan.State) {
 	t.outdated = false
 	t.stepDrains(time.Now())
+	if t.stepPaths(have) {
+		t.sharePaths()
+		t.requestPass(0) // applies the kernel settings
+	}
 	requested := t.updateDesired(have)
 	if t.keepPersistent != nil { // before a weight becomes 0
 		t.keepPersistent(t.file.Director.KeepPersistent && t.drainsPersistent())
@@ -412,7 +436,7 @@ func (t *table) recordOwned(ctx context.Context, have plan.State) {
 			changed = true
 		}
 	}
-	t.save(changed || t.drains.unsaved || t.newFile && len(t.addresses) > 0) // ports can change without their key
+	t.save(changed || t.drains.unsaved || t.oldPaths.unsaved || t.newFile && len(t.addresses) > 0) // ports can change without their key
 }
 
 // dueOps selects the changes to execute now. It omits changes that failed recently, those that depend on them, and the deletion of services
@@ -559,7 +583,8 @@ func (t *table) updateDesired(have plan.State) map[opKey]bool {
 
 // desiredFor returns the desired table, given the table in the kernel.
 func (t *table) desiredFor(have plan.State) plan.State {
-	return wanted(&t.file.Spec, &t.file.Spec, t.opts.Health.View(), &t.drains, have)
+	want := wanted(&t.file.Spec, &t.file.Spec, t.opts.Health.View(), &t.drains, t.paths.asConfigured(have))
+	return t.paths.apply(want, t.drains.released)
 }
 
 // vipOf returns the address of a service; invalid for one by the user's own mark.
@@ -594,7 +619,7 @@ func count(entries []ipvs.ServiceEntry, private uint32) *ConnectionStatus {
 
 // publish updates the state for other goroutines.
 func (t *table) publish() {
-	p := &publishedTable{want: t.want, have: t.have, read: t.read, addresses: t.addresses}
+	p := &publishedTable{want: t.want, have: t.have, read: t.read, addresses: t.addresses, spec: &t.file.Spec, paths: t.statusOf(t.paths)}
 	if t.connections != nil {
 		p.connections = t.connections.Active + t.connections.Inactive
 	}

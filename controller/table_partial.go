@@ -47,6 +47,9 @@ func (t *table) readPartially(ctx context.Context) (st plan.State, ok bool) {
 	for k := range t.drains.requested {
 		keys[k.Service] = true
 	}
+	for k := range t.paths {
+		keys[k] = true
+	}
 	if len(keys) > maxPartial {
 		return st, false
 	}
@@ -54,7 +57,7 @@ func (t *table) readPartially(ctx context.Context) (st plan.State, ok bool) {
 	if err != nil {
 		return st, false // the listing reports the error
 	}
-	t.drains.observe(entries)
+	t.drains.observe(t.paths.withOldPorts(entries))
 	return withServices(t.have, keys, plan.StateOf(entries)), true
 }
 

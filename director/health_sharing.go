@@ -3,6 +3,7 @@ package director
 import (
 	"context"
 	"encoding/json"
+	"hash/maphash"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -57,12 +58,15 @@ func (s *sharing) run(ctx context.Context) {
 	}
 }
 
+var serverSeed = maphash.MakeSeed()
+
 // sharedBy identifies the last applied record of an active director.
 type sharedBy struct {
 	node    string
 	version cluster.Version
-	// servers is the number of real servers in the specification. A record only applies to known servers, and may arrive before them.
-	servers int
+	// servers is a sum over the real servers in the specification. A record only applies to known servers and ports, and may arrive
+	// before them.
+	servers uint64
 }
 
 // follow applies the check results of an active director if they are new.
@@ -71,9 +75,11 @@ func (s *sharing) follow(last sharedBy) sharedBy {
 		last = sharedBy{}
 	}
 	others := s.peers.others()
-	inForce, servers := s.spec(), 0
+	inForce, servers := s.spec(), uint64(0)
 	for i := range inForce.Services {
-		servers += len(inForce.Services[i].RealServers)
+		for j := range inForce.Services[i].RealServers {
+			servers += maphash.Comparable(serverSeed, inForce.Services[i].RealServers[j].DestKey)
+		}
 	}
 	anycast := slices.ContainsFunc(inForce.VIPs, func(v spec.VIP) bool { return v.IsAnycast() })
 	for _, r := range s.peers.node.Records(gossip.HealthRecord) {

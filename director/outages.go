@@ -145,11 +145,12 @@ func serviceImpact(was, now *spec.Service, results *health.Service) impact {
 	for i := range was.RealServers {
 		states[was.RealServers[i].DestKey] = stateOf(was, was.RealServers[i].DestKey, results)
 	}
-	stays := make(map[ipvs.DestKey]bool, len(now.RealServers))
+	stays, former := make(map[ipvs.DestKey]bool, len(now.RealServers)), formerPaths(was, now)
 	for i := range now.RealServers {
 		r := &now.RealServers[i]
-		stays[r.DestKey] = r.InForce() > 0
-		switch state, known := states[r.DestKey]; {
+		key := cmp.Or(former[r.DestKey], r).DestKey // it serves on its old port until the new one works
+		stays[key] = r.InForce() > 0
+		switch state, known := states[key]; {
 		case r.InForce() == 0:
 		case state == health.Up, len(now.Checks) == 0 && state != health.Down:
 			x.after++

@@ -9,6 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
@@ -19,16 +20,31 @@ const maxTunnelSources = 16
 
 var checksumNames = map[ipvs.TunnelFlags]string{ipvs.TunnelChecksum: "true", ipvs.TunnelRemoteChecksum: "remote"}
 
-// tunnels returns what agents need to accept the tunnels of s; nil if it has none.
-func (d *Director) tunnels(s *spec.Spec) *gossip.Tunnels {
-	out := gossip.Tunnels{Pools: make(map[string][]gossip.Tunnel)}
-	var servers []netip.Addr
+// tunnelsInUse returns the tunnels to the pools of s, and the addresses of further servers that have tunnels. It includes the tunnels that
+// the table still uses, which has the specification applied and changes of path in progress.
+func tunnelsInUse(s, applied *spec.Spec, changes []controller.PathStatus) (out gossip.Tunnels, servers []netip.Addr) {
+	old := make(map[ipvs.Key][]spec.Tunnel) // by service
+	pending := make(map[ipvs.Key]bool)
+	for i := range changes {
+		c := &changes[i]
+		pending[c.Key] = pending[c.Key] || !c.Switched
+		if t := spec.TunnelOf(&c.Old); t.On {
+			old[c.Key], servers = append(old[c.Key], t), append(servers, c.Old.Addr)
+		}
+	}
+	current := make(map[ipvs.Key]spec.Tunnel, len(applied.Services))
+	for i := range applied.Services {
+		current[applied.Services[i].Key] = applied.Services[i].Tunnel
+	}
+	out.Pools = make(map[string][]gossip.Tunnel)
 	for i := range s.Services {
 		svc := &s.Services[i]
-		t := svc.Tunnel
-		one := gossip.Tunnel{VIP: svc.VIP(), Type: t.String(), Port: t.Port, Checksum: checksumNames[t.Flags]}
-		if t.On && !slices.Contains(out.Pools[svc.Pool], one) {
-			out.Pools[svc.Pool] = append(out.Pools[svc.Pool], one)
+		before, known := current[svc.Key]
+		if svc.Tunnel.On && (pending[svc.Key] || known && before != svc.Tunnel) {
+			out.Pending = append(out.Pending, svc.VIP())
+		}
+		for _, t := range append([]spec.Tunnel{svc.Tunnel, before}, old[svc.Key]...) {
+			addTunnel(out.Pools, svc, t)
 		}
 		for j := range svc.RealServers {
 			if svc.RealServers[j].Forward == ipvs.Tunnel {
@@ -36,6 +52,22 @@ func (d *Director) tunnels(s *spec.Spec) *gossip.Tunnels {
 			}
 		}
 	}
+	return out, servers
+}
+
+// addTunnel adds a current or former tunnel of a service to those of its pool.
+func addTunnel(pools map[string][]gossip.Tunnel, svc *spec.Service, t spec.Tunnel) {
+	one := gossip.Tunnel{VIP: svc.VIP(), Type: t.String(), Port: t.Port, Checksum: checksumNames[t.Flags]}
+	conflicts := t != svc.Tunnel && t.Type == ipvs.TunnelGRE && svc.Tunnel.Type == ipvs.TunnelGRE // a device has one setting for checksums
+	if t.On && svc.Pool != "" && !conflicts && !slices.Contains(pools[svc.Pool], one) {
+		pools[svc.Pool] = append(pools[svc.Pool], one)
+	}
+}
+
+// tunnels returns what agents need to accept the tunnels of s, and those that are still in use; nil if there are none.
+func (d *Director) tunnels(s *spec.Spec) *gossip.Tunnels {
+	applied, changes := d.Controller.Paths()
+	out, servers := tunnelsInUse(s, applied, changes)
 	if len(out.Pools) == 0 && len(servers) == 0 {
 		return nil
 	}

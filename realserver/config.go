@@ -61,6 +61,8 @@ type Config struct {
 	Tunnel        TunnelConfig
 	// Tunnels are the tunnels to accept; nil until the directors of the cluster have announced them.
 	Tunnels *Tunnels
+	// PendingTunnels has the VIPs for which directors still use another path, so that they stay ready if a tunnel cannot be set up.
+	PendingTunnels []netip.Addr
 }
 
 type rawConfig struct {

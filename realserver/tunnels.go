@@ -1,7 +1,9 @@
 package realserver
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -168,6 +170,12 @@ func (a *Agent) applyTunnels(t *Tunnels) {
 		return
 	}
 	a.tunnels = a.opts.Tunnels.Apply(t)
+	for _, vip := range slices.SortedFunc(maps.Keys(a.tunnels.Failed), netip.Addr.Compare) {
+		if err := a.tunnels.Failed[vip]; slices.Contains(a.cfg.PendingTunnels, vip) {
+			a.tunnels.Err = errors.Join(a.tunnels.Err, fmt.Errorf("the new tunnel for %s does not work: %w", vip, err))
+			delete(a.tunnels.Failed, vip)
+		}
+	}
 	for _, text := range a.tunnels.Changes {
 		a.log.Info("tunnels changed", "change", text)
 	}

@@ -3,6 +3,7 @@ package health
 import (
 	"container/heap"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
@@ -34,7 +35,7 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 			continue
 		}
 		svc := before[s.Key]
-		if svc == nil || rerouted || !svc.spec.Equal(s) || len(svc.trial.checks) > 0 || s.Adaptive.On {
+		if svc == nil || rerouted || !svc.spec.Equal(s) || len(svc.trial.checks)+len(svc.paths)+len(e.paths[s.Key]) > 0 || s.Adaptive.On {
 			svc = e.newService(s, former[s.Key], svc, now)
 			e.dirty[s.Key] = true
 		}
@@ -61,18 +62,15 @@ func (e *Engine) newService(s, old *spec.Service, before *service, now time.Time
 	}
 	svc.trial = newTrial(s, old, before)
 	svc.set(s)
+	svc.paths = e.newPathTrials(s, before, now)
 	for k := range s.Checks {
 		c := e.intern(&s.Checks[k])
 		svc.within = max(svc.within, minWithin, 2*(c.Interval+time.Duration(c.Fall)*(c.Fast+c.Timeout)))
 		for j := range s.RealServers {
-			d := &s.RealServers[j].Destination
-			path := c.Path
-			if !e.path || d.Forward == ipvs.Masq { // these servers do not have the VIP
-				path = spec.PathRIP
-			}
-			t := e.target(targetKey{c, s.Place(c, path, d)}, now)
+			d := e.paths[s.Key].InUse(&s.RealServers[j].Destination)
+			t := e.target(targetKey{c, s.Place(c, e.checkPath(c, &d), &d)}, now)
 			if t.track.State == Unknown {
-				t.track = inherited(before, c, d.DestKey)
+				t.track = inherited(before, c, s.RealServers[j].DestKey)
 			}
 			svc.targets[j] = append(svc.targets[j], t)
 		}
@@ -82,7 +80,11 @@ func (e *Engine) newService(s, old *spec.Service, before *service, now time.Time
 
 // register adds the service to the users of its targets.
 func (svc *service) register() {
-	for _, targets := range svc.targets {
+	all := slices.Clip(svc.targets)
+	for i := range svc.paths {
+		all = append(all, svc.paths[i].from, svc.paths[i].to)
+	}
+	for _, targets := range all {
 		for _, t := range targets {
 			if n := len(t.users); n == 0 || t.users[n-1] != svc {
 				t.users = append(t.users, svc)

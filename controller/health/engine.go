@@ -82,8 +82,9 @@ type Engine struct {
 	adapted atomic.Pointer[Adapted]
 	checked atomic.Pointer[checked]
 
-	mu         sync.Mutex // guards the following fields
-	spec       *spec.Spec // the newest, nil once it has been applied
+	mu         sync.Mutex               // guards the following fields
+	spec       *spec.Spec               // the newest, nil once it has been applied
+	nextPaths  map[ipvs.Key]PathChanges // belongs to spec
 	viaVIP     bool
 	programmed map[uint32]ipvs.Destination // marks whose services are in the kernel
 	news       bool                        // programmed has changed
@@ -97,8 +98,9 @@ type Engine struct {
 	// The following fields belong to the goroutine of Run.
 
 	current   *spec.Spec
-	path      bool      // applied value of viaVIP
-	origin    time.Time // of the slots in which probes start
+	paths     map[ipvs.Key]PathChanges // belongs to current
+	path      bool                     // applied value of viaVIP
+	origin    time.Time                // of the slots in which probes start
 	checks    map[spec.Check]*spec.Check
 	targets   targetSet
 	spare     []*Polled // ended probes, for reuse
@@ -165,6 +167,7 @@ type service struct {
 	next    time.Time     // time of the next evaluation without new results; zero: never
 	within  time.Duration // failures within this time count as simultaneous
 	trial   trial
+	paths   []pathTrial
 	// suspicions has the servers whose failure this director has yet to confirm.
 	suspicions map[ipvs.DestKey]suspicion
 	adaptive
@@ -213,12 +216,7 @@ func (e *Engine) Revision() uint64 { return e.views.Load() }
 func (e *Engine) Probes() uint64 { return e.probes.Load() }
 
 // SetSpec sets the spec whose servers are checked. It must not be modified later.
-func (e *Engine) SetSpec(s *spec.Spec) {
-	e.mu.Lock()
-	e.spec = s
-	e.mu.Unlock()
-	e.signal()
-}
+func (e *Engine) SetSpec(s *spec.Spec) { e.SetSpecWithPaths(s, nil) }
 
 // SetPath sets whether this host forwards packets by firewall mark. Otherwise, all probes use the real servers' own addresses.
 func (e *Engine) SetPath(viaVIP bool) {
@@ -294,6 +292,8 @@ func (e *Engine) accept() {
 	if e.leads = e.lead; turned {
 		e.others = nil
 	}
+	e.paths = e.nextPaths
+	e.rewired = e.rewired || turned && len(e.paths) > 0 // only an active director probes new paths
 	e.spec, e.news, e.agentsSet, e.sharedSet = nil, false, false, false
 	if news {
 		e.ready = e.programmed
@@ -542,6 +542,7 @@ func (e *Engine) evaluate() {
 		svc.next = next
 		e.markProvisional(svc, old[k], out, now)
 		e.wakeAt(svc.next)
+		out.Paths = e.stepPaths(svc, out)
 		view[k] = out
 		loud = loud || !out.same(old[k])
 		e.report(svc, old[k], out, news)

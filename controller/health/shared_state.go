@@ -50,6 +50,8 @@ type SharedServer struct {
 	Cause  Cause  `json:"why,omitempty"`
 	Given  uint32 `json:"g,omitempty"` // the weight that its checks assign, plus 1; 0 if they assign none
 
+	Paths *sharedPaths `json:"p,omitempty"` // nil from earlier versions
+
 	// See [Memory].
 	Replied bool `json:"re,omitempty"`
 	Unfit   bool `json:"un,omitempty"`
@@ -91,7 +93,7 @@ func share(s *spec.Spec, v View, now time.Time, reasons bool) (_ Shared, fits bo
 			for j := range svc.RealServers {
 				k := svc.RealServers[j].DestKey
 				x := v.of(svc.Key, k)
-				if x.State == Unknown || x.rank() != rank {
+				if x.State == Unknown || v[svc.Key].rank(k) != rank {
 					continue
 				}
 				if n == maxShared || size > maxSharedSize {
@@ -100,6 +102,7 @@ func share(s *spec.Spec, v View, now time.Time, reasons bool) (_ Shared, fits bo
 				}
 				n++
 				service, server, one := svc.Key.String(), k.String(), x.shared(now)
+				one.Paths = v[svc.Key].sharePaths(&svc.RealServers[j].Destination, reasons)
 				if !reasons {
 					one.Reason = ""
 				}
@@ -148,10 +151,10 @@ func sharedReason(s string) string {
 	return strings.ToValidUTF8(s[:maxSharedReason-len("...")], "") + "..."
 }
 
-// rank returns 0 for states that a standby director needs first, and 2 for those that it would assume anyway.
-func (v *Verdict) rank() int {
-	switch {
-	case v.State != Up || v.Memory.Flaps > 0 || !v.Memory.Ramp.IsZero():
+// rank returns 0 for servers whose states a standby director needs first, and 2 for those that it would assume anyway.
+func (s *Service) rank(k ipvs.DestKey) int {
+	switch v := s.Servers[k]; {
+	case len(s.Paths[k]) > 0, v.State != Up || v.Memory.Flaps > 0 || !v.Memory.Ramp.IsZero():
 		return 0
 	case perMille(v.Memory.Factor) != 0, v.Portion.Given:
 		return 1
@@ -172,10 +175,10 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 		svc := &sp.Services[i]
 		remote := s.Services[svc.Key.String()]
 		rest := s.Cut && svc.Everywhere // directors of an anycast service must not differ in the state of omitted servers
-		if len(remote) == 0 && !rest {
+		if len(remote) == 0 && !s.Cut {
 			continue
 		}
-		out := &Service{Servers: make(map[ipvs.DestKey]Verdict, len(remote))}
+		out := &Service{Servers: make(map[ipvs.DestKey]Verdict, len(remote)), cut: s.Cut}
 		for j := range svc.RealServers {
 			k := svc.RealServers[j].DestKey
 			one, ok := remote[k.String()]
@@ -186,6 +189,7 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 			if !ok || state == Unknown {
 				continue
 			}
+			out.addPaths(k, one.Paths)
 			checks := state
 			if one.Checks != "" {
 				checks = stateWords[one.Checks]

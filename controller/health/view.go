@@ -20,6 +20,13 @@ type Service struct {
 	Sorry   bool // the sorry server is in use
 	// Unproven is set if servers stay in use although they fail a changed check, because it has never passed on any server.
 	Unproven bool
+	// Paths has the changes of path, at the steps that they can take.
+	Paths PathChanges
+
+	// Only a view from the active director has the following fields.
+
+	configured map[ipvs.DestKey]ipvs.Destination // paths in its specification
+	cut        bool                              // see [Shared]
 }
 
 // Verdict is the state of a real server, and how it is used.
@@ -38,7 +45,10 @@ type Verdict struct {
 
 // same reports whether s and o result in the same table.
 func (s *Service) same(o *Service) bool {
-	return o != nil && s.Panics == o.Panics && s.Sorry == o.Sorry && maps.EqualFunc(s.Servers, o.Servers, func(a, b Verdict) bool {
+	if o == nil || !s.Paths.equal(o.Paths) {
+		return false
+	}
+	return s.Panics == o.Panics && s.Sorry == o.Sorry && maps.EqualFunc(s.Servers, o.Servers, func(a, b Verdict) bool {
 		return a.State == b.State && a.Weight == b.Weight && a.Kept == b.Kept && a.Provisional == b.Provisional
 	})
 }

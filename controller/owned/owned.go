@@ -40,6 +40,15 @@ type State struct {
 	Sync map[ipvs.DaemonRole]Place
 	// Ports has the destinations of its services with several ports, by firewall mark.
 	Ports map[uint32]Ports
+	// Paths has the changes of path in progress: the kernel does not show which forwarding method a connection uses.
+	Paths []Path
+}
+
+// Path is a change of the forwarding method, tunnel or port of a real server.
+type Path struct {
+	Service  ipvs.Key
+	From, To ipvs.Destination
+	Switched bool
 }
 
 // Ports is the destination of a service with several ports.
@@ -122,6 +131,31 @@ type savedState struct {
 	// Sync is keyed by the number of the role.
 	Sync  map[ipvs.DaemonRole]Place `json:"sync,omitempty"`
 	Ports map[uint32]Ports          `json:"ports,omitempty"`
+	Paths []savedPath               `json:"paths,omitempty"`
+}
+
+type savedPath struct {
+	Service  savedService     `json:"service"`
+	From     savedDestination `json:"from"`
+	To       savedDestination `json:"to"`
+	Switched bool             `json:"switched,omitempty"`
+}
+
+type savedDestination struct {
+	Server      netip.AddrPort   `json:"server"`
+	Forward     ipvs.Forward     `json:"forward"`
+	TunnelType  ipvs.TunnelType  `json:"tunnel_type,omitempty"`
+	TunnelPort  uint16           `json:"tunnel_port,omitempty"`
+	TunnelFlags ipvs.TunnelFlags `json:"tunnel_flags,omitempty"`
+}
+
+func saveDestination(d ipvs.Destination) savedDestination {
+	return savedDestination{netip.AddrPortFrom(d.Addr, d.Port), d.Forward, d.TunnelType, d.TunnelPort, d.TunnelFlags}
+}
+
+func (v savedDestination) destination() ipvs.Destination {
+	return ipvs.Destination{DestKey: ipvs.DestKey{Addr: v.Server.Addr(), Port: v.Server.Port()}, Forward: v.Forward,
+		TunnelType: v.TunnelType, TunnelPort: v.TunnelPort, TunnelFlags: v.TunnelFlags}
 }
 
 type savedDrain struct {
@@ -209,6 +243,9 @@ func (s *Store) Load() (State, error) {
 	for _, d := range saved.Drains {
 		out.Drains[Server{d.Service.key(), ipvs.DestKey{Addr: d.Server.Addr(), Port: d.Server.Port()}}] = Drain{Asked: d.Asked, Since: s.since(&d), Done: d.Done}
 	}
+	for _, p := range saved.Paths {
+		out.Paths = append(out.Paths, Path{p.Service.key(), p.From.destination(), p.To.destination(), p.Switched})
+	}
 	for _, v := range saved.VIPs {
 		out.VIPs[VIP{Prefix: v.Address, Interface: v.Interface}] = struct{}{}
 	}
@@ -268,6 +305,9 @@ func (s *Store) Save(st State) error {
 	}
 	saved := savedState{Version: stateVersion, Boot: s.boot, Namespace: s.netns, Services: []savedService{}, VIPs: []savedVIP{}, CheckMark: st.CheckMark, Sync: st.Sync}
 	saved.Ports = st.Ports
+	for _, p := range st.Paths {
+		saved.Paths = append(saved.Paths, savedPath{saveService(p.Service), saveDestination(p.From), saveDestination(p.To), p.Switched})
+	}
 	for _, k := range slices.SortedFunc(maps.Keys(st.Services), ipvs.Key.Compare) {
 		saved.Services = append(saved.Services, saveService(k))
 	}

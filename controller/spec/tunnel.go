@@ -53,9 +53,13 @@ func (s *Service) memberDestination(m *Member, all []Member) (d ipvs.Destination
 // responds to the same packet at its own address.
 func (s *Service) addTunnelCheck() {
 	if s.Tunnel.On && !slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Path == PathVIP && !c.ReplyOptional }) {
-		s.Checks = append(s.Checks, Check{Kind: CheckTunnel, Path: PathVIP, Interval: DefaultCheckInterval, Fast: DefaultCheckFast,
-			Timeout: DefaultCheckTimeout, Rise: DefaultRise, Fall: DefaultFall, ReplyOptional: s.Transport() != ipvs.TCP})
+		s.Checks = append(s.Checks, s.tunnelCheck())
 	}
+}
+
+func (s *Service) tunnelCheck() Check {
+	return Check{Kind: CheckTunnel, Path: PathVIP, Interval: DefaultCheckInterval, Fast: DefaultCheckFast,
+		Timeout: DefaultCheckTimeout, Rise: DefaultRise, Fall: DefaultFall, ReplyOptional: s.Transport() != ipvs.TCP}
 }
 
 // MixedFamilies returns a warning if s has a real server in the other address family, which the kernel cannot combine with connection

@@ -10,6 +10,8 @@ type Tunnels struct {
 	MTU int `json:"mtu,omitempty"`
 	// Pools has the tunnels to the members of each pool.
 	Pools map[string][]Tunnel `json:"pools,omitempty"`
+	// Pending has the VIPs that still use another path than their new tunnel. Members keep serving them if they cannot set it up.
+	Pending []netip.Addr `json:"pending,omitempty"`
 }
 
 // Tunnel is the encapsulation of the packets for a VIP.

@@ -68,6 +68,8 @@ const (
 	ReasonUnmonitored = "unmonitored" // the server's agent is unreachable, and no check shows whether the server works
 	ReasonIdle        = "idle"        // a check assigns the server weight 0
 	ReasonLeft        = "left"        // the server's agent has left the cluster
+	ReasonOldPath     = "old_path"    // the server stays on its old forwarding, tunnel or port, because a probe of the new one has failed
+	ReasonChangesPath = "path_change" // the server's new path is being probed, or its old one still has connections
 )
 
 // Rival is a director that announces that it is active for a group, although another one is.

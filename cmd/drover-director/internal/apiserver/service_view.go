@@ -35,8 +35,9 @@ type view struct {
 	synced   bool              // directors synchronise connections, so each has all of them
 	lacking  map[string]string // pools without members, with the existing pools
 	errors   []controller.ErrorStatus
-	problems []controller.Problem                 // of the network between this director and the real servers
-	drains   map[[2]string]controller.DrainStatus // by service and server
+	problems []controller.Problem                  // of the network between this director and the real servers
+	drains   map[[2]string]controller.DrainStatus  // by service and server
+	paths    map[[2]string][]controller.PathStatus // the same
 	since    serviceTimes
 	health   health.View
 	loads    health.Adapted
@@ -253,7 +254,13 @@ func kernelError(e *controller.ErrorStatus) api.Reason {
 // server returns the state of a real server of the service. key is the text of the service's key.
 func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.RealServer, from string) api.Server {
 	d := api.Server{Name: r.Name, Server: r.DestKey.String(), Forward: r.Forward.String(), Weight: r.Weight}
-	progress := v.addCounters(s, key, &d, from)
+	entry := r.DestKey
+	for _, p := range v.paths[[2]string{key, d.Server}] {
+		if !p.Switched {
+			entry, d.Forward = p.Old.DestKey, p.Old.Forward.String()
+		}
+	}
+	progress := v.addCounters(s, key, entry.String(), &d, from)
 	for _, e := range v.errors {
 		if e.Service == key && e.Server == d.Server {
 			d.Reasons = append(d.Reasons, kernelError(&e))
@@ -293,6 +300,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	if d.State == api.Out && len(d.Reasons) == 0 {
 		d.Reasons = append(d.Reasons, api.Reason{Source: "kernel", Text: "is not in the table of " + cmp.Or(from, "this director"), Change: "the next reconciliation adds it"})
 	}
+	d.Reasons = append(d.Reasons, pathReasons(v.paths[[2]string{key, d.Server}])...)
 	d.Since = v.stateSince(svc, r, &d, &verdict, len(reasons) > 0)
 	return d
 }
@@ -318,16 +326,16 @@ func (v *view) stateSince(svc *spec.Service, r *spec.RealServer, d *api.Server, 
 }
 
 // addCounters sets the counters of a real server, and its state according to the kernel of the director from. It returns that kernel's
-// counters, with the state of the drain.
-func (v *view) addCounters(s *api.Service, key string, d *api.Server, from string) (progress serverCounters) {
+// counters, with the state of the drain. entry is the server's key in the kernel, which may still have its former port.
+func (v *view) addCounters(s *api.Service, key, entry string, d *api.Server, from string) (progress serverCounters) {
 	_, asked := v.tables[from]
 	listed := !asked // without its table, assume that the kernel matches the specification
 	for name, t := range v.tables {
 		c := t[key]
-		if c == nil || c.Servers[d.Server] == nil {
+		if c == nil || c.Servers[entry] == nil {
 			continue
 		}
-		x := c.Servers[d.Server]
+		x := c.Servers[entry]
 		d.Traffic.Add(x.Traffic)
 		if name == from {
 			d.Weight, listed, progress = x.Weight, true, *x

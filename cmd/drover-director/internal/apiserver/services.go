@@ -104,7 +104,7 @@ func (s *Server) newView(ctx context.Context, table []ipvs.ServiceEntry, unliste
 		return nil, nil, unlisted
 	}
 	v := &view{now: time.Now(), errors: st.Errors, problems: st.Problems, drains: drainsOf(st), health: s.health.View(),
-		loads: s.health.Adapted()}
+		loads: s.health.Adapted(), paths: pathsOf(st)}
 	out := &api.Services{When: v.now}
 	v.node, out.Node, v.standalone = s.director.Settings.Name, s.director.Settings.Name, s.director.Settings.Standalone
 	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), !peers, localAddresses()

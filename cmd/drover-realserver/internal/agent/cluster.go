@@ -208,7 +208,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *re
 	learned := a.VIPs() // the adopted ones
 	localDirector := "" // the director on this host
 	before := cfg()
-	var tunnels *realserver.Tunnels
+	var last realserver.Config // as passed to the agent
 	for {
 		c := cfg()
 		m.discoverDirectors(c.Cluster)
@@ -229,15 +229,16 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *re
 		if c.Tunnels == nil && ok {
 			m.findSecondAddress(c, vips)
 			next := *c
-			next.Tunnels = m.tunnels(c)
+			next.Tunnels, next.PendingTunnels = m.tunnels(c)
 			if c.Learn {
 				next.VIPs = vips
 			}
 			if c.Learn && !slices.Equal(vips, learned) {
 				m.log.Info("updated the VIPs of the pool", "pool", strings.Join(c.AllPools(), ","), "vips", vips)
 			}
-			if !slices.Equal(next.VIPs, learned) || c != before || !reflect.DeepEqual(next.Tunnels, tunnels) {
-				learned, before, tunnels = next.VIPs, c, next.Tunnels
+			sameTunnels := reflect.DeepEqual(next.Tunnels, last.Tunnels) && slices.Equal(next.PendingTunnels, last.PendingTunnels)
+			if !slices.Equal(next.VIPs, learned) || c != before || !sameTunnels {
+				learned, before, last = next.VIPs, c, next
 				a.Set(&next)
 			}
 		}

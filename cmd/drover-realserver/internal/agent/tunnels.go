@@ -15,8 +15,8 @@ import (
 )
 
 // tunnels returns the tunnels that this host must accept according to the directors. Like the VIPs, it includes those of all directors, so
-// that a device exists before a director sends its first packet.
-func (m *member) tunnels(c *realserver.Config) *realserver.Tunnels {
+// that a device exists before a director sends its first packet. pending is the value for [realserver.Config].PendingTunnels.
+func (m *member) tunnels(c *realserver.Config) (_ *realserver.Tunnels, pending []netip.Addr) {
 	var announced []gossip.Tunnels
 	for r, d := range m.directors() {
 		if d.Tunnels == nil || !m.isDirector(r.Node) && r.State != cluster.Alive {
@@ -25,12 +25,16 @@ func (m *member) tunnels(c *realserver.Config) *realserver.Tunnels {
 		if r.State == cluster.Left { // it may return, but its specification is outdated
 			d.Tunnels.Pools = nil
 		}
+		if r.State == cluster.Alive {
+			pending = append(pending, d.Tunnels.Pending...)
+		}
 		announced = append(announced, *d.Tunnels)
 	}
 	for _, d := range m.knownDirectors(nil) { // as for those in the file
 		announced = append(announced, gossip.Tunnels{Sources: []netip.Addr{d.Address.Addr()}})
 	}
-	return tunnelsOf(c, m.second(), announced)
+	slices.SortFunc(pending, netip.Addr.Compare)
+	return tunnelsOf(c, m.second(), announced), slices.Compact(pending)
 }
 
 // tunnelsOf combines the announcements of directors with the file of a host. second is its address in the other family, if it has one.

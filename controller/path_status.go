@@ -1,0 +1,129 @@
+package controller
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/owned"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// PathStatus is a change of the forwarding method, tunnel or port of a real server that is in progress.
+type PathStatus struct {
+	Service    string `json:"service"` // such as "TCP 192.0.2.10:80"
+	Name       string `json:"name"`    // of the service
+	Server     string `json:"server"`  // configured address and port
+	ServerName string `json:"server_name"`
+	From       string `json:"from"` // such as "direct routing"
+	To         string `json:"to"`
+	// Switched is set once new connections use the new path. The old one then remains for its connections.
+	Switched    bool   `json:"switched"`
+	Failure     string `json:"failure,omitempty"`     // of the last probe of the new path
+	Connections int    `json:"connections,omitempty"` // that may still use the old path after the switch, as last counted
+
+	Key ipvs.Key         `json:"-"` // of the service
+	Old ipvs.Destination `json:"-"` // the old path
+}
+
+// Text describes the state of the change in a sentence about the real server, without its subject.
+func (p *PathStatus) Text() string {
+	switch {
+	case p.Switched:
+		return fmt.Sprintf("uses %s, and keeps %s until the earlier connections have ended (%d open)", p.To, p.From, p.Connections)
+	case p.Failure != "":
+		return fmt.Sprintf("still uses %s, because %s does not work: %s", p.From, p.To, p.Failure)
+	}
+	return fmt.Sprintf("still uses %s, because no probe has passed with %s yet", p.From, p.To)
+}
+
+// Paths returns the specification that the controller has accepted, and its changes of path in progress. It does not block.
+func (c *Controller) Paths() (*spec.Spec, []PathStatus) { return c.table.publishedPaths() }
+
+func (t *table) publishedPaths() (*spec.Spec, []PathStatus) {
+	p := t.published.Load()
+	return p.spec, slices.Clone(p.paths)
+}
+
+// statusOf returns the changes of path in the order of the file.
+func (t *table) statusOf(p paths) (out []PathStatus) {
+	for i := 0; i < len(t.file.Spec.Services) && len(p) > 0; i++ {
+		s := &t.file.Spec.Services[i]
+		for j := 0; j < len(s.RealServers) && p[s.Key] != nil; j++ {
+			r := &s.RealServers[j]
+			list := p[s.Key][r.DestKey]
+			if k := p[s.Key].InUse(&r.Destination).DestKey; k != r.DestKey {
+				list = slices.Concat(list, p[s.Key][k])
+			}
+			for _, c := range list {
+				x := PathStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, Key: s.Key, Old: c.From,
+					From: spec.DescribePath(&c.From), To: spec.DescribePath(&c.To), Switched: c.Step != health.PathProbing, Failure: c.Failure}
+				if old := t.oldPaths.all[oldPathKey{s.Key, c.From}]; old != nil && x.Switched {
+					x.Connections = old.open
+				}
+				out = append(out, x)
+			}
+		}
+	}
+	return out
+}
+
+// logPaths logs the steps from the current changes of path to next.
+func (t *table) logPaths(next paths) {
+	type key struct {
+		oldPathKey
+		switched bool
+	}
+	before := make(map[key]PathStatus)
+	for _, x := range t.statusOf(t.paths) {
+		before[key{oldPathKey{x.Key, x.Old}, x.Switched}] = x
+	}
+	for _, x := range t.statusOf(next) {
+		k := key{oldPathKey{x.Key, x.Old}, x.Switched}
+		last, known := before[k]
+		delete(before, k)
+		log := t.log.With("service", x.Name, "server", x.ServerName, "from", x.From, "to", x.To)
+		switch {
+		case x.Failure != "" && last.Failure == "":
+			log.Warn("real server stays on its old path, because a probe of the new one has failed", "error", x.Failure)
+		case !known && x.Switched:
+			log.Info("real server switched to its new path")
+		case !known:
+			log.Info("probing the new path of a real server")
+		}
+	}
+	for _, x := range before {
+		if x.Switched {
+			t.log.Info("old path of a real server removed", "service", x.Name, "server", x.ServerName, "path", x.From)
+		}
+	}
+}
+
+// saved returns the changes for the state file.
+func (p paths) saved() (out []owned.Path) {
+	for service, changes := range p {
+		for c := range changes.All() {
+			out = append(out, owned.Path{Service: service, From: c.From, To: c.To, Switched: c.Step != health.PathProbing})
+		}
+	}
+	slices.SortStableFunc(out, func(a, b owned.Path) int { return cmp.Or(a.Service.Compare(b.Service), a.To.Compare(b.To.DestKey)) })
+	return out
+}
+
+// pathsOf is the inverse of [paths.saved].
+func pathsOf(saved []owned.Path) paths {
+	out := make(paths)
+	for _, x := range saved {
+		c := health.PathChange{From: x.From, To: x.To}
+		if x.Switched {
+			c.Step = health.PathSwitched
+		}
+		if out[x.Service] == nil {
+			out[x.Service] = make(health.PathChanges)
+		}
+		out[x.Service][c.To.DestKey] = append(out[x.Service][c.To.DestKey], c)
+	}
+	return out
+}
