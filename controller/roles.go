@@ -233,11 +233,7 @@ func (g *vipGroups) becomeStandby(ctx context.Context, rc roleChange, was bool) 
 		g.handover.HandOff(rc.group, rc.role.Over, held)
 	}
 	g.updateFence()
-	// A host that is also a real server must stop forwarding now. During a handoff, it receives no connections until it has sent its own:
-	// otherwise it would send connections of the new holder back to it.
-	if held == nil {
-		g.handover.Soon.Reset(0)
-	}
+	g.handover.Soon.Reset(0) // a host that is also a real server must stop forwarding now
 	g.backupOnly()
 }
 
