@@ -521,9 +521,7 @@ func (c *Core) handleAnswer(from string, m *Message) {
 		l.session, l.hash, l.identity = m.Session, m.Hash, m.Identity
 		c.learnIdentity(m)
 		c.measureRoundTrip(l, m)
-		if c.acked.Less(m.Acked) {
-			c.acked = m.Acked
-		}
+		c.learnAckedFrom(m)
 	}
 	for _, e := range m.Entries {
 		g := int(e.Group)
@@ -644,9 +642,8 @@ func (c *Core) processRefusal(g, v int, m *Message, e Entry) {
 		}
 		c.scheduleCampaign(g)
 		c.pursuePromotion(g)
-		if e.Reason == OldVersion && !r.oldVersionReported {
-			r.oldVersionReported = true
-			c.out.Events = append(c.out.Events, Event{Kind: VersionRefused, Peer: c.voters[v], Group: c.groups[g], Version: m.Acked})
+		if e.Reason == OldVersion {
+			c.reportOldVersion(g, v, m.Acked)
 		}
 	case campaigning:
 		if e.Reason == OldEpoch && e.Epoch >= r.epoch {
@@ -654,6 +651,17 @@ func (c *Core) processRefusal(g, v int, m *Message, e Entry) {
 			return
 		}
 		c.countGrants(g)
+	}
+}
+
+// reportOldVersion reports that voter v rejects this node, because it knows a newer acknowledged version.
+func (c *Core) reportOldVersion(g, v int, acked Version) {
+	if c.change != (Version{}) && c.stored.Less(c.acked) {
+		c.out.Events = append(c.out.Events, Event{Kind: Restated, Peer: c.voters[v], Group: c.groups[g], Version: c.acked, Change: c.change})
+	}
+	if r := &c.candidacies[g]; !r.oldVersionReported {
+		r.oldVersionReported = true
+		c.out.Events = append(c.out.Events, Event{Kind: VersionRefused, Peer: c.voters[v], Group: c.groups[g], Version: acked})
 	}
 }
 

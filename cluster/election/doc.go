@@ -73,6 +73,9 @@
 // Another group may at that moment be granted to a candidate that lacks the change, so the active director of one fixed group must order
 // all changes.
 //
+// Each active director restates the newest change under a new version. Voters also store which change that is ([Core.SetRestated]). A
+// candidate that has the change, but missed the takeover, rebuilds the restated version from it ([Restated]) and is then accepted.
+//
 // Before it campaigns, a candidate sends a probe, which acquires nothing. A voter remembers the candidates that it rejected and
 // notifies them when the group becomes free; the probe is repeated every half [Config.Lease] in case that message is lost.
 //

@@ -146,7 +146,7 @@ func (w *world) hash() uint64 {
 	for i := range w.all() {
 		h.node(i)
 	}
-	h.versions(w.ackedVersion)
+	h.versions(w.ackedVersion, w.ackedContent)
 	if w.replace {
 		h.replacement()
 	}
@@ -216,7 +216,7 @@ func (h *fingerprint) node(i int) {
 	h.until(h.w.now, n.ghost)
 	h.record(now, n.record)
 	h.record(now, n.toWrite)
-	h.versions(n.stored)
+	h.versions(n.stored, n.content)
 	if i < 2 { // probes are on a grid
 		h.add(uint64((now-exploredLease/4)%(exploredLease/2)) / 1000)
 	}
@@ -236,7 +236,7 @@ func (h *fingerprint) node(i int) {
 	}
 	h.delays(&c.delays, now)
 	h.until(now, c.due)
-	h.versions(c.stored, c.acked)
+	h.versions(c.stored, c.acked, c.change)
 	h.rank(i, 2*c.seq)
 	h.voter(c, now)
 	if i < 2 {
@@ -247,7 +247,7 @@ func (h *fingerprint) node(i int) {
 func (h *fingerprint) record(now time.Duration, r Record) {
 	h.until(now, r.Until)
 	h.add(uint64(r.Lease))
-	h.versions(r.Acked)
+	h.versions(r.Acked, r.Change)
 }
 
 func (h *fingerprint) delays(s *Delays, now time.Duration) {
@@ -262,7 +262,7 @@ func (h *fingerprint) delays(s *Delays, now time.Duration) {
 func (h *fingerprint) voter(c *Core, now time.Duration) {
 	h.until(now, c.silentUntil, c.recorded.Until, c.recordAt)
 	h.add(uint64(c.recorded.Lease), uint64(c.neededLease))
-	h.versions(c.recorded.Acked)
+	h.versions(c.recorded.Acked, c.recorded.Change)
 	for p := range c.peers {
 		q := &c.peers[p]
 		o := nodeIndex(q.name)

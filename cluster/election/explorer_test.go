@@ -21,9 +21,11 @@ type exploration struct {
 	only    []action      // the faults to inject; nil: all
 	quiet   bool          // inject faults only while no message is in flight
 	change  bool          // the active director changes the specification once, at any moment
+	restate bool          // both directors have a change at the start, and the active one restates it at any moment of its epoch
 	cold    bool          // all nodes start at the beginning; otherwise d0 has been active for a while
 	longest time.Duration // Config.Longest; 0: the lease
 	broken  broken
+	rebuilt int // result: how often a director has rebuilt a restated version
 
 	// replace uses four nodes, which keep lists of voters. After its next restart, the file of each node names another list, in which x replaces w.
 	// Restarting a node with the new file is not counted as a fault. It can happen in the first quiet moment of each editEvery.
@@ -67,6 +69,7 @@ type node struct {
 	until        time.Duration // on its clock: when the kernel removes the address
 	ghost        time.Duration // real time: how long the address may remain after a crash
 	stored       Version       // on disk
+	content      Version       // the change that stored is, or restates
 	record       Record        // on disk
 	writing      bool
 	toWrite      Record    // if writing
@@ -91,6 +94,7 @@ type world struct {
 	left         int     // faults that may still be injected
 	epoch        uint64  // of the last activation
 	ackedVersion Version // acknowledged to a client
+	ackedContent Version // the change that ackedVersion is, or restates
 	changes      int
 	edits        bool   // the first moment of an editEvery
 	split        int    // d0 and this node are separated from the others; 0: no partition
@@ -179,7 +183,7 @@ func (w *world) start(i int, disk bool) {
 	n.life++
 	n.down, n.paused, n.on, n.yielding, n.mail = false, false, false, false, n.mail[:0]
 	if !disk {
-		n.record, n.stored, n.list = Record{}, Version{}, VoterList{}
+		n.record, n.stored, n.content, n.list = Record{}, Version{}, Version{}, VoterList{}
 	}
 	n.unused, n.unsaved = false, VoterList{}
 	cfg := Config{Self: nodeNames[i], Candidate: i < 2, Voters: nodeNames[:3], Candidates: nodeNames[:2], Groups: []string{"g"}, Lease: exploredLease,
@@ -251,6 +255,9 @@ func (w *world) act(i int, out Output) {
 			if n.stored.Less(w.ackedVersion) {
 				w.fail("%s is active with version %v, but %v is acknowledged", nodeNames[i], n.stored, w.ackedVersion)
 			}
+			if n.content.Less(w.ackedContent) {
+				w.fail("%s is active with change %v, but %v is acknowledged", nodeNames[i], n.content, w.ackedContent)
+			}
 			n.on, n.until = true, r.Until
 		case Yielding:
 			n.yielding = true
@@ -272,10 +279,24 @@ func (w *world) act(i int, out Output) {
 		n.writing, n.toWrite = true, *out.Record
 	}
 	if v := w.pending(i); w.ackedVersion.Less(v) && n.on && n.until > w.local(i) && !n.core.Confirmed("g").Less(v) {
-		w.ackedVersion = v
+		w.ackedVersion, w.ackedContent = v, n.content
 		w.log("      %s acknowledges %v", nodeNames[i], v)
 	}
+	w.rebuild(i, out.Events)
 	w.check()
+}
+
+// rebuild lets director i store the restated version of a change that it has.
+func (w *world) rebuild(i int, events []Event) {
+	n := &w.nodes[i]
+	for _, e := range events {
+		if e.Kind == Restated && e.Change == n.content && n.stored.Less(e.Version) {
+			w.log("      %s rebuilds %v from %v", nodeNames[i], e.Version, e.Change)
+			n.stored = e.Version
+			w.rebuilt++
+			w.act(i, n.core.SetStored(w.local(i), n.stored))
+		}
+	}
 }
 
 // save finishes writing the list of node i.
@@ -361,6 +382,7 @@ const (
 	removeAddress
 	keepAddress // until its lifetime ends
 	changeSpec
+	restate
 	writeRecord
 	startNew // x joins
 	edit     // restart with the other file
@@ -373,7 +395,8 @@ const (
 
 var actionNames = [...]string{"arrives", "is delayed", "arrives and is duplicated", "arrives late", "time passes", "pauses", "resumes", "crashes", "restarts",
 	"restarts with an empty disk", "is isolated", "receives nothing", "sends nothing", "is connected again", "steps down", "asks for the group", "is not eligible",
-	"is eligible", "removes the address", "fails to remove the address", "changes the specification", "has written its record", "starts", "restarts with its other file", "hands over for a restart",
+	"is eligible", "removes the address", "fails to remove the address", "changes the specification", "restates its change",
+	"has written its record", "starts", "restarts with its other file", "hands over for a restart",
 	"and d0 are separated from the others", "is connected with all again", "has a slow disk", "has saved its list"}
 
 // step is one action, on a node or a delayed packet.
@@ -492,6 +515,9 @@ func (w *world) nodeSteps(i int, free func(action, int), fault func(int, ...acti
 		if w.change && w.changes == 0 {
 			free(changeSpec, i)
 		}
+		if w.restate && n.stored != (Version{}) && n.stored.Epoch < r.epoch {
+			free(restate, i)
+		}
 	}
 	if r.phase == waiting {
 		fault(i, promote)
@@ -596,8 +622,8 @@ func (w *world) doTo(i int, a action) {
 		w.act(i, n.core.Yielded(now, "g"))
 	case keepAddress:
 		n.yielding = false
-	case changeSpec:
-		w.changeSpec(i)
+	case changeSpec, restate:
+		w.order(i, a)
 	case writeRecord:
 		n.record, n.writing, n.toWrite = n.toWrite, false, Record{}
 		w.act(i, n.core.Recorded(now, n.record))
@@ -614,18 +640,22 @@ func (w *world) crash(i int) {
 	w.queue = slices.DeleteFunc(w.queue, func(p packet) bool { return p.to == i })
 }
 
-// changeSpec makes the active node i store a change on all directors that it reaches, and asks the voters to confirm it.
-func (w *world) changeSpec(i int) {
+// order makes the active node i store a change or a restatement on all directors that it reaches, and asks the voters to confirm it.
+func (w *world) order(i int, a action) {
 	n := &w.nodes[i]
-	w.changes++
-	v := Version{n.core.candidacies[0].epoch, n.stored.Index + 1}
+	v, content := Version{n.core.candidacies[0].epoch, n.stored.Index}, n.content
+	if a == changeSpec {
+		w.changes++
+		v.Index++
+		content = v
+	}
 	for j := range 2 {
 		if o := &w.nodes[j]; j == i || !o.down && !o.paused && !o.deaf && !o.mute && !n.deaf && !n.mute {
-			o.stored = v
+			o.stored, o.content = v, content
 			w.act(j, o.core.SetStored(w.local(j), v))
 		}
 	}
-	w.act(i, n.core.SetAcknowledged(w.local(i), v))
+	w.act(i, n.core.SetRestated(w.local(i), v, content))
 }
 
 // advance advances the clock to the next moment at which a node is due or a lease is about to expire, and runs the nodes that are due.
@@ -677,6 +707,9 @@ func (x *exploration) world(trace func(string, ...any)) *world {
 		}
 		if !x.noLists && !x.released && i < 3 {
 			n.list = VoterList{Epoch: 1, Step: 1, Old: oldVoters, New: oldVoters}
+		}
+		if x.restate && i < 2 {
+			n.stored, n.content = Version{1, 1}, Version{1, 1}
 		}
 		w.start(i, true)
 		if i == 3 {

@@ -135,7 +135,9 @@ type Entry struct {
 	// Left is in whole microseconds, 0..71m. Refused: the maximum time until the group is free. Request, Probe: the requested
 	// lease. Granted: the granted lease. 0 is the configured lease, the only one that older releases support.
 	Left time.Duration
-	Name string // a node, at most 63 bytes
+	// Name is a node, at most 63 bytes. In a Request or Probe for the first group, and in a refusal with OldVersion, it is the change
+	// that Message.Acked restates, as EPOCH.INDEX, or empty.
+	Name string
 	// List is the list of voters in force for the group as the sender knows it, in a Request, a Probe and their answers.
 	List VoterList
 }

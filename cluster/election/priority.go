@@ -162,17 +162,24 @@ func (c *Core) handleAdvert(from string, m *Message) {
 				c.contestStepDown(g, "asked to hand over", from)
 			}
 		}
-		c.overtakeEpochs(g)
 	}
 	c.tickContests()
 }
 
+// nextOwnEpoch returns a new epoch for a group. Each candidate has its own residue, so the two sides of a partition never order different
+// changes under the same version.
+func (c *Core) nextOwnEpoch(g int) uint64 {
+	n, own := uint64(len(c.candidates)), uint64(slices.Index(c.candidates, c.cfg.Self))
+	next := c.knownEpochs[g] + 1
+	c.knownEpochs[g] = next + (own+n-next%n)%n
+	return c.knownEpochs[g]
+}
+
 // overtakeEpochs starts a new epoch if this node stays active although another one has begun a later epoch. Nodes that have seen that
-// epoch reject the changes of earlier ones.
+// epoch reject the changes of earlier ones. While a director with other settings is active, only that one orders changes.
 func (c *Core) overtakeEpochs(g int) {
-	if r := &c.candidacies[g]; r.phase == active && c.knownEpochs[g] > r.epoch {
-		c.knownEpochs[g]++
-		r.epoch, c.contests[g].advertAt = c.knownEpochs[g], c.now
+	if r := &c.candidacies[g]; r.phase == active && c.knownEpochs[g] > r.epoch && c.now >= c.rivalUntil {
+		r.epoch, c.contests[g].advertAt = c.nextOwnEpoch(g), c.now
 		c.reportRole(g, Active, "it outranks a director that was active too")
 		c.out.Roles[len(c.out.Roles)-1].Continued = true
 	}
@@ -183,7 +190,7 @@ func (c *Core) handleAlive(g, p int, m *Message, e Entry) {
 	r, t, from := &c.candidacies[g], &c.contests[g], c.peers[p].name
 	if r.phase == active {
 		if c.outranks(from, m.Priority) {
-			c.contestYield(g, from+" is active too and has a higher priority", "", true)
+			c.contestYield(g, from+" is active too and has a higher priority", from, true)
 		} else {
 			t.advertAt = c.now // the peer does not know yet that this node is active
 			c.out.Events = append(c.out.Events, Event{Kind: Contested, Peer: from, Group: c.groups[g]})
@@ -207,6 +214,7 @@ func (c *Core) handleResigned(g, p int, e Entry) {
 		t.activePeer = -1
 	}
 	if r.phase == active { // the peer received the advert of this node first
+		t.advertAt = c.now // or a third candidate would take the group for free
 		c.out.Events = append(c.out.Events, Event{Kind: Contested, Peer: c.peers[p].name, Group: c.groups[g]})
 	}
 	if r.phase != waiting {
@@ -225,11 +233,13 @@ func (c *Core) handleResigned(g, p int, e Entry) {
 func (c *Core) tickContests() {
 	for g := range c.contests {
 		r, t := &c.candidacies[g], &c.contests[g]
-		t.takeOverAt = max(t.takeOverAt, c.rivalUntil)
+		c.overtakeEpochs(g)
+		if t.takeOverAt < c.rivalUntil {
+			t.takeOverAt = c.rivalUntil + c.skew()
+		}
 		if r.phase == waiting && c.now >= t.takeOverAt {
 			t.takeOverAt = Forever
-			c.knownEpochs[g]++
-			r.epoch, r.deadline, r.lastHolder = c.knownEpochs[g], Forever, c.cfg.Self
+			r.epoch, r.deadline, r.lastHolder = c.nextOwnEpoch(g), Forever, c.cfg.Self
 			c.enterPhase(r, active)
 			r.reportedDeadline, r.planned = Forever, false // the reason of the last takeover is unknown
 			c.reportRole(g, Active, "no director of higher priority seen")

@@ -10,6 +10,8 @@ type Record struct {
 	Until, Lease time.Duration
 	// Acked is the newest acknowledged version that this voter knows. The voter confirms a version only after it is stored here.
 	Acked Version
+	// Change is the earlier version that Acked restates; zero if there is none, or it is unknown.
+	Change Version
 	// SelfOnly means that no other node can hold a lease from this voter.
 	SelfOnly bool
 }
@@ -28,7 +30,8 @@ func (c *Core) resumeRecord() {
 		r.Until, r.Lease = c.cfg.Promised, LongestLease
 	}
 	r.Lease = min(r.Lease, LongestLease)
-	c.recorded, c.acked, c.selfOnly = r, r.Acked, r.SelfOnly
+	c.learnAcked(r.Acked, r.Change)
+	c.recorded, c.selfOnly = r, r.SelfOnly
 	if !r.SelfOnly {
 		c.silentUntil = max(c.now+c.cfg.Lease, min(r.Until, c.now+r.Lease))
 	}
@@ -40,14 +43,14 @@ func (c *Core) requestRecord() {
 		return
 	}
 	if !c.cfg.Durable {
-		c.recorded.Acked = c.acked
+		c.recorded.Acked, c.recorded.Change = c.acked, c.change
 	}
 	if c.now < c.recordAt {
 		return
 	}
 	r := c.recorded
-	if r.Acked.Less(c.acked) {
-		r.Acked = c.acked
+	if !c.acked.Less(r.Acked) {
+		r.Acked, r.Change = c.acked, c.change
 	}
 	if c.neededLease > 0 {
 		r.Until, r.Lease = max(r.Until, c.now+recordFor), max(c.neededLease, min(c.silentUntil-c.now, LongestLease))

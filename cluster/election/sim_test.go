@@ -51,9 +51,10 @@ type sim struct {
 	steady       bool    // only the faults that a test injects
 	past         []*flight
 	broken       broken
-	epochs       []uint64 // by group: of the last activation
-	ackedVersion Version  // acknowledged and confirmed
-	mixed        bool     // nodes start with different releases
+	epochs       []uint64            // by group: of the last activation
+	contents     map[Version]Version // the change that each version is, or restates
+	ackedVersion Version             // acknowledged and confirmed
+	mixed        bool                // nodes start with different releases
 	trace        []record
 	traceAt      int
 	fault        string // what was violated
@@ -78,6 +79,7 @@ type simNode struct {
 	holds    []hold          // by group
 	ghost    []time.Duration // by group: how long the address from before a restart may remain
 	stored   Version         // on disk
+	content  Version         // the change that stored is, or restates
 	odd      bool            // has another configuration
 	record   Record          // on disk
 	full     bool            // its disk is full
@@ -205,14 +207,16 @@ func (s *sim) between(a, b time.Duration) time.Duration {
 }
 
 func newSim(seed uint64, br broken) *sim {
-	s := &sim{seed: seed, r: rand.New(rand.NewPCG(seed, 7)), broken: br}
+	s := &sim{contents: make(map[Version]Version),
+		seed: seed, r: rand.New(rand.NewPCG(seed, 7)), broken: br}
 	s.longest = []time.Duration{MinLease, 1600 * time.Millisecond, LongestLease}[s.r.IntN(3)]
 	return s.begin()
 }
 
 // newSteady returns a cluster in which only the caller injects faults.
 func newSteady(seed uint64, longest time.Duration) *sim {
-	s := &sim{seed: seed, r: rand.New(rand.NewPCG(seed, 7)), steady: true, quiet: true, longest: longest}
+	s := &sim{contents: make(map[Version]Version),
+		seed: seed, r: rand.New(rand.NewPCG(seed, 7)), steady: true, quiet: true, longest: longest}
 	return s.begin()
 }
 
@@ -334,8 +338,22 @@ func (s *sim) forget() {
 	}
 }
 
+// rebuild lets a director store the restated version of a change that it has.
+func (s *sim) rebuild(n *simNode, events []Event) {
+	for _, e := range events {
+		if e.Kind == Restated && s.contents[e.Version] != e.Change {
+			s.violated(fmt.Sprintf("%s learns that %v restates %v instead of %v", n.name, e.Version, e.Change, s.contents[e.Version]))
+		}
+		if e.Kind == Restated && e.Change == n.content && n.stored.Less(e.Version) {
+			n.stored = e.Version
+			s.act(n, n.core.SetStored(n.local(s.now), n.stored))
+		}
+	}
+}
+
 // act performs the actions that a core returned.
 func (s *sim) act(n *simNode, out Output) {
+	defer s.rebuild(n, out.Events)
 	for _, r := range out.Roles {
 		g := slices.Index(s.groups, r.Group)
 		h := &n.holds[g]
@@ -752,13 +770,18 @@ func (s *sim) change() {
 		}
 		s.stats.changes++
 		v := Version{n.core.candidacies[0].epoch, n.stored.Index + 1}
+		content := v
+		if n.stored.Epoch != 0 && n.stored.Epoch < v.Epoch { // the first version of an epoch is a restatement
+			v.Index, content = n.stored.Index, n.content
+		}
+		s.contents[v] = content
 		for _, o := range s.nodes {
 			if o.director && up(o) && (o == n || !s.cut[n.i][o.i] && !s.cut[o.i][n.i]) {
-				o.stored = v
+				o.stored, o.content = v, content
 				s.act(o, o.core.SetStored(o.local(s.now), v))
 			}
 		}
-		s.act(n, n.core.SetAcknowledged(n.local(s.now), v))
+		s.act(n, n.core.SetRestated(n.local(s.now), v, content))
 		life, epoch := n.life, n.core.candidacies[0].epoch
 		var look func()
 		look = func() {
@@ -801,7 +824,7 @@ func (s *sim) calm() string {
 			n.waiting = nil
 		}
 		if n.director {
-			n.stored = newest
+			n.stored, n.content = newest, s.contents[newest]
 			s.act(n, n.core.SetStored(n.local(s.now), n.stored))
 			for _, g := range s.groups {
 				s.act(n, n.core.SetEligible(n.local(s.now), g, true, ""))
@@ -894,6 +917,7 @@ func TestSimulatorDetectsBrokenRules(t *testing.T) {
 		{"half of the voters are enough", broken{halfQuorum: true}, "is held by"},
 		{"a restarted candidate takes over its grant", broken{inherit: true}, "is held by"},
 		{"versions do not matter", broken{ignoreVersion: true}, "acknowledged"},
+		{"a new version keeps the change of the last one", broken{staleChange: true}, "restates"},
 		{"a voter notes nothing of long leases", broken{noNote: true}, "is held by"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -84,9 +84,7 @@ func (c *Core) handleAsk(from string, m *Message) {
 		c.offerSession(candidate, m)
 		return
 	}
-	if c.acked.Less(m.Acked) {
-		c.acked = m.Acked
-	}
+	c.learnAckedFrom(m)
 	c.addVotersOf(m)
 	c.learnIdentity(m)
 	candidate.lastSeen = c.now
@@ -142,13 +140,15 @@ func (c *Core) answer(candidate *peer, m *Message, entries []Entry) {
 		}
 	}
 	c.addLists(entries, m.Inc)
+	acked := c.acked
+	if c.cfg.Durable && !c.broken.old && !c.broken.confirmEarly {
+		acked = c.recorded.Acked
+	}
+	c.addChange(entries, acked)
 	for len(entries) > 0 {
 		n := c.fit(entries)
 		a := c.message(Answer, entries[:n:n])
-		if c.cfg.Durable && !c.broken.old && !c.broken.confirmEarly {
-			a.Acked = c.recorded.Acked
-		}
-		a.To, a.Seq, a.Sent, a.Session = m.Inc, m.Seq, m.Sent, candidate.session
+		a.To, a.Seq, a.Sent, a.Session, a.Acked = m.Inc, m.Seq, m.Sent, candidate.session, acked
 		c.setFormat(&a, m.Inc, m.Hash)
 		if m.Inc != candidate.inc {
 			a.Session = candidate.session + 1
@@ -322,12 +322,7 @@ func (c *Core) nextVoter() time.Duration {
 // SetAcknowledged sets the newest acknowledged version that this node knows. Older versions are ignored. An active node forwards a new
 // version to the voters at once.
 func (c *Core) SetAcknowledged(now time.Duration, v Version) Output {
-	c.begin(now)
-	if c.acked.Less(v) {
-		c.acked = v
-		c.renewNow()
-	}
-	return c.finish()
+	return c.SetRestated(now, v, Version{})
 }
 
 // SetStored sets the newest version that this node has stored.

@@ -381,6 +381,16 @@ func (k *Keeper) SetVersions(ctx context.Context, stored, acked election.Version
 	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.SetAcknowledged(now, acked) })
 }
 
+// SetRestated implements [election.Core.SetRestated].
+func (k *Keeper) SetRestated(ctx context.Context, acked, change election.Version) error {
+	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.SetRestated(now, acked, change) })
+}
+
+// SetUsedEpoch implements [election.Core.SetUsedEpoch].
+func (k *Keeper) SetUsedEpoch(ctx context.Context, epoch uint64) error {
+	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.SetUsedEpoch(now, epoch) })
+}
+
 // HoldPreempt sets whether this node refrains from asking nodes of lower priority to hand over.
 func (k *Keeper) HoldPreempt(ctx context.Context, on bool) error {
 	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.HoldPreempt(now, on) })

@@ -29,10 +29,11 @@ type Notes struct {
 
 // recordNote is the file format of an [election.Record].
 type recordNote struct {
-	Boot     string        `json:"boot"`          // boot to whose clock Until refers
-	Until    time.Duration `json:"until"`         // nanoseconds
-	Lease    time.Duration `json:"longest_lease"` // nanoseconds
-	Acked    string        `json:"acknowledged"`  // EPOCH.INDEX
+	Boot     string        `json:"boot"`            // boot to whose clock Until refers
+	Until    time.Duration `json:"until"`           // nanoseconds
+	Lease    time.Duration `json:"longest_lease"`   // nanoseconds
+	Acked    string        `json:"acknowledged"`    // EPOCH.INDEX
+	Change   string        `json:"change,omitzero"` // EPOCH.INDEX of the change that Acked restates
 	SelfOnly bool          `json:"self_only,omitzero"`
 }
 
@@ -111,6 +112,9 @@ func (n *Notes) readRecord() (x recordNote, r election.Record, err error) {
 	if err == nil && x.Acked != "" {
 		_, err = fmt.Sscanf(x.Acked, "%d.%d", &r.Acked.Epoch, &r.Acked.Index)
 	}
+	if err == nil && x.Change != "" {
+		_, err = fmt.Sscanf(x.Change, "%d.%d", &r.Change.Epoch, &r.Change.Index)
+	}
 	if err != nil {
 		return x, election.Record{}, fmt.Errorf("%s is invalid: %w", n.granted, err)
 	}
@@ -149,7 +153,11 @@ func (n *Notes) write(r election.Record) error {
 			return err
 		}
 	}
-	b, err := json.Marshal(recordNote{n.boot, r.Until, r.Lease, r.Acked.String(), r.SelfOnly})
+	x := recordNote{Boot: n.boot, Until: r.Until, Lease: r.Lease, Acked: r.Acked.String(), SelfOnly: r.SelfOnly}
+	if r.Change != (election.Version{}) {
+		x.Change = r.Change.String()
+	}
+	b, err := json.Marshal(x)
 	if err != nil {
 		return err
 	}

@@ -32,14 +32,14 @@ func TestNotes(t *testing.T) {
 			t.Errorf("%s: %+v, %v, want %+v", what, got, err, want)
 		}
 	}
-	v := election.Version{Epoch: 7, Index: 3}
-	r := election.Record{Until: time.Hour + time.Minute, Lease: 3 * time.Second, Acked: v}
+	v, change := election.Version{Epoch: 7, Index: 3}, election.Version{Epoch: 5, Index: 3}
+	r := election.Record{Until: time.Hour + time.Minute, Lease: 3 * time.Second, Acked: v, Change: change}
 	read("without a file", "", election.Record{})
 	if err := open("").write(r); err != nil {
 		t.Fatal(err)
 	}
 	read("after a restart", "", r)
-	read("after a reboot", "another", election.Record{Until: 3 * time.Second, Lease: 3 * time.Second, Acked: v})
+	read("after a reboot", "another", election.Record{Until: 3 * time.Second, Lease: 3 * time.Second, Acked: v, Change: change})
 
 	// The previous release only knows one of the files.
 	old := open("")
@@ -51,8 +51,8 @@ func TestNotes(t *testing.T) {
 		filetest.Write(t, path, text)
 	}
 	write(old.path, fmt.Sprintf("%s %d\n", old.boot, r.Until+time.Second))
-	read("the release before has run meanwhile", "", election.Record{Until: r.Until + time.Second, Lease: election.LongestLease, Acked: v})
-	read("and the machine was started", "another", election.Record{Until: election.LongestLease, Lease: election.LongestLease, Acked: v})
+	read("the release before has run meanwhile", "", election.Record{Until: r.Until + time.Second, Lease: election.LongestLease, Acked: v, Change: change})
+	read("and the machine was started", "another", election.Record{Until: election.LongestLease, Lease: election.LongestLease, Acked: v, Change: change})
 	if err := os.Remove(old.granted); err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,9 @@
 // one lacks is older than 4.17 and is never applied again. An empty log is not restated and is replaced
 // by any other, so a director that lost its disk never replicates an empty specification.
 //
+// A restatement differs from its change only in the version, so a director that has the change can rebuild it from the two versions
+// ([Replicator.Restated]). Without leases ([Options].Leaseless), nothing is restated: a log then only wins a merge through a change.
+//
 // # Acknowledgement
 //
 // A change is acknowledged when

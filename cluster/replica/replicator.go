@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -53,6 +54,10 @@ type Options struct {
 	// if a majority of voters knows that v is acknowledged, and the lease of v.Epoch was still
 	// held after that. If Confirm is nil, every change is confirmed: a deposed director may then acknowledge a change that is lost.
 	Confirm func(ctx context.Context, v Version) error
+
+	// Leaseless means that several directors can be active at once, and that an active one may lack acknowledged changes. Nothing is
+	// restated then, and a director fetches the changes of the live ones before it orders its own.
+	Leaseless bool
 
 	Timeout time.Duration // limit for a change including replication; default DefaultTimeout
 	Attempt time.Duration // limit for one request; default DefaultAttempt
@@ -163,6 +168,19 @@ func (r *Replicator) Acknowledged(v Version) {
 	_ = r.update(func(l Log) (Log, error) { return l.Acknowledge(v), nil })
 }
 
+// Restated records that another director has restated a change as v. If this director has that change, it stores the same entry as if
+// it had received v.
+func (r *Replicator) Restated(v, change Version) error {
+	return r.update(func(l Log) (Log, error) {
+		e, err := l.Get(change)
+		if err != nil || e.Change != change || !l.Version().Less(v) {
+			return l, nil
+		}
+		e.Version = v
+		return l.with(item{e.Ref(), e}), e.check()
+	})
+}
+
 // Receive stores a change that the active director has ordered. acked is the newest version that it has acknowledged.
 // A nil error means that the change, or a later one based on it, is on this disk.
 func (r *Replicator) Receive(e Entry, acked Version) error {
@@ -193,16 +211,26 @@ func (r *Replicator) Rollback(ctx context.Context, epoch uint64, base, to Versio
 	})
 }
 
-// Activate restates the newest change under epoch, and acknowledges it. It must be called when this director starts an
-// epoch, concurrently with the takeover, and again if it fails. With an empty log it does nothing.
+// Settled reports whether [Replicator.Activate] has nothing left to do in epoch.
+func (r *Replicator) Settled(epoch uint64) bool {
+	l := r.Log()
+	return l.Len() == 0 || !l.Acked().Less(l.Version()) && (r.opts.Leaseless || l.Version().Epoch >= epoch)
+}
+
+// Activate acknowledges the newest change, after restating it under epoch unless [Options].Leaseless is set. It must be called when this
+// director starts an epoch, concurrently with the takeover, and again if it fails. With an empty log it does nothing.
 func (r *Replicator) Activate(ctx context.Context, epoch uint64) (Result, error) {
 	if r.Log().Len() == 0 {
 		return Result{}, r.opts.Store.Lost()
 	}
-	return r.order(ctx, func(l Log) (Log, Entry, bool, error) { return restateHead(l, epoch) })
+	return r.order(ctx, func(l Log) (Log, Entry, bool, error) { return r.restateHead(l, epoch) })
 }
 
-func restateHead(l Log, epoch uint64) (Log, Entry, bool, error) {
+func (r *Replicator) restateHead(l Log, epoch uint64) (Log, Entry, bool, error) {
+	if r.opts.Leaseless { // a newer version of old content would replace the changes that this director lacks
+		e, _ := l.Head()
+		return l, e, true, l.mayOrder(epoch)
+	}
 	next, e, ok, err := l.Restate(epoch)
 	if err == nil && !ok {
 		e, _ = l.Head()
@@ -216,7 +244,7 @@ func (r *Replicator) propose(l Log, epoch uint64, base Version, content []byte, 
 		if err := l.CheckBase(base); err != nil {
 			return l, Entry{}, false, err
 		}
-		return restateHead(l, epoch)
+		return r.restateHead(l, epoch)
 	}
 	if m.When.IsZero() {
 		m.When = r.opts.Now()
@@ -243,6 +271,9 @@ func (r *Replicator) order(ctx context.Context, prepare func(Log) (Log, Entry, b
 	case <-ctx.Done():
 		return Result{}, fmt.Errorf("timed out waiting for another change: %w", context.Cause(ctx))
 	}
+	if r.opts.Leaseless {
+		r.catchUpWithLive(ctx)
+	}
 	if err := ctx.Err(); err != nil {
 		return Result{}, err
 	}
@@ -260,6 +291,9 @@ func (r *Replicator) order(ctx context.Context, prepare func(Log) (Log, Entry, b
 	}
 	res, err := r.distribute(ctx, e)
 	res.Change, res.Unchanged = e.Change, unchanged
+	if r.opts.Leaseless && unchanged && r.Log().Acked() == e.Version {
+		return res, nil // directors of earlier releases may reject its old epoch, although they have it
+	}
 	if err != nil {
 		return res, err
 	}
@@ -349,6 +383,18 @@ func (r *Replicator) CatchUp(ctx context.Context, peer string) error {
 	}
 	r.Acknowledged(d.Acked)
 	return nil
+}
+
+// catchUpWithLive fetches the changes of all live directors. One that does not respond cannot store the next change either, which is
+// reported then.
+func (r *Replicator) catchUpWithLive(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, r.opts.Attempt)
+	defer cancel()
+	var peers sync.WaitGroup
+	for _, peer := range r.opts.Peers.Live() {
+		peers.Go(func() { _ = r.CatchUp(ctx, peer) })
+	}
+	peers.Wait()
 }
 
 func (r *Replicator) request(ctx context.Context, peer string, request []byte) ([]byte, error) {
