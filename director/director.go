@@ -454,13 +454,7 @@ func (d *Director) SetFile(ctx context.Context, f *spec.File) error {
 
 // started is called when this director has become active for a group.
 func (d *Director) started(ctx context.Context, r election.RoleChange) {
-	switch {
-	case !d.Specification.Editable() || r.Group != d.Roles.leading():
-	case r.Continued:
-		go d.Specification.activateAfterSplit(ctx, r.Epoch)
-	default:
-		go d.Specification.activate(ctx, r.Epoch)
-	}
+	wakeup.Signal(d.Specification.activated)
 	if d.Settings.Sync.Enabled && !r.Planned && !r.Continued { // in a planned handover, the last director sends all connections
 		go d.recall.run(ctx, r.Group)
 		go d.recall.removeEnded(ctx, r.Group)

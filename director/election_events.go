@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -44,6 +45,10 @@ func (d *Director) electionEvent(e election.Event) {
 	case election.VersionRefused:
 		d.events.add(slog.LevelWarn, "election", "%s rejects this director: its specification is older than the acknowledged version %v", e.Peer, e.Version)
 		wakeup.Signal(d.unannounced)
+	case election.Restated:
+		if rep := d.Specification.rep; rep != nil {
+			_ = rep.Restated(replica.Version(e.Version), replica.Version(e.Change)) // recheck reports a failing disk, and the event is repeated
+		}
 	case election.HandOverAsked:
 		d.events.add(slog.LevelInfo, "election", "%s requests group %s", e.Peer, e.Group)
 	case election.Contested:

@@ -40,7 +40,7 @@ func (d *Director) makeWay(ctx context.Context, own *gossip.Conns) {
 		return syncing || slices.Contains(m.running[name], self)
 	})
 	for _, g := range d.Roles.Active() {
-		if next := m.successor(g, others, d.Specification.Source()); next != "" {
+		if next := m.successor(g, others, d.Specification); next != "" {
 			d.events.add(slog.LevelInfo, "handover", "group %s: handing over to %s, because this director is being removed", g, next)
 			_ = d.Election.StepDown(ctx, g, next) // it only fails when the election has ended
 		}
@@ -48,10 +48,10 @@ func (d *Director) makeWay(ctx context.Context, own *gossip.Conns) {
 }
 
 // successor returns one of the directors in others that stays in the cluster and can take a group now; "" if there is none.
-func (m *membership) successor(group string, others map[string]gossip.Director, here gossip.Spec) string {
+func (m *membership) successor(group string, others map[string]gossip.Director, here *Specification) string {
 	for _, name := range slices.Sorted(maps.Keys(others)) {
 		x := others[name]
-		if _, unfit := x.Unfit[group]; !unfit && !m.leaving(name) && !m.excluded(name) && hasVersion(x.Spec.Version, here.Acked) {
+		if _, unfit := x.Unfit[group]; !unfit && !m.leaving(name) && !m.excluded(name) && here.copiedTo(&x) {
 			return name
 		}
 	}
@@ -64,7 +64,13 @@ func (d *Director) preferredSuccessor(group string) string {
 	if !slices.ContainsFunc(m.directors, m.leaving) {
 		return ""
 	}
-	return m.successor(group, d.peers.others(), d.Specification.Source())
+	return m.successor(group, d.peers.others(), d.Specification)
+}
+
+// copiedTo reports whether a director has every acknowledged change that this one has, also of sources.
+func (s *Specification) copiedTo(x *gossip.Director) bool {
+	here := s.Source()
+	return (hasVersion(x.Spec.Version, here.Acked) || hasVersion(x.Spec.Version, here.Version)) && hasSources(x.Sources, s.sources.versions())
 }
 
 // hasVersion reports whether an announced version is at least the wanted one. "" precedes all versions.
@@ -86,11 +92,8 @@ func (s *Specification) awaitCopies(ctx context.Context) {
 	defer stop()
 	timeout := time.After(copyTimeout)
 	for {
-		others, here, sources := s.peers.others(), s.Source(), s.sources.versions()
-		maps.DeleteFunc(others, func(_ string, x gossip.Director) bool {
-			return x.Spec.Error != "" ||
-				(hasVersion(x.Spec.Version, here.Acked) || hasVersion(x.Spec.Version, here.Version)) && hasSources(x.Sources, sources)
-		})
+		others := s.peers.others()
+		maps.DeleteFunc(others, func(_ string, x gossip.Director) bool { return x.Spec.Error != "" || s.copiedTo(&x) })
 		if len(others) == 0 {
 			return
 		}

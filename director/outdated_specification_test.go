@@ -50,6 +50,7 @@ func TestResumeOlder(t *testing.T) {
 					}
 				}
 				k := soleVoter(t, s)
+				go s.keepAcknowledged(t.Context())
 				if err := errors.Join(k.SetVersions(t.Context(), election.Version(one.Version()), election.Version{Epoch: 3, Index: 2}), k.SetEligible(t.Context(), "default", true, "")); err != nil {
 					t.Fatal(err)
 				}

@@ -1,6 +1,7 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,9 @@ func (s *Specification) open(dir string) error {
 	for _, damage := range store.Damaged() {
 		s.events.add(slog.LevelError, "spec", "a stored specification is damaged and was set aside: %v", damage)
 	}
-	if s.rep, err = replica.New(replica.Options{Node: s.o.Name, Store: store, Peers: s.peers, Confirm: s.confirm, Logger: s.log.With("component", "replica")}); err != nil {
+	s.rep, err = replica.New(replica.Options{Node: s.o.Name, Store: store, Peers: s.peers, Confirm: s.confirm, Leaseless: s.leaseless(),
+		Logger: s.log.With("component", "replica")})
+	if err != nil {
 		return err
 	}
 	s.peers.node.HandleRequest(gossip.KindReplica, func(ctx context.Context, from string, request []byte) ([]byte, error) {
@@ -68,6 +71,8 @@ func (s *Specification) open(dir string) error {
 	}
 	return nil
 }
+
+func (s *Specification) leaseless() bool { return s.o.Mode == settings.Priority }
 
 // epoch returns the largest epoch known to have been used.
 func (s *Specification) epoch() uint64 {
@@ -89,8 +94,9 @@ func (s *Specification) run(ctx context.Context) {
 	var others sync.WaitGroup
 	defer others.Wait()
 	others.Go(func() { s.followPeers(ctx) })
-	s.versions(ctx)
+	others.Go(func() { s.keepAcknowledged(ctx) })
 	for {
+		s.versions(ctx)
 		select {
 		case <-ctx.Done():
 			return
@@ -106,7 +112,6 @@ func (s *Specification) run(ctx context.Context) {
 			s.stored = make(chan struct{})
 			s.mu.Unlock()
 			s.replaced(ctx) // first, so that a lease for which this version qualifies does not cover the VIPs of an older one
-			s.versions(ctx)
 		}
 	}
 }
@@ -125,12 +130,11 @@ func (s *Specification) followPeers(ctx context.Context) {
 		case <-again.C:
 			s.recheck()
 			s.storeIdentity()
-			if s.rep.Log().HasGap() {
+			if l := s.rep.Log(); l.HasGap() || l.Acked().Less(l.Version()) { // announcements can be seconds late after a partition
 				clear(seen)
 			}
 			s.catchUp(ctx, seen)
 			s.resumeOlder(ctx)
-			s.acknowledgeLate(ctx)
 		}
 	}
 }
@@ -138,9 +142,16 @@ func (s *Specification) followPeers(ctx context.Context) {
 // versions reports the versions stored here to the election.
 func (s *Specification) versions(ctx context.Context) {
 	l := s.rep.Log()
-	if err := s.election.SetVersions(ctx, election.Version(l.Version()), election.Version(l.Acked())); err != nil && ctx.Err() == nil {
-		s.log.Error("failed to update the version in the election", "error", err)
-	}
+	// These calls only fail when the election has ended.
+	_ = s.reportAcked(ctx, l.Acked())
+	_ = s.election.SetVersions(ctx, election.Version(l.Version()), election.Version(l.Acked()))
+	_ = s.election.SetUsedEpoch(ctx, s.epoch())
+}
+
+// reportAcked passes an acknowledged version to the election, with the change that it restates.
+func (s *Specification) reportAcked(ctx context.Context, v replica.Version) error {
+	e, _ := s.rep.Log().Get(v) // which is zero if this director lacks v
+	return s.election.SetRestated(ctx, election.Version(v), election.Version(e.Change))
 }
 
 // catchUp compares the specification with directors that are new, did not respond before, or have a newer one.
@@ -178,8 +189,7 @@ func (s *Specification) catchUpWithin(ctx context.Context, peer string, limit ti
 // lacks reports whether another director has a newer version in force than any that is stored here. It was ordered while this director was
 // stopped or partitioned, which this director may not have noticed.
 func (s *Specification) lacks(version string) bool {
-	v, err := replica.ParseVersion(version)
-	return err == nil && s.rep.Log().Version().Less(v)
+	return s.rep.Log().Version().Less(versionOf(version))
 }
 
 // recheck reports when the disk can no longer store changes, and when it can again.
@@ -220,9 +230,9 @@ var errSuperseded = errors.New("this director is no longer the active one")
 
 // confirm implements Confirm of [replica.Options].
 func (s *Specification) confirm(ctx context.Context, v replica.Version) error {
-	now, changed := s.roles.Leading()
-	if now.Role != election.Active || now.Epoch != v.Epoch {
-		return errSuperseded
+	_, changed := s.roles.Leading()
+	if err := s.confirmRole(ctx, v); err != nil || s.leaseless() { // without leases, no voter could confirm it
+		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -233,76 +243,58 @@ func (s *Specification) confirm(ctx context.Context, v replica.Version) error {
 		case <-ctx.Done():
 		}
 	}()
-	group := s.roles.leading()
-	if s.o.Mode == settings.Lease { // in other modes, no voter could confirm it
-		if err := s.election.Confirm(ctx, group, election.Version(v)); err != nil {
-			return err
-		}
-	}
-	if !s.orders(v.Epoch) || !s.election.Leased(group) {
+	return cmp.Or(s.reportAcked(ctx, v), s.election.Confirm(ctx, s.roles.leading(), election.Version(v)), s.confirmRole(ctx, v))
+}
+
+// confirmRole is like confirm, but does not involve the voters.
+func (s *Specification) confirmRole(_ context.Context, v replica.Version) error {
+	if !s.orders(v.Epoch) || !s.election.Leased(s.roles.leading()) {
 		return errSuperseded
 	}
 	return nil
 }
 
-// orders reports whether this director orders the changes of an epoch.
+// orders reports whether this director may acknowledge the changes of an epoch. Without leases, that includes earlier epochs.
 func (s *Specification) orders(epoch uint64) bool {
 	now, _ := s.roles.Leading()
-	return now.Role == election.Active && now.Epoch == epoch
+	return now.Role == election.Active && (now.Epoch == epoch || s.leaseless() && epoch < now.Epoch)
 }
 
 // abandonLost allows this director, which was forced to become active, to order changes on top of its own version, even if it lacks
 // acknowledged ones.
-func (s *Specification) abandonLost(ctx context.Context, r election.RoleChange) {
+func (s *Specification) abandonLost(_ context.Context, r election.RoleChange) {
 	if s.rep != nil && r.Group == s.roles.leading() {
 		s.rep.GiveUp(r.Epoch)
-		go s.activate(context.WithoutCancel(ctx), r.Epoch)
+		wakeup.Signal(s.activated)
 	}
 }
 
-// activate orders the newest change again after this director has become active.
-func (s *Specification) activate(ctx context.Context, epoch uint64) {
-	if err := s.recordFile(ctx, epoch, false); err != nil {
-		s.events.add(slog.LevelWarn, "spec", "%v", err)
-	}
-	for try := range 5 {
-		res, err := s.rep.Activate(ctx, epoch)
-		if err == nil || ctx.Err() != nil || !s.orders(epoch) {
-			return
-		}
-		if try == 0 {
-			s.events.add(slog.LevelWarn, "spec", "the latest change (%v) is not confirmed in the new epoch yet: %v", res.Version, err)
-		}
+// keepAcknowledged acknowledges the newest change whenever this director is active, until ctx ends: after a takeover, and after a change
+// whose outcome is unknown. The VIPs that a change places are not served before that.
+func (s *Specification) keepAcknowledged(ctx context.Context) {
+	var last uint64 // the epoch of the previous attempt
+	for {
 		select {
 		case <-ctx.Done():
-		case <-time.After(time.Second):
+			return
+		case <-s.activated:
+		case <-time.After(catchUpInterval / 2):
 		}
-	}
-}
-
-// activateAfterSplit is like activate for a director that has stayed active after a split brain. Restating its version discards the changes
-// of the other side, so it first leaves time to fetch those, and only restates a version that is still unacknowledged then.
-func (s *Specification) activateAfterSplit(ctx context.Context, epoch uint64) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(5 * catchUpInterval):
-		if l := s.rep.Log(); l.Acked().Less(l.Version()) && s.orders(epoch) {
-			s.activate(ctx, epoch)
+		epoch, limit := s.roles.activeEpoch(s.roles.leading()), catchUpInterval/2 // other changes wait for a retry
+		first := epoch != 0 && epoch != last
+		if first {
+			last, limit = epoch, replica.DefaultTimeout
+			if err := s.recordFile(ctx, epoch, false); err != nil {
+				s.events.add(slog.LevelWarn, "spec", "%v", err)
+			}
 		}
-	}
-}
-
-// acknowledgeLate tries again to acknowledge a change of this director whose outcome is unknown. Otherwise it would stay so until the next
-// change or failover, and the VIPs that it has placed would not be served.
-func (s *Specification) acknowledgeLate(ctx context.Context) {
-	l := s.rep.Log()
-	v := l.Version()
-	if !l.Acked().Less(v) || !s.orders(v.Epoch) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, catchUpInterval/2) // other changes wait meanwhile
-	defer cancel()
-	if _, err := s.rep.Activate(ctx, v.Epoch); err != nil {
-		s.log.Debug("the latest change is still not acknowledged", "version", v, "error", err)
+		if epoch == 0 || s.rep.Settled(epoch) {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, limit)
+		if res, err := s.rep.Activate(attempt, epoch); err != nil && first && ctx.Err() == nil && s.orders(epoch) {
+			s.events.add(slog.LevelWarn, "spec", "the latest change (%v) is not confirmed in the new epoch yet: %v", res.Version, err)
+		}
+		cancel()
 	}
 }

@@ -123,6 +123,10 @@ func runChaos(w *world, seed int) {
 		w.boot(c.voters...)
 		c.recover()
 	}
+	for _, fault := range []func(){c.missTakeover, c.missChange} {
+		fault()
+		c.recover()
+	}
 }
 
 func (c *chaos) keys() string {
@@ -334,16 +338,57 @@ func (c *chaos) changeElection() {
 		steps = [][2]string{{"lease", pick(c.random, "150ms", "3s")}, {"lease", "350ms"}}
 	}
 	for _, step := range steps {
-		c.mode, c.lease = step[0], step[1]
-		c.logf("change to %s", c.keys())
-		for _, i := range c.random.Perm(len(c.voters)) {
-			c.configure(c.voters[i], c.voters, c.keys())
-			c.shutDown(c.voters[i])
-			c.boot(c.voters[i])
-			time.Sleep(3 * time.Second)
-		}
-		c.recover()
+		c.restartWith(step[0], step[1])
 	}
+}
+
+func (c *chaos) restartWith(mode, lease string) {
+	c.mode, c.lease = mode, lease
+	c.logf("change to %s", c.keys())
+	for _, i := range c.random.Perm(len(c.voters)) {
+		c.configure(c.voters[i], c.voters, c.keys())
+		c.shutDown(c.voters[i])
+		c.boot(c.voters[i])
+		time.Sleep(3 * time.Second)
+	}
+	c.recover()
+}
+
+// missTakeover powers off the leader and then its successor. The first one has every change when it returns, and must serve.
+func (c *chaos) missTakeover() {
+	defer c.pause()()
+	first, others := c.leader()
+	c.powerOff(first)
+	c.until(recovery, "a failover", func() bool { return c.holder() != "" })
+	time.Sleep(5 * time.Second)
+	for _, name := range others {
+		if leader, _, _ := c.director(name).Specification.Leader(context.Background(), true); leader == name {
+			c.powerOff(name)
+			break
+		}
+	}
+	c.boot(first)
+	c.until(recovery, first+" becomes active", func() bool { return c.promote(first, "") == nil })
+	c.boot(c.voters...)
+}
+
+// missChange lets a director take over in mode priority while it lacks a change, which must survive.
+func (c *chaos) missChange() {
+	c.restartWith("priority", c.lease)
+	defer c.pause()()
+	c.allowSplitBrain()
+	outdated := pick(c.random, c.directors()...)
+	others := slices.DeleteFunc(c.directors(), func(name string) bool { return name == outdated })
+	c.partition(outdated, c.voters...)
+	time.Sleep(10 * time.Second)
+	c.add(others[0], "# on one side\n")
+	for _, name := range append(others, outdated) {
+		pick(c.random, c.powerOff, func(string) {})(name)
+	}
+	c.heal()
+	c.boot(outdated)
+	c.wait()
+	c.boot(c.voters...)
 }
 
 func (c *chaos) promoteTwice() {

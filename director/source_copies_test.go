@@ -21,7 +21,8 @@ func (w *world) blockSources(name string) (unblock func()) {
 	}
 }
 
-// New directors that have not fetched a source before the voters change warn of that, and get it from the removed ones.
+// Directors that are being removed keep their groups until a new one has the sources. If one is promoted earlier, it warns of that, and
+// gets them from the removed ones.
 func TestSourceOutlivesAllDirectors(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.found([]string{"d1", "d2", "w1"}, "", "default")
@@ -38,6 +39,11 @@ func TestSourceOutlivesAllDirectors(t *testing.T) {
 			w.boot(name)
 			time.Sleep(3 * time.Second)
 		}
+		time.Sleep(10 * time.Second)
+		if holder := w.holder(); holder != "d1" && holder != "d2" {
+			w.t.Errorf("%q holds the VIP, although only d1 and d2 have the source", holder)
+		}
+		w.must(w.promote("d3", ""))
 		w.until(recovery, "the voters have changed", func() bool {
 			return slices.Equal(w.director("d3").peers.membership().directors, next[:2])
 		})

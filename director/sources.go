@@ -86,7 +86,7 @@ func (x *sources) all() map[string]*sourceLog {
 	return maps.Clone(x.logs)
 }
 
-// log returns the log of a source, and creates it if necessary. It rejects the changes of directors that have been replaced.
+// log returns the log of a source, and creates it if necessary. Under leases, it rejects the changes of replaced directors.
 func (x *sources) log(name string) (*sourceLog, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -98,7 +98,9 @@ func (x *sources) log(name string) (*sourceLog, error) {
 		}
 		x.logs[name] = l
 	}
-	l.Seen(x.s.rep.Log().Epoch())
+	if !x.s.leaseless() {
+		l.Seen(x.s.rep.Log().Epoch())
+	}
 	return l, nil
 }
 
@@ -116,7 +118,8 @@ func (x *sources) openLog(name string) (*sourceLog, error) {
 	for _, damage := range store.Damaged() {
 		x.s.events.add(slog.LevelError, "spec", "a stored version of source %s is damaged and was set aside: %v", name, damage)
 	}
-	rep, err := replica.New(replica.Options{Node: x.s.o.Name, Store: store, Peers: sourcePeers{x.s.peers, name}, Confirm: x.confirm})
+	rep, err := replica.New(replica.Options{Node: x.s.o.Name, Store: store, Peers: sourcePeers{x.s.peers, name}, Confirm: x.s.confirmRole,
+		Leaseless: x.s.leaseless()})
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
@@ -129,14 +132,6 @@ func (x *sources) history(name string) replica.Log {
 		return l.Log()
 	}
 	return replica.Log{}
-}
-
-// confirm implements Confirm of [replica.Options].
-func (x *sources) confirm(_ context.Context, v replica.Version) error {
-	if !x.s.orders(v.Epoch) || !x.s.election.Leased(x.s.roles.leading()) {
-		return errSuperseded
-	}
-	return nil
 }
 
 // sourcePeers sends the requests of one log. They begin with the name of its source and a newline.

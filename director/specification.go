@@ -49,6 +49,7 @@ type Specification struct {
 	sources        *sources
 	seed           *seed         // nil unless this director was standalone before this start
 	peersChanged   chan struct{} // capacity 1: other directors have announced changes
+	activated      chan struct{} // capacity 1: this director has started an epoch
 	recording      sync.Mutex    // held while the content of the file is recorded
 
 	mu         sync.Mutex // guards what follows
@@ -77,9 +78,9 @@ type parsedText struct {
 func newSpecification(o *settings.Options, f *spec.File, path string, log *slog.Logger, events events, peers *peers) *Specification {
 	s := &Specification{o: o, path: path, log: log, events: events, peers: peers, own: f, inForce: f, stored: make(chan struct{}),
 		turn:         make(chan struct{}, 1),
-		peersChanged: make(chan struct{}, 1),
-		emptyPools:   func(*spec.Spec) map[string]string { return nil },
-		source:       gossip.Spec{Source: path, Hash: f.Spec.Hash()}}
+		peersChanged: make(chan struct{}, 1), activated: make(chan struct{}, 1),
+		emptyPools: func(*spec.Spec) map[string]string { return nil },
+		source:     gossip.Spec{Source: path, Hash: f.Spec.Hash()}}
 	s.sources = &sources{s: s, updated: make(chan struct{}, 1), logs: make(map[string]*sourceLog), problems: make(map[string]string)}
 	if f.Replicated {
 		s.source = gossip.Spec{Source: "replicated"} // without a hash, it is not mistaken for a specification without VIPs
@@ -154,7 +155,7 @@ func (s *Specification) Editable() bool { return s.rep != nil }
 func (s *Specification) Log() replica.Log { return s.rep.Log() }
 
 // Named returns the permanent version of a change: the one under which it was first ordered, and which users see. Each director that
-// becomes active orders the newest change again in its own epoch ([replica.Log.Restate]), and Named accepts that version, too.
+// acquires the lease orders the newest change again in its own epoch ([replica.Log.Restate]), and Named accepts that version, too.
 func (s *Specification) Named(version string) string {
 	v, err := replica.ParseVersion(version)
 	if err != nil || s.rep == nil {

@@ -8,9 +8,7 @@ import (
 // The director that stays active after a split brain keeps the changes of the other side, and accepts new ones.
 func TestChangesAfterSplitBrain(t *testing.T) {
 	simulate(t, func(w *world) {
-		w.mu.Lock()
-		w.tolerant = true
-		w.mu.Unlock()
+		w.allowSplitBrain()
 		w.found([]string{"d1", "d2"}, "mode: priority,", "default")
 		w.must(w.promote("d1", "default"))
 		note := func(director, line string) func() bool {
