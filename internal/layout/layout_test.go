@@ -70,7 +70,7 @@ var rules = []struct {
 	{"examples", []string{"lab"}, "runs the labs"},
 	{"director", []string{"arp", "cluster", "controller", "ipvs", "notify", "speaker",
 		"internal/gossip", "internal/plaintext", "internal/program", "internal/risefall",
-		"internal/speckeys"}, "joins the election and the replicated specification with the reconcile loop"},
+		"internal/speckeys", "internal/tcpsockets"}, "joins the election and the replicated specification with the reconcile loop"},
 	{"cmd", []string{""}, "joins everything"},
 }
 
