@@ -8,6 +8,10 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/controller/handover"
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 // blockGroup makes the kernel drop all packets for the VIPs of a group.
@@ -125,4 +129,33 @@ func (g *vipGroups) acceptAnycast() {
 	if g.opts.Fence != nil && hasAnycast(g.file) {
 		g.recordFenceResult(AnycastGroup, g.opts.Fence.Relay(AnycastGroup, math.MaxInt64/2))
 	}
+}
+
+// handoverFence returns the fence for package handover; nil if there is none.
+func (g *vipGroups) handoverFence() handover.Fence {
+	if g.opts.Fence == nil {
+		return nil
+	}
+	return servicesFence{g.opts.Fence, g}
+}
+
+// servicesFence suppresses resets only for groups with services. The clients of a floating address need the resets to learn that their
+// connections have ended.
+type servicesFence struct {
+	Fence
+	g *vipGroups
+}
+
+// Hush implements [handover.Fence]. The caller holds the lock of the groups.
+func (f servicesFence) Hush(group string, d time.Duration) error {
+	vips := make(map[netip.Addr]bool)
+	for _, k := range f.g.keysIn(group) {
+		vips[k.Prefix.Addr()] = true
+	}
+	// A service by the user's own mark may belong to any VIP.
+	balanced := slices.ContainsFunc(f.g.file.Spec.Services, func(s spec.Service) bool { return vips[s.VIP()] || !s.VIP().IsValid() })
+	if len(vips) > 0 && !balanced {
+		return nil
+	}
+	return f.Fence.Hush(group, d)
 }
