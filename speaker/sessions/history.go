@@ -52,6 +52,9 @@ func (r *reasons) watch(e *apiutil.WatchEventMessage_PeerEvent, at time.Time) {
 		if r.last[peer].what == "" {
 			r.last[peer] = reason{what: saidLost, at: at}
 		}
+		if r.lost != nil {
+			go r.lost(e.Peer.State.NeighborAddress) // it calls GoBGP, which may be waiting for this callback
+		}
 		h.total++
 		h.recent, h.last = append(h.recent, at), r.last[peer]
 		return

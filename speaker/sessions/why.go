@@ -3,6 +3,7 @@ package sessions
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -33,6 +34,8 @@ type known struct {
 	last map[string]reason
 	// history records the lost sessions, by router address.
 	history map[string]*history
+	// lost is called in a new goroutine for each lost session; nil for none. It is set before the first session.
+	lost func(router netip.Addr)
 }
 
 // reason is the latest event of a session.

@@ -1,0 +1,45 @@
+package sessions
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/osrg/gobgp/v4/api"
+
+	"github.com/drover-lb/drover/speaker"
+)
+
+// A BFD session must not outlive its BGP session, because its timer would end the next one. GoBGP only shows a new BFD session by its
+// counters.
+func TestLostSessionGetsNewBFD(t *testing.T) {
+	address := self
+	for name, local := range map[string]netip.Addr{"inferred address": {}, "configured address": self} {
+		address = address.Next()
+		address := address
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, s := routerAt(t, address, 65000, ""), New(quit)
+			t.Cleanup(s.Close)
+			cfg := configuration(65001, 65000, "", speaker.Route{Prefix: vip})
+			cfg.BFD, cfg.ConnectRetry, cfg.Peers[0].Address, cfg.Peers[0].LocalAddress = 300, 1, address, local
+			if err := s.Apply(t.Context(), cfg); err != nil {
+				t.Fatal(err)
+			}
+			sent := func() (packets uint64) {
+				s.server.ListBfdPeer(t.Context(), func(_ string, x *api.BfdPeerState) { packets = x.GetBfdAsync().GetTransmittedPackets() })
+				return packets
+			}
+			advertised := func() bool { return state(t, s).State == speaker.Established && paths(t, r)[vip.String()] == "65001" }
+			within(t, func() (bool, any) { return advertised() && sent() >= 3, state(t, s) })
+			if err := r.DeletePeer(t.Context(), &api.DeletePeerRequest{Address: self.String()}); err != nil {
+				t.Fatal(err)
+			}
+			within(t, func() (bool, any) { return sent() < 3, "the old BFD session continues" })
+			again := &api.Peer{Conf: &api.PeerConf{NeighborAddress: self.String(), PeerAsn: 65001}, Transport: &api.Transport{PassiveMode: true}}
+			if err := r.AddPeer(t.Context(), &api.AddPeerRequest{Peer: again}); err != nil {
+				t.Fatal(err)
+			}
+			within(t, func() (bool, any) { return advertised() && sent() > 0, state(t, s) })
+		})
+	}
+}
