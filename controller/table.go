@@ -95,6 +95,7 @@ type table struct {
 	shape       Shape             // the zero value without anycast VIPs, or before the table was listed
 	connections *ConnectionStatus // nil before the table was listed
 	drains      drains
+	absent      absentMembers
 	paths       paths
 	oldPaths    oldPaths
 	replies     replyCounters
@@ -584,7 +585,11 @@ func (t *table) updateDesired(have plan.State) map[opKey]bool {
 // desiredFor returns the desired table, given the table in the kernel.
 func (t *table) desiredFor(have plan.State) plan.State {
 	want := wanted(&t.file.Spec, &t.file.Spec, t.opts.Health.View(), &t.drains, t.paths.asConfigured(have))
-	return t.paths.apply(want, t.drains.released)
+	now := time.Now()
+	if !t.read {
+		t.absent.adopt(&t.file.Spec, have, now)
+	}
+	return t.absent.addTo(t.paths.apply(want, t.drains.released), &t.file.Spec, now)
 }
 
 // vipOf returns the address of a service; invalid for one by the user's own mark.
