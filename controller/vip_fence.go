@@ -136,25 +136,29 @@ func (g *vipGroups) handoverFence() handover.Fence {
 	if g.opts.Fence == nil {
 		return nil
 	}
-	return servicesFence{g.opts.Fence, g}
+	return servicesFence{g.opts.Fence, g.floats}
+}
+
+// floats reports whether a group has VIPs, but no services.
+func (g *vipGroups) floats(group string) bool {
+	vips := make(map[netip.Addr]bool)
+	for _, k := range g.keysIn(group) {
+		vips[k.Prefix.Addr()] = true
+	}
+	// A service by the user's own mark may belong to any VIP.
+	return len(vips) > 0 && !slices.ContainsFunc(g.file.Spec.Services, func(s spec.Service) bool { return vips[s.VIP()] || !s.VIP().IsValid() })
 }
 
 // servicesFence suppresses resets only for groups with services. The clients of a floating address need the resets to learn that their
 // connections have ended.
 type servicesFence struct {
 	Fence
-	g *vipGroups
+	floats func(group string) bool
 }
 
-// Hush implements [handover.Fence]. The caller holds the lock of the groups.
+// Hush implements [handover.Fence].
 func (f servicesFence) Hush(group string, d time.Duration) error {
-	vips := make(map[netip.Addr]bool)
-	for _, k := range f.g.keysIn(group) {
-		vips[k.Prefix.Addr()] = true
-	}
-	// A service by the user's own mark may belong to any VIP.
-	balanced := slices.ContainsFunc(f.g.file.Spec.Services, func(s spec.Service) bool { return vips[s.VIP()] || !s.VIP().IsValid() })
-	if len(vips) > 0 && !balanced {
+	if f.floats(group) {
 		return nil
 	}
 	return f.Fence.Hush(group, d)
