@@ -43,3 +43,14 @@ func TestFallback(t *testing.T) {
 		})
 	}
 }
+
+// Servers with weight 0 keep their slots in mh, so the sorry server needs as many as each of them.
+func TestSorryServerGetsSlots(t *testing.T) {
+	s := threeServers(t, "checks: tcp, scheduler: mh, health: {sorry_server: 10.0.0.99},")
+	svc := &s.Services[0]
+	svc.RealServers[1].Weight = 100
+	table := Intent(s, View{svc.Key: {Sorry: true}})
+	if d := table.Services[0].Find(svc.Health.Sorry.DestKey); d == nil || d.Weight != 100 {
+		t.Errorf("the sorry server is %+v, want weight 100", d)
+	}
+}

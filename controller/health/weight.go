@@ -165,6 +165,12 @@ func (t *Table) Wanted() plan.State {
 				out.Servers = append(out.Servers, d)
 			}
 		}
+		if f.Sorry {
+			// mh falls back by a limited number of random attempts, which could miss a sorry server with few slots.
+			for _, weight := range out.Slots {
+				out.Servers[0].Weight = max(out.Servers[0].Weight, weight)
+			}
+		}
 		services[i] = out
 	}
 	return plan.NewState(services)

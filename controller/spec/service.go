@@ -445,7 +445,7 @@ func (s *serviceReader) servers() {
 			continue
 		}
 		names[d.Name] = raw.Address.Pos
-		refused = refused || d.InForce() == 0 || d.Upper != 0
+		refused = refused || d.Weight == 0 && !d.Drain.On || d.Upper != 0 // a drain sets the fallback flag itself
 		s.svc.RealServers = append(s.svc.RealServers, d)
 	}
 	if !s.schedOK || !s.keyOK {

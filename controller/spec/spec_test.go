@@ -143,6 +143,8 @@ func TestWarnings(t *testing.T) {
 			`f.yaml:3:55: services[0]: scheduler mh drops connections of clients whose server has weight 0 or is above its upper_threshold: set scheduler_flags: [mh-fallback]`},
 		{"sh, threshold", head + "services: [{address: 192.0.2.10, port: 80, scheduler: sh, real_servers: [{address: 10.0.0.1, upper_threshold: 5}]}]\n",
 			`f.yaml:3:55: services[0]: scheduler sh drops connections of clients whose server has weight 0 or is above its upper_threshold: set scheduler_flags: [sh-fallback]`},
+		{"mh, drained",
+			head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, real_servers: [{address: 10.0.0.1, drain: true}, 10.0.0.2]}]\n", ""},
 		{"mh, weight 0, fallback", head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, scheduler_flags: [mh-fallback], real_servers: [{address: 10.0.0.1, weight: 0}]}]\n", ""},
 		{"pool without cluster", head + "services: [{name: web, address: 192.0.2.10, port: 80, pool: web}]\n",
 			`f.yaml:3:61: services[0] ("web"): pool: "web" has no members without cluster: list real_servers, or add cluster: to this file`},
