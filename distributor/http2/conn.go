@@ -2,6 +2,7 @@ package http2
 
 import (
 	"encoding/binary"
+	"time"
 
 	"golang.org/x/net/http2/hpack"
 )
@@ -83,6 +84,8 @@ type Stream struct {
 	ID    uint32
 	Owner any // for the caller
 
+	opened time.Duration // see [Conn.Now]
+
 	window  int64 // bytes that may be sent
 	receive int64 // bytes that the peer may send
 	size    int64 // of the receive window
@@ -101,6 +104,8 @@ type Conn struct {
 	Out []byte
 	// MaxWindow limits the receive window of a stream, which grows up to this size.
 	MaxWindow int64
+	// Now is the time on any monotonic clock. If the caller keeps it current, resets of old streams do not count as a flood.
+	Now time.Duration
 
 	client          bool
 	prefaceReceived bool // the preface has arrived

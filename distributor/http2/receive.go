@@ -8,7 +8,7 @@ import "encoding/binary"
 func (c *Conn) Next(b []byte) (n int, e Event, err error) {
 	n, e, err = c.next(b)
 	if err == nil && c.resets > maxResets {
-		err = &Error{EnhanceYourCalm, "too many streams were reset"}
+		err = c.limitResets()
 	}
 	if err != nil {
 		x := err.(*Error)
@@ -194,7 +194,7 @@ func (c *Conn) peerEnded(s *Stream) {
 // streamError resets a stream on which the peer has violated the protocol (RFC 9113, 5.4.2).
 func (c *Conn) streamError(s *Stream, code ErrCode) Event {
 	c.Reset(s, code)
-	c.countReset()
+	c.countReset(s)
 	return Event{Kind: Reset, Stream: s, Code: code, Violation: true}
 }
 
@@ -231,7 +231,7 @@ func (c *Conn) peerReset(id uint32, b []byte) (Event, error) {
 		return Event{}, c.countOverhead()
 	}
 	c.close(s)
-	c.countReset()
+	c.countReset(s)
 	return Event{Kind: Reset, Stream: s, Code: ErrCode(binary.BigEndian.Uint32(b))}, nil
 }
 

@@ -1,5 +1,9 @@
 package http2
 
+import (
+	"time"
+)
+
 // Limits of streams that a client ends before their response. Each one causes work and, unlike an open stream, does not count against
 // [MaxStreams] (CVE-2023-44487, CVE-2025-8671).
 const (
@@ -7,11 +11,27 @@ const (
 	resetsPerSecond = 100  // in the long run, in addition to one for each complete response
 )
 
+// minHonestAge is the age from which the reset of a stream does not count. The stream has occupied its place for that long, so
+// [MaxStreams] limits the rate of such resets.
+const minHonestAge = 100 * time.Millisecond
+
 // countReset counts a stream that the peer has reset, or has made us reset.
-func (c *Conn) countReset() {
-	if !c.client {
+func (c *Conn) countReset(s *Stream) {
+	if !c.client && c.Now-s.opened < minHonestAge {
 		c.resets++
 	}
+}
+
+// limitResets ends the connection of a client that has reset too many streams. Its open streams are completed first.
+func (c *Conn) limitResets() error {
+	const reason = "too many streams were reset"
+	if len(c.streams) == 0 {
+		return &Error{EnhanceYourCalm, reason}
+	}
+	if !c.Exhausted() {
+		c.GoAway(NoError, reason) // some clients abandon their open streams after any other code
+	}
+	return nil
 }
 
 // maxAbandoned is the number of reset streams whose late frames are recognized. It covers several round trips of [MaxStreams] streams.

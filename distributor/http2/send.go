@@ -13,7 +13,7 @@ func (c *Conn) Open(owner any) *Stream {
 }
 
 func (c *Conn) open(id uint32, owner any) *Stream {
-	s := &Stream{ID: id, Owner: owner, window: c.initial, receive: initialWindow, size: initialWindow, length: -1}
+	s := &Stream{ID: id, Owner: owner, opened: c.Now, window: c.initial, receive: initialWindow, size: initialWindow, length: -1}
 	c.streams[id] = s
 	return s
 }

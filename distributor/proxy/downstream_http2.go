@@ -139,7 +139,7 @@ func (h *http2Session) open(e *http2.Event) {
 func (h *http2Session) streamEnded() {
 	switch c := h.client; {
 	case h.core.Streams() > 0 || c.Closed():
-	case h.ending:
+	case h.ending || h.core.Exhausted():
 		h.writeFrames()
 		c.Linger()
 	case h.w.draining:

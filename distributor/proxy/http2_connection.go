@@ -108,7 +108,7 @@ func (p *http2Conn) renewLimits() {
 		p.forgiven = now
 		p.core.Forgive()
 	}
-	p.core.MaxWindow = maxStreamWindow
+	p.core.Now, p.core.MaxWindow = now, maxStreamWindow
 	if p.w.Crowded() {
 		p.core.MaxWindow = 0 // the windows no longer grow
 	}
