@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"maps"
 	"math/bits"
 	"sync/atomic"
 	"time"
@@ -20,7 +21,10 @@ type Pool struct {
 	// fallbacks is true if some names have addresses of both families.
 	fallbacks bool
 	usable    atomic.Pointer[usable]
-	waiting   atomic.Int64
+
+	index   map[config.Endpoint]int
+	removed map[config.Endpoint]*server // servers of earlier versions that still had requests
+
 	*common
 
 	// Ejected is called when a server is ejected for a time because requests failed, and Restored when it serves again. Both may be nil.
@@ -37,6 +41,7 @@ type Pool struct {
 // common is the state that a pool keeps when it is reloaded, in addition to its servers.
 type common struct {
 	total   atomic.Int64 // active requests
+	waiting atomic.Int64 // places in the queue
 	changes atomic.Int64 // number of changes in which servers may get requests
 
 	suspected atomic.Bool // see [Pool.Suspected]
@@ -80,14 +85,22 @@ type server struct {
 // started with old, call old's Done.
 func New(c *config.Pool, old *Pool) *Pool {
 	p := &Pool{config: c, servers: make([]*server, len(c.Servers)), common: new(common)}
+	p.index = make(map[config.Endpoint]int, len(c.Servers))
 	known := map[config.Endpoint]*server{}
 	if old != nil {
 		p.common = old.common
+		for i := range c.Servers {
+			if s := old.removed[c.Servers[i].Endpoint()]; s != nil {
+				s.forgetHealth()
+			}
+		}
+		maps.Copy(known, old.removed)
 		for i := range old.servers {
 			known[old.config.Servers[i].Endpoint()] = old.servers[i]
 		}
 	}
 	for i := range c.Servers {
+		p.index[c.Servers[i].Endpoint()] = i
 		p.backups = p.backups || c.Servers[i].Backup
 		p.fallbacks = p.fallbacks || c.Servers[i].Fallback
 		if p.servers[i] = known[c.Servers[i].Endpoint()]; p.servers[i] == nil {
@@ -95,12 +108,36 @@ func New(c *config.Pool, old *Pool) *Pool {
 			p.servers[i].changed.Store(time.Now().UnixNano())
 		}
 	}
+	maps.DeleteFunc(known, func(e config.Endpoint, s *server) bool { return p.Index(e) >= 0 || s.active.Load() == 0 })
+	p.removed = known
 	if c.Balance == config.Hashed {
 		p.ring = newRing(c.Servers)
 	}
 	p.refresh(0)
 	return p
 }
+
+// forgetHealth gives a server that returns to its pool the health of a new one.
+func (s *server) forgetHealth() {
+	s.down.Store(false)
+	s.verified.Store(false)
+	s.trial.Store(false)
+	s.fails.Store(0)
+	s.ejections.Store(0)
+	s.until.Store(0)
+	s.changed.Store(time.Now().UnixNano())
+}
+
+// Index returns the index of the server with an address, or -1.
+func (p *Pool) Index(e config.Endpoint) int {
+	if i, ok := p.index[e]; ok {
+		return i
+	}
+	return -1
+}
+
+// Idle reports whether the pool has neither active nor waiting requests.
+func (p *Pool) Idle() bool { return p.total.Load() == 0 && p.Waiting() == 0 }
 
 // usable are the servers that may get requests. It is replaced but never modified.
 type usable struct {
@@ -193,7 +230,7 @@ func (p *Pool) State(server int, now time.Duration) string {
 	return "up"
 }
 
-// Wait reserves a place in the pool's queue and reports whether there was one. The event loops keep the queued requests. Each place needs
+// Wait reserves a place in the pool's queue and reports whether there was one. The caller keeps the queued requests. Each place needs
 // one Leave.
 func (p *Pool) Wait() bool {
 	if p.waiting.Add(1) <= int64(p.config.Queue) {
@@ -270,6 +307,14 @@ const (
 	Failed               // the server could not be reached, closed the connection early, or exceeded a timeout
 	Ended                // neither, for example because the client disconnected
 )
+
+// Cancel undoes the selection of a server that has received nothing.
+func (p *Pool) Cancel(server int) {
+	s := p.servers[server]
+	s.active.Add(-1)
+	p.total.Add(-1)
+	s.tried.Store(0)
+}
 
 // Done ends a request for which Pick selected a server.
 func (p *Pool) Done(server int, how Result, now time.Duration) {

@@ -2,7 +2,7 @@ package proxy
 
 import (
 	"errors"
-	"math/rand/v2"
+	"net/netip"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,15 +20,16 @@ const attempts = 3
 // attempt gets a server of a pool for a request, a mirrored request, a request to an authentication service, or a TCP connection. It
 // chooses the server, waits in the queue if all are busy, has its owner connect, and tries another server after a failure.
 type attempt struct {
-	client *client
-	owner  attemptOwner
-	record *record
-	site   *site
-	pool   int
+	client  *client
+	owner   attemptOwner
+	record  *record
+	poolRef // follows reloads whenever a server is chosen
+	preference
 
-	key      uint64 // for a pool that balances by hash
-	keep     int    // server that has the client's session, or -1
-	optional bool   // the work is dropped instead of waiting, or of using an ejected server
+	key      uint64     // for a pool that balances by hash
+	source   netip.Addr // of the client, as trusted proxies report it
+	session  int        // server that the request's session cookie names, or -1
+	optional bool       // the work is dropped instead of waiting, or of using an ejected server
 
 	// server is non-nil from the choice of a server until release. The pool counts the attempt as active for that time.
 	server         *server
@@ -36,13 +37,12 @@ type attempt struct {
 	dialed         time.Duration // when the server was chosen
 	sent, received int64         // bytes to and from the server
 
-	tries    uint8
-	failures uint8         // used elements of failed
-	failed   [attempts]int // servers that were unreachable
-	avoid    int           // server that has failed last, or -1
+	tries uint8
 
 	timer loop.Timer // belongs to the queue while the attempt waits, and otherwise to the owner
-	place place
+
+	waiter     *waiter       // non-nil while the attempt is in the queue
+	waitsUntil time.Duration // 0: it has not waited since its last connection
 }
 
 // attemptOwner is the protocol-specific part of an attempt.
@@ -57,18 +57,23 @@ type attemptOwner interface {
 
 // aim sets the pool. q describes the request or connection.
 func (a *attempt) aim(c *client, s *site, pool int, q *route.Request) {
-	a.client, a.site, a.pool, a.keep, a.avoid = c, s, pool, -1, -1
+	a.client, a.site, a.pool, a.source = c, s, pool, q.Client
+	a.keep, a.avoid, a.session = -1, -1, -1
 	if p := a.config(); p.Balance == config.Hashed {
 		a.key = q.Key(&p.Hash)
 	}
 }
 
-func (a *attempt) config() *config.Pool    { return &a.site.file.Pools[a.pool] }
-func (a *attempt) balancer() *balance.Pool { return a.site.pools[a.pool] }
+// moveTo continues with another version of the pool. The attempt must have no server.
+func (a *attempt) moveTo(to poolRef) {
+	a.preference, a.session = a.translate(a.poolRef, to), a.memberIn(to, a.session)
+	a.poolRef = to
+}
 
-// begin makes the first try. It does not take a server that has just become free from those that wait for one.
+// begin makes the first try. It does not take a connection that has just become free from those that wait for one.
 func (a *attempt) begin() {
-	if w := a.client.w; len(w.queues) > 0 && w.servesQueue(a.balancer()) && a.enqueue() {
+	if q := a.client.w.retrying; q != nil && q == a.queue() {
+		a.wait(true)
 		return
 	}
 	a.try()
@@ -76,61 +81,67 @@ func (a *attempt) begin() {
 
 // try chooses a server and connects to it. Afterwards, the attempt has a server, waits in the queue, or has given up.
 func (a *attempt) try() {
-	w := a.client.w
+	if current := a.client.w.site; a.site != current {
+		if to, ok := a.in(current); ok {
+			a.moveTo(to)
+		}
+	}
 	for {
 		switch outcome := a.choose(); {
 		case outcome == balance.Down:
 			a.giveUp(failure{cause: causeNoServer})
 			return
 		case outcome == balance.Full:
-			a.wait(causeQueueFull)
+			a.wait(false)
+			return
+		case a.connect():
 			return
 		}
-		opened, err := a.owner.connect()
-		switch {
-		case err == nil && opened:
-			w.counts.Opened.Add(1)
-			w.host.available(w.Now())
-		case err == nil:
-			w.counts.Reused.Add(1)
-		case a.postpone(err), a.recordFailure(failure{cause: causeUnreachable, err: err}, true):
-			if a.tries > 0 {
-				continue
-			}
-			a.wait(causeNoResources)
-			return
-		}
-		a.dequeue()
-		return
 	}
 }
 
-// choose selects a server: the one that has the client's session, unless a server has failed the request.
+// choose selects a server.
 func (a *attempt) choose() balance.Outcome {
 	w := a.client.w
-	picker, outcome := w.picker(a.site, a.pool), balance.Down
-	if a.keep >= 0 && a.avoid < 0 && a.failures == 0 {
-		a.member, outcome = a.keep, picker.Keep(w.Now(), a.keep)
-	}
-	switch {
-	case outcome != balance.Down:
-	case a.failures == attempts-1:
-		failed := a.failed
-		a.member, outcome = picker.Last(w.Now(), rand.Uint64(), a.key, failed[:a.failures])
-	default:
-		a.member, outcome = picker.Pick(w.Now(), rand.Uint64(), a.key, a.avoid)
-	}
+	member, outcome := a.pick(w.picker(a.site, a.pool), w.Now(), a.key)
 	if outcome != balance.Picked {
 		return outcome
 	}
-	a.server, a.dialed = w.serverOf(a.site, a.pool, a.member), w.Now()
-	if a.optional && a.balancer().State(a.member, w.Now()) != "up" {
-		a.release(balance.Ended)
+	if a.optional && a.balancer().State(member, w.Now()) != "up" {
+		a.balancer().Cancel(member)
 		return balance.Down
 	}
-	a.tries++
-	a.record.sentTo(a.pool, a.member)
+	a.assign(member)
 	return outcome
+}
+
+// assign takes a server that the pool already counts as active.
+func (a *attempt) assign(member int) {
+	w := a.client.w
+	a.member, a.server, a.dialed = member, w.serverOf(a.site, a.pool, member), w.Now()
+	a.tries++
+	a.record.sentTo(w, a.poolRef, member)
+}
+
+// connect has the owner connect to the chosen server. It returns false if another server must be chosen at once.
+func (a *attempt) connect() bool {
+	w := a.client.w
+	opened, err := a.owner.connect()
+	switch {
+	case err == nil && opened:
+		w.counts.Opened.Add(1)
+		w.host.available(w.Now())
+	case err == nil:
+		w.counts.Reused.Add(1)
+	case a.postpone(err), a.recordFailure(failure{cause: causeUnreachable, err: err}, true):
+		if a.tries == 0 {
+			a.wait(true)
+			return true
+		}
+		return false
+	}
+	a.waitsUntil = 0
+	return true
 }
 
 // postpone handles a connection that has failed for a temporary reason, which does not count against the server: this host lacks resources,
@@ -172,7 +183,10 @@ func (a *attempt) recordFailure(f failure, repeatable bool) (retry bool) {
 	if result == balance.Failed {
 		a.server.logFailure(a.client.w, f, a.config().Name)
 	}
-	a.release(result)
+	a.returnServer(result)
+	if w, p := a.client.w, a.poolRef; p.balancer().Waiting() > 0 {
+		w.Do(func() { w.serveQueue(p) }) // the retry comes first
+	}
 	a.avoid = -1
 	switch {
 	case !retry:
@@ -194,7 +208,7 @@ func (a *attempt) giveUp(f failure) {
 // stop ends the attempt in any state.
 func (a *attempt) stop(how balance.Result) {
 	a.client.w.StopTimer(&a.timer)
-	a.dequeue()
+	a.stopWaiting()
 	a.release(how)
 }
 
@@ -202,7 +216,7 @@ func (a *attempt) stop(how balance.Result) {
 func (a *attempt) release(how balance.Result) {
 	if a.server != nil {
 		a.returnServer(how)
-		a.client.w.serveQueue(a.balancer())
+		a.client.w.serveQueue(a.poolRef)
 	}
 }
 
@@ -214,7 +228,17 @@ func (a *attempt) returnServer(how balance.Result) {
 }
 
 // mustClose reports whether the attempt uses a server whose connections must be closed, because it is down.
-func (a *attempt) mustClose() bool { return a.server != nil && a.balancer().MustClose(a.member) }
+func (a *attempt) mustClose() bool {
+	if a.server == nil {
+		return false
+	}
+	current, ok := a.in(a.client.w.site)
+	if !ok {
+		return false
+	}
+	member := a.memberIn(current, a.member)
+	return member >= 0 && current.balancer().MustClose(member)
+}
 
 // startTimer calls the owner's timerExpired after d.
 func (a *attempt) startTimer(d time.Duration) { a.client.w.StartTimer(&a.timer, d, a) }
@@ -222,8 +246,8 @@ func (a *attempt) startTimer(d time.Duration) { a.client.w.StartTimer(&a.timer, 
 // Expired implements [loop.Expirer].
 func (a *attempt) Expired() {
 	defer a.client.Rescue()
-	if a.place.queue != nil {
-		a.tryFromQueue()
+	if a.waiter != nil {
+		a.pollQueue()
 		return
 	}
 	a.owner.timerExpired()

@@ -21,6 +21,7 @@ const (
 	causeNoResources        // this host cannot open a connection, and the queue is full
 	causeUnreachable        // no connection was established
 	causeUnprocessed        // the server has declared that it did not process the request
+	causeNotKept            // the same, but the body is no longer available for another attempt
 	causeBrokenOff          // the connection has ended before the response
 	causeReset              // the server has reset the stream
 	causeInvalid            // the response violates the protocol
@@ -43,6 +44,7 @@ var refusals = [causes]refusal{
 	causeNoResources:  {http.StatusServiceUnavailable, stats.QueueFull, "the proxy cannot open more connections"},
 	causeUnreachable:  {http.StatusBadGateway, stats.Unreachable, "no server is reachable"},
 	causeUnprocessed:  {http.StatusBadGateway, stats.BrokenOff, textBrokenOff},
+	causeNotKept:      {http.StatusServiceUnavailable, stats.BrokenOff, "the server did not process the request; send it again"},
 	causeBrokenOff:    {http.StatusBadGateway, stats.BrokenOff, textBrokenOff},
 	causeReset:        {http.StatusBadGateway, stats.BrokenOff, textBrokenOff},
 	causeInvalid:      {http.StatusBadGateway, stats.BadResponse, "the server sent an invalid response"},

@@ -103,7 +103,7 @@ func (m *mirror) responseBody(p message.Part) {
 
 // roundTripFailed implements [requester].
 func (m *mirror) roundTripFailed(f failure) {
-	if f.cause <= causeUnprocessed { // no server has the copy
+	if f.cause <= causeNotKept { // no server has the copy
 		m.drop()
 		return
 	}

@@ -53,6 +53,7 @@ func Adopt(f *config.File, fds []int, log *slog.Logger) (*Proxy, error) {
 	}
 	p := &Proxy{log: log, site: s, tickets: keys, issued: issued, engine: config.EngineEpoll}
 	p.watchFailures(s)
+	s.activateQueues()
 	threads := f.Distributor.Threads
 	if threads == 0 {
 		threads = processors()
@@ -186,6 +187,7 @@ func (p *Proxy) reload(f *config.File) (changed bool, err error) {
 	}
 	p.site = s
 	p.watchFailures(s)
+	s.activateQueues()
 	if p.stopping {
 		return false, nil
 	}

@@ -1,129 +1,233 @@
 package proxy
 
 import (
-	"time"
+	"container/list"
+	"net/netip"
+	"slices"
+	"sync"
 
 	"github.com/drover-lb/drover/distributor/balance"
 )
 
-// queue has the attempts of one loop that wait for a server of a pool, oldest first. The pool limits the length of all loops' queues.
+// queue has the attempts that wait for a server of a pool. All loops share it, and it survives reloads. Clients take turns, each with its
+// oldest attempt. The loop that releases a server chooses it for the next attempt, and notifies the loop of that attempt.
 type queue struct {
-	w           *worker
-	pool        *balance.Pool
-	first, last *attempt
-	scheduled   bool // Flush will be called
+	mu      sync.Mutex // guards everything below, the lanes, and the waiters
+	target  poolRef    // the latest version of the pool
+	picker  *balance.Picker
+	lanes   []*lane
+	clients map[netip.Addr]*list.List // the waiters of each client, oldest first
+	most    int                       // no client has more waiters
+	tickets uint64
 }
 
-// place is the place of an attempt in a queue.
-type place struct {
-	queue          *queue // nil: the attempt does not wait
-	previous, next *attempt
-	until          time.Duration
+// lane has the waiters that accept the same servers. If the first one gets no server, neither do the others.
+type lane struct {
+	laneKey
+	turns   list.List // of *turn; the first one is next
+	clients map[netip.Addr]*turn
 }
 
-const (
-	// queueInterval is how often a waiting attempt tries again without an event in its own loop: other loops release servers, too.
-	queueInterval = 100 * time.Millisecond
-	// maxOvertaken is how many attempts that wait for the server of their session may be passed at once by those behind them.
-	maxOvertaken = 64
-)
+type laneKey struct {
+	preference // for queue.target
+	// starved is the loop that has failed to open a connection for these waiters, or nil. Only it can tell when to try again.
+	starved *worker
+}
 
-// wait keeps the attempt in the queue, or adds it. If there is no room, it gives up with the given cause.
-func (a *attempt) wait(otherwise cause) {
-	if !a.enqueue() {
-		a.giveUp(failure{cause: otherwise})
+// turn has the waiters of one client in a lane.
+type turn struct {
+	waiters list.List // oldest first
+	ticket  uint64    // orders the turns of different lanes
+	inLane  *list.Element
+}
+
+// waiter is the place of an attempt in a queue. It counts against the length of the queue until it is displaced or leaves.
+type waiter struct {
+	attempt *attempt // only for its own loop
+	w       *worker
+	queue   *queue
+	client  netip.Addr
+	key     uint64
+
+	lane             *lane // nil after it has got a server or lost its place
+	inTurn, inClient *list.Element
+
+	displaced bool
+	granted   poolRef // the pool that counts member as active; zero unless a server was chosen
+	member    int
+}
+
+// use makes the queue choose servers from another version of its pool.
+func (q *queue) use(target poolRef) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, l := range q.lanes {
+		l.preference = l.translate(q.target, target)
 	}
+	q.target, q.picker = target, target.balancer().Picker()
 }
 
-func (a *attempt) enqueue() bool {
-	w, pool := a.client.w, a.balancer()
-	if a.place.queue == nil {
-		if a.optional || !pool.Wait() {
-			return false
-		}
-		q := w.queues[pool]
-		if q == nil {
-			q = &queue{w: w, pool: pool}
-			w.queues[pool] = q
-		}
-		a.place = place{queue: q, previous: q.last, until: w.Now() + a.config().QueueTimeout}
-		if q.last != nil {
-			q.last.place.next = a
-		} else {
-			q.first = a
-		}
-		q.last = a
+// add gives x a place, and reports whether there was one. key refers to the pool from. If first is true, x is ahead of the other waiters of
+// its client.
+func (q *queue) add(x *waiter, key laneKey, from poolRef, first bool) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.target.balancer().Wait() && !q.displace(x.client) {
+		return false
 	}
-	a.startTimer(min(queueInterval, a.place.until-w.Now()))
+	key.preference = key.translate(from, q.target)
+	x.lane = q.laneOf(key)
+	t := x.lane.clients[x.client]
+	if t == nil {
+		q.tickets++
+		t = &turn{ticket: q.tickets}
+		x.lane.clients[x.client], t.inLane = t, x.lane.turns.PushBack(t)
+	}
+	all := q.clients[x.client]
+	if all == nil {
+		all = list.New()
+		q.clients[x.client] = all
+	}
+	if first {
+		x.inTurn, x.inClient = t.waiters.PushFront(x), all.PushFront(x)
+	} else {
+		x.inTurn, x.inClient = t.waiters.PushBack(x), all.PushBack(x)
+	}
+	q.most = max(q.most, all.Len())
 	return true
 }
 
-// dequeue leaves the queue, if the attempt waits.
-func (a *attempt) dequeue() {
-	p := a.place
-	q := p.queue
-	if q == nil {
-		return
+func (q *queue) laneOf(key laneKey) *lane {
+	for _, l := range q.lanes {
+		if l.laneKey == key {
+			return l
+		}
 	}
-	a.place = place{}
-	q.pool.Leave()
-	if p.previous != nil {
-		p.previous.place.next = p.next
-	} else {
-		q.first = p.next
+	l := &lane{laneKey: key, clients: map[netip.Addr]*turn{}}
+	q.lanes = append(q.lanes, l)
+	return l
+}
+
+// displace takes the newest place of the client with the most places, unless that would leave it with fewer than the newcomer.
+func (q *queue) displace(newcomer netip.Addr) bool {
+	wanted := 1
+	if own := q.clients[newcomer]; own != nil {
+		wanted += own.Len()
 	}
-	if p.next != nil {
-		p.next.place.previous = p.previous
-	} else {
-		q.last = p.previous
+	if q.most <= wanted {
+		return false
 	}
-	if q.first == nil {
-		delete(q.w.queues, q.pool)
+	var longest *list.List
+	q.most = 0
+	for _, all := range q.clients {
+		if all.Len() > q.most {
+			longest, q.most = all, all.Len()
+		}
+	}
+	if q.most <= wanted {
+		return false
+	}
+	x := longest.Back().Value.(*waiter)
+	q.unlink(x)
+	x.displaced = true
+	x.w.Do(x.Flush)
+	return true
+}
+
+func (q *queue) unlink(x *waiter) {
+	l, all := x.lane, q.clients[x.client]
+	t := l.clients[x.client]
+	x.lane = nil
+	all.Remove(x.inClient)
+	t.waiters.Remove(x.inTurn)
+	if all.Len() == 0 {
+		delete(q.clients, x.client)
+	}
+	if t.waiters.Len() == 0 {
+		l.turns.Remove(t.inLane)
+		delete(l.clients, x.client)
+	}
+	if l.turns.Len() == 0 {
+		q.lanes = slices.DeleteFunc(q.lanes, func(other *lane) bool { return other == l })
 	}
 }
 
-// tryFromQueue tries again, unless the attempt has waited too long.
-func (a *attempt) tryFromQueue() {
-	defer a.client.Rescue()
-	if a.client.w.Now() >= a.place.until {
-		a.giveUp(failure{cause: causeQueueTimeout})
-		return
+// leave frees the place of x. Afterwards, no other loop changes x.
+func (q *queue) leave(x *waiter) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if x.lane != nil {
+		q.unlink(x)
 	}
-	a.try()
-}
-
-// serveQueue offers a server that has become free to the queue of its pool, after the current event.
-func (w *worker) serveQueue(p *balance.Pool) {
-	if len(w.queues) == 0 {
-		return
-	}
-	if q := w.queues[p]; q != nil && !q.scheduled {
-		q.scheduled = true
-		w.FlushLater(q)
+	if !x.displaced {
+		q.target.balancer().Leave()
 	}
 }
 
-// servesQueue reports whether the queue of a pool is about to get a server.
-func (w *worker) servesQueue(p *balance.Pool) bool {
-	q := w.queues[p]
-	return q != nil && q.scheduled
-}
-
-// Flush implements [loop.Flusher].
-func (q *queue) Flush() {
-	q.scheduled = false
-	for a, overtaken := q.first, 0; a != nil && overtaken < maxOvertaken; {
-		next := a.place.next
-		a.tryFromQueue()
-		if a.place.queue != nil {
-			if a.keep < 0 && a.avoid < 0 {
-				return // it would have taken any server
+// dispatch gives the free servers to the waiters whose turn it is. w is the calling loop.
+func (q *queue) dispatch(w *worker) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	var space [8]*lane
+	open := space[:0]
+	for _, l := range q.lanes {
+		if l.starved == nil || l.starved == w && w.retrying != q {
+			open = append(open, l)
+		}
+	}
+	for len(open) > 0 {
+		next := 0
+		for i, l := range open {
+			if l.next().ticket < open[next].next().ticket {
+				next = i
 			}
-			overtaken++
 		}
-		if next != nil && next.place.queue != q { // it has ended together with a
-			next = q.first
+		// After a shortage, the next waiter only tries when this one has connected.
+		if l := open[next]; !q.serve(l, w) || l.turns.Len() == 0 || l.starved != nil {
+			open = slices.Delete(open, next, next+1)
 		}
-		a = next
+	}
+}
+
+func (l *lane) next() *turn { return l.turns.Front().Value.(*turn) }
+
+// serve ends the wait of the next waiter of a lane, and reports whether it has. If the pool has no servers left, the waiter gets none.
+func (q *queue) serve(l *lane, w *worker) bool {
+	t := l.next()
+	x := t.waiters.Front().Value.(*waiter)
+	member, outcome := l.pick(q.picker, w.Now(), x.key)
+	if outcome == balance.Full {
+		return false
+	}
+	if outcome == balance.Picked {
+		x.granted, x.member = q.target, member
+	}
+	q.tickets++
+	t.ticket = q.tickets
+	l.turns.MoveToBack(t.inLane)
+	q.unlink(x)
+	if l.starved != nil {
+		w.retrying = q
+	}
+	if x.w == w {
+		w.FlushLater(x)
+	} else if !x.w.Do(x.Flush) && outcome == balance.Picked {
+		q.target.balancer().Cancel(member)
+	}
+	return true
+}
+
+// Flush implements [loop.Flusher]. It continues the attempt after it has got a server, or has lost its place.
+func (x *waiter) Flush() {
+	if x.w.retrying == x.queue {
+		x.w.retrying = nil
+	}
+	starved := false
+	if a := x.attempt; a != nil {
+		a.resumeFromQueue()
+		starved = a.waiter != nil
+	}
+	if !starved {
+		x.queue.dispatch(x.w)
 	}
 }

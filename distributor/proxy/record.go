@@ -9,16 +9,17 @@ import (
 
 // record has the data about a request or a TCP connection that is logged and counted when it ends.
 type record struct {
-	site   *site       // route and pool are indexes in this site; nil if there is no request
-	seen   *stats.Site // counters to update; nil if a reload has removed the listener
-	began  time.Duration
-	first  time.Duration // when the response began
-	line   []byte        // beginning of the access log line, if any
-	route  int32         // -1: none
-	pool   int32         // -1: not sent to a pool
-	member int32         // index of the server in the pool
-	tries  uint8
-	status int16 // of the response; 0: none has begun
+	site       *site       // route is an index in this site; nil if there is no request
+	seen       *stats.Site // counters to update; nil if a reload has removed the listener
+	began      time.Duration
+	first      time.Duration // when the response began
+	line       []byte        // beginning of the access log line, if any
+	route      int32         // -1: none
+	target     poolRef       // zero: not sent to a pool. After a reload, it can belong to a later site
+	targetSeen *stats.Site   // counters for target; may be nil
+	member     int32         // index of the server in the pool
+	tries      uint8
+	status     int16 // of the response; 0: none has begun
 
 	received, sent int64  // bytes of the bodies, or of a connection
 	user           string // authenticated user
@@ -38,7 +39,7 @@ func (w *worker) accepted(ln *listener) {
 
 // newRecord returns a record that starts now.
 func (w *worker) newRecord(s *site) record {
-	rec := record{site: s, began: clock(), route: -1, pool: -1}
+	rec := record{site: s, began: clock(), route: -1}
 	if s == w.site {
 		rec.seen = w.seen
 	}
@@ -88,8 +89,14 @@ func (w *worker) beginLine(entry *accesslog.Request) []byte {
 }
 
 // sentTo records the server to which a request is sent.
-func (rec *record) sentTo(pool, member int) {
-	rec.pool, rec.member = int32(pool), int32(member)
+func (rec *record) sentTo(w *worker, p poolRef, member int) {
+	rec.target, rec.member, rec.targetSeen = p, int32(member), nil
+	switch p.site {
+	case w.site:
+		rec.targetSeen = w.seen
+	case rec.site:
+		rec.targetSeen = rec.seen
+	}
 	rec.tries++
 }
 
@@ -103,14 +110,12 @@ func (w *worker) completeRecord(rec *record, refused string) {
 		return
 	}
 	status, took := int(rec.status), clock()-rec.began
-	if seen := rec.seen; seen != nil {
-		if rec.route >= 0 {
-			seen.Routes[rec.route].Answered(status, took)
-		}
-		if rec.pool >= 0 && refused == "" {
-			seen.Pools[rec.pool].Answered(status, took)
-			seen.Servers[rec.pool][rec.member].Answered(status, took)
-		}
+	if rec.seen != nil && rec.route >= 0 {
+		rec.seen.Routes[rec.route].Answered(status, took)
+	}
+	if seen := rec.targetSeen; seen != nil && refused == "" {
+		seen.Pools[rec.target.pool].Answered(status, took)
+		seen.Servers[rec.target.pool][rec.member].Answered(status, took)
 	}
 	if rec.line != nil {
 		o := accesslog.Outcome{Status: status, Refused: refused, Duration: took, Received: rec.received, Sent: rec.sent, User: rec.user}
@@ -120,8 +125,8 @@ func (w *worker) completeRecord(rec *record, refused string) {
 		if rec.route >= 0 {
 			o.Route = s.file.Routes[rec.route].Name
 		}
-		if rec.pool >= 0 {
-			p := &s.file.Pools[rec.pool]
+		if rec.target.site != nil {
+			p := rec.target.config()
 			o.Pool, o.Server = p.Name, p.Servers[rec.member].Name
 		}
 		if rec.tries > 1 {

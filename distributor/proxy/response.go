@@ -94,6 +94,10 @@ func (x *exchange) roundTripFailed(f failure) {
 		x.finish(conclusion{kind: stalled, code: message.Cancel, refused: true, why: r.why})
 	case x.responding || f.cause == causeReset && x.forwardsReset(f.code):
 		x.finish(conclusion{kind: broken, code: f.resetCode(), refused: true, why: r.why})
+	case f.cause == causeNotKept && x.version == versionHTTP2:
+		x.finish(conclusion{kind: broken, code: message.Refused, refused: true, why: r.why})
+	case f.cause == causeNotKept:
+		x.refuseWith([]byte(retrySoon), r.status, r.why, r.text)
 	case f.cause == causeReset && x.grpc:
 		x.reply(&ownResponse{status: r.status, content: r.text, grpcStatus: grpcStatusOfReset(f.code), refusal: r})
 	default:

@@ -19,7 +19,6 @@ type roundTrip struct {
 	header     []byte           // packed request, while it must still be sent or can be repeated
 	body       spool            // the body so far, likewise
 	repeatable bool             // header and body are complete copies of what was sent
-	session    int              // server that the request's session cookie names, or -1
 	active     time.Duration    // when either side last made progress, not counting bytes that were merely sent
 
 	safe, toHead bool // of the method
@@ -76,9 +75,12 @@ type progress struct {
 	last    time.Duration // when it last took any
 }
 
-// keepBody is how much of a request body is kept until the response of an HTTP/2 server begins. Such a server can declare that it did not
-// process the request.
-const keepBody = 64 << 10
+// A request body is kept until the response of an HTTP/2 server begins, because the server can declare that it did not process the request.
+// These limits apply to the part that the server's window has let through.
+const (
+	keepBody        = 1 << 20  // the window of Go's server
+	keepBodyCrowded = 64 << 10 // the default window
+)
 
 // prepare sets the pool and the requester for a request on behalf of x, whose steps are running.
 func (t *roundTrip) prepare(x *exchange, pool int, to requester, rec *record) {
@@ -96,10 +98,6 @@ func (t *roundTrip) start(r *message.Request) {
 	t.safe, t.toHead = r.Safe(), string(r.Method) == "HEAD"
 	t.chunked, t.upgrade = r.Body && r.Length < 0, r.Upgrade
 	t.private = authenticatesConnection(&r.Header, "Authorization") || authenticatesConnection(&r.Header, "Proxy-Authorization")
-	if t.config().H2C {
-		t.large = hasLargeHeader(r)
-		t.exclusive = t.needsOwnConnection(r)
-	}
 	t.ended = t.ended || !r.Body
 	t.live, t.repeatable = r, true
 	t.begin()
@@ -114,7 +112,7 @@ func (t *roundTrip) connect() (opened bool, err error) {
 	srv := t.client.connectionsTo(t.server, t.private)
 	var ready bool
 	if srv.h2c {
-		t.up, ready, opened, err = srv.openStream(t)
+		t.up, ready, opened, err = srv.openStream(t, t.request())
 	} else {
 		t.up, opened, err = srv.openConnection(t)
 		ready = true
@@ -130,15 +128,21 @@ func (t *roundTrip) connect() (opened bool, err error) {
 	return opened, nil
 }
 
+// request returns the header of a request that must still be sent. It is valid until the next call for any round trip of the worker.
+func (t *roundTrip) request() *message.Request {
+	if t.live != nil {
+		return t.live
+	}
+	r := &t.client.w.repeated
+	r.Unpack(t.header)
+	return r
+}
+
 // transmit sends the header, and the body so far.
 func (t *roundTrip) transmit() {
-	w, r := t.client.w, t.live
-	if r == nil {
-		r = &w.repeated
-		r.Unpack(t.header)
-	}
+	w := t.client.w
 	t.transmitted = true
-	t.up.sendHeader(r)
+	t.up.sendHeader(t.request())
 	if !t.done && t.body.used() {
 		t.up.sendBody(t.body.part(w))
 	}
@@ -155,11 +159,11 @@ func (t *roundTrip) transmit() {
 
 // worthKeeping reports whether a failure could lead to a retry, after n more bytes of the body.
 func (t *roundTrip) worthKeeping(n int) bool {
-	n += len(t.body.data)
-	if t.server.h2c {
-		return n <= keepBody
+	if s, multiplexed := t.up.(*http2Upstream); multiplexed {
+		passed := len(t.body.data) - s.held.len()
+		return passed <= keepBodyCrowded || passed <= keepBody && !t.client.w.Crowded()
 	}
-	return !t.up.connected() || t.safe && t.reused && n == 0
+	return !t.up.connected() || t.safe && t.reused && n+len(t.body.data) == 0
 }
 
 func (t *roundTrip) forgetRequest() {
@@ -289,7 +293,10 @@ func (t *roundTrip) upstreamFailed(f failure) {
 	case causeBrokenOff, causeReset, causeInvalid:
 		f.excused = f.excused || t.provoked()
 	case causeUnprocessed:
-		f.excused = f.excused || t.large || !t.repeatable
+		if !t.repeatable {
+			f.cause = causeNotKept
+		}
+		f.excused = f.excused || t.large
 		// A server that limits the requests per connection still serves the first one.
 		t.exclusive = t.exclusive || t.tries == attempts-1
 	default:

@@ -1,8 +1,11 @@
 package proxy
 
 import (
+	"container/list"
 	"crypto/tls"
 	"log/slog"
+	"maps"
+	"net/netip"
 
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/config"
@@ -14,6 +17,10 @@ type site struct {
 	file   *config.File
 	routes *route.Table
 	pools  []*balance.Pool
+	queues []*queue // by index of the pool
+
+	poolIndex map[string]int       // by name
+	removed   map[string]poolState // pools of earlier sites that still had requests
 
 	sessions []*sessions // by index of the pool; nil for pools without sticky sessions
 	files    *files
@@ -40,20 +47,47 @@ func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *s
 		s.limiters = limitersOf(f, s.limiters)
 	}
 	s.certificates = s.files.tls.served
-	for i := range f.Pools {
-		var before *balance.Pool
-		if old != nil {
-			for j := range old.file.Pools {
-				if old.file.Pools[j].Name == f.Pools[i].Name {
-					before = old.pools[j]
-				}
-			}
-		}
-		s.pools = append(s.pools, balance.New(&f.Pools[i], before))
-		s.sessions = append(s.sessions, sessionsOf(&f.Pools[i]))
-		logEjections(s.pools[i], &f.Pools[i], log)
-	}
+	s.addPools(old, log)
 	return s, nil
+}
+
+// poolState is what a pool keeps over reloads.
+type poolState struct {
+	balancer *balance.Pool
+	queue    *queue
+}
+
+// addPools creates the pools. They inherit the state of those with the same names in old, which may be nil.
+func (s *site) addPools(old *site, log *slog.Logger) {
+	known := map[string]poolState{}
+	if old != nil {
+		maps.Copy(known, old.removed)
+		for name, i := range old.poolIndex {
+			known[name] = poolState{old.pools[i], old.queues[i]}
+		}
+	}
+	s.poolIndex = make(map[string]int, len(s.file.Pools))
+	for i := range s.file.Pools {
+		c := &s.file.Pools[i]
+		before := known[c.Name]
+		delete(known, c.Name)
+		if before.queue == nil {
+			before.queue = &queue{clients: map[netip.Addr]*list.List{}}
+		}
+		s.poolIndex[c.Name] = i
+		s.pools, s.queues = append(s.pools, balance.New(c, before.balancer)), append(s.queues, before.queue)
+		s.sessions = append(s.sessions, sessionsOf(c))
+		logEjections(s.pools[i], c, log)
+	}
+	maps.DeleteFunc(known, func(_ string, p poolState) bool { return p.balancer.Idle() })
+	s.removed = known
+}
+
+// activateQueues makes the queues choose from the pools of this site.
+func (s *site) activateQueues() {
+	for i, q := range s.queues {
+		q.use(poolRef{s, i})
+	}
 }
 
 // listenerTLS returns the TLS configuration of a listener, or nil.

@@ -28,6 +28,9 @@ func (s *spool) add(w *worker, p message.Part) {
 // used reports whether there is anything to pass on.
 func (s *spool) used() bool { return len(s.data) > s.taken || s.end }
 
+// len returns the number of bytes to pass on.
+func (s *spool) len() int { return len(s.data) - s.taken }
+
 func (s *spool) size() int { return cap(s.data) + cap(s.trailers) }
 
 // part returns the content. Its trailers are valid until the next call for any spool of the worker.

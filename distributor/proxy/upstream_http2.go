@@ -25,6 +25,8 @@ type http2Link struct {
 	exclusive bool // it has a request that must not share it: see needsOwnConnection
 	retired   bool // it takes no new requests
 
+	reserved int // sum of [http2Upstream.reserved] of its open streams
+
 	resets, resetsBefore int // streams that either side has reset since resetsSince, and in the period before
 	resetsSince          time.Duration
 	tinyFrames           int // see allowTinyFrame
@@ -47,6 +49,8 @@ const (
 	// defaults of nginx, gRPC and Tomcat.
 	maxSharedHeader, maxSharedField, maxSharedFields = 8 << 10, 4 << 10, 96
 
+	// maxSharedBody is the largest request body on a shared connection, except for gRPC calls.
+	maxSharedBody = 64 << 10
 	// Servers also close connections with many resets; Netty after 200 in 30 s. A link is replaced well before.
 	maxLinkResets, linkResetPeriod = 64, 30 * time.Second
 	// maxResetsAtRisk limits the sum of recent resets and open streams, because clients can cancel all of those at once.
@@ -59,7 +63,7 @@ const (
 // needsOwnConnection reports whether a request would put others on its connection at risk. Besides a large header, that is a body that can
 // use up the window of the connection while the server does not read it, or that can have trailers. gRPC servers keep that window open.
 func (t *roundTrip) needsOwnConnection(r *message.Request) bool {
-	return t.large || r.Body && (r.Has("trailer") || !t.claimsStream && (r.Length < 0 || r.Length > keepBody))
+	return t.large || r.Body && (r.Has("trailer") || !t.claimsStream && (r.Length < 0 || r.Length > maxSharedBody))
 }
 
 // hasLargeHeader reports whether the header of a request may exceed the limits of an HTTP/2 server.
@@ -69,8 +73,13 @@ func hasLargeHeader(r *message.Request) bool {
 }
 
 // openStream assigns a stream to t. If it is not ready, the link calls [roundTrip.transmit] later.
-func (srv *server) openStream(t *roundTrip) (_ upstream, ready, opened bool, err error) {
+func (srv *server) openStream(t *roundTrip, r *message.Request) (_ upstream, ready, opened bool, err error) {
+	t.large = hasLargeHeader(r)
+	t.exclusive = t.exclusive || t.needsOwnConnection(r)
 	s := &http2Upstream{trip: t, left: message.Unknown}
+	if r.Body && !t.exclusive && !t.claimsStream {
+		s.reserved = int(r.Length)
+	}
 	s.owner = s
 	if opened, err = s.assign(srv); err != nil {
 		return nil, false, false, err
@@ -83,7 +92,7 @@ func (s *http2Upstream) assign(srv *server) (opened bool, err error) {
 	t := s.trip
 	var h *http2Link
 	for _, other := range srv.links {
-		if other.admits(t.exclusive) {
+		if other.admits(t.exclusive) && other.hasWindow(s.reserved) {
 			h = other
 			break
 		}
@@ -118,6 +127,11 @@ func (h *http2Link) admits(exclusive bool) bool {
 
 func (h *http2Link) hasRoom() bool {
 	return h.core.Room() && h.core.Streams()+h.resets+h.resetsBefore < maxResetsAtRisk
+}
+
+// hasWindow reports whether a body of this size can be sent even if the server never reads those of the other streams.
+func (h *http2Link) hasWindow(size int) bool {
+	return size == 0 || h.core.Streams() == 0 || h.core.Window()-h.reserved-h.held >= size
 }
 
 // stalled reports whether the server has stopped taking data, for example because one request has used up the connection's window.
@@ -188,7 +202,7 @@ func (h *http2Link) openWaiting() {
 	for len(h.opening) > 0 {
 		s := h.opening[0]
 		s.leaveOpening()
-		if !h.hasRoom() {
+		if !h.hasRoom() || !h.hasWindow(s.reserved) {
 			opened, err := s.assign(h.server)
 			if err != nil {
 				s.trip.connectionLost(err, false)
@@ -339,6 +353,7 @@ type http2Upstream struct {
 	answered   bool       // the final header has arrived
 	bodiless   bool       // the response has no content, even if the server sends some
 	left       int64      // bytes of the response body that are still expected, or message.Unknown
+	reserved   int        // bytes of the request body that are still to come, and have a claim to the window of the connection
 	tinyFrames int32      // see allowTinyFrame
 }
 
@@ -364,6 +379,7 @@ func (s *http2Upstream) sendHeader(r *message.Request) {
 	}
 	h.prepare()
 	s.core = h.core.Open(s)
+	h.reserved += s.reserved
 	s.trip.sent += int64(size)
 	h.core.WriteRequest(s.core, r, scheme)
 	h.flushIfLarge()
@@ -382,7 +398,15 @@ func (s *http2Upstream) sendBody(p message.Part) {
 		return
 	}
 	s.trip.sent += int64(len(p.Data))
+	s.unreserve(len(p.Data))
 	s.send(p)
+}
+
+// unreserve gives up the claim of an open stream to n bytes of the window.
+func (s *http2Upstream) unreserve(n int) {
+	n = min(n, s.reserved)
+	s.reserved -= n
+	s.link.reserved -= n
 }
 
 // allowTinyFrame counts a frame with a single byte, and reports whether it can be sent without risking the requests of others.
@@ -536,6 +560,7 @@ func (s *http2Upstream) abort(code message.ResetCode) {
 	if s.core != nil {
 		open := h.core.Streams()
 		s.core.Owner = nil
+		s.unreserve(s.reserved)
 		s.reset(code)
 		if h.core.Streams() < open {
 			h.countReset()

@@ -31,9 +31,9 @@ type worker struct {
 	connections  *connectionCounts  // shared by all event loops
 	hurries      bool               // idle HTTP/1 clients are closed, too: see drainConnections
 	draining     bool
-	queues       map[*balance.Pool]*queue // only those that are not empty
-	nextShed     time.Duration            // see shed
-	loggedRarely time.Duration            // see logRarely
+	retrying     *queue        // one of its waiters is about to try again after a shortage of resources
+	nextShed     time.Duration // see shed
+	loggedRarely time.Duration // see logRarely
 
 	counts *stats.Loop
 	seen   *stats.Site       // counters for the current site
@@ -86,7 +86,6 @@ func (w *worker) use(s *site) {
 	w.site = s
 	if w.counts == nil {
 		w.counts = new(stats.Loop)
-		w.queues = map[*balance.Pool]*queue{}
 		w.TurnEnded, w.Panicked = w.turnEnded, func() { w.counts.Panics.Add(1) }
 		w.Copied, w.Spliced = w.counts.Copied.Add, w.counts.Spliced.Add
 	}
