@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certfile"
@@ -14,17 +15,35 @@ import (
 
 // clientAuthorities are the CA certificates for client certificates.
 type clientAuthorities struct {
-	pool *x509.CertPool
-	id   []byte // identifies them in session tickets
+	pool  *x509.CertPool
+	id    []byte          // identifies them in session tickets
+	roots map[string]bool // by their DER encoding
+}
+
+// validUntil returns when the last of the verified chains of a client expires. It is zero if the authorities accept none of them.
+func (a *clientAuthorities) validUntil(chains [][]*x509.Certificate) (until time.Time) {
+	for _, chain := range chains {
+		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if a.roots[string(chain[len(chain)-1].Raw)] && first.NotAfter.After(until) {
+			until = first.NotAfter
+		}
+	}
+	return until
+}
+
+// authorities returns the current content of the files of auth.
+func (t *siteTLS) authorities(auth *config.ClientAuth) *clientAuthorities {
+	return *t.clientCAs[auth.CA].value.Load()
 }
 
 func readClientAuthorities(path string) (*clientAuthorities, error) {
 	list, err := certfile.Authorities(path, true)
-	h := sha256.New()
+	h, roots := sha256.New(), map[string]bool{}
 	for _, c := range list {
 		h.Write(c.Raw)
+		roots[string(c.Raw)] = true
 	}
-	return &clientAuthorities{certfile.Pool(list), h.Sum([]byte("client_auth "))}, err
+	return &clientAuthorities{certfile.Pool(list), h.Sum([]byte("client_auth ")), roots}, err
 }
 
 // requestCertificates makes base, the configuration of a listener, request client certificates for the server names that need them.
@@ -54,12 +73,12 @@ func (t *siteTLS) verifying(base *tls.Config, auth *config.ClientAuth) func() *t
 		tls *tls.Config
 	}
 	var current atomic.Pointer[version]
-	source, mode := t.clientCAs[auth.CA], tls.RequireAndVerifyClientCert
+	mode := tls.RequireAndVerifyClientCert
 	if auth.Optional {
 		mode = tls.VerifyClientCertIfGiven
 	}
 	return func() *tls.Config {
-		now := *source.value.Load()
+		now := t.authorities(auth)
 		v := current.Load()
 		if v == nil || v.of != now {
 			v = &version{now, base.Clone()}

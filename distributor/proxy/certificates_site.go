@@ -73,10 +73,10 @@ func (t *siteTLS) upstream(pool int, server *config.Server) *tls.Config {
 	return u.byHost[""]
 }
 
-// reread reads all changed files again.
-func (t *siteTLS) reread(log *slog.Logger) {
+// reread reads all changed files again, and reports whether one of them verifies clients.
+func (t *siteTLS) reread(log *slog.Logger) (clients bool) {
 	for _, x := range t.clientCAs {
-		x.reread(log)
+		clients = x.reread(log) || clients
 	}
 	for _, s := range t.served {
 		if s != nil {
@@ -88,6 +88,7 @@ func (t *siteTLS) reread(log *slog.Logger) {
 			u.reread(log)
 		}
 	}
+	return clients
 }
 
 // DamagedFiles returns the certificate files of f that can be read only in part. A starting distributor uses that part.

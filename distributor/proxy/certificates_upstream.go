@@ -17,6 +17,8 @@ type upstreamTLS struct {
 	roots    *followed[*x509.CertPool] // nil: the authorities of the host
 	pair     *followed[tls.Certificate]
 	sessions sessionCache
+	// version identifies the files at the last reload. Connections that were made with others are not used again.
+	version string
 }
 
 // newUpstreamTLS returns nil for a pool without TLS.
@@ -27,6 +29,7 @@ func newUpstreamTLS(p *config.Pool) (_ *upstreamTLS, err error) {
 	}
 	u := &upstreamTLS{}
 	u.sessions.reset()
+	u.version = fmt.Sprint(stampsOf([]string{t.CA, t.Cert, t.Key}))
 	if t.CA != "" {
 		u.roots, err = followFiles(func() (*x509.CertPool, error) {
 			list, err := certfile.Authorities(t.CA, false)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/clientcert"
@@ -17,18 +18,22 @@ type client struct {
 	w        *worker
 	listener *listener
 	from     netip.AddrPort
-	proxied  bool // a PROXY protocol header must come first
+	protocol config.Protocol // of the listener when the client connected
+	proxied  bool            // a PROXY protocol header must come first
+	relay    *relay          // non-nil after that header
 
 	secure      *hello // nil without TLS
 	certificate *clientcert.Identity
+	expires     time.Duration // when the certificate does; 0: there is none
 
-	counted   bool      // against the connection limit of its listener
+	counted   *listener // whose connection limit the connection counts against; may be nil
+	limit     int       // that applied when the connection was counted; 0: none
 	overLimit bool      // the client has too many connections
 	private   []*server // connections that servers have tied to this one
 }
 
 func (w *worker) newClient(ln *listener, from netip.AddrPort) *client {
-	return &client{w: w, listener: ln, from: from, proxied: within(ln.config().ProxyFrom, from.Addr())}
+	return &client{w: w, listener: ln, from: from, protocol: ln.protocol(), proxied: within(ln.config().ProxyFrom, from.Addr())}
 }
 
 // adopt starts to serve the socket, and reports whether that has succeeded.
@@ -45,9 +50,7 @@ func (c *client) adopt(fd int, h loop.Handler) bool {
 func (c *client) watchClose() { c.OnClose(c.closed) }
 
 func (c *client) closed() {
-	if c.counted {
-		c.w.connections.change(c.listener.Address, c.from.Addr(), -1)
-	}
+	c.uncount()
 	for _, srv := range c.private {
 		srv.retire()
 	}

@@ -14,6 +14,11 @@ type hello struct {
 	name        []byte
 	protocols   []string
 	certificate *x509.Certificate // verified client certificate; nil: none
+
+	// The result of a handshake that the distributor has completed:
+	version   uint16
+	requested bool                  // the client was asked for a certificate
+	chains    [][]*x509.Certificate // that have verified it
 }
 
 // Protocol implements [route.ALPN].

@@ -145,6 +145,9 @@ func (d *http1Downstream) readHeader(b []byte) int {
 		err = r.Parse(b)
 	}
 	switch {
+	case d.certificateExpired():
+		d.dismiss()
+		return len(b)
 	case err == nil:
 		d.begin(r)
 		return r.Size

@@ -108,6 +108,11 @@ func resetCodeOf(e *http2.Event) message.ResetCode {
 func (h *http2Session) open(e *http2.Event) {
 	w, c := h.w, h.client
 	h.awaited = false
+	if c.certificateExpired() {
+		h.core.Reset(e.Stream, http2.RefusedStream)
+		h.dismiss()
+		return
+	}
 	if h.held > maxHeld || w.Crowded() && h.buffered() > maxHeldCrowded {
 		w.counts.Refuse(stats.MemoryLimit)
 		h.core.Reset(e.Stream, http2.RefusedStream)

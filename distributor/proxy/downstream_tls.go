@@ -4,13 +4,14 @@ import (
 	"crypto/tls"
 	"net/netip"
 
-	"github.com/drover-lb/drover/distributor/internal/clientcert"
+	"github.com/drover-lb/drover/distributor/config"
 )
 
 // tlsDownstream is the handler of an HTTPS client until the end of the TLS handshake.
 type tlsDownstream struct {
 	*client
-	input input // the PROXY protocol header
+	input input            // the PROXY protocol header
+	rules *config.Listener // at the start of the handshake
 }
 
 // acceptTLS starts the TLS handshake with a client, or first reads the PROXY protocol header.
@@ -28,6 +29,7 @@ func (w *worker) acceptTLS(ln *listener, fd int, from netip.AddrPort) {
 func (d *tlsDownstream) startHandshake() {
 	d.limitConnections()
 	if !d.Closed() {
+		d.rules = d.listener.config()
 		d.Secure(d.listener.site.listenerTLS(d.listener.index), d.handshakeEnded)
 	}
 }
@@ -50,9 +52,11 @@ func (d *tlsDownstream) handshakeEnded(state tls.ConnectionState, err error) {
 	}
 	w.accepted(c.listener)
 	c.secure = &hello{name: []byte(state.ServerName), protocols: []string{state.NegotiatedProtocol}}
-	if len(state.VerifiedChains) > 0 {
-		c.secure.certificate = state.PeerCertificates[0]
-		c.certificate = clientcert.New(c.secure.certificate)
+	c.secure.version, c.secure.chains = state.Version, state.VerifiedChains
+	c.secure.requested = d.rules.ClientAuthFor(c.secure.name) != nil
+	if !c.admissible() { // the configuration has changed during the handshake
+		c.Close()
+		return
 	}
 	if state.NegotiatedProtocol == "h2" {
 		c.speakHTTP2()

@@ -77,5 +77,9 @@ func (f *files) reread(log *slog.Logger) {
 func (p *Proxy) ReadChangedFiles() {
 	s := p.current()
 	s.files.reread(p.log)
-	s.files.tls.reread(p.log)
+	if s.files.tls.reread(p.log) {
+		for _, w := range p.workers {
+			w.Do(func() { w.readmitClients(false) })
+		}
+	}
 }

@@ -164,13 +164,41 @@ func (x *connectionCounts) change(listener netip.AddrPort, client netip.Addr, n 
 // countConnection counts the connection until it is closed, and returns by how much the client exceeds its limit. Trusted proxies are
 // exempt, because they forward many clients.
 func (c *client) countConnection() int {
+	c.limit = c.connectionLimit()
+	if c.limit == 0 {
+		return 0
+	}
+	c.counted = c.listener
+	c.watchClose()
+	return max(c.w.connections.change(c.listener.Address, c.from.Addr(), 1)-c.limit, 0)
+}
+
+// connectionLimit returns how many connections the client may have; 0: any number.
+func (c *client) connectionLimit() int {
 	l := c.listener.config()
 	if l.MaxOfClient == 0 || within(l.ForwardedFrom, c.from.Addr()) {
 		return 0
 	}
-	c.counted = true
-	c.watchClose()
-	return max(c.w.connections.change(c.listener.Address, c.from.Addr(), 1)-l.MaxOfClient, 0)
+	return l.MaxOfClient
+}
+
+func (c *client) uncount() {
+	if c.counted != nil {
+		c.w.connections.change(c.counted.Address, c.from.Addr(), -1)
+		c.counted = nil
+	}
+}
+
+// recount applies a changed connection limit. The excess connections no longer count, so that the others stay within the limit.
+func (c *client) recount() {
+	if c.proxied || c.connectionLimit() == c.limit && (c.counted == nil || c.counted == c.listener) {
+		return
+	}
+	c.uncount()
+	c.overLimit = c.countConnection() > 0
+	if c.overLimit {
+		c.uncount()
+	}
 }
 
 // limitConnections marks a client that has too many connections, so that its requests are rejected. If it has twice as many as allowed, the

@@ -48,7 +48,7 @@ func (c *client) connectionsTo(shared *server, tie bool) *server {
 func (a *attempt) tiedMember() int {
 	for i := len(a.client.private) - 1; i >= 0; i-- {
 		for member := range a.config().Servers {
-			if endpointOf(a.config(), member) == a.client.private[i].endpoint {
+			if a.endpoint(member) == a.client.private[i].endpoint {
 				return member
 			}
 		}

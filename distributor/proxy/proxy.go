@@ -159,7 +159,8 @@ func (w *worker) open(fresh []*loop.Listener) error {
 	return nil
 }
 
-// Reload applies f to all new requests. Connections stay open. If it fails, the previous configuration stays in effect.
+// Reload applies f to all new requests. Connections stay open, unless f would refuse them; those end after their current requests. If
+// Reload fails, the previous configuration stays in effect.
 func (p *Proxy) Reload(f *config.File) error {
 	changed, err := p.reload(f)
 	if changed { // a socket that is still to be closed would take connections from a new one on its address
@@ -194,9 +195,14 @@ func (p *Proxy) reload(f *config.File) (changed bool, err error) {
 	fresh, changed := p.useSockets(f, opened)
 	for i, w := range p.workers {
 		w.Do(func() {
+			reread := s.files != w.site.files // otherwise only the servers have changed
 			w.use(s)
 			if err := w.open(fresh[i]); err != nil {
 				p.log.Error("failed to serve a listener", "error", err)
+			}
+			if reread {
+				w.readmitClients(changed)
+				w.closeDown()
 			}
 		})
 	}

@@ -41,10 +41,9 @@ routes: [{pool: a}]
 `, back)
 	for _, protocol := range []string{"http", "tcp"} {
 		_, at := serve(t, fmt.Sprintf(file, ", protocol: "+protocol))
-		_, port, _ := net.SplitHostPort(at)
 		for header, want := range map[string]string{
-			"PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n": "PROXY TCP4 192.0.2.1 127.0.0.1 1234 " + port + "\r\nGET / HTTP/1.1\r\n",
-			string(proxyproto.Append(nil, 2, netip.MustParseAddrPort("[2001:db8::1]:5"), netip.MustParseAddrPort("[::1]:80"))): "PROXY TCP6 2001:db8::1 ::ffff:127.0.0.1 5 " + port + "\r\nGET / HTTP/1.1\r\n",
+			"PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n": "PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\nGET / HTTP/1.1\r\n",
+			string(proxyproto.Append(nil, 2, netip.MustParseAddrPort("[2001:db8::1]:5"), netip.MustParseAddrPort("[::1]:80"))): "PROXY TCP6 2001:db8::1 ::1 5 80\r\nGET / HTTP/1.1\r\n",
 			"": "",
 		} {
 			c := nettest.Dial(t, at)

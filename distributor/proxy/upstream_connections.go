@@ -39,12 +39,15 @@ type endpoint struct {
 	secure  bool
 	tls     config.ServerTLS
 	host    string // only with TLS, where it can be the server name
+	files   string // see [upstreamTLS.version]
 }
 
-func endpointOf(p *config.Pool, member int) endpoint {
+func (ref poolRef) endpoint(member int) endpoint {
+	p := ref.config()
 	e := endpoint{address: p.Servers[member].Endpoint(), h2c: p.H2C}
 	if p.TLS != nil {
 		e.secure, e.tls, e.host = true, *p.TLS, p.Servers[member].Host
+		e.files = ref.site.files.tls.pools[ref.pool].version
 	}
 	return e
 }
@@ -109,7 +112,7 @@ func (a *attempt) proxyHeader() []byte {
 	if version == 0 {
 		return nil
 	}
-	return proxyproto.Append(nil, version, a.client.from, a.client.local())
+	return proxyproto.Append(nil, version, a.client.from, a.client.destination())
 }
 
 // dialTCP opens a connection to the chosen server, and sends first.

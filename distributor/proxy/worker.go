@@ -96,7 +96,7 @@ func (w *worker) use(s *site) {
 		w.pickers = append(w.pickers, s.pools[i].Picker())
 		var servers []*server
 		for j := range s.file.Pools[i].Servers {
-			a := endpointOf(&s.file.Pools[i], j)
+			a := poolRef{s, i}.endpoint(j)
 			if known[a] == nil {
 				if known[a] = w.known[a]; known[a] == nil {
 					known[a] = &server{endpoint: a}
@@ -118,14 +118,14 @@ func (w *worker) picker(s *site, pool int) *balance.Picker {
 	if s == w.site {
 		return w.pickers[pool]
 	}
-	return s.pools[pool].Picker() // the request has arrived before a reload, or its listener was removed
+	return s.pools[pool].Picker() // a reload has removed the pool
 }
 
 func (w *worker) serverOf(s *site, pool, member int) *server {
 	if s == w.site {
 		return w.servers[pool][member]
 	}
-	e := endpointOf(&s.file.Pools[pool], member)
+	e := poolRef{s, pool}.endpoint(member)
 	if srv := w.known[e]; srv != nil {
 		return srv
 	}
