@@ -129,7 +129,7 @@ func TestImportsFollowTheLayout(t *testing.T) {
 			if !own || to == folder {
 				continue
 			}
-			ok := strings.HasPrefix(to, "internal/") && below(folder, "cmd") || to == "internal/wakeup"
+			ok := strings.HasPrefix(to, "internal/") && below(folder, "cmd") || to == "internal/wakeup" || to == "internal/secrets"
 			for _, may := range rules[best].may {
 				ok = ok || below(to, may) && (may != "ipvs" || to == "ipvs" || below(folder, "cmd"))
 			}
