@@ -114,12 +114,6 @@ func (g *vipGroups) syncStatus() *SyncStatus {
 	return s
 }
 
-// ServerConnection is a TCP connection known to a real server. Existing programs require a separate type.
-type ServerConnection handover.ServerConnection
-
-// Asked describes a request to the real servers.
-type Asked = handover.Asked
-
 // loop is the groups as a [handover.Loop].
 type loop struct{ g *vipGroups }
 
@@ -221,71 +215,4 @@ type ConnectionStatus struct {
 // connection with its next packet, after sync_refresh_period at the earliest, and idle ones never. Introduce returns at once.
 func (c *Controller) Introduce() {
 	wakeup.Signal(c.introduce)
-}
-
-// Adopt adds connections that the kernel is missing, and returns their number. It only considers VIPs of groups for which this director is
-// active. The last active director may have failed before it sent these connections. Adopt works for a few seconds after a change of role,
-// while the kernel accepts connections from other directors.
-func (c *Controller) Adopt(ctx context.Context, list []ServerConnection) (int, error) {
-	return c.recall(ctx, func(h *handover.Handover) (int, error) {
-		c.adopting = time.Now()
-		return h.Adopt(ctx, reported(list))
-	})
-}
-
-// adoptWaiting completes recent calls of Adopt after a change of the table.
-func (c *Controller) adoptWaiting(ctx context.Context) {
-	if c.adopting.IsZero() {
-		return
-	}
-	if time.Since(c.adopting) > handover.OverlapFor {
-		c.adopting = time.Time{} // this call discards the rest
-	}
-	switch n, err := c.groups.recall(ctx, func(h *handover.Handover) (int, error) { return h.AdoptWaiting(ctx) }); {
-	case err != nil:
-		c.log.Warn("failed to recover connections from the real servers, some may break", "error", err)
-	case n > 0:
-		c.log.Info("connections recovered from the real servers after their first checks", "connections", n)
-	}
-}
-
-// Ended makes the kernel stop counting closed connections to real servers as active, and returns their number. The last active director may
-// have failed before it reported their end. list is the response of the real servers. Ended works for as long as [Controller.Adopt].
-func (c *Controller) Ended(ctx context.Context, q Asked, list []ServerConnection) (int, error) {
-	return c.recall(ctx, func(h *handover.Handover) (int, error) { return h.Ended(ctx, q, reported(list)) })
-}
-
-// reported converts connections that real servers have reported.
-func reported(list []ServerConnection) []handover.ServerConnection {
-	out := make([]handover.ServerConnection, len(list))
-	for i, x := range list {
-		out[i] = handover.ServerConnection(x)
-	}
-	return out
-}
-
-// recall calls f in the loop.
-func (c *Controller) recall(ctx context.Context, f func(*handover.Handover) (int, error)) (int, error) {
-	type result struct {
-		n   int
-		err error
-	}
-	done := make(chan result, 1)
-	call := func() {
-		n, err := c.groups.recall(ctx, f)
-		done <- result{n, err}
-	}
-	select {
-	case c.recalls <- call:
-	case <-c.done:
-		return 0, errStopped
-	case <-ctx.Done():
-		return 0, context.Cause(ctx)
-	}
-	select {
-	case r := <-done:
-		return r.n, r.err
-	case <-c.done:
-		return 0, errStopped
-	}
 }

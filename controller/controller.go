@@ -48,7 +48,7 @@ type Controller struct {
 	delayedPass  *time.Timer   // fires when a delayed full reconciliation is due
 	requests     chan chan *Status
 	introduce    chan struct{} // capacity 1: a director has joined
-	recalls      chan func()   // calls of Adopt and Ended
+	recalls      chan func()   // functions to call in the loop
 	ready        chan struct{}
 	done         chan struct{}
 
@@ -60,7 +60,6 @@ type Controller struct {
 	loaded   time.Time
 	rejected error // why the latest file was rejected
 	rejectAt time.Time
-	adopting time.Time // of the last call of Adopt; zero once its connections are no longer awaited
 
 	tick     *time.Ticker
 	started  time.Time
@@ -316,7 +315,6 @@ func (c *Controller) pass(ctx context.Context) {
 	}
 	c.summary.setTable(c.table)
 	silent := c.groups.endPass(ctx)
-	c.adoptWaiting(ctx)
 
 	c.passes++
 	c.lastPass, c.lastTook = begin, time.Since(begin)
@@ -334,7 +332,6 @@ func (c *Controller) pass(ctx context.Context) {
 // updateTable reconciles only the table.
 func (c *Controller) updateTable(ctx context.Context) {
 	c.table.update(ctx)
-	c.adoptWaiting(ctx)
 	c.summary.setTable(c.table)
 	c.summary.flush()
 }

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -31,6 +33,7 @@ type drains struct {
 	listed    map[owned.Server]listedServer // real servers in requested, as last listed
 	unsaved   bool                          // records differ from the state file
 	timer     *time.Timer                   // for the next step
+	census    conntable.Census              // of the sockets of the real servers; other goroutines use it too
 }
 
 // listedServer is a real server as listed by the kernel.
@@ -160,22 +163,15 @@ func (t *table) stepDrains(now time.Time) {
 			if !requested.On && !was {
 				continue
 			}
-			x, listed := d.listed[k]
-			switch {
-			case listed:
-			case !t.wants(k) && !d.verdicts[k].Remove && t.downSince(k, now.Add(-cmp.Or(requested.Settle, spec.DefaultSettle))): // no connection can be left
-				listed = true
-			default:
-				x.counts = d.verdicts[k].Counts // as last seen
-			}
 			counts := roles.counts(s, groups)
-			x.counts.Known = listed && x.weight == 0 && counts
+			connections, confirmed := t.countDraining(s, r, counts, now)
 			age := ages[requested.Since.Unix()]
 			if counts { // the other directors learn the age from this one
 				age = 0
 			}
-			rec, v := drain.Step(before, drain.Input{Wish: requested, Counts: x.counts, Now: now, Age: age, New: d.started[k],
-				Templates: s.Flags&ipvs.Persistent != 0 && keepsTemplates(&t.file.Director), Whole: s.Transport() != ipvs.TCP})
+			rec, v := drain.Step(before, drain.Input{Wish: requested, Counts: connections, Now: now, Age: age, New: d.started[k],
+				Unconfirmed: !confirmed,
+				Templates:   s.Flags&ipvs.Persistent != 0 && keepsTemplates(&t.file.Director), Whole: s.Transport() != ipvs.TCP})
 			t.reportDrain(s, r, before, d.verdicts[k], v, roles.countsSince(s, groups), now)
 			if v.State == drain.Serving {
 				continue
@@ -192,18 +188,48 @@ func (t *table) stepDrains(now time.Time) {
 			}
 		}
 	}
-	same := len(records) == len(d.records)
-	for k, r := range records {
-		before := d.records[k]
-		before.Quiet, r.Quiet = time.Time{}, time.Time{} // this timer restarts with the process
-		same = same && before == r
+	if d.census.Ask(now, t.opts.Witnesses.Ask) {
+		wake(now)
 	}
-	d.unsaved = d.unsaved || !same
+	d.unsaved = d.unsaved || !maps.EqualFunc(records, d.records, func(a, b drain.Record) bool {
+		a.Quiet, b.Quiet = time.Time{}, time.Time{} // this timer restarts with the process
+		return a == b
+	})
 	d.records, d.verdicts = records, verdicts
 	if next.IsZero() {
 		d.timer.Stop()
 	} else {
 		d.timer.Reset(max(next.Sub(now), 0))
+	}
+}
+
+// countDraining returns the connections of a draining real server. active is set if this director holds the VIP of the service. confirmed
+// is false while other nodes may still report more.
+func (t *table) countDraining(s *spec.Service, r *spec.RealServer, active bool, now time.Time) (c drain.Counts, confirmed bool) {
+	d, k := &t.drains, owned.Server{Service: s.Key, Server: r.DestKey}
+	x, listed := d.listed[k]
+	if !listed {
+		settle := cmp.Or(drain.Requested(r).Settle, spec.DefaultSettle)
+		if !t.wants(k) && !d.verdicts[k].Remove && t.downSince(k, now.Add(-settle)) { // no connection can be left
+			return drain.Counts{Known: active}, true
+		}
+		c = d.verdicts[k].Counts // as last seen
+		c.Known = false
+		return c, true
+	}
+	c, confirmed = x.counts, true
+	c.Known = active && x.weight == 0
+	if c.Known && s.Transport() == ipvs.TCP && r.Forward != ipvs.Masq {
+		c.Active, confirmed = d.census.Count(s, r.DestKey, c.Active, now)
+	}
+	return c, confirmed && !t.opts.Witnesses.Recovering()
+}
+
+// recordSockets passes the lists of real servers to the drains. corrected is set if the kernel's table has been reconciled with them, changed
+// if that has changed its counts. Any goroutine may call it.
+func (t *table) recordSockets(lists []conntable.ServerList, timeouts ipvs.Timeouts, corrected, changed bool) {
+	if t.drains.census.Record(lists, timeouts, corrected) || changed {
+		t.drains.timer.Reset(0)
 	}
 }
 
@@ -267,7 +293,8 @@ func (t *table) reportDrain(s *spec.Service, r *spec.RealServer, before drain.Re
 		return
 	}
 	// A standby does not count connections, and the director that did has already reported the end.
-	if t.opts.clustered() && !v.Counts.Known || !old.Counts.Known && v.Since.Before(counts) {
+	waited := old.Counts.Known && (old.Live > 0 || !old.Unconfirmed)
+	if t.opts.clustered() && !v.Counts.Known || !waited && v.Since.Before(counts) {
 		return
 	}
 	switch took := now.Sub(v.Since).Round(time.Second); {

@@ -72,6 +72,8 @@ type Options struct {
 	Health Health
 	// Sync makes the connection synchronisation of the kernel follow the role. If nil, this director does not manage it.
 	Sync *Sync
+	// Witnesses reach the real servers and other directors that know connections. If nil, only the kernel's table counts.
+	Witnesses Witnesses
 	// Drained is called for each step of a drain. It must not block.
 	Drained func(DrainEvent)
 	// DrainAges returns how long drains have lasted according to the director that is active for their services, by the Unix times at which
@@ -106,6 +108,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Health == nil {
 		o.Health = noHealth{}
+	}
+	if o.Witnesses == nil {
+		o.Witnesses = noWitnesses{}
 	}
 	if o.Drained == nil {
 		o.Drained = func(DrainEvent) {}

@@ -100,7 +100,8 @@ func newVIPGroups(opts *Options, m *metrics, t tableState, requestPass func(time
 
 		awaitsBackup: make(map[string]bool),
 	}
-	g.handover = handover.New(handover.Options{Sync: opts.Sync != nil, Both: opts.Sync != nil && opts.Sync.Mode == SyncBoth, Kernel: opts.Kernel, Fence: g.handoverFence(), Loop: loop{g}, Log: opts.Log})
+	g.handover = handover.New(handover.Options{Sync: opts.Sync != nil, Both: opts.Sync != nil && opts.Sync.Mode == SyncBoth,
+		Kernel: opts.Kernel, Fence: g.handoverFence(), Loop: loop{g}, Log: opts.Log, Fetched: opts.Witnesses.Fetched})
 	g.vips.save, g.vips.renewed = g.save, m.renewed
 	g.vips.saveLater, g.vips.clustered = opts.clustered(), opts.clustered()
 	g.vips.active, g.vips.leased, g.vips.hides = g.active, g.leased, g.hides
@@ -322,16 +323,6 @@ func (g *vipGroups) introduce(ctx context.Context) {
 	g.acquire()
 	defer g.release()
 	g.handover.Introduce(ctx)
-}
-
-// recall calls f with the handover once the sync daemons match the role.
-func (g *vipGroups) recall(ctx context.Context, f func(*handover.Handover) (int, error)) (int, error) {
-	g.acquire()
-	defer g.release()
-	if !g.handover.Listens() {
-		g.followSync(ctx) // the daemons may not have followed the role yet
-	}
-	return f(g.handover)
 }
 
 // roleSet implements [vipState].

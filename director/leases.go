@@ -9,7 +9,9 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/kernel"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // leasedKernel extends the lifetime of VIPs on interfaces to at least the rest of their lease. A director that is starved of CPU for longer
@@ -41,6 +43,14 @@ func (k leasedKernel) Accepted(ctx context.Context) ([]netip.Addr, error) {
 		return x.Accepted(ctx)
 	}
 	return nil, nil
+}
+
+// Timeouts returns the connection timeouts of the wrapped kernel.
+func (k leasedKernel) Timeouts(ctx context.Context) (ipvs.Timeouts, error) {
+	if x, ok := k.Kernel.(handover.Timer); ok {
+		return x.Timeouts(ctx)
+	}
+	return ipvs.Timeouts{}, errors.ErrUnsupported
 }
 
 // OrdinaryWrites returns the counter of the wrapped kernel, which package controller exports.

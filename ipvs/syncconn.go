@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// Synced is a connection that the sync daemon of a director sends to other directors.
+// Synced is a connection that the sync daemon of a director sends to other directors, or a persistence template if its client has port 0.
 type Synced struct {
 	Connection
 	Forward Forward // to the destination
@@ -124,6 +124,9 @@ func syncMessage(id uint8, list []Synced) (b []byte, n int) {
 		if c.Tentative {
 			flags = connInactive // ip_vs_proc_conn() replaces the destination only for active connections
 		}
+		if c.Client.Port() == 0 {
+			state, flags = templateAssured, connInactive|connTemplate
+		}
 		b = binary.BigEndian.AppendUint32(b, uint32(c.Forward)|flags)
 		b = binary.BigEndian.AppendUint16(b, state)
 		b = binary.BigEndian.AppendUint16(b, c.Client.Port())
@@ -141,7 +144,11 @@ func syncMessage(id uint8, list []Synced) (b []byte, n int) {
 	return b, n
 }
 
-const connInactive = 0x100 // IP_VS_CONN_F_INACTIVE of include/uapi/linux/ip_vs.h
+const (
+	connInactive    = 0x100  // IP_VS_CONN_F_INACTIVE of include/uapi/linux/ip_vs.h
+	connTemplate    = 0x1000 // IP_VS_CONN_F_TEMPLATE
+	templateAssured = 1      // IP_VS_CTPS_ASSURED of include/net/ip_vs.h
+)
 
 // tcpStates has the states in the order of their numbers (IP_VS_TCP_S_* of include/net/ip_vs.h). The active ones are
 // defined by tcp_state_active_table in net/netfilter/ipvs/ip_vs_proto_tcp.c.

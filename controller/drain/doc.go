@@ -10,6 +10,9 @@
 // response to a client that has closed its side. So the drain waits for [spec.DrainPolicy.Settle]. UDP connections are always inactive, so
 // for protocols other than TCP all connections count.
 //
+// The kernel's count can be wrong after a takeover. If the server has an agent, the drain therefore also waits for its sockets, including
+// those that the client has closed, and ends only after the agent has listed them ([Input.Unconfirmed]).
+//
 // [Step] is a pure function of the requested drain, the connection counts and the time. The history that it needs is in a [Record]. Three
 // sources together ensure that a drain continues after a failover or restart:
 //

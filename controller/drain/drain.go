@@ -79,6 +79,8 @@ type Input struct {
 	// New is set if the drain was requested while this director was running. It can then only have started recently, regardless of the clock
 	// of the host that requested it.
 	New bool
+	// Unconfirmed is set while the real server or the last active director may still report connections that Counts lacks.
+	Unconfirmed bool
 }
 
 const (
@@ -111,6 +113,8 @@ type Verdict struct {
 	Live   uint64    // number of connections for which the drain waits
 	// Settles is when the drain ends despite inactive connections; zero if some are active.
 	Settles time.Time
+	// Unconfirmed is as in [Input].
+	Unconfirmed bool
 }
 
 // Step calculates the state of a drain from its record and the current input, and returns the updated record.
@@ -124,7 +128,7 @@ func Step(r Record, in Input) (Record, Verdict) {
 	} else if in.Age > 0 && (in.Now.Sub(r.Since)-in.Age).Abs() > ageTolerance {
 		r.Since = in.Now.Add(-in.Age)
 	}
-	v := Verdict{State: Draining, Since: r.Since, Counts: in.Counts, Live: in.Counts.Active + in.Counts.Inactive}
+	v := Verdict{State: Draining, Since: r.Since, Counts: in.Counts, Live: in.Counts.Active + in.Counts.Inactive, Unconfirmed: in.Unconfirmed}
 	active := in.Counts.Active
 	if in.Templates {
 		v.Live += in.Counts.Persistent
@@ -139,13 +143,13 @@ func Step(r Record, in Input) (Record, Verdict) {
 	case active > 0:
 		r.Done, r.Quiet = false, time.Time{}
 	case v.Live == 0:
-		r.Done = true
+		r.Done = r.Done || !in.Unconfirmed
 	default:
 		if r.Quiet.IsZero() {
 			r.Quiet = in.Now
 		}
 		v.Settles = r.Quiet.Add(cmp.Or(w.Settle, spec.DefaultSettle))
-		r.Done = r.Done || !in.Now.Before(v.Settles)
+		r.Done = r.Done || !in.Unconfirmed && !in.Now.Before(v.Settles)
 	}
 	if w.Deadline > 0 {
 		v.Until = r.Since.Add(w.Deadline)

@@ -39,7 +39,8 @@ func (h *Handover) wanted(f *Facts) (out []ipvs.Daemon) {
 	if len(f.Active) > 0 || both {
 		out = append(out, d)
 	}
-	if all := len(f.Groups) > 0 && len(f.Active) == len(f.Groups); (!all || both) && !h.relays() {
+	all := len(f.Groups) > 0 && len(f.Active) == len(f.Groups)
+	if (!all || both || time.Now().Before(h.receiveUntil)) && !h.relaysAndSends() {
 		d.Role = ipvs.Backup
 		if d.MaxLen <= backupMaxLen {
 			d.MaxLen = 0
@@ -55,6 +56,18 @@ func same(want, have ipvs.Daemon) bool {
 		have.MaxLen = 0
 	}
 	return want == have
+}
+
+// ErrNoBackup is returned if the kernel does not accept connections from other directors.
+var ErrNoBackup = errors.New("no backup sync daemon runs")
+
+// Listens reports whether the kernel accepts connections from other directors.
+func (h *Handover) Listens() bool { return h.runs(ipvs.Backup) }
+
+// Receive makes the backup daemon run for [OverlapFor] from now, whatever the role, once [Handover.Follow] is called.
+func (h *Handover) Receive() {
+	h.receiveUntil = time.Now().Add(OverlapFor)
+	h.Linger.Reset(OverlapFor)
 }
 
 // runs reports whether a sync daemon with that role was running when last checked.

@@ -88,23 +88,6 @@ func (f *Facts) in(groups []string) map[netip.Addr]bool {
 	return out
 }
 
-// forwarding returns a function that looks up how packets reach a wanted server.
-func (f *Facts) forwarding() func(to netip.AddrPort) (ipvs.Forward, bool) {
-	servers := make(map[ipvs.DestKey]ipvs.Forward)
-	for _, s := range f.Table.Services {
-		for _, d := range s.Servers {
-			servers[d.DestKey] = d.Forward
-		}
-	}
-	return func(to netip.AddrPort) (ipvs.Forward, bool) {
-		f, ok := servers[ipvs.DestKey{Addr: to.Addr(), Port: to.Port()}]
-		if !ok { // a service for all ports
-			f, ok = servers[ipvs.DestKey{Addr: to.Addr()}]
-		}
-		return f, ok
-	}
-}
-
 // Options configures a Handover.
 type Options struct {
 	Sync   bool // synchronise connections; without it there is little to do
@@ -113,6 +96,9 @@ type Options struct {
 	Fence  Fence // nil: none
 	Loop   Loop
 	Log    *slog.Logger
+	// Fetched reports whether the next holder of a group fetches the connections from this director. Otherwise, or if it is nil, this
+	// director sends the newest ones. It must not block.
+	Fetched func() bool
 }
 
 // Handover preserves the connections of groups that move to another director. Its owner calls one method at a time, except while a method
@@ -125,6 +111,7 @@ type Handover struct {
 
 	hearingUntil time.Time // until then, the connections received by a new backup daemon are counted
 	lingerUntil  time.Time // until then, both sync daemons run
+	receiveUntil time.Time // until then, the backup daemon runs
 	daemons      []ipvs.Daemon
 	places       places
 	err          error  // why the daemons are not in the wanted state

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -25,13 +24,13 @@ const (
 	SendAfter = 50 * time.Millisecond
 )
 
-// handoff is the remaining work for a group that this director has released: it sends the newest connections to the new holder and, after a
-// graceful handover, forwards packets that still arrive. For this purpose, the VIPs are on the loopback interface, and the fence blocks ARP
-// and neighbour solicitations for them at their own interfaces. New connections thus reach the other director, and no packet on its way to
-// this one is lost.
+// handoff is the remaining work for a group that this director has released. After a graceful handover, it forwards packets that still
+// arrive. For this purpose, the VIPs are on the loopback interface, and the fence blocks ARP and neighbour solicitations for them at their
+// own interfaces. New connections thus reach the other director, and no packet on its way to this one is lost.
 type handoff struct {
 	next, end time.Time
 	held      []kernel.Held // VIPs on the loopback interface; none: nothing is forwarded
+	sends     bool          // the newest connections, because the new holder does not fetch them; see [Options].Fetched
 }
 
 // connection identifies a connection.
@@ -46,7 +45,7 @@ func (h *Handover) HandOff(group string, over time.Duration, held []kernel.Held)
 	if !h.o.Sync || over > SendSince {
 		return
 	}
-	f := &handoff{next: time.Now().Add(SendAfter), held: held}
+	f := &handoff{next: time.Now().Add(SendAfter), held: held, sends: h.o.Fetched == nil || !h.o.Fetched()}
 	if f.end = f.next; held != nil {
 		f.end = time.Now().Add(RelayFor)
 	}
@@ -83,6 +82,17 @@ func (h *Handover) Telling() bool { return len(h.handoffs) > 0 }
 func (h *Handover) relays() bool {
 	for group := range h.handoffs {
 		if h.Relays(group) {
+			return true
+		}
+	}
+	return false
+}
+
+// relaysAndSends reports whether connections of a relay are yet to be sent. The kernel must receive none until then, or this director would
+// send those of the new holder back to it.
+func (h *Handover) relaysAndSends() bool {
+	for _, f := range h.handoffs {
+		if f.held != nil && f.sends {
 			return true
 		}
 	}
@@ -195,12 +205,20 @@ func (h *Handover) Sweep(ctx context.Context) {
 func (h *Handover) Continue(ctx context.Context) (ended bool) {
 	now := time.Now()
 	due := make(map[string]*handoff)
+	var unfetched []string
 	for group, f := range h.handoffs {
 		if !f.next.After(now) {
 			due[group] = f
 		}
+		if f.sends {
+			unfetched = append(unfetched, group)
+		}
 	}
-	all := h.send(ctx, SendSince, slices.Collect(maps.Keys(h.handoffs)), h.sent)
+	f := h.o.Loop.Facts()
+	all := f.Connections <= SendMost && sendable(f.Table)
+	if len(unfetched) > 0 {
+		all = h.send(ctx, SendSince, unfetched, h.sent) && all
+	}
 	for group, f := range due {
 		switch { // roles may have changed meanwhile
 		case h.handoffs[group] != f:
@@ -212,7 +230,7 @@ func (h *Handover) Continue(ctx context.Context) (ended bool) {
 	}
 	h.wait()
 	if all && len(h.handoffs) == 0 && len(h.o.Loop.Facts().Active) == 0 {
-		h.lingerUntil = time.Now() // the kernel has nothing left to send
+		h.lingerUntil = time.Now() // what the kernel still holds back is older than what the new holder has
 		h.Linger.Reset(0)
 	}
 	return ended

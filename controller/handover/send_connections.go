@@ -3,11 +3,11 @@ package handover
 import (
 	"context"
 	"maps"
-	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -15,7 +15,7 @@ const (
 	// sendTimeout limits the time to read the list of connections, and SendMost their number: the kernel's time grows with its square, to
 	// about a second at this limit.
 	sendTimeout = 2 * time.Second
-	SendMost    = 100_000
+	SendMost    = conntable.MaxListed
 	// SendSince is how long the kernel holds back the newest connection: IPVS_SYNC_FLUSH_TIME, and up to
 	// IPVS_SYNC_CHECK_PERIOD more. It has sent older ones.
 	SendSince = 3 * time.Second
@@ -45,10 +45,6 @@ func shouldSend(x *ipvs.Connection, newest bool) bool {
 	return false
 }
 
-// withItself reports whether a connection is from a host to itself, such as the checks of a director that is also a real server: no other director
-// receives its packets, so none would notice its end.
-func withItself(client, vip, server netip.Addr) bool { return client == server || client == vip }
-
 // Introduce sends all connections to the VIPs of this director to one that has just joined. The kernel would only send each with its next
 // packet, after sync_refresh_period at the earliest, and idle ones never.
 func (h *Handover) Introduce(ctx context.Context) {
@@ -57,10 +53,10 @@ func (h *Handover) Introduce(ctx context.Context) {
 	}
 }
 
-// send sends connections to the VIPs of groups to the other directors, and reports whether these are all of them. If since is 0, it
+// send sends connections to the VIPs of groups to the other directors, and reports whether that has worked. If since is 0, it
 // sends all open connections, otherwise those with a packet within since whose state differs from sent, which it updates. Connections
 // from a host to itself are sent as closed.
-func (h *Handover) send(ctx context.Context, since time.Duration, groups []string, sent map[connection]string) (all bool) {
+func (h *Handover) send(ctx context.Context, since time.Duration, groups []string, sent map[connection]string) (ok bool) {
 	if !h.o.Sync {
 		return false
 	}
@@ -71,15 +67,15 @@ func (h *Handover) send(ctx context.Context, since time.Duration, groups []strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	vips, forward, d := f.in(groups), f.forwarding(), f.Daemon
+	vips, route, d := f.in(groups), f.router(), f.Daemon
 	known, now := maps.Clone(sent), make(map[connection]string) // roles may change meanwhile, and sent with them
 	var list []ipvs.Synced
 	var err error
 	h.o.Loop.Await(ctx, func() {
 		err = recent(ctx, h.o.Kernel, within(since), func(x *ipvs.Connection) {
-			to, ok := forward(x.Destination)
+			r, ok := route(&conntable.Entry{Protocol: x.Protocol, Client: x.Client, Virtual: x.Virtual, Destination: x.Destination})
 			k := connection{x.Protocol, x.Client, x.Virtual}
-			if x.Protocol == ipvs.TCP && withItself(x.Client.Addr(), x.Virtual.Addr(), x.Destination.Addr()) {
+			if x.Protocol == ipvs.TCP && conntable.WithItself(x.Client.Addr(), x.Virtual.Addr(), x.Destination.Addr()) {
 				x.State, x.Expires = "CLOSE", 0 // the kernel there determines the timeout
 			}
 			if !ok || !shouldSend(x, since > 0) || !vips[x.Virtual.Addr()] || known[k] == x.State {
@@ -88,10 +84,10 @@ func (h *Handover) send(ctx context.Context, since time.Duration, groups []strin
 			if sent != nil {
 				now[k] = x.State
 			}
-			list = append(list, ipvs.Synced{Connection: *x, Forward: to})
+			list = append(list, ipvs.Synced{Connection: *x, Forward: r.Forward, FWMark: r.FWMark})
 		})
 		if err == nil && len(list) > 0 {
-			err = h.o.Kernel.Tell(ctx, d, f.withMarks(list), false)
+			err = h.o.Kernel.Tell(ctx, d, list, false)
 		}
 	})
 	if err != nil {
@@ -104,7 +100,7 @@ func (h *Handover) send(ctx context.Context, since time.Duration, groups []strin
 	if len(list) > 0 {
 		h.o.Log.Debug("connections sent to the other directors", "connections", len(list))
 	}
-	return sendable(f.Table)
+	return true
 }
 
 // sendable reports whether all connections of a table can be sent. For some, and for the assignment of persistent clients to servers, only the kernel can do that.

@@ -82,25 +82,3 @@ type Heartbeat struct {
 func (b *Heartbeat) Every() time.Duration {
 	return min(max(MinHeartbeatInterval, time.Duration(b.EveryMS)*time.Millisecond), 10*time.Second)
 }
-
-// Recall requests the TCP connections of a real server to VIPs.
-type Recall struct {
-	VIPs []netip.Addr `json:"vips"`
-}
-
-// Recalled is the response to a Recall.
-type Recalled struct {
-	Connections []Connection `json:"connections"`
-	More        int          `json:"more,omitempty"` // number of connections beyond the limit of a response
-}
-
-// MaxRecalled limits the connections in a response.
-const MaxRecalled = 100_000
-
-// Connection is a TCP connection of a real server. The JSON names are short because there may be many connections.
-type Connection struct {
-	Client  netip.AddrPort `json:"c"`
-	Virtual netip.AddrPort `json:"v"`
-	Closed  bool           `json:"f,omitempty"` // closed by the client, which sends no more data
-	HeardMS int64          `json:"h,omitempty"` // milliseconds since the last packet of the client
-}

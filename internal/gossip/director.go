@@ -41,6 +41,8 @@ type Director struct {
 	TableError string `json:"table_error,omitempty"`
 	// Routing describes the advertisement of anycast VIPs to routers; nil: this director has none.
 	Routing *Routing `json:"routing,omitempty"`
+	// Releases counts how often it has given up a group. It is nil if it neither serves nor sends requests of KindConnections.
+	Releases *uint64 `json:"releases,omitempty"`
 	// Tunnels describes the encapsulated packets that this director sends; nil if no service uses a tunnel.
 	Tunnels *Tunnels `json:"tunnels,omitempty"`
 }

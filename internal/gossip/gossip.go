@@ -33,6 +33,8 @@ const (
 
 	KindSourceReplica byte = 11 // requests of package replica for a source, after its name and a newline
 	KindSourceChange  byte = 12 // like KindChange, for a source: releases without sources would take it for the specification
+
+	KindConnections byte = 13 // requests for the connections in the kernel of a director, JSON of TableRequest
 )
 
 // Keys of records.

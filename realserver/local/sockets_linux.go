@@ -94,6 +94,22 @@ func (s *Sockets) Listeners(services []Service) (out []Listener, err error) {
 	return out, nil
 }
 
+// ListeningPorts returns the TCP ports on which sockets accept connections to any of the addresses.
+func (s *Sockets) ListeningPorts(addrs []netip.Addr) (ports []uint16, err error) {
+	var all []Listener
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
+		if all, err = s.list(all, request{family: family, protocol: uint8(TCP), states: stateListen}); err != nil {
+			return nil, err
+		}
+	}
+	for _, l := range all {
+		if slices.ContainsFunc(addrs, func(a netip.Addr) bool { return l.takes(Service{TCP, netip.AddrPortFrom(a, l.At.Port())}) }) {
+			ports = append(ports, l.At.Port())
+		}
+	}
+	return ports, nil
+}
+
 func (s *Sockets) list(out []Listener, r request) ([]Listener, error) {
 	err := s.dump(r, func(b []byte) {
 		if l, ok := decodeListener(b, Protocol(r.protocol)); ok {

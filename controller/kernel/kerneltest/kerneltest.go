@@ -527,9 +527,9 @@ func (k *Kernel) Connections(_ context.Context, f func(ipvs.Connection) error) e
 	defer k.mu.Unlock()
 	clients := append([]client{{state: "SYN_RECV"}, {state: "ESTABLISHED"}}, k.clients...)
 	for _, s := range k.services {
-		for _, d := range s.Servers {
+		for j, d := range s.Servers {
 			for i, x := range clients {
-				from := netip.MustParseAddr("203.0.113.7")
+				from := netip.AddrFrom4([4]byte{203, 0, 113, byte(7 + j)}) // a connection has only one server
 				if x.itself {
 					from = d.Addr
 				}

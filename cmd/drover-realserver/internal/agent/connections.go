@@ -12,8 +12,8 @@ import (
 	"github.com/drover-lb/drover/realserver/local"
 )
 
-// serveRecall returns the connections of this host to a director that has taken over from a failed one: only the kernel of that one
-// may have known their real servers. The most recently active connections come first.
+// serveRecall returns the connections of this host to a director, which corrects its kernel's table with them. The most recently active
+// connections come first.
 func (m *member) serveRecall(_ context.Context, from string, request []byte) ([]byte, error) {
 	var q gossip.Recall
 	if err := json.Unmarshal(request, &q); err != nil {
@@ -22,25 +22,69 @@ func (m *member) serveRecall(_ context.Context, from string, request []byte) ([]
 	if !m.isDirector(from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
 	}
-	list, err := connectionsTo(q.VIPs)
-	if err != nil && len(list) == 0 {
+	out, err := recall(&q)
+	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(list, func(a, b local.Connection) int { return cmp.Compare(a.Heard, b.Heard) })
-	var out gossip.Recalled
+	return json.Marshal(out)
+}
+
+// recall lists the requested connections, including those of containers.
+func recall(q *gossip.Recall) (out gossip.Recalled, err error) {
+	sockets, err := local.OpenSockets()
+	if err != nil {
+		return out, err
+	}
+	defer sockets.Close()
+	addrs := slices.Clone(q.VIPs)
+	for _, at := range q.Translated {
+		if !slices.Contains(addrs, at.Addr()) {
+			addrs = append(addrs, at.Addr())
+		}
+	}
+	list, err := sockets.Connections(addrs)
+	if err != nil {
+		return out, err
+	}
+	if out.Ports, err = sockets.ListeningPorts(q.VIPs); err != nil {
+		return out, err
+	}
+	flows, err := local.Translations(addrs)
 	if err != nil {
 		out.More = 1 // the list may be incomplete
 	}
-	if len(list) > gossip.MaxRecalled {
-		out.More = len(list) - gossip.MaxRecalled
-		list = list[:gossip.MaxRecalled]
+	for i := range flows {
+		f := &flows[i]
+		if f.Protocol == local.TCP && slices.Contains(q.VIPs, f.Local.Addr()) {
+			out.Ports = append(out.Ports, f.Local.Port())
+		}
+		if f.State != 0 {
+			list = append(list, f.Connection)
+		}
 	}
-	out.Connections = make([]gossip.Connection, 0, len(list))
+	slices.Sort(out.Ports)
+	out.Ports = slices.Compact(out.Ports)
+	addConnections(&out, q, list)
+	return out, nil
+}
+
+// addConnections adds the requested connections of a list to a response, up to its limit.
+func addConnections(out *gossip.Recalled, q *gossip.Recall, list []local.Connection) {
+	slices.SortFunc(list, func(a, b local.Connection) int { return cmp.Compare(a.Heard, b.Heard) })
+	out.Connections = []gossip.Connection{}
 	for i := range list {
 		c := &list[i]
-		out.Connections = append(out.Connections, gossip.Connection{Client: c.Client, Virtual: c.Local, Closed: c.ClientClosed(), HeardMS: c.Heard.Milliseconds()})
+		x := gossip.Connection{Client: c.Client, Virtual: c.Local, Closed: c.ClientClosed(), HeardMS: c.Heard.Milliseconds()}
+		switch toVIP := slices.Contains(q.VIPs, c.Local.Addr()); {
+		case !toVIP && !slices.Contains(q.Translated, c.Local):
+		case len(out.Connections)+len(out.Translated) == gossip.MaxRecalled:
+			out.More++
+		case toVIP:
+			out.Connections = append(out.Connections, x)
+		default:
+			out.Translated = append(out.Translated, x)
+		}
 	}
-	return json.Marshal(out)
 }
 
 // connectionsTo lists the TCP connections to VIPs, including those of containers; see [local.Sockets.AllConnections].

@@ -3,6 +3,7 @@ package agent
 import (
 	"encoding/json"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/gossip"
@@ -26,7 +27,12 @@ func TestServeRecall(t *testing.T) {
 	if err != nil || len(got.Connections) != 1 || got.Connections[0].Client.String() != c.LocalAddr().String() || got.Connections[0].Virtual != netip.MustParseAddrPort(l.Addr().String()) || got.Connections[0].Closed {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if got, err := ask("d1", `{"vips": ["127.0.0.11"]}`); err != nil || len(got.Connections) != 0 {
+	port := netip.MustParseAddrPort(l.Addr().String()).Port()
+	if !slices.Contains(got.Ports, port) {
+		t.Errorf("ports %d, without %d", got.Ports, port)
+	}
+	got, err = ask("d1", `{"vips": ["127.0.0.11"], "translated": ["`+l.Addr().String()+`"]}`)
+	if err != nil || len(got.Connections) != 0 || len(got.Translated) != 1 || slices.Contains(got.Ports, port) {
 		t.Errorf("another VIP: %+v, %v", got, err)
 	}
 	for from, request := range map[string]string{"d1": `{"vips": 7}`, "web2": `{"vips": ["127.0.0.10"]}`} {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -20,9 +21,9 @@ func TestConnectionsGetTheMarkOfTheirService(t *testing.T) {
 	several := &f.Spec.Services[1]
 	facts := Facts{Table: plan.Want(&f.Spec), Ports: map[ipvs.Key]spec.Ports{several.Key: several.Ports}}
 	for port, want := range map[uint16]uint32{25: 0, 443: 8, 22: 7} {
-		got := facts.withMarks([]ipvs.Synced{{Connection: ipvs.Connection{Protocol: ipvs.TCP,
-			Virtual: netip.AddrPortFrom(several.VIP(), port), Destination: netip.AddrPortFrom(several.RealServers[0].Addr, port)}}})[0]
-		if got.FWMark != want || (got.Forward == ipvs.Tunnel) != (want == 8) {
+		got, ok := facts.router()(&conntable.Entry{Protocol: ipvs.TCP,
+			Virtual: netip.AddrPortFrom(several.VIP(), port), Destination: netip.AddrPortFrom(several.RealServers[0].Addr, port)})
+		if !ok || got.FWMark != want || (got.Forward == ipvs.Tunnel) != (want == 8) {
 			t.Errorf("port %d: mark %d, %s", port, got.FWMark, got.Forward)
 		}
 	}

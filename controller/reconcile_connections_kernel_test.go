@@ -1,0 +1,198 @@
+//go:build kernel
+
+package controller
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vishvananda/netns"
+
+	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+const reconciledServices = `
+director: {interface: eth0, reconcile_interval: 1h}
+vips: [192.0.2.10, "2001:db8::10"]
+services:
+  - {address: 192.0.2.10, port: 80, scheduler: rr, real_servers: [192.0.2.4, 192.0.2.5]}
+  - {address: 192.0.2.10, port: 81, scheduler: rr, forwarding: masquerade, real_servers: [192.0.2.4]}
+  - {address: 192.0.2.10, port: 82, scheduler: rr, persistence: 10m, real_servers: [192.0.2.4]}
+  - {address: 192.0.2.10, port: 53, protocol: udp, scheduler: rr, real_servers: [192.0.2.4]}
+  - {address: "2001:db8::10", port: 80, scheduler: rr, real_servers: ["2001:db8::4"]}
+`
+
+// knowledge is what one node has about a connection.
+type knowledge struct {
+	state  string        // of an entry; for a socket "open" or "closed"; "": nothing
+	idle   time.Duration // since the last packet
+	second bool          // at the second real server
+}
+
+// reconciled is a row of TestReconcileConnections.
+type reconciled struct {
+	port       uint16 // of the service; 0: 80
+	six        bool
+	template   bool
+	own        knowledge
+	director   *knowledge // nil: it has not responded
+	held       bool       // that director has held the VIP until now
+	agent      *knowledge // nil: it has not responded
+	unseen     bool       // the agent cannot see the connections to this port
+	translated bool       // its socket has the server's own address
+	want       string     // states after the first and the second reconciliation; "*": counts as active, "2": at the second server
+}
+
+func (r *reconciled) entry(client uint16, k *knowledge) conntable.Entry {
+	from, vip, server := "198.51.100.7", "192.0.2.10", "192.0.2.4"
+	if r.six {
+		from, vip, server = "2001:db8:1::7", "2001:db8::10", "2001:db8::4"
+	} else if k.second {
+		server = "192.0.2.5"
+	}
+	port, protocol := max(r.port, 80), ipvs.TCP
+	if r.port == 53 {
+		port, protocol = 53, ipvs.UDP
+	}
+	if r.template {
+		client = 0
+	}
+	at := func(a string, port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.MustParseAddr(a), port) }
+	return conntable.Entry{Protocol: protocol, Client: at(from, client), Virtual: at(vip, port), Destination: at(server, port),
+		State: k.state, Last: time.Now().Add(-k.idle)}
+}
+
+func (r *reconciled) evidence(client uint16, asked time.Time) (ev conntable.Evidence) {
+	if k := r.director; k != nil {
+		e := r.entry(client, k)
+		l := conntable.DirectorList{Asked: asked, Held: make(map[netip.Addr]time.Time)}
+		if k.state != "" {
+			l.Entries = append(l.Entries, e)
+		}
+		if r.held {
+			l.Held[e.Virtual.Addr()] = asked
+		}
+		ev.Directors = append(ev.Directors, l)
+	}
+	if k := r.agent; k != nil {
+		e := r.entry(client, k)
+		l := conntable.ServerList{Addresses: []netip.Addr{e.Destination.Addr()}, Asked: asked, Sees: func(netip.AddrPort) bool { return !r.unseen }}
+		if r.translated {
+			l.Translated = []conntable.Socket{{Client: e.Client, Local: e.Destination, Idle: k.idle}}
+		} else if k.state != "" {
+			l.Sockets = []conntable.Socket{{Client: e.Client, Local: e.Virtual, Closed: k.state == "closed", Idle: k.idle}}
+		}
+		ev.Servers = append(ev.Servers, l)
+	}
+	return ev
+}
+
+// The kernel gets the connections that other nodes know, and counts those as active that are open.
+func TestReconcileConnections(t *testing.T) {
+	const long = 30 * time.Second
+	var (
+		nothing     = &knowledge{}
+		open        = &knowledge{state: "open", idle: long}
+		established = knowledge{state: "ESTABLISHED", idle: long}
+		closed      = knowledge{state: "FIN_WAIT", idle: long}
+	)
+	rows := map[string]reconciled{
+		"a socket without an entry":          {agent: open, want: "SYN_RECV ESTABLISHED*"},
+		"a socket with IPv6":                 {six: true, agent: open, want: "SYN_RECV ESTABLISHED*"},
+		"a handshake":                        {agent: &knowledge{state: "open"}, want: "SYN_RECV SYN_RECV"},
+		"a half-closed socket":               {agent: &knowledge{state: "closed", idle: long}, want: "FIN_WAIT FIN_WAIT"},
+		"a socket beyond the timeout":        {agent: &knowledge{state: "open", idle: time.Hour}, want: " "},
+		"an entry without a socket":          {own: established, agent: nothing, want: "NONE NONE"},
+		"an entry newer than the list":       {own: knowledge{state: "ESTABLISHED"}, agent: nothing, want: "ESTABLISHED* ESTABLISHED*"},
+		"an entry that the client closed":    {own: established, agent: &knowledge{state: "closed", idle: long}, want: "FIN_WAIT FIN_WAIT"},
+		"an entry that the agent cannot see": {own: established, agent: nothing, unseen: true, want: "ESTABLISHED* ESTABLISHED*"},
+		"an entry with NAT":                  {port: 81, own: established, agent: nothing, want: "ESTABLISHED* ESTABLISHED*"},
+		"an entry from before NAT ended":     {own: established, agent: open, translated: true, want: "ESTABLISHED* ESTABLISHED*"},
+		"a closed entry with a socket":       {own: closed, agent: open, want: "ESTABLISHED* ESTABLISHED*"},
+		"a reused port": {own: closed, agent: &knowledge{state: "open", idle: time.Second, second: true},
+			want: "ESTABLISHED*2 ESTABLISHED*2"},
+		"a socket at another server": {own: established, agent: &knowledge{state: "open", idle: time.Second, second: true},
+			want: "ESTABLISHED* ESTABLISHED*"},
+		"an entry of a director":          {director: &established, want: "ESTABLISHED* ESTABLISHED*"},
+		"an entry of a director with NAT": {port: 81, director: &established, agent: nothing, want: "ESTABLISHED* ESTABLISHED*"},
+		"a UDP flow of a director":        {port: 53, director: &knowledge{state: "UDP", idle: long}, want: "UDP UDP"},
+		"a template of a director":        {port: 82, template: true, director: &knowledge{state: "ASSURED"}, want: "ASSURED ASSURED"},
+		"the agent overrules a director":  {director: &established, held: true, agent: nothing, want: "NONE NONE"},
+		"closed at the director":          {own: established, director: &closed, want: "NONE NONE"},
+		"closed there before a reuse":     {own: knowledge{"ESTABLISHED", 5 * time.Second, false}, director: &closed, want: "ESTABLISHED* ESTABLISHED*"},
+		"closed here":                     {own: closed, director: &established, want: "FIN_WAIT FIN_WAIT"},
+		"closed here before a reuse":      {own: closed, director: &established, held: true, want: "ESTABLISHED* ESTABLISHED*"},
+		"missing at the last holder":      {own: established, director: nothing, held: true, want: "NONE NONE"},
+		"missing at a standby":            {own: established, director: nothing, want: "ESTABLISHED* ESTABLISHED*"},
+	}
+	runtime.LockOSThread() // never unlocked, so that the thread ends with the test
+	h := &host{t: t}
+	var peer netns.NsHandle
+	for _, ns := range []*netns.NsHandle{&h.ns, &peer} {
+		var err error
+		if *ns, err = netns.New(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { ns.Close() })
+	}
+	cables(t, h.ns, peer)
+	h.up("192.0.2.1/24", reconciledServices)
+	h.role(Role{Active: true, Epoch: 1})
+	client := uint16(1024)
+	for name, row := range rows {
+		t.Run(name, func(t *testing.T) {
+			client++
+			asked := time.Now()
+			if row.own.state != "" { // the first reconciliation puts the entry into the kernel
+				seed := conntable.DirectorList{Entries: []conntable.Entry{row.entry(client, &row.own)}}
+				if r, err := h.c.ReconcileConnections(t.Context(), &conntable.Evidence{Directors: []conntable.DirectorList{seed}}); r.Added != 1 {
+					t.Fatalf("%+v, %v", r, err)
+				}
+			}
+			var got []string
+			for range 2 {
+				ev := row.evidence(client, asked)
+				if _, err := h.c.ReconcileConnections(t.Context(), &ev); err != nil {
+					t.Error(err)
+				}
+				got = append(got, h.describe(t, row.entry(client, nothing)))
+			}
+			if got := strings.Join(got, " "); got != row.want {
+				t.Errorf("got %q, want %q", got, row.want)
+			}
+			// No active entry is left for the next row.
+			end := conntable.DirectorList{Held: map[netip.Addr]time.Time{row.entry(client, nothing).Virtual.Addr(): time.Now().Add(time.Hour)}}
+			if _, err := h.c.ReconcileConnections(context.Background(), &conntable.Evidence{Directors: []conntable.DirectorList{end}}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// describe returns the state of an entry in the kernel, a "*" for each active connection there, and "2" if it is at the second server.
+func (h *host) describe(t *testing.T, want conntable.Entry) string {
+	entries, err := h.c.Connections(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(entries, func(e conntable.Entry) bool { return e.Client == want.Client && e.Virtual == want.Virtual })
+	if i < 0 {
+		return ""
+	}
+	services, err := h.k.Services(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := fmt.Sprint(entries[i].State, strings.Repeat("*", int(count(services, 0).Active)))
+	if entries[i].Destination != want.Destination {
+		text += "2"
+	}
+	return text
+}

@@ -1,0 +1,101 @@
+package conntable
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// Evidence is what other nodes have reported about connections.
+type Evidence struct {
+	Servers   []ServerList
+	Directors []DirectorList
+	// Incomplete is set if traffic has just moved, or more evidence is expected. Until it arrives, packets of unknown connections should be
+	// dropped instead of causing resets.
+	Incomplete bool
+}
+
+// ServerList has the TCP sockets of a real server.
+type ServerList struct {
+	Addresses []netip.Addr // to which directors send its packets; at most one of each family
+	Asked     time.Time    // the list is no older than this
+	Sockets   []Socket     // to VIPs
+	// Translated has the sockets to the server's own addresses, which a director may have reached with NAT.
+	Translated []Socket
+	// Sees reports whether Sockets has all connections to an address and port. It is never nil.
+	Sees func(virtual netip.AddrPort) bool
+}
+
+// Has reports whether the list belongs to a real server.
+func (l *ServerList) Has(server netip.Addr) bool { return slices.Contains(l.Addresses, server) }
+
+// addressFor returns the address of the server for packets to a VIP.
+func (l *ServerList) addressFor(vip netip.Addr) netip.Addr {
+	if i := slices.IndexFunc(l.Addresses, func(a netip.Addr) bool { return a.Is4() == vip.Is4() }); i >= 0 {
+		return l.Addresses[i]
+	}
+	return l.Addresses[0]
+}
+
+// Socket is a TCP connection of a real server.
+type Socket struct {
+	Client, Local netip.AddrPort
+	Closed        bool          // by the client, which sends no more data
+	Idle          time.Duration // since the client's last packet; 0 during the handshake
+}
+
+// Balanced reports whether a director may still have to forward packets of a socket of a server: the client is another host, and an entry
+// in the kernel would not have expired. The client of an older socket may have opened another connection from the same port since.
+func (s *Socket) Balanced(server netip.Addr, t ipvs.Timeouts) bool {
+	limit := t.TCP
+	if s.Closed {
+		limit = t.TCPFin
+	}
+	client := s.Client.Addr()
+	return s.Idle < limit && client.Is4() == s.Local.Addr().Is4() && !WithItself(client, s.Local.Addr(), server)
+}
+
+// WithItself reports whether a connection is from a host to itself, such as the checks of a director that is also a real server: no other
+// director receives its packets, so none would notice its end.
+func WithItself(client, vip, server netip.Addr) bool { return client == server || client == vip }
+
+// DirectorList has the table of another director.
+type DirectorList struct {
+	Asked   time.Time // the list is no older than this
+	Entries []Entry
+	// Held has, for VIPs that the director holds or has just held, the time until which it alone has seen their packets.
+	Held map[netip.Addr]time.Time
+}
+
+// Entry is a connection in the table of a director, or a persistence template.
+type Entry struct {
+	Protocol                     ipvs.Protocol
+	Client, Virtual, Destination netip.AddrPort
+	State                        string    // as in [ipvs.Connection]
+	Last                         time.Time // of its last packet or sync message, rounded up: the kernel lists whole seconds
+}
+
+// States of an [Entry].
+const (
+	established = "ESTABLISHED"
+	opening     = "SYN_RECV"
+	halfClosed  = "FIN_WAIT"
+	reset       = "CLOSE"
+	ended       = "NONE" // a state that the kernel does not give to a connection itself
+)
+
+// key identifies an entry.
+type key struct {
+	protocol        ipvs.Protocol
+	client, virtual netip.AddrPort
+}
+
+func (e *Entry) key() key { return key{e.Protocol, e.Client, e.Virtual} }
+
+// template reports whether the entry assigns a persistent client to a server.
+func (e *Entry) template() bool { return e.Client.Port() == 0 }
+
+// tcp reports whether the entry is a TCP connection.
+func (e *Entry) tcp() bool { return e.Protocol == ipvs.TCP && !e.template() }
