@@ -73,6 +73,7 @@ type Director struct {
 	vips        *vips
 	reach       *reach
 	sharing     *sharing
+	floating    *floating
 	recall      *recall
 	connections *connections
 	heartbeats  *heartbeats
@@ -178,6 +179,7 @@ func New(o Options) (*Director, error) {
 	d.vips = &vips{events: d.events, peers: d.peers, served: d.served, roles: d.Roles, election: d.Election,
 		reannouncer: &reannouncer{announce: o.Announce, vips: make(map[netip.Addr]*announcement)}}
 	d.vips.watcher = arp.NewWatcher(o.Log.With("component", "watch"), d.vips.conflict)
+	d.floating = newFloating(o.Log.With("component", "watch"), d.events, d.served, d.leased, d.peers.otherHolder)
 	d.reach = &reach{peers: d.peers, spec: d.writtenSpec, checks: o.Health, eligibility: d.Eligibility, changed: announce}
 	d.sharing = &sharing{log: o.Log, peers: d.peers, health: o.Health, spec: d.spec, roles: d.Roles, changed: make(chan struct{}, 1)}
 	d.recall = &recall{log: o.Log, events: d.events, peers: d.peers, spec: d.Specification, roles: d.Roles, adopt: d.Controller.Adopt, ended: d.Controller.Ended}
@@ -309,6 +311,11 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	if !d.simulated {
 		deep.Go(func() error { return d.vips.watcher.Run(rest) })
 	}
+	floats := !d.simulated && !d.Settings.Standalone
+	if floats {
+		deep.Go(func() error { return d.floating.watcher.Run(rest) })
+		also = append(also, d.floating.run)
+	}
 	deep.Go(func() error { d.Roles.run(rest); return nil })
 	deep.Go(func() error { d.anycast.bgp.Run(rest); return nil })
 	var group sync.WaitGroup
@@ -343,10 +350,14 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	if !d.Settings.Standalone { // a standalone director follows on_stop
 		d.Roles.leave()
 	}
+	if floats && d.peers.hasSubstitute() {
+		group.Go(func() { d.floating.finish(rest) })
+	}
 	now := d.Report(rest)
 	d.publish(rest, &now) // this director still sends notifications before it stops, and the others must know that
 	stopController(nil)
 	<-ended
+	group.Wait()
 	stop()
 	return deep.Wait()
 }
@@ -409,6 +420,7 @@ func (d *Director) program(ctx context.Context) {
 		d.log.Error("failed to update the controller", "error", err)
 	}
 	d.vips.update()
+	d.floating.update()
 	wakeup.Signal(d.unannounced)
 	wakeup.Signal(d.anycast.recheck)
 }
@@ -464,6 +476,7 @@ func (d *Director) started(ctx context.Context, r election.RoleChange) {
 // roleChanged notifies the parts that depend on the roles.
 func (d *Director) roleChanged() {
 	d.vips.update()
+	d.floating.update()
 	wakeup.Signal(d.custody.recheck)
 	wakeup.Signal(d.unannounced)
 	wakeup.Signal(d.sharing.changed)

@@ -1,0 +1,282 @@
+package director
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/drover-lb/drover/arp"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/tcpsockets"
+	"github.com/drover-lb/drover/internal/wakeup"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+const (
+	// moveInterval is how often the holder of a VIP is evaluated while it is unknown, or the address is still being added or removed.
+	moveInterval = 100 * time.Millisecond
+	// maxMove is how long an address may take to be added or removed. One that stays on this host belongs to a real server.
+	maxMove = 5 * time.Second
+	// successorWait is how long a director that stops waits for another one to get its VIPs, if they have connections.
+	successorWait = 2 * time.Second
+)
+
+// tickleDelays are the times after a move at which clients are prompted. Packets may be lost, and the new holder of a group with services
+// suppresses its resets for 3.5 s.
+var tickleDelays = []time.Duration{0, 600 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second}
+
+// floating ends the TCP connections that a VIP leaves behind when it moves to another host, except those of its services. Neither end would
+// notice while it only waits: a database would keep its locks, and its client would wait forever.
+//
+// The old holder closes its sockets and prompts their clients, which then get a reset from the new holder. The new holder prompts the clients
+// on its own host. An address that lapses and returns keeps its connections, because no other holder has been seen.
+type floating struct {
+	events  events
+	served  func() *spec.File                    // the specification with the VIPs that this director may hold
+	leased  func(group string) bool              // whether this director may hold the VIPs of a group now
+	holder  func(context.Context, string) string // the other director that is active for a group; "" if none is known
+	watcher *arp.Watcher                         // sees the next holder even if the cluster is unreachable
+	wake    chan struct{}                        // capacity 1
+
+	mu      sync.Mutex          // guards claimed
+	claimed map[netip.Addr]bool // VIPs that another host has announced since the last step
+
+	moves   map[netip.Addr]move
+	tickles []tickle
+}
+
+// move is the last change of the holder of a VIP.
+type move struct {
+	to    holderKind
+	since time.Time
+	done  bool // its connections have been ended
+}
+
+type holderKind int
+
+const (
+	noHolder holderKind = iota
+	thisHost
+	otherHost
+)
+
+// tickle is a pending prompt of clients.
+type tickle struct {
+	due   time.Time
+	flows []tcpsockets.Flow
+}
+
+func newFloating(log *slog.Logger, events events, served func() *spec.File, leased func(string) bool,
+	holder func(context.Context, string) string) *floating {
+	f := &floating{events: events, served: served, leased: leased, holder: holder, wake: make(chan struct{}, 1),
+		claimed: make(map[netip.Addr]bool)}
+	f.watcher = arp.NewWatcher(log, func(c arp.Conflict) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.claimed[c.Addr] = true
+		f.update()
+	})
+	return f
+}
+
+// update signals that roles or VIPs may have changed.
+func (f *floating) update() { wakeup.Signal(f.wake) }
+
+// run follows the VIPs until ctx ends.
+func (f *floating) run(ctx context.Context) {
+	for {
+		var again <-chan time.Time
+		if open := f.step(ctx); len(open) > 0 || len(f.tickles) > 0 {
+			again = time.After(moveInterval)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.wake:
+		case <-again:
+		}
+	}
+}
+
+// finish ends the connections of the VIPs that a stopping director has given up. Call it after run has returned.
+func (f *floating) finish(ctx context.Context) {
+	deadline := time.Now().Add(successorWait)
+	for {
+		open := f.step(ctx)
+		if len(f.tickles) == 0 && (time.Now().After(deadline) || !f.hasConnections(open)) {
+			return
+		}
+		time.Sleep(moveInterval)
+	}
+}
+
+// hasConnections reports whether a program on this host has a connection that would end if one of the VIPs moved.
+func (f *floating) hasConnections(vips map[netip.Addr]bool) bool {
+	if len(vips) == 0 {
+		return false
+	}
+	services := &f.served().Spec
+	list, _ := tcpsockets.List(func(s *tcpsockets.Socket) bool { return vips[s.Local.Addr()] && !balanced(services, s.Local) })
+	return len(list) > 0
+}
+
+// step ends the connections of VIPs that have moved, and returns the VIPs that must be evaluated again.
+func (f *floating) step(ctx context.Context) (open map[netip.Addr]bool) {
+	file, now := f.served(), time.Now()
+	f.followHolders(ctx, file, now)
+	open, moved := make(map[netip.Addr]bool), make(map[netip.Addr]holderKind)
+	local := sync.OnceValues(hostAddresses)
+	for a, m := range f.moves {
+		switch {
+		case m.done:
+		case m.to == noHolder:
+			open[a] = true
+		default:
+			here, err := local()
+			if err == nil && here[a] == (m.to == thisHost) {
+				moved[a] = m.to
+			}
+			m.done = moved[a] != noHolder || now.Sub(m.since) > maxMove
+			f.moves[a] = m
+			if !m.done {
+				open[a] = true
+			}
+		}
+	}
+	if len(moved) > 0 {
+		f.end(&file.Spec, moved, now)
+	}
+	f.sendTickles(now)
+	return open
+}
+
+// followHolders updates moves, and watches for announcements of the VIPs whose holder is unknown.
+func (f *floating) followHolders(ctx context.Context, file *spec.File, now time.Time) {
+	f.mu.Lock()
+	claimed := maps.Clone(f.claimed)
+	clear(f.claimed)
+	f.mu.Unlock()
+
+	moves, holders := make(map[netip.Addr]move), make(map[string]string)
+	var all []arp.Claim
+	for _, v := range file.Spec.VIPs {
+		if v.IsAnycast() {
+			continue
+		}
+		a := v.Prefix.Addr()
+		m := f.moves[a]
+		to := m.to
+		switch {
+		case f.leased(v.Group):
+			to = thisHost
+		case claimed[a] || to == otherHost:
+			to = otherHost
+		default:
+			if _, asked := holders[v.Group]; !asked {
+				holders[v.Group] = f.holder(ctx, v.Group)
+			}
+			to = noHolder
+			if holders[v.Group] != "" {
+				to = otherHost
+			}
+		}
+		if to != m.to {
+			m = move{to: to, since: now}
+		}
+		moves[a] = m
+		all = append(all, arp.Claim{Interface: cmp.Or(v.Interface, file.Director.Interface), Addr: a})
+	}
+	f.moves = moves
+	f.watcher.Set(slices.DeleteFunc(slices.Clone(all), func(c arp.Claim) bool { return moves[c.Addr].to == otherHost }), all)
+}
+
+// end closes the sockets at VIPs that another host has, and schedules the prompts of their clients and of this host's own clients of the
+// VIPs that it has got.
+func (f *floating) end(services *spec.Spec, moved map[netip.Addr]holderKind, now time.Time) {
+	var flows []tcpsockets.Flow
+	left, err := tcpsockets.List(func(s *tcpsockets.Socket) bool {
+		if moved[s.Peer.Addr()] == thisHost && !balanced(services, s.Peer) {
+			flows = append(flows, tcpsockets.Flow{From: s.Peer, To: s.Local})
+		}
+		return moved[s.Local.Addr()] == otherHost && !balanced(services, s.Local)
+	})
+	if len(left) > 0 {
+		err = tcpsockets.Abort(left)
+	}
+	switch {
+	case err != nil:
+		f.events.add(slog.LevelWarn, "role", "connections to VIPs that have moved may stay open on this host: %v", err)
+	case len(left) > 0:
+		f.events.add(slog.LevelInfo, "role", "closed the connections to VIPs that have moved to another host: %d", len(left))
+	}
+	for i := range left {
+		flows = append(flows, tcpsockets.Flow{From: left[i].Local, To: left[i].Peer})
+	}
+	for _, d := range tickleDelays {
+		if len(flows) > 0 {
+			f.tickles = append(f.tickles, tickle{now.Add(d), flows})
+		}
+	}
+}
+
+// sendTickles prompts the clients that are due. Only a failure of the last attempt is reported.
+func (f *floating) sendTickles(now time.Time) {
+	var err error
+	f.tickles = slices.DeleteFunc(f.tickles, func(t tickle) bool {
+		if t.due.After(now) {
+			return false
+		}
+		err = tcpsockets.Tickle(t.flows)
+		return true
+	})
+	if err != nil && len(f.tickles) == 0 {
+		f.events.add(slog.LevelWarn, "role", "clients of VIPs that have moved may keep waiting: %v", err)
+	}
+}
+
+// balanced reports whether a TCP service has an address and port. Its connections survive a move.
+func balanced(s *spec.Spec, at netip.AddrPort) bool {
+	for i := range s.Services {
+		x := &s.Services[i]
+		if x.VIP() != at.Addr() || x.Transport() != ipvs.TCP {
+			continue
+		}
+		if x.MultiPort() && x.Ports.Contains(at.Port()) || !x.MultiPort() && (x.Port == 0 || x.Port == at.Port()) {
+			return true
+		}
+	}
+	return false
+}
+
+// hostAddresses returns the addresses on the interfaces of this host.
+func hostAddresses() (map[netip.Addr]bool, error) {
+	list, err := net.InterfaceAddrs()
+	out := make(map[netip.Addr]bool, len(list))
+	for _, x := range list {
+		if p, err := netip.ParsePrefix(x.String()); err == nil {
+			out[p.Addr()] = true
+		}
+	}
+	return out, err
+}
+
+// otherHolder returns the other director that is active for a group, according to both the election and its own announcement; "" if there is
+// none. A vote alone does not prove a majority, and an announcement outlives its director.
+func (p *peers) otherHolder(ctx context.Context, group string) string {
+	st, err := p.election.Status(ctx, group)
+	if err != nil || st.Holder == "" || !slices.Contains(p.others()[st.Holder].Active, group) {
+		return ""
+	}
+	return st.Holder
+}
+
+// hasSubstitute reports whether another director can serve any group.
+func (p *peers) hasSubstitute() bool {
+	return slices.ContainsFunc(p.o.Groups, func(group string) bool { return p.substitute(group) != "" })
+}
