@@ -73,14 +73,13 @@ func (g *vipGroups) adoptAnycast(ctx context.Context) {
 	g.roles[AnycastGroup] = &role{Role: Role{Active: true, Epoch: 1, Why: "as before"}, since: time.Now()}
 }
 
-// usesOwnChecks reports whether this director uses the results of its own health checks. With anycast VIPs, one active director checks for
-// all.
+// usesOwnChecks reports whether this director uses the results of its own health checks. Serving anycast VIPs is not sufficient,
+// because one director checks them for all.
 func (g *vipGroups) usesOwnChecks() bool {
 	if !g.opts.clustered() || !hasAnycast(g.file) {
 		return g.anyActive()
 	}
-	r := g.roles[g.opts.Leading]
-	return r != nil && r.Active
+	return g.active(g.opts.Leading) || slices.ContainsFunc(g.activeGroups(), func(group string) bool { return group != AnycastGroup })
 }
 
 // hides reports whether an anycast VIP must be served without being on an interface.

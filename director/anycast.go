@@ -234,6 +234,7 @@ func (e *anycast) expireSharedResults() {
 	ended := time.Since(e.leaderSeen) > sharedResultsValid
 	if before := e.d.sharing.expired.Swap(ended); ended && !before {
 		e.health.SetShared(nil)
+		e.health.SetDelegated(nil)
 	}
 }
 

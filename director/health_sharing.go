@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"hash/maphash"
 	"log/slog"
+	"maps"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -13,12 +15,13 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // shareInterval is the minimum interval between two announcements of check results.
 const shareInterval = 100 * time.Millisecond
 
-// sharing makes all directors use the check results of one active director.
+// sharing makes all directors use the check results of the active director of each service.
 type sharing struct {
 	log     *slog.Logger
 	peers   *peers
@@ -60,49 +63,112 @@ func (s *sharing) run(ctx context.Context) {
 
 var serverSeed = maphash.MakeSeed()
 
-// sharedBy identifies the last applied record of an active director.
+// sharedBy is the last applied state of other directors.
 type sharedBy struct {
-	node    string
-	version cluster.Version
 	// servers is a sum over the real servers in the specification. A record only applies to known servers and ports, and may arrive
 	// before them.
 	servers uint64
+	records map[string]sharedRecord // by director
+	holders map[ipvs.Key]string     // the director whose results apply to each service
+	view    health.View             // these results
 }
 
-// follow applies the check results of an active director if they are new.
+// sharedRecord has the check results of an active director.
+type sharedRecord struct {
+	version cluster.Version
+	view    health.View // nil if the record is invalid
+}
+
+// follow applies the check results of other directors if they are new. Each service gets those of the director that holds its group.
 func (s *sharing) follow(last sharedBy) sharedBy {
-	if s.expired.Load() {
-		last = sharedBy{}
-	}
-	others := s.peers.others()
-	inForce, servers := s.spec(), uint64(0)
+	inForce, others := s.spec(), s.peers.others()
+	var now sharedBy
 	for i := range inForce.Services {
 		for j := range inForce.Services[i].RealServers {
-			servers += maphash.Comparable(serverSeed, inForce.Services[i].RealServers[j].DestKey)
+			now.servers += maphash.Comparable(serverSeed, inForce.Services[i].RealServers[j].DestKey)
 		}
 	}
-	anycast := slices.ContainsFunc(inForce.VIPs, func(v spec.VIP) bool { return v.IsAnycast() })
-	for _, r := range s.peers.node.Records(gossip.HealthRecord) {
-		if a := others[r.Node].Active; len(a) == 0 || anycast && !slices.Contains(a, s.roles.leading()) {
+	if s.expired.Load() {
+		last.records, last.view = nil, nil
+	} else if now.servers != last.servers {
+		last.records = nil
+	}
+	now.records = s.readRecords(inForce, others, last.records)
+	now.holders = s.holders(inForce, others, now.records)
+	sameRecord := func(a, b sharedRecord) bool { return a.version == b.version }
+	if maps.EqualFunc(now.records, last.records, sameRecord) && maps.Equal(now.holders, last.holders) {
+		now.view = last.view
+		return now
+	}
+	for k, holder := range now.holders {
+		results := now.records[holder].view[k]
+		if holder == "" {
+			results = last.view[k]
+		}
+		if results == nil {
 			continue
 		}
-		now := sharedBy{r.Node, r.Version, servers}
-		if now == last {
-			return last
+		if now.view == nil {
+			now.view = make(health.View)
+		}
+		now.view[k] = results
+	}
+	s.health.SetShared(now.view)
+	if len(s.peers.o.Groups) > 1 {
+		s.health.SetDelegated(now.view)
+	}
+	return now
+}
+
+// readRecords returns the results of the active directors among others. It only decodes those that differ from known.
+func (s *sharing) readRecords(inForce *spec.Spec, others map[string]gossip.Director, known map[string]sharedRecord) map[string]sharedRecord {
+	out := make(map[string]sharedRecord)
+	for _, r := range s.peers.node.Records(gossip.HealthRecord) {
+		if len(others[r.Node].Active) == 0 {
+			continue
+		}
+		if x, ok := known[r.Node]; ok && x.version == r.Version {
+			out[r.Node] = x
+			continue
 		}
 		var x health.Shared
 		if err := json.Unmarshal(r.Value, &x); err != nil {
 			s.log.Warn("ignoring the invalid health state of another director", "director", r.Node, "error", err)
-			return now
+			out[r.Node] = sharedRecord{version: r.Version}
+			continue
 		}
-		s.health.SetShared(x.View(inForce, time.Now()))
-		return now
+		out[r.Node] = sharedRecord{r.Version, x.View(inForce, time.Now())}
 	}
-	if anycast {
-		return last // without an active director, all keep the last results
+	return out
+}
+
+// holders returns the other director whose results apply to each service; a service without an entry uses those of this director. The
+// name is "" for an anycast service while no director is active, because all must then keep the last results.
+func (s *sharing) holders(inForce *spec.Spec, others map[string]gossip.Director, records map[string]sharedRecord) map[ipvs.Key]string {
+	byGroup, anyActive := make(map[string]string), ""
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(records))) {
+		for _, group := range others[name].Active {
+			byGroup[group], anyActive = name, name
+		}
 	}
-	if last != (sharedBy{}) {
-		s.health.SetShared(nil)
+	groups := make(map[netip.Addr]string, len(inForce.VIPs))
+	for i := range inForce.VIPs {
+		groups[inForce.VIPs[i].Prefix.Addr()] = inForce.VIPs[i].Group
 	}
-	return sharedBy{}
+	own, out := s.roles.Active(), make(map[ipvs.Key]string)
+	for i := range inForce.Services {
+		svc := &inForce.Services[i]
+		group, known := groups[svc.VIP()]
+		if svc.Everywhere {
+			group = s.roles.leading()
+		}
+		switch {
+		case !known && len(own) == 0 && anyActive != "": // a service by the user's own mark, or at an unmanaged address
+			out[svc.Key] = anyActive
+		case !known || slices.Contains(own, group):
+		case byGroup[group] != "" || svc.Everywhere:
+			out[svc.Key] = byGroup[group]
+		}
+	}
+	return out
 }

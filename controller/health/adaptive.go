@@ -197,7 +197,7 @@ func (e *Engine) adapt(now time.Time) {
 			}
 			inputs[j] = in
 		}
-		if !e.leads {
+		if !e.decides(k) {
 			svc.loads.Watch(&svc.options, inputs, dt)
 		} else if svc.loads.Step(&svc.options, inputs, dt) {
 			e.dirty[k] = true
@@ -207,7 +207,7 @@ func (e *Engine) adapt(now time.Time) {
 			states[inputs[j].Key] = svc.loads.State(inputs[j].Key)
 		}
 		out[k] = states
-		if e.leads {
+		if e.decides(k) {
 			e.reportAdapted(svc, states)
 		}
 	}

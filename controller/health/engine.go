@@ -95,6 +95,9 @@ type Engine struct {
 	loads      map[netip.Addr]load // loads reported by agents, by server address
 	lead       bool                // this director is active
 
+	delegated    View // see SetDelegated
+	delegatedSet bool // delegated has changed
+
 	// The following fields belong to the goroutine of Run.
 
 	current   *spec.Spec
@@ -289,12 +292,17 @@ func (e *Engine) accept() {
 	agents, heard := e.agents, e.agentsSet
 	shared, hasShared := e.shared, e.sharedSet
 	turned := e.leads != e.lead
-	if e.leads = e.lead; turned {
+	e.leads = e.lead
+	if turned {
 		e.others = nil
 	}
+	if e.leads {
+		shared, hasShared = e.delegated, e.delegatedSet
+	}
+	hasShared = hasShared || turned && e.delegated != nil // with several groups, the state of the others is current in both roles
 	e.paths = e.nextPaths
 	e.rewired = e.rewired || turned && len(e.paths) > 0 // only an active director probes new paths
-	e.spec, e.news, e.agentsSet, e.sharedSet = nil, false, false, false
+	e.spec, e.news, e.agentsSet, e.sharedSet, e.delegatedSet = nil, false, false, false, false
 	if news {
 		e.ready = e.programmed
 	}
@@ -320,7 +328,9 @@ func (e *Engine) accept() {
 	if heard || s != nil {
 		e.updateAgents(agents, time.Now())
 	}
-	if hasShared && !e.leads {
+	if hasShared && e.leads {
+		e.delegate(shared)
+	} else if hasShared {
 		e.follow(shared)
 	}
 	if turned {

@@ -23,7 +23,7 @@ func (t *target) assignsWeight() bool {
 // shared, because it probes less often, and because directors of an anycast service need equal tables.
 func (e *Engine) weight(svc *service, j int) (weight uint32, given bool) {
 	d := &svc.spec.RealServers[j]
-	if remote := e.others.of(svc.spec.Key, d.DestKey).Portion; !e.leads && remote.Given && d.InForce() > 0 {
+	if remote := e.others.of(svc.spec.Key, d.DestKey).Portion; remote.Given && d.InForce() > 0 {
 		return remote.Weight, true
 	}
 	return weigh(svc.targets[j], d.InForce())

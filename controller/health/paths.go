@@ -98,7 +98,7 @@ func (e *Engine) newPathTrials(s *spec.Service, before *service, now time.Time) 
 	changes := e.paths[s.Key]
 	for j := 0; j < len(s.RealServers) && len(changes) > 0; j++ {
 		for _, c := range changes[s.RealServers[j].DestKey] {
-			t := pathTrial{PathChange: c, server: j, began: before.pathBegan(&c, now), probed: e.leads && (e.path || e.opts.Marks == 0)}
+			t := pathTrial{PathChange: c, server: j, began: before.pathBegan(&c, now), probed: e.decides(s.Key) && (e.path || e.opts.Marks == 0)}
 			switch {
 			case !t.probed:
 			case c.Step == PathProbing:
@@ -140,10 +140,7 @@ func (e *Engine) stepPaths(svc *service, v *Service) (out PathChanges) {
 		}
 		out[c.To.DestKey] = append(out[c.To.DestKey], c)
 	}
-	var remote *Service
-	if !e.leads {
-		remote = e.others[svc.spec.Key]
-	}
+	remote := e.others[svc.spec.Key]
 	for i := 0; remote != nil && i < len(svc.spec.RealServers) && len(remote.Paths) > 0; i++ {
 		d := &svc.spec.RealServers[i].Destination
 		for _, c := range remote.Paths[d.DestKey] {

@@ -69,7 +69,7 @@ func (e *Engine) markProvisional(svc *service, before, out *Service, now time.Ti
 		switch remote := e.others.of(svc.spec.Key, k); {
 		case v.Kept:
 			v.Provisional = true
-		case !e.leads && remote.State != Unknown:
+		case remote.State != Unknown:
 			v.Provisional = remote.Provisional
 		case was.State == Down && !was.Provisional:
 		case v.Memory.Checks != Down: // it is only held down

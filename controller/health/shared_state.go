@@ -272,7 +272,7 @@ func (e *Engine) follow(v View) {
 
 // sharedState returns the state of a server on the active director if this is a standby, and otherwise x.
 func (e *Engine) sharedState(s *spec.Service, server ipvs.DestKey, x finding) finding {
-	if e.leads || e.others == nil {
+	if e.others == nil {
 		return x
 	}
 	remote := e.others.of(s.Key, server)
@@ -298,7 +298,7 @@ func (e *Engine) cause(svc *service, j int) (replied, spared bool) {
 	if agent.Down[svc.spec.ListenerKey()] != "" {
 		return !agent.Silent, false // the report of a silent agent is old
 	}
-	if remote := e.others.of(svc.spec.Key, d.DestKey); !e.leads && remote.State != Unknown {
+	if remote := e.others.of(svc.spec.Key, d.DestKey); remote.State != Unknown {
 		if remote.Memory.Spared {
 			svc.adoptTrial(j)
 		}

@@ -1,0 +1,34 @@
+package health
+
+import (
+	"maps"
+	"time"
+
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// SetDelegated sets the state of the services whose groups other directors hold; nil if there are none. It is used while this director is
+// active, instead of its own results. These can be wrong: the holder balances the probes of a real server on its own host like any client.
+func (e *Engine) SetDelegated(v View) {
+	e.mu.Lock()
+	e.delegated, e.delegatedSet = v, true
+	e.mu.Unlock()
+	e.signal()
+}
+
+// decides reports whether the results of this director determine the state of a service.
+func (e *Engine) decides(k ipvs.Key) bool { return e.leads && e.others[k] == nil }
+
+// delegate applies the argument of SetDelegated. A service that is no longer delegated continues from its last shared state.
+func (e *Engine) delegate(v View) {
+	before := e.others
+	taken := maps.Clone(before)
+	maps.DeleteFunc(taken, func(k ipvs.Key, _ *Service) bool { return v[k] != nil })
+	if len(taken) > 0 {
+		e.follow(taken)
+	}
+	e.follow(v)
+	if len(e.paths) > 0 && (len(taken) > 0 || len(v) != len(before)) { // only the holder probes new paths
+		e.assign(e.current, false, time.Now())
+	}
+}
