@@ -51,6 +51,8 @@ type vipState interface {
 	roleSet() roleSet
 	// leaving reports whether an address is yet to be removed from its interface. Its services stay until then.
 	leaving(netip.Addr) bool
+	// hostAddresses returns all addresses of this host, as last listed.
+	hostAddresses() map[netip.Addr]bool
 	// sendsConnections reports whether connections of a released group are yet to be sent to its new holder.
 	sendsConnections() bool
 }
@@ -95,6 +97,7 @@ type table struct {
 	shape       Shape             // the zero value without anycast VIPs, or before the table was listed
 	connections *ConnectionStatus // nil before the table was listed
 	drains      drains
+	localOnly   localOnly
 	absent      absentMembers
 	paths       paths
 	oldPaths    oldPaths
@@ -260,6 +263,7 @@ func (t *table) unchanged(ctx context.Context) bool {
 
 // reconcile changes the IPVS table to the desired state.
 func (t *table) reconcile(ctx context.Context) {
+	t.followRoles()
 	if have, ok := t.readPartially(ctx); ok {
 		verified := t.verified
 		t.correct(ctx, have)
@@ -278,7 +282,7 @@ func (t *table) reconcile(ctx context.Context) {
 	}
 	t.correct(ctx, t.observe(entries))
 	if t.verified && t.opts.Verified != nil {
-		t.opts.Verified(entries)
+		t.opts.Verified(t.asBalancing(entries))
 	}
 }
 
@@ -332,6 +336,7 @@ func (t *table) correct(ctx context.Context, have plan.State) {
 		t.clearError()
 	}
 	t.opts.Health.Programmed(t.private)
+	t.localOnly.commit()
 	t.setState(ctx, after, all)
 	if all && len(p.Ops) == 0 {
 		t.reorderServers(ctx)
@@ -589,7 +594,7 @@ func (t *table) desiredFor(have plan.State) plan.State {
 	if !t.read {
 		t.absent.adopt(&t.file.Spec, have, now)
 	}
-	return t.absent.addTo(t.paths.apply(want, t.drains.released), &t.file.Spec, now)
+	return t.localOnly.restrict(t.absent.addTo(t.paths.apply(want, t.drains.released), &t.file.Spec, now))
 }
 
 // vipOf returns the address of a service; invalid for one by the user's own mark.
@@ -635,7 +640,7 @@ func (t *table) publish() {
 // no services of its own and is used by services that match a firewall mark. The result is false until the table has been read.
 func (t *table) serves(a netip.Addr) bool {
 	p := t.published.Load()
-	if !p.read {
+	if !p.read || t.localOnly.misdirects(a) {
 		return false
 	}
 	wanted := false

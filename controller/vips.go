@@ -107,6 +107,7 @@ type vips struct {
 	owned          map[vipKey]struct{} // as in the state file: added by this director or its predecessor
 	save           func()              // writes owned to the state file
 	renewed        func(error)         // counts renewals
+	onHost         map[netip.Addr]bool // all addresses of this host, as last listed; never modified
 
 	groups   map[vipKey]string       // of the file's VIPs
 	byOthers map[vipKey]bool         // see [advertisedByOthers]
@@ -333,6 +334,7 @@ func (s *vips) settle(ctx context.Context, want []vipKey, ready func(netip.Addr)
 		s.log.Error("failed to reconcile the VIPs", "error", err)
 		return
 	}
+	s.onHost = addressSet(addrs)
 
 	var due []*vip
 	for _, k := range want {
@@ -356,6 +358,14 @@ func (s *vips) settle(ctx context.Context, want []vipKey, ready func(netip.Addr)
 		}
 	}
 	s.acquire(ctx, due)
+}
+
+func addressSet(list []kernel.Address) map[netip.Addr]bool {
+	out := make(map[netip.Addr]bool, len(list))
+	for _, a := range list {
+		out[a.Prefix.Addr()] = true
+	}
+	return out
 }
 
 // links looks up the interfaces of VIPs by name. missing contains the errors of those that were not found.

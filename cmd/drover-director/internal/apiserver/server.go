@@ -90,6 +90,7 @@ func (s *Server) Configure(o *director.Options) {
 // Attach adds the director, before it runs. fencing describes how leases are enforced.
 func (s *Server) Attach(d *director.Director, fencing string) {
 	s.controller, s.director, s.guard, s.start = d.Controller, d, fencing, time.Now()
+	s.kernel = balancingTable{s.kernel, d.Controller}
 	s.tickets = newTickets(d, s.events, s.log)
 	d.Node.HandleRequest(gossip.KindTable, s.serveTable)
 }

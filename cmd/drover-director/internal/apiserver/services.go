@@ -42,6 +42,18 @@ func (s publicTable) Services(ctx context.Context) ([]ipvs.ServiceEntry, error) 
 	return slices.DeleteFunc(list, func(e ipvs.ServiceEntry) bool { return plan.Private(e.Key, s.mark) }), err
 }
 
+// balancingTable is the kernel table with the weights that this director uses when it is active; see [controller.Controller.AsBalancing].
+type balancingTable struct {
+	Kernel
+	controller *controller.Controller
+}
+
+// Services returns the services with these weights.
+func (s balancingTable) Services(ctx context.Context) ([]ipvs.ServiceEntry, error) {
+	list, err := s.Kernel.Services(ctx)
+	return s.controller.AsBalancing(list), err
+}
+
 // Routing returns how this director advertises the anycast VIPs; nil without them.
 func (s *Server) Routing(ctx context.Context) *api.Routing {
 	return s.director.Routing(ctx)
