@@ -13,6 +13,8 @@ const (
 	maxSteps = 15
 	// calmTime is how long a delay lengthens leases if it does not recur. After that, each calmTime halves the number of steps.
 	calmTime = 30 * time.Second
+	// recurrenceWindow is the time after a severe delay in which another one shows that more will follow.
+	recurrenceWindow = 5 * time.Minute
 	// maxLosses limits how often that time doubles after leases that expired without a fault.
 	maxLosses = 4
 	// maxPatience limits how long nodes wait for an overloaded one when the others could continue without it.
@@ -26,6 +28,8 @@ type Delays struct {
 	CalmAt time.Duration // when Steps is halved, on the clock of [New]
 	Worst  time.Duration // the longest delay
 	At     time.Duration // when it occurred
+	// SevereAt is when the last delay of at least half the configured lease ended; 0: there was none.
+	SevereAt time.Duration
 }
 
 // Strain is the former name of Delays.
@@ -42,7 +46,7 @@ func (c *Core) Strain() Delays {
 
 // resumeDelays continues with the delays from before the restart, unless they are implausible.
 func (c *Core) resumeDelays(s Delays) {
-	if s.Steps > 0 && s.At <= c.now && s.CalmAt <= c.now+calmTime<<maxLosses {
+	if s.Steps > 0 && max(s.At, s.SevereAt) <= c.now && s.CalmAt <= c.now+calmTime<<maxLosses {
 		s.Steps = min(s.Steps, maxSteps)
 		c.delays = s
 	}
@@ -57,13 +61,12 @@ func (c *Core) leaseAfter(steps int) time.Duration {
 	return min(l, c.cfg.Longest)
 }
 
-// stepsFor returns the number of steps after which a lease tolerates the given delay with some reserve. A delay that could have cost the
-// configured lease is a sign that more will follow. The lease then immediately becomes as tolerant as VRRP with an advert every second,
+// stepsFor returns the number of steps after which a lease tolerates the given delay with some reserve. A single delay, such as that of a
+// snapshot, must not slow down failovers for long. If severe ones recur, the lease becomes as tolerant as VRRP with an advert every second,
 // which considers a router failed after three missing adverts.
-func (c *Core) stepsFor(delay time.Duration) (n int) {
-	delay = min(max(delay, 0), LongestLease)
-	need := 4 * delay
-	if delay >= c.cfg.Lease/2 {
+func (c *Core) stepsFor(delay time.Duration, recurs bool) (n int) {
+	need := min(4*delay, 8*c.cfg.Lease)
+	if recurs {
 		need = max(11*c.cfg.Lease, 3*delay)
 	}
 	need = min(need, c.cfg.Longest)
@@ -73,10 +76,18 @@ func (c *Core) stepsFor(delay time.Duration) (n int) {
 	return n
 }
 
-// add records a delay.
+// recordDelay records a delay that ends now. Delays that overlap are observations of the same stall.
 func (c *Core) recordDelay(s *Delays, delay time.Duration) {
-	if n := c.stepsFor(delay); n > 0 && n >= s.Steps {
-		*s = Delays{Steps: n, CalmAt: c.now + c.calmDuration(), Worst: delay, At: c.now}
+	if delay <= 0 {
+		return
+	}
+	recurs := false
+	if delay >= c.cfg.Lease/2 {
+		recurs = s.SevereAt != 0 && s.SevereAt < c.now-delay && c.now-s.SevereAt < recurrenceWindow
+		s.SevereAt = c.now
+	}
+	if n := c.stepsFor(min(delay, LongestLease), recurs); n > 0 && n >= s.Steps {
+		s.Steps, s.CalmAt, s.Worst, s.At = n, c.now+c.calmDuration(), delay, c.now
 	}
 }
 

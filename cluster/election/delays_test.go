@@ -238,3 +238,52 @@ func TestConfirmsWhenLeasesGetShorter(t *testing.T) {
 		t.Errorf("%v is confirmed, want %v", got, v)
 	}
 }
+
+// These are the figures in docs/failures.md: the lease after stalls of all nodes, and when it is normal again.
+func TestLeaseAfterStalls(t *testing.T) {
+	for _, test := range []struct {
+		name          string
+		stalls        []time.Duration // 10 s apart
+		lease, normal time.Duration
+	}{
+		{"one of 175 ms", []time.Duration{175 * ms}, 700 * ms, 2*time.Minute},
+		{"one of 3 s", []time.Duration{3 * time.Second}, 2800 * ms, 3 * time.Minute},
+		{"two of 175 ms", []time.Duration{175 * ms, 175 * ms}, 3920 * ms, 3 * time.Minute},
+		{"two of 3 s", []time.Duration{3 * time.Second, 3 * time.Second}, LongestLease, 4 * time.Minute},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			cfgs := three()
+			for i := range cfgs {
+				cfgs[i].Lease, cfgs[i].Durable = 350*ms, true
+			}
+			n := newNet(t, cfgs...)
+			for _, d := range test.stalls {
+				n.run(n.now + 10*time.Second)
+				n.run(n.core(n.active("g")).Next() - 1)
+				n.now += d + 1 // all nodes stop, as on one hypervisor
+			}
+			end := n.now
+			lease := func() time.Duration { return n.core(n.active("g")).Status(n.now, "g").Lease }
+			n.run(end + 5*time.Second)
+			if got := lease(); got != test.lease {
+				t.Errorf("the lease is %v, want %v", got, test.lease)
+			}
+			for lease() > 350*ms && n.now < end+time.Hour {
+				n.run(n.now + time.Second)
+			}
+			if got := n.now - end; got > test.normal+5*time.Second {
+				t.Errorf("the lease is normal after %v, want at most %v", got, test.normal)
+			}
+		})
+	}
+}
+
+// A holder that receives nothing still renews its lease with the voters. It is replaced within one lease all the same.
+func TestDeafHolderIsReplaced(t *testing.T) {
+	n := newNet(t, three()...)
+	n.run(time.Second)
+	for end := n.now + 400*ms; n.now < end; n.run(n.now + ms/2) {
+		n.mail = slices.DeleteFunc(n.mail, func(l letter) bool { return l.to == "d1" })
+	}
+	n.want("g", "d2")
+}

@@ -255,6 +255,7 @@ func (h *fingerprint) delays(s *Delays, now time.Duration) {
 	if s.Steps > 0 {
 		h.until(now, s.CalmAt)
 		h.add(uint64(s.Worst) / 1000)
+		h.age(now, s.SevereAt, recurrenceWindow)
 	}
 }
 
