@@ -90,15 +90,40 @@ func (s *Site) checkVoters(r *report) {
 	if s.Cluster.Mode != "lease" {
 		return
 	}
-	var voters, missing []string
+	var voters []string
 	for i := range s.Cluster.Members {
 		if m := &s.Cluster.Members[i]; m.Voter {
 			voters = append(voters, m.Name)
 		}
 	}
-	if len(s.Cluster.Groups) > 0 && len(s.Cluster.Groups[0].Voters) > 0 {
-		voters = s.Cluster.Groups[0].Voters // those in force
+	// Each group has its own voters in force, and a change can be complete for one group and still wait for another.
+	var lists [][]string
+	groups := make(map[string][]string) // by list
+	for i := range s.Cluster.Groups {
+		g := &s.Cluster.Groups[i]
+		for _, list := range [][]string{g.Voters, g.FormerVoters} {
+			key := strings.Join(list, ", ")
+			if len(list) > 0 && groups[key] == nil {
+				lists = append(lists, list)
+			}
+			groups[key] = append(groups[key], g.Name)
+		}
 	}
+	if len(lists) == 0 {
+		lists = append(lists, voters)
+	}
+	for _, list := range lists {
+		s.checkMajority(r, list)
+		if key := strings.Join(list, ", "); len(lists) > 1 {
+			r.add(notice, api.Problem{Text: fmt.Sprintf("group %s needs a majority of %s", strings.Join(groups[key], ", "), key),
+				Cause: "the voters are being changed", Fix: "keep the former voters running until all groups have the new ones"})
+		}
+	}
+}
+
+// checkMajority is checkVoters for one list of voters.
+func (s *Site) checkMajority(r *report, voters []string) {
+	var missing []string
 	for _, name := range voters {
 		if m := s.member(name); m == nil || m.State != alive || s.ignoresVotes(name) {
 			missing = append(missing, name)

@@ -116,6 +116,10 @@ var siteCases = []struct {
 	{"the witness has failed", func(s *Site) { s.Cluster.Members[2].State = "failed" }, "degraded quorum_at_risk"},
 	{"a voter with another lease", func(s *Site) { s.Cluster.Groups[0].Votes = []api.Vote{{Voter: "w", Code: "other_settings"}} },
 		"degraded quorum_at_risk"},
+	{"a second group still needs a former voter that is down", func(s *Site) {
+		s.Cluster.Groups[0].Voters = []string{"d1", "d2", "w"}
+		s.Cluster.Groups = append(s.Cluster.Groups, api.Group{Name: "b", Active: "d1", Eligible: true, Voters: []string{"d1", "d2", "old"}})
+	}, "degraded quorum_at_risk"},
 	{"only two voters", func(s *Site) { s.Cluster.Members = s.Cluster.Members[:2] }, "degraded quorum_at_risk"},
 	{"a preference fails on the holder", func(s *Site) { s.Cluster.Trackers = []api.Tracker{{Director: "d1", State: "failing"}} },
 		"degraded tracker_fails"},
@@ -207,5 +211,16 @@ func TestOfDistributor(t *testing.T) {
 		if got := codes(OfDistributor(&api.Distributor{Pools: []balance.Status{pool}})); got != want {
 			t.Errorf("%s: got %q, want %q", states, got, want)
 		}
+	}
+}
+
+// While the lists of two groups differ, the verdict names the voters that must keep running.
+func TestGroupsWithDifferentVoters(t *testing.T) {
+	s := healthySite()
+	s.Cluster.Members = append(s.Cluster.Members, api.Member{Name: "old", Role: "witness", State: alive})
+	s.Cluster.Groups[0].Voters = []string{"d1", "d2", "w"}
+	s.Cluster.Groups = append(s.Cluster.Groups, api.Group{Name: "b", Active: "d1", Eligible: true, Voters: []string{"d1", "d2", "old"}})
+	if got := Of(s).Problems; len(got) != 2 || got[1].Text != "group b needs a majority of d1, d2, old" {
+		t.Errorf("%+v", got)
 	}
 }
