@@ -62,10 +62,12 @@ func (c *connections) delayPreemption(ctx context.Context, own *gossip.Conns) {
 	if c.o.PreemptDelay < 0 || !c.o.Sync.Enabled {
 		return
 	}
-	hold := time.Since(c.start) < maxSyncWait && !caughtUp(own, c.peers.others())
-	if err := c.election.HoldPreempt(ctx, hold); err != nil && ctx.Err() == nil {
-		c.log.Error("failed to update preemption in the election", "error", err)
+	left := maxSyncWait - time.Since(c.start)
+	hold := left > 0 && !caughtUp(own, c.peers.others())
+	if !hold {
+		left = 0
 	}
+	_ = c.election.HoldPreemptFor(ctx, left) // it only fails when the election has ended
 	if hold && !c.held {
 		c.events.add(slog.LevelInfo, "sync", "this director requests the VIPs only after it has received the connections of the active one")
 	}

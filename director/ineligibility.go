@@ -43,11 +43,13 @@ func (e *Eligibility) whyStandby(st *election.Status) string {
 	return st.Waiting
 }
 
-// announceIneligibility adds the groups that this director cannot serve to its announcement.
+// announceIneligibility adds the groups that this director cannot serve, or waits to preempt, to its announcement.
 func (d *Director) announceIneligibility(ctx context.Context, out *gossip.Director) {
 	out.Unfit, out.Ineligible = make(map[string]string), make(map[string]gossip.Ineligibility)
 	for _, g := range d.Settings.Groups {
-		if st, err := d.Election.Status(ctx, g); err == nil && !st.Eligible && st.Role != election.Active {
+		st, err := d.Election.Status(ctx, g)
+		out.AddPreemptionWait(&st)
+		if err == nil && !st.Eligible && st.Role != election.Active {
 			out.Unfit[g] = gossip.UnfitPrefix + st.Ineligible
 			out.Ineligible[g] = gossip.Ineligibility{Code: gossip.Code(d.Eligibility.IneligibleCode(g)), Text: st.Ineligible}
 		}

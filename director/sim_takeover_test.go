@@ -160,3 +160,21 @@ func TestSuccessorHasSources(t *testing.T) {
 		}
 	})
 }
+
+// The other directors learn why one waits to preempt, and it preempts at the announced time.
+func TestPreemptionWaitIsAnnounced(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.found(firstVoters, "", "default")
+		w.shutDown("d1")
+		w.configure("d1", firstVoters, "priority: 150, preempt: 20s,")
+		w.boot("d1")
+		waits := func() []gossip.PreemptionWait { return w.director("d2").peers.others()["d1"].PreemptionWaits }
+		w.until(10*time.Second, "d2 has the reason", func() bool { return len(waits()) == 1 && waits()[0].Code == "delay" })
+		time.Sleep(time.Until(waits()[0].Until) - time.Second)
+		if w.holder() != "d2" {
+			w.t.Errorf("%q holds the VIP before %v", w.holder(), waits())
+		}
+		w.until(2*time.Second, "d1 preempts", func() bool { return w.holder() == "d1" })
+		w.until(5*time.Second, "the reason disappears", func() bool { return len(waits()) == 0 })
+	})
+}

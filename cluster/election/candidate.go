@@ -875,29 +875,6 @@ func (c *Core) probe(g int) {
 	c.preempt(g)
 }
 
-// preempt asks an active node of lower priority to hand over the group once PreemptDelay has passed.
-func (c *Core) preempt(g int) {
-	r := &c.candidacies[g]
-	if c.cfg.PreemptDelay < 0 {
-		return
-	}
-	below := c.votersThat(func(v int) bool {
-		w := &r.votes[v]
-		return w.state == refused && w.reason == HeldByOther && w.priority < c.cfg.Priority && c.links[v].lastSeen > c.now-c.patience()
-	})
-	switch {
-	case !c.hasMajorities(g, below) || c.now < r.pauseUntil || c.moreDelayed() || c.defers(g):
-		r.lowerPrioritySince = Forever
-	case r.lowerPrioritySince == Forever:
-		r.lowerPrioritySince = c.now
-		fallthrough
-	default:
-		if name, epoch := c.holder(g); c.now-r.lowerPrioritySince >= c.cfg.PreemptDelay && !c.noPreempt && name != "" {
-			c.notes = append(c.notes, note{name, Entry{Kind: HandOver, Group: uint8(g), Epoch: epoch}})
-		}
-	}
-}
-
 // lastGrantedRequest returns when the newest request was sent that a majority has granted.
 func (c *Core) lastGrantedRequest(g int) time.Duration {
 	return reached(c, g, cmp.Compare[time.Duration], func(v int) time.Duration { return c.candidacies[g].votes[v].sent })

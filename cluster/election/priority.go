@@ -10,6 +10,7 @@ type contest struct {
 	activePeer    int // index in peers of the node that last announced itself as active; -1: none
 	lastSeen      time.Duration
 	peerEpoch     uint64        // epoch of activePeer
+	peerPriority  uint8         // of activePeer
 	takeOverAt    time.Duration // when to take over, unless an advert arrives first
 	advertAt      time.Duration // active: when to send the next advert
 	eligibleSince time.Duration
@@ -199,9 +200,8 @@ func (c *Core) handleAlive(g, p int, m *Message, e Entry) {
 	if t.activePeer == p && t.peerEpoch == e.Epoch { // unless messages were lost, the advert was delayed
 		c.recordDelay(&c.delays, c.now-t.lastSeen-c.cfg.Lease/2)
 	}
-	t.activePeer, t.lastSeen, t.peerEpoch = p, c.now, e.Epoch
-	overrule := c.cfg.PreemptDelay >= 0 && !c.noPreempt && !c.outranks(from, m.Priority) && c.now-t.eligibleSince >= c.cfg.PreemptDelay && c.now >= r.pauseUntil
-	if r.phase == waiting && (!overrule || c.defers(g)) {
+	t.activePeer, t.lastSeen, t.peerEpoch, t.peerPriority = p, c.now, e.Epoch, m.Priority
+	if r.phase == waiting && (!c.wantsToPreempt(g) || c.preemptionWait(g).Code != "") {
 		r.pauseUntil = 0
 		t.takeOverAt = c.now + c.takeoverDelay() + c.deferral(g, len(c.candidates)-2)
 	}

@@ -15,20 +15,21 @@ type Status struct {
 	Mode       Mode
 	Role       Role
 	Eligible   bool
-	Holder     string        // the active node, "": none or unknown
-	Epoch      uint64        // of this node's last activation or campaign; on a standby, the largest known one
-	Since      time.Duration // start of the current phase
-	Until      time.Duration // Active and Yielding: when the address must be removed
-	Margin     time.Duration // time left until Until
-	Lease      time.Duration // length of the holder's lease, 0: none or unknown. Not in PriorityMode
-	Cost       time.Duration // the longest outage if the holder failed now, not counting the election; in PriorityMode only known on a standby
-	Strained   string        // why this node requests leases, or waits, longer than configured; "" if it does not
-	Votes      []Vote        // candidates in LeaseMode: by voter, sorted by name
-	Lacks      Version       // newest acknowledged version, if voters reject this node because it lacks that version and no node is active
-	Acked      Version       // newest acknowledged version that this node knows
-	Waiting    string        // why this node is not active; "" if it is
-	Ineligible string        // the reason that was set with the eligibility, unless Eligible
-	Voters     VoterList     // voters in force; not in PriorityMode
+	Holder     string         // the active node, "": none or unknown
+	Epoch      uint64         // of this node's last activation or campaign; on a standby, the largest known one
+	Since      time.Duration  // start of the current phase
+	Until      time.Duration  // Active and Yielding: when the address must be removed
+	Margin     time.Duration  // time left until Until
+	Lease      time.Duration  // length of the holder's lease, 0: none or unknown. Not in PriorityMode
+	Cost       time.Duration  // the longest outage if the holder failed now, not counting the election; in PriorityMode only known on a standby
+	Strained   string         // why this node requests leases, or waits, longer than configured; "" if it does not
+	Votes      []Vote         // candidates in LeaseMode: by voter, sorted by name
+	Lacks      Version        // newest acknowledged version, if voters reject this node because it lacks that version and no node is active
+	Acked      Version        // newest acknowledged version that this node knows
+	Waiting    string         // why this node is not active; "" if it is
+	Ineligible string         // the reason that was set with the eligibility, unless Eligible
+	Preemption PreemptionWait // why this node does not preempt the holder yet
+	Voters     VoterList      // voters in force; not in PriorityMode
 }
 
 // Vote is the latest answer of a voter.
@@ -74,6 +75,9 @@ func (c *Core) Status(now time.Duration, group string) Status {
 		return s
 	}
 	s.Strained = c.delayReason()
+	if c.wantsToPreempt(g) {
+		s.Preemption = c.preemptionWait(g)
+	}
 	if c.cfg.Mode == PriorityMode {
 		t := &c.contests[g]
 		if s.Role == Standby && t.activePeer >= 0 && now-t.lastSeen < c.cfg.Lease {

@@ -396,6 +396,11 @@ func (k *Keeper) HoldPreempt(ctx context.Context, on bool) error {
 	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.HoldPreempt(now, on) })
 }
 
+// HoldPreemptFor suspends preemption for a time from now; see [election.Core.HoldPreemptUntil]. 0 ends the suspension.
+func (k *Keeper) HoldPreemptFor(ctx context.Context, d time.Duration) error {
+	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.HoldPreemptUntil(now, now+d) })
+}
+
 // Defer implements [election.Core.Defer].
 func (k *Keeper) Defer(ctx context.Context, group string, on bool) error {
 	return k.callGroup(ctx, group, func(now time.Duration, c *election.Core) election.Output { return c.Defer(now, group, on) })

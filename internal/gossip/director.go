@@ -28,6 +28,8 @@ type Director struct {
 	// Ineligible has the same reasons with codes.
 	Ineligible map[string]Ineligibility `json:"ineligible,omitempty"`
 	Reach      *Reach                   `json:"reach,omitempty"`
+	// PreemptionWaits has the reasons why it does not preempt active directors of lower priority yet.
+	PreemptionWaits []PreemptionWait `json:"preemption_waits,omitempty"`
 	// DrainAges has the durations of the drains that this director counts, in seconds, by the Unix times at which they were requested:
 	// the clocks of two hosts may differ or be changed.
 	DrainAges map[int64]float64 `json:"drain_ages,omitempty"`

@@ -118,10 +118,12 @@ type Member struct {
 	Unfit map[string]string `json:"unfit,omitempty"`
 	// Ineligible has the same reasons with codes, unless the director is of a release without codes.
 	Ineligible map[string]gossip.Ineligibility `json:"ineligible,omitempty"`
-	Spec       *Spec                           `json:"spec,omitempty"`
-	Agent      *Agent                          `json:"agent,omitempty"`
-	Conns      *Conns                          `json:"connections,omitempty"`
-	Sync       *SyncReport                     `json:"sync,omitempty"`
+	// PreemptionWaits has the reasons why a director does not preempt active ones of lower priority yet.
+	PreemptionWaits []gossip.PreemptionWait `json:"preemption_waits,omitempty"`
+	Spec            *Spec                   `json:"spec,omitempty"`
+	Agent           *Agent                  `json:"agent,omitempty"`
+	Conns           *Conns                  `json:"connections,omitempty"`
+	Sync            *SyncReport             `json:"sync,omitempty"`
 	// Distributor is set only for distributors.
 	Distributor *Distributing `json:"distributor,omitempty"`
 	// Behind is set for a standby director that lacks synchronised connections: they would break if it became active now.

@@ -260,6 +260,7 @@ func (s *Server) addAnnouncement(x *api.Member, r *cluster.Record) {
 		x.Spec, x.Sync, x.Conns = &named, d.Sync, d.Conns
 		if r.State == cluster.Alive {
 			x.Active, x.Routing, x.Unfit, x.Ineligible, x.Reach = d.Active, d.Routing, d.Unfit, d.Ineligible, d.Reach
+			x.PreemptionWaits = d.PreemptionWaits
 		}
 	}
 }

@@ -71,6 +71,7 @@ func (v *Director) Print(w io.Writer) error {
 	}
 	if brief {
 		v.printOverview(t)
+		printPreemption(t, st, v.Now)
 		return t.Flush()
 	}
 	printDistributors(t, st, v.Now)
@@ -80,6 +81,7 @@ func (v *Director) Print(w io.Writer) error {
 	}
 	fmt.Fprintln(w)
 	printSummary(w, st)
+	printPreemption(w, st, v.Now)
 	printGroups(t, st, v.Now)
 	printDirectors(t, st, v.Now)
 	return t.Flush()
