@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/filetest"
 )
 
 // learned makes a client on the switch learn a director as the holder of the VIP, and returns a function that reports the
@@ -110,6 +112,9 @@ func TestReannounceAfterSplitBrain(t *testing.T) {
 // Clients in the other partition have missed the announcements of the VIPs.
 func TestReannounceAfterPartition(t *testing.T) {
 	c := newThreeDirectors(t)
+	for _, h := range c.hosts { // without a third voter, one stall could cost a short lease, and a takeover announces the VIP too
+		filetest.Write(t, h.config, strings.Replace(string(must(os.ReadFile(h.config))), "lease: 1s", "lease: 5s", 1))
+	}
 	c.start(0, 1, 2)
 	c.writeUntilAcknowledged(0)
 	active := c.active()
@@ -126,13 +131,17 @@ func TestReannounceAfterPartition(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	status := func() (x api.Cluster) {
+		if err := c.do(active, http.MethodGet, "/v1/cluster", nil, &x); err != nil {
+			t.Fatal(err)
+		}
+		return x
+	}
+	epoch := status().Groups[0].Epoch
 	state := func(word string) func() bool {
 		return func() bool {
-			var x api.Cluster
-			if err := c.do(active, http.MethodGet, "/v1/cluster", nil, &x); err != nil {
-				t.Fatal(err)
-			}
-			return slices.ContainsFunc(x.Members, func(m api.Member) bool { return m.Name == fmt.Sprintf("d%d", other+1) && m.State == word })
+			name := fmt.Sprintf("d%d", other+1)
+			return slices.ContainsFunc(status().Members, func(m api.Member) bool { return m.Name == name && m.State == word })
 		}
 	}
 	h := c.hosts[active]
@@ -143,5 +152,8 @@ func TestReannounceAfterPartition(t *testing.T) {
 	at := c.learned(other)
 	cable(true)
 	h.eventually("one is there again", time.Minute, state("alive"))
-	h.eventually("the clients beyond know", 15*time.Second, func() bool { return at() == c.active() }) // it changes on a busy machine
+	h.eventually("the clients beyond know", 15*time.Second, func() bool { return at() == active })
+	if g := status().Groups[0]; g.Epoch != epoch {
+		t.Errorf("the announcement may be that of a takeover: %+v", g)
+	}
 }

@@ -10,6 +10,7 @@ address() { sed -n "s/ $1\$//p" /etc/hosts; }
 	echo "  name: $name"
 	echo "  address: $(address "$name")" # required once the host is no longer a voter
 	echo "  key_file: cluster.key"
+	echo "  lease: 3s" # while one voter restarts, a stall of the other one would cost a short lease
 	case $name in d3 | d4 | web2) echo "  existing: true" ;; esac # a new host must not found a cluster
 	echo "  voters:"
 	for voter; do

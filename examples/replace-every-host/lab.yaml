@@ -59,12 +59,14 @@ scenario:
   - start: [web2/drover, d3/drover, d3/changes]
   - restart: d2/drover
   - until: # like drover restart, which lets one voter return before the next one stops
-      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +default +(d1 +\d|.* has granted)'}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +default +d1 +\d'}
   - kill: web1/drover # as drover restart does: the VIP stays
   - start: web1/drover
   - within: 30s
     until:
-      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +alive .* (backup|master) +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
+  - expect:
+      - holders: {address: 10.0.0.100, since: begun, hosts: [d1]}
   - restart: d1/drover
   - within: 40s
     until:
@@ -87,11 +89,11 @@ scenario:
   - kill: web2/drover
   - start: web2/drover
   - until:
-      - run: {host: d1, command: [drover, status, -o, wide], output: 'web2 +default +(d1 +\d|.* has granted)'}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'web2 +default +d1 +\d'}
   - restart: d3/drover
   - within: 30s
     until:
-      - run: {host: d1, command: [drover, status, -o, wide], output: 'd3 +alive .* (backup|master) +[1-9]\d* active, \d+ inactive  '}
+      - run: {host: d1, command: [drover, status, -o, wide], output: 'd3 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
   - restart: d1/drover
   - within: 40s
     until:

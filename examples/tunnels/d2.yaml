@@ -2,4 +2,5 @@ director: {interface: eth0}
 cluster:
   name: d2
   key_file: cluster.key
+  lease: 1s
   voters: [{name: d1, address: 10.0.0.5}, {name: d2, address: 10.0.0.6}, {name: web1, address: 10.0.1.11, director: false}]

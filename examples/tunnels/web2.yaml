@@ -3,4 +3,5 @@ cluster:
   name: web2
   address: 10.0.1.12
   key_file: cluster.key
+  lease: 1s
   voters: [{name: d1, address: 10.0.0.5}, {name: d2, address: 10.0.0.6}, {name: web1, address: 10.0.1.11, director: false}]

@@ -3,6 +3,7 @@ cluster:
   name: d1
   key_file: cluster.key
   lease: 1s
+  longest_lease: 3s # a deaf director is only replaced after its lease, and the lab allows gaps of 5 s
   voters: [{name: d1, address: 10.0.0.5}, {name: d2, address: 10.0.0.6}, {name: web1, address: 10.0.0.11, director: false}]
 vips: [10.0.0.100]
 services:

@@ -149,15 +149,12 @@ scenario:
         - within: 20s
           until:
             - run: {host: d2, command: [drover, status], output: "default  d2 "}
-        - name: replaced # after up to four leases, which a busy machine lengthens
-          wait: 0s
-        - until:
-            - connections: {probe: client/web, since: replaced, min_ok: 1}
         - name: deafened
           wait: 10s
         - expect:
             - answers: {probe: client/arp, by: [d2], since: deafened}
-            - connections: {probe: client/web, since: deafened, min_ok: 40, max_gap: 5s}
+            - connections: {probe: client/web, since: deafened, min_ok: 40}
+            - connections: {probe: client/web, since: deaf, max_gap: 5s}
         - join: {from: d2, to: d1, one_way: true}
         - join: {from: web1, to: d1, one_way: true}
         - join: {from: web2, to: d1, one_way: true}
