@@ -218,6 +218,12 @@ func (t *table) followRoles() {
 	}
 }
 
+// rebalances implements [tableState].
+func (t *table) rebalances(vip netip.Addr) bool { return t.localOnly.rebalances(vip) }
+
+// followsRoles implements [tableState].
+func (t *table) followsRoles() bool { return len(t.localOnly.services()) > 0 }
+
 // hostAddresses implements [vipState].
 func (g *vipGroups) hostAddresses() map[netip.Addr]bool {
 	g.acquire()

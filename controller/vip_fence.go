@@ -86,7 +86,8 @@ func (g *vipGroups) attachFence() {
 	g.fenceErr = err
 }
 
-// updateFence updates the fence for standby groups: it accepts all packets for those that are off the interfaces, and blocks the others.
+// updateFence updates the fence for standby groups: it accepts all packets for those that are off the interfaces and that the table
+// would not forward again, and blocks the others.
 func (g *vipGroups) updateFence() {
 	if g.opts.Fence == nil {
 		return
@@ -104,7 +105,7 @@ func (g *vipGroups) updateFence() {
 		off := !g.awaitsBackup[group]
 		for _, k := range g.keysIn(group) {
 			v := g.vips.known[k]
-			off = off && v != nil && v.off()
+			off = off && v != nil && v.off() && !g.table.rebalances(k.Prefix.Addr())
 		}
 		was, known := g.lifted[group]
 		if known && was == off {

@@ -26,6 +26,10 @@ type tableState interface {
 	desired() plan.State
 	// connectionCount returns the number of connections in the kernel, as of the last listing.
 	connectionCount() uint64
+	// followsRoles reports whether a role change may require a change of the table; see [localOnly].
+	followsRoles() bool
+	// rebalances reports whether the table would forward the packets that another director sends to this host's real server of a VIP.
+	rebalances(netip.Addr) bool
 }
 
 // vipGroups implements the roles of this director: it adds, renews, announces and removes the VIPs of each group, guards them with the
@@ -165,6 +169,9 @@ func (g *vipGroups) serve(ctx context.Context) {
 			g.acquire()
 			if !g.ended {
 				g.changeRole(ctx, rc)
+			}
+			if g.table.followsRoles() {
+				g.requestPass(0)
 			}
 			if g.vips.unsaved {
 				wakeup.Signal(g.unsaved)
