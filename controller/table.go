@@ -316,6 +316,7 @@ func (t *table) correct(ctx context.Context, have plan.State) {
 	healed, all, err := t.recordResults(ops, outcomes, errs, requested)
 	all = all && len(ops) == len(p.Ops)
 	t.dropResolved(p.Ops, ops, outcomes)
+	t.recallAdded(ops, outcomes)
 	t.verified = len(p.Ops) == 0 // the next listing must confirm the changes
 	t.logChanges(p, ops, healed, writes)
 	after := have

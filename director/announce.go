@@ -77,6 +77,7 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 		TableError:   now.TableError,
 		MACs:         gossip.HardwareAddresses(),
 		DrainAges:    now.DrainAges,
+		Releases:     d.recall.Releases(),
 		Tunnels:      d.tunnels(&f.Spec),
 		Routing:      d.anycast.routing(now.Shape.Sum),
 	}

@@ -23,8 +23,10 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/recall"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
+	"github.com/drover-lb/drover/notify/sink"
 )
 
 // recordsDelay is how long announcements of other nodes are collected before they are processed.
@@ -74,7 +76,7 @@ type Director struct {
 	reach       *reach
 	sharing     *sharing
 	floating    *floating
-	recall      *recall
+	recall      *recall.Recall
 	connections *connections
 	heartbeats  *heartbeats
 	anycast     *anycast
@@ -128,8 +130,11 @@ func New(o Options) (*Director, error) {
 	if err := d.Specification.openStored(&o); err != nil {
 		return nil, err
 	}
+	d.recall = recall.New(recall.Options{Node: d.Node, Name: c.Name, Sync: c.Sync.Enabled && !c.Standalone, Log: o.Log,
+		Directors: d.peers.alive, Spec: func() *spec.Spec { return &d.served().Spec },
+		Event: func(level slog.Level, format string, args ...any) { d.events.add(level, sink.Sync, format, args...) }})
 	if d.Election, err = gossip.NewKeeper(c, d.Node, true, d.Specification.epoch(), o.Log, lease.Options{
-		Role:     func(r election.RoleChange) { d.Roles.groups[r.Group].set(r) },
+		Role:     d.elected,
 		Config:   election.Config{Identity: d.Specification.storedIdentity()},
 		Listed:   func(lease.Membership) { d.announceVoters() },
 		Extended: d.Roles.extend,
@@ -156,7 +161,7 @@ func New(o Options) (*Director, error) {
 
 	co := o.Controller
 	co.Health, co.Order = o.Health, d.orderOf
-	co.DrainAges = d.peers.drainAges
+	co.DrainAges, co.Witnesses = d.peers.drainAges, d.recall
 	co.Hides = func(a netip.Addr) bool { return d.anycast.isHidden(a) }
 	if !c.Standalone { // a standalone director holds its VIPs without a lease
 		d.lease(&co, o.Fence)
@@ -182,7 +187,6 @@ func New(o Options) (*Director, error) {
 	d.floating = newFloating(o.Log.With("component", "watch"), d.events, d.served, d.leased, d.peers.otherHolder)
 	d.reach = &reach{peers: d.peers, spec: d.writtenSpec, checks: o.Health, eligibility: d.Eligibility, changed: announce}
 	d.sharing = &sharing{log: o.Log, peers: d.peers, health: o.Health, spec: d.spec, roles: d.Roles, changed: make(chan struct{}, 1)}
-	d.recall = &recall{log: o.Log, events: d.events, peers: d.peers, spec: d.Specification, roles: d.Roles, adopt: d.Controller.Adopt, ended: d.Controller.Ended}
 	d.connections = &connections{o: c, log: o.Log, events: d.events, peers: d.peers, election: d.Election, start: time.Now()}
 	d.heartbeats = newHeartbeats(o.Health)
 	d.anycast = newAnycast(d, co.Kernel, o.Health)
@@ -203,6 +207,7 @@ func New(o Options) (*Director, error) {
 
 	d.Node.HandleRequest(gossip.KindHandover, d.Roles.serveHandover)
 	d.Node.HandleRequest(gossip.KindDistribution, d.Specification.serveDistribution)
+	d.Node.HandleRequest(gossip.KindConnections, d.recall.Handler(d.Controller))
 	d.Node.Handle(gossip.KindHeartbeat, d.heartbeats.receive)
 	return d, nil
 }
@@ -328,7 +333,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 		}
 		close(d.ready)
 	})
-	also = append(also, d.custody.run, d.plantSeed)
+	also = append(also, func(ctx context.Context) { d.recall.Run(ctx, d.Controller) }, d.custody.run, d.plantSeed)
 	for _, f := range append([]func(context.Context){d.Eligibility.run, d.reach.run, d.follow, d.heartbeats.run, d.sharing.run, d.announce, d.Specification.run, d.anycast.runInherited}, also...) {
 		group.Go(func() { f(ctx) })
 	}
@@ -355,6 +360,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	}
 	now := d.Report(rest)
 	d.publish(rest, &now) // this director still sends notifications before it stops, and the others must know that
+	d.recall.Stop()
 	stopController(nil)
 	<-ended
 	group.Wait()
@@ -467,10 +473,12 @@ func (d *Director) SetFile(ctx context.Context, f *spec.File) error {
 // started is called when this director has become active for a group.
 func (d *Director) started(ctx context.Context, r election.RoleChange) {
 	wakeup.Signal(d.Specification.activated)
-	if d.Settings.Sync.Enabled && !r.Planned && !r.Continued { // in a planned handover, the last director sends all connections
-		go d.recall.run(ctx, r.Group)
-		go d.recall.removeEnded(ctx, r.Group)
-	}
+}
+
+// elected records a role that the election has decided. It does not block.
+func (d *Director) elected(r election.RoleChange) {
+	d.recall.SetRole(r.Group, r.Role == election.Active, r.Epoch) // first, so that no drain ends with the counts of a standby
+	d.Roles.groups[r.Group].set(r)
 }
 
 // roleChanged notifies the parts that depend on the roles.

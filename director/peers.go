@@ -114,14 +114,21 @@ func (p *peers) announcements(yield func(*cluster.Record, *gossip.Director) bool
 	}
 }
 
-// others returns the announcements of the other live directors, by name.
-func (p *peers) others() map[string]gossip.Director {
+// alive returns the announcements of the live directors by name, including this one.
+func (p *peers) alive() map[string]gossip.Director {
 	out := make(map[string]gossip.Director)
 	for r, d := range p.announcements {
-		if r.Node != p.o.Name && r.State == cluster.Alive {
+		if r.State == cluster.Alive {
 			out[r.Node] = *d
 		}
 	}
+	return out
+}
+
+// others is like alive, but without this director.
+func (p *peers) others() map[string]gossip.Director {
+	out := p.alive()
+	delete(out, p.o.Name)
 	return out
 }
 

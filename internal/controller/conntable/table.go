@@ -181,8 +181,9 @@ func (t *Table) message(e *Entry, r Route) ipvs.Synced {
 	case e.State == opening && time.Since(e.Last) > time.Second: // no handshake, but an idle connection
 		left = t.timeouts.TCP - time.Since(e.Last)
 	}
+	left = max(left, 1) + time.Second - 1 // rounded up, so that the entry never appears older than it is
 	return ipvs.Synced{Forward: r.Forward, FWMark: r.FWMark, Tentative: e.State != established, Connection: ipvs.Connection{
-		Protocol: e.Protocol, Client: e.Client, Virtual: e.Virtual, Destination: e.Destination, State: e.State, Expires: max(left, time.Second)}}
+		Protocol: e.Protocol, Client: e.Client, Virtual: e.Virtual, Destination: e.Destination, State: e.State, Expires: left}}
 }
 
 // Send sends corrections to the backup daemon.

@@ -1,0 +1,145 @@
+package recall
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/controller/handover"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/speaker"
+)
+
+// Times after traffic has moved.
+const (
+	// firstRound lets new clients go first. Existing ones retransmit after 200 ms at the earliest (TCP_RTO_MIN of the kernel).
+	firstRound = 50 * time.Millisecond
+	// afterRelay is when the last holder no longer forwards packets.
+	afterRelay = handover.RelayFor + firstRound
+	// firstQuiet is when connections that ended before the move can be recognised: the kernel lists their idle time in whole seconds.
+	firstQuiet = 1600 * time.Millisecond
+	// roundInterval separates the later rounds.
+	roundInterval = 2 * time.Second
+	// lastRound is the first round that finds the entries which the kernel of the last holder sends late.
+	lastRound = firstQuiet + 2*roundInterval
+	// moveLimit ends the rounds even if nodes are silent or entries keep differing.
+	moveLimit = 15 * time.Second
+)
+
+// roundAt returns the start of the round that is current at a time after a move.
+func roundAt(elapsed time.Duration) time.Duration {
+	switch {
+	case elapsed < afterRelay:
+		return firstRound
+	case elapsed < firstQuiet:
+		return afterRelay
+	}
+	return firstQuiet + (elapsed - firstQuiet).Truncate(roundInterval)
+}
+
+// followMoves reconciles the table after each move, until ctx ends.
+func (r *Recall) followMoves(ctx context.Context, t Table) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.moves:
+		}
+		r.mu.Lock()
+		at := r.movedAt
+		r.mu.Unlock()
+		r.reconcileAfterMove(ctx, t, at)
+	}
+}
+
+// reconcileAfterMove asks all nodes in rounds, until a late round changes nothing, or traffic moves again.
+func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.Time) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s := newSurvey(r, t)
+	var waiting []string // nodes without a response in the current round
+	for len(r.moves) == 0 && sleep(ctx, pollInterval) {
+		elapsed := time.Since(movedAt)
+		round := roundAt(elapsed)
+		s.collect()
+		waiting = s.ask(ctx, append(r.agentNodes(nil), r.directorNodes(nil)...), movedAt.Add(round))
+		// The change of role has suppressed resets, but only for a while, and a change of routes has not.
+		hush := s.applied.IsZero() || elapsed > handover.OverlapFor-time.Second && len(s.silent(waiting)) > 0
+		if s.fresh || hush && time.Since(s.applied) > time.Second {
+			s.apply(ctx, hush)
+		}
+		if len(waiting) == 0 && round >= afterRelay {
+			r.setAnswered(movedAt)
+		}
+		if len(waiting) == 0 && round >= lastRound && s.changed.Before(movedAt.Add(round)) || elapsed > moveLimit {
+			r.setAnswered(movedAt)
+			break
+		}
+	}
+	if silent := s.silent(waiting); len(silent) > 0 && time.Since(movedAt) > moveLimit {
+		r.o.Event(slog.LevelWarn, "%d nodes, such as %s, have not reported their connections: those that were not synchronised may break",
+			len(silent), slices.Min(silent))
+	}
+}
+
+// setAnswered records that the table has the connections from before a move.
+func (r *Recall) setAnswered(movedAt time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.answered = movedAt
+	for _, h := range r.groups {
+		h.complete = h.complete || movedAt.Equal(r.movedAt) && h.until.IsZero()
+	}
+}
+
+// followDirectors detects moves in the announcements of the directors, until ctx ends.
+func (r *Recall) followDirectors(ctx context.Context) {
+	records, stop := r.o.Node.WatchRecords(gossip.DirectorRecord)
+	defer stop()
+	releases, routes := make(map[string]uint64), ""
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-records:
+		}
+		directors := r.o.Directors()
+		fetched, released := true, false
+		for name, d := range directors {
+			fetched = fetched && (d.Releases != nil || name == r.o.Name)
+			if d.Releases != nil && name != r.o.Name {
+				released = released || *d.Releases > releases[name]
+				releases[name] = *d.Releases
+			}
+		}
+		r.fetched.Store(fetched)
+		before := routes
+		routes = anycastRoutes(directors)
+		own := directors[r.o.Name].Routing
+		rerouted := routes != before && own != nil && len(own.VIPs) > 0
+		// After a split brain, the director that stays active may only learn from this that the other one had traffic.
+		if holds := len(r.held()) > 0; rerouted || released && holds && !r.Recovering() {
+			r.mu.Lock()
+			r.moved()
+			r.mu.Unlock()
+		}
+	}
+}
+
+// anycastRoutes describes what decides the director to which routers send a packet, for comparisons.
+func anycastRoutes(directors map[string]gossip.Director) string {
+	var b strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(directors)) {
+		if x := directors[name].Routing; x != nil && len(x.VIPs) > 0 {
+			fmt.Fprintln(&b, name, x.VIPs, x.Behind == "")
+			for _, router := range x.Routers {
+				fmt.Fprintln(&b, router.Address, router.State == speaker.Established)
+			}
+		}
+	}
+	return b.String()
+}

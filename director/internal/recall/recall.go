@@ -1,0 +1,152 @@
+package recall
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
+)
+
+// Table is the kernel's table of connections; package controller implements it.
+type Table interface {
+	ReconcileConnections(context.Context, *conntable.Evidence) (conntable.Result, error)
+	Connections(context.Context) ([]conntable.Entry, error)
+}
+
+// Options are the inputs of a [Recall].
+type Options struct {
+	Node *cluster.Node
+	Name string // of this director
+	// Sync is set if connections are synchronised. Otherwise the table cannot be corrected, and agents are only asked for drains.
+	Sync bool
+	// Directors returns the announcements of the live directors of the cluster by name, including this one.
+	Directors func() map[string]gossip.Director
+	// Spec returns the specification in force; it need not have the members of pools.
+	Spec func() *spec.Spec
+	// Event reports something that an operator should know.
+	Event func(level slog.Level, format string, args ...any)
+	Log   *slog.Logger
+}
+
+// Recall reconciles the connections of a director. Its methods may be called from any goroutine.
+type Recall struct {
+	o       Options
+	agents  gossip.Decoded[gossip.Agent]
+	fetched atomic.Bool // see Fetched
+
+	moves     chan struct{} // capacity 1: movedAt has changed
+	requested chan struct{} // capacity 1: servers has entries
+	served    chan struct{} // capacity 1: a holding has been received by its successor
+
+	mu       sync.Mutex // guards what follows
+	groups   map[string]*holding
+	releases uint64
+	movedAt  time.Time           // when traffic last moved to this director
+	answered time.Time           // the latest movedAt about which all nodes have reported
+	servers  map[netip.Addr]bool // whose agents must be asked
+	stopping bool                // the table may be cleared at any time
+}
+
+// holding is the current or last period in which this director has held a group.
+type holding struct {
+	epoch        uint64
+	since, until time.Time // until is zero while it lasts
+	complete     bool      // the table has been reconciled since it began
+	received     bool      // the next holder has the table
+}
+
+// New returns a Recall for a director that holds no group.
+func New(o Options) *Recall {
+	return &Recall{o: o, groups: make(map[string]*holding), servers: make(map[netip.Addr]bool),
+		moves: make(chan struct{}, 1), requested: make(chan struct{}, 1), served: make(chan struct{}, 1)}
+}
+
+// Run reconciles a table until ctx ends.
+func (r *Recall) Run(ctx context.Context, t Table) {
+	var all sync.WaitGroup
+	all.Go(func() { r.followServers(ctx, t) })
+	if r.o.Sync {
+		all.Go(func() { r.followMoves(ctx, t) })
+		all.Go(func() { r.followDirectors(ctx) })
+		all.Go(func() { r.followCounts(ctx, t) })
+	}
+	all.Wait()
+}
+
+// SetRole records the role for a group, before the kernel gets it. It does not block.
+func (r *Recall) SetRole(group string, active bool, epoch uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h := r.groups[group]
+	held := h != nil && h.until.IsZero()
+	switch {
+	case active && !held:
+		r.groups[group] = &holding{epoch: epoch, since: time.Now()}
+		r.moved()
+	case active && h.epoch != epoch: // another director has had the group too
+		h.epoch, h.complete = epoch, false
+		r.moved()
+	case !active && held:
+		h.until = time.Now()
+		r.releases++
+	}
+}
+
+// moved starts a reconciliation with all nodes. The caller holds mu.
+func (r *Recall) moved() {
+	if r.o.Sync {
+		r.movedAt = time.Now()
+		wakeup.Signal(r.moves)
+	}
+}
+
+// Releases returns the value for [gossip.Director].Releases.
+func (r *Recall) Releases() *uint64 {
+	if !r.o.Sync {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return new(r.releases)
+}
+
+// Recovering reports whether traffic has moved to this director, and reports about its connections are still expected.
+func (r *Recall) Recovering() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.answered.Before(r.movedAt)
+}
+
+// Fetched reports whether all other directors fetch the table of this one when they take over. Earlier versions do not.
+func (r *Recall) Fetched() bool { return r.fetched.Load() }
+
+// held returns the groups that this director holds, and since when.
+func (r *Recall) held() map[string]time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	out := make(map[string]time.Time)
+	for group, h := range r.groups {
+		if h.until.IsZero() {
+			out[group] = h.since
+		}
+	}
+	return out
+}
+
+// sleep waits for d, and reports whether ctx is still valid.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,377 @@
+package recall
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/clustertest"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/gossiptest"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+var (
+	vip    = netip.MustParseAddrPort("192.0.2.10:80")
+	client = netip.MustParseAddrPort("198.51.100.7:40000")
+)
+
+// site is a cluster on a simulated network, in a bubble of synctest.
+type site struct {
+	t     *testing.T
+	net   clustertest.Network
+	seeds []string
+}
+
+// director is a Recall with a table that records the evidence.
+type director struct {
+	*Recall
+	t    *testing.T
+	node *cluster.Node
+
+	mu       sync.Mutex // guards what follows
+	entries  []conntable.Entry
+	evidence []conntable.Evidence
+	added    int // by the next reconciliation
+	events   []string
+}
+
+func (d *director) ReconcileConnections(_ context.Context, ev *conntable.Evidence) (r conntable.Result, _ error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.evidence = append(d.evidence, *ev)
+	r.Added, d.added = d.added, 0
+	return r, nil
+}
+
+func (d *director) Connections(context.Context) ([]conntable.Entry, error) { return d.entries, nil }
+
+// take returns the evidence since the last call.
+func (d *director) take() []conntable.Evidence {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	out := d.evidence
+	d.evidence = nil
+	return out
+}
+
+func (d *director) announce(a gossip.Director) {
+	a.Releases = d.Releases()
+	if err := gossip.Publish(d.node, gossip.DirectorRecord, a); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (s *site) director(name string) *director {
+	f, err := spec.ParseSpec("test", []byte(`{vips: [192.0.2.10], services: [{address: 192.0.2.10, port: 80, real_servers: [10.0.0.11]}]}`))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	d := &director{t: s.t}
+	d.entries = []conntable.Entry{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: netip.MustParseAddrPort("10.0.0.11:80"),
+		State: "ESTABLISHED", Last: time.Now()}}
+	directors := func() map[string]gossip.Director {
+		out := make(map[string]gossip.Director)
+		for _, r := range d.node.Records(gossip.DirectorRecord) {
+			var a gossip.Director
+			if r.State == cluster.Alive && json.Unmarshal(r.Value, &a) == nil {
+				out[r.Node] = a
+			}
+		}
+		return out
+	}
+	event := func(_ slog.Level, format string, args ...any) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.events = append(d.events, fmt.Sprintf(format, args...))
+	}
+	gossiptest.JoinWith(s.t, &s.net, name, cluster.Director, func(n *cluster.Node) {
+		d.node = n
+		d.Recall = New(Options{Node: n, Name: name, Sync: true, Directors: directors, Spec: func() *spec.Spec { return &f.Spec }, Event: event,
+			Log: slog.New(slog.DiscardHandler)})
+		n.HandleRequest(gossip.KindConnections, d.Handler(d))
+	}, s.seeds...)
+	s.seeds = []string{d.node.Address().String()}
+	d.announce(gossip.Director{})
+	go d.Run(s.t.Context(), d)
+	return d
+}
+
+// agent starts the agent of a real server, which calls respond for each request.
+func (s *site) agent(name, address string, respond func(context.Context) (gossip.Recalled, error)) {
+	n, _ := gossiptest.JoinWith(s.t, &s.net, name, cluster.RealServer, func(n *cluster.Node) {
+		n.HandleRequest(gossip.KindRecall, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+			a, err := respond(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return json.Marshal(a)
+		})
+	}, s.seeds...)
+	a := gossip.Agent{Address: netip.MustParseAddr(address), VIPs: []gossip.AgentVIP{{Address: vip.Addr()}}}
+	if err := gossip.Publish(n, gossip.AgentRecord, a); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// after returns a function that responds with one connection after a delay.
+func after(delay time.Duration) func(context.Context) (gossip.Recalled, error) {
+	return func(ctx context.Context) (gossip.Recalled, error) {
+		if !sleep(ctx, delay) {
+			return gossip.Recalled{}, ctx.Err()
+		}
+		return gossip.Recalled{Connections: []gossip.Connection{{Client: client, Virtual: vip, HeardMS: 1500}}}, nil
+	}
+}
+
+func simulate(t *testing.T, f func(*site)) {
+	synctest.Test(t, func(t *testing.T) { f(&site{t: t}) })
+}
+
+const settles = 10 * time.Second // the gossip
+
+// servers returns the real servers that any of the evidence is from, sorted.
+func servers(list []conntable.Evidence) string {
+	var out []string
+	for _, ev := range list {
+		for _, l := range ev.Servers {
+			out = append(out, l.Addresses[0].String())
+		}
+	}
+	slices.Sort(out)
+	return strings.Join(slices.Compact(out), " ")
+}
+
+func directorLists(list []conntable.Evidence) (out []conntable.DirectorList) {
+	for _, ev := range list {
+		out = append(out, ev.Directors...)
+	}
+	return out
+}
+
+// Nodes that are slow, fail at first or never respond delay no other, and resets are suppressed while one may still respond.
+func TestSlowAgentsAfterMove(t *testing.T) {
+	simulate(t, func(s *site) {
+		d, failures := s.director("d1"), 2
+		s.agent("good", "10.0.0.11", after(0))
+		s.agent("busy", "10.0.0.12", after(4*time.Second))
+		s.agent("hung", "10.0.0.13", after(time.Hour))
+		s.agent("starting", "10.0.0.14", func(context.Context) (gossip.Recalled, error) {
+			failures--
+			if failures >= 0 {
+				return gossip.Recalled{}, errors.New("not yet")
+			}
+			return gossip.Recalled{}, nil
+		})
+		time.Sleep(settles)
+		d.SetRole("default", true, 1)
+		time.Sleep(199 * time.Millisecond)
+		if got := servers(d.take()); got != "10.0.0.11" {
+			s.t.Errorf("before the first retransmission of a client: %q", got)
+		}
+		time.Sleep(4 * time.Second)
+		list := d.take()
+		if got := servers(list); got != "10.0.0.11 10.0.0.12 10.0.0.14" || !list[len(list)-1].Incomplete || !d.Recovering() {
+			s.t.Errorf("after 4 s: %q, incomplete %t, recovering %t", got, list[len(list)-1].Incomplete, d.Recovering())
+		}
+		time.Sleep(moveLimit)
+		synctest.Wait()
+		if d.Recovering() || len(d.events) != 1 || !strings.Contains(d.events[0], "hung") {
+			s.t.Errorf("at the limit: recovering %t, events %q", d.Recovering(), d.events)
+		}
+	})
+}
+
+// The rounds continue until one that is late enough for delayed sync messages has changed nothing.
+func TestRoundsAfterMove(t *testing.T) {
+	for name, tc := range map[string]struct {
+		lateChange bool
+		rounds     int
+	}{
+		"nothing changes":         {false, 5},
+		"the last round corrects": {true, 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *site) {
+				d, rounds := s.director("d1"), 0
+				s.agent("web1", "10.0.0.11", func(context.Context) (gossip.Recalled, error) {
+					d.mu.Lock()
+					defer d.mu.Unlock()
+					rounds++
+					if rounds == 5 && tc.lateChange {
+						d.added = 1
+					}
+					return gossip.Recalled{}, nil
+				})
+				time.Sleep(settles)
+				d.SetRole("default", true, 1)
+				time.Sleep(time.Minute)
+				synctest.Wait()
+				if rounds != tc.rounds {
+					s.t.Errorf("%d rounds, want %d", rounds, tc.rounds)
+				}
+			})
+		})
+	}
+}
+
+// A list only shows that a connection has ended if the agent can see all connections to its port.
+func TestWhatAgentsSee(t *testing.T) {
+	other := []gossip.Connection{{Client: client, Virtual: vip}}
+	for name, tc := range map[string]struct {
+		response gossip.Recalled
+		sees     bool
+	}{
+		"listens":                 {gossip.Recalled{Ports: []uint16{80}}, true},
+		"listens on another port": {gossip.Recalled{Ports: []uint16{22}}, false},
+		"too many connections":    {gossip.Recalled{Ports: []uint16{80}, More: 1}, false},
+		"old agent with a socket": {gossip.Recalled{Connections: other}, true},
+		"old agent without":       {gossip.Recalled{}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *site) {
+				d := s.director("d1")
+				s.agent("web1", "10.0.0.11", func(context.Context) (gossip.Recalled, error) { return tc.response, nil })
+				time.Sleep(settles)
+				server := netip.MustParseAddr("10.0.0.11")
+				if found := d.Ask([]netip.Addr{server, server.Next()}); len(found) != 1 || !found[server] {
+					s.t.Errorf("agents: %v", found)
+				}
+				time.Sleep(time.Minute)
+				list := d.take()
+				if len(list) != 1 || list[0].Servers[0].Sees(vip) != tc.sees || list[0].Servers[0].Sees(netip.AddrPortFrom(server, 80)) {
+					s.t.Errorf("%+v", list)
+				}
+			})
+		})
+	}
+}
+
+// Connections that a server's list has added are confirmed by a second list, and by no third one.
+func TestSecondListAfterAdditions(t *testing.T) {
+	simulate(t, func(s *site) {
+		d := s.director("d1")
+		s.agent("web1", "10.0.0.11", func(context.Context) (gossip.Recalled, error) {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			d.added = 1
+			return gossip.Recalled{}, nil
+		})
+		time.Sleep(settles)
+		d.Ask([]netip.Addr{netip.MustParseAddr("10.0.0.11")})
+		time.Sleep(time.Minute)
+		if n := len(d.take()); n != 2 {
+			s.t.Errorf("%d lists", n)
+		}
+	})
+}
+
+// The next holder fetches the table, and a director that is being stopped waits for that. Afterwards its table may be incomplete.
+func TestStopWaitsForSuccessor(t *testing.T) {
+	simulate(t, func(s *site) {
+		d1, d2 := s.director("d1"), s.director("d2")
+		d1.SetRole("default", true, 1)
+		time.Sleep(time.Minute)
+		if !d1.Fetched() {
+			s.t.Error("d1 would send its connections too")
+		}
+		released := time.Now()
+		d1.SetRole("default", false, 1)
+		time.AfterFunc(time.Second, func() { d2.SetRole("default", true, 2) })
+		d1.Stop()
+		stopped := time.Now()
+		time.Sleep(time.Minute)
+		lists := directorLists(d2.take())
+		if len(lists) == 0 || len(lists[0].Entries) != 1 || lists[0].Held[vip.Addr()].Sub(released).Abs() > pollInterval {
+			s.t.Fatalf("lists: %+v", lists)
+		}
+		if last := lists[len(lists)-1].Asked; last.After(stopped) || stopped.Sub(released) >= successorTimeout {
+			s.t.Errorf("stopped after %s, last list after %s", stopped.Sub(released), last.Sub(released))
+		}
+	})
+}
+
+// After a split brain, the director that stays active fetches the connections of the other, whose table says nothing about its own.
+func TestSplitBrain(t *testing.T) {
+	simulate(t, func(s *site) {
+		d1, d2 := s.director("d1"), s.director("d2")
+		activated := time.Now()
+		d1.SetRole("default", true, 1)
+		time.Sleep(time.Minute)
+		d2.SetRole("default", true, 2)
+		time.Sleep(time.Minute)
+		d1.take()
+		d2.SetRole("default", false, 2)
+		d2.announce(gossip.Director{})
+		time.Sleep(settles)
+		if lists := directorLists(d1.take()); len(lists) == 0 || !lists[0].Held[vip.Addr()].Equal(activated) {
+			s.t.Errorf("lists: %+v", lists)
+		}
+	})
+}
+
+// Anycast traffic moves without a change of role.
+func TestAnycastRoutesChange(t *testing.T) {
+	simulate(t, func(s *site) {
+		d1, d2 := s.director("d1"), s.director("d2")
+		routing := gossip.Routing{VIPs: []netip.Addr{vip.Addr()}}
+		d1.announce(gossip.Director{Routing: &routing})
+		d2.announce(gossip.Director{Routing: &routing})
+		time.Sleep(time.Minute)
+		d1.take()
+		routing.Behind = "d2 is being stopped"
+		d2.announce(gossip.Director{Routing: &routing})
+		time.Sleep(settles)
+		if list := d1.take(); len(directorLists(list)) == 0 || !list[0].Incomplete {
+			s.t.Errorf("evidence: %+v", list)
+		}
+	})
+}
+
+// A standby fetches the table of the active director only while their counts differ, and the active one never that of the standby.
+func TestCountsDiffer(t *testing.T) {
+	simulate(t, func(s *site) {
+		d1, d2 := s.director("d1"), s.director("d2")
+		d1.SetRole("default", true, 1)
+		d1.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 41}})
+		d2.announce(gossip.Director{Conns: &gossip.Conns{Active: 41}})
+		time.Sleep(time.Minute)
+		d1.take()
+		if n := len(d2.take()); n != 0 {
+			s.t.Errorf("%d lists with equal counts", n)
+		}
+		d2.announce(gossip.Director{Conns: &gossip.Conns{Active: 40}})
+		time.Sleep(settles)
+		if active, standby := len(d1.take()), len(directorLists(d2.take())); active != 0 || standby != 1 {
+			s.t.Errorf("the active director has fetched %d lists, the standby %d", active, standby)
+		}
+	})
+}
+
+// A director of an earlier version does not fetch tables, so the last holder must send its newest connections.
+func TestEarlierVersion(t *testing.T) {
+	simulate(t, func(s *site) {
+		d1, d2 := s.director("d1"), s.director("d2")
+		if err := gossip.Publish(d2.node, gossip.DirectorRecord, gossip.Director{}); err != nil {
+			s.t.Fatal(err)
+		}
+		time.Sleep(settles)
+		d1.SetRole("default", true, 1)
+		time.Sleep(time.Second)
+		if d1.Fetched() || d1.Recovering() || len(directorLists(d1.take())) > 0 {
+			s.t.Errorf("fetched %t, recovering %t", d1.Fetched(), d1.Recovering())
+		}
+	})
+}

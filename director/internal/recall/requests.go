@@ -1,0 +1,142 @@
+package recall
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// node is a live node that can be asked for connections.
+type node struct {
+	name  string
+	agent *gossip.Agent // nil for a director
+}
+
+// agentNodes returns the live agents of some real servers; nil: of all.
+func (r *Recall) agentNodes(servers map[netip.Addr]bool) (out []node) {
+	known := make(map[string]bool)
+	for _, x := range r.o.Node.Records(gossip.AgentRecord) {
+		known[x.Node] = true
+		a, ok := r.agents.Get(&x)
+		if ok && x.State == cluster.Alive && len(a.VIPs) > 0 && (servers == nil || servers[a.Address] || servers[a.SecondAddress]) {
+			out = append(out, node{x.Node, &a})
+		}
+	}
+	r.agents.Keep(func(name string) bool { return known[name] })
+	return out
+}
+
+// directorNodes returns the other live directors that serve their tables and satisfy selected, which may be nil.
+func (r *Recall) directorNodes(selected func(*gossip.Director) bool) (out []node) {
+	for name, d := range r.o.Directors() {
+		if name != r.o.Name && d.Releases != nil && (selected == nil || selected(&d)) {
+			out = append(out, node{name: name})
+		}
+	}
+	return out
+}
+
+// request sends a request in JSON, and decodes the response.
+func (r *Recall) request(ctx context.Context, to string, kind byte, request, response any) error {
+	b, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	b, err = r.o.Node.Request(ctx, to, kind, b)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(b, response)
+}
+
+// askAgent returns the sockets of a real server.
+func (r *Recall) askAgent(ctx context.Context, n node, now time.Time) (*conntable.ServerList, error) {
+	q := r.questionFor(n.agent)
+	var a gossip.Recalled
+	if err := r.request(ctx, n.name, gossip.KindRecall, q, &a); err != nil {
+		return nil, err
+	}
+	if a.More > 0 {
+		r.o.Log.Debug("a real server has not reported all its connections", "server", n.name, "left_out", a.More)
+	}
+	seen := make(map[uint16]bool)
+	for _, port := range a.Ports {
+		seen[port] = true
+	}
+	for _, c := range a.Connections { // all that an agent of an earlier version reveals
+		seen[c.Virtual.Port()] = true
+	}
+	complete := a.More == 0
+	return &conntable.ServerList{Addresses: n.agent.Addresses(), Asked: now, Sockets: sockets(a.Connections), Translated: sockets(a.Translated),
+		Sees: func(at netip.AddrPort) bool { return complete && seen[at.Port()] && slices.Contains(q.VIPs, at.Addr()) }}, nil
+}
+
+// questionFor returns the request for an agent.
+func (r *Recall) questionFor(a *gossip.Agent) (q gossip.Recall) {
+	vips := make(map[netip.Addr]bool, len(a.VIPs))
+	for _, v := range a.VIPs {
+		q.VIPs, vips[v.Address] = append(q.VIPs, v.Address), true
+	}
+	services := r.o.Spec().Services
+	for i := range services {
+		s := &services[i]
+		for _, own := range a.Addresses() {
+			if at := netip.AddrPortFrom(own, s.Port); s.Protocol == ipvs.TCP && vips[s.Addr] && !slices.Contains(q.Translated, at) {
+				q.Translated = append(q.Translated, at)
+			}
+		}
+	}
+	return q
+}
+
+func sockets(list []gossip.Connection) []conntable.Socket {
+	out := make([]conntable.Socket, len(list))
+	for i, c := range list {
+		out[i] = conntable.Socket{Client: c.Client, Local: c.Virtual, Closed: c.Closed, Idle: time.Duration(c.HeardMS) * time.Millisecond}
+	}
+	return out
+}
+
+// askDirector returns the table of another director. again is set if it has responded before. With onlyStandby, the entries of the groups
+// that this director holds are omitted.
+func (r *Recall) askDirector(ctx context.Context, name string, now time.Time, again, onlyStandby bool) (*conntable.DirectorList, error) {
+	var q gossip.TableRequest
+	if again {
+		q.Received = slices.Collect(maps.Keys(r.held()))
+	}
+	var a gossip.TableResponse
+	if err := r.request(ctx, name, gossip.KindConnections, q, &a); err != nil {
+		return nil, err
+	}
+	out, received, own := &conntable.DirectorList{Asked: now, Held: make(map[netip.Addr]time.Time)}, time.Now(), r.held()
+	omitted := make(map[netip.Addr]bool)
+	for _, v := range r.o.Spec().VIPs {
+		if v.IsAnycast() {
+			continue
+		}
+		since, holds := own[v.Group]
+		omitted[v.Prefix.Addr()] = holds && onlyStandby
+		if ms, ok := a.HeldMS[v.Group]; ok && !omitted[v.Prefix.Addr()] {
+			until := now.Add(-time.Duration(ms) * time.Millisecond)
+			if holds && since.Before(until) { // a split brain, or the other director has noticed the takeover late
+				until = since
+			}
+			out.Held[v.Prefix.Addr()] = until
+		}
+	}
+	for _, e := range a.Entries {
+		if !omitted[e.Virtual.Addr()] && e.Client.IsValid() && e.Virtual.IsValid() && e.Destination.IsValid() {
+			out.Entries = append(out.Entries, conntable.Entry{Protocol: ipvs.Protocol(e.Protocol), Client: e.Client, Virtual: e.Virtual,
+				Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond)})
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,108 @@
+package recall
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
+)
+
+const (
+	// completeFor is how long the table of a group counts as complete after this director has given it up. Later, its own checks may have
+	// removed real servers with their connections.
+	completeFor = moveLimit
+	// successorTimeout is how long after giving up a group a director that is being stopped waits for the next holder to fetch its table.
+	successorTimeout = 3 * time.Second
+)
+
+// Handler returns the function for requests of [gossip.KindConnections].
+func (r *Recall) Handler(t Table) cluster.RequestFunc {
+	return func(ctx context.Context, from string, request []byte) ([]byte, error) {
+		var q gossip.TableRequest
+		if err := json.Unmarshal(request, &q); err != nil {
+			return nil, err
+		}
+		if _, ok := r.o.Directors()[from]; !ok {
+			return nil, fmt.Errorf("%s is not a director of this cluster", from)
+		}
+		out := gossip.TableResponse{HeldMS: r.completeGroups()}
+		entries, err := t.Connections(ctx)
+		if !r.recordReceived(q.Received) {
+			return nil, errors.New("this director is being stopped")
+		}
+		if err != nil {
+			return nil, err
+		}
+		out.Entries = make([]gossip.TableEntry, len(entries))
+		now := time.Now()
+		for i, e := range entries {
+			out.Entries[i] = gossip.TableEntry{Protocol: uint16(e.Protocol), Client: e.Client, Virtual: e.Virtual, Destination: e.Destination,
+				State: e.State, IdleMS: now.Sub(e.Last).Milliseconds()}
+		}
+		return json.Marshal(out)
+	}
+}
+
+// completeGroups returns the value for [gossip.TableResponse].HeldMS.
+func (r *Recall) completeGroups() map[string]int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	out := make(map[string]int64)
+	for group, h := range r.groups {
+		switch {
+		case !h.complete:
+		case h.until.IsZero():
+			out[group] = 0
+		case time.Since(h.until) < completeFor:
+			out[group] = time.Since(h.until).Milliseconds()
+		}
+	}
+	return out
+}
+
+// recordReceived records that the next holder of groups has the table. It reports false if the table may have been cleared.
+func (r *Recall) recordReceived(groups []string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, group := range groups {
+		if h := r.groups[group]; h != nil && !h.until.IsZero() {
+			h.received = true
+			wakeup.Signal(r.served)
+		}
+	}
+	return !r.stopping
+}
+
+// Stop waits until the next holders of the groups that this director has just given up have its table, and then stops serving it.
+func (r *Recall) Stop() {
+	for r.o.Sync && len(r.directorNodes(nil)) > 0 {
+		left := r.leftForSuccessors()
+		if left <= 0 {
+			break
+		}
+		select {
+		case <-r.served:
+		case <-time.After(left):
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stopping = true
+}
+
+// leftForSuccessors returns how much longer Stop waits at most.
+func (r *Recall) leftForSuccessors() (left time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, h := range r.groups {
+		if !h.received && !h.until.IsZero() {
+			left = max(left, successorTimeout-time.Since(h.until))
+		}
+	}
+	return left
+}
