@@ -29,6 +29,9 @@ func (noWitnesses) Fetched() bool                        { return false }
 // ReconcileConnections brings the kernel's table of connections in line with what other nodes have reported, and lets drains count the
 // sockets of their servers. Without [Options.Sync], the table cannot be changed. It does not delay changes of roles or services.
 func (c *Controller) ReconcileConnections(ctx context.Context, ev *conntable.Evidence) (result conntable.Result, err error) {
+	if len(c.table.desired().Services) == 0 { // the kernel may not even have IPVS
+		return result, nil
+	}
 	table, synced := c.groups.connectionTable(ev.Incomplete), c.opts.Sync != nil
 	if synced {
 		result, err = table.Reconcile(ctx, ev, func() error { return c.receive(ctx) })
@@ -43,6 +46,9 @@ func (c *Controller) ReconcileConnections(ctx context.Context, ev *conntable.Evi
 
 // Connections lists the kernel's table of connections for another director.
 func (c *Controller) Connections(ctx context.Context) ([]conntable.Entry, error) {
+	if len(c.table.desired().Services) == 0 {
+		return nil, nil
+	}
 	return c.groups.connectionTable(false).Entries(ctx)
 }
 

@@ -6,11 +6,10 @@
 //
 //   - After a change of role both daemons run for a while, and the resets are suppressed that the host's own TCP would send for
 //     connections that IPVS does not know yet ([Handover.Overlap]).
-//   - A director that gives up a group sends the newest connections, and those that are being opened, to the next one itself. In a
-//     graceful handover it also forwards packets that still arrive ([Handover.Relay], [Handover.HandOff]).
+//   - In a graceful handover, the director that gives up a group forwards packets that still arrive ([Handover.Relay]).
+//   - The new director corrects its table with the lists of the real servers and the table of the last one ([Handover.Table]). If it is of a
+//     version that does not, the last director sends it the newest connections ([Handover.HandOff]).
 //   - A director that starts later receives all connections ([Handover.Introduce]).
-//   - Connections that a failed director had not sent are known only to the real servers; the new director adopts them from there
-//     ([Handover.Adopt], [Handover.Ended]).
 //
 // Its owner calls one method at a time, except while a method waits in [Loop].Await.
 package handover

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
@@ -35,7 +36,10 @@ func (r *Recall) Handler(t Table) cluster.RequestFunc {
 		if !r.recordReceived(q.Received) {
 			return nil, errors.New("this director is being stopped")
 		}
-		if err != nil {
+		if errors.Is(err, conntable.ErrTooLarge) { // asking again would not help
+			r.o.Log.Info("too many connections to send to another director; the kernel sends each with its next packet", "director", from)
+			out.HeldMS = nil
+		} else if err != nil {
 			return nil, err
 		}
 		out.Entries = make([]gossip.TableEntry, len(entries))
