@@ -15,6 +15,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver/kernel"
+	"github.com/drover-lb/drover/realserver/local"
 	"github.com/drover-lb/drover/realserver/proof"
 	"github.com/drover-lb/drover/sysctl"
 )
@@ -80,6 +81,8 @@ type Options struct {
 	Changed func()
 	// Tunnels sets up the tunnels of the configuration; nil for none.
 	Tunnels Decapsulator
+	// Connections lists the TCP connections to VIPs, for which tunnels remain after a reload. If it is nil, they are removed at once.
+	Connections func(vips []netip.Addr) ([]local.Connection, error)
 }
 
 // Phase is the state of a VIP on this host.
@@ -150,6 +153,7 @@ type Agent struct {
 	answering string            // why the settings of a link make this host answer; "" if they do not
 	repairs   []Repair
 	tunnels   TunnelReport
+	former    formerTunnels
 	summary   string
 	readyDone bool
 	lastPass  time.Time
@@ -375,7 +379,7 @@ func (a *Agent) rows() []sysctl.Row {
 // pass checks and repairs everything once, and returns the maximum time until the next pass.
 func (a *Agent) pass(ctx context.Context) time.Duration {
 	a.applySettings()
-	a.applyTunnels(a.cfg.Tunnels)
+	a.applyTunnels(a.tunnelsInUse())
 	snap, err := a.opts.Kernel.Snapshot()
 	a.report("snapshot", "failed to read the network configuration", err)
 	if err != nil {

@@ -78,6 +78,8 @@ func Run(ctx context.Context, o Options) error {
 		Summary:   o.Notifier.Status,
 		Changed:   changed,
 		Tunnels:   tunnel.New(filepath.Join(dir, "gue-ports.json")),
+
+		Connections: connectionsTo,
 	}, cfg)
 	if err != nil {
 		return err
