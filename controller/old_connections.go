@@ -91,8 +91,7 @@ func (p *oldPath) observe(list []ipvs.Connection, own bool, settle time.Duration
 			continue
 		}
 		p.expiry[k] = now.Add(c.Expires)
-		closed := slices.Contains([]string{"FIN_WAIT", "TIME_WAIT", "CLOSE", "CLOSE_WAIT", "LAST_ACK"}, c.State)
-		if !closed || known && p.expiry[k].Sub(last) > oldPathInterval { // a packet restarts the timer; the list has whole seconds
+		if isOpen(c) || known && p.expiry[k].Sub(last) > oldPathInterval { // a packet restarts the timer; the list has whole seconds
 			p.open++
 		}
 	}
@@ -100,6 +99,12 @@ func (p *oldPath) observe(list []ipvs.Connection, own bool, settle time.Duration
 		p.used = now
 	}
 	p.ended = len(p.expiry) == 0 || now.Sub(p.used) >= settle
+}
+
+// isOpen reports whether the state of a connection shows that its client is using it. Probes leave unfinished handshakes behind; an entry
+// that was recovered from a real server can have the same state, but with a longer timeout.
+func isOpen(c *ipvs.Connection) bool {
+	return c.Protocol == ipvs.UDP || c.State == "ESTABLISHED" || c.State == "SYN_RECV" && c.Expires > time.Minute
 }
 
 // usesPath reports whether a connection belongs to a service, and to the port of one of its real servers.

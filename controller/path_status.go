@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/drover-lb/drover/controller/health"
@@ -47,17 +48,22 @@ func (t *table) publishedPaths() (*spec.Spec, []PathStatus) {
 	return p.spec, slices.Clone(p.paths)
 }
 
-// statusOf returns the changes of path in the order of the file.
+// statusOf returns the changes of path by service, in the order of the file, and by server.
 func (t *table) statusOf(p paths) (out []PathStatus) {
 	for i := 0; i < len(t.file.Spec.Services) && len(p) > 0; i++ {
 		s := &t.file.Spec.Services[i]
-		for j := 0; j < len(s.RealServers) && p[s.Key] != nil; j++ {
+		changes := p[s.Key]
+		if changes == nil {
+			continue
+		}
+		servers := make(map[ipvs.DestKey]*spec.RealServer, len(s.RealServers))
+		for j := range s.RealServers {
 			r := &s.RealServers[j]
-			list := p[s.Key][r.DestKey]
-			if k := p[s.Key].InUse(&r.Destination).DestKey; k != r.DestKey {
-				list = slices.Concat(list, p[s.Key][k])
-			}
-			for _, c := range list {
+			servers[r.DestKey], servers[changes.InUse(&r.Destination).DestKey] = r, r
+		}
+		for _, k := range slices.SortedFunc(maps.Keys(changes), ipvs.DestKey.Compare) {
+			r := cmp.Or(servers[k], &spec.RealServer{Name: k.Addr.String(), Destination: ipvs.Destination{DestKey: k}})
+			for _, c := range changes[k] {
 				x := PathStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, Key: s.Key, Old: c.From,
 					From: spec.DescribePath(&c.From), To: spec.DescribePath(&c.To), Switched: c.Step != health.PathProbing, Failure: c.Failure}
 				if old := t.oldPaths.all[oldPathKey{s.Key, c.From}]; old != nil && x.Switched {

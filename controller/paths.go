@@ -39,63 +39,73 @@ type pathInputs struct {
 	// edit of another program does not count as an old path.
 	tables [2]*plan.Service
 
-	oldPorts map[ipvs.DestKey]bool // entries that only remain for their connections
+	// The following fields belong to next.
+
+	oldPorts []ipvs.DestKey // entries that only remain for their connections
+	taken    []ipvs.DestKey // results of formerPort
+	after    health.PathChanges
 }
 
 // next returns the changes of path in progress; nil if there are none.
-func (in *pathInputs) next() (out health.PathChanges) {
-	add := func(c health.PathChange) {
-		if out == nil {
-			out = make(health.PathChanges)
-		}
-		// The kernel has one entry for each port, and one tunnel for each entry.
-		same := func(x health.PathChange) bool {
-			return x.Step != health.PathProbing && x.From.DestKey == c.From.DestKey && x.From.Forward == c.From.Forward
-		}
-		if list := out[c.To.DestKey]; c.Step == health.PathProbing || !slices.ContainsFunc(list, same) {
-			out[c.To.DestKey] = append(list, c)
-		}
-	}
+func (in *pathInputs) next() health.PathChanges {
 	for c := range in.before.All() {
 		if c.Step != health.PathProbing && c.From.DestKey != c.To.DestKey {
-			if in.oldPorts == nil {
-				in.oldPorts = make(map[ipvs.DestKey]bool)
-			}
-			in.oldPorts[c.From.DestKey] = true
+			in.oldPorts = append(in.oldPorts, c.From.DestKey)
 		}
 	}
-	var unlisted []ipvs.Destination
 	for i := range in.service.RealServers {
-		to := spec.PathOf(&in.service.RealServers[i].Destination)
-		from, found := in.inUse(to.DestKey)
-		if !found {
-			from, found = in.takeUnlisted(to, &unlisted)
-		}
-		if !found {
-			from = to
-		}
-		if from == to && in.before == nil && in.checked == nil {
-			continue
-		}
-		c := in.step(health.PathChange{From: from, To: to})
-		now := to
-		if c.Step == health.PathProbing {
-			now = c.From
-			add(c)
-		}
-		for _, old := range in.oldPaths(&c, from.DestKey) {
-			old.To = now
-			if in.keeps(&old) {
-				add(old)
+		in.addServer(spec.PathOf(&in.service.RealServers[i].Destination))
+	}
+	for k, list := range in.before {
+		// After a restart, the members of a pool are in the table before their agents report.
+		if _, found := in.inUse(k); found && in.service.Pool != "" && !in.listed(k) {
+			for _, c := range list {
+				in.add(c)
 			}
 		}
 	}
-	return out
+	return in.after
+}
+
+// addServer adds the changes of a real server with the configured path to.
+func (in *pathInputs) addServer(to ipvs.Destination) {
+	from, found := in.inUse(to.DestKey)
+	if !found {
+		from = in.formerPort(to)
+	}
+	if from == to && in.before == nil && in.checked == nil {
+		return
+	}
+	c, now := in.step(health.PathChange{From: from, To: to}), to
+	if c.Step == health.PathProbing {
+		now = c.From
+		in.add(c)
+	}
+	for _, old := range in.oldPaths(&c, from.DestKey) {
+		old.To = now
+		if in.keeps(&old) {
+			in.add(old)
+		}
+	}
+}
+
+// add adds a change to the result, unless a more recent old path replaces it: the kernel has one entry for each port, and one tunnel for
+// each entry.
+func (in *pathInputs) add(c health.PathChange) {
+	replaces := func(x health.PathChange) bool {
+		return x.Step != health.PathProbing && x.From.DestKey == c.From.DestKey && x.From.Forward == c.From.Forward
+	}
+	if in.after == nil {
+		in.after = make(health.PathChanges)
+	}
+	if list := in.after[c.To.DestKey]; c.Step == health.PathProbing || !slices.ContainsFunc(list, replaces) {
+		in.after[c.To.DestKey] = append(list, c)
+	}
 }
 
 // inUse returns the path of the entry with a key, unless that entry only remains for its connections.
 func (in *pathInputs) inUse(k ipvs.DestKey) (ipvs.Destination, bool) {
-	if in.oldPorts[k] {
+	if slices.Contains(in.oldPorts, k) {
 		return ipvs.Destination{}, false
 	}
 	for _, s := range in.tables {
@@ -115,9 +125,8 @@ func (in *pathInputs) listed(k ipvs.DestKey) bool {
 		slices.ContainsFunc(in.service.RealServers, func(r spec.RealServer) bool { return r.DestKey == k })
 }
 
-// takeUnlisted returns the path of an entry in use that has the address of to, and is not in the specification: the server's former port.
-// taken has the earlier results.
-func (in *pathInputs) takeUnlisted(to ipvs.Destination, taken *[]ipvs.Destination) (ipvs.Destination, bool) {
+// formerPort returns the path of an entry in use that has the address of to, and is not in the specification; to if there is none.
+func (in *pathInputs) formerPort(to ipvs.Destination) ipvs.Destination {
 	for _, s := range in.tables {
 		if s == nil {
 			continue
@@ -126,13 +135,13 @@ func (in *pathInputs) takeUnlisted(to ipvs.Destination, taken *[]ipvs.Destinatio
 			return d.DestKey.Compare(k)
 		})
 		for i := first; i < len(s.Servers) && s.Servers[i].Addr == to.Addr; i++ {
-			if from, ok := in.inUse(s.Servers[i].DestKey); ok && !in.listed(from.DestKey) && !slices.Contains(*taken, from) {
-				*taken = append(*taken, from)
-				return from, true
+			if from, ok := in.inUse(s.Servers[i].DestKey); ok && !in.listed(from.DestKey) && !slices.Contains(in.taken, from.DestKey) {
+				in.taken = append(in.taken, from.DestKey)
+				return from
 			}
 		}
 	}
-	return ipvs.Destination{}, false
+	return to
 }
 
 // step returns c, from the path in use to the configured one, at the step that it takes now. A standby uses the path of the active director.

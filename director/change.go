@@ -38,6 +38,8 @@ type request struct {
 	Rollback string        `json:"rollback,omitempty"` // restore this version; Change then has no content
 	From     string        `json:"from"`               // the director that received the request
 	Source   string        `json:"source,omitempty"`   // "": the specification
+
+	rerouted []*spec.Service // set by the review: the services whose paths change
 }
 
 // Change makes a change, here or through the active director, and returns once it is acknowledged. If rollback is a version, Change
@@ -165,10 +167,20 @@ func (s *Specification) prepare(q *request) (d draft, err error) {
 
 // order makes a change. Only the active director may call it.
 func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*gossip.Changed, error) {
+	began, order := time.Now(), s.orderSpecification
 	if q.Source != "" {
-		return s.orderSource(ctx, epoch, &q)
+		order = s.orderSource
 	}
-	d, err := s.prepare(&q)
+	out, err := order(ctx, epoch, &q)
+	if err == nil && !q.Change.DryRun {
+		out.Outages = append(out.Outages, s.reviewer.awaitPaths(ctx, q.rerouted, began)...)
+	}
+	return out, err
+}
+
+// orderSpecification changes the specification itself.
+func (s *Specification) orderSpecification(ctx context.Context, epoch uint64, q *request) (*gossip.Changed, error) {
+	d, err := s.prepare(q)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +189,7 @@ func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*go
 		return nil, err
 	}
 	defer leave()
-	out, err := s.validate(ctx, &q, &d)
+	out, err := s.validate(ctx, q, &d)
 	if err != nil {
 		return nil, err
 	}

@@ -180,6 +180,7 @@ func New(o Options) (*Director, error) {
 	if d.Controller, err = controller.New(co, full, o.Path); err != nil {
 		return nil, err
 	}
+	d.Specification.reviewer.paths = d.Controller.Paths
 
 	d.vips = &vips{events: d.events, peers: d.peers, served: d.served, roles: d.Roles, election: d.Election,
 		reannouncer: &reannouncer{announce: o.Announce, vips: make(map[netip.Addr]*announcement)}}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
@@ -20,6 +21,8 @@ const maxChanges = 1000
 type reviewer struct {
 	members *Members
 	health  *health.Engine // nil: no server has results
+	// paths is [controller.Controller.Paths]; nil: no path changes.
+	paths func() (*spec.Spec, []controller.PathStatus)
 }
 
 // review compares a draft with the newest specification, and describes its effects in out. It adds the drains that the change must keep to
@@ -44,6 +47,7 @@ func (s *Specification) review(r *reviewer, q *request, d *draft, out *gossip.Ch
 		}
 	}
 	out.Outages = append(out.Outages, r.members.syncConflicts(d.full)...)
+	q.rerouted = r.reviewPaths(current.Spec, &d.shared.Spec, out)
 	if len(forbidden) > 0 && !q.Change.AllowOutage {
 		for _, why := range out.Lacking {
 			forbidden = append(forbidden, why)

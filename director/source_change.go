@@ -132,6 +132,7 @@ func (s *Specification) reviewSource(ctx context.Context, q *request, written, n
 	}
 	own := slices.DeleteFunc(skipped, func(x spec.Skipped) bool { return x.Source != q.Source })
 	out.Outages = describeSkipped(own)
+	q.rerouted = s.reviewer.reviewPaths(old, &next.Spec, out)
 	var err error
 	if q.Change.DryRun {
 		out.Plan, err = s.dryRun(ctx, &merged.Spec)

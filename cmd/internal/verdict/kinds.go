@@ -43,6 +43,7 @@ var (
 	serverDown               = &kind{"server_down", api.Degraded, "real server", "out"}
 	noRedundancy             = &kind{"no_redundancy", api.Degraded, "", "too few real servers"}
 	checkUnproven            = &kind{"check_unproven", api.Degraded, "", "a changed check has never passed"}
+	oldPath                  = &kind{"old_path", api.Degraded, "service", "still on the old path"}
 	distributorDown          = &kind{"distributor_down", api.Degraded, "distributor", "down"}
 	poolImpaired             = &kind{"pool_impaired", api.Degraded, "pool", "impaired"}
 	rejected                 = &kind{"configuration_rejected", api.Degraded, "", "new configuration rejected"}

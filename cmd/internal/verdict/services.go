@@ -94,8 +94,28 @@ func (t *Tally) Add(svc *api.Service) {
 	if why := reasonWith(svc.Reasons, api.ReasonUnproven); why != nil {
 		r.add(checkUnproven, api.Problem{Service: svc.Name, Text: "service " + svc.Name + " is not monitored", Cause: why.Text, Fix: why.Change})
 	}
+	t.addPaths(svc)
 	if down := t.addFailures(svc, serves); !down && lacksRedundancy(serving, notIdle(svc), svc.MinServers) {
 		r.add(noRedundancy, api.Problem{Service: svc.Name, Text: shortage("service "+svc.Name, serving, len(svc.Servers), svc.MinServers)})
+	}
+}
+
+// addPaths adds the first real server of a service that stays on its old path, or otherwise the first whose path is changing.
+func (t *Tally) addPaths(svc *api.Service) {
+	for _, x := range []struct {
+		kind       *kind
+		code, text string
+	}{
+		{oldPath, api.ReasonOldPath, "service %s has not switched to its new path"},
+		{notice, api.ReasonChangesPath, "service %s is changing its path"},
+	} {
+		for j := range svc.Servers {
+			if d, why := &svc.Servers[j], reasonWith(svc.Servers[j].Reasons, x.code); why != nil {
+				t.report.add(x.kind, api.Problem{Service: svc.Name, Server: d.Name, Text: fmt.Sprintf(x.text, svc.Name),
+					Cause: d.Name + " " + why.Text, Fix: why.Change})
+				return
+			}
+		}
 	}
 }
 
