@@ -17,6 +17,7 @@ func (rd *reader) overlaps(list []conf.At[rawRoute], listeners []conf.At[rawList
 	open := make([][]int, len(f.Routes)) // listeners where each route can match
 	used, served := make([]bool, len(f.Pools)), make([]bool, len(f.Listeners))
 	f.policyPools(func(pool int) { used[pool] = true })
+	var earlier routeIndex
 	left := maxComparisons
 	for i := range f.Routes {
 		r := &f.Routes[i]
@@ -36,12 +37,16 @@ func (rd *reader) overlaps(list []conf.At[rawRoute], listeners []conf.At[rawList
 			continue
 		}
 		rd.tlsTraps(r, open[i], list[i].Pos, place)
-		for j := 0; j < i && left > 0; j++ {
-			left--
-			if earlier := &f.Routes[j]; earlier.hides(r) && contains(open[j], open[i]) {
-				rd.warn(list[i].Pos, place, "can never match: routes[%d] in line %d matches the same requests first", j, list[j].Pos.Line)
-				break
-			}
+		if left <= 0 {
+			continue
+		}
+		candidates := earlier.candidates(r)
+		left -= len(candidates)
+		if at := slices.IndexFunc(candidates, func(j int) bool { return f.Routes[j].hides(r) && contains(open[j], open[i]) }); at >= 0 {
+			j := candidates[at]
+			rd.warn(list[i].Pos, place, "can never match: routes[%d] in line %d matches the same requests first", j, list[j].Pos.Line)
+		} else {
+			earlier.add(r, i)
 		}
 	}
 	for i, yes := range served {
