@@ -137,7 +137,7 @@ func wrongImporter(path, name string) error {
 
 // missing lists the statements that each importer needs in a file.
 var missing = map[string]string{
-	"keepalived": "vrrp_instance with a virtual_ipaddress, and no virtual_server",
+	"keepalived": "vrrp_instance with a valid address in virtual_ipaddress, and no virtual_server",
 	"ldirectord": "virtual=ADDRESS:PORT",
 	"ipvsadm":    "ipvsadm -A that adds a service",
 }
@@ -153,8 +153,8 @@ func printImport(c *cli.Context, r *importer.Result, err error, name, path strin
 	if err != nil {
 		return cli.Exit(err, 2)
 	}
-	for _, n := range r.Report { // such as includes that match no file
-		if strings.HasPrefix(n.What, "include") {
+	for _, n := range r.Report { // such as includes that match no file, and placeholders instead of addresses
+		if n.Outcome == importer.NotTranslated {
 			fmt.Fprintln(c.App.ErrWriter, n)
 		}
 	}

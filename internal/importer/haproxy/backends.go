@@ -192,10 +192,7 @@ func (t *translator) selectServer(uses []*line, s state) site.Rules {
 // forward returns the rules that pass a request to the selected backend, or to only one of its servers.
 func (t *translator) forward(s state, server string) site.Rules {
 	b := t.backend(s.backend, server)
-	switch {
-	case b.causes != nil:
-		return site.CloseFor(b.causes).Map(func(a *site.Action) { a.From = s.backend.notes })
-	case b.pool == "":
+	if b.causes == nil && b.pool == "" {
 		return t.respond(s, nil, site.Answer{Status: 503})
 	}
 	a := site.Action{Settings: site.Settings{Pool: b.pool}, By: s.by.st}
@@ -203,7 +200,11 @@ func (t *translator) forward(s state, server string) site.Rules {
 		a.Request, a.Rewrite, a.MaxBodySize = t.clientFields(s).requestChanges(), s.path, s.limits.MaxBodySize
 		a.Compression, a.ErrorPages = cmp.Or(compression(s.backend), compression(t.front)), b.pages
 	}
-	return t.finish(s, a, site.Do)
+	rules := t.finish(s, a, site.Do)
+	if b.causes != nil {
+		return site.CloseFor(b.causes).WithDraft(rules).Map(func(a *site.Action) { a.From = s.backend.notes })
+	}
+	return rules
 }
 
 // compression returns which responses of a proxy are compressed.

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer/site"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // bind is an address on which a frontend listens.
@@ -297,7 +298,7 @@ func (t *translator) requireServerName(rules site.Rules) site.Rules {
 
 // namesOf returns the host names of the first certificate in a file, or nil.
 func namesOf(file string) []string {
-	rest, _ := os.ReadFile(file)
+	rest, _ := plaintext.ReadPEM(file)
 	for {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {

@@ -96,7 +96,7 @@ func TestRestrictionsStayInForce(t *testing.T) {
 		{"mode tcp\n tcp-request content accept if { src 192.0.2.0/24 }\n tcp-request content reject", request{}, "www"},
 		{"mode tcp\n tcp-request content reject unless { req.ssl_sni -m end .a.test }", request{ServerName: "xa.test"}, "closed"},
 		{"mode tcp\n tcp-request content reject if { req.ssl_sni -m end a.test }", request{ServerName: "xa.test"}, "closed"},
-		{"mode tcp\n http-request deny", request{}, "closed"},
+		{"mode tcp\n http-request deny", request{}, "www"},
 	} {
 		r := importtest.Import(t, Read, "userlist u\n user a password $1$salt$IXp9zPHZ94CMcVBXaZFPN/\nbackend other\n server s 10.0.0.2:80\n"+
 			"listen www\n mode http\n bind :80\n server s 10.0.0.1:80\n "+tc.rules+"\n")

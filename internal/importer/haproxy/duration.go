@@ -27,7 +27,9 @@ func parseDuration(s string) (time.Duration, error) {
 }
 
 // timeout returns the last word of a line as a timeout of a distributor, or 0 for its default.
-func (l *line) timeout() time.Duration {
+func (l *line) timeout() time.Duration { return l.timeoutUpTo(site.MaxTimeout) }
+
+func (l *line) timeoutUpTo(longest time.Duration) time.Duration {
 	if l == nil {
 		return 0
 	}
@@ -36,5 +38,5 @@ func (l *line) timeout() time.Duration {
 		l.st.Omit(err.Error() + "; the distributor's default applies")
 		return 0
 	}
-	return site.Timeout(d, l.st)
+	return site.Timeout(d, longest, l.st)
 }

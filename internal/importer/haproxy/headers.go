@@ -13,6 +13,24 @@ import (
 
 // changeHeader translates the actions on header fields. A field whose new value has no translation is removed.
 func (r *rule) changeHeader(s state) site.Rules {
+	if s.inResponse && r.addsCookieAttributes() {
+		r.st.Omit(site.CookieAttributes)
+		return r.next(s)
+	}
+	return r.editHeader(s)
+}
+
+// wholeCookie matches the expressions whose first group is a whole cookie: any, one with a name, or one without an attribute.
+var wholeCookie = regexp.MustCompile(`^\^?\(\^?(?:[\w=-]*\.[*+]|\(\?:\.\(\?![^()]*\)\)\*)\$?\)\$?$`)
+
+// addsCookieAttributes reports whether the rule only appends attributes such as Secure to cookies.
+func (r *rule) addsCookieAttributes() bool {
+	attributes, keeps := strings.CutPrefix(r.arg(2), `\1`)
+	return strings.HasPrefix(r.verb, "replace-") && strings.EqualFold(r.arg(0), "Set-Cookie") && wholeCookie.MatchString(r.arg(1)) &&
+		keeps && site.IsCookieAttributes(attributes)
+}
+
+func (r *rule) editHeader(s state) site.Rules {
 	e := edit{Header: site.Header{Op: site.OpSet, Name: r.arg(0)}}
 	var err error
 	switch r.verb {

@@ -48,9 +48,11 @@ func (t *translator) backend(b *section, only string) backend {
 	if only != "" && len(servers) == 0 {
 		r.fail(b.line, errors.New("use-server names no server of the backend"))
 	}
-	if out.causes = r.finish(frontendOnly); out.causes == nil && len(p.Servers) > 0 && !b.disabled() {
+	out.causes = r.finish(frontendOnly)
+	if len(p.Servers) > 0 && !b.disabled() { // a closed backend needs its pool for the draft of its route
 		var err error
-		if out.pool, err = t.site.AddPool(p); err != nil {
+		out.pool, err = t.site.AddPool(p)
+		if err != nil && out.causes == nil {
 			out.causes = []site.Cause{{By: b.st, Err: err}}
 		}
 	}
@@ -63,7 +65,8 @@ func (t *translator) poolOptions(r *reader, p *site.Pool) {
 	r.takeAll("option", "forwardfor")
 	r.takeAll("option", "originalto")
 	r.takeAll("tcp-response", "inspect-delay")
-	p.ConnectTimeout, p.QueueTimeout = r.take("timeout", "connect").timeout(), r.take("timeout", "queue").timeout()
+	p.ConnectTimeout = r.take("timeout", "connect").timeoutUpTo(site.MaxConnectTimeout)
+	p.QueueTimeout = r.take("timeout", "queue").timeout()
 	if server := r.take("timeout", "server"); t.http {
 		p.Timeout = server.timeout()
 		t.idle = append(t.idle, r.last("timeout", "tunnel"))

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer/site"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // finish evaluates the rules for a response, and returns the rules that build gives for the action with their changes.
@@ -94,7 +94,7 @@ func (r *rule) body(option, value string) string {
 	const maxBody = 64 << 10
 	if option == "file" {
 		path, _ := r.find(value)
-		if content, err := os.ReadFile(path); err == nil && len(content) <= maxBody {
+		if content, err := plaintext.ReadFile(path, maxBody); err == nil {
 			return string(content)
 		}
 	}

@@ -43,8 +43,11 @@ func (t *translator) proxyRules(s state, then step) site.Rules {
 	}
 	return t.run(t.rulesOf(p, "tcp-request", "content"), s, func(s state) site.Rules {
 		if p.mode() != "http" && (p == t.front || !t.http) {
-			if ignored := slices.Concat(p.own("http-request"), p.own("redirect"), p.own("http-response")); ignored != nil {
-				return site.Close(ignored[0].st, errors.New("the rule needs mode http; add that, or remove the rule"))
+			for _, l := range slices.Concat(p.own("http-request"), p.own("redirect"), p.own("http-response")) {
+				if t.http { // HAProxy warns that it ignores the rule, but applies some once a backend has switched to HTTP
+					return site.Close(l.st, errors.New("the rule needs mode http; add that, or remove the rule"))
+				}
+				l.st.Omit("HAProxy ignores the rule in mode tcp, and so does the import; add mode http if it should apply")
 			}
 			return then(s)
 		}

@@ -14,6 +14,9 @@ type section struct {
 	lines      []*line
 	defaults   *section
 	notes      *site.Section
+
+	byKeyword map[string][]*line // lines by their first word
+	indexed   int                // number of lines in byKeyword
 }
 
 var sectionKinds = []string{
@@ -45,7 +48,17 @@ func (s *section) inherited(words ...string) (out []*line) {
 
 // own returns the lines of the section itself that begin with the words.
 func (s *section) own(words ...string) (out []*line) {
-	for _, l := range s.lines {
+	if len(words) == 0 {
+		return slices.Clone(s.lines)
+	}
+	if s.byKeyword == nil {
+		s.byKeyword = map[string][]*line{}
+	}
+	for ; s.indexed < len(s.lines); s.indexed++ {
+		l := s.lines[s.indexed]
+		s.byKeyword[l.word(0)] = append(s.byKeyword[l.word(0)], l)
+	}
+	for _, l := range s.byKeyword[words[0]] {
 		if len(l.words) >= len(words) && slices.Equal(l.words[:len(words)], words) {
 			out = append(out, l)
 		}
@@ -63,6 +76,9 @@ func (s *section) last(words ...string) *line {
 
 // option returns the line that enables an option, or nil.
 func (s *section) option(name string) *line {
+	if l := s.last("option", name); l == nil || s.last("no") == nil {
+		return l
+	}
 	for _, l := range slices.Backward(s.inherited()) {
 		if l.word(0) == "option" && l.word(1) == name {
 			return l

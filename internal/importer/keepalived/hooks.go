@@ -3,8 +3,8 @@ package keepalived
 import (
 	"bytes"
 	"fmt"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -100,9 +100,6 @@ var background = regexp.MustCompile(`(?m)^[^#\n]*(\bnohup\b|[^&]&[ \t]*$)`)
 
 // startsInBackground reports whether a shell script on this host starts a process in the background.
 func startsInBackground(path string) bool {
-	if st, err := os.Stat(path); err != nil || !st.Mode().IsRegular() || st.Size() > 1<<20 {
-		return false
-	}
-	script, _ := os.ReadFile(path) // it may be unreadable for this user
+	script, _ := plaintext.ReadFile(path, plaintext.MaxFile) // it may be unreadable for this user
 	return bytes.HasPrefix(script, []byte("#!")) && background.Match(script)
 }

@@ -21,6 +21,7 @@ func (c *converter) servers(n *Node, s *spec.Service, forward ipvs.Destination) 
 	all := n.get("inhibit_on_failure") != nil
 	var without []*Node // inhibit_on_failure
 	var checks [][]spec.Check
+	seen := map[ipvs.DestKey]bool{}
 	for _, r := range n.Block {
 		if r.Words[0] != "real_server" {
 			continue
@@ -30,6 +31,11 @@ func (c *converter) servers(n *Node, s *spec.Service, forward ipvs.Destination) 
 			r.refuse("%v", err)
 			continue
 		}
+		if seen[d.DestKey] {
+			r.refuse("the virtual server has %s already", d.DestKey)
+			continue
+		}
+		seen[d.DestKey] = true
 		if i := r.get("inhibit_on_failure"); i == nil && !all || i != nil && !i.on() {
 			without = append(without, r)
 		}
@@ -115,9 +121,6 @@ func server(n *Node, s *spec.Service, via ipvs.Destination, weight int64) (d spe
 	}
 	if name := n.get("snmp_name"); name != nil {
 		d.Name = name.arg(0)
-	}
-	if slices.ContainsFunc(s.RealServers, func(o spec.RealServer) bool { return o.DestKey == d.DestKey }) {
-		return d, fmt.Errorf("the virtual server has %s already", d.DestKey)
 	}
 	return d, nil
 }

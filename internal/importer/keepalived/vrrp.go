@@ -80,7 +80,7 @@ func (c *converter) vip(v *instance, n *Node) {
 		}
 	}
 	if err != nil {
-		n.refuse("not an address")
+		n.refuse("not an address: expected one such as 192.0.2.10/24; replace a placeholder by the VIP")
 		return
 	}
 	n.done()

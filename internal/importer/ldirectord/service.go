@@ -21,6 +21,7 @@ const maxRange = 65536
 
 // service is a virtual service, with the details of real servers that its checks need.
 type service struct {
+	has map[ipvs.DestKey]bool // the keys of RealServers
 	importer.Service
 	reals []real
 }
@@ -244,19 +245,23 @@ func (svc *service) add(r real, d spec.RealServer, first, last netip.Addr) error
 	if d.Port = importer.ServerPort(written, &svc.Service.Service, d.Forward); d.Port != written && svc.FWMark == 0 {
 		r.line.mark(importer.Approximated, "the port has no effect: packets keep the port of the virtual service")
 	}
+	if svc.has == nil {
+		svc.has = map[ipvs.DestKey]bool{}
+	}
 	n := 0
 	for a := first; a.IsValid() && !last.Less(a); a = a.Next() {
 		if n++; n > maxRange {
 			return fmt.Errorf("more than %d addresses", maxRange)
 		}
 		d.Addr = a
-		if slices.ContainsFunc(svc.RealServers, func(o spec.RealServer) bool { return o.DestKey == d.DestKey }) {
+		if svc.has[d.DestKey] {
 			r.line.mark(importer.Translated, "%s is a duplicate, and counts once", d.DestKey)
 			continue
 		}
 		if d.Name = a.String(); d.Port != svc.Port {
 			d.Name = d.DestKey.String()
 		}
+		svc.has[d.DestKey] = true
 		svc.RealServers, svc.reals = append(svc.RealServers, d), append(svc.reals, r)
 	}
 	if n == 0 {

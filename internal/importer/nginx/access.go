@@ -3,13 +3,13 @@ package nginx
 import (
 	"cmp"
 	"errors"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/drover-lb/drover/distributor/passwords"
 	"github.com/drover-lb/drover/internal/importer/site"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // access is the translation of the directives that accept or refuse clients.
@@ -33,7 +33,7 @@ func (t *translator) accessValues(s state) string {
 func (l *leaf) access() access {
 	a := access{leaf: l, list: l.takeAll("allow", "deny"), satisfyAny: l.take("satisfy").arg(0) == "any"}
 	a.auth = site.Policy{BasicAuth: l.basicAuth(), ForwardAuth: l.forwardAuth()}
-	if a.auth.ForwardAuth != nil && own(l.server.block, "if") != nil {
+	if a.auth.ForwardAuth != nil && l.server.scope.has("if") {
 		l.checkServerConditions(l.scope.last("auth_request"))
 	}
 	a.limit = site.Policy{RateLimit: l.rateLimit()}
@@ -132,10 +132,7 @@ func (l *leaf) basicAuth() *site.BasicAuth {
 
 // unsupportedUsers reports whether a distributor would reject an htpasswd file. The file may exist only on the old host.
 func unsupportedUsers(path string) bool {
-	if st, err := os.Stat(path); err != nil || !st.Mode().IsRegular() {
-		return false
-	}
-	content, _ := os.ReadFile(path) // an unreadable file counts as missing
+	content, _ := plaintext.ReadFile(path, plaintext.MaxFile) // an unreadable file counts as missing
 	_, err := passwords.Parse(content)
 	return err != nil
 }

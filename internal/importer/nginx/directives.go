@@ -53,6 +53,7 @@ var omitted = site.NewKeywords(map[string]string{
 	"charset charset_types charset_map source_charset override_charset":                  "responses keep the character set of the server",
 	"limit_rate limit_rate_after proxy_limit_rate proxy_upload_rate proxy_download_rate": "the bandwidth is not limited",
 	"brotli brotli_* zstd zstd_*": "responses are not compressed with this algorithm; compression: true uses zstd and gzip",
+	"proxy_cookie_flags":          site.CookieAttributes,
 	"auth_delay":                  "a failed authentication is not delayed",
 	"gunzip gunzip_buffers":       "responses are not decompressed",
 	"proxy_bind grpc_bind":        "the kernel selects the source address",
@@ -65,18 +66,18 @@ var omitted = site.NewKeywords(map[string]string{
 // switches are unsupported directives whose default is off.
 var switches = site.NewKeywords(map[string]string{
 	"modsecurity ssi pagespeed image_filter xslt_stylesheet auth_jwt auth_ldap auth_pam auth_gss auth_digest userid dav_methods " +
-		"passenger_enabled proxy_cookie_domain proxy_cookie_flags ssl_ocsp ssl proxy_ssl fancyindex": "",
+		"passenger_enabled proxy_cookie_domain ssl_ocsp ssl proxy_ssl fancyindex": "",
 })
 
 // reasons explains why unsupported directives close their scope.
 var reasons = site.NewKeywords(map[string]string{
 	"sub_filter add_before_body add_after_body ssi image_filter xslt_stylesheet proxy_set_body": "a distributor does not change bodies",
 	"proxy_method proxy_pass_request_*":             "a distributor forwards the method, header and body of a request",
-	"proxy_cookie_domain proxy_cookie_flags":        "a distributor changes only the path of cookies; set the attribute in the application",
+	"proxy_cookie_domain":                           "a distributor changes only the path of cookies; set the attribute in the application",
 	"proxy_cache_purge":                             "a distributor has no cache, and would forward the requests that purge it",
 	"ssl_session_fetch_by_* ssl_session_store_by_*": "a distributor runs no code",
-	"modsecurity":      "a distributor has no such filter; run one behind it, as a pool",
-	"ssl_crl ssl_ocsp": "a distributor does not check whether client certificates are revoked",
+	"modsecurity":                                   "a distributor has no such filter; run one behind it, as a pool",
+	"ssl_crl ssl_ocsp":                              "a distributor does not check whether client certificates are revoked",
 	"lua_* js_* perl* access_by_* rewrite_by_* content_by_* set_by_* header_filter_by_* body_filter_by_*": "a distributor runs no code",
 })
 
@@ -89,20 +90,38 @@ func harmlessReason(name string) (why string, ok bool) {
 	return why, ok && !exceptions.Has(name)
 }
 
+// isTranslated reports whether one of the readers has translated the directives with a name, or they are harmless.
+func isTranslated(name string, readers []reader) bool {
+	if slices.ContainsFunc(readers, func(r reader) bool { return r.used[name] }) {
+		return true
+	}
+	_, ok := harmlessReason(name)
+	return ok
+}
+
 // untranslated returns the directives in a scope that none of the readers has translated, and that are not known to be safe.
 // irrelevant are the prefixes of known directives that nginx ignores for these requests.
 func (t *translator) untranslated(s *scope, irrelevant []string, readers ...reader) (causes []site.Cause) {
-	for d := range s.directives() {
+	var pending []*directive
+	for x := s; x != nil; x = x.outer {
+		var names []string
+		for name := range x.positions() {
+			if name == "include" || !isTranslated(name, readers) { // an include may be missing
+				names = append(names, name)
+			}
+		}
+		pending = append(pending, x.own(names...)...)
+	}
+	for _, d := range pending {
 		if err := t.missing[d]; err != nil {
 			causes = append(causes, site.Cause{By: d.st, Err: err})
 			continue
 		}
-		_, isHarmless := harmlessReason(d.name)
 		_, isSwitch := switches.Lookup(d.name)
 		consequence, isOmitted := omitted.Lookup(d.name)
 		inForce := s.last(d.name)
 		switch {
-		case slices.ContainsFunc(readers, func(r reader) bool { return r.used[d.name] }), isHarmless:
+		case d.name == "include":
 		case (isSwitch || isOmitted) && inForce.arg(0) == "off":
 			inForce.st.Done("")
 		case slices.ContainsFunc(irrelevant, func(prefix string) bool { return strings.HasPrefix(d.name, prefix) }):

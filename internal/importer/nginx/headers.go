@@ -139,10 +139,8 @@ func (l *leaf) responseHeaders() (out []site.Header) {
 		}
 	}
 	l.takeAll("more_set_headers", "more_clear_headers")
-	for _, d := range slices.Backward(slices.Collect(l.scope.directives())) { // this module adds up all levels
-		if d.name == "more_set_headers" || d.name == "more_clear_headers" {
-			out = site.Apply(out, l.moreHeaders(d)...)
-		}
+	for _, d := range slices.Backward(l.scope.accumulated("more_set_headers", "more_clear_headers")) { // this module adds up all levels
+		out = site.Apply(out, l.moreHeaders(d)...)
 	}
 	return out
 }

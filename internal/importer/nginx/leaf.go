@@ -45,7 +45,7 @@ func (l *leaf) finish(rules site.Rules, irrelevant ...string) site.Rules {
 		irrelevant = append(slices.Clip(irrelevant), "ssl_")
 	}
 	if causes := append(l.causes, l.untranslated(l.scope, irrelevant, l.reader, l.server.reader)...); len(causes) > 0 {
-		rules = site.CloseFor(causes)
+		rules = site.CloseFor(causes).WithDraft(rules)
 	}
 	return rules.Map(func(a *site.Action) { a.From = cmp.Or(a.From, l.blockOf(l.state).section) })
 }

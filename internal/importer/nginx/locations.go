@@ -1,11 +1,13 @@
 package nginx
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer/site"
+	"github.com/drover-lb/drover/internal/prefixtree"
 )
 
 // location is a location block.
@@ -17,15 +19,15 @@ type location struct {
 }
 
 // locations returns the locations directly inside a block.
-func locations(parent *scope) (out []*location) {
-	for _, d := range parent.block {
-		if d.name == "location" {
+func locations(parent *scope) []*location {
+	if parent.inner == nil {
+		for _, d := range parent.own("location") {
 			l := &location{directive: d, scope: &scope{outer: parent, block: d.block, of: d}}
 			l.kind, l.path = d.location()
-			out = append(out, l)
+			parent.inner = append(parent.inner, l)
 		}
 	}
-	return out
+	return parent.inner
 }
 
 // location returns the kind of a location block, and its path or expression.
@@ -91,18 +93,23 @@ func choices(parent *scope, p site.Path) (final, tentative []choice) {
 	prefixes := slices.DeleteFunc(slices.Clone(all), func(l *location) bool { return !l.isPrefix() })
 	slices.SortStableFunc(prefixes, func(a, b *location) int { return len(b.path) - len(a.path) })
 	triesExpressions := site.Always
+	var byPath prefixtree.Tree[[]int] // the earlier prefixes that can match
 	for i, l := range prefixes {
 		matches := l.condition(p)
 		if matches.IsNever() {
 			continue
 		}
 		longest := matches
-		for _, longer := range prefixes[:i] {
-			if strings.HasPrefix(longer.path, l.path) {
-				longest = longest.And(longer.condition(p).Not())
+		var longer []int
+		byPath.Related(l.path, func(positions *[]int) { longer = append(longer, *positions...) })
+		slices.Sort(longer)
+		*byPath.At(l.path) = append(*byPath.At(l.path), i)
+		innerFinal, inner := choices(l.scope, p)
+		if l.kind == "^~" || innerFinal != nil { // otherwise the order of the choices selects the longest prefix
+			for _, j := range longer {
+				longest = longest.And(prefixes[j].condition(p).Not())
 			}
 		}
-		innerFinal, inner := choices(l.scope, p)
 		inner = append(inner, choice{Cond: site.Always, location: l})
 		final = append(final, restrict(innerFinal, longest)...)
 		switch {
@@ -119,23 +126,22 @@ func choices(parent *scope, p site.Path) (final, tentative []choice) {
 
 // exactChoices returns the exact locations, and the redirects to locations that end in a slash and pass requests on.
 func exactChoices(all []*location, p site.Path) (out []choice) {
+	first := map[[2]string]*location{} // by kind and path
 	for _, l := range all {
+		key := [2]string{l.kind, l.path}
+		first[key] = cmp.Or(first[key], l)
 		if l.kind != "@" && !l.isPrefix() && !l.isRegexp() {
 			out = append(out, choice{Cond: l.condition(p), location: l})
 		}
 	}
 	for _, l := range all {
 		bare, ok := strings.CutSuffix(l.path, "/")
-		named := func(kinds ...string) func(*location) bool {
-			return func(o *location) bool { return o.path == bare && slices.Contains(kinds, o.kind) }
-		}
+		bareExists := cmp.Or(first[[2]string{"", bare}], first[[2]string{"^~", bare}], first[[2]string{"=", bare}]) != nil
 		passes := slices.ContainsFunc(l.block, func(d *directive) bool { return slices.Contains(passDirectives, d.name) })
-		if !ok || !passes || l.isRegexp() || l.kind == "@" || slices.ContainsFunc(all, named("", "^~", "=")) {
+		if !ok || !passes || l.isRegexp() || l.kind == "@" || bareExists {
 			continue
 		}
-		if i := slices.IndexFunc(all, func(o *location) bool { return o.kind == "=" && o.path == l.path }); i >= 0 {
-			l = all[i]
-		}
+		l = cmp.Or(first[[2]string{"=", l.path}], l)
 		out = append(out, choice{testPath(p, site.Value{Text: bare}).Of(l.st), l, true})
 	}
 	return out

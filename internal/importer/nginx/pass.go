@@ -182,8 +182,12 @@ func (l *leaf) defaultLocationRule(a *site.Action, to target) []site.Replacement
 func (l *leaf) cookieRules(a *site.Action) {
 	for _, d := range l.takeAll("proxy_cookie_path") {
 		from, to := l.expand(d.arg(0), l.state), l.expand(d.arg(1), l.state)
+		if path, attributes, _ := strings.Cut(to, ";"); site.IsCookieAttributes(";" + attributes) {
+			d.st.Approximate(site.CookieAttributes)
+			to = path
+		}
 		switch {
-		case from == "off":
+		case from == "off", from == to && len(l.scope.all(d.name)) == 1:
 		case !strings.HasPrefix(from, "/") || variable.MatchString(from+to) || strings.Contains(to, ";"):
 			l.fail(d, errors.New("rewrite_cookie_path replaces fixed prefixes of the path only"))
 		default:

@@ -1,9 +1,6 @@
 package nginx
 
-import (
-	"iter"
-	"slices"
-)
+import "slices"
 
 // scope is a block, whose directives also apply to the blocks inside it.
 type scope struct {
@@ -12,16 +9,43 @@ type scope struct {
 	of    *directive // the location; nil in a server and above
 	// conditional marks if and limit_except, which inherit the content handler of their location.
 	conditional bool
+
+	// Built on first use, when the block is complete. Each request walks the blocks around it, which can have thousands of directives.
+	byName map[string][]int // positions in block
+	inner  []*location
 }
+
+// positions returns the positions of the block's own directives by name.
+func (s *scope) positions() map[string][]int {
+	if s.byName == nil {
+		s.byName = map[string][]int{}
+		for i, d := range s.block {
+			s.byName[d.name] = append(s.byName[d.name], i)
+		}
+	}
+	return s.byName
+}
+
+// own returns the block's own directives with these names, in their order.
+func (s *scope) own(names ...string) (out []*directive) {
+	var positions []int
+	for _, name := range names {
+		positions = append(positions, s.positions()[name]...)
+	}
+	slices.Sort(positions)
+	for _, i := range positions {
+		out = append(out, s.block[i])
+	}
+	return out
+}
+
+// has reports whether the block itself has a directive.
+func (s *scope) has(name string) bool { return s.positions()[name] != nil }
 
 // all returns the directives with these names in the innermost block that has any.
 func (s *scope) all(names ...string) (out []*directive) {
 	for ; s != nil && out == nil; s = s.outer {
-		for _, d := range s.block {
-			if slices.Contains(names, d.name) {
-				out = append(out, d)
-			}
-		}
+		out = s.own(names...)
 	}
 	return out
 }
@@ -37,17 +61,12 @@ func (s *scope) last(name string) *directive {
 // on reports whether a switch is set to on.
 func (s *scope) on(name string) bool { return s.last(name).arg(0) == "on" }
 
-// directives yields the directives of the block and of all blocks around it.
-func (s *scope) directives() iter.Seq[*directive] {
-	return func(yield func(*directive) bool) {
-		for x := s; x != nil; x = x.outer {
-			for _, d := range x.block {
-				if !yield(d) {
-					return
-				}
-			}
-		}
+// accumulated returns the directives with these names in the block and in all blocks around it, the innermost first.
+func (s *scope) accumulated(names ...string) (out []*directive) {
+	for ; s != nil; s = s.outer {
+		out = append(out, s.own(names...)...)
 	}
+	return out
 }
 
 // own returns the first directive with that name in a block, or nil.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer/site"
+	"github.com/drover-lb/drover/internal/prefixtree"
 )
 
 // socket is an address with the servers that listen on it.
@@ -23,6 +24,9 @@ type socket struct {
 	causes        []site.Cause // why it gets no listener
 
 	forwarded bool // the listener has forwarded_from
+
+	selected    *site.Cond // the result of selectedByName
+	namesDiffer string     // how that differs from nginx; "" if it is exact
 
 	ambiguities []site.Ambiguity
 	firstFields []site.FirstField
@@ -162,16 +166,16 @@ func (t *translator) serve(s *server) site.Rules {
 		return site.CloseFor(s.causes)
 	}
 	for name := range rewriteModule {
-		s.used[name] = !slices.ContainsFunc(t.top.block, func(d *directive) bool { return d.name == name })
+		s.used[name] = !t.top.has(name)
 	}
-	s.used["location"] = own(t.top.block, "location") == nil
+	s.used["location"] = !t.top.has("location")
 	st := state{scope: s.scope}
 	rules := t.run(s.block, st, t.locate)
 	if d := s.needCertificate; d != nil {
 		verified := site.Test(site.KeyCertificate, "", site.Value{Match: site.Present})
 		rules = site.If(verified.Not(), t.respond(st, d, site.Answer{Status: 400}), rules)
 	}
-	return rules
+	return t.refuseMisdirected(s, rules)
 }
 
 // hostName is a name of a server, or several that can be tested together.
@@ -246,17 +250,7 @@ func (x *socket) hostNames() (out []hostName) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b hostName) int { return compareNames(a.values[0], b.values[0]) })
-	for _, n := range all { // joins the names of a server, unless one of another server in between could match, too
-		at := len(out) - 1
-		for at >= 0 && out[at].server != n.server && !n.overlaps(out[at]) {
-			at--
-		}
-		if at >= 0 && out[at].server == n.server && n.values[0].Match != site.Regexp {
-			out[at].values = append(out[at].values, n.values...)
-		} else {
-			out = append(out, n)
-		}
-	}
+	out = joinNames(all)
 	for i := len(out) - 1; i >= 0; i-- {
 		if out[i].server == x.defaultServer && !slices.ContainsFunc(out[i+1:], out[i].overlaps) {
 			out = slices.Delete(out, i, i+1)
@@ -265,6 +259,33 @@ func (x *socket) hostNames() (out []hostName) {
 	i := slices.IndexFunc(x.servers, func(s *server) bool { return s.names == nil || slices.Contains(s.names, "") })
 	if i >= 0 && x.servers[i] != x.defaultServer {
 		out = append(out, hostName{server: x.servers[i]})
+	}
+	return out
+}
+
+// joinNames joins the ordered names of each server, unless a name of another server in between could match, too.
+func joinNames(all []hostName) (out []hostName) {
+	last := map[*server]int{}
+	var byEnding prefixtree.Tree[int] // positions in out by reversed name
+	for _, n := range all {
+		v := n.values[0]
+		key := []byte("." + v.Text)
+		slices.Reverse(key)
+		at, joins := last[n.server]
+		switch v.Match {
+		case site.Exact: // they come first, and differ from each other
+		case site.Below:
+			byEnding.Related(string(key), func(i *int) { joins = joins && (*i <= at || !n.overlaps(out[*i])) })
+		default:
+			joins = joins && v.Match != site.Regexp && !slices.ContainsFunc(out[at+1:], n.overlaps)
+		}
+		if joins {
+			out[at].values = append(out[at].values, v)
+		} else {
+			at, out = len(out), append(out, n)
+		}
+		last[n.server] = at
+		*byEnding.At(string(key) + strconv.Itoa(int(v.Match))) = at
 	}
 	return out
 }

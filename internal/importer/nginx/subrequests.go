@@ -107,7 +107,7 @@ var subrequestIgnores = slices.Concat(accessPhase, responseDirectives, []string{
 
 // requestDescriptions are the fields with which nginx describes a request to an authentication service.
 var requestDescriptions = []string{"x-original-url", "x-original-uri", "x-original-method", "x-real-ip", "x-scheme",
-	"x-auth-request-redirect"}
+	"x-auth-request-redirect", "x-forwarded-ssl"}
 
 // serviceHeaders returns the fields that nginx sets for an authentication service, whose decision may depend on any of them.
 func (l *leaf) serviceHeaders(knownService bool) (out []site.Header) {
@@ -119,6 +119,9 @@ func (l *leaf) serviceHeaders(knownService bool) (out []site.Header) {
 		case slices.Contains(requestDescriptions, name) && err == nil:
 			d.st.Approximate("the real servers also get this field")
 			out = append(out, site.Header{Op: site.OpSet, Name: d.arg(0), Value: text})
+		case name == "proxy" && value == "", name == "early-data" && d.arg(1) == "$ssl_early_data": // a distributor accepts no early data
+			out = append(out, site.Header{Op: site.OpRemove, Name: d.arg(0)})
+		case l.sentByDefault(name, value):
 		case name == "host":
 			d.st.Approximate("the service gets the client's Host field")
 		case !strings.HasPrefix(name, "x-forwarded-") || !variable.MatchString(d.arg(1)):

@@ -32,7 +32,9 @@ func longestTimeout(list []*directive) (longest time.Duration) {
 }
 
 // timeout returns the argument of a directive as a timeout of a distributor, or 0 for its default.
-func (d *directive) timeout() time.Duration {
+func (d *directive) timeout() time.Duration { return d.timeoutUpTo(site.MaxTimeout) }
+
+func (d *directive) timeoutUpTo(longest time.Duration) time.Duration {
 	if d == nil {
 		return 0
 	}
@@ -41,7 +43,7 @@ func (d *directive) timeout() time.Duration {
 		d.st.Omit(err.Error() + "; the distributor's default applies")
 		return 0
 	}
-	return site.Timeout(max(n, time.Millisecond), d.st) // nginx does not wait at all with 0
+	return site.Timeout(max(n, time.Millisecond), longest, d.st) // nginx does not wait at all with 0
 }
 
 // accessLog enables the access log. It goes to the journal, as the distributor's user cannot write to the files of nginx.

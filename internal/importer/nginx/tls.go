@@ -4,19 +4,20 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer/site"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // tls translates the TLS settings of all servers of a socket.
 func (t *translator) tls(l *site.Listener) {
 	x := t.socket
 	l.Protocol = site.HTTPS
+	seen := map[site.Certificate]bool{}
 	for _, s := range slices.Concat([]*server{x.defaultServer}, x.servers) {
-		t.certificates(s, l)
+		t.certificates(s, l, seen)
 		t.stapling(s)
 		t.versions(s, l)
 	}
@@ -27,7 +28,7 @@ func (t *translator) tls(l *site.Listener) {
 	t.clientAuth(l)
 }
 
-func (t *translator) certificates(s *server, l *site.Listener) {
+func (t *translator) certificates(s *server, l *site.Listener, seen map[site.Certificate]bool) {
 	certs, keys := s.takeAll("ssl_certificate"), s.takeAll("ssl_certificate_key")
 	for i, c := range certs {
 		if i >= len(keys) || strings.Contains(c.arg(0)+keys[i].arg(0), "$") || strings.HasPrefix(keys[i].arg(0), "data:") {
@@ -36,8 +37,8 @@ func (t *translator) certificates(s *server, l *site.Listener) {
 		}
 		pair := site.Certificate{Cert: t.absolute(c.arg(0)), Key: t.absolute(keys[i].arg(0))}
 		site.NoteRenewal(pair.Cert, c.st)
-		if !slices.Contains(l.Certificates, pair) {
-			l.Certificates = append(l.Certificates, pair)
+		if !seen[pair] {
+			seen[pair], l.Certificates = true, append(l.Certificates, pair)
 		}
 	}
 }
@@ -72,7 +73,7 @@ func (t *translator) stapling(s *server) {
 
 // lacksResponder reports whether the certificate in a file is known to have no OCSP responder.
 func lacksResponder(path string) bool {
-	b, err := os.ReadFile(path)
+	b, err := plaintext.ReadPEM(path)
 	if err != nil {
 		return false
 	}
@@ -168,6 +169,9 @@ func (s *server) serverNames() (out []site.Value, complete bool) {
 // rejectHandshakes refuses the requests on connections whose server name selects a server with ssl_reject_handshake.
 func (t *translator) rejectHandshakes(rules site.Rules) site.Rules {
 	x := t.socket
+	if !slices.ContainsFunc(x.servers, func(s *server) bool { return s.scope.on("ssl_reject_handshake") }) {
+		return rules
+	}
 	var by *directive
 	rejects := func(s *server) bool {
 		d := s.scope.last("ssl_reject_handshake")

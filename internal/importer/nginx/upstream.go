@@ -20,7 +20,8 @@ var protocols = map[string]string{"https": "https", "grpc": "h2c", "grpcs": "h2"
 func (l *leaf) pool(to target) string {
 	p := site.Pool{Name: strings.TrimSuffix(strings.TrimPrefix(to.host, "unix:/"), ":"+defaultPorts[to.scheme]), At: to.Place}
 	p.Protocol, p.TLS = protocols[to.scheme], l.serverTLS(to)
-	p.Timeout, p.ConnectTimeout = l.take(to.prefix+"read_timeout").timeout(), l.take(to.prefix+"connect_timeout").timeout()
+	p.Timeout = l.take(to.prefix + "read_timeout").timeout()
+	p.ConnectTimeout = l.take(to.prefix + "connect_timeout").timeoutUpTo(site.MaxConnectTimeout)
 	if d := l.take(to.prefix + "send_timeout"); d != nil && d.timeout() != cmp.Or(p.Timeout, time.Minute) {
 		d.st.Approximate("the pool's timeout applies to reads and writes")
 	}
@@ -182,6 +183,7 @@ func (l *leaf) upstreamServer(d *directive, p *site.Pool) {
 	if d.option("fail_timeout") != "" && p.FailTimeout == 0 { // a failed server is used again at once
 		p.MaxFails = new(0)
 	}
+	limitFailures(p, d)
 	if slices.Contains(d.args, "down") {
 		s.Weight = new(0)
 	} else if s.Weight != nil && *s.Weight == 1 {
@@ -191,4 +193,17 @@ func (l *leaf) upstreamServer(d *directive, p *site.Pool) {
 		l.fail(d, err)
 	}
 	p.Servers = append(p.Servers, s)
+}
+
+// limitFailures moves max_fails and fail_timeout into the ranges that a distributor accepts.
+func limitFailures(p *site.Pool, by *directive) {
+	const maxFails = 1000
+	if p.MaxFails != nil && *p.MaxFails > maxFails {
+		p.MaxFails = new(maxFails)
+		by.st.Approximate("max_fails is 1000, the limit of a distributor")
+	}
+	if nearest := min(max(p.FailTimeout, 100*time.Millisecond), time.Hour); p.FailTimeout != 0 && nearest != p.FailTimeout {
+		p.FailTimeout = nearest
+		by.st.Approximate("fail_timeout is " + site.FormatDuration(nearest) + ": a distributor accepts 100ms to 1h")
+	}
 }

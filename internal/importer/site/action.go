@@ -15,6 +15,7 @@ type Action struct {
 	Causes []Cause // why the action is 501
 	From   *Section
 	remark string     // a comment above the route
+	draft  *Settings  // of a closed action: what it would be without its causes; may be nil
 	guard  bool       // a refusal that Resolve has added; any policy may apply to it
 	By     *Statement // the directive that selects the pool, redirect or answer; nil for a default of the old proxy
 }
@@ -117,6 +118,7 @@ func (r Rules) Require(p Policy, by *Statement) Rules {
 		return r
 	}
 	return r.Map(func(a *Action) {
+		a.draft = a.draft.withCopies(p.ForwardAuth)
 		if !(a.BasicAuth.within(p.BasicAuth) || require(&a.BasicAuth, p.BasicAuth)) ||
 			!require(&a.ForwardAuth, p.ForwardAuth) || !require(&a.RateLimit, p.RateLimit) {
 			*a = *Close(by, errTwoPolicies)[0].Action
@@ -229,3 +231,11 @@ var placeholder = regexp.MustCompile(`\{([a-z_]+|header\.[^}]+)\}`)
 
 // HasPlaceholder reports whether a distributor replaces a part of a header value or location.
 func HasPlaceholder(text string) bool { return placeholder.MatchString(text) }
+
+// CookieAttributes is the consequence of omitting a directive that only adds attributes such as Secure to cookies.
+const CookieAttributes = "cookies keep the attributes that the server sets; set Secure, HttpOnly and SameSite in the application"
+
+var cookieAttributes = regexp.MustCompile(`^(?i)(?:\s*;\s*(?:secure|httponly|partitioned|samesite=\w+))+[\s;]*$`)
+
+// IsCookieAttributes reports whether a text is a list of such attributes, each after a semicolon.
+func IsCookieAttributes(text string) bool { return cookieAttributes.MatchString(text) }

@@ -1,14 +1,13 @@
 package site
 
 import (
-	"os"
-
 	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // NoteAuthorities reports a file for client_auth that a distributor rejects, such as one that also has a private key.
 func NoteAuthorities(file string, by *Statement) {
-	if _, err := os.ReadFile(file); err != nil { // it may be on another host
+	if _, err := plaintext.ReadFile(file, plaintext.MaxFile); err != nil { // it may be on another host
 		return
 	}
 	if _, err := certfile.Authorities(file, true); err != nil {

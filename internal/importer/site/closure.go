@@ -51,6 +51,7 @@ func isSpecific(address string) bool { return address != "0.0.0.0" && address !=
 
 // recordClosures adds the rules with 501.
 func (s *Site) recordClosures(l *Listener, rules Rules) {
+	index := indexOf(rules)
 	for i, r := range rules {
 		if r.Causes == nil {
 			continue
@@ -59,7 +60,7 @@ func (s *Site) recordClosures(l *Listener, rules Rules) {
 		if !l.requests() {
 			c.Effect = "is now closed"
 		}
-		if _, ok := r.path(); !ok && slices.ContainsFunc(rules[:i], r.overlaps) {
+		if _, ok := r.path(); !ok && slices.ContainsFunc(rules[:i].at(index.overlapping(r)), r.overlaps) {
 			c.Effect += ", unless an earlier route matches"
 		}
 		for _, cause := range r.Causes {
@@ -73,8 +74,12 @@ func (s *Site) recordClosures(l *Listener, rules Rules) {
 }
 
 func (s *Site) addClosure(c Closure) {
-	i := slices.IndexFunc(s.Closures, func(have Closure) bool { return have.String() == c.String() })
-	if i < 0 {
+	i, ok := s.closureAt[c.String()]
+	if !ok {
+		if s.closureAt == nil {
+			s.closureAt = map[string]int{}
+		}
+		s.closureAt[c.String()] = len(s.Closures)
 		s.Closures = append(s.Closures, c)
 		return
 	}

@@ -65,6 +65,7 @@ func either(a, b Rules, causes []Cause) Rules {
 	return Combine(a, b, causes, func(x, y *Action) *Action {
 		if x.Causes != nil && y.Causes != nil {
 			both := *x
+			both.draft = nil
 			both.Causes = slices.Concat(x.Causes, slices.DeleteFunc(slices.Clone(y.Causes),
 				func(c Cause) bool { return slices.Contains(x.Causes, c) }))
 			return &both

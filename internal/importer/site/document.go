@@ -73,6 +73,12 @@ func (d *document) settings(s *Site) {
 	for _, p := range s.Pools {
 		d.item(p, p.From)
 	}
+	if len(s.draftPools) > 0 {
+		d.comment("  ", "For the closed routes:")
+	}
+	for _, p := range s.draftPools {
+		d.commentedItem(p)
+	}
 	d.WriteString("routes:\n")
 	ended := make([]bool, len(s.Listeners))
 	for _, e := range sequence(s.Listeners, rules) {
@@ -90,7 +96,9 @@ func (d *document) settings(s *Site) {
 		if e.action.remark != "" {
 			d.comment("  ", e.action.remark)
 		}
-		d.item(e.route, e.action.From)
+		d.section("  ", e.action.From)
+		d.draftRoute(e.route, e.action)
+		d.item(e.route)
 		for _, i := range e.ends {
 			ended[i] = true
 		}

@@ -106,8 +106,8 @@ func (s *Site) AddPool(p Pool) (string, error) {
 	if p.Hash.By != "" && p.Hash.Factor == 0 {
 		p.Hash.Factor = MaxBalanceFactor
 	}
-	for _, have := range s.Pools {
-		if have.From == p.From && reflect.DeepEqual(have.PoolSettings, p.PoolSettings) {
+	for _, have := range s.indexedPools().similar[p.origin()] {
+		if reflect.DeepEqual(have.PoolSettings, p.PoolSettings) {
 			return have.Name, nil
 		}
 	}
@@ -117,4 +117,37 @@ func (s *Site) AddPool(p Pool) (string, error) {
 	}
 	s.Pools = append(s.Pools, &p)
 	return p.Name, nil
+}
+
+// poolIndex finds the pools of a site.
+type poolIndex struct {
+	names   map[string]bool
+	similar map[poolOrigin][]*Pool
+	count   int // of the pools that it has
+}
+
+// poolOrigin is the section of a pool, and its first server.
+type poolOrigin struct {
+	from   *Section
+	server string
+}
+
+func (p *Pool) origin() poolOrigin {
+	if len(p.Servers) == 0 {
+		return poolOrigin{from: p.From}
+	}
+	return poolOrigin{p.From, p.Servers[0].Address}
+}
+
+// indexedPools returns the index, after adding the pools that were appended since the last call.
+func (s *Site) indexedPools() *poolIndex {
+	x := &s.pools
+	if x.names == nil {
+		x.names, x.similar = map[string]bool{}, map[poolOrigin][]*Pool{}
+	}
+	for _, p := range s.Pools[x.count:] {
+		x.names[p.Name], x.similar[p.origin()] = true, append(x.similar[p.origin()], p)
+	}
+	x.count = len(s.Pools)
+	return x
 }

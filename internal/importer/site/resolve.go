@@ -36,6 +36,8 @@ func (s *Site) Resolve() {
 			}
 		}
 	}
+	s.keepDraftPools(used)
+	s.pools = poolIndex{}
 	s.Pools = slices.DeleteFunc(s.Pools, func(p *Pool) bool { return !used[p.Name] })
 	slices.SortStableFunc(s.Pools, func(a, b *Pool) int { return cmp.Or(cmp.Compare(a.At.File, b.At.File), a.At.Line-b.At.Line) })
 	s.noteRateLimits()
@@ -90,14 +92,17 @@ const maxEarlier = 30
 
 // reachable removes the rules that no request reaches, and those that the next rule makes redundant.
 func reachable(rules Rules) (out Rules) {
+	var index ruleIndex // also has the positions of removed rules
 	for _, r := range rules {
-		if !isReachable(r, out) {
+		if !isReachable(r, out.at(index.implied(r.literals(), true))) {
 			continue
 		}
 		for len(out) > 0 && r.replaces(out[len(out)-1]) {
 			out = out[:len(out)-1]
 		}
-		out = append(out, r.withoutRedundancy(out))
+		r = r.withoutRedundancy(out, &index)
+		index.add(r, len(out))
+		out = append(out, r)
 	}
 	return out
 }
@@ -108,14 +113,14 @@ func (r Rule) replaces(before Rule) bool {
 }
 
 // withoutRedundancy removes a condition if an earlier rule takes the requests that fail only this condition.
-func (r Rule) withoutRedundancy(earlier Rules) Rule {
+func (r Rule) withoutRedundancy(earlier Rules, index *ruleIndex) Rule {
 	term := r.literals()
 	for i := len(term) - 1; i >= 0; i-- {
 		if term[i].captures || term[i].Key == KeyPercent {
 			continue
 		}
 		term[i].Not = !term[i].Not
-		taken := slices.ContainsFunc(earlier, func(e Rule) bool { return termImplies(term, e.literals()) })
+		taken := slices.ContainsFunc(earlier.at(index.implied(term, false)), func(e Rule) bool { return termImplies(term, e.literals()) })
 		term[i].Not = !term[i].Not
 		if taken {
 			term = slices.Delete(term, i, i+1)

@@ -11,6 +11,8 @@ type Rule struct {
 	*Action
 
 	Unless [][]Atom // groups whose atoms must not all match; only Resolve adds them
+
+	room *room // set in the first rule of a list that prepend has built
 }
 
 // Rules is a list in which the first match applies. Until Resolve, every request matches one of them.
@@ -112,7 +114,32 @@ func choose(term []Literal, then, otherwise Rules) Rules {
 	if len(term) == 1 && term[0].Not { // only requests that match the atom are left
 		otherwise = slices.DeleteFunc(slices.Clone(otherwise), func(r Rule) bool { return r.excludes(term[0].Atom) })
 	}
-	return slices.Concat(inner, otherwise)
+	return prepend(inner, otherwise)
+}
+
+// room is an array whose end is a list of rules, and whose beginning is free.
+type room struct {
+	array Rules
+	free  int
+}
+
+// prepend returns head followed by tail. Lists of rules grow at the front, one condition at a time, so it reserves room there as append
+// does at the end. The result may share memory with tail.
+func prepend(head, tail Rules) Rules {
+	if len(head) == 0 || len(tail) == 0 {
+		return slices.Concat(head, tail)
+	}
+	x := tail[0].room
+	if x == nil || x.free < len(head) || &x.array[x.free] != &tail[0] || x.free+len(tail) != len(x.array) {
+		x = &room{free: len(head) + len(tail)/2}
+		x.array = make(Rules, x.free+len(tail))
+		copy(x.array[x.free:], tail)
+	}
+	x.free -= len(head)
+	out := x.array[x.free:]
+	copy(out, head)
+	out[0].room = x
+	return out
 }
 
 // excludes reports whether it is known that the rule matches no request that meets a condition.

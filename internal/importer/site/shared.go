@@ -81,8 +81,11 @@ func (l *Listener) split() (listener, Rules) {
 	request, response := commonHeaders(requests), commonHeaders(responses)
 	out.Changes = Changes{rulesOf(request), rulesOf(response)}
 	return out, withSegments(l.Rules).Map(func(a *Action) {
-		a.Request = slices.DeleteFunc(slices.Clone(a.Request), func(h Header) bool { return slices.Contains(request, h) })
-		a.Response = slices.DeleteFunc(slices.Clone(a.Response), func(h Header) bool { return slices.Contains(response, h) })
+		a.removeHeaders(request, response)
+		if a.draft != nil {
+			a.draft = new(*a.draft)
+			a.draft.removeHeaders(request, response)
+		}
 		own, shared := reflect.ValueOf(&a.Policy).Elem(), reflect.ValueOf(out.Policy)
 		for i := range own.NumField() {
 			if reflect.DeepEqual(own.Field(i).Interface(), shared.Field(i).Interface()) {
@@ -92,9 +95,15 @@ func (l *Listener) split() (listener, Rules) {
 	})
 }
 
+// removeHeaders removes the changes of header fields that the listener has.
+func (s *Settings) removeHeaders(request, response []Header) {
+	s.Request = slices.DeleteFunc(slices.Clone(s.Request), func(h Header) bool { return slices.Contains(request, h) })
+	s.Response = slices.DeleteFunc(slices.Clone(s.Response), func(h Header) bool { return slices.Contains(response, h) })
+}
+
 // withSegments shortens conditions such as ^/app/ to the prefix /app/, which also matches /app, if an earlier rule takes that path.
 func withSegments(rules Rules) Rules {
-	out := slices.Clone(rules)
+	out, index := slices.Clone(rules), indexOf(rules)
 	for i, r := range rules {
 		at := slices.IndexFunc(r.When, func(a Atom) bool { return a.Key == KeyPath && len(a.Values) == 1 && a.Values[0].Match == Begins })
 		if at < 0 {
@@ -103,7 +112,7 @@ func withSegments(rules Rules) Rules {
 		dir, ok := strings.CutSuffix(r.When[at].Values[0].Text, "/")
 		term := r.literals()
 		term[at].Values = []Value{{Exact, dir}}
-		if ok && slices.ContainsFunc(rules[:i], func(e Rule) bool { return termImplies(term, e.literals()) }) {
+		if ok && slices.ContainsFunc(rules[:i].at(index.implied(term, false)), func(e Rule) bool { return termImplies(term, e.literals()) }) {
 			out[i].When = slices.Clone(r.When)
 			out[i].When[at].Values = []Value{{Segments, dir + "/"}}
 		}

@@ -2,8 +2,6 @@ package site
 
 import (
 	"cmp"
-	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,7 +29,10 @@ type Site struct {
 	// Closures are the places that refuse what the old proxy may have served. Resolve adds the closed rules.
 	Closures []Closure
 
-	caveats []string
+	caveats    []string
+	draftPools []*Pool // that only the drafts of closed routes use
+	pools      poolIndex
+	closureAt  map[string]int // positions in Closures by text
 }
 
 // Globals are the top-level keys of the file.
@@ -141,24 +142,27 @@ func (s *Site) PoolName(wanted string) string {
 	}, wanted), "-._")
 	name = cmp.Or(name[:min(len(name), 50)], "pool")
 	out := name
-	for i := 2; slices.ContainsFunc(s.Pools, func(p *Pool) bool { return p.Name == out }); i++ {
+	for i := 2; s.indexedPools().names[out]; i++ {
 		out = name + "-" + strconv.Itoa(i)
 	}
 	return out
 }
 
-// ErrNoTimeout is the reason for a timeout that is disabled or too short.
-var ErrNoTimeout = errors.New("a distributor's timeouts are between 10ms and 24h")
+// The longest timeouts that a distributor accepts.
+const (
+	MaxTimeout        = 24 * time.Hour
+	MaxConnectTimeout = 10 * time.Minute
+)
 
 // Timeout returns the timeout of a distributor that is closest to d, where 0 disables it, and records the outcome.
-func Timeout(d time.Duration, by *Statement) time.Duration {
-	const shortest, longest = 10 * time.Millisecond, 24 * time.Hour
+func Timeout(d, longest time.Duration, by *Statement) time.Duration {
+	const shortest = 10 * time.Millisecond
 	out := min(max(d, shortest), longest)
 	if d == 0 {
 		out = longest
 	}
 	if out != d {
-		by.Approximate("the timeout is " + FormatDuration(out) + ": " + ErrNoTimeout.Error())
+		by.Approximate("the timeout is " + FormatDuration(out) + ": a distributor's timeouts are between 10ms and " + FormatDuration(longest))
 	}
 	by.Done("")
 	return out

@@ -41,16 +41,15 @@ func guardEncodedParameters(rules Rules) Rules {
 func guardLiterally(rules Rules, spellings string) (guards Rules) {
 	unusual := Atom{Key: KeyHeader, Name: Target, Values: []Value{{Regexp, spellings}}}
 	protects := protection(rules)
+	index, lastRestriction, lastProtection := indexOf(rules), rules.lastIndex(Rule.restricts), rules.lastIndex(protects)
 	for i, r := range rules {
-		if !r.restricts() {
-			if slices.ContainsFunc(rules[i+1:], Rule.restricts) || r.Pool != "" && slices.ContainsFunc(rules[i+1:], protects) {
-				guards = append(guards, guardExceptions(r, unusual)...)
-			}
+		if !r.restricts() && (i < lastRestriction || r.Pool != "" && i < lastProtection) {
+			guards = append(guards, guardExceptions(r, unusual)...)
 		}
 		if !protects(r) {
 			continue
 		}
-		guard, exempt := guardOf(r, rules[:i])
+		guard, exempt := guardOf(r, rules[:i].at(index.overlapping(r)))
 		guard.When = append(guard.When, unusual)
 		guard.Unless = compactGroups(guard.Unless, unusual)
 		if path, ok := r.path(); ok && slices.ContainsFunc(path.Values, dependsOnParameters) {
@@ -67,6 +66,15 @@ func guardLiterally(rules Rules, spellings string) (guards Rules) {
 		}
 	}
 	return guards
+}
+
+// lastIndex returns the position of the last rule that passes a test, or -1.
+func (r Rules) lastIndex(test func(Rule) bool) int {
+	i := len(r) - 1
+	for i >= 0 && !test(r[i]) {
+		i--
+	}
+	return i
 }
 
 // protection returns a test for the rules that keep requests from the servers. In addition to restrictions, these are redirects and fixed
@@ -109,14 +117,10 @@ func guardCharacters(rules Rules) Rules {
 			return v.Match == Regexp && (err != nil || hasOp(re, syntax.OpEndText, syntax.OpAnyChar) || strings.Contains(v.Text, "(?i"))
 		})
 	}
-	protects := protection(rules)
-	for i, r := range slices.Backward(rules) {
-		if protects(r) && slices.ContainsFunc(rules[:i+1], func(e Rule) bool {
-			return slices.ContainsFunc(slices.Concat(e.When, e.Not), affected)
-		}) {
-			characters := Atom{Key: KeyPath, Values: []Value{{Regexp, `[\n\x{17f}\x{212a}]`}}}
-			return refusal(characters, http.StatusBadRequest, "The regular expressions below would misread these characters.")
-		}
+	last := rules.lastIndex(protection(rules))
+	if slices.ContainsFunc(rules[:last+1], func(e Rule) bool { return slices.ContainsFunc(slices.Concat(e.When, e.Not), affected) }) {
+		characters := Atom{Key: KeyPath, Values: []Value{{Regexp, `[\n\x{17f}\x{212a}]`}}}
+		return refusal(characters, http.StatusBadRequest, "The regular expressions below would misread these characters.")
 	}
 	return nil
 }
