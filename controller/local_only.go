@@ -1,15 +1,22 @@
 package controller
 
 import (
+	"context"
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
+
+// switchTimeout limits how long a role change waits for the kernel's table before it leaves the rest to the next pass.
+const switchTimeout = 100 * time.Millisecond
 
 // localOnly prevents loops on a host that is both director and real server, where net.ipv4.vs.backup_only cannot: that setting applies to
 // all groups at once, and only while connections are synchronised.
@@ -18,6 +25,8 @@ import (
 // its services are restricted: they schedule every new connection to that server, as the holder did. The other servers stay in the table with
 // weight 0, so that synchronised connections are bound to them and a takeover only changes weights.
 type localOnly struct {
+	// inUse is held while the kernel's table is read or changed, by a reconciliation or a role change.
+	inUse sync.Mutex
 	// local contains the services that have a real server on this host, by key. Only the goroutine of Run uses it.
 	local map[ipvs.Key]localService
 	// applied is local as of the last change of the kernel's table. The map is never modified.
@@ -29,8 +38,16 @@ type localService struct {
 	vip        netip.Addr         // invalid for a service by the user's own mark
 	servers    []ipvs.Destination // those on this host, as specified
 	restricted bool
-	// balancing is the service as its holder has it, and kernel as this host has it. Both are set only if restricted is.
-	balancing, kernel plan.Service
+	// balancing is the service while its group is active here, and standby while it is restricted.
+	balancing, standby plan.Service
+}
+
+// inKernel returns the service as the kernel must have it.
+func (x *localService) inKernel() plan.Service {
+	if x.restricted {
+		return x.standby
+	}
+	return x.balancing
 }
 
 // localServices returns the services of f that have a real server at one of the addresses of this host, unless backup_only is sufficient.
@@ -85,12 +102,54 @@ func (l *localOnly) set(local map[ipvs.Key]localService) (changed bool) {
 // restrict changes the restricted services in want, and returns it.
 func (l *localOnly) restrict(want plan.State) plan.State {
 	for k, x := range l.local {
-		if s := want.Find(k); s != nil && x.restricted {
-			x.balancing, x.kernel = *s, onlyTo(s, x.servers)
-			*s, l.local[k] = x.kernel, x
+		if s := want.Find(k); s != nil {
+			x.balancing, x.standby = *s, onlyTo(s, x.servers)
+			*s, l.local[k] = x.inKernel(), x
 		}
 	}
 	return want
+}
+
+// unrestricted returns have with the restricted services as they would be after a takeover. A server without check results keeps its
+// state in that table, not the weight that the restriction gave it.
+func (l *localOnly) unrestricted(have plan.State) plan.State {
+	local := l.services()
+	if len(local) == 0 {
+		return have
+	}
+	out := plan.State{Services: slices.Clone(have.Services)}
+	for k, x := range local {
+		if s := out.Find(k); s != nil && x.restricted {
+			*s = x.balancing
+		}
+	}
+	return out
+}
+
+// switchServices implements [tableState].
+func (t *table) switchServices(ctx context.Context, vips []vipKey, active bool) {
+	l := &t.localOnly
+	if len(l.services()) == 0 || !l.inUse.TryLock() {
+		return
+	}
+	defer l.inUse.Unlock()
+	local := maps.Clone(l.services())
+	var have, want []plan.Service
+	for k, x := range local {
+		if x.restricted == active && slices.ContainsFunc(vips, func(v vipKey) bool { return v.Prefix.Addr() == x.vip }) {
+			have = append(have, x.inKernel())
+			x.restricted = !active
+			want, local[k] = append(want, x.inKernel()), x
+		}
+	}
+	if len(want) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
+	defer cancel()
+	if errors.Join(plan.Diff(plan.NewState(want), plan.NewState(have), nil).Apply(ctx, t.kernel.Apply)...) == nil {
+		l.applied.Store(&local)
+	}
 }
 
 // commit records that the result of restrict has been written to the kernel.
@@ -149,7 +208,7 @@ func containsServer(list []ipvs.Destination, k ipvs.DestKey) bool {
 }
 
 // misdirects reports whether a restricted service of a VIP would send clients to a wrong server: to one that must get no connections, or to
-// another one than before. Otherwise a takeover need not wait for the table.
+// another one than before. Otherwise a takeover need not wait for a table that is busy.
 func (l *localOnly) misdirects(vip netip.Addr) bool {
 	for _, x := range l.services() {
 		s := &x.balancing
@@ -186,7 +245,7 @@ func (l *localOnly) asBalancing(listing []ipvs.ServiceEntry) []ipvs.ServiceEntry
 	for i := range out {
 		e := &out[i]
 		x := local[e.Key]
-		if !x.restricted || len(plan.Diff(plan.State{Services: []plan.Service{x.kernel}}, plan.StateOf(out[i:i+1]), nil).Ops) > 0 {
+		if !x.restricted || len(plan.Diff(plan.State{Services: []plan.Service{x.standby}}, plan.StateOf(out[i:i+1]), nil).Ops) > 0 {
 			continue
 		}
 		listed := e.Destinations

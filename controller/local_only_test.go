@@ -92,7 +92,7 @@ func TestOneGroupOnlyReachesTheLocalServer(t *testing.T) {
 }
 
 // The holder's checks must reach a local server that is down, but the first clients after a takeover must not.
-func TestTakeoverWaitsIfTheLocalServerIsDown(t *testing.T) {
+func TestTakeoverChangesTheTableFirstIfTheLocalServerIsDown(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
 		isServer(k)
 		_, engine, stop := w.checked("10.0.0.11")
@@ -116,11 +116,13 @@ func TestTakeoverWaitsIfTheLocalServerIsDown(t *testing.T) {
 	})
 }
 
-func TestTakeoverDoesNotWaitIfTheLocalServerIsUp(t *testing.T) {
+func TestTakeoverDoesNotWaitForThePassIfTheLocalServerIsUp(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
 		isServer(k)
 		w.start(withGroups(web+"real_servers: [10.0.0.11, 10.0.0.12]"), synced)
 		defer k.Block()()
+		w.c.Reconcile()
+		synctest.Wait() // the pass hangs while it lists the table
 		w.mustRole("default", Role{Active: true, Epoch: 1})
 	})
 }

@@ -195,6 +195,7 @@ func (g *vipGroups) becomeActive(ctx context.Context, rc roleChange, anew bool) 
 		g.acceptAnycast()
 	}
 	keys := g.keysIn(rc.group)
+	g.table.switchServices(ctx, keys, true)
 	if anew {
 		g.vips.announceAgain(keys)
 	}
@@ -229,6 +230,7 @@ func (g *vipGroups) becomeStandby(ctx context.Context, rc roleChange, was bool) 
 	g.vips.stopAnnouncing(keys)
 	g.announce()
 	g.vips.releaseStandby(ctx, keys)
+	g.table.switchServices(ctx, keys, false)
 	if was {
 		g.handover.HandOff(rc.group, rc.role.Over, held)
 	}

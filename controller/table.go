@@ -263,6 +263,8 @@ func (t *table) unchanged(ctx context.Context) bool {
 
 // reconcile changes the IPVS table to the desired state.
 func (t *table) reconcile(ctx context.Context) {
+	t.localOnly.inUse.Lock()
+	defer t.localOnly.inUse.Unlock()
 	t.followRoles()
 	if have, ok := t.readPartially(ctx); ok {
 		verified := t.verified
@@ -289,6 +291,7 @@ func (t *table) reconcile(ctx context.Context) {
 // correct changes the IPVS table from have to the desired state.
 func (t *table) correct(ctx context.Context, have plan.State) {
 	t.outdated = false
+	t.discountProbes(ctx)
 	t.stepDrains(time.Now())
 	if t.stepPaths(have) {
 		t.sharePaths()
@@ -560,6 +563,8 @@ func merge(want, have plan.State, unmanaged []ipvs.Key) plan.State {
 
 // clear deletes the services that this director owns.
 func (t *table) clear(ctx context.Context) error {
+	t.localOnly.inUse.Lock()
+	defer t.localOnly.inUse.Unlock()
 	have, err := t.list(ctx)
 	if err != nil {
 		return fmt.Errorf("failed to read the IPVS table: %w", err)
@@ -590,6 +595,7 @@ func (t *table) updateDesired(have plan.State) map[opKey]bool {
 
 // desiredFor returns the desired table, given the table in the kernel.
 func (t *table) desiredFor(have plan.State) plan.State {
+	have = t.localOnly.unrestricted(have)
 	want := wanted(&t.file.Spec, &t.file.Spec, t.opts.Health.View(), &t.drains, t.paths.asConfigured(have))
 	now := time.Now()
 	if !t.read {

@@ -26,6 +26,8 @@ type tableState interface {
 	desired() plan.State
 	// connectionCount returns the number of connections in the kernel, as of the last listing.
 	connectionCount() uint64
+	// switchServices changes the services of VIPs that depend on the role, unless the table is busy. It waits for at most switchTimeout.
+	switchServices(ctx context.Context, vips []vipKey, active bool)
 	// followsRoles reports whether a role change may require a change of the table; see [localOnly].
 	followsRoles() bool
 	// rebalances reports whether the table would forward the packets that another director sends to this host's real server of a VIP.
