@@ -28,9 +28,10 @@ const (
 	lingering                    // after out, shut down the sending side and wait for the peer to close
 	breaking                     // reset the connection after the peer has received out
 	closed
-	queued // its next read or handshake step is deferred
-	dirty  // in Loop.dirty
-	dialed // this side has initiated the connection
+	queued    // its next read or handshake step is deferred
+	dirty     // in Loop.dirty
+	dialed    // this side has initiated the connection
+	discarded // data has arrived after Close, since the last check
 )
 
 // Conn is a connection of a loop, over TCP or a Unix socket. Users embed it in their own type, and pass it to [Loop.Adopt] or [Loop.Dial] once.
@@ -50,6 +51,7 @@ type Conn struct {
 	passed    *passage // receives data from another connection
 	checks    uint8    // without progress since Close
 	maxChecks uint8    // see [Conn.GiveUp]; 0: closeChecks
+	lingered  uint8    // checks that found the peer still sending
 	pending   int      // unacknowledged bytes at the last check
 	secure    *security
 	throttle  Throttle // may be nil
@@ -441,6 +443,20 @@ func (c *Conn) Pending() int { return len(c.out) - c.sent }
 // LastSent returns when the kernel last accepted data, comparable to [Loop.Now].
 func (c *Conn) LastSent() time.Duration { return time.Duration(c.lastSent) * time.Millisecond }
 
+// LastDelivery returns when the peer last took data, if more waits for it in the kernel, and otherwise 0. It shows the progress of a slow
+// reader long before [Conn.LastSent] does, but needs a system call.
+func (c *Conn) LastDelivery() time.Duration {
+	if c.transport != nil || c.flags&closed != 0 {
+		return 0
+	}
+	info, err := unix.GetsockoptTCPInfo(int(c.fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil || info.Notsent_bytes == 0 {
+		return 0
+	}
+	// Neither is enough by itself: a dead peer gets retransmissions, and one that does not read acknowledges window probes.
+	return c.loop.Now() - time.Duration(max(info.Last_data_sent, info.Last_ack_recv))*time.Millisecond
+}
+
 // Sent returns the number of bytes that the kernel has accepted, modulo 2^32. It shows whether a slow peer reads at all.
 func (c *Conn) Sent() uint32 { return c.taken }
 
@@ -566,6 +582,9 @@ func (c *Conn) CloseWrite() {
 const (
 	closeInterval = 2 * time.Second
 	closeChecks   = 15
+	// After Linger, it also remains open while data arrives in each lingerInterval, up to lingerChecks times.
+	lingerInterval = 5 * time.Second
+	lingerChecks   = 6
 )
 
 // GiveUp limits how long a closed connection waits for a peer that acknowledges nothing to about d, and at most 30 s.
@@ -646,7 +665,7 @@ func (c *Conn) Abort() {
 // remains is the handler of a connection after Close.
 type remains Conn
 
-func (r *remains) Data([]byte) {}
+func (r *remains) Data([]byte) { r.flags |= discarded }
 func (r *remains) Drained()    {}
 func (r *remains) Passed()     {}
 func (r *remains) Lost(error)  {}
@@ -657,6 +676,12 @@ func (r *remains) Expired() {
 	c := (*Conn)(r)
 	unacknowledged, err := unix.IoctlGetInt(int(c.fd), unix.SIOCOUTQ)
 	pending := len(c.out) - c.sent + unacknowledged
+	if pending == 0 && c.flags&(lingering|discarded) == lingering|discarded && c.lingered < lingerChecks {
+		c.flags &^= discarded
+		c.lingered++
+		c.Expire(lingerInterval)
+		return
+	}
 	if err != nil || pending == 0 || pending == c.pending && c.checks >= cmp.Or(c.maxChecks, closeChecks) {
 		if pending == 0 && c.flags&(lingering|finish) == lingering|finish {
 			c.reset = nil // the peer has received a regular end

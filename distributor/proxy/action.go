@@ -49,6 +49,7 @@ func (x *exchange) forward() {
 	pool := &x.site.file.Pools[x.route.Pool]
 	x.negotiateCompression()
 	x.rememberOrigin()
+	x.trip.finishesUpload = x.request.Body && !x.grpc && !x.upgrade
 	x.trip.endsAtLength = x.version != versionHTTP2
 	// Only HTTP/2 carries gRPC, and its servers may send their first header after any time.
 	x.trip.claimsStream = x.grpc && pool.H2C
@@ -89,4 +90,10 @@ func (x *exchange) requestBody(p message.Part) {
 func (x *exchange) acceptsBody() bool { return x.done || x.bodyWait != nil || x.trip.acceptsBody() }
 
 // requestDrained implements [requester].
-func (x *exchange) requestDrained() { x.down.resume() }
+func (x *exchange) requestDrained() {
+	if x.delivered && x.trip.done {
+		x.finish(conclusion{kind: completed})
+		return
+	}
+	x.down.resume()
+}

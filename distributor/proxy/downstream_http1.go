@@ -3,6 +3,7 @@ package proxy
 import (
 	"bytes"
 	"math"
+	"net/http"
 	"net/netip"
 	"strings"
 
@@ -30,7 +31,10 @@ type http1Exchange struct {
 	reader    http1.BodyReader
 	writer    http1.BodyWriter
 	recipient http1.Recipient
-	final     bool // the client has announced that it sends no further requests
+	final     bool  // the client has announced that it sends no further requests
+	expects   bool  // the client may wait for 100 (Continue), and omit the body without it
+	spliced   bool  // reader may have lost its position if the exchange ends before the body
+	probed    uint8 // bytes of the status line that were sent in advance: see probe
 }
 
 // phase is the state of an HTTP/1 connection.
@@ -180,6 +184,9 @@ func (in *input) headerEnded(b []byte) bool {
 
 func (d *http1Downstream) begin(r *http1.Request) {
 	d.Expire(0)
+	if d.halfClosed {
+		d.Expire(probeInterval)
+	}
 	d.served, d.phase = true, responding
 	if r.Framing != http1.NoBody {
 		d.phase = receiving
@@ -189,6 +196,7 @@ func (d *http1Downstream) begin(r *http1.Request) {
 	x.final = r.Close || r.Minor == 0 && !r.KeepAlive
 	x.recipient = http1.Recipient{Legacy: r.Minor == 0, ToHead: string(r.Method) == "HEAD", Last: x.final}
 	r.Message(&d.w.request)
+	x.expects = d.phase == receiving && d.w.request.Has("expect")
 	x.start(&d.w.request)
 }
 
@@ -208,7 +216,11 @@ func (d *http1Downstream) newExchange(v version) *http1Exchange {
 // readBody forwards the next part of the body, and returns the number of bytes that it has consumed.
 func (d *http1Downstream) readBody(b []byte) int {
 	n, p, err := d.current.reader.Next(b, &d.w.parsedTrailers)
-	if err != nil {
+	switch {
+	case err != nil && d.current.done:
+		d.end(conclusion{kind: broken})
+		return len(b)
+	case err != nil:
 		d.current.reject(err.(*http1.Error))
 		return len(b)
 	}
@@ -221,6 +233,10 @@ func (d *http1Downstream) readBody(b []byte) int {
 func (d *http1Downstream) forwardBody(p message.Part) {
 	if p.End {
 		d.phase = responding
+	}
+	if p.End && d.current.done { // the body was discarded
+		d.end(conclusion{kind: completed})
+		return
 	}
 	d.current.requestBody(p)
 }
@@ -257,12 +273,20 @@ func (d *http1Downstream) needsInput() bool {
 // sendHeader implements [downstream].
 func (d *http1Downstream) sendHeader(r *message.Response) {
 	x, w := d.current, d.w
+	x.expects = x.expects && r.Status != http.StatusContinue
 	if r.Status >= 200 {
-		// If the request may remain incomplete, the beginning of the next one could not be found.
-		x.recipient.Last = x.recipient.Last || d.phase == receiving || w.draining || d.overLimit
+		x.recipient.Last = x.recipient.Last || d.phase == receiving && !x.expectsRest() || w.draining || d.overLimit
 	}
 	w.scratch, x.writer = http1.AppendResponse(w.scratch[:0], r, &x.recipient)
-	d.Write(w.scratch)
+	d.Write(w.scratch[x.probed:])
+	x.probed = 0
+}
+
+// expectsRest reports whether the client should complete its request after an early response. If the response announces the end of the
+// connection, clients stop sending.
+func (x *http1Exchange) expectsRest() bool {
+	t := &x.trip
+	return t.finishesUpload && !t.done && !t.lastOnConnection && !x.expects
 }
 
 // sendBody implements [downstream].
@@ -282,6 +306,11 @@ func (d *http1Downstream) backlog() progress { return progress{d.Blocked(), d.La
 // end implements [downstream].
 func (d *http1Downstream) end(c conclusion) {
 	x, incomplete := d.current, d.phase == receiving
+	if c.kind == completed && incomplete && !x.recipient.Last && !x.spliced { // discard the rest: the client may send another request
+		d.Expire(d.timeouts().Client)
+		d.resume()
+		return
+	}
 	d.current, d.phase = nil, ended
 	if c.kind == switched { // the tunnel keeps the attempt
 		d.resume()
@@ -320,6 +349,10 @@ func (d *http1Downstream) awaitRequest() {
 // End implements [loop.Handler]. A client that has closed its side of the connection still gets the responses to its requests.
 func (d *http1Downstream) End() {
 	d.halfClosed = true
+	if d.current != nil {
+		d.current.trip.halfClosed = true
+		d.Expire(probeInterval)
+	}
 	d.resume()
 }
 
@@ -343,7 +376,11 @@ func (d *http1Downstream) Drained() {
 // Expired implements [loop.Handler]. During an exchange, its round trip has the timeouts.
 func (d *http1Downstream) Expired() {
 	w := d.w
-	switch left := d.LastSent() + d.timeouts().Client - w.Now(); {
+	switch left := max(d.LastSent(), d.LastDelivery()) + d.timeouts().Client - w.Now(); {
+	case d.current != nil && d.current.done: // the rest of the body does not arrive
+		d.end(conclusion{kind: broken})
+	case d.current != nil:
+		d.probe()
 	case d.Blocked() && left > 0: // slow, but still reading
 		d.Expire(left)
 	case d.Blocked():

@@ -1,8 +1,11 @@
 package proxy
 
 import (
+	"time"
+
 	"github.com/drover-lb/drover/distributor/http2"
 	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
@@ -130,7 +133,7 @@ func (h *http2Session) open(e *http2.Event) {
 	}
 	s := w.http2Exchanges.get()
 	s.session, s.on, s.core, s.owner = h, &h.http2Conn, e.Stream, s
-	e.Stream.Owner = s
+	e.Stream.Owner, s.received = s, e.End
 	x := &s.exchange
 	x.client, x.down, x.version = c, s, versionHTTP2
 	if err := e.Request(&w.request, &w.cookies); err != nil {
@@ -188,7 +191,7 @@ func (h *http2Session) Expired() {
 		h.core.GoAway(http2.NoError, "")
 		h.close()
 		return
-	case c.Blocked() && w.Now()-c.LastSent() >= limit:
+	case c.Blocked() && w.Now()-max(c.LastSent(), c.LastDelivery()) >= limit:
 		h.ending = true
 		h.eachStream(func(s *http2Downstream) { s.giveUp() })
 		c.Abort()
@@ -201,7 +204,7 @@ func (h *http2Session) Expired() {
 	c.Expire(limit)
 	// Active requests have the timeouts of their round trips.
 	h.eachStream(func(s *http2Downstream) {
-		if s.exchange.done && w.Now()-s.backlog().last >= limit {
+		if s.exchange.done && s.held.used() && w.Now()-max(s.backlog().last, c.LastDelivery()) >= limit {
 			s.giveUp()
 		}
 	})
@@ -239,12 +242,19 @@ type http2Downstream struct {
 	http2Stream
 	session  *http2Session
 	exchange exchange
+
+	received bool       // the client has ended its side of the stream
+	timer    loop.Timer // see complete
 }
 
 // receive forwards a part of the request body, or its trailers.
 func (s *http2Downstream) receive(e *http2.Event) {
 	p, err := e.Part(&s.on.w.receivedTrailers)
+	s.received = e.End
 	switch {
+	case s.exchange.done && s.received && !s.held.used():
+		s.close(message.NoError)
+		return
 	case s.exchange.done:
 	case err != nil:
 		s.exchange.reject(err)
@@ -275,7 +285,7 @@ func (s *http2Downstream) sendBody(p message.Part) { s.send(p) }
 // drained is called when the stream can take more data.
 func (s *http2Downstream) drained() {
 	if s.exchange.done {
-		s.close(message.NoError)
+		s.complete()
 		return
 	}
 	s.exchange.responseDrained()
@@ -288,8 +298,28 @@ func (s *http2Downstream) end(c conclusion) {
 	case c.kind != completed:
 		s.close(c.code)
 	case !s.held.used():
-		s.close(message.NoError) // only sent if the request is incomplete (RFC 9113, section 8.1)
+		s.complete()
 	}
+}
+
+// resetDelay is how long the rest of a request body is discarded before the stream is reset. curl drops a response that arrives together
+// with the reset.
+const resetDelay = time.Second
+
+// complete closes the stream after its whole response. If the request is incomplete, that takes a reset (RFC 9113, section 8.1).
+func (s *http2Downstream) complete() {
+	if s.received || s.exchange.grpc {
+		s.close(message.NoError)
+		return
+	}
+	s.acknowledge()
+	s.on.w.StartTimer(&s.timer, resetDelay, s)
+}
+
+// Expired implements [loop.Expirer].
+func (s *http2Downstream) Expired() {
+	defer s.on.conn.Rescue()
+	s.close(message.NoError)
 }
 
 func (s *http2Downstream) close(code message.ResetCode) {
@@ -318,6 +348,7 @@ func (s *http2Downstream) lost(code message.ResetCode) {
 func (s *http2Downstream) recycle() {
 	if s.core.Owner != nil {
 		s.core.Owner = nil
+		s.on.w.StopTimer(&s.timer)
 		s.on.w.http2Exchanges.put(s)
 	}
 }

@@ -56,6 +56,7 @@ type exchange struct {
 	record     record
 	informed   bool // an interim response was sent
 	responding bool // the header of the final response was sent
+	delivered  bool // the whole response was sent
 	done       bool
 }
 

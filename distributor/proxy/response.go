@@ -35,7 +35,7 @@ func (x *exchange) responseHeader(r *message.Response) {
 	x.responding = true
 	x.down.sendHeader(r)
 	if !r.Body && !r.Upgrade {
-		x.finish(conclusion{kind: completed})
+		x.responseSent()
 	}
 }
 
@@ -61,7 +61,17 @@ func (x *exchange) sendBody(p message.Part) {
 	x.record.sent += int64(len(p.Data))
 	x.down.sendBody(p)
 	if p.End {
+		x.responseSent()
+	}
+}
+
+// responseSent ends the exchange, unless the server still gets the request body.
+func (x *exchange) responseSent() {
+	x.delivered = true
+	if x.trip.done {
 		x.finish(conclusion{kind: completed})
+	} else if d, ok := x.down.(*http1Downstream); ok && d.current.recipient.Last {
+		d.CloseWrite() // it may mark the end of the response
 	}
 }
 
@@ -92,6 +102,8 @@ func (x *exchange) roundTripFailed(f failure) {
 	switch {
 	case f.cause == causeSlowReader:
 		x.finish(conclusion{kind: stalled, code: message.Cancel, refused: true, why: r.why})
+	case x.trip.abandoned:
+		x.finish(conclusion{kind: broken, code: message.Cancel})
 	case x.responding || f.cause == causeReset && x.forwardsReset(f.code):
 		x.finish(conclusion{kind: broken, code: f.resetCode(), refused: true, why: r.why})
 	case f.cause == causeNotKept && x.version == versionHTTP2:

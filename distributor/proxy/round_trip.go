@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/balance"
@@ -21,21 +22,26 @@ type roundTrip struct {
 	repeatable bool             // header and body are complete copies of what was sent
 	active     time.Duration    // when either side last made progress, not counting bytes that were merely sent
 
-	safe, toHead bool // of the method
-	chunked      bool // the request body has no length
-	upgrade      bool
-	private      bool // the request authenticates its connection
-	large        bool // the header, or the presence of trailers, may exceed what the server accepts
-	exclusive    bool // the request does not share an HTTP/2 connection
-	claimsStream bool // the request is a gRPC call
-	streams      bool // the response is a stream of messages with long pauses
-	endsAtLength bool // the requester cannot use trailers after a body with a length
+	safe, toHead   bool // of the method
+	chunked        bool // the request body has no length
+	upgrade        bool
+	private        bool // the request authenticates its connection
+	large          bool // the header, or the presence of trailers, may exceed what the server accepts
+	exclusive      bool // the request does not share an HTTP/2 connection
+	claimsStream   bool // the request is a gRPC call
+	streams        bool // the response is a stream of messages with long pauses
+	finishesUpload bool // the server gets the rest of the body after an early response that is not an error
+	endsAtLength   bool // the requester cannot use trailers after a body with a length
 
-	reused      bool // the connection of up has served another request before
-	transmitted bool // up has the header
-	ended       bool // the whole request is here
-	throttled   bool // the response has had to wait for the client
-	done        bool
+	reused           bool // the connection of up has served another request before
+	transmitted      bool // up has the header
+	ended            bool // the whole request is here
+	throttled        bool // the response has had to wait for the client
+	lastOnConnection bool // the server has announced that it closes its connection
+	responded        bool // the response is complete, but the upload continues
+	halfClosed       bool // the client has closed its side, and may have left
+	abandoned        bool // the server was notified of that
+	done             bool
 }
 
 // requester is the origin of a round trip: an exchange, its mirror, or its request to an authentication service.
@@ -44,7 +50,8 @@ type requester interface {
 	responseBody(message.Part)
 	// responseRoom returns how many bytes to read from the server next. After 0, the requester must call [roundTrip.resume].
 	responseRoom() int
-	// requestDrained is called when [roundTrip.acceptsBody] may have become true.
+	// requestDrained is called when [roundTrip.acceptsBody] may have become true, and when an upload that has outlasted its
+	// response has ended.
 	requestDrained()
 	clientBacklog() progress
 	// roundTripFailed is the last call, unless the response is complete or the requester closes the round trip.
@@ -61,6 +68,10 @@ type upstream interface {
 	// backlog reports whether data waits for the server to read, and when the server last took any.
 	backlog() progress
 	buffered() int
+	// awaitsBody reports whether the server can still get a part of the body that release would discard.
+	awaitsBody() bool
+	// lastDelivery is [loop.Conn.LastDelivery] for the connection.
+	lastDelivery() time.Duration
 	// resume continues to read the response.
 	resume()
 	// release ends the use of the upstream. Its connection serves other requests if it is in a clean state.
@@ -191,6 +202,9 @@ func (t *roundTrip) sendBody(w *worker, p message.Part) {
 		t.forgetRequest()
 	}
 	t.up.sendBody(p)
+	if t.responded && !t.done && !t.up.awaitsBody() {
+		t.endUpload()
+	}
 }
 
 // acceptsBody reports whether more of the body can be sent without waiting.
@@ -198,6 +212,10 @@ func (t *roundTrip) acceptsBody() bool { return t.done || t.transmitted && !t.up
 
 // upstreamDrained is called when the server can take more data.
 func (t *roundTrip) upstreamDrained() {
+	if t.responded && !t.up.awaitsBody() {
+		t.endUpload()
+		return
+	}
 	t.touch()
 	t.requester.requestDrained()
 }
@@ -206,20 +224,52 @@ func (t *roundTrip) upstreamDrained() {
 func (t *roundTrip) receiveHeader(r *message.Response) {
 	t.touch()
 	t.forgetRequest()
+	t.finishesUpload = t.finishesUpload && r.Status < http.StatusBadRequest
 	if r.Status >= 200 && !r.Body {
-		t.complete()
+		t.endResponse()
 	}
 	t.requester.responseHeader(r)
 }
 
 // receiveBody passes on a part of the response body.
 func (t *roundTrip) receiveBody(p message.Part) {
+	if t.responded { // frames that follow the announced length
+		return
+	}
 	t.touch()
 	t.received += int64(len(p.Data)) + p.Spliced
 	if p.End {
-		t.complete()
+		t.endResponse()
 	}
 	t.requester.responseBody(p)
+}
+
+// endResponse completes the round trip, unless the upload must continue.
+func (t *roundTrip) endResponse() {
+	t.responded = t.finishesUpload && t.up.awaitsBody()
+	if !t.responded {
+		t.complete()
+	}
+}
+
+// endUpload completes a round trip whose upload has outlasted its response.
+func (t *roundTrip) endUpload() {
+	t.complete()
+	t.requester.requestDrained()
+}
+
+// abandon notifies the server that the client has closed its side. An HTTP/1.1 server decides itself whether to continue.
+func (t *roundTrip) abandon() {
+	if t.up == nil || t.abandoned {
+		return
+	}
+	t.abandoned = true
+	if u, ok := t.up.(*http1Upstream); ok {
+		u.last = true
+		u.CloseWrite()
+		return
+	}
+	t.upstreamFailed(failure{cause: causeBrokenOff})
 }
 
 // responseRoom returns how many bytes to read from the server next.
@@ -229,8 +279,9 @@ func (t *roundTrip) responseRoom() int {
 	return n
 }
 
-// provoked reports whether the client may have made the server give up: its request is too large or incomplete, or it reads slowly.
-func (t *roundTrip) provoked() bool { return t.large || !t.ended || t.throttled }
+// provoked reports whether the client may have made the server give up: its request is too large or incomplete, it reads slowly, or
+// it has left.
+func (t *roundTrip) provoked() bool { return t.large || !t.ended || t.throttled || t.abandoned }
 
 // resume continues to read the response after responseRoom has returned 0.
 func (t *roundTrip) resume() {
@@ -254,7 +305,11 @@ func (t *roundTrip) close(w *worker, code message.ResetCode) {
 		t.body.free(w)
 		return
 	}
-	if up := t.end(balance.Ended); up != nil {
+	how := balance.Ended
+	if t.responded {
+		how = balance.Good
+	}
+	if up := t.end(how); up != nil {
 		up.abort(code)
 	}
 }
@@ -289,6 +344,11 @@ func (t *roundTrip) connectionLost(err error, excused bool) {
 
 // upstreamFailed aborts the upstream, and repeats the request or gives up.
 func (t *roundTrip) upstreamFailed(f failure) {
+	if t.responded { // the outcome is known
+		t.end(balance.Good).abort(message.Cancel)
+		t.requester.requestDrained()
+		return
+	}
 	switch f.cause {
 	case causeBrokenOff, causeReset, causeInvalid:
 		f.excused = f.excused || t.provoked()
@@ -374,6 +434,13 @@ func (t *roundTrip) scheduleCheck() {
 // timerExpired implements [attemptOwner].
 func (t *roundTrip) timerExpired() {
 	waitingFor, since, limit := t.deadline()
+	switch waitingFor { // a socket only takes more data when much of its buffer is free
+	case causeSlowReader:
+		since = max(since, t.client.LastDelivery())
+	case causeSlowServer:
+		since = max(since, t.up.lastDelivery())
+	default:
+	}
 	if left := since + limit - t.client.w.Now(); left > 0 {
 		t.startTimer(min(left, t.shortestTimeout()))
 		return
@@ -382,7 +449,7 @@ func (t *roundTrip) timerExpired() {
 	if waitingFor != causeUnreachable {
 		f.err = fmt.Errorf("no progress for %s", limit)
 		s, multiplexed := t.up.(*http2Upstream)
-		f.excused = t.streams || multiplexed && s.starved() // a stream may be idle because its client asks for nothing
+		f.excused = t.streams || t.halfClosed || multiplexed && s.starved() // a stream may be idle because its client asks for nothing
 	}
 	t.upstreamFailed(f)
 }

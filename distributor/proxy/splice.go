@@ -21,6 +21,7 @@ func (d *http1Downstream) spliceRequest() {
 		return
 	}
 	x.trip.forgetRequest()
+	x.spliced = true
 	d.Pass(&u.Conn, n)
 	d.CountPassed(&x.record.received)
 }

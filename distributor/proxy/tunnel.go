@@ -84,7 +84,7 @@ func (s *side) Lost(err error) {
 
 // Expired implements [loop.Handler].
 func (s *side) Expired() {
-	active := max(s.joined, s.conn.LastSent(), s.peer.conn.LastSent())
+	active := max(s.joined, s.conn.LastSent(), s.peer.conn.LastSent(), s.conn.LastDelivery(), s.peer.conn.LastDelivery())
 	if left := active + s.limit - s.attempt.client.w.Now(); left > 0 {
 		s.conn.Expire(left)
 		return

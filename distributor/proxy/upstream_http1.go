@@ -89,6 +89,10 @@ func (u *http1Upstream) Continue() {
 	}
 }
 
+func (u *http1Upstream) awaitsBody() bool { return !u.trip.ended && !u.Closed() }
+
+func (u *http1Upstream) lastDelivery() time.Duration { return u.LastDelivery() }
+
 func (u *http1Upstream) connected() bool   { return u.Connected() }
 func (u *http1Upstream) backlog() progress { return progress{u.Blocked(), u.LastSent()} }
 func (u *http1Upstream) buffered() int     { return u.Pending() + cap(u.input.held) }
@@ -143,6 +147,9 @@ func (u *http1Upstream) consume(b []byte) []byte {
 	case u.trip == nil:
 		u.retire(len(b) == 0)
 		return nil
+	case u.state == responded && len(b) > 0: // data after the response
+		u.last = true
+		return nil
 	case u.state == inBody && len(b) == 0:
 		u.spliceResponse()
 	}
@@ -175,7 +182,8 @@ func (u *http1Upstream) readHeader(b []byte) int {
 		if !r.Body {
 			u.state = responded
 		}
-		u.last = u.last || parsed.Close || parsed.Minor == 0 && !parsed.KeepAlive || u.reader.UntilClose()
+		t.lastOnConnection = parsed.Close || parsed.Minor == 0 && !parsed.KeepAlive || u.reader.UntilClose()
+		u.last = u.last || t.lastOnConnection
 		if authenticatesConnection(&r.Header, "WWW-Authenticate") {
 			u.server = t.client.connectionsTo(u.server, true)
 		}
@@ -298,6 +306,7 @@ func (u *http1Upstream) Lost(err error) {
 			u.server.closed(u.w.Now()-u.since, u.w.Now())
 		}
 		u.discard()
+	case u.state == responded && err == errEnded: // the server may still read
 	// Many servers omit close_notify. RFC 9112, section 9.8 lets a client decide, and browsers and other proxies accept the response.
 	case u.state == inBody && u.reader.UntilClose() && (err == errEnded || errors.Is(err, loop.ErrTruncated)):
 		u.forwardBody(message.Part{End: true})

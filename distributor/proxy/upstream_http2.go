@@ -474,7 +474,7 @@ func (s *http2Upstream) receiveReset(e *http2.Event) {
 		t.upstreamFailed(failure{cause: causeInvalid, err: fmt.Errorf("invalid frames on the stream: %s", e.Code)})
 	case e.Code == http2.RefusedStream && !s.answered:
 		t.upstreamFailed(failure{cause: causeUnprocessed, err: errUnprocessed})
-	case e.Code == http2.NoError && s.left == 0:
+	case e.Code == http2.NoError && s.left == 0 && !t.responded:
 		t.receiveBody(message.Part{End: true})
 	default:
 		err := fmt.Errorf("the server reset the stream: %s", e.Code)
@@ -538,6 +538,16 @@ func (s *http2Upstream) starved() bool {
 // drained is called when the stream can take more data.
 func (s *http2Upstream) drained() { s.trip.upstreamDrained() }
 
+func (s *http2Upstream) awaitsBody() bool { return !s.core.LocalEnded() }
+
+// lastDelivery implements [upstream]. Progress of the connection may be that of other streams.
+func (s *http2Upstream) lastDelivery() time.Duration {
+	if s.on.core.Streams() > 1 {
+		return 0
+	}
+	return s.on.conn.LastDelivery()
+}
+
 func (s *http2Upstream) connected() bool { return s.core != nil }
 func (s *http2Upstream) buffered() int   { return s.held.size() }
 
@@ -548,6 +558,7 @@ func (s *http2Upstream) release() {
 		return
 	}
 	s.trip, s.core.Owner = nil, nil
+	s.unreserve(s.reserved)
 	s.forget()
 	s.link.closeIfIdle()
 }
