@@ -80,6 +80,9 @@ func updateZone(ctx context.Context, d *config.DNSUpdate, record, value string, 
 		if reply != nil && reply.Rcode == dns.RcodeNotAuth {
 			err = fmt.Errorf("the key %s was rejected: compare its name, secret and algorithm, and the clocks", d.KeyName)
 		}
+		if err == nil && reply.IsTsig() == nil { // the library only verifies a signature that is there (RFC 8945, section 5.4)
+			err = fmt.Errorf("its reply (%s) is not signed with the key %s", dns.RcodeToString[reply.Rcode], d.KeyName)
+		}
 		return reply, err
 	}
 	zone, record, err := findZone(record, exchange)
@@ -108,6 +111,17 @@ func findZone(record string, exchange func(*dns.Msg) (*dns.Msg, error)) (zone, c
 	if err != nil {
 		return "", "", err
 	}
+	if isAlias(reply) {
+		// A wildcard matches the names below the record only if the record does not exist (RFC 4592). Adding it then hides the alias.
+		below, err := exchange(new(dns.Msg).SetQuestion("_."+record, dns.TypeSOA))
+		if err != nil {
+			return "", "", err
+		}
+		if isAlias(below) {
+			zone, err = enclosingZone(record, exchange)
+			return zone, record, err
+		}
+	}
 	for _, rr := range append(reply.Answer, reply.Ns...) {
 		switch x := rr.(type) {
 		case *dns.CNAME:
@@ -130,4 +144,24 @@ func findZone(record string, exchange func(*dns.Msg) (*dns.Msg, error)) (zone, c
 		return "", "", fmt.Errorf("it has no zone for %s (%s)", record, dns.RcodeToString[reply.Rcode])
 	}
 	return zone, record, nil
+}
+
+func isAlias(reply *dns.Msg) bool {
+	return len(reply.Answer) > 0 && reply.Answer[0].Header().Rrtype == dns.TypeCNAME
+}
+
+// enclosingZone returns the zone of the closest name above a record that is not an alias.
+func enclosingZone(record string, exchange func(*dns.Msg) (*dns.Msg, error)) (string, error) {
+	for _, start := range dns.Split(record)[1:] {
+		reply, err := exchange(new(dns.Msg).SetQuestion(record[start:], dns.TypeSOA))
+		if err != nil {
+			return "", err
+		}
+		for _, rr := range append(reply.Answer, reply.Ns...) {
+			if rr.Header().Rrtype == dns.TypeSOA && !isAlias(reply) {
+				return rr.Header().Name, nil
+			}
+		}
+	}
+	return "", fmt.Errorf("it has no zone for %s", record)
 }

@@ -31,7 +31,7 @@ func startBIND(t *testing.T) (address, keyFile string) {
 	keyFile = filepath.Join(dir, "acme-tsig.key")
 	filetest.Write(t, keyFile, fmt.Sprintf("key \"acme-key\" {\n\talgorithm hmac-sha256;\n\tsecret %q;\n};\n", newSecret()))
 	const zone = "$TTL 60\n@ SOA ns admin 1 60 60 60 60\n@ NS ns\nns A 127.0.0.1\n"
-	filetest.Write(t, filepath.Join(dir, "com"), zone+"_acme-challenge.alias CNAME alias.acme.example.net.\n")
+	filetest.Write(t, filepath.Join(dir, "com"), zone+"_acme-challenge.alias CNAME alias.acme.example.net.\n*.site CNAME lb.provider.example.\n")
 	filetest.Write(t, filepath.Join(dir, "net"), zone)
 	filetest.Write(t, filepath.Join(dir, "named.conf"), fmt.Sprintf(`include %q;
 controls {};
@@ -86,6 +86,32 @@ func TestExampleOfWildcard(t *testing.T) {
 	d.KeyFile = filetest.Temp(t, "wrong", newSecret()+"\r\n")
 	if err := changeRecord(t.Context(), d, recordOf("example.com"), "x", true); err == nil || !strings.Contains(err.Error(), "was rejected") {
 		t.Errorf("with a wrong key: %v", err)
+	}
+}
+
+func TestAliasOfAWildcardIsNotFollowed(t *testing.T) {
+	server, keyFile := startBIND(t)
+	d := &config.DNSUpdate{Server: server, KeyName: "acme-key", KeyFile: keyFile, Algorithm: "hmac-sha256"}
+	for _, name := range []string{"*.site.example.com", "www.site.example.com"} {
+		for _, add := range []bool{true, false} {
+			err := changeRecord(t.Context(), d, recordOf(name), "x", add)
+			if got := records(server, recordOf(name), dns.TypeTXT); err != nil || len(got) != 1 || (got[0].Header().Rrtype == dns.TypeTXT) != add {
+				t.Errorf("%s, add %v: got %v, %v", name, add, got, err)
+			}
+		}
+	}
+}
+
+func TestUnsignedReplyIsRejected(t *testing.T) {
+	l := nettest.Serve(t, "tcp", "127.0.0.1:0", func(c net.Conn) {
+		conn := &dns.Conn{Conn: c}
+		if q, _ := conn.ReadMsg(); q != nil {
+			_ = conn.WriteMsg(new(dns.Msg).SetReply(q))
+		}
+	})
+	d := &config.DNSUpdate{Server: l.Addr().String(), KeyName: "k", KeyFile: filetest.Temp(t, "key", newSecret()), Algorithm: "hmac-sha256"}
+	if err := changeRecord(t.Context(), d, recordOf("example.com"), "x", true); err == nil || !strings.Contains(err.Error(), "not signed") {
+		t.Errorf("got %v", err)
 	}
 }
 

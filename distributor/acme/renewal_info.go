@@ -97,7 +97,9 @@ func getJSON(ctx context.Context, t *transport, url string, out any) error {
 func (m *Manager) adviceDue(id string, w want) (certID string, wait time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if certID = certIDOf(m.leaf(id, w.name)); certID == "" {
+	leaf := m.leaf(id, w.name)
+	certID = certIDOf(leaf)
+	if certID == "" || time.Now().After(leaf.NotAfter) { // RFC 9773, section 4.3
 		return "", refresh
 	}
 	a := m.advice[id]
