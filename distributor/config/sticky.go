@@ -57,6 +57,7 @@ func stickyAttributes(r *conf.Reader, w *rawSticky, cookie string) Sticky {
 		Domain:   strings.ToLower(strings.TrimPrefix(w.Domain.Text, ".")),
 		MaxAge:   r.WholeSeconds(w.MaxAge, "max_age", time.Second, maxCookieAge, 0),
 	}
+	s.AlwaysSecure = strings.HasPrefix(cookie, "__Secure-") || strings.HasPrefix(cookie, "__Host-") // browsers reject them otherwise
 	if w.Secure.Set {
 		s.AlwaysSecure = r.Bool(w.Secure, "secure", true)
 		s.NeverSecure = !s.AlwaysSecure

@@ -80,7 +80,8 @@ func AppendResponse(b []byte, r *message.Response, to *Recipient) ([]byte, BodyW
 		b = strconv.AppendInt(append(b, ' '), int64(r.Status), 10)
 		b = append(append(b, ' '), http.StatusText(r.Status)...)
 	}
-	b = appendFields(append(b, "\r\n"...), &r.Header, r.Upgrade)
+	offers := r.Status == http.StatusUpgradeRequired && r.Has("upgrade") // RFC 9110, section 15.5.22
+	b = appendFields(append(b, "\r\n"...), &r.Header, r.Upgrade || offers)
 	var w BodyWriter
 	switch {
 	case r.Status < 200:

@@ -16,7 +16,7 @@ func (x *exchange) act() verdict {
 		x.redirect()
 	case rt.Answer != nil:
 		x.answer(rt.Answer)
-	default:
+	case x.limitForwards():
 		x.forward()
 	}
 	return stop

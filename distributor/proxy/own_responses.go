@@ -3,7 +3,6 @@ package proxy
 import (
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/drover-lb/drover/distributor/http1"
 	"github.com/drover-lb/drover/distributor/internal/message"
@@ -79,8 +78,7 @@ func (x *exchange) reply(own *ownResponse) {
 	}
 	r := &w.reply
 	*r = message.Response{Header: message.Header{Fields: r.Fields[:0]}, Status: own.status, Length: message.Unknown}
-	lines := time.Now().UTC().AppendFormat(append(w.added[:0], "Date: "...), http.TimeFormat)
-	lines = append(lines, "\r\n"...)
+	lines := message.AppendLine(w.added[:0], "Date", w.currentDate())
 	if len(own.location) > 0 && !x.changes.removes("location") {
 		lines = message.AppendLine(lines, "Location", own.location)
 	}

@@ -28,6 +28,7 @@ func (x *exchange) responseHeader(r *message.Response) {
 		lines = x.changes.appendAdded(lines, r.Status)
 	}
 	r.AddLines(lines)
+	x.completeResponse(r)
 	if x.compression.rules != nil {
 		lines = x.startEncoding(r, lines)
 	}

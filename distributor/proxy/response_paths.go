@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"net/http"
 	"net/netip"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,16 +38,45 @@ func (x *exchange) rewritePaths(r *message.Response) {
 		switch {
 		case f.Is("set-cookie"):
 			value = replaceCookiePath(f.Value, rt.CookiePaths)
-		case !f.Is("location"):
-		case rt.Locations != nil:
-			value = replacePrefix(f.Value, rt.Locations)
-		case redirects:
-			value = x.repairLocation(f.Value)
+		case f.Is("location"):
+			value = x.rewriteLocation(f.Value, redirects)
+		case f.Is("refresh"):
+			start, end := urlOfRefresh(f.Value)
+			if location := x.rewriteLocation(f.Value[start:end], redirects); location != nil {
+				value = slices.Concat(f.Value[:start], location, f.Value[end:])
+			}
 		}
 		if value != nil {
 			f.Value, f.Line = value, nil
 		}
 	}
+}
+
+// rewriteLocation applies the route's rules to a URL, or without any repairs that of a redirect. It returns nil if nothing changes.
+func (x *exchange) rewriteLocation(location []byte, redirects bool) []byte {
+	switch {
+	case x.route.Locations != nil:
+		return replacePrefix(location, x.route.Locations)
+	case redirects:
+		return x.repairLocation(location)
+	}
+	return nil
+}
+
+var refreshPrefix = regexp.MustCompile(`^[\d.]+\s*[;,]\s*(?i:url\s*=\s*)?['"]?`)
+
+// urlOfRefresh returns the position of the URL in a Refresh field, such as "5; url=/next". It is empty if there is none.
+func urlOfRefresh(value []byte) (start, end int) {
+	start = len(refreshPrefix.Find(value))
+	if start == 0 {
+		return 0, 0
+	}
+	if quote := value[start-1]; quote == '"' || quote == '\'' {
+		if n := bytes.IndexByte(value[start:], quote); n >= 0 {
+			return start, start + n
+		}
+	}
+	return start, len(value)
 }
 
 // replacePrefix applies the first rule that matches a URL or a path. It returns nil if none does.

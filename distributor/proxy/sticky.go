@@ -1,6 +1,8 @@
 package proxy
 
 import (
+	"bytes"
+	"slices"
 	"strconv"
 
 	"github.com/cespare/xxhash/v2"
@@ -53,7 +55,25 @@ func (x *exchange) appendSession(b []byte, h *message.Header) []byte {
 	b = append(append(b, '='), at.values[t.member]...)
 	b = append(t.config().Sticky.AppendAttributes(b, x.https), "\r\n"...)
 	if x.changes.removes("cache-control") || !h.Lists("Cache-Control", "private") && !h.Lists("Cache-Control", "no-store") {
+		removePublic(h)
 		b = message.AppendLine(b, "Cache-Control", "private")
 	}
 	return b
+}
+
+// removePublic removes the directive public from Cache-Control.
+func removePublic(h *message.Header) {
+	if !h.Lists("Cache-Control", "public") {
+		return
+	}
+	h.RemoveFunc(func(f *message.Field) bool {
+		if !f.Is("cache-control") {
+			return false
+		}
+		rest := slices.DeleteFunc(bytes.Split(f.Value, []byte{','}), func(directive []byte) bool {
+			return bytes.EqualFold(message.TrimSpace(directive), []byte("public"))
+		})
+		f.Value, f.Line = message.TrimSpace(bytes.Join(rest, []byte{','})), nil
+		return len(rest) == 0
+	})
 }

@@ -40,6 +40,9 @@ type worker struct {
 	lines  *accesslog.Buffer // nil: no access log
 	entry  []byte            // buffer for the beginning of a line
 
+	date      []byte // see currentDate
+	dateUntil time.Duration
+
 	workspace
 	http1Exchanges recycler[http1Exchange]
 	http2Exchanges recycler[http2Downstream]

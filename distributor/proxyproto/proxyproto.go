@@ -79,6 +79,8 @@ func binaryHeader(b []byte) (from, to netip.AddrPort, size int, err error) {
 	switch {
 	case command != 0x20 && command != 0x21, size > maxBinary, command == 0x21 && size < 16+2*length+4 && length > 0:
 		return from, to, 0, ErrInvalid
+	case command == 0x21 && (family>>4 > 3 || family&0xf > 2): // undefined address family or transport
+		return from, to, 0, ErrInvalid
 	case len(b) < size:
 		return from, to, 0, ErrIncomplete
 	case command == 0x20, length == 0: // LOCAL, or a family without IP addresses

@@ -19,6 +19,8 @@ func TestParse(t *testing.T) {
 		{signature + "\x20\x00\x00\x00GET", "invalid AddrPort", "invalid AddrPort", "GET", nil},   // LOCAL
 		{signature + "\x21\x31\x00\x02xxGET", "invalid AddrPort", "invalid AddrPort", "GET", nil}, // unix
 		{signature + "\x21\x11\x00\x0f" + v2[16:] + "tlvGET", "10.0.0.1:1234", "10.0.0.2:80", "GET", nil},
+		{signature + "\x21\x41\x00\x00", "", "", "", ErrInvalid}, // undefined family
+		{signature + "\x21\x13\x00\x00", "", "", "", ErrInvalid}, // undefined transport
 		{"GET / HTTP/1.1\r\n", "", "", "", ErrNone}, {"PROX", "", "", "", ErrIncomplete}, {"", "", "", "", ErrIncomplete}, {"PROXY TCP4 10.0.0.1 ", "", "", "", ErrIncomplete},
 		{"PROXY TCP4 10.0.0.1 10.0.0.2 1234 80\n", "", "", "", ErrInvalid}, {"PROXY TCP4 ::1 ::1 1234 80\r\n", "", "", "", ErrInvalid},
 		{"PROXY TCP4 10.0.0.1 10.0.0.2 01234 80\r\n", "", "", "", ErrInvalid}, {"PROXY TCP4 10.0.0.1 10.0.0.2 1234 70000\r\n", "", "", "", ErrInvalid},
