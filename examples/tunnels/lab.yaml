@@ -66,20 +66,28 @@ scenario:
       - run: {host: d1, command: [drover, apply, -f, site.yaml]}
   - within: 40s
     until:
-      - run: {host: d1, command: [drover, promote, d1]} # the following steps need d1
       - address: {host: d1, interface: eth0, address: 10.0.0.101, present: true}
       - run: {host: d1, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
       - run: {host: d2, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
-  - start: &uploads [client/ipip4, client/gue4, client/gre4, client/ipip6, client/gue6, client/gre6]
-  # The agents are killed right after the failover, and cannot report connections then, so the standby must know all six.
+  # The standby receives three connections. The sync datagrams of the others are lost, so it must recover them from the agents.
+  - start: [client/ipip4, client/gue6, client/gre4]
   - within: 30s
     until:
-      - run: {host: d2, command: [sh, -c, "drover list -c | grep ESTABLISHED | grep -c -e 192.0.2.2: -e 2001:db8::2"], output: '^6\b'}
+      - run: &known
+          host: d2
+          command: [sh, -c, "drover list -c | grep ESTABLISHED | grep -c -e 192.0.2.2: -e 2001:db8::2"]
+          output: '^3\b'
+  - run:
+      host: d1
+      command: [sh, -ec, "tc qdisc replace dev eth0 clsact; tc filter add dev eth0 egress protocol ip flower dst_ip 224.0.0.81 action drop"]
+  - start: [client/ipip6, client/gue4, client/gre6]
+  - run: *known
 
   - power_off: d1
   - within: 30s
     until:
       - address: {host: d2, interface: eth0, address: 10.0.0.101, present: true}
+      - run: {<<: *known, output: '^6\b'}
   - kill: web2/drover
   - start: web2/drover
   - run: {host: web1, command: [sh, -ec, "tc qdisc del dev eth0 clsact; ip fou del port 6080; ip link del $(ls /sys/class/net | grep -m1 drover-t)"]}
@@ -90,7 +98,7 @@ scenario:
       - log: {process: web1/drover, matches: "the GUE port 6080 was closed by another program"}
   - kill: web1/drover
   - start: web1/drover
-  - reload: *uploads
+  - reload: [client/ipip4, client/gue4, client/gre4, client/ipip6, client/gue6, client/gre6]
   - within: 90s
     until:
       - alive: {process: client/ipip4, running: false, exit: 0}
