@@ -63,11 +63,6 @@ scenario:
   - *healthy
   - run: {host: d1, command: [drover, server, undrain, web2, -o, json], output: '"changed": false'}
 
-  # Two deployments at once.
-  - within: 70s
-    run: {host: d2, command: [sh, deploy.sh], output: waiting until min_servers permits}
-  - *healthy
-
   # A check with a wrong port.
   - run: {host: d1, command: [sh, -c, "sed 's/port: 80,/port: 88,/' site.yaml | drover apply -f -"], output: '\+ web: check: .*port: 88'}
   - within: 20s
@@ -84,6 +79,11 @@ scenario:
   - run: {host: d1, command: [drover, status, --check], exit: 1, output: 'a changed check has never passed.* 2 of 2 real servers in'}
   - run: {host: d1, command: [drover, rollback, --dry-run], output: '- web: check: .*port: 88'}
   - run: {host: d1, command: [drover, rollback], output: '- web: check: .*port: 88'}
+  - *healthy
+
+  # Two deployments at once. Their drains must not wait for connections that ended during the promotions.
+  - within: 70s
+    run: {host: d2, command: [sh, deploy.sh], output: waiting until min_servers permits}
   - *healthy
   - expect:
       - connections: {probe: client/web, min_ok: 20, max_failed: 0}
