@@ -72,6 +72,11 @@ scenario:
       - address: {host: h1, interface: eth0, address: 10.0.0.100, present: false}
       - address: {host: h1, interface: lo, address: 10.0.0.100}
       - connections: {probe: client/web, since: promoted, min_ok: 40}
+      - run: &counted # the five streams are active connections
+          host: h1
+          command: [awk, '$1 == "->" && $2 ~ /:0007$/ {n += $5} END {print n}', /proc/net/ip_vs]
+          output: '^5$'
+      - run: {<<: *counted, host: h2}
   - run: {host: h2, command: [drover, status]}
 
   # Its director is stopped; its real server keeps working.
@@ -95,12 +100,7 @@ scenario:
   # remove the server for that time.
   - name: back
     start: h2/director
-  - within: 30s # it has received the streams that h1 counts as active
-    until:
-      - run:
-          host: h1
-          command: [sh, -c, "drover status -o wide | sed -nE 's/.* (master|backup) +([1-9][0-9]*) active.*/\\2/p' | xargs | awk '{print ($2 >= $1 && NF == 2)}'"]
-          output: '^1$'
+  - {within: 30s, until: [run: *counted, run: {<<: *counted, host: h2}]}
   - name: killed
     kill: h1/director
   - wait: 1s
@@ -112,6 +112,8 @@ scenario:
     within: 20s
     until:
       - connections: {probe: client/web, since: whole, min_ok: 40}
+      - run: *counted
+      - run: {<<: *counted, host: h2}
   - expect:
       - connections: {probe: client/web, since: whole, max_failed: 0}
       - share: {probe: client/web, server: h1, since: whole, min: 40%, max: 60%}
