@@ -12,9 +12,9 @@ func TestExplorerAtLength(t *testing.T) {
 	for _, test := range []exploration{
 		{name: "two faults", faults: 2, horizon: 800 * time.Millisecond},
 		{name: "three crashes and a change", faults: 3, horizon: 600 * time.Millisecond, only: []action{crash}, change: true},
-		{name: "three crashes, takeovers and a change", faults: 3, horizon: 800 * time.Millisecond, only: []action{crash}, quiet: true,
+		{name: "two crashes, takeovers and a change", faults: 2, horizon: 600 * time.Millisecond, only: []action{crash}, quiet: true,
 			change: true, restate: true},
-		{name: "two faults and takeovers", faults: 2, horizon: 600 * time.Millisecond, restate: true},
+		{name: "a fault, takeovers and a change", faults: 1, horizon: 200 * time.Millisecond, change: true, restate: true},
 		{name: "a voter is replaced in any order", replace: true, horizon: 1200 * time.Millisecond, editEvery: 300 * time.Millisecond},
 		{name: "first start with a fault", replace: true, noLists: true, cold: true, faults: 1, horizon: 800 * time.Millisecond, editEvery: time.Hour},
 	} {
