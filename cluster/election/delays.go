@@ -61,7 +61,7 @@ func (c *Core) leaseAfter(steps int) time.Duration {
 	return min(l, c.cfg.Longest)
 }
 
-// stepsFor returns the number of steps after which a lease tolerates the given delay with some reserve. A single delay, such as that of a
+// stepsFor returns the number of steps after which a lease tolerates the given delay with some reserve. A single delay, as during a
 // snapshot, must not slow down failovers for long. If severe ones recur, the lease becomes as tolerant as VRRP with an advert every second,
 // which considers a router failed after three missing adverts.
 func (c *Core) stepsFor(delay time.Duration, recurs bool) (n int) {

@@ -246,7 +246,7 @@ func TestLeaseAfterStalls(t *testing.T) {
 		stalls        []time.Duration // 10 s apart
 		lease, normal time.Duration
 	}{
-		{"one of 175 ms", []time.Duration{175 * ms}, 700 * ms, 2*time.Minute},
+		{"one of 175 ms", []time.Duration{175 * ms}, 700 * ms, 2 * time.Minute},
 		{"one of 3 s", []time.Duration{3 * time.Second}, 2800 * ms, 3 * time.Minute},
 		{"two of 175 ms", []time.Duration{175 * ms, 175 * ms}, 3920 * ms, 3 * time.Minute},
 		{"two of 3 s", []time.Duration{3 * time.Second, 3 * time.Second}, LongestLease, 4 * time.Minute},

@@ -7,7 +7,8 @@ import (
 
 // PreemptionWait is the reason why a candidate does not ask an active node of lower priority to hand over yet.
 type PreemptionWait struct {
-	Code  string        // "": it does not wait; otherwise delay, step_down, connections, overloaded, old_version, no_majority, leaving or tracker
+	// Code is delay, step_down, connections, overloaded, old_version, no_majority, leaving or tracker; "" if the candidate does not wait.
+	Code  string
 	Why   string        // the same for operators
 	Until time.Duration // when the wait ends at the latest, unless its cause recurs; Forever: it depends on the cause only
 }

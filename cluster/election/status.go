@@ -21,7 +21,7 @@ type Status struct {
 	Until      time.Duration  // Active and Yielding: when the address must be removed
 	Margin     time.Duration  // time left until Until
 	Lease      time.Duration  // length of the holder's lease, 0: none or unknown. Not in PriorityMode
-	Cost       time.Duration  // the longest outage if the holder failed now, not counting the election; in PriorityMode only known on a standby
+	Cost       time.Duration  // the longest outage if the holder failed now, not counting the election; in PriorityMode only on a standby
 	Strained   string         // why this node requests leases, or waits, longer than configured; "" if it does not
 	Votes      []Vote         // candidates in LeaseMode: by voter, sorted by name
 	Lacks      Version        // newest acknowledged version, if voters reject this node because it lacks that version and no node is active

@@ -51,8 +51,10 @@ func TestNotes(t *testing.T) {
 		filetest.Write(t, path, text)
 	}
 	write(old.path, fmt.Sprintf("%s %d\n", old.boot, r.Until+time.Second))
-	read("the release before has run meanwhile", "", election.Record{Until: r.Until + time.Second, Lease: election.LongestLease, Acked: v, Change: change})
-	read("and the machine was started", "another", election.Record{Until: election.LongestLease, Lease: election.LongestLease, Acked: v, Change: change})
+	read("the release before has run meanwhile", "",
+		election.Record{Until: r.Until + time.Second, Lease: election.LongestLease, Acked: v, Change: change})
+	read("and the machine was started", "another",
+		election.Record{Until: election.LongestLease, Lease: election.LongestLease, Acked: v, Change: change})
 	if err := os.Remove(old.granted); err != nil {
 		t.Fatal(err)
 	}

@@ -154,6 +154,6 @@ func TestReannounceAfterPartition(t *testing.T) {
 	h.eventually("one is there again", time.Minute, state("alive"))
 	h.eventually("the clients beyond know", 15*time.Second, func() bool { return at() == active })
 	if g := status().Groups[0]; g.Epoch != epoch {
-		t.Errorf("the announcement may be that of a takeover: %+v", g)
+		t.Errorf("a takeover may have announced the VIP: %+v", g)
 	}
 }

@@ -16,7 +16,8 @@ func TestPreemption(t *testing.T) {
 		until        time.Time
 		want         string
 	}{
-		{"with an end", "d2", now.Add(90 * time.Second), "group g: d1 waits to preempt d2 until 12:01:30 (up to 1m30s more), because it is busy\n"},
+		{"with an end", "d2", now.Add(90 * time.Second),
+			"group g: d1 waits to preempt d2 until 12:01:30 (up to 1m30s more), because it is busy\n"},
 		{"without an end", "d2", time.Time{}, "group g: d1 waits to preempt d2 as long as it is busy\n"},
 		{"outdated", "d1", now, ""},
 	} {
