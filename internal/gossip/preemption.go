@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
-	"github.com/drover-lb/drover/internal/boottime"
+	"github.com/drover-lb/drover/cluster/lease"
 )
 
 // PreemptionWait is the reason why a director with preempt: does not ask the active one, which has a lower priority, to hand over yet.
@@ -25,7 +25,7 @@ func (d *Director) AddPreemptionWait(st *election.Status) {
 	}
 	out := PreemptionWait{Group: st.Group, Code: Code(w.Code), Text: w.Why}
 	if w.Until != election.Forever {
-		out.Until = time.Now().Add(w.Until - boottime.Now()).Round(time.Second).UTC() // rounded, so that the announcement stays the same
+		out.Until = time.Now().Add(w.Until - lease.Now()).Round(time.Second).UTC() // rounded, so that the announcement stays the same
 	}
 	d.PreemptionWaits = append(d.PreemptionWaits, out)
 }
