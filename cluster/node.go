@@ -64,6 +64,7 @@ type Node struct {
 	streams      chan struct{}        // limits concurrent SendReliable calls
 	large        chan struct{}        // capacity 1: wakes the sender of large records
 	announceWake chan struct{}        // capacity 1: wakes repeatAnnouncements
+	joins        chan netip.AddrPort  // capacity joinAtOnce: see Join
 	gossiped     *memberlist.TransmitLimitedQueue
 	pending      *pending
 
@@ -113,7 +114,7 @@ func New(opt Options) (*Node, error) {
 		streams:  make(chan struct{}, maxSends), large: make(chan struct{}, 1), announceWake: make(chan struct{}, 1), pending: newPending(),
 		members: make(map[string]*Member), gone: make(map[string]time.Time), forgotten: make(map[string]forgotten),
 		senders: make(map[string]*sender), records: newRecordSet(), dirty: make(map[string]bool), announcements: make(map[string]*announcement),
-		conflicts: make(map[netip.AddrPort]*Conflict),
+		conflicts: make(map[netip.AddrPort]*Conflict), joins: make(chan netip.AddrPort, joinAtOnce),
 	}
 	n.alive.Store(1)
 	n.start = uint64(opt.now().UnixNano())
@@ -292,8 +293,10 @@ func (n *Node) join(ctx context.Context, ml *memberlist.Memberlist, wg *sync.Wai
 	failing := false
 	interval := n.opt.Timing.ReconnectInterval
 	wait := min(interval, 200*time.Millisecond)
+	var requested []netip.AddrPort
 	for {
 		targets, unresolved := n.targets(ctx)
+		targets, requested = append(requested, targets...), nil
 		if failing != (unresolved != nil) {
 			failing = !failing
 			if failing {
@@ -322,9 +325,23 @@ func (n *Node) join(ctx context.Context, ml *memberlist.Memberlist, wg *sync.Wai
 		select {
 		case <-ctx.Done():
 			return
+		case at := <-n.joins:
+			requested = append(requested, at)
 		case <-time.After(wait - wait/8 + rand.N(wait/4)):
 		}
 		wait = min(2*wait, interval)
+	}
+}
+
+// Join makes one attempt in the background to exchange the state with the node at an address, unless a member of that name is known. It does
+// not block, and does nothing if several attempts are waiting: each exchange brings all members.
+func (n *Node) Join(name string, at netip.AddrPort) {
+	if _, known := n.Member(name); known || !at.IsValid() {
+		return
+	}
+	select {
+	case n.joins <- at:
+	default:
 	}
 }
 

@@ -209,6 +209,7 @@ func New(o Options) (*Director, error) {
 	d.Node.HandleRequest(gossip.KindHandover, d.Roles.serveHandover)
 	d.Node.HandleRequest(gossip.KindDistribution, d.Specification.serveDistribution)
 	d.Node.HandleRequest(gossip.KindConnections, d.recall.Handler(d.Controller))
+	d.heartbeats.join = d.Node.Join
 	d.Node.Handle(gossip.KindHeartbeat, d.heartbeats.receive)
 	return d, nil
 }

@@ -37,6 +37,9 @@ func (x *heartbeat) silentAfter() time.Duration { return max(x.Every()*2+x.Every
 type heartbeats struct {
 	health *health.Engine
 	first  chan struct{} // capacity 1: there is an agent again
+	// join is called with the first heartbeat of an agent. If all directors restart before gossip has detected their failure, none of their
+	// seeds knows the agents, and they would serve without real servers until the next periodic exchange.
+	join func(name string, at netip.AddrPort)
 
 	mu        sync.Mutex            // guards what follows
 	agents    map[string]*heartbeat // by node
@@ -77,7 +80,7 @@ func (x *heartbeat) inheritSlack(old *heartbeat, stalled time.Time) {
 }
 
 func newHeartbeats(h *health.Engine) *heartbeats {
-	return &heartbeats{health: h, first: make(chan struct{}, 1), agents: make(map[string]*heartbeat)}
+	return &heartbeats{health: h, first: make(chan struct{}, 1), join: func(string, netip.AddrPort) {}, agents: make(map[string]*heartbeat)}
 }
 
 // receive processes a heartbeat.
@@ -100,6 +103,8 @@ func (b *heartbeats) receive(from string, message []byte) {
 	b.checkStall(now.when)
 	if old != nil {
 		now.inheritSlack(old, b.stalled)
+	} else {
+		b.join(from, now.Gossip)
 	}
 	if len(b.agents) == 0 {
 		wakeup.Signal(b.first)

@@ -76,6 +76,8 @@ type Heartbeat struct {
 	Load *int64 `json:"load,omitempty"`
 	// SecondAddress is as in [Agent].
 	SecondAddress netip.Addr `json:"second_address,omitzero"`
+	// Gossip is the address of the agent's node, for a director that has restarted and does not know it yet. Older agents omit it.
+	Gossip netip.AddrPort `json:"gossip,omitzero"`
 }
 
 // Every returns the interval of heartbeats, between MinHeartbeatInterval and ten seconds.
