@@ -84,7 +84,8 @@ func (h *Handover) send(ctx context.Context, since time.Duration, groups []strin
 			if sent != nil {
 				now[k] = x.State
 			}
-			list = append(list, ipvs.Synced{Connection: *x, Forward: r.Forward, FWMark: r.FWMark})
+			// A handshake may never complete, such as that of a failed check. The receiver would count it as active for a minute.
+			list = append(list, ipvs.Synced{Connection: *x, Forward: r.Forward, FWMark: r.FWMark, Tentative: x.State == "SYN_RECV"})
 		})
 		if err == nil && len(list) > 0 {
 			err = h.o.Kernel.Tell(ctx, d, list, false)
