@@ -87,6 +87,9 @@ type Options struct {
 	Marker PortMarker
 	// ServicesByKey reads some services of Kernel, like [ipvs.Client.ServicesByKey]. If it is nil, each change lists the whole table.
 	ServicesByKey func(ctx context.Context, keys []ipvs.Key) ([]ipvs.ServiceEntry, error)
+	// NextHop adds or removes a route that names a real server as its own gateway. The kernel needs it while connections to the server use
+	// both direct routing and another method. It is called repeatedly, and may be nil.
+	NextHop func(server netip.Addr, on bool) error
 	// Verified is called with each listing of the whole table that showed the desired state, so that others need not list it again. It
 	// must not block, and may keep the listing. It may be nil.
 	Verified func(listing []ipvs.ServiceEntry)

@@ -44,6 +44,7 @@ type pathInputs struct {
 	oldPorts []ipvs.DestKey // entries that only remain for their connections
 	taken    []ipvs.DestKey // results of formerPort
 	after    health.PathChanges
+	keys     map[ipvs.DestKey]bool // results of listed; nil before its first call
 }
 
 // next returns the changes of path in progress; nil if there are none.
@@ -121,8 +122,13 @@ func (in *pathInputs) inUse(k ipvs.DestKey) (ipvs.Destination, bool) {
 
 // listed reports whether the specification has a real server or sorry server with a key.
 func (in *pathInputs) listed(k ipvs.DestKey) bool {
-	return k == in.service.Health.Sorry.DestKey ||
-		slices.ContainsFunc(in.service.RealServers, func(r spec.RealServer) bool { return r.DestKey == k })
+	if in.keys == nil {
+		in.keys = map[ipvs.DestKey]bool{in.service.Health.Sorry.DestKey: true}
+		for i := range in.service.RealServers {
+			in.keys[in.service.RealServers[i].DestKey] = true
+		}
+	}
+	return in.keys[k]
 }
 
 // formerPort returns the path of an entry in use that has the address of to, and is not in the specification; to if there is none.
@@ -135,8 +141,12 @@ func (in *pathInputs) formerPort(to ipvs.Destination) ipvs.Destination {
 			return d.DestKey.Compare(k)
 		})
 		for i := first; i < len(s.Servers) && s.Servers[i].Addr == to.Addr; i++ {
-			if from, ok := in.inUse(s.Servers[i].DestKey); ok && !in.listed(from.DestKey) && !slices.Contains(in.taken, from.DestKey) {
-				in.taken = append(in.taken, from.DestKey)
+			k := s.Servers[i].DestKey
+			if in.listed(k) || slices.Contains(in.taken, k) {
+				continue
+			}
+			if from, ok := in.inUse(k); ok {
+				in.taken = append(in.taken, k)
 				return from
 			}
 		}

@@ -46,6 +46,7 @@ type pathWorld struct {
 	engine  *health.Engine
 	sysctls *fakeSysctls
 	open    atomic.Bool
+	routed  bool // the server is behind a router
 
 	mu     sync.Mutex
 	broken []string // parts of the descriptions of paths
@@ -79,7 +80,8 @@ func (p *pathWorld) breaks(paths ...string) {
 
 // run starts the director and its checks.
 func (p *pathWorld) run(text string, more ...func(*Options)) {
-	p.engine, p.sysctls = health.New(health.Options{Prober: p, Marks: spec.DefaultCheckMark}), &fakeSysctls{note: func(string, ...any) {}}
+	p.engine = health.New(health.Options{Prober: p, Marks: spec.DefaultCheckMark, Routed: func(netip.Addr) bool { return p.routed }})
+	p.sysctls = &fakeSysctls{note: func(string, ...any) {}}
 	p.kernel = p
 	p.t.Cleanup(runtest.Start(p.t, p.engine.Run))
 	p.start(text, append(more, func(o *Options) { o.Health, o.Sysctls = p.engine, p.sysctls })...)
@@ -237,6 +239,40 @@ func TestOldTunnelKeepsItsSettings(t *testing.T) {
 		p.expect("with another weight", "direct routing=2")
 		if d := p.table().Services[0].Servers[0]; d.TunnelType != ipvs.TunnelGUE || d.TunnelPort != 6080 {
 			p.t.Errorf("got %+v", d)
+		}
+	})
+}
+
+func TestServerBehindRouterKeepsItsTunnel(t *testing.T) {
+	withPaths(t, func(p *pathWorld) {
+		p.routed = true
+		p.run(pathSite("checks: tcp", ipip))
+		time.Sleep(time.Second)
+		p.reload(pathSite("checks: tcp", direct))
+		p.expect("its probes pass", "ipip tunnel=1")
+	})
+}
+
+func TestNextHopCoversMixedForwarding(t *testing.T) {
+	withPaths(t, func(p *pathWorld) {
+		var routed atomic.Bool
+		p.run(pathSite("checks: tcp", ipip), func(o *Options) {
+			o.NextHop = func(_ netip.Addr, on bool) error {
+				if !routed.Swap(on) && p.servers() != "ipip tunnel=1" {
+					p.t.Error("the route is added after the switch")
+				}
+				return nil
+			}
+		})
+		time.Sleep(time.Second)
+		p.reload(pathSite("checks: tcp", direct))
+		p.expect("switched", "direct routing=1")
+		p.open.Store(false)
+		for _, want := range []bool{true, false} {
+			time.Sleep(nextHopLinger * 2 / 3)
+			if routed.Load() != want {
+				p.t.Errorf("the route exists: %v", !want)
+			}
 		}
 	})
 }

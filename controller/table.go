@@ -101,6 +101,7 @@ type table struct {
 	absent      absentMembers
 	paths       paths
 	oldPaths    oldPaths
+	nextHops    nextHops
 	replies     replyCounters
 	addresses   map[ipvs.Key]netip.Addr // VIPs of the services with several ports that are in the file or the kernel; never modified
 	owned       map[ipvs.Key]struct{}   // services that this director owns
@@ -131,6 +132,7 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		failing:     make(failures),
 		drains:      drains{records: make(map[owned.Server]drain.Record), timer: idleTimer()},
 		oldPaths:    oldPaths{timer: idleTimer()},
+		nextHops:    nextHops{opts: opts, needed: make(map[netip.Addr]time.Time), failing: make(map[netip.Addr]bool)},
 		owned:       make(map[ipvs.Key]struct{}),
 		addresses:   make(map[ipvs.Key]netip.Addr),
 		modules:     make(map[string]bool),
@@ -297,6 +299,7 @@ func (t *table) correct(ctx context.Context, have plan.State) {
 		t.sharePaths()
 		t.requestPass(0) // applies the kernel settings
 	}
+	t.nextHops.update(t.paths, time.Now())
 	requested := t.updateDesired(have)
 	if t.keepPersistent != nil { // before a weight becomes 0
 		t.keepPersistent(t.file.Director.KeepPersistent && t.drainsPersistent())
@@ -576,6 +579,7 @@ func (t *table) clear(ctx context.Context) error {
 		return err
 	}
 	clear(t.owned)
+	t.nextHops.clear()
 	return nil
 }
 

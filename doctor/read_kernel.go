@@ -175,8 +175,9 @@ func readRoutes(f *Facts) func(context.Context) (func(*Facts), error) {
 				case err != nil:
 					return nil, fmt.Errorf("%s: %w", r.Addr, err)
 				case len(list) > 0:
-					x.Gateway, _ = netip.AddrFromSlice(list[0].Gw)
-					x.Gateway = x.Gateway.Unmap()
+					if gateway, _ := netip.AddrFromSlice(list[0].Gw); gateway.Unmap() != r.Addr { // a neighbour can be its own gateway
+						x.Gateway = gateway.Unmap()
+					}
 					if d := list[0].Dst; d != nil {
 						a, _ := netip.AddrFromSlice(d.IP)
 						bits, _ := d.Mask.Size()

@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover-director/internal/configcheck"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/page"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/nexthop"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/portmark"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
@@ -74,7 +75,7 @@ func runDirector(ctx context.Context, opts options) error {
 	stopProber := func() { release(closeProber) }
 	defer stopProber()
 	d.health = health.New(health.Options{Prober: prober, Direct: func() bool { return prober.NAT.Open() != nil }, Marks: file.Director.CheckMark, Log: log.With("component", "health"),
-		Event: d.events.Health, Viewed: d.viewed, Poller: newPoller(prober, log)})
+		Event: d.events.Health, Viewed: d.viewed, Poller: newPoller(prober, log), Routed: nexthop.Routed})
 	d.server = apiserver.New(apiserver.Options{Config: opts.Config, Kernel: k, CheckMark: file.Director.CheckMark, Health: d.health, Events: d.events, Notifications: d.notifications, Log: log})
 	co, err := d.controllerOptions(k)
 	if err != nil {
@@ -136,6 +137,7 @@ func (d *wiring) controllerOptions(k controller.Kernel) (controller.Options, err
 		Heartbeat: d.Notifier.Heartbeat(),
 		Summary:   d.Notifier.Status,
 		Marker:    portmark.New(),
+		NextHop:   nexthop.Set,
 		Health:    d.health,
 		Drained:   d.events.Drained,
 		Verified:  d.server.OfferListing,

@@ -25,7 +25,7 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 	}
 	for t := range e.targets.all() {
 		clear(t.users)
-		t.users = t.users[:0]
+		t.users, t.newPath = t.users[:0], false
 	}
 	before := e.services
 	e.services, e.follows = make(map[ipvs.Key]*service, len(before)), false

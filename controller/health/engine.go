@@ -48,6 +48,9 @@ type Options struct {
 	// Direct reports whether the Prober can reach VIPs through real servers without private services. It is called frequently, but only if
 	// there are such servers. The default is false.
 	Direct func() bool
+	// Routed reports whether a real server is behind a router, so that it must not switch to direct routing. Its probes may pass
+	// nevertheless: the router returns them to the VIP, and another server replies. The default is false.
+	Routed func(server netip.Addr) bool
 	Log    *slog.Logger
 	// Event is called for each change of a server's state, and must not block.
 	Event func(Event)
@@ -150,6 +153,7 @@ type target struct {
 	replied bool  // the last probe failed with a [*ReplyError]
 	slow    bool  // the agent is silent, but the last reply took longer than [silentTimeout] allows
 	awaited bool  // the next result may confirm the failure of a server
+	newPath bool  // it probes a path to which a server is yet to switch
 	history history
 }
 
@@ -382,7 +386,7 @@ func (e *Engine) interval(t *target) time.Duration {
 	switch {
 	case !e.leads && e.others != nil:
 		return t.Check.Interval * standbyPace
-	case t.track.Changing():
+	case t.track.Changing(), t.newPath:
 		return t.Check.Fast
 	}
 	return t.Check.Interval

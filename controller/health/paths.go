@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -103,6 +104,9 @@ func (e *Engine) newPathTrials(s *spec.Service, before *service, now time.Time) 
 			case !t.probed:
 			case c.Step == PathProbing:
 				t.from, t.to = e.pathProbes(s, &c.From, now), e.pathProbes(s, &c.To, now)
+				for _, x := range t.to {
+					x.newPath = x.newPath || !slices.Contains(t.from, x)
+				}
 			case s.PinsFlows(&c.From, &c.To):
 				t.from = e.pathProbes(s, &c.From, now)
 			}
@@ -155,7 +159,7 @@ func (e *Engine) stepPaths(svc *service, v *Service) (out PathChanges) {
 			continue
 		}
 		if t.probed {
-			t.step(v.Servers[t.To.DestKey], v.Panics)
+			t.step(v.Servers[t.To.DestKey], v.Panics, e.opts.Routed)
 		} else if t.Step == PathProbing && remote.uses(t.To) {
 			t.Step = PathSwitched
 		}
@@ -168,8 +172,11 @@ func (e *Engine) stepPaths(svc *service, v *Service) (out PathChanges) {
 
 // step advances a trial according to its probes and the verdict for its server. A failure that may be caused by the network of this
 // director is no reason to leave a path, unless the path had failed before the change.
-func (t *pathTrial) step(v Verdict, panics bool) {
+func (t *pathTrial) step(v Verdict, panics bool, routed func(netip.Addr) bool) {
 	from, to := worst(t.from), worst(t.to)
+	if t.Step == PathProbing && t.To.Forward == ipvs.DirectRoute && routed != nil && routed(t.To.Addr) {
+		to.State, to.Reason = Down, "it is behind a router, and direct routing only reaches neighbours"
+	}
 	doubtful := v.Memory.Spared || (panics || v.Provisional) && from.Since.After(t.began)
 	switch {
 	case t.Step == PathProbing && to.State == Up && to.Reason == "":

@@ -145,7 +145,7 @@ func unreachableServers(s *spec.Spec) (out []string) {
 			switch {
 			case err != nil:
 				why = "this host has no route to it"
-			case len(routes) > 0 && len(routes[0].Gw) > 0:
+			case len(routes) > 0 && len(routes[0].Gw) > 0 && !routes[0].Gw.Equal(r.Addr.AsSlice()):
 				why = fmt.Sprintf("it is behind the router %s", routes[0].Gw)
 			default:
 				continue
