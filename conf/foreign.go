@@ -21,6 +21,8 @@ var others = []struct {
 		"expected YAML with keys such as vips: and services:, but found a keepalived configuration: convert it with drover import keepalived FILE"},
 	{regexp.MustCompile(`(?m)^[ \t]*(virtual|real|checktimeout|checkinterval|checktype|quiescent)[ \t]*=`),
 		"expected YAML with keys such as vips: and services:, but found an ldirectord configuration: convert it with drover import ldirectord FILE"},
+	{regexp.MustCompile(`(?m)^[ \t]*(//|/\*)|^[^#\n]*[",{}\[\]][ \t]+(//|/\*)|^[ \t]*"\w+":[ \t]*\w+[ \t]+//`),
+		"neither JSON nor YAML has comments with // or /*: remove the comment, or begin it with #"},
 }
 
 // foreign identifies files of other programs.

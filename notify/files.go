@@ -30,11 +30,10 @@ func readSecret(path string) ([]byte, error) {
 
 // readCA returns the certificates of a PEM file, and its content.
 func readCA(path string) (*x509.CertPool, []byte, error) {
-	b, err := plaintext.ReadFile(path, plaintext.MaxFile)
+	b, err := plaintext.ReadPEM(path)
 	if err != nil {
 		return nil, nil, err
 	}
-	b, _ = plaintext.Decode(b) // text between certificates may have any bytes
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(b) {
 		return nil, nil, fmt.Errorf("%s: contains no PEM certificate", path)

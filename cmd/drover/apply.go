@@ -3,9 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/urfave/cli/v2"
 
@@ -54,19 +53,8 @@ type specInput struct {
 
 // readSpec reads a specification from a file, or from the standard input if path is "-".
 func readSpec(ctx context.Context, c *cli.Context, d *api.Client, path string) (out specInput, err error) {
-	in := c.App.Reader
-	if path == "-" {
-		path = "standard input"
-	} else {
-		f, err := os.Open(path)
-		if err != nil {
-			return out, cli.Exit(err, 2)
-		}
-		defer f.Close()
-		in = f
-	}
-	content, err := io.ReadAll(io.LimitReader(in, api.MaxSpec+1))
-	if err == nil && len(content) > api.MaxSpec {
+	path, content, err := readInput(c, path, api.MaxSpec)
+	if _, tooLong := errors.AsType[*plaintext.LimitError](err); tooLong {
 		err = fmt.Errorf("%s: exceeds the %d MiB limit for a specification", path, api.MaxSpec>>20)
 	}
 	if err != nil {

@@ -6,11 +6,9 @@ import (
 	"context"
 	"io"
 	"os"
-	"os/signal"
 	"runtime/debug"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/urfave/cli/v2"
 
@@ -25,9 +23,7 @@ func main() {
 	if name, args, ok := ipvsadmArgs(os.Args); ok {
 		os.Exit(dropin.Main(name, args, os.Stdin, os.Stdout, os.Stderr))
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	os.Exit(run(ctx, os.Args, os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(run(interruptible(), os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 
 // commands returns all commands in the order of the help text.
@@ -35,12 +31,13 @@ func commands() []*cli.Command {
 	list := slices.Concat(
 		under("State", statusCommand(), explainCommand(), eventsCommand(), checksCommand(), topCommand(), membersCommand(), doctorCommand(), pageCommand()),
 		under("Services and real servers", serviceCommand(), serverCommand(), applyCommand(), diffCommand(), historyCommand(), rollbackCommand(), saveCommand(), restoreCommand(),
-			validateCommand(), schemaCommand(), timeoutsCommand(), zeroCommand()),
+			endsOnSignal(validateCommand()), schemaCommand(), timeoutsCommand(), zeroCommand()),
 		under("Cluster", promoteCommand(), stepdownCommand(), maintenanceCommand(), restartCommand(), notifyCommand(), ticketsCommand(),
 			keysCommand(), tokenCommand(), votersCommand()),
 		under("Kernel and network of this host", listCommand(), planCommand(), ipvsadmCommand(), arpCommand()),
 		under("Distributors", routeCommand(), certificatesCommand(), compareCommand()),
-		under("Setup and migration", initCommand(), importCommand(), labCommand(), completionCommand(), completionWordsCommand(), manCommand(), versionCommand()),
+		under("Setup and migration", initCommand(), endsOnSignal(importCommand()), labCommand(), completionCommand(),
+			completionWordsCommand(), manCommand(), versionCommand()),
 	)
 	cmdline.AddExamples(list, "", helpExamples)
 	cmdline.AddRemoteOptions(list)

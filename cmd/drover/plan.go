@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -107,12 +108,7 @@ var (
 
 // specification reads a file that directors replicate, with one of the given keys. It returns nil for other files.
 func specification(path string, keys *regexp.Regexp) []byte {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, conf.MaxFileSize))
+	content, err := plaintext.ReadFile(path, conf.MaxFileSize)
 	if err != nil || !keys.Match(content) || ofOneNode.Match(content) {
 		return nil
 	}

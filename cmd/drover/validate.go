@@ -4,35 +4,27 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
-	"github.com/drover-lb/drover/cmd/internal/keyref"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/passwords"
+	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/kubesettings"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/realserver"
 )
-
-// Kinds of files.
-const (
-	specFile        = "specification"
-	directorFile    = "director"
-	distributorFile = "distributor"
-	agentFile       = "realserver"
-)
-
-var fileKinds = []string{specFile, directorFile, distributorFile, agentFile}
 
 func validateCommand() *cli.Command {
 	return &cli.Command{
@@ -41,9 +33,10 @@ func validateCommand() *cli.Command {
 		Description: "It needs no root, no daemon and no IPVS, and reads only the given files; - is standard input. The kind of a file " +
 			"follows from its comment for editors, a standard name such as site.yaml or director.yaml, or else its keys. To check a file " +
 			"together with its host, such as its interfaces and certificates, run the daemon there with --check.\n\n" +
+			"Files of one cluster must list the same voters.\n\n" +
 			"Exit status: 0 if all files are valid, otherwise 2.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "as", Usage: "treat the files as `KIND`: " + strings.Join(fileKinds, ", ")},
+			&cli.StringFlag{Name: "as", Usage: "treat the files as `KIND`: " + strings.Join(allKinds, ", ")},
 			&cli.BoolFlag{Name: "strict", Usage: "treat warnings as errors"},
 		},
 		Action: validateAction,
@@ -54,12 +47,13 @@ func validateAction(c *cli.Context) error {
 	if c.NArg() == 0 {
 		return cmdline.UsageErrorf(c, "FILE is missing")
 	}
-	if kind := c.String("as"); c.IsSet("as") && !slices.Contains(fileKinds, kind) {
-		return cmdline.UsageErrorf(c, "--as (%q) must be one of: %s", kind, strings.Join(fileKinds, ", "))
+	if kind := c.String("as"); c.IsSet("as") && !slices.Contains(allKinds, kind) {
+		return cmdline.UsageErrorf(c, "--as (%q) must be one of: %s", kind, strings.Join(allKinds, ", "))
 	}
 	var result error
+	var lists voterLists
 	for _, path := range c.Args().Slice() {
-		if err := validateFile(c, path); err != nil {
+		if err := validateFile(c, path, &lists); err != nil {
 			fmt.Fprintln(c.App.ErrWriter, err)
 			result = cli.Exit("", 2)
 		}
@@ -67,55 +61,82 @@ func validateAction(c *cli.Context) error {
 	return result
 }
 
-func validateFile(c *cli.Context, path string) error {
-	in := c.App.Reader
-	if path == "-" {
-		path = "standard input"
-	} else {
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		in = f
-	}
-	content, err := io.ReadAll(io.LimitReader(in, conf.MaxFileSize+1))
+func validateFile(c *cli.Context, path string, lists *voterLists) error {
+	path, content, err := readInput(c, path, conf.MaxFileSize)
 	if err != nil {
 		return err
 	}
-	kind := cmp.Or(c.String("as"), kindOfFile(path, content))
-	warnings, err := parseOnAnyHost(kind, path, content)
+	if len(content) > largeFile && os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(50) // memory matters more than the start time
+	}
+	o := outlineOf(content)
+	kind := cmp.Or(c.String("as"), kindOfFile(path, content, o))
+	var f validFile
+	if kind == labFile {
+		err = checkLab(c, path)
+	} else {
+		f, err = parseOnAnyHost(kind, path, content, o.voters)
+	}
 	if err != nil && !c.IsSet("as") && declaredKind(path, content) == "" {
 		return fmt.Errorf("%w\n%s: was read as %s, because of its keys; --as selects another kind", err, path, kind)
 	}
 	if err != nil {
 		return err
 	}
-	for _, w := range warnings {
+	for _, w := range f.warnings {
 		fmt.Fprintf(c.App.ErrWriter, "%s (warning)\n", w)
 	}
-	if len(warnings) > 0 && c.Bool("strict") {
+	if err := lists.add(path, f.cluster); err != nil {
+		return err
+	}
+	if len(f.warnings) > 0 && c.Bool("strict") {
 		return errors.New(path + ": has warnings, which --strict rejects")
 	}
 	_, err = fmt.Fprintf(c.App.Writer, "%s: valid (%s)\n", path, kind)
 	return err
 }
 
+// checkLab lets the lab program, which has the parser, check the directory of a lab.yaml.
+func checkLab(c *cli.Context, path string) error {
+	program, err := findLabProgram()
+	if err != nil {
+		return fmt.Errorf("%s: labs are in a separate package: install %s", path, labProgram)
+	}
+	if filepath.Base(path) != "lab.yaml" {
+		return fmt.Errorf("%s: the file of a lab must have the name lab.yaml", path)
+	}
+	if out, err := exec.CommandContext(c.Context, program, "check", "--", filepath.Dir(path)).CombinedOutput(); err != nil {
+		return errors.New(cmp.Or(strings.TrimSpace(string(out)), err.Error()))
+	}
+	return nil
+}
+
+// validFile is what validate reports and compares.
+type validFile struct {
+	warnings conf.Errors
+	cluster  *settings.Options // nil if the file has none
+}
+
 // parseOnAnyHost is like parseAs. A node without a name is named after its host, so the file is valid if it fits one of the voters that it
 // lists, or another host.
-func parseOnAnyHost(kind, name string, content []byte) (warnings conf.Errors, err error) {
+func parseOnAnyHost(kind, name string, content []byte, voters []string) (validFile, error) {
 	defer func(own func() string) { settings.HostName = own }(settings.HostName)
 	var best error
-	for _, host := range append(voterNames(content), "host") {
-		settings.HostName = func() string { return host }
-		if warnings, err = parseAs(kind, name, content); err == nil {
-			return warnings, nil
+	for _, host := range append(voters, "host") {
+		usesHost := false
+		settings.HostName = func() string {
+			usesHost = true
+			return host
+		}
+		f, err := parseAs(kind, name, content)
+		if err == nil || !usesHost {
+			return f, err
 		}
 		if best == nil || errorCount(err) < errorCount(best) {
 			best = err
 		}
 	}
-	return nil, best
+	return validFile{}, best
 }
 
 func errorCount(err error) int {
@@ -126,106 +147,68 @@ func errorCount(err error) int {
 	return 1
 }
 
-// voterNames returns the names of the voters in a file; none if it has no valid list.
-func voterNames(content []byte) (names []string) {
-	var file struct {
-		Cluster struct{ Voters []struct{ Name string } }
-	}
-	if body, err := conf.Tree(content); err != nil || body == nil || yaml.NodeToValue(body, &file) != nil {
-		return nil
-	}
-	for _, v := range file.Cluster.Voters {
-		names = append(names, v.Name)
-	}
-	return names
-}
-
-// parseAs parses a file of a kind, and returns its warnings.
-func parseAs(kind, name string, content []byte) (conf.Errors, error) {
-	parse := spec.Parse
+// parseAs parses a file of a kind.
+func parseAs(kind, name string, content []byte) (validFile, error) {
 	switch kind {
 	case agentFile:
-		_, err := realserver.Parse(name, content)
-		return nil, err
+		f, err := realserver.Parse(name, content)
+		if err != nil {
+			return validFile{}, err
+		}
+		return validFile{cluster: f.Cluster}, nil
 	case distributorFile:
 		f, err := config.Parse(name, content)
 		if err != nil {
-			return nil, err
+			return validFile{}, err
 		}
-		return f.Warnings, nil
-	case specFile:
-		if len(content) > api.MaxSpec {
-			return nil, fmt.Errorf("%s: exceeds the %d MiB limit for a specification", name, api.MaxSpec>>20)
-		}
-		if completed, ok := completeDistributorFile(content); ok { // as drover apply does
-			content = completed
-		}
-		parse = spec.ParseSpec
+		return validFile{f.Warnings, f.Cluster}, nil
+	case kubernetesFile, usersFile, htpasswdFile:
+		return validFile{}, parseSmallFile(kind, name, content)
 	}
-	f, err := parse(name, content)
+	f, err := parseForDirectors(kind, name, content)
 	if err != nil {
-		return nil, err
+		return validFile{}, err
 	}
-	return f.Warnings, nil
+	return validFile{f.Warnings, f.Cluster}, nil
 }
 
-// declaredKind returns the kind that the comment for editors or a standard file name gives a file; "" if there is none.
-func declaredKind(path string, content []byte) string {
-	first, _, _ := strings.Cut(string(content[:min(len(content), 1024)]), "\n")
-	for _, kind := range fileKinds {
-		if strings.Contains(first, "$schema=") && strings.HasSuffix(strings.TrimSpace(first), keyref.Find(kind).SchemaName()) {
-			return kind
-		}
-	}
-	switch name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)); {
-	case name == "site":
-		return specFile
-	case slices.Contains(fileKinds, name):
-		return name
-	}
-	return ""
-}
-
-// kindOfFile returns the declared kind of a file. Without one, it uses the top-level keys, and the name if several kinds have these keys.
-func kindOfFile(path string, content []byte) string {
-	if kind := declaredKind(path, content); kind != "" {
-		return kind
-	}
-	keys := topLevelKeys(content)
-	has := func(names ...string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(keys, name) })
-	}
+func parseForDirectors(kind, name string, content []byte) (*spec.File, error) {
 	switch {
-	case has("director", "bgp"), has("services") && has("cluster", "http"):
-		return directorFile
-	case has("services", "drained"):
-		return specFile
-	case has("distributor", "session_tickets", "listeners", "pools", "routes"):
-		return distributorFile
+	case kind == directorFile:
+		return spec.Parse(name, content)
+	case len(content) > api.MaxSpec:
+		return nil, fmt.Errorf("%s: exceeds the %d MiB limit for a specification", name, api.MaxSpec>>20)
+	case kind == sourceFile:
+		return spec.ParseSource(name, content, nil)
 	}
-	for _, kind := range fileKinds {
-		if strings.Contains(filepath.Base(path), kind) {
-			return kind
+	f, err := spec.ParseSpec(name, content)
+	if err != nil {
+		if completed, ok := completeDistributorFile(content); ok { // as drover apply does
+			return spec.ParseSpec(name, completed)
 		}
 	}
-	switch {
-	case has("http"):
-		return distributorFile
-	case len(keys) == 0:
-		return specFile
-	}
-	return agentFile
+	return f, err
 }
 
-// topLevelKeys returns the keys of a document; none if it is not valid YAML.
-func topLevelKeys(content []byte) (keys []string) {
-	switch body, _ := conf.Tree(content); x := body.(type) {
-	case *ast.MappingNode:
-		for _, kv := range x.Values {
-			keys = append(keys, kv.Key.GetToken().Value)
-		}
-	case *ast.MappingValueNode:
-		keys = append(keys, x.Key.GetToken().Value)
+func parseSmallFile(kind, name string, content []byte) error {
+	if len(content) > plaintext.MaxFile {
+		return &plaintext.LimitError{Name: name, Limit: plaintext.MaxFile}
 	}
-	return keys
+	switch kind {
+	case kubernetesFile:
+		_, err := kubesettings.Parse(name, content)
+		return err
+	case htpasswdFile:
+		if _, err := passwords.Parse(content); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		return nil
+	}
+	text, _ := plaintext.Decode(content) // ParseUsers reports the lines that are not UTF-8
+	_, invalid := access.ParseUsers(name, string(text), false)
+	var errs []error
+	for _, err := range invalid[:min(len(invalid), conf.MaxErrors)] {
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }

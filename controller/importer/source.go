@@ -23,12 +23,9 @@ type Source struct {
 
 // ReadSource reads a text file with any line ends, in UTF-8, UTF-16 or an 8-bit character set.
 func ReadSource(r io.Reader, name string) (*Source, error) {
-	b, err := io.ReadAll(io.LimitReader(r, MaxFile+1))
+	b, err := plaintext.ReadAll(r, name, MaxFile)
 	if err != nil {
 		return nil, err
-	}
-	if len(b) > MaxFile {
-		return nil, fmt.Errorf("%s: exceeds the limit of %d MiB", name, MaxFile>>20)
 	}
 	s := &Source{Name: name}
 	text, err := plaintext.Decode(b)

@@ -131,6 +131,7 @@ func (o *order) register(ctx context.Context, key *ecdsa.PrivateKey, verify bool
 		if err != nil {
 			return nil, err
 		}
+		b, _ = plaintext.Decode(b) // other bytes are not base64url either
 		key, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(strings.TrimSpace(string(b)), "="))
 		if err != nil {
 			return nil, fmt.Errorf("%s is not valid base64url: %w", o.from.KeyFile, err)

@@ -42,7 +42,8 @@ func (x *routeIndex) candidates(r *Route) (out []int) {
 	return slices.Compact(out)
 }
 
-// nameKeys returns the names in reverse, so that the key of a wildcard is a prefix of the keys that it covers. kind separates the conditions.
+// nameKeys returns the names in reverse, so that the key of a wildcard is a prefix of the keys that it covers.
+// kind separates hosts from server names.
 func nameKeys(kind byte, names []Host) []string {
 	keys := make([]string, max(len(names), 1))
 	for i, h := range names {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/realserver"
 )
 
@@ -137,7 +138,7 @@ func (s *Set) provideKey(h *Host, neighbour *existingNode) (string, error) {
 	if !filepath.IsLocal(name) {
 		name = filepath.Base(name)
 	}
-	key, err := os.ReadFile(filepath.Join(s.root, s.director.dir, name))
+	key, err := plaintext.ReadFile(filepath.Join(s.root, s.director.dir, name), plaintext.MaxFile)
 	if err != nil {
 		return "", fmt.Errorf("a new host needs the key of the cluster: %w; copy it there from a director", err)
 	}

@@ -10,8 +10,10 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/realserver"
 )
 
@@ -67,7 +69,7 @@ func ReadSet(root string) (*Set, error) {
 
 func (s *Set) readNode(dir, file string) error {
 	path := filepath.Join(s.root, dir, file)
-	content, err := os.ReadFile(path)
+	content, err := plaintext.ReadFile(path, conf.MaxFileSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -115,7 +117,7 @@ func (n *existingNode) parse(path string) error {
 
 // readSite collects the VIPs and pools of a specification. It may be kept elsewhere, so it is optional.
 func (s *Set) readSite(dir string) {
-	content, err := os.ReadFile(filepath.Join(s.root, dir, "site.yaml"))
+	content, err := plaintext.ReadFile(filepath.Join(s.root, dir, "site.yaml"), conf.MaxFileSize)
 	if err != nil {
 		return
 	}

@@ -75,7 +75,7 @@ func (r *Rules) unmark() {
 	if first, _ := r.r.Peek(2); string(first) != "\xff\xfe" && string(first) != "\xfe\xff" {
 		return
 	}
-	b, err := io.ReadAll(r.r)
+	b, err := plaintext.ReadAll(r.r, "the text in UTF-16", maxBufferedRules)
 	if err == nil {
 		b, err = plaintext.Decode(b)
 	}

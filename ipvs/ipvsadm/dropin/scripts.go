@@ -44,11 +44,14 @@ func RunSave(args []string, stdout, stderr io.Writer) int {
 	return Run(save, strings.NewReader(""), stdout, stderr)
 }
 
+// maxBufferedRules limits the bytes of rules that must be read as a whole; that is about four million rules.
+const maxBufferedRules = 256 << 20
+
 // RunRestore implements ipvsadm-restore: it deletes all services and creates the ones in its input, where
 // lines that start with # are ignored. It deletes nothing until it has read all rules. It ignores
 // its arguments.
 func RunRestore(_ []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	input, err := io.ReadAll(stdin)
+	input, err := plaintext.ReadAll(stdin, "standard input", maxBufferedRules)
 	if err != nil {
 		fmt.Fprintf(stderr, "failed to read rules: %v\n", err)
 		return statusFailed

@@ -19,7 +19,7 @@ func FuzzLoad(f *testing.F) {
 		switch c, err := Load(path); {
 		case err != nil && !strings.HasPrefix(err.Error(), path):
 			t.Errorf("the error does not name the file: %v", err)
-		case err == nil && (c.validate() != nil || !filepath.IsAbs(c.Kubeconfig) || !filepath.IsAbs(c.Director)):
+		case err == nil && (c.Source == "" || c.HealthPort > 65535 || !filepath.IsAbs(c.Kubeconfig) || !filepath.IsAbs(c.Director)):
 			t.Errorf("accepted %+v", c)
 		}
 	})

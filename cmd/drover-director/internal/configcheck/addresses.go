@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -14,8 +13,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/drover-lb/drover/arp"
+	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/dump"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 const (
@@ -60,7 +61,7 @@ func RejectUsedAddresses(ctx context.Context, old, next *spec.File, path string)
 	used := AddressesInUse(ctx, claims)
 	for _, c := range claims {
 		if who := used[c.Addr]; who != "" {
-			text, err := os.ReadFile(path)
+			text, err := plaintext.ReadFile(path, conf.MaxFileSize)
 			if err != nil {
 				return err
 			}

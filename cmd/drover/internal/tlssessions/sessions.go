@@ -10,10 +10,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 const (
@@ -35,7 +37,7 @@ type Visitor struct{ Address, Name, Header string }
 
 // ResumeSaved resumes the sessions in a file.
 func (v *Visitor) ResumeSaved(c *cli.Context, path string) error {
-	b, err := os.ReadFile(path)
+	b, err := plaintext.ReadArgument(path, conf.MaxFileSize)
 	if err != nil {
 		return cli.Exit(err, 2)
 	}
