@@ -65,6 +65,7 @@ var rules = []struct {
 	{"lab", []string{"lab", "conf", "ipvs", "controller/plan"}, "runs the programs, not their packages"},
 	{"internal", nil, "leaves"},
 	{"internal/access", []string{"internal/certfile", "internal/plaintext"}, "users, their files and the audit trail; independent of daemons"},
+	{"internal/kubesettings", []string{"conf"}, "a leaf: the file of drover-kubernetes"},
 	{"internal/program", []string{"internal/plaintext"}, "runs external programs, and reports their first line"},
 	{"internal/webdriver", []string{"internal/nettest"}, "controls a browser in tests"},
 	{"internal/gossip", []string{"cluster", "internal/version"}, "messages between nodes; independent of their processing"},
@@ -131,7 +132,8 @@ func TestImportsFollowTheLayout(t *testing.T) {
 			if !own || to == folder {
 				continue
 			}
-			ok := strings.HasPrefix(to, "internal/") && below(folder, "cmd") || to == "internal/wakeup" || to == "internal/secrets"
+			ok := strings.HasPrefix(to, "internal/") && below(folder, "cmd") ||
+				to == "internal/wakeup" || to == "internal/secrets" || to == "internal/prefixtree"
 			for _, may := range rules[best].may {
 				ok = ok || below(to, may) && (may != "ipvs" || to == "ipvs" || below(folder, "cmd"))
 			}
