@@ -13,6 +13,7 @@
 #   make faults     measure the effect of each fault of a director or real server in 20 rounds, compared with keepalived
 #   make bench      compare table changes with ipvsadm; measure the cost of health checks and clusters of 10, 100 and 1,000 agents; compare
 #                   the distributor with haproxy and nginx (only that: make bench-distributor)
+#   make bench-files  check that importers and parsers need at most 15 times the time and memory for a tenfold input
 #
 #   make soak       run all long tests, that is, the following targets
 #   make soak-fuzz  run each fuzz target for FUZZTIME
@@ -83,7 +84,7 @@ KERNEL_PKGS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xarg
 # The tests in files with this tag. The other tests of these packages need no kernel, and run in `make unit`.
 KERNEL_TESTS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xargs -r sed -n 's/^func \(\(Test\|Example\)[A-Za-z0-9_]*\).*/\1/p' | sort -u | paste -sd'|')
 
-.PHONY: all build drover-kubernetes demo test unit kernel-test lab-test bench bench-distributor faults soak page-test app-test lint vuln generate install uninstall packages packages-test image image-test ansible-test man kernel newest clean
+.PHONY: all build drover-kubernetes demo test unit kernel-test lab-test bench bench-distributor bench-files faults soak page-test app-test lint vuln generate install uninstall packages packages-test image image-test ansible-test man kernel newest clean
 
 all: build
 
@@ -135,7 +136,7 @@ test:
 	@$(GO) run ./internal/tools/testsummary build/logs/test.log $(MAKE) --no-print-directory unit kernel-test lab-test
 
 # These packages use a single goroutine, so the race detector has nothing to find.
-PURE := cmd/internal/keyref cluster/election controller/adapt controller/spec controller/spec/edit distributor/route
+PURE := bench/internal/growth cmd/internal/keyref cluster/election controller/adapt controller/spec controller/spec/edit distributor/route
 
 # Simulators and property tests run without the race detector, because they take many steps. The slowest package comes first. More packages
 # run in parallel than there are CPUs, because their tests often wait.
@@ -171,11 +172,14 @@ lab-test: newest
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
 
-bench: kernel bench-distributor
+bench: kernel bench-distributor bench-files
 	$(call need,ipvsadm=ipvsadm keepalived=keepalived)
 	$(GO) build -o $(BUILD)/bench ./bench
 	$(BUILD)/bench --programs $(BUILD) --out $(BUILD)/bench.json
 	DROVER_SCALE="$(AGENTS)" DROVER_SCALE_OUT=$(BUILD)/scale.json $(GO) test -tags bench -count=1 -run TestScale -timeout 30m ./cmd/drover-director
+
+bench-files:
+	$(GO) test -count=1 -v -run TestGrowth ./bench/internal/growth -args -growth
 
 bench-distributor: build
 	$(call need,haproxy=haproxy nginx=nginx-light h2load=nghttp2-client)
@@ -242,6 +246,7 @@ soak-distributor: soak-tools
 soak-import: soak-tools
 	$(call need,$(NGINX_STREAM))
 	$(GO) test -count=1 -timeout 60m ./internal/importer/comparison -args -configurations 1000
+	$(MAKE) bench-files
 
 KUBE := $(BUILD)/kubernetes/bin
 
