@@ -34,7 +34,7 @@ var tickleDelays = []time.Duration{0, 600 * time.Millisecond, 1500 * time.Millis
 // floating ends the TCP connections that a VIP leaves behind when it moves to another host, except those of its services. Neither end would
 // notice while it only waits: a database would keep its locks, and its client would wait forever.
 //
-// The old holder closes its sockets and prompts their clients, which then get a reset from the new holder. The new holder prompts the clients
+// The old holder closes its sockets and prompts their clients, which then get a reset from the new holder. The new holder closes the clients
 // on its own host. An address that lapses and returns keeps its connections, because no other holder has been seen.
 type floating struct {
 	events  events
@@ -53,9 +53,9 @@ type floating struct {
 
 // move is the last change of the holder of a VIP.
 type move struct {
-	to    holderKind
-	since time.Time
-	done  bool // its connections have been ended
+	from, to holderKind
+	since    time.Time
+	done     bool // its connections have been ended
 }
 
 type holderKind int
@@ -130,7 +130,7 @@ func (f *floating) hasConnections(vips map[netip.Addr]bool) bool {
 func (f *floating) step(ctx context.Context) (open map[netip.Addr]bool) {
 	file, now := f.served(), time.Now()
 	f.followHolders(ctx, file, now)
-	open, moved := make(map[netip.Addr]bool), make(map[netip.Addr]holderKind)
+	open, moved := make(map[netip.Addr]bool), make(map[netip.Addr]move)
 	local := sync.OnceValues(hostAddresses)
 	for a, m := range f.moves {
 		switch {
@@ -140,9 +140,9 @@ func (f *floating) step(ctx context.Context) (open map[netip.Addr]bool) {
 		default:
 			here, err := local()
 			if err == nil && here[a] == (m.to == thisHost) {
-				moved[a] = m.to
+				moved[a] = m
 			}
-			m.done = moved[a] != noHolder || now.Sub(m.since) > maxMove
+			m.done = moved[a].to != noHolder || now.Sub(m.since) > maxMove
 			f.moves[a] = m
 			if !m.done {
 				open[a] = true
@@ -186,8 +186,9 @@ func (f *floating) followHolders(ctx context.Context, file *spec.File, now time.
 				to = otherHost
 			}
 		}
-		if to != m.to {
-			m = move{to: to, since: now}
+		contested := to == thisHost && claimed[a] && now.Sub(m.since) > maxMove // a split brain, or this process was suspended
+		if to != m.to || contested {
+			m = move{from: m.to, to: to, since: now}
 		}
 		moves[a] = m
 		all = append(all, arp.Claim{Interface: cmp.Or(v.Interface, file.Director.Interface), Addr: a})
@@ -196,33 +197,53 @@ func (f *floating) followHolders(ctx context.Context, file *spec.File, now time.
 	f.watcher.Set(slices.DeleteFunc(slices.Clone(all), func(c arp.Claim) bool { return moves[c.Addr].to == otherHost }), all)
 }
 
-// end closes the sockets at VIPs that another host has, and schedules the prompts of their clients and of this host's own clients of the
-// VIPs that it has got.
-func (f *floating) end(services *spec.Spec, moved map[netip.Addr]holderKind, now time.Time) {
-	var flows []tcpsockets.Flow
-	left, err := tcpsockets.List(func(s *tcpsockets.Socket) bool {
-		if moved[s.Peer.Addr()] == thisHost && !balanced(services, s.Peer) {
-			flows = append(flows, tcpsockets.Flow{From: s.Peer, To: s.Local})
+// end closes the sockets that moves have left behind, and schedules the prompts.
+func (f *floating) end(services *spec.Spec, moved map[netip.Addr]move, now time.Time) {
+	floats := func(at netip.AddrPort) bool { return moved[at.Addr()].to != noHolder && !balanced(services, at) }
+	list, err := tcpsockets.List(func(s *tcpsockets.Socket) bool { return floats(s.Local) || floats(s.Peer) })
+	dead, flows := leftBehind(list, func(at netip.AddrPort) move {
+		if !floats(at) {
+			return move{}
 		}
-		return moved[s.Local.Addr()] == otherHost && !balanced(services, s.Local)
+		return moved[at.Addr()]
 	})
-	if len(left) > 0 {
-		err = tcpsockets.Abort(left)
+	if len(dead) > 0 {
+		err = tcpsockets.Abort(dead)
 	}
 	switch {
 	case err != nil:
 		f.events.add(slog.LevelWarn, "role", "connections to VIPs that have moved may stay open on this host: %v", err)
-	case len(left) > 0:
-		f.events.add(slog.LevelInfo, "role", "closed the connections to VIPs that have moved to another host: %d", len(left))
-	}
-	for i := range left {
-		flows = append(flows, tcpsockets.Flow{From: left[i].Local, To: left[i].Peer})
+	case len(dead) > 0:
+		f.events.add(slog.LevelInfo, "role", "closed the connections to VIPs that have moved: %d", len(dead))
 	}
 	for _, d := range tickleDelays {
 		if len(flows) > 0 {
 			f.tickles = append(f.tickles, tickle{now.Add(d), flows})
 		}
 	}
+}
+
+// leftBehind returns the sockets in list that can no longer work, and the prompts that make the others, or their peers, find out whether
+// they do. moveOf returns the move that affects an end of a connection, or the zero value.
+func leftBehind(list []tcpsockets.Socket, moveOf func(netip.AddrPort) move) (dead []tcpsockets.Socket, flows []tcpsockets.Flow) {
+	here := make(map[tcpsockets.Flow]bool, len(list))
+	for i := range list {
+		here[tcpsockets.Flow{From: list[i].Local, To: list[i].Peer}] = true
+	}
+	for _, s := range list {
+		out, in := tcpsockets.Flow{From: s.Local, To: s.Peer}, tcpsockets.Flow{From: s.Peer, To: s.Local}
+		switch local, peer := moveOf(s.Local), moveOf(s.Peer); {
+		case local.to == otherHost:
+			dead, flows = append(dead, s), append(flows, out)
+		case here[in]: // both ends are on this host
+		case peer.to == thisHost && peer.from == otherHost && s.Local.Addr() != s.Peer.Addr():
+			// A client of the last holder. A prompt is not sufficient, because an IPv6 socket keeps its route to that host.
+			dead, flows = append(dead, s), append(flows, in)
+		case local.to == thisHost || peer.to == thisHost: // another holder may have reset the other end in the meantime
+			flows = append(flows, in)
+		}
+	}
+	return dead, flows
 }
 
 // sendTickles prompts the clients that are due. Only a failure of the last attempt is reported.
@@ -240,10 +261,14 @@ func (f *floating) sendTickles(now time.Time) {
 	}
 }
 
-// balanced reports whether a TCP service has an address and port. Its connections survive a move.
+// balanced reports whether a TCP service has an address and port, or may have it through the user's own mark. Its connections survive a
+// move.
 func balanced(s *spec.Spec, at netip.AddrPort) bool {
 	for i := range s.Services {
 		x := &s.Services[i]
+		if !x.VIP().IsValid() && x.Family == ipvs.FamilyOf(at.Addr()) {
+			return true
+		}
 		if x.VIP() != at.Addr() || x.Transport() != ipvs.TCP {
 			continue
 		}
