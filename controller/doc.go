@@ -76,8 +76,10 @@
 // address is added: while the setting is 1 and the backup runs, IPVS forwards nothing.
 //
 // A standby has backup_only=1. On a host that is both director and real server, its table would otherwise forward the packets that the active
-// director sends to the real server. With two groups on two such hosts, each active for one of them, both must forward, and packets of
-// connections that both tables know can loop. Run the real servers on separate hosts in this case.
+// director sends to the real server. The setting applies to all groups and needs the backup daemon. With several groups, or without
+// synchronisation, such a host therefore restricts the services of its standby groups to its own real server (type localOnly). A role change
+// writes these weights itself, unless a reconciliation is using the table. In that case a released group stays blocked until the next one,
+// and a takeover waits for it only if clients would reach a wrong server.
 //
 // Package handover implements this, and preserves connections in other ways when a group moves to another director.
 //
