@@ -22,6 +22,8 @@ func (c *converter) servers(n *Node, s *spec.Service, forward ipvs.Destination) 
 	var without []*Node // inhibit_on_failure
 	var checks [][]spec.Check
 	seen := map[ipvs.DestKey]bool{}
+	// Each check searches the settings of the virtual server, so these are separated from its real servers.
+	settings := &Node{Block: slices.DeleteFunc(slices.Clone(n.Block), func(r *Node) bool { return r.Words[0] == "real_server" })}
 	for _, r := range n.Block {
 		if r.Words[0] != "real_server" {
 			continue
@@ -40,7 +42,7 @@ func (c *converter) servers(n *Node, s *spec.Service, forward ipvs.Destination) 
 			without = append(without, r)
 		}
 		s.RealServers = append(s.RealServers, d)
-		own := c.checks(r, n, &d)
+		own := c.checks(r, settings, &d)
 		for i := range own {
 			if s.Port != 0 && own[i].Port == d.Port {
 				own[i].Port = 0 // the port of the real server

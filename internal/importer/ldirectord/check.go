@@ -21,6 +21,9 @@ var ports = map[uint16]string{
 
 // checks returns the check for all real servers. If they differ, the first one applies.
 func (s *section) checks(svc *service) []spec.Check {
+	settings := *s // the check of each real server searches them, so they are separated from the real servers
+	settings.own = slices.DeleteFunc(slices.Clone(s.own), func(l *line) bool { return l.key == "real" || l.key == "real6" })
+	s = &settings
 	kind, word := s.kind(svc)
 	if kind == "off" {
 		for i := range svc.RealServers {
