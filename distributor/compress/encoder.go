@@ -1,6 +1,7 @@
 package compress
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"io"
@@ -44,15 +45,19 @@ var (
 type Pool struct {
 	// Level is 0 for the fastest compression, 1 for the default of the algorithm, or 2 for the best. It must not change after the first use.
 	Level int
+	// Limit lowers the number of encoders that are in use, or kept for reuse. 0: the defaults apply.
+	Limit int
 
 	gzip, zstd []writer // idle
 	active     int
 }
 
+func (p *Pool) limit(most int) int { return min(most, cmp.Or(p.Limit, most)) }
+
 // Encoder returns an encoder that writes to w. If the response is long-lived, such as an event stream, or maxActive encoders are in use, it
 // returns an encoder that needs little memory and compresses less. zstd has no such encoder; then Encoder returns nil.
 func (p *Pool) Encoder(coding string, w io.Writer, long bool) Encoder {
-	switch small := long || p.active >= maxActive; {
+	switch small := long || p.active >= p.limit(maxActive); {
 	case small && coding == "zstd":
 		return nil
 	case small:
@@ -100,7 +105,7 @@ func (p *Pool) Release(e Encoder) {
 		idle = &p.zstd
 	}
 	p.active--
-	if w := e.(writer); len(*idle) < maxIdle {
+	if w := e.(writer); len(*idle) < p.limit(maxIdle) {
 		w.Reset(nil)
 		*idle = append(*idle, w)
 	}

@@ -1,6 +1,9 @@
 package loop
 
-import "math/bits"
+import (
+	"math/bits"
+	"sync/atomic"
+)
 
 // Sizes of buffers: powers of two from 512 bytes on. Those above 1 MiB are not reused.
 const (
@@ -14,6 +17,54 @@ type buffers struct {
 	free   [classes][][]byte
 	unused int // bytes in free
 	lent   int // bytes
+
+	shared    *Memory // nil: the loop has defaultLimit for itself
+	published int     // the part of lent that shared counts
+}
+
+// Memory is a budget for the buffers of several loops. They read less at once as it fills up; their user must enforce it.
+type Memory struct {
+	limit, keepFree int
+	used            atomic.Int64
+}
+
+const (
+	defaultLimit = 256 << 20
+	// publishStep is by how much the buffers of a loop change before other loops see it. Small requests thus share no cache line.
+	publishStep = 256 << 10
+)
+
+// NewMemory returns a budget of limit bytes for a number of loops.
+func NewMemory(limit, loops int) *Memory {
+	return &Memory{limit: limit, keepFree: min(keepFree, limit/4/loops)}
+}
+
+// Share makes the loop's buffers count against m. Call it before Run.
+func (l *Loop) Share(m *Memory) { l.pool.shared = m }
+
+// count adds n to the lent bytes.
+func (p *buffers) count(n int) {
+	p.lent += n
+	if change := p.lent - p.published; (change >= publishStep || change <= -publishStep) && p.shared != nil {
+		p.shared.used.Add(int64(change))
+		p.published = p.lent
+	}
+}
+
+func (p *buffers) maxUnused() int {
+	if p.shared == nil {
+		return keepFree
+	}
+	return p.shared.keepFree
+}
+
+// Usage returns the size of the buffers of all loops that share a budget with this one, and that budget, in bytes.
+func (l *Loop) Usage() (used, limit int) {
+	p := &l.pool
+	if p.shared == nil {
+		return p.lent, defaultLimit
+	}
+	return int(p.shared.used.Load()) + p.lent - p.published, p.shared.limit
 }
 
 func classOf(size int) int { return bits.Len(uint(max(size, 1)-1) / smallest) }
@@ -22,7 +73,7 @@ func classOf(size int) int { return bits.Len(uint(max(size, 1)-1) / smallest) }
 func (p *buffers) get(size int) []byte {
 	c := classOf(size)
 	size = smallest << c
-	p.lent += size
+	p.count(size)
 	if c >= classes || len(p.free[c]) == 0 {
 		return make([]byte, 0, size)
 	}
@@ -43,7 +94,7 @@ func (p *buffers) put(b []byte) {
 	if cap(b) == 0 {
 		return
 	}
-	p.lent -= cap(b)
+	p.count(-cap(b))
 	c := classOf(cap(b))
 	if c >= classes || cap(b) != smallest<<c {
 		return
@@ -51,7 +102,7 @@ func (p *buffers) put(b []byte) {
 	p.free[c] = append(p.free[c], b[:0])
 	p.unused += cap(b)
 	// Make room in the other classes first, so that the remains of a burst do not displace the size that is needed now.
-	for other := (c + 1) % classes; p.unused > keepFree; {
+	for other := (c + 1) % classes; p.unused > p.maxUnused(); {
 		if len(p.free[other]) == 0 {
 			other = (other + 1) % classes
 			continue
@@ -70,11 +121,11 @@ func (p *buffers) add(to, b []byte) []byte {
 	return append(to, b...)
 }
 
-// crowded is the total size of pending data above which each connection may buffer less.
-const crowded = 64 << 20
-
-// Crowded reports whether so much data is pending in total that each connection may buffer only a little.
-func (l *Loop) Crowded() bool { return l.pool.lent >= crowded }
+// Crowded reports whether a quarter of the budget is in use, so that each connection may buffer only a little.
+func (l *Loop) Crowded() bool {
+	used, limit := l.Usage()
+	return used >= limit/4
+}
 
 // Buffered returns the size in bytes of all buffers that are in use.
 func (l *Loop) Buffered() int { return l.pool.lent }

@@ -371,10 +371,10 @@ func (c *Conn) read() {
 // readSize returns how much to read at once. It is less if much data is pending for slow readers, so that there is enough memory for all of
 // them.
 func (l *Loop) readSize() int {
-	switch {
-	case l.pool.lent < crowded:
+	switch used, limit := l.Usage(); {
+	case used < limit/4:
 		return usualRead
-	case l.pool.lent < 4*crowded:
+	case used < limit:
 		return 16 << 10
 	}
 	return 4 << 10

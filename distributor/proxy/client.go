@@ -26,10 +26,11 @@ type client struct {
 	certificate *clientcert.Identity
 	expires     time.Duration // when the certificate does; 0: there is none
 
-	counted   *listener // whose connection limit the connection counts against; may be nil
-	limit     int       // that applied when the connection was counted; 0: none
-	overLimit bool      // the client has too many connections
-	private   []*server // connections that servers have tied to this one
+	counted     *listener // whose connection limit the connection counts against; may be nil
+	limit       int       // that applied when the connection was counted; 0: none
+	largeHeader bool      // see admitLargeHeader
+	overLimit   bool      // the client has too many connections
+	private     []*server // connections that servers have tied to this one
 }
 
 func (w *worker) newClient(ln *listener, from netip.AddrPort) *client {
@@ -51,6 +52,7 @@ func (c *client) watchClose() { c.OnClose(c.closed) }
 
 func (c *client) closed() {
 	c.uncount()
+	c.headerEnded()
 	for _, srv := range c.private {
 		srv.retire()
 	}

@@ -115,7 +115,7 @@ func (x *exchange) selectEncoder(r *message.Response) bool {
 		return c.coding != ""
 	}
 	pool := &shared.pools[c.rules.Level]
-	pool.Level = c.rules.Level
+	pool.Level, pool.Limit = c.rules.Level, x.client.w.memory.encoders
 	if x.collectsBody(r) {
 		x.encoding, x.trip.endsAtLength = &encoding{x: x, whole: true}, false
 		return true

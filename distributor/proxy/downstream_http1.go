@@ -158,7 +158,7 @@ func (d *http1Downstream) readHeader(b []byte) int {
 	case err != http1.ErrIncomplete:
 		d.reject(err.(*http1.Error))
 		return len(b)
-	case len(b) > typicalHead && d.w.Crowded():
+	case len(b) > typicalHead && !d.admitLargeHeader():
 		d.reject(errCrowded)
 		return len(b)
 	}
@@ -187,6 +187,7 @@ func (d *http1Downstream) begin(r *http1.Request) {
 	if d.halfClosed {
 		d.Expire(probeInterval)
 	}
+	d.headerEnded()
 	d.served, d.phase = true, responding
 	if r.Framing != http1.NoBody {
 		d.phase = receiving

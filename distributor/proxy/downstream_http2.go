@@ -22,7 +22,7 @@ type http2Session struct {
 const (
 	maxPendingToClient, maxPendingCrowded = 512 << 10, 64 << 10 // in the socket's buffer; then its frames are no longer read
 	maxHeld, maxHeldCrowded               = 16 << 20, 1 << 20   // in the buffers of its streams; then new streams are refused
-	maxIncompleteCrowded                  = 17 << 10            // of a header block: more than one frame
+	maxIncompleteCrowded                  = 64 << 10            // of a header block
 )
 
 // speakHTTP2 changes the connection to HTTP/2.
@@ -233,9 +233,6 @@ func (h *http2Session) buffered() int {
 	h.eachStream(func(s *http2Downstream) { n += s.exchange.buffered() })
 	return n
 }
-
-// Abort implements [memoryHolder].
-func (h *http2Session) Abort() { h.conn.Abort() }
 
 // http2Downstream is the stream of one request. It outlives its exchange until the client has taken the whole response.
 type http2Downstream struct {

@@ -80,7 +80,7 @@ func (d *tcpDownstream) consume(b []byte) []byte {
 		if !d.routeWithoutTLS(b) {
 			d.refuse(stats.BadRequest)
 		}
-	case len(b) >= maxHello || len(b) > typicalHead && d.w.Crowded():
+	case len(b) >= maxHello || len(b) > typicalHead && !d.admitLargeHeader():
 		d.refuse(stats.TooLarge)
 	default:
 		return b
@@ -126,6 +126,7 @@ func (d *tcpDownstream) routeWithoutTLS(early []byte) bool {
 func (d *tcpDownstream) forward(route int, early []byte) {
 	w, site := d.w, d.listener.site
 	d.routed = true
+	d.headerEnded()
 	d.Pause() // further data is for the server
 	d.Expire(0)
 	d.startRecord()

@@ -1,37 +1,78 @@
 package proxy
 
 import (
+	"math"
+	"net/netip"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/distributor/internal/memlimit"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
-// Limits for the buffers of an event loop. Each connection is limited by itself, and more tightly from [loop.Loop.Crowded] on, but an
-// HTTP/2 client can fill the window of every stream.
 const (
-	maxBuffered = 256 << 20
-	// Above maxBuffered, the connections that hold most are closed until shedTo is reached, but none with up to fairBuffer.
-	shedTo     = maxBuffered * 3 / 4
-	fairBuffer = 128 << 10
-	// shedInterval is the pause after a search that has found too little to close.
+	// maxBufferedPerLoop limits the budget for buffers on hosts with much memory.
+	maxBufferedPerLoop = 256 << 20
+	// fairBuffer is how much a client may hold in any case.
+	fairBuffer = 32 << 10
+	// While the heap is too large, each connection counts as connectionCost in addition to its buffers, and clients may hold fairHeap.
+	connectionCost, fairHeap = 16 << 10, 1 << 20
+	encoderSize              = 1536 << 10
+	// shedInterval is the pause after a search that has found too little to close, and the interval at which the heap is measured.
 	shedInterval = 100 * time.Millisecond
 )
 
-// memoryHolder is the handler of a client connection that can hold much memory.
-type memoryHolder interface {
-	loop.Handler
-	// buffered returns the number of bytes that the loop holds for the client and its requests.
-	buffered() int
-	Abort()
+// availableMemory returns how many bytes the process may use. It sets Go's limit to three quarters of that, unless GOMEMLIMIT is set; then
+// the result is derived from that limit.
+var availableMemory = sync.OnceValue(func() int {
+	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
+		return int(min(limit, math.MaxInt/2) / 3 * 4)
+	}
+	total := int(min(memlimit.Of(os.DirFS("/")), math.MaxInt/2))
+	if total == 0 {
+		return math.MaxInt / 2
+	}
+	debug.SetMemoryLimit(int64(total / 4 * 3))
+	return total
+})
+
+// memory is the budget that all loops share.
+type memory struct {
+	buffers  *loop.Memory
+	maxHeap  int // live bytes, including the buffers
+	encoders int // for each loop and level of compression
+	workers  []*worker
+	shedding atomic.Bool
 }
 
-// turnEnded enforces the limit for buffers, recycles the exchanges that have ended, and updates the gauges.
+func newMemory(available, loops int) *memory {
+	buffers := min(available/4, maxBufferedPerLoop*loops)
+	return &memory{buffers: loop.NewMemory(buffers, loops), maxHeap: available / 8 * 5, encoders: max(available/16/loops/encoderSize, 1)}
+}
+
+// memoryHolder is the handler of a client connection.
+type memoryHolder interface {
+	downstreamHandler
+	// buffered returns the number of bytes that the loop holds for the client and its requests.
+	buffered() int
+	// evict ends the connection, and frees its memory.
+	evict()
+}
+
+// turnEnded enforces the budget, recycles the exchanges that have ended, and updates the gauges.
 func (w *worker) turnEnded() {
 	w.compressor.spent = 0
-	if w.Buffered() > maxBuffered && w.Now() >= w.nextShed {
-		w.shed(shedTo)
+	if used, limit := w.Usage(); used > limit {
+		w.shed(limit / 4 * 3)
+	} else if w.Now() >= w.nextHeapCheck {
+		w.checkHeap()
 	}
 	w.http1Exchanges.turnEnded()
 	w.http2Exchanges.turnEnded()
@@ -41,31 +82,169 @@ func (w *worker) turnEnded() {
 	w.counts.Buffered.Set(w.Buffered())
 }
 
-// shed closes the connections with the most buffered data until the loop holds at most target bytes.
+// shed starts to close connections until the buffers of all loops have at most target bytes.
 func (w *worker) shed(target int) {
-	type candidate struct {
-		memoryHolder
-		size int
+	if m := w.memory; m.shedding.CompareAndSwap(false, true) {
+		used, _ := w.Usage()
+		go func() {
+			defer m.shedding.Store(false)
+			if !m.free(used-target, 0, fairBuffer) {
+				time.Sleep(shedInterval)
+			}
+		}()
 	}
-	var all []candidate
-	w.Each(func(h loop.Handler) {
-		if holder, ok := h.(memoryHolder); ok {
-			if n := holder.buffered(); n > fairBuffer {
-				all = append(all, candidate{holder, n})
+}
+
+// checkHeap starts to close connections if the heap is too large. That covers what is not in buffers, such as the state of TLS.
+func (w *worker) checkHeap() {
+	w.nextHeapCheck = w.Now() + shedInterval
+	w.heap[0].Name = "/gc/heap/live:bytes"
+	metrics.Read(w.heap[:])
+	m, live := w.memory, int(w.heap[0].Value.Uint64())
+	if live > m.maxHeap && m.shedding.CompareAndSwap(false, true) {
+		go func() {
+			defer m.shedding.Store(false)
+			if m.free(live-m.maxHeap/8*7, connectionCost, fairHeap) {
+				runtime.GC() // renews the measurement
+			} else {
+				time.Sleep(shedInterval)
+			}
+		}()
+	}
+}
+
+// holding is the memory of one connection.
+type holding struct {
+	w      *worker
+	holder memoryHolder
+	client netip.Addr
+	size   int
+	rank   int // what the client holds after its larger connections were closed
+}
+
+// free repeatedly closes the largest connection of the client that holds the most, until the excess is gone or no client holds more than
+// fair. Each connection counts as overhead in addition to its buffers. free reports whether it has closed any. It must not run on a loop.
+func (m *memory) free(excess, overhead, fair int) bool {
+	var all []holding
+	m.onEachLoop(func(w *worker) {
+		w.Each(func(h loop.Handler) {
+			if holder, ok := h.(memoryHolder); ok {
+				if n := holder.buffered() + overhead; n > 0 {
+					all = append(all, holding{w: w, holder: holder, client: networkOf(holder.downstreamClient().from.Addr()), size: n})
+				}
+			}
+		})
+	})
+	slices.SortFunc(all, func(a, b holding) int { return a.size - b.size })
+	totals := map[netip.Addr]int{}
+	for i := range all {
+		totals[all[i].client] += all[i].size
+		all[i].rank = totals[all[i].client]
+	}
+	slices.SortFunc(all, func(a, b holding) int { return b.rank - a.rank })
+	victims := map[*worker]map[memoryHolder]bool{}
+	for _, h := range all {
+		if excess <= 0 || h.rank <= fair {
+			break
+		}
+		if victims[h.w] == nil {
+			victims[h.w] = map[memoryHolder]bool{}
+		}
+		victims[h.w][h.holder] = true
+		excess -= h.size
+	}
+	m.onEachLoop(func(w *worker) { w.evict(victims[w]) })
+	return len(victims) > 0
+}
+
+// onEachLoop runs f on one loop after the other. It skips those that have ended.
+func (m *memory) onEachLoop(f func(*worker)) {
+	for _, w := range m.workers {
+		done := make(chan struct{})
+		if w.Do(func() { defer close(done); f(w) }) {
+			select {
+			case <-done:
+			case <-w.ended:
 			}
 		}
-	})
-	slices.SortFunc(all, func(a, b candidate) int { return b.size - a.size })
-	for _, c := range all {
-		if w.Buffered() <= target {
-			return
-		}
-		w.logRarely("the buffers of an event loop are full; closing the connections that hold most")
-		w.counts.Refuse(stats.MemoryLimit)
-		c.Abort()
-		c.Lost(nil)
 	}
-	if w.Buffered() > target {
-		w.nextShed = w.Now() + shedInterval
+}
+
+// evict closes those of the connections that still have the same handler.
+func (w *worker) evict(victims map[memoryHolder]bool) {
+	w.Each(func(h loop.Handler) {
+		if holder, ok := h.(memoryHolder); ok && victims[holder] {
+			w.logRarely("memory is short; closing connections of the clients that hold the most", "client", holder.downstreamClient().from.Addr())
+			holder.evict()
+		}
+	})
+}
+
+// evict implements [memoryHolder]. An upload gets a response.
+func (d *http1Downstream) evict() {
+	if x := d.current; x != nil && x.bodyWait != nil {
+		x.refuseBuffering()
+		return
+	}
+	d.w.counts.Refuse(stats.MemoryLimit)
+	d.Abort()
+	d.Lost(nil)
+}
+
+// evict implements [memoryHolder].
+func (h *http2Session) evict() {
+	h.w.counts.Refuse(stats.MemoryLimit)
+	h.conn.Abort()
+	h.Lost(nil)
+}
+
+// buffered implements [memoryHolder].
+func (d *tlsDownstream) buffered() int { return d.Pending() + cap(d.input.held) }
+
+// evict implements [memoryHolder].
+func (d *tlsDownstream) evict() {
+	d.w.counts.Refuse(stats.MemoryLimit)
+	d.Abort()
+	d.Lost(nil)
+}
+
+// buffered implements [memoryHolder].
+func (d *tcpDownstream) buffered() int { return cap(d.input.held) + cap(d.early) }
+
+// evict implements [memoryHolder].
+func (d *tcpDownstream) evict() {
+	d.w.counts.Refuse(stats.MemoryLimit)
+	d.Abort()
+	d.Lost(nil)
+}
+
+// buffered implements [memoryHolder].
+func (s *side) buffered() int { return s.conn.Pending() }
+
+// evict implements [memoryHolder].
+func (s *side) evict() {
+	s.attempt.client.w.counts.Refuse(stats.MemoryLimit)
+	s.abort()
+}
+
+// maxLargeHeaders is how many incomplete headers above typicalHead a client may have while memory is short.
+const maxLargeHeaders = 8
+
+// admitLargeHeader counts an incomplete header or ClientHello above typicalHead, and reports whether the client may continue it.
+func (c *client) admitLargeHeader() bool {
+	n := 0
+	if !c.largeHeader {
+		c.largeHeader, n = true, 1
+		c.watchClose()
+	}
+	n = c.w.largeHeaders.change(netip.AddrPort{}, c.from.Addr(), n)
+	return n <= maxLargeHeaders || !c.w.Crowded() || within(c.listener.config().ForwardedFrom, c.from.Addr())
+}
+
+// headerEnded undoes admitLargeHeader.
+func (c *client) headerEnded() {
+	if c.largeHeader {
+		c.largeHeader = false
+		c.w.largeHeaders.change(netip.AddrPort{}, c.from.Addr(), -1)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 var (
 	errSlowHeader = &http1.Error{Status: 408, Reason: "timeout while receiving the request header"}
-	errCrowded    = &http1.Error{Status: 431, Reason: "the header is too large while there are many incomplete requests"}
+	errCrowded    = &http1.Error{Status: 431, Reason: "the header is too large while the client has many incomplete requests"}
 	errLargeBody  = &http1.Error{Status: 413, Reason: "the request body is too large"}
 )
 

@@ -68,15 +68,19 @@ func Adopt(f *config.File, fds []int, log *slog.Logger) (*Proxy, error) {
 		p.engine = config.EngineUring
 	}
 	host, checker, connections := &resources{log: log}, passwords.NewChecker(), new(connectionCounts)
+	budget, largeHeaders := newMemory(availableMemory(), threads), new(connectionCounts)
 	for i := range threads {
 		l, err := loop.New(i, uring, log)
 		if err != nil {
 			return nil, err
 		}
 		w := &worker{Loop: l, log: log, host: host, checker: checker, connections: connections, listeners: map[netip.AddrPort]*listener{}}
+		w.memory, w.largeHeaders, w.ended = budget, largeHeaders, make(chan struct{})
+		w.Share(budget.buffers)
 		w.use(p.site)
 		p.workers = append(p.workers, w)
 	}
+	budget.workers = p.workers
 	opened, err := p.listen(f, inherited)
 	if err != nil {
 		return nil, err
@@ -233,6 +237,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	var g errgroup.Group
 	for _, w := range p.workers {
 		g.Go(func() error {
+			defer close(w.ended)
 			err := w.Run()
 			if w.lines != nil { // the other loops may run for days
 				w.lines.Flush()

@@ -49,16 +49,20 @@ func (b *bodyWait) collected() {
 	x := b.suspension.x
 	w, body := x.client.w, &x.trip.body
 	b.active = w.Now()
-	switch {
+	switch used, limit := w.Usage(); {
 	case len(body.data) > maxBufferedBody:
 		x.reject(errLargeBody)
-	case len(body.data) > fairBuffer && w.Buffered() > maxBuffered/2:
-		x.refuseWith([]byte(retrySoon), http.StatusServiceUnavailable, stats.MemoryLimit, "too many request bodies are being buffered")
+	case used > limit/4*5 && len(body.data) > fairHeap: // bodies can grow faster than connections are closed
+		x.refuseBuffering()
 	case body.end:
 		w.StopTimer(&b.timer)
 		x.bodyWait = nil
 		b.suspension.resume(w, b)
 	}
+}
+
+func (x *exchange) refuseBuffering() {
+	x.refuseWith([]byte(retrySoon), http.StatusServiceUnavailable, stats.MemoryLimit, "too many request bodies are being buffered")
 }
 
 // Expired implements [loop.Expirer].

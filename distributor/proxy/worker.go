@@ -3,6 +3,7 @@ package proxy
 import (
 	"log/slog"
 	"net/netip"
+	"runtime/metrics"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/accesslog"
@@ -34,6 +35,12 @@ type worker struct {
 	retrying     *queue        // one of its waiters is about to try again after a shortage of resources
 	nextShed     time.Duration // see shed
 	loggedRarely time.Duration // see logRarely
+
+	memory        *memory           // shared by all event loops
+	largeHeaders  *connectionCounts // likewise; see admitLargeHeader
+	heap          [1]metrics.Sample
+	nextHeapCheck time.Duration
+	ended         chan struct{} // closed when the loop has ended
 
 	counts *stats.Loop
 	seen   *stats.Site       // counters for the current site
