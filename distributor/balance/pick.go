@@ -115,7 +115,7 @@ func (p *Pool) replace(now time.Duration, random uint64, failed []int) (int, Out
 func (p *Pool) least(u *usable, now time.Duration, random uint64, avoid int) int {
 	a, b := u.at(uint32(random)), u.at(uint32(random>>32))
 	wa, wb := int64(p.config.Servers[a].Weight), int64(p.config.Servers[b].Weight)
-	if a == avoid || b != avoid && p.servers[b].active.Load()*wa < p.servers[a].active.Load()*wb {
+	if a == avoid || b != avoid && p.servers[b].load()*wa < p.servers[a].load()*wb {
 		a, b = b, a
 	}
 	switch {

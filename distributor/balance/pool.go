@@ -78,7 +78,8 @@ type server struct {
 	sent, received atomic.Uint64 // bytes to and from the server
 	changed        atomic.Int64  // when checks or ejections last changed its state, in Unix nanoseconds
 	verified       atomic.Bool   // health checks have marked it up
-	_              [28]byte
+	elsewhere      atomic.Int64  // active requests of other processes
+	_              [16]byte
 }
 
 // New returns the state of a pool. Servers that old has with the same address keep their state; old may be nil. For requests that were
@@ -262,7 +263,7 @@ func (p *Pool) take(i int, now time.Duration) bool {
 // count counts a new request for a server, unless the server has reached its limit.
 func (p *Pool) count(i int) bool {
 	s, limit := p.servers[i], int64(p.config.Servers[i].MaxConnections)
-	if n := s.active.Add(1); limit > 0 && n > limit {
+	if n := s.active.Add(1); limit > 0 && n+s.elsewhere.Load() > limit {
 		s.active.Add(-1)
 		return false
 	}

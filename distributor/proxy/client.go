@@ -15,12 +15,13 @@ import (
 // client is a connection from a client, with the state that outlives its requests. Its handler depends on the protocol.
 type client struct {
 	loop.Conn
-	w        *worker
-	listener *listener
-	from     netip.AddrPort
-	protocol config.Protocol // of the listener when the client connected
-	proxied  bool            // a PROXY protocol header must come first
-	relay    *relay          // non-nil after that header
+	w         *worker
+	listener  *listener
+	from      netip.AddrPort
+	protocol  config.Protocol // of the listener when the client connected
+	proxied   bool            // a PROXY protocol header must come first
+	relayedTo *netip.AddrPort // local address of a connection that a replaced process relays; otherwise nil
+	relay     *relay          // non-nil after that header
 
 	secure      *hello // nil without TLS
 	certificate *clientcert.Identity

@@ -144,6 +144,9 @@ func (d *http1Downstream) readHeader(b []byte) int {
 	if d.phase == idle && string(b) == "\r\n" { // some clients send an empty line after a body (RFC 9112, section 2.2)
 		return len(b)
 	}
+	if d.w.successor.HandOver != nil && d.handOver(b) {
+		return len(b)
+	}
 	r, err := &d.w.parsedRequest, http1.ErrIncomplete
 	if d.input.headerEnded(b) {
 		err = r.Parse(b)
@@ -277,6 +280,10 @@ func (d *http1Downstream) sendHeader(r *message.Response) {
 	x.expects = x.expects && r.Status != http.StatusContinue
 	if r.Status >= 200 {
 		x.recipient.Last = x.recipient.Last || d.phase == receiving && !x.expectsRest() || w.draining || d.overLimit
+	}
+	if d.relayedTo != nil && r.Status >= 200 { // the replaced process can end when the client has reconnected
+		x.recipient.Last = true
+		r.Length = max(r.Length, message.Unknown) // chunks, because a Unix socket has no reset that could mark an incomplete body
 	}
 	w.scratch, x.writer = http1.AppendResponse(w.scratch[:0], r, &x.recipient)
 	d.Write(w.scratch[x.probed:])

@@ -111,7 +111,7 @@ func resetCodeOf(e *http2.Event) message.ResetCode {
 func (h *http2Session) open(e *http2.Event) {
 	w, c := h.w, h.client
 	h.awaited = false
-	if c.certificateExpired() {
+	if c.certificateExpired() || w.successor.Differs {
 		h.core.Reset(e.Stream, http2.RefusedStream)
 		h.dismiss()
 		return
@@ -212,6 +212,10 @@ func (h *http2Session) Expired() {
 
 // drain implements [drainer]. As with HTTP/1.1, an idle client can still send a request before it receives the notification.
 func (h *http2Session) drain() {
+	if h.w.successor.Differs {
+		h.dismiss()
+		return
+	}
 	if h.core.Streams() > 0 || !h.w.hurries {
 		h.announce()
 	}

@@ -251,7 +251,15 @@ func (p *Proxy) Run(ctx context.Context) error {
 
 // Retire stops accepting connections after another process has adopted the sockets. Open connections continue for up to the upgrade
 // timeout. Those with HTTP are closed after their next response, so that no request is lost.
-func (p *Proxy) Retire() { p.stop(p.current().file.Timeouts.Upgrade, (*worker).retireConnections) }
+func (p *Proxy) Retire() { p.RetireFor(Successor{}) }
+
+// RetireFor is like [Proxy.Retire], but leaves new requests on open connections to a successor.
+func (p *Proxy) RetireFor(next Successor) {
+	p.stop(p.current().file.Timeouts.Upgrade, func(w *worker) {
+		w.successor = next
+		w.retireConnections()
+	})
+}
 
 // stop closes the listeners, and ends the loops after their last connection or after limit.
 func (p *Proxy) stop(limit time.Duration, drain func(*worker)) {
@@ -277,7 +285,6 @@ func (w *worker) leaveListeners() {
 	for _, ln := range w.listeners {
 		w.Leave(ln.Listener)
 	}
-	w.listeners = nil
 }
 
 // Check validates the files that f names.

@@ -46,6 +46,9 @@ func (c *client) destination() netip.AddrPort {
 
 // local returns the address of this side of the connection.
 func (c *client) local() netip.AddrPort {
+	if c.relayedTo != nil {
+		return *c.relayedTo
+	}
 	if a := c.Local(); a.IsValid() && !c.Closed() {
 		return a
 	}

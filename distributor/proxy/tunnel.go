@@ -14,6 +14,7 @@ type tunnel struct {
 	owner   *tcpDownstream // nil after an upgrade
 	limit   time.Duration  // without data in either direction
 	joined  time.Duration
+	single  bool // it relays one request to another process, and ends with the response
 }
 
 // side handles one connection of a tunnel.
@@ -63,6 +64,11 @@ func (s *side) Passed() { s.conn.Pass(s.peer.conn, loop.Endless) }
 // End implements [loop.Handler].
 func (s *side) End() {
 	s.ended = true
+	if s.single && s == &s.sides[1] {
+		s.conn.Close()
+		s.peer.conn.Linger()
+		return
+	}
 	if !s.peer.ended {
 		s.peer.conn.CloseWrite()
 		return

@@ -31,6 +31,7 @@ type worker struct {
 	checker      *passwords.Checker // shared by all event loops
 	connections  *connectionCounts  // shared by all event loops
 	hurries      bool               // idle HTTP/1 clients are closed, too: see drainConnections
+	successor    Successor          // zero unless another process has replaced this one
 	draining     bool
 	retrying     *queue        // one of its waiters is about to try again after a shortage of resources
 	nextShed     time.Duration // see shed

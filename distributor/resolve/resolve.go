@@ -38,10 +38,11 @@ type Resolver struct {
 	changed func()
 	client  client
 
-	mu      sync.Mutex // guards names, their content, and limits
-	names   map[string]*name
-	limits  map[string]time.Duration
-	running sync.WaitGroup
+	mu       sync.Mutex // guards names, their content, and limits
+	names    map[string]*name
+	limits   map[string]time.Duration
+	restored map[string]Record // see Restore; guarded by mu
+	running  sync.WaitGroup
 }
 
 type name struct {
@@ -74,9 +75,12 @@ func (r *Resolver) Use(ctx context.Context, hosts []string) {
 		}
 		own, stop := context.WithCancel(ctx)
 		n := &name{stop: stop, refresh: make(chan struct{}, 1), resolved: make(chan struct{})}
+		x := r.restored[host]
+		n.known = known{x.Source, x.V4, x.V6}
 		r.names[host] = n
 		r.running.Go(func() { r.follow(own, host, n) })
 	}
+	r.restored = nil
 }
 
 // LimitTTLs sets the longest time between two lookups, by name.
@@ -125,7 +129,7 @@ func (r *Resolver) Results() map[string]Result {
 		case <-n.resolved:
 			out[host] = Result{n.known.addresses(), n.err}
 		default:
-			out[host] = Result{Err: errors.New("the name is being resolved")}
+			out[host] = Result{n.known.addresses(), errors.New("the name is being resolved")}
 		}
 	}
 	return out

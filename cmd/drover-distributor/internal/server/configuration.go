@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/distributor/accesslog"
 	"github.com/drover-lb/drover/distributor/acme"
+	"github.com/drover-lb/drover/distributor/balance"
 	health "github.com/drover-lb/drover/distributor/check"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
@@ -61,6 +62,9 @@ type site struct {
 
 	upgrades            Upgrades
 	reports             *upgrade.Reports
+	handovers           *upgrade.Handovers
+	health              map[string]balance.Health     // of the previous process
+	loaded              atomic.Pointer[app.Signature] // of the file in effect
 	upgrading, replaced atomic.Bool
 
 	// lasting runs until the last connection has ended. exclusive has what a successor needs for itself, such as sockets, and ends when the
@@ -269,7 +273,7 @@ func (s *site) logListeners() {
 
 // reload reads the configuration file again. If it is invalid, the previous configuration stays in effect.
 func (s *site) reload(why string) {
-	old := s.own
+	old, signature := s.own, app.SignatureOf(s.Config)
 	f, err := configcheck.LoadFile(s.Config)
 	if err == nil {
 		err = configcheck.Damage(f)
@@ -286,6 +290,7 @@ func (s *site) reload(why string) {
 		s.events.add(api.Event{Kind: "reload", Level: "error", Text: "the changed file is rejected: " + s.invalid})
 		return
 	}
+	s.loaded.Store(&signature)
 	s.events.add(api.Event{Kind: "reload", Level: "info", Text: "the file was reloaded (" + why + ")"})
 	if !reflect.DeepEqual(old.Cluster, f.Cluster) {
 		s.Log.Warn("changes of the cluster section take effect at the next start")

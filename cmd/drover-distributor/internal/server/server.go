@@ -60,6 +60,7 @@ func RunUpgradable(ctx context.Context, o *daemon.Process, u Upgrades) error {
 		return err
 	}
 	defer s.close()
+	s.loaded.Store(&since)
 	if err := s.load(); err != nil {
 		return err
 	}
@@ -79,6 +80,7 @@ func RunUpgradable(ctx context.Context, o *daemon.Process, u Upgrades) error {
 		s.startServices(since)
 	} else {
 		u.Previous.Ready(ctx, app.Version())
+		s.cooperate()
 		s.exclusive.start(func(ctx context.Context) {
 			u.Previous.AwaitRelease(ctx)
 			s.joinCluster()
@@ -116,9 +118,14 @@ func newSite(ctx context.Context, o *daemon.Process, u Upgrades) (*site, error) 
 		}
 	}
 	if u.Previous != nil {
-		s.reports = u.Previous.Reports
+		s.reports, s.handovers = u.Previous.Reports, u.Previous.Handovers
 	} else if s.reports, err = upgrade.NewReports(); err != nil {
 		return nil, err
+	}
+	if s.handovers == nil {
+		if s.handovers, err = upgrade.NewHandovers(); err != nil {
+			return nil, err
+		}
 	}
 	s.lasting, s.exclusive = newGroup(context.WithoutCancel(ctx)), newGroup(ctx)
 	s.names = resolve.New(o.Log, func() { wakeup.Signal(s.renamed) })
@@ -132,6 +139,7 @@ func (s *site) close() {
 	s.checks.Wait()
 	s.names.Wait()
 	s.reports.Close()
+	s.handovers.Close()
 }
 
 // load obtains everything that is added to the file: drains, the cluster's part, and the addresses of names.
@@ -181,6 +189,7 @@ func (s *site) openProxy() (err error) {
 	s.proxy.OnFailure(s.names.Refresh)
 	s.acme = s.newACME(s.exclusive.ctx)
 	s.reporter = &reporter{proxy: s.proxy, checks: s.checks, monitor: s.monitor, started: time.Now()}
+	s.proxy.RestoreHealth(s.health)
 	s.applied(f)
 	s.shareTickets()
 	return nil
@@ -189,7 +198,6 @@ func (s *site) openProxy() (err error) {
 // startServices starts what only one process can do at a time. since is the signature of the file when it was read.
 func (s *site) startServices(since app.Signature) {
 	g, own := s.exclusive, s.own
-	s.reporter.reports.Store(s.reports)
 	if s.member != nil {
 		g.start(s.member.tickets.Run)
 		g.start(s.member.issued.watch)

@@ -5,13 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"time"
 
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/upgrade"
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/app"
+	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/proxy"
+	"github.com/drover-lb/drover/distributor/resolve"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -21,6 +26,9 @@ type inheritance struct {
 	Members      []config.Member   `json:"members,omitempty"`
 	Drains       []api.PoolDrain   `json:"drains,omitempty"`
 	Events       []api.Event       `json:"events,omitempty"`
+
+	Addresses map[string]resolve.Record `json:"addresses,omitempty"`
+	Health    map[string]balance.Health `json:"health,omitempty"`
 }
 
 // inherit applies the state of the previous process.
@@ -30,6 +38,8 @@ func (s *site) inherit(state json.RawMessage) (err error) {
 		return fmt.Errorf("invalid state of the previous process: %w", err)
 	}
 	s.events.restore(x.Events)
+	s.names.Restore(x.Addresses)
+	s.health = x.Health
 	if s.member == nil {
 		s.drains = x.Drains
 		return nil
@@ -87,10 +97,11 @@ func (s *site) startSuccessor() (next *upgrade.Successor, err error) {
 	}
 	stopping := s.do(s.exclusive.ctx, func() {
 		x := inheritance{Distribution: s.distribution.Load(), Drains: s.drains, Events: s.events.since(0)}
+		x.Addresses, x.Health = s.names.Snapshot(), s.proxy.Health()
 		if s.member != nil {
 			x.Members = s.member.known
 		}
-		s.proxy.WithSockets(func(fds []int) { next, err = s.upgrades.Next.Start(fds, s.reports, x) })
+		s.proxy.WithSockets(func(fds []int) { next, err = s.upgrades.Next.Start(fds, s.reports, s.handovers, x) })
 	})
 	if stopping != nil {
 		return nil, stopping
@@ -101,22 +112,31 @@ func (s *site) startSuccessor() (next *upgrade.Successor, err error) {
 // retire releases everything but the open connections, and reports those to the current process until ctx ends. Health checks continue, so
 // that close_when_down still applies.
 func (s *site) retire(ctx context.Context, next *upgrade.Successor) {
-	s.proxy.Retire()
+	s.handovers.StopReceiving(next)
+	s.proxy.RetireFor(proxy.Successor{HandOver: s.handovers.Send, Differs: *s.loaded.Load() != app.SignatureOf(s.Config)})
 	s.reporter.reports.Store(nil)
+	waiting, cancel := context.WithTimeout(ctx, time.Second)
+	_ = s.proxy.Ping(waiting) // a loop without connections has ended
+	cancel()
+	active := s.activeConnections()
+	next.Retired(append(s.reports.Receive(), upgrade.Report{PID: os.Getpid(), Active: active}))
 	s.exclusive.stop()
 	path := s.own.Distributor.AccessLog
 	opened, _ := os.Stat(path)
 	defer s.reports.Send(nil, true)
-	s.reportConnections()
+	s.reports.Send(active, false)
 	next.Release()
-	tick := time.NewTicker(pollInterval)
+	tick, reported := time.NewTicker(reportInterval), time.Now()
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			s.reportConnections()
+			if now := s.activeConnections(); !maps.Equal(now, active) || time.Since(reported) >= pollInterval {
+				active, reported = now, time.Now()
+				s.reports.Send(active, false)
+			}
 			// A log rotation signals only the current process.
 			if now, _ := os.Stat(path); !os.SameFile(opened, now) {
 				opened = now
@@ -126,7 +146,52 @@ func (s *site) retire(ctx context.Context, next *upgrade.Successor) {
 	}
 }
 
-func (s *site) reportConnections() {
+// reportInterval is how often replaced processes report a change of their connections, and how often the current one reads that.
+const reportInterval = 100 * time.Millisecond
+
+// cooperate takes the requests of replaced processes, and counts their connections until the last one has ended. Call it before serving.
+func (s *site) cooperate() {
+	go s.handovers.Receive(func(fd int, description []byte) {
+		if err := s.proxy.TakeOver(fd, description); err != nil {
+			s.Log.Error("failed to take a request from a replaced process", "error", err)
+		}
+	})
+	s.reporter.reports.Store(s.reports)
+	s.countReplaced()
+	s.exclusive.start(func(ctx context.Context) {
+		tick := time.NewTicker(reportInterval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+				if !s.countReplaced() { // older versions send their first report later
+					tick.Reset(pollInterval)
+				}
+			}
+		}
+	})
+}
+
+// countReplaced passes the connections of replaced processes to the proxy, and reports whether there are such processes.
+func (s *site) countReplaced() bool {
+	r := s.reporter.reports.Load()
+	if r == nil {
+		return false
+	}
+	active, reports := map[string]int{}, r.Receive()
+	for _, x := range reports {
+		for key, n := range x.Active {
+			active[key] += n
+		}
+	}
+	s.proxy.SetElsewhere(active)
+	return len(reports) > 0
+}
+
+// activeConnections returns the connections of this process, by pool and address of the real server.
+func (s *site) activeConnections() map[string]int {
 	active := map[string]int{}
 	for _, p := range s.proxy.Pools() {
 		for i := range p.Servers {
@@ -135,5 +200,5 @@ func (s *site) reportConnections() {
 			}
 		}
 	}
-	s.reports.Send(active, false)
+	return active
 }

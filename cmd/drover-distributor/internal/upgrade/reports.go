@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// reportLifetime is how long a report counts. Processes send one each second, and a killed one sends no last report.
+	// reportLifetime is how long a report counts. Processes send at least one each second, and a killed one sends no last report.
 	reportLifetime = 10 * time.Second
 	// maxReport is the size limit of a report in bytes: about 2,000 real servers with connections.
 	maxReport = 96 << 10
@@ -68,6 +68,16 @@ func (r *Reports) Send(active map[string]int, ended bool) {
 	}
 	if b, err := json.Marshal(x); err == nil {
 		_, _ = unix.Write(r.fds[1], b) // the next one replaces a lost report
+	}
+}
+
+// restore adds the reports that the previous process knew.
+func (r *Reports) restore(list []Report) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, x := range list {
+		x.received = time.Now()
+		r.latest[x.PID] = x
 	}
 }
 

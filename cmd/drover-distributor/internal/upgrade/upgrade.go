@@ -4,7 +4,8 @@
 //
 //	old: the state that the new process needs
 //	new: ready, or why it cannot start; until then, the old process can kill it without any effect on clients
-//	old: commit, after it has stopped accepting connections
+//	old: commit
+//	old: retired, with the connections of all replaced processes, after it has stopped taking requests; only if both cooperate
 //	old: released, after it has closed its status socket, web page and cluster port
 //
 // Processes of different versions talk to each other, so messages only get new optional fields.
@@ -47,6 +48,11 @@ type message struct {
 	Error    string          `json:"error,omitempty"`
 	Commit   bool            `json:"commit,omitempty"`
 	Released bool            `json:"released,omitempty"`
+
+	// Cooperates marks the first message of a version that has [Handovers] and the message Retired. From the old process, it also means
+	// that two file descriptors for handovers follow the listening sockets.
+	Cooperates bool     `json:"cooperates,omitempty"`
+	Retired    []Report `json:"retired,omitempty"`
 }
 
 // control is one end of the connection between the two processes.
@@ -65,6 +71,7 @@ func (c control) send(m message) error { return json.NewEncoder(c.file).Encode(m
 
 // receive waits for a message until ctx ends.
 func (c control) receive(ctx context.Context) (m message, err error) {
+	_ = c.file.SetDeadline(time.Time{})
 	defer context.AfterFunc(ctx, func() { _ = c.file.SetDeadline(time.Now()) })()
 	if err = c.in.Decode(&m); err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -94,15 +101,16 @@ func CommandOf(args []string) *Command {
 
 // Successor is the new process, as the old one sees it.
 type Successor struct {
-	PID     int
-	Version string // set by Await
-	process *os.Process
-	control control
-	first   message
+	PID        int
+	Version    string // set by Await
+	process    *os.Process
+	control    control
+	first      message
+	cooperates bool // set by Await
 }
 
 // Start starts the new process with copies of the listening sockets.
-func (c *Command) Start(sockets []int, reports *Reports, state any) (*Successor, error) {
+func (c *Command) Start(sockets []int, reports *Reports, handovers *Handovers, state any) (*Successor, error) {
 	if os.Getpid() == 1 {
 		return nil, errors.New("this is process 1, whose end would stop the container: replace the container instead")
 	}
@@ -116,7 +124,7 @@ func (c *Command) Start(sockets []int, reports *Reports, state any) (*Successor,
 	}
 	defer func() { _ = unix.Close(pair[1]) }()
 	attr := &syscall.ProcAttr{Env: os.Environ()}
-	for _, fd := range append([]int{0, 1, 2, pair[1], reports.fds[0], reports.fds[1]}, sockets...) {
+	for _, fd := range slices.Concat([]int{0, 1, 2, pair[1], reports.fds[0], reports.fds[1]}, sockets, []int{handovers.inFD, handovers.out}) {
 		attr.Files = append(attr.Files, uintptr(fd))
 	}
 	if os.Getenv("NOTIFY_SOCKET") != "" { // systemd notices only the end of its own children
@@ -127,7 +135,7 @@ func (c *Command) Start(sockets []int, reports *Reports, state any) (*Successor,
 		_ = unix.Close(pair[0])
 		return nil, fmt.Errorf("failed to start %s: %w", c.Path, err)
 	}
-	s := &Successor{PID: pid, control: newControl(pair[0]), first: message{Sockets: len(sockets), State: encoded}}
+	s := &Successor{PID: pid, control: newControl(pair[0]), first: message{Sockets: len(sockets), State: encoded, Cooperates: true}}
 	s.process, _ = os.FindProcess(pid) // always succeeds on Unix
 	if attr.Sys == nil {
 		go func() { _, _ = s.process.Wait() }()
@@ -143,7 +151,7 @@ func (s *Successor) Await(ctx context.Context) error {
 	m, err := s.control.receive(ctx)
 	switch {
 	case err == nil && m.Ready:
-		s.Version = m.Version
+		s.Version, s.cooperates = m.Version, m.Cooperates
 		return nil
 	case err == nil:
 		err = fmt.Errorf("the new process cannot start: %s", m.Error)
@@ -158,6 +166,13 @@ func (s *Successor) Await(ctx context.Context) error {
 // Commit lets the new process accept connections. If it fails, that process has ended.
 func (s *Successor) Commit() error { return s.control.send(message{Commit: true}) }
 
+// Retired reports that the old process takes no new requests, and which connections it and its predecessors have.
+func (s *Successor) Retired(reports []Report) {
+	if s.cooperates {
+		_ = s.control.send(message{Retired: reports}) // if this fails, the new process has ended
+	}
+}
+
 // Release reports that the old process has closed everything that only one process can have.
 func (s *Successor) Release() {
 	_ = s.control.send(message{Released: true}) // closing has the same effect
@@ -166,10 +181,11 @@ func (s *Successor) Release() {
 
 // Predecessor is the old process, as the new one sees it.
 type Predecessor struct {
-	Sockets []int // listening
-	Reports *Reports
-	State   json.RawMessage
-	control control
+	Sockets   []int // listening
+	Reports   *Reports
+	Handovers *Handovers // nil if the old process has none
+	State     json.RawMessage
+	control   control
 }
 
 // Attach connects to the process that has started this one with [Flag].
@@ -188,6 +204,11 @@ func Attach(ctx context.Context) (*Predecessor, error) {
 			p.Sockets = append(p.Sockets, fd)
 		}
 	}
+	if fd := firstSocketFD + m.Sockets; m.Cooperates {
+		unix.CloseOnExec(fd)
+		unix.CloseOnExec(fd + 1)
+		p.Handovers = handoversOf(fd, fd+1)
+	}
 	p.State = m.State
 	return p, nil
 }
@@ -197,9 +218,18 @@ func (p *Predecessor) Fail(err error) { _ = p.control.send(message{Error: err.Er
 
 // Ready reports that this process can serve, and waits until the old one has stopped accepting connections, or has ended.
 func (p *Predecessor) Ready(ctx context.Context, version string) {
-	_ = p.control.send(message{Ready: true, Version: version})
-	_, _ = p.control.receive(ctx)
+	_ = p.control.send(message{Ready: true, Version: version, Cooperates: true})
+	if _, err := p.control.receive(ctx); err != nil || p.Handovers == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, retireTimeout)
+	defer cancel()
+	m, _ := p.control.receive(ctx) // without it, the regular reports follow
+	p.Reports.restore(m.Retired)
 }
+
+// retireTimeout limits how long new clients wait for an old process that hangs.
+const retireTimeout = 2 * time.Second
 
 // releaseTimeout limits the wait for an old process that hangs.
 const releaseTimeout = 30 * time.Second

@@ -1,0 +1,39 @@
+package balance
+
+import (
+	"time"
+)
+
+// This file has what a pool shares with the same pool of another process, during an upgrade.
+
+// SetElsewhere sets the number of active requests that other processes have on a server.
+func (p *Pool) SetElsewhere(server, active int) { p.servers[server].elsewhere.Store(int64(active)) }
+
+// load returns the active requests of all processes.
+func (s *server) load() int64 { return s.active.Load() + s.elsewhere.Load() }
+
+// Health is the state of a server. The zero value is a healthy one.
+type Health struct {
+	Down      bool          `json:"down,omitempty"`      // by health checks
+	Ejections int           `json:"ejections,omitempty"` // consecutive; 0: it is neither ejected nor on trial
+	Left      time.Duration `json:"left,omitempty"`      // of the ejection
+}
+
+// Health returns the state of a server.
+func (p *Pool) Health(server int, now time.Duration) Health {
+	s := p.servers[server]
+	return Health{Down: s.down.Load(), Ejections: int(s.ejections.Load()), Left: max(time.Duration(s.until.Load())-now, 0)}
+}
+
+// RestoreHealth sets the state of a server. Down applies until the first result of its health checks.
+func (p *Pool) RestoreHealth(server int, h Health, now time.Duration) {
+	if h.Down && len(p.config.Checks) > 0 {
+		p.SetUp(server, false)
+	}
+	if s := p.servers[server]; h.Ejections > 0 {
+		s.ejections.Store(int64(h.Ejections))
+		s.until.Store(int64(now + h.Left))
+		s.trial.Store(true)
+		p.changes.Add(1)
+	}
+}

@@ -1,0 +1,30 @@
+package resolve
+
+import (
+	"net/netip"
+)
+
+// Record has the known addresses of a name, for another process.
+type Record struct {
+	Source string       `json:"source,omitempty"` // the absolute name that has them
+	V4     []netip.Addr `json:"v4,omitempty"`
+	V6     []netip.Addr `json:"v6,omitempty"`
+}
+
+// Snapshot returns the known addresses by name.
+func (r *Resolver) Snapshot() map[string]Record {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	out := make(map[string]Record, len(r.names))
+	for host, n := range r.names {
+		out[host] = Record{n.known.source, n.known.v4, n.known.v6}
+	}
+	return out
+}
+
+// Restore gives the names of the next call of [Resolver.Use] their addresses until a lookup replaces them.
+func (r *Resolver) Restore(snapshot map[string]Record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.restored = snapshot
+}
