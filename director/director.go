@@ -23,6 +23,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/floating"
 	"github.com/drover-lb/drover/director/internal/recall"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -75,7 +76,7 @@ type Director struct {
 	vips        *vips
 	reach       *reach
 	sharing     *sharing
-	floating    *floating
+	floating    *floating.Closer
 	recall      *recall.Recall
 	connections *connections
 	heartbeats  *heartbeats
@@ -132,7 +133,7 @@ func New(o Options) (*Director, error) {
 	}
 	d.recall = recall.New(recall.Options{Node: d.Node, Name: c.Name, Sync: c.Sync.Enabled && !c.Standalone, Log: o.Log,
 		Directors: d.peers.alive, Spec: func() *spec.Spec { return &d.served().Spec },
-		Event: func(level slog.Level, format string, args ...any) { d.events.add(level, sink.Sync, format, args...) }})
+		Event: d.events.of(sink.Sync)})
 	if d.Election, err = gossip.NewKeeper(c, d.Node, true, d.Specification.epoch(), o.Log, lease.Options{
 		Role:     d.elected,
 		Config:   election.Config{Identity: d.Specification.storedIdentity()},
@@ -185,7 +186,8 @@ func New(o Options) (*Director, error) {
 	d.vips = &vips{events: d.events, peers: d.peers, served: d.served, roles: d.Roles, election: d.Election,
 		reannouncer: &reannouncer{announce: o.Announce, vips: make(map[netip.Addr]*announcement)}}
 	d.vips.watcher = arp.NewWatcher(o.Log.With("component", "watch"), d.vips.conflict)
-	d.floating = newFloating(o.Log.With("component", "watch"), d.events, d.served, d.leased, d.peers.otherHolder)
+	d.floating = floating.New(floating.Options{Log: o.Log.With("component", "watch"), Served: d.served, Leased: d.leased,
+		Holder: d.peers.otherHolder, Event: d.events.of("role")})
 	d.reach = &reach{peers: d.peers, spec: d.writtenSpec, checks: o.Health, eligibility: d.Eligibility, changed: announce}
 	d.sharing = &sharing{log: o.Log, peers: d.peers, health: o.Health, spec: d.spec, roles: d.Roles, changed: make(chan struct{}, 1)}
 	d.connections = &connections{o: c, log: o.Log, events: d.events, peers: d.peers, election: d.Election, start: time.Now()}
@@ -320,8 +322,8 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	}
 	floats := !d.simulated && !d.Settings.Standalone
 	if floats {
-		deep.Go(func() error { return d.floating.watcher.Run(rest) })
-		also = append(also, d.floating.run)
+		deep.Go(func() error { return d.floating.Watch(rest) })
+		also = append(also, d.floating.Run)
 	}
 	deep.Go(func() error { d.Roles.run(rest); return nil })
 	deep.Go(func() error { d.anycast.bgp.Run(rest); return nil })
@@ -358,7 +360,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 		d.Roles.leave()
 	}
 	if floats && d.peers.hasSubstitute() {
-		group.Go(func() { d.floating.finish(rest) })
+		group.Go(func() { d.floating.Finish(rest) })
 	}
 	now := d.Report(rest)
 	d.publish(rest, &now) // this director still sends notifications before it stops, and the others must know that
@@ -428,7 +430,7 @@ func (d *Director) program(ctx context.Context) {
 		d.log.Error("failed to update the controller", "error", err)
 	}
 	d.vips.update()
-	d.floating.update()
+	d.floating.Update()
 	wakeup.Signal(d.unannounced)
 	wakeup.Signal(d.anycast.recheck)
 }
@@ -486,7 +488,7 @@ func (d *Director) elected(r election.RoleChange) {
 // roleChanged notifies the parts that depend on the roles.
 func (d *Director) roleChanged() {
 	d.vips.update()
-	d.floating.update()
+	d.floating.Update()
 	wakeup.Signal(d.custody.recheck)
 	wakeup.Signal(d.unannounced)
 	wakeup.Signal(d.sharing.changed)

@@ -17,3 +17,8 @@ type events func(Event)
 func (e events) add(level slog.Level, kind, format string, args ...any) {
 	e(Event{Level: level, Kind: kind, Text: fmt.Sprintf(format, args...)})
 }
+
+// of returns a function that reports events of one kind.
+func (e events) of(kind string) func(level slog.Level, format string, args ...any) {
+	return func(level slog.Level, format string, args ...any) { e.add(level, kind, format, args...) }
+}

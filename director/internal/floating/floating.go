@@ -1,4 +1,9 @@
-package director
+// Package floating ends the TCP connections that a VIP leaves behind when it moves to another host, except those of its services. Neither
+// end would notice while it only waits: a database would keep its locks, and its client would wait forever.
+//
+// The old holder closes its sockets and prompts their clients, which then get a reset from the new holder. The new holder closes the clients
+// on its own host. An address that lapses and returns keeps its connections, because no other holder has been seen.
+package floating
 
 import (
 	"cmp"
@@ -31,18 +36,20 @@ const (
 // suppresses its resets for 3.5 s.
 var tickleDelays = []time.Duration{0, 600 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second}
 
-// floating ends the TCP connections that a VIP leaves behind when it moves to another host, except those of its services. Neither end would
-// notice while it only waits: a database would keep its locks, and its client would wait forever.
-//
-// The old holder closes its sockets and prompts their clients, which then get a reset from the new holder. The new holder closes the clients
-// on its own host. An address that lapses and returns keeps its connections, because no other holder has been seen.
-type floating struct {
-	events  events
-	served  func() *spec.File                    // the specification with the VIPs that this director may hold
-	leased  func(group string) bool              // whether this director may hold the VIPs of a group now
-	holder  func(context.Context, string) string // the other director that is active for a group; "" if none is known
-	watcher *arp.Watcher                         // sees the next holder even if the cluster is unreachable
-	wake    chan struct{}                        // capacity 1
+// Options are the inputs of a [Closer].
+type Options struct {
+	Log    *slog.Logger
+	Event  func(level slog.Level, format string, args ...any) // must not block
+	Served func() *spec.File                                  // the specification with the VIPs that this director may hold
+	Leased func(group string) bool                            // whether this director may hold the VIPs of a group now
+	Holder func(context.Context, string) string               // the other director that is active for a group; "" if none is known
+}
+
+// Closer follows the holders of VIPs, and closes the connections of those that move.
+type Closer struct {
+	o       Options
+	watcher *arp.Watcher  // sees the next holder even if the cluster is unreachable
+	wake    chan struct{} // capacity 1
 
 	mu      sync.Mutex          // guards claimed
 	claimed map[netip.Addr]bool // VIPs that another host has announced since the last step
@@ -72,24 +79,26 @@ type tickle struct {
 	flows []tcpsockets.Flow
 }
 
-func newFloating(log *slog.Logger, events events, served func() *spec.File, leased func(string) bool,
-	holder func(context.Context, string) string) *floating {
-	f := &floating{events: events, served: served, leased: leased, holder: holder, wake: make(chan struct{}, 1),
-		claimed: make(map[netip.Addr]bool)}
-	f.watcher = arp.NewWatcher(log, func(c arp.Conflict) {
+// New returns a Closer. Both [Closer.Run] and [Closer.Watch] must be called.
+func New(o Options) *Closer {
+	f := &Closer{o: o, wake: make(chan struct{}, 1), claimed: make(map[netip.Addr]bool)}
+	f.watcher = arp.NewWatcher(o.Log, func(c arp.Conflict) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.claimed[c.Addr] = true
-		f.update()
+		f.Update()
 	})
 	return f
 }
 
-// update signals that roles or VIPs may have changed.
-func (f *floating) update() { wakeup.Signal(f.wake) }
+// Update signals that roles or VIPs may have changed.
+func (f *Closer) Update() { wakeup.Signal(f.wake) }
 
-// run follows the VIPs until ctx ends.
-func (f *floating) run(ctx context.Context) {
+// Watch receives the announcements of other hosts until ctx ends. [Closer.Finish] still needs them.
+func (f *Closer) Watch(ctx context.Context) error { return f.watcher.Run(ctx) }
+
+// Run follows the VIPs until ctx ends.
+func (f *Closer) Run(ctx context.Context) {
 	for {
 		var again <-chan time.Time
 		if open := f.step(ctx); len(open) > 0 || len(f.tickles) > 0 {
@@ -104,8 +113,8 @@ func (f *floating) run(ctx context.Context) {
 	}
 }
 
-// finish ends the connections of the VIPs that a stopping director has given up. Call it after run has returned.
-func (f *floating) finish(ctx context.Context) {
+// Finish ends the connections of the VIPs that a stopping director has given up. Call it after Run has returned.
+func (f *Closer) Finish(ctx context.Context) {
 	deadline := time.Now().Add(successorWait)
 	for {
 		open := f.step(ctx)
@@ -117,18 +126,18 @@ func (f *floating) finish(ctx context.Context) {
 }
 
 // hasConnections reports whether a program on this host has a connection that would end if one of the VIPs moved.
-func (f *floating) hasConnections(vips map[netip.Addr]bool) bool {
+func (f *Closer) hasConnections(vips map[netip.Addr]bool) bool {
 	if len(vips) == 0 {
 		return false
 	}
-	services := &f.served().Spec
+	services := &f.o.Served().Spec
 	list, _ := tcpsockets.List(func(s *tcpsockets.Socket) bool { return vips[s.Local.Addr()] && !balanced(services, s.Local) })
 	return len(list) > 0
 }
 
 // step ends the connections of VIPs that have moved, and returns the VIPs that must be evaluated again.
-func (f *floating) step(ctx context.Context) (open map[netip.Addr]bool) {
-	file, now := f.served(), time.Now()
+func (f *Closer) step(ctx context.Context) (open map[netip.Addr]bool) {
+	file, now := f.o.Served(), time.Now()
 	f.followHolders(ctx, file, now)
 	open, moved := make(map[netip.Addr]bool), make(map[netip.Addr]move)
 	local := sync.OnceValues(hostAddresses)
@@ -157,7 +166,7 @@ func (f *floating) step(ctx context.Context) (open map[netip.Addr]bool) {
 }
 
 // followHolders updates moves, and watches for announcements of the VIPs whose holder is unknown.
-func (f *floating) followHolders(ctx context.Context, file *spec.File, now time.Time) {
+func (f *Closer) followHolders(ctx context.Context, file *spec.File, now time.Time) {
 	f.mu.Lock()
 	claimed := maps.Clone(f.claimed)
 	clear(f.claimed)
@@ -173,13 +182,13 @@ func (f *floating) followHolders(ctx context.Context, file *spec.File, now time.
 		m := f.moves[a]
 		to := m.to
 		switch {
-		case f.leased(v.Group):
+		case f.o.Leased(v.Group):
 			to = thisHost
 		case claimed[a] || to == otherHost:
 			to = otherHost
 		default:
 			if _, asked := holders[v.Group]; !asked {
-				holders[v.Group] = f.holder(ctx, v.Group)
+				holders[v.Group] = f.o.Holder(ctx, v.Group)
 			}
 			to = noHolder
 			if holders[v.Group] != "" {
@@ -198,7 +207,7 @@ func (f *floating) followHolders(ctx context.Context, file *spec.File, now time.
 }
 
 // end closes the sockets that moves have left behind, and schedules the prompts.
-func (f *floating) end(services *spec.Spec, moved map[netip.Addr]move, now time.Time) {
+func (f *Closer) end(services *spec.Spec, moved map[netip.Addr]move, now time.Time) {
 	floats := func(at netip.AddrPort) bool { return moved[at.Addr()].to != noHolder && !balanced(services, at) }
 	list, err := tcpsockets.List(func(s *tcpsockets.Socket) bool { return floats(s.Local) || floats(s.Peer) })
 	dead, flows := leftBehind(list, func(at netip.AddrPort) move {
@@ -212,9 +221,9 @@ func (f *floating) end(services *spec.Spec, moved map[netip.Addr]move, now time.
 	}
 	switch {
 	case err != nil:
-		f.events.add(slog.LevelWarn, "role", "connections to VIPs that have moved may stay open on this host: %v", err)
+		f.o.Event(slog.LevelWarn, "connections to VIPs that have moved may stay open on this host: %v", err)
 	case len(dead) > 0:
-		f.events.add(slog.LevelInfo, "role", "closed the connections to VIPs that have moved: %d", len(dead))
+		f.o.Event(slog.LevelInfo, "closed the connections to VIPs that have moved: %d", len(dead))
 	}
 	for _, d := range tickleDelays {
 		if len(flows) > 0 {
@@ -247,7 +256,7 @@ func leftBehind(list []tcpsockets.Socket, moveOf func(netip.AddrPort) move) (dea
 }
 
 // sendTickles prompts the clients that are due. Only a failure of the last attempt is reported.
-func (f *floating) sendTickles(now time.Time) {
+func (f *Closer) sendTickles(now time.Time) {
 	var err error
 	f.tickles = slices.DeleteFunc(f.tickles, func(t tickle) bool {
 		if t.due.After(now) {
@@ -257,7 +266,7 @@ func (f *floating) sendTickles(now time.Time) {
 		return true
 	})
 	if err != nil && len(f.tickles) == 0 {
-		f.events.add(slog.LevelWarn, "role", "clients of VIPs that have moved may keep waiting: %v", err)
+		f.o.Event(slog.LevelWarn, "clients of VIPs that have moved may keep waiting: %v", err)
 	}
 }
 
@@ -289,19 +298,4 @@ func hostAddresses() (map[netip.Addr]bool, error) {
 		}
 	}
 	return out, err
-}
-
-// otherHolder returns the other director that is active for a group, according to both the election and its own announcement; "" if there is
-// none. A vote alone does not prove a majority, and an announcement outlives its director.
-func (p *peers) otherHolder(ctx context.Context, group string) string {
-	st, err := p.election.Status(ctx, group)
-	if err != nil || st.Holder == "" || !slices.Contains(p.others()[st.Holder].Active, group) {
-		return ""
-	}
-	return st.Holder
-}
-
-// hasSubstitute reports whether another director can serve any group.
-func (p *peers) hasSubstitute() bool {
-	return slices.ContainsFunc(p.o.Groups, func(group string) bool { return p.substitute(group) != "" })
 }

@@ -1,4 +1,4 @@
-package director
+package floating
 
 import (
 	"context"
@@ -52,8 +52,8 @@ func TestMovesOfAFloatingAddress(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var now step
 			file, vip, at := floatingFile(t), netip.MustParseAddr("192.0.2.10"), time.Now()
-			f := newFloating(slog.New(slog.DiscardHandler), nil, nil, func(string) bool { return now.leased },
-				func(context.Context, string) string { return now.holder })
+			f := New(Options{Log: slog.New(slog.DiscardHandler), Leased: func(string) bool { return now.leased },
+				Holder: func(context.Context, string) string { return now.holder }})
 			for _, s := range tt.steps {
 				now, at, f.claimed[vip] = s, at.Add(time.Minute), s.claimed
 				f.followHolders(t.Context(), file, at)
