@@ -129,3 +129,13 @@ func (a *aliases) mapping(m *ast.MappingNode) error {
 	m.Values = own
 	return nil
 }
+
+// ExpandedTree is like [Tree], but expands anchors, aliases and merge keys, as [Parse] does.
+func ExpandedTree(content []byte) (ast.Node, error) {
+	body, err := Tree(content)
+	if err != nil || body == nil {
+		return nil, err
+	}
+	a := aliases{anchors: map[string]ast.Node{}}
+	return a.resolve(body)
+}

@@ -184,10 +184,11 @@ func ParseTree(name string, content []byte, raw any) (r *Reader, body ast.Node, 
 		err = cmp.Or(foreign(content), syntaxHint(content, err), err)
 		return nil, nil, Errors{convert(name, err)}
 	}
+	r = &Reader{file: name, errs: &complaints{secrets: secretValues{document: body}}}
 	if !whole {
 		body = nil
 	}
-	return &Reader{file: name, errs: new(complaints)}, body, nil
+	return r, body, nil
 }
 
 // fill decodes a document into raw, and reports whether the tree is unchanged.
@@ -230,8 +231,9 @@ const (
 
 // complaints has the first errors of a file, and the number of others.
 type complaints struct {
-	list Errors
-	more int
+	list    Errors
+	more    int
+	secrets secretValues
 }
 
 // Stopped reports whether there are more than [MaxErrors] errors, so that the rest of the file need not be read.
@@ -249,12 +251,13 @@ func (r *Reader) In(format string, args ...any) *Reader {
 	return &Reader{file: r.file, prefix: p, errs: r.errs}
 }
 
-// Errorf records an error at pos; field may be empty.
+// Errorf records an error at pos; field may be empty. If the value at pos has a secret, that is hidden in args.
 func (r *Reader) Errorf(pos Pos, field, format string, args ...any) {
 	if len(r.errs.list) >= MaxErrors {
 		r.errs.more++
 		return
 	}
+	args = r.errs.secrets.hide(pos, args)
 	place := r.prefix
 	if field != "" {
 		if place != "" {

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/secrets"
 )
 
 // synonyms are words for the same thing in the files of directors, of distributors, and of other load balancers. The first allowed word
@@ -94,7 +95,7 @@ func syntaxHint(content []byte, err error) error {
 		for _, m := range x.value.FindAllSubmatchIndex(line, -1) {
 			start, end := 1+utf8.RuneCount(line[:m[2]]), 1+utf8.RuneCount(line[:m[3]])
 			if start <= at.Pos.Column && at.Pos.Column <= end {
-				value := plaintext.Clip(string(line[m[2]:m[3]]), MaxKey)
+				value := plaintext.Clip(secrets.Query.Hide(string(line[m[2]:m[3]])), MaxKey)
 				return &Error{Pos: Pos{at.Pos.Line, start}, Message: fmt.Sprintf("a value that %s must be quoted: write \"%s\"", x.why, value)}
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/secrets"
 	"github.com/drover-lb/drover/notify/sink"
 )
 
@@ -133,12 +134,23 @@ func (w *webhook) send(ctx context.Context, list []*Event) error {
 		if errors.As(err, &u) {
 			err = u.Err // the URL may contain a secret
 		}
-		return err
+		return secrets.HideInError(err, w.secrets()...)
 	}
 	defer resp.Body.Close()
 	answer, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
-	w.response = responseText(resp, answer)
+	w.response = responseText(resp, []byte(secrets.HideEcho(string(answer), w.secrets()...)))
 	return checkResponse(resp, w.response)
+}
+
+// secrets returns the secrets in a request, which a response may repeat.
+func (w *webhook) secrets() []string {
+	_, target := secrets.URL.Cut(w.set.URL)
+	out := strings.Split(target, "?")
+	for _, line := range w.set.Headers {
+		_, value := secrets.Field.Cut(line)
+		out = append(out, value)
+	}
+	return out
 }
 
 // responseText returns the status and the first line of a webhook's response.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 
 	"github.com/urfave/cli/v2"
 
@@ -79,6 +80,9 @@ func diffAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	// Without an active director, with the specification in a file, or with an earlier version, the director cannot compare.
 	if errors.As(err, &refused) || err == nil && !out.Unchanged && len(out.Changes) == 0 {
 		out, err = previewLocally(ctx, d, edit.Document{Text: content, Spec: &want.Spec})
+		if e, ok := errors.AsType[*api.Error](err); ok && e.Status == http.StatusForbidden && refused != nil {
+			err = refused // a previewer cannot fetch the specification
+		}
 	}
 	if err == nil {
 		err = reportChange(c, out, false)

@@ -28,7 +28,8 @@ func tokenCommand() *cli.Command {
 		UsageText: "drover token [--expires WHEN] [-o FORMAT] ROLE NAME FILE",
 		Description: "Writes a new token to FILE, and prints the line that admits it. Add that line to the file of http: tls: users_file on " +
 			"every director. It has only a hash of the token. A user can have several tokens.\n\nROLE is viewer (reads the state), operator (also drains, promotes and rolls " +
-			"back), admin (also reads and changes the specification), or deployer:LIST (only drains and undrains). LIST has names of services " +
+			"back), admin (also reads and changes the specification), previewer (only previews changes, without secrets), " +
+			"source:NAME (only writes that source), or deployer:LIST (only drains and undrains). LIST has names of services " +
 			"or of pools of distributors, separated by commas; pool=NAME also covers all services that use the pool.",
 		Flags: []cli.Flag{resultFlag,
 			&cli.StringFlag{Name: "expires", Usage: "let the token expire at `WHEN`: a date, a time in RFC 3339, or a duration such as 90d or 12h"}},

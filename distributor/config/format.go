@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/drover-lb/drover/internal/secrets"
 )
 
 // Condition is a condition of a route in a readable form.
@@ -17,6 +19,19 @@ func (c Condition) String() string { return c.Key + "=" + c.Value }
 
 // Conditions returns the conditions of a route in the order of the reference file.
 func (f *File) Conditions(r *Route) (out []Condition) {
+	return f.conditions(r, func(_ string, x Field) Field { return x })
+}
+
+// withoutSecret returns a condition of the key header, cookie or query without its secret.
+func withoutSecret(key string, f Field) Field {
+	if name := map[Match]string{Exact: "exact", Prefix: "prefix", Regexp: "regexp"}[f.Match]; name != "" {
+		f.Value = secrets.HideValue("routes."+key+"."+name, f.Value)
+	}
+	return f
+}
+
+// conditions is like [File.Conditions], but shows the results of shown instead of the conditions on fields.
+func (f *File) conditions(r *Route, shown func(key string, f Field) Field) (out []Condition) {
 	add := func(key string, values []string) {
 		if len(values) > 0 {
 			out = append(out, Condition{key, strings.Join(values, ",")})
@@ -40,14 +55,14 @@ func (f *File) Conditions(r *Route) (out []Condition) {
 		list []Field
 	}{{"header", r.Headers}, {"cookie", r.Cookies}, {"query", r.Queries}} {
 		for i := range x.list {
-			add(x.key, []string{x.list[i].String()})
+			add(x.key, []string{shown(x.key, x.list[i]).String()})
 		}
 	}
 	if r.Certificate != nil {
 		add("client_certificate", []string{r.Certificate.String()})
 	}
 	for _, n := range r.Not {
-		add("not", []string{strings.Join(texts(f.Conditions(n), str), " and ")})
+		add("not", []string{strings.Join(texts(f.conditions(n, shown), str), " and ")})
 	}
 	if r.Percent < 100 {
 		add("percent", []string{strconv.FormatFloat(r.Percent, 'g', -1, 64)})
@@ -97,9 +112,9 @@ func (f Field) String() string {
 const maxRouteName = 100
 
 // conditionName returns the default name of a route. It consists of the conditions, so that metrics and logs keep the name when other
-// routes are inserted before it.
+// routes are inserted before it. It is public, so it has no secrets.
 func (f *File) conditionName(r *Route) string {
-	s := strings.Join(texts(f.Conditions(r), str), " ")
+	s := strings.Join(texts(f.conditions(r, withoutSecret), str), " ")
 	if s == "" {
 		s = "default"
 	}

@@ -56,6 +56,9 @@ func Parse(content []byte) (*Users, error) {
 		}
 		parsed, err := parseHash(string(hash))
 		if err != nil {
+			if bytes.ContainsAny(name, " \t") { // it is a file of another kind, and may have secrets before a colon
+				return nil, fmt.Errorf("line %d: %w", n, err)
+			}
 			return nil, fmt.Errorf("line %d (%q): %w", n, name, err)
 		}
 		if _, twice := u.by[string(name)]; !twice {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/internal/secretfile"
 	"github.com/drover-lb/drover/distributor/passwords"
 )
 
@@ -35,8 +36,9 @@ func readFiles(f *config.File) (*files, error) {
 		}
 		out.listed[b] = u
 	}
+	secret := secretfile.Of(f)
 	for _, path := range f.PageFiles() {
-		if err := follow(out.pages, path, parsePage); err != nil {
+		if err := followPage(out.pages, path, secret); err != nil {
 			return nil, fmt.Errorf("error_pages: %w", err)
 		}
 	}

@@ -137,7 +137,7 @@ func TestExplain(t *testing.T) {
   listener=9443: listener 8080 is not 9443
   host=api.example.com,*.example.org: host www.example.com is not api.example.com,*.example.org
   path=/admin: path /x/../admin is not /admin
-  header=X-A cookie=beta=1: the request has no cookie beta=1
+  header=X-A cookie=beta=(hidden): the request has no cookie beta=1
   percent=0: client 192.0.2.1 is not in the selected 0 percent
 /admin 2
   listener=9443: listener 8080 is not 9443

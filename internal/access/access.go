@@ -4,6 +4,7 @@ package access
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -13,11 +14,16 @@ type Role string
 
 // The roles.
 const (
-	Viewer   Role = "viewer"   // reads the state
-	Operator Role = "operator" // also drains, promotes and rolls back
-	Admin    Role = "admin"    // also reads and changes the specification
-	Deployer Role = "deployer" // only drains and undrains, within its scope
+	Viewer       Role = "viewer"    // reads the state
+	Operator     Role = "operator"  // also drains, promotes and rolls back
+	Admin        Role = "admin"     // also reads and changes the specification
+	Deployer     Role = "deployer"  // only drains and undrains, within its scope
+	Previewer    Role = "previewer" // only previews changes of the specification, without its secrets
+	SourceWriter Role = "source"    // only reads and writes the sources in its scope
 )
+
+// Roles returns all roles.
+func Roles() []Role { return []Role{Viewer, Operator, Admin, Deployer, Previewer, SourceWriter} }
 
 // poolPrefix marks a name in a scope that refers to a pool and to all services that use it.
 const poolPrefix = "pool="
@@ -26,7 +32,7 @@ const poolPrefix = "pool="
 type User struct {
 	Name  string
 	Role  Role
-	Scope []string // of a Deployer, as written
+	Scope []string // of a Deployer or SourceWriter, as written
 	// From is the IP address from which the user sent the current request.
 	From string
 }
@@ -55,13 +61,18 @@ func (u *User) lists(item string) bool {
 // CoversPool reports whether the scope includes a pool of distributors.
 func (u *User) CoversPool(name string) bool { return u.CoversService(name, name) }
 
-// ParseGrant parses ROLE, or deployer:NAME,NAME. The error does not quote text, which may be a misplaced token.
+// CoversSource reports whether the scope includes a source.
+func (u *User) CoversSource(name string) bool {
+	return u.Role != SourceWriter || slices.Contains(u.Scope, name)
+}
+
+// ParseGrant parses ROLE, or ROLE:NAME,NAME. The error does not quote text, which may be a misplaced token.
 func ParseGrant(text string) (role Role, scope []string, err error) {
 	name, list, scoped := strings.Cut(text, ":")
 	switch role = Role(name); role {
-	case Viewer, Operator, Admin:
+	case Viewer, Operator, Admin, Previewer:
 		if scoped {
-			return "", nil, fmt.Errorf("the role %s cannot be limited to services; only %s can", role, Deployer)
+			return "", nil, fmt.Errorf("the role %s cannot be limited; only %s and %s can", role, Deployer, SourceWriter)
 		}
 		return role, nil, nil
 	case Deployer:
@@ -70,9 +81,16 @@ func ParseGrant(text string) (role Role, scope []string, err error) {
 			return "", nil, fmt.Errorf("the role %s needs names of services or pools, without wildcards or spaces, such as %[1]s:web,pool=app", role)
 		}
 		return role, scope, nil
+	case SourceWriter:
+		if !sourceNames.MatchString(list) {
+			return "", nil, fmt.Errorf("the role %s needs names of sources, without wildcards or spaces, such as %[1]s:consul", role)
+		}
+		return role, strings.Split(list, ","), nil
 	}
-	return "", nil, fmt.Errorf("the role must be %s, %s, %s or %s:SERVICE", Viewer, Operator, Admin, Deployer)
+	return "", nil, fmt.Errorf("the role must be %s, %s, %s, %s, %s:SERVICE or %s:NAME", Viewer, Operator, Admin, Previewer, Deployer, SourceWriter)
 }
+
+var sourceNames = regexp.MustCompile(`^[\w.-]+(,[\w.-]+)*$`)
 
 func invalidScope(item string) bool {
 	name := strings.TrimPrefix(item, poolPrefix)

@@ -11,20 +11,17 @@ import (
 
 // Handover requests a change of the active director.
 type Handover struct {
-	Group string `json:"group,omitempty"` // "": every group
-	To    string `json:"to,omitempty"`    // "": any
-	Why   string `json:"why,omitempty"`
-	// By is the user that the client claims to be. The director that receives the request appends the real one to Why.
-	By string `json:"by,omitempty"`
-	// Force hands over even if To lacks acknowledged changes, which are then lost.
-	Force bool `json:"force,omitempty"`
-	// Forwarded means that another director forwarded the request.
-	Forwarded bool `json:"forwarded,omitempty"`
+	Group     string `json:"group,omitempty" doc:"The group of VIPs. Default: every group."`
+	To        string `json:"to,omitempty" doc:"The name of the next active director. Default: any other one."`
+	Why       string `json:"why,omitempty" doc:"The reason, for the events."`
+	By        string `json:"by,omitempty" doc:"Ignored over HTTPS, where the authenticated user is recorded."`
+	Force     bool   `json:"force,omitempty" doc:"Hand over even if that loses acknowledged changes."`
+	Forwarded bool   `json:"forwarded,omitempty" doc:"Only for requests between directors."`
 }
 
 // Change distributes a new specification to all directors.
 type Change struct {
-	Content     string `json:"content" doc:"The specification, as YAML text of at most 8 MiB."`
+	Content     string `json:"content" doc:"The specification, as YAML text of at most 8 MiB." required:"true"`
 	Who         string `json:"who,omitempty" doc:"Ignored over HTTPS, where the history records the authenticated user."`
 	What        string `json:"what,omitempty" doc:"The message for the history."`
 	IfVersion   string `json:"if_version,omitempty" doc:"Fail with 409 unless this version is in force; none if there must be none yet."`

@@ -1,6 +1,10 @@
 package importer
 
-import "regexp"
+import (
+	"regexp"
+
+	"github.com/drover-lb/drover/internal/secrets"
+)
 
 // passwords matches the usual ways to give a password to a program. The first group precedes it. NUL separates arguments.
 var passwords = []*regexp.Regexp{
@@ -17,4 +21,22 @@ func HidePasswords(command string) string {
 		command = e.ReplaceAllString(command, "${1}PASSWORD")
 	}
 	return command
+}
+
+// secretInDirective matches the directives of keepalived and ldirectord that can have secrets in other places than a query. The group
+// precedes them.
+var secretInDirective = []*regexp.Regexp{
+	regexp.MustCompile(`^((?:misc_path|script|notify\w*|quorum_\w+|\w+command =) "?/\S+ ).+`), // the arguments of a program
+	regexp.MustCompile(`^(payload ).+`),
+	regexp.MustCompile(`^(request = "?)(?:[^"./?]*"?$|[^"?]*[ \\]).*`), // unless it is a path
+	regexp.MustCompile(`^(real6? = [^"]*")(?:[^"./?]+"|[^"?]*[ \\]).*`),
+}
+
+// HideSecrets returns a directive of keepalived or ldirectord for a report: without queries, data that checks send, and arguments of
+// programs.
+func HideSecrets(directive string) string {
+	for _, e := range secretInDirective {
+		directive = e.ReplaceAllString(directive, "${1}"+secrets.Hidden)
+	}
+	return secrets.Query.Hide(directive)
 }

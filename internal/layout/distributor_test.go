@@ -10,6 +10,8 @@ func init() {
 		{"distributor/acme", []string{"distributor/config", "internal/atomicfile", "internal/certfile", "internal/plaintext",
 			"internal/program"}, "orders certificates; its caller provides access to listeners and other distributors"},
 		{"distributor/internal/clientcert", []string{"distributor/config"}, "pure: the attributes of a client certificate as text"},
+		{"distributor/internal/secretfile", []string{"distributor/config", "internal/access", "internal/plaintext"},
+			"recognises files that must not be sent to clients"},
 		{"internal/certfile", []string{"internal/plaintext"}, "reads certificates and keys"},
 		{"controller/health/probe", []string{"controller", "conf", "ipvs", "internal/certfile", "internal/exhausted", "internal/plaintext",
 			"internal/program"}, "checks real servers once, for directors and distributors"},

@@ -64,6 +64,21 @@ func ReadFile(path string, limit int) ([]byte, error) {
 	return readLimited(f, limit)
 }
 
+// ReadFileInfo is like [ReadFile], and also describes the file that it has read, even if path is replaced meanwhile.
+func ReadFileInfo(path string, limit int) ([]byte, fs.FileInfo, error) {
+	f, err := Open(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer f.Close() //nolint:errcheck // read only
+	st, err := f.Stat()
+	if err != nil {
+		return nil, nil, err
+	}
+	b, err := readLimited(f, limit)
+	return b, st, err
+}
+
 // ReadSecret is like [ReadFile], but rejects files that users other than the owner and group can read, or other than the owner can write.
 func ReadSecret(path string, limit int) ([]byte, error) {
 	f, err := Open(path)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/program"
+	"github.com/drover-lb/drover/internal/secrets"
 )
 
 const (
@@ -80,7 +81,8 @@ func (m *Meter) Measure(ctx context.Context, now time.Time) (float64, error) {
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
 		}
-		return 0, err
+		_, query := secrets.Query.Cut(m.c.URL)
+		return 0, secrets.HideInError(err, query)
 	}
 	return n / m.c.Full, nil
 }

@@ -141,9 +141,8 @@ type Member struct {
 
 // Maintenance excludes a director from the election, or includes it again.
 type Maintenance struct {
-	On bool `json:"on"`
-	// Force excludes it even if no other director could serve the VIPs.
-	Force bool `json:"force,omitempty"`
+	On    bool `json:"on" doc:"Exclude the director from the election; false includes it again."`
+	Force bool `json:"force,omitempty" doc:"Exclude it even if no other director could serve the VIPs."`
 }
 
 // Entry is a change in the history of the specification.
@@ -179,8 +178,8 @@ type Event struct {
 
 // SinkTest requests a test event.
 type SinkTest struct {
-	Sink string `json:"sink,omitempty"` // "" for all
-	Who  string `json:"who,omitempty"`
+	Sink string `json:"sink,omitempty" doc:"The name of the recipient. Default: all."`
+	Who  string `json:"who,omitempty" doc:"Ignored over HTTPS, where the authenticated user is recorded."`
 }
 
 // SinkTested is the response of a sink to a test event.
@@ -194,10 +193,9 @@ type SinkTested struct {
 
 // Key is an operation on the keys of the cluster: list, add, use or remove.
 type Key struct {
-	Op  string `json:"op"`
-	Key string `json:"key,omitempty"` // base64; for use and remove also the fingerprint from list
-	// Nodes are the affected nodes, in addition to the director that receives the request. Empty means all live members.
-	Nodes []string `json:"nodes,omitempty"`
+	Op    string   `json:"op" doc:"The operation." enum:"list,add,use,remove" required:"true"`
+	Key   string   `json:"key,omitempty" doc:"The key in base64, or for use and remove its fingerprint. Required except for list."`
+	Nodes []string `json:"nodes,omitempty" doc:"The nodes in addition to this director. Default: all live members."`
 }
 
 // KeyAnswer is the response of one node to a Key.

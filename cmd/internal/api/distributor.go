@@ -69,13 +69,13 @@ type PoolDrain struct {
 
 // DrainRequest is the body of POST /v1/drains.
 type DrainRequest struct {
-	Pool        string  `json:"pool,omitempty"` // "": all pools that have the server
-	Server      string  `json:"server"`         // name, address, or address and port
-	End         bool    `json:"end,omitempty"`  // undrain
-	Deadline    float64 `json:"deadline_seconds,omitempty"`
-	DryRun      bool    `json:"dry_run,omitempty"`
-	AllowOutage bool    `json:"allow_outage,omitempty"` // overrides min_servers
-	Who         string  `json:"who,omitempty"`
+	Pool        string  `json:"pool,omitempty" doc:"Only in this pool. Default: in all pools that have the server."`
+	Server      string  `json:"server" doc:"The name of the real server, its address, or its address and port." required:"true"`
+	End         bool    `json:"end,omitempty" doc:"End the drain instead of starting it."`
+	Deadline    float64 `json:"deadline_seconds,omitempty" doc:"The time after which the drain expires. Default: none."`
+	DryRun      bool    `json:"dry_run,omitempty" doc:"Only return the effects."`
+	AllowOutage bool    `json:"allow_outage,omitempty" doc:"Override min_servers."`
+	Who         string  `json:"who,omitempty" doc:"Ignored over HTTPS, where the authenticated user is recorded."`
 }
 
 // DrainResult is the response to a [DrainRequest].
@@ -104,8 +104,8 @@ type Order struct {
 
 // RetryOrders is the body of POST /v1/certificates/retry.
 type RetryOrders struct {
-	Name  string `json:"name,omitempty"`  // "": all names whose last order has failed
-	Force bool   `json:"force,omitempty"` // even if the ACME server has demanded a wait
+	Name  string `json:"name,omitempty" doc:"The name in the certificate. Default: all whose last order has failed."`
+	Force bool   `json:"force,omitempty" doc:"Order even if the ACME server has demanded a wait."`
 }
 
 // Retried is the response to [RetryOrders].

@@ -171,7 +171,7 @@ func (t *Traffic) Add(o Traffic) {
 
 // Zero resets counters on all directors.
 type Zero struct {
-	Service string `json:"service,omitempty"` // its name, or the value of Service in [Service]; "" for all
+	Service string `json:"service,omitempty" doc:"The name of the service, or its field service in GET /v1/services. Default: all."`
 }
 
 // Zeroed has the directors whose counters were reset, and the errors of the others.
@@ -193,9 +193,9 @@ type Diff struct {
 
 // Timeouts are the timeouts of idle connections in seconds. In a request, 0 keeps the current value.
 type Timeouts struct {
-	TCP    uint32 `json:"tcp"`
-	TCPFin uint32 `json:"tcpfin"`
-	UDP    uint32 `json:"udp"`
+	TCP    uint32 `json:"tcp" doc:"Of established TCP connections, in seconds. In a request, 0 keeps it."`
+	TCPFin uint32 `json:"tcpfin" doc:"Of TCP connections after a FIN, in seconds. In a request, 0 keeps it."`
+	UDP    uint32 `json:"udp" doc:"Of UDP flows, in seconds. In a request, 0 keeps it."`
 }
 
 // NodeTimeouts are the timeouts in the kernel of one director.

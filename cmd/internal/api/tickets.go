@@ -26,9 +26,8 @@ type TicketPoolMember struct {
 
 // TicketChange requests the next key immediately (rotate), or a new key set, which invalidates all existing tickets (revoke).
 type TicketChange struct {
-	Op   string `json:"op"`
-	Pool string `json:"pool,omitempty"` // "" for all
-	Who  string `json:"who,omitempty"`
-	// Force rotates even if some members lack the current keys. Other members then cannot resume their sessions.
-	Force bool `json:"force,omitempty"`
+	Op    string `json:"op" doc:"rotate uses the next key; revoke invalidates all tickets." enum:"rotate,revoke" required:"true"`
+	Pool  string `json:"pool,omitempty" doc:"The name of the pool. Default: all."`
+	Who   string `json:"who,omitempty" doc:"The user that the client claims to be."`
+	Force bool   `json:"force,omitempty" doc:"Rotate even if some members lack the current keys."`
 }

@@ -27,6 +27,9 @@ func (k *key) facts() []fact {
 	default:
 		out = append(out, fact{"Default", "not set"})
 	}
+	if k.secret != "" {
+		out = append(out, fact{"Secret", secretText(k.secret)})
+	}
 	_, name := k.namePattern()
 	example := "`" + name + ": " + k.exampleValue() + "`"
 	if others := k.otherKeys(); others != "" {

@@ -17,8 +17,8 @@ type description struct {
 	count bounds // of the list
 	forms []form
 
-	def, unset, required, example, with, see, page, names string
-	text                                                  string
+	def, unset, required, example, with, see, page, names, secret string
+	text                                                          string
 }
 
 type listKind int
@@ -112,7 +112,7 @@ func (d *description) addLine(line string) error {
 	default:
 		field := map[string]*string{
 			"default": &d.def, "unset": &d.unset, "required": &d.required, "example": &d.example,
-			"with": &d.with, "see": &d.see, "page": &d.page, "names": &d.names,
+			"with": &d.with, "see": &d.see, "page": &d.page, "names": &d.names, "secret": &d.secret,
 		}[name]
 		if field == nil {
 			return fmt.Errorf("unknown attribute %q", name)

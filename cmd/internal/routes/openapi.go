@@ -37,6 +37,12 @@ const errorDoc = "The request has failed. 400: it is invalid. 401: the token or 
 
 var pathParameter = regexp.MustCompile(`\{(\w+)\}`)
 
+// pathParameters has the descriptions of the parameters in patterns.
+var pathParameters = map[string]string{
+	"name":    "The name of a source that the specification declares.",
+	"version": "A version as listed in the history.",
+}
+
 // WithDocument returns t with the route that serves its OpenAPI document.
 func (t Table) WithDocument(info Info) Table {
 	serve := func(w http.ResponseWriter, _ *http.Request) {
@@ -48,7 +54,7 @@ func (t Table) WithDocument(info Info) Table {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(doc)
 	}
-	roles := Viewers.With(access.Deployer)
+	roles := Viewers.With(access.Deployer, access.Previewer, access.SourceWriter)
 	if info.SocketOnly {
 		roles = SocketOnly
 	}
@@ -102,10 +108,12 @@ func (route *Route) operation(s *schemas) object {
 	}
 	var parameters []object
 	for _, m := range pathParameter.FindAllStringSubmatch(route.Pattern, -1) {
-		parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}})
+		parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "description": pathParameters[m[1]],
+			"schema": object{"type": "string"}})
 	}
 	for _, name := range slices.Sorted(maps.Keys(route.Query)) {
-		parameters = append(parameters, object{"name": name, "in": "query", "description": route.Query[name], "schema": object{"type": "string"}})
+		parameters = append(parameters, object{"name": name, "in": "query", "description": route.Query[name],
+			"required": slices.Contains(route.Required, name), "schema": object{"type": "string"}})
 	}
 	if parameters != nil {
 		op["parameters"] = parameters

@@ -29,8 +29,8 @@ var (
 	Viewers    = Roles{access.Viewer, access.Operator, access.Admin}
 )
 
-// With returns r and another role. The handler must enforce the scope of that role.
-func (r Roles) With(role access.Role) Roles { return append(slices.Clone(r), role) }
+// With returns r and other roles. The handler must enforce their limits.
+func (r Roles) With(roles ...access.Role) Roles { return slices.Concat(r, roles) }
 
 // Route is one operation of an API.
 type Route struct {
@@ -41,7 +41,8 @@ type Route struct {
 	Doc string
 	// Query has the descriptions of the query parameters, by name. Over TLS, others are rejected.
 	Query     map[string]string
-	LargeBody bool // the handler limits the body itself
+	Required  []string // the query parameters that the handler requires
+	LargeBody bool     // the handler limits the body itself
 	// Action is the action in the audit trail, unless it follows from the method.
 	Action  access.Action
 	Handler Handler

@@ -1,8 +1,11 @@
 package routes
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/access"
@@ -24,5 +27,24 @@ func TestDenyByDefault(t *testing.T) {
 		if w.Code != http.StatusForbidden && w.Code != http.StatusUnauthorized {
 			t.Errorf("%s: %d", path, w.Code)
 		}
+	}
+}
+
+func TestSchemaOfRequest(t *testing.T) {
+	type described struct {
+		Op     string `json:"op" doc:"The operation." enum:"a,b" required:"true"`
+		Weight int    `json:"weight" doc:"The weight." range:"1..9"`
+	}
+	s := newSchemas(nil)
+	s.ofRequest(reflect.TypeFor[described]())
+	got, err := json.Marshal(s.named)
+	for _, want := range []string{`"required":["op"]`, `"enum":["a","b"]`, `"maximum":9,"minimum":1`} {
+		if err != nil || s.err != nil || !strings.Contains(string(got), want) {
+			t.Errorf("%s lacks %s: %v, %v", got, want, err, s.err)
+		}
+	}
+	s.ofRequest(reflect.TypeFor[struct{ Bare string }]())
+	if s.err == nil {
+		t.Error("a field without a description is accepted")
 	}
 }

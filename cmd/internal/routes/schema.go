@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// schemas derives JSON Schemas from Go types, by the rules of encoding/json. The struct tag doc is the description of a field.
+// schemas derives JSON Schemas from Go types, by the rules of encoding/json. The struct tag doc is the description of a field. Fields of
+// requests must have it, and can have the tags required:"true", enum:"A,B" and range:"MIN..MAX".
 type schemas struct {
 	encodings map[reflect.Type]reflect.Type
 	named     map[string]object // the components
@@ -74,14 +75,42 @@ func (s *schemas) ofKind(t reflect.Type) object {
 	}
 }
 
-// ofRequest returns the schema of a request body, a struct. Its fields may be omitted, and unknown ones are rejected.
+// ofRequest returns the schema of a request body, a struct. Unknown fields are rejected.
 func (s *schemas) ofRequest(t reflect.Type) object {
 	return s.component(t, "Request", func() object {
 		out := s.ofStruct(t)
-		delete(out, "required")
-		out["additionalProperties"] = false
+		properties, _ := out["properties"].(object)
+		required := []string{}
+		for _, f := range reflect.VisibleFields(t) {
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			field, ok := properties[cmp.Or(name, f.Name)].(object)
+			if !ok {
+				continue
+			}
+			if err := constrain(field, f.Tag); err != nil {
+				s.err = errors.Join(s.err, fmt.Errorf("%v.%s: %w", t, f.Name, err))
+			}
+			if f.Tag.Get("required") == "true" {
+				required = append(required, name)
+			}
+		}
+		out["required"], out["additionalProperties"] = required, false
 		return out
 	})
+}
+
+// constrain adds the allowed values to the schema of a field of a request.
+func constrain(field object, tag reflect.StructTag) error {
+	if tag.Get("doc") == "" {
+		return errors.New("a field of a request needs the tag doc")
+	}
+	if words := tag.Get("enum"); words != "" {
+		field["enum"] = strings.Split(words, ",")
+	}
+	if low, high, ok := strings.Cut(tag.Get("range"), ".."); ok {
+		field["minimum"], field["maximum"] = json.Number(low), json.Number(high)
+	}
+	return nil
 }
 
 // component returns a reference to the schema of a named type, which build returns.

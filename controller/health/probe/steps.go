@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/conf/checks"
+	"github.com/drover-lb/drover/internal/secrets"
 )
 
 // maxShown is the number of bytes of an unexpected response that an error shows.
@@ -58,6 +59,9 @@ func (w *wire) converse(ctx context.Context, c net.Conn) error {
 		}
 		if len(data) == 0 {
 			return err
+		}
+		for _, sent := range steps[:i+1] { // servers quote commands that they reject
+			data = []byte(secrets.HideEcho(string(data), sent.Send))
 		}
 		return &mismatchError{step: i + 1, steps: len(steps), received: data, expect: s.Expect}
 	}

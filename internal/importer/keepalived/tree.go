@@ -43,7 +43,7 @@ func (n *Node) arg(i int) string {
 }
 
 func (n *Node) String() string {
-	s := importer.HidePasswords(strings.Join(n.Words, " "))
+	s := importer.HideSecrets(importer.HidePasswords(strings.Join(n.Words, " ")))
 	if keyword := n.Words[0]; strings.Contains(keyword, "pass") || strings.Contains(keyword, "secret") || keyword == "key" {
 		s = n.Words[0]
 	}

@@ -45,7 +45,7 @@ func (l *line) mark(o importer.Outcome, format string, args ...any) {
 }
 
 func (l *line) note() importer.Note {
-	what := l.key + " = " + l.value
+	what := importer.HideSecrets(l.key + " = " + l.value)
 	if l.key == "login" || l.key == "passwd" || l.key == "secret" {
 		what = l.key
 	}

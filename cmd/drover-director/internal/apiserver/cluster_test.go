@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,7 +20,6 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
@@ -32,6 +32,12 @@ import (
 // joined returns the API of a director of a cluster that does not run. dir has its file, its key and its data.
 func joined(t *testing.T, dir, text string) *Server {
 	t.Helper()
+	return joinedWith(t, dir, text, slog.New(slog.DiscardHandler), prometheus.NewRegistry(), false)
+}
+
+// joinedWith is like joined. If checked is set, the controller uses the health checks, which the caller must run.
+func joinedWith(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.Registry, checked bool) *Server {
+	t.Helper()
 	clustertest.WriteKey(t, filepath.Join(dir, "key"))
 	path := filepath.Join(dir, "d.yaml")
 	filetest.Write(t, path, text)
@@ -39,10 +45,10 @@ func joined(t *testing.T, dir, text string) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := slog.New(slog.DiscardHandler)
-	checks := health.New(health.Options{Prober: &probe.Prober{}, Log: log})
-	s := New(Options{Config: path, Kernel: &tableKernel{}, Health: checks, Events: events.NewLog(log), Log: log})
-	s.notifications, err = events.NewNotifications(file, s.events, notify.Options{Log: log, Registry: prometheus.NewRegistry()})
+	eventLog := events.NewLog(log)
+	checks := health.New(health.Options{Prober: loopbackProber{}, Log: log, Event: eventLog.Health})
+	s := New(Options{Config: path, Kernel: &tableKernel{}, Health: checks, Events: eventLog, Log: log})
+	s.notifications, err = events.NewNotifications(file, s.events, notify.Options{Log: log, Registry: reg})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +57,11 @@ func joined(t *testing.T, dir, text string) *Server {
 		t.Fatal(err)
 	}
 	o := director.Options{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Health: checks, Announce: announcer.AnnounceNow, Event: s.events.Director, Log: log,
-		Registry: prometheus.NewRegistry(), Controller: controller.Options{Kernel: kerneltest.New("lo", "eth0")}}
+		Registry: reg, Controller: controller.Options{Kernel: kerneltest.New("lo", "eth0")}}
+	if checked {
+		o.Controller.Health, o.Controller.Log, o.Controller.Registry = checks, log, reg
+		o.Announce = func(...netip.Addr) {}
+	}
 	s.Configure(&o)
 	d, err := director.New(o)
 	if err == nil {

@@ -54,6 +54,7 @@ func (s *Server) changeDrain(ctx context.Context, in *api.ServerDrain, end bool)
 		}
 		out, err := s.Change(ctx, ch, "")
 		if err == nil && routes.Restricted(ctx) != nil {
+			out = hideSecrets(ctx, out)
 			out.Warnings = nil // they may quote any part of the specification
 		}
 		if refused, ok := errors.AsType[*api.Error](err); !ok || !refused.Conflict() || in.IfVersion != "" || time.Now().After(deadline) {

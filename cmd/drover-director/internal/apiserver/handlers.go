@@ -55,7 +55,11 @@ func (s *Server) serveApply(ctx context.Context, r *http.Request) (*api.Changed,
 	if err != nil {
 		return nil, err
 	}
-	return s.Change(ctx, ch, "")
+	if u := routes.Restricted(ctx); u != nil && !ch.DryRun {
+		return nil, routes.Forbid(u, "change the specification; it may run drover apply --dry-run and drover diff FILE")
+	}
+	out, err := s.Change(ctx, ch, "")
+	return hideSecrets(ctx, out), err
 }
 
 func (s *Server) serveRollback(ctx context.Context, r *http.Request) (*api.Changed, error) {
@@ -75,7 +79,8 @@ func (s *Server) serveRollback(ctx context.Context, r *http.Request) (*api.Chang
 			return nil, gossip.Refuse(http.StatusNotFound, "%q is not an earlier version; drover history lists them", version)
 		}
 	}
-	return s.Change(ctx, ch, version)
+	out, err := s.Change(ctx, ch, version)
+	return hideSecrets(ctx, out), err
 }
 
 func (s *Server) serveHandover(ctx context.Context, h api.Handover) (*api.Cluster, error) {

@@ -89,9 +89,11 @@ func (s *Server) specificationRoutes() routes.Table {
 		Pattern: "GET /v1/spec", ID: "getSpecification", Roles: routes.Admins, Handler: withoutBody(s.knownDocument),
 		Doc: "Get the specification in force, as YAML text", Action: access.ReadSpec,
 	}, {
-		Pattern: "PUT /v1/spec", ID: "applySpecification", Roles: routes.Admins, Handler: withRequest[api.Change](s.serveApply), LargeBody: true,
+		Pattern: "PUT /v1/spec", ID: "applySpecification", Roles: routes.Admins.With(access.Previewer), LargeBody: true,
+		Handler: withRequest[api.Change](s.serveApply),
 		Doc: "Replace the specification on all directors\nAny director accepts the change, and forwards it to the active one. " +
-			"Set keep_drains, as drover apply does: otherwise the drains that commands have started end.",
+			"Set keep_drains, as drover apply does: otherwise the drains that commands have started end. " +
+			"A previewer must set dry_run, and gets no secrets.",
 	}, {
 		Pattern: "GET /v1/diff", ID: "getDiff", Roles: routes.Admins, Handler: withoutBody(s.diff),
 		Doc: "Compare the table of this director's kernel with the specification", Action: access.ReadSpec,
@@ -109,8 +111,8 @@ func (s *Server) specificationRoutes() routes.Table {
 		Doc: "Get a version of the specification with its content", Action: access.ReadSpec,
 	}, {
 		Pattern: "POST /v1/history/{version}/rollback", ID: "rollBack", Roles: routes.Operators,
-		Handler: withRequest[api.Change](s.serveRollback),
-		Doc:     "Restore a version of the specification\ncontent is ignored. force and allow_outage need the role admin.",
+		Handler: withRequest[api.Rollback](s.serveRollback),
+		Doc:     "Restore a version of the specification\nforce and allow_outage need the role admin. An operator gets no secrets.",
 	}}
 }
 
@@ -131,9 +133,10 @@ func (s *Server) drainRoutes() routes.Table {
 		Doc: "Send new connections to a drained real server again\nA server that is in service stays unchanged." + limits,
 	}, {
 		Pattern: "GET /v1/servers/drain", ID: "getDrainProgress", Roles: routes.Viewers.With(access.Deployer),
-		Handler: withRequest[routes.NoBody](s.drainProgress),
-		Doc:     "Get the progress of a real server's drain",
-		Query:   map[string]string{"server": "As in the request for the drain. Required.", "service": "As in the request for the drain."},
+		Handler:  withRequest[routes.NoBody](s.drainProgress),
+		Doc:      "Get the progress of a real server's drain",
+		Query:    map[string]string{"server": "As in the request for the drain.", "service": "As in the request for the drain."},
+		Required: []string{"server"},
 	}}
 }
 

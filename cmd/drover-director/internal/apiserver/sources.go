@@ -20,16 +20,18 @@ import (
 )
 
 func (s *Server) sourceRoutes() routes.Table {
+	writers := routes.Admins.With(access.SourceWriter)
 	return routes.Table{{
-		Pattern: "GET /v1/sources/{name}", ID: "getSource", Roles: routes.Admins, Handler: withRequest[routes.NoBody](s.serveSource),
-		Doc: "Get the VIPs and services of a source as YAML text, with the addresses that it may use", Action: access.ReadSpec,
+		Pattern: "GET /v1/sources/{name}", ID: "getSource", Roles: writers, Handler: withRequest[routes.NoBody](s.serveSource),
+		Doc:    "Get the VIPs and services of a source as YAML text, with the addresses that it may use\nThe role source gets no secrets.",
+		Action: access.ReadSpec,
 	}, {
-		Pattern: "PUT /v1/sources/{name}", ID: "applySource", Roles: routes.Admins, Handler: withRequest[api.Change](s.changeSource),
+		Pattern: "PUT /v1/sources/{name}", ID: "applySource", Roles: writers, Handler: withRequest[api.Change](s.changeSource),
 		LargeBody: true,
 		Doc: "Replace the VIPs and services of a source on all directors\nIf new VIPs are in use, nothing is changed, and the error has " +
-			"the code address_in_use and lists them in addresses.",
+			"the code address_in_use and lists them in addresses. The role source may use neither force nor keys that affect the host.",
 	}, {
-		Pattern: "GET /v1/sources/{name}/history", ID: "getSourceHistory", Roles: routes.Viewers,
+		Pattern: "GET /v1/sources/{name}/history", ID: "getSourceHistory", Roles: routes.Viewers.With(access.SourceWriter),
 		Handler: withRequest[routes.NoBody](func(ctx context.Context, r *http.Request) ([]api.Entry, error) {
 			l, err := s.sourceLog(ctx, r)
 			return entriesOf(l), err
@@ -47,12 +49,15 @@ func (s *Server) sourceRoutes() routes.Table {
 		Doc: "Get a version of a source with its content", Action: access.ReadSpec,
 	}, {
 		Pattern: "POST /v1/sources/{name}/history/{version}/rollback", ID: "rollBackSource", Roles: routes.Admins,
-		Handler: withRequest[api.Change](s.changeSource),
-		Doc:     "Restore a version of a source\ncontent is ignored.",
+		Handler: withRequest[api.Rollback](s.changeSource),
+		Doc:     "Restore a version of a source",
 	}}
 }
 
 func (s *Server) sourceLog(ctx context.Context, r *http.Request) (replica.Log, error) {
+	if err := checkSourceScope(ctx, r.PathValue("name")); err != nil {
+		return replica.Log{}, err
+	}
 	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
 		return replica.Log{}, err
 	}
@@ -60,18 +65,23 @@ func (s *Server) sourceLog(ctx context.Context, r *http.Request) (replica.Log, e
 }
 
 func (s *Server) changeSource(ctx context.Context, r *http.Request) (*api.Changed, error) {
+	if err := checkSourceScope(ctx, r.PathValue("name")); err != nil {
+		return nil, err
+	}
 	ch, err := decodeChange(r)
 	if err != nil {
 		return nil, err
 	}
-	if len(ch.Content) > api.MaxSpec {
-		return nil, errLongSpec
+	if u := routes.Restricted(ctx); u != nil {
+		if err := checkSourceChange(u, r.PathValue("name"), &ch); err != nil {
+			return nil, err
+		}
 	}
 	out, err := s.director.Specification.ChangeSource(ctx, r.PathValue("name"), ch, r.PathValue("version"))
 	if errors.Is(err, director.ErrNotReplicated) {
 		return nil, NotReplicatedError(s.path)
 	}
-	return out, err
+	return hideSecrets(ctx, out), err
 }
 
 func (s *Server) serveSource(ctx context.Context, r *http.Request) (*api.Source, error) {
@@ -88,6 +98,12 @@ func (s *Server) serveSource(ctx context.Context, r *http.Request) (*api.Source,
 	}
 	if head, ok := l.Head(); ok {
 		out.Version, out.Content = head.Change.String(), string(head.Content)
+	}
+	if routes.Restricted(ctx) != nil {
+		out.Content, err = withoutSecrets(out.Content)
+		if err != nil {
+			return nil, err
+		}
 	}
 	used := slices.SortedFunc(maps.Keys(written.Spec.Addresses()), netip.Addr.Compare)
 	out.Addresses, out.Reserved = source.Addresses, slices.DeleteFunc(used, func(a netip.Addr) bool { return !source.Contains(a) })

@@ -75,6 +75,11 @@ func startSite(t *testing.T, text string) *site {
 	dir := t.TempDir()
 	d, _, stop := apiserver.Running(t, dir, "director: {interface: eth0, socket: \"\"}\n"+text)
 	t.Cleanup(stop)
+	return serveSite(t, dir, d, http.NotFoundHandler(), slog.New(slog.DiscardHandler))
+}
+
+// serveSite serves the page and the API of a director.
+func serveSite(t *testing.T, dir string, d *apiserver.Server, metrics http.Handler, log *slog.Logger) *site {
 	files := &settings.TLS{Listen: []netip.AddrPort{nettest.Free(t)}, Cert: filepath.Join(dir, "page.pem"),
 		Key: filepath.Join(dir, "page.key"), Users: filepath.Join(dir, "users"), ClientCA: filepath.Join(dir, "admin.pem")}
 	admin := certtest.New(t, &x509.Certificate{Subject: pkix.Name{CommonName: "admin"}}, nil)
@@ -82,7 +87,8 @@ func startSite(t *testing.T, text string) *site {
 	cert := certtest.New(t, &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, DNSNames: []string{"lb.example"}}, nil)
 	certtest.Write(t, &cert, files.Cert, files.Key)
 	users := "admin admin # a certificate\n"
-	for _, line := range []string{"viewer viewer", "operator operator", "admin admin", "deployer:web deployer"} {
+	for _, line := range []string{"viewer viewer", "operator operator", "admin admin", "deployer:web deployer",
+		"previewer previewer", "source:consul,name source"} {
 		users += line + " " + strings.Fields(line)[1] + tokenSuffix + "\n"
 	}
 	filetest.Write(t, files.Users, users)
@@ -90,7 +96,7 @@ func startSite(t *testing.T, text string) *site {
 	plain := nettest.Free(t)
 	runtest.Start(t, func(ctx context.Context) {
 		o := settings.Options{Written: true, Listen: []netip.AddrPort{plain}, TLS: files}
-		page.New(d, http.NotFoundHandler(), slog.New(slog.DiscardHandler)).Run(ctx, o)
+		page.New(d, metrics, log).Run(ctx, o)
 	})
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(filetest.Read(t, files.Cert)))
@@ -153,23 +159,29 @@ func TestRolesOfRoutes(t *testing.T) {
 	admin := slices.Concat(operator, []string{"testSinks", "getTimeouts", "setTimeouts", "resetCounters", "getSpecification",
 		"applySpecification", "getDiff", "plan", "getVersion", "setMaintenance", "getSource", "applySource",
 		"getSourceVersion", "rollBackSource"})
+	roles := map[string][]string{"deployer": deployer, "viewer": viewer, "operator": operator, "admin": admin,
+		"previewer": {"getOpenAPI", "applySpecification"}, "source": {"getOpenAPI", "getSource", "applySource", "getSourceHistory"}}
 	s := newSite(t)
 	table := apiserver.Table(s.server)
 	if err := table.Validate(); err != nil {
 		t.Error(err)
 	}
+	var strangers sync.WaitGroup // their responses are delayed
+	defer strangers.Wait()
 	for _, r := range table {
 		route := strings.NewReplacer("{", "", "}", "").Replace(r.Pattern)
-		for user, allowed := range map[string][]string{"deployer": deployer, "viewer": viewer, "operator": operator, "admin": admin} {
+		for user, allowed := range roles {
 			status, body := s.send(s.url, user, route, "invalid")
 			if (status != http.StatusForbidden) != slices.Contains(allowed, r.ID) || status == http.StatusUnauthorized {
 				t.Errorf("%s as %s: %d %.200s", route, user, status, body)
 			}
 		}
 		for user, want := range map[string]string{"": "is required", "stranger": "belongs to no user"} {
-			if status, body := s.send(s.url, user, route, "{}"); status != http.StatusUnauthorized || !strings.Contains(body, want) {
-				t.Errorf("%s as %q: %d %.200s", route, user, status, body)
-			}
+			strangers.Go(func() {
+				if status, body := s.send(s.url, user, route, "{}"); status != http.StatusUnauthorized || !strings.Contains(body, want) {
+					t.Errorf("%s as %q: %d %.200s", route, user, status, body)
+				}
+			})
 		}
 		if status, body := s.send(s.plain, "admin", route, "{}"); status != http.StatusNotFound {
 			t.Errorf("%s without TLS: %d %.200s", route, status, body)

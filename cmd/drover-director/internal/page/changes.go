@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec/edit"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/secrets"
 	"github.com/drover-lb/drover/notify/sink"
 	"github.com/drover-lb/drover/web"
 )
@@ -264,9 +265,9 @@ func resultOf(done *api.Changed) *changeResult {
 	return out
 }
 
-// planText returns the changes to the table of the active director.
+// planText returns the changes to the table of the active director. The page shows no secrets, even to an admin.
 func planText(done *api.Changed) string {
 	var text string
 	_ = json.Unmarshal(done.Plan, &text)
-	return strings.TrimSpace(text)
+	return strings.TrimSpace(secrets.HideLines(text))
 }

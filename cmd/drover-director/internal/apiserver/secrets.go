@@ -1,0 +1,39 @@
+package apiserver
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/routes"
+	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/secrets"
+)
+
+// hideSecrets removes the secrets from the response to a change, unless its user may read the specification. out may be nil.
+func hideSecrets(ctx context.Context, out *api.Changed) *api.Changed {
+	if out == nil || routes.Restricted(ctx) == nil {
+		return out
+	}
+	for i, line := range out.Changes {
+		out.Changes[i] = secrets.HideLines(line)
+	}
+	if out.Plan != nil {
+		var text string
+		_ = json.Unmarshal(out.Plan, &text) // an invalid plan becomes empty
+		out.Plan, _ = json.Marshal(secrets.HideLines(text))
+	}
+	return out
+}
+
+// withoutSecrets returns a document without its secrets. One that has none is unchanged.
+func withoutSecrets(content string) (string, error) {
+	document, err := conf.ExpandedTree([]byte(content))
+	if err != nil {
+		return "", err
+	}
+	if text, found := secrets.HideDocument(document); found {
+		return text, nil
+	}
+	return content, nil
+}

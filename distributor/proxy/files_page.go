@@ -1,0 +1,27 @@
+package proxy
+
+import (
+	"fmt"
+
+	"github.com/drover-lb/drover/distributor/internal/secretfile"
+	"github.com/drover-lb/drover/internal/plaintext"
+)
+
+// followPage adds an error page to all, unless it is there already. It rejects secret files: whoever may change the specification could
+// otherwise fetch a credential that outlasts their own.
+func followPage(all map[string]*followed[string], path string, secret secretfile.Set) (err error) {
+	if all[path] != nil {
+		return nil
+	}
+	all[path], err = followFiles(func() (string, error) {
+		b, file, err := plaintext.ReadFileInfo(path, plaintext.MaxFile)
+		if err != nil {
+			return "", err
+		}
+		if kind := secret.Kind(file, b); kind != "" {
+			return "", fmt.Errorf("%s: is %s, which must not be sent to clients: use a file with a page", path, kind)
+		}
+		return parsePage(b)
+	}, path)
+	return err
+}
