@@ -78,9 +78,9 @@ func (o *oldPaths) ended(service ipvs.Key, c *health.PathChange) bool {
 	return p != nil && p.ended
 }
 
-// observe processes the connections of the real server from a listing at now. If own is set, the path has its own entry in the table, so
-// that all of them use it. As in a drain, entries that clients have closed count until they have been silent for settle.
-func (p *oldPath) observe(list []ipvs.Connection, own bool, settle time.Duration, now time.Time) {
+// observe processes the connections of the real server from a listing at now. If own is set, the path has its own entry, so
+// that all of them use it. As in a drain, entries that clients have closed count until they have been silent for a while.
+func (p *oldPath) observe(list []ipvs.Connection, s *spec.Service, own bool, now time.Time) {
 	before := p.expiry
 	p.expiry, p.open = make(map[flow]time.Time), 0
 	for i := range list {
@@ -91,14 +91,16 @@ func (p *oldPath) observe(list []ipvs.Connection, own bool, settle time.Duration
 			continue
 		}
 		p.expiry[k] = now.Add(c.Expires)
-		if isOpen(c) || known && p.expiry[k].Sub(last) > oldPathInterval { // a packet restarts the timer; the list has whole seconds
+		// A failover extends the handshakes of failed probes, in case they are idle connections. Agents would have reported those.
+		failedProbe := c.State == "SYN_RECV" && s.Pool != ""
+		if isOpen(c) && !failedProbe || known && p.expiry[k].Sub(last) > oldPathInterval { // a packet restarts the timer; the list has whole seconds
 			p.open++
 		}
 	}
 	if p.open > 0 || before == nil {
 		p.used = now
 	}
-	p.ended = len(p.expiry) == 0 || now.Sub(p.used) >= settle
+	p.ended = len(p.expiry) == 0 || now.Sub(p.used) >= cmp.Or(s.Drain.Settle, spec.DefaultSettle)
 }
 
 // isOpen reports whether the state of a connection shows that its client is using it. Probes leave unfinished handshakes behind; an entry
@@ -161,7 +163,7 @@ func (t *table) countOldPaths(ctx context.Context) (ended bool) {
 				continue
 			}
 			list := slices.DeleteFunc(slices.Clone(byServer[c.From.Addr]), func(x ipvs.Connection) bool { return !usesPath(&x, s, c.From.Port) })
-			p.observe(list, c.From.DestKey != c.To.DestKey, cmp.Or(s.Drain.Settle, spec.DefaultSettle), began)
+			p.observe(list, s, c.From.DestKey != c.To.DestKey, began)
 			ended = ended || p.ended && !c.Followed
 		}
 	}

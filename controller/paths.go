@@ -154,7 +154,7 @@ func (in *pathInputs) formerPort(to ipvs.Destination) ipvs.Destination {
 	return to
 }
 
-// step returns c, from the path in use to the configured one, at the step that it takes now. A standby uses the path of the active director.
+// step returns c, from the path in use to the configured one, at the step that it takes now. A standby follows the active director.
 func (in *pathInputs) step(c health.PathChange) health.PathChange {
 	for _, x := range in.checked[c.To.DestKey] {
 		if x.Followed && x.Step == health.PathProbing && x.To == c.To {
@@ -275,7 +275,7 @@ func (p paths) apply(want plan.State, released func(ipvs.Key, ipvs.DestKey) bool
 	})
 }
 
-// withOldPaths returns f with the old paths as additional real servers, and with the checks of paths, for the kernel settings that they need.
+// withOldPaths returns f with the old paths as additional real servers, and with the checks of paths, for their kernel settings.
 func (p paths) withOldPaths(f *spec.File) *spec.File {
 	if len(p) == 0 {
 		return f

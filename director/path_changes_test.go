@@ -47,12 +47,13 @@ func TestReviewOfPaths(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var out gossip.Changed
 			got := r.reviewPaths(serviceWith(t, tt.from), serviceWith(t, tt.to), &out)
-			if text := strings.Join(out.Outages, ""); len(got) != tt.rerouted || !strings.Contains(text, tt.warning) || tt.warning == "" && text != "" {
+			text := strings.Join(out.Outages, "")
+			if len(got) != tt.rerouted || !strings.Contains(text, tt.warning) || tt.warning == "" && text != "" {
 				t.Errorf("%d services change their paths, with the warnings %q", len(got), out.Outages)
 			}
 		})
 	}
-	t.Run("a new port is no outage", func(t *testing.T) {
+	t.Run("a new port is not an outage", func(t *testing.T) {
 		was, now := &serviceWith(t, fmt.Sprintf(nat, 81)).Services[0], &serviceWith(t, fmt.Sprintf(nat, 82)).Services[0]
 		x := serviceImpact(was, now, &health.Service{Servers: map[ipvs.DestKey]health.Verdict{was.RealServers[0].DestKey: {State: health.Up}}})
 		if o, ok := x.outage(); ok {

@@ -55,7 +55,7 @@ func tunnelsInUse(s, applied *spec.Spec, changes []controller.PathStatus) (out g
 	return out, servers
 }
 
-// addTunnel adds a current or former tunnel of a service to those of its pool.
+// addTunnel adds a current or former tunnel of a service to the list for its pool.
 func addTunnel(pools map[string][]gossip.Tunnel, svc *spec.Service, t spec.Tunnel) {
 	one := gossip.Tunnel{VIP: svc.VIP(), Type: t.String(), Port: t.Port, Checksum: checksumNames[t.Flags]}
 	conflicts := t != svc.Tunnel && t.Type == ipvs.TunnelGRE && svc.Tunnel.Type == ipvs.TunnelGRE // a device has one setting for checksums

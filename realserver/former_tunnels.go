@@ -15,7 +15,7 @@ const switchGrace = time.Minute
 type formerTunnel struct {
 	Tunnel
 	until time.Time // directors may start new connections through it before then
-	// open has those of the VIP's connections at that time that have not ended, as client and local address; nil before.
+	// open has the VIP's connections from that time that have not ended, as client and local address; nil before.
 	open map[[2]netip.AddrPort]bool
 }
 

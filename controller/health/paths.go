@@ -171,7 +171,7 @@ func (e *Engine) stepPaths(svc *service, v *Service) (out PathChanges) {
 }
 
 // step advances a trial according to its probes and the verdict for its server. A failure that may be caused by the network of this
-// director is no reason to leave a path, unless the path had failed before the change.
+// director is not a reason to leave a path, unless the path had failed before the change.
 func (t *pathTrial) step(v Verdict, panics bool, routed func(netip.Addr) bool) {
 	from, to := worst(t.from), worst(t.to)
 	if t.Step == PathProbing && t.To.Forward == ipvs.DirectRoute && routed != nil && routed(t.To.Addr) {

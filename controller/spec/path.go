@@ -31,7 +31,7 @@ func DescribePath(d *ipvs.Destination) string {
 	return text
 }
 
-// PathChecks returns the checks that must pass for a path to work: those of s, and one more if none of them expects a reply on that path.
+// PathChecks returns the checks that must pass for a path to work: the checks of s, and one more if none expects a reply on that path.
 // conclusive is false if no check does, which can only happen without TCP or a port.
 func (s *Service) PathChecks(d *ipvs.Destination) (checks []Check, conclusive bool) {
 	onPath := func(c Check) bool {

@@ -2,8 +2,8 @@
 // forwarding method at the same time.
 //
 // IPVS caches one route for each real server (__ip_vs_get_out_rt in net/netfilter/ipvs/ip_vs_xmit.c). Only direct routing asks for a route
-// that records the next hop. If a packet of another method fills the cache, the kernel sends directly routed packets to the neighbour that has
-// their destination, the VIP, and they are lost. A route with a gateway always has its next hop.
+// that records the next hop. If a packet of another method fills the cache, the kernel sends directly routed packets to the neighbour
+// that has their destination, the VIP, and they are lost. A route with a gateway always has its next hop.
 package nexthop
 
 import (
