@@ -163,7 +163,7 @@ LAB_BOUND := 80m
 LAB_TEST = DROVER_UML=$(FAST) DROVER_UML_FIREWALL=$(DROVER_UML) DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND)
 
 # The longest labs, which only `make soak` runs.
-LONG_LABS := adaptive-weights|replace-every-host|partitions|rolling-restart|tls-tickets
+LONG_LABS := adaptive-weights|replace-every-host|partitions|rolling-restart|tls-tickets|path-changes
 
 lab-test: newest
 	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived iptables-legacy=iptables nginx=nginx-light openssl=openssl bird=bird2 haproxy=haproxy)
