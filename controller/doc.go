@@ -75,11 +75,11 @@
 // new daemon starts before the old one stops, so a director always receives or sends. Only net.ipv4.vs.backup_only=0 is written before the
 // address is added: while the setting is 1 and the backup runs, IPVS forwards nothing.
 //
-// A standby has backup_only=1. On a host that is both director and real server, its table would otherwise forward the packets that the active
-// director sends to the real server. The setting applies to all groups and needs the backup daemon. With several groups, or without
-// synchronisation, such a host therefore restricts the services of its standby groups to its own real server (type localOnly). A role change
-// writes these weights itself, unless a reconciliation is using the table. In that case a released group stays blocked until the next one,
-// and a takeover waits for it only if clients would reach a wrong server.
+// A standby has backup_only=1. On a host that is both director and real server, its table would otherwise forward the packets that the
+// active director sends to the real server. The setting applies to all groups and needs the backup daemon. With several groups, or without
+// synchronisation, such a host therefore restricts the services of its standby groups to its own real server (type localOnly). A role
+// change writes these weights itself, unless a reconciliation is using the table. In that case a released group stays blocked until the
+// next one, and a takeover waits for it only if clients would reach a wrong server.
 //
 // Package handover implements this, and preserves connections in other ways when a group moves to another director.
 //

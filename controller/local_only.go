@@ -21,9 +21,9 @@ const switchTimeout = 100 * time.Millisecond
 // localOnly prevents loops on a host that is both director and real server, where net.ipv4.vs.backup_only cannot: that setting applies to
 // all groups at once, and only while connections are synchronised.
 //
-// The packets that the holder of a group sends to the real server on this host also pass this host's IPVS. So while a group is standby here,
-// its services are restricted: they schedule every new connection to that server, as the holder did. The other servers stay in the table with
-// weight 0, so that synchronised connections are bound to them and a takeover only changes weights.
+// The packets that the holder of a group sends to the real server on this host also pass this host's IPVS. So while a group is standby
+// here, its services are restricted: they schedule every new connection to that server, as the holder did. The other servers stay in the
+// table with weight 0, so that synchronised connections are bound to them and a takeover only changes weights.
 type localOnly struct {
 	// inUse is held while the kernel's table is read or changed, by a reconciliation or a role change.
 	inUse sync.Mutex

@@ -146,8 +146,9 @@ func (g *vipGroups) floats(group string) bool {
 	for _, k := range g.keysIn(group) {
 		vips[k.Prefix.Addr()] = true
 	}
-	// A service by the user's own mark may belong to any VIP.
-	return len(vips) > 0 && !slices.ContainsFunc(g.file.Spec.Services, func(s spec.Service) bool { return vips[s.VIP()] || !s.VIP().IsValid() })
+	return len(vips) > 0 && !slices.ContainsFunc(g.file.Spec.Services, func(s spec.Service) bool {
+		return vips[s.VIP()] || !s.VIP().IsValid() // a service by the user's own mark may belong to any VIP
+	})
 }
 
 // servicesFence suppresses resets only for groups with services. The clients of a floating address need the resets to learn that their

@@ -79,7 +79,7 @@ type sharedRecord struct {
 	view    health.View // nil if the record is invalid
 }
 
-// follow applies the check results of other directors if they are new. Each service gets those of the director that holds its group.
+// follow applies the check results of other directors if they are new. Each service gets the results of the holder of its group.
 func (s *sharing) follow(last sharedBy) sharedBy {
 	inForce, others := s.spec(), s.peers.others()
 	var now sharedBy
@@ -121,7 +121,8 @@ func (s *sharing) follow(last sharedBy) sharedBy {
 }
 
 // readRecords returns the results of the active directors among others. It only decodes those that differ from known.
-func (s *sharing) readRecords(inForce *spec.Spec, others map[string]gossip.Director, known map[string]sharedRecord) map[string]sharedRecord {
+func (s *sharing) readRecords(inForce *spec.Spec, others map[string]gossip.Director,
+	known map[string]sharedRecord) map[string]sharedRecord {
 	out := make(map[string]sharedRecord)
 	for _, r := range s.peers.node.Records(gossip.HealthRecord) {
 		if len(others[r.Node].Active) == 0 {
@@ -142,7 +143,7 @@ func (s *sharing) readRecords(inForce *spec.Spec, others map[string]gossip.Direc
 	return out
 }
 
-// holders returns the other director whose results apply to each service; a service without an entry uses those of this director. The
+// holders returns the other director whose results apply to each service; a service without an entry uses the local results. The
 // name is "" for an anycast service while no director is active, because all must then keep the last results.
 func (s *sharing) holders(inForce *spec.Spec, others map[string]gossip.Director, records map[string]sharedRecord) map[ipvs.Key]string {
 	byGroup, anyActive := make(map[string]string), ""
