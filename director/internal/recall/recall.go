@@ -45,6 +45,7 @@ type Recall struct {
 	moves     chan struct{} // capacity 1: movedAt has changed
 	requested chan struct{} // capacity 1: servers has entries
 	served    chan struct{} // capacity 1: a holding has been received by its successor
+	turns     chan struct{} // capacity maxBurst: one value for each request to an agent; see awaitTurn
 
 	mu       sync.Mutex // guards what follows
 	groups   map[string]*holding
@@ -66,7 +67,7 @@ type holding struct {
 // New returns a Recall for a director that holds no group.
 func New(o Options) *Recall {
 	return &Recall{o: o, groups: make(map[string]*holding), servers: make(map[netip.Addr]bool),
-		moves: make(chan struct{}, 1), requested: make(chan struct{}, 1), served: make(chan struct{}, 1)}
+		moves: make(chan struct{}, 1), requested: make(chan struct{}, 1), served: make(chan struct{}, 1), turns: make(chan struct{}, maxBurst)}
 }
 
 // Run reconciles a table until ctx ends.

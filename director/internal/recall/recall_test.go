@@ -40,6 +40,8 @@ type director struct {
 	*Recall
 	t    *testing.T
 	node *cluster.Node
+	// takes is the duration of a reconciliation.
+	takes time.Duration
 
 	mu       sync.Mutex // guards what follows
 	entries  []conntable.Entry
@@ -48,7 +50,8 @@ type director struct {
 	events   []string
 }
 
-func (d *director) ReconcileConnections(_ context.Context, ev *conntable.Evidence) (r conntable.Result, _ error) {
+func (d *director) ReconcileConnections(ctx context.Context, ev *conntable.Evidence) (r conntable.Result, _ error) {
+	defer sleep(ctx, d.takes)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.evidence = append(d.evidence, *ev)
@@ -374,4 +377,38 @@ func TestEarlierVersion(t *testing.T) {
 			s.t.Errorf("fetched %t, recovering %t", d1.Fetched(), d1.Recovering())
 		}
 	})
+}
+
+// Every node is asked soon, however many there are, even if many hang and a reconciliation takes long.
+func TestManyAgentsAfterMove(t *testing.T) {
+	const burst, agents = 2, 6
+	for name, tc := range map[string]struct {
+		hung      int
+		reconcile time.Duration
+	}{
+		"a large table":   {reconcile: roundInterval},
+		"a rack is stuck": {hung: burst},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *site) {
+				d := s.director("d1")
+				s.director("d2")
+				d.takes, d.turns = tc.reconcile, make(chan struct{}, burst)
+				for i := range agents {
+					respond := after(0)
+					if i < tc.hung {
+						respond = after(time.Hour)
+					}
+					s.agent(fmt.Sprintf("web%03d", i), fmt.Sprintf("10.0.1.%d", i), respond)
+				}
+				time.Sleep(settles)
+				d.SetRole("default", true, 1)
+				time.Sleep(3 * time.Second)
+				list := d.take()
+				if n := len(strings.Fields(servers(list))); n != agents-tc.hung || len(directorLists(list)) == 0 {
+					s.t.Errorf("lists of %d agents, want %d; %d of the other director", n, agents-tc.hung, len(directorLists(list)))
+				}
+			})
+		})
+	}
 }

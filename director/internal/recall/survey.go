@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/internal/controller/conntable"
@@ -18,8 +19,10 @@ const (
 	requestTimeout = 5 * time.Second
 	// retryDelay is the delay before a request that has failed is repeated.
 	retryDelay = 200 * time.Millisecond
-	// maxPending limits the concurrent requests of a survey.
-	maxPending = 64
+	// maxBurst limits the concurrent requests to agents. One that takes longer than turnTimeout no longer counts, so that agents that hang
+	// do not delay the others for long.
+	maxBurst    = 64
+	turnTimeout = 500 * time.Millisecond
 )
 
 // response is the result of a request to a node. If err is nil, it has one list.
@@ -38,10 +41,12 @@ type survey struct {
 	// onlyStandby makes it ignore what directors report about the groups that this one holds.
 	onlyStandby bool
 
-	responses chan response // capacity maxPending
-	pending   map[string]bool
-	failed    map[string]time.Time // when the last request to a node failed
-	latest    map[string]response
+	mu        sync.Mutex // guards responses
+	responses []response // at most one for each node in pending
+
+	pending map[string]bool
+	failed  map[string]time.Time // when the last request to a node failed
+	latest  map[string]response
 
 	fresh   bool      // latest has changed since the last call of apply
 	applied time.Time // of that call
@@ -50,8 +55,7 @@ type survey struct {
 }
 
 func newSurvey(r *Recall, t Table) *survey {
-	return &survey{r: r, table: t, responses: make(chan response, maxPending), pending: make(map[string]bool),
-		failed: make(map[string]time.Time), latest: make(map[string]response)}
+	return &survey{r: r, table: t, pending: make(map[string]bool), failed: make(map[string]time.Time), latest: make(map[string]response)}
 }
 
 // ask sends requests to the nodes that have not responded to one since a time, and returns their names.
@@ -62,11 +66,14 @@ func (s *survey) ask(ctx context.Context, nodes []node, since time.Time) (waitin
 			continue
 		}
 		waiting = append(waiting, n.name)
-		if s.pending[n.name] || len(s.pending) == maxPending || time.Since(s.failed[n.name]) < retryDelay {
+		if s.pending[n.name] || time.Since(s.failed[n.name]) < retryDelay {
 			continue
 		}
 		s.pending[n.name] = true
 		go func() {
+			if n.agent != nil {
+				defer s.r.awaitTurn()()
+			}
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
 			x := response{node: n.name, asked: time.Now()}
@@ -75,16 +82,33 @@ func (s *survey) ask(ctx context.Context, nodes []node, since time.Time) (waitin
 			} else {
 				x.director, x.err = s.r.askDirector(ctx, n.name, x.asked, answered, s.onlyStandby)
 			}
-			s.responses <- x
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.responses = append(s.responses, x)
 		}()
 	}
 	return waiting
 }
 
+// awaitTurn waits until a request to an agent may begin, in the order of the calls. It returns the function that ends the turn.
+func (r *Recall) awaitTurn() (end func()) {
+	r.turns <- struct{}{}
+	release := func() { <-r.turns }
+	timer := time.AfterFunc(turnTimeout, release)
+	return func() {
+		if timer.Stop() {
+			release()
+		}
+	}
+}
+
 // collect takes the responses that have arrived.
 func (s *survey) collect() {
-	for len(s.responses) > 0 {
-		x := <-s.responses
+	s.mu.Lock()
+	arrived := s.responses
+	s.responses = nil
+	s.mu.Unlock()
+	for _, x := range arrived {
 		delete(s.pending, x.node)
 		if x.err != nil {
 			s.failed[x.node] = time.Now()
