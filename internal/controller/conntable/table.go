@@ -166,19 +166,19 @@ func (t *Table) Corrections(ctx context.Context, ev *Evidence) (out []Correction
 	for _, e := range c.compare(ev) {
 		// A sync message cannot describe a tunnel to a server of the other address family.
 		if r, ok := t.Route(&e); ok && e.Client.Addr().Is4() == e.Destination.Addr().Is4() {
-			out = append(out, Correction{t.message(&e, r), c.have[e.key()] == nil})
+			out = append(out, Correction{t.message(&e, r, blind), c.have[e.key()] == nil})
 		}
 	}
 	return out, blind, nil
 }
 
-// message returns the sync message for an entry.
-func (t *Table) message(e *Entry, r Route) ipvs.Synced {
+// message returns the sync message for an entry. With blind, it may replace an established connection, and so must not shorten its life.
+func (t *Table) message(e *Entry, r Route, blind bool) ipvs.Synced {
 	left := t.timeout(e) - max(time.Since(e.Last), 0)
 	switch {
 	case e.template():
 		left = r.Persistence // the kernel keeps using this value as the timeout
-	case e.State == opening && time.Since(e.Last) > time.Second: // no handshake, but an idle connection
+	case e.State == opening && (blind || time.Since(e.Last) > time.Second): // no handshake, but an idle connection
 		left = t.timeouts.TCP - time.Since(e.Last)
 	}
 	left = max(left, 1) + time.Second - 1 // rounded up, so that the entry never appears older than it is
