@@ -11,6 +11,10 @@ import (
 // for up to 3 s, and lists whole seconds.
 const syncDelay = 4 * time.Second
 
+// staleAfter is how much older than its last packet an entry must be to get a new timeout. Without lost sync messages, it is at most
+// net.ipv4.vs.sync_refresh_period behind.
+const staleAfter = 10*time.Second + syncDelay
+
 // comparison calculates the entries that a table should have.
 type comparison struct {
 	*Table
@@ -33,11 +37,16 @@ func (c *comparison) compare(ev *Evidence) (out []Entry) {
 	c.endLocalOfOthers()
 	for k, e := range c.changed {
 		old := c.have[k]
-		if old == nil || old.State != e.State || old.Destination != e.Destination {
+		if old == nil || old.State != e.State || old.Destination != e.Destination || old.staleFor(&e) {
 			out = append(out, e)
 		}
 	}
 	return out
+}
+
+// staleFor reports whether e would expire much earlier than newer, which is the same connection to the same server.
+func (e *Entry) staleFor(newer *Entry) bool {
+	return e.Destination == newer.Destination && newer.Last.After(e.Last.Add(staleAfter))
 }
 
 // get returns an entry with the changes so far.
@@ -70,7 +79,7 @@ func (c *comparison) setState(e Entry, state string) {
 	c.changed[e.key()] = e
 }
 
-// mergeDirector adds the entries of another director that are missing, and takes its TCP states if they are newer.
+// mergeDirector adds the entries of another director that are missing, and takes its TCP states and timeouts if they are newer.
 func (c *comparison) mergeDirector(l *DirectorList) {
 	if !c.listed {
 		return // its entries could replace newer ones
@@ -81,7 +90,7 @@ func (c *comparison) mergeDirector(l *DirectorList) {
 		}
 		own, ok := c.get(other.key())
 		switch {
-		case !ok:
+		case !ok, own.Protocol == ipvs.UDP && !own.template() && own.staleFor(&other):
 			c.changed[other.key()] = other
 		case own.tcp():
 			c.mergeState(own, other, l)
@@ -206,7 +215,7 @@ func (c *comparison) mergeServers(lists []ServerList) {
 			c.setState(r.Entry, halfClosed)
 		case !ok:
 			c.setState(r.Entry, opening)
-		case !open || own.State == established:
+		case !open || own.State == established && !own.staleFor(&r.Entry):
 		case own.Destination == r.Destination && (own.State == opening || own.State == ended || own.Last.Before(r.list.Asked)):
 			c.setState(r.Entry, established)
 		case own.Destination != r.Destination && own.Last.Before(r.Last): // an earlier connection from that port

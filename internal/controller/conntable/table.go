@@ -73,7 +73,7 @@ type Table struct {
 // Result describes a reconciliation.
 type Result struct {
 	Added   int  // connections that were missing and are in the table now
-	Changed int  // entries whose state or real server was wrong
+	Changed int  // entries whose state, real server or timeout was wrong
 	Blind   bool // the table is too large to be listed, so corrections were sent on suspicion, and no connection was ended
 }
 

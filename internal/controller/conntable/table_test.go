@@ -66,3 +66,39 @@ func TestBlindCorrectionsKeepTheTimeout(t *testing.T) {
 		})
 	}
 }
+
+// An entry whose later sync messages were lost must not expire before its connection has been idle for the timeout.
+func TestStaleEntriesAreRefreshed(t *testing.T) {
+	const idle = time.Minute
+	atDirector := func(p ipvs.Protocol, state string, to netip.AddrPort) func() *Evidence {
+		return func() *Evidence {
+			e := Entry{Protocol: p, Client: client, Virtual: vip, Destination: to, State: state, Last: time.Now().Add(-idle)}
+			return &Evidence{Directors: []DirectorList{{Asked: time.Now(), Entries: []Entry{e}}}}
+		}
+	}
+	atAgent := func() *Evidence { return socketIdleFor(idle) }
+	tcp, udp := DefaultTimeouts.TCP-idle, DefaultTimeouts.UDP-idle
+	for name, tc := range map[string]struct {
+		protocol      ipvs.Protocol
+		state         string
+		expires, want time.Duration
+		evidence      func() *Evidence
+	}{
+		"by an agent":               {ipvs.TCP, established, time.Minute, tcp, atAgent},
+		"by a director":             {ipvs.TCP, established, time.Minute, tcp, atDirector(ipvs.TCP, established, server)},
+		"UDP":                       {ipvs.UDP, "UDP", time.Minute, udp, atDirector(ipvs.UDP, "UDP", server)},
+		"UDP to another server":     {ipvs.UDP, "UDP", time.Minute, 0, atDirector(ipvs.UDP, "UDP", netip.MustParseAddrPort("10.0.0.12:80"))},
+		"within the refresh period": {ipvs.TCP, established, tcp - 10*time.Second, 0, atAgent},
+		"newer than the evidence":   {ipvs.TCP, established, DefaultTimeouts.TCP, 0, atDirector(ipvs.TCP, established, server)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				own := ipvs.Connection{Protocol: tc.protocol, Client: client, Virtual: vip, Destination: server, State: tc.state, Expires: tc.expires}
+				table := &Table{Kernel: listing{entries: []ipvs.Connection{own}}, Holds: func(netip.Addr) bool { return true }}
+				if got := correctedLife(t, table, tc.evidence()); got != tc.want {
+					t.Errorf("gets the timeout %s, want %s", got, tc.want)
+				}
+			})
+		})
+	}
+}
