@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -12,9 +13,11 @@ const (
 	countInterval = 2 * time.Second
 	// countsDiffer is how many comparisons in a row must differ, so that a connection on its way is not taken for a lost one.
 	countsDiffer = 3
-	// countPause is the pause after a table was fetched because of its count, as a multiple of the time that this has taken. The counts of
+	// countPause is the pause after a table was requested because of its count, as a multiple of the time that this has taken. The counts of
 	// a busy site always differ.
 	countPause = 100
+	// maxFailurePause limits that pause after a request has failed, because the director may have crashed.
+	maxFailurePause = time.Minute
 )
 
 // followCounts fetches the tables of directors that get traffic and count other connections than this one, until ctx ends.
@@ -25,7 +28,8 @@ func (r *Recall) followCounts(ctx context.Context, t Table) {
 		own := directors[r.o.Name].Conns
 		nodes := r.directorNodes(func(d *gossip.Director) bool {
 			serves := len(d.Active) > 0 || d.Routing != nil && len(d.Routing.VIPs) > 0
-			return serves && own != nil && d.Conns != nil && d.Conns.Active != own.Active
+			listed := d.Conns != nil && d.Conns.Active+d.Conns.Inactive <= conntable.MaxListed
+			return serves && listed && own != nil && d.Conns.Active != own.Active
 		})
 		differing++
 		if len(nodes) == 0 {
@@ -41,9 +45,11 @@ func (r *Recall) followCounts(ctx context.Context, t Table) {
 		for len(s.pending) > 0 && sleep(ctx, pollInterval) {
 			s.collect()
 		}
-		if s.fresh {
-			s.apply(ctx, false)
-			sleep(ctx, countPause*(time.Since(began)-pollInterval))
+		if !s.fresh {
+			sleep(ctx, min(countPause*(time.Since(began)-pollInterval), maxFailurePause))
+			continue
 		}
+		s.apply(ctx, false)
+		sleep(ctx, countPause*(time.Since(began)-pollInterval))
 	}
 }

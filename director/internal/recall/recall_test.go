@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +43,8 @@ type director struct {
 	node *cluster.Node
 	// takes is the duration of a reconciliation.
 	takes time.Duration
+	// listing, if set, returns the error of a listing.
+	listing func() error
 
 	mu       sync.Mutex // guards what follows
 	entries  []conntable.Entry
@@ -59,7 +62,12 @@ func (d *director) ReconcileConnections(ctx context.Context, ev *conntable.Evide
 	return r, nil
 }
 
-func (d *director) Connections(context.Context) ([]conntable.Entry, error) { return d.entries, nil }
+func (d *director) Connections(context.Context) ([]conntable.Entry, error) {
+	if d.listing != nil {
+		return nil, d.listing()
+	}
+	return d.entries, nil
+}
 
 // take returns the evidence since the last call.
 func (d *director) take() []conntable.Evidence {
@@ -411,4 +419,49 @@ func TestManyAgentsAfterMove(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The counts of a large site always differ. Its table is not requested again and again if it cannot be sent.
+func TestCountsOfLargeTable(t *testing.T) {
+	for name, tc := range map[string]struct {
+		inactive uint64
+		requests int
+	}{
+		"too large to be listed": {conntable.MaxListed, 0},
+		"the request fails":      {0, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *site) {
+				d1, d2 := s.director("d1"), s.director("d2")
+				var requests atomic.Int32
+				d1.listing = func() error {
+					requests.Add(1)
+					time.Sleep(time.Second)
+					return errors.New("timed out")
+				}
+				d1.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 41, Inactive: tc.inactive}})
+				d2.announce(gossip.Director{Conns: &gossip.Conns{Active: 40}})
+				time.Sleep(time.Minute)
+				if n := int(requests.Load()); n != tc.requests {
+					s.t.Errorf("%d requests, want %d", n, tc.requests)
+				}
+			})
+		})
+	}
+}
+
+// A table that can be listed may still exceed the limit of a message. Its open connections are sent first.
+func TestTableBeyondMessageLimit(t *testing.T) {
+	simulate(t, func(s *site) {
+		d := s.director("d1")
+		d.SetRole("default", true, 1)
+		time.Sleep(time.Minute)
+		long := netip.MustParseAddrPort("[2001:db8:1111:2222:3333:4444:5555:6666]:40000")
+		e := conntable.Entry{Protocol: ipvs.TCP, Client: long, Virtual: long, Destination: long, State: "FIN_WAIT", Last: time.Now()}
+		d.entries = append(slices.Repeat([]conntable.Entry{e}, conntable.MaxListed-1), d.entries...)
+		b, err := d.Handler(d)(s.t.Context(), "d1", []byte("{}"))
+		if err != nil || len(b) > cluster.MaxMessage || !strings.Contains(string(b), client.String()) || strings.Contains(string(b), "held_ms") {
+			s.t.Errorf("%d bytes, %v", len(b), err)
+		}
+	})
 }

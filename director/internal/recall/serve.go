@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
@@ -48,8 +49,21 @@ func (r *Recall) Handler(t Table) cluster.RequestFunc {
 			out.Entries[i] = gossip.TableEntry{Protocol: uint16(e.Protocol), Client: e.Client, Virtual: e.Virtual, Destination: e.Destination,
 				State: e.State, IdleMS: now.Sub(e.Last).Milliseconds()}
 		}
-		return json.Marshal(out)
+		return encodeTable(&out)
 	}
+}
+
+// encodeTable returns a response that fits into a message. If entries must be omitted, as with long IPv6 addresses, established connections
+// come first, and the table is no longer complete.
+func encodeTable(t *gossip.TableResponse) ([]byte, error) {
+	b, err := json.Marshal(t)
+	for err == nil && len(b) > cluster.MaxMessage {
+		open := slices.DeleteFunc(slices.Clone(t.Entries), func(e gossip.TableEntry) bool { return e.State != "ESTABLISHED" })
+		rest := slices.DeleteFunc(t.Entries, func(e gossip.TableEntry) bool { return e.State == "ESTABLISHED" })
+		t.Entries, t.HeldMS = append(open, rest...)[:len(t.Entries)*3/4], nil
+		b, err = json.Marshal(t)
+	}
+	return b, err
 }
 
 // completeGroups returns the value for [gossip.TableResponse].HeldMS.
