@@ -26,9 +26,24 @@ func (e *Engine) delegate(v View) {
 	maps.DeleteFunc(taken, func(k ipvs.Key, _ *Service) bool { return v[k] != nil })
 	if len(taken) > 0 {
 		e.follow(taken)
+		e.forgetResults(taken)
 	}
 	e.follow(v)
 	if len(e.paths) > 0 && (len(taken) > 0 || len(v) != len(before)) { // only the holder probes new paths
 		e.assign(e.current, false, time.Now())
+	}
+}
+
+// forgetResults discards the results that the checks of the services in v have collected towards a change of state.
+func (e *Engine) forgetResults(v View) {
+	for k := range v {
+		svc := e.services[k]
+		for j := 0; svc != nil && j < len(svc.targets); j++ {
+			for _, t := range svc.targets[j] {
+				if t.track.State == Up {
+					t.track = Track{State: Up, Since: t.track.Since}
+				}
+			}
+		}
 	}
 }

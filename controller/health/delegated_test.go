@@ -16,8 +16,10 @@ func TestDelegatedServiceFollowsItsHolder(t *testing.T) {
 director: {interface: eth0}
 vips: [192.0.2.10, {address: 192.0.2.20, group: other}]
 services:
-  - {address: 192.0.2.10, port: 80, checks: [{type: tcp, path: rip}], real_servers: [10.0.0.1, 10.0.0.2, 10.0.0.3]}
-  - {address: 192.0.2.20, port: 81, checks: [{type: tcp, path: rip}], real_servers: [10.0.0.1, 10.0.0.2, 10.0.0.3]}
+  - {address: 192.0.2.10, port: 80, checks: [{type: tcp, path: rip, fast_interval: 1s, fall: 2}],
+     real_servers: [10.0.0.1, 10.0.0.2, 10.0.0.3]}
+  - {address: 192.0.2.20, port: 81, checks: [{type: tcp, path: rip, fast_interval: 1s, fall: 3}],
+     real_servers: [10.0.0.1, 10.0.0.2, 10.0.0.3]}
 `))
 	if err != nil {
 		t.Fatal(err)
@@ -45,5 +47,17 @@ services:
 		expect("at the takeover", "up down up", "up up up")
 		time.Sleep(time.Minute)
 		expect("after the takeover", "up down up", "up down up")
+
+		// Failures before a takeover do not count: the next one would be the third.
+		w.set("10.0.0.2", nil)
+		e.SetDelegated(View{s.Services[1].Key: remote})
+		time.Sleep(time.Hour)
+		w.set("10.0.0.3", errors.New("bad"))
+		for states(e.View(), s, 0) == "up up up" { // this service needs two failures
+			time.Sleep(10 * time.Millisecond)
+		}
+		e.SetDelegated(nil)
+		time.Sleep(1500 * time.Millisecond)
+		expect("after failures before the takeover", "up up down", "up up up")
 	})
 }
