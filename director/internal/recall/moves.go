@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,9 @@ const (
 	lastRound = firstQuiet + 2*roundInterval
 	// moveLimit ends the rounds even if nodes are silent or entries keep differing.
 	moveLimit = 15 * time.Second
+	// firstAuditDelay separates the last round from the first audit. The delay doubles with each audit, up to maxAuditDelay.
+	firstAuditDelay = 8 * time.Second
+	maxAuditDelay   = 5 * time.Minute
 )
 
 // roundAt returns the start of the round that is current at a time after a move.
@@ -43,17 +47,37 @@ func roundAt(elapsed time.Duration) time.Duration {
 
 // followMoves reconciles the table after each move, until ctx ends.
 func (r *Recall) followMoves(ctx context.Context, t Table) {
+	var audit <-chan time.Time // nil after the last one
+	var delay time.Duration
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-audit:
+			r.audit()
+			audit, delay = nil, 2*delay
+			if delay <= maxAuditDelay {
+				audit = time.After(delay)
+			}
+			continue
 		case <-r.moves:
 		}
 		r.mu.Lock()
 		at := r.movedAt
 		r.mu.Unlock()
 		r.reconcileAfterMove(ctx, t, at)
+		audit, delay = time.After(firstAuditDelay), firstAuditDelay
 	}
+}
+
+// audit asks all agents once more. The rounds after a move miss the agents that were unreachable meanwhile, and they can make a check of a
+// director count whose end then bypasses IPVS.
+func (r *Recall) audit() {
+	var servers []netip.Addr
+	for _, n := range r.agentNodes(nil) {
+		servers = append(servers, n.agent.Address)
+	}
+	r.Ask(servers)
 }
 
 // reconcileAfterMove asks all nodes in rounds, until a late round changes nothing, or traffic moves again.

@@ -228,10 +228,15 @@ func TestRoundsAfterMove(t *testing.T) {
 				})
 				time.Sleep(settles)
 				d.SetRole("default", true, 1)
-				time.Sleep(time.Minute)
+				time.Sleep(lastRound + firstAuditDelay - time.Second)
 				synctest.Wait()
 				if rounds != tc.rounds {
 					s.t.Errorf("%d rounds, want %d", rounds, tc.rounds)
+				}
+				time.Sleep(20 * time.Minute)
+				synctest.Wait()
+				if audits := rounds - tc.rounds; audits != 6 {
+					s.t.Errorf("%d audits, want 6", audits)
 				}
 			})
 		})
