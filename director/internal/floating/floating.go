@@ -30,11 +30,14 @@ const (
 	maxMove = 5 * time.Second
 	// successorWait is how long a director that stops waits for another one to get its VIPs, if they have connections.
 	successorWait = 2 * time.Second
+	// lastAwaitedTickle is the last of tickleDelays for which a director that stops waits.
+	lastAwaitedTickle = 4 * time.Second
 )
 
 // tickleDelays are the times after a move at which clients are prompted. Packets may be lost, and the new holder of a group with services
-// suppresses its resets for 3.5 s.
-var tickleDelays = []time.Duration{0, 600 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second}
+// suppresses its resets for 3.5 s after it has begun to recover connections, or for up to 18.5 s while a node does not report them.
+var tickleDelays = []time.Duration{0, 600 * time.Millisecond, 1500 * time.Millisecond, lastAwaitedTickle, 6 * time.Second, 10 * time.Second,
+	20 * time.Second}
 
 // Options are the inputs of a [Closer].
 type Options struct {
@@ -75,8 +78,9 @@ const (
 
 // tickle is a pending prompt of clients.
 type tickle struct {
-	due   time.Time
-	flows []tcpsockets.Flow
+	due     time.Time
+	flows   []tcpsockets.Flow
+	awaited bool // by a director that stops
 }
 
 // New returns a Closer. Both [Closer.Run] and [Closer.Watch] must be called.
@@ -118,7 +122,8 @@ func (f *Closer) Finish(ctx context.Context) {
 	deadline := time.Now().Add(successorWait)
 	for {
 		open := f.step(ctx)
-		if len(f.tickles) == 0 && (time.Now().After(deadline) || !f.hasConnections(open)) {
+		awaited := slices.ContainsFunc(f.tickles, func(t tickle) bool { return t.awaited })
+		if !awaited && (time.Now().After(deadline) || !f.hasConnections(open)) {
 			return
 		}
 		time.Sleep(moveInterval)
@@ -225,10 +230,15 @@ func (f *Closer) end(services *spec.Spec, moved map[netip.Addr]move, now time.Ti
 	case len(dead) > 0:
 		f.o.Event(slog.LevelInfo, "closed the connections to VIPs that have moved: %d", len(dead))
 	}
+	if len(flows) > 0 {
+		f.scheduleTickles(flows, now)
+	}
+}
+
+// scheduleTickles schedules the prompts for a move.
+func (f *Closer) scheduleTickles(flows []tcpsockets.Flow, moved time.Time) {
 	for _, d := range tickleDelays {
-		if len(flows) > 0 {
-			f.tickles = append(f.tickles, tickle{now.Add(d), flows})
-		}
+		f.tickles = append(f.tickles, tickle{moved.Add(d), flows, d <= lastAwaitedTickle})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
@@ -106,4 +107,22 @@ func TestBalancedPortsAreNotFloating(t *testing.T) {
 			t.Errorf("%s is balanced: %t", at, got)
 		}
 	}
+}
+
+// Clients are prompted until the new holder no longer suppresses resets, but the late prompts do not delay a director that stops.
+func TestLatePrompts(t *testing.T) {
+	const longestSuppression = 18500 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		f := New(Options{Log: slog.New(slog.DiscardHandler), Served: func() *spec.File { return new(spec.File) },
+			Event: func(slog.Level, string, ...any) {}})
+		moved := time.Now()
+		f.scheduleTickles(nil, moved)
+		f.Finish(t.Context())
+		if took := time.Since(moved); took != lastAwaitedTickle {
+			t.Errorf("stopped after %s", took)
+		}
+		if !slices.ContainsFunc(f.tickles, func(x tickle) bool { return x.due.Sub(moved) > longestSuppression }) {
+			t.Errorf("no prompt after %s: %v", longestSuppression, f.tickles)
+		}
+	})
 }
