@@ -23,6 +23,7 @@ func TestFallback(t *testing.T) {
 			want: "sh-fallback,sh-port"},
 		{name: "another scheduler", options: "scheduler: rr,", verdict: up, weight: 1, drained: true},
 		{name: "configured weight 0", options: "scheduler: sh,", verdict: Verdict{State: Up}},
+		{name: "weight 0 in a pool", options: "scheduler: sh, pool: web,", verdict: Verdict{State: Up}, want: "sh-fallback"},
 		{name: "idle", options: "scheduler: mh,", verdict: Verdict{State: Up, Portion: Portion{Given: true}}, weight: 1, want: "mh-fallback"},
 		{name: "provisional", options: "scheduler: sh,", verdict: Verdict{State: Down, Provisional: true}, weight: 1, want: "sh-fallback"},
 		{name: "removed", options: "scheduler: sh,", verdict: Verdict{State: Down}, weight: 1},

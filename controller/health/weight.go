@@ -107,6 +107,12 @@ func needsFallback(s *ipvs.Service) bool {
 	return (s.Scheduler == "sh" || s.Scheduler == "mh") && s.Flags&ipvs.Sched1 == 0
 }
 
+// listedWithWeightZero reports whether the specification itself gives r weight 0, in which case it also decides on the fallback. The weight
+// of a pool member comes from its agent.
+func listedWithWeightZero(s *spec.Service, r *spec.RealServer) bool {
+	return r.Weight == 0 && !r.Drain.On && s.Pool == ""
+}
+
 // fallBack makes the scheduler of s skip server r, to which Drover has given weight 0. The fallback flag does not affect other clients.
 func fallBack(s *plan.Service, r *spec.RealServer) {
 	if needsFallback(&s.Service) {
@@ -158,7 +164,7 @@ func (t *Table) Wanted() plan.State {
 				f.InKernel = listed.Find(d.DestKey)
 			}
 			if weight, in := f.Weight(); in {
-				if weight == 0 && (d.Weight > 0 || f.Server.Drain.On) {
+				if weight == 0 && !listedWithWeightZero(svc, f.Server) {
 					fallBack(&out, f.Server)
 				}
 				d.Weight = weight
