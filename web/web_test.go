@@ -211,7 +211,8 @@ func TestPermissions(t *testing.T) {
 	filetest.Write(t, users, file)
 	changed := make(chan string, 1)
 	logged := make(chan string, 100)
-	s := site(Options{Log: slog.New(slog.NewTextHandler(lines(logged), nil)), Change: func(_ context.Context, who string, request json.RawMessage) (any, error) {
+	log := slog.New(slog.NewTextHandler(lines(logged), nil))
+	s := site(Options{Log: log, Change: func(_ context.Context, who string, request json.RawMessage) (any, error) {
 		changed <- who + " " + string(request)
 		return "done", nil
 	}})

@@ -27,7 +27,8 @@ func tokenCommand() *cli.Command {
 		Name: "token", Usage: "create a token for the API and the web page",
 		UsageText: "drover token [--expires WHEN] [-o FORMAT] ROLE NAME FILE",
 		Description: "Writes a new token to FILE, and prints the line that admits it. Add that line to the file of http: tls: users_file on " +
-			"every director. It has only a hash of the token. A user can have several tokens.\n\nROLE is viewer (reads the state), operator (also drains, promotes and rolls " +
+			"every director. It has only a hash of the token. A user can have several tokens.\n\n" +
+			"ROLE is viewer (reads the state), operator (also drains, promotes and rolls " +
 			"back), admin (also reads and changes the specification), previewer (only previews changes, without secrets), " +
 			"source:NAME (only writes that source), or deployer:LIST (only drains and undrains). LIST has names of services " +
 			"or of pools of distributors, separated by commas; pool=NAME also covers all services that use the pool.",

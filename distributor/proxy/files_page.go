@@ -7,8 +7,8 @@ import (
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
-// followPage adds an error page to all, unless it is there already. It rejects secret files: whoever may change the specification could
-// otherwise fetch a credential that outlasts their own.
+// followPage adds an error page to all, unless it is there already. It rejects secret files: an admin could otherwise fetch a key
+// that outlasts the revocation of their token.
 func followPage(all map[string]*followed[string], path string, secret secretfile.Set) (err error) {
 	if all[path] != nil {
 		return nil

@@ -87,7 +87,8 @@ func ParseGrant(text string) (role Role, scope []string, err error) {
 		}
 		return role, strings.Split(list, ","), nil
 	}
-	return "", nil, fmt.Errorf("the role must be %s, %s, %s, %s, %s:SERVICE or %s:NAME", Viewer, Operator, Admin, Previewer, Deployer, SourceWriter)
+	return "", nil, fmt.Errorf("the role must be %s, %s, %s, %s, %s:SERVICE or %s:NAME",
+		Viewer, Operator, Admin, Previewer, Deployer, SourceWriter)
 }
 
 var sourceNames = regexp.MustCompile(`^[\w.-]+(,[\w.-]+)*$`)

@@ -50,7 +50,7 @@ func TestValidLines(t *testing.T) {
 		"quoted name":            {`admin "Maria Hernandez-Villanueva"`, `admin "Maria Hernandez-Villanueva"`},
 		"single quotes":          {`admin 'Carol "C" #1' ` + token, `admin "Carol \"C\" #1"` + hashOf(token)},
 		"apostrophe":             {`admin O'Brien`, `admin O'Brien`},
-		"date":                   {"admin ci" + hashOf(token) + " expires 2030-01-31", "admin ci" + hashOf(token) + " expires 2030-01-31T00:00:00Z"},
+		"date":                   {"admin ci " + token + " expires 2030-01-31", "admin ci" + hashOf(token) + " expires 2030-01-31T00:00:00Z"},
 		"time of a certificate":  {"admin ci expires 2030-01-31T18:00:00+01:00", "admin ci expires 2030-01-31T17:00:00Z"},
 	} {
 		list, invalid := ParseUsers("users", tc.line, true)
@@ -88,7 +88,10 @@ func TestInvalidUsers(t *testing.T) {
 		list, invalid := ParseUsers("users", "admin first\n"+line+"\nviewer last\n", true)
 		if len(list) != 2 || len(invalid) != 1 {
 			t.Errorf("%s: got %v, %v", line, list, invalid)
-		} else if text := invalid[0].Detail(); !strings.HasPrefix(text, "users:2: ") || !strings.Contains(text, want) || strings.Contains(text, "secret") {
+			continue
+		}
+		text := invalid[0].Detail()
+		if !strings.HasPrefix(text, "users:2: ") || !strings.Contains(text, want) || strings.Contains(text, "secret") {
 			t.Errorf("%s: got %s, want %q", line, text, want)
 		}
 	}
@@ -97,7 +100,8 @@ func TestInvalidUsers(t *testing.T) {
 func TestSurnames(t *testing.T) {
 	for word, surname := range map[string]bool{
 		"Hernandez-Villanueva": true, "Wolfeschlegelsteinhausen": true, "O'Sullivan-McCarthy": true, "García-Fernández": true,
-		"van-der-Westhuizen": true, "HERNANDEZ-VILLANUEVA": true, "Παπαδημητρίου": true, "d'Alessandro-Rossi": true, "ศรีสวัสดิ์": true,
+		"van-der-Westhuizen": true, "HERNANDEZ-VILLANUEVA": true, "Παπαδημητρίου": true,
+		"d'Alessandro-Rossi": true, "ศรีสวัสดิ์": true,
 		"correct-horse-battery-staple": false, "Correct-Horse-Battery-Staple": false, "aBcDeFgHiJkLmNoPq": false, "Villanueva-2026-abc": false,
 		"abcdefghijklmnopq": false, "QWERTZUIOPASDFGHJKL": false, "ABCD-EFGH-IJKL-MNOP": false, "XkqPwzRtmLbvNcdYhs": false,
 	} {

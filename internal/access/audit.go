@@ -156,8 +156,8 @@ func (m *Monitor) record(e *entry) (delay bool) {
 			return result == resultUnauthenticated
 		}
 	}
-	attrs := []any{"who", e.who(), "user", plaintext.Line(e.user, maxLogged), "address", e.address, "action", string(e.action), "route", e.route,
-		"status", e.status, "result", result}
+	attrs := []any{"who", e.who(), "user", plaintext.Line(e.user, maxLogged), "address", e.address, "action", string(e.action),
+		"route", e.route, "status", e.status, "result", result}
 	for _, a := range [][2]string{{"role", e.role}, {"reason", plaintext.Line(e.reason, 2*maxLogged)}, {"token_hash", e.token}} {
 		if a[1] != "" {
 			attrs = append(attrs, a[0], a[1])

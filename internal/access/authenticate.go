@@ -41,7 +41,8 @@ func (l *Loaded) Authenticate(r *http.Request) (*User, error) {
 	case a == nil:
 		return nil, err
 	case a.expired(now):
-		return nil, &UnknownError{Claimed: a.Name, text: fmt.Sprintf("the access of %s expired at %s", a.Name, a.Expires.UTC().Format(time.RFC3339))}
+		return nil, &UnknownError{Claimed: a.Name,
+			text: fmt.Sprintf("the access of %s expired at %s", a.Name, a.Expires.UTC().Format(time.RFC3339))}
 	}
 	u := a.User
 	u.From, _, _ = net.SplitHostPort(r.RemoteAddr)

@@ -21,7 +21,8 @@ const oldToken, newToken = "old-0123456789abcdef", "new-0123456789abcdef"
 // newFiles writes a certificate that is also the authority of clients, and a users file.
 func newFiles(t *testing.T, users string, template *x509.Certificate) (Files, *x509.Certificate) {
 	dir := t.TempDir()
-	f := Files{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), Users: filepath.Join(dir, "users"), ClientCA: filepath.Join(dir, "ca")}
+	f := Files{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), Users: filepath.Join(dir, "users"),
+		ClientCA: filepath.Join(dir, "ca")}
 	c := certtest.New(t, template, nil)
 	certtest.Write(t, &c, f.Cert, f.Key)
 	filetest.Write(t, f.ClientCA, filetest.Read(t, f.Cert))

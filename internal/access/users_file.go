@@ -62,7 +62,7 @@ type LineError struct {
 
 func (e *LineError) Error() string { return fmt.Sprintf("%s:%d: %v", e.Path, e.Line, e.Err) }
 
-// Detail is like Error, but may quote a word that is a token. It is for those who can read the file.
+// Detail is like Error, but may quote a word that is a token. It is for users who can read the file.
 func (e *LineError) Detail() string {
 	if s, ok := errors.AsType[*surnameError](e.Err); ok {
 		return fmt.Sprintf("%s:%d: %s", e.Path, e.Line, s.describe(s.surname, s.account.String()))
@@ -77,7 +77,8 @@ type surnameError struct {
 }
 
 func (e *surnameError) Error() string {
-	return e.describe("SURNAME", fmt.Sprintf("%s %s %s HASH (--check prints both lines)", e.account.Grant(), quoteName(e.account.Name), hashWord))
+	line := fmt.Sprintf("%s %s %s HASH (--check prints both lines)", e.account.Grant(), quoteName(e.account.Name), hashWord)
+	return e.describe("SURNAME", line)
 }
 
 func (e *surnameError) describe(surname, tokenLine string) string {
@@ -218,7 +219,7 @@ var surname = func() *regexp.Regexp {
 
 func looksLikeSurname(word string) bool { return surname.MatchString(word) }
 
-// ParseExpiry parses a time in the format of RFC 3339, or a date, which stands for its start in UTC.
+// ParseExpiry parses a time in the format of RFC 3339, or a date, which means its start in UTC.
 func ParseExpiry(text string) (time.Time, error) {
 	for _, layout := range []string{time.DateOnly, time.RFC3339} {
 		if t, err := time.Parse(layout, text); err == nil && t.Unix() > 0 {
@@ -244,7 +245,7 @@ func NewToken(grant, name string, expires time.Time) (token, line string, err er
 	return token, a.String(), nil
 }
 
-// digestOf returns a hash of whom the accounts admit. It does not depend on their order.
+// digestOf returns a hash of the accounts, which does not depend on their order.
 func digestOf(accounts []Account) string {
 	lines := make([]string, len(accounts))
 	for i, a := range accounts {

@@ -60,10 +60,11 @@ func SearchPage(t *testing.T, url string, parts ...string) {
 	lines := bufio.NewScanner(res.Body)
 	lines.Buffer(nil, 1<<20)
 	for event := ""; len(parts) > 0 && lines.Scan(); {
-		if name, ok := strings.CutPrefix(lines.Text(), "event: "); ok {
-			event = name
-		} else if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-			Search(t, "the part "+event+" of the page", data)
+		switch field, value, _ := strings.Cut(lines.Text(), ":"); field {
+		case "event":
+			event = strings.TrimSpace(value)
+		case "data":
+			Search(t, "the part "+event+" of the page", value)
 			parts = slices.DeleteFunc(parts, func(p string) bool { return p == event })
 		}
 	}

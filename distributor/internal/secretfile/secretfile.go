@@ -1,6 +1,6 @@
-// Package secretfile recognises files that a distributor must not send to clients, whatever its configuration says.
+// Package secretfile recognises files that a distributor must not send to clients, regardless of its configuration.
 //
-// It recognises the files of this distributor by their identity, and those of other daemons and copies by their content. Neither depends on
+// It recognises the files of this distributor by their identity, and copies and other daemons' files by their content. Neither depends on
 // the path, so links make no difference.
 package secretfile
 

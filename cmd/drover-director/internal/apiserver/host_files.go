@@ -71,7 +71,7 @@ func (s *Server) differences() []api.Difference {
 	return s.comparer.Compare(s.recordsOfDirectors(gossip.DigestsRecord), time.Now())
 }
 
-// recordsOfDirectors returns the records with a key, without those of nodes that are down, leave, or belong to another cluster.
+// recordsOfDirectors returns the records with a key, except for nodes that are down, are leaving, or belong to another cluster.
 func (s *Server) recordsOfDirectors(key string) []cluster.Record {
 	excluded := slices.Concat(s.director.Foreign(), s.director.Leaving())
 	return slices.DeleteFunc(s.director.Node.Records(key), func(r cluster.Record) bool {

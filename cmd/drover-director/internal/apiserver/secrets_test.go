@@ -153,12 +153,13 @@ func TestNarrowRoles(t *testing.T) {
 	}
 	with := func(keys string) string { return write("port: 80", "port: 80, "+keys) }
 	before := s.server.Document().Content
+	preview := changeBody(api.Change{Content: before + "timeouts: {tcp: 9s}", DryRun: true})
 	for name, tc := range map[string]struct {
 		user, route, body string
 		status            int
 		want              string
 	}{
-		"preview":           {"previewer", "PUT /v1/spec", changeBody(api.Change{Content: before + "timeouts: {tcp: 9s}", DryRun: true}), 200, "9s"},
+		"preview":           {"previewer", "PUT /v1/spec", preview, 200, "9s"},
 		"previewer applies": {"previewer", "PUT /v1/spec", changeBody(api.Change{Content: siteText}), 403, "--dry-run"},
 		"previewer's page":  {"previewer", "GET /", "", 403, "no access"},
 		"own source":        {"source", put, with("scheduler: wlc, persistence: 1m, forwarding: direct, drain: {deadline: 1m}"), 200, "shop"},
