@@ -88,6 +88,12 @@ scenario:
       - run: {host: d1, command: [drover, status, --check], exit: 1, output: 'web2 still uses direct routing, because gue tunnel on port 6080 does not work'}
       - run: {host: d2, command: [drover, status, --check], exit: 1, output: 'web2 still uses direct routing'}
   - start: [client/gue4, client/gue6, client/app-8007]
+  # No agent can recover a NAT connection, so both directors must have it: on a busy machine, either may be active by now.
+  - within: 30s
+    until:
+      - run: {host: d1, command: *open, output: '^24\b'}
+      - run: {host: d2, command: *open, output: '^24\b'}
+      - run: {host: d1, command: [drover, promote, d1]}
   - power_off: d2
   - power_on: d2
   - within: 60s
