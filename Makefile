@@ -240,6 +240,7 @@ soak-distributor: soak-tools
 	$(GO) test -count=1 -run 'EveryByte|ServerNames|HTTPS' -timeout 90m ./distributor/proxy -args -connections 100000
 	$(GO) test -count=1 -run SlowClients -timeout 30m ./distributor/proxy -args -connections 2500
 	$(GO) test -count=1 -run TestTorture -timeout 60m ./distributor/proxy -args -torture-seeds 20 -torture-requests 5000
+	$(GO) test -count=1 -run TestRandomReloads -timeout 30m ./cmd/drover-distributor -args -change-seeds 10 -change-steps 100
 	$(call need,named=bind9)
 	$(GO) test -count=1 ./distributor/acme
 

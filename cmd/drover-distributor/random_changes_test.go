@@ -98,11 +98,15 @@ func TestRandomReloadsAndUpgrades(t *testing.T) {
 	g, dir := new(randomFiles), t.TempDir()
 	var user tls.Certificate
 	for i := range 2 {
-		ca := certtest.New(t, &x509.Certificate{Subject: pkix.Name{CommonName: fmt.Sprint("ca", i)}, IsCA: true, BasicConstraintsValid: true}, nil)
+		ca := certtest.New(t, &x509.Certificate{
+			Subject: pkix.Name{CommonName: fmt.Sprint("ca", i)}, IsCA: true, BasicConstraintsValid: true,
+		}, nil)
 		text, _ := certtest.PEM(&ca)
 		g.cas[i] = filetest.Temp(t, "ca.pem", text)
 		if i == 0 {
-			user = certtest.New(t, &x509.Certificate{Subject: pkix.Name{CommonName: "alice"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, &ca)
+			user = certtest.New(t, &x509.Certificate{
+				Subject: pkix.Name{CommonName: "alice"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+			}, &ca)
 		}
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = fmt.Fprint(w, i, r.Header["X-User"], r.Header["X-Forwarded-For"], r.Header["X-Forwarded-Proto"])

@@ -11,7 +11,8 @@ import (
 
 // replaceFile writes a file with these listeners, pools and routes.
 func (x *installation) replaceFile(content string) {
-	filetest.Replace(x.t, x.file, fmt.Sprintf("distributor: {threads: 2, socket: %s, acme_storage: acme.json}\nhttp: {listen: ''}\n%s", x.socket, content))
+	const form = "distributor: {threads: 2, socket: %s, acme_storage: acme.json}\nhttp: {listen: ''}\n%s"
+	filetest.Replace(x.t, x.file, fmt.Sprintf(form, x.socket, content))
 }
 
 func (x *installation) mustUpgrade() int {

@@ -3,6 +3,7 @@ package accesslog
 import (
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 )
@@ -19,6 +20,7 @@ type Request struct {
 	Method, Host, Target          []byte
 	ServerName                    []byte // from the ClientHello
 	UserAgent, Referer, RequestID []byte
+	TraceParent                   []byte // value of the header field; the JSON format has its trace ID
 }
 
 // Append appends the beginning of a JSON line to dst.
@@ -36,7 +38,25 @@ func (r *Request) Append(dst []byte) []byte {
 	dst = text(dst, "server_name", r.ServerName)
 	dst = text(dst, "user_agent", r.UserAgent)
 	dst = text(dst, "referer", r.Referer)
-	return text(dst, "request_id", r.RequestID)
+	dst = text(dst, "request_id", r.RequestID)
+	return text(dst, "trace_id", traceID(r.TraceParent))
+}
+
+// traceID returns the trace ID of a traceparent field (W3C Trace Context, section 3.2), or nil if the field is invalid.
+func traceID(field []byte) []byte {
+	const form = "00-00000000000000000000000000000000-0000000000000000-00" // version, trace, parent, flags
+	if len(field) < len(form) || string(field[:2]) == "ff" || string(field[3:35]) == form[3:35] || string(field[36:52]) == form[36:52] {
+		return nil
+	}
+	if len(field) > len(form) && (string(field[:2]) == "00" || field[len(form)] != '-') { // later versions may have more parts
+		return nil
+	}
+	for i, c := range field[:len(form)] {
+		if form[i] == '-' && c != '-' || form[i] != '-' && strings.IndexByte(hex, c) < 0 {
+			return nil
+		}
+	}
+	return field[3:35]
 }
 
 // Outcome has the fields that are known when the request or connection has ended.

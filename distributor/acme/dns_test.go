@@ -31,7 +31,8 @@ func startBIND(t *testing.T) (address, keyFile string) {
 	keyFile = filepath.Join(dir, "acme-tsig.key")
 	filetest.Write(t, keyFile, fmt.Sprintf("key \"acme-key\" {\n\talgorithm hmac-sha256;\n\tsecret %q;\n};\n", newSecret()))
 	const zone = "$TTL 60\n@ SOA ns admin 1 60 60 60 60\n@ NS ns\nns A 127.0.0.1\n"
-	filetest.Write(t, filepath.Join(dir, "com"), zone+"_acme-challenge.alias CNAME alias.acme.example.net.\n*.site CNAME lb.provider.example.\n")
+	filetest.Write(t, filepath.Join(dir, "com"), zone+"_acme-challenge.alias CNAME alias.acme.example.net.\n"+
+		"*.site CNAME lb.provider.example.\n")
 	filetest.Write(t, filepath.Join(dir, "net"), zone)
 	filetest.Write(t, filepath.Join(dir, "named.conf"), fmt.Sprintf(`include %q;
 controls {};

@@ -47,7 +47,19 @@ func (k *Picker) Pick(now time.Duration, random, key uint64, avoid int) (int, Ou
 	if avoid >= 0 && (len(u.servers) == 1 || !u.in[avoid]) {
 		avoid = -1
 	}
-	i := -1
+	i := k.choose(u, now, random, key, avoid)
+	if i < 0 {
+		return -1, Full
+	}
+	if p.config.SlowStart > 0 && avoid < 0 {
+		i = k.divert(i, u, now, random, key)
+	}
+	return i, Picked
+}
+
+// choose applies the balancing method, and counts the request. It returns -1 if all servers are busy.
+func (k *Picker) choose(u *usable, now time.Duration, random, key uint64, avoid int) int {
+	p, i := k.pool, 0
 	switch p.config.Balance {
 	case config.RoundRobin:
 		i = k.turn.next(p, u, now, avoid)
@@ -59,10 +71,7 @@ func (k *Picker) Pick(now time.Duration, random, key uint64, avoid int) (int, Ou
 	if i < 0 {
 		i = p.any(u, now, random, avoid)
 	}
-	if i < 0 {
-		return -1, Full
-	}
-	return i, Picked
+	return i
 }
 
 // Keep selects the server of a request's session, regardless of the load. It returns Full if the request must wait for this server, and

@@ -79,7 +79,8 @@ type server struct {
 	changed        atomic.Int64  // when checks or ejections last changed its state, in Unix nanoseconds
 	verified       atomic.Bool   // health checks have marked it up
 	elsewhere      atomic.Int64  // active requests of other processes
-	_              [16]byte
+	rampSince      atomic.Int64  // start of its last slow start, like downSince; 0: none
+	_              [8]byte
 }
 
 // New returns the state of a pool. Servers that old has with the same address keep their state; old may be nil. For requests that were
@@ -108,6 +109,9 @@ func New(c *config.Pool, old *Pool) *Pool {
 			p.servers[i] = new(server)
 			p.servers[i].changed.Store(time.Now().UnixNano())
 		}
+		if old != nil && !old.serves(c.Servers[i].Endpoint()) {
+			p.servers[i].startRamp()
+		}
 	}
 	maps.DeleteFunc(known, func(e config.Endpoint, s *server) bool { return p.Index(e) >= 0 || s.active.Load() == 0 })
 	p.removed = known
@@ -135,6 +139,12 @@ func (p *Pool) Index(e config.Endpoint) int {
 		return i
 	}
 	return -1
+}
+
+// serves reports whether the pool has a server with this address that is not drained.
+func (p *Pool) serves(e config.Endpoint) bool {
+	i := p.Index(e)
+	return i >= 0 && p.config.Servers[i].Weight > 0
 }
 
 // Idle reports whether the pool has neither active nor waiting requests.
@@ -196,6 +206,7 @@ func (p *Pool) SetUp(server int, up bool) {
 		s.downSince.Store(int64(time.Since(started)))
 	}
 	if up {
+		s.startRamp()
 		s.fails.Store(0)
 		s.until.Store(0)
 	}
@@ -295,6 +306,7 @@ func (p *Pool) succeeded(i int) {
 		return
 	}
 	s.changed.Store(time.Now().UnixNano())
+	s.startRamp()
 	if p.Restored != nil {
 		p.Restored(i)
 	}

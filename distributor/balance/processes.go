@@ -17,18 +17,26 @@ type Health struct {
 	Down      bool          `json:"down,omitempty"`      // by health checks
 	Ejections int           `json:"ejections,omitempty"` // consecutive; 0: it is neither ejected nor on trial
 	Left      time.Duration `json:"left,omitempty"`      // of the ejection
+	Ramped    time.Duration `json:"ramped,omitempty"`    // time since the beginning of its slow start; 0: it has its full share
 }
 
 // Health returns the state of a server.
 func (p *Pool) Health(server int, now time.Duration) Health {
 	s := p.servers[server]
-	return Health{Down: s.down.Load(), Ejections: int(s.ejections.Load()), Left: max(time.Duration(s.until.Load())-now, 0)}
+	h := Health{Down: s.down.Load(), Ejections: int(s.ejections.Load()), Left: max(time.Duration(s.until.Load())-now, 0)}
+	if p.config.SlowStart > 0 && p.share(server, now) < 1 {
+		h.Ramped = max(now-time.Duration(s.rampSince.Load()), 1)
+	}
+	return h
 }
 
 // RestoreHealth sets the state of a server. Down applies until the first result of its health checks.
 func (p *Pool) RestoreHealth(server int, h Health, now time.Duration) {
 	if h.Down && len(p.config.Checks) > 0 {
 		p.SetUp(server, false)
+	}
+	if h.Ramped > 0 {
+		p.servers[server].rampSince.Store(int64(now - h.Ramped))
 	}
 	if s := p.servers[server]; h.Ejections > 0 {
 		s.ejections.Store(int64(h.Ejections))

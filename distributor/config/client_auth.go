@@ -17,6 +17,7 @@ import (
 type ClientAuth struct {
 	CA       string // file with the CA certificates that verify them
 	Optional bool   // also accept clients without a certificate
+	CRL      string // file with revocation lists; "": none
 }
 
 // HostAuth has the client certificate settings for some host names of a listener.
@@ -47,6 +48,7 @@ func (l *Listener) ClientAuthFor(name []byte) *ClientAuth {
 
 type rawClientAuth struct {
 	CA    conf.Value `yaml:"ca"`
+	CRL   conf.Value `yaml:"crl"`
 	Mode  conf.Value `yaml:"mode"`
 	Hosts conf.List  `yaml:"hosts"`
 }
@@ -75,6 +77,7 @@ func (rd *reader) clientAuth(r *conf.Reader, list oneOrMore[rawClientAuth], l *L
 			continue
 		}
 		auth := ClientAuth{CA: rd.path(w.V.CA), Optional: conf.OneOf(r, w.V.Mode, "mode", "required", "required", "optional") == "optional"}
+		auth.CRL = rd.optionalPath(w.V.CRL)
 		if len(w.V.Hosts) == 0 {
 			if l.ClientAuth != nil {
 				r.Errorf(w.Pos, "hosts", "is required: only one entry can apply to all other names")
@@ -178,12 +181,20 @@ func placeholder(word string) PartOf {
 
 // ClientCAs returns the files with the CA certificates for client certificates.
 func (f *File) ClientCAs() (out []string) {
+	for _, a := range f.ClientAuths() {
+		out = append(out, a.CA)
+	}
+	return out
+}
+
+// ClientAuths returns all entries of client_auth.
+func (f *File) ClientAuths() (out []ClientAuth) {
 	for i := range f.Listeners {
 		if a := f.Listeners[i].ClientAuth; a != nil {
-			out = append(out, a.CA)
+			out = append(out, *a)
 		}
 		for _, a := range f.Listeners[i].HostAuth {
-			out = append(out, a.CA)
+			out = append(out, a.ClientAuth)
 		}
 	}
 	return out

@@ -98,6 +98,8 @@ type Listener struct {
 	MinTLSVersion uint16           // https only; a version of crypto/tls, or 0 for TLS 1.2
 	HostAuth      []HostAuth       // https only; replaces ClientAuth for some host names
 	HeaderLimit   *HeaderLimit     // nil: only the limits of the protocols apply
+
+	MaxConnectionAge time.Duration // after which HTTP clients are asked to reconnect; 0: no limit
 }
 
 // Addresses returns all addresses of the listener.
@@ -156,6 +158,7 @@ type Pool struct {
 
 	MaxTTL         time.Duration // limits the TTL of the servers' host names; 0: DefaultMaxTTL
 	BufferRequests bool          // send chunked request bodies with Content-Length
+	SlowStart      time.Duration // over which the share of a new or recovered server grows; 0: at once
 }
 
 // ServerTLS configures TLS for connections to real servers.
@@ -290,6 +293,8 @@ type Route struct {
 	// Locations is empty and KeepLocation is false, Location is rewritten only if clients could not follow it.
 	Locations, CookiePaths []Replacement
 	KeepLocation           bool
+
+	Timeouts RouteTimeouts
 
 	// Exactly one of these actions is set:
 	Pool     int // index in File.Pools, or -1

@@ -3,9 +3,11 @@ package config
 import (
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/goccy/go-yaml/ast"
+	"golang.org/x/net/http/httpguts"
 
 	"github.com/drover-lb/drover/conf"
 )
@@ -14,6 +16,10 @@ import (
 type RateLimit struct {
 	Interval time.Duration // between two requests; 0: no limit, even if the listener has one
 	Burst    int           // number of requests that may arrive at once
+
+	// Header or ByUser make the limit count by the value of a header field, or by the authenticated user, for requests that have one.
+	Header string
+	ByUser bool
 }
 
 const (
@@ -27,6 +33,8 @@ const (
 type rawRateLimit struct {
 	Rate  conf.Value `yaml:"rate"`
 	Burst conf.Value `yaml:"burst"`
+	By    conf.Value `yaml:"by"`
+	Name  conf.Value `yaml:"name"`
 }
 
 func (l *rawRateLimit) UnmarshalYAML(n ast.Node) error {
@@ -59,7 +67,16 @@ func rateLimit(r *conf.Reader, w *conf.At[rawRateLimit]) *RateLimit {
 		r.Errorf(w.V.Rate.Pos, "rate", "%q %s", w.V.Rate.Text, rateExample)
 		return nil
 	}
-	return &RateLimit{Interval: units[parts[2]] / time.Duration(n), Burst: int(r.Int(w.V.Burst, "burst", 1, maxRate, int64(n)))}
+	l := &RateLimit{Interval: units[parts[2]] / time.Duration(n), Burst: int(r.Int(w.V.Burst, "burst", 1, maxRate, int64(n)))}
+	by, name := conf.OneOf(r, w.V.By, "by", "client", "client", "header", "user"), w.V.Name
+	switch {
+	case by != "header" && name.Set:
+		r.Errorf(name.Pos, "name", "requires by: header")
+	case by == "header" && r.Required(name, "name", w.Pos) && !httpguts.ValidHeaderFieldName(name.Text):
+		r.Errorf(name.Pos, "name", "%q is not a header field name, such as X-Api-Key", name.Text)
+	}
+	l.Header, l.ByUser = strings.ToLower(strings.Clone(name.Text)), by == "user"
+	return l
 }
 
 // sizes are units of bytes. Single letters have the same meaning as in nginx and HAProxy.

@@ -114,6 +114,10 @@ func (rd *reader) listenerPolicies(list []conf.At[rawListener]) {
 		if l.ErrorPages = rd.errorPages(r.In("error_pages"), &w.ErrorPages); l.ErrorPages != nil && !l.Protocol.Requests() {
 			r.Errorf(w.ErrorPages.Pos, "error_pages", "require protocol http or https, not %s", l.Protocol)
 		}
+		l.MaxConnectionAge = r.Duration(w.MaxConnectionAge, "max_connection_age", 0, maxTimeout, 0)
+		if l.MaxConnectionAge > 0 && !l.Protocol.Requests() {
+			r.Errorf(w.MaxConnectionAge.Pos, "max_connection_age", "requires protocol http or https, not %s", l.Protocol)
+		}
 		l.MaxOfClient = int(r.Int(w.MaxConnectionsPerClient, "max_connections_per_client", 0, maxOfOneClient, 0))
 		if l.MaxOfClient > 0 && l.Policy == nil && l.Protocol.Requests() {
 			l.Policy = &Policy{} // enables the connection limit, which is checked with the first request

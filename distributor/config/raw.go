@@ -68,8 +68,9 @@ type (
 		ACME        conf.At[rawACME]        `yaml:"acme"`        // see acme.go
 		RequestID   conf.Value              `yaml:"request_id"`  // see logging.go
 
-		MinTLSVersion conf.Value              `yaml:"min_tls_version"`
-		HeaderLimit   conf.At[rawHeaderLimit] `yaml:"header_limit"` // see header_limit.go
+		MinTLSVersion    conf.Value              `yaml:"min_tls_version"`
+		HeaderLimit      conf.At[rawHeaderLimit] `yaml:"header_limit"` // see header_limit.go
+		MaxConnectionAge conf.Value              `yaml:"max_connection_age"`
 	}
 
 	rawCertificate struct {
@@ -100,6 +101,7 @@ type (
 		LenientResponses conf.Value `yaml:"lenient_responses"`
 		BufferRequests   conf.Value `yaml:"buffer_requests"`
 		MaxTTL           conf.Value `yaml:"max_ttl"`
+		SlowStart        conf.Value `yaml:"slow_start"`
 
 		FailClosed    conf.Value `yaml:"fail_closed"` // see failover.go
 		Backups       conf.Value `yaml:"backups"`
@@ -184,6 +186,9 @@ type (
 		RewriteCookiePath oneOrMore[rawReplacement] `yaml:"rewrite_cookie_path"`
 
 		ServerNameRegexp conf.Value `yaml:"server_name_regexp"`
+
+		Timeout  conf.Value                `yaml:"timeout"` // see route_timeouts.go
+		Timeouts conf.At[rawRouteTimeouts] `yaml:"timeouts"`
 	}
 
 	rawPath struct {

@@ -270,7 +270,7 @@ func (x *routeReader) action(pos conf.Pos) {
 	x.out.StripPrefix, x.out.AddPrefix = x.prefix(raw.StripPrefix, "strip_prefix"), (&url.URL{Path: x.prefix(raw.AddPrefix, "add_prefix")}).EscapedPath()
 	x.rewrites()
 	x.responsePaths()
-	x.out.Mirror = x.mirror()
+	x.out.Mirror, x.out.Timeouts = x.mirror(), x.routeTimeouts()
 	x.out.Compression, x.out.OwnCompression = compression(r.In("compression"), &raw.Compression), raw.Compression.Set
 	if x.out.OwnCompression && !raw.Pool.Set {
 		r.Errorf(raw.Compression.Pos, "compression", "requires a route with pool")

@@ -50,6 +50,7 @@ func (x *exchange) forward() {
 	x.negotiateCompression()
 	x.rememberOrigin()
 	x.trip.finishesUpload = x.request.Body && !x.grpc && !x.upgrade
+	x.trip.overrides = x.route.Timeouts
 	x.trip.endsAtLength = x.version != versionHTTP2
 	// Only HTTP/2 carries gRPC, and its servers may send their first header after any time.
 	x.trip.claimsStream = x.grpc && pool.H2C

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 	"time"
@@ -25,6 +26,7 @@ type attempt struct {
 	record  *record
 	poolRef // follows reloads whenever a server is chosen
 	preference
+	overrides config.RouteTimeouts
 
 	key      uint64     // for a pool that balances by hash
 	source   netip.Addr // of the client, as trusted proxies report it
@@ -238,6 +240,11 @@ func (a *attempt) mustClose() bool {
 	}
 	member := a.memberIn(current, a.member)
 	return member >= 0 && current.balancer().MustClose(member)
+}
+
+// tunnelTimeout returns how long a tunnel or a stream may be idle.
+func (a *attempt) tunnelTimeout() time.Duration {
+	return cmp.Or(a.overrides.Tunnel, a.client.timeouts().Tunnel)
 }
 
 // startTimer calls the owner's timerExpired after d.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -15,35 +16,52 @@ import (
 
 // clientAuthorities are the CA certificates for client certificates.
 type clientAuthorities struct {
-	pool  *x509.CertPool
-	id    []byte          // identifies them in session tickets
-	roots map[string]bool // by their DER encoding
+	pool        *x509.CertPool
+	id          []byte          // identifies them in session tickets
+	roots       map[string]bool // by their DER encoding
+	revocations revocations
 }
 
 // validUntil returns when the last of the verified chains of a client expires. It is zero if the authorities accept none of them.
 func (a *clientAuthorities) validUntil(chains [][]*x509.Certificate) (until time.Time) {
 	for _, chain := range chains {
 		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-		if a.roots[string(chain[len(chain)-1].Raw)] && first.NotAfter.After(until) {
+		if a.roots[string(chain[len(chain)-1].Raw)] && first.NotAfter.After(until) && !slices.ContainsFunc(chain, a.revocations.revoked) {
 			until = first.NotAfter
 		}
 	}
 	return until
 }
 
-// authorities returns the current content of the files of auth.
-func (t *siteTLS) authorities(auth *config.ClientAuth) *clientAuthorities {
-	return *t.clientCAs[auth.CA].value.Load()
+var errRevoked = errors.New("the client certificate is revoked")
+
+// verify rejects a revoked certificate. crypto/tls also calls it for resumed sessions.
+func (a *clientAuthorities) verify(state tls.ConnectionState) error {
+	if len(state.VerifiedChains) > 0 && a.validUntil(state.VerifiedChains).IsZero() {
+		return errRevoked
+	}
+	return nil
 }
 
-func readClientAuthorities(path string) (*clientAuthorities, error) {
-	list, err := certfile.Authorities(path, true)
+// authorities returns the current content of the files of auth.
+func (t *siteTLS) authorities(auth *config.ClientAuth) *clientAuthorities {
+	return *t.clientCAs[[2]string{auth.CA, auth.CRL}].value.Load()
+}
+
+func readClientAuthorities(auth config.ClientAuth) (_ *clientAuthorities, err error) {
+	var revoked revocations
+	if auth.CRL != "" {
+		if revoked, err = readRevocations(auth.CRL); err != nil {
+			return nil, err
+		}
+	}
+	list, err := certfile.Authorities(auth.CA, true)
 	h, roots := sha256.New(), map[string]bool{}
 	for _, c := range list {
 		h.Write(c.Raw)
 		roots[string(c.Raw)] = true
 	}
-	return &clientAuthorities{certfile.Pool(list), h.Sum([]byte("client_auth ")), roots}, err
+	return &clientAuthorities{certfile.Pool(list), h.Sum([]byte("client_auth ")), roots, revoked}, err
 }
 
 // requestCertificates makes base, the configuration of a listener, request client certificates for the server names that need them.
@@ -84,6 +102,7 @@ func (t *siteTLS) verifying(base *tls.Config, auth *config.ClientAuth) func() *t
 			v = &version{now, base.Clone()}
 			v.tls.GetConfigForClient = nil
 			v.tls.ClientAuth, v.tls.ClientCAs = mode, now.pool
+			v.tls.VerifyConnection = now.verify
 			restrictTickets(v.tls, now.id)
 			current.Store(v)
 		}

@@ -12,17 +12,17 @@ import (
 
 // siteTLS has the TLS configurations of a site. They stay the same when their files change.
 type siteTLS struct {
-	listeners []*tls.Config         // by index of the listener; nil for listeners without TLS
-	served    []*servedCertificates // the same
-	pools     []*upstreamTLS        // by index of the pool; nil for pools without TLS
-	clientCAs map[string]*followed[*clientAuthorities]
+	listeners []*tls.Config                               // by index of the listener; nil for listeners without TLS
+	served    []*servedCertificates                       // the same
+	pools     []*upstreamTLS                              // by index of the pool; nil for pools without TLS
+	clientCAs map[[2]string]*followed[*clientAuthorities] // by the paths of the CA file and the CRL file
 }
 
 // newSiteTLS reads the certificates and keys that f names. It uses the readable part of damaged files: see [DamagedFiles].
 func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued) (*siteTLS, error) {
 	t := &siteTLS{
 		listeners: make([]*tls.Config, len(f.Listeners)), served: make([]*servedCertificates, len(f.Listeners)),
-		pools: make([]*upstreamTLS, len(f.Pools)), clientCAs: map[string]*followed[*clientAuthorities]{},
+		pools: make([]*upstreamTLS, len(f.Pools)), clientCAs: map[[2]string]*followed[*clientAuthorities]{},
 	}
 	var err error
 	for i := range f.Pools {
@@ -30,8 +30,15 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued) (*siteTLS, err
 			return nil, fmt.Errorf("pool %s: %w", f.Pools[i].Name, err)
 		}
 	}
-	for _, path := range f.ClientCAs() {
-		if t.clientCAs[path], err = followFiles(func() (*clientAuthorities, error) { return readClientAuthorities(path) }, path); err != nil {
+	for _, auth := range f.ClientAuths() {
+		key, paths := [2]string{auth.CA, auth.CRL}, []string{auth.CA}
+		if auth.CRL != "" {
+			paths = []string{auth.CRL, auth.CA}
+		}
+		if t.clientCAs[key] != nil {
+			continue
+		}
+		if t.clientCAs[key], err = followFiles(func() (*clientAuthorities, error) { return readClientAuthorities(auth) }, paths...); err != nil {
 			return nil, fmt.Errorf("client_auth: %w", err)
 		}
 	}

@@ -18,6 +18,7 @@ type client struct {
 	w         *worker
 	listener  *listener
 	from      netip.AddrPort
+	opened    time.Duration
 	protocol  config.Protocol // of the listener when the client connected
 	proxied   bool            // a PROXY protocol header must come first
 	relayedTo *netip.AddrPort // local address of a connection that a replaced process relays; otherwise nil
@@ -35,7 +36,8 @@ type client struct {
 }
 
 func (w *worker) newClient(ln *listener, from netip.AddrPort) *client {
-	return &client{w: w, listener: ln, from: from, protocol: ln.protocol(), proxied: within(ln.config().ProxyFrom, from.Addr())}
+	proxied := within(ln.config().ProxyFrom, from.Addr())
+	return &client{w: w, listener: ln, from: from, opened: w.Now(), protocol: ln.protocol(), proxied: proxied}
 }
 
 // adopt starts to serve the socket, and reports whether that has succeeded.
@@ -60,6 +62,17 @@ func (c *client) closed() {
 }
 
 func (c *client) timeouts() *config.Timeouts { return &c.w.site.file.Timeouts }
+
+// aged reports whether the connection has reached max_connection_age. That is up to a fifth earlier, depending on the client's port, so
+// that connections that began together do not end together.
+func (c *client) aged() bool {
+	limit := c.listener.config().MaxConnectionAge
+	if limit == 0 {
+		return false
+	}
+	jitter := c.from.Port() * 40503 // spreads consecutive ports over the range of uint16
+	return c.w.Now()-c.opened >= limit-limit/5*time.Duration(jitter)>>16
+}
 
 func (c *client) scheme() string {
 	if c.secure != nil {

@@ -22,7 +22,8 @@ func TestRequirementsOfIntermediaries(t *testing.T) {
 		{name: "further hops", request: "OPTIONS / HTTP/1.1\r\nMax-Forwards: 3", response: "202 X", want: "X-Hops: [2]"},
 		{name: "hops of GET", request: "GET / HTTP/1.1\r\nMax-Forwards: 0", response: "202 X", want: "X-Hops: [0]"},
 		{name: "secure cookie", pool: ", sticky: {cookie: __Secure-a}", response: "200 OK", want: "; Secure"},
-		{name: "private cookie", pool: ", sticky: true", response: "200 OK\r\nCache-Control: public, max-age=5", want: ": max-age=5", unwanted: "public"},
+		{name: "private cookie", pool: ", sticky: true", response: "200 OK\r\nCache-Control: public, max-age=5",
+			want: ": max-age=5", unwanted: "public"},
 		{name: "Refresh", route: ", rewrite_location: {from: /, to: /w/}", response: "200 OK\r\nRefresh: 5; URL='/a'", want: "5; URL='/w/a'\r\n"},
 		{name: "Refresh without URL", route: ", rewrite_location: {from: /, to: /w/}", response: "200 OK\r\nRefresh: 5", want: "Refresh: 5\r\n"},
 	} {

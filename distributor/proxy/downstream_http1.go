@@ -279,7 +279,7 @@ func (d *http1Downstream) sendHeader(r *message.Response) {
 	x, w := d.current, d.w
 	x.expects = x.expects && r.Status != http.StatusContinue
 	if r.Status >= 200 {
-		x.recipient.Last = x.recipient.Last || d.phase == receiving && !x.expectsRest() || w.draining || d.overLimit
+		x.recipient.Last = x.recipient.Last || d.phase == receiving && !x.expectsRest() || w.draining || d.overLimit || d.aged()
 	}
 	if d.relayedTo != nil && r.Status >= 200 { // the replaced process can end when the client has reconnected
 		x.recipient.Last = true

@@ -15,6 +15,7 @@ type http2Session struct {
 	client    *client
 	announced bool // the client has been notified that the connection will end
 	ending    bool // the connection is closed after its last stream
+	aged      bool // it has had a request after max_connection_age
 	awaited   bool // the timeout for the next request header is running
 }
 
@@ -51,7 +52,7 @@ func (h *http2Session) incomplete(b []byte) {
 		h.w.counts.Refuse(stats.TooLarge)
 		h.core.GoAway(http2.EnhanceYourCalm, errCrowded.Reason)
 		h.close()
-	case !h.awaited && h.core.Streams() == 0 && !h.w.draining:
+	case !h.awaited && h.core.Streams() == 0 && !h.drains():
 		h.awaited = true
 		h.conn.Expire(h.client.timeouts().Request)
 	}
@@ -121,10 +122,11 @@ func (h *http2Session) open(e *http2.Event) {
 		h.core.Reset(e.Stream, http2.RefusedStream)
 		return
 	}
+	h.aged = h.aged || c.aged()
 	switch {
-	case w.draining && !h.announced:
+	case h.drains() && !h.announced:
 		h.drain()
-	case h.core.Streams() == 1 && !w.draining:
+	case h.core.Streams() == 1 && !h.drains():
 		c.Expire(c.timeouts().Client)
 	}
 	if c.overLimit {
@@ -150,7 +152,7 @@ func (h *http2Session) streamEnded() {
 	case h.ending || h.core.Exhausted():
 		h.writeFrames()
 		c.Linger()
-	case h.w.draining:
+	case h.drains():
 		c.Expire(drainGrace)
 	default:
 		c.Expire(c.timeouts().KeepAlive)
@@ -197,7 +199,7 @@ func (h *http2Session) Expired() {
 		c.Abort()
 		h.Lost(nil)
 		return
-	case w.draining && !h.ending:
+	case h.drains() && !h.ending:
 		h.ending = true
 		h.core.GoAway(http2.NoError, "")
 	}
@@ -209,6 +211,9 @@ func (h *http2Session) Expired() {
 		}
 	})
 }
+
+// drains reports whether the connection is being ended gracefully.
+func (h *http2Session) drains() bool { return h.w.draining || h.aged }
 
 // drain implements [drainer]. As with HTTP/1.1, an idle client can still send a request before it receives the notification.
 func (h *http2Session) drain() {

@@ -136,6 +136,7 @@ func (d *tcpDownstream) forward(route int, early []byte) {
 	}
 	d.attempt.aim(d.client, site, site.file.Routes[route].Pool, &w.query)
 	d.attempt.owner, d.attempt.record = d, &d.record
+	d.attempt.overrides = site.file.Routes[route].Timeouts
 	d.attempt.begin()
 }
 

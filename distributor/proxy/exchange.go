@@ -103,6 +103,7 @@ func (x *exchange) run() {
 		(*exchange).checkLimits,
 		(*exchange).checkPassword,
 		(*exchange).askAuthService,
+		(*exchange).checkKeyedRate,
 		(*exchange).bufferBody,
 		(*exchange).rewrite,
 		(*exchange).act,

@@ -2,7 +2,7 @@ package proxy
 
 import "time"
 
-// An HTTP/1 client that has left looks like one that has only closed its sending side, until it gets data and its host resets the connection.
+// An HTTP/1 client that has left looks like one that has only closed its sending side, until data for it causes a reset.
 const (
 	// probeInterval is how often a client that has closed its side is checked while it waits for its response.
 	probeInterval = 2 * time.Second

@@ -157,7 +157,7 @@ func (p *Proxy) SetElsewhere(active map[string]int) {
 	p.eachServer(func(key string, pool *balance.Pool, member int) { pool.SetElsewhere(member, active[key]) })
 }
 
-// Health returns the servers that are down, ejected or on trial, by keys like those of [Proxy.SetElsewhere].
+// Health returns the servers that are down, ejected or on trial, with the same keys as [Proxy.SetElsewhere].
 func (p *Proxy) Health() map[string]balance.Health {
 	out := map[string]balance.Health{}
 	p.eachServer(func(key string, pool *balance.Pool, member int) {

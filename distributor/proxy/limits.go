@@ -1,7 +1,9 @@
 package proxy
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/maphash"
 	"math"
 	"net/http"
 	"net/netip"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/stats"
 )
 
@@ -122,11 +125,47 @@ func (x *exchange) checkLimits() verdict {
 		}
 		x.maxBody = *size
 	}
+	if rate := x.rateLimit(); rate != nil && rate.Header == "" && !rate.ByUser {
+		return x.takeRate(rate, networkOf(x.address))
+	}
+	return proceed
+}
+
+// rateLimit returns the limit of the request, or nil.
+func (x *exchange) rateLimit() *config.RateLimit {
 	if rate := setting(x, func(p *config.Policy) *config.RateLimit { return p.RateLimit }); rate != nil && rate.Interval > 0 {
-		if wait := x.site.limiters[rate].take(networkOf(x.address), clock()); wait > 0 {
-			fields := fmt.Appendf(nil, "Retry-After: %d\r\n", int(math.Ceil(wait.Seconds())))
-			return x.refuseWith(fields, http.StatusTooManyRequests, stats.RateLimit, "the client has sent too many requests")
-		}
+		return rate
+	}
+	return nil
+}
+
+// checkKeyedRate is the step that applies a rate limit by header field or user. It follows the authentication, which provides both.
+func (x *exchange) checkKeyedRate() verdict {
+	var key []byte
+	rate := x.rateLimit()
+	switch {
+	case rate == nil || rate.Header == "" && !rate.ByUser:
+		return proceed
+	case rate.ByUser:
+		key = message.Bytes(x.user)
+	default:
+		key = x.request.Get(rate.Header)
+	}
+	if len(key) == 0 {
+		return x.takeRate(rate, networkOf(x.address))
+	}
+	// Keys of any length share the table with clients, as multicast addresses.
+	digest := [16]byte{0: 0xff}
+	binary.BigEndian.PutUint64(digest[8:], maphash.Bytes(keySeed, key))
+	return x.takeRate(rate, netip.AddrFrom16(digest))
+}
+
+var keySeed = maphash.MakeSeed()
+
+func (x *exchange) takeRate(rate *config.RateLimit, who netip.Addr) verdict {
+	if wait := x.site.limiters[rate].take(who, clock()); wait > 0 {
+		fields := fmt.Appendf(nil, "Retry-After: %d\r\n", int(math.Ceil(wait.Seconds())))
+		return x.refuseWith(fields, http.StatusTooManyRequests, stats.RateLimit, "the client has sent too many requests")
 	}
 	return proceed
 }

@@ -40,10 +40,14 @@ func CheckElsewhere(f *config.File) (missing []string, err error) {
 		if given > 0 && len(l.Certificates) == 0 {
 			l.Protocol = config.HTTP // without certificates, the TLS settings cannot be checked
 		}
-		if l.ClientAuth != nil && lacks(l.ClientAuth.CA) {
+		incomplete := func(a *config.ClientAuth) bool {
+			ca, crl := lacks(a.CA), lacks(a.CRL)
+			return ca || crl
+		}
+		if l.ClientAuth != nil && incomplete(l.ClientAuth) {
 			l.ClientAuth = nil
 		}
-		l.HostAuth = slices.DeleteFunc(slices.Clone(l.HostAuth), func(a config.HostAuth) bool { return lacks(a.CA) })
+		l.HostAuth = slices.DeleteFunc(slices.Clone(l.HostAuth), func(a config.HostAuth) bool { return incomplete(&a.ClientAuth) })
 		l.Policy = withoutUsers(l.Policy, lacks)
 		l.ErrorPages = l.ErrorPages.Without(lacks)
 	}

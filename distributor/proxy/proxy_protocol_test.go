@@ -41,10 +41,11 @@ routes: [{pool: a}]
 `, back)
 	for _, protocol := range []string{"http", "tcp"} {
 		_, at := serve(t, fmt.Sprintf(file, ", protocol: "+protocol))
+		v2 := proxyproto.Append(nil, 2, netip.MustParseAddrPort("[2001:db8::1]:5"), netip.MustParseAddrPort("[::1]:80"))
 		for header, want := range map[string]string{
 			"PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n": "PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\nGET / HTTP/1.1\r\n",
-			string(proxyproto.Append(nil, 2, netip.MustParseAddrPort("[2001:db8::1]:5"), netip.MustParseAddrPort("[::1]:80"))): "PROXY TCP6 2001:db8::1 ::1 5 80\r\nGET / HTTP/1.1\r\n",
-			"": "",
+			string(v2): "PROXY TCP6 2001:db8::1 ::1 5 80\r\nGET / HTTP/1.1\r\n",
+			"":         "",
 		} {
 			c := nettest.Dial(t, at)
 			for _, b := range []byte(header + "GET / HTTP/1.1\r\nHost: a\r\n\r\n") {

@@ -30,7 +30,7 @@ type lane struct {
 
 type laneKey struct {
 	preference // for queue.target
-	// starved is the loop that has failed to open a connection for these waiters, or nil. Only it can tell when to try again.
+	// starved is the loop that has failed to open a connection for these waiters, or nil. Only that loop serves the lane.
 	starved *worker
 }
 

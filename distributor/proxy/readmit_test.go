@@ -164,7 +164,8 @@ func TestReloadAppliesTheConnectionLimit(t *testing.T) {
 
 func TestReloadVerifiesServersAgain(t *testing.T) {
 	port, ca := tlsBackend(t, func(http.ResponseWriter, *http.Request) {})
-	file := strings.Replace(fmt.Sprintf(fourLoops, localPool("a", port, ", protocol: https, tls: {server_name: example.com, ca: "+ca+"}")), "4", "1", 1)
+	pool := localPool("a", port, ", protocol: https, tls: {server_name: example.com, ca: "+ca+"}")
+	file := strings.Replace(fmt.Sprintf(fourLoops, pool), "threads: 4", "threads: 1", 1)
 	p, at := serve(t, file)
 	c := dialFrom(t, 1, at)
 	if got := getOn(c, "/"); got != "200" {

@@ -60,6 +60,7 @@ func (x *exchange) startRecord() {
 		entry.Protocol, entry.Address = x.version.String(), x.address
 		entry.Method, entry.Host, entry.Target = r.Method, r.Host, r.Target
 		entry.UserAgent, entry.Referer, entry.RequestID = r.Get("User-Agent"), r.Get("Referer"), x.id
+		entry.TraceParent = r.Get("Traceparent")
 		if x.id == nil {
 			entry.RequestID = r.Get("X-Request-ID")
 		}

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"time"
@@ -38,10 +39,14 @@ func (x *exchange) bufferBody() verdict {
 		x.inform(&message.Response{Status: http.StatusContinue})
 	}
 	b := &bodyWait{suspension: x.newSuspension(), active: w.Now()}
-	w.StartTimer(&b.timer, x.client.timeouts().Client, b)
+	w.StartTimer(&b.timer, x.clientTimeout(), b)
 	x.bodyWait = b
 	defer x.down.resume()
 	return x.wait(b.suspension, func() { w.StopTimer(&b.timer) })
+}
+
+func (x *exchange) clientTimeout() time.Duration {
+	return cmp.Or(x.route.Timeouts.Client, x.client.timeouts().Client)
 }
 
 // collected is called after each part of the body.
@@ -70,7 +75,7 @@ func (b *bodyWait) Expired() {
 	x := b.suspension.x
 	w := x.client.w
 	defer x.client.Rescue()
-	if left := b.active + x.client.timeouts().Client - w.Now(); left > 0 {
+	if left := b.active + x.clientTimeout() - w.Now(); left > 0 {
 		w.StartTimer(&b.timer, left, b)
 		return
 	}

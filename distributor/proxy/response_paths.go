@@ -52,7 +52,7 @@ func (x *exchange) rewritePaths(r *message.Response) {
 	}
 }
 
-// rewriteLocation applies the route's rules to a URL, or without any repairs that of a redirect. It returns nil if nothing changes.
+// rewriteLocation applies the route's rules to a URL. Without rules, it repairs redirects. It returns nil if nothing changes.
 func (x *exchange) rewriteLocation(location []byte, redirects bool) []byte {
 	switch {
 	case x.route.Locations != nil:

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"time"
@@ -394,7 +395,7 @@ func (t *roundTrip) touch() { t.active = t.client.w.Now() }
 
 // deadline returns whom the round trip is waiting for, since when, and for how long it may.
 func (t *roundTrip) deadline() (waitingFor cause, since, limit time.Duration) {
-	pool, timeouts := t.config(), t.client.timeouts()
+	pool, timeouts, own := t.config(), t.client.timeouts(), &t.overrides
 	if !t.up.connected() {
 		return causeUnreachable, t.dialed, pool.ConnectTimeout
 	}
@@ -403,24 +404,24 @@ func (t *roundTrip) deadline() (waitingFor cause, since, limit time.Duration) {
 	// The response decides whether pauses are normal. The claim of a request only replaces defaults, never a timeout of the operator.
 	limitOf := func(configured time.Duration, explicit bool) time.Duration {
 		if t.streams || t.claimsStream && !explicit {
-			return timeouts.Tunnel
+			return t.tunnelTimeout()
 		}
 		return configured
 	}
 	switch {
 	case client.waiting:
-		return causeSlowReader, since, timeouts.Client
+		return causeSlowReader, since, cmp.Or(own.Client, timeouts.Client)
 	case !t.ended && !server.waiting:
-		return causeSlowClient, since, limitOf(timeouts.Client, timeouts.ClientSet)
+		return causeSlowClient, since, limitOf(cmp.Or(own.Client, timeouts.Client), timeouts.ClientSet || own.Client > 0)
 	}
-	return causeSlowServer, since, limitOf(pool.Timeout, pool.TimeoutSet)
+	return causeSlowServer, since, limitOf(cmp.Or(own.Server, pool.Timeout), pool.TimeoutSet || own.Server > 0)
 }
 
 // shortestTimeout returns the interval at which the deadline must be checked at least. Events then need not touch the timer: each one sets
 // a deadline that is at least this far away.
 func (t *roundTrip) shortestTimeout() time.Duration {
-	timeouts := t.client.timeouts()
-	return min(t.config().Timeout, timeouts.Client, timeouts.Tunnel)
+	own := &t.overrides
+	return min(cmp.Or(own.Server, t.config().Timeout), cmp.Or(own.Client, t.client.timeouts().Client), t.tunnelTimeout())
 }
 
 func (t *roundTrip) scheduleCheck() {
@@ -449,7 +450,9 @@ func (t *roundTrip) timerExpired() {
 	if waitingFor != causeUnreachable {
 		f.err = fmt.Errorf("no progress for %s", limit)
 		s, multiplexed := t.up.(*http2Upstream)
-		f.excused = t.streams || t.halfClosed || multiplexed && s.starved() // a stream may be idle because its client asks for nothing
+		// A stream may be idle because its client asks for nothing. The short timeout of one route must not eject the server for all.
+		impatient := t.overrides.Server > 0 && t.overrides.Server < t.config().Timeout
+		f.excused = t.streams || t.halfClosed || impatient || multiplexed && s.starved()
 	}
 	t.upstreamFailed(f)
 }

@@ -28,7 +28,7 @@ type side struct {
 // join starts to forward data between two connections.
 func (t *tunnel) join(down, up *loop.Conn) {
 	t.sides = [2]side{{tunnel: t, conn: down, peer: &t.sides[1]}, {tunnel: t, conn: up, peer: &t.sides[0]}}
-	t.limit, t.joined = t.attempt.client.timeouts().Tunnel, t.attempt.client.w.Now()
+	t.limit, t.joined = t.attempt.tunnelTimeout(), t.attempt.client.w.Now()
 	down.Handle(&t.sides[0])
 	up.Handle(&t.sides[1])
 	up.Throttle(nil)

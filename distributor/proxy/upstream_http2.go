@@ -129,7 +129,7 @@ func (h *http2Link) hasRoom() bool {
 	return h.core.Room() && h.core.Streams()+h.resets+h.resetsBefore < maxResetsAtRisk
 }
 
-// hasWindow reports whether a body of this size can be sent even if the server never reads those of the other streams.
+// hasWindow reports whether a body of this size can be sent even if the server never reads the other bodies.
 func (h *http2Link) hasWindow(size int) bool {
 	return size == 0 || h.core.Streams() == 0 || h.core.Window()-h.reserved-h.held >= size
 }
@@ -540,7 +540,7 @@ func (s *http2Upstream) drained() { s.trip.upstreamDrained() }
 
 func (s *http2Upstream) awaitsBody() bool { return !s.core.LocalEnded() }
 
-// lastDelivery implements [upstream]. Progress of the connection may be that of other streams.
+// lastDelivery implements [upstream]. Progress of the connection may belong to other streams.
 func (s *http2Upstream) lastDelivery() time.Duration {
 	if s.on.core.Streams() > 1 {
 		return 0

@@ -2,8 +2,8 @@ package proxy
 
 import "time"
 
-// queueInterval is how often a waiting attempt has the queue look for a server. Not all changes cause an event: ejections end, health checks
-// succeed, and other processes release connections.
+// queueInterval is how often a waiting attempt polls the queue. Not all changes cause an event: ejections end, health checks succeed, and
+// other processes release connections.
 const queueInterval = 100 * time.Millisecond
 
 // wait adds the attempt to the queue. If there is no room, it gives up. starved is true if a server is free, but this host lacks resources.

@@ -34,7 +34,6 @@ type worker struct {
 	successor    Successor          // zero unless another process has replaced this one
 	draining     bool
 	retrying     *queue        // one of its waiters is about to try again after a shortage of resources
-	nextShed     time.Duration // see shed
 	loggedRarely time.Duration // see logRarely
 
 	memory        *memory           // shared by all event loops

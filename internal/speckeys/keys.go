@@ -43,6 +43,9 @@ var keys = map[string]key{
 	"listeners.client_auth.hosts":     {},
 	"listeners.min_tls_version":       {},
 	"listeners.header_limit":          {},
+	"listeners.max_connection_age":    {},
+	"listeners.client_auth.crl":       {},
+	"rate_limit.by":                   {paths: "listeners.rate_limit.by routes.rate_limit.by"},
 	"listeners.acme.dns":              {},
 	"compression.level":               {paths: "listeners.compression.level routes.compression.level"},
 
@@ -50,6 +53,7 @@ var keys = map[string]key{
 	"pools.backups":                    {},
 	"pools.close_when_down":            {},
 	"pools.min_servers":                {},
+	"pools.slow_start":                 {},
 	"pools.max_ttl":                    {},
 	"pools.buffer_requests":            {},
 	"pools.real_servers.check_address": {},
@@ -59,6 +63,8 @@ var keys = map[string]key{
 
 	"routes.client_certificate":  {paths: "routes.client_certificate routes.not.client_certificate"},
 	"routes.server_name_regexp":  {paths: "routes.server_name_regexp routes.not.server_name_regexp"},
+	"routes.timeout":             {},
+	"routes.timeouts":            {},
 	"routes.without_tls":         {},
 	"routes.rewrite_location":    {},
 	"routes.rewrite_cookie_path": {},

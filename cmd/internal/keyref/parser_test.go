@@ -189,6 +189,8 @@ var needed = map[string]string{
 	"services.scheduler_flags mh-port":      "{scheduler: mh}",
 	"listeners.protocol https":              "{certificates: [{cert: c, key: k}]}",
 	"listeners.acme.challenge dns-01":       "{dns: {server: ns1.example.com, key_name: k, key_file: k}}",
+	"listeners.rate_limit.by header":        "{name: X-Key}",
+	"routes.rate_limit.by header":           "{name: X-Key}",
 	"pools.hash.by cookie":                  "{name: sid}",
 	"pools.hash.by header":                  "{name: X-User}",
 	"services.checks.type script":           "{command: /bin/true}",

@@ -78,6 +78,7 @@ var publicTexts = map[string]string{
 	"sticky":                "cookie domain path",
 	"sync":                  "interface",
 	"ticket file":           "site",
+	"rate limit":            "name",
 	"tracker":               "user",
 	"upstream":              "address",
 	"vip":                   "interface",

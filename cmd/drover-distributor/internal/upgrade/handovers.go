@@ -14,7 +14,8 @@ import (
 const (
 	// maxDescription is the size limit for the description of a connection, which includes the client's certificates.
 	maxDescription = 128 << 10
-	// sendTimeout is how long an event loop waits while the current process does not receive. Afterwards, it no longer tries for pauseAfterTimeout.
+	// sendTimeout is how long an event loop waits while the current process does not receive. Sending then fails at once for
+	// pauseAfterTimeout.
 	sendTimeout, pauseAfterTimeout = 500 * time.Millisecond, 10 * time.Second
 )
 
@@ -34,7 +35,8 @@ func NewHandovers() (*Handovers, error) {
 		return nil, fmt.Errorf("failed to create a socket: %w", err)
 	}
 	timeout := unix.NsecToTimeval(int64(sendTimeout))
-	if err := errors.Join(unix.SetNonblock(pair[0], true), unix.SetsockoptTimeval(pair[1], unix.SOL_SOCKET, unix.SO_SNDTIMEO, &timeout)); err != nil {
+	err = errors.Join(unix.SetNonblock(pair[0], true), unix.SetsockoptTimeval(pair[1], unix.SOL_SOCKET, unix.SO_SNDTIMEO, &timeout))
+	if err != nil {
 		return nil, fmt.Errorf("failed to configure a socket: %w", err)
 	}
 	return handoversOf(pair[0], pair[1]), nil

@@ -1,0 +1,57 @@
+package balance
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/distributor/config"
+)
+
+func TestSlowStart(t *testing.T) {
+	for _, method := range []config.Balance{config.LeastConn, config.RoundRobin, config.Hashed} {
+		pool := func(weights ...int) *config.Pool {
+			c := &config.Pool{Balance: method, SlowStart: time.Hour, Hash: config.Hash{Factor: 10_000}, MaxFails: 1}
+			for i, w := range weights {
+				c.Servers = append(c.Servers, config.Server{Address: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i+1)), Weight: w})
+			}
+			return c
+		}
+		recovered, restored := New(pool(1, 1), nil), New(pool(1, 1), nil)
+		recovered.SetUp(1, false)
+		recovered.SetUp(1, true)
+		for _, how := range []Result{Failed, Good} {
+			restored.count(1)
+			restored.Done(1, how, 0)
+		}
+		ramp := [3]float64{minShare / 2, 0.25, 0.5}
+		for _, row := range []struct {
+			name string
+			pool *Pool
+			want [3]float64 // share of the second server after 0, 30 and 60 minutes
+		}{
+			{"first start", New(pool(1, 1), nil), [3]float64{0.5, 0.5, 0.5}},
+			{"unchanged", New(pool(1, 1), New(pool(1, 1), nil)), [3]float64{0.5, 0.5, 0.5}},
+			{"added", New(pool(1, 1), New(pool(1), nil)), ramp},
+			{"end of a drain", New(pool(1, 1), New(pool(1, 0), nil)), ramp},
+			{"recovered", recovered, ramp},
+			{"end of an ejection", restored, ramp},
+			{"only server", New(pool(0, 1), New(pool(1), nil)), [3]float64{1, 1, 1}},
+		} {
+			k, r := row.pool.Picker(), rand.New(rand.NewPCG(1, 2))
+			for step, want := range row.want {
+				now, got := time.Since(started)+time.Duration(step)*30*time.Minute, 0.0
+				for range 4000 {
+					i, _ := k.Pick(now, r.Uint64(), r.Uint64(), -1)
+					row.pool.Done(i, Good, now)
+					got += float64(i) / 4000
+				}
+				// Round robin gives the diverted turn to the other server, and offers the next one to this one again.
+				if got < want-0.04 || got > want+0.1 || !row.pool.Idle() {
+					t.Errorf("%s, %s, step %d: the share is %.2f, want %.2f", method, row.name, step, got, want)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package proxy
+
+import (
+	"crypto"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"math/big"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/polltest"
+)
+
+func TestMaxConnectionAge(t *testing.T) {
+	file := httpsFile(t)
+	for _, http2 := range []bool{false, true} {
+		p, at := serve(t, file("max_connection_age: 1h"))
+		c := newKeptClient(t, http2)
+		defer c.CloseIdleConnections()
+		c.get(t, "https://"+at)
+		if got := c.get(t, "https://"+at); got != "kept anonymous" {
+			t.Errorf("HTTP/2 %v: a young connection: got %s", http2, got)
+		}
+		reloadAt(t, p, at, file("max_connection_age: 20ms"))
+		polltest.Until(t, "the client has reconnected three times", func() bool {
+			res, err := c.Post("https://"+at, "", nil) // not repeated after an error
+			if err != nil {
+				t.Fatalf("HTTP/2 %v: %v", http2, err)
+			}
+			read(t, res)
+			return p.Stats().Read().Listeners[0].Accepted > 3
+		})
+	}
+}
+
+func TestRateLimitByKey(t *testing.T) {
+	auth := backend(t, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Remote-User", r.Header.Get("X-Key")) })
+	for name, keys := range map[string]string{
+		"header": "rate_limit: {rate: 1/h, by: header, name: X-Key}",
+		"user":   "rate_limit: {rate: 1/h, by: user}, forward_auth: {pool: auth, uri: /}",
+	} {
+		_, at := oneLoop(t, "", localPool("auth", auth, ""), "{pool: auth, "+keys+"}")
+		var got []string
+		for _, request := range []struct {
+			client byte
+			key    string
+		}{{1, "a"}, {1, "b"}, {2, "a"}, {1, ""}, {1, ""}, {2, ""}} {
+			c := dialFrom(t, request.client, at)
+			_, _ = fmt.Fprintf(c, "GET / HTTP/1.1\r\nHost: a\r\nx-key: %s\r\n\r\n", request.key)
+			got = append(got, outcomeOn(c)[:3])
+		}
+		if want := "200 200 429 200 429 200"; strings.Join(got, " ") != want {
+			t.Errorf("by %s: got %s, want %s", name, got, want)
+		}
+	}
+}
+
+func revocationList(t *testing.T, ca *authority, serial int64) string {
+	issuer := *ca.Leaf
+	issuer.KeyUsage |= x509.KeyUsageCRLSign
+	der, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
+		Number:                    big.NewInt(1),
+		RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: big.NewInt(serial), RevocationTime: time.Now()}},
+	}, &issuer, ca.PrivateKey.(crypto.Signer))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}))
+}
+
+func TestRevocationLists(t *testing.T) {
+	staff, others := newAuthority(t, "staff"), newAuthority(t, "others")
+	crl := filetest.Temp(t, "crl.pem", revocationList(t, others, 1))
+	p, at := serve(t, httpsFile(t)("client_auth: {ca: "+staff.file+", crl: "+crl+"}"))
+	alice, bob := clientCertificate(t, staff, 1, time.Hour), clientCertificate(t, staff, 2, time.Hour)
+	clients := []*keptClient{newKeptClient(t, false, alice), newKeptClient(t, true, alice), newKeptClient(t, false, bob)}
+	clients[0].Transport.(*http.Transport).TLSClientConfig.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+	revoked := revocationList(t, others, 2) + revocationList(t, staff, 1)
+	block, _ := pem.Decode([]byte(revocationList(t, staff, 2)))
+	for _, step := range []struct{ name, content, want string }{
+		{"same serial of another issuer", revocationList(t, others, 1), "new known, new known, new known"},
+		{"revoked", revoked, "refused, refused, kept known"},
+		{"truncated", revoked[:len(revoked)-40], "refused, refused, kept known"},
+		{"empty", "", "refused, refused, kept known"},
+		{"a certificate", filetest.Read(t, staff.file), "refused, refused, kept known"},
+		{"DER", string(block.Bytes), "new known, new known, refused"},
+	} {
+		filetest.Replace(t, crl, step.content)
+		p.ReadChangedFiles()
+		_ = p.Ping(t.Context())
+		var got []string
+		for _, c := range clients {
+			got = append(got, c.get(t, "https://"+at))
+		}
+		if strings.Join(got, ", ") != step.want {
+			t.Errorf("%s: got %q, want %s", step.name, got, step.want)
+		}
+	}
+}
+
+func TestTimeoutsOfARoute(t *testing.T) {
+	port := backend(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if r.URL.Path == "/long" {
+			time.Sleep(300 * time.Millisecond)
+			return
+		}
+		<-r.Context().Done()
+	})
+	p, at := oneLoop(t, "", localPool("a", port, ", timeout: 1h")+","+localPool("b", port, ", timeout: 10ms"),
+		"{path: /short, timeout: 10ms, pool: a}, {path: /long, timeout: 1h, pool: b}, {timeouts: {client: 10ms}, pool: a}")
+	for request, want := range map[string]string{"GET /short": "504", "GET /long": "200", "POST /": "408"} {
+		length := map[bool]int{true: 1}[request == "POST /"]
+		c := sendRaw(t, at, fmt.Sprintf("%s HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n", request, length))
+		if got := outcomeOn(c); got[:3] != want {
+			t.Errorf("%s: got %s, want %s", request, got, want)
+		}
+	}
+	if n := p.Pools()[0].Servers[0].Failures; n != 0 {
+		t.Errorf("the server is blamed for %d timeouts of a route", n)
+	}
+	_, at = oneLoop(t, ", protocol: tcp", localPool("a", port, ""), "{timeouts: {tunnel: 10ms}, pool: a}")
+	if got := outcomeOn(dialFrom(t, 1, at)); got != "closed" {
+		t.Errorf("an idle tunnel: got %s", got)
+	}
+}
