@@ -28,7 +28,7 @@ type bind struct {
 
 	ssl, proxied, v6only, strictSNI bool
 	certificates                    []site.Certificate
-	ca, verify, minVersion          string
+	ca, crl, verify, minVersion     string
 }
 
 func (b *bind) fail(err error) { b.causes = append(b.causes, site.Cause{By: b.st, Err: err}) }
@@ -186,6 +186,9 @@ func (t *translator) bindValue(b *bind, w, value string) bool {
 			b.fail(errors.New("a listener has one file of authorities; join the files"))
 		}
 		b.ca = t.below("ca-base", value)
+	case "crl-file":
+		b.crl = t.below("ca-base", value)
+		b.st.Approximate(site.RevocationCaveat)
 	case "verify":
 		b.verify = value
 	case "ca-ignore-err", "crt-ignore-err":
@@ -212,7 +215,7 @@ func (b *bind) clientAuth() []site.ClientAuth {
 	if !b.verifies() {
 		return nil
 	}
-	return []site.ClientAuth{{CA: b.ca, Mode: map[string]string{"optional": "optional"}[b.verify]}}
+	return []site.ClientAuth{{CA: b.ca, CRL: b.crl, Mode: map[string]string{"optional": "optional"}[b.verify]}}
 }
 
 func (t *translator) certificateList(b *bind, file string) {

@@ -30,9 +30,8 @@ var (
 	serverValues = strings.Fields("weight maxconn verify ca-file crt sni verifyhost alpn proto inter fastinter downinter rise fall port " +
 		"addr check-sni check-alpn on-marked-down resolvers cookie id init-addr resolve-prefer resolve-opts resolve-net pool-max-conn " +
 		"pool-purge-delay pool-low-conn minconn maxqueue error-limit on-error ciphers ciphersuites ws max-reuse tcp-ut shard curves " +
-		"sigalgs ssl-min-ver ssl-max-ver guid")
+		"sigalgs ssl-min-ver ssl-max-ver guid slowstart")
 	approximatedOptions = map[string]string{
-		"slowstart":    "a server gets its full share at once",
 		"observe":      "only health checks and failed connections take a server out of service",
 		"on-marked-up": "connections to a backup server stay open when another server recovers",
 		"source":       "the kernel selects the source address",
@@ -145,6 +144,11 @@ func (t *translator) members(r *reader, servers []server, p *site.Pool) {
 			continue
 		case member.Backup:
 			backups++
+		}
+		if ramp, err := parseDuration(cmp.Or(s.options["slowstart"], "0")); err == nil {
+			p.AddSlowStart(ramp, s.st)
+		} else {
+			r.fail(s.line, err)
 		}
 		p.Servers = append(p.Servers, member)
 	}

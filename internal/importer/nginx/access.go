@@ -3,6 +3,7 @@ package nginx
 import (
 	"cmp"
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -142,18 +143,33 @@ func (l *leaf) rateLimit() (out *site.RateLimit) {
 	for _, d := range l.takeAll("limit_req") {
 		zone := l.zone("limit_req_zone", d.option("zone"))
 		key := l.expand(zone.arg(0), l.state)
+		limit, known := rateKey(key)
 		switch {
 		case zone != nil && key == "", dryRun.arg(0) == "on": // nothing is limited
 			continue
-		case key != "${remote_addr}" || out != nil:
-			l.fail(d, errors.New("a route has one rate limit, which counts by the client's address"))
+		case !known || out != nil:
+			l.fail(d, errors.New("a route has one rate limit, which counts by the client's address or by one header field"))
 			continue
 		}
 		burst, _ := strconv.Atoi(d.option("burst"))
 		if status.arg(0) != "429" || burst > 0 && !slices.Contains(d.args, "nodelay") {
 			d.st.Approximate("requests above the limit get 429, and none is delayed")
 		}
-		out = &site.RateLimit{Rate: strings.Replace(cmp.Or(zone.option("rate"), "1r/s"), "r/", "/", 1), Burst: burst + 1, By: zone.st}
+		if limit.Key != "" {
+			d.st.Approximate("requests without the field are limited by client, and the limit applies after authentication")
+		}
+		limit.Rate, limit.Burst, limit.By = strings.Replace(cmp.Or(zone.option("rate"), "1r/s"), "r/", "/", 1), burst+1, zone.st
+		out = &limit
 	}
 	return out
+}
+
+var fieldKey = regexp.MustCompile(`^\$\{http_(\w+)\}$`)
+
+// rateKey returns a limit that counts by the key of a zone, and whether there is one.
+func rateKey(key string) (site.RateLimit, bool) {
+	if m := fieldKey.FindStringSubmatch(key); m != nil && !site.IsForwarded(fieldName(m[1])) {
+		return site.RateLimit{Key: "header", Name: fieldName(m[1])}, true
+	}
+	return site.RateLimit{}, key == "${remote_addr}"
 }

@@ -93,12 +93,12 @@ func TestRestrictionsStayInForce(t *testing.T) {
 		{app + "listen 80 proxy_protocol; allow 10.0.0.0/8; deny all;", request{Target: "/", Client: "10.0.0.9"}, "501"},
 		{app + "listen 80 frobnicate;", request{Target: "/"}, "closed"},
 		{app + "listen 80; } server { listen inside.test:80; deny all; ", request{Target: "/"}, "closed"},
-		{app + "listen 80 ssl;" + tls + "ssl_verify_client on; ssl_client_certificate /ca; ssl_crl /crl;", request{Target: "/"}, "501"},
+		{app + "listen 80 ssl;" + tls + "ssl_verify_client on; ssl_client_certificate /ca; ssl_ocsp on;", request{Target: "/"}, "501"},
 		{app + "listen 80 ssl;" + tls + "} server { listen 80 ssl; server_name b.test; ssl_verify_client on; ssl_client_certificate /ca;" + app,
 			request{Target: "/", Host: "b.test"}, "400"},
 		{app + "auth_request /a; location = /a { proxy_pass http://other; proxy_set_header X-Group admins; }", request{Target: "/"}, "501"},
 	} {
-		text := upstreams + "limit_req_zone $http_x_user zone=user:1m rate=1r/s; server { " + tc.server + "}"
+		text := upstreams + "limit_req_zone $cookie_user zone=user:1m rate=1r/s; server { " + tc.server + "}"
 		r := importtest.Import(t, Read, text)
 		if got := r.Outcome(tc.request); got != tc.want || (got == "501" || got == "closed") && len(r.Site.Closures) == 0 {
 			t.Errorf("%s\n%+v: got %s, want %s\n%s", tc.server, tc.request, got, tc.want, r.Text)

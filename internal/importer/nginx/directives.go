@@ -77,7 +77,7 @@ var reasons = site.NewKeywords(map[string]string{
 	"proxy_cache_purge":                             "a distributor has no cache, and would forward the requests that purge it",
 	"ssl_session_fetch_by_* ssl_session_store_by_*": "a distributor runs no code",
 	"modsecurity":                                   "a distributor has no such filter; run one behind it, as a pool",
-	"ssl_crl ssl_ocsp":                              "a distributor does not check whether client certificates are revoked",
+	"ssl_ocsp":                                      "a distributor checks client certificates only against revocation lists",
 	"lua_* js_* perl* access_by_* rewrite_by_* content_by_* set_by_* header_filter_by_* body_filter_by_*": "a distributor runs no code",
 })
 

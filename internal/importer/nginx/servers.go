@@ -142,6 +142,7 @@ func (t *translator) httpListener(l *site.Listener) []site.Cause {
 	t.clients(l)
 	t.connectionLimit(l)
 	l.HeaderLimit = t.headerLimit()
+	l.MaxConnectionAge = x.defaultServer.take("keepalive_time").timeout()
 	memo := map[*server]site.Rules{}
 	rules := func(s *server) site.Rules {
 		if memo[s] == nil {

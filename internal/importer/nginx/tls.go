@@ -88,17 +88,17 @@ func lacksResponder(path string) bool {
 // clientAuth translates ssl_verify_client. Routes refuse requests without a certificate, unless all servers require one.
 func (t *translator) clientAuth(l *site.Listener) {
 	x := t.socket
-	byServer := map[*server]string{}
-	var authorities []string
+	byServer := map[*server][2]string{} // the files of authorities and revocation lists
+	var authorities [][2]string
 	for _, s := range x.servers {
 		if ca := t.authority(s); ca != "" {
-			byServer[s], s.verifies = ca, true
-			authorities = append(authorities, ca)
+			byServer[s], s.verifies = [2]string{ca, t.revocationLists(s)}, true
+			authorities = append(authorities, byServer[s])
 		}
 	}
 	authorities = slices.Compact(authorities)
 	if len(authorities) == 1 && len(byServer) == len(x.servers) {
-		l.ClientAuth = []site.ClientAuth{{CA: authorities[0], Mode: "optional"}}
+		l.ClientAuth = []site.ClientAuth{{CA: authorities[0][0], CRL: authorities[0][1], Mode: "optional"}}
 		if !slices.ContainsFunc(x.servers, func(s *server) bool { return s.needCertificate == nil }) {
 			l.ClientAuth[0].Mode = ""
 			for _, s := range x.servers {
@@ -109,7 +109,7 @@ func (t *translator) clientAuth(l *site.Listener) {
 	}
 	for _, s := range x.servers {
 		names, complete := s.serverNames()
-		auth := site.ClientAuth{CA: byServer[s], Mode: "optional", Hosts: site.Atom{Values: names}.Texts()}
+		auth := site.ClientAuth{CA: byServer[s][0], CRL: byServer[s][1], Mode: "optional", Hosts: site.Atom{Values: names}.Texts()}
 		switch {
 		case !s.verifies:
 			continue
@@ -145,6 +145,16 @@ func (t *translator) authority(s *server) string {
 	}
 	site.NoteAuthorities(t.absolute(ca.arg(0)), ca.st)
 	return t.absolute(ca.arg(0))
+}
+
+// revocationLists returns the file of ssl_crl, or "".
+func (t *translator) revocationLists(s *server) string {
+	d := s.take("ssl_crl")
+	if d == nil {
+		return ""
+	}
+	d.st.Approximate(site.RevocationCaveat)
+	return t.absolute(d.arg(0))
 }
 
 func (s *server) close(d *directive, err error) {

@@ -157,7 +157,7 @@ func (l *leaf) hash(d *directive, p *site.Pool) {
 
 func (l *leaf) upstreamServer(d *directive, p *site.Pool) {
 	address, err := withPort(d.arg(0), "80")
-	s := site.Server{Address: address}
+	s, ramp := site.Server{Address: address}, time.Duration(0)
 	for _, arg := range d.args[min(1, len(d.args)):] {
 		key, value, _ := strings.Cut(arg, "=")
 		n, invalid := strconv.Atoi(value)
@@ -167,6 +167,9 @@ func (l *leaf) upstreamServer(d *directive, p *site.Pool) {
 		case key == "down", key == "resolve":
 		case key == "fail_timeout":
 			p.FailTimeout, invalid = parseDuration(value)
+			err = cmp.Or(err, invalid)
+		case key == "slow_start":
+			ramp, invalid = parseDuration(value)
 			err = cmp.Or(err, invalid)
 		case invalid != nil:
 			err = fmt.Errorf("unknown or invalid option %s", key)
@@ -184,6 +187,7 @@ func (l *leaf) upstreamServer(d *directive, p *site.Pool) {
 		p.MaxFails = new(0)
 	}
 	limitFailures(p, d)
+	p.AddSlowStart(ramp, d.st)
 	if slices.Contains(d.args, "down") {
 		s.Weight = new(0)
 	} else if s.Weight != nil && *s.Weight == 1 {

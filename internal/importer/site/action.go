@@ -81,6 +81,8 @@ type (
 	RateLimit struct {
 		Rate  string `yaml:"rate"`
 		Burst int    `yaml:"burst"`
+		Key   string `yaml:"by"` // "": the client
+		Name  string `yaml:"name"`
 		By    *Statement
 	}
 	// Compression selects the responses that are compressed.

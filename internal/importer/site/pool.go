@@ -27,6 +27,7 @@ type PoolSettings struct {
 	QueueTimeout     time.Duration `yaml:"queue_timeout"`
 	MaxFails         *int          `yaml:"max_fails"`
 	FailTimeout      time.Duration `yaml:"fail_timeout"`
+	SlowStart        time.Duration `yaml:"slow_start"`
 	MaxTTL           time.Duration `yaml:"max_ttl"`
 	SendProxy        string        `yaml:"send_proxy"`
 	LenientResponses bool          `yaml:"lenient_responses"`
@@ -150,4 +151,12 @@ func (s *Site) indexedPools() *poolIndex {
 	}
 	x.count = len(s.Pools)
 	return x
+}
+
+// AddSlowStart translates the slow start of one server. All servers of a pool have the longest one.
+func (p *Pool) AddSlowStart(d time.Duration, by *Statement) {
+	if len(p.Servers) > 0 && d != p.SlowStart || d > time.Hour {
+		by.Approximate("all servers of a pool have the same slow start, of at most 1h")
+	}
+	p.SlowStart = min(max(p.SlowStart, d), time.Hour)
 }

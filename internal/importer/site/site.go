@@ -78,14 +78,15 @@ type Listener struct {
 
 // ListenerSettings are the keys of a listener other than its address and protocol.
 type ListenerSettings struct {
-	Certificates  []Certificate `yaml:"certificates"`
-	MinTLSVersion string        `yaml:"min_tls_version"`
-	ClientAuth    []ClientAuth  `yaml:"client_auth,one"`
-	ProxyFrom     []string      `yaml:"proxy_from,one"`
-	ForwardedFrom []string      `yaml:"forwarded_from,one"`
-	MaxPerClient  int           `yaml:"max_connections_per_client"`
-	HeaderLimit   HeaderLimit   `yaml:"header_limit"`
-	More          []Pair        `yaml:",raw"`
+	Certificates     []Certificate `yaml:"certificates"`
+	MinTLSVersion    string        `yaml:"min_tls_version"`
+	ClientAuth       []ClientAuth  `yaml:"client_auth,one"`
+	ProxyFrom        []string      `yaml:"proxy_from,one"`
+	ForwardedFrom    []string      `yaml:"forwarded_from,one"`
+	MaxPerClient     int           `yaml:"max_connections_per_client"`
+	HeaderLimit      HeaderLimit   `yaml:"header_limit"`
+	MaxConnectionAge time.Duration `yaml:"max_connection_age"`
+	More             []Pair        `yaml:",raw"`
 }
 
 // Certificate names the files of a certificate chain and its key.
@@ -101,9 +102,13 @@ func NoteRenewal(file string, by *Statement) {
 	}
 }
 
+// RevocationCaveat is how a distributor's use of revocation lists differs from that of nginx and HAProxy.
+const RevocationCaveat = "clients are also accepted if the list of their issuer is missing or has expired"
+
 // ClientAuth requests client certificates.
 type ClientAuth struct {
 	CA    string   `yaml:"ca"`
+	CRL   string   `yaml:"crl"`
 	Mode  string   `yaml:"mode"`
 	Hosts []string `yaml:"hosts,one"`
 }
