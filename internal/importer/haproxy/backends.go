@@ -200,6 +200,7 @@ func (t *translator) forward(s state, server string) site.Rules {
 		a.Request, a.Rewrite, a.MaxBodySize = t.clientFields(s).requestChanges(), s.path, s.limits.MaxBodySize
 		a.Compression, a.ErrorPages = cmp.Or(compression(s.backend), compression(t.front)), b.pages
 	}
+	a.Timeout, a.Timeouts.Tunnel = s.timeouts.server, s.timeouts.tunnel
 	rules := t.finish(s, a, site.Do)
 	if b.causes != nil {
 		return site.CloseFor(b.causes).WithDraft(rules).Map(func(a *site.Action) { a.From = s.backend.notes })

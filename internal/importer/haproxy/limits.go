@@ -12,11 +12,12 @@ import (
 )
 
 var (
-	requestRate = regexp.MustCompile(`^(?:sc(\d?)|src)_http_req_rate(?:\((\w*)[^)]*\))? (?:-m int )?(gt|ge) (\d{1,9})$`)
-	connections = regexp.MustCompile(`^(?:sc(\d?)|src)_conn_cur(?:\((\w*)[^)]*\))? (?:-m int )?(gt|ge) (\d{1,9})$`)
-	bodySize    = regexp.MustCompile(`^(?:req\.body_(?:size|len)|(?:req\.)?hdr_val\((?i:content-length)\)) (gt|ge) (\d{1,15})$`)
-	randomTerm  = regexp.MustCompile(`^rand\(([1-9]\d{0,9})\) (lt|le|gt|ge) (\d{1,10})$`)
-	ratePeriod  = regexp.MustCompile(`http_req_rate\((\w+)\)`)
+	requestRate  = regexp.MustCompile(`^(?:sc(\d?)|src)_http_req_rate(?:\((\w*)[^)]*\))? (?:-m int )?(gt|ge) (\d{1,9})$`)
+	connections  = regexp.MustCompile(`^(?:sc(\d?)|src)_conn_cur(?:\((\w*)[^)]*\))? (?:-m int )?(gt|ge) (\d{1,9})$`)
+	bodySize     = regexp.MustCompile(`^(?:req\.body_(?:size|len)|(?:req\.)?hdr_val\((?i:content-length)\)) (gt|ge) (\d{1,15})$`)
+	randomTerm   = regexp.MustCompile(`^rand\(([1-9]\d{0,9})\) (lt|le|gt|ge) (\d{1,10})$`)
+	trackedField = regexp.MustCompile(`^(?:req\.)?f?hdr\(([\w-]+)\)$`)
+	ratePeriod   = regexp.MustCompile(`http_req_rate\((\w+)\)`)
 )
 
 // refuses reports whether the action rejects a request or connection.
@@ -67,7 +68,8 @@ func (r *rule) limit(c condition, s state) (_ step, others condition, ok bool) {
 	if m == nil || allowed(m) < 1 {
 		return nil, c, false
 	}
-	period := r.ratePeriod(s.proxy, m)
+	table, field := r.trackedTable(s.proxy, m)
+	period := periodOf(table)
 	if period <= 0 || period > time.Hour*time.Duration(allowed(m)) {
 		return nil, c, false
 	}
@@ -78,6 +80,10 @@ func (r *rule) limit(c condition, s state) (_ step, others condition, ok bool) {
 			return site.Close(r.st, errors.New("a route has one rate limit"))
 		}
 		s.limits.RateLimit = &site.RateLimit{Rate: perUnit(allowed(m), period), Burst: allowed(m), By: r.st}
+		if field != "" {
+			s.limits.RateLimit.Key, s.limits.RateLimit.Name = "header", field
+			r.st.Approximate("requests without the field are limited by client, and the limit applies after authentication")
+		}
 		return r.next(s)
 	}, others, true
 }
@@ -88,8 +94,9 @@ func (r *rule) noteStatus(status string) {
 	}
 }
 
-// trackedTable returns the section whose stick table a counter such as sc0 reads, if it counts by the client's address.
-func (t *translator) trackedTable(p *section, m []string) *section {
+// trackedTable returns the section whose stick table a counter such as sc0 reads, if it counts by the client's address or by a
+// header field. It also returns the name of that field.
+func (t *translator) trackedTable(p *section, m []string) (_ *section, field string) {
 	counter, name := m[1], ""
 	if strings.HasPrefix(m[0], "src_") {
 		name = m[2]
@@ -99,19 +106,25 @@ func (t *translator) trackedTable(p *section, m []string) *section {
 		}
 		lines := slices.Concat(t.front.inherited(), p.inherited())
 		i := slices.IndexFunc(lines, func(l *line) bool { return slices.Contains(l.words, "track-sc"+counter) })
-		if i < 0 || lines[i].after("track-sc"+counter) != "src" {
-			return nil
+		if i < 0 {
+			return nil, ""
+		}
+		key := lines[i].after("track-sc" + counter)
+		if f := trackedField.FindStringSubmatch(key); f != nil && !site.IsForwarded(f[1]) {
+			field = f[1]
+		} else if key != "src" {
+			return nil, ""
 		}
 		name = lines[i].after("table")
 	}
 	if i := slices.IndexFunc(t.all, func(s *section) bool { return s.name == name && s.last("stick-table") != nil }); name != "" && i >= 0 {
-		return t.all[i]
+		return t.all[i], field
 	}
-	return p
+	return p, field
 }
 
-func (t *translator) ratePeriod(p *section, m []string) time.Duration {
-	if period := ratePeriod.FindStringSubmatch(strings.Join(t.trackedTable(p, m).last("stick-table").from(0), " ")); period != nil {
+func periodOf(table *section) time.Duration {
+	if period := ratePeriod.FindStringSubmatch(strings.Join(table.last("stick-table").from(0), " ")); period != nil {
 		d, _ := parseDuration(period[1])
 		return d
 	}
@@ -135,7 +148,10 @@ func (t *translator) connectionLimit() (limit int) {
 		r := rule{translator: t, line: l}
 		r.parse(words)
 		m, others := findCriterion(connections, c, state{proxy: t.front})
-		if err != nil || !r.refuses() || m == nil || len(others.anyOf[0]) > 0 || allowed(m) < 1 || t.trackedTable(t.front, m) == nil {
+		if err != nil || !r.refuses() || m == nil || len(others.anyOf[0]) > 0 || allowed(m) < 1 {
+			continue
+		}
+		if table, field := t.trackedTable(t.front, m); table == nil || field != "" {
 			continue
 		}
 		l.st.Approximate("the limit applies to all clients of the listener, and requests above it get 429")
@@ -144,4 +160,17 @@ func (t *translator) connectionLimit() (limit int) {
 		}
 	}
 	return limit
+}
+
+// setTimeout translates set-timeout with a constant.
+func (r *rule) setTimeout(s state) site.Rules {
+	switch d, err := parseDuration(r.arg(1)); {
+	case err != nil || r.arg(0) != "server" && r.arg(0) != "tunnel":
+		r.st.Omit("only constant timeouts of servers and tunnels are translated")
+	case r.arg(0) == "server":
+		s.timeouts.server = site.Timeout(d, site.MaxTimeout, r.st)
+	default:
+		s.timeouts.tunnel = site.Timeout(d, site.MaxTimeout, r.st)
+	}
+	return r.next(s)
 }

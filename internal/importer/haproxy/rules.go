@@ -175,6 +175,8 @@ func (r *rule) apply(s state) site.Rules {
 		return r.redirect(s)
 	case "set-path", "set-pathq", "set-uri", "replace-path", "replace-pathq", "replace-uri":
 		return r.changePath(s)
+	case "set-timeout":
+		return r.setTimeout(s)
 	case "normalize-uri":
 		r.st.Approximate("servers get the path as the client sent it, and ambiguous paths get 400")
 		return r.next(s)

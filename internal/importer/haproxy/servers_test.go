@@ -64,6 +64,8 @@ func TestSmallSettings(t *testing.T) {
 	for rules, want := range map[string]string{
 		"contimeout 4000\n srvtimeout 9000\n server s 10.0.0.1:80": "timeout: 9s, " +
 			"connect_timeout: 4s",
+		"http-request set-timeout server 5m if { path /a }\n server s 10.0.0.1:80":            "{path: {exact: /a}, timeout: 5m",
+		"http-request set-timeout tunnel 8h\n server s 10.0.0.1:80":                           "timeouts: {tunnel: 8h}",
 		"reqirep ^Host: Host:\\ a.internal\n server s 10.0.0.1:80":                            "set: {Host: a.internal}",
 		"http-request set-header X-A %[req.hdr(CF-Ray)]\n server s 10.0.0.1:80":               "set: {X-A: '{header.CF-Ray}'}",
 		"http-request use-service prometheus-exporter if { path /m }\n server s 10.0.0.1:80":  "rewrite: /metrics",

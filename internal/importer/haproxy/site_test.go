@@ -92,6 +92,7 @@ func TestLimits(t *testing.T) {
 			"}": "rate_limit: {rate: 1/s, burst: 60}",
 		table + "http-request track-sc1 src\n acl office src 10.0.0.0/8\n http-request deny if { sc1_http_req_rate ge 61 } !office": "not: " +
 			"{client: 10.0.0.0/8}, rate_limit: {rate: 1/s, burst: 60}",
+		table + "http-request track-sc0 req.hdr(X-Key)\n http-request deny if { sc_http_req_rate(0) gt 60 }": "by: header, name: X-Key",
 		table + "http-request track-sc0 base32+src\n http-request deny if { sc_http_req_rate(0) gt 60 }": "not " +
 			"translated: http-request deny",
 		table + "http-request track-sc0 src\n tcp-request connection reject if { src_conn_cur ge 11 " +

@@ -3,6 +3,7 @@ package haproxy
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/drover-lb/drover/internal/importer/site"
 )
@@ -20,6 +21,8 @@ type state struct {
 	vars     map[string]stored
 	limits   site.Policy
 	users    map[string]bool // whether the request has the password of a user in a list, by the key of the list
+
+	timeouts struct{ server, tunnel time.Duration } // of set-timeout
 
 	hello        bool // a ClientHello has arrived
 	early        bool // a ClientHello is still to arrive

@@ -74,6 +74,7 @@ func (l *leaf) pass(d *directive) site.Rules {
 	a.Response = site.Apply(l.hiddenHeaders(to.prefix), l.responseHeaders()...)
 	a.MaxBodySize = strings.ToLower(cmp.Or(l.take("client_max_body_size").arg(0), "1m"))
 	a.Compression, a.Mirror = l.compression(), l.mirror(&a)
+	a.Timeouts.Client = l.clientTimeout()
 	l.interceptErrors(&a, to.prefix)
 	for _, name := range []string{"proxy_pass_request_body", "proxy_pass_request_headers"} {
 		if l.scope.on(name) {

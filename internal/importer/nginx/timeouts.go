@@ -15,8 +15,22 @@ func (t *translator) timeouts(http *scope) {
 	out, block := &t.site.Globals.Timeouts, http.block
 	out.Request = longestTimeout(descendants(block, "client_header_timeout"))
 	out.KeepAlive = longestTimeout(descendants(block, "keepalive_timeout"))
-	out.Client = longestTimeout(slices.Concat(descendants(block, "client_body_timeout"), descendants(block, "send_timeout")))
+	out.Client = longestTimeout(clientTimeouts(http))
 	out.Tunnel = longestTimeout(t.idle)
+}
+
+// clientTimeouts returns the directives for timeouts: client that apply in a scope.
+func clientTimeouts(s *scope) []*directive {
+	return slices.DeleteFunc([]*directive{s.last("client_body_timeout"), s.last("send_timeout")}, func(d *directive) bool { return d == nil })
+}
+
+// clientTimeout returns timeouts: client for the route of a leaf, or 0 if the http block sets it.
+func (l *leaf) clientTimeout() time.Duration {
+	outer := l.server.scope.outer
+	if own := clientTimeouts(l.scope); !slices.Equal(own, clientTimeouts(outer)) {
+		return longestTimeout(own)
+	}
+	return 0
 }
 
 func longestTimeout(list []*directive) (longest time.Duration) {

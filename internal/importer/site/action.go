@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Action is what a route does with a request. Rules share actions, so change only copies.
@@ -31,6 +32,8 @@ type Settings struct {
 	RewriteLocation   []Replacement `yaml:"rewrite_location,one"`
 	RewriteCookiePath []Replacement `yaml:"rewrite_cookie_path,one"`
 	Mirror            string        `yaml:"mirror"`
+	Timeout           time.Duration `yaml:"timeout"`
+	Timeouts          RouteTimeouts `yaml:"timeouts"`
 	More              []Pair        `yaml:",raw"`
 
 	Pool     string
@@ -59,6 +62,11 @@ type (
 		Status      int    `yaml:"status,short"`
 		Body        string `yaml:"body"`
 		ContentType string `yaml:"content_type"`
+	}
+	// RouteTimeouts replace the timeouts of the file.
+	RouteTimeouts struct {
+		Client time.Duration `yaml:"client"`
+		Tunnel time.Duration `yaml:"tunnel"`
 	}
 	// Replacement replaces a prefix in a response header field.
 	Replacement struct {
