@@ -29,17 +29,17 @@ const (
 	shedInterval = 100 * time.Millisecond
 )
 
-// availableMemory returns how many bytes the process may use. It sets Go's limit to three quarters of that, unless GOMEMLIMIT is set; then
+// availableMemory returns how many bytes the process may use. It sets Go's limit to five eighths of that, unless GOMEMLIMIT is set; then
 // the result is derived from that limit.
 var availableMemory = sync.OnceValue(func() int {
 	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
-		return int(min(limit, math.MaxInt/2) / 3 * 4)
+		return int(min(limit, math.MaxInt/2) / 5 * 8)
 	}
 	total := int(min(memlimit.Of(os.DirFS("/")), math.MaxInt/2))
 	if total == 0 {
 		return math.MaxInt / 2
 	}
-	debug.SetMemoryLimit(int64(total / 4 * 3))
+	debug.SetMemoryLimit(int64(total / 8 * 5))
 	return total
 })
 
@@ -54,7 +54,7 @@ type memory struct {
 
 func newMemory(available, loops int) *memory {
 	buffers := min(available/4, maxBufferedPerLoop*loops)
-	return &memory{buffers: loop.NewMemory(buffers, loops), maxHeap: available / 8 * 5, encoders: max(available/16/loops/encoderSize, 1)}
+	return &memory{buffers: loop.NewMemory(buffers, loops), maxHeap: available / 2, encoders: max(available/16/loops/encoderSize, 1)}
 }
 
 // memoryHolder is the handler of a client connection.
@@ -170,7 +170,7 @@ func (m *memory) onEachLoop(f func(*worker)) {
 	}
 }
 
-// evict closes those of the connections that still have the same handler.
+// evict closes the victims that still have the same handler.
 func (w *worker) evict(victims map[memoryHolder]bool) {
 	w.Each(func(h loop.Handler) {
 		if holder, ok := h.(memoryHolder); ok && victims[holder] {
