@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/reroute"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
@@ -39,7 +40,7 @@ type request struct {
 	From     string        `json:"from"`               // the director that received the request
 	Source   string        `json:"source,omitempty"`   // "": the specification
 
-	rerouted []*spec.Service // set by the review: the services whose paths change
+	rerouted reroute.Changes // set by the review
 }
 
 // Change makes a change, here or through the active director, and returns once it is acknowledged. If rollback is a version, Change
@@ -167,13 +168,15 @@ func (s *Specification) prepare(q *request) (d draft, err error) {
 
 // order makes a change. Only the active director may call it.
 func (s *Specification) order(ctx context.Context, epoch uint64, q request) (*gossip.Changed, error) {
-	began, order := time.Now(), s.orderSpecification
+	deadline, order := time.Now().Add(replica.DefaultTimeout), s.orderSpecification
 	if q.Source != "" {
 		order = s.orderSource
 	}
 	out, err := order(ctx, epoch, &q)
 	if err == nil && !q.Change.DryRun {
-		out.Outages = append(out.Outages, s.reviewer.awaitPaths(ctx, q.rerouted, began)...)
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		out.Outages = append(out.Outages, q.rerouted.Await(ctx, s.reviewer.paths)...)
 	}
 	return out, err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/reroute"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -145,7 +146,7 @@ func serviceImpact(was, now *spec.Service, results *health.Service) impact {
 	for i := range was.RealServers {
 		states[was.RealServers[i].DestKey] = stateOf(was, was.RealServers[i].DestKey, results)
 	}
-	stays, former := make(map[ipvs.DestKey]bool, len(now.RealServers)), formerPaths(was, now)
+	stays, former := make(map[ipvs.DestKey]bool, len(now.RealServers)), reroute.FormerPaths(was, now)
 	for i := range now.RealServers {
 		r := &now.RealServers[i]
 		key := cmp.Or(former[r.DestKey], r).DestKey // it serves on its old port until the new one works

@@ -98,3 +98,20 @@ func TestRemovedVIPWithoutServices(t *testing.T) {
 		}
 	}
 }
+
+func TestNewPortIsNotAnOutage(t *testing.T) {
+	service := func(port string) *spec.Service {
+		f, err := spec.ParseSpec("test", []byte(`{vips: [192.0.2.10], services: [{name: web, address: 192.0.2.10, port: 80, checks: tcp,
+			min_servers: 1, forwarding: masquerade, real_servers: [{address: 10.0.0.11, port: `+port+"}]}]}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &f.Spec.Services[0]
+	}
+	was := service("81")
+	results := &health.Service{Servers: map[ipvs.DestKey]health.Verdict{was.RealServers[0].DestKey: {State: health.Up}}}
+	x := serviceImpact(was, service("82"), results)
+	if o, ok := x.outage(); ok {
+		t.Error(o.text)
+	}
+}

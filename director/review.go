@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
+	"github.com/drover-lb/drover/director/internal/reroute"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -20,9 +21,17 @@ const maxChanges = 1000
 // reviewer has the state of the real servers that the review of a change needs.
 type reviewer struct {
 	members *Members
-	health  *health.Engine // nil: no server has results
-	// paths is [controller.Controller.Paths]; nil: no path changes.
-	paths func() (*spec.Spec, []controller.PathStatus)
+	health  *health.Engine                               // nil: no server has results
+	paths   func() (*spec.Spec, []controller.PathStatus) // [controller.Controller.Paths]
+}
+
+// reviewPaths returns the services whose paths change when next replaces old, and warns of those whose new paths cannot be verified.
+func (r *reviewer) reviewPaths(old, next *spec.Spec, out *gossip.Changed) reroute.Changes {
+	members := r.members.all()
+	before, after := old.Expand(members), next.Expand(members)
+	changes := reroute.Compare(&before, &after)
+	out.Outages = append(out.Outages, changes.Unverified()...)
+	return changes
 }
 
 // review compares a draft with the newest specification, and describes its effects in out. It adds the drains that the change must keep to

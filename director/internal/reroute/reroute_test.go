@@ -1,4 +1,4 @@
-package director
+package reroute
 
 import (
 	"fmt"
@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -30,8 +28,8 @@ func TestReviewOfPaths(t *testing.T) {
 		listed = "real_servers: [10.0.0.11]"
 		nat    = "checks: tcp, min_servers: 1, forwarding: masquerade, real_servers: [{address: 10.0.0.11, port: %d}]"
 	)
-	r := &reviewer{members: &Members{ready: []spec.Member{{Name: "web1", Pool: "web", Address: netip.MustParseAddr("10.0.0.11"), Weight: 1,
-		VIPs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}}}}}
+	members := []spec.Member{{Name: "web1", Pool: "web", Address: netip.MustParseAddr("10.0.0.11"), Weight: 1,
+		VIPs: []netip.Addr{netip.MustParseAddr("192.0.2.10")}}}
 	for _, tt := range []struct {
 		name, from, to string
 		rerouted       int
@@ -45,21 +43,14 @@ func TestReviewOfPaths(t *testing.T) {
 		{"to NAT", "checks: tcp, " + listed, fmt.Sprintf(nat, 81), 1, "reply through the director"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var out gossip.Changed
-			got := r.reviewPaths(serviceWith(t, tt.from), serviceWith(t, tt.to), &out)
-			text := strings.Join(out.Outages, "")
+			old, next := serviceWith(t, tt.from).Expand(members), serviceWith(t, tt.to).Expand(members)
+			got := Compare(&old, &next)
+			text := strings.Join(got.Unverified(), "")
 			if len(got) != tt.rerouted || !strings.Contains(text, tt.warning) || tt.warning == "" && text != "" {
-				t.Errorf("%d services change their paths, with the warnings %q", len(got), out.Outages)
+				t.Errorf("%d services change their paths, with the warnings %q", len(got), text)
 			}
 		})
 	}
-	t.Run("a new port is not an outage", func(t *testing.T) {
-		was, now := &serviceWith(t, fmt.Sprintf(nat, 81)).Services[0], &serviceWith(t, fmt.Sprintf(nat, 82)).Services[0]
-		x := serviceImpact(was, now, &health.Service{Servers: map[ipvs.DestKey]health.Verdict{was.RealServers[0].DestKey: {State: health.Up}}})
-		if o, ok := x.outage(); ok {
-			t.Error(o.text)
-		}
-	})
 }
 
 func TestCommandWaitsForTheSwitch(t *testing.T) {
@@ -76,14 +67,14 @@ func TestCommandWaitsForTheSwitch(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				r := reviewer{paths: func() (*spec.Spec, []controller.PathStatus) {
+				paths := func() (*spec.Spec, []controller.PathStatus) {
 					if time.Since(began) < tt.applied {
 						return old, nil
 					}
 					return next, []controller.PathStatus{{Key: next.Services[0].Key, Name: "web", ServerName: "web1", From: "direct routing",
 						To: "ipip tunnel", Failure: "no reply", Switched: time.Since(began) >= tt.switched}}
-				}}
-				got := strings.Join(r.awaitPaths(t.Context(), rerouted(old, next), began), "")
+				}
+				got := strings.Join(Compare(old, next).Await(t.Context(), paths), "")
 				if took := time.Since(began); !strings.Contains(got, tt.want) || tt.want == "" && got != "" || took != min(tt.switched, switchTimeout) {
 					t.Errorf("got %q after %s", got, took)
 				}
@@ -117,7 +108,7 @@ func TestTunnelsInUseAreAnnounced(t *testing.T) {
 			for i := range tt.changes {
 				tt.changes[i].Key = s.Services[0].Key
 			}
-			out, _ := tunnelsInUse(s, serviceWith(t, tt.applied), tt.changes)
+			out, _ := Tunnels(s, serviceWith(t, tt.applied), tt.changes)
 			got := ""
 			for _, x := range out.Pools["web"] {
 				got += x.Type + x.Checksum + " "

@@ -1,0 +1,144 @@
+// Package reroute describes changes of the forwarding method, tunnel or port of real servers: to the command that makes them, and to the
+// agents that must accept the tunnels. Package controller carries them out.
+package reroute
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+const (
+	// switchTimeout is how long a command waits for real servers to switch to their new paths, and switchPoll how often it checks.
+	switchTimeout = 4 * time.Second
+	switchPoll    = 50 * time.Millisecond
+)
+
+// FormerPaths returns the real servers of now whose forwarding method, tunnel or port differs from was, with their entries in was.
+func FormerPaths(was, now *spec.Service) map[ipvs.DestKey]*spec.RealServer {
+	byAddress := make(map[ipvs.DestKey][]*spec.RealServer, len(was.RealServers)) // the keys have no port
+	for i := range was.RealServers {
+		k := ipvs.DestKey{Addr: was.RealServers[i].Addr}
+		byAddress[k] = append(byAddress[k], &was.RealServers[i])
+	}
+	listed := make(map[ipvs.DestKey]bool, len(now.RealServers))
+	for i := range now.RealServers {
+		listed[now.RealServers[i].DestKey] = true
+	}
+	out := make(map[ipvs.DestKey]*spec.RealServer)
+	for i := range now.RealServers {
+		r := &now.RealServers[i]
+		k := ipvs.DestKey{Addr: r.Addr}
+		j := slices.IndexFunc(byAddress[k], func(o *spec.RealServer) bool { return o.DestKey == r.DestKey })
+		if j < 0 {
+			j = slices.IndexFunc(byAddress[k], func(o *spec.RealServer) bool { return !listed[o.DestKey] })
+		}
+		if j < 0 {
+			continue
+		}
+		if old := byAddress[k][j]; spec.PathOf(&old.Destination) != spec.PathOf(&r.Destination) {
+			out[r.DestKey] = old
+		}
+		byAddress[k] = slices.Delete(byAddress[k], j, j+1)
+	}
+	return out
+}
+
+// change is a service in which the path to a real server changes.
+type change struct{ was, now *spec.Service }
+
+// Changes are the services in which the path to a real server changes.
+type Changes []change
+
+// Compare returns the changes from old to next. Both include the members of their pools.
+func Compare(old, next *spec.Spec) (out Changes) {
+	before := make(map[ipvs.Key]*spec.Service, len(old.Services))
+	for i := range old.Services {
+		before[old.Services[i].Key] = &old.Services[i]
+	}
+	for i := range next.Services {
+		now := &next.Services[i]
+		if was := before[now.Key]; was != nil && !was.Equal(now) && len(FormerPaths(was, now)) > 0 {
+			out = append(out, change{was, now})
+		}
+	}
+	return out
+}
+
+// Unverified returns a warning for each service whose new paths cannot be verified.
+func (c Changes) Unverified() (out []string) {
+	for _, x := range c {
+		if text := unverifiedPath(x.was, x.now); text != "" {
+			out = append(out, text)
+		}
+	}
+	return out
+}
+
+// unverifiedPath returns a warning if no probe shows that the new paths of a service work; otherwise "".
+func unverifiedPath(was, now *spec.Service) (warning string) {
+	former := FormerPaths(was, now)
+	for i := range now.RealServers {
+		d := &now.RealServers[i].Destination
+		old := former[d.DestKey]
+		if old == nil {
+			continue
+		}
+		switch _, conclusive := now.PathChecks(d); {
+		case !now.Checked() || !conclusive:
+			return fmt.Sprintf("service %q switches to %s untested, because it has no check that expects a reply on that path",
+				now.Name, spec.DescribePath(d))
+		case d.Forward == ipvs.Masq && old.Forward != ipvs.Masq:
+			warning = fmt.Sprintf("service %q switches to masquerading, and no probe shows whether the real servers reply through the director",
+				now.Name)
+		}
+	}
+	return warning
+}
+
+// Await waits briefly until the real servers have switched to their new paths, and returns a warning for each service that still uses an
+// old path, also after an earlier change. paths is [controller.Controller.Paths].
+func (c Changes) Await(ctx context.Context, paths func() (*spec.Spec, []controller.PathStatus)) []string {
+	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
+	defer cancel()
+	next, ours := &spec.Spec{}, make(map[ipvs.Key]bool, len(c))
+	for _, x := range c {
+		next.Services, ours[x.now.Key] = append(next.Services, *x.now), true
+	}
+	for {
+		applied, open := paths()
+		waiting := Compare(applied, next)
+		open = slices.DeleteFunc(open, func(p controller.PathStatus) bool { return p.Switched })
+		if len(waiting) == 0 && !slices.ContainsFunc(open, func(p controller.PathStatus) bool { return ours[p.Key] }) || ctx.Err() != nil {
+			return pathWarnings(waiting, open)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(switchPoll):
+		}
+	}
+}
+
+// pathWarnings describes the services whose change has not reached the controller, and the real servers that have not switched.
+func pathWarnings(waiting Changes, open []controller.PathStatus) (out []string) {
+	for _, x := range waiting {
+		out = append(out, fmt.Sprintf("service %q has not switched to its new path yet; see drover status", x.now.Name))
+	}
+	for len(open) > 0 {
+		first, n := &open[0], 1
+		for n < len(open) && open[n].Key == first.Key { // they are ordered by service
+			n++
+		}
+		others := ""
+		if n > 1 {
+			others = fmt.Sprintf(" (like %d more)", n-1)
+		}
+		out, open = append(out, fmt.Sprintf("service %q: real server %s%s %s", first.Name, first.ServerName, others, first.Text())), open[n:]
+	}
+	return out
+}
