@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
-	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -46,8 +45,9 @@ func (d *Director) electionEvent(e election.Event) {
 		d.events.add(slog.LevelWarn, "election", "%s rejects this director: its specification is older than the acknowledged version %v", e.Peer, e.Version)
 		wakeup.Signal(d.unannounced)
 	case election.Restated:
-		if rep := d.Specification.rep; rep != nil {
-			_ = rep.Restated(replica.Version(e.Version), replica.Version(e.Change)) // recheck reports a failing disk, and the event is repeated
+		select { // the election must not wait for the disk, and it repeats the event
+		case d.Specification.restated <- e:
+		default:
 		}
 	case election.HandOverAsked:
 		d.events.add(slog.LevelInfo, "election", "%s requests group %s", e.Peer, e.Group)

@@ -100,6 +100,8 @@ func (s *Specification) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case e := <-s.restated:
+			_ = s.rep.Restated(replica.Version(e.Version), replica.Version(e.Change)) // recheck reports a failing disk
 		case <-s.sources.updated:
 			s.sources.adopt()
 			s.replaced(ctx)

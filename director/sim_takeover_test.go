@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -140,6 +141,28 @@ func TestMissedTakeover(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// The goroutine of the election also renews the leases of other groups and grants votes, so it must not wait for a slow disk.
+func TestElectionDoesNotWaitForTheStore(t *testing.T) {
+	store, err := replica.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	d := &Director{Specification: &Specification{restated: make(chan election.Event, 1)}}
+	if d.Specification.rep, err = replica.New(replica.Options{Node: "d1", Store: store, Peers: &peers{}}); err != nil {
+		t.Fatal(err)
+	}
+	_ = store.Update(func(l replica.Log) (replica.Log, error) { // a write in progress
+		for range 2 {
+			d.electionEvent(election.Event{Kind: election.Restated})
+		}
+		return l, nil
+	})
+	if len(d.Specification.restated) != 1 {
+		t.Error("the restatement is not queued")
 	}
 }
 

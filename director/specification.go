@@ -47,10 +47,11 @@ type Specification struct {
 	cluster        election.ClusterID // in clusterFile; used only by the goroutine of run
 	reviewer       *reviewer
 	sources        *sources
-	seed           *seed         // nil unless this director was standalone before this start
-	peersChanged   chan struct{} // capacity 1: other directors have announced changes
-	activated      chan struct{} // capacity 1: this director has started an epoch
-	recording      sync.Mutex    // held while the content of the file is recorded
+	seed           *seed               // nil unless this director was standalone before this start
+	peersChanged   chan struct{}       // capacity 1: other directors have announced changes
+	activated      chan struct{}       // capacity 1: this director has started an epoch
+	restated       chan election.Event // capacity 1: voters know a restatement that this director lacks
+	recording      sync.Mutex          // held while the content of the file is recorded
 
 	mu         sync.Mutex // guards what follows
 	own        *spec.File // this director's own settings
@@ -78,7 +79,7 @@ type parsedText struct {
 func newSpecification(o *settings.Options, f *spec.File, path string, log *slog.Logger, events events, peers *peers) *Specification {
 	s := &Specification{o: o, path: path, log: log, events: events, peers: peers, own: f, inForce: f, stored: make(chan struct{}),
 		turn:         make(chan struct{}, 1),
-		peersChanged: make(chan struct{}, 1), activated: make(chan struct{}, 1),
+		peersChanged: make(chan struct{}, 1), activated: make(chan struct{}, 1), restated: make(chan election.Event, 1),
 		emptyPools: func(*spec.Spec) map[string]string { return nil },
 		source:     gossip.Spec{Source: path, Hash: f.Spec.Hash()}}
 	s.sources = &sources{s: s, updated: make(chan struct{}, 1), logs: make(map[string]*sourceLog), problems: make(map[string]string)}
