@@ -95,7 +95,15 @@ func (s *Specification) run(ctx context.Context) {
 	defer others.Wait()
 	others.Go(func() { s.followPeers(ctx) })
 	others.Go(func() { s.keepAcknowledged(ctx) })
+	var acked replica.Log // the last log whose newest change was acknowledged
 	for {
+		switch before, now := acked, s.rep.Log(); {
+		case s.leaseless() && displaced(before, now):
+			acked = replica.Log{}
+			others.Go(func() { s.restoreDisplaced(ctx, before, now) })
+		case now.Acked() == now.Version():
+			acked = now
+		}
 		s.versions(ctx)
 		select {
 		case <-ctx.Done():
