@@ -23,7 +23,7 @@ type PathStatus struct {
 	// Switched is set once new connections use the new path. The old one then remains for its connections.
 	Switched    bool   `json:"switched"`
 	Failure     string `json:"failure,omitempty"`     // of the last probe of the new path
-	Connections int    `json:"connections,omitempty"` // that may still use the old path after the switch, as last counted
+	Connections int    `json:"connections,omitempty"` // that may still use the old path after the switch; absent before the first count
 
 	Key ipvs.Key         `json:"-"` // of the service
 	Old ipvs.Destination `json:"-"` // the old path
@@ -32,6 +32,8 @@ type PathStatus struct {
 // Text describes the state of the change in a sentence about the real server, without its subject.
 func (p *PathStatus) Text() string {
 	switch {
+	case p.Switched && p.Connections == 0: // they may not have been counted yet
+		return fmt.Sprintf("uses %s, and keeps %s until the earlier connections have ended", p.To, p.From)
 	case p.Switched:
 		return fmt.Sprintf("uses %s, and keeps %s until the earlier connections have ended (%d open)", p.To, p.From, p.Connections)
 	case p.Failure != "":
