@@ -207,8 +207,8 @@ func (p *peers) tableProblem(tableError string) string {
 	return ""
 }
 
-// otherHolder returns the other director that is active for a group, according to both the election and its own announcement; "" if there is
-// none. A vote alone does not prove a majority, and an announcement outlives its director.
+// otherHolder returns the other director that is active for a group, according to both the election and its own announcement; "" if there
+// is none. A vote alone does not prove a majority, and an announcement outlives its director.
 func (p *peers) otherHolder(ctx context.Context, group string) string {
 	st, err := p.election.Status(ctx, group)
 	if err != nil || st.Holder == "" || !slices.Contains(p.others()[st.Holder].Active, group) {

@@ -1,8 +1,8 @@
 // Package floating ends the TCP connections that a VIP leaves behind when it moves to another host, except those of its services. Neither
 // end would notice while it only waits: a database would keep its locks, and its client would wait forever.
 //
-// The old holder closes its sockets and prompts their clients, which then get a reset from the new holder. The new holder closes the clients
-// on its own host. An address that lapses and returns keeps its connections, because no other holder has been seen.
+// The old holder closes its sockets and prompts their clients, which then get a reset from the new holder. The new holder closes the
+// clients on its own host. An address that lapses and returns keeps its connections, because no other holder has been seen.
 package floating
 
 import (
