@@ -189,7 +189,7 @@ func (c *comparison) newest(lists []ServerList) map[key]report {
 			s := &l.Sockets[j]
 			server := l.addressFor(s.Local.Addr())
 			e := Entry{Protocol: ipvs.TCP, Client: s.Client, Virtual: s.Local, Destination: netip.AddrPortFrom(server, s.Local.Port()),
-				Last: l.Asked.Add(-s.Idle)}
+				Last: l.Asked.Add(-s.Idle), connected: s.Idle > 0}
 			if twice, ok := out[e.key()]; ok && twice.Last.After(e.Last) {
 				continue
 			}

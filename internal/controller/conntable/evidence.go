@@ -75,6 +75,8 @@ type Entry struct {
 	Client, Virtual, Destination netip.AddrPort
 	State                        string    // as in [ipvs.Connection]
 	Last                         time.Time // of its last packet or sync message, rounded up: the kernel lists whole seconds
+
+	connected bool // its real server has completed the handshake
 }
 
 // States of an [Entry].

@@ -178,7 +178,7 @@ func (t *Table) message(e *Entry, r Route, blind bool) ipvs.Synced {
 	switch {
 	case e.template():
 		left = r.Persistence // the kernel keeps using this value as the timeout
-	case e.State == opening && (blind || time.Since(e.Last) > time.Second): // no handshake, but an idle connection
+	case e.State == opening && (blind || e.connected || left < 0): // not a handshake, which would have expired
 		left = t.timeouts.TCP - time.Since(e.Last)
 	}
 	left = max(left, 1) + time.Second - 1 // rounded up, so that the entry never appears older than it is

@@ -102,3 +102,29 @@ func TestStaleEntriesAreRefreshed(t *testing.T) {
 		})
 	}
 }
+
+// A handshake that never completes, such as one of a flood, expires at the new director when it would have at the last one.
+func TestHandshakesKeepTheirTimeout(t *testing.T) {
+	atDirector := func(idle time.Duration) *Evidence {
+		e := Entry{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: opening, Last: time.Now().Add(-idle)}
+		return &Evidence{Directors: []DirectorList{{Asked: time.Now(), Entries: []Entry{e}}}}
+	}
+	for name, tc := range map[string]struct {
+		evidence   func(idle time.Duration) *Evidence
+		idle, want time.Duration
+	}{
+		"at a director":            {atDirector, 20 * time.Second, 40 * time.Second},
+		"added there for a socket": {atDirector, 5 * time.Minute, 10 * time.Minute},
+		"at an agent":              {socketIdleFor, 0, time.Minute},
+		"completed at an agent":    {socketIdleFor, time.Second, DefaultTimeouts.TCP - time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				table := &Table{Kernel: listing{}, Holds: func(netip.Addr) bool { return true }}
+				if got := correctedLife(t, table, tc.evidence(tc.idle)); got != tc.want {
+					t.Errorf("gets the timeout %s, want %s", got, tc.want)
+				}
+			})
+		})
+	}
+}
