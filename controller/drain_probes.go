@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/owned"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -24,12 +25,13 @@ const (
 //
 // If a real server is also the holder of another group, its IPVS sees the checks (see [localOnly]) and synchronises them back. Its kernel
 // delays the newest message, which is the end of the check, so a drain would never see the server without an active connection.
+// That message may never be sent if the other director loses its group.
 func (t *table) discountProbes(ctx context.Context) {
 	few := func(x listedServer) bool { return x.counts.Active > 0 && x.counts.Active <= maxProbes }
 	if t.opts.Sync == nil || !slices.ContainsFunc(slices.Collect(maps.Values(t.drains.listed)), few) || t.connectionCount() > maxProbeSearch {
 		return
 	}
-	if roles := t.vips.roleSet(); !roles.anyActive() || !t.hasStandbyGroup(roles) {
+	if !hasSeveralGroups(t.file) || !t.vips.roleSet().anyActive() {
 		return
 	}
 	own := t.vips.hostAddresses()
@@ -75,12 +77,7 @@ func (t *table) recountActive(list []ipvs.Connection) {
 	}
 }
 
-// hasStandbyGroup reports whether another director may hold a group of the file.
-func (t *table) hasStandbyGroup(roles roleSet) bool {
-	for i := range t.file.Spec.VIPs {
-		if !roles.active(groupOf(&t.file.Spec.VIPs[i])) {
-			return true
-		}
-	}
-	return false
+// hasSeveralGroups reports whether the VIPs of f can be on different directors.
+func hasSeveralGroups(f *spec.File) bool {
+	return slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return groupOf(&v) != groupOf(&f.Spec.VIPs[0]) })
 }
