@@ -68,7 +68,7 @@ func (e *Engine) newService(s, old *spec.Service, before *service, now time.Time
 		svc.within = max(svc.within, minWithin, 2*(c.Interval+time.Duration(c.Fall)*(c.Fast+c.Timeout)))
 		for j := range s.RealServers {
 			d := e.paths[s.Key].InUse(&s.RealServers[j].Destination)
-			t := e.target(targetKey{c, s.Place(c, e.checkPath(c, &d), &d)}, now)
+			t := e.target(targetKey{c, s.Place(c, e.checkPath(s.Key, c, &d), &d)}, now)
 			if t.track.State == Unknown {
 				t.track = inherited(before, c, s.RealServers[j].DestKey)
 			}

@@ -8,7 +8,7 @@ import (
 )
 
 // SetDelegated sets the state of the services whose groups other directors hold; nil if there are none. It is used while this director is
-// active, instead of its own results. These can be wrong: the holder balances the probes of a real server on its own host like any client.
+// active, instead of its own results. Like a standby, it then probes the real servers at their own addresses.
 func (e *Engine) SetDelegated(v View) {
 	e.mu.Lock()
 	e.delegated, e.delegatedSet = v, true
@@ -29,8 +29,8 @@ func (e *Engine) delegate(v View) {
 		e.forgetResults(taken)
 	}
 	e.follow(v)
-	if len(e.paths) > 0 && (len(taken) > 0 || len(v) != len(before)) { // only the holder probes new paths
-		e.assign(e.current, false, time.Now())
+	if (e.path || len(e.paths) > 0) && (len(taken) > 0 || len(v) != len(before)) { // only the holder probes the VIP and new paths
+		e.assign(e.current, e.path, time.Now())
 	}
 }
 

@@ -61,3 +61,24 @@ services:
 		expect("after failures before the takeover", "up up down", "up up up")
 	})
 }
+
+func TestDelegatedServiceIsNotProbedThroughItsVIP(t *testing.T) {
+	run(t, Options{Marks: 1000}, func(e *Engine, _ *world) {
+		s := sites(t, 1, 3, "{type: tcp, interval: 1s}")
+		expect := func(when string, want int) {
+			t.Helper()
+			synctest.Wait()
+			if got := len(e.Private().Services); got != want {
+				t.Errorf("%s: %d servers are probed through the VIP, want %d", when, got, want)
+			}
+		}
+		e.SetLead(true)
+		e.SetPath(true)
+		e.SetSpec(s)
+		expect("at first", 3)
+		e.SetDelegated(View{s.Services[0].Key: &Service{}})
+		expect("delegated", 0)
+		e.SetDelegated(nil)
+		expect("after the takeover", 3)
+	})
+}

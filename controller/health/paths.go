@@ -86,9 +86,11 @@ type pathTrial struct {
 	from, to []*target // to is empty after the switch
 }
 
-// checkPath returns where a check of a real server is sent.
-func (e *Engine) checkPath(c *spec.Check, d *ipvs.Destination) spec.CheckPath {
-	if !e.path || d.Forward == ipvs.Masq { // these servers do not have the VIP
+// checkPath returns where a check of a real server is sent. The holder of another group would balance a probe of the VIP like a client if
+// the server is on its host, and count the handshake as an active connection.
+func (e *Engine) checkPath(service ipvs.Key, c *spec.Check, d *ipvs.Destination) spec.CheckPath {
+	delegated := e.leads && !e.decides(service)
+	if !e.path || delegated || d.Forward == ipvs.Masq { // the latter do not have the VIP
 		return spec.PathRIP
 	}
 	return c.Path
@@ -131,7 +133,7 @@ func (e *Engine) pathProbes(s *spec.Service, d *ipvs.Destination, now time.Time)
 	checks, _ := s.PathChecks(d)
 	for i := range checks {
 		c := e.intern(&checks[i])
-		out = append(out, e.target(targetKey{c, s.Place(c, e.checkPath(c, d), d)}, now))
+		out = append(out, e.target(targetKey{c, s.Place(c, e.checkPath(s.Key, c, d), d)}, now))
 	}
 	return out
 }
