@@ -600,8 +600,7 @@ func (w *World) Separate(from, to string) error {
 	}
 	w.separated[[2]string{from, to}] = true
 	return w.each(to, "", func(l netlink.Link) error {
-		cls := &netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: l.Attrs().Index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_CLSACT}}
-		if err := netlink.QdiscAdd(cls); err != nil && !errors.Is(err, unix.EEXIST) {
+		if err := addClsact(l); err != nil {
 			return err
 		}
 		for i, mac := range src.MACs {
@@ -613,6 +612,35 @@ func (w *World) Separate(from, to string) error {
 			}
 		}
 		return nil
+	})
+}
+
+func addClsact(l netlink.Link) error {
+	attrs := netlink.QdiscAttrs{LinkIndex: l.Attrs().Index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_CLSACT}
+	if err := netlink.QdiscAdd(&netlink.Clsact{QdiscAttrs: attrs}); err != nil && !errors.Is(err, unix.EEXIST) {
+		return err
+	}
+	return nil
+}
+
+// DropMulticast drops the packets of an IPv4 multicast group on their way to a host, until it is called with the zero Addr or the host is
+// switched off.
+func (w *World) DropMulticast(host string, group netip.Addr) error {
+	return w.each(host, "", func(l netlink.Link) error {
+		if err := addClsact(l); err != nil {
+			return err
+		}
+		f := &netlink.Flower{FilterAttrs: netlink.FilterAttrs{LinkIndex: l.Attrs().Index, Parent: netlink.HANDLE_MIN_EGRESS,
+			Priority: 1, Protocol: unix.ETH_P_IP, Handle: 1}} // the priorities of pairFilter start at 8
+		if err := netlink.FilterDel(f); err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EINVAL) {
+			return err
+		}
+		if !group.IsValid() {
+			return nil
+		}
+		f.EthType, f.DestIP = unix.ETH_P_IP, group.AsSlice()
+		f.Actions = []netlink.Action{&netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}}
+		return netlink.FilterAdd(f)
 	})
 }
 
