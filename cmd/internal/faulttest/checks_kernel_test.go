@@ -6,137 +6,145 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/drover-lb/drover/lab/probe"
+	"github.com/drover-lb/drover/cmd/internal/api"
 )
 
-// patience limits every wait. It is long, as the machine may be busy.
-const patience = time.Minute
+// maxSetups limits the attempts of a preparation that stalls of the machine upset.
+const maxSetups = 4
 
-// await polls a condition. If it is not met in time, await adds the status of all directors to the timeline, and fails the test.
+// slowWait is the duration from which a wait is logged.
+const slowWait = 10 * time.Second
+
+// await polls a condition. If it is not met in time, await adds the state of all directors to the timeline, and fails the test.
 func (c *cluster) await(what string, condition func(context.Context) error) {
 	c.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	if err := c.poll(*patience, condition); err != nil {
+		c.fail("timed out waiting for %s: %v", what, err)
+	}
+}
+
+// poll returns the last error of a condition that is not met within a time.
+func (c *cluster) poll(limit time.Duration, condition func(context.Context) error) error {
+	var previous error
+	for begin := time.Now(); ; time.Sleep(100*time.Millisecond + time.Since(begin)/20) {
 		for _, h := range c.members {
 			h.checkAlive()
 		}
 		err := condition(c.ctx)
+		if err == nil && previous != nil && time.Since(begin) > slowWait {
+			c.t.Logf("%7.2f waited for %.0f s: %v", c.log.now().Seconds(), time.Since(begin).Seconds(), previous)
+		}
+		if err == nil || time.Since(begin) > limit {
+			return err
+		}
+		previous = err
+	}
+}
+
+// fail adds the status and the table of all directors to the timeline, and ends the test.
+func (c *cluster) fail(format string, args ...any) {
+	c.t.Helper()
+	c.log.logf("test", "FAILED: "+format, args...)
+	for _, h := range c.directors() {
+		for _, args := range [][]string{{"status", "-o", "wide"}, {"history"}} {
+			_, text := h.drover("", args...)
+			c.log.logf("test", "%s", text)
+		}
+		t, err := h.table(c.ctx)
+		c.log.logf("test", "the kernel of %s (error: %v):", h, err)
+		for _, s := range services {
+			for _, d := range t[s.port] {
+				c.log.logf("test", "  %s -> %s: %s, weight %d, %+v", s.name, d.Addr, d.Forward, d.Weight, d.Counts)
+			}
+		}
+	}
+	c.t.Fatalf(format, args...)
+}
+
+// prepare runs a preparation, which must not assert anything. If it fails while the machine stalls or a VIP moves, it is repeated.
+func (c *cluster) prepare(what string, attempt func() error) {
+	c.t.Helper()
+	for n := 1; ; n++ {
+		begin := c.log.now()
+		err := attempt()
 		if err == nil {
 			return
 		}
-		if time.Now().After(end) {
-			for _, h := range c.directors() {
-				_, text := h.drover("", "status")
-				c.log.logf("test", "%s", text)
-			}
-			c.t.Fatalf("timed out waiting for %s: %v", what, err)
+		if n == maxSetups || !errors.Is(err, errStalled) && !c.disturbedSince(begin) {
+			c.fail("failed to %s in attempt %d: %v", what, n, err)
 		}
+		c.t.Logf("%7.2f SETUP REPEATED: attempt %d to %s was upset: %v", c.log.now().Seconds(), n, what, err)
+		c.log.logf("test", "repeating the attempt to %s: %v", what, err)
 	}
 }
 
-// watchARP sends ARP requests for a VIP until the test ends, and fails it if two hosts reply to one.
-func (c *cluster) watchARP(vip string, observe func(replied []*host, changed bool)) {
-	hosts := map[string]*host{}
-	for _, h := range slices.Concat(c.members, c.spares) {
-		hosts[h.machine.MACs[0].String()] = h
-	}
-	cmd := exec.CommandContext(c.ctx, filepath.Join(c.programs, "drover-lab"), "probe", "arp", "--address", vip, "--every", "40ms")
-	cmd.Stderr = &logWriter{timeline: c.log, source: "arp"}
-	events, err := cmd.StdoutPipe()
-	c.must(err)
-	c.must(c.world.Machine("observer").Start(cmd))
-	done := make(chan struct{})
-	c.t.Cleanup(func() { <-done })
-	go func() {
-		defer close(done)
-		var previous []*host
-		err := probe.ReadEvents(events, func(e probe.Event) {
-			var replied []*host
-			for _, mac := range e.Answered {
-				replied = append(replied, hosts[mac])
-			}
-			changed := !slices.Equal(replied, previous)
-			if changed && (len(replied) > 1 || len(replied) == 1 && !replied[0].director) {
-				c.t.Errorf("at %.2f, %v replied to one ARP request for %s", c.log.now().Seconds(), replied, vip)
-			}
-			observe(replied, changed)
-			previous = replied
-		})
-		if err = errors.Join(err, cmd.Wait()); c.ctx.Err() == nil {
-			c.t.Errorf("the ARP probe has exited: %v", err)
-		}
-	}()
+var errStalled = errors.New("the machine has stalled")
+
+// disturbedSince reports whether a VIP has moved, or the observer has stalled.
+func (c *cluster) disturbedSince(t time.Duration) bool {
+	return c.watches[vip].state().stalled >= t || c.watches[vip].state().changed >= t || c.watches[vip6].state().changed >= t
 }
 
-func (c *cluster) observe(replied []*host, changed bool) {
-	c.requests.Add(1)
-	if !changed {
-		return
-	}
-	c.log.logf("arp", "replies from %v", replied)
-	if len(replied) == 0 {
-		c.holder.Store(nil)
-		return
-	}
-	c.holder.Store(replied[0])
-}
-
-// checkService returns an error unless a director has the VIP, and a client reaches the pool through it.
+// checkService returns an error unless exactly one director has each VIP, and a client reaches the pool through all services.
 func (c *cluster) checkService(ctx context.Context) error {
-	if !slices.Contains(c.members, c.holder.Load()) {
-		return errors.New("no member replies to ARP requests for the VIP")
+	for address, w := range c.watches {
+		if replied := w.state().replied; len(replied) != 1 || !slices.Contains(c.members, replied[0]) {
+			return fmt.Errorf("%v reply to ARP requests for %s", replied, address)
+		}
 	}
-	var conn net.Conn
-	err := c.world.Machine("client").Do(func() (err error) {
-		conn, err = (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp4", fmt.Sprintf("%s:%d", vip, echoPort))
-		return err
-	})
-	if err != nil {
-		return err
+	for _, s := range services {
+		if err := c.traffic.request(ctx, s); err != nil {
+			return fmt.Errorf("service %s: %w", s.name, err)
+		}
 	}
-	defer func() { _ = conn.Close() }()
-	_ = conn.SetDeadline(time.Now().Add(2 * time.Second))
-	if _, err := conn.Write([]byte{1}); err != nil {
-		return err
+	return nil
+}
+
+// checkPool returns an error unless all members of the pool, except a drained one, are in service in the table of a director. A standby
+// that is a real server may forward only to itself.
+func (c *cluster) checkPool(director *host, t table) error {
+	for _, s := range services {
+		if director.server() != nil && c.holder(s.vip) != director {
+			continue
+		}
+		pool, have := state{}, t.weights(s.port)
+		for _, h := range c.servers() {
+			pool[h.addressFor(s).String()] = "1"
+		}
+		if d := c.drained; d != nil && d.service == s { // the command may have failed
+			delete(pool, d.server.addressFor(s).String())
+			delete(have, d.server.addressFor(s).String())
+		}
+		if wrong := have.difference(pool); len(wrong) > 0 {
+			return fmt.Errorf("wrong weights in service %s: %s", s.name, strings.Join(wrong, ", "))
+		}
 	}
-	_, err = io.ReadFull(conn, make([]byte, 1))
-	return err
+	return nil
 }
 
 // checkConverged returns an error unless every director has the specification in force, and its kernel has the real servers of that
 // specification and the members of the pool. No client may be running.
 func (cl *clients) checkConverged(ctx context.Context) error {
-	pool := state{}
-	for _, h := range cl.c.members {
-		if !h.director {
-			pool[h.address.String()] = "1"
-		}
+	doc, err := cl.c.commonDocument(ctx)
+	if err != nil {
+		return err
 	}
-	version := ""
+	ledger := parseState(doc.Content)
+	delete(ledger, groupKey)
 	for _, h := range cl.c.directors() {
-		doc, err := document(ctx, h)
+		t, err := h.table(ctx)
 		if err != nil {
 			return err
 		}
-		if version != "" && doc.Version != version {
-			return fmt.Errorf("%s has version %s, and another director has %s", h.name, doc.Version, version)
-		}
-		version = doc.Version
-		ledger := parseState(doc.Content)
-		delete(ledger, groupKey)
-		table, err := h.weights(ctx)
-		if err != nil {
-			return err
-		}
-		if wrong := append(table[ledgerPort].difference(ledger), table[echoPort].difference(pool)...); len(wrong) > 0 {
+		if wrong := t.weights(ledgerPort).difference(ledger); len(wrong) > 0 {
 			return fmt.Errorf("the kernel of %s has wrong weights: %s", h.name, strings.Join(wrong, ", "))
+		}
+		if err := errors.Join(cl.c.checkPool(h, t), cl.c.checkForwarding(h, t, doc.Content)); err != nil {
+			return fmt.Errorf("the kernel of %s: %w", h.name, err)
 		}
 	}
 	for _, h := range cl.c.directors() {
@@ -145,4 +153,35 @@ func (cl *clients) checkConverged(ctx context.Context) error {
 		}
 	}
 	return cl.source.checkConverged(ctx)
+}
+
+// commonDocument returns the specification if all directors have the same version.
+func (c *cluster) commonDocument(ctx context.Context) (common *api.Document, _ error) {
+	for _, h := range c.directors() {
+		doc, err := document(ctx, h)
+		if err != nil {
+			return nil, err
+		}
+		if common != nil && (doc.Version != common.Version || doc.Content != common.Content) {
+			return nil, fmt.Errorf("version %s on %s differs from version %s on another director", doc.Version, h.name, common.Version)
+		}
+		common = doc
+	}
+	return common, nil
+}
+
+// checkChanges fails the test if the cluster has broken the guarantee of its mode for the changes so far. It must have converged.
+func (c *cluster) checkChanges() {
+	history := c.clients.operations()
+	if c.mode == leaseMode {
+		c.must(checkHistory(parseState(c.initialSpec()), history))
+		return
+	}
+	doc, err := c.commonDocument(c.ctx)
+	c.must(err)
+	source := &c.clients.source
+	err = errors.Join(checkLostChanges(parseState(doc.Content), history), checkLostChanges(state{sourceName: source.found}, source.history))
+	if err != nil {
+		c.fail("%v", err)
+	}
 }

@@ -3,7 +3,9 @@
 package faulttest
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -20,21 +22,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 )
 
-// initialSpec ends with the real servers of the ledger, so that a client can append one.
-var initialSpec = fmt.Sprintf(`vips: [{address: %[1]s, group: green}]
-sources: [{name: %[4]s, addresses: [%[5]s/32], group: green}]
-services:
-  - {name: echo, address: %[1]s, port: %[2]d, scheduler: rr, pool: web, checks: tcp, health: {flap_hold: 0s}}
-  - name: ledger
-    address: %[1]s
-    port: %[3]d
-    scheduler: wrr
-    real_servers:
-      - 10.0.1.1
-      - 10.0.1.2
-`, vip, echoPort, ledgerPort, sourceName, sourceVIP)
-
-// groupKey is the key of a state for the group of the VIP.
+// groupKey is the key of a state for the group of the last VIP.
 const groupKey = "group"
 
 // parseState returns an empty state for an empty or invalid specification, which no legal history contains.
@@ -49,7 +37,9 @@ func parseState(content string) state {
 	}
 	for _, s := range f.Spec.Services {
 		for _, server := range s.RealServers {
-			out[server.Addr.String()] = fmt.Sprint(server.Weight)
+			if s.Port == ledgerPort { // drains add real servers to the other services
+				out[server.Addr.String()] = fmt.Sprint(server.Weight)
+			}
 		}
 	}
 	return out
@@ -59,6 +49,7 @@ func parseState(content string) state {
 type clients struct {
 	c       *cluster
 	serial  atomic.Int64 // makes the value of each change unique
+	round   atomic.Int64
 	running sync.WaitGroup
 	source  sourceWriter
 
@@ -90,14 +81,19 @@ func (cl *clients) start(rng *rand.Rand) (stop func()) {
 	}
 }
 
+// newServer returns an operation that adds a real server to the ledger.
+func (cl *clients) newServer() *operation {
+	n := cl.serial.Add(1)
+	return &operation{key: fmt.Sprintf("10.0.%d.%d", 2+n/250, 1+n%250), value: "1"}
+}
+
 func (cl *clients) step(rng *rand.Rand) {
-	h, n := pick(rng, *cl.c.targets.Load()), cl.serial.Add(1)
-	o := &operation{key: fmt.Sprintf("10.0.%d.%d", 2+n/250, 1+n%250), value: "1"}
+	h, o := pick(rng, *cl.c.targets.Load()), cl.newServer()
 	switch kind := rng.IntN(8); kind {
 	case 0:
 		cl.command(h, o, "", "server", "add", "ledger", o.key)
 	case 1:
-		o.key, o.value = fmt.Sprint("10.0.1.", 1+rng.IntN(2)), fmt.Sprint(n+1)
+		o.key, o.value = fmt.Sprint("10.0.1.", 1+rng.IntN(2)), fmt.Sprint(cl.serial.Add(1)+1)
 		cl.command(h, o, "", "server", "edit", "-w", o.value, "ledger", o.key)
 	case 2, 3, 4:
 		cl.swap(h, o, kind == 2)
@@ -146,11 +142,16 @@ func document(ctx context.Context, h *host) (*api.Document, error) {
 }
 
 func (cl *clients) command(h *host, o *operation, stdin string, args ...string) {
-	var status int
-	o.begin = cl.c.log.now()
-	status, o.text = h.drover(stdin, args...)
+	o.begin, o.via = cl.c.log.now(), h.name
+	status, stdout, text := h.droverOutput(stdin, append(args, "-o", "json")...)
+	o.text = text
 	switch status {
 	case 0:
+		var response api.Changed
+		if err := json.Unmarshal(stdout, &response); err != nil {
+			cl.c.t.Errorf("failed to read the output: %v: %s", err, text)
+		}
+		o.stored = response.Stored
 		cl.record(o, inForce)
 	case 5:
 		cl.record(o, unknown)
@@ -163,9 +164,10 @@ func (cl *clients) put(ctx context.Context, h *host, o *operation, change api.Ch
 	ctx, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
 	defer cancel()
 	var response api.Changed
-	o.begin = cl.c.log.now()
+	o.begin, o.via = cl.c.log.now(), h.name
 	err := h.api.Do(ctx, http.MethodPut, "/v1/spec", change, &response)
-	o.text = fmt.Sprintf("%s: read version %s: ", h.name, change.IfVersion)
+	o.stored = response.Stored
+	o.text = fmt.Sprintf("%s: %s version %s: ", h.name, cmp.Or(o.action, "read"), change.IfVersion)
 	if o.key != "" {
 		o.text = fmt.Sprintf("%s: add %s to version %s, VIP in %s: ", h.name, o.key, change.IfVersion, o.after[groupKey])
 	}
@@ -192,7 +194,7 @@ func outcomeOf(err error) outcome {
 }
 
 func (cl *clients) record(o *operation, result outcome) {
-	o.end, o.outcome = cl.c.log.now(), result
+	o.end, o.outcome, o.round = cl.c.log.now(), result, cl.round.Load()
 	cl.c.log.logf("client", "%s", o)
 	cl.mu.Lock()
 	defer cl.mu.Unlock()

@@ -3,16 +3,20 @@
 package faulttest
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -24,68 +28,136 @@ import (
 
 const (
 	vip        = "10.0.0.100"
-	echoPort   = 7  // served by the pool
+	vip6       = "fd00::100"
 	ledgerPort = 81 // the service that clients edit; its real servers do not exist
 	diskSize   = 32 << 20
 )
 
+// The modes of the election.
+const (
+	leaseMode    = "lease"
+	priorityMode = "priority"
+)
+
 // cluster is the system under test.
 type cluster struct {
+	shape
 	t        *testing.T
 	ctx      context.Context // ends with the test
-	programs string
+	programs string          // under test
 	world    *topology.World
 	log      *timeline
-	lease    string
-	groups   []string
+	traffic  *traffic
+	clients  *clients
 
-	members []*host // hosts that should be running, including those in leaving
+	members []*host // nodes that should be running, including those in leaving
 	voters  []*host // according to the files
 	spares  []*host // switched off
 	leaving []*host // to be shut down when the new voters are in force
 	edited  int     // position in the timeline at which the files got the new voters
 
-	targets  atomic.Pointer[[]*host] // the directors among the members, for clients
-	holder   atomic.Pointer[host]    // the host that replied to the latest ARP request, or nil
-	requests atomic.Int64            // ARP requests so far
-	moving   atomic.Bool             // clients move the VIP between groups
-	commands sync.WaitGroup          // commands of the operator that are still running
-	repairs  []func()                // undo the faults of this round
+	roster     atomic.Pointer[[]*host] // the directors among the members, for other goroutines
+	targets    atomic.Pointer[[]*host] // the directors that clients use
+	watches    map[string]*watch       // by VIP
+	moving     atomic.Bool             // clients move the VIPs between groups
+	commands   sync.WaitGroup          // commands of the operator that are still running
+	repairs    []func()                // undo the faults of this round
+	exposed    []exposure              // to the faults of this round
+	roundBegan time.Duration
+	drained    *drain // in this round, or nil
 }
 
-// shapes lists the clusters that seeds select from. Every cluster also has two agents in its pool.
-var shapes = []struct{ directors, votingAgents int }{
-	{2, 1},
-	{2, 1},
-	{3, 0},
-	{3, 2},
+// shape is the configuration of a cluster.
+type shape struct {
+	layout
+	mode, lease string
+	groups      []string
+	tunnelled   int        // index of the service that starts with a tunnel
+	forwarding  forwarding // of that service
+	former      string     // the directory of the programs with which the daemons start, if they are upgraded later
 }
 
-func newCluster(t *testing.T, seed uint64) *cluster {
-	c := &cluster{t: t, ctx: t.Context(), log: &timeline{start: probe.Now()}, lease: "default", groups: []string{"blue", "green"}}
+// layout is the number of hosts of each kind.
+type layout struct {
+	directors    int
+	servers      int // without a director
+	votingAgents int
+	shared       bool // each director is also a real server
+}
+
+// layouts lists the clusters that seeds select from, by mode.
+var layouts = map[string][]layout{
+	leaseMode: {
+		{directors: 2, servers: 1, votingAgents: 1, shared: true},
+		{directors: 2, servers: 2, votingAgents: 1},
+		{directors: 3, servers: 2},
+		{directors: 3, servers: 2, votingAgents: 2},
+	},
+	priorityMode: {
+		{directors: 2, shared: true},
+		{directors: 2, servers: 2},
+		{directors: 3, servers: 2},
+		{directors: 2, servers: 3},
+	},
+}
+
+func shapeOf(mode string, seed uint64) shape {
+	s := shape{layout: layouts[mode][seed%4], mode: mode, lease: "default", groups: []string{"blue", "green"}}
+	s.tunnelled, s.forwarding = int(seed%7%3), forwardings[1+seed/4%3]
 	if seed%3 == 0 {
-		c.groups = []string{"green"}
+		s.groups = []string{"green"}
 	}
 	if seed%5 == 0 {
-		c.lease = "1s"
+		s.lease = "1s"
 	}
+	return s
+}
+
+// newCluster starts the daemons, and waits until they serve the initial specification.
+func newCluster(t *testing.T, s shape) *cluster {
+	c := &cluster{shape: s, t: t, ctx: t.Context(), log: &timeline{start: probe.Now()}, watches: map[string]*watch{}}
+	c.clients = &clients{c: c, source: sourceWriter{c: c}}
+	c.traffic = newTraffic(c)
 	var err error
 	c.programs, err = filepath.Abs(*programs)
 	c.must(err)
 	c.build()
-	shape := shapes[seed%uint64(len(shapes))]
-	for i := range shape.directors + 2 {
-		h := c.takeSpare(i < shape.directors)
-		if i < shape.directors+shape.votingAgents {
-			c.voters = append(c.voters, h)
+	t.Cleanup(func() {
+		c.clients.running.Wait()
+		c.commands.Wait()
+		c.traffic.close()
+		if *printAll || t.Failed() {
+			fmt.Println(strings.Join(c.log.recent(*printAll), "\n"))
 		}
-	}
+	})
 	key := c.newKey()
-	for _, h := range c.members {
+	var hosts []*host
+	for i := range s.layout.directors + s.layout.servers {
+		hosts = append(hosts, c.takeSpare(i < s.layout.directors))
+	}
+	c.voters = slices.Clone(hosts[:s.layout.directors+s.votingAgents])
+	for _, h := range hosts {
 		c.install(h, key)
 	}
 	c.setMembers(c.members)
-	t.Logf("voters %v, members %v, groups %v, lease %s", c.voters, c.members, c.groups, c.lease)
+	t.Logf("mode %s, voters %v, members %v, groups %v, lease %s", c.mode, c.voters, c.members, c.groups, c.lease)
+	c.watchARP(vip, 40*time.Millisecond)
+	c.watchARP(vip6, 100*time.Millisecond)
+	c.watchARP(sourceVIP, 40*time.Millisecond)
+	c.await("the first specification", func(context.Context) error {
+		if status, text := c.members[0].drover(c.initialSpec(), "apply", "-f", "-"); status != 0 {
+			return errors.New(text)
+		}
+		return nil
+	})
+	c.await("the first source", func(context.Context) error { return c.clients.source.write(c.members[0]) })
+	if s.former != "" && s.mode == priorityMode { // older directors serve the first VIP of a group only after a restart
+		for _, h := range c.directors() {
+			h.restart()
+		}
+	}
+	c.await("convergence", c.clients.checkConverged)
+	c.await("service", c.checkService)
 	return c
 }
 
@@ -105,17 +177,26 @@ func (c *cluster) build() {
 	var machines []topology.Host
 	for i, name := range []string{"d1", "d2", "d3", "d4", "d5", "web1", "web2", "web3", "web4", "client", "observer"} {
 		address := netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
-		cable := topology.Interface{Network: "lan", Addresses: []netip.Prefix{netip.PrefixFrom(address, 16)}}
+		address6 := netip.MustParseAddr(fmt.Sprint("fd00::", i+1))
+		cable := topology.Interface{Network: "lan", Addresses: []netip.Prefix{netip.PrefixFrom(address, 16), netip.PrefixFrom(address6, 64)}}
 		machines = append(machines, topology.Host{Name: name, Interfaces: []topology.Interface{cable}})
 		if name != "client" && name != "observer" {
-			c.spares = append(c.spares, &host{c: c, name: name, address: address, director: name[0] == 'd', dir: filepath.Join(dir, name)})
+			c.spares = append(c.spares, &host{c: c, name: name, address: address, address6: address6, director: name[0] == 'd',
+				dir: filepath.Join(dir, name), programs: cmp.Or(c.former, c.programs)})
 		}
 	}
 	c.world, err = topology.New([]topology.Network{{Name: "lan"}}, machines, dir)
 	c.must(err)
 	c.t.Cleanup(c.world.Close)
+	c.must(c.client().Do(shortenRetransmissions))
+	cgroups := c.mountCgroups(dir)
 	for _, h := range c.spares {
 		h.machine = c.world.Machine(h.name)
+		h.cgroup = c.newCgroup(filepath.Join(cgroups, h.name))
+		h.nodes = []*host{h}
+		if h.director && c.shared {
+			h.addAgent()
+		}
 		c.must(c.world.PowerOff(h.name))
 		h.api, err = api.NewClient(h.path("socket"))
 		c.must(err)
@@ -123,12 +204,33 @@ func (c *cluster) build() {
 		c.must(os.Mkdir(h.path("disk"), 0o700))
 		c.must(unix.Mount("tmpfs", h.path("disk"), "tmpfs", 0, fmt.Sprint("mode=700,size=", diskSize)))
 		c.t.Cleanup(func() {
-			if h.echo != nil {
-				_ = h.echo.Close()
-			}
+			h.closeListeners()
 			_ = unix.Unmount(h.path("disk"), unix.MNT_DETACH)
 		})
 	}
+}
+
+func (c *cluster) mountCgroups(dir string) (root string) {
+	root = filepath.Join(dir, "cgroups")
+	c.must(os.Mkdir(root, 0o755))
+	c.must(unix.Mount("none", root, "cgroup2", 0, ""))
+	c.t.Cleanup(func() { _ = unix.Unmount(root, unix.MNT_DETACH) })
+	c.must(os.WriteFile(filepath.Join(root, "cgroup.subtree_control"), []byte("+cpu"), 0))
+	return root
+}
+
+// newCgroup returns a control group for the daemons of a machine. They raise their priority as in production, but all machines share one
+// CPU: without control groups, they would starve the test, its commands and the threads of the kernel.
+func (c *cluster) newCgroup(path string) *os.File {
+	c.must(os.MkdirAll(path, 0o755))
+	c.must(os.WriteFile(filepath.Join(path, "cpu.weight"), []byte("300"), 0)) // a thread of the test has 100
+	dir, err := os.Open(path)
+	c.must(err)
+	c.t.Cleanup(func() {
+		_ = dir.Close()
+		_ = os.Remove(path)
+	})
+	return dir
 }
 
 func (c *cluster) newKey() []byte {
@@ -142,27 +244,34 @@ func (c *cluster) takeSpare(director bool) *host {
 	i := slices.IndexFunc(c.spares, func(h *host) bool { return h.director == director })
 	h := c.spares[i]
 	c.spares = slices.Delete(c.spares, i, i+1)
-	c.members = append(c.members, h)
+	c.members = append(c.members, h.nodes...)
 	return h
 }
 
-// install boots a host with an empty disk, and starts its daemon.
+// install boots a host with an empty disk, and starts its daemons.
 func (c *cluster) install(h *host, key []byte) {
 	h.eraseDisk()
 	c.must(os.WriteFile(h.path("etc/cluster.key"), key, 0o600))
-	h.configure()
-	h.powerOn()
-	h.start()
+	for _, node := range h.nodes {
+		node.configure()
+	}
+	h.boot()
 }
 
 func (c *cluster) setMembers(members []*host) {
 	c.members = members
 	directors := c.directors()
+	c.roster.Store(&directors)
 	c.targets.Store(&directors)
 }
 
 func (c *cluster) directors() []*host {
 	return slices.DeleteFunc(slices.Clone(c.members), func(h *host) bool { return !h.director })
+}
+
+// servers returns the members of the pool.
+func (c *cluster) servers() []*host {
+	return slices.DeleteFunc(slices.Clone(c.members), func(h *host) bool { return h.director })
 }
 
 // operate runs a command of the operator in the background. Its result does not matter.

@@ -29,7 +29,16 @@ var openings = []fault{
 	{"replace", (*cluster).replaceHosts},
 	{"move-vip", (*cluster).moveVIP},
 	{"rotate-key", (*cluster).rotateKey},
+	{"promote-unsynced", (*cluster).promoteUnsynced},
+	{"lose-directors", (*cluster).loseDirectors},
+	{"cut-servers", (*cluster).cutServers},
+	{"lose-uplink", (*cluster).loseUplink},
+	{"isolate-standby", (*cluster).isolateStandby},
+	{"rolling-restart", (*cluster).rollingRestart},
 }
+
+// upgrade is the first round of a cluster that has started with older programs.
+var upgrade = fault{"upgrade", (*cluster).upgrade}
 
 // faults can follow each other in any order.
 var faults = []fault{
@@ -49,12 +58,17 @@ var faults = []fault{
 	{"promote", (*cluster).promote},
 	{"stepdown", (*cluster).stepdown},
 	{"maintenance", (*cluster).maintenance},
+	{"lose-sync", (*cluster).loseSync},
+	{"drain", (*cluster).drain},
+	{"drain", (*cluster).drain},
+	{"change-forwarding", (*cluster).changeForwarding},
+	{"change-forwarding", (*cluster).changeForwarding},
 }
 
 // victim returns a member that has power, or nil. It prefers the holder of the VIP.
 func (c *cluster) victim(rng *rand.Rand) *host {
 	candidates := shuffled(rng, c.members)
-	if holder := c.holder.Load(); rng.IntN(2) == 0 && holder != nil {
+	if holder := c.holder(vip); rng.IntN(2) == 0 && holder != nil {
 		candidates = slices.Insert(candidates, 0, holder)
 	}
 	if i := slices.IndexFunc(candidates, func(h *host) bool { return h.machine.On() }); i >= 0 {
@@ -84,14 +98,14 @@ func (h *host) whileOn(repair func() error) {
 }
 
 func (h *host) pause() {
+	h.c.expose(agentSilent, h)
 	h.signal(syscall.SIGSTOP)
 	h.c.repairs = append(h.c.repairs, func() { h.signal(syscall.SIGCONT) })
 }
 
 func (h *host) reboot() {
 	h.powerOff()
-	h.powerOn()
-	h.start()
+	h.boot()
 }
 
 func (h *host) fillDisk() {
@@ -100,35 +114,38 @@ func (h *host) fillDisk() {
 }
 
 func (h *host) unplug() {
-	h.c.must(h.c.world.Cut(h.name, ""))
-	h.whileOn(func() error { return h.c.world.Restore(h.name, "") })
+	h.c.expose(unreachable, h.server())
+	h.c.must(h.c.world.Cut(h.machine.Name, ""))
+	h.whileOn(func() error { return h.c.world.Restore(h.machine.Name, "") })
 }
 
 func (h *host) losePackets() {
-	h.c.must(h.c.world.Impair(h.name, "", topology.Impairment{Loss: 30}))
-	h.whileOn(func() error { return h.c.world.Impair(h.name, "", topology.Impairment{}) })
+	h.exposeToLoss()
+	h.c.must(h.c.world.Impair(h.machine.Name, "", topology.Impairment{Loss: 30}))
+	h.whileOn(func() error { return h.c.world.Impair(h.machine.Name, "", topology.Impairment{}) })
 }
 
 // separate drops the frames that h sends to the others, or receives from them. The observer still reaches all hosts.
 func (c *cluster) separate(h *host, others []*host, sent, received bool) {
-	drop := func(from, to *host) {
-		if from == to || !to.machine.On() {
+	c.exposeToPartition(h, others)
+	drop := func(from, to *topology.Machine) {
+		if from == to || !to.On() {
 			return
 		}
-		c.must(c.world.Separate(from.name, to.name))
+		c.must(c.world.Separate(from.Name, to.Name))
 		c.repairs = append(c.repairs, func() {
 			// Join forgets the pair even if it finds no cable, because the host is off.
-			if err := c.world.Join(from.name, to.name); to.machine.On() {
+			if err := c.world.Join(from.Name, to.Name); to.On() {
 				c.must(err)
 			}
 		})
 	}
 	for _, other := range others {
 		if sent {
-			drop(h, other)
+			drop(h.machine, other.machine)
 		}
 		if received {
-			drop(other, h)
+			drop(other.machine, h.machine)
 		}
 	}
 }
@@ -138,7 +155,7 @@ func (c *cluster) partition(rng *rand.Rand) string {
 	if h == nil {
 		return "no host has power"
 	}
-	others := slices.DeleteFunc(shuffled(rng, c.members), func(other *host) bool { return other == h })
+	others := slices.DeleteFunc(shuffled(rng, c.members), func(other *host) bool { return other.machine == h.machine })
 	others = others[:1+rng.IntN(len(others))]
 	direction := pick(rng, []string{"->", "<-", "<->"})
 	c.separate(h, others, direction != "<-", direction != "->")
@@ -181,8 +198,7 @@ func (c *cluster) loseDisk(rng *rand.Rand) string {
 	if rng.IntN(2) == 0 {
 		return h.name
 	}
-	h.powerOn()
-	h.start()
+	h.boot()
 	return h.name + ", which boots again"
 }
 
@@ -224,6 +240,9 @@ func (c *cluster) rotateKey(rng *rand.Rand) string {
 
 // replaceHosts begins to replace one or two members: it edits all files, starts the new hosts, and restarts some of the others.
 func (c *cluster) replaceHosts(rng *rand.Rand) string {
+	if c.mode == priorityMode {
+		return "the procedure needs leases"
+	}
 	key, err := os.ReadFile(c.members[0].path("etc/cluster.key"))
 	c.must(err)
 	former := slices.Clone(c.members)
@@ -269,13 +288,16 @@ func (c *cluster) finishReplacement(rng *rand.Rand) {
 	c.await("the copies of the source", c.checkSourceCopied)
 	c.log.logf("test", "shutting down %v", c.leaving)
 	for _, h := range c.leaving {
-		if rng.IntN(2) == 0 {
-			h.stop()
-			h.awaitExit()
+		graceful := rng.IntN(2) == 0
+		for _, node := range h.nodes {
+			if graceful {
+				node.stop()
+				node.awaitExit()
+			}
 		}
 		h.powerOff()
 	}
-	c.setMembers(slices.DeleteFunc(c.members, func(h *host) bool { return slices.Contains(c.leaving, h) }))
+	c.setMembers(slices.DeleteFunc(c.members, func(h *host) bool { return slices.Contains(c.leaving, h.nodes[0]) }))
 	c.spares, c.leaving = append(c.spares, c.leaving...), nil
 }
 

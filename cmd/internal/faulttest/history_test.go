@@ -51,6 +51,11 @@ type operation struct {
 	outcome       outcome
 	begin, end    time.Duration
 	text          string // the command and its output
+
+	action string   // describes a change of something other than the state, such as a drain
+	round  int64    // the directors have converged between two rounds
+	via    string   // the director that received the request
+	stored []string // the directors that have the change, if it was acknowledged
 }
 
 func (o *operation) String() string {
@@ -74,6 +79,8 @@ func effective(history []*operation) []porcupine.Operation {
 		history = slices.DeleteFunc(slices.Clone(history), func(o *operation) bool {
 			end := int64(o.end)
 			switch {
+			case o.action != "":
+				return true
 			case o.outcome == unknown && seen[[2]string{o.key, o.value}]:
 				end = math.MaxInt64 // it may take effect after the command has returned
 			case o.outcome != inForce:

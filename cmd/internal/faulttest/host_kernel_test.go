@@ -5,9 +5,9 @@ package faulttest
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/google/renameio/v2"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -31,28 +32,56 @@ import (
 // the hosts here do not get.
 const longestLease = 2 * time.Second
 
-// host is a director, or a member of the pool with its agent and an echo server. The fields from daemon on belong to the goroutine of the
-// test.
+// host is a node: a director, or a member of the pool with its agent and echo servers. A director and an agent can share a machine. The
+// fields from programs on belong to the goroutine of the test.
 type host struct {
 	c        *cluster
 	name     string
 	address  netip.Addr
+	address6 netip.Addr
 	director bool
+	nodes    []*host // all on this machine, the director first
 	machine  *topology.Machine
+	cgroup   *os.File
 	dir      string // has etc, the disk and the socket
 	api      *api.Client
 
-	daemon   *daemontest.Process // nil if the test has ended it
-	stopping bool                // the daemon has received SIGTERM
-	outdated bool                // the file has changed since the start of the daemon
-	joins    bool                // the host was added to an existing cluster
-	echo     net.Listener
-	offSince time.Time
+	programs  string              // the directory with the daemon
+	daemon    *daemontest.Process // nil if the test has ended it
+	stopping  bool                // the daemon has received SIGTERM
+	outdated  bool                // the file has changed since the start of the daemon
+	joins     bool                // the host was added to an existing cluster
+	listeners []net.Listener
+	offSince  time.Time
 }
 
 func (h *host) String() string { return h.name }
 
 func (h *host) path(name string) string { return filepath.Join(h.dir, name) }
+
+// addAgent makes the machine of a director a real server, too.
+func (h *host) addAgent() {
+	agent := *h
+	agent.name, agent.director = h.name+"-web", false
+	h.nodes = []*host{h, &agent}
+	agent.nodes = h.nodes
+}
+
+// server returns the member of the pool on this machine, or nil.
+func (h *host) server() *host {
+	if last := h.nodes[len(h.nodes)-1]; !last.director {
+		return last
+	}
+	return nil
+}
+
+// addressFor returns the address under which a service lists this server.
+func (h *host) addressFor(s *service) netip.Addr {
+	if s.address().Addr().Is6() {
+		return h.address6
+	}
+	return h.address
+}
 
 // program returns the name of the daemon without "drover-".
 func (h *host) program() string {
@@ -68,12 +97,16 @@ func (h *host) configure() {
 	if h.director {
 		text = fmt.Sprintf("director: {interface: eth0, socket: %s}\n", h.path("socket"))
 	}
-	text += fmt.Sprintf("cluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n", h.name, h.address)
-	text += fmt.Sprintf("  lease: %s\n  groups: [%s]\n", h.c.lease, strings.Join(h.c.groups, ", "))
+	address := h.address.String()
+	if h != h.nodes[0] {
+		address += ":7947"
+	}
+	text += fmt.Sprintf("cluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n", h.name, address)
+	text += fmt.Sprintf("  mode: %s\n  lease: %s\n  groups: [%s]\n", h.c.mode, h.c.lease, strings.Join(h.c.groups, ", "))
 	if h.director {
 		text += fmt.Sprintf("  longest_lease: %s\n", longestLease)
 	}
-	if h.joins {
+	if h.nodes[0].joins {
 		text += "  existing: true\n"
 	}
 	text += "  voters:\n"
@@ -87,15 +120,15 @@ func (h *host) configure() {
 // powerOn boots the host with its files, its disk and a new boot ID.
 func (h *host) powerOn() {
 	time.Sleep(time.Until(h.offSince.Add(longestLease)))
-	h.c.must(h.c.world.PowerOn(h.name))
-	h.c.must(h.machine.Do(func() (err error) {
-		if !h.director {
-			if h.echo, err = net.Listen("tcp4", fmt.Sprintf(":%d", echoPort)); err != nil {
+	h.c.must(h.c.world.PowerOn(h.machine.Name))
+	h.c.must(h.machine.Do(func() error {
+		if server := h.server(); server != nil {
+			if err := h.c.traffic.listen(server); err != nil {
 				return err
 			}
-			go serveEcho(h.echo)
 		}
 		return errors.Join(
+			shortenRetransmissions(),
 			os.WriteFile("/run/boot_id", []byte(rand.Text()+"\n"), 0o444),
 			unix.Mount("/run/boot_id", "/proc/sys/kernel/random/boot_id", "", unix.MS_BIND, ""),
 			unix.Mount(h.path("etc"), "/etc/drover", "", unix.MS_BIND, ""),
@@ -105,31 +138,39 @@ func (h *host) powerOn() {
 	}))
 }
 
-func serveEcho(l net.Listener) {
-	for {
-		conn, err := l.Accept()
-		if err != nil {
-			return
-		}
-		go func() {
-			_, _ = io.Copy(conn, conn)
-			_ = conn.Close()
-		}()
+// boot powers the host on, and starts its daemons.
+func (h *host) boot() {
+	h.powerOn()
+	for _, node := range h.nodes {
+		node.start()
 	}
 }
 
-// powerOff removes the cable before it kills the daemon, so that no other host sees connections close.
+// powerOff removes the cable before it kills the daemons, so that no other host sees connections close.
 func (h *host) powerOff() {
 	if !h.machine.On() {
 		return
 	}
-	h.signal(syscall.SIGSTOP)
-	h.c.must(h.c.world.PowerOff(h.name))
-	h.kill()
-	if h.echo != nil {
-		_ = h.echo.Close()
+	for _, node := range h.nodes {
+		node.signal(syscall.SIGSTOP)
+		node.exposeToStop()
 	}
-	h.offSince = time.Now()
+	h.c.must(h.c.world.PowerOff(h.machine.Name))
+	for _, node := range h.nodes {
+		node.kill()
+		node.offSince = time.Now()
+	}
+	h.closeListeners()
+}
+
+func (h *host) closeListeners() {
+	if server := h.server(); server != nil {
+		for _, l := range server.listeners {
+			_ = l.Close()
+		}
+		server.listeners = nil
+		h.c.traffic.dropSockets(server)
+	}
 }
 
 // withoutLog keeps daemontest from printing the log of each process after a failure: the timeline has them.
@@ -146,8 +187,8 @@ func (h *host) start() {
 		return
 	}
 	h.c.log.logf(h.name, "starting")
-	// All hosts share one CPU. With their usual priority, the daemons would starve the commands and the threads of the kernel.
-	cmd := exec.Command("setpriv", "--bounding-set=-sys_nice", filepath.Join(h.c.programs, "drover-"+h.program()))
+	cmd := exec.Command(filepath.Join(h.programs, "drover-"+h.program()))
+	cmd.SysProcAttr = &syscall.SysProcAttr{UseCgroupFD: true, CgroupFD: int(h.cgroup.Fd())}
 	h.daemon = daemontest.Start(withoutLog{h.c.t}, cmd, func(cmd *exec.Cmd) error {
 		cmd.Stdout = &logWriter{timeline: h.c.log, source: h.name}
 		cmd.Stderr = cmd.Stdout
@@ -180,6 +221,7 @@ func (h *host) signal(s syscall.Signal) {
 
 func (h *host) kill() {
 	h.checkAlive()
+	h.c.expose(agentSilent, h)
 	if h.daemon != nil {
 		h.daemon.Kill()
 	}
@@ -189,6 +231,7 @@ func (h *host) kill() {
 // stop begins a graceful shutdown.
 func (h *host) stop() {
 	h.checkAlive()
+	h.exposeToStop()
 	h.signal(syscall.SIGTERM)
 	h.stopping = h.daemon != nil
 }
@@ -236,39 +279,99 @@ func (h *host) limitDisk(full bool) {
 	h.c.must(err)
 }
 
-// weights returns the weights of the real servers in the host's kernel, by port and address.
-func (h *host) weights(ctx context.Context) (map[uint16]state, error) {
-	out := map[uint16]state{echoPort: {}, ledgerPort: {}, sourcePort: {}}
-	return out, h.machine.Do(func() error {
+// withIPVS calls f with a client of the host's kernel.
+func (h *host) withIPVS(ctx context.Context, f func(*ipvs.Client) error) error {
+	return h.machine.Do(func() error {
 		conn, err := ipvs.Dial(ctx, ipvs.Config{})
 		if err != nil {
 			return err
 		}
 		defer func() { _ = conn.Close() }()
+		return f(conn)
+	})
+}
+
+// table has the real servers in a kernel, by the port of their service.
+type table map[uint16][]ipvs.DestinationEntry
+
+func (h *host) table(ctx context.Context) (table, error) {
+	out := table{}
+	return out, h.withIPVS(ctx, func(conn *ipvs.Client) error {
 		services, err := conn.Services(ctx)
 		for _, s := range services {
-			for _, d := range s.Destinations {
-				if servers := out[s.Port]; servers != nil && d.Weight > 0 {
-					servers[d.Addr.String()] = fmt.Sprint(d.Weight)
-				}
-			}
+			out[s.Port] = s.Destinations
 		}
 		return err
 	})
 }
 
+// weights returns the weights above 0 in a service, by address.
+func (t table) weights(port uint16) state {
+	out := state{}
+	for _, d := range t[port] {
+		if d.Weight > 0 {
+			out[d.Addr.String()] = fmt.Sprint(d.Weight)
+		}
+	}
+	return out
+}
+
+// entries returns the kernel's entries for the connections of the client, by the client's port.
+func (h *host) entries(ctx context.Context) (map[uint16]ipvs.Connection, error) {
+	out := map[uint16]ipvs.Connection{}
+	return out, h.withIPVS(ctx, func(conn *ipvs.Client) error {
+		return conn.Connections(ctx, func(x ipvs.Connection) error {
+			if h.c.isClient(x.Client.Addr()) {
+				out[x.Client.Port()] = x
+			}
+			return nil
+		})
+	})
+}
+
+// sockets returns the client's ports of the host's established sockets for a service.
+func (h *host) sockets(s *service) (ports []uint16, err error) {
+	err = h.machine.Do(func() error {
+		family := uint8(unix.AF_INET)
+		if s.address().Addr().Is6() {
+			family = unix.AF_INET6
+		}
+		list, err := netlink.SocketDiagTCP(family)
+		for _, x := range list {
+			peer, _ := netip.AddrFromSlice(x.ID.Destination)
+			if x.State == netlink.TCP_ESTABLISHED && x.ID.SourcePort == s.port && h.c.isClient(peer.Unmap()) {
+				ports = append(ports, x.ID.DestinationPort)
+			}
+		}
+		return err
+	})
+	return ports, err
+}
+
 // drover runs the command line against this director, and returns the exit status and a description. The process runs outside of the
 // host, as if through an SSH tunnel, so that it reports an outcome even if the host loses power.
 func (h *host) drover(stdin string, args ...string) (status int, text string) {
-	ctx, cancel := context.WithTimeout(h.c.ctx, patience)
+	status, _, text = h.droverOutput(stdin, args...)
+	return status, text
+}
+
+// droverOutput is like drover, and also returns the standard output.
+func (h *host) droverOutput(stdin string, args ...string) (status int, stdout []byte, text string) {
+	ctx, cancel := context.WithTimeout(h.c.ctx, 2**patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(h.c.programs, "drover"), append([]string{"--director", h.path("socket")}, args...)...)
 	cmd.Stdin = strings.NewReader(stdin)
-	out, err := cmd.CombinedOutput()
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	stdout, err := cmd.Output()
+	out := string(stdout)
+	if json.Valid(stdout) {
+		out = strings.Join(strings.Fields(out), " ")
+	}
 	status = cmd.ProcessState.ExitCode()
-	text = fmt.Sprintf("%s$ drover %s: exit status %d: %s", h.name, strings.Join(args, " "), status, strings.TrimSpace(string(out)))
+	text = fmt.Sprintf("%s$ drover %s: exit status %d: %s", h.name, strings.Join(args, " "), status, strings.TrimSpace(out+stderr.String()))
 	if status < 0 && h.c.ctx.Err() == nil {
 		h.c.t.Errorf("the command did not exit by itself: %v: %s", err, text)
 	}
-	return status, text
+	return status, stdout, text
 }

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,92 +16,127 @@ import (
 )
 
 var (
+	mode      = flag.String("mode", leaseMode, "the mode of the election: lease or priority")
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
 	seeds     = flag.Uint64("seeds", 1, "the number of seeds")
 	rounds    = flag.Int("rounds", 3, "rounds of faults for each seed")
+	only      = flag.String("only", "", "names of the only faults to inject, separated by commas")
 	without   = flag.String("without", "", "names of faults to omit, separated by commas")
 	programs  = flag.String("programs", "../../../build", "the directory with the programs under test")
+	former    = flag.String("upgrade-from", "", "a directory with older programs: start with those, and upgrade before the first round")
+	patience  = flag.Duration("patience", 90*time.Second, "the limit of every wait; the kernel counts a failed handshake for 60 s")
 	printAll  = flag.Bool("timeline", false, "print the whole timeline, instead of the last two rounds after a failure")
 )
 
 func TestRandomFaults(t *testing.T) {
+	if layouts[*mode] == nil {
+		t.Fatalf("-mode must be %s or %s, not %q", leaseMode, priorityMode, *mode)
+	}
+	for _, name := range slices.Concat(splitNames(*only), splitNames(*without)) {
+		faultNamed(t, name)
+	}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, seed) })
 	}
 }
 
+// TestSingleFaults injects the faults that have once broken connections or lost changes, one in each round.
+func TestSingleFaults(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 0))
+	c := newCluster(t, shapeOf(priorityMode, 9))
+	for _, name := range []string{"cut-servers", "promote-unsynced", "lose-directors", "isolate-standby"} {
+		if !slices.Contains(splitNames(*without), name) {
+			c.runRound([]fault{faultNamed(t, name)}, rng)
+		}
+	}
+	c.finish()
+}
+
+func splitNames(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
+}
+
+func faultNamed(t *testing.T, name string) fault {
+	var known []string
+	for _, f := range slices.Concat(openings, faults, []fault{upgrade}) {
+		if f.name == name {
+			return f
+		}
+		known = append(known, f.name)
+	}
+	t.Fatalf("unknown fault %q; the faults are %s", name, strings.Join(slices.Compact(known), ", "))
+	return fault{}
+}
+
 // deck deals faults in random order, each of them once before any is repeated.
 type deck struct{ all, left []fault }
 
-func (d *deck) deal(rng *rand.Rand) fault {
-	if len(d.left) == 0 {
-		d.left = shuffled(rng, d.all)
+// newDeck returns a deck with the faults that -only selects.
+func newDeck(all []fault) *deck {
+	return &deck{all: slices.DeleteFunc(slices.Clone(all), func(f fault) bool {
+		return *only != "" && !slices.Contains(splitNames(*only), f.name)
+	})}
+}
+
+func (d *deck) deal(n int, rng *rand.Rand) (out []fault) {
+	for len(out) < n && len(d.all) > 0 {
+		if len(d.left) == 0 {
+			d.left = shuffled(rng, d.all)
+		}
+		out, d.left = append(out, d.left[0]), d.left[1:]
 	}
-	f := d.left[0]
-	d.left = d.left[1:]
-	return f
+	return out
 }
 
 func runSeed(t *testing.T, seed uint64) {
-	rng := rand.New(rand.NewPCG(seed, 0))
-	c := newCluster(t, seed)
-	cl := &clients{c: c, source: sourceWriter{c: c}}
-	previousRound, thisRound := 0, 0
-	t.Cleanup(func() {
-		cl.running.Wait()
-		c.commands.Wait()
-		if *printAll {
-			previousRound = 0
+	rng, s := rand.New(rand.NewPCG(seed, 0)), shapeOf(*mode, seed)
+	if *former != "" {
+		var err error
+		if s.former, err = filepath.Abs(*former); err != nil {
+			t.Fatal(err)
 		}
-		if *printAll || t.Failed() {
-			fmt.Println(strings.Join(c.log.since(previousRound), "\n"))
-		}
-	})
-	c.watchARP(vip, c.observe)
-	c.watchARP(sourceVIP, func([]*host, bool) {})
-	c.await("the first specification", func(context.Context) error {
-		if status, text := c.members[0].drover(initialSpec, "apply", "-f", "-"); status != 0 {
-			return errors.New(text)
-		}
-		return nil
-	})
-	c.await("the first source", func(context.Context) error { return cl.source.write(c.members[0]) })
-	c.await("service", c.checkService)
-	c.await("convergence", cl.checkConverged)
-
-	first, others := deck{all: openings}, deck{all: faults}
-	for round := 1; round <= *rounds && !t.Failed(); round++ {
-		previousRound, thisRound = thisRound, c.log.mark()
-		list := []fault{first.deal(rng)}
-		for range 1 + rng.IntN(3) {
-			list = append(list, others.deal(rng))
-		}
-		runRound(cl, list, rng)
-		c.must(checkHistory(parseState(initialSpec), cl.operations()))
 	}
+	c := newCluster(t, s)
+	if s.former != "" && !slices.Contains(splitNames(*without), upgrade.name) {
+		c.runRound([]fault{upgrade}, rng)
+	}
+	first, others := newDeck(openings), newDeck(faults)
+	for range *rounds {
+		c.runRound(append(first.deal(1, rng), others.deal(pick(rng, []int{0, 1, 2, 2, 3, 3}), rng)...), rng)
+	}
+	c.finish()
+}
 
+// finish verifies and closes the remaining connections, and logs what the test has covered.
+func (c *cluster) finish() {
+	c.closeAndCount()
 	changes := map[outcome]int{}
-	for _, o := range cl.operations() {
+	for _, o := range c.clients.operations() {
 		if o.key != "" {
 			changes[o.outcome]++
 		}
 	}
-	t.Logf("%d operations; changes: %v; %d of the source; %d ARP requests", len(cl.operations()), changes, cl.source.acknowledged,
-		c.requests.Load())
+	c.t.Logf("%d operations; changes: %v; %d of the source; %d ARP requests", len(c.clients.operations()), changes,
+		c.clients.source.acknowledged, c.watches[vip].state().requests)
+	c.t.Logf("connections: %v", c.traffic.results)
 }
 
-// runRound injects faults while clients are running, repairs them, and waits until the cluster is healthy.
-func runRound(cl *clients, list []fault, rng *rand.Rand) {
-	c := cl.c
-	// Each fault has its own generator, because the numbers that it draws depend on the state of the cluster.
+// runRound injects faults while clients are running, repairs them, waits until the cluster is healthy, and checks the invariants.
+func (c *cluster) runRound(list []fault, rng *rand.Rand) {
+	// Each step has its own generator, because the numbers that it draws depend on the state of the cluster.
 	split := func() *rand.Rand { return rand.New(rand.NewPCG(rng.Uint64(), 0)) }
-	stopClients := cl.start(split())
+	c.log.beginRound()
+	c.clients.round.Add(1)
+	c.openConnections()
+	stopClients, stopTraffic := c.clients.start(split()), c.traffic.start(split())
 	var injected []string
 	for _, f := range list {
 		own, delay := split(), pick(rng, []time.Duration{0, 100, 400, 800, 1500})*time.Millisecond
-		if slices.Contains(strings.Split(*without, ","), f.name) {
+		if slices.Contains(splitNames(*without), f.name) {
 			continue
 		}
+		c.log.logf("fault", "%s begins", f.name)
+		c.traffic.closeSome()
 		text := f.name + ": " + f.inject(c, own)
 		c.log.logf("fault", "%s", text)
 		injected = append(injected, text)
@@ -116,7 +152,30 @@ func runRound(cl *clients, list []fault, rng *rand.Rand) {
 	c.await("service", c.checkService)
 	served := c.log.now()
 	stopClients()
-	c.await("a change", func(context.Context) error {
+	stopTraffic()
+	c.setMembers(c.members) // a fault may have restricted the targets
+	c.converge()
+	converged := c.log.now()
+	c.checkChanges()
+	c.checkDrain()
+	c.checkConnections(split())
+	c.finishDrain()
+	c.t.Logf("%7.2f repaired; served after %.1f s, converged after %.1f s, checked after %.1f s", repaired.Seconds(),
+		(served - repaired).Seconds(), (converged - repaired).Seconds(), (c.log.now() - repaired).Seconds())
+	if c.t.Failed() {
+		c.t.FailNow()
+	}
+}
+
+// converge waits until the cluster accepts a change, and all directors have applied it.
+func (c *cluster) converge() {
+	cl := c.clients
+	c.await("a change", func(ctx context.Context) error {
+		if c.mode == priorityMode { // a change before the merge would be one on a side of the partition, and could excuse a loss
+			if _, err := c.commonDocument(ctx); err != nil {
+				return err
+			}
+		}
 		o := &operation{key: "10.0.1.1", value: fmt.Sprint(cl.serial.Add(1) + 1)}
 		cl.command(c.directors()[0], o, "", "server", "edit", "-w", o.value, "ledger", o.key)
 		if o.outcome != inForce {
@@ -125,6 +184,4 @@ func runRound(cl *clients, list []fault, rng *rand.Rand) {
 		return nil
 	})
 	c.await("convergence", cl.checkConverged)
-	c.t.Logf("%7.2f repaired; served after %.1f s, converged after %.1f s", repaired.Seconds(), (served - repaired).Seconds(),
-		(c.log.now() - repaired).Seconds())
 }

@@ -30,6 +30,8 @@ type sourceWriter struct {
 	possible     []int
 	last         int // the weight of the last acknowledged change
 	acknowledged int // the number of such changes
+	history      []*operation
+	found        string // the weight on all directors, at the last convergence
 }
 
 func sourceContent(weight int) string {
@@ -43,12 +45,18 @@ func (w *sourceWriter) write(h *host) error {
 	defer cancel()
 	w.weight++
 	var response api.Changed
+	o := &operation{key: sourceName, value: fmt.Sprint(w.weight), begin: w.c.log.now(), via: h.name, round: w.c.clients.round.Load()}
 	err := h.api.Do(ctx, http.MethodPut, api.SourcePath(sourceName), api.Change{Content: sourceContent(w.weight)}, &response)
-	w.c.log.logf("source", "%s: weight %d: %s: version %s is on %v: %v", h.name, w.weight, outcomeOf(err),
-		response.Version, response.Stored, err)
+	o.end, o.outcome, o.stored = w.c.log.now(), outcomeOf(err), response.Stored
+	o.text = fmt.Sprintf("%s: weight %d: version %s is on %v: %v", h.name, w.weight, response.Version, response.Stored, err)
+	w.c.log.logf("source", "%s", o)
+	w.history = append(w.history, o)
 	switch outcomeOf(err) {
 	case inForce:
-		w.possible = append(slices.DeleteFunc(w.possible, func(x int) bool { return x == w.last }), w.weight)
+		if w.c.mode == leaseMode { // otherwise checkLostChanges decides
+			w.possible = slices.DeleteFunc(w.possible, func(x int) bool { return x == w.last })
+		}
+		w.possible = append(w.possible, w.weight)
 		w.last = w.weight
 		w.acknowledged++
 	case unknown:
@@ -85,11 +93,12 @@ func (w *sourceWriter) checkConverged(ctx context.Context) error {
 			return fmt.Errorf("version %s of the source on %s has none of the weights %v: %s", source.Version, h.name, allowed, source.Content)
 		}
 		allowed = allowed[i : i+1]
-		table, err := h.weights(ctx)
+		w.found = fmt.Sprint(allowed[0])
+		t, err := h.table(ctx)
 		if err != nil {
 			return err
 		}
-		if wrong := table[sourcePort].difference(state{sourceServer: fmt.Sprint(allowed[0])}); len(wrong) > 0 {
+		if wrong := t.weights(sourcePort).difference(state{sourceServer: w.found}); len(wrong) > 0 {
 			return fmt.Errorf("the kernel of %s has wrong weights for the source: %s", h.name, strings.Join(wrong, ", "))
 		}
 	}

@@ -17,8 +17,9 @@ import (
 type timeline struct {
 	start time.Duration
 
-	mu    sync.Mutex // guards lines
-	lines []string
+	mu     sync.Mutex // guards the following fields
+	lines  []string
+	rounds []int // the first line of each
 }
 
 func (l *timeline) now() time.Duration { return probe.Now() - l.start }
@@ -40,6 +41,22 @@ func (l *timeline) since(mark int) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.lines[mark:])
+}
+
+func (l *timeline) beginRound() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.rounds = append(l.rounds, len(l.lines))
+}
+
+// recent returns the lines of the last two rounds, or all.
+func (l *timeline) recent(all bool) []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if all || len(l.rounds) <= 2 {
+		return slices.Clone(l.lines)
+	}
+	return slices.Clone(l.lines[l.rounds[len(l.rounds)-2]:])
 }
 
 // logWriter adds the output of one process to a timeline.

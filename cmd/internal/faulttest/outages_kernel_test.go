@@ -1,0 +1,163 @@
+//go:build kernel
+
+package faulttest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/drover-lb/drover/lab/topology"
+)
+
+// outage is long enough for all checks to fail.
+const outage = 4 * time.Second
+
+// syncGroup is the default multicast group of connection synchronisation.
+var syncGroup = netip.MustParseAddr("224.0.0.81")
+
+// roles returns the holder of the IPv4 VIP, and another director.
+func (c *cluster) roles(rng *rand.Rand) (active, standby *host) {
+	c.await("a holder of the VIP", func(context.Context) error {
+		if active = c.holder(vip); active == nil {
+			return errors.New("no director replies to ARP requests")
+		}
+		return nil
+	})
+	return active, pick(rng, slices.DeleteFunc(c.directors(), func(h *host) bool { return h == active }))
+}
+
+// loseSync drops all sync datagrams until the repair.
+func (c *cluster) loseSync(*rand.Rand) string {
+	for _, h := range c.directors() {
+		if h.machine.On() {
+			c.must(c.world.DropMulticast(h.name, syncGroup))
+			h.whileOn(func() error { return c.world.DropMulticast(h.name, netip.Addr{}) })
+		}
+	}
+	return "all directors"
+}
+
+// promoteUnsynced promotes a director that lacks a few idle connections, while other connections close.
+func (c *cluster) promoteUnsynced(rng *rand.Rand) string {
+	c.loseSync(rng)
+	var standby *host
+	c.prepare("open connections that the standby lacks", func() error {
+		_, standby = c.roles(rng)
+		var list []*connection
+		for _, s := range services {
+			list = append(list, c.traffic.open(s, idle))
+		}
+		if err := c.awaitAccepted(list); err != nil {
+			return err
+		}
+		entries, err := standby.entries(c.ctx)
+		if _, known := entries[list[0].port]; known {
+			return fmt.Errorf("%s has the connection from port %d", standby, list[0].port)
+		}
+		return err
+	})
+	c.traffic.closeSome()
+	for _, group := range c.groups {
+		c.operate(standby, "promote", "--group", group, standby.name)
+	}
+	c.commands.Wait()
+	return standby.name
+}
+
+// loseDirectors cuts the power of all directors. Only the real servers then know the connections.
+func (c *cluster) loseDirectors(*rand.Rand) string {
+	for _, h := range c.directors() {
+		h.signal(syscall.SIGSTOP)
+	}
+	for _, h := range c.directors() {
+		h.powerOff()
+	}
+	return "all directors"
+}
+
+// cutServers fails the switch of the real servers briefly. Panic mode must save their connections.
+func (c *cluster) cutServers(rng *rand.Rand) string {
+	if c.shared {
+		return "directors are real servers; " + c.loseUplink(rng)
+	}
+	// setAll must seem simultaneous to the directors. If a stall spreads it, they rightly take the servers for failed.
+	setAll := func(set func(host, ifname string) error) (stalled bool) {
+		begin := c.log.now()
+		for _, h := range c.servers() {
+			c.must(set(h.name, ""))
+		}
+		return c.log.now()-begin > time.Second
+	}
+	c.prepare("cut all servers at once", func() error {
+		begin := c.log.now()
+		stalled := setAll(c.world.Cut)
+		time.Sleep(outage)
+		stalled = setAll(c.world.Restore) || stalled
+		for _, h := range c.servers() {
+			c.exposed = append(c.exposed, exposure{agentSilent, h, begin})
+			if stalled {
+				c.exposed = append(c.exposed, exposure{unreachable, h, begin})
+			}
+		}
+		if !stalled {
+			return nil
+		}
+		c.await("the return of the servers", c.checkPools)
+		c.verify(c.traffic.matching(isOpen))
+		c.openConnections()
+		return errStalled
+	})
+	return fmt.Sprint(c.servers(), " for ", outage)
+}
+
+// checkPools returns an error unless all members of the pool are in service on all directors.
+func (c *cluster) checkPools(ctx context.Context) error {
+	for _, h := range c.directors() {
+		t, err := h.table(ctx)
+		if err := errors.Join(err, c.checkPool(h, t)); err != nil {
+			return fmt.Errorf("the kernel of %s: %w", h, err)
+		}
+	}
+	return nil
+}
+
+// loseUplink disconnects the active director briefly, with or without the loss of its carrier.
+func (c *cluster) loseUplink(rng *rand.Rand) string {
+	h, _ := c.roles(rng)
+	duration, carrier := pick(rng, []time.Duration{outage / 8, outage / 2, outage}), rng.IntN(2) == 0
+	c.expose(unreachable, h.server())
+	if carrier {
+		c.must(c.world.Impair(h.name, "", topology.Impairment{Loss: 100}))
+		time.Sleep(duration)
+		c.must(c.world.Impair(h.name, "", topology.Impairment{}))
+	} else {
+		c.must(c.world.Cut(h.name, ""))
+		time.Sleep(duration)
+		c.must(c.world.Restore(h.name, ""))
+	}
+	return fmt.Sprintf("%s for %s, with carrier: %t", h, duration, carrier)
+}
+
+// isolateStandby separates a standby from the other nodes. For the rest of the round, only the active one receives changes, so none may
+// be lost in any mode.
+func (c *cluster) isolateStandby(rng *rand.Rand) string {
+	active, standby := c.roles(rng)
+	c.targets.Store(&[]*host{active})
+	c.separate(standby, c.members, true, true)
+	// A change is acknowledged without the standby once the active director considers it failed.
+	c.await("a change without "+standby.name, func(context.Context) error {
+		o := c.clients.newServer()
+		c.clients.command(active, o, "", "server", "add", "ledger", o.key)
+		if o.outcome != inForce {
+			return errors.New(o.text)
+		}
+		return nil
+	})
+	return standby.name
+}

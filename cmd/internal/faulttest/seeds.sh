@@ -1,0 +1,24 @@
+#!/bin/sh
+# Usage: seeds.sh BUILD MODES FIRST COUNT [FLAG...]
+#
+# Runs COUNT seeds of BUILD/faulttest in each of MODES, each in a kernel of its own, and JOBS (default: 3) at a time. Prints one line for each
+# seed, and keeps its output in BUILD/logs.
+set -eu
+
+if [ "$1" = --one ]; then
+  build=$2 mode=$3 seed=$4
+  shift 4
+  log=$build/logs/faults-$mode-$seed.log result=ok begin=$(date +%s)
+  "$build/drover" lab exec --memory 1536 --timeout 21m -- "$build/faulttest" -test.v -test.timeout 20m -test.run TestRandomFaults \
+    -programs "$build" -mode "$mode" -seed "$seed" "$@" >"$log" 2>&1 </dev/null || result=FAIL
+  echo "$result: -mode $mode -seed $seed $*: $(($(date +%s) - begin)) s, $(grep -c 'SETUP REPEATED' "$log") setups repeated; $log"
+  [ $result = ok ]
+  exit
+fi
+
+build=$1 modes=$2 first=$3 count=$4
+shift 4
+mkdir -p "$build/logs"
+for seed in $(seq "$first" $((first + count - 1))); do
+  for mode in $modes; do echo "$mode $seed $*"; done
+done | sed 's/ *$//' | xargs -L 1 -P "${JOBS:-3}" "$0" --one "$build"
