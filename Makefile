@@ -19,7 +19,8 @@
 #   make soak-fuzz  run each fuzz target for FUZZTIME
 #   make soak-election     model checks of the election, and stalled voters
 #   make soak-cluster      simulations of clusters, and floods of packets
-#   make soak-faults       random faults of real clusters
+#   make soak-faults       random faults of real clusters with open connections: SEEDS seeds in each of MODES
+#   make soak-upgrade      a rolling upgrade from commit FORMER with open connections
 #   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
 #   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
 #   make soak-import       compare imported configurations with nginx and HAProxy
@@ -200,10 +201,10 @@ faults: newest
 	  $(LAB) faults --kernel uml --rounds $(ROUNDS) --out $(BUILD)/$$group examples/testdata/$$group/* || failed="$$failed $$group"; done; \
 	if [ -n "$$failed" ]; then echo "not as expected:$$failed" >&2; exit 1; fi
 
-SOAK := soak-election soak-cluster soak-faults soak-kernel soak-distributor soak-import soak-kubernetes soak-labs soak-scenarios \
+SOAK := soak-election soak-cluster soak-faults soak-upgrade soak-kernel soak-distributor soak-import soak-kubernetes soak-labs soak-scenarios \
   soak-firewalls soak-repeat soak-fuzz
 
-.PHONY: $(SOAK) soak-tools
+.PHONY: $(SOAK) soak-tools faulttest
 
 soak: $(SOAK) page-test app-test packages-test image-test ansible-test
 
@@ -226,8 +227,27 @@ soak-cluster: soak-tools
 	$(GO) test -count=1 -run TestSimulation -timeout 30m ./director -args -seeds 100
 	CGO_ENABLED=1 $(GO) test -count=1 -race -timeout 30m ./director
 
-soak-faults: soak-tools
-	DROVER_UML=$(FAST) $(GO) test -count=1 -v -run TestRandomFaults -timeout 90m -tags kernel -exec '$(LAB) exec --memory 1536 --timeout 90m --' ./cmd/internal/faulttest -args -seeds 20 -rounds 12
+# Settings of `make soak-faults` and `make soak-upgrade`. The first seed is new in each run, and is printed.
+SEED  := $(shell date +%s)
+SEEDS ?= 20
+MODES ?= lease priority
+# The commit from which `make soak-upgrade` upgrades.
+FORMER ?= b983e2e0
+
+FAULT_SEEDS = DROVER_UML=$(FAST) cmd/internal/faulttest/seeds.sh $(BUILD) '$(MODES)' $(SEED)
+
+faulttest: newest
+	$(GO) test -c -tags kernel -o $(BUILD)/faulttest ./cmd/internal/faulttest
+
+soak-faults: faulttest
+	$(FAULT_SEEDS) $(SEEDS) -rounds 4
+
+soak-upgrade: faulttest
+	rm -rf $(BUILD)/former && mkdir -p $(BUILD)/former/source
+	$(GIT) archive $(FORMER) | tar -x -C $(BUILD)/former/source
+	$(GO) build -C $(BUILD)/former/source -buildvcs=false -tags $(TAGS) -o $(BUILD)/former/ ./cmd/drover-director ./cmd/drover-realserver
+	rm -rf $(BUILD)/former/source
+	$(FAULT_SEEDS) 4 -rounds 0 -upgrade-from $(BUILD)/former
 
 soak-kernel: soak-tools
 	$(MAKE) kernel-test NEWEST=$(DROVER_UML)
