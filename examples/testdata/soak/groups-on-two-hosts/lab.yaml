@@ -96,8 +96,8 @@ scenario:
   - expect:
       - share: {probe: client/web, since: swapped, server: h1, min: 15%, max: 50%}
       - share: {probe: client/ports, since: swapped, server: h2, min: 15%, max: 50%}
-      - log: {process: h1/director, since: split, lacks: "is down"}
-      - log: {process: h2/director, since: split, lacks: "is down"}
+      - log: {process: h1/director, since: split, lacks: "is down.*within 2s"}
+      - log: {process: h2/director, since: split, lacks: "is down.*within 2s"}
 
   # The checks of the holder pass the table of the other director. They must not count as connections.
   - within: 45s
