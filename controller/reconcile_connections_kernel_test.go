@@ -152,8 +152,9 @@ func TestReconcileConnections(t *testing.T) {
 			asked := time.Now()
 			if row.own.state != "" { // the first reconciliation puts the entry into the kernel
 				seed := conntable.DirectorList{Entries: []conntable.Entry{row.entry(client, &row.own)}}
-				if r, err := h.c.ReconcileConnections(t.Context(), &conntable.Evidence{Directors: []conntable.DirectorList{seed}}); r.Added != 1 {
-					t.Fatalf("%+v, %v", r, err)
+				_, err := h.c.ReconcileConnections(t.Context(), &conntable.Evidence{Directors: []conntable.DirectorList{seed}})
+				if got := h.describe(t, seed.Entries[0]); !strings.HasPrefix(got, row.own.state) {
+					t.Fatalf("the kernel has %q: %v", got, err)
 				}
 			}
 			var got []string

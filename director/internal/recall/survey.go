@@ -52,6 +52,8 @@ type survey struct {
 	applied time.Time // of that call
 	changed time.Time // of the last call that has corrected the table, or has failed
 	err     error     // of the last call
+	// reported is set once an event has reported recovered connections. Later rounds mostly find those whose sync messages are on their way.
+	reported bool
 }
 
 func newSurvey(r *Recall, t Table) *survey {
@@ -146,7 +148,8 @@ func (s *survey) apply(ctx context.Context, incomplete bool) conntable.Result {
 	case ctx.Err() != nil:
 	case err != nil && fmt.Sprint(err) != fmt.Sprint(s.err):
 		o.Event(slog.LevelWarn, "failed to recover connections, so some may break or be counted wrongly: %v", err)
-	case result.Added > 0 && !s.onlyStandby:
+	case result.Added > 0 && !s.onlyStandby && !s.reported:
+		s.reported = true
 		o.Event(slog.LevelInfo, "connections recovered from the real servers and the other directors: %d", result.Added)
 	case result.Added+result.Changed > 0:
 		o.Log.Debug("connections corrected", "added", result.Added, "changed", result.Changed)

@@ -72,7 +72,7 @@ type Table struct {
 
 // Result describes a reconciliation.
 type Result struct {
-	Added   int  // connections that were missing and are in the table now
+	Added   int  // open connections that were missing and are in the table now
 	Changed int  // entries whose state, real server or timeout was wrong
 	Blind   bool // the table is too large to be listed, so corrections were sent on suspicion, and no connection was ended
 }
@@ -237,6 +237,7 @@ func (t *Table) verify(ctx context.Context, ev *Evidence, sent []Correction, res
 		switch x := &sent[i]; {
 		case states[x.key()] == x.State:
 			rest = append(rest, *x)
+		case x.New && slices.Contains([]string{halfClosed, reset, "TIME_WAIT"}, x.State): // checks and short requests never stop coming
 		case x.New:
 			result.Added++
 		default:
