@@ -52,6 +52,13 @@ func (c *Controller) Connections(ctx context.Context) ([]conntable.Entry, error)
 	return c.groups.connectionTable(false).Entries(ctx)
 }
 
+// SuppressResets keeps this host from resetting unknown connections to the VIPs of a group for the next few seconds.
+func (c *Controller) SuppressResets(group string) {
+	c.groups.acquire()
+	defer c.groups.release()
+	c.groups.handover.Hush(group)
+}
+
 // recallAdded asks the real servers that have entered the table for their connections. The kernel has dropped their entries when they left
 // it, and a director that takes over cannot add them before their first check.
 func (t *table) recallAdded(ops []plan.Op, outcomes []outcome) {

@@ -19,6 +19,7 @@ import (
 type Table interface {
 	ReconcileConnections(context.Context, *conntable.Evidence) (conntable.Result, error)
 	Connections(context.Context) ([]conntable.Entry, error)
+	SuppressResets(group string)
 }
 
 // Options are the inputs of a [Recall].
@@ -78,6 +79,7 @@ func (r *Recall) Run(ctx context.Context, t Table) {
 		all.Go(func() { r.followMoves(ctx, t) })
 		all.Go(func() { r.followDirectors(ctx) })
 		all.Go(func() { r.followCounts(ctx, t) })
+		all.Go(func() { r.followVacancies(ctx, t) })
 	}
 	all.Wait()
 }

@@ -51,6 +51,7 @@ type director struct {
 	evidence []conntable.Evidence
 	added    int // by the next reconciliation
 	events   []string
+	hushes   int // calls of SuppressResets
 }
 
 func (d *director) ReconcileConnections(ctx context.Context, ev *conntable.Evidence) (r conntable.Result, _ error) {
@@ -67,6 +68,12 @@ func (d *director) Connections(context.Context) ([]conntable.Entry, error) {
 		return nil, d.listing()
 	}
 	return d.entries, nil
+}
+
+func (d *director) SuppressResets(string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.hushes++
 }
 
 // take returns the evidence since the last call.

@@ -1,0 +1,32 @@
+package recall
+
+import (
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+func TestResetsAreSuppressedUntilThereIsASuccessor(t *testing.T) {
+	simulate(t, func(s *site) {
+		d1, d2 := s.director("d1"), s.director("d2")
+		expect := func(when string, want bool) {
+			time.Sleep(settles)
+			d1.mu.Lock()
+			d1.hushes = 0
+			d1.mu.Unlock()
+			time.Sleep(2 * vacancyInterval)
+			d1.mu.Lock()
+			defer d1.mu.Unlock()
+			if got := d1.hushes > 0; got != want {
+				s.t.Errorf("%s: resets are suppressed: %t, want %t", when, got, want)
+			}
+		}
+		d1.SetRole("default", true, 1)
+		expect("while d1 holds the group", false)
+		d1.SetRole("default", false, 1)
+		expect("while no director holds it", true)
+		d2.announce(gossip.Director{Active: []string{"default"}})
+		expect("when d2 holds it", false)
+	})
+}
