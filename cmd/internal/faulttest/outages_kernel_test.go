@@ -86,18 +86,22 @@ func (c *cluster) cutServers(rng *rand.Rand) string {
 	if c.shared {
 		return "directors are real servers; " + c.loseUplink(rng)
 	}
-	// setAll must seem simultaneous to the directors. If a stall spreads it, they rightly take the servers for failed.
+	// The ports of a switch change within a moment. If a stall spreads that, the directors rightly take the first server for failed.
+	const spread = 500 * time.Millisecond
 	setAll := func(set func(host, ifname string) error) (stalled bool) {
 		begin := c.log.now()
-		for _, h := range c.servers() {
+		for i, h := range c.servers() {
+			if i == 1 {
+				time.Sleep(spread)
+			}
 			c.must(set(h.name, ""))
 		}
-		return c.log.now()-begin > time.Second
+		return c.log.now()-begin > spread+time.Second
 	}
 	c.prepare("cut all servers at once", func() error {
 		begin := c.log.now()
 		stalled := setAll(c.world.Cut)
-		time.Sleep(outage)
+		time.Sleep(outage - spread)
 		stalled = setAll(c.world.Restore) || stalled
 		for _, h := range c.servers() {
 			c.exposed = append(c.exposed, exposure{agentSilent, h, begin})
