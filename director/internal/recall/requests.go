@@ -75,8 +75,9 @@ func (r *Recall) askAgent(ctx context.Context, n node, now time.Time) (*conntabl
 		seen[c.Virtual.Port()] = true
 	}
 	complete := a.More == 0
-	return &conntable.ServerList{Addresses: n.agent.Addresses(), Asked: now, Sockets: sockets(a.Connections), Translated: sockets(a.Translated),
-		Sees: func(at netip.AddrPort) bool { return complete && seen[at.Port()] && slices.Contains(q.VIPs, at.Addr()) }}, nil
+	return &conntable.ServerList{Addresses: n.agent.Addresses(), Asked: now, Sockets: sockets(a.Connections),
+		Translated: sockets(a.Translated),
+		Sees:       func(at netip.AddrPort) bool { return complete && seen[at.Port()] && slices.Contains(q.VIPs, at.Addr()) }}, nil
 }
 
 // questionFor returns the request for an agent.

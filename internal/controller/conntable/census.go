@@ -42,8 +42,8 @@ type tally struct {
 	limit uint64
 }
 
-// Count returns the number of connections that the drain of a server with weight 0 must wait for; active is the kernel's count. confirmed is
-// false until its agent has reported, or is known not to.
+// Count returns the number of connections that the drain of a server with weight 0 must wait for; active is the kernel's count. confirmed
+// is false until its agent has reported, or is known not to.
 func (c *Census) Count(s *spec.Service, server ipvs.DestKey, active uint64, now time.Time) (n uint64, confirmed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
