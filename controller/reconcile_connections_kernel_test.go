@@ -137,7 +137,8 @@ func TestReconcileConnections(t *testing.T) {
 	var peer netns.NsHandle
 	for _, ns := range []*netns.NsHandle{&h.ns, &peer} {
 		var err error
-		if *ns, err = netns.New(); err != nil {
+		*ns, err = netns.New()
+		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { ns.Close() })

@@ -188,7 +188,8 @@ func TestElectionDoesNotWaitForTheStore(t *testing.T) {
 	}
 	defer store.Close()
 	d := &Director{Specification: &Specification{restated: make(chan election.Event, 1)}}
-	if d.Specification.rep, err = replica.New(replica.Options{Node: "d1", Store: store, Peers: &peers{}}); err != nil {
+	d.Specification.rep, err = replica.New(replica.Options{Node: "d1", Store: store, Peers: &peers{}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	_ = store.Update(func(l replica.Log) (replica.Log, error) { // a write in progress

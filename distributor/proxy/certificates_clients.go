@@ -51,7 +51,8 @@ func (t *siteTLS) authorities(auth *config.ClientAuth) *clientAuthorities {
 func readClientAuthorities(auth config.ClientAuth) (_ *clientAuthorities, err error) {
 	var revoked revocations
 	if auth.CRL != "" {
-		if revoked, err = readRevocations(auth.CRL); err != nil {
+		revoked, err = readRevocations(auth.CRL)
+		if err != nil {
 			return nil, err
 		}
 	}

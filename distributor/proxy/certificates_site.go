@@ -38,7 +38,8 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued) (*siteTLS, err
 		if t.clientCAs[key] != nil {
 			continue
 		}
-		if t.clientCAs[key], err = followFiles(func() (*clientAuthorities, error) { return readClientAuthorities(auth) }, paths...); err != nil {
+		t.clientCAs[key], err = followFiles(func() (*clientAuthorities, error) { return readClientAuthorities(auth) }, paths...)
+		if err != nil {
 			return nil, fmt.Errorf("client_auth: %w", err)
 		}
 	}

@@ -73,7 +73,8 @@ func TestUnprocessedRequestIsRepeatedOrRefused(t *testing.T) {
 					}
 				case *http2.DataFrame:
 					if p == first.Load() {
-						if received += len(f.Data()); received == row.window {
+						received += len(f.Data())
+						if received == row.window {
 							_ = p.WriteGoAway(0, http2.ErrCodeNo, nil)
 						}
 					} else if f.StreamEnded() {

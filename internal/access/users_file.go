@@ -127,7 +127,8 @@ func splitWords(line string) (words []string, err error) {
 		}
 		word, rest := line, ""
 		if len(words) == 1 && (line[0] == '"' || line[0] == '\'') {
-			if word, rest, err = cutQuoted(line); err != nil {
+			word, rest, err = cutQuoted(line)
+			if err != nil {
 				return nil, err
 			}
 		} else if i := strings.IndexFunc(line, unicode.IsSpace); i >= 0 {
@@ -178,7 +179,8 @@ func parseAccount(words []string, certificates bool) (a Account, err error) {
 	}
 	a.Name, words = words[1], words[2:]
 	if n := len(words); n >= 2 && words[n-2] == expiresWord {
-		if a.Expires, err = ParseExpiry(words[n-1]); err != nil {
+		a.Expires, err = ParseExpiry(words[n-1])
+		if err != nil {
 			return a, err
 		}
 		words = words[:n-2]
@@ -197,7 +199,8 @@ func parseAccount(words []string, certificates bool) (a Account, err error) {
 		}
 	case len(words) == 2 && words[0] == hashWord:
 		empty := sha256.Sum256(nil) // of an unset variable in a script; it would admit requests without a token
-		if a.hash, err = hex.DecodeString(words[1]); err != nil || len(a.hash) != sha256.Size || a.HasToken(empty) {
+		a.hash, err = hex.DecodeString(words[1])
+		if err != nil || len(a.hash) != sha256.Size || a.HasToken(empty) {
 			return a, fmt.Errorf("the hash of %q must be the SHA-256 hash of a token, in 64 hexadecimal digits", a.Name)
 		}
 	default:
@@ -233,7 +236,8 @@ func ParseExpiry(text string) (time.Time, error) {
 // zero, the token does not expire.
 func NewToken(grant, name string, expires time.Time) (token, line string, err error) {
 	a := Account{User: User{Name: name}, Expires: expires}
-	if a.Role, a.Scope, err = ParseGrant(grant); err != nil {
+	a.Role, a.Scope, err = ParseGrant(grant)
+	if err != nil {
 		return "", "", err
 	}
 	if !isWord(strings.ReplaceAll(name, " ", "")) || strings.Contains(name, ":") { // a colon ends the name in basic authentication

@@ -98,7 +98,8 @@ func (s *Sockets) Listeners(services []Service) (out []Listener, err error) {
 func (s *Sockets) ListeningPorts(addrs []netip.Addr) (ports []uint16, err error) {
 	var all []Listener
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		if all, err = s.list(all, request{family: family, protocol: uint8(TCP), states: stateListen}); err != nil {
+		all, err = s.list(all, request{family: family, protocol: uint8(TCP), states: stateListen})
+		if err != nil {
 			return nil, err
 		}
 	}

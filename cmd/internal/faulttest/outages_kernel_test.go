@@ -24,7 +24,8 @@ var syncGroup = netip.MustParseAddr("224.0.0.81")
 // roles returns the holder of the IPv4 VIP, and another director.
 func (c *cluster) roles(rng *rand.Rand) (active, standby *host) {
 	c.await("a holder of the VIP", func(context.Context) error {
-		if active = c.holder(vip); active == nil {
+		active = c.holder(vip)
+		if active == nil {
 			return errors.New("no director replies to ARP requests")
 		}
 		return nil

@@ -92,7 +92,8 @@ func runSeed(t *testing.T, seed uint64) {
 	rng, s := rand.New(rand.NewPCG(seed, 0)), shapeOf(*mode, seed)
 	if *former != "" {
 		var err error
-		if s.former, err = filepath.Abs(*former); err != nil {
+		s.former, err = filepath.Abs(*former)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -113,7 +113,8 @@ func (t *Table) timeout(e *Entry) time.Duration {
 func (t *Table) Entries(ctx context.Context) (out []Entry, err error) {
 	ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
 	defer cancel()
-	if t.timeouts, err = t.Timeouts(ctx); err != nil {
+	t.timeouts, err = t.Timeouts(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if t.Size > MaxListed {

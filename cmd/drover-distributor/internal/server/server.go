@@ -123,7 +123,8 @@ func newSite(ctx context.Context, o *daemon.Process, u Upgrades) (*site, error) 
 		return nil, err
 	}
 	if s.handovers == nil {
-		if s.handovers, err = upgrade.NewHandovers(); err != nil {
+		s.handovers, err = upgrade.NewHandovers()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -46,7 +46,8 @@ func recall(q *gossip.Recall) (out gossip.Recalled, err error) {
 	if err != nil {
 		return out, err
 	}
-	if out.Ports, err = sockets.ListeningPorts(q.VIPs); err != nil {
+	out.Ports, err = sockets.ListeningPorts(q.VIPs)
+	if err != nil {
 		return out, err
 	}
 	flows, err := local.Translations(addrs)
