@@ -110,6 +110,7 @@ func TestReconcileConnections(t *testing.T) {
 		"a half-closed socket":               {agent: &knowledge{state: "closed", idle: long}, want: "FIN_WAIT FIN_WAIT"},
 		"a socket beyond the timeout":        {agent: &knowledge{state: "open", idle: time.Hour}, want: " "},
 		"an entry without a socket":          {own: established, agent: nothing, want: "NONE NONE"},
+		"a handshake without a socket":       {own: knowledge{state: "SYN_RECV", idle: long}, agent: nothing, want: "NONE NONE"},
 		"an entry newer than the list":       {own: knowledge{state: "ESTABLISHED"}, agent: nothing, want: "ESTABLISHED* ESTABLISHED*"},
 		"an entry that the client closed":    {own: established, agent: &knowledge{state: "closed", idle: long}, want: "FIN_WAIT FIN_WAIT"},
 		"an entry that the agent cannot see": {own: established, agent: nothing, unseen: true, want: "ESTABLISHED* ESTABLISHED*"},

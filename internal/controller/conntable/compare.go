@@ -74,6 +74,16 @@ func (c *comparison) established(yield func(Entry) bool) {
 	}
 }
 
+// counted yields the TCP connections that the kernel may count as active: the established ones, and its own handshakes.
+func (c *comparison) counted(yield func(Entry) bool) {
+	for k := range c.have {
+		if e, _ := c.get(k); e.tcp() && e.State == opening && !yield(e) {
+			return
+		}
+	}
+	c.established(yield)
+}
+
 func (c *comparison) setState(e Entry, state string) {
 	e.State = state
 	c.changed[e.key()] = e
@@ -150,7 +160,7 @@ func (c *comparison) endMissingAtServers(lists []ServerList) {
 			}
 		}
 	}
-	for e := range c.established {
+	for e := range c.counted {
 		l := listOf[e.Destination.Addr()]
 		if l == nil || !e.Last.Before(l.Asked) || !l.Sees(e.Virtual) || !c.keepsAddress(&e) {
 			continue
@@ -161,7 +171,11 @@ func (c *comparison) endMissingAtServers(lists []ServerList) {
 		case half:
 			e.Last = l.Asked
 			c.setState(e, halfClosed)
-		case !found && !translated:
+		case found || translated:
+		case e.State == opening: // it must not stay longer than a handshake, or a flood would fill the table
+			e.Last = l.Asked.Add(fixedTimeouts[opening] - c.timeouts.TCP)
+			c.setState(e, ended)
+		default:
 			c.setState(e, ended)
 		}
 	}
