@@ -48,6 +48,9 @@ type Options struct {
 	Announce func(...netip.Addr)
 	DryRun   DryRun
 	InUse    InUse // nil: do not check
+	// Offline keeps the director from sending ARP and echo requests to real servers; only their checks then show that it reaches them.
+	// It is for tests outside a network namespace.
+	Offline bool
 	// Replaced is called with each specification that is passed to the controller, including the members of its pools; may be nil.
 	Replaced func(*spec.Spec)
 	// Waiting is called with the reason why this director cannot join the cluster yet, and with nil once it can; may be nil.
@@ -188,7 +191,8 @@ func New(o Options) (*Director, error) {
 	d.vips.watcher = arp.NewWatcher(o.Log.With("component", "watch"), d.vips.conflict)
 	d.floating = floating.New(floating.Options{Log: o.Log.With("component", "watch"), Served: d.served, Leased: d.leased,
 		Holder: d.peers.otherHolder, Event: d.events.of("role")})
-	d.reach = &reach{peers: d.peers, spec: d.writtenSpec, checks: o.Health, eligibility: d.Eligibility, changed: announce}
+	d.reach = &reach{peers: d.peers, spec: d.writtenSpec, checks: o.Health, eligibility: d.Eligibility, changed: announce,
+		offline: o.Offline || d.simulated}
 	d.sharing = &sharing{log: o.Log, peers: d.peers, health: o.Health, spec: d.spec, roles: d.Roles, changed: make(chan struct{}, 1)}
 	d.connections = &connections{o: c, log: o.Log, events: d.events, peers: d.peers, election: d.Election, start: time.Now()}
 	d.heartbeats = newHeartbeats(o.Health)

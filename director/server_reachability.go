@@ -43,6 +43,7 @@ type reach struct {
 	checks      *health.Engine    // nil: none
 	eligibility *Eligibility
 	changed     func() // called when the result has changed
+	offline     bool   // see [Options].Offline
 
 	mu   sync.Mutex // guards what follows
 	last gossip.Reach
@@ -75,7 +76,7 @@ func (r *reach) run(ctx context.Context) {
 			}
 			checked = contacts(s, func(k ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck] { return r.checks.LastChecksOf(k, listed) })
 		}
-		now := gossip.Reach{Asked: len(list), Reached: countReached(ctx, list, checked)}
+		now := gossip.Reach{Asked: len(list), Reached: r.countReached(ctx, list, checked)}
 		if ctx.Err() != nil {
 			return
 		}
@@ -196,7 +197,7 @@ func contacts(s *spec.Spec, last func(ipvs.Key) iter.Seq2[ipvs.DestKey, health.L
 
 // countReached returns the number of servers that have just replied to a check, or else respond to ARP or an echo request. It opens no
 // connections, because some servers count them as failed logins.
-func countReached(ctx context.Context, list []netip.AddrPort, checked map[netip.Addr]contact) int {
+func (r *reach) countReached(ctx context.Context, list []netip.AddrPort, checked map[netip.Addr]contact) int {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	var unknown []netip.Addr
@@ -204,6 +205,9 @@ func countReached(ctx context.Context, list []netip.AddrPort, checked map[netip.
 		if last := checked[a.Addr()]; !last.replied || time.Since(last.when) >= reachInterval {
 			unknown = append(unknown, a.Addr())
 		}
+	}
+	if r.offline {
+		return len(list) - len(unknown)
 	}
 	var n atomic.Int64
 	var wg sync.WaitGroup

@@ -47,11 +47,11 @@ func TestChecksShowReachability(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // nothing can be sent
 	list := []netip.AddrPort{netip.AddrPortFrom(server.Addr, 80)}
-	if n := countReached(ended, list, contacts(s, last)); n != 1 {
+	if n := new(reach).countReached(ended, list, contacts(s, last)); n != 1 {
 		t.Errorf("%d servers responded, want 1", n)
 	}
 	s.Services[0].Checks[0] = spec.Check{Kind: spec.CheckUDP, ReplyOptional: true}
-	if n := countReached(ended, list, contacts(s, last)); n != 0 {
+	if n := new(reach).countReached(ended, list, contacts(s, last)); n != 0 {
 		t.Errorf("silence counts as %d responses", n)
 	}
 }

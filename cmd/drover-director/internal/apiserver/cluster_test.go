@@ -57,7 +57,7 @@ func joinedWith(t *testing.T, dir, text string, log *slog.Logger, reg *prometheu
 		t.Fatal(err)
 	}
 	o := director.Options{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Health: checks, Announce: announcer.AnnounceNow, Event: s.events.Director, Log: log,
-		Registry: reg, Controller: controller.Options{Kernel: kerneltest.New("lo", "eth0")}}
+		Registry: reg, Offline: true, Controller: controller.Options{Kernel: kerneltest.New("lo", "eth0")}}
 	if checked {
 		o.Controller.Health, o.Controller.Log, o.Controller.Registry = checks, log, reg
 		o.Announce = func(...netip.Addr) {}
