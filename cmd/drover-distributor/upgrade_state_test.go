@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
@@ -56,4 +58,15 @@ routes: [{pool: db}]`, x.tcp.Port(), x.echo))
 	if got := x.status().Pools[0].Servers[0].State; got != "failed" {
 		t.Errorf("the server is %s, want failed", got)
 	}
+}
+
+func TestReloadWaitsForTheResultOfAnUpgrade(t *testing.T) {
+	x := install(t)
+	p := x.start().Ready()
+	x.link("/bin/false")
+	p.Signal(syscall.SIGUSR2)
+	p.Signal(syscall.SIGHUP)
+	polltest.Until(t, "the file is reloaded although the upgrade has failed", func() bool {
+		return strings.Contains(p.Log(), "upgrade failed") && strings.Contains(p.Log(), "file read")
+	})
 }

@@ -69,7 +69,9 @@ type site struct {
 
 	// lasting runs until the last connection has ended. exclusive has what a successor needs for itself, such as sockets, and ends when the
 	// process starts to stop.
-	lasting, exclusive        *group
+	lasting, exclusive *group
+	deferredReload     string // the reason for a reload that waits for the result of an upgrade
+
 	tasks                     chan func()   // see [site.do]
 	renamed, learned, checked chan struct{} // signal changes of names, of the cluster, and of health checks
 }
@@ -157,7 +159,7 @@ func (s *site) awaitCluster(ctx context.Context, changed <-chan struct{}) {
 
 // newer returns a newer valid configuration from the cluster and the message that contained it, or nil if there is none.
 func (s *site) newer(ctx context.Context) (*config.File, *api.Distribution) {
-	if !s.own.Replicated {
+	if !s.own.Replicated || s.upgrading.Load() { // see reload
 		return nil, nil
 	}
 	d, err := s.member.fetch(ctx, s.distribution.Load().Version)
@@ -273,6 +275,10 @@ func (s *site) logListeners() {
 
 // reload reads the configuration file again. If it is invalid, the previous configuration stays in effect.
 func (s *site) reload(why string) {
+	if s.upgrading.Load() { // the new process would not inherit a listener that is opened now
+		s.deferredReload = why
+		return
+	}
 	old, signature := s.own, app.SignatureOf(s.Config)
 	f, err := configcheck.LoadFile(s.Config)
 	if err == nil {

@@ -82,6 +82,7 @@ func (s *site) upgrade() (*api.Upgraded, error) {
 		s.upgrading.Store(false)
 		s.Log.Error("upgrade failed; this process continues to serve", "error", err)
 		s.events.add(api.Event{Kind: "upgrade", Level: "error", Text: "upgrade failed: " + err.Error()})
+		_ = s.do(s.exclusive.ctx, s.resumeReload) // fails only while stopping
 		return nil, gossip.Refuse(http.StatusInternalServerError, "%v", err)
 	}
 	s.replaced.Store(true)
@@ -89,6 +90,14 @@ func (s *site) upgrade() (*api.Upgraded, error) {
 	s.Log.Info("a new process has taken over; this one ends with its last connection", "pid", next.PID, "version", next.Version)
 	s.lasting.start(func(ctx context.Context) { s.retire(ctx, next) })
 	return &api.Upgraded{PID: next.PID, Version: next.Version}, nil
+}
+
+// resumeReload performs a reload that has waited for a failed upgrade.
+func (s *site) resumeReload() {
+	if why := s.deferredReload; why != "" {
+		s.deferredReload = ""
+		s.reload(why)
+	}
 }
 
 func (s *site) startSuccessor() (next *upgrade.Successor, err error) {
