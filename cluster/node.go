@@ -333,8 +333,8 @@ func (n *Node) join(ctx context.Context, ml *memberlist.Memberlist, wg *sync.Wai
 	}
 }
 
-// Join makes one attempt in the background to exchange the state with the node at an address, unless a member of that name is known. It does
-// not block, and does nothing if several attempts are waiting: each exchange brings all members.
+// Join makes one attempt in the background to exchange the state with the node at an address, unless a member of that name is known. It
+// does not block, and does nothing if several attempts are waiting: each exchange brings all members.
 func (n *Node) Join(name string, at netip.AddrPort) {
 	if _, known := n.Member(name); known || !at.IsValid() {
 		return

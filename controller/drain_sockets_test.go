@@ -142,7 +142,8 @@ func TestHandoverToFetchingDirector(t *testing.T) {
 	})
 }
 
-// Long after its takeover, a director starts the backup daemon for corrections, and reports those that do not arrive. This kernel drops them.
+// Long after its takeover, a director starts the backup daemon for corrections, and reports those that do not arrive. This kernel drops
+// them.
 func TestLostCorrections(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
 		w.start(drained(""), synced)

@@ -225,8 +225,8 @@ func (t *table) countDraining(s *spec.Service, r *spec.RealServer, active bool, 
 	return c, confirmed && !t.opts.Witnesses.Recovering()
 }
 
-// recordSockets passes the lists of real servers to the drains. corrected is set if the kernel's table has been reconciled with them, changed
-// if that has changed its counts. Any goroutine may call it.
+// recordSockets passes the lists of real servers to the drains. corrected is set if the kernel's table has been reconciled with them,
+// changed if that has changed its counts. Any goroutine may call it.
 func (t *table) recordSockets(lists []conntable.ServerList, timeouts ipvs.Timeouts, corrected, changed bool) {
 	if t.drains.census.Record(lists, timeouts, corrected) || changed {
 		t.drains.timer.Reset(0)

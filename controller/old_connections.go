@@ -93,7 +93,8 @@ func (p *oldPath) observe(list []ipvs.Connection, s *spec.Service, own bool, now
 		p.expiry[k] = now.Add(c.Expires)
 		// A failover extends the handshakes of failed probes, in case they are idle connections. Agents would have reported those.
 		failedProbe := c.State == "SYN_RECV" && s.Pool != ""
-		if isOpen(c) && !failedProbe || known && p.expiry[k].Sub(last) > oldPathInterval { // a packet restarts the timer; the list has whole seconds
+		// A packet restarts the timer; the list has whole seconds.
+		if isOpen(c) && !failedProbe || known && p.expiry[k].Sub(last) > oldPathInterval {
 			p.open++
 		}
 	}

@@ -83,7 +83,8 @@ func (r *reconciled) evidence(client uint16, asked time.Time) (ev conntable.Evid
 	}
 	if k := r.agent; k != nil {
 		e := r.entry(client, k)
-		l := conntable.ServerList{Addresses: []netip.Addr{e.Destination.Addr()}, Asked: asked, Sees: func(netip.AddrPort) bool { return !r.unseen }}
+		l := conntable.ServerList{Addresses: []netip.Addr{e.Destination.Addr()}, Asked: asked,
+			Sees: func(netip.AddrPort) bool { return !r.unseen }}
 		if r.translated {
 			l.Translated = []conntable.Socket{{Client: e.Client, Local: e.Destination, Idle: k.idle}}
 		} else if k.state != "" {
@@ -127,11 +128,12 @@ func TestReconcileConnections(t *testing.T) {
 		"a template of a director":        {port: 82, template: true, director: &knowledge{state: "ASSURED"}, want: "ASSURED ASSURED"},
 		"the agent overrules a director":  {director: &established, held: true, agent: nothing, want: "NONE NONE"},
 		"closed at the director":          {own: established, director: &closed, want: "NONE NONE"},
-		"closed there before a reuse":     {own: knowledge{"ESTABLISHED", 5 * time.Second, false}, director: &closed, want: "ESTABLISHED* ESTABLISHED*"},
-		"closed here":                     {own: closed, director: &established, want: "FIN_WAIT FIN_WAIT"},
-		"closed here before a reuse":      {own: closed, director: &established, held: true, want: "ESTABLISHED* ESTABLISHED*"},
-		"missing at the last holder":      {own: established, director: nothing, held: true, want: "NONE NONE"},
-		"missing at a standby":            {own: established, director: nothing, want: "ESTABLISHED* ESTABLISHED*"},
+		"closed there before a reuse": {own: knowledge{state: "ESTABLISHED", idle: 5 * time.Second}, director: &closed,
+			want: "ESTABLISHED* ESTABLISHED*"},
+		"closed here":                {own: closed, director: &established, want: "FIN_WAIT FIN_WAIT"},
+		"closed here before a reuse": {own: closed, director: &established, held: true, want: "ESTABLISHED* ESTABLISHED*"},
+		"missing at the last holder": {own: established, director: nothing, held: true, want: "NONE NONE"},
+		"missing at a standby":       {own: established, director: nothing, want: "ESTABLISHED* ESTABLISHED*"},
 	}
 	runtime.LockOSThread() // never unlocked, so that the thread ends with the test
 	h := &host{t: t}

@@ -7,8 +7,8 @@
 //   - After a change of role both daemons run for a while, and the resets are suppressed that the host's own TCP would send for
 //     connections that IPVS does not know yet ([Handover.Overlap]).
 //   - In a graceful handover, the director that gives up a group forwards packets that still arrive ([Handover.Relay]).
-//   - The new director corrects its table with the lists of the real servers and the table of the last one ([Handover.Table]). If it is of a
-//     version that does not, the last director sends it the newest connections ([Handover.HandOff]).
+//   - The new director corrects its table with the lists of the real servers and the table of the last one ([Handover.Table]). If it is of
+//     a version that does not, the last director sends it the newest connections ([Handover.HandOff]).
 //   - A director that starts later receives all connections ([Handover.Introduce]).
 //
 // Its owner calls one method at a time, except while a method waits in [Loop].Await.

@@ -27,8 +27,8 @@ func (h *Handover) Table() *conntable.Table {
 		Holds: func(vip netip.Addr) bool { return held[vip] }}
 }
 
-// router returns a function that finds the service and real server of a connection. The receiving kernel needs the mark of a service to find
-// the server, without which it drops the packets of a tunnel.
+// router returns a function that finds the service and real server of a connection. The receiving kernel needs the mark of a service to
+// find the server, without which it drops the packets of a tunnel.
 func (f *Facts) router() func(*conntable.Entry) (conntable.Route, bool) {
 	var several, marked []*plan.Service // services by the director's marks, and by the user's own
 	for i := range f.Table.Services {

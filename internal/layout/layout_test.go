@@ -45,7 +45,8 @@ var rules = []struct {
 	{"internal/importer/importtest", []string{"internal/importer", "internal/filetest", "distributor/config", "distributor/route"},
 		"matches requests in the result of an import"},
 	{"controller/owned", []string{"ipvs", "sysctl"}, "a leaf: what is a director's own, on disk"},
-	{"controller", []string{"controller", "conf", "ipvs", "sysctl", "internal/program", "internal/plaintext", "internal/dump", "internal/risefall", "internal/exhausted", "internal/controller"}, "declares interfaces for what it needs from its siblings"},
+	{"controller", []string{"controller", "conf", "ipvs", "sysctl", "internal/program", "internal/plaintext", "internal/dump",
+		"internal/risefall", "internal/exhausted", "internal/controller"}, "declares interfaces for what it needs from its siblings"},
 	{"internal/controller/conntable", []string{"controller/kernel", "controller/owned", "controller/spec", "ipvs"},
 		"compares the kernel's connections with lists, wherever they come from"},
 	{"notify/sink", []string{"conf"}, "a leaf: the recipients in a configuration file"},
@@ -73,7 +74,8 @@ var rules = []struct {
 	{"examples", []string{"lab"}, "runs the labs"},
 	{"director", []string{"arp", "cluster", "controller", "ipvs", "notify", "speaker",
 		"internal/gossip", "internal/plaintext", "internal/program", "internal/risefall",
-		"internal/speckeys", "internal/controller/conntable", "director/internal", "internal/tcpsockets"}, "joins the election and the replicated specification with the reconcile loop"},
+		"internal/speckeys", "internal/controller/conntable", "director/internal", "internal/tcpsockets"},
+		"joins the election and the replicated specification with the reconcile loop"},
 	{"cmd", []string{""}, "joins everything"},
 }
 

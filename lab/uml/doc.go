@@ -3,8 +3,8 @@
 //
 // The host side ([Run]) boots the kernel from Debian's package user-mode-linux. The guest side ([Init]) is the same program as PID 1: it
 // mounts a writable layer in memory over the host's read-only files and the usual file systems, handles the kernel's module requests, runs
-// the command, reaps orphans and powers off. It also provides a clock that needs no system calls. On the host, only the shared directory and
-// a temporary control directory, DIR, are written.
+// the command, reaps orphans and powers off. It also provides a clock that needs no system calls. On the host, only the shared directory
+// and a temporary control directory, DIR, are written.
 //
 //	host                              guest
 //	Run: writes DIR/job.json     -->  Init: reads it, starts the command

@@ -96,6 +96,11 @@ func setUp(control string, j *job) error {
 	if err := unix.Chdir("/"); err != nil {
 		return err
 	}
+	return setUpSystem(j)
+}
+
+// setUpSystem provides what a booted system has, inside the new root.
+func setUpSystem(j *job) error {
 	for _, m := range mounts {
 		if err := os.MkdirAll(m.target, 0o755); err != nil {
 			return err

@@ -1,4 +1,5 @@
-// Command ifassign reports assignments in the initialiser of an if statement, where they are easy to miss. Declarations with := are allowed.
+// Command ifassign reports assignments in the initialiser of an if statement, where they are easy to miss. Declarations with := are
+// allowed.
 //
 // Usage:
 //
