@@ -43,15 +43,15 @@ func (w *worker) readmitClients(moved bool) {
 	})
 }
 
-// findListener selects the listener that would accept the connection now, if there is one.
+// findListener selects the listener that would accept the connection now, if there is one. A socket on "::" also accepts IPv4 clients.
 func (c *client) findListener() {
-	local, wildcard := c.local(), netip.IPv6Unspecified()
+	local := c.local()
+	at := func(a netip.Addr) *listener { return c.w.listeners[netip.AddrPortFrom(a, local.Port())] }
+	ln := at(local.Addr())
 	if local.Addr().Is4() {
-		wildcard = netip.IPv4Unspecified()
+		ln = cmp.Or(ln, at(netip.IPv4Unspecified()))
 	}
-	if ln := cmp.Or(c.w.listeners[local], c.w.listeners[netip.AddrPortFrom(wildcard, local.Port())]); ln != nil {
-		c.listener = ln
-	}
+	c.listener = cmp.Or(ln, at(netip.IPv6Unspecified()), c.listener)
 }
 
 // admissible reports whether a new connection of the client would be accepted, and be treated as this one. It updates c.certificate.
