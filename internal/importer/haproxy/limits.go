@@ -79,6 +79,9 @@ func (r *rule) limit(c condition, s state) (_ step, others condition, ok bool) {
 		if s.limits.RateLimit != nil {
 			return site.Close(r.st, errors.New("a route has one rate limit"))
 		}
+		if added, original := s.field(field); field != "" && (added != nil || !original) {
+			return site.Close(r.st, errors.New("a rate limit counts by the field that the client has sent, but an earlier rule changes it"))
+		}
 		s.limits.RateLimit = &site.RateLimit{Rate: perUnit(allowed(m), period), Burst: allowed(m), By: r.st}
 		if field != "" {
 			s.limits.RateLimit.Key, s.limits.RateLimit.Name = "header", field

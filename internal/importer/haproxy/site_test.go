@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/passwords"
 	"github.com/drover-lb/drover/internal/golden"
+	"github.com/drover-lb/drover/internal/importer/importtest"
 )
 
 var bcryptHash = regexp.MustCompile(`\$2a\$10\$[./A-Za-z0-9]{53}`)
@@ -105,6 +106,26 @@ func TestLimits(t *testing.T) {
 		if _, text := imported(t, "listen www\n mode http\n bind :80\n "+rules+"\n server s 10.0.0.1:80\n"); !strings.Contains(text, want) {
 			t.Errorf("%s\nwant %s in\n%s", rules, want, text)
 		}
+	}
+}
+
+// A distributor counts by the field that the client has sent. If a rule replaces that, clients could choose their key.
+func TestLimitByChangedField(t *testing.T) {
+	for _, tc := range []struct{ name, rule, want string }{
+		{"set", "set-header X-Key %[req.fhdr(User-Agent)]_%[src]", "501"},
+		{"set in another case", "set-header x-key %[src]", "501"},
+		{"added", "add-header X-Key %[src]", "501"},
+		{"removed", "del-header X-Key", "501"},
+		{"another field", "set-header X-Other %[src]", "www /"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			r := importtest.Import(t, Read, "listen www\n mode http\n bind :80\n stick-table type string size 1m store http_req_rate(1m)\n"+
+				" http-request "+tc.rule+"\n http-request track-sc0 req.hdr(X-Key)\n http-request deny if { sc_http_req_rate(0) gt 60 }\n"+
+				" server s 10.0.0.1:80\n")
+			if got := r.Outcome(importtest.Request{Target: "/"}); got != tc.want {
+				t.Errorf("got %s, want %s:\n%s", got, tc.want, r.Text)
+			}
+		})
 	}
 }
 
