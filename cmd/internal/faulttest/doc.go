@@ -27,6 +27,9 @@
 //
 // A director cannot see the end of a connection that broke in these cases, so it may still count it.
 //
+// While faults are injected, clients give up a handshake instead of retransmitting its SYN. If the server has weight 0 by then, IPVS
+// schedules the SYN again and expires the first entry asynchronously, which can reset the new connection or leave two entries for it.
+//
 // # Running
 //
 // "make soak-faults" runs fresh seeds in both modes, and "make soak-upgrade" a rolling upgrade from an earlier commit. A seed determines

@@ -35,6 +35,8 @@ const (
 	busyInterval = 250 * time.Millisecond
 	// closeInterval spreads the ends of closing connections over the duration of a handover.
 	closeInterval = 20 * time.Millisecond
+	// connectTimeout ends the attempts during faults before their SYN is retransmitted, after a second; see the package comment.
+	connectTimeout = 700 * time.Millisecond
 	// firstPort is below the ephemeral ports. Each connection gets the next port, which identifies it on all hosts.
 	firstPort = 2000
 )
@@ -179,6 +181,9 @@ func (t *traffic) open(s *service, b behaviour) *connection {
 		return k
 	}
 	t.running.Go(func() { t.end(k, t.converse(k)) })
+	if b == short {
+		time.AfterFunc(connectTimeout, func() { t.end(k, errConnectTimeout) })
+	}
 	return k
 }
 
@@ -217,7 +222,7 @@ func (t *traffic) converse(k *connection) error {
 // end records the first result of a connection, and closes its sockets.
 func (t *traffic) end(k *connection, err error) {
 	t.mu.Lock()
-	if k.ended != 0 {
+	if k.ended != 0 || errors.Is(err, errConnectTimeout) && k.server != nil {
 		t.mu.Unlock()
 		return
 	}
@@ -251,6 +256,9 @@ func reset(conn *net.TCPConn) {
 		_ = conn.Close()
 	}
 }
+
+// errConnectTimeout ends a connection only if no server has accepted it.
+var errConnectTimeout = errors.New("timed out connecting")
 
 // errAbandoned is the result of a connection that the test has given up.
 var errAbandoned = errors.New("abandoned")
