@@ -72,7 +72,8 @@ func TestInvalidUsers(t *testing.T) {
 		token + " ci":                        "the role must be",
 		"admin ci sha256 " + token:           "64 hexadecimal digits",
 		"admin ci" + hashOf(""):              "hash of a token",
-		"viewer eve secret":                  `the token of "eve" is too short`,
+		"viewer eve secret":                  "the token is too short",
+		"admin " + token + " ci":             "the token is too short",
 		"operator Carol Smith":               "quote a name with spaces",
 		"viewer eve " + token + " and more":  "must be one line",
 		"viewer first":                       `"first" is a duplicate of line 1`,
@@ -94,6 +95,20 @@ func TestInvalidUsers(t *testing.T) {
 		if !strings.HasPrefix(text, "users:2: ") || !strings.Contains(text, want) || strings.Contains(text, "secret") {
 			t.Errorf("%s: got %s, want %q", line, text, want)
 		}
+	}
+}
+
+// Viewers see the names of users, so a token in the place of the name must not become one.
+func TestTokenAsName(t *testing.T) {
+	token, _, _ := NewToken("admin", "ci", time.Time{})
+	for name, rest := range map[string]string{"omitted name": "", "with an expiry": " expires 2020-01-01", "swapped": " the-deploy-pipeline"} {
+		list, invalid := ParseUsers("users", "admin "+token+rest, false)
+		if len(list) != 0 || len(invalid) != 1 || strings.Contains(invalid[0].Detail(), token) {
+			t.Errorf("%s: got %v, %v", name, list, invalid)
+		}
+	}
+	if _, _, err := NewToken("admin", token, time.Time{}); err == nil {
+		t.Error("NewToken accepted a token as the name")
 	}
 }
 

@@ -170,6 +170,12 @@ func quoteName(name string) string {
 var errLineForm = errors.New(`must be one line that drover token has printed, or ROLE NAME for a client certificate; ` +
 	`quote a name with spaces, as in "Carol Smith"`)
 
+var (
+	// generatedToken matches the tokens of [NewToken].
+	generatedToken = regexp.MustCompile(tokenPrefix + `[A-Z2-7]{26}`)
+	errTokenAsName = errors.New("the name must not be a token: use the line that drover token has printed")
+)
+
 func parseAccount(words []string, certificates bool) (a Account, err error) {
 	if len(words) < 2 {
 		return a, errLineForm
@@ -178,6 +184,9 @@ func parseAccount(words []string, certificates bool) (a Account, err error) {
 		return a, err
 	}
 	a.Name, words = words[1], words[2:]
+	if generatedToken.MatchString(a.Name) { // names appear in the verdict and the log
+		return a, errTokenAsName
+	}
 	if n := len(words); n >= 2 && words[n-2] == expiresWord {
 		a.Expires, err = ParseExpiry(words[n-1])
 		if err != nil {
@@ -191,8 +200,9 @@ func parseAccount(words []string, certificates bool) (a Account, err error) {
 		sum := sha256.Sum256([]byte(words[0]))
 		a.hash = sum[:]
 		if len(words[0]) < minToken {
-			return a, fmt.Errorf(`the token of %q is too short: must be at least %d characters; drover token creates one; `+
-				`quote a name with spaces, as in "Carol Smith"`, a.Name, minToken)
+			// The error omits the name, which is the token if the two are swapped.
+			return a, fmt.Errorf(`the token is too short: must be at least %d characters; drover token creates one; `+
+				`quote a name with spaces, as in "Carol Smith"`, minToken)
 		}
 		if certificates && looksLikeSurname(words[0]) {
 			return a, &surnameError{account: a, surname: words[0]}
@@ -242,6 +252,9 @@ func NewToken(grant, name string, expires time.Time) (token, line string, err er
 	}
 	if !isWord(strings.ReplaceAll(name, " ", "")) || strings.Contains(name, ":") { // a colon ends the name in basic authentication
 		return "", "", fmt.Errorf("the name %q must consist of printable characters other than a colon", name)
+	}
+	if generatedToken.MatchString(name) {
+		return "", "", errors.New("the name must not be a token")
 	}
 	token = tokenPrefix + rand.Text()
 	sum := sha256.Sum256([]byte(token))
