@@ -1,10 +1,8 @@
 package conf
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -49,9 +47,6 @@ func (v *secretValues) hide(pos Pos, args []any) []any {
 				args[i] = secrets.HideEcho(x, secret)
 			}
 		case error:
-			if e, ok := errors.AsType[*syntax.Error](x); ok { // it quotes a part of the expression
-				x = errors.New(e.Code.String())
-			}
 			quoted := strings.Trim(fmt.Sprintf("%q", secret), `"`)
 			args[i] = secrets.HideInError(x, secret, quoted)
 		}

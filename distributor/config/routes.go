@@ -2,11 +2,13 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"net/netip"
 	"net/url"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -209,8 +211,10 @@ func expression(r *conf.Reader, v conf.Value) *regexp.Regexp {
 		return nil
 	}
 	e, err := regexp.Compile("(?s)" + v.Text)
-	if err != nil {
-		r.Errorf(v.Pos, "regexp", "%q is not a regular expression: %s", v.Text, strings.TrimPrefix(err.Error(), "error parsing regexp: "))
+	if invalid, ok := errors.AsType[*syntax.Error](err); ok { // the part is an argument of its own, so that Errorf can hide it
+		r.Errorf(v.Pos, "regexp", "%q is not a regular expression: %s: `%s`", v.Text, invalid.Code, invalid.Expr)
+	} else if err != nil {
+		r.Errorf(v.Pos, "regexp", "%q is not a regular expression: %v", v.Text, err)
 	}
 	return e
 }

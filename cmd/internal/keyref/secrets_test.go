@@ -108,7 +108,7 @@ func TestErrorsHaveNoSecrets(t *testing.T) {
 		secrets.Value: {""}, secrets.Arguments: {""}, secrets.Field: {"X-Key: ", "Host: ", "X-Key ", "a b: "},
 		secrets.Query: {"/a?key=", "a?key=", "http://a.example/?key=", "http://ann:"}, secrets.URL: {"http://a.example/", "ftp://a.example/", ""},
 	}
-	values := []string{"%s", "%s\x01@a", "(%s@a", "%s \\q%%zz@a", "{%s}@a", "%s{a}$9@a", "%s\n%[1]s@a",
+	values := []string{"%s", "%s\x01@a", "(%s@a", "%s \\q%%zz@a", "{%s}@a", "%s{a}$9@a", "a[%s@a", "%s\n%[1]s@a",
 		"%s" + strings.Repeat("a", 5000) + "@a"}
 	tried := make(map[*description]bool)
 	for _, f := range Files() {
