@@ -84,7 +84,7 @@ func evaluate(h *spec.HTTPCheck, resp *http.Response) (weight int, reply string,
 		return health.AsConfigured, "", err
 	case weight == 0: // the server is idle, whatever the status
 	case !expected(h, resp.StatusCode):
-		return weight, "", fmt.Errorf("status %d, expected %s", resp.StatusCode, h.Status)
+		return weight, "", unexpectedResponseError{fmt.Errorf("status %d, expected %s", resp.StatusCode, h.Status)}
 	case h.Body != "":
 		err = matchBody(h.Body, resp)
 	}
@@ -115,7 +115,8 @@ func matchBody(expr string, resp *http.Response) error {
 		return err
 	}
 	if !re.Match(body) {
-		return fmt.Errorf("status %d, but the first %d bytes of the body do not match %q", resp.StatusCode, len(body), expr)
+		return unexpectedResponseError{
+			fmt.Errorf("status %d, but the first %d bytes of the body do not match %q", resp.StatusCode, len(body), expr)}
 	}
 	return nil
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/drover-lb/drover/controller/health/dnat"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/plaintext"
-	"github.com/drover-lb/drover/internal/secrets"
 )
 
 // Prober runs probes. The zero value is ready to use.
@@ -91,7 +90,7 @@ func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weigh
 // result returns the result of a probe that ended with err. tunnelErr is the result of [wire.watchTunnel].
 func (w *wire) result(ctx context.Context, err, tunnelErr error) error {
 	c := &w.target.Check
-	err = secrets.HideInError(err, secretsOf(c)...)
+	err = hideSecrets(err, c)
 	dropped := "" // the interface on which this host has dropped a reply
 	if w.ear != nil && late(ctx, err) {
 		dropped = w.ear.received()

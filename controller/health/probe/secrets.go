@@ -1,11 +1,24 @@
 package probe
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/secrets"
 )
+
+// unexpectedResponseError is a failure whose text has nothing from the server except for numbers.
+type unexpectedResponseError struct{ error }
+
+// hideSecrets hides the secrets of a check in the reason of its failure. It keeps a reason that cannot have any, in which a word such as
+// "status" would match the query by chance.
+func hideSecrets(err error, c *spec.Check) error {
+	if errors.As(err, new(unexpectedResponseError)) {
+		return err
+	}
+	return secrets.HideInError(err, secretsOf(c)...)
+}
 
 // secretsOf returns the secrets that an HTTP check sends. A server may repeat them in a response that becomes the reason of a failure.
 func secretsOf(c *spec.Check) (out []string) {
