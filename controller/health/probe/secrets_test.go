@@ -23,3 +23,11 @@ func TestSecretsInReasons(t *testing.T) {
 		}
 	}
 }
+
+func TestSecretInDatagram(t *testing.T) {
+	echo := udpServer(t, func(b []byte) [][]byte { return [][]byte{b} })
+	got := ask(t, `{type: udp, steps: [{send: 'key=sesame', expect: OK}]}`, echo)
+	if want := "received 'key=(hidden)', expected 'OK'"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/secrets"
 )
 
 // datagram sends a datagram, and passes received ones to match until it accepts one as the reply.
@@ -77,7 +79,7 @@ func (w *wire) compareBytes(reply []byte) error {
 	step := w.target.Check.Steps.List()[0]
 	match, err := step.Matcher()
 	if err == nil && match(reply) < 0 {
-		return &mismatchError{received: reply, expect: step.Expect}
+		return &mismatchError{received: []byte(secrets.HideEcho(string(reply), step.Send)), expect: step.Expect}
 	}
 	return err
 }
