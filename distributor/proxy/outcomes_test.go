@@ -170,3 +170,23 @@ func TestSteadySlowReaderIsNotCutOff(t *testing.T) {
 		t.Error("the client was cut off")
 	}
 }
+
+// After an invalid body, the beginning of the next request is unknown, so what follows must not be served as one.
+func TestInvalidBodyEndsTheConnection(t *testing.T) {
+	t.Parallel()
+	arrived := make(chan struct{})
+	port := backend(t, func(_ http.ResponseWriter, r *http.Request) {
+		close(arrived)
+		_, _ = io.Copy(io.Discard, r.Body)
+	})
+	_, at := oneLoop(t, "", localPool("a", port, ""), "{pool: a}")
+	c := sendRaw(t, at, "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n")
+	<-arrived
+	if _, err := io.WriteString(c, "2;\nxx\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	res, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil || res.StatusCode != http.StatusBadRequest || !res.Close {
+		t.Errorf("got %+v, %v; want 400 and the end of the connection", res, err)
+	}
+}

@@ -73,6 +73,7 @@ func (x *exchange) refuseWith(fields []byte, status int, why stats.Reason, text 
 func (x *exchange) reply(own *ownResponse) {
 	w := x.client.w
 	x.record.status = int16(own.status)
+	x.trip.finishesUpload = false // the body may be invalid or too large, so no request must follow it
 	if x.grpc && own.status != http.StatusOK {
 		own.convertToGRPC()
 	}
