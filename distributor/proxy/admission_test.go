@@ -293,8 +293,11 @@ func TestPoliciesOfAReplicatedSpecification(t *testing.T) {
 		t.Fatal(err)
 	}
 	port := free(t)
-	shared, err := config.ParseShared(filepath.Join(filepath.Dir(users(t)), "distributor.yaml"), fmt.Appendf(nil, `{vips: [10.0.0.100], services: [],
-		listeners: [{address: 127.0.0.1, port: %s, basic_auth: htpasswd, max_connections_per_client: 10, max_body_size: 1k, error_pages: {401: htpasswd}}],
+	dir := filepath.Dir(users(t))
+	filetest.Replace(t, filepath.Join(dir, "401.html"), "Please log in.\n")
+	shared, err := config.ParseShared(filepath.Join(dir, "distributor.yaml"), fmt.Appendf(nil, `{vips: [10.0.0.100], services: [],
+		listeners: [{address: 127.0.0.1, port: %s, basic_auth: htpasswd, max_connections_per_client: 10, max_body_size: 1k,
+			error_pages: {401: 401.html}}],
 		pools: [{name: app, port: %[2]s, real_servers: [127.0.0.1]}, {name: auth, port: %[2]s, real_servers: [127.0.0.1]}],
 		routes: [{pool: app, rate_limit: 4/h, forward_auth: {pool: auth, uri: /}}]}`, port, backend(t, reflectFields)))
 	if err != nil {
