@@ -89,6 +89,13 @@ func TestDrainWithAgent(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			w.expect("after it", oneOut, "drained", "no connection left")
 		},
+		"outlasts its settle time": func(w *drainWorld, x *witnesses) {
+			x.recovering.Store(true)
+			w.counts(0, 3)
+			time.Sleep(time.Minute) // would never return if the drain's timer were always due
+			x.recovering.Store(false)
+			w.expect("with the last director's table", oneOut, "drained", "no active connection left, and 3 that clients have closed")
+		},
 		"waits for the last director": func(w *drainWorld, x *witnesses) {
 			x.recovering.Store(true)
 			w.expect("before the list", halfIn, "draining", "0 connections, no deadline")
@@ -184,6 +191,21 @@ func TestReturningServerIsAsked(t *testing.T) {
 		w.status() // returns after the pass
 		if x.asked.Load() != 1 {
 			t.Errorf("asked %d times", x.asked.Load())
+		}
+	})
+}
+
+// Connections to a server that is not in the table cannot be added yet, unlike those to a port without a service.
+func TestConnectionsOfMissingServer(t *testing.T) {
+	fake(t, func(w *world, _ *kerneltest.Kernel) {
+		w.start(drained(""), synced)
+		for port, want := range map[uint16]bool{80: true, 22: false} {
+			ev := socketList(true, 1)
+			ev.Servers[0].Addresses[0] = netip.MustParseAddr("10.0.0.13")
+			ev.Servers[0].Sockets[0].Local = netip.AddrPortFrom(webKey.Addr, port)
+			if result, err := w.c.ReconcileConnections(w.t.Context(), ev); err != nil || result.Waiting != want {
+				t.Errorf("port %d: %+v, %v", port, result, err)
+			}
 		}
 	})
 }

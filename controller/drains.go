@@ -182,7 +182,7 @@ func (t *table) stepDrains(now time.Time) {
 				if !v.Until.IsZero() {
 					wake(v.Until)
 				}
-				if !v.Settles.IsZero() {
+				if v.Settles.After(now) { // an unconfirmed drain outlasts it
 					wake(v.Settles)
 				}
 			}

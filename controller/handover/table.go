@@ -75,7 +75,7 @@ func routeTo(s *plan.Service, to netip.AddrPort) (r conntable.Route, ok bool) {
 		d = s.Find(ipvs.DestKey{Addr: to.Addr()}) // for all ports
 	}
 	if d == nil {
-		return r, false
+		return conntable.Route{NoServer: true}, false
 	}
 	return conntable.Route{FWMark: s.FWMark, Forward: d.Forward, Persistence: time.Duration(s.Timeout) * time.Second}, true
 }

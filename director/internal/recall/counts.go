@@ -15,7 +15,8 @@ const (
 	countsDiffer = 3
 	// countPause is the pause after a table was requested because of its count, as a multiple of the time that this has taken. The counts of
 	// a busy site always differ.
-	countPause = 100
+	countPause    = 100
+	maxCountPause = 30 * time.Second
 	// maxFailurePause limits that pause after a request has failed, because the director may have crashed.
 	maxFailurePause = time.Minute
 )
@@ -50,6 +51,6 @@ func (r *Recall) followCounts(ctx context.Context, t Table) {
 			continue
 		}
 		s.apply(ctx, false)
-		sleep(ctx, countPause*(time.Since(began)-pollInterval))
+		sleep(ctx, min(countPause*(time.Since(began)-pollInterval), maxCountPause))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/handover"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/speaker"
 )
@@ -86,20 +87,22 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 	defer cancel()
 	s := newSurvey(r, t)
 	var waiting []string // nodes without a response in the current round
+	var last conntable.Result
 	for len(r.moves) == 0 && sleep(ctx, pollInterval) {
 		elapsed := time.Since(movedAt)
 		round := roundAt(elapsed)
 		s.collect()
 		waiting = s.ask(ctx, append(r.agentNodes(nil), r.directorNodes(nil)...), movedAt.Add(round))
 		// The change of role has suppressed resets, but only for a while, and a change of routes has not.
-		hush := s.applied.IsZero() || elapsed > handover.OverlapFor-time.Second && len(s.silent(waiting)) > 0
+		hush := s.applied.IsZero() || elapsed > handover.OverlapFor-time.Second && (last.Waiting || len(s.silent(waiting)) > 0)
 		if s.fresh || hush && time.Since(s.applied) > time.Second {
-			s.apply(ctx, hush)
+			last = s.apply(ctx, hush)
 		}
 		if len(waiting) == 0 && round >= afterRelay {
 			r.setAnswered(movedAt)
 		}
-		if len(waiting) == 0 && round >= lastRound && s.changed.Before(movedAt.Add(round)) || elapsed > moveLimit {
+		settled := len(waiting) == 0 && !last.Waiting && s.changed.Before(movedAt.Add(round))
+		if settled && round >= lastRound || elapsed > moveLimit {
 			r.setAnswered(movedAt)
 			break
 		}

@@ -50,6 +50,7 @@ type director struct {
 	entries  []conntable.Entry
 	evidence []conntable.Evidence
 	added    int // by the next reconciliation
+	waiting  bool
 	events   []string
 	hushes   int // calls of SuppressResets
 }
@@ -59,7 +60,7 @@ func (d *director) ReconcileConnections(ctx context.Context, ev *conntable.Evide
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.evidence = append(d.evidence, *ev)
-	r.Added, d.added = d.added, 0
+	r.Added, r.Waiting, d.added = d.added, d.waiting, 0
 	return r, nil
 }
 
@@ -474,6 +475,23 @@ func TestTableBeyondMessageLimit(t *testing.T) {
 		b, err := d.Handler(d)(s.t.Context(), "d1", []byte("{}"))
 		if err != nil || len(b) > cluster.MaxMessage || !strings.Contains(string(b), client.String()) || strings.Contains(string(b), "held_ms") {
 			s.t.Errorf("%d bytes, %v", len(b), err)
+		}
+	})
+}
+
+// After a reboot, a server can enter the table long after its agent has reported. Its clients must not be reset meanwhile.
+func TestResetsWaitForServers(t *testing.T) {
+	simulate(t, func(s *site) {
+		d := s.director("d1")
+		d.waiting = true
+		s.agent("web1", "10.0.0.11", after(0))
+		time.Sleep(settles)
+		d.SetRole("default", true, 1)
+		time.Sleep(10 * time.Second)
+		d.take()
+		time.Sleep(2 * time.Second)
+		if list := d.take(); len(list) == 0 || !list[0].Incomplete {
+			s.t.Errorf("evidence after 10 s: %+v", list)
 		}
 	})
 }

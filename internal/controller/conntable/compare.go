@@ -207,9 +207,14 @@ func (c *comparison) newest(lists []ServerList) map[key]report {
 			if twice, ok := out[e.key()]; ok && twice.Last.After(e.Last) {
 				continue
 			}
-			if _, ok := c.Route(&e); ok && s.Balanced(server, c.timeouts) {
+			if !s.Balanced(server, c.timeouts) {
+				continue
+			}
+			r, ok := c.Route(&e)
+			if ok {
 				out[e.key()] = report{e, s, l}
 			}
+			c.waiting = c.waiting || r.NoServer
 		}
 	}
 	return out

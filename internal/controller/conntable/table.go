@@ -54,6 +54,7 @@ type Route struct {
 	FWMark      uint32 // of its service
 	Forward     ipvs.Forward
 	Persistence time.Duration // the timeout of the service's templates
+	NoServer    bool          // there is no route, because the service lacks the real server
 }
 
 // Table is the table of connections in the kernel of this director, for one reconciliation.
@@ -68,6 +69,7 @@ type Table struct {
 
 	timeouts ipvs.Timeouts
 	local    func(netip.Addr) bool // reports whether this host has an address
+	waiting  bool                  // see [Result].Waiting
 }
 
 // Result describes a reconciliation.
@@ -75,6 +77,8 @@ type Result struct {
 	Added   int  // open connections that were missing and are in the table now
 	Changed int  // entries whose state, real server or timeout was wrong
 	Blind   bool // the table is too large to be listed, so corrections were sent on suspicion, and no connection was ended
+	// Waiting is set if a real server has connections that cannot be added before it is in the table.
+	Waiting bool
 }
 
 // Correction is an entry for the kernel.
@@ -202,7 +206,7 @@ func (t *Table) Send(ctx context.Context, list []Correction) error {
 // backup daemon running for a second or two.
 func (t *Table) Reconcile(ctx context.Context, ev *Evidence, receive func() error) (Result, error) {
 	list, blind, err := t.Corrections(ctx, ev)
-	result := Result{Blind: blind}
+	result := Result{Blind: blind, Waiting: t.waiting}
 	for attempt := 0; err == nil && len(list) > 0; attempt++ {
 		if attempt == maxAttempts {
 			return result, fmt.Errorf("the kernel has not accepted %d connections; check that this host can receive its own datagrams to %s",
