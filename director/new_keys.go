@@ -1,17 +1,20 @@
 package director
 
 import (
+	"encoding/json"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/speckeys"
 )
 
-// rejectNewKeys rejects a change that introduces a key which another director does not support: that director could not take over.
+// rejectNewKeys rejects a change that introduces a key which another director or a live distributor does not support: that
+// director could not take over, and the distributor could not restart.
 func (s *Specification) rejectNewKeys(q *request, d *draft) error {
 	all := s.peers.All()
 	announced := make(map[string][]string)
@@ -20,7 +23,8 @@ func (s *Specification) rejectNewKeys(q *request, d *draft) error {
 	}
 	current := speckeys.All()
 	all = slices.DeleteFunc(all, func(name string) bool { return slices.Equal(announced[name], current) })
-	if len(all) == 0 {
+	distributors := s.peers.olderDistributors()
+	if len(all)+len(distributors) == 0 {
 		return nil
 	}
 	used := usedKeys(d.content)
@@ -38,6 +42,11 @@ func (s *Specification) rejectNewKeys(q *request, d *draft) error {
 				unseen = append(unseen, name)
 			}
 		}
+		for _, name := range slices.Sorted(maps.Keys(distributors)) {
+			if speckeys.NeedsDistributors(key) && !slices.Contains(distributors[name], key) {
+				older = append(older, name)
+			}
+		}
 		if len(older) > 0 {
 			return gossip.Refuse(http.StatusBadRequest, "the specification: line %d: %s is not supported by the version on %s: upgrade first",
 				used[key], key, strings.Join(older, ", "))
@@ -48,6 +57,25 @@ func (s *Specification) rejectNewKeys(q *request, d *draft) error {
 		}
 	}
 	return nil
+}
+
+// olderDistributors returns the keys that the live distributors of other versions support, by name.
+func (p *peers) olderDistributors() map[string][]string {
+	out := make(map[string][]string)
+	for _, r := range p.node.Records(gossip.DistributorRecord) {
+		if r.State == cluster.Alive {
+			out[r.Node] = nil
+		}
+	}
+	for _, r := range p.node.Records(gossip.KeysRecord) {
+		var keys []string
+		if _, alive := out[r.Node]; alive && json.Unmarshal(r.Value, &keys) == nil {
+			out[r.Node] = keys
+		}
+	}
+	current := speckeys.All()
+	maps.DeleteFunc(out, func(_ string, keys []string) bool { return slices.Equal(keys, current) })
+	return out
 }
 
 // usedKeys returns the new keys of a specification with their lines; none if it is invalid.

@@ -1,6 +1,7 @@
 package director
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,6 +39,20 @@ func TestNewKeysNeedAllDirectors(t *testing.T) {
 			if !strings.Contains(fmt.Sprint(err), tc.want) {
 				t.Errorf("d2 supports %d keys, %q: got %v, want %s", len(tc.keys), tc.content, err, tc.want)
 			}
+		}
+		// This node also announces itself as a distributor, first without keys like an earlier release.
+		const slow = old + "listeners: [{address: 10.0.0.9, port: 80}]\nroutes: [{pool: a}]\n" +
+			"pools: [{name: a, port: 80, slow_start: 30s, real_servers: [10.0.0.1]}]\n"
+		check := func(content string) error { return s.rejectNewKeys(&request{}, &draft{content: []byte(content)}) }
+		if err := gossip.Publish(d.Node, gossip.DistributorRecord, gossip.Distributing{}); err != nil {
+			t.Fatal(err)
+		}
+		err = check(slow)
+		if !strings.Contains(fmt.Sprint(err), "slow_start is not supported by the version on d1") || check(old+sources) != nil {
+			t.Errorf("with an older distributor: %v; for a key of directors: %v", err, check(old+sources))
+		}
+		if err := errors.Join(gossip.Publish(d.Node, gossip.KeysRecord, speckeys.All()), check(slow)); err != nil {
+			t.Errorf("with a current distributor: %v", err)
 		}
 	})
 }

@@ -46,6 +46,7 @@ const (
 	ServerRecord   = "tickets-server" // of members of pools, JSON of TicketServer
 
 	DistributorRecord  = "distributor"  // JSON of Distributing
+	KeysRecord         = "spec-keys"    // of distributors, JSON of the list of keys that they support, as in Director
 	CertificatesRecord = "certificates" // of distributors, JSON of Certificates
 	RestartRecord      = "restart"      // of voters, JSON of Restart
 	VotersRecord       = "voters"       // of directors and voters, JSON of Voters

@@ -2,6 +2,7 @@ package speckeys
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -71,6 +72,14 @@ var keys = map[string]key{
 	`routes.header ":path"`: {"routes.header routes.header.name routes.not.header routes.not.header.name",
 		func(v, _ *value) bool { return v.text == ":path" }},
 }
+
+// ofDistributors has the keys that distributors read, and that are newer than the last release in which they did not announce their keys.
+var ofDistributors = []string{
+	"listeners.max_connection_age", "listeners.client_auth.crl", "rate_limit.by", "pools.slow_start", "routes.timeout", "routes.timeouts",
+}
+
+// NeedsDistributors reports whether a distributor that does not announce a key would reject a specification with it.
+func NeedsDistributors(key string) bool { return slices.Contains(ofDistributors, key) }
 
 func isList(v, _ *value) bool { return v.list }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/speckeys"
 )
 
 const (
@@ -187,6 +188,11 @@ func (m *member) fetch(ctx context.Context, have string) (*api.Distribution, err
 func (m *member) announce(d api.Distributing) error {
 	if reflect.DeepEqual(d, m.announced) {
 		return nil
+	}
+	if m.announced.Engine == "" { // the first announcement
+		if err := gossip.Publish(m.node, gossip.KeysRecord, speckeys.All()); err != nil {
+			return err
+		}
 	}
 	m.announced = d
 	return gossip.Publish(m.node, gossip.DistributorRecord, d)
