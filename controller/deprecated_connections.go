@@ -18,7 +18,7 @@ type Asked = handover.Asked
 // Deprecated: a director uses [Controller.ReconcileConnections].
 func (c *Controller) Adopt(ctx context.Context, list []ServerConnection) (n int, err error) {
 	err = c.withHandover(ctx, func(h *handover.Handover) (err error) {
-		n, err = h.Adopt(ctx, reported(list)) //lint:ignore SA1019 deprecated together with this method
+		n, err = h.Adopt(ctx, reported(list))
 		return err
 	})
 	return n, err
@@ -30,7 +30,7 @@ func (c *Controller) Adopt(ctx context.Context, list []ServerConnection) (n int,
 // Deprecated: a director uses [Controller.ReconcileConnections].
 func (c *Controller) Ended(ctx context.Context, q Asked, list []ServerConnection) (n int, err error) {
 	err = c.withHandover(ctx, func(h *handover.Handover) (err error) {
-		n, err = h.Ended(ctx, q, reported(list)) //lint:ignore SA1019 deprecated together with this method
+		n, err = h.Ended(ctx, q, reported(list))
 		return err
 	})
 	return n, err

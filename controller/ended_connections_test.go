@@ -40,8 +40,9 @@ services:
 				t.Errorf("%d, %v; want %d, %v", n, err, want, wantErr)
 			}
 		}
-		ended(5, nil)
-		w.journal(k, "adopt 203.0.113.7:1026 to 10.0.0.11:80 NONE, 203.0.113.7:1028 to 10.0.0.11:80 FIN_WAIT, "+
+		ended(7, nil)
+		w.journal(k, "adopt 203.0.113.7:1024 to 10.0.0.11:80 NONE, 203.0.113.7:1026 to 10.0.0.11:80 NONE, "+
+			"203.0.113.7:1028 to 10.0.0.11:80 FIN_WAIT, 203.0.113.8:1024 to 10.0.0.12:80 NONE, "+
 			"203.0.113.8:1025 to 10.0.0.12:80 NONE, 203.0.113.8:1026 to 10.0.0.12:80 NONE, 203.0.113.8:1028 to 10.0.0.12:80 NONE")
 		w.crowd(k)
 		ended(0, nil) // listing so many connections takes too long

@@ -53,10 +53,12 @@ func (c *Controller) Connections(ctx context.Context) ([]conntable.Entry, error)
 }
 
 // SuppressResets keeps this host from resetting unknown connections to the VIPs of a group for the next few seconds.
-func (c *Controller) SuppressResets(group string) {
-	c.groups.acquire()
-	defer c.groups.release()
-	c.groups.handover.Hush(group)
+func (c *Controller) SuppressResets(group string) { c.groups.suppressResets(group) }
+
+func (g *vipGroups) suppressResets(group string) {
+	g.acquire()
+	defer g.release()
+	g.handover.Hush(group)
 }
 
 // recallAdded asks the real servers that have entered the table for their connections. The kernel has dropped their entries when they left

@@ -169,17 +169,6 @@ func (s *Specification) Named(version string) string {
 	return e.Change.String()
 }
 
-// vipsOf returns the VIPs of a group.
-func (s *Specification) vipsOf(group string) (out []netip.Addr) {
-	f, _ := s.InForce()
-	for _, v := range f.Spec.VIPs {
-		if v.Group == group {
-			out = append(out, v.Prefix.Addr())
-		}
-	}
-	return out
-}
-
 // groupOf returns the group of a service's VIP. A service without a VIP, for example one by firewall mark, belongs to the first group.
 func (s *Specification) groupOf(service string) string {
 	f, _ := s.InForce()

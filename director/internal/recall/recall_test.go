@@ -237,7 +237,8 @@ func TestRoundsAfterMove(t *testing.T) {
 				time.Sleep(settles)
 				d.SetRole("default", true, 1)
 				time.Sleep(lastRound + firstAuditDelay - time.Second)
-				synctest.Wait()
+				d.mu.Lock()
+				defer d.mu.Unlock()
 				if rounds != tc.rounds {
 					s.t.Errorf("%d rounds, want %d", rounds, tc.rounds)
 				}
