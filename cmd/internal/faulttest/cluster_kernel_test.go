@@ -192,10 +192,12 @@ func (c *cluster) build() {
 	cgroups := c.mountCgroups(dir)
 	for _, h := range c.spares {
 		h.machine = c.world.Machine(h.name)
-		h.cgroup = c.newCgroup(filepath.Join(cgroups, h.name))
 		h.nodes = []*host{h}
 		if h.director && c.shared {
 			h.addAgent()
+		}
+		for _, node := range h.nodes {
+			node.cgroup = c.newCgroup(filepath.Join(cgroups, node.name))
 		}
 		c.must(c.world.PowerOff(h.name))
 		h.api, err = api.NewClient(h.path("socket"))
@@ -219,8 +221,8 @@ func (c *cluster) mountCgroups(dir string) (root string) {
 	return root
 }
 
-// newCgroup returns a control group for the daemons of a machine. They raise their priority as in production, but all machines share one
-// CPU: without control groups, they would starve the test, its commands and the threads of the kernel.
+// newCgroup returns a control group for one daemon, like that of its systemd unit. Daemons raise their priority as in production, but all
+// machines share one CPU: without control groups, they would starve each other, the test, its commands and the threads of the kernel.
 func (c *cluster) newCgroup(path string) *os.File {
 	c.must(os.MkdirAll(path, 0o755))
 	c.must(os.WriteFile(filepath.Join(path, "cpu.weight"), []byte("300"), 0)) // a thread of the test has 100

@@ -155,6 +155,13 @@ func (h *host) powerOff() {
 		node.signal(syscall.SIGSTOP)
 		node.exposeToStop()
 	}
+	if len(h.nodes) > 1 {
+		// With a local real server in IPVS, the kernel can keep references to the interface, whose removal then waits forever.
+		h.c.must(h.c.world.Cut(h.machine.Name, ""))
+		h.c.must(h.withIPVS(h.c.ctx, func(conn *ipvs.Client) error {
+			return errors.Join(conn.Apply(h.c.ctx, []ipvs.Command{ipvs.Flush()})...)
+		}))
+	}
 	h.c.must(h.c.world.PowerOff(h.machine.Name))
 	for _, node := range h.nodes {
 		node.kill()
