@@ -340,6 +340,7 @@ func (c *Controller) updateTable(ctx context.Context) {
 func (c *Controller) stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), stopTimeout, fmt.Errorf("stopping takes longer than %s", stopTimeout))
 	defer cancel()
+	defer c.groups.outlastLatePackets(ctx)
 	c.groups.rejectRoles()
 	c.summary.stop()
 	if c.file.Director.OnStop == spec.Keep {

@@ -67,6 +67,30 @@ func TestStopAfterARelay(t *testing.T) {
 	})
 }
 
+// The fence ends with the process. On a real server, it must suppress resets until the clients know the new holder.
+func TestStopOnARealServerOutlastsLatePackets(t *testing.T) {
+	for name, tc := range map[string]struct {
+		standby, want time.Duration
+	}{
+		"just released":     {0, handover.OverlapFor},
+		"released long ago": {time.Minute, 0},
+	} {
+		fake(t, func(w *world, k *kerneltest.Kernel) {
+			k.HandSetAddress("lo", vip4, kernel.Forever)
+			w.start(one, synced, fenced(k))
+			w.mustRole("default", Role{Active: true, Epoch: 1})
+			time.Sleep(time.Minute + time.Millisecond) // avoid the exact time of a pass
+			w.mustRole("default", Role{Relay: true})
+			time.Sleep(tc.standby)
+			began := time.Now()
+			w.stop()
+			if took := time.Since(began); took != tc.want {
+				t.Errorf("%s: stopped after %s, want %s", name, took, tc.want)
+			}
+		})
+	}
+}
+
 // The director gets the group back while it is still relaying packets.
 func TestRelayEndsWithTheRole(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {

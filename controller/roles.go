@@ -232,6 +232,7 @@ func (g *vipGroups) becomeStandby(ctx context.Context, rc roleChange, was bool) 
 	g.vips.releaseStandby(ctx, keys)
 	g.table.switchServices(ctx, keys, false)
 	if was {
+		g.released = time.Now()
 		g.handover.HandOff(rc.group, rc.role.Over, held)
 	}
 	g.updateFence()

@@ -80,6 +80,7 @@ type vipGroups struct {
 	resetsSuppressed bool             // resets were suppressed at startup
 	lifted           map[string]bool  // by group: whether the fence accepts all packets; missing if unknown
 	awaitsBackup     map[string]bool  // by group: it was released, and stays blocked until the backup daemon has been started
+	released         time.Time        // when this director last gave up a group
 	fenceErr         error            // why the fence is not attached to all interfaces
 	dropErrs         map[string]error // by group: why it could not be blocked or unblocked
 }
@@ -408,6 +409,29 @@ func (g *vipGroups) finishHandovers(ctx context.Context, last bool) {
 	}
 	if last {
 		g.handover.Outlast(ctx)
+	}
+}
+
+// outlastLatePackets delays the exit of a director whose host is also a real server, while the fence suppresses resets for a released
+// group. The host keeps the VIPs, so without the fence it would reset the connections of clients that do not know the new holder yet.
+func (g *vipGroups) outlastLatePackets(ctx context.Context) {
+	g.acquire()
+	defer g.release()
+	left := time.Until(g.released.Add(handover.OverlapFor))
+	if left <= 0 || g.opts.Fence == nil || g.opts.Sync == nil {
+		return
+	}
+	if vip, err := g.vipOnOtherInterface(ctx); err == nil && !vip.IsValid() {
+		return
+	}
+	for _, group := range g.groups { // as after the exit: the new holder must reach the real server
+		if !g.lifted[group] {
+			g.recordFenceResult(group, g.opts.Fence.Lift(group))
+		}
+	}
+	select {
+	case <-time.After(left):
+	case <-ctx.Done():
 	}
 }
 
