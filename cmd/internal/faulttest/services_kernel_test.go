@@ -88,7 +88,7 @@ func (c *cluster) checkForwarding(h *host, t table, content string) error {
 			return err
 		}
 		for _, d := range t[s.port] {
-			if c.holder(s.vip) == h && d.Weight > 0 && (d.Forward != want.method || d.TunnelType != want.tunnel) {
+			if c.holder(s.vip) == h && d.Weight > 0 && (d.Forward != want.method || d.Forward == ipvs.Tunnel && d.TunnelType != want.tunnel) {
 				return fmt.Errorf("service %s reaches %s by %s (%s) instead of %s", s.name, d.Addr, d.Forward, d.TunnelType, want.name)
 			}
 		}
