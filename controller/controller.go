@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/controller/health"
@@ -217,6 +218,9 @@ func (c *Controller) Run(ctx context.Context) error {
 	c.groups.start(ctx, &left)
 	defer c.groups.end()
 	syncSoon, syncLinger := c.groups.syncDaemonsDue()
+	var binding sync.WaitGroup
+	defer binding.Wait()
+	binding.Go(func() { c.followAddedServers(ctx) })
 	c.pass(ctx)
 	for ctx.Err() == nil {
 		c.opts.Turn()

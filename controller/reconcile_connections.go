@@ -70,7 +70,11 @@ func (t *table) recallAdded(ops []plan.Op, outcomes []outcome) {
 			servers = append(servers, o.Server.Addr)
 		}
 	}
-	if len(servers) > 0 && t.opts.Sync != nil && t.vips.roleSet().anyActive() {
+	if len(servers) == 0 || t.opts.Sync == nil {
+		return
+	}
+	t.added.add(servers)
+	if t.vips.roleSet().anyActive() {
 		t.opts.Witnesses.Ask(servers)
 	}
 }

@@ -64,6 +64,7 @@ type table struct {
 	kernel  Table
 	vips    vipState
 	metrics *metrics
+	added   addedServers
 	// save writes the state file if changed is true or the last attempt failed.
 	save func(changed bool)
 	// requestPass requests a full reconciliation after a delay.
@@ -127,6 +128,7 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		log:         opts.Log,
 		kernel:      opts.Kernel,
 		metrics:     m,
+		added:       addedServers{changed: make(chan struct{}, 1)},
 		requestPass: requestPass,
 		save:        save,
 		failing:     make(failures),
