@@ -126,6 +126,9 @@ func (c *cluster) rollingRestart(rng *rand.Rand) string {
 	order = append(order, shuffled(rng, c.servers())...)
 	for _, h := range order {
 		c.traffic.closeSome()
+		if h == active && c.shared && h.programs != c.programs {
+			c.stepDownBeforeUpgrade(h)
+		}
 		h.programs = c.programs
 		h.restart()
 		c.await("the return of "+h.name, c.checkCaughtUp)
@@ -133,6 +136,14 @@ func (c *cluster) rollingRestart(rng *rand.Rand) string {
 	}
 	c.markReplicated()
 	return fmt.Sprint(order)
+}
+
+// stepDownBeforeUpgrade follows docs/operations.md for an earlier director that is also a real server. It only suppresses the resets of
+// its host while it runs.
+func (c *cluster) stepDownBeforeUpgrade(h *host) {
+	c.operate(h, "stepdown")
+	c.commands.Wait()
+	time.Sleep(4 * time.Second)
 }
 
 // upgrade replaces the programs on all hosts.
