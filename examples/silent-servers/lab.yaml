@@ -1,6 +1,6 @@
 title: Connections survive until a real server has certainly failed
 observe: |
-  The director loses its network, and the real servers return one after the other. Then it restarts while an agent hangs. Watch:
+  The director loses its network, and the real servers return one after the other. Then it restarts while the agents hang. Watch:
   servers get weight 0 but stay in the table, and no connection breaks. A server that loses power is removed.
 timeout: 120s
 memory_mib: 512
@@ -58,8 +58,7 @@ scenario:
   - until:
       - log: {process: d1/drover, since: lost, matches: 'echo: PANIC'}
   - join: {from: d1, to: web1}
-  - &without2
-    until:
+  - until:
       - table:
           host: d1
           equals: |
@@ -72,10 +71,21 @@ scenario:
   - join: {from: d1, to: web2}
   - *whole
 
+  - pause: web1/drover # both, because each agent would pass on the announcement of the other
   - pause: web2/drover
   - kill: d1/drover
   - start: d1/drover
-  - *without2
+  - until:
+      - table:
+          host: d1
+          equals: |
+            -A -t 10.0.0.100:7 -s rr
+            -a -t 10.0.0.100:7 -r 10.0.0.11:7 -g -w 0
+            -a -t 10.0.0.100:7 -r 10.0.0.12:7 -g -w 0
+            -A -t 10.0.0.100:80 -s mh -b mh-fallback,mh-port
+            -a -t 10.0.0.100:80 -r 10.0.0.11:80 -g -w 0
+            -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 0
+  - resume: web1/drover
   - resume: web2/drover
   - *whole
   - name: back
