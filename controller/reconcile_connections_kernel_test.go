@@ -118,6 +118,8 @@ func TestReconcileConnections(t *testing.T) {
 		"an entry with NAT":                  {port: 81, own: established, agent: nothing, want: "ESTABLISHED* ESTABLISHED*"},
 		"an entry from before NAT ended":     {own: established, agent: open, translated: true, want: "ESTABLISHED* ESTABLISHED*"},
 		"a closed entry with a socket":       {own: closed, agent: open, want: "ESTABLISHED* ESTABLISHED*"},
+		"a busy entry after a lost reset": {own: knowledge{state: "CLOSE"}, agent: &knowledge{state: "open", idle: time.Millisecond},
+			want: "ESTABLISHED* ESTABLISHED*"},
 		"a reused port": {own: closed, agent: &knowledge{state: "open", idle: time.Second, second: true},
 			want: "ESTABLISHED*2 ESTABLISHED*2"},
 		"a socket at another server": {own: established, agent: &knowledge{state: "open", idle: time.Second, second: true},

@@ -49,6 +49,10 @@ func (e *Entry) staleFor(newer *Entry) bool {
 	return e.Destination == newer.Destination && newer.Last.After(e.Last.Add(staleAfter))
 }
 
+// mayBeOpen reports whether the state of an entry does not contradict an open socket, even if it is newer than the socket's list. A reset
+// may have been suppressed or ignored, and no further packet would then change the state CLOSE.
+func (e *Entry) mayBeOpen() bool { return e.State == opening || e.State == ended || e.State == reset }
+
 // get returns an entry with the changes so far.
 func (c *comparison) get(k key) (Entry, bool) {
 	if e, ok := c.changed[k]; ok {
@@ -235,7 +239,7 @@ func (c *comparison) mergeServers(lists []ServerList) {
 		case !ok:
 			c.setState(r.Entry, opening)
 		case !open || own.State == established && !own.staleFor(&r.Entry):
-		case own.Destination == r.Destination && (own.State == opening || own.State == ended || own.Last.Before(r.list.Asked)):
+		case own.Destination == r.Destination && (own.mayBeOpen() || own.Last.Before(r.list.Asked)):
 			c.setState(r.Entry, established)
 		case own.Destination != r.Destination && own.Last.Before(r.Last): // an earlier connection from that port
 			c.setState(r.Entry, established)
