@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/controller/handover"
@@ -88,6 +89,8 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 	s := newSurvey(r, t)
 	var waiting []string // nodes without a response in the current round
 	var last conntable.Result
+	var complete atomic.Bool
+	go r.suppressResetsUntil(ctx, t, complete.Load)
 	for len(r.moves) == 0 && sleep(ctx, pollInterval) {
 		elapsed := time.Since(movedAt)
 		round := roundAt(elapsed)
@@ -98,6 +101,7 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 		if s.fresh || hush && time.Since(s.applied) > time.Second {
 			last = s.apply(ctx, hush)
 		}
+		complete.Store(!last.Waiting && len(s.silent(waiting)) == 0)
 		if len(waiting) == 0 && round >= afterRelay {
 			r.setAnswered(movedAt)
 		}
@@ -110,6 +114,18 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 	if silent := s.silent(waiting); len(silent) > 0 && time.Since(movedAt) > moveLimit {
 		r.o.Event(slog.LevelWarn, "%d nodes, such as %s, have not reported their connections: those that were not synchronised may break",
 			len(silent), slices.Min(silent))
+	}
+}
+
+// suppressResetsUntil extends the suppression of resets after a change of role while the table is not complete, until ctx ends. On a busy
+// host, a single reconciliation can outlast it.
+func (r *Recall) suppressResetsUntil(ctx context.Context, t Table, complete func() bool) {
+	for pause := handover.OverlapFor - time.Second; sleep(ctx, pause); pause = time.Second {
+		for group := range r.held() {
+			if !complete() {
+				t.SuppressResets(group)
+			}
+		}
 	}
 }
 

@@ -237,14 +237,17 @@ func TestRoundsAfterMove(t *testing.T) {
 				time.Sleep(settles)
 				d.SetRole("default", true, 1)
 				time.Sleep(lastRound + firstAuditDelay - time.Second)
-				d.mu.Lock()
-				defer d.mu.Unlock()
-				if rounds != tc.rounds {
-					s.t.Errorf("%d rounds, want %d", rounds, tc.rounds)
+				asked := func() int {
+					d.mu.Lock()
+					defer d.mu.Unlock()
+					return rounds
+				}
+				if n := asked(); n != tc.rounds {
+					s.t.Errorf("%d rounds, want %d", n, tc.rounds)
 				}
 				time.Sleep(20 * time.Minute)
 				synctest.Wait()
-				if audits := rounds - tc.rounds; audits != 6 {
+				if audits := asked() - tc.rounds; audits != 6 {
 					s.t.Errorf("%d audits, want 6", audits)
 				}
 			})
@@ -493,6 +496,32 @@ func TestResetsWaitForServers(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if list := d.take(); len(list) == 0 || !list[0].Incomplete {
 			s.t.Errorf("evidence after 10 s: %+v", list)
+		}
+	})
+}
+
+// slowTable takes five seconds for a reconciliation, and records when resets were last suppressed.
+type slowTable struct {
+	Table
+	suppressed atomic.Pointer[time.Time]
+}
+
+func (t *slowTable) SuppressResets(string) { t.suppressed.Store(new(time.Now())) }
+
+func (t *slowTable) ReconcileConnections(ctx context.Context, _ *conntable.Evidence) (conntable.Result, error) {
+	sleep(ctx, 5*time.Second)
+	return conntable.Result{}, nil
+}
+
+func TestResetsWaitForSlowReconciliation(t *testing.T) {
+	simulate(t, func(s *site) {
+		r, table := New(s.director("d1").o), new(slowTable)
+		r.SetRole("default", true, 1)
+		<-r.moves
+		began := time.Now()
+		r.reconcileAfterMove(s.t.Context(), table, began)
+		if last := table.suppressed.Load(); last == nil || last.Sub(began) != 4500*time.Millisecond {
+			s.t.Errorf("began at %s, last suppressed at %v", began, last)
 		}
 	})
 }
