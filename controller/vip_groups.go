@@ -108,7 +108,7 @@ func newVIPGroups(opts *Options, m *metrics, t tableState, requestPass func(time
 		awaitsBackup: make(map[string]bool),
 	}
 	g.handover = handover.New(handover.Options{Sync: opts.Sync != nil, Both: opts.Sync != nil && opts.Sync.Mode == SyncBoth,
-		Kernel: opts.Kernel, Fence: g.handoverFence(), Loop: loop{g}, Log: opts.Log, Fetched: opts.Witnesses.Fetched})
+		Kernel: opts.Kernel, Fence: g.handoverFence(), Loop: loop{g}, Log: opts.Log, Successor: opts.Witnesses})
 	g.vips.save, g.vips.renewed = g.save, m.renewed
 	g.vips.saveLater, g.vips.clustered = opts.clustered(), opts.clustered()
 	g.vips.active, g.vips.leased, g.vips.hides = g.active, g.leased, g.hides

@@ -96,9 +96,9 @@ type Options struct {
 	Fence  Fence // nil: none
 	Loop   Loop
 	Log    *slog.Logger
-	// Fetched reports whether the next holder of a group fetches the connections from this director. Otherwise, or if it is nil, this
+	// Successor reports whether the next holder of a group fetches the connections from this director. Otherwise, or if it is nil, this
 	// director sends the newest ones. It must not block.
-	Fetched func() bool
+	Successor interface{ Fetched() bool }
 }
 
 // Handover preserves the connections of groups that move to another director. Its owner calls one method at a time, except while a method

@@ -30,7 +30,7 @@ const (
 type handoff struct {
 	next, end time.Time
 	held      []kernel.Held // VIPs on the loopback interface; none: nothing is forwarded
-	sends     bool          // the newest connections, because the new holder does not fetch them; see [Options].Fetched
+	sends     bool          // the newest connections, because the new holder does not fetch them; see [Options].Successor
 }
 
 // connection identifies a connection.
@@ -45,7 +45,7 @@ func (h *Handover) HandOff(group string, over time.Duration, held []kernel.Held)
 	if !h.o.Sync || over > SendSince {
 		return
 	}
-	f := &handoff{next: time.Now().Add(SendAfter), held: held, sends: h.o.Fetched == nil || !h.o.Fetched()}
+	f := &handoff{next: time.Now().Add(SendAfter), held: held, sends: h.o.Successor == nil || !h.o.Successor.Fetched()}
 	if f.end = f.next; held != nil {
 		f.end = time.Now().Add(RelayFor)
 	}
