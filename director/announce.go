@@ -71,7 +71,7 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 		PortLists:    portLists(&f.Spec),
 		Adaptive:     f.Spec.AdaptivePools(),
 		Drained:      d.Members.released(),
-		Reach:        d.reach.result(),
+		Reach:        d.reach.Result(),
 		Active:       d.Roles.Active(),
 		Sync:         &now.Sync,
 		Conns:        now.Connections,

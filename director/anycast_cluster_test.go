@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/reach"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -26,7 +27,7 @@ func newServing(t *testing.T, d *Director, text string) *kerneltest.Kernel {
 	d.Members = &Members{node: d.Node, events: d.events}
 	d.Specification = newSpecification(d.Settings, f, "director.yaml", d.log, d.events, d.peers)
 	d.Specification.roles = d.Roles
-	d.reach, d.custody = new(reach), newCustody(d)
+	d.reach, d.custody = new(reach.Checker), newCustody(d)
 	engine, k := health.New(health.Options{}), kerneltest.New("lo", "eth0")
 	d.sharing = &sharing{log: d.log, peers: d.peers, health: engine, spec: d.spec, roles: d.Roles, changed: make(chan struct{}, 1)}
 	hides := func(a netip.Addr) bool { return d.anycast.isHidden(a) }

@@ -23,6 +23,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director/internal/floating"
+	"github.com/drover-lb/drover/director/internal/reach"
 	"github.com/drover-lb/drover/director/internal/recall"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -79,7 +80,7 @@ type Director struct {
 	events      events
 	peers       *peers
 	vips        *vips
-	reach       *reach
+	reach       *reach.Checker
 	sharing     *sharing
 	floating    *floating.Closer
 	recall      *recall.Recall
@@ -203,8 +204,9 @@ func New(o Options) (*Director, error) {
 	d.vips.watcher = arp.NewWatcher(o.Log.With("component", "watch"), d.vips.conflict)
 	d.floating = floating.New(floating.Options{Log: o.Log.With("component", "watch"), Served: d.served, Leased: d.leased,
 		Holder: d.peers.otherHolder, Event: d.events.of("role")})
-	d.reach = &reach{peers: d.peers, spec: d.writtenSpec, checks: o.Health, eligibility: d.Eligibility, changed: announce,
-		offline: o.Offline || d.simulated}
+	d.reach = reach.New(reach.Options{Spec: d.writtenSpec, Checks: o.Health, Standalone: d.peers.o.Standalone,
+		Offline: o.Offline || d.simulated, Changed: announce,
+		Report: func(last gossip.Reach, cut bool) { d.Eligibility.setTracker("reach", d.peers.partitioned(last, cut)) }})
 	d.sharing = &sharing{log: o.Log, peers: d.peers, health: o.Health, spec: d.spec, roles: d.Roles, changed: make(chan struct{}, 1)}
 	d.connections = &connections{o: c, log: o.Log, events: d.events, peers: d.peers, election: d.Election, start: time.Now()}
 	d.heartbeats = newHeartbeats(o.Health)
@@ -355,7 +357,8 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 		close(d.ready)
 	})
 	also = append(also, func(ctx context.Context) { d.recall.Run(ctx, d.Controller) }, d.custody.run, d.plantSeed)
-	for _, f := range append([]func(context.Context){d.Eligibility.run, d.reach.run, d.follow, d.heartbeats.run, d.sharing.run, d.announce, d.Specification.run, d.anycast.runInherited}, also...) {
+	for _, f := range append([]func(context.Context){d.Eligibility.run, d.reach.Run, d.follow, d.heartbeats.run, d.sharing.run, d.announce,
+		d.Specification.run, d.anycast.runInherited}, also...) {
 		group.Go(func() { f(ctx) })
 	}
 	select {
@@ -479,7 +482,7 @@ func (d *Director) SetFile(ctx context.Context, f *spec.File) error {
 		return err
 	}
 	if f.Cluster != nil {
-		d.Eligibility.setTrackers(f.Cluster.Trackers)
+		d.Eligibility.configured.Replace(f.Cluster.Trackers)
 	}
 	d.reportPending(f)
 	if now, _ := d.Roles.Leading(); now.Role == election.Active {

@@ -13,8 +13,10 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/tracker"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
+	"github.com/drover-lb/drover/notify/sink"
 )
 
 const (
@@ -63,7 +65,7 @@ func (f *facts) ineligible(group string) string { return f.ineligibility(group).
 
 // fault returns the failure of a required tracker or an interface that makes this director ineligible for a group; "" if there is none.
 func (f *facts) fault(group string) string {
-	if why, pending := requiredProblem(f.configured, group); why != "" && !pending {
+	if why, pending := tracker.RequiredProblem(f.configured, group); why != "" && !pending {
 		return why
 	}
 	for _, p := range f.vips {
@@ -93,20 +95,17 @@ type eligibilityOptions struct {
 // Eligibility tracks the reasons why this director cannot be active for a group: maintenance, a specification that it cannot apply, an
 // interface without carrier, a failed tracker. It reports each change to the election.
 type Eligibility struct {
-	o       eligibilityOptions
-	events  events
-	recheck chan struct{} // capacity 1: the specification may name other interfaces
-	retrack chan struct{} // capacity 1: there are new trackers to run
+	o          eligibilityOptions
+	events     events
+	configured *tracker.Set  // the trackers from the file
+	recheck    chan struct{} // capacity 1: the specification may name other interfaces
 
 	linkRepairs atomic.Uint64 // how often an interface has come up again
 
 	updating sync.Mutex // held while the election is being updated, so that it receives updates in order; locked before mu
 	stopped  bool       // guarded by updating
 
-	mu          sync.Mutex  // guards what follows
-	tracking    []*tracking // the trackers that count
-	trials      []*tracking // new and changed ones that do not count yet
-	proven      []string    // the digests of trackers that have passed on other directors
+	mu          sync.Mutex // guards what follows
 	maintenance bool
 	excluded    map[string]exclusion
 	trackers    map[string]string
@@ -122,12 +121,10 @@ type exclusion struct {
 
 // newEligibility returns an Eligibility that has not reported to the election yet.
 func newEligibility(o eligibilityOptions) *Eligibility {
-	e := &Eligibility{o: o, events: o.Event, recheck: make(chan struct{}, 1), retrack: make(chan struct{}, 1),
-		updated:  make(chan struct{}),
+	e := &Eligibility{o: o, events: o.Event, recheck: make(chan struct{}, 1), updated: make(chan struct{}),
 		excluded: make(map[string]exclusion), trackers: make(map[string]string), interfaces: make(map[string]string)}
-	for i := range o.Trackers {
-		e.tracking = append(e.tracking, newTracking(&o.Trackers[i]))
-	}
+	e.configured = tracker.New(tracker.Options{Groups: o.Groups, Trackers: o.Trackers, Activation: o.Activation, Hold: excludeDuration,
+		Changed: e.update, Event: e.events.of(sink.Tracker)})
 	return e
 }
 
@@ -138,7 +135,7 @@ func (e *Eligibility) run(ctx context.Context) {
 		e.update() // without VIPs, watchInterfaces does not report any interface
 		watchInterfaces(ctx, e.o.Log, e.interfaceNames, e.recheck, e.setInterface)
 	})
-	e.runTrackers(ctx)
+	e.configured.Run(ctx)
 	group.Wait()
 }
 
@@ -182,7 +179,7 @@ func (e *Eligibility) why(group string) string { return e.facts(time.Now()).inel
 // facts returns the inputs of the eligibility at now.
 func (e *Eligibility) facts(now time.Time) *facts {
 	file, unfit := e.o.Specification()
-	f := &facts{unfit: unfit, vips: placementsOf(file), excluded: make(map[string]string), configured: e.trackerStates()}
+	f := &facts{unfit: unfit, vips: placementsOf(file), excluded: make(map[string]string), configured: e.configured.States()}
 	e.mu.Lock()
 	f.maintenance, f.trackers, f.interfaces = e.maintenance, maps.Clone(e.trackers), maps.Clone(e.interfaces)
 	maps.DeleteFunc(e.excluded, func(_ string, b exclusion) bool { return !now.Before(b.until) })

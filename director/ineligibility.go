@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/director/internal/tracker"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -36,7 +37,7 @@ func (f *facts) ineligibility(group string) gossip.Ineligibility {
 
 // hostProblem is like fault, but includes required trackers without a result.
 func (f *facts) hostProblem(group string) string {
-	pending, _ := requiredProblem(f.configured, group)
+	pending, _ := tracker.RequiredProblem(f.configured, group)
 	return cmp.Or(f.fault(group), pending)
 }
 

@@ -182,9 +182,12 @@ func (p *peers) noSuccessor(group string) string {
 	return fmt.Sprintf("no other director could take group %s: %s", group, strings.Join(why, ", "))
 }
 
-// partitioned returns the reason why this director, which reaches no real server, cannot be active: another director reaches some. If no
-// director does, the real servers are at fault, and the result is "".
-func (p *peers) partitioned(r gossip.Reach) string {
+// partitioned returns the reason why this director cannot be active if it is cut off from all real servers: another director reaches some.
+// If no director does, the real servers are at fault, and the result is "".
+func (p *peers) partitioned(r gossip.Reach, cut bool) string {
+	if !cut {
+		return ""
+	}
 	others := p.others()
 	for _, name := range slices.Sorted(maps.Keys(others)) {
 		if o := others[name].Reach; o != nil && o.Reached > 0 {

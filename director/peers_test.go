@@ -84,11 +84,11 @@ func why(t *testing.T, d *Director) string {
 func TestYieldOnlyToBetterDirector(t *testing.T) {
 	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), leave func()) {
 		r := gossip.Reach{Asked: 3}
-		if got := d.peers.partitioned(r); got != "" {
+		if got := d.peers.partitioned(r, true); got != "" {
 			t.Errorf("without a peer: %s", got)
 		}
 		announce(gossip.Director{Reach: &gossip.Reach{Asked: 3}, TableError: "no table"})
-		if got := d.peers.partitioned(r); got != "" {
+		if got := d.peers.partitioned(r, true); got != "" {
 			t.Errorf("d2 reaches none, either: %s", got)
 		}
 		d.Eligibility.setTracker("ipvs", d.peers.tableProblem("no table here"))
@@ -96,7 +96,7 @@ func TestYieldOnlyToBetterDirector(t *testing.T) {
 			t.Errorf("d2 has no table, either: %s", got)
 		}
 		announce(gossip.Director{Reach: &gossip.Reach{Asked: 3, Reached: 2}})
-		if got := d.peers.partitioned(r); got != "none of 3 real servers can be reached, and d2 reaches 2 of 3" {
+		if got := d.peers.partitioned(r, true); got != "none of 3 real servers can be reached, and d2 reaches 2 of 3" {
 			t.Errorf("d2 reaches two: %q", got)
 		}
 		d.Eligibility.setTracker("ipvs", d.peers.tableProblem("no table here"))
@@ -111,7 +111,7 @@ func TestYieldOnlyToBetterDirector(t *testing.T) {
 		for len(d.peers.others()) > 0 {
 			time.Sleep(time.Second)
 		}
-		if got := d.peers.partitioned(r); got != "" {
+		if got := d.peers.partitioned(r, true); got != "" {
 			t.Errorf("after d2 has left: %s", got)
 		}
 	})

@@ -2,17 +2,21 @@ package director
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
+	"github.com/drover-lb/drover/director/internal/impact"
 	"github.com/drover-lb/drover/director/internal/reroute"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/history"
 )
 
@@ -24,6 +28,32 @@ type reviewer struct {
 	members *Members
 	health  *health.Engine                               // nil: no server has results
 	paths   func() (*spec.Spec, []controller.PathStatus) // [controller.Controller.Paths]
+}
+
+// site returns the present state of the real servers.
+func (r *reviewer) site() *impact.Site {
+	x := &impact.Site{Members: r.members.all(), Unavailable: r.unavailable, Failed: func(name string) bool {
+		m, known := r.members.node.Member(name)
+		return known && m.State == cluster.Failed
+	}}
+	if r.health != nil {
+		x.Health = r.health.View()
+	}
+	return x
+}
+
+// unavailable returns the real servers to which a live distributor sends no requests, as "POOL/SERVER".
+func (r *reviewer) unavailable() map[string]bool {
+	out := make(map[string]bool)
+	for _, record := range r.members.node.Records(gossip.DistributorRecord) {
+		var d gossip.Distributing
+		if record.State == cluster.Alive && json.Unmarshal(record.Value, &d) == nil && d.Version != "" {
+			for name := range d.Out {
+				out[name] = true
+			}
+		}
+	}
+	return out
 }
 
 // reviewPaths returns the services whose paths change when next replaces old, and warns of those whose new paths cannot be verified.
@@ -51,10 +81,10 @@ func (s *Specification) review(r *reviewer, q *request, d *draft, out *admin.Cha
 		out.Version = head.Version.String() // a pipeline passes it to --if-version, so that it applies exactly what it has previewed
 	}
 	var forbidden []string
-	for _, o := range r.outages(current.Spec, &d.shared.Spec) {
-		out.Outages = append(out.Outages, o.text)
-		if o.limited {
-			forbidden = append(forbidden, o.text)
+	for _, o := range r.site().Outages(current.Spec, &d.shared.Spec) {
+		out.Outages = append(out.Outages, o.Text)
+		if o.Limited {
+			forbidden = append(forbidden, o.Text)
 		}
 	}
 	out.Outages = append(out.Outages, r.members.syncConflicts(d.full)...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/reach"
 )
 
 // rolePoll is how often [Director.AwaitRole] checks conditions without a notification: an expired lease, and new VIPs.
@@ -91,6 +92,6 @@ func (d *Director) vipsOfGroup(f *spec.File, group string) (out []netip.Addr) {
 }
 
 func onThisHost(list []netip.Addr) bool {
-	has := local()
+	has := reach.Local()
 	return !slices.ContainsFunc(list, func(a netip.Addr) bool { return !has(a) })
 }

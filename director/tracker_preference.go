@@ -88,8 +88,8 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 	for {
 		updated := d.Eligibility.watch()
 		trackers, others := d.peers.trackers(), d.peers.others()
-		d.Eligibility.setProven(trackers)
-		own, trials := d.ownTrackers(), d.Eligibility.trialProblems(d.Settings.Name)
+		d.Eligibility.configured.SetProven(trackers)
+		own, trials := d.ownTrackers(), d.Eligibility.configured.TrialProblems(d.Settings.Name)
 		if err := errors.Join(gossip.Publish(d.Node, gossip.TrackersRecord, own), gossip.Report(d.Node, "trackers", trials...)); err != nil {
 			d.log.Warn("failed to publish the state of the trackers", "error", err)
 		}
@@ -144,7 +144,7 @@ func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers
 	}
 	if p.since.IsZero() {
 		p.since = time.Now()
-		d.Eligibility.rerunPreferences(p.group)
+		d.Eligibility.configured.RerunOptional(p.group)
 	}
 	if p.due(r) && p.mayRequest(ctx, r.holder, others[r.holder.name].Spec) {
 		p.request(ctx, r.holder.name, trackers[r.holder.name])
@@ -161,7 +161,7 @@ func (p *preference) due(r ranking) bool {
 // mayRequest reports whether a handover from holder would succeed, and improve anything.
 func (p *preference) mayRequest(ctx context.Context, holder standing, theirs gossip.Spec) bool {
 	// If a shared back end fails, the trackers of all directors fail, but not at the same moment.
-	if p.d.Eligibility.confirmedPenalty(p.group, p.since) >= holder.penalty {
+	if p.d.Eligibility.configured.ConfirmedPenalty(p.group, p.since) >= holder.penalty {
 		return false
 	}
 	// Voters would reject a director with an older specification after the holder has released the group.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -39,7 +40,7 @@ func (d *Director) Trackers() []TrackerStatus {
 }
 
 func (d *Director) ownTrackers() gossip.Trackers {
-	return gossip.Trackers{Priority: d.Settings.Priority, List: d.Eligibility.trackerStates()}
+	return gossip.Trackers{Priority: d.Settings.Priority, List: d.Eligibility.configured.States()}
 }
 
 // trackers returns the trackers that the other live directors have published, by director.
@@ -53,4 +54,13 @@ func (p *peers) trackers() map[string]gossip.Trackers {
 		}
 	}
 	return out
+}
+
+// activation returns the epoch in which this director serves a group; 0 if it does not, or if role hooks do not run yet.
+func (d *Director) activation(group string) uint64 {
+	now, _, _ := d.Roles.Of(group)
+	if f, _ := d.Specification.InForce(); f.Unknown || now.Role != election.Active {
+		return 0
+	}
+	return now.Epoch
 }

@@ -1,17 +1,15 @@
 package director
 
 import (
-	"context"
-	"net"
 	"net/http"
-	"net/netip"
 	"os/user"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/conf/checks"
+	"github.com/drover-lb/drover/director/internal/tracker"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/internal/runtest"
@@ -20,7 +18,7 @@ import (
 func awaitFailedTrial(t *testing.T, e *Eligibility) {
 	t.Helper()
 	polltest.Until(t, "the trial has failed", func() bool {
-		list := e.trialProblems("d1")
+		list := e.configured.TrialProblems("d1")
 		return len(list) == 1 && list[0].Severity == gossip.Degraded
 	})
 }
@@ -28,15 +26,15 @@ func awaitFailedTrial(t *testing.T, e *Eligibility) {
 func TestAddedTrackerCountsOnceItHasPassed(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		pass func(e *Eligibility, tracker *settings.Tracker, status *atomic.Int32)
+		pass func(e *Eligibility, added *settings.Tracker, status *atomic.Int32)
 	}{
 		{"here", func(e *Eligibility, _ *settings.Tracker, status *atomic.Int32) {
 			status.Store(http.StatusOK)
-			polltest.Until(t, "the tracker counts", func() bool { return len(e.trackerStates()) == 1 })
+			polltest.Until(t, "the tracker counts", func() bool { return len(e.configured.States()) == 1 })
 			status.Store(http.StatusNotFound)
 		}},
-		{"on another director", func(e *Eligibility, tracker *settings.Tracker, _ *atomic.Int32) {
-			e.setProven(map[string]gossip.Trackers{"d2": {List: []gossip.Tracker{{Proven: digestOf(tracker)}}}})
+		{"on another director", func(e *Eligibility, added *settings.Tracker, _ *atomic.Int32) {
+			e.configured.SetProven(map[string]gossip.Trackers{"d2": {List: []gossip.Tracker{{Proven: tracker.Digest(added)}}}})
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -44,15 +42,15 @@ func TestAddedTrackerCountsOnceItHasPassed(t *testing.T) {
 			status.Store(http.StatusNotFound)
 			e := eligibilityWith(new(eventRecorder))
 			runtest.Start(t, e.run)
-			e.setTrackers([]settings.Tracker{added})
+			e.configured.Replace([]settings.Tracker{added})
 			awaitFailedTrial(t, e)
-			e.setProven(map[string]gossip.Trackers{"d2": {List: []gossip.Tracker{{Name: "added", Proven: "another version"}}}})
+			e.configured.SetProven(map[string]gossip.Trackers{"d2": {List: []gossip.Tracker{{Name: "added", Proven: "another version"}}}})
 			if why := e.why("primary"); why != "" {
 				t.Errorf("on trial: %s", why)
 			}
 			c.pass(e, &added, status)
 			polltest.Until(t, "the failure counts", func() bool { return e.why("primary") != "" })
-			e.setTrackers(nil)
+			e.configured.Replace(nil)
 			if why := e.why("primary"); why != "" {
 				t.Errorf("after its removal: %s", why)
 			}
@@ -69,7 +67,7 @@ func TestReplicaStaysIneligibleDuringATrial(t *testing.T) {
 			status.Store(http.StatusServiceUnavailable)
 			e := eligibilityWith(new(eventRecorder), old)
 			runtest.Start(t, e.run)
-			e.setTrackers([]settings.Tracker{changed})
+			e.configured.Replace([]settings.Tracker{changed})
 			awaitFailedTrial(t, e)
 			if e.why("primary") == "" {
 				t.Error("eligible during the trial")
@@ -101,9 +99,10 @@ func TestTrackersThatSelectARole(t *testing.T) {
 				list = append(list, s)
 			}
 			e := eligibilityWith(new(eventRecorder), list...)
-			for _, x := range e.tracking {
-				e.record(x, new(trackerResults), time.Now(), runOnce(t.Context(), x.settings))
-			}
+			runtest.Start(t, e.run)
+			polltest.Until(t, "all trackers have a result", func() bool {
+				return !slices.ContainsFunc(e.configured.States(), func(x gossip.Tracker) bool { return x.State == gossip.TrackerPending })
+			})
 			if got := e.facts(time.Now()).ineligibility("primary"); got.Code != c.want {
 				t.Errorf("got %+v, want %s", got, c.want)
 			}
@@ -115,14 +114,15 @@ func TestTrackerOfTheActiveDirector(t *testing.T) {
 	program, status := httpTracker(t, "program")
 	program.ActiveOnly, program.StartTime = true, time.Hour
 	status.Store(http.StatusServiceUnavailable)
-	e := eligibilityWith(new(eventRecorder), program)
 	var epoch atomic.Uint64
-	e.o.Activation = func(string) uint64 { return epoch.Load() }
+	o := eligibilityWith(new(eventRecorder), program).o
+	o.Activation = func(string) uint64 { return epoch.Load() }
+	e := newEligibility(o)
 	runtest.Start(t, e.run)
 	await := func(phase gossip.TrackerPhase, eligible bool) {
 		t.Helper()
 		polltest.Until(t, "the phase is "+string(phase), func() bool {
-			return e.trackerStates()[0].Phase == phase && (e.why("primary") == "") == eligible
+			return e.configured.States()[0].Phase == phase && (e.why("primary") == "") == eligible
 		})
 	}
 	await(gossip.TrackerIdle, true)
@@ -139,24 +139,6 @@ func TestTrackerOfTheActiveDirector(t *testing.T) {
 	await("", true)
 	status.Store(http.StatusServiceUnavailable) // a crash
 	await("", false)
-}
-
-func TestAwaitCloseFindsAHungProgram(t *testing.T) {
-	running, _ := httpTracker(t, "running")
-	running.AwaitClose = true
-	if err := runOnce(t.Context(), &running); err != nil {
-		t.Errorf("a running server: %v", err)
-	}
-	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	hung := settings.Tracker{Check: &checks.Check{Kind: checks.TCP}, Target: netip.MustParseAddrPort(l.Addr().String()), AwaitClose: true,
-		Timeout: 50 * time.Millisecond}
-	if runOnce(t.Context(), &hung) == nil {
-		t.Error("a server that accepts nothing passes")
-	}
 }
 
 func currentUser(t *testing.T) string {

@@ -58,14 +58,16 @@ func TestRequiredTrackerOfOneGroup(t *testing.T) {
 
 // Routers keep sending packets to a director that restarts, so only a failure withdraws its anycast VIPs.
 func TestAnycastIgnoresPendingTrackers(t *testing.T) {
-	e := eligibilityWith(new(eventRecorder), settings.Tracker{Name: "uplink"})
+	uplink, status := httpTracker(t, "uplink")
+	status.Store(http.StatusServiceUnavailable)
+	e := eligibilityWith(new(eventRecorder), uplink)
 	if got := e.why(controller.AnycastGroup); got != "" {
 		t.Errorf("before the first run: %q", got)
 	}
-	e.setResult(e.tracking[0], "down")
-	if got := e.why(controller.AnycastGroup); got != "tracker uplink fails (down)" {
-		t.Errorf("after a failure: %q", got)
-	}
+	runtest.Start(t, e.run)
+	polltest.Until(t, "the failure counts", func() bool {
+		return e.why(controller.AnycastGroup) == "tracker uplink fails (status 503, expected 200)"
+	})
 }
 
 // An optional tracker never makes a director ineligible, and only justifies a handover after a new successful run.
@@ -75,19 +77,19 @@ func TestOptionalTrackerIsConfirmed(t *testing.T) {
 	e := eligibilityWith(new(eventRecorder), proxy)
 	start := time.Now()
 	runtest.Start(t, e.run)
-	polltest.Until(t, "the first run counts", func() bool { return e.confirmedPenalty("primary", start) == 0 })
+	polltest.Until(t, "the first run counts", func() bool { return e.configured.ConfirmedPenalty("primary", start) == 0 })
 	since := time.Now()
-	if got := e.confirmedPenalty("primary", since); got != 5 {
+	if got := e.configured.ConfirmedPenalty("primary", since); got != 5 {
 		t.Errorf("penalty without a new run: %d", got)
 	}
-	e.rerunPreferences("primary")
-	polltest.Until(t, "the new run counts", func() bool { return e.confirmedPenalty("primary", since) == 0 })
+	e.configured.RerunOptional("primary")
+	polltest.Until(t, "the new run counts", func() bool { return e.configured.ConfirmedPenalty("primary", since) == 0 })
 
 	status.Store(http.StatusServiceUnavailable)
-	e.rerunPreferences("primary")
-	polltest.Until(t, "one failed run counts", func() bool { return e.confirmedPenalty("primary", since) == 5 })
-	e.rerunPreferences("primary")
-	polltest.Until(t, "the tracker fails", func() bool { return e.trackerStates()[0].Reason != "" })
+	e.configured.RerunOptional("primary")
+	polltest.Until(t, "one failed run counts", func() bool { return e.configured.ConfirmedPenalty("primary", since) == 5 })
+	e.configured.RerunOptional("primary")
+	polltest.Until(t, "the tracker fails", func() bool { return e.configured.States()[0].Reason != "" })
 	if got := e.why("primary"); got != "" {
 		t.Errorf("ineligible: %q", got)
 	}

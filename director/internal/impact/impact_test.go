@@ -1,4 +1,4 @@
-package director
+package impact
 
 import (
 	"net/netip"
@@ -67,13 +67,13 @@ routes: [{pool: app}]
 		next := read(strings.ReplaceAll(site, tc.from, tc.to))
 		impacts := append(serviceImpacts(&old, &next, health.View{old.Services[0].Key: results}),
 			poolImpacts(&old.Distribution, &next.Distribution, members, map[string]bool{"app/b": true})...)
-		var got outage
+		var got Outage
 		for i := range impacts {
-			if o, ok := impacts[i].outage(); ok && got.text == "" {
+			if o, ok := impacts[i].outage(); ok && got.Text == "" {
 				got = o
 			}
 		}
-		if !strings.Contains(got.text, tc.want) || (got.text == "") != (tc.want == "") || got.limited != tc.limited {
+		if !strings.Contains(got.Text, tc.want) || (got.Text == "") != (tc.want == "") || got.Limited != tc.limited {
 			t.Errorf("%q for %q: got %+v, want %q", tc.to, tc.from, got, tc.want)
 		}
 	}
@@ -93,7 +93,7 @@ func TestRemovedVIPWithoutServices(t *testing.T) {
 		if len(impacts) != 1 {
 			t.Fatalf("got %+v", impacts)
 		}
-		if o, ok := impacts[0].outage(); !ok || o.limited != limited {
+		if o, ok := impacts[0].outage(); !ok || o.Limited != limited {
 			t.Errorf("got %+v, want limited %t", o, limited)
 		}
 	}
@@ -112,6 +112,6 @@ func TestNewPortIsNotAnOutage(t *testing.T) {
 	results := &health.Service{Servers: map[ipvs.DestKey]health.Verdict{was.RealServers[0].DestKey: {State: health.Up}}}
 	x := serviceImpact(was, service("82"), results)
 	if o, ok := x.outage(); ok {
-		t.Error(o.text)
+		t.Error(o.Text)
 	}
 }

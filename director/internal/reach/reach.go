@@ -1,4 +1,5 @@
-package director
+// Package reach checks whether a director can reach real servers. One that reaches none leaves the VIPs to one that does.
+package reach
 
 import (
 	"context"
@@ -36,21 +37,30 @@ const (
 	reachFailures = 2
 )
 
-// reach checks whether this director can reach real servers. A director that reaches none leaves the VIPs to one that does.
-type reach struct {
-	peers       *peers
-	spec        func() *spec.Spec // in force, with the members of pools
-	checks      *health.Engine    // nil: none
-	eligibility *Eligibility
-	changed     func() // called when the result has changed
-	offline     bool   // see [Options].Offline
+// Options are the inputs of a [Checker].
+type Options struct {
+	Spec       func() *spec.Spec // in force, with the members of pools
+	Checks     *health.Engine    // nil: none
+	Standalone bool
+	Offline    bool   // send no packets, and only use the results of checks
+	Changed    func() // called when the result has changed
+	// Report is called after each round. cut is set if no server has responded in several rounds.
+	Report func(last gossip.Reach, cut bool)
+}
+
+// Checker tries some real servers at regular intervals.
+type Checker struct {
+	o Options
 
 	mu   sync.Mutex // guards what follows
 	last gossip.Reach
 }
 
-// result returns the result of the last round; nil if no real server was tried.
-func (r *reach) result() *gossip.Reach {
+// New returns a Checker without a result.
+func New(o Options) *Checker { return &Checker{o: o} }
+
+// Result returns the result of the last round; nil if no real server was tried.
+func (r *Checker) Result() *gossip.Reach {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.last.Asked == 0 {
@@ -60,21 +70,21 @@ func (r *reach) result() *gossip.Reach {
 	return &out
 }
 
-// run tries some real servers in each round, until ctx ends.
-func (r *reach) run(ctx context.Context) {
+// Run tries some real servers in each round, until ctx ends.
+func (r *Checker) Run(ctx context.Context) {
 	tick := time.NewTicker(reachInterval)
 	defer tick.Stop()
 	misses, interval := 0, reachInterval
 	var chosen reachTargets
 	for {
-		s := r.spec()
+		s := r.o.Spec()
 		list := chosen.update(s, ownAddresses())
 		var checked map[netip.Addr]contact
-		if r.checks != nil {
+		if r.o.Checks != nil {
 			listed := func(a netip.Addr) bool {
 				return slices.ContainsFunc(list, func(x netip.AddrPort) bool { return x.Addr() == a })
 			}
-			checked = contacts(s, func(k ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck] { return r.checks.LastChecksOf(k, listed) })
+			checked = contacts(s, func(k ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck] { return r.o.Checks.LastChecksOf(k, listed) })
 		}
 		now := gossip.Reach{Asked: len(list), Reached: r.countReached(ctx, list, checked)}
 		if ctx.Err() != nil {
@@ -88,19 +98,15 @@ func (r *reach) run(ctx context.Context) {
 		r.last = now
 		r.mu.Unlock()
 		if news {
-			r.changed()
+			r.o.Changed()
 		}
-		if r.peers.o.Standalone {
+		if r.o.Standalone {
 			if interval = min(2*interval, maxReachInterval); news {
 				interval = reachInterval
 			}
 			tick.Reset(interval)
 		}
-		why := ""
-		if misses >= reachFailures {
-			why = r.peers.partitioned(now)
-		}
-		r.eligibility.setTracker("reach", why)
+		r.o.Report(now, misses >= reachFailures)
 		select {
 		case <-ctx.Done():
 			return
@@ -147,8 +153,8 @@ func targets(s *spec.Spec, local func(netip.Addr) bool) []netip.AddrPort {
 	return out
 }
 
-// local returns a function that reports whether an address belongs to this host.
-func local() func(netip.Addr) bool { return among(ownAddresses()) }
+// Local returns a function that reports whether an address belongs to this host.
+func Local() func(netip.Addr) bool { return among(ownAddresses()) }
 
 // among returns a function that reports whether an address is one of own, or a loopback address.
 func among(own map[netip.Addr]bool) func(netip.Addr) bool {
@@ -197,7 +203,7 @@ func contacts(s *spec.Spec, last func(ipvs.Key) iter.Seq2[ipvs.DestKey, health.L
 
 // countReached returns the number of servers that have just replied to a check, or else respond to ARP or an echo request. It opens no
 // connections, because some servers count them as failed logins.
-func (r *reach) countReached(ctx context.Context, list []netip.AddrPort, checked map[netip.Addr]contact) int {
+func (r *Checker) countReached(ctx context.Context, list []netip.AddrPort, checked map[netip.Addr]contact) int {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	var unknown []netip.Addr
@@ -206,7 +212,7 @@ func (r *reach) countReached(ctx context.Context, list []netip.AddrPort, checked
 			unknown = append(unknown, a.Addr())
 		}
 	}
-	if r.offline {
+	if r.o.Offline {
 		return len(list) - len(unknown)
 	}
 	var n atomic.Int64

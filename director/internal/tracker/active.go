@@ -1,10 +1,9 @@
-package director
+package tracker
 
 import (
 	"context"
 	"time"
 
-	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -15,31 +14,22 @@ const (
 	startingPause = 250 * time.Millisecond
 )
 
-// activation returns the epoch in which this director serves a group; 0 if it does not, or if role hooks do not run yet.
-func (d *Director) activation(group string) uint64 {
-	now, _, _ := d.Roles.Of(group)
-	if f, _ := d.Specification.InForce(); f.Unknown || now.Role != election.Active {
-		return 0
-	}
-	return now.Epoch
-}
-
 // runWhileActive runs a tracker while this director is active for any of its groups, until ctx ends. A failure outlasts the role by
-// [excludeDuration], so that the group does not return at once.
-func (e *Eligibility) runWhileActive(ctx context.Context, t *tracking) {
+// [Options].Hold, so that the group does not return at once.
+func (s *Set) runWhileActive(ctx context.Context, t *tracking) {
 	for ended := time.Now(); ; ended = time.Now() {
-		group, epoch := e.activationFor(t)
+		group, epoch := s.activationFor(t)
 		for epoch == 0 {
-			e.setPhase(t, gossip.TrackerIdle, time.Since(ended) < excludeDuration)
+			s.setPhase(t, gossip.TrackerIdle, time.Since(ended) < s.o.Hold)
 			select {
 			case <-ctx.Done():
 				return
 			case <-time.After(activationPoll):
 			}
-			group, epoch = e.activationFor(t)
+			group, epoch = s.activationFor(t)
 		}
-		e.setPhase(t, gossip.TrackerStarting, false)
-		e.runActivation(ctx, t, func() bool { return e.o.Activation(group) == epoch })
+		s.setPhase(t, gossip.TrackerStarting, false)
+		s.runActivation(ctx, t, func() bool { return s.o.Activation(group) == epoch })
 		if ctx.Err() != nil {
 			return
 		}
@@ -47,13 +37,13 @@ func (e *Eligibility) runWhileActive(ctx context.Context, t *tracking) {
 }
 
 // runActivation runs a tracker until ctx ends, or lasts returns false.
-func (e *Eligibility) runActivation(ctx context.Context, t *tracking, lasts func() bool) {
+func (s *Set) runActivation(ctx context.Context, t *tracking, lasts func() bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		defer cancel()
-		e.runTracker(ctx, t, time.Now().Add(t.settings.StartTime), lasts)
+		s.runTracker(ctx, t, time.Now().Add(t.settings.StartTime), lasts)
 	}()
 	for ctx.Err() == nil && lasts() {
 		select {
@@ -66,9 +56,9 @@ func (e *Eligibility) runActivation(ctx context.Context, t *tracking, lasts func
 }
 
 // activationFor returns the first group of a tracker that this director serves; epoch is 0 if there is none.
-func (e *Eligibility) activationFor(t *tracking) (group string, epoch uint64) {
-	for _, g := range e.o.Groups {
-		if n := e.o.Activation(g); n != 0 && t.settings.AppliesTo(g) {
+func (s *Set) activationFor(t *tracking) (group string, epoch uint64) {
+	for _, g := range s.o.Groups {
+		if n := s.o.Activation(g); n != 0 && t.settings.AppliesTo(g) {
 			return g, n
 		}
 	}
@@ -76,14 +66,14 @@ func (e *Eligibility) activationFor(t *tracking) (group string, epoch uint64) {
 }
 
 // setPhase makes a tracker count as passing without a result, unless it fails and keepFailure is set.
-func (e *Eligibility) setPhase(t *tracking, phase gossip.TrackerPhase, keepFailure bool) {
-	e.mu.Lock()
+func (s *Set) setPhase(t *tracking, phase gossip.TrackerPhase, keepFailure bool) {
+	s.mu.Lock()
 	changed := t.state.Phase != phase && (!keepFailure || t.state.State != gossip.TrackerFailing)
 	if changed {
 		t.state.State, t.state.Phase = gossip.TrackerPassing, phase
 	}
-	e.mu.Unlock()
+	s.mu.Unlock()
 	if changed {
-		e.update()
+		s.o.Changed()
 	}
 }

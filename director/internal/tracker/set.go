@@ -1,4 +1,5 @@
-package director
+// Package tracker runs the trackers from the file of a director, and keeps their results. What follows from them is up to the director.
+package tracker
 
 import (
 	"context"
@@ -10,13 +11,46 @@ import (
 
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/director/internal/reach"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/risefall"
 	"github.com/drover-lb/drover/internal/wakeup"
-	"github.com/drover-lb/drover/notify/sink"
 )
 
-// tracking is the state of a tracker from the file. [Eligibility.mu] guards the fields after rerun.
+// Options are the inputs of a [Set].
+type Options struct {
+	Groups   []string // of VIPs
+	Trackers []settings.Tracker
+	// Activation returns the epoch in which this director serves a group, or 0; may be nil without trackers for the active director.
+	Activation func(group string) uint64
+	// Hold is how long the failure of a tracker for the active director outlasts the role.
+	Hold time.Duration
+	// Changed is called when [Set.States] has changed. It may call the methods of the set.
+	Changed func()
+	Event   func(level slog.Level, format string, args ...any)
+}
+
+// Set contains the trackers of a director. Its methods may be called from any goroutine.
+type Set struct {
+	o       Options
+	retrack chan struct{} // capacity 1: there are new trackers to run
+
+	mu       sync.Mutex  // guards what follows
+	tracking []*tracking // the trackers that count
+	trials   []*tracking // new and changed ones that do not count yet
+	proven   []string    // the digests of trackers that have passed on other directors
+}
+
+// New returns trackers that have no results yet.
+func New(o Options) *Set {
+	s := &Set{o: o, retrack: make(chan struct{}, 1)}
+	for i := range o.Trackers {
+		s.tracking = append(s.tracking, newTracking(&o.Trackers[i]))
+	}
+	return s
+}
+
+// tracking is the state of a tracker from the file. Set.mu guards the fields after rerun.
 type tracking struct {
 	settings *settings.Tracker
 	digest   string        // of what it runs
@@ -29,9 +63,9 @@ type tracking struct {
 }
 
 func newTracking(t *settings.Tracker) *tracking {
-	x := &tracking{settings: t, digest: digestOf(t), rerun: make(chan struct{}, 1),
+	x := &tracking{settings: t, digest: Digest(t), rerun: make(chan struct{}, 1),
 		state: gossip.Tracker{Name: t.Name, Groups: t.Groups, Required: !t.Optional, Weight: t.Weight, State: gossip.TrackerPending}}
-	if a := t.Target.Addr(); t.Check != nil && (a.IsLoopback() || local()(a)) {
+	if a := t.Target.Addr(); t.Check != nil && reach.Local()(a) {
 		x.state.Port = t.Target.Port()
 	}
 	if t.ActiveOnly {
@@ -40,10 +74,10 @@ func newTracking(t *settings.Tracker) *tracking {
 	return x
 }
 
-// requiredProblem returns why a required tracker makes this director ineligible for a group; "" if none does. A tracker without a result
+// RequiredProblem returns why a required tracker makes this director ineligible for a group; "" if none does. A tracker without a result
 // does so too, or a replica could take the address of the primary at its start. Anycast VIPs are exempt from that, because routers keep
 // sending packets during a restart.
-func requiredProblem(list []gossip.Tracker, group string) (why string, pending bool) {
+func RequiredProblem(list []gossip.Tracker, group string) (why string, pending bool) {
 	for i := range list {
 		switch t := &list[i]; {
 		case !t.Required || !t.Fails(group):
@@ -58,35 +92,35 @@ func requiredProblem(list []gossip.Tracker, group string) (why string, pending b
 	return why, pending
 }
 
-// runTrackers runs the trackers, including those that a reload adds, until ctx ends.
-func (e *Eligibility) runTrackers(ctx context.Context) {
+// Run runs the trackers, including those that a reload adds, until ctx ends.
+func (s *Set) Run(ctx context.Context) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	for ctx.Err() == nil {
-		e.mu.Lock()
-		for _, t := range slices.Concat(e.tracking, e.trials) {
+		s.mu.Lock()
+		for _, t := range slices.Concat(s.tracking, s.trials) {
 			if t.stop != nil {
 				continue
 			}
 			var life context.Context
 			life, t.stop = context.WithCancel(ctx)
 			if t.settings.ActiveOnly {
-				group.Go(func() { e.runWhileActive(life, t) })
+				group.Go(func() { s.runWhileActive(life, t) })
 			} else {
-				group.Go(func() { e.runTracker(life, t, time.Time{}, func() bool { return true }) })
+				group.Go(func() { s.runTracker(life, t, time.Time{}, func() bool { return true }) })
 			}
 		}
-		e.mu.Unlock()
+		s.mu.Unlock()
 		select {
 		case <-ctx.Done():
-		case <-e.retrack:
+		case <-s.retrack:
 		}
 	}
 }
 
 // runTracker repeatedly runs a tracker and records the results, until ctx ends or applies returns false. It ignores failures before the
 // time grace, until the first success.
-func (e *Eligibility) runTracker(ctx context.Context, t *tracking, grace time.Time, applies func() bool) {
+func (s *Set) runTracker(ctx context.Context, t *tracking, grace time.Time, applies func() bool) {
 	var results trackerResults
 	for {
 		start, pause := time.Now(), t.settings.Every
@@ -98,7 +132,7 @@ func (e *Eligibility) runTracker(ctx context.Context, t *tracking, grace time.Ti
 			pause = min(pause, startingPause)
 		} else {
 			grace = time.Time{}
-			e.record(t, &results, start, err)
+			s.record(t, &results, start, err)
 		}
 		select {
 		case <-ctx.Done():
@@ -116,7 +150,7 @@ type trackerResults struct {
 }
 
 // record processes the result of a run that began at start. The first one counts immediately.
-func (e *Eligibility) record(t *tracking, r *trackerResults, start time.Time, err error) {
+func (s *Set) record(t *tracking, r *trackerResults, start time.Time, err error) {
 	rise, fall := t.settings.Rise, t.settings.Fall
 	if r.all.State == risefall.Unknown {
 		rise, fall = 1, 1
@@ -131,59 +165,59 @@ func (e *Eligibility) record(t *tracking, r *trackerResults, start time.Time, er
 	changed := r.all.Add(reason, time.Now(), rise, fall)
 	r.faults.Add(fault, time.Now(), rise, fall)
 	otherRole := t.settings.SelectsRole && r.all.State == risefall.Down && r.faults.State == risefall.Up
-	e.mu.Lock()
+	s.mu.Lock()
 	t.passedAt = passedAt
 	if changed || err != nil && otherRole != t.state.OtherRole {
 		changed, t.state.OtherRole = true, otherRole
 	}
-	e.mu.Unlock()
+	s.mu.Unlock()
 	if changed {
-		e.setResult(t, reason)
+		s.setResult(t, reason)
 	}
 }
 
 // setResult records that a tracker has begun to fail, or to pass if reason is "".
-func (e *Eligibility) setResult(t *tracking, reason string) {
-	e.mu.Lock()
+func (s *Set) setResult(t *tracking, reason string) {
+	s.mu.Lock()
 	old, otherRole := t.state.Reason, t.state.OtherRole
 	t.state.State, t.state.Reason, t.state.Phase = gossip.TrackerFailing, reason, ""
 	if reason == "" {
 		t.state.State, t.state.Proven = gossip.TrackerPassing, t.digest
 	}
-	admitted := e.admitTrials()
-	onTrial := slices.Contains(e.trials, t)
-	e.mu.Unlock()
-	e.update() // before the event, because writing the log may block
-	e.reportAdmitted(admitted)
+	admitted := s.admitTrials()
+	onTrial := slices.Contains(s.trials, t)
+	s.mu.Unlock()
+	s.o.Changed() // before the event, because writing the log may block
+	s.reportAdmitted(admitted)
 	switch name := t.settings.Name; {
 	case onTrial:
-		e.events.add(slog.LevelWarn, sink.Tracker, "the new version of tracker %s fails (%s), and does not count yet", name, reason)
+		s.o.Event(slog.LevelWarn, "the new version of tracker %s fails (%s), and does not count yet", name, reason)
 	case otherRole:
-		e.events.add(slog.LevelInfo, sink.Tracker, "tracker %s reports another role (%s)", name, reason)
+		s.o.Event(slog.LevelInfo, "tracker %s reports another role (%s)", name, reason)
 	case reason != "":
-		e.events.add(slog.LevelWarn, sink.Tracker, "tracker %s fails (%s)", name, reason)
+		s.o.Event(slog.LevelWarn, "tracker %s fails (%s)", name, reason)
 	case old != "":
-		e.events.add(slog.LevelInfo, sink.Tracker, "tracker %s passes again", name)
+		s.o.Event(slog.LevelInfo, "tracker %s passes again", name)
 	}
 }
 
-// trackerStates returns the state of the trackers that count.
-func (e *Eligibility) trackerStates() []gossip.Tracker {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	out := make([]gossip.Tracker, len(e.tracking))
-	for i, t := range e.tracking {
+// States returns the state of the trackers that count.
+func (s *Set) States() []gossip.Tracker {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out := make([]gossip.Tracker, len(s.tracking))
+	for i, t := range s.tracking {
 		out[i] = t.state
-		out[i].OtherRole = t.state.OtherRole && !e.lacksRole(t)
+		out[i].OtherRole = t.state.OtherRole && !s.lacksRole(t)
 	}
 	return out
 }
 
 // lacksRole reports whether several trackers ask the same program as t for its role, and all of them fail. mu is held.
-func (e *Eligibility) lacksRole(t *tracking) bool {
-	program := func(s *settings.Tracker) []string { return s.Command[:min(len(s.Command), 1)] }
+func (s *Set) lacksRole(t *tracking) bool {
+	program := func(x *settings.Tracker) []string { return x.Command[:min(len(x.Command), 1)] }
 	alternatives := 0
-	for _, o := range e.tracking {
+	for _, o := range s.tracking {
 		if !o.settings.SelectsRole || o.settings.Target != t.settings.Target || !slices.Equal(program(o.settings), program(t.settings)) {
 			continue
 		}
@@ -195,23 +229,23 @@ func (e *Eligibility) lacksRole(t *tracking) bool {
 	return alternatives > 1
 }
 
-// rerunPreferences starts the next run of the optional trackers of a group immediately.
-func (e *Eligibility) rerunPreferences(group string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, t := range e.tracking {
+// RerunOptional starts the next run of the optional trackers of a group immediately.
+func (s *Set) RerunOptional(group string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range s.tracking {
 		if t.settings.Optional && t.settings.AppliesTo(group) {
 			wakeup.Signal(t.rerun)
 		}
 	}
 }
 
-// confirmedPenalty is like [gossip.Trackers.Penalty], but a tracker that can run on a standby only passes if its last run began after since
+// ConfirmedPenalty is like [gossip.Trackers.Penalty], but a tracker that can run on a standby only passes if its last run began after since
 // and succeeded.
-func (e *Eligibility) confirmedPenalty(group string, since time.Time) (sum int) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, t := range e.tracking {
+func (s *Set) ConfirmedPenalty(group string, since time.Time) (sum int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range s.tracking {
 		if t.state.Fails(group) || t.settings.AppliesTo(group) && !t.settings.ActiveOnly && t.passedAt.Before(since) {
 			sum += t.settings.Weight
 		}

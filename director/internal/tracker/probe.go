@@ -1,4 +1,4 @@
-package director
+package tracker
 
 import (
 	"context"

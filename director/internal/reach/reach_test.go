@@ -1,4 +1,4 @@
-package director
+package reach
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -32,7 +31,8 @@ func TestTargets(t *testing.T) {
 	for i := range 100 {
 		s.Services[0].RealServers = append(s.Services[0].RealServers, server(netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 1, 0, byte(i)}), 80).String()))
 	}
-	if got := targets(s, local()); len(got) != reachServers || slices.IndexFunc(got, func(a netip.AddrPort) bool { return a.Addr().IsLoopback() }) >= 0 {
+	got = targets(s, Local())
+	if len(got) != reachServers || slices.ContainsFunc(got, func(a netip.AddrPort) bool { return a.Addr().IsLoopback() }) {
 		t.Errorf("of many: %v", got)
 	}
 }
@@ -47,20 +47,11 @@ func TestChecksShowReachability(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // nothing can be sent
 	list := []netip.AddrPort{netip.AddrPortFrom(server.Addr, 80)}
-	if n := new(reach).countReached(ended, list, contacts(s, last)); n != 1 {
+	if n := new(Checker).countReached(ended, list, contacts(s, last)); n != 1 {
 		t.Errorf("%d servers responded, want 1", n)
 	}
 	s.Services[0].Checks[0] = spec.Check{Kind: spec.CheckUDP, ReplyOptional: true}
-	if n := new(reach).countReached(ended, list, contacts(s, last)); n != 0 {
+	if n := new(Checker).countReached(ended, list, contacts(s, last)); n != 0 {
 		t.Errorf("silence counts as %d responses", n)
-	}
-}
-
-func TestSeparateSubnets(t *testing.T) {
-	p := netip.MustParsePrefix
-	got := separateSubnets("d1", map[string][]netip.Prefix{
-		"d1": {p("10.0.0.0/24"), p("fd00::/64")}, "d2": {p("fd00::/64")}, "d3": {p("10.0.1.0/24")}, "older": nil})
-	if len(got) != 1 || !strings.Contains(got[0], "with d3, which is in another subnet (10.0.1.0/24, here 10.0.0.0/24)") {
-		t.Errorf("got %q", got)
 	}
 }

@@ -1,24 +1,22 @@
-package director
+// Package impact predicts which services and pools a change of the specification leaves without enough real servers.
+package impact
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"slices"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director/internal/reroute"
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// outage is the harm that a change does to a service or to a pool of distributors.
-type outage struct {
-	text    string
-	limited bool // it violates min_servers
+// Outage is the harm that a change does to a service or to a pool of distributors.
+type Outage struct {
+	Text    string
+	Limited bool // it violates min_servers
 }
 
 // impact is the effect of a change on a service or pool.
@@ -33,38 +31,44 @@ type impact struct {
 }
 
 // outage returns the harm of the change, if there is any.
-func (i *impact) outage() (o outage, ok bool) {
+func (i *impact) outage() (o Outage, ok bool) {
 	switch {
 	case i.loss != "" && (i.min > 0 || i.before > 0):
-		o.text = fmt.Sprintf("%s %s", i.subject, i.loss)
+		o.Text = fmt.Sprintf("%s %s", i.subject, i.loss)
 	case i.loss == "" && i.after < i.before && i.after < max(i.min, 1):
-		o.text = fmt.Sprintf("%s is left with %d of %d serving real servers", i.subject, i.after, i.before)
+		o.Text = fmt.Sprintf("%s is left with %d of %d serving real servers", i.subject, i.after, i.before)
 		if i.untested > 0 {
-			o.text += " until the new ones pass their checks"
+			o.Text += " until the new ones pass their checks"
 		}
 	default:
 		return o, false
 	}
-	if o.limited = i.min > 0; o.limited {
-		o.text += fmt.Sprintf(", and has min_servers: %d", i.min)
+	o.Limited = i.min > 0
+	if o.Limited {
+		o.Text += fmt.Sprintf(", and has min_servers: %d", i.min)
 	}
 	return o, true
 }
 
-// outages returns the services and pools that replacing old by next removes, or leaves with too few serving real servers.
-func (r *reviewer) outages(old, next *spec.Spec) (out []outage) {
-	var view health.View
-	if r.health != nil {
-		view = r.health.View()
-	}
-	members := r.members.all()
-	before, after := old.Expand(members), next.Expand(members)
-	r.dropUnmonitored(&before)
-	r.dropUnmonitored(&after)
-	impacts := serviceImpacts(&before, &after, view)
+// Site is the present state of the real servers.
+type Site struct {
+	Members []spec.Member
+	Health  health.View
+	// Failed reports whether the node of a pool member has failed.
+	Failed func(name string) bool
+	// Unavailable returns the real servers to which a live distributor sends no requests, as "POOL/SERVER".
+	Unavailable func() map[string]bool
+}
+
+// Outages returns the services and pools that replacing old by next removes, or leaves with too few serving real servers.
+func (x *Site) Outages(old, next *spec.Spec) (out []Outage) {
+	before, after := old.Expand(x.Members), next.Expand(x.Members)
+	x.dropUnmonitored(&before)
+	x.dropUnmonitored(&after)
+	impacts := serviceImpacts(&before, &after, x.Health)
 	impacts = append(impacts, vipImpacts(old, next)...)
 	if !old.Distribution.Empty() {
-		impacts = append(impacts, poolImpacts(&old.Distribution, &next.Distribution, members, r.unavailable())...)
+		impacts = append(impacts, poolImpacts(&old.Distribution, &next.Distribution, x.Members, x.Unavailable())...)
 	}
 	for i := range impacts {
 		if o, ok := impacts[i].outage(); ok {
@@ -75,13 +79,10 @@ func (r *reviewer) outages(old, next *spec.Spec) (out []outage) {
 }
 
 // dropUnmonitored removes the pool members whose nodes have failed from services without checks: nothing shows that they serve.
-func (r *reviewer) dropUnmonitored(s *spec.Spec) {
+func (x *Site) dropUnmonitored(s *spec.Spec) {
 	for i := range s.Services {
 		if svc := &s.Services[i]; svc.Pool != "" && len(svc.Checks) == 0 {
-			svc.RealServers = slices.DeleteFunc(svc.RealServers, func(d spec.RealServer) bool {
-				m, known := r.members.node.Member(d.Name)
-				return known && m.State == cluster.Failed
-			})
+			svc.RealServers = slices.DeleteFunc(svc.RealServers, func(d spec.RealServer) bool { return x.Failed(d.Name) })
 		}
 	}
 }
@@ -203,20 +204,6 @@ func vipImpacts(old, next *spec.Spec) (out []impact) {
 				x.subject, x.loss = "a pool of the distributors", "loses the VIP "+a.String()
 			}
 			out = append(out, x)
-		}
-	}
-	return out
-}
-
-// unavailable returns the real servers to which a live distributor sends no requests, as "POOL/SERVER".
-func (r *reviewer) unavailable() map[string]bool {
-	out := make(map[string]bool)
-	for _, record := range r.members.node.Records(gossip.DistributorRecord) {
-		var d gossip.Distributing
-		if record.State == cluster.Alive && json.Unmarshal(record.Value, &d) == nil && d.Version != "" {
-			for name := range d.Out {
-				out[name] = true
-			}
 		}
 	}
 	return out
