@@ -1,11 +1,14 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/realserver"
 )
 
@@ -88,16 +91,24 @@ func (f *Facts) acceptDecapsulated(c *Chain, vip netip.Addr) string {
 	return fmt.Sprintf("%s -t %s -I %s -i %s+ -d %s -j ACCEPT", c.Tool, c.Table, c.Name, realserver.TunnelDevicePrefix, vip)
 }
 
-// narrowTunnels finds paths between directors and real servers that are narrower than the tunnels assume.
+// narrowTunnels finds paths between directors and real servers that are narrower than the tunnels assume, unless the agent has
+// lowered the MSS enough.
 func narrowTunnels(f *Facts) (out []Finding) {
 	for _, t := range f.TunnelPaths {
 		p := t.Ping
-		if p == nil || !p.Answered || p.Largest >= p.Sent || f.daemon(t.Role) == nil {
+		if !t.narrow() || f.daemon(t.Role) == nil {
+			continue
+		}
+		adapted := t.fitted > 0 && t.fitted <= p.Largest
+		if adapted && (t.Role == RealServer || !f.tunnelsDatagrams(t.To)) {
 			continue
 		}
 		x := Finding{What: fmt.Sprintf("the tunnel assumes the MTU %d, but the largest packets that reach %s have %d bytes",
 			p.Sent, t.To, p.Largest),
-			Breaks: "large uploads may hang after a start of the agent, until it has measured the path"}
+			Breaks: "large uploads may hang unless an agent lowers the MSS"}
+		if adapted {
+			x.Breaks = "large datagrams may be lost, because the agent can only lower the MSS of TCP"
+		}
 		if d := f.daemon(RealServer); t.Role == RealServer {
 			x.Command = fmt.Sprintf("${EDITOR:-vi} %s  # tunnel: {mtu: %d}", quote(d.File), p.Largest)
 		} else {
@@ -111,4 +122,12 @@ func narrowTunnels(f *Facts) (out []Finding) {
 		out = append(out, x)
 	}
 	return out
+}
+
+// tunnelsDatagrams reports whether a service that is not limited to TCP may have a tunnel to a server.
+func (f *Facts) tunnelsDatagrams(server netip.Addr) bool {
+	return slices.ContainsFunc(f.services(), func(s *spec.Service) bool {
+		listed := slices.ContainsFunc(s.RealServers, func(r spec.RealServer) bool { return r.Addr == server && r.Forward == ipvs.Tunnel })
+		return cmp.Or(s.Ports.Protocol, s.Protocol) != ipvs.TCP && (listed || s.Tunnel.On && s.Pool != "")
+	})
 }

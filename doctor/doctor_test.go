@@ -343,7 +343,7 @@ func TestFaults(t *testing.T) {
 				`Fix: iptables -t raw -I PREROUTING -i drover-t+ -d 10.0.0.100 -j ACCEPT`},
 		{goodTunnel, func(f *Facts) { f.TunnelPaths[0].Ping.Largest = 1400 },
 			`tunnel-mtu: the tunnel assumes the MTU 1500, but the largest packets that reach 10.0.0.5 have 1400 bytes: large uploads may hang ` +
-				`after a start of the agent, until it has measured the path. ` +
+				`unless an agent lowers the MSS. ` +
 				`Fix: ${EDITOR:-vi} /etc/drover/realserver.yaml  # tunnel: {mtu: 1400}`},
 		{goodTunnel, func(f *Facts) {
 			k := kernelfeatures.Kernel{Lacks: func(m string) bool { return m == "ipip" }, Load: func(*tcfilter.Program) error { return nil }}

@@ -37,6 +37,13 @@ type TunnelPath struct {
 	To      netip.Addr
 	Gateway netip.Addr // invalid for a neighbour
 	Ping    *Ping      // nil without a route
+
+	fitted int // the MTU to which the real server's agent has fitted the MSS; 0 if unknown
+}
+
+// narrow reports whether the path has a smaller MTU than the tunnel assumes.
+func (p *TunnelPath) narrow() bool {
+	return p.Ping != nil && p.Ping.Answered && p.Ping.Largest < p.Ping.Sent
 }
 
 const (
@@ -173,7 +180,48 @@ func readTunnels(f *Facts, ask askFunc) func(context.Context) (func(*Facts), err
 			}
 			p.Ping, errs[i] = f.ping(ctx, p.To, limit)
 		})
+		f.readFittedMTUs(ctx, ask, paths)
 		return func(f *Facts) { f.Tunnels, f.TunnelPaths = accepted.List, paths }, errors.Join(append(errs, errAgent, errDirector)...)
+	}
+}
+
+// readFittedMTUs adds to narrow paths how the agents have adapted. An agent that does not report it has not.
+func (f *Facts) readFittedMTUs(ctx context.Context, ask askFunc, paths []TunnelPath) {
+	narrow := func(role Role) bool {
+		return ask != nil && slices.ContainsFunc(paths, func(p TunnelPath) bool { return p.Role == role && p.narrow() })
+	}
+	var own realserver.Tunnels
+	if narrow(RealServer) {
+		_ = ask(ctx, agentSocket, "/v1/tunnels", &own)
+	}
+	var view struct {
+		Members []struct {
+			State string
+			Agent struct {
+				Address netip.Addr
+				Second  netip.Addr           `json:"second_address"`
+				Fitted  realserver.FittedMTU `json:"fitted_mtu"`
+			}
+		}
+	}
+	if narrow(Director) {
+		_ = f.askDirector(ctx, ask, "/v1/cluster?tables=false", &view)
+	}
+	servers := make(map[netip.Addr]realserver.FittedMTU)
+	for _, m := range view.Members {
+		if m.State == "alive" {
+			servers[m.Agent.Address], servers[m.Agent.Second] = m.Agent.Fitted, m.Agent.Fitted
+		}
+	}
+	for i := range paths {
+		p, fitted := &paths[i], own.Fitted
+		if p.Role == Director {
+			fitted = servers[p.To]
+		}
+		p.fitted = fitted.IPv4
+		if p.To.Is6() {
+			p.fitted = fitted.IPv6
+		}
 	}
 }
 

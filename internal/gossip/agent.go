@@ -24,6 +24,14 @@ type Agent struct {
 	SecondAddress netip.Addr `json:"second_address,omitzero"`
 	// Pools has all pools if there are several. Pool is then the first one, and the only one that earlier versions use.
 	Pools []string `json:"pools,omitempty"`
+	// FittedMTU is the MTU to which the agent has fitted the MSS of tunnelled connections.
+	FittedMTU FittedMTU `json:"fitted_mtu,omitzero"`
+}
+
+// FittedMTU has an MTU for each family of the directors' addresses; 0: none.
+type FittedMTU struct {
+	IPv4 int `json:"ipv4,omitempty"`
+	IPv6 int `json:"ipv6,omitempty"`
 }
 
 // Addresses returns the addresses of the host: one, or one of each family.

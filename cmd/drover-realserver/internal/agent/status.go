@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/realserver"
 )
 
@@ -14,6 +15,9 @@ func agentRecord(m *member, c *realserver.Config, st realserver.Status) api.Agen
 	out := api.Agent{Pool: c.Pool, Pools: c.Pools, Address: c.Address, Weight: c.Weight, VIPs: []api.AgentVIP{}}
 	for _, x := range st.Repairs {
 		out.Repairs = append(out.Repairs, api.Repair{When: x.When.UTC(), What: x.What, VIP: x.VIP})
+	}
+	if st.Tunnels != nil {
+		out.FittedMTU = gossip.FittedMTU(st.Tunnels.Fitted)
 	}
 	if m != nil {
 		out.SecondAddress = m.second()

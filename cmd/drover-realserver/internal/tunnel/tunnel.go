@@ -102,13 +102,13 @@ func (d *Decapsulator) Leave(log *slog.Logger) {
 // clampMSS limits the MSS of connections to the VIPs on all interfaces through which replies may leave.
 func (p *pass) clampMSS(t *realserver.Tunnels) {
 	want := make(map[int]*tcfilter.Program)
+	mtus := make(map[netip.Addr]int)
 	if len(t.List) > 0 {
 		links, err := p.host.Uplinks()
 		if err != nil {
 			p.warn(err)
 			return
 		}
-		mtus := make(map[netip.Addr]int)
 		for _, x := range t.List {
 			for _, director := range x.Directors {
 				if mtus[director] == 0 {
@@ -116,7 +116,8 @@ func (p *pass) clampMSS(t *realserver.Tunnels) {
 				}
 			}
 		}
-		program := tcfilter.ClampMSS(segmentSizes(t, p.paths.narrow(mtus)))
+		mtus = p.paths.narrow(mtus)
+		program := tcfilter.ClampMSS(segmentSizes(t, mtus))
 		for _, l := range links {
 			want[l.Attrs().Index] = program
 		}
@@ -131,6 +132,36 @@ func (p *pass) clampMSS(t *realserver.Tunnels) {
 	for _, index := range slices.Sorted(maps.Keys(failed)) {
 		p.warn(fmt.Errorf("failed to lower the MSS, so large uploads may hang: %w", failed[index]))
 	}
+	if len(failed) == 0 {
+		p.report.Fitted = fittedMTU(t, mtus)
+	}
+}
+
+// fittedMTU returns, for each family of directors, the largest packet that TCP clients cause in any tunnel.
+func fittedMTU(t *realserver.Tunnels, mtus map[netip.Addr]int) (out realserver.FittedMTU) {
+	mss := make(map[netip.Addr]int)
+	for _, e := range segmentSizes(t, mtus) {
+		mss[e.Addr] = int(e.Value)
+	}
+	for _, x := range t.List {
+		for _, director := range x.Directors {
+			size := mss[x.VIP] + segmentHeaders(x.VIP) + x.Overhead(director)
+			if director.Is4() {
+				out.IPv4 = max(out.IPv4, size)
+			} else {
+				out.IPv6 = max(out.IPv6, size)
+			}
+		}
+	}
+	return out
+}
+
+// segmentHeaders returns the length of the IP and TCP headers that an MSS does not include.
+func segmentHeaders(vip netip.Addr) int {
+	if vip.Is6() {
+		return 60
+	}
+	return 40
 }
 
 // route returns the MTU towards a director, at most limit, and adds the interfaces of the route to links.
@@ -156,12 +187,8 @@ func (p *pass) route(director netip.Addr, limit int, links []netlink.Link) (int,
 func segmentSizes(t *realserver.Tunnels, mtus map[netip.Addr]int) (out []tcfilter.Entry) {
 	sizes := make(map[netip.Addr]int)
 	for _, x := range t.List {
-		headers := 40
-		if x.VIP.Is6() {
-			headers = 60
-		}
 		for _, director := range x.Directors {
-			mss := mtus[director] - x.Overhead(director) - headers
+			mss := mtus[director] - x.Overhead(director) - segmentHeaders(x.VIP)
 			sizes[x.VIP] = min(mss, cmp.Or(sizes[x.VIP], mss))
 		}
 	}

@@ -1,7 +1,7 @@
 title: Tunnels without a cluster, with mixed families and checksums
 observe: |
   Agents with the key tunnel serve uploads in every combination that the example tunnels lacks. They accept packets only from the director
-  and only for VIPs, and do not change a device that was made by hand. The agent and the doctor find a narrow path; the key mtu pins it.
+  and only for VIPs, and do not change a device that was made by hand. The agent adapts to a narrow path; the key mtu pins it.
 timeout: 300s
 memory_mib: 768
 networks:
@@ -86,7 +86,7 @@ scenario:
       - log: {process: web1/drover, matches: "lowering the MSS.*director=10.0.0.5 mtu=1400"}
       - run: {host: client, command: [drover, lab, probe, upload, --timeout, 5s, --target, "10.0.0.100:7"]}
   - expect:
-      - run: {host: web1, command: [drover, doctor], exit: 1, output: 'tunnel-mtu: .*tunnel: \{mtu: 1400\}'}
+      - run: {host: web1, command: [sh, -c, "drover doctor | grep tunnel-mtu"], exit: 1}
       - run: {host: director, command: [drover, doctor], exit: 1, output: 'tunnel-mtu: .*10.0.1.11 .*mtu 1400'}
   - run: {host: web1, command: [cp, narrow.yaml, web1.yaml]}
   - within: 20s
