@@ -201,6 +201,9 @@ func New(o Options) (*Director, error) {
 
 	d.vips = &vips{events: d.events, peers: d.peers, served: d.served, roles: d.Roles, election: d.Election,
 		reannouncer: &reannouncer{announce: o.Announce, vips: make(map[netip.Addr]*announcement)}}
+	if c.Mode == settings.Priority && !c.Standalone {
+		d.vips.reannouncer.announce = reclaiming(d.recall, d.Controller, o.Announce)
+	}
 	d.vips.watcher = arp.NewWatcher(o.Log.With("component", "watch"), d.vips.conflict)
 	d.floating = floating.New(floating.Options{Log: o.Log.With("component", "watch"), Served: d.served, Leased: d.leased,
 		Holder: d.peers.otherHolder, Event: d.events.of("role")})

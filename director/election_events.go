@@ -56,7 +56,7 @@ func (d *Director) electionEvent(e election.Event) {
 	case election.HandOverAsked:
 		d.events.add(slog.LevelInfo, "election", "%s requests group %s", e.Peer, e.Group)
 	case election.Contested:
-		d.recall.Interrupted() // before the VIPs are announced
+		d.recall.Interrupted() // neighbours may send to this director before its next announcement is due
 		d.vips.contested(e)
 	case election.VotersChanged:
 		d.events.add(slog.LevelInfo, "election", "group %s: voters are now %s", e.Group, e.Why)

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/drover-lb/drover/director/internal/recall"
 )
 
 const (
@@ -12,6 +14,18 @@ const (
 	minReannounceDelay = time.Second
 	maxReannounceDelay = 10 * time.Second
 )
+
+// reclaiming returns announce for mode priority. There, an announcement can attract connections that another director has accepted, even
+// if this one has never seen it active, so they must not be reset. The result does not block.
+func reclaiming(r *recall.Recall, t recall.Table, announce func(...netip.Addr)) func(...netip.Addr) {
+	return func(vips ...netip.Addr) {
+		r.Interrupted()
+		go func() {
+			r.SuppressResets(t)
+			announce(vips...)
+		}()
+	}
+}
 
 // reannouncer announces VIPs again if neighbours may have learned another holder. That can be a host that claims a VIP, or one that claimed
 // it in a network partition without this director. Each conflict is followed by an announcement, immediately or after a short delay.

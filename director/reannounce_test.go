@@ -7,6 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/drover-lb/drover/director/internal/recall"
+	"github.com/drover-lb/drover/internal/gossip"
 )
 
 // Each conflicting claim is followed by an announcement, and two hosts that keep claiming an address do not flood the network.
@@ -51,5 +54,28 @@ func TestReannounce(t *testing.T) {
 		mu.Unlock()
 		d.reannounce(a)
 		want("after a quiet period", "1@0s")
+	})
+}
+
+// slowFence takes a moment to suppress resets.
+type slowFence struct {
+	recall.Table
+	steps chan string
+}
+
+func (f slowFence) SuppressResets(group string) {
+	time.Sleep(time.Millisecond)
+	f.steps <- "suppress " + group
+}
+
+func TestResetsAreSuppressedBeforeAVIPIsReclaimed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := recall.New(recall.Options{Sync: true, Directors: func() map[string]gossip.Director { return nil }})
+		r.SetRole("blue", true, 1)
+		fence := slowFence{steps: make(chan string)}
+		reclaiming(r, fence, func(...netip.Addr) { fence.steps <- "announce" })(netip.MustParseAddr("192.0.2.1"))
+		if first, second := <-fence.steps, <-fence.steps; first != "suppress blue" || second != "announce" {
+			t.Errorf("%s, then %s", first, second)
+		}
 	})
 }

@@ -121,19 +121,21 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 // suppressResetsUntil makes this host drop the packets of unknown connections instead of resetting them: for a few seconds, and then while
 // the table is not complete, until ctx ends. It runs on its own, because a single reconciliation can take longer on a busy host.
 func (r *Recall) suppressResetsUntil(ctx context.Context, t Table, complete func() bool) {
-	suppress := func() {
-		for group := range r.held() {
-			t.SuppressResets(group)
-		}
-		if own := r.o.Directors()[r.o.Name].Routing; own != nil && len(own.VIPs) > 0 {
-			t.SuppressResets(controller.AnycastGroup)
-		}
-	}
-	suppress()
+	r.SuppressResets(t)
 	for pause := handover.OverlapFor - time.Second; sleep(ctx, pause); pause = time.Second {
 		if !complete() {
-			suppress()
+			r.SuppressResets(t)
 		}
+	}
+}
+
+// SuppressResets makes this host drop the packets of unknown connections to its VIPs for a few seconds.
+func (r *Recall) SuppressResets(t Table) {
+	for group := range r.held() {
+		t.SuppressResets(group)
+	}
+	if own := r.o.Directors()[r.o.Name].Routing; own != nil && len(own.VIPs) > 0 {
+		t.SuppressResets(controller.AnycastGroup)
 	}
 }
 
