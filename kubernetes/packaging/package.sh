@@ -25,6 +25,8 @@ for kind in deb rpm; do
     echo "  - {type: dir, dst: $doc}"
     put 755 file /usr/sbin/drover-kubernetes <"$dir/drover-kubernetes"
     put 644 file /usr/lib/systemd/system/drover-kubernetes.service <$here/drover-kubernetes.service
+    sed 's|^Description=.*|& (%i)|; s|^ExecStart=.*|& --config /etc/drover/kubernetes-%i.yaml|' $here/drover-kubernetes.service |
+      put 644 file /usr/lib/systemd/system/drover-kubernetes@.service
     gzip -9n <$here/drover-kubernetes.8 | put 644 doc /usr/share/man/man8/drover-kubernetes.8.gz
     put 644 doc $doc/rbac.yaml <$here/rbac.yaml
     put 644 license $doc/THIRD-PARTY-LICENSES <"$dir/licenses"

@@ -3,4 +3,4 @@
 set -e
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
-systemctl try-restart drover-kubernetes
+systemctl try-restart drover-kubernetes 'drover-kubernetes@*'

@@ -6,5 +6,5 @@ remove | 0) ;;
 *) exit 0 ;;
 esac
 command -v systemctl >/dev/null || exit 0
-[ ! -d /run/systemd/system ] || systemctl --quiet stop drover-kubernetes
-systemctl --quiet --no-reload disable drover-kubernetes
+[ ! -d /run/systemd/system ] || systemctl --quiet stop drover-kubernetes 'drover-kubernetes@*'
+systemctl --quiet --no-reload disable drover-kubernetes drover-kubernetes@.service
