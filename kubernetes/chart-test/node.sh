@@ -26,13 +26,24 @@ modprobe -a veth bridge br_netfilter macvlan nf_conntrack nf_conntrack_netlink i
 	xt_{comment,conntrack,mark,addrtype,statistic,nat,tcpudp,MASQUERADE} ip_vs ip_vs_wrr cls_bpf sch_ingress
 sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.rp_filter=1
 # This kernel has NAT only for the legacy iptables. Without IPv6, kube-proxy starts half as many programs.
-mkdir -p /run/bin /run/cni /run/registries/_default; ln -s /bin/false /run/bin/ip6tables
+mkdir -p /run/bin /run/cni /run/registries/_default
+NODE_IPS=10.0.0.1$N PODS=10.244.0.0/16 RANGES='[{"subnet": "10.244.'$N'.0/24"}]'
+if ((IPV6)); then
+	modprobe -a ipv6 ip6table_{filter,nat,mangle} ip6t_REJECT
+	sysctl -qw net.ipv6.conf.all.forwarding=1
+	ip address add fd00::1$N/64 dev vec0 nodad; ip route add default via fd00::1
+	for peer in 1 2 3 4; do ((peer == N)) || ip route add fd44:0:0:$peer::/64 via fd00::1$peer; done
+	for p in ip6tables{,-save,-restore}; do ln -s /usr/sbin/xtables-legacy-multi /run/bin/$p; done
+	NODE_IPS+=,fd00::1$N PODS+=,fd44::/48 RANGES+=', [{"subnet": "fd44:0:0:'$N'::/64"}]'
+else
+	ln -s /bin/false /run/bin/ip6tables
+fi
 for p in iptables{,-save,-restore}; do ln -s /usr/sbin/xtables-legacy-multi /run/bin/$p; done
 export PATH=/run/bin:$PATH:$TOOLS GOGC=400 GODEBUG=asyncpreemptoff=1
 
 cat >/run/cni/10-pods.conflist <<-E2
 	{"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "bridge", "bridge": "cni0", "isDefaultGateway": true,
-	"ipam": {"type": "host-local", "subnet": "10.244.$N.0/24"}}]}
+	"ipam": {"type": "host-local", "ranges": [$RANGES]}}]}
 E2
 # Nothing is ever pulled: all images are imported, and every registry is a closed port on loopback.
 echo 'server = "http://127.0.0.1:9"' >/run/registries/_default/hosts.toml
@@ -72,6 +83,6 @@ containerd --config /run/containerd.toml &>"$W/n$N/containerd.log" &
 for _ in $(seq 120); do [ -S /run/containerd/containerd.sock ] && break; sleep 0.5; done
 for image in "$W"/*.oci.tar; do ctr -n k8s.io images import "$image"; done
 step imported
-"$KUBE/kubelet" --config /run/kubelet.yaml --kubeconfig "$W/kubeconfig" --node-ip 10.0.0.1$N --housekeeping-interval 60s &>"$W/n$N/kubelet.log" &
-"$KUBE/kube-proxy" --kubeconfig "$W/kubeconfig" -v 2 --proxy-mode iptables --cluster-cidr 10.244.0.0/16 --conntrack-max-per-core 0 &>"$W/n$N/proxy.log" &
+"$KUBE/kubelet" --config /run/kubelet.yaml --kubeconfig "$W/kubeconfig" --node-ip $NODE_IPS --housekeeping-interval 60s &>"$W/n$N/kubelet.log" &
+"$KUBE/kube-proxy" --kubeconfig "$W/kubeconfig" -v 2 --proxy-mode iptables --cluster-cidr $PODS --conntrack-max-per-core 0 &>"$W/n$N/proxy.log" &
 wait

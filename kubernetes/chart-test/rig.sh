@@ -6,6 +6,7 @@
 #   $CNI         directory of Debian's containernetworking-plugins (default /usr/lib/cni)
 #   $IMAGE       the archive of "make image"
 #   $NODES       1 to 3 (default 3); $KEEP=DIR keeps the logs there
+#   $IPV6        1 for a dual-stack cluster, at fd00::/64
 #
 #   client 198.51.100.2 -- router and control plane 10.0.0.1 -- bridge -- one tap and one user-mode Linux for each node, 10.0.0.11 and up
 # The rig has its own network, mounts and processes, and no route to the outside. They end with it.
@@ -16,7 +17,7 @@ if [ -z "${W:-}" ]; then
 	status=$?; ((status == 137)) && echo "FAIL: not finished after ${LIMIT:-1800} s"
 	exit $status
 fi
-RIG=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd) B=$(realpath "${B:-build}") KUBE=$(realpath "${KUBE:?}") NODES=${NODES:-3} FAILED=0
+RIG=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd) B=$(realpath "${B:-build}") KUBE=$(realpath "${KUBE:?}") NODES=${NODES:-3} IPV6=${IPV6:-0} FAILED=0
 PATIENCE=${PATIENCE:-180} IMAGE_NAME=$(tar -xOf "${IMAGE:?}" index.json | jq -r '.manifests[0].annotations["io.containerd.image.name"]')
 PATH=$PATH:/usr/sbin:/sbin:$KUBE PYTHON=$(python3 -c 'import sys; print(sys.executable)')
 export KUBECONFIG=$W/kubeconfig KUBECACHEDIR=$W/cache HELM_{CACHE,CONFIG,DATA}_HOME=$W/helm NO_PROXY='*' no_proxy='*'
@@ -40,7 +41,12 @@ check() {
 	printf '%-4s %3ds %s: %s\n' $verdict $SECONDS "$1" "${OUT:0:230}"
 }
 once() { WAIT=0 check "$@"; }
-verdict() { if ((FAILED)); then echo "FAIL: $FAILED checks"; exit 1; fi; echo PASS; }
+# save_logs appends the logs of the chart's pods to those that $KEEP gets.
+save_logs() {
+	[ -z "${KEEP:-}" ] || timeout 30 kubectl -n drover logs -l app.kubernetes.io/name=drover --all-containers --prefix --tail 500 \
+		--ignore-errors &>>"$W/pods.log"
+}
+verdict() { save_logs; if ((FAILED)); then echo "FAIL: $FAILED checks"; exit 1; fi; echo PASS; }
 
 start_network() {
 	ip netns add client
@@ -48,17 +54,21 @@ start_network() {
 		link set lo up
 		link add br0 address 02:00:00:00:00:01 up type bridge mcast_snooping 0
 		address add 10.0.0.1/24 dev br0
+		address add fd00::1/64 dev br0 nodad
 		link add to-client up type veth peer eth0 netns client
+		address add 2001:db8::1/64 dev to-client nodad
 		address add 198.51.100.1/24 dev to-client
 	E2
-	printf '%s\n' "link set eth0 up" "address add 198.51.100.2/24 dev eth0" "route add default via 198.51.100.1" | ip -n client -b -
-	sysctl -qew net.ipv4.ip_forward=1 net.bridge.bridge-nf-call-iptables=0
+	printf '%s\n' "link set eth0 up" "address add 198.51.100.2/24 dev eth0" "route add default via 198.51.100.1" \
+		"address add 2001:db8::2/64 dev eth0 nodad" "route add default via 2001:db8::1" | ip -n client -b -
+	sysctl -qew net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.bridge.bridge-nf-call-ip{,6}tables=0
 }
 
 start_api() {
+	local ranges=10.96.0.0/16; ((IPV6)) && ranges+=,fd96::/112
 	kube-apiserver --etcd-servers http://127.0.0.1:2379 --feature-gates WatchList=false --cert-dir "$W" --token-auth-file "$W/tokens" --allow-privileged \
 		--service-account-key-file "$W/accounts.key" --service-account-signing-key-file "$W/accounts.key" --service-account-issuer https://rig.test \
-		--authorization-mode RBAC --advertise-address 10.0.0.1 --service-cluster-ip-range 10.96.0.0/16 --kubelet-preferred-address-types InternalIP &>>"$W/api.log" &
+		--authorization-mode RBAC --advertise-address 10.0.0.1 --service-cluster-ip-range $ranges --kubelet-preferred-address-types InternalIP &>>"$W/api.log" &
 	API_PID=$!; disown
 }
 start_control_plane() {
@@ -85,7 +95,7 @@ make_images() {
 
 start_nodes() {
 	local n TOOLS=$(dirname "$(command -v containerd)") CNI=${CNI:-/usr/lib/cni} RUNTIME=$(command -v "${RUNTIME:-crun}")
-	declare -p W KUBE TOOLS CNI RUNTIME >"$W/env"
+	declare -p W IPV6 KUBE TOOLS CNI RUNTIME >"$W/env"
 	for n in $(seq "$NODES"); do add_node "$n"; done
 }
 add_node() { # Each kernel needs a share of its own, because the lab passes the command through it.
@@ -104,7 +114,7 @@ start_cluster() { start_network; make_images; start_control_plane; start_nodes; 
 count() { on client "$PYTHON" -S "$RIG/client.py" count "$@"; }
 begin() { on client "$PYTHON" -S "$RIG/client.py" hold "$1" "$W/hold" >"$W/held" 2>&1 & HOLD=$!; need 60 hold ls "$W"; sleep 4; } # synchronised within 3 s
 result() { rm -f "$W/hold"; wait $HOLD; once "$1" "$2" cat "$W/held"; }
-address() { api "/api/v1/namespaces/default/services/$1" | jq -r '.status.loadBalancer.ingress[0].ip'; }
+address() { api "/api/v1/namespaces/default/services/$1" | jq -r ".status.loadBalancer.ingress[${2:-0}].ip"; } # address SERVICE [INDEX]
 pod() { api "/api/v1/namespaces/drover/pods?fieldSelector=spec.nodeName=$1" | jq -r '.items[0].metadata.name'; }
 drover() { kubectl -n drover exec "$(pod "${N:-n1}")" -c director -- drover "$@"; }
 directors() {

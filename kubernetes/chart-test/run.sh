@@ -4,7 +4,8 @@
 HOSTS=$(seq "$NODES")
 each() { local n; for n in $HOSTS; do printf "n$n$1 "; done; } # each =4 prints "n1=4 n2=4 ..."
 # The lease is long, so that a busy machine does not cause a failover.
-VALUES=(-n drover --set addresses=10.0.0.128/27 --set lease=4s --set "image=$IMAGE_NAME")
+RANGE=10.0.0.128/27; ((IPV6)) && RANGE+=,fd00::100/120
+VALUES=(-n drover --set "addresses={$RANGE}" --set lease=4s --set "image=$IMAGE_NAME")
 install() { helm install drover "$RIG/../chart" --create-namespace "${VALUES[@]}" | grep STATUS; }
 upgrade() {
 	helm upgrade drover "$RIG/../chart" -n drover --reuse-values "$@" >/dev/null &&
@@ -31,20 +32,26 @@ check "the Services get addresses" '^10[0-9.]+ 10.0.0.158 $' eval 'address local
 LOCAL=$(address local) CLUSTER=$(address cluster) DIRECTORS=$(directors)
 served "Local: all nodes serve, also that of the active director"
 check "Cluster" '^(n[1-3]=[0-9]+ )+$' count "$CLUSTER" 12
+HELD=$LOCAL
+if ((IPV6)); then
+	HELD=$(address local 1)
+	check "Local with IPv6" "^$(each =4)$" count "$HELD" $((4 * NODES))
+	check "Cluster with IPv6" '^(n[1-3]=[0-9]+ )+$' count "$(address cluster 1)" 12
+fi
 healthy "kubectl exec runs drover status"
 check "metrics" '^drover_.* drover_kubernetes_ready 1 $' \
 	eval 'curl -s 10.0.0.11:9181/director/metrics 10.0.0.11:9181/metrics | grep ^drover_ | sed -n "1p; /kubernetes_ready/p"'
 ((FAILED == 0)) || verdict
 
 if ((NODES > 1)); then
-	begin "$LOCAL"; was=$(active "$LOCAL")
+	begin "$HELD"; was=$(active "$LOCAL")
 	kubectl -n drover delete pod "$(pod "$was")" >/dev/null
 	check "the active pod is deleted" from moved "$was"
 	check "... and replaced" "^$(each :ready)$" pods drover
 	result "... and no connection breaks" "$WHOLE"
 	begin "$CLUSTER"
 fi
-once "helm upgrade with a new range replaces all pods" successfully upgrade --set 'addresses={10.0.0.128/27,10.0.0.200-10.0.0.202}'
+once "helm upgrade with a new range replaces all pods" successfully upgrade --set "addresses={$RANGE,10.0.0.200-10.0.0.202}"
 ((NODES == 1)) || result "... and no connection breaks (Cluster)" "$WHOLE"
 once "... and no director moves" "^$(echo $DIRECTORS) $" directors
 kubectl annotate service local drover-lb.github.io/addresses=10.0.0.201 >/dev/null; LOCAL=10.0.0.201
@@ -53,7 +60,7 @@ served "... and the new range is served"
 helm uninstall drover -n drover >/dev/null
 check "helm uninstall" '^$' pods drover
 check "... leaves no link on the node" '^0 $' node n1 'ip link | grep -c drover'
-VALUES+=(--set addresses=10.0.0.192/28)
+VALUES+=(--set "addresses={${RANGE/10.0.0.128\/27/10.0.0.192/28}}")
 once "a second installation, with another range" 'STATUS: deployed' install
 served "... serves the address that is in it"
 check "... and is ready" "^$(each :ready)$" pods drover
@@ -71,5 +78,14 @@ if ((NODES > 1)); then
 		"^busy:alive=[0-9]+ busy:broken:$was=[0-9]+ (failed=[0-9]+ )?idle:alive=[0-9]+ idle:broken:$was=[0-9]+ new"
 	served "... and the new node serves"
 	N=n$new healthy "... and is a director"
+fi
+if ((NODES == 2)); then
+	add_node 4
+	need 600 '^3 $' ready_nodes
+	begin "$LOCAL"; was=$(active "$LOCAL")
+	once "helm upgrade replaces a live node that is active" successfully \
+		upgrade --set "nodes={$(printf 'n%s\n' $HOSTS 4 | grep -v "$was" | paste -sd,)}"
+	result "... and no connection breaks" "$WHOLE"
+	N=n4 healthy "... and the new node is a director"
 fi
 verdict

@@ -71,6 +71,7 @@ spec:
           securityContext: {privileged: true}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
+            - {name: configuration, mountPath: /etc/drover}
             - {name: run, mountPath: /run/drover}
             - {name: data, mountPath: /var/lib/drover}
         - name: controller

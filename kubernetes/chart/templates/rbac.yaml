@@ -21,6 +21,7 @@ kind: Role
 metadata: {name: {{ .Release.Name | quote }}, namespace: {{ .Release.Namespace | quote }}}
 rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ .Release.Name | quote }}], verbs: [get, patch]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ .Release.Name | quote }}], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -28,15 +28,19 @@ const (
 
 // runContainer runs one of the containers in a pod of the Helm chart.
 func runContainer(ctx context.Context, name string, c *config.Config, log *slog.Logger) error {
-	if name == "director" {
-		return pod.RunDirector(ctx)
-	}
 	kubernetes, err := cluster.InPod(c, version)
 	if err != nil {
 		return err
 	}
-	if name == "controller" {
-		return runController(ctx, c, kubernetes, log)
+	if name != "prepare" {
+		director, err := pod.NewDirector(c.Director)
+		if err != nil {
+			return err
+		}
+		if name == "director" {
+			return pod.RunDirector(ctx, kubernetes, director, log)
+		}
+		return runController(ctx, c, kubernetes, director, log)
 	}
 	var reserved []netip.Prefix
 	for _, r := range c.Ranges {
@@ -49,11 +53,7 @@ func runContainer(ctx context.Context, name string, c *config.Config, log *slog.
 
 // runController declares the source and maintains it. It also serves the probe and the metrics of the director, whose own addresses
 // include those of the Services.
-func runController(ctx context.Context, c *config.Config, kubernetes *cluster.Client, log *slog.Logger) error {
-	director, err := pod.NewDirector(c.Director)
-	if err != nil {
-		return err
-	}
+func runController(ctx context.Context, c *config.Config, kubernetes *cluster.Client, director *pod.Director, log *slog.Logger) error {
 	loop, err := newLoop(c, kubernetes, log)
 	if err != nil {
 		return err

@@ -45,6 +45,15 @@ func (c *Client) SetSecret(ctx context.Context, namespace, name string, s *pod.S
 	return nil
 }
 
+// Values implements [pod.Cluster].
+func (c *Client) Values(ctx context.Context, namespace, name string) ([]byte, error) {
+	var m corev1.ConfigMap
+	if err := c.rest.Get().Timeout(requestTimeout).Namespace(namespace).Resource("configmaps").Name(name).Do(ctx).Into(&m); err != nil {
+		return nil, fmt.Errorf("failed to read ConfigMap %s: %w", name, err)
+	}
+	return []byte(m.Data["values.json"]), nil
+}
+
 // UsedAddresses implements [pod.Cluster].
 func (c *Client) UsedAddresses(ctx context.Context) (map[netip.Addr]bool, error) {
 	services := newMirror(c.listWatch("services"), addressesOfService, func() {})

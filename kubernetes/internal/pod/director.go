@@ -17,12 +17,7 @@ import (
 	"github.com/drover-lb/drover/internal/apiconn"
 )
 
-const (
-	requestTimeout = 30 * time.Second
-	// While the list of nodes changes, a director may be unable to serve until the other pods are replaced, which waits for its readiness.
-	// It is therefore ready anyway between these times after its start.
-	changeSettles, changeEnds = 20 * time.Second, 30 * time.Minute
-)
+const requestTimeout = 30 * time.Second
 
 // Director is the director in this pod.
 type Director struct {
@@ -86,32 +81,68 @@ func (d *Director) Ready(ctx context.Context, check func(context.Context) error)
 	if d.wasReady.Load() {
 		return nil
 	}
-	err := d.caughtUp(ctx)
-	age := time.Since(d.start.At)
-	if excused := d.start.Leaving || d.start.Changing && age > changeSettles && age < changeEnds; err == nil && !excused {
-		err = check(ctx)
+	if d.start.Leaving && d.values.priorityMode() { // its director does not run
+		return nil
+	}
+	c, err := d.cluster(ctx)
+	if err == nil && !d.start.Leaving {
+		err = cmp.Or(c.joined(&d.values), check(ctx))
 	}
 	d.wasReady.CompareAndSwap(false, err == nil)
 	return err
 }
 
-// caughtUp returns an error unless the director runs, and has the connections of the active one. One that the others do not
-// list cannot fetch these.
-func (d *Director) caughtUp(ctx context.Context) error {
-	var cluster struct {
-		Node    string
-		Members []struct {
-			Name   string
-			Behind bool
+// awaitRestart waits while other voters restart. After an error, a restart is still better than an outdated file.
+func (d *Director) awaitRestart(ctx context.Context) {
+	poll(ctx, stepTimeout, func(ctx context.Context) bool {
+		var turn struct {
+			WaitsFor []string `json:"waits_for"`
+		}
+		return d.conn.Do(ctx, apiconn.Request{Method: http.MethodPost, Path: "/v1/restart"}, &turn) != nil || len(turn.WaitsFor) == 0
+	})
+}
+
+// clusterState has the fields of /v1/cluster that pods need.
+type clusterState struct {
+	Node    string
+	Groups  []groupState
+	Members []memberState
+}
+
+type groupState struct {
+	Active       string
+	Voters       []string
+	FormerVoters []string `json:"former_voters"`
+}
+
+type memberState struct {
+	Name, State string
+	Behind      bool
+}
+
+func (d *Director) cluster(ctx context.Context) (*clusterState, error) {
+	c := new(clusterState)
+	return c, d.get(ctx, "/v1/cluster?tables=false", c)
+}
+
+func (c *clusterState) hasActive() bool {
+	return !slices.ContainsFunc(c.Groups, func(g groupState) bool { return g.Active == "" })
+}
+
+// hasOthersThan reports whether a live member is not one of some directors.
+func (c *clusterState) hasOthersThan(directors []string) bool {
+	return slices.ContainsFunc(c.Members, func(m memberState) bool { return m.State == "alive" && !slices.Contains(directors, m.Name) })
+}
+
+// joined returns an error unless the nodes in the values are the voters in force, and this director has the connections of the active one.
+func (c *clusterState) joined(v *Values) error {
+	for _, g := range c.Groups {
+		if want := v.directors(); !v.priorityMode() && (!slices.Equal(g.Voters, want) || len(g.FormerVoters) > 0) {
+			return fmt.Errorf("the voters in force are not %v yet: see drover status", want)
 		}
 	}
-	if err := d.get(ctx, "/v1/cluster?tables=false", &cluster); err != nil {
-		return err
-	}
-	for _, m := range cluster.Members {
-		if m.Name == cluster.Node && m.Behind && !d.start.Leaving && !d.start.Joining {
-			return errors.New("the director does not have all connections yet")
-		}
+	if slices.ContainsFunc(c.Members, func(m memberState) bool { return m.Name == c.Node && m.Behind }) {
+		return errors.New("the director does not have all connections yet")
 	}
 	return nil
 }

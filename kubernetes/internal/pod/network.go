@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -23,9 +22,8 @@ import (
 )
 
 const (
-	directorProgram = "/usr/sbin/drover-director"
-	nodeLinkName    = "node0" // the director's end of the veth to its node
-	probeWindow     = 500 * time.Millisecond
+	nodeLinkName = "node0" // the director's end of the veth to its node
+	probeWindow  = 500 * time.Millisecond
 	// linkTimeout limits the wait for the kernel to remove the links of the previous container, which had the same MAC address.
 	linkTimeout = 15 * time.Second
 )
@@ -103,22 +101,6 @@ func resolve(ctx context.Context, link string, a netip.Addr) (string, error) {
 		return "", err
 	}
 	return result.Answers[0].MAC.String(), nil
-}
-
-// RunDirector replaces this process with the director, in a new network namespace. That has no name, so its links disappear with the
-// container. It only returns after a failure.
-func RunDirector(ctx context.Context) error {
-	var st start
-	if err := readJSON(startPath, &st); err != nil {
-		return err
-	}
-	runtime.LockOSThread() // forever: exec keeps the namespace of its thread
-	if err := enterNetwork(ctx, st.Addresses); err != nil {
-		return err
-	}
-	// The runtime state describes the namespace, so it must not outlive the container.
-	args := []string{directorProgram, "--config", directorPath, "--data-dir", st.DataDir, "--state-dir", "/tmp/state"}
-	return fmt.Errorf("failed to run %s: %w", directorProgram, unix.Exec(directorProgram, args, os.Environ()))
 }
 
 // enterNetwork moves the calling thread to a new namespace with some addresses on the network of the node.

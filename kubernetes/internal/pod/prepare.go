@@ -1,6 +1,7 @@
 package pod
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -37,6 +38,8 @@ const (
 	linkName     = "lb0" // the director's interface
 	maxConflicts = 20
 	maxNodeName  = 63 // of a director
+	// listingTimeout limits how long a new director waits for another one, which may be dead.
+	listingTimeout = 2 * time.Minute
 )
 
 // ErrConflict is returned for a Secret that was changed after it was read.
@@ -52,6 +55,8 @@ type Secret struct {
 type Cluster interface {
 	Secret(ctx context.Context, namespace, name string) (*Secret, error)
 	SetSecret(ctx context.Context, namespace, name string, s *Secret) error
+	// Values returns the current content of values.json. The copy that a pod mounts can be a minute older.
+	Values(ctx context.Context, namespace, name string) ([]byte, error)
 	// UsedAddresses returns the addresses that Services and Nodes have or request.
 	UsedAddresses(ctx context.Context) (map[netip.Addr]bool, error)
 }
@@ -60,10 +65,7 @@ type Cluster interface {
 type start struct {
 	Addresses []netip.Addr `json:"addresses"`
 	DataDir   string       `json:"data_dir"`
-	Leaving   bool         `json:"leaving"`  // this director is being removed
-	Changing  bool         `json:"changing"` // other pods may still run with another list of nodes
-	Joining   bool         `json:"joining"`  // they do not list this director yet
-	At        time.Time    `json:"at"`
+	Leaving   bool         `json:"leaving"` // this director is being removed
 }
 
 func readJSON(path string, out any) error {
@@ -95,24 +97,52 @@ func Prepare(ctx context.Context, c Cluster, reserved []netip.Prefix) error {
 	if err != nil {
 		return err
 	}
+	files, err := register(ctx, c, &v, os.Getenv("NODE_NAME"), reserved, s)
+	if err != nil {
+		return err
+	}
+	return writeFiles(files)
+}
+
+// register adds a node to the Secret, and returns the files of its pod by path once its director may start.
+func register(ctx context.Context, c Cluster, v *Values, node string, reserved []netip.Prefix, s *site) (map[string][]byte, error) {
 	for range maxConflicts {
-		secret, err := c.Secret(ctx, v.Namespace, v.Secret)
+		secret, r, err := readRecord(ctx, c, v)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		files, err := join(secret, &v, os.Getenv("NODE_NAME"), reserved, s)
+		joins := r.joins(v, node)
+		files, err := r.join(secret, v, node, reserved, s)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		err = c.SetSecret(ctx, v.Namespace, v.Secret, secret)
-		if err == nil {
-			return writeFiles(files)
+		if errors.Is(err, ErrConflict) {
+			continue
 		}
-		if !errors.Is(err, ErrConflict) {
-			return err
+		if err == nil && joins && v.priorityMode() { // see [supervisor.replaceFile]
+			poll(ctx, listingTimeout, func(ctx context.Context) bool {
+				_, r, err := readRecord(ctx, c, v)
+				return err == nil && r.listedByAll(v, node)
+			})
+		}
+		return files, cmp.Or(err, ctx.Err())
+	}
+	return nil, ErrConflict
+}
+
+func readRecord(ctx context.Context, c Cluster, v *Values) (*Secret, record, error) {
+	secret, err := c.Secret(ctx, v.Namespace, v.Secret)
+	if err != nil {
+		return nil, nil, err
+	}
+	r := make(record)
+	if b := secret.Data[recordKey]; len(b) > 0 {
+		if err := json.Unmarshal(b, &r); err != nil {
+			return nil, nil, fmt.Errorf("%s in Secret %s: %w", recordKey, v.Secret, err)
 		}
 	}
-	return ErrConflict
+	return secret, r, nil
 }
 
 func writeFiles(files map[string][]byte) (err error) {
@@ -123,13 +153,7 @@ func writeFiles(files map[string][]byte) (err error) {
 }
 
 // join adds what the pod on a node needs to the Secret, and returns its files by path.
-func join(secret *Secret, v *Values, node string, reserved []netip.Prefix, s *site) (map[string][]byte, error) {
-	r := make(record)
-	if b := secret.Data[recordKey]; len(b) > 0 {
-		if err := json.Unmarshal(b, &r); err != nil {
-			return nil, fmt.Errorf("%s in Secret %s: %w", recordKey, v.Secret, err)
-		}
-	}
+func (r record) join(secret *Secret, v *Values, node string, reserved []netip.Prefix, s *site) (map[string][]byte, error) {
 	if err := r.complete(v, reserved, s); err != nil {
 		return nil, err
 	}
@@ -137,14 +161,7 @@ func join(secret *Secret, v *Values, node string, reserved []netip.Prefix, s *si
 	if len(self.Addresses) == 0 {
 		return nil, fmt.Errorf("node %q is not one of the nodes of the chart, %v", node, v.Nodes)
 	}
-	st := start{Addresses: self.Addresses, DataDir: filepath.Join(dataDir, secret.UID), Leaving: !slices.Contains(v.Nodes, node),
-		At: time.Now()}
-	for _, name := range append([]string{node}, v.Nodes...) {
-		st.Changing = st.Changing || r[name].Voters != nil && !slices.Equal(r[name].Voters, v.Nodes)
-	}
-	st.Joining = slices.ContainsFunc(v.Nodes, func(name string) bool {
-		return name != node && r[name].Voters != nil && !slices.Contains(r[name].Voters, node)
-	})
+	st := start{Addresses: self.Addresses, DataDir: filepath.Join(dataDir, secret.UID), Leaving: !slices.Contains(v.Nodes, node)}
 	self.Voters = v.Nodes
 	r[node] = self
 	r.forget(v, node)
@@ -157,15 +174,18 @@ func join(secret *Secret, v *Values, node string, reserved []netip.Prefix, s *si
 	return map[string][]byte{keyPath: secret.Data[clusterKey], startPath: marshal(st), directorPath: r.directorFile(v, node)}, nil
 }
 
-// directorFile returns the configuration of the director on a node.
+// directorFile returns the configuration of the director on a node; nil if it must not run.
 func (r record) directorFile(v *Values, node string) []byte {
+	if v.priorityMode() && !slices.Contains(v.Nodes, node) {
+		return nil
+	}
 	type mapping = map[string]any
 	var voters []mapping
 	for _, name := range v.Nodes {
 		voters = append(voters, mapping{"name": directorName(name), "address": r[name].Addresses[0]})
 	}
 	cluster := mapping{"name": directorName(node), "address": r[node].Addresses[0], "key_file": keyPath, "voters": voters, "lease": v.Lease}
-	if len(v.Nodes) == 2 { // two voters have no majority after a failure
+	if v.priorityMode() {
 		cluster["mode"] = "priority"
 	}
 	if r[node].Added {

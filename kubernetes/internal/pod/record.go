@@ -1,7 +1,7 @@
 // Package pod runs a director inside the cluster, in the pods of the Helm chart.
 //
-// An init container calls [Prepare], which is the only step that needs the API server. It agrees with the other pods on the addresses of
-// the directors, and writes the files of this one. The director's container calls [RunDirector], and the controller's [NewDirector].
+// An init container calls [Prepare], which needs the API server. It agrees with the other pods on the addresses of the directors, and
+// writes the files of this one. The director's container calls [RunDirector], and the controller's [NewDirector].
 package pod
 
 import (
@@ -28,6 +28,18 @@ type Values struct {
 	Lease             string   `json:"lease"`
 }
 
+// priorityMode reports whether the directors use mode priority, because two voters have no majority after a failure.
+func (v *Values) priorityMode() bool { return len(v.Nodes) == 2 }
+
+// directors returns the sorted names of the directors on the nodes.
+func (v *Values) directors() (names []string) {
+	for _, node := range v.Nodes {
+		names = append(names, directorName(node))
+	}
+	slices.Sort(names)
+	return names
+}
+
 // record is what the pods have agreed on, by the names of the nodes. It only changes with the list of nodes, so a new range moves no
 // director.
 type record map[string]member
@@ -35,7 +47,7 @@ type record map[string]member
 type member struct {
 	Addresses []netip.Addr `json:"addresses"` // one for each family; directors talk to each other at the first
 	Added     bool         `json:"added"`     // after the cluster was founded
-	Voters    []string     `json:"voters"`    // the nodes with which its pod last started
+	Voters    []string     `json:"voters"`    // the nodes with which its director last started
 }
 
 // site is what a pod knows about the network of its node.
@@ -118,6 +130,16 @@ func (r record) findFree(candidates []netip.Prefix, network netip.Prefix, s *sit
 		}
 	}
 	return netip.Addr{}, errors.New("none is free: extend addresses, or name unused ones in directorAddresses")
+}
+
+// joins reports whether a node is to be a director, and has not started as one.
+func (r record) joins(v *Values, node string) bool {
+	return slices.Contains(v.Nodes, node) && !slices.Contains(r[node].Voters, node)
+}
+
+// listedByAll reports whether all directors that remain list a node.
+func (r record) listedByAll(v *Values, node string) bool {
+	return !slices.ContainsFunc(v.Nodes, func(other string) bool { return !r.joins(v, other) && !slices.Contains(r[other].Voters, node) })
 }
 
 // forget removes the nodes that no pod lists any longer, which frees their addresses.

@@ -41,20 +41,20 @@ func TestAddressesOfDirectors(t *testing.T) {
 
 // Each step starts the pod of one node.
 func TestChangesOfNodes(t *testing.T) {
-	secret := &Secret{Data: make(map[string][]byte)}
+	secret, r := &Secret{Data: make(map[string][]byte)}, make(record)
 	for _, x := range []struct{ name, node, nodes, addresses, want string }{
-		{"the first pod", "a", "a b", "10.0.0.16/28", "10.0.0.31 priority existing=false changing=false leaving=false"},
-		{"a new range moves no director", "b", "a b", "10.0.0.32/28", "10.0.0.30 priority existing=false changing=false leaving=false"},
-		{"a node is added", "c.example", "a b c.example", "10.0.0.32/28", "10.0.0.47 lease existing=true changing=true leaving=false"},
-		{"the others follow", "a", "a b c.example", "10.0.0.32/28", "10.0.0.31 lease existing=false changing=true leaving=false"},
-		{"the last one follows", "b", "a b c.example", "10.0.0.32/28", "10.0.0.30 lease existing=false changing=true leaving=false"},
-		{"a later restart", "a", "a b c.example", "10.0.0.32/28", "10.0.0.31 lease existing=false changing=false leaving=false"},
-		{"a replacement", "d", "a b d", "10.0.0.32/28", "10.0.0.46 lease existing=true changing=true leaving=false"},
-		{"the replaced node", "c.example", "a b d", "10.0.0.32/28", "10.0.0.47 lease existing=true changing=true leaving=true"},
+		{"the first pod", "a", "a b", "10.0.0.16/28", "10.0.0.31 priority existing=false leaving=false"},
+		{"a new range moves no director", "b", "a b", "10.0.0.32/28", "10.0.0.30 priority existing=false leaving=false"},
+		{"a node is added", "c.example", "a b c.example", "10.0.0.32/28", "10.0.0.47 lease existing=true leaving=false"},
+		{"the others follow", "a", "a b c.example", "10.0.0.32/28", "10.0.0.31 lease existing=false leaving=false"},
+		{"the last one follows", "b", "a b c.example", "10.0.0.32/28", "10.0.0.30 lease existing=false leaving=false"},
+		{"a later restart", "a", "a b c.example", "10.0.0.32/28", "10.0.0.31 lease existing=false leaving=false"},
+		{"a replacement", "d", "a b d", "10.0.0.32/28", "10.0.0.46 lease existing=true leaving=false"},
+		{"the replaced node", "c.example", "a b d", "10.0.0.32/28", "10.0.0.47 lease existing=true leaving=true"},
 	} {
 		v := &Values{Addresses: []string{x.addresses}, Nodes: strings.Fields(x.nodes), Lease: "1s"}
 		key := string(secret.Data[clusterKey])
-		files, err := join(secret, v, x.node, nil, testSite())
+		files, err := r.join(secret, v, x.node, nil, testSite())
 		if err != nil {
 			t.Fatalf("%s: %v", x.name, err)
 		}
@@ -66,11 +66,7 @@ func TestChangesOfNodes(t *testing.T) {
 		if err != nil || json.Unmarshal(files[startPath], &st) != nil {
 			t.Fatalf("%s: %v", x.name, err)
 		}
-		got := fmt.Sprintf("%s %s existing=%t changing=%t leaving=%t", st.Addresses[0], f.Cluster.Mode, f.Cluster.Existing, st.Changing,
-			st.Leaving)
-		if joins := x.name == "a node is added" || x.name == "a replacement"; st.Joining != joins && !st.Leaving {
-			t.Errorf("%s: joining is %t", x.name, st.Joining)
-		}
+		got := fmt.Sprintf("%s %s existing=%t leaving=%t", st.Addresses[0], f.Cluster.Mode, f.Cluster.Existing, st.Leaving)
 		if got != x.want {
 			t.Errorf("%s: got %s, want %s", x.name, got, x.want)
 		}
