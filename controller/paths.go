@@ -55,7 +55,9 @@ func (in *pathInputs) next() health.PathChanges {
 		}
 	}
 	for i := range in.service.RealServers {
-		in.addServer(spec.PathOf(&in.service.RealServers[i].Destination))
+		if to := spec.PathOf(&in.service.RealServers[i].Destination); !in.settled(i, to) {
+			in.addServer(to)
+		}
 	}
 	for k, list := range in.before {
 		// After a restart, the members of a pool are in the table before their agents report.
@@ -66,6 +68,12 @@ func (in *pathInputs) next() health.PathChanges {
 		}
 	}
 	return in.after
+}
+
+// settled reports whether real server i has its configured path to and no changes, if that is evident without a search.
+func (in *pathInputs) settled(i int, to ipvs.Destination) bool {
+	s := in.tables[0]
+	return in.before == nil && in.checked == nil && s != nil && i < len(s.Servers) && spec.PathOf(&s.Servers[i]) == to
 }
 
 // addServer adds the changes of a real server with the configured path to.

@@ -76,6 +76,7 @@ type table struct {
 
 	file     *spec.File
 	want     plan.State
+	cache    desiredCache
 	outdated bool       // the desired state may have changed since the table was listed
 	newFile  bool       // the file has not been applied yet
 	sameSpec bool       // it has the same specification as the one that was applied before
@@ -130,6 +131,7 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		added:       addedServers{changed: make(chan struct{}, 1)},
 		requestPass: requestPass,
 		save:        save,
+		cache:       make(desiredCache),
 		failing:     make(failures),
 		drains:      drains{records: make(map[owned.Server]drain.Record), timer: idleTimer()},
 		oldPaths:    oldPaths{timer: idleTimer()},
@@ -600,7 +602,7 @@ func (t *table) updateDesired(have plan.State) map[opKey]bool {
 // desiredFor returns the desired table, given the table in the kernel.
 func (t *table) desiredFor(have plan.State) plan.State {
 	have = t.localOnly.unrestricted(have)
-	want := wanted(&t.file.Spec, &t.file.Spec, t.opts.Health.View(), &t.drains, t.paths.asConfigured(have))
+	want := t.cache.wanted(&t.file.Spec, t.opts.Health.View(), &t.drains, t.paths.asConfigured(have))
 	now := time.Now()
 	if !t.read {
 		t.absent.adopt(&t.file.Spec, have, now)

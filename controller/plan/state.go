@@ -42,8 +42,13 @@ func StateOf(entries []ipvs.ServiceEntry) State {
 	for i := range entries {
 		e := &entries[i]
 		servers := make([]ipvs.Destination, len(e.Destinations))
+		descending := true // the kernel lists the newest first, which is the slowest order to sort
 		for j := range e.Destinations {
 			servers[j] = e.Destinations[j].Destination
+			descending = descending && (j == 0 || servers[j].DestKey.Compare(servers[j-1].DestKey) < 0)
+		}
+		if descending {
+			slices.Reverse(servers)
 		}
 		services[i] = Service{Service: e.Service, Servers: servers}
 	}

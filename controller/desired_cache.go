@@ -1,0 +1,67 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// desiredCache has the last result of [wanted] for each service, so that a change of one service does not evaluate the real servers of
+// all others.
+type desiredCache map[ipvs.Key]*desiredService
+
+// desiredService is a service of the desired table with the inputs that it results from.
+type desiredService struct {
+	spec   *spec.Service
+	health *health.Service
+	have   []ipvs.Destination
+	out    plan.Service
+}
+
+// wanted returns the same as [wanted] for the current specification. The lists of servers in the result must not be modified.
+func (c desiredCache) wanted(s *spec.Spec, v health.View, d *drains, have plan.State) plan.State {
+	if v == nil { // a missing entry means something else then
+		clear(c)
+		return wanted(s, s, v, d, have)
+	}
+	draining := make(map[ipvs.Key]bool)
+	for k := range d.requested {
+		draining[k.Service] = true
+	}
+	services := make([]plan.Service, len(s.Services))
+	for i := range s.Services {
+		now := desiredService{spec: &s.Services[i], health: v[s.Services[i].Key]}
+		if listed := have.Find(now.spec.Key); listed != nil {
+			now.have = listed.Servers
+		}
+		last := c[now.spec.Key]
+		if last == nil {
+			last = new(desiredService)
+			c[now.spec.Key] = last
+		}
+		if last.sameInputs(&now) && !draining[now.spec.Key] {
+			now.out = last.out
+		} else {
+			one := &spec.Spec{Services: s.Services[i : i+1]}
+			now.out = wanted(one, one, v, d, have).Services[0]
+			now.out.Servers = slices.Clip(now.out.Servers) // so that appending copies it
+		}
+		*last, services[i] = now, now.out
+	}
+	out := plan.State{Services: services}
+	slices.SortFunc(services, func(a, b plan.Service) int { return a.Key.Compare(b.Key) })
+	for k := range c {
+		if draining[k] || out.Find(k) == nil {
+			delete(c, k)
+		}
+	}
+	return out
+}
+
+func (x *desiredService) sameInputs(o *desiredService) bool {
+	sameMemory := len(x.have) == len(o.have) && len(x.have) > 0 && &x.have[0] == &o.have[0]
+	return x.spec != nil && x.health == o.health && x.spec.Equal(o.spec) && (sameMemory || slices.Equal(x.have, o.have))
+}
