@@ -134,6 +134,7 @@ type Engine struct {
 	own       ownAddresses
 	out       ejected // applied value of ejected
 	budget    probeBudget
+	verdicts  verdictMaps
 }
 
 // target is a probe with its state and the servers that share it.
@@ -584,7 +585,7 @@ func (e *Engine) evaluate() {
 			}
 		}
 		rules := svc.spec.Reaction()
-		svc.pool.fine, svc.pool.coarse = svc.fine(), svc.spec.Everywhere
+		svc.pool.fine, svc.pool.coarse, svc.pool.verdicts = svc.fine(), svc.spec.Everywhere, &e.verdicts
 		out, next, news := svc.pool.step(&rules, svc.inputs, now, svc.within)
 		svc.next = next
 		e.markProvisional(svc, old[k], out, now)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,6 +44,8 @@ type pool struct {
 	fine fineness
 	// coarse is set if a weight grows in two steps instead of ten; see [coarseStep].
 	coarse bool
+	// verdicts is shared by the pools of an engine. If it is nil, step creates one.
+	verdicts *verdictMaps
 }
 
 // member is a real server of a pool.
@@ -84,7 +87,7 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 			next = t
 		}
 	}
-	out = &Service{Servers: make(map[ipvs.DestKey]Verdict, len(inputs))}
+	out, p.verdicts = new(Service), cmp.Or(p.verdicts, new(verdictMaps))
 	p.members = make([]member, len(inputs))
 	for i := range inputs {
 		p.members[i] = p.member(inputs[i].Key)
@@ -102,13 +105,14 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 		m := &p.members[i]
 		v, again := m.verdict(h, in, scale, p.coarse, now)
 		wake(again)
-		out.Servers[in.Key] = v
+		p.verdicts.add(in.Key, &v)
 		unknown = unknown || m.state == Unknown
 		if m.state == Up || v.Kept {
 			sum += uint64(in.Weight)
 		}
 		out.Unproven = out.Unproven || m.Spared
 	}
+	out.Servers = p.verdicts.finish()
 	if out.Unproven && !p.spares {
 		news = append(news, "a changed check has never passed on any real server: the servers that were up stay in service")
 	}

@@ -75,45 +75,64 @@ var stateWords = map[string]State{"up": Up, "down": Down}
 
 // Share converts a view at now. Servers that are not simply up come first. If many have failed, their reasons may be omitted.
 func Share(s *spec.Spec, v View, now time.Time) Shared {
-	out, fits := share(s, v, now, true)
+	ranks := rankServers(s, v)
+	out, fits := share(&ranks, v, now, true)
 	if !fits {
-		out, _ = share(s, v, now, false)
+		out, _ = share(&ranks, v, now, false)
+	}
+	return out
+}
+
+// rankedServers has servers that are not up, then those with a history, then the others. Each list ends once it exceeds maxShared.
+type rankedServers [3][]rankedServer
+
+type rankedServer struct {
+	service ipvs.Key
+	server  *ipvs.Destination
+}
+
+func rankServers(s *spec.Spec, v View) (out rankedServers) {
+	for i := range s.Services {
+		svc := &s.Services[i]
+		results := v[svc.Key]
+		if results == nil {
+			continue
+		}
+		for j := range svc.RealServers {
+			d := &svc.RealServers[j].Destination
+			x := results.Servers[d.DestKey]
+			if rank := results.rank(d.DestKey, &x); x.State != Unknown && len(out[rank]) <= maxShared {
+				out[rank] = append(out[rank], rankedServer{svc.Key, d})
+			}
+		}
 	}
 	return out
 }
 
 // share converts servers until they exceed maxSharedSize, and reports whether they have stayed within it.
-func share(s *spec.Spec, v View, now time.Time, reasons bool) (_ Shared, fits bool) {
+func share(ranks *rankedServers, v View, now time.Time, reasons bool) (_ Shared, fits bool) {
 	out := Shared{Services: make(map[string]map[string]SharedServer)}
 	n, size := 0, 0
-	// First servers that are not up, then those with a history, then the others.
-	for _, rank := range []int{0, 1, 2} {
-		for i := range s.Services {
-			svc := &s.Services[i]
-			for j := range svc.RealServers {
-				k := svc.RealServers[j].DestKey
-				x := v.of(svc.Key, k)
-				if x.State == Unknown || v[svc.Key].rank(k) != rank {
-					continue
-				}
-				if n == maxShared || size > maxSharedSize {
-					out.Cut = out.Cut || rank == 2
-					continue
-				}
-				n++
-				service, server, one := svc.Key.String(), k.String(), x.shared(now)
-				one.Paths = v[svc.Key].sharePaths(&svc.RealServers[j].Destination, reasons)
-				if !reasons {
-					one.Reason = ""
-				}
-				if out.Services[service] == nil {
-					out.Services[service] = make(map[string]SharedServer)
-					size += len(service) + len(`"":{},`)
-				}
-				out.Services[service][server] = one
-				encoded, _ := json.Marshal(one) // it has only strings and numbers
-				size += len(server) + len(`"":,`) + len(encoded)
+	for rank, list := range ranks {
+		for _, r := range list {
+			if n == maxShared || size > maxSharedSize {
+				out.Cut = rank == len(ranks)-1
+				break
 			}
+			n++
+			x := v.of(r.service, r.server.DestKey)
+			service, server, one := r.service.String(), r.server.DestKey.String(), x.shared(now)
+			one.Paths = v[r.service].sharePaths(r.server, reasons)
+			if !reasons {
+				one.Reason = ""
+			}
+			if out.Services[service] == nil {
+				out.Services[service] = make(map[string]SharedServer)
+				size += len(service) + len(`"":{},`)
+			}
+			out.Services[service][server] = one
+			encoded, _ := json.Marshal(one) // it has only strings and numbers
+			size += len(server) + len(`"":,`) + len(encoded)
 		}
 	}
 	return out, size <= maxSharedSize
@@ -152,8 +171,8 @@ func sharedReason(s string) string {
 }
 
 // rank returns 0 for servers whose states a standby director needs first, and 2 for those that it would assume anyway.
-func (s *Service) rank(k ipvs.DestKey) int {
-	switch v := s.Servers[k]; {
+func (s *Service) rank(k ipvs.DestKey, v *Verdict) int {
+	switch {
 	case len(s.Paths[k]) > 0, v.State != Up || v.Memory.Flaps > 0 || !v.Memory.Ramp.IsZero():
 		return 0
 	case perMille(v.Memory.Factor) != 0, v.Portion.Given:

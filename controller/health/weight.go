@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/drover-lb/drover/controller/plan"
@@ -148,7 +149,8 @@ func (t *Table) Wanted() plan.State {
 		if f.Checked && f.Listed {
 			listed = t.Have.Find(svc.Key)
 		}
-		if v := t.View[svc.Key]; f.Checked && v != nil && v.Sorry {
+		results := cmp.Or(t.View[svc.Key], &Service{})
+		if f.Checked && results.Sorry {
 			f.Sorry = true
 			out.Servers = append(out.Servers, svc.Health.Sorry)
 			if needsFallback(&svc.Service) { // the other servers get the flag below, and so keep their connections
@@ -158,9 +160,9 @@ func (t *Table) Wanted() plan.State {
 		}
 		for j := range svc.RealServers {
 			d := svc.RealServers[j].Destination
-			f.Server, f.Verdict, f.InKernel = &svc.RealServers[j], t.View.of(svc.Key, d.DestKey), nil
+			f.Server, f.Verdict, f.InKernel = &svc.RealServers[j], results.Servers[d.DestKey], nil
 			f.Released = t.Released != nil && t.Released(svc.Key, d.DestKey)
-			if listed != nil {
+			if listed != nil && f.Verdict.State != Up { // otherwise it has no effect
 				f.InKernel = listed.Find(d.DestKey)
 			}
 			if weight, in := f.Weight(); in {
