@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/internal/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -130,20 +131,9 @@ func compareService(old, next *Service) []string {
 	lines := appendDifferences(nil, next.Name+": ", "checks of "+next.Name, old.settings(old), next.settings(next))
 	a, b := *old, *next
 	if a.Port == b.Port { // formatting a long list takes much longer than comparing it
-		a.RealServers, b.RealServers = withoutEqualEnds(a.RealServers, b.RealServers)
+		a.RealServers, b.RealServers = listdiff.Trim(a.RealServers, b.RealServers)
 	}
 	return appendDifferences(lines, next.Name+": real server: ", "real servers of "+next.Name, a.serverLines(), b.serverLines())
-}
-
-// withoutEqualEnds removes the elements that two lists both begin or end with.
-func withoutEqualEnds(a, b []RealServer) (_, _ []RealServer) {
-	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
-	}
-	return a, b
 }
 
 // title returns the name of a service, with its key if that differs.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -21,18 +22,19 @@ const (
 
 // FormerPaths returns the real servers of now whose forwarding method, tunnel or port differs from was, with their entries in was.
 func FormerPaths(was, now *spec.Service) map[ipvs.DestKey]*spec.RealServer {
-	byAddress := make(map[ipvs.DestKey][]*spec.RealServer, len(was.RealServers)) // the keys have no port
-	for i := range was.RealServers {
-		k := ipvs.DestKey{Addr: was.RealServers[i].Addr}
-		byAddress[k] = append(byAddress[k], &was.RealServers[i])
+	before, after := listdiff.Trim(was.RealServers, now.RealServers)
+	byAddress := make(map[ipvs.DestKey][]*spec.RealServer, len(before)) // the keys have no port
+	for i := range before {
+		k := ipvs.DestKey{Addr: before[i].Addr}
+		byAddress[k] = append(byAddress[k], &before[i])
 	}
-	listed := make(map[ipvs.DestKey]bool, len(now.RealServers))
-	for i := range now.RealServers {
-		listed[now.RealServers[i].DestKey] = true
+	listed := make(map[ipvs.DestKey]bool, len(after))
+	for i := range after {
+		listed[after[i].DestKey] = true
 	}
 	out := make(map[ipvs.DestKey]*spec.RealServer)
-	for i := range now.RealServers {
-		r := &now.RealServers[i]
+	for i := range after {
+		r := &after[i]
 		k := ipvs.DestKey{Addr: r.Addr}
 		j := slices.IndexFunc(byAddress[k], func(o *spec.RealServer) bool { return o.DestKey == r.DestKey })
 		if j < 0 {

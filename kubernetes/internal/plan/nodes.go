@@ -39,8 +39,8 @@ func selectNodes(in *Input, current *content, probe check) (map[Family][]realSer
 			}
 		}
 	}
-	for _, list := range servers {
-		slices.SortFunc(list, func(a, b realServer) int { return cmp.Compare(a.Name, b.Name) })
+	for _, list := range servers { // in the order of the kernel's table, so that the directors need not sort them for each service
+		slices.SortFunc(list, func(a, b realServer) int { return a.Address.Compare(b.Address) })
 	}
 	return servers, events
 }

@@ -2,11 +2,13 @@ package apiserver
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -49,9 +51,22 @@ func (s *serviceTimes) of(k serverState) (t time.Time, ok bool) {
 
 // change returns the times after a change of the service.
 func (c changedService) change(was, next *spec.Service, now time.Time) changedService {
-	all := updateTimes(c.later, &spec.Spec{Services: []spec.Service{*was}}, c.added)
-	out := changedService{added: c.added, later: make(map[serverState]time.Time)}
-	for k, t := range updateTimes(all, &spec.Spec{Services: []spec.Service{*next}}, now) {
+	before, after := *was, *next
+	before.RealServers, after.RealServers = listdiff.Trim(was.RealServers, next.RealServers)
+	changed := make(map[ipvs.DestKey]bool)
+	for _, r := range slices.Concat(before.RealServers, after.RealServers) {
+		changed[r.DestKey] = true
+	}
+	out, affected := changedService{added: c.added, later: make(map[serverState]time.Time)}, make(map[serverState]time.Time)
+	for k, t := range c.later {
+		if changed[k.server] || k.state == api.Out {
+			affected[k] = t
+		} else {
+			out.later[k] = t
+		}
+	}
+	affected = updateTimes(affected, &spec.Spec{Services: []spec.Service{before}}, c.added)
+	for k, t := range updateTimes(affected, &spec.Spec{Services: []spec.Service{after}}, now) {
 		if !t.Equal(c.added) || k.state == api.Out {
 			out.later[k] = t
 		}
