@@ -42,6 +42,7 @@ func TestServices(t *testing.T) {
 
 		r.step("both policies, protocols and families", s.servesClients)
 		r.step("requested, taken and freed addresses", s.allocatesAddresses)
+		r.step("takeover from a speaker", s.takesOverFromSpeaker)
 		r.step("other classes and types", s.ignoresOthers)
 		r.step("session affinity", s.keepsAffinity)
 		r.step("a node without pods", s.explainsIdleNode)
