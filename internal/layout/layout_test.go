@@ -72,6 +72,7 @@ var rules = []struct {
 	{"internal/history", []string{"cluster/replica", "controller/spec", "internal/plaintext"},
 		"pure: what the versions of a specification mean"},
 	{"internal/iprange", nil, "a leaf: ranges of addresses"},
+	{"internal/listdiff", nil, "a leaf: the changed part of a list"},
 	{"internal/kubesettings", []string{"conf", "internal/iprange"}, "a leaf: the file of drover-kubernetes"},
 	{"internal/program", []string{"internal/plaintext"}, "runs external programs, and reports their first line"},
 	{"internal/tcpsockets", []string{"internal/sockdiag"}, "ends the connections of other programs"},
@@ -142,7 +143,7 @@ func TestImportsFollowTheLayout(t *testing.T) {
 				continue
 			}
 			ok := strings.HasPrefix(to, "internal/") && below(folder, "cmd") ||
-				to == "internal/wakeup" || to == "internal/secrets" || to == "internal/prefixtree"
+				to == "internal/wakeup" || to == "internal/secrets" || to == "internal/prefixtree" || to == "internal/listdiff"
 			for _, may := range rules[best].may {
 				ok = ok || below(to, may) && (may != "ipvs" || to == "ipvs" || below(folder, "cmd"))
 			}
