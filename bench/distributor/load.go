@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"text/tabwriter"
-	"time"
 )
 
 // table is the result of one workload at one rate, for all proxies.
@@ -101,8 +99,7 @@ func (r *rig) fill(ctx context.Context, t *table, o options) error {
 	}
 	t.Samples = map[string][]sample{}
 	for range o.rounds {
-		for _, i := range rand.Perm(len(proxies)) {
-			p := proxies[i]
+		for _, p := range roundOrder(proxies) {
 			s, err := r.load(ctx, t, p, o)
 			if err == nil && s.Foreign >= foreign && s.Foreign < hopeless {
 				var second sample
@@ -134,7 +131,7 @@ func (r *rig) load(ctx context.Context, t *table, p *proxy, o options) (sample, 
 	if t.workload.tls {
 		port = p.secure
 	}
-	return r.generator.measure(ctx, t.workload, port, p.process.Pid, t.Rate, time.Duration(o.seconds)*time.Second)
+	return r.generator.measure(ctx, t.workload, port, p.process.Pid, t.Rate, o.length)
 }
 
 func (t *table) median(proxy string, of func(sample) float64) float64 {
@@ -213,6 +210,7 @@ func (t *table) print(w io.Writer, proxies []*proxy) {
 	}
 	fmt.Fprintln(tw, "\t")
 	_ = tw.Flush()
+	t.printComparisons(w, proxies)
 	if disturbed {
 		fmt.Fprintf(w, "Other processes used more than %g CPUs during some measurements: only the CPU times are roughly comparable.\n", foreign)
 	}

@@ -15,6 +15,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/signal"
 	"regexp"
@@ -33,7 +34,8 @@ type options struct {
 	programs []string // directories
 	out      string
 	rounds   int
-	seconds  int
+	length   time.Duration // of a measurement of a table
+	seconds  int           // length, rounded up
 	threads  int
 	only     *regexp.Regexp
 	haproxy  []string // programs
@@ -49,7 +51,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	programs := flags.String("programs", "build", "measure the drover-distributor in each of these `DIRS`, separated by commas")
 	flags.StringVar(&o.out, "out", "build/distributor.json", "write the figures, with every sample, to `FILE`")
 	flags.IntVar(&o.rounds, "rounds", 5, "take the median of `N` rounds, 1 to 99")
-	flags.IntVar(&o.seconds, "seconds", 1, "`N` seconds per measurement, 1 to 60")
+	seconds := flags.Float64("seconds", 1, "`N` seconds per measurement, up to 60; many rounds of 0.2 are best to compare two versions")
 	flags.IntVar(&o.threads, "threads", 1, "run each proxy with `N` threads on as many CPUs, 1 to 64")
 	haproxy := flags.String("haproxy", "haproxy", "compare with these `PROGRAMS`, separated by commas")
 	nginx := flags.String("nginx", "nginx", "compare with these `PROGRAMS`, separated by commas")
@@ -59,6 +61,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	} else if err != nil {
 		return 2
 	}
+	o.length, o.seconds = time.Duration(*seconds*float64(time.Second)), int(math.Ceil(*seconds))
 	o.programs, o.haproxy, o.nginx = strings.Split(*programs, ","), strings.Split(*haproxy, ","), strings.Split(*nginx, ",")
 	if err := o.check(flags.Args(), *only); err != nil {
 		fmt.Fprintf(stderr, "distributor: %v\n", err)

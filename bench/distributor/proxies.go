@@ -67,7 +67,7 @@ func competitors(dir, prefix string, o options, all configurations, servers []st
 			command := []string{filepath.Join(programs, "drover-distributor"), "--log-level", "error", "--config"}
 			p := &proxy{name: "drover, " + engine, own: true, command: command}
 			if i > 0 {
-				p.name += ", " + programs
+				p.name, p.comparedWith = p.name+", "+programs, out[len(out)-i*len(engines)]
 			}
 			err = errors.Join(err, add(p, fmt.Sprint(engine, i), strings.ReplaceAll(all.drover, "${engine}", engine)))
 		}

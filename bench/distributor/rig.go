@@ -35,6 +35,8 @@ type proxy struct {
 	log     string // path of the access log, which is also its standard output
 	command []string
 	process *os.Process
+
+	comparedWith *proxy // for another version of Drover: the first one, with the same engine
 }
 
 func (p *proxy) address() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p.port)) }
