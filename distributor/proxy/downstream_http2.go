@@ -13,10 +13,11 @@ import (
 type http2Session struct {
 	http2Conn
 	client    *client
-	announced bool // the client has been notified that the connection will end
-	ending    bool // the connection is closed after its last stream
-	aged      bool // it has had a request after max_connection_age
-	awaited   bool // the timeout for the next request header is running
+	relay     *http2Relay // the latest one; nil before an upgrade
+	announced bool        // the client has been notified that the connection will end
+	ending    bool        // the connection is closed after its last stream
+	aged      bool        // it has had a request after max_connection_age
+	awaited   bool        // the timeout for the next request header is running
 }
 
 // Limits of what may wait for an HTTP/2 client. The lower ones apply while the loop is crowded.
@@ -76,6 +77,10 @@ func (h *http2Session) close() {
 func (h *http2Session) event(e *http2.Event) int {
 	var s *http2Downstream
 	if e.Stream != nil {
+		if relayed, ok := e.Stream.Owner.(*relayedStream); ok {
+			relayed.event(e)
+			return costOfPiece
+		}
 		s, _ = e.Stream.Owner.(*http2Downstream)
 	}
 	switch {
@@ -112,9 +117,8 @@ func resetCodeOf(e *http2.Event) message.ResetCode {
 func (h *http2Session) open(e *http2.Event) {
 	w, c := h.w, h.client
 	h.awaited = false
-	if c.certificateExpired() || w.successor.Differs {
-		h.core.Reset(e.Stream, http2.RefusedStream)
-		h.dismiss()
+	if c.certificateExpired() {
+		h.refuse(e.Stream)
 		return
 	}
 	if h.holdsTooMuch() {
@@ -133,6 +137,13 @@ func (h *http2Session) open(e *http2.Event) {
 		h.announce()
 		h.ending = true
 	}
+	if h.relayStream(e) {
+		return
+	}
+	if w.successor.Differs {
+		h.refuse(e.Stream)
+		return
+	}
 	s := w.http2Exchanges.get()
 	s.session, s.on, s.core, s.owner = h, &h.http2Conn, e.Stream, s
 	e.Stream.Owner, s.received = s, e.End
@@ -143,6 +154,12 @@ func (h *http2Session) open(e *http2.Event) {
 		return
 	}
 	x.start(&w.request)
+}
+
+// refuse makes the client repeat a request on another connection.
+func (h *http2Session) refuse(s *http2.Stream) {
+	h.core.Reset(s, http2.RefusedStream)
+	h.dismiss()
 }
 
 // holdsTooMuch reports whether new streams must be refused. A trusted proxy is exempt, because its streams belong to different
@@ -185,6 +202,7 @@ func (h *http2Session) End() {
 func (h *http2Session) Lost(error) {
 	h.input.forget(h.w.Loop)
 	h.eachStream(func(s *http2Downstream) { s.lost(message.Cancel) })
+	h.eachRelayed(func(s *relayedStream) { s.abort(message.Cancel) })
 }
 
 // Expired implements [loop.Handler].
@@ -211,6 +229,7 @@ func (h *http2Session) Expired() {
 		h.core.GoAway(http2.NoError, "")
 	}
 	c.Expire(limit)
+	h.eachRelayed(func(s *relayedStream) { s.expire(limit) })
 	// Active requests have the timeouts of their round trips.
 	h.eachStream(func(s *http2Downstream) {
 		if s.exchange.done && s.held.used() && w.Now()-max(s.backlog().last, c.LastDelivery()) >= limit {
@@ -224,10 +243,6 @@ func (h *http2Session) drains() bool { return h.w.draining || h.aged }
 
 // drain implements [drainer]. As with HTTP/1.1, an idle client can still send a request before it receives the notification.
 func (h *http2Session) drain() {
-	if h.w.successor.Differs {
-		h.dismiss()
-		return
-	}
 	if h.core.Streams() > 0 || !h.w.hurries {
 		h.announce()
 	}
@@ -247,6 +262,9 @@ func (h *http2Session) announce() {
 func (h *http2Session) buffered() int {
 	n := h.conn.Pending() + cap(h.input.held) + h.held
 	h.eachStream(func(s *http2Downstream) { n += s.exchange.buffered() })
+	if r := h.relay; r != nil {
+		n += r.conn.Pending() + r.held
+	}
 	return n
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/drover-lb/drover/distributor/loop"
 )
 
-// A replaced process keeps the idle HTTP/1 connections of its clients, because closing them would lose the requests that are on their way.
-// It does not serve their next request itself, but relays it to the current process through a pair of Unix sockets. The state of TLS
+// A replaced process does not close the connections of its clients at once, because that would lose the requests that are on their way.
+// It does not serve those requests itself, but relays them to the current process through a pair of Unix sockets. The state of TLS
 // cannot be moved, so the description of the client carries its results.
 
 // Successor is the process that has adopted the listening sockets.
@@ -22,7 +22,7 @@ type Successor struct {
 	// HandOver passes a socket and a description to [Proxy.TakeOver] of the current process. It does not close fd. If it is nil or fails,
 	// this process serves the request. Any event loop calls it.
 	HandOver func(fd int, description []byte) error
-	// Differs is true if the successor has another configuration. HTTP/2 clients must then repeat the requests that are on their way.
+	// Differs is true if the successor has another configuration. HTTP/2 requests that cannot be handed over are then refused.
 	Differs bool
 }
 
@@ -33,6 +33,7 @@ type clientDescription struct {
 	Protocol    config.Protocol `json:"protocol"`
 	Relay       netip.Addr      `json:"relay,omitzero"`
 	Destination netip.AddrPort  `json:"destination,omitzero"`
+	HTTP2       bool            `json:"http2,omitempty"`
 
 	ServerName string     `json:"server_name,omitempty"`
 	ALPN       string     `json:"alpn,omitempty"`
@@ -41,8 +42,8 @@ type clientDescription struct {
 	Chains     [][][]byte `json:"chains,omitempty"` // DER
 }
 
-func (c *client) description() ([]byte, error) {
-	d := clientDescription{From: c.from, Local: c.local(), Protocol: c.protocol}
+func (c *client) description(multiplexed bool) ([]byte, error) {
+	d := clientDescription{From: c.from, Local: c.local(), Protocol: c.protocol, HTTP2: multiplexed}
 	if c.relay != nil {
 		d.Relay, d.Destination = c.relay.peer, c.relay.destination
 	}
@@ -79,10 +80,10 @@ func (d *clientDescription) client() (*client, error) {
 	return c, nil
 }
 
-// handOver relays the connection, whose next request begins with b, to the current process. It reports whether it has.
-func (d *http1Downstream) handOver(b []byte) bool {
-	w, t, up := d.w, &tunnel{attempt: &attempt{client: d.client}, single: true}, new(loop.Conn)
-	description, err := d.description()
+// connectSuccessor connects up, with the handler h, to the current process on behalf of the client. It reports whether that has succeeded.
+func (c *client) connectSuccessor(up *loop.Conn, h loop.Handler, multiplexed bool) bool {
+	w := c.w
+	description, err := c.description(multiplexed)
 	if err != nil {
 		return false
 	}
@@ -91,12 +92,21 @@ func (d *http1Downstream) handOver(b []byte) bool {
 		return false
 	}
 	defer func() { _ = unix.Close(pair[1]) }()
-	if w.Adopt(up, pair[0], &t.sides[1]) != nil {
+	if w.Adopt(up, pair[0], h) != nil {
 		return false
 	}
 	if err := w.successor.HandOver(pair[1], description); err != nil {
 		w.logRarely("failed to pass a request to the current process; serving it with the previous configuration", "error", err)
 		up.Abort()
+		return false
+	}
+	return true
+}
+
+// handOver relays the connection, whose next request begins with b, to the current process. It reports whether it has.
+func (d *http1Downstream) handOver(b []byte) bool {
+	t, up := &tunnel{attempt: &attempt{client: d.client}, single: true}, new(loop.Conn)
+	if !d.connectSuccessor(up, &t.sides[1], false) {
 		return false
 	}
 	d.phase = ended
@@ -108,7 +118,7 @@ func (d *http1Downstream) handOver(b []byte) bool {
 	return true
 }
 
-// TakeOver serves one request on a socket from [Successor.HandOver] of a replaced process. It owns fd, even after an error.
+// TakeOver serves the requests on a socket from [Successor.HandOver] of a replaced process. It owns fd, even after an error.
 func (p *Proxy) TakeOver(fd int, description []byte) error {
 	var d clientDescription
 	var c *client
@@ -117,22 +127,26 @@ func (p *Proxy) TakeOver(fd int, description []byte) error {
 		c, err = d.client()
 	}
 	w := p.workers[int(d.From.Port())%len(p.workers)]
-	if err != nil || !w.Do(func() { w.takeOver(fd, c) }) {
+	if err != nil || !w.Do(func() { w.takeOver(fd, c, d.HTTP2) }) {
 		_ = unix.Close(fd)
 	}
 	return err
 }
 
-func (w *worker) takeOver(fd int, c *client) {
-	c.w = w
+func (w *worker) takeOver(fd int, c *client, multiplexed bool) {
+	c.w, c.opened = w, w.Now()
 	c.findListener()
 	if c.listener == nil || !c.admissible() {
 		_ = unix.Close(fd)
 		return
 	}
 	d := &http1Downstream{client: c, served: true}
-	if c.adopt(fd, d) {
-		c.limitConnections()
+	if !c.adopt(fd, d) {
+		return
+	}
+	c.limitConnections()
+	if multiplexed && !c.Closed() {
+		c.speakHTTP2()
 	}
 }
 

@@ -1,0 +1,105 @@
+package proxy
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"golang.org/x/net/http2"
+)
+
+// download returns the size of the rest of a body, and its trailers. It reopens the windows after each frame.
+func (p *framePeer) download(t *testing.T, id uint32) (size int, trailers string) {
+	t.Helper()
+	for {
+		f, err := p.ReadFrame()
+		if err != nil {
+			t.Fatalf("stream %d: %v", id, err)
+		}
+		if f.Header().StreamID != id {
+			continue
+		}
+		if d, ok := f.(*http2.DataFrame); ok && len(d.Data()) > 0 {
+			size += len(d.Data())
+			_, _ = p.WriteWindowUpdate(0, uint32(len(d.Data()))), p.WriteWindowUpdate(id, uint32(len(d.Data())))
+		}
+		if text := describeFrame(f); text != "" || f.Header().Flags.Has(http2.FlagDataEndStream) {
+			return size, text
+		}
+	}
+}
+
+// The client sends its requests after GOAWAY, as if they had been on their way.
+func TestStreamsAfterUpgradeAreRelayed(t *testing.T) {
+	t.Parallel()
+	const file = `{distributor: {threads: 1, socket: ''}, timeouts: {drain: 100ms},
+		listeners: [{address: 127.0.0.1, port: PORT%s}], pools: [%s], routes: [%s]}`
+	cancelled := make(chan bool, 1)
+	server := h2cBackend(t, func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/wait":
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+			cancelled <- true
+		case "/early":
+			http.Error(w, strings.Repeat("x", 99_999), http.StatusRequestEntityTooLarge)
+		default:
+			n, _ := io.Copy(io.Discard, r.Body)
+			_, _ = w.Write(make([]byte, 1<<20))
+			w.Header().Set(http.TrailerPrefix+"X-Sum", fmt.Sprint(n, r.Trailer.Get("X-Sum"), r.Header.Get("X-Forwarded-For")))
+		}
+	})
+	cancel := func(leave func(*framePeer)) func(*testing.T, *framePeer) string {
+		return func(t *testing.T, c *framePeer) string {
+			_ = c.request(3, "GET", "/wait", true)
+			defer func() { leave(c); <-cancelled }()
+			return c.await(t, 3)
+		}
+	}
+	for _, row := range []struct {
+		name, listener string
+		client         func(*testing.T, *framePeer) string
+		want           string
+	}{
+		{"bodies and trailers", "", func(t *testing.T, c *framePeer) string {
+			_ = c.request(3, "POST", "/", false, "trailer", "x-sum")
+			_, _ = c.WriteData(3, false, make([]byte, 16_000)), c.headers(3, true, "x-sum", "/")
+			status := c.await(t, 3)
+			size, trailers := c.download(t, 3)
+			return fmt.Sprint(status, " ", size, trailers)
+		}, "200 1048576 x-sum=16000/127.0.0.1 sensitive=false"},
+		{"early response", "", func(t *testing.T, c *framePeer) string {
+			_ = c.request(3, "POST", "/early", false)
+			status := c.await(t, 3)
+			size, _ := c.download(t, 3)
+			return fmt.Sprint(status, " ", size)
+		}, "413 100000"},
+		{"client resets its stream", "", cancel(func(c *framePeer) { _ = c.WriteRSTStream(3, http2.ErrCodeCancel) }), "200"},
+		{"client disconnects", "", cancel(func(c *framePeer) { _ = c.conn.Close() }), "200"},
+		{"successor would refuse the client", ", proxy_from: [127.0.0.1]", func(t *testing.T, c *framePeer) string {
+			_ = c.request(3, "GET", "/", true)
+			return c.await(t, 3)
+		}, "REFUSED_STREAM"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			old, at := serve(t, fmt.Sprintf(file, "", "", "{answer: 204}"))
+			c := dialFrames(t, at)
+			_ = c.request(1, "GET", "/", true)
+			c.await(t, 1)
+			replaceProxy(t, old, at, fmt.Sprintf(file, row.listener, localPool("a", server, ", protocol: h2c"), "{pool: a}"))
+			if f, err := c.ReadFrame(); err != nil || f.Header().Type != http2.FrameGoAway {
+				t.Fatalf("got %v and %v, want GOAWAY", f, err)
+			}
+			if got := row.client(t, c); got != row.want {
+				t.Errorf("got %s, want %s", got, row.want)
+			}
+			_ = c.conn.Close()
+			<-old.workers[0].ended
+			if n := old.workers[0].Buffered(); n != 0 {
+				t.Errorf("the replaced process has not freed %d bytes", n)
+			}
+		})
+	}
+}
