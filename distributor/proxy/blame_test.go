@@ -113,7 +113,7 @@ func TestClientCannotBreakSharedConnection(t *testing.T) {
 			_ = c.request(1, "POST", "/silent", false, "content-length", "0")
 			_ = c.headers(1, true, "x-sum", "1")
 			return c.await(t, 1)
-		}, "400"},
+		}, "502"},
 		{"single bytes", []http2.Setting{{ID: http2.SettingInitialWindowSize, Val: 1 << 20}}, func(t *testing.T, c *framePeer) string {
 			const header = "POST /silent HTTP/1.1\r\nHost: a\r\nContent-Type: application/grpc\r\nTransfer-Encoding: chunked\r\n\r\n"
 			got := rawExchange(t, c.conn.RemoteAddr().String(), header+strings.Repeat("1\r\nx\r\n", maxLinkTinyFrames))

@@ -21,6 +21,7 @@ type http2Conn struct {
 	waiting  []*http2Stream // streams that wait for the socket or for a window, oldest first
 	held     int            // bytes in the buffers of the streams
 	headroom int            // part of the connection's window that is kept for short messages: see quota
+	calls    int            // open streams that yield; each has callWindow for itself
 	lastData time.Duration  // when a DATA frame was last sent
 	forgiven time.Duration  // when the limits for floods were last renewed
 
@@ -183,7 +184,7 @@ type http2Stream struct {
 	owner interface{ drained() }
 
 	held           spool         // what the windows or the socket have not taken yet
-	yields         bool          // it leaves the headroom to other streams
+	yields         bool          // it is a gRPC call with an incomplete body, and leaves keptWindow to other streams
 	waits          bool          // it is in on.waiting
 	lastSent       time.Duration // when the stream last sent data, or began to wait for its window
 	unacknowledged int           // received bytes for which the window has not been reopened yet
@@ -232,17 +233,37 @@ func (s *http2Stream) write(p message.Part) (n int, complete bool) {
 		c.prepare()
 		c.core.Send(s.core, nil, true)
 	}
+	if p.End {
+		s.stopYielding()
+	}
 	return n, true
 }
 
+// callWindow returns the part of the connection's window that is kept for each call. With Go's server, it exceeds the 4 KiB after which
+// that reopens the window of a stream.
+func (p *http2Conn) callWindow() int { return p.headroom / 24 }
+
+// keptWindow returns the part of the connection's window that long messages must leave.
+func (p *http2Conn) keptWindow() int { return p.headroom + p.calls*p.callWindow() }
+
+// stopYielding gives up the part of the window that is kept for an open stream.
+func (s *http2Stream) stopYielding() {
+	if s.yields {
+		s.yields = false
+		s.on.calls--
+	}
+}
+
 // quota returns how many bytes the stream may send at once. Many servers reopen the window of a connection only when the application reads,
-// so one unread body could otherwise stall all others.
+// so unread bodies could otherwise stall all others. Long messages leave keptWindow, short ones share the headroom, and the rest is
+// divided among the calls.
 func (s *http2Stream) quota() int {
 	c := s.on
 	if !s.yields || c.core.Streams() == 1 {
 		return maxQuantum
 	}
-	return min(max(c.core.Window()-c.headroom, c.headroom/4-c.core.Unacknowledged(s.core)), maxQuantum)
+	free, unread := c.core.Window()-c.keptWindow(), c.core.Unacknowledged(s.core)
+	return min(max(free, min(free+c.headroom, c.headroom/4-unread), c.callWindow()-unread), maxQuantum)
 }
 
 // room returns how many bytes the stream can take now. After 0, the owner is called when that has changed. A stream without a window takes

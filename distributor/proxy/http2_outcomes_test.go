@@ -3,6 +3,7 @@ package proxy
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -100,51 +101,102 @@ func TestSmallUnreadBodiesDoNotStallOthers(t *testing.T) {
 	t.Parallel()
 	port, _ := windowlessServer(t)
 	_, at := oneLoop(t, "", localPool("a", port, ", protocol: h2c"), "{pool: a}")
-	c := dialFrames(t, at)
-	for _, id := range []uint32{1, 3} { // together, they exceed the window of a connection
-		_ = c.request(id, "POST", "/", false, "content-length", "48000")
-		c.await(t, id)
+	var clients []net.Conn
+	for range 2 { // together, they exceed the window of a connection
+		c := sendRaw(t, at, "POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 48001\r\n\r\n")
+		_, _ = c.Read(make([]byte, 1))
+		clients = append(clients, c)
 	}
-	for range 3 {
-		_ = c.WriteData(1, false, make([]byte, 16_000))
-	}
-	for i := range 3 {
-		_ = c.WriteData(3, i == 2, make([]byte, 16_000))
-	}
-	if got := c.await(t, 3); got != "204" {
-		t.Errorf("got %s", got)
+	_, _ = clients[0].Write(make([]byte, 48_000))
+	_, _ = clients[1].Write(make([]byte, 48_001))
+	if got, _ := io.ReadAll(clients[1]); !strings.Contains(string(got), " 204 ") {
+		t.Errorf("got %q", got)
 	}
 }
 
 // Go's server reopens the window of a connection only when the handler reads.
-func TestUnreadGRPCBodyDoesNotStallOthers(t *testing.T) {
+func TestUnreadGRPCBodiesDoNotStallOthers(t *testing.T) {
 	t.Parallel()
-	port := h2cBackend(t, func(w http.ResponseWriter, r *http.Request) {
-		w.WriteHeader(http.StatusEarlyHints)
-		if r.URL.Path == "/unread" {
-			<-r.Context().Done()
-		}
-		_, _ = io.Copy(io.Discard, r.Body)
-	})
-	p, at := oneLoop(t, "", localPool("a", port, ", protocol: h2c"), "{pool: a}")
-	c := dialFrames(t, at)
-	_ = c.request(1, "POST", "/", false, "content-type", "application/grpc")
-	c.await(t, 1)
-	hog := sendRaw(t, at, "POST /unread HTTP/1.1\r\nHost: a\r\nContent-Type: application/grpc\r\nContent-Length: 100000000\r\n\r\n")
-	go func() { _, _ = io.Copy(hog, zeros{}) }()
-	polltest.Until(t, "the unread body waits", func() bool {
-		waits := make(chan bool)
-		w := p.workers[0]
-		w.Do(func() { h := w.servers[0][0].links[0]; waits <- h.core.Window() <= h.headroom })
-		return <-waits
-	})
-	_ = c.WriteData(1, true, make([]byte, 10_000))
-	if got := c.await(t, 1); got != "200" {
-		t.Errorf("an open call got %s", got)
+	for _, row := range []struct {
+		name   string
+		unread int
+	}{{"one", 1}, {"all other calls of a connection", maxCalls - 1}, {"more than a connection takes", 100}} {
+		t.Run(row.name, func(t *testing.T) {
+			port := h2cBackend(t, func(w http.ResponseWriter, r *http.Request) {
+				w.WriteHeader(http.StatusEarlyHints)
+				if r.URL.Path == "/unread" {
+					_ = http.NewResponseController(w).Flush()
+					<-r.Context().Done()
+					return
+				}
+				_, _ = io.Copy(io.Discard, r.Body)
+			})
+			p, at := oneLoop(t, "", localPool("a", port, ", protocol: h2c"), "{pool: a}")
+			c := dialFrames(t, at)
+			_ = c.request(1, "POST", "/", false, "content-type", "application/grpc")
+			c.await(t, 1)
+			var hogs []net.Conn
+			for range row.unread { // all join while the window is still open
+				hog := sendRaw(t, at, "POST /unread HTTP/1.1\r\nHost: a\r\nContent-Type: application/grpc\r\nContent-Length: 100000000\r\n\r\n")
+				_, _ = hog.Read(make([]byte, 1))
+				hogs = append(hogs, hog)
+			}
+			for _, hog := range hogs {
+				go func() { _, _ = hog.Write(make([]byte, max(2<<20/row.unread, 64<<10))) }()
+			}
+			polltest.Until(t, "the unread bodies wait", func() bool {
+				waiting, w := make(chan int), p.workers[0]
+				w.Do(func() { waiting <- len(w.servers[0][0].links[0].waiting) })
+				return <-waiting >= min(row.unread, 40) // some fit into the window
+			})
+			for i := range 4 {
+				_ = c.WriteData(1, i == 3, make([]byte, 16_000))
+			}
+			if got := c.await(t, 1); got != "200" {
+				t.Errorf("an open call got %s", got)
+			}
+		})
 	}
 }
 
-func TestUnannouncedTrailersWaitForOtherRequests(t *testing.T) {
+// The server has a stream that never ends, and fails if trailers arrive on that connection.
+func TestUnannouncedTrailersBesideLongStream(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name string
+		slow bool
+	}{{"body follows at once", false}, {"body follows an interim response", true}} {
+		t.Run(row.name, func(t *testing.T) {
+			var shared atomic.Pointer[framePeer]
+			port, _ := frameServer(t, func(p *framePeer, f http2.Frame) {
+				switch h, _ := f.(*http2.MetaHeadersFrame); {
+				case h == nil:
+				case h.PseudoValue("path") == "/events":
+					shared.Store(p)
+					_ = p.headers(h.StreamID, false, ":status", "200", "content-type", "text/event-stream")
+				case h.StreamEnded():
+					_ = p.headers(h.StreamID, true, ":status", "200", "x-sum", fmt.Sprint(p != shared.Load()))
+				case row.slow:
+					_ = p.headers(h.StreamID, false, ":status", "103")
+				}
+			})
+			_, at := oneLoop(t, "", localPool("a", port, ", protocol: h2c"), "{pool: a}")
+			c := dialFrames(t, at)
+			_ = c.request(1, "GET", "/events", true)
+			c.await(t, 1)
+			_ = c.request(3, "POST", "/", false, "content-length", "1")
+			if row.slow {
+				c.await(t, 3)
+			}
+			_, _ = c.WriteData(3, false, []byte("x")), c.headers(3, true, "x-sum", "1")
+			if got := c.await(t, 3); !strings.HasPrefix(got, "200 x-sum=true") {
+				t.Errorf("got %s, want 200 from a connection of its own", got)
+			}
+		})
+	}
+}
+
+func TestTrailersOfGRPCCallWaitForOtherRequests(t *testing.T) {
 	t.Parallel()
 	arrived, release := make(chan bool, 2), make(chan bool)
 	port, _ := frameServer(t, func(p *framePeer, f http2.Frame) {
@@ -160,7 +212,7 @@ func TestUnannouncedTrailersWaitForOtherRequests(t *testing.T) {
 	_, at := oneLoop(t, "", localPool("a", port, ", protocol: h2c"), "{pool: a}")
 	c := dialFrames(t, at)
 	_ = c.request(1, "GET", "/", true)
-	_ = c.request(3, "POST", "/", false, "content-length", "1")
+	_ = c.request(3, "POST", "/", false, "content-type", "application/grpc")
 	_ = c.WriteData(3, false, []byte("x"))
 	<-arrived
 	_, _ = c.headers(3, true, "x-sum", "1"), c.WritePing(false, [8]byte{})
@@ -173,7 +225,7 @@ func TestUnannouncedTrailersWaitForOtherRequests(t *testing.T) {
 	}
 }
 
-func TestUnannouncedTrailersAreNeverDropped(t *testing.T) {
+func TestTrailersOfGRPCCallAreNeverDropped(t *testing.T) {
 	t.Parallel()
 	port, _ := frameServer(t, func(p *framePeer, f http2.Frame) {
 		switch h, _ := f.(*http2.MetaHeadersFrame); {
@@ -187,14 +239,14 @@ func TestUnannouncedTrailersAreNeverDropped(t *testing.T) {
 	})
 	_, at := oneLoop(t, "", localPool("a", port, ", protocol: h2c, timeout: 2s"), "{pool: a}")
 	c := dialFrames(t, at)
-	for i, want := range []string{"400", "200 x-sum=true"} { // the repeated request gets its own connection
+	for i, want := range []string{"200", "200 x-sum=true sensitive=false"} { // a gRPC error; the repeated call gets its own connection
 		events, post := uint32(4*i+1), uint32(4*i+3)
 		_ = c.request(events, "GET", "/events", true)
 		c.await(t, events)
-		_ = c.request(post, "POST", "/", false, "content-length", "1")
+		_ = c.request(post, "POST", "/", false, "content-type", "application/grpc")
 		c.await(t, post)
 		_, _ = c.WriteData(post, false, []byte("x")), c.headers(post, true, "x-sum", "1")
-		if got := c.await(t, post); !strings.HasPrefix(got, want) {
+		if got := c.await(t, post); got != want {
 			t.Errorf("request %d got %s, want %s", i+1, got, want)
 		}
 	}

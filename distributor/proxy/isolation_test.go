@@ -53,38 +53,35 @@ func TestUnreadUploadDoesNotStallOthers(t *testing.T) {
 	for _, framing := range []string{"Content-Length: 100000\r\n", "Transfer-Encoding: chunked\r\n"} {
 		port, exhausted := windowlessServer(t)
 		_, at := oneLoop(t, "", localPool("a", port, ", protocol: h2c"), "{pool: a}")
-		c := dialFrames(t, at)
-		_ = c.request(1, "POST", "/", false, "content-length", "1")
-		c.await(t, 1)
+		c := sendRaw(t, at, "POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 1\r\n\r\n") // it shares its connection
+		_, _ = c.Read(make([]byte, 1))
 		upload(t, at, framing)
 		<-exhausted
-		_ = c.WriteData(1, true, []byte("x"))
-		if got := c.await(t, 1); got != "204" {
-			t.Errorf("%q: got %s", framing, got)
+		_, _ = c.Write([]byte("x"))
+		if got, _ := io.ReadAll(c); !strings.Contains(string(got), " 204 ") {
+			t.Errorf("%q: got %q", framing, got)
 		}
 	}
 }
 
-// gRPC calls share their connection, and many small ones can use up the window.
+// gRPC calls share their connection, and many small ones can use up all of the window that is not kept for each call.
 func TestServerIsNotEjectedForAnExhaustedWindow(t *testing.T) {
 	t.Parallel()
-	port, exhausted := windowlessServer(t)
+	port, _ := windowlessServer(t)
 	pools := localPool("a", port, ", protocol: h2c") + "," + localPool("b", port, ", protocol: h2c, timeout: 100ms, max_fails: 1")
 	p, at := oneLoop(t, "", pools, "{path: /unread, pool: a}, {pool: b}")
 	c := dialFrames(t, at)
-	_ = c.request(1, "POST", "/", false, "content-length", "1")
+	_ = c.request(1, "POST", "/", false, "content-type", "application/grpc")
 	c.await(t, 1)
-	calls := dialFrames(t, at)
-	for id := uint32(1); id < 80; id += 2 {
-		_ = calls.request(id, "POST", "/unread", false, "content-type", "application/grpc")
-		calls.await(t, id)
+	for id := uint32(3); id < 80; id += 2 {
+		_ = c.request(id, "POST", "/unread", false, "content-type", "application/grpc")
+		c.await(t, id)
 	}
-	for id := uint32(1); id < 80; id += 2 {
-		_ = calls.WriteData(id, false, make([]byte, minHeadroom/4))
+	for id := uint32(3); id < 80; id += 2 {
+		_ = c.WriteData(id, false, make([]byte, minHeadroom/4))
 	}
-	<-exhausted
-	_ = c.WriteData(1, true, []byte("x"))
-	if got, state := c.await(t, 1), p.Pools()[1].Servers[0].State; got != "504" || state != "up" {
+	_ = c.WriteData(1, true, make([]byte, minHeadroom/4))
+	if got, state := c.await(t, 1), p.Pools()[1].Servers[0].State; got != "200" || state != "up" { // a gRPC error; the server sends 204
 		t.Errorf("got %s, and the server is %s", got, state)
 	}
 }

@@ -14,17 +14,26 @@ import (
 // maxBufferedBody is the size limit for a body that is collected before its request is forwarded.
 const maxBufferedBody = 16 << 20
 
+// smallBodyWait is how long a request waits for a small body that may end with trailers: see awaitTrailers.
+const smallBodyWait = 100 * time.Millisecond
+
 // bodyWait is the state of a request whose body is being collected.
 type bodyWait struct {
 	suspension *suspension
 	timer      loop.Timer
 	active     time.Duration // when the client last sent a part
+	optional   bool          // the request continues after smallBodyWait
 }
 
 // bufferBody is the step that collects a body without a length, for servers that cannot read chunks.
 func (x *exchange) bufferBody() verdict {
 	r, w := x.request, x.client.w
-	if x.route.Pool < 0 || !x.site.file.Pools[x.route.Pool].BufferRequests || !r.Body || r.Length >= 0 || x.grpc {
+	switch {
+	case x.route.Pool < 0 || !r.Body || x.grpc:
+		return proceed
+	case r.Length >= 0:
+		return x.awaitTrailers()
+	case !x.site.file.Pools[x.route.Pool].BufferRequests:
 		return proceed
 	}
 	if body := &x.trip.body; body.end {
@@ -38,8 +47,28 @@ func (x *exchange) bufferBody() verdict {
 	if r.Lists("Expect", "100-continue") {
 		x.inform(&message.Response{Status: http.StatusContinue})
 	}
-	b := &bodyWait{suspension: x.newSuspension(), active: w.Now()}
-	w.StartTimer(&b.timer, x.clientTimeout(), b)
+	return x.collectBody(&bodyWait{}, x.clientTimeout())
+}
+
+// awaitTrailers briefly collects a small body for an HTTP/2 server. HTTP/2 clients can send trailers without notice even after a body with
+// a length, so the request may only share a connection if it is complete: see [roundTrip.needsOwnConnection].
+func (x *exchange) awaitTrailers() verdict {
+	r := x.request
+	if x.version != versionHTTP2 || !x.site.file.Pools[x.route.Pool].H2C {
+		return proceed
+	}
+	x.trip.mayGetTrailers = true
+	if x.result != nil || x.trip.ended || r.Length > maxSharedBody || r.Has("expect") || r.Has("trailer") {
+		return proceed
+	}
+	return x.collectBody(&bodyWait{optional: true}, smallBodyWait)
+}
+
+// collectBody suspends the request until its body is complete, or b expires.
+func (x *exchange) collectBody(b *bodyWait, timeout time.Duration) verdict {
+	w := x.client.w
+	b.suspension, b.active = x.newSuspension(), w.Now()
+	w.StartTimer(&b.timer, timeout, b)
 	x.bodyWait = b
 	defer x.down.resume()
 	return x.wait(b.suspension, func() { w.StopTimer(&b.timer) })
@@ -60,10 +89,16 @@ func (b *bodyWait) collected() {
 	case used > limit/4*5 && len(body.data) > fairHeap: // bodies can grow faster than connections are closed
 		x.refuseBuffering()
 	case body.end:
-		w.StopTimer(&b.timer)
-		x.bodyWait = nil
-		b.suspension.resume(w, b)
+		b.resume()
 	}
+}
+
+// resume continues the steps of the request.
+func (b *bodyWait) resume() {
+	x := b.suspension.x
+	x.client.w.StopTimer(&b.timer)
+	x.bodyWait = nil
+	b.suspension.resume(x.client.w, b)
 }
 
 func (x *exchange) refuseBuffering() {
@@ -75,6 +110,10 @@ func (b *bodyWait) Expired() {
 	x := b.suspension.x
 	w := x.client.w
 	defer x.client.Rescue()
+	if b.optional {
+		b.resume()
+		return
+	}
 	if left := b.active + x.clientTimeout() - w.Now(); left > 0 {
 		w.StartTimer(&b.timer, left, b)
 		return

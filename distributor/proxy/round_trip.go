@@ -32,6 +32,7 @@ type roundTrip struct {
 	claimsStream   bool // the request is a gRPC call
 	streams        bool // the response is a stream of messages with long pauses
 	finishesUpload bool // the server gets the rest of the body after an early response that is not an error
+	mayGetTrailers bool // the client can send trailers after a body with a length
 	endsAtLength   bool // the requester cannot use trailers after a body with a length
 
 	reused           bool // the connection of up has served another request before

@@ -42,6 +42,9 @@ const (
 	stallTime = 100 * time.Millisecond
 	// The headroom of a link is an eighth of its largest window, up to maxHeadroom. Servers reopen a window well before so little is left.
 	minHeadroom, maxHeadroom = 8 << 10, 256 << 10
+	// maxCalls is how many gRPC calls of a link may have an incomplete body. Together with the headroom, their parts of the window stay
+	// below half of it, which is when many servers reopen it.
+	maxCalls = 64
 	// codeHTTP11Required is the reset with which IIS rejects NTLM over HTTP/2.
 	codeHTTP11Required http2.ErrCode = 0xd
 	// maxPendingToServer is how much output may wait for a server before its frames are no longer read.
@@ -65,7 +68,7 @@ const (
 // needsOwnConnection reports whether a request would put others on its connection at risk. Besides a large header, that is a body that can
 // use up the window of the connection while the server does not read it, or that can have trailers. For gRPC, see [http2Stream.quota].
 func (t *roundTrip) needsOwnConnection(r *message.Request) bool {
-	trailers := t.body.trailers != nil || r.Body && (r.Has("trailer") || t.client.sendsTrailers)
+	trailers := t.body.trailers != nil || r.Body && (r.Has("trailer") || t.client.sendsTrailers || t.mayGetTrailers && !t.ended)
 	return t.large || trailers || r.Body && !t.claimsStream && (r.Length < 0 || r.Length > maxSharedBody)
 }
 
@@ -133,14 +136,15 @@ func (h *http2Link) hasRoom() bool {
 }
 
 // hasWindow reports whether the body of s, or the beginning of a gRPC call, can be sent even if the server never reads the other bodies.
+// The two kinds do not share a link, because each reserves parts of the window in its own way.
 func (h *http2Link) hasWindow(s *http2Upstream) bool {
 	switch {
 	case h.core.Streams() == 0:
 		return true
 	case s.yields:
-		return h.core.Window() > h.headroom
+		return h.reserved == 0 && h.calls < maxCalls && h.core.Window() > h.keptWindow()+h.callWindow()
 	}
-	return s.reserved == 0 || h.core.Window()-h.reserved-h.held >= s.reserved
+	return s.reserved == 0 || h.calls == 0 && h.core.Window()-h.reserved-h.held >= s.reserved
 }
 
 // stalled reports whether the server has stopped taking data, for example because one request has used up the connection's window.
@@ -282,7 +286,7 @@ func (h *http2Link) countReset() {
 // closeIfIdle is called when a stream may have ended.
 func (h *http2Link) closeIfIdle() {
 	switch {
-	case h.core.Streams() == 1 && len(h.waiting) > 0 && h.core.Window() <= h.headroom: // the last stream may use the headroom
+	case h.core.Streams() == 1 && len(h.waiting) > 0 && h.core.Window() <= h.keptWindow(): // the last stream may use all of it
 		h.w.Do(h.wake)
 	case !h.idle() || h.conn.Closed():
 	case h.retired || h.core.Exhausted() || !h.server.keepsConnections(h.w):
@@ -393,6 +397,9 @@ func (s *http2Upstream) sendHeader(r *message.Request) {
 	h.prepare()
 	s.core = h.core.Open(s)
 	h.reserved += s.reserved
+	if s.yields {
+		h.calls++
+	}
 	s.trip.sent += int64(size)
 	h.core.WriteRequest(s.core, r, scheme)
 	h.flushIfLarge()
@@ -522,7 +529,7 @@ func (s *http2Upstream) resume() {
 
 // starved reports whether the request waits because others have used up the window of the connection.
 func (s *http2Upstream) starved() bool {
-	return s.core != nil && s.held.used() && s.core.Window() > 0 && s.on.core.Window() <= s.on.headroom && s.on.core.Streams() > 1
+	return s.core != nil && s.held.used() && s.core.Window() > 0 && s.on.core.Window() <= s.on.keptWindow() && s.on.core.Streams() > 1
 }
 
 // drained is called when the stream can take more data.
@@ -549,6 +556,7 @@ func (s *http2Upstream) release() {
 	}
 	s.trip, s.core.Owner = nil, nil
 	s.unreserve(s.reserved)
+	s.stopYielding()
 	s.forget()
 	s.link.closeIfIdle()
 }
@@ -562,6 +570,7 @@ func (s *http2Upstream) abort(code message.ResetCode) {
 		open := h.core.Streams()
 		s.core.Owner = nil
 		s.unreserve(s.reserved)
+		s.stopYielding()
 		s.reset(code)
 		if h.core.Streams() < open {
 			h.countReset()

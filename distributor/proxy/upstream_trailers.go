@@ -7,8 +7,9 @@ import (
 	"github.com/drover-lb/drover/distributor/loop"
 )
 
-// nginx and grpc-go close the whole HTTP/2 connection if a request has trailers. Trailers that were not announced therefore wait until the
-// other requests on the connection have ended. After maxTrailerWait, or half of its shortest timeout, their request fails.
+// nginx and grpc-go close the whole HTTP/2 connection if a request has trailers. Only gRPC calls, whose protocol has none, and mirrored
+// requests can get them on a shared connection. They then wait until the other requests on it have ended. After maxTrailerWait, or half
+// of its shortest timeout, their request fails.
 const maxTrailerWait, trailerPoll = 5 * time.Second, 50 * time.Millisecond
 
 // heldTrailers are the trailers of a request that shares its connection.
