@@ -6,5 +6,6 @@
 // An echo to a VIP is a TCP segment without SYN. It passes the same routes and port filters as a client's SYN, but IPVS schedules no
 // connection for it, and the kernel that holds the VIP replies with a reset. No program on a real server notices it.
 //
-// Many gateways never send packets back, so an echo only counts as lost after it has worked.
+// Many gateways never send packets back, so an echo only counts as lost after it has worked. One that stops doing so differs from a failed
+// one in that it still reports a packet whose hop limit has expired.
 package echo

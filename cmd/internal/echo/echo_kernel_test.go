@@ -4,8 +4,10 @@ package echo
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -95,6 +97,13 @@ func TestEchoes(t *testing.T) {
 				{Target: Target{Kind: ToVIP, VIP: netip.AddrPortFrom(n.addr(101), 80)}, Responder: "absent"},
 			}
 			n.await(probes, "ok ok ok unverified")
+			probes[2].Exclusive = true
+			n.on("sender", "ip neigh replace @3 dev eth0 nud permanent lladdr "+n.world.Machine("holder").MACs[0].String())
+			if r := n.await(probes, "ok ok lost unverified")[2]; !slices.Equal(r.AnsweredBy, []netip.Addr{n.addr(3)}) {
+				t.Errorf("if another host replies: %+v", r)
+			}
+			probes[2].Exclusive = false
+			n.await(probes, "ok ok ok unverified")
 			if out := n.on("holder", "cat /proc/net/ip_vs_conn"); strings.Contains(out, "TCP") {
 				t.Errorf("IPVS has scheduled an echo: %s", out)
 			}
@@ -114,6 +123,33 @@ func TestEchoes(t *testing.T) {
 			if r := n.await(probes, "lost lost lost unverified")[0]; r.Gateway.IsValid() || !r.Rerouted() {
 				t.Errorf("without a route: %+v", r)
 			}
+		})
+	}
+}
+
+func TestFirstHop(t *testing.T) {
+	for _, tt := range []struct {
+		name, prefix     string
+		bits             int
+		uplink, forwards string
+	}{
+		{"IPv4", "10.0.0.", 24, "ip -4 route add default dev up0", "net.ipv4.ip_forward"},
+		{"IPv4 without a route", "10.0.0.", 24, "", "net.ipv4.ip_forward"},
+		{"IPv6", "fd00::", 64, "ip -6 route add default dev up0", "net.ipv6.conf.all.forwarding"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			n := newNetwork(t, tt.prefix, tt.bits)
+			// The rounds of this test follow each other without a pause.
+			n.on("router", "sysctl -qw net.ipv4.icmp_ratemask=0 net.ipv6.icmp.ratelimit=0; ip link add up0 up type dummy; "+tt.uplink)
+			probes := []Probe{{Target: FirstHopOf(n.addr(1))}, {Target: GatewayOf(n.addr(1))}}
+			n.await(probes, "ok ok")
+			if tt.uplink == "" { // the rate of these errors has a limit that a namespace cannot lift
+				return
+			}
+			n.on("router", "ip -"+tt.name[3:]+" rule add iif eth0 to @2 blackhole")
+			n.await(probes, "ok lost")
+			n.on("router", "sysctl -qw "+tt.forwards+"=0")
+			n.await(probes, "lost lost")
 		})
 	}
 }
@@ -145,6 +181,28 @@ func TestEchoesToServers(t *testing.T) {
 			n.await(probes, "unverified")
 			n.on("holder", "sysctl -qw net.ipv4.conf.all.arp_ignore=1; ip address add @100 dev lo; "+tt.setup)
 			n.await(probes, "ok")
+			probes[0].Kind = ToPort
+			n.openAndClose(probes)
+			if tt.setup == "" {
+				probes[0].VIP, probes[0].Via.Forward = netip.AddrPortFrom(n.addr(101), 80), ipvs.Masq
+				n.openAndClose(probes)
+				probes[0].Kind = ToServer
+				n.await(probes, "ok")
+			}
 		})
 	}
+}
+
+// openAndClose follows port 80 of the holder with an echo of kind ToPort.
+func (n *network) openAndClose(probes []Probe) {
+	n.t.Helper()
+	n.await(probes, "never_open")
+	var l net.Listener
+	if err := n.world.Machine("holder").Do(func() (err error) { l, err = net.Listen("tcp", ":80"); return err }); err != nil {
+		n.t.Fatal(err)
+	}
+	n.await(probes, "ok")
+	polltest.Until(n.t, "the echoes leave no connection", func() bool { return n.on("holder", "ss -Htn state connected") == "" })
+	_ = l.Close()
+	n.await(probes, "closed")
 }

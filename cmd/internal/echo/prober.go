@@ -2,6 +2,7 @@ package echo
 
 import (
 	"math/rand/v2"
+	"sync"
 	"time"
 )
 
@@ -14,12 +15,14 @@ const (
 	returnTime = 50 * time.Millisecond
 	// steadyRate limits the echoes per round while their results do not change.
 	steadyRate = 32
+	// minPause is the number of rounds between two echoes to a target whose state does not change, for a node with few echoes.
+	minPause = 2
 	// serialBits is the number of low bits of a token that identify the echo. The others are the same for all, and random.
 	serialBits = 12
 )
 
 // Pause returns the time between two echoes to a target whose state does not change, for a node with n echoes.
-func Pause(n int) time.Duration { return Interval * time.Duration(max(2, n/steadyRate)) }
+func Pause(n int) time.Duration { return Interval * time.Duration(max(minPause, n/steadyRate)) }
 
 // Prober sends echoes and tracks their results. It is not safe for concurrent use. The zero value is ready, and opens its sockets for the
 // first echo.
@@ -28,8 +31,8 @@ type Prober struct {
 	tracks map[Target]*track
 	round  uint64
 	serial uint32
-	// returned has the tokens that have arrived since the start of the last round.
-	returned map[uint32]bool
+	// replies has what has arrived since the start of the last round, by token.
+	replies map[uint32]arrival
 }
 
 // Round evaluates the echoes of the previous round, sends those that are due, and returns the results in the order of probes. It waits
@@ -46,25 +49,32 @@ func (p *Prober) Round(probes []Probe) ([]Result, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.wire, p.returned = w, make(map[uint32]bool)
+		p.wire, p.replies = w, make(map[uint32]arrival)
 	}
 	p.round++
-	p.wire.receive(p.returned)
-	returned, routes := p.returned, make(routeCache)
+	p.wire.receive(p.replies)
+	routes, neighbours := make(routeCache), sync.OnceValue(p.wire.neighbours)
 	pause := uint64(Pause(len(probes)) / Interval)
 	tracks, results := make(map[Target]*track, len(probes)), make([]Result, 0, len(probes))
 	for i := range probes {
 		if tracks[probes[i].Target] != nil {
 			continue
 		}
-		t := p.track(&probes[i], returned)
-		t.settle(returned[t.token], p.round, pause)
+		t := p.track(&probes[i])
+		got := p.replies[t.token]
+		if t.awaited {
+			t.answeredBy = nil
+		}
+		if t.Exclusive && got.reply == answered {
+			t.answeredBy = addressesOf(neighbours(), got.sender, t.VIP.Addr())
+		}
+		t.settle(got.reply, p.round, pause)
 		if p.round >= t.due {
 			t.gateway, t.awaited = p.wire.send(&t.Probe, t.token, routes)
 		}
 		tracks[t.Target], results = t, append(results, t.result())
 	}
-	p.tracks, p.returned = tracks, make(map[uint32]bool)
+	p.tracks, p.replies = tracks, make(map[uint32]arrival)
 	p.collect()
 	return results, nil
 }
@@ -72,14 +82,14 @@ func (p *Prober) Round(probes []Probe) ([]Result, error) {
 // collect waits for the echoes of this round. The socket then stops listening, unless an echo is late whose loss would be evidence.
 func (p *Prober) collect() {
 	for deadline := time.Now().Add(returnTime); ; {
-		p.wire.receive(p.returned)
-		missing, important := false, false
+		p.wire.receive(p.replies)
+		late, important := false, false
 		for _, t := range p.tracks {
-			if t.awaited && !p.returned[t.token] {
-				missing, important = true, important || t.verified || t.losses < maxLosses || t.Kind == ToServer
+			if t.awaited && p.replies[t.token].reply == missing {
+				late, important = true, important || t.verified || t.losses < maxLosses || t.Kind == ToServer
 			}
 		}
-		if !missing || !p.wire.await(deadline) {
+		if !late || !p.wire.await(deadline) {
 			p.wire.listen(p.wire.listens && important)
 			return
 		}
@@ -87,13 +97,13 @@ func (p *Prober) collect() {
 }
 
 // track returns the history of a probe. It discards a reply from a former responder.
-func (p *Prober) track(probe *Probe, returned map[uint32]bool) *track {
+func (p *Prober) track(probe *Probe) *track {
 	t := p.tracks[probe.Target]
 	if t == nil {
 		t = &track{Probe: *probe, token: p.newToken()}
 	}
 	if t.Responder != probe.Responder {
-		delete(returned, t.token)
+		delete(p.replies, t.token)
 	}
 	t.update(probe)
 	return t

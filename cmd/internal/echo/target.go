@@ -28,17 +28,19 @@ const (
 	Gateway  Kind = "gateway"   // a datagram from this host's address through the gateway to that address
 	FromVIP  Kind = "from_vip"  // the same from a VIP, like a reply to a client
 	ToVIP    Kind = "to_vip"    // a TCP segment through the gateway to a port of a VIP
-	ToServer Kind = "to_server" // the same straight to a real server, by direct routing or through its tunnel
+	ToServer Kind = "to_server" // the same straight to a real server, as IPVS would forward it
+	FirstHop Kind = "first_hop" // an ICMP request that expires at the gateway, which reports that only while it routes
+	ToPort   Kind = "to_port"   // a SYN straight to a real server, and a reset that keeps its program from noticing the connection
 )
 
 // Target identifies an echo.
 type Target struct {
 	Kind Kind `json:"kind"`
-	// VIP has a port for ToVIP and ToServer. For Gateway, it is the unspecified address of a family.
+	// VIP has a port for ToVIP, ToServer and ToPort. For Gateway and FirstHop, it is the unspecified address of a family.
 	VIP netip.AddrPort `json:"vip"`
 	// Reset sends RST instead of ACK. It gets no reply, but IPVS ignores it even with net.ipv4.vs.sloppy_tcp.
 	Reset bool `json:"reset,omitempty"`
-	// Server is the address of the real server, for ToServer.
+	// Server is the address of the real server, for ToServer and ToPort.
 	Server netip.Addr `json:"server,omitzero"`
 }
 
@@ -50,6 +52,9 @@ func GatewayOf(a netip.Addr) Target {
 	return Target{Kind: Gateway, VIP: netip.AddrPortFrom(netip.IPv6Unspecified(), 0)}
 }
 
+// FirstHopOf returns the target of kind FirstHop for the family of an address.
+func FirstHopOf(a netip.Addr) Target { return Target{Kind: FirstHop, VIP: GatewayOf(a).VIP} }
+
 // Probe is an echo to send.
 type Probe struct {
 	Target
@@ -58,7 +63,9 @@ type Probe struct {
 	Responder string
 	// Sharers identifies the other directors that serve an anycast VIP. When they change, the echo may go to another one.
 	Sharers string
-	Via     ipvs.Destination // for ToServer
+	// Exclusive is set if only this host may serve the VIP. A reply from another host, or from a firewall that rejects, is then a loss.
+	Exclusive bool
+	Via       ipvs.Destination // for ToServer and ToPort
 }
 
 // State is the state of an echo.
@@ -70,6 +77,9 @@ const (
 	Unverified State = "unverified" // it has never returned
 	OK         State = "ok"
 	Lost       State = "lost" // it used to return
+	// Closed and NeverOpen replace Lost and Unverified while an echo of kind ToPort is reset.
+	Closed    State = "closed"
+	NeverOpen State = "never_open"
 )
 
 // Result is the state of an echo.
@@ -82,8 +92,12 @@ type Result struct {
 	Gateway netip.Addr `json:"gateway,omitzero"`
 	// Before is the next hop with which a lost echo last returned.
 	Before netip.Addr `json:"before,omitzero"`
+	// AnsweredBy has the addresses of the neighbour that replies to a lost echo with [Probe.Exclusive] instead of this host.
+	AnsweredBy []netip.Addr `json:"answered_by,omitempty"`
 	// Overruled is set by a director for a lost echo of kind Gateway if clients were served through that gateway since.
 	Overruled bool `json:"overruled,omitempty"`
+	// Interrupted is set by a director for a lost echo of kind Gateway if the traffic of clients ended when it was lost.
+	Interrupted bool `json:"interrupted,omitempty"`
 }
 
 // Rerouted reports whether a lost echo has another route than when it last returned, or none.
@@ -96,16 +110,28 @@ const (
 	takeoverLosses = 20
 )
 
+// reply is what has arrived for an echo.
+type reply uint8
+
+const (
+	missing  reply = iota
+	returned       // the echo itself
+	answered       // a reply from its destination, or from a host that pretends to be that
+	refused        // a SYN was reset
+)
+
 // track is the history of one echo.
 type track struct {
 	Probe
-	token    uint32
-	gateway  netip.Addr // at the last attempt
-	before   netip.Addr // at the last success
-	verified bool
-	losses   int
-	awaited  bool   // it was sent in the last round
-	due      uint64 // the round in which it is sent next
+	token      uint32
+	gateway    netip.Addr // at the last attempt
+	before     netip.Addr // at the last success
+	answeredBy []netip.Addr
+	verified   bool
+	losses     int
+	refusals   int    // among the last losses, in a row
+	awaited    bool   // it was sent in the last round
+	due        uint64 // the round in which it is sent next
 }
 
 // update applies a new version of the probe.
@@ -119,14 +145,22 @@ func (t *track) update(p *Probe) {
 
 // settle records whether the echo has returned since the last round. A late one counts, too. pause is the number of rounds between echoes
 // while nothing changes.
-func (t *track) settle(returned bool, round, pause uint64) {
+func (t *track) settle(r reply, round, pause uint64) {
+	ok := r == returned || r == answered && !t.Exclusive
 	switch {
-	case returned:
-		t.verified, t.losses, t.before = true, 0, t.gateway
+	case ok:
+		t.verified, t.losses, t.refusals, t.before = true, 0, 0, t.gateway
+	case t.awaited && r == refused:
+		t.losses++
+		t.refusals++
 	case t.awaited:
 		t.losses++
+		t.refusals = 0
 	}
-	if t.awaited && (returned || t.losses >= maxLosses) {
+	if t.Kind == Gateway || t.Kind == FirstHop { // they explain the loss of others, and so must not lag behind
+		pause = minPause
+	}
+	if t.awaited && (ok || t.losses >= maxLosses || t.Kind == FirstHop) { // routers limit the rate of their ICMP errors
 		t.due = round + pause - 1
 	}
 	t.awaited = false
@@ -135,8 +169,12 @@ func (t *track) settle(returned bool, round, pause uint64) {
 func (t *track) result() Result {
 	r := Result{Target: t.Target, State: OK, Mirrored: t.Responder != "", Gateway: t.gateway}
 	switch {
+	case t.refusals >= maxLosses && t.verified:
+		r.State = Closed
+	case t.refusals >= maxLosses:
+		r.State = NeverOpen
 	case t.verified && t.losses >= maxLosses:
-		r.State, r.Before = Lost, t.before
+		r.State, r.Before, r.AnsweredBy = Lost, t.before, t.answeredBy
 	case t.losses >= maxLosses:
 		r.State = Unverified
 	case !t.verified:

@@ -21,10 +21,10 @@ func TestVerificationAcrossTakeovers(t *testing.T) {
 			lose := func(n int) {
 				for range n {
 					x.awaited = true
-					x.settle(false, 1, 2)
+					x.settle(missing, 1, 2)
 				}
 			}
-			x.settle(true, 1, 2)
+			x.settle(returned, 1, 2)
 			lose(tt.losses)
 			x.update(&Probe{Responder: tt.to})
 			lose(maxLosses - 1)

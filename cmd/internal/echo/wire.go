@@ -1,10 +1,13 @@
 package echo
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -20,8 +23,8 @@ var (
 	client6 = netip.MustParseAddr("2001:4:112::1")
 )
 
-// snapLength covers the IPv6 header, and the transport header up to the token.
-const snapLength = 52
+// snapLength covers an ICMPv6 error up to the token in the packet that it quotes.
+const snapLength = 2 * (40 + icmpHeader)
 
 // wire has the sockets of a [Prober].
 type wire struct {
@@ -102,14 +105,24 @@ func attachFilter(fd int, prefix uint32) error {
 		bpf.LoadConstant{Dst: bpf.RegX, Val: 20},
 		bpf.LoadAbsolute{Off: 9, Size: 1},
 		bpf.Jump{Skip: 3},
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.ETH_P_IPV6, SkipFalse: 9},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.ETH_P_IPV6, SkipFalse: 18},
 		bpf.LoadConstant{Dst: bpf.RegX, Val: 40},
 		bpf.LoadAbsolute{Off: 6, Size: 1},
 		// A is the transport protocol, and X the offset of its header.
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.IPPROTO_ICMP, SkipFalse: 2},
+		bpf.LoadIndirect{Off: icmpHeader + 20 + icmpToken, Size: 4},
+		bpf.Jump{Skip: 10},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.IPPROTO_ICMPV6, SkipFalse: 2},
+		bpf.LoadIndirect{Off: icmpHeader + 40 + icmpToken, Size: 4},
+		bpf.Jump{Skip: 7},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.IPPROTO_UDP, SkipFalse: 2},
 		bpf.LoadIndirect{Off: udpToken, Size: 4},
-		bpf.Jump{Skip: 1},
+		bpf.Jump{Skip: 4},
 		bpf.LoadIndirect{Off: tcpToken, Size: 4},
+		bpf.ALUOpConstant{Op: bpf.ALUOpShiftRight, Val: serialBits},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: prefix >> serialBits, SkipTrue: 3},
+		bpf.LoadIndirect{Off: tcpAck, Size: 4},
+		// A may be a token.
 		bpf.ALUOpConstant{Op: bpf.ALUOpShiftRight, Val: serialBits},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: prefix >> serialBits, SkipFalse: 1},
 		bpf.RetConstant{Val: snapLength},
@@ -125,8 +138,35 @@ func attachFilter(fd int, prefix uint32) error {
 	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
 }
 
-// receive adds the tokens that have arrived from the network.
-func (w *wire) receive(tokens map[uint32]bool) {
+// arrival is a reply with the link address of its sender.
+type arrival struct {
+	reply
+	sender net.HardwareAddr
+}
+
+// maxAddresses limits the result of addressesOf.
+const maxAddresses = 4
+
+func (w *wire) neighbours() []netlink.Neigh {
+	list, _ := w.routes.NeighList(0, netlink.FAMILY_ALL) // after an error, senders are unknown
+	return list
+}
+
+// addressesOf returns the addresses of a neighbour in the family of a VIP, apart from that.
+func addressesOf(neighbours []netlink.Neigh, link net.HardwareAddr, vip netip.Addr) (out []netip.Addr) {
+	for i := range neighbours {
+		a, _ := netip.AddrFromSlice(neighbours[i].IP)
+		a = a.Unmap()
+		if len(link) > 0 && bytes.Equal(neighbours[i].HardwareAddr, link) && a.IsGlobalUnicast() && a.Is4() == vip.Is4() && a != vip {
+			out = append(out, a)
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return out[:min(len(out), maxAddresses)]
+}
+
+// receive adds the replies that have arrived from the network, by token.
+func (w *wire) receive(replies map[uint32]arrival) {
 	var b [snapLength]byte
 	for range 16 * MaxProbes { // stacked interfaces deliver a packet several times
 		n, from, err := unix.Recvfrom(w.tap, b[:], 0)
@@ -134,9 +174,11 @@ func (w *wire) receive(tokens map[uint32]bool) {
 			break
 		}
 		link, _ := from.(*unix.SockaddrLinklayer)
-		token, ok := tokenOf(b[:n], w.port)
-		if ok && link != nil && link.Pkttype == unix.PACKET_HOST && link.Hatype != unix.ARPHRD_LOOPBACK {
-			tokens[token] = true
+		token, r := replyOf(b[:n], w.port)
+		if r != missing && link != nil && link.Pkttype == unix.PACKET_HOST && link.Hatype != unix.ARPHRD_LOOPBACK {
+			if replies[token].reply != returned {
+				replies[token] = arrival{r, link.Addr[:min(int(link.Halen), len(link.Addr))]}
+			}
 		}
 	}
 }
@@ -175,7 +217,7 @@ func (w *wire) send(p *Probe, token uint32, cache routeCache) (gateway netip.Add
 	if vip.Is6() {
 		client = client6
 	}
-	if p.Kind == ToServer {
+	if p.Kind == ToServer || p.Kind == ToPort {
 		return netip.Addr{}, w.sendToServer(p, token, client, cache)
 	}
 	r := w.lookUp(client, netip.Addr{}, cache)
@@ -192,7 +234,7 @@ func (w *wire) send(p *Probe, token uint32, cache routeCache) (gateway netip.Add
 	if own.BitLen() != vip.BitLen() || !own.IsGlobalUnicast() || own == vip { // the gateway could not send the echo back
 		return r.gateway, false
 	}
-	return r.gateway, w.write(p.packet(own, w.port, token), from, client)
+	return r.gateway, w.writeAll(p.packets(own, w.port, token), from, client)
 }
 
 func (w *wire) sourceTowards(a netip.Addr, cache routeCache) netip.Addr {
@@ -208,13 +250,29 @@ func (w *wire) sendToServer(p *Probe, token uint32, client netip.Addr, cache rou
 		return true
 	}
 	if p.Via.Forward != ipvs.Tunnel {
-		return outer.Is4() == client.Is4() && w.write(p.packet(outer, w.port, token), outer, p.Server)
+		return (outer.Is4() == client.Is4() || p.Via.Forward == ipvs.Masq) && w.writeAll(p.packets(outer, w.port, token), outer, p.Server)
 	}
 	inner := outer
 	if inner.Is4() != client.Is4() {
 		inner = w.sourceTowards(client, cache)
 	}
-	return inner.IsValid() && w.write(encapsulate(p.packet(inner, w.port, token), outer, w.port, &p.Via), outer, p.Server)
+	if !inner.IsValid() {
+		return false
+	}
+	packets := p.packets(inner, w.port, token)
+	for i := range packets {
+		packets[i] = encapsulate(packets[i], outer, w.port, &p.Via)
+	}
+	return w.writeAll(packets, outer, p.Server)
+}
+
+func (w *wire) writeAll(packets [][]byte, from, to netip.Addr) bool {
+	for _, packet := range packets {
+		if !w.write(packet, from, to) {
+			return false
+		}
+	}
+	return true
 }
 
 // write sends a packet by the route between two addresses, which may differ from those in its header. It returns false if this host lacks

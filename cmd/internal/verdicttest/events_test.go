@@ -5,6 +5,7 @@ package verdicttest
 import (
 	"fmt"
 	"math/rand/v2"
+	"time"
 )
 
 // class is the effect of an event.
@@ -77,6 +78,12 @@ func directorDrops(s *site) func() {
 
 func routerDropsReplies(s *site) func() { return s.drop("from $vip", "router") }
 
+func stopEchoes(s *site) func() {
+	subnet := map[bool]string{false: "10.0.0.0/24", true: "fd00::/64"}[s.ipv6]
+	s.on("router", fmt.Sprintf("$ip rule add pref 20 iif eth0 to %s blackhole", subnet))
+	return func() { s.on("router", "$ip rule del pref 20") }
+}
+
 var events = []event{
 	{"one server has a wrong gateway", fault, false, withServers, oneWrongGateway},
 	{"one server has a wrong gateway", fault, true, withAgents, oneWrongGateway},
@@ -93,6 +100,15 @@ var events = []event{
 	{"the router has a wrong neighbour entry", fault, true, withARP, func(s *site) func() {
 		s.on("router", "$ip neigh replace $vip lladdr 02:00:00:00:00:99 dev eth0 nud permanent")
 		return func() { s.on("router", "$ip neigh del $vip dev eth0") }
+	}},
+	{"the router stops routing", fault, true, always, func(s *site) func() {
+		time.Sleep(6 * time.Second) // the end of traffic must not be the evidence
+		s.on("router", "sysctl -qw net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0")
+		return func() { s.on("router", "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1") }
+	}},
+	{"the router takes the VIP", fault, true, func(k *kind) bool { return withARP(k) && withServers(k) && !k.nat }, func(s *site) func() {
+		s.on("router", "$ip route add local $vip dev lo")
+		return func() { s.on("router", "$ip route del local $vip dev lo") }
 	}},
 	{"the router ignores a handover", fault, true, withARP, func(s *site) func() {
 		active, standby := s.serving()
@@ -117,10 +133,10 @@ var events = []event{
 		s.drover("promote " + standby)
 		return func() {}
 	}},
-	{"the router stops returning echoes", harmless, false, withTCP, func(s *site) func() {
-		subnet := map[bool]string{false: "10.0.0.0/24", true: "fd00::/64"}[s.ipv6]
-		s.on("router", fmt.Sprintf("$ip rule add pref 20 iif eth0 to %s blackhole", subnet))
-		return func() { s.on("router", "$ip rule del pref 20") }
+	{"the router stops returning echoes", harmless, false, always, stopEchoes},
+	{"the router stops returning echoes", harmless, true, always, func(s *site) func() {
+		time.Sleep(6 * time.Second) // if traffic ends at the same moment, it is an outage
+		return stopEchoes(s)
 	}},
 	{"the router admits only UDP", harmless, false, func(k *kind) bool { return k.udp },
 		func(s *site) func() { return s.drop("to $vip ipproto tcp", "router") }},

@@ -3,6 +3,7 @@
 package verdicttest
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -34,9 +35,10 @@ var (
 type kind struct {
 	name    string
 	service string // further keys; "" for a floating address
+	ports   string // of the service; "" for 80
 	clients int
 	// Each of these differs from a site with IPv4, direct routing and TCP.
-	ipv6, udp, anycast, nat, tunnel, distributors bool
+	ipv6, udp, anycast, nat, tunnel, distributors, listed bool
 }
 
 // site is a router, two directors and three real servers, with clients behind the router.
@@ -101,7 +103,10 @@ func newSite(t *testing.T, k kind) *site {
 	}
 	for _, h := range servers {
 		pool := "pool: web\n"
-		if k.nat || k.service == "" {
+		if k.listed {
+			s.on(h, "sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2; ip address add $vip dev lo")
+		}
+		if k.nat || k.listed || k.service == "" {
 			pool = ""
 		}
 		if pool != "" || h == "web1" { // it votes
@@ -198,7 +203,7 @@ func (s *site) specification() string {
 		vips += fmt.Sprintf(", %q", s.address("inside"))
 	}
 	if s.service != "" {
-		services = fmt.Sprintf("{name: web, address: %q, port: 80, %s}", s.vip.Addr(), s.service)
+		services = fmt.Sprintf("{name: web, address: %q, port: %s, %s}", s.vip.Addr(), cmp.Or(s.ports, "80"), s.service)
 	}
 	return fmt.Sprintf("{vips: [%s], services: [%s]}\n", vips, services)
 }

@@ -186,6 +186,35 @@ func TestEjection(t *testing.T) {
 	}
 }
 
+// A closed port of a list is found without agents, and although no client uses it.
+func TestClosedPort(t *testing.T) {
+	const service = checked + "scheduler: rr, real_servers: [10.0.0.11, 10.0.0.12, 10.0.0.13]"
+	for _, k := range []kind{
+		{name: "direct", ports: "[80, 443]", service: service, clients: 60, listed: true},
+		{name: "nat", ports: "[80, 443]", service: service + ", forwarding: masquerade", clients: 60, nat: true},
+	} {
+		t.Run(k.name, func(t *testing.T) {
+			s := startSite(t, k)
+			for _, h := range servers {
+				s.must(s.world.Machine(h).Do(func() error {
+					l, err := net.Listen("tcp", ":443")
+					if err == nil {
+						t.Cleanup(func() { _ = l.Close() })
+					}
+					return err
+				}))
+				if h == "web2" {
+					t.Log(s.await("only web3 has closed port 443", func(states []string) bool {
+						_, text := s.verdicts()
+						return among(states, api.Degraded) && strings.Contains(text, "port_closed: real server 10.0.0.13")
+					}))
+				}
+			}
+			s.awaitHealthy("after the repair")
+		})
+	}
+}
+
 // Drains, handovers and reloads are never critical.
 func TestOrdinaryOperation(t *testing.T) {
 	s := startSite(t, kinds[0])

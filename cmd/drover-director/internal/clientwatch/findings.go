@@ -27,6 +27,7 @@ const (
 	codePortClosed     = "port_closed"
 	codeNeverServed    = "never_served"
 	codeVIPUnreachable = "vip_unreachable"
+	codeVIPClaimed     = "vip_claimed"
 	codeReturnPath     = "return_path"
 	codeStandbyPath    = "standby_path"
 	codeSilent         = "traffic_ended"

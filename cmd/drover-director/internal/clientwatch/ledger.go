@@ -123,7 +123,7 @@ func (l *ledger) setIndex(x *index) {
 	for a, e := range l.endpoints {
 		old := e.name()
 		e.service, e.results = x.service(a), nil
-		if e.name() != old || e.service == nil && !x.open(a.Addr()) {
+		if _, isVIP := x.anycast[a.Addr()]; e.name() != old || e.service == nil && !(isVIP && x.open(a.Addr())) {
 			delete(l.endpoints, a)
 		} else if e.service != nil {
 			e.listed = slices.Contains(listedPorts(e.service), a.Port())
@@ -273,7 +273,7 @@ func (l *ledger) forget(now time.Time) {
 			maps.DeleteFunc(e.known, func(_ voter, c client) bool { return now.Sub(c.served) > knownAge })
 		}
 		l.allKnown += len(e.known)
-		if len(e.known) == 0 && len(e.history) == 0 {
+		if len(e.known) == 0 && len(e.history) == 0 && e.service != nil { // see usedPorts
 			delete(l.endpoints, a)
 		}
 	}

@@ -81,6 +81,7 @@ type Monitor struct {
 	agents   gossip.Decoded[gossip.Agent]
 	adopted  map[string]cluster.Version // of the records with known clients
 	exported int                        // clients in this director's record
+	ports    map[netip.Addr][]uint16    // in this director's record
 	reported []gossip.Problem
 }
 
@@ -126,6 +127,7 @@ func (m *Monitor) close() {
 	}
 	m.report(nil)
 	m.o.Node.Unpublish(countsRecord)
+	m.o.Node.Unpublish(portsRecord)
 }
 
 func (m *Monitor) step(ctx context.Context) {
@@ -143,7 +145,7 @@ func (m *Monitor) step(ctx context.Context) {
 	found := m.ledger.evaluate(s, now)
 	m.ejections.update(s, found.convicted, now)
 	m.o.Health.SetEjected(m.ejections.reasons())
-	m.report(slices.Concat(found.problems, m.paths.evaluate(s, now), m.limitations()))
+	m.report(append(m.paths.evaluate(s, found.problems, now), m.limitations()...))
 	m.share(s, now)
 	m.snapshot.Store(&snapshot{counts: maps.Clone(m.ledger.counts), echoes: s.Results, silent: found.silent})
 	m.round++
@@ -172,7 +174,7 @@ func (m *Monitor) updateVIPs(ctx context.Context) {
 func (m *Monitor) site() *site {
 	x := m.ledger.index
 	s := &site{peer: peer{name: m.o.Node.Name()}, index: x, view: m.o.Health.View(), held: m.held,
-		agents: make(map[netip.Addr]*peer), hosts: make(map[netip.Addr]bool)}
+		agents: make(map[netip.Addr]*peer), hosts: make(map[netip.Addr]bool), watchesPorts: make(map[netip.Addr]bool)}
 	members := make(map[string]cluster.Member)
 	for _, node := range m.o.Node.Members() {
 		members[node.Name] = node
@@ -205,12 +207,19 @@ func (m *Monitor) site() *site {
 
 // addAgents adds the reports of agents by the addresses of their hosts, and completes the addresses of directors.
 func (m *Monitor) addAgents(s *site, byName map[string]*peer) {
+	watching := make(map[string]bool)
+	for _, r := range m.o.Node.Records(gossip.PortsRecord) {
+		watching[r.Node] = r.State == cluster.Alive
+	}
 	for _, r := range m.o.Node.Records(gossip.AgentRecord) {
 		a, _ := m.agents.Get(&r)
 		if p := byName[r.Node]; p != nil {
 			for _, addr := range a.Addresses() {
 				s.agents[addr] = p
 			}
+		}
+		if watching[r.Node] {
+			s.watchesPorts[a.Address], s.watchesPorts[a.SecondAddress] = true, true
 		}
 		if s.hosts[a.Address] {
 			s.hosts[a.SecondAddress] = true
@@ -228,10 +237,10 @@ func (m *Monitor) sendEchoes(s *site) {
 			m.mirrored, m.mirroredLast = list, m.round
 		}
 		m.mirrored = slices.DeleteFunc(m.mirrored, func(p echo.Probe) bool { return s.held[p.VIP.Addr()] || s.scheduled(&p.Target) })
-		probes = append(s.ownProbes(m.ledger), m.mirrored...)
+		probes = slices.Concat(s.ownProbes(m.ledger), m.mirrored, s.portProbes())
 	}
 	s.Results, m.unsent = m.prober.Round(probes)
-	m.paths.markOverruled(&s.peer)
+	m.paths.markConclusions(&s.peer)
 	m.publish(echo.Record, s.Report)
 }
 
@@ -308,13 +317,17 @@ func (m *Monitor) report(problems []gossip.Problem) {
 	}
 }
 
-// share publishes the counts and the known clients.
+// share publishes the counts, the used ports and the known clients.
 func (m *Monitor) share(s *site, now time.Time) {
 	if m.round%knownRounds == 0 {
 		m.ledger.forget(now)
 	}
 	if m.round%countsRounds == 0 || !m.o.Clustered && m.round%2 == 0 {
 		m.publish(countsRecord, observations{Counts: m.ledger.summary(m.held), Paths: s.paths()})
+	}
+	if ports := m.ledger.usedPorts(m.held); !maps.EqualFunc(ports, m.ports, slices.Equal) && (len(m.ports) == 0 || m.round%textRounds == 0) {
+		m.publish(portsRecord, ports)
+		m.ports = ports
 	}
 	if !m.o.Clustered || m.round%2 != 0 || m.exported >= minKnown && m.round%countsRounds != 0 {
 		return

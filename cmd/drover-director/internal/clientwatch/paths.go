@@ -1,6 +1,7 @@
 package clientwatch
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/echo"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -35,6 +37,8 @@ type suspicion struct {
 	since time.Time
 	// overruled is set once clients were served on the path. It stays set until the echo returns, so that the night raises no alarm.
 	overruled bool
+	// interrupted is set if the traffic of clients ended when the echo of kind Gateway was lost.
+	interrupted bool
 }
 
 // pathRules turns lost echoes into problems.
@@ -56,11 +60,15 @@ type pathCheck struct {
 	now      time.Time
 	// unreturned has the families, by Is4, whose gateway no longer returns echoes although it forwards clients.
 	unreturned map[bool]bool
-	problems   []gossip.Problem
+	// routing has the gateways that no longer return echoes although they still route, while no client shows whether that matters.
+	routing  map[netip.Addr]bool
+	problems []gossip.Problem
 }
 
-func (r *pathRules) evaluate(s *site, now time.Time) []gossip.Problem {
-	c := pathCheck{site: s, pathRules: r, previous: r.suspicions, now: now, unreturned: make(map[bool]bool)}
+// evaluate appends to the problems that follow from handshakes.
+func (r *pathRules) evaluate(s *site, problems []gossip.Problem, now time.Time) []gossip.Problem {
+	c := pathCheck{site: s, pathRules: r, previous: r.suspicions, now: now, unreturned: make(map[bool]bool),
+		routing: make(map[netip.Addr]bool), problems: problems}
 	r.suspicions, r.needsServers, r.needsDatagrams = make(map[suspicionKey]suspicion), false, false
 	for _, x := range s.Results {
 		if x.Kind == echo.Gateway && x.State == echo.Lost && !x.Rerouted() {
@@ -73,43 +81,13 @@ func (r *pathRules) evaluate(s *site, now time.Time) []gossip.Problem {
 		if lostFrom[vip] {
 			c.checkAgents(vip)
 		}
+		c.checkPorts(vip)
 	}
 	for i := range s.directors {
 		c.checkStandbyGateway(&s.directors[i])
 		c.checkStandbyServers(&s.directors[i])
 	}
 	return c.problems
-}
-
-// checkGateway decides whether the gateway still works, although it no longer returns this director's datagrams: it forwards clients, or
-// echoes to a VIP. A standby adopts the conclusion of the active director, so that it raises no alarm after a takeover.
-func (c *pathCheck) checkGateway(own *echo.Result) {
-	is4, key := own.VIP.Addr().Is4(), suspicionKey{c.name, own.Target}
-	adopted := slices.ContainsFunc(c.directors, func(d peer) bool {
-		r := d.lost(own.Target)
-		return r != nil && r.Overruled && r.Gateway == own.Gateway
-	})
-	lasts := c.confirmed(key, lossLead, func(since time.Time) bool {
-		return adopted || c.ledger.servedSince(since, func(a netip.AddrPort) bool { return a.Addr().Is4() == is4 })
-	})
-	c.unreturned[is4] = c.suspicions[key].overruled || lasts && slices.ContainsFunc(c.Results, func(r echo.Result) bool {
-		return r.Kind == echo.ToVIP && r.State == echo.OK && r.VIP.Addr().Is4() == is4
-	})
-}
-
-// markOverruled copies the conclusions of checkGateway in the last evaluation into the report of this director.
-func (r *pathRules) markOverruled(self *peer) {
-	for i := range self.Results {
-		x := &self.Results[i]
-		x.Overruled = x.State == echo.Lost && r.suspicions[suspicionKey{self.name, x.Target}].overruled
-	}
-}
-
-// neverReturned reports whether the gateway of an agent's lost echo has returned no echo of this director. It may have stopped doing so
-// before this process started, without any effect on clients.
-func (s *site) neverReturned(r *echo.Result) bool {
-	own := s.result(echo.GatewayOf(r.VIP.Addr()))
-	return own != nil && !r.Rerouted() && own.Gateway == r.Gateway && (own.State == echo.Pending || own.State == echo.Unverified)
 }
 
 // confirmed records a suspicion, and reports whether it has lasted long enough. served reports whether clients have used the path since a
@@ -167,7 +145,7 @@ func fixLoss(node string, r *echo.Result) string {
 func (c *pathCheck) checkVIP(vip netip.Addr) {
 	var found []gossip.Problem
 	suspect := func(r *echo.Result, p gossip.Problem) {
-		if c.confirmedAt(vip, r) {
+		if !c.inconclusive(r) && c.confirmedAt(vip, r) {
 			found = append(found, p)
 		}
 	}
@@ -183,7 +161,12 @@ func (c *pathCheck) checkVIP(vip netip.Addr) {
 			continue
 		}
 		ports++
-		if cause, fix := c.whyUnreachable(r); cause != "" {
+		if name := c.bypassedBy(r); name != "" {
+			suspect(r, gossip.Problem{Code: codeVIPClaimed, Severity: gossip.Degraded, Summary: "a real server receives all clients", Server: name,
+				Text:  fmt.Sprintf("clients of %s bypass %s", vip, c.name),
+				Cause: fmt.Sprintf("real server %s answers the echoes that %s sends to the VIP through gateway %s", name, c.name, r.Gateway),
+				Fix:   fmt.Sprintf("run drover doctor on %s, which must not answer ARP for the VIP, and check the gateway's ARP entry or route", name)})
+		} else if cause, fix := c.whyUnreachable(r); cause != "" {
 			suspect(r, gossip.Problem{Code: codeVIPUnreachable, Summary: "a VIP is unreachable", Cause: cause, Fix: fix,
 				Text: fmt.Sprintf("%s cannot be reached through the gateway", echoSubject(r.VIP))})
 		}
@@ -194,9 +177,20 @@ func (c *pathCheck) checkVIP(vip netip.Addr) {
 			Text: fmt.Sprintf("replies from %s do not pass the gateway", vip), Cause: describeLoss(c.name, r), Fix: fixLoss(c.name, r)})
 	}
 	if len(found) > 0 {
-		found[0].Severity, found[0].Total = gossip.Critical, found[0].Total || total
+		found[0].Severity, found[0].Total = cmp.Or(found[0].Severity, gossip.Critical), found[0].Total || total
 		c.add(vip, found[0])
 	}
+}
+
+// bypassedBy returns the name of the real server in service that receives an echo to a VIP straight from the gateway; "" if there is none.
+// It then serves the clients, too.
+func (s *site) bypassedBy(r *echo.Result) string {
+	for _, a := range r.AnsweredBy {
+		if d := s.servingAt(r.VIP.Addr(), a); d != nil && d.Forward != ipvs.Masq {
+			return d.Name
+		}
+	}
+	return ""
 }
 
 // confirmedAt is like confirmed, for an echo of this director that tests the path to or from a VIP.
@@ -227,6 +221,9 @@ func (c *pathCheck) whyUnreachable(own *echo.Result) (cause, fix string) {
 	ownGateway := c.lost(gateway)
 	switch {
 	case c.servedByOthers(own.Target):
+	case len(own.AnsweredBy) > 0:
+		return fmt.Sprintf("echoes that %s sends to it through gateway %s are reset by %s instead", c.name, own.Gateway, own.AnsweredBy[0]),
+			fmt.Sprintf("check whether %s has the VIP or rejects packets for it, and the gateway's ARP entry or route", own.AnsweredBy[0])
 	case own.State == echo.Lost && ownGateway == nil:
 		return fmt.Sprintf("echoes that %s sends to it through gateway %s no longer arrive", c.name, own.Gateway),
 			"check the gateway's ARP entry or route for the VIP, and the filters of the gateway and the switch"
@@ -295,7 +292,7 @@ func (c *pathCheck) checkAgents(vip netip.Addr) {
 		var found []gossip.Problem
 		for _, k := range slices.SortedFunc(maps.Keys(serving), ipvs.DestKey.Compare) {
 			d, r := serving[k], c.agentResult(k.Addr, vip)
-			if r == nil || r.State != echo.Lost || d.Forward == ipvs.Masq || c.neverReturned(r) {
+			if r == nil || r.State != echo.Lost || d.Forward == ipvs.Masq || c.neverReturned(r) || c.inconclusive(r) {
 				continue
 			}
 			key := suspicionKey{k.Addr.String(), r.Target}
@@ -352,9 +349,13 @@ func (c *pathCheck) checkStandbyServers(d *peer) {
 		if own := c.result(r.Target); own == nil || own.Mirrored || own.State != echo.OK {
 			continue
 		}
-		name := c.servingName(r.VIP.Addr(), r.Server)
-		if name != "" && c.confirmed(suspicionKey{d.name, r.Target}, grace, never) && !slices.Contains(names, name) {
-			names = append(names, name)
+		// With masquerading, a standby may only get an address in the servers' subnet when it takes over.
+		server := c.servingAt(r.VIP.Addr(), r.Server)
+		if server == nil || server.Forward == ipvs.Masq && r.State != echo.Lost {
+			continue
+		}
+		if c.confirmed(suspicionKey{d.name, r.Target}, grace, never) && !slices.Contains(names, server.Name) {
+			names = append(names, server.Name)
 		}
 	}
 	if len(names) > 0 {
@@ -365,14 +366,14 @@ func (c *pathCheck) checkStandbyServers(d *peer) {
 	}
 }
 
-// servingName returns the name of the real server of a VIP at an address; "" unless it is in service.
-func (s *site) servingName(vip, addr netip.Addr) string {
+// servingAt returns the real server of a VIP at an address; nil unless it is in service.
+func (s *site) servingAt(vip, addr netip.Addr) *spec.RealServer {
 	for _, svc := range s.index.byVIP[vip] {
 		for k, d := range servingOf(svc, s.view) {
 			if k.Addr == addr {
-				return d.Name
+				return d
 			}
 		}
 	}
-	return ""
+	return nil
 }

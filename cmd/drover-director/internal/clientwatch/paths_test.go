@@ -16,6 +16,7 @@ var (
 	gateway = netip.MustParseAddr("10.0.0.1")
 	targets = map[string]echo.Target{
 		"gateway": echo.GatewayOf(vip),
+		"hop":     echo.FirstHopOf(vip),
 		"to":      {Kind: echo.ToVIP, VIP: web},
 		"discard": {Kind: echo.ToVIP, VIP: netip.AddrPortFrom(vip, discardPort)},
 		"from":    fromVIP(vip),
@@ -23,7 +24,8 @@ var (
 	}
 )
 
-// report parses results such as "gateway=ok to=lost". In addition to the states, there are rerouted, unrouted and filters.
+// report parses results such as "gateway=ok to=lost". In addition to the states, there are rerouted, unrouted, filters, and the
+// address of another host that answers.
 func report(text string, mirrored bool) (out echo.Report) {
 	for word := range strings.FieldsSeq(text) {
 		name, state, _ := strings.Cut(word, "=")
@@ -35,6 +37,8 @@ func report(text string, mirrored bool) (out echo.Report) {
 			continue
 		case state == "rerouted":
 			r.State, r.Gateway = echo.Lost, netip.MustParseAddr("10.0.0.253")
+		case strings.HasPrefix(state, "10."):
+			r.State, r.AnsweredBy = echo.Lost, []netip.Addr{netip.MustParseAddr(state)}
 		case state == "unrouted":
 			r.State, r.Gateway = echo.Lost, netip.Addr{}
 		}
@@ -60,6 +64,7 @@ func TestEchoes(t *testing.T) {
 		unreachable = "critical vip_unreachable"
 		standby     = "degraded standby_path"
 	)
+	masquerading := strings.Replace(threeServers, "checks", "forwarding: masquerade, checks", 1)
 	lost := []string{"from=lost", "from=lost", "from=lost"}
 	for _, tt := range []struct {
 		name         string
@@ -74,9 +79,13 @@ func TestEchoes(t *testing.T) {
 			[]string{"from=unverified"}, "", "", ""},
 		{"a wrong ARP entry", threeServers, "gateway=ok to=lost", "gateway=ok to=lost", nil, unreachable, "", "no longer arrive"},
 		{"another host answers for the VIP", threeServers, "gateway=ok to=lost", fine, nil, unreachable, "", "no longer arrive"},
+		{"the gateway rejects it", threeServers, "gateway=ok to=10.0.0.1", fine, nil, unreachable, "", "reset by 10.0.0.1"},
+		{"a real server answers for it", threeServers, "gateway=ok to=10.0.0.12", fine, nil, "degraded vip_claimed 10.0.0.12", "", "answers"},
 		{"the active director drops the VIP", threeServers, fine, "gateway=ok to=lost", nil, unreachable, "", "d2 no longer receives"},
 		{"a firewall admits only the program's ports", floating, "gateway=ok discard=ok", "gateway=ok discard=lost", nil, "", "", ""},
 		{"the gateway returns nothing", threeServers, "gateway=lost to=lost", "gateway=lost to=lost", lost,
+			"critical return_path; " + unreachable, "", "no longer returns any echo"},
+		{"nor does it route", threeServers, "gateway=lost to=lost hop=lost", "gateway=lost to=lost", lost,
 			"critical return_path; " + unreachable, "", "no longer returns any echo"},
 		{"the gateway drops datagrams only", threeServers, "gateway=lost to=ok", "gateway=lost to=ok", lost, "", "", ""},
 		{"it stopped before this director started", threeServers, "gateway=unverified to=unverified", "", lost, "", "", ""},
@@ -93,6 +102,8 @@ func TestEchoes(t *testing.T) {
 		{"a standby with rp_filter", threeServers, fine, "gateway=unrouted filters", nil, standby, standby, "d2 has no default route"},
 		{"a standby for a floating address", floating, fine, "gateway=rerouted", nil, standby, standby, "10.0.0.253"},
 		{"a refused tunnel", threeServers, "tunnel=ok", "tunnel=unverified", nil, standby, standby, "not if d2 does"},
+		{"a standby loses a server with masquerading", masquerading, "tunnel=ok", "tunnel=lost", nil, standby, standby, "not if d2 does"},
+		{"it has never reached it", masquerading, "tunnel=ok", "tunnel=unverified", nil, "", "", ""},
 		{"a tunnel that answers no director", threeServers, "tunnel=unverified", "tunnel=unverified", nil, "", "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -112,6 +123,62 @@ func TestEchoes(t *testing.T) {
 	}
 }
 
+func TestGatewayThatStillRoutes(t *testing.T) {
+	const nothing, agent, critical = "gateway=lost to=lost hop=ok", "from=lost", "critical return_path; critical vip_unreachable"
+	const dns = "{name: dns, address: 10.0.0.100, port: 53, protocol: udp, real_servers: [10.0.0.11, 10.0.0.12, 10.0.0.13]}"
+	datagrams := func(m *simulation) { m.ledger.datagrams[vip] = m.now }
+	for _, tt := range []struct {
+		name     string
+		services string
+		before   traffic
+		silence  int // seconds before the loss is noticed
+		want     string
+	}{
+		{"at night", threeServers, visits(0, 59, 8, all(served)), 15, ""},
+		{"between rare clients", threeServers, visits(0, 59, 0.1, all(served)), 5, ""},
+		{"traffic ends with the echoes", threeServers, visits(0, 59, 8, all(served)), 7, critical},
+		{"UDP at night", dns, datagrams, 15, ""},
+		{"UDP by day", dns, datagrams, 0, ""},
+		{"UDP ends with the echoes", dns, datagrams, 7, critical},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			m := newSimulation(t, tt.services)
+			m.run(60, tt.before)
+			m.run(tt.silence)
+			m.setEchoes(nothing, nothing, agent, agent, agent)
+			m.expect(tt.want, 3)
+			m.expect(tt.want, 0) // also once the history has expired
+			if last := m.problems[len(m.problems)-1]; (last.Code == codeNotWatched) != (tt.want == "") {
+				t.Errorf("got %+v", m.problems)
+			}
+
+			successor := newSimulation(t, tt.services)
+			successor.name = "d2"
+			successor.setEchoes(nothing, "", agent, agent, agent)
+			m.paths.markConclusions(&m.peer)
+			successor.directors = []peer{m.peer}
+			if tt.services == threeServers {
+				successor.expect(tt.want, 3)
+			}
+		})
+	}
+}
+
+func TestLossesAtARoutingGateway(t *testing.T) {
+	const nothing = "gateway=lost to=lost hop=ok"
+	m := newSimulation(t, threeServers)
+	m.setEchoes(nothing, nothing, "from=lost")
+	m.expect("", 0)
+	m.setEchoes("gateway=ok to=ok hop=ok", nothing, "from=lost") // the reports of others lag behind a repair
+	if got := m.run(3); !slices.Equal(got, []string{"", "", ""}) {
+		t.Errorf("after the repair: %q", got)
+	}
+	m.setEchoes(nothing, nothing, "from=rerouted")
+	m.expect("degraded return_path 10.0.0.11", 3)
+	m.setEchoes("gateway=lost to=lost hop=lost", nothing)
+	m.expect("critical vip_unreachable", 3)
+}
+
 func TestAnycastIsUnreachableIfNoEchoReturns(t *testing.T) {
 	m := newSimulation(t, threeServers)
 	m.index.anycast[vip] = true
@@ -126,7 +193,7 @@ func TestSuccessorKnowsThatTheGatewayReturnsNothing(t *testing.T) {
 	old, m := newSimulation(t, threeServers), newSimulation(t, threeServers)
 	old.setEchoes(nothing, nothing, agent, agent, agent)
 	old.expect("", 0, visits(0, 59, 8, all(served)))
-	old.paths.markOverruled(&old.peer)
+	old.paths.markConclusions(&old.peer)
 
 	clear(m.held)
 	m.name = "d2"
@@ -186,7 +253,7 @@ func TestProbes(t *testing.T) {
 	}{
 		{"direct routing", service("port: 80"), false, "to_vip:80 to_server:80"},
 		{"a port list", service("port: [80, 443, 5000-5100]"), false, "to_vip:80 to_vip:443 to_server:80"},
-		{"masquerading", service("port: 80, forwarding: masquerade"), false, "to_vip:80 from_vip:0"},
+		{"masquerading", service("port: 80, forwarding: masquerade"), false, "to_vip:80 from_vip:0 to_server:80"},
 		{"a tunnel", service("port: 80, forwarding: tunnel"), false, "to_vip:80 to_server:80"},
 		{"UDP", service("port: 53, protocol: udp"), false, "to_vip:9 to_server:9"},
 		{"a floating address", floating, false, "to_vip:9 from_vip:0"},
@@ -199,7 +266,7 @@ func TestProbes(t *testing.T) {
 			var got []string
 			holder := peer{name: "d1"}
 			answered := 0
-			for _, p := range m.ownProbes(m.ledger)[1:] { // the first is for the gateway
+			for _, p := range m.ownProbes(m.ledger)[2:] { // the first two are for the gateway
 				text := fmt.Sprint(p.Kind, ":", p.VIP.Port())
 				if p.Reset {
 					text += "/reset"

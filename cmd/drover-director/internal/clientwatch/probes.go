@@ -52,6 +52,8 @@ type site struct {
 	directors []peer              // the others, by name
 	agents    map[netip.Addr]*peer
 	hosts     map[netip.Addr]bool // addresses of all directors, including those that agents on their hosts announce
+	// watchesPorts has the addresses of the agents that report the closed ports of their pools' lists.
+	watchesPorts map[netip.Addr]bool
 	// sloppy is set if IPVS schedules TCP segments without SYN, or is about to.
 	sloppy bool
 }
@@ -89,7 +91,8 @@ func (s *site) ownProbes(l *ledger) []echo.Probe {
 	var gateways, vips, servers []echo.Probe
 	for i := range s.index.spec.VIPs {
 		if p := (echo.Probe{Target: echo.GatewayOf(s.index.spec.VIPs[i].Prefix.Addr())}); !slices.Contains(gateways, p) {
-			gateways = append(gateways, p)
+			// Linux limits its ICMP errors and redirects together, so the echo that causes an error is sent first.
+			gateways = append(gateways, echo.Probe{Target: echo.FirstHopOf(p.VIP.Addr())}, p)
 		}
 	}
 	for _, vip := range s.heldVIPs() {
@@ -118,7 +121,7 @@ func (s *site) echoPorts(vip netip.Addr, l *ledger) (ports []uint16) {
 	if len(ports) == 0 {
 		var used []*endpoint
 		for a, e := range l.endpoints {
-			if a.Addr() == vip && e.total >= minConnections {
+			if a.Addr() == vip && e.total >= minConnections && len(e.known) > 0 {
 				used = append(used, e)
 			}
 		}
@@ -145,8 +148,9 @@ func (s *site) vipProbes(vip netip.Addr, ports []uint16) (out []echo.Probe) {
 	if t := (echo.Target{Kind: echo.ToVIP, VIP: netip.AddrPortFrom(vip, discardPort)}); !answered && !s.scheduled(&t) {
 		out = append(out, echo.Probe{Target: t})
 	}
-	for i := 0; anycast && i < len(out); i++ {
-		for j := range s.directors {
+	for i := range out {
+		out[i].Exclusive = !anycast
+		for j := 0; anycast && j < len(s.directors); j++ {
 			out[i].Sharers += s.directors[j].process() + " "
 		}
 	}
@@ -166,7 +170,7 @@ func (s *site) serverProbes(vip netip.Addr) (out []echo.Probe) {
 		}
 		for i := range svc.RealServers {
 			d := &svc.RealServers[i]
-			if d.Forward != ipvs.Masq && !seen[d.Addr] && !s.hosts[d.Addr] && !s.scheduled(&t) && len(out) < maxServerEchoes {
+			if !seen[d.Addr] && !s.hosts[d.Addr] && !s.scheduled(&t) && len(out) < maxServerEchoes {
 				seen[d.Addr], t.Server = true, d.Addr
 				out = append(out, echo.Probe{Target: t, Via: d.Destination})
 			}

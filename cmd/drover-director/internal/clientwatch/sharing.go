@@ -19,6 +19,7 @@ import (
 const (
 	knownRecord  = "clients-known" // JSON of a list of [knownClients]
 	countsRecord = "clients"       // JSON of [observations]
+	portsRecord  = "clients-ports" // JSON of the result of ledger.usedPorts
 )
 
 const (
@@ -108,6 +109,35 @@ func (s *site) paths() map[netip.Addr]echo.State {
 		vip := r.VIP.Addr()
 		if r.Kind == echo.ToVIP && !r.Mirrored && r.Gateway.IsValid() && r.State != echo.Pending && out[vip] != echo.OK {
 			out[vip] = r.State
+		}
+	}
+	return out
+}
+
+// usedPorts returns the TCP ports at which clients have ever been served, for the VIPs without services that this director serves.
+func (l *ledger) usedPorts(held map[netip.Addr]bool) map[netip.Addr][]uint16 {
+	out := make(map[netip.Addr][]uint16)
+	for a, e := range l.endpoints {
+		if vip := a.Addr(); held[vip] && len(l.index.byVIP[vip]) == 0 && e.total > 0 {
+			out[vip] = append(out[vip], a.Port())
+		}
+	}
+	for _, ports := range out {
+		slices.Sort(ports)
+	}
+	return out
+}
+
+// UsedPorts returns the TCP ports at which live directors have seen clients served, for the VIPs without services.
+func UsedPorts(n *cluster.Node) map[string][]uint16 {
+	out := make(map[string][]uint16)
+	for _, r := range n.Records(portsRecord) {
+		var x map[string][]uint16
+		if r.State != cluster.Alive || json.Unmarshal(r.Value, &x) != nil {
+			continue
+		}
+		for vip, ports := range x {
+			out[vip] = slices.Compact(slices.Sorted(slices.Values(append(ports, out[vip]...))))
 		}
 	}
 	return out

@@ -147,7 +147,7 @@ func (m *simulation) round() {
 	m.ledger.place(flows, true)
 	found := m.ledger.evaluate(m.site, m.now)
 	m.ejections.update(m.site, found.convicted, m.now)
-	m.problems = append(found.problems, m.paths.evaluate(m.site, m.now)...)
+	m.problems = m.paths.evaluate(m.site, found.problems, m.now)
 	if m.now.Unix()%knownRounds == 0 {
 		m.ledger.forget(m.now)
 	}
