@@ -48,6 +48,8 @@ type Cluster struct {
 	Distributed bool `json:"distributed,omitempty"`
 	// Unfenced is set if the kernel does not enforce leases; Fence has the reason.
 	Unfenced bool `json:"unfenced,omitempty"`
+	// UsedPorts has the TCP ports at which clients were served, for the VIPs without services.
+	UsedPorts map[string][]uint16 `json:"used_ports,omitempty"`
 }
 
 // Standalone is the mode of a director that is the only node of its cluster.

@@ -65,7 +65,7 @@ func (s *Site) markDeadPorts(vips []VIP) {
 	}
 }
 
-// deadPort returns the tracker of a local port that fails on the holder of a VIP without services, unless the VIP is about to move to a
+// deadPort returns the tracker of a port of a VIP without services that fails on its holder, unless the VIP is about to move to a
 // better director; nil if there is none.
 func (s *Site) deadPort(vip string) *api.Tracker {
 	i := slices.IndexFunc(s.Cluster.Groups, func(g api.Group) bool { return slices.Contains(g.VIPs, vip) })
@@ -73,9 +73,10 @@ func (s *Site) deadPort(vip string) *api.Tracker {
 		return nil
 	}
 	g := &s.Cluster.Groups[i]
+	ports := s.portsOf(vip, g)
 	j := slices.IndexFunc(s.Cluster.Trackers, func(t api.Tracker) bool {
 		retrying := t.State == string(gossip.TrackerStarting) && t.Reason != "" && (t.Groups == nil || slices.Contains(t.Groups, g.Name))
-		return t.Director == g.Active && s.portOf(&t) != 0 && (t.Fails(g.Name) && !t.Required || retrying)
+		return t.Director == g.Active && slices.Contains(ports, s.portOf(&t)) && (t.Fails(g.Name) && !t.Required || retrying)
 	})
 	if j < 0 || s.hasService(vip) || s.hasBetterStandby(g) {
 		return nil
@@ -83,6 +84,20 @@ func (s *Site) deadPort(vip string) *api.Tracker {
 	t := s.Cluster.Trackers[j]
 	t.Port = s.portOf(&t)
 	return &t
+}
+
+// portsOf returns the ports at which a VIP has served clients. Before the first one, that is the first local port that its holder tracks.
+func (s *Site) portsOf(vip string, g *api.Group) []uint16 {
+	if used := s.Cluster.UsedPorts[vip]; len(used) > 0 {
+		return used
+	}
+	for i := range s.Cluster.Trackers {
+		t := &s.Cluster.Trackers[i]
+		if port := s.portOf(t); port != 0 && t.Director == g.Active && (t.Groups == nil || slices.Contains(t.Groups, g.Name)) {
+			return []uint16{port}
+		}
+	}
+	return nil
 }
 
 // portOf returns the local port that a tracker checks on any director, because earlier versions do not announce it; 0 if there is none.

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -48,6 +49,40 @@ func TestFloatingAddress(t *testing.T) {
 			v := Of(s)
 			if got := codes(v); got != c.want || strings.HasPrefix(v.Counts, "0 of 1 VIP") != (v.State == api.Critical) {
 				t.Errorf("got %q with %q, want %q", got, v.Counts, c.want)
+			}
+		})
+	}
+}
+
+func TestOnlyThePortOfAnAddressIsCritical(t *testing.T) {
+	const degraded, critical = "degraded tracker_fails", "critical port_down tracker_fails"
+	for _, c := range []struct {
+		name          string
+		tracked, used []uint16
+		failing       uint16
+		want          string
+	}{
+		{"the port of its clients", []uint16{9100, 443}, []uint16{22, 443}, 443, critical},
+		{"another port", []uint16{9100, 443}, []uint16{443}, 9100, degraded},
+		{"the only tracker is for another port", []uint16{9100}, []uint16{443}, 9100, degraded},
+		{"the second port of its clients", []uint16{443, 25}, []uint16{25, 443}, 25, critical},
+		{"the first tracker, without clients", []uint16{443, 9100}, nil, 443, critical},
+		{"the second tracker, without clients", []uint16{443, 9100}, nil, 9100, degraded},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := healthySite()
+			s.Services.Services, s.Cluster.UsedPorts = nil, map[string][]uint16{s.Cluster.Groups[0].VIPs[0]: c.used}
+			for _, director := range []string{"d1", "d2"} {
+				for _, port := range c.tracked {
+					x := api.Tracker{Director: director, Name: fmt.Sprint("port-", port), Weight: 1, Port: port, State: "passing"}
+					if port == c.failing {
+						x.State = "failing"
+					}
+					s.Cluster.Trackers = append(s.Cluster.Trackers, x)
+				}
+			}
+			if got := codes(Of(s)); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/clientwatch"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
@@ -220,6 +221,7 @@ func (s *Server) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 	for _, t := range s.director.Trackers() {
 		c.Trackers = append(c.Trackers, api.Tracker(t))
 	}
+	c.UsedPorts = clientwatch.UsedPorts(s.director.Node)
 	c.Reported, c.MaintenancePersists = s.reported(), s.director.MaintenancePersists()
 	for _, x := range s.director.ForeignClaims() {
 		c.Claims = append(c.Claims, api.Claim{VIP: x.VIP.String(), By: x.By, Seconds: time.Since(x.Last).Seconds()})
