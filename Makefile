@@ -306,7 +306,7 @@ soak-kubernetes: newest drover-kubernetes $(KUBE)/helm
 soak-chart: kernel image $(KUBE)/helm
 	$(call need,containerd=containerd crun=crun busybox=busybox-static usr/lib/cni/bridge=containernetworking-plugins ping=iputils-ping)
 	$(call need,ip=iproute2 iptables=iptables socat=socat jq=jq curl=curl openssl=openssl python3=python3 unshare=util-linux sysctl=procps)
-	for n in 1 2 3; do NODES=$$n B=$(BUILD) KUBE=$(KUBE) DROVER_UML=$(DROVER_UML) \
+	for n in 1 2 3; do NODES=$$n IPV6=$$((n < 3)) B=$(BUILD) KUBE=$(KUBE) DROVER_UML=$(DROVER_UML) \
 	  IMAGE=$(BUILD)/image/drover_$(VERSION)_$$($(GO) env GOHOSTARCH).oci.tar kubernetes/chart-test/run.sh || exit 1; done
 
 soak-labs: soak-tools
