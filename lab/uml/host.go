@@ -3,6 +3,7 @@ package uml
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -30,6 +31,15 @@ type Options struct {
 	Stdout      io.Writer // console of the guest: standard output and errors of the command
 	Line        *os.File  // a socket that is connected to the guest's serial line [Serial]; default: none
 	Tap         string    // an existing tap device of the host that is connected to the guest's interface vec0; default: none
+}
+
+// unusedDrivers are the initialisation functions of built-in drivers that no lab needs, and that cost much CPU time.
+var unusedDrivers = []string{
+	// JFS allocates 1,400 pages with vmalloc, four fifths of all. Older kernels, such as 5.10, map each such page again after every
+	// vmalloc, of which a BPF program, a socket filter or a module needs several.
+	"init_jfs_fs",
+	// These measure algorithms for RAID, for more than a second.
+	"raid6_select_algo", "raid6_init", "calibrate_xor_blocks",
 }
 
 // Serial is the device of [Options.Line] in the guest.
@@ -72,6 +82,7 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 		fmt.Sprintf("mem=%dM", o.MemoryMiB), "root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro",
 		"init=" + self, "con=null", "con0=fd:0,fd:1", "quiet", "loglevel=1", "selinux=0", "panic=-1",
 		"seccomp=auto", // the faster way to run processes, if the kernel and the host support it (since 6.16)
+		"initcall_blacklist=" + strings.Join(unusedDrivers, ","),
 		"uml_dir=" + umlDir + "/", "umid=lab",
 		envJob + "=" + umlDir,
 	}
@@ -140,6 +151,7 @@ func createControlDir(j job) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	_, _ = rand.Read(j.Entropy[:]) // never fails
 	if err := writeJSON(dir, "job.json", j); err != nil {
 		return "", errors.Join(err, os.RemoveAll(dir))
 	}

@@ -25,8 +25,11 @@ type job struct {
 	Modules     string // directory with the modules of the kernel's release
 	Interactive bool
 	LoadModules []string
-	Counter     bool // the CPU's time stamp counter can be used as a clock
+	Counter     bool              // the CPU's time stamp counter can be used as a clock
+	Entropy     [entropySize]byte // random bytes from the host
 }
+
+const entropySize = 64
 
 // result is the guest's response.
 type result struct {

@@ -70,6 +70,9 @@ func insertModule(dir, name string) error {
 		return fmt.Errorf("module %s not found in %s", name, dir)
 	}
 	for _, f := range files {
+		if isLoaded(f) { // the kernel would read the whole file before it notices
+			continue
+		}
 		fd, err := os.Open(filepath.Join(dir, f))
 		if err != nil {
 			return err
@@ -81,6 +84,12 @@ func insertModule(dir, name string) error {
 		}
 	}
 	return nil
+}
+
+// isLoaded reports whether the module in a file is loaded and initialised.
+func isLoaded(file string) bool {
+	state, _ := os.ReadFile(filepath.Join("/sys/module", canonical(strings.TrimSuffix(path.Base(file), ".ko")), "initstate"))
+	return string(state) == "live\n"
 }
 
 // canonical normalises a module name: the kernel treats - and _ as equal.
