@@ -2,8 +2,8 @@
 //
 // A real server in direct routing has the virtual IP, but must never answer requests for it. Settings and addresses only suggest how the
 // kernel behaves, so this package tests it: it injects a request into the kernel as if it had been received on an interface, and a packet
-// socket verifies that no reply is sent. A second request is for an address of the interface, which the kernel must answer. The kernel
-// processes received packets in order, so this reply proves that the first request was received and processed as well.
+// socket verifies that it arrives and that no reply is sent. A second request is for an address of the interface, which the kernel must
+// answer. The kernel processes received packets in order, so this reply proves that the first request was processed as well.
 //
 // The test does not affect other hosts. They never receive the requests. The replies go to a random Ethernet address, so no host learns from
 // them. The requests have no sender address (RFC 5227), or a link-local one that exists only briefly.

@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -64,10 +65,9 @@ type Verdict struct {
 }
 
 const (
-	// chunk is the number of requests before each control request. That many replies, or blindChunk requests and replies, fit into a socket
-	// buffer many times (212,992 bytes by default; a reply takes about 800 bytes, a request, which has its own page, 5,000).
-	chunk      = 32
-	blindChunk = 8
+	// chunk is the number of addresses before each control request. Their requests and replies fit into a socket buffer
+	// (212,992 bytes by default; a reply takes about 800 bytes, a request, which has its own page, 5,000).
+	chunk = 8
 	// controlTries and controlWait limit the wait for the reply to the control request, which an idle kernel sends before the injection
 	// returns.
 	controlTries = 3
@@ -158,11 +158,7 @@ func (p *Prover) proveFamily(ctx context.Context, ifi Interface, ipv4 bool, list
 			break
 		}
 	}
-	size := chunk
-	if !control.IsValid() {
-		size = blindChunk
-	}
-	conn, err := listen(ifi, asker.mac, !control.IsValid())
+	conn, err := listen(ifi, asker.mac)
 	if err != nil {
 		return "", err
 	}
@@ -175,21 +171,18 @@ func (p *Prover) proveFamily(ctx context.Context, ifi Interface, ipv4 bool, list
 	defer asker.forget(ifi.Index)
 
 	w := &watch{conn: conn, asker: asker.mac, list: list}
-	for part := range slices.Chunk(slices.SortedFunc(maps.Keys(list), netip.Addr.Compare), size) {
+	for part := range slices.Chunk(slices.SortedFunc(maps.Keys(list), netip.Addr.Compare), chunk) {
+		var requests [][]byte
 		for _, a := range part {
-			for _, f := range [][]byte{frame.Question(asker.mac, asker.source, a), frame.DirectQuestion(ifi.MAC, asker.mac, asker.source, a)} {
-				if err := inj.inject(f); err != nil {
-					return "", err
-				}
-			}
+			requests = append(requests, frame.Question(asker.mac, asker.source, a), frame.DirectQuestion(ifi.MAC, asker.mac, asker.source, a))
+		}
+		if err := w.deliver(ctx, inj, requests); err != nil {
+			return "", err
 		}
 		if control.IsValid() {
-			err = p.control(ctx, w, inj, asker, ifi, control)
-		} else {
-			err = w.arrival(ctx, 2*len(part))
-		}
-		if err != nil {
-			return "", err
+			if err := p.control(ctx, w, inj, asker, ifi, control); err != nil {
+				return "", err
+			}
 		}
 	}
 	wait := grace
@@ -215,7 +208,9 @@ func (p *Prover) control(ctx context.Context, w *watch, inj injector, asker aske
 		if err := inj.inject(frame.Question(asker.mac, asker.source, own)); err != nil {
 			return err
 		}
-		answered, err := w.until(ctx, controlWait, func(c frame.Claim, _ bool) bool { return c.Addr == own && c.To == asker.mac })
+		answered, err := w.until(ctx, controlWait, func(c frame.Claim, request []byte) bool {
+			return request == nil && c.Addr == own && c.To == asker.mac
+		})
 		if err != nil || answered {
 			return err
 		}
@@ -284,13 +279,17 @@ type watch struct {
 	buf   [512]byte
 }
 
-// arrival waits until n requests have been received.
-func (w *watch) arrival(ctx context.Context, n int) error {
-	all, err := w.until(ctx, controlWait, func(_ frame.Claim, injected bool) bool {
-		if injected {
-			n--
+// deliver injects requests, and waits until the interface has received each. An injection that returns no error may still have lost its
+// frame, for example in a full backlog queue, and the reply to a later control request does not rule that out.
+func (w *watch) deliver(ctx context.Context, inj injector, requests [][]byte) error {
+	for _, r := range requests {
+		if err := inj.inject(r); err != nil {
+			return err
 		}
-		return n == 0
+	}
+	all, err := w.until(ctx, controlTries*controlWait, func(_ frame.Claim, received []byte) bool {
+		requests = slices.DeleteFunc(requests, func(r []byte) bool { return bytes.HasPrefix(received, r) })
+		return len(requests) == 0
 	})
 	if err == nil && !all {
 		err = errors.New("not all test requests were received on the interface")
@@ -298,9 +297,9 @@ func (w *watch) arrival(ctx context.Context, n int) error {
 	return err
 }
 
-// until records replies until done returns true for a frame or d has passed. A frame is a reply sent by this host or, if injected is set, a
-// received request.
-func (w *watch) until(ctx context.Context, d time.Duration, done func(c frame.Claim, injected bool) bool) (bool, error) {
+// until records replies until done returns true for a frame or d has passed. A frame is a reply sent by this host or, if request is not
+// nil, a received request.
+func (w *watch) until(ctx context.Context, d time.Duration, done func(c frame.Claim, request []byte) bool) (bool, error) {
 	deadline := time.Now().Add(d)
 	for ctx.Err() == nil {
 		if err := w.conn.SetReadDeadline(deadline); err != nil {
@@ -313,33 +312,32 @@ func (w *watch) until(ctx context.Context, d time.Duration, done func(c frame.Cl
 		if err != nil {
 			return false, fmt.Errorf("failed to watch the interface: %w", err)
 		}
-		injected := n >= frame.HeaderLen && frame.MAC(w.buf[6:12]) == w.asker
+		var request []byte
+		if n >= frame.HeaderLen && frame.MAC(w.buf[6:12]) == w.asker {
+			request = w.buf[:n]
+		}
 		c, ok := frame.ParseClaim(w.buf[:n])
-		if ok && !injected {
+		if ok && request == nil {
 			// The host answered, regardless of the destination.
 			if v := w.list[c.Addr]; v != nil {
 				v.Result = Answers
 			}
 		}
-		if done != nil && (ok || injected) && done(c, injected) {
+		if done != nil && (ok || request != nil) && done(c, request) {
 			return true, nil
 		}
 	}
 	return false, ctx.Err()
 }
 
-// listen opens a packet socket for replies sent on ifi and, if questions is set, for received requests of the asker.
-func listen(ifi Interface, asker frame.MAC, questions bool) (*packet.Conn, error) {
-	incoming := bpf.Instruction(bpf.LoadAbsolute{Off: 6, Size: 4})
-	if !questions {
-		incoming = bpf.RetConstant{Val: 0}
-	}
+// listen opens a packet socket for replies sent on ifi and for received requests of the asker.
+func listen(ifi Interface, asker frame.MAC) (*packet.Conn, error) {
 	hi, lo := binary.BigEndian.Uint32(asker[:4]), uint32(binary.BigEndian.Uint16(asker[4:]))
 	filter, err := bpf.Assemble([]bpf.Instruction{
 		/* 0 */ bpf.LoadExtension{Num: bpf.ExtType},
 		/* 1 */ bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.PACKET_OUTGOING, SkipTrue: 5},
 		// Incoming: requests from the asker.
-		/* 2 */ incoming,
+		/* 2 */ bpf.LoadAbsolute{Off: 6, Size: 4},
 		/* 3 */ bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: hi, SkipTrue: 12},
 		/* 4 */ bpf.LoadAbsolute{Off: 10, Size: 2},
 		/* 5 */ bpf.JumpIf{Cond: bpf.JumpEqual, Val: lo, SkipTrue: 9},

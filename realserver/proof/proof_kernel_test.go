@@ -204,7 +204,7 @@ func TestProofOfManyAddresses(t *testing.T) {
 	h := newHost(t, ways()[0])
 	h.set("all/arp_ignore", "1")
 	var addrs []netip.Addr
-	for i := range 3 * chunk {
+	for i := range 12 * chunk {
 		addrs = append(addrs, netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}), netip.MustParseAddr(fmt.Sprintf("fd01::%x", i)))
 	}
 	bad := netip.MustParseAddr("10.1.0.50")
@@ -234,6 +234,48 @@ func TestManyAnswers(t *testing.T) {
 		if counts[Answers] != len(addrs) {
 			t.Errorf("with %d controls: %v, want all %d to answer", len(own), counts, len(addrs))
 		}
+	}
+}
+
+// lossy loses the requests for an address without an error, as a full queue does.
+type lossy struct {
+	way
+	lost netip.Addr
+}
+
+type lossyInjector struct {
+	injector
+	lost netip.Addr
+}
+
+func (l lossy) open(ifi Interface) (injector, error) {
+	inj, err := l.way.open(ifi)
+	return lossyInjector{inj, l.lost}, err
+}
+
+func (l lossyInjector) inject(frame []byte) error {
+	if bytes.Contains(frame, l.lost.AsSlice()) {
+		return nil
+	}
+	return l.injector.inject(frame)
+}
+
+// The host would answer for both VIPs.
+func TestLostRequestIsNotSilence(t *testing.T) {
+	for _, tc := range []struct {
+		name string
+		lost netip.Addr
+		own  []netip.Addr
+	}{
+		{"IPv4 without a control address", vip4, nil},
+		{"IPv6 with a control address", vip6, []netip.Addr{own6}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			h := newHost(t, lossy{ways()[0], tc.lost})
+			h.address("eth0", tc.lost, true)
+			h.ifi.Own = tc.own
+			h.want("lost", "unproven (not all test requests were received on the interface)", tc.lost)
+		})
 	}
 }
 
