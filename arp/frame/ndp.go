@@ -6,6 +6,8 @@ import (
 	"net/netip"
 
 	"github.com/mdlayher/ndp"
+
+	"github.com/drover-lb/drover/internal/checksum"
 )
 
 const (
@@ -60,29 +62,12 @@ func parseND(b []byte) (src netip.Addr, m ndp.Message, err error) {
 		return netip.Addr{}, nil, fmt.Errorf("payload of %d bytes in %d bytes: must be whole, 8 to %d", n, len(b), ndMaxLen)
 	}
 	payload := b[ipv6HeaderLen : ipv6HeaderLen+n]
-	if sum := checksum(b[8:ipv6HeaderLen], payload); sum != 0 {
+	pseudoHeader := []byte{b[4], b[5], 0, protoICMPv6} // after the addresses (RFC 8200, section 8.1)
+	if sum := checksum.Internet(b[8:ipv6HeaderLen], pseudoHeader, payload); sum != 0 {
 		return netip.Addr{}, nil, fmt.Errorf("checksum is off by %#04x", sum)
 	}
 	m, err = ndp.ParseMessage(payload)
 	return netip.AddrFrom16([16]byte(b[8:24])), m, err
-}
-
-// checksum returns the Internet checksum over the pseudo header and payload (RFC 8200 section 8.1): 0 if
-// the checksum in payload is correct.
-func checksum(addrs, payload []byte) uint16 {
-	sum := uint32(len(payload)) + protoICMPv6
-	for _, b := range [][]byte{addrs, payload} {
-		for ; len(b) >= 2; b = b[2:] {
-			sum += uint32(binary.BigEndian.Uint16(b))
-		}
-		if len(b) == 1 {
-			sum += uint32(b[0]) << 8
-		}
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
 }
 
 // linkLayer returns the MAC of the option with direction d.

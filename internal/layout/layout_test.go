@@ -143,7 +143,8 @@ func TestImportsFollowTheLayout(t *testing.T) {
 				continue
 			}
 			ok := strings.HasPrefix(to, "internal/") && below(folder, "cmd") ||
-				to == "internal/wakeup" || to == "internal/secrets" || to == "internal/prefixtree" || to == "internal/listdiff"
+				to == "internal/wakeup" || to == "internal/secrets" || to == "internal/prefixtree" || to == "internal/listdiff" ||
+				to == "internal/checksum"
 			for _, may := range rules[best].may {
 				ok = ok || below(to, may) && (may != "ipvs" || to == "ipvs" || below(folder, "cmd"))
 			}

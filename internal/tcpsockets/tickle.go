@@ -8,6 +8,8 @@ import (
 	"net/netip"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/checksum"
 )
 
 // Flow is one direction of a TCP connection.
@@ -62,25 +64,11 @@ func (f Flow) ack() []byte {
 	binary.BigEndian.PutUint16(segment, f.From.Port())
 	binary.BigEndian.PutUint16(segment[2:], f.To.Port())
 	segment[12], segment[13], segment[14] = size/4<<4, flagACK, 0xff // header length, flags, window
-	binary.BigEndian.PutUint16(segment[16:], checksum(addresses, []byte{0, unix.IPPROTO_TCP, 0, size}, segment))
+	binary.BigEndian.PutUint16(segment[16:], checksum.Internet(addresses, []byte{0, unix.IPPROTO_TCP, 0, size}, segment))
 
 	header := []byte{0x60, 0, 0, 0, 0, size, unix.IPPROTO_TCP, hops} // RFC 8200, section 3
 	if f.To.Addr().Is4() {
 		header = []byte{0x45, 0, 0, 20 + size, 0, 0, 0, 0, hops, unix.IPPROTO_TCP, 0, 0} // RFC 791, section 3.1; the kernel adds the checksum
 	}
 	return append(append(header, addresses...), segment...)
-}
-
-// checksum returns the Internet checksum (RFC 1071) of parts with even lengths.
-func checksum(parts ...[]byte) uint16 {
-	var sum uint32
-	for _, b := range parts {
-		for ; len(b) > 0; b = b[2:] {
-			sum += uint32(binary.BigEndian.Uint16(b))
-		}
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
 }

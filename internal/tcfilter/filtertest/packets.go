@@ -9,6 +9,8 @@ import (
 
 	"github.com/cilium/ebpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/checksum"
 )
 
 // Addresses of test packets.
@@ -89,13 +91,13 @@ func (f *Form) Packet(from, to netip.Addr, protocol byte, payload []byte) []byte
 	payload = slices.Clone(payload)
 	if at, ok := map[byte]int{unix.IPPROTO_TCP: 16, unix.IPPROTO_ICMPV6: 2}[protocol]; ok && !f.Later && len(payload) >= at+2 {
 		pseudo := binary.BigEndian.AppendUint16([]byte{0, protocol}, uint16(len(payload)))
-		binary.BigEndian.PutUint16(payload[at:], checksum(slices.Concat(addresses, pseudo, payload)))
+		binary.BigEndian.PutUint16(payload[at:], checksum.Internet(addresses, pseudo, payload))
 	}
 	if !f.IPv6 {
 		b := slices.Concat([]byte{0x45 + byte(f.options/4), 0, 0, 0, 0, 7, 0, 0, 64, protocol, 0, 0}, addresses, make([]byte, f.options))
 		binary.BigEndian.PutUint16(b[2:], uint16(len(b)+len(payload)))
 		binary.BigEndian.PutUint16(b[6:], f.fragment)
-		binary.BigEndian.PutUint16(b[10:], checksum(b))
+		binary.BigEndian.PutUint16(b[10:], checksum.Internet(b))
 		return append(b, payload...)
 	}
 	for _, kind := range slices.Backward(f.extensions) {
@@ -109,16 +111,6 @@ func (f *Form) Packet(from, to netip.Addr, protocol byte, payload []byte) []byte
 		protocol, payload = kind, append(header, payload...)
 	}
 	return slices.Concat([]byte{0x60, 0, 0, 0, byte(len(payload) >> 8), byte(len(payload)), protocol, 255}, addresses, payload)
-}
-
-// checksum implements RFC 1071 for an even number of bytes.
-func checksum(b []byte) uint16 {
-	var sum uint32
-	for i := 0; i < len(b); i += 2 {
-		sum += uint32(binary.BigEndian.Uint16(b[i:]))
-		sum = sum&0xffff + sum>>16
-	}
-	return ^uint16(sum)
 }
 
 // Segment returns a TCP header with an MSS option.
