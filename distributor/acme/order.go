@@ -19,6 +19,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // Challenge is the response to a challenge. Every distributor must have it, because the ACME server may connect to any of them.
@@ -130,8 +131,8 @@ func (o *order) await(ctx context.Context, x acme.Order) (_ acme.Order, err erro
 			return x, errors.New("the server has marked it invalid")
 		}
 		wait, _ := o.transport.demanded()
-		if err := sleep(ctx, max(wait, pollInterval)); err != nil {
-			return x, err
+		if !wakeup.Sleep(ctx, max(wait, pollInterval)) {
+			return x, context.Cause(ctx)
 		}
 	}
 }
@@ -217,7 +218,8 @@ func (o *order) presentRecord(ctx context.Context, value string) (withdraw func(
 	if err := changeRecord(ctx, o.from.DNS, recordOf(o.name), value, true); err != nil {
 		return withdraw, err
 	}
-	return withdraw, sleep(ctx, o.from.DNS.Delay)
+	wakeup.Sleep(ctx, o.from.DNS.Delay)
+	return withdraw, context.Cause(ctx)
 }
 
 func (o *order) respond(to acme.Challenge) (*Challenge, error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -62,8 +63,8 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	case wait > shortWait:
 		return nil, fmt.Errorf("the server responded with status %d and Retry-After", status)
 	default:
-		if err := sleep(r.Context(), wait); err != nil {
-			return nil, err
+		if !wakeup.Sleep(r.Context(), wait) {
+			return nil, context.Cause(r.Context())
 		}
 	}
 	res, err := t.Transport.RoundTrip(r)
@@ -114,13 +115,4 @@ func retryAfter(res *http.Response) time.Duration {
 		now = time.Now()
 	}
 	return min(max(at.Sub(now), 0), maxWait)
-}
-
-// sleep waits for d, and returns an error if ctx has ended.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return context.Cause(ctx)
 }

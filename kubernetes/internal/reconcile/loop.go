@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/client"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/kubernetes/internal/plan"
 )
 
@@ -108,7 +109,7 @@ func (l *Loop) Run(ctx context.Context) {
 		if l.term != nil && len(l.term.awaited) > 0 {
 			pause = takeoverInterval
 		} else if passed {
-			sleep(ctx, minInterval-time.Since(start))
+			wakeup.Sleep(ctx, minInterval-time.Since(start))
 			pause = minInterval // the director checks new services at once
 		}
 		select {
@@ -116,13 +117,6 @@ func (l *Loop) Run(ctx context.Context) {
 		case <-l.wake:
 		case <-time.After(pause):
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 

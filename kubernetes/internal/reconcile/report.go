@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/client"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/kubernetes/internal/plan"
 )
 
@@ -100,7 +101,7 @@ func (l *Loop) identify(ctx context.Context) {
 		if changed {
 			l.signal()
 		}
-		sleep(ctx, pause)
+		wakeup.Sleep(ctx, pause)
 	}
 }
 
@@ -129,7 +130,7 @@ func (l *Loop) report() (r client.SourceReport) {
 
 // keepReporting reports to the director while a step takes long, until ctx ends.
 func (l *Loop) keepReporting(ctx context.Context) {
-	for sleep(ctx, pollInterval); ctx.Err() == nil; sleep(ctx, pollInterval) {
+	for wakeup.Sleep(ctx, pollInterval); ctx.Err() == nil; wakeup.Sleep(ctx, pollInterval) {
 		if time.Since(l.State().Stepped) > pollInterval {
 			_, _ = l.Director.ReportSource(ctx, l.Source, l.report()) // the next step reports a failure
 		}
