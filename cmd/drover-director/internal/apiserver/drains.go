@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/rollout"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/drains"
 	"github.com/drover-lb/drover/cmd/internal/routes"
@@ -32,12 +32,8 @@ const (
 	maxSubmitted = 2
 	// queueTimeout limits that wait. Together with the time limit of a change, it is shorter than the time limit of a request.
 	queueTimeout = 12 * time.Second
-	// conflictTimeout limits how long a drain is repeated at an active director of an earlier release, while others change the specification.
-	conflictTimeout = 8 * time.Second
 	// maxEventText limits the text of an event, in bytes.
 	maxEventText = 1000
-	// conflictWait is the minimum delay before a repetition.
-	conflictWait = 20 * time.Millisecond
 )
 
 var errBusy = &admin.Error{Status: http.StatusServiceUnavailable, Code: admin.Busy, Outcome: admin.NotMade,
@@ -109,34 +105,29 @@ func (s *Server) recordForwarded(ctx context.Context, q *admin.Drain, out *admin
 }
 
 // drainAtEarlierRelease edits the specification here, because the active director cannot. It starts again after a conflict.
-func (s *Server) drainAtEarlierRelease(ctx context.Context, ch admin.Change, order json.RawMessage) (*admin.Changed, error) {
-	for deadline := time.Now().Add(conflictTimeout); ; {
+func (s *Server) drainAtEarlierRelease(ctx context.Context, ch admin.Change, order json.RawMessage) (out *admin.Changed, err error) {
+	ch.Who, ch.What = plaintext.Line(ch.Who, replica.MaxWho), plaintext.Line(ch.What, replica.MaxWhat)
+	submit := func() (conflict bool) {
 		edited := ch
 		edited.IfVersion = "" // the condition must be the version that is edited, and this director may lag behind
-		edited.Who, edited.What = plaintext.Line(ch.Who, replica.MaxWho), plaintext.Line(ch.What, replica.MaxWhat)
-		describe, err := s.editDrain(ctx, order, &edited)
-		if err != nil {
-			return nil, admin.WithNotMade(err)
+		describe, refusal := s.editDrain(ctx, order, &edited)
+		if refusal == nil && ch.IfVersion != "" && ch.IfVersion != edited.IfVersion {
+			refusal = admin.Refuse(http.StatusConflict, "version %s is in force, not %s", edited.IfVersion, ch.IfVersion)
 		}
-		if ch.IfVersion != "" && ch.IfVersion != edited.IfVersion {
-			return nil, admin.WithNotMade(admin.Refuse(http.StatusConflict, "version %s is in force, not %s", edited.IfVersion, ch.IfVersion))
+		if refusal != nil {
+			err = admin.WithNotMade(refusal)
+			return false
 		}
-		out, err := s.Change(ctx, edited, "")
+		out, err = s.Change(ctx, edited, "")
 		if err == nil {
 			describe(out)
 		}
-		if e, ok := errors.AsType[*admin.Error](err); !ok || !e.Conflict() || ch.IfVersion != "" {
-			return out, err
-		}
-		if time.Now().After(deadline) {
-			return nil, errBusy
-		}
-		select {
-		case <-time.After(conflictWait + rand.N(4*conflictWait)):
-		case <-ctx.Done():
-			return nil, err
-		}
+		return rollout.IsConflict(err) && ch.IfVersion == ""
 	}
+	if !rollout.RepeatConflicts(ctx, submit) {
+		return nil, errBusy
+	}
+	return out, err
 }
 
 // editDrain implements [director.DrainEditor].

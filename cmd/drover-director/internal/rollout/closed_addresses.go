@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -89,7 +90,7 @@ func (r *Rollout) rejectClosing(ctx context.Context, old, next *spec.Spec) error
 	if err != nil {
 		return err
 	}
-	if !sleep(ctx, countTime) {
+	if !wakeup.Sleep(ctx, countTime) {
 		return context.Cause(ctx)
 	}
 	after, used, err := r.countClients(ctx, c)

@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -25,8 +26,8 @@ const (
 	maxAsking  = 64
 	// rejectionDelay is how long a rejection must last. Nodes retry each second, so an earlier cause may have been fixed already.
 	rejectionDelay = 1500 * time.Millisecond
-	// pollInterval is how often the announcements of the nodes are read while a change waits for them.
-	pollInterval = 25 * time.Millisecond
+	// minWait lets the announcements of many nodes accumulate before they are read.
+	minWait = 10 * time.Millisecond
 	// maxReason limits the reason of a node, in bytes.
 	maxReason = 500
 )
@@ -39,16 +40,13 @@ type target struct {
 	rejectingSince time.Time
 }
 
-// targets returns the nodes for which a specification differs from the one in force. Drains concern none.
-func (r *Rollout) targets(content string) []*target {
-	distributors, agents := r.o.Node.Records(gossip.DistributorRecord), gossip.AgentRecords(r.o.Node, &r.agents)
-	if len(distributors)+len(agents) == 0 {
-		return nil
-	}
-	present, next := &r.o.Specification.Written().Spec, r.parse(content)
+// targets returns the nodes for which a specification differs from the one in force. Drains concern none, and neither does nil.
+func (r *Rollout) targets(next *spec.Spec) []*target {
 	if next == nil {
 		return nil
 	}
+	distributors, agents := r.o.Node.Records(gossip.DistributorRecord), gossip.AgentRecords(r.o.Node, &r.agents)
+	present := &r.o.Specification.Written().Spec
 	out := slices.Concat(r.distributorTargets(distributors, present.Distribution, next.Distribution), r.agentTargets(agents, present, next))
 	slices.SortFunc(out, func(a, b *target) int { return strings.Compare(a.Name, b.Name) })
 	return out
@@ -170,10 +168,17 @@ func (r *Rollout) await(ctx context.Context, targets []*target, version string) 
 			open[t.Name] = t
 		}
 	}
+	changed, stop := r.o.Node.WatchRecords(gossip.DistributorRecord, gossip.AgentRecord)
+	defer stop()
 	for {
+		now, wait := time.Now(), applyTimeout // until the first rejection becomes final
 		for _, record := range slices.Concat(r.o.Node.Records(gossip.DistributorRecord), r.o.Node.Records(gossip.AgentRecord)) {
-			if t := open[record.Node]; t != nil && r.observe(t, &record, v) {
+			switch t := open[record.Node]; {
+			case t == nil:
+			case r.observe(t, &record, v):
 				delete(open, t.Name)
+			case now.Sub(t.rejectingSince) < rejectionDelay:
+				wait = min(wait, rejectionDelay-now.Sub(t.rejectingSince))
 			}
 		}
 		if len(open) == 0 {
@@ -182,8 +187,10 @@ func (r *Rollout) await(ctx context.Context, targets []*target, version string) 
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pollInterval):
+		case <-changed:
+		case <-time.After(wait):
 		}
+		wakeup.Sleep(ctx, minWait)
 	}
 }
 

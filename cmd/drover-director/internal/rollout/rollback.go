@@ -3,39 +3,34 @@ package rollout
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
-	"time"
 
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/history"
 )
 
-const (
-	// conflictTimeout limits how long a rollback is planned again because drains have changed the specification in the meantime.
-	conflictTimeout = 8 * time.Second
-	retryDelay      = 20 * time.Millisecond
-)
+// Rollback restores a version, or undoes the latest change. It does not wait for nodes. The rollback to a version is planned again if
+// drains have changed the specification in the meantime.
+func (r *Rollout) Rollback(ctx context.Context, q admin.Revert) (out *admin.Changed, err error) {
+	RepeatConflicts(ctx, func() bool {
+		out, err = r.rollBack(ctx, &q)
+		return IsConflict(err) && q.Version != "" && q.IfVersion == ""
+	})
+	return out, err
+}
 
-// Rollback restores a version, or undoes the latest change. It does not wait for nodes.
-func (r *Rollout) Rollback(ctx context.Context, q admin.Revert) (*admin.Changed, error) {
-	for end := time.Now().Add(conflictTimeout); ; {
-		log := r.o.Specification.Log()
-		plan, err := planRollback(log, &q)
-		if err != nil {
-			return nil, admin.WithNotMade(err)
-		}
-		ch := admin.Change{Who: q.Who, What: q.What, IfVersion: q.IfVersion, DryRun: q.DryRun, Force: q.Force, AllowOutage: q.AllowOutage}
-		if err := checkCondition(log, &plan, &ch, q.Version == ""); err != nil {
-			return nil, admin.WithNotMade(err)
-		}
-		out, err := r.submit(ctx, &plan, ch)
-		if refused, ok := errors.AsType[*admin.Error](err); !ok || !refused.Conflict() || q.Version == "" || q.IfVersion != "" ||
-			time.Now().After(end) || !sleep(ctx, retryDelay) {
-			return out, err
-		}
+func (r *Rollout) rollBack(ctx context.Context, q *admin.Revert) (*admin.Changed, error) {
+	log := r.o.Specification.Log()
+	plan, err := planRollback(log, q)
+	if err != nil {
+		return nil, admin.WithNotMade(err)
 	}
+	ch := admin.Change{Who: q.Who, What: q.What, IfVersion: q.IfVersion, DryRun: q.DryRun, Force: q.Force, AllowOutage: q.AllowOutage}
+	if err := checkCondition(log, &plan, &ch, q.Version == ""); err != nil {
+		return nil, admin.WithNotMade(err)
+	}
+	return r.submit(ctx, &plan, ch)
 }
 
 // checkCondition makes a change conditional on the newest version of log if its plan depends on that. A condition of the user must then
@@ -116,14 +111,4 @@ func (r *Rollout) submit(ctx context.Context, plan *history.Rollback, ch admin.C
 		out.Undone = applied
 	}
 	return out, nil
-}
-
-// sleep reports whether d has passed before ctx ends.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

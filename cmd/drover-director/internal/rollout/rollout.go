@@ -84,11 +84,15 @@ func (r *Rollout) Apply(ctx context.Context, ch admin.Change, private bool) (*ad
 	if ch.VerifySeconds != 0 && !ch.DryRun {
 		return r.applyVerified(ctx, ch, deadline)
 	}
-	return r.apply(ctx, ch, deadline, private)
+	var next *spec.Spec
+	if len(r.o.Node.Records(gossip.DistributorRecord, gossip.AgentRecord)) > 0 { // otherwise there are no targets
+		next = r.parse(ch.Content)
+	}
+	return r.apply(ctx, ch, r.targets(next), deadline, private)
 }
 
-func (r *Rollout) apply(ctx context.Context, ch admin.Change, deadline time.Time, private bool) (*admin.Changed, error) {
-	targets := r.ask(ctx, r.targets(ch.Content))
+func (r *Rollout) apply(ctx context.Context, ch admin.Change, targets []*target, deadline time.Time, private bool) (*admin.Changed, error) {
+	targets = r.ask(ctx, targets)
 	if private {
 		hidePrivate(targets)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/history"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -79,7 +80,7 @@ func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline t
 	}
 	v := &verification{who: ch.Who, duration: time.Duration(ch.VerifySeconds * float64(time.Second))}
 	v.leader, _ = r.o.Node.Member(leader)
-	out, err := r.apply(r.lifetime, ch, deadline, false)
+	out, err := r.apply(r.lifetime, ch, r.targets(next), deadline, false)
 	if err != nil {
 		r.release()
 		return out, err
@@ -213,7 +214,7 @@ func (r *Rollout) watch(ctx context.Context, v *verification) ([]admin.Problem, 
 		if overtime {
 			return nil, err
 		}
-		if !sleep(ctx, max(evaluateInterval, 4*time.Since(began))) {
+		if !wakeup.Sleep(ctx, max(evaluateInterval, 4*time.Since(began))) {
 			return nil, errors.New("the director is stopping")
 		}
 	}
@@ -268,7 +269,7 @@ func (r *Rollout) restore(ctx context.Context, v *verification, evidence []admin
 			out.Outcome, out.InForce = admin.Unverified, ""
 		}
 		temporary := refused != nil && (refused.Conflict() || refused.Status == http.StatusServiceUnavailable)
-		if !temporary || !sleep(ctx, 5*retryDelay) {
+		if !temporary || !wakeup.Sleep(ctx, 5*retryDelay) {
 			out.Text = fmt.Sprintf("%s, and the restore is not confirmed: %v", failed, err)
 			return out
 		}
@@ -285,7 +286,7 @@ func (r *Rollout) awaitRecovery(ctx context.Context, v *verification, evidence [
 		if err == nil && now.State != admin.Undetermined && !v.regressions.persist(now, evidence) {
 			return true
 		}
-		if !sleep(ctx, evaluateInterval) {
+		if !wakeup.Sleep(ctx, evaluateInterval) {
 			return false
 		}
 	}
@@ -299,7 +300,7 @@ func (r *Rollout) undo(ctx context.Context, v *verification, reason string) (*ad
 		return nil, err
 	}
 	head, _ := log.Head()
-	targets := r.targets(string(plan.Content))
+	targets := r.targets(r.parse(string(plan.Content)))
 	out, err := r.submit(ctx, &plan, admin.Change{Who: v.who, What: reason, IfVersion: head.Change.String(), AllowOutage: true})
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
