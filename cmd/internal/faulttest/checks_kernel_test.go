@@ -85,7 +85,7 @@ func (c *cluster) prepare(what string, attempt func() error) {
 // Errors after which a preparation is always repeated.
 var (
 	errStalled = errors.New("the machine has stalled")
-	errFetched = errors.New("it has just fetched the table of another director")
+	errFetched = errors.New("the entry has arrived although sync datagrams are dropped")
 )
 
 // disturbedSince reports whether a VIP has moved, or the observer has stalled.
