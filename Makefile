@@ -436,7 +436,7 @@ chart: kubernetes/chart/image.txt
 	cd $(BUILD)/chart && tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --exclude='.*ignore' -cf - drover | \
 	  gzip -9n >drover-chart_$(VERSION).tgz && rm -r drover
 
-# Runs every daemon from the image with runc, with the capabilities that docs/containers.md lists.
+# Runs every daemon from the image with runc, with the capabilities that docs/where-it-runs.md#containers lists.
 image-test: newest
 	$(call need,runc=runc umoci=umoci skopeo=skopeo jq=jq bird=bird2 curl=curl ip=iproute2)
 	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags soak -timeout 30m -run '^TestImage' ./packaging

@@ -231,7 +231,7 @@ func droppedInvalid(f *Facts) (out []Finding) {
 			}
 			command = fmt.Sprintf("firewall-cmd --permanent --direct --add-rule %s raw PREROUTING 0 -d %s -j CT --notrack && firewall-cmd --reload", version, d.to)
 		case f.managed("ufw-"):
-			command += "  # and in /etc/ufw/before.rules: " + f.page("firewall.md")
+			command += "  # and in /etc/ufw/before.rules: " + f.page("networks.md#ufw")
 		case c.Tool == "nft":
 			command = fmt.Sprintf("nft 'table inet drover { chain prerouting { type filter hook prerouting priority raw; %s daddr %s notrack; }; }'", p.family(), d.to)
 		}

@@ -224,7 +224,7 @@ func nearbyClients(f *Facts) (out []Finding) {
 				Breaks: "with masquerading, replies go to the client directly, which rejects them",
 				Host:   server.String(),
 				Command: fmt.Sprintf("ip route add %s via %s  # or use direct routing: %s",
-					client, f.addressNear(server).Addr(), f.page("nat.md"))})
+					client, f.addressNear(server).Addr(), f.page("networks.md#nat"))})
 		}
 	}
 	return out
@@ -247,7 +247,7 @@ func missingReplies(f *Facts) (out []Finding) {
 			}
 			out = append(out, Finding{What: fmt.Sprintf("no replies of %s return through this director, which is probably not its gateway", d.Name),
 				Breaks: fmt.Sprintf("its clients of service %q get no reply", s.Name), Host: d.Addr.String(),
-				Command: fmt.Sprintf("ip route replace default via %s  # in a cluster, a VIP: %s", gateway, f.page("nat.md"))})
+				Command: fmt.Sprintf("ip route replace default via %s  # in a cluster, a VIP: %s", gateway, f.page("networks.md#nat"))})
 		}
 	}
 	return out

@@ -44,7 +44,7 @@ func missingFeatures(f *Facts) (out []Finding) {
 	for _, d := range f.Daemons {
 		for _, g := range f.gaps[d.Role] {
 			out = append(out, Finding{What: g.Cause, Breaks: g.Effect,
-				Command: "uname -r  # install a kernel, or its extra modules, as in " + f.page("where-it-runs.md")})
+				Command: "uname -r  # install a kernel, or its extra modules, as in " + f.page("where-it-runs.md#kernels")})
 		}
 	}
 	return out

@@ -114,7 +114,7 @@ func (f *Facts) routerFix(p *Session) string {
 		return "${EDITOR:-vi} " + quote(f.daemon(Director).File) + "  # bgp: " + what
 	}
 	peer := "peers: " + p.Address.String() + ": "
-	side := f.page("routers-configuration.md") + "  # the router's side: "
+	side := f.page("../examples/routers/README.md") + "  # the router's side: "
 	switch p.Cause {
 	case settings.CauseAS:
 		return edit("as, or " + peer + "as, as the router has them")

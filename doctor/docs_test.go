@@ -9,7 +9,7 @@ import (
 
 // The manual has a table of all findings, in the order of the output.
 func TestManualListsAllFindings(t *testing.T) {
-	const page, head = "../docs/doctor.md", "| finding | on | problem | `--fix` |\n|---|---|---|---|\n"
+	const page, head = "../docs/reference/problems.md", "| finding | on | problem | `--fix` |\n|---|---|---|---|\n"
 	var want strings.Builder
 	names := map[Role]string{Director: "director", RealServer: "real server", Distributor: "distributor"}
 	for _, k := range Kinds() {

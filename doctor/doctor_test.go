@@ -223,7 +223,7 @@ func TestFaults(t *testing.T) {
 			f.Speaker.Peers[0].Why, f.Speaker.Peers[0].Cause = "the router sends 300000 routes, which this host rejects", settings.CauseRoutes
 			f.Manual = "/usr/share/doc/drover/docs"
 		},
-			"router: router 10.0.0.1: the router sends 300000 routes, which this host rejects: drover-speaker needs more memory than necessary. Fix: less /usr/share/doc/drover/docs/routers-configuration.md  # the router's side: it should send directors no routes"},
+			"router: router 10.0.0.1: the router sends 300000 routes, which this host rejects: drover-speaker needs more memory than necessary. Fix: less /usr/share/doc/drover/examples/routers/README.md  # the router's side: it should send directors no routes"},
 		{goodRouted, func(f *Facts) {
 			f.Speakers = []string{"FRR"}
 			p := &f.Speaker.Peers[0]
@@ -328,10 +328,10 @@ func TestFaults(t *testing.T) {
 		{goodNAT, stalled("198.51.100.77"),
 			`nat-client: client 198.51.100.77 is in the subnet of the real server 198.51.100.11: with masquerading, replies go to the client ` +
 				`directly, which rejects them. Fix on 198.51.100.11: ip route add 198.51.100.77 via 198.51.100.5  ` +
-				`# or use direct routing: docs/nat.md`},
+				`# or use direct routing: docs/networks.md#nat`},
 		{goodNAT, stalled("192.0.2.77"),
 			`nat-gateway: no replies of 198.51.100.11 return through this director, which is probably not its gateway: its clients of service ` +
-				`"web" get no reply. Fix on 198.51.100.11: ip route replace default via 198.51.100.5  # in a cluster, a VIP: docs/nat.md`},
+				`"web" get no reply. Fix on 198.51.100.11: ip route replace default via 198.51.100.5  # in a cluster, a VIP: docs/networks.md#nat`},
 		{goodDirector, func(f *Facts) { f.Table = parseTable(fullTable) },
 			`connection-table: the connection table of IPVS has 4096 buckets for 50000 connections: each packet searches a long chain, which ` +
 				`costs CPU time. Fix: echo 'options ip_vs conn_tab_bits=17' >/etc/modprobe.d/ip_vs.conf  # then reboot, one director at a time`},
@@ -349,7 +349,7 @@ func TestFaults(t *testing.T) {
 			k := kernelfeatures.Kernel{Lacks: func(m string) bool { return m == "ipip" }, Load: func(*tcfilter.Program) error { return nil }}
 			f.gaps = map[Role][]kernelfeatures.Gap{RealServer: k.Agent(f.Tunnels)}
 		}, `kernel: the kernel lacks the module ipip: ipip tunnels do not work. ` +
-			`Fix: uname -r  # install a kernel, or its extra modules, as in docs/where-it-runs.md`},
+			`Fix: uname -r  # install a kernel, or its extra modules, as in docs/where-it-runs.md#kernels`},
 		{goodNAT, func(f *Facts) {
 			rules("*nat\n:POSTROUTING ACCEPT [0:0]\n-A POSTROUTING -m conntrack --ctorigdst 10.0.0.100 -j MASQUERADE\n")(f)
 			f.Settings[ipvsConntrack] = "0"

@@ -24,7 +24,7 @@ func TestCommandsOfFirewalls(t *testing.T) {
 			"firewall-port: ufw allow proto tcp from 10.0.0.6 to any port 7946; ufw allow proto tcp from 10.0.0.11 to any port 7946",
 			"firewall-port: ufw allow proto udp from 10.0.0.6 to any port 7946; ufw allow proto udp from 10.0.0.11 to any port 7946",
 			"firewall-port: ufw allow in proto udp to 224.0.0.81 port 8848",
-			"firewall-invalid: iptables -t raw -I PREROUTING -d 10.0.0.100 -j CT --notrack  # and in /etc/ufw/before.rules: docs/firewall.md",
+			"firewall-invalid: iptables -t raw -I PREROUTING -d 10.0.0.100 -j CT --notrack  # and in /etc/ufw/before.rules: docs/networks.md#ufw",
 		}},
 		"firewalld": {must(parseNFTables([]byte(firewalld))), []string{
 			"firewall-port: firewall-cmd --permanent --add-port=7946/tcp && firewall-cmd --reload",

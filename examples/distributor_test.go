@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -16,7 +17,7 @@ import (
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
-// The five commands in the distributor's manual start a working distributor, with no other programs than Drover's.
+// The five commands in the distributor's manual start a working distributor, with no other programs than it and curl.
 func TestDistributorInFiveLines(t *testing.T) {
 	t.Parallel()
 	page := filetest.Read(t, "../docs/distributor.md")
@@ -30,7 +31,17 @@ func TestDistributorInFiveLines(t *testing.T) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", text)
 	cmd.Dir = t.TempDir()
-	cmd.Env = []string{"PATH=" + filepath.Dir(drover(t))}
+	curl, err := exec.LookPath("curl")
+	if err != nil {
+		t.Fatal(err)
+	}
+	programs := t.TempDir()
+	for _, program := range []string{curl, filepath.Join(filepath.Dir(drover(t)), "drover-distributor")} {
+		if err := os.Symlink(program, filepath.Join(programs, filepath.Base(program))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd.Env = []string{"PATH=" + programs}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var errs strings.Builder
 	cmd.Stderr, cmd.WaitDelay = &errs, 5*time.Second
@@ -43,7 +54,7 @@ func TestDistributorInFiveLines(t *testing.T) {
 	}
 	good := false
 	for lines := bufio.NewScanner(out); !good && lines.Scan(); {
-		good = strings.Contains(lines.Text(), `"kind":"ok"`)
+		good = lines.Text() == "hello from the pool"
 	}
 	if err := syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM); err != nil { // the shell, and what it has started
 		t.Error(err)
@@ -51,6 +62,6 @@ func TestDistributorInFiveLines(t *testing.T) {
 	_, _ = io.Copy(io.Discard, out)
 	_ = cmd.Wait()
 	if !good {
-		t.Errorf("no page came\n%s", errs.String())
+		t.Errorf("curl printed no response\n%s", errs.String())
 	}
 }

@@ -210,7 +210,7 @@ func inClone(command string) bool {
 	return slices.Contains([]string{"make", "git", "cd", "go"}, strings.Fields(command)[0]) || strings.HasPrefix(strings.TrimPrefix(command, "./"), "build/")
 }
 
-// The commands in the README work in a fresh clone, and install what the standalone director of docs/getting-started.md needs.
+// The commands in the README work in a fresh clone, and install what the standalone director of docs/configuration.md needs.
 // [TestExamples] runs the README's labs, and TestReadmeLabs runs them in order; this test prepares the kernel that they need.
 func TestReadme(t *testing.T) {
 	t.Parallel()
@@ -218,7 +218,8 @@ func TestReadme(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, standalone, _ := strings.Cut(filetest.Read(t, "../docs/getting-started.md"), "\n## One director\n")
+	_, standalone, _ := strings.Cut(filetest.Read(t, "../docs/configuration.md"), "\n## One director\n")
+	standalone, _, _ = strings.Cut(standalone, "\n## ")
 	guide, err := pages.Read(filetest.Temp(t, "standalone.md", standalone))
 	if err != nil {
 		t.Fatal(err)

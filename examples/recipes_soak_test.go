@@ -16,7 +16,8 @@ import (
 	"github.com/drover-lb/drover/internal/pages"
 )
 
-// The recipes work as typed, on the cluster of the quick start. testdata/recipes/play.sh builds the machines and checks the results.
+// The recipes, which are the sections with a block marked "sh", work as typed on the cluster of the quick start.
+// testdata/recipes/play.sh builds the machines and checks the results.
 func TestRecipes(t *testing.T) {
 	dir := t.TempDir()
 	quickStart, err := pages.Read("../docs/quick-start.md")
@@ -25,7 +26,14 @@ func TestRecipes(t *testing.T) {
 	}
 	filetest.Write(t, filepath.Join(dir, "quick-start"), strings.Join(quickStart.Commands, "\n")+"\n")
 	var names []string
-	for _, section := range strings.Split(filetest.Read(t, "../docs/recipes.md"), "\n## ")[1:] {
+	var sections []string
+	for _, page := range []string{"changes.md", "operations.md", "distributor.md"} {
+		sections = append(sections, strings.Split(filetest.Read(t, "../docs/"+page), "\n## ")[1:]...)
+	}
+	for _, section := range sections {
+		if !strings.Contains(section, "```sh\n") {
+			continue
+		}
 		heading, _, _ := strings.Cut(section, "\n")
 		name := strings.ReplaceAll(strings.ToLower(heading), " ", "-")
 		filetest.Write(t, filepath.Join(dir, name), recipeScript(section))

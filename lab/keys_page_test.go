@@ -9,7 +9,7 @@ import (
 )
 
 func TestManualListsEveryKey(t *testing.T) {
-	page := filetest.Read(t, "../docs/lab-file.md")
+	page := filetest.Read(t, "../docs/reference/lab.md")
 	seen, keys := make(map[reflect.Type]bool), 0
 	var visit func(reflect.Type)
 	visit = func(typ reflect.Type) {
@@ -24,7 +24,7 @@ func TestManualListsEveryKey(t *testing.T) {
 			if key := field.Tag.Get("yaml"); key != "" {
 				keys++
 				if !strings.Contains(page, "`"+key+"`") && !strings.Contains(page, "`"+key+": ") {
-					t.Errorf("docs/lab-file.md lacks the key %s of %s", key, typ)
+					t.Errorf("docs/reference/lab.md lacks the key %s of %s", key, typ)
 				}
 			}
 			visit(field.Type)

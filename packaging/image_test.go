@@ -39,9 +39,9 @@ func TestImageBuildsAreIdentical(t *testing.T) {
 func documentedPrivileges(t *testing.T) string {
 	t.Helper()
 	row := regexp.MustCompile("(?m)^\\| `(drover-\\w+)` \\| (\\w+) \\| ([^|]*) \\|")
-	rows := row.FindAllStringSubmatch(filetest.Read(t, "../docs/containers.md"), -1)
+	rows := row.FindAllStringSubmatch(filetest.Read(t, "../docs/where-it-runs.md"), -1)
 	if len(rows) != 4 {
-		t.Fatalf("docs/containers.md lists the privileges of %d daemons, want 4", len(rows))
+		t.Fatalf("docs/where-it-runs.md lists the privileges of %d daemons, want 4", len(rows))
 	}
 	var b bytes.Buffer
 	for _, r := range rows {

@@ -40,7 +40,7 @@ install -D -m 644 cmd/drover/internal/completion/scripts/drover.fish "$to/share/
 # Same layout as in the repository, so that links between pages and to examples work.
 install -D -m 644 LICENSE "$doc/copyright"
 install -m 644 "$man/THIRD-PARTY-LICENSES" "$doc/"
-for f in README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs/*.md docs/reference/*.md docs/openapi/*.json docs/*.png packaging/*.yaml packaging/prometheus/* \
+for f in README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs/*.md docs/reference/*.md docs/openapi/*.json docs/*.png packaging/*.yaml packaging/prometheus/* \
   $(find examples -name testdata -prune -o -type f ! -name '*.go' -print); do
   install -D -m 644 "$f" "$doc/$f"
 done

@@ -239,7 +239,7 @@ func TestConfirmsWhenLeasesGetShorter(t *testing.T) {
 	}
 }
 
-// These are the figures in docs/failures.md: the lease after stalls of all nodes, and when it is normal again.
+// These are the figures in docs/guarantees.md#longer-leases: the lease after stalls of all nodes, and when it is normal again.
 func TestLeaseAfterStalls(t *testing.T) {
 	for _, test := range []struct {
 		name          string

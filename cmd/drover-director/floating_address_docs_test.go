@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,7 +18,8 @@ import (
 
 const (
 	floatingPage = "../../docs/floating-address.md"
-	recipe       = "../../examples/testdata/soak/floating-groups/move-address"
+	recipe       = "../../examples/floating-address/move-address"
+	labCopy      = "../../examples/testdata/soak/floating-groups/move-address"
 )
 
 func TestFloatingAddressPage(t *testing.T) {
@@ -34,8 +34,8 @@ func TestFloatingAddressPage(t *testing.T) {
 	if f, err := spec.Parse("director.yaml", []byte(files[0])); err != nil || len(f.Warnings) > 0 {
 		t.Errorf("%v\n%s", err, files[0])
 	}
-	if page := strings.ReplaceAll(filetest.Read(t, floatingPage), "\n    ", "\n"); !strings.Contains(page, filetest.Read(t, recipe)) {
-		t.Errorf("the page does not have the tested script %s", recipe)
+	if filetest.Read(t, labCopy) != filetest.Read(t, recipe) {
+		t.Errorf("%s differs from %s", labCopy, recipe)
 	}
 }
 

@@ -9,13 +9,13 @@ import (
 	"github.com/drover-lb/drover/internal/golden"
 )
 
-// example is an example from the manual: the imported file, and the result without comments.
+// example is an example in examples/import: the imported file, and the result without comments.
 var example = regexp.MustCompile("(?s)```(nginx|haproxy)\n(.*?)```(.*?)```yaml\n(.*?)```")
 
-// The right-hand side of each example in the manual is the importer's output.
+// The right-hand side of each example is the importer's output.
 func TestExamplesOfImports(t *testing.T) {
 	for _, name := range []string{"nginx", "haproxy"} {
-		path := "../../docs/" + name + ".md"
+		path := "../../examples/import/" + name + ".md"
 		page := filetest.Read(t, path)
 		examples := 0
 		text := example.ReplaceAllStringFunc(page, func(s string) string {

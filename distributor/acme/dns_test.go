@@ -65,7 +65,7 @@ func records(server, name string, kind uint16) []dns.RR {
 func TestExampleOfWildcard(t *testing.T) {
 	server, keyFile := startBIND(t)
 	a := startAuthority(t, server, nil)
-	_, text, _ := strings.Cut(filetest.Read(t, "../../docs/distributor-certificates.md"), "# wildcard.yaml\n")
+	_, text, _ := strings.Cut(filetest.Read(t, "../../docs/distributor-access.md"), "# wildcard.yaml\n")
 	text, _, _ = strings.Cut(text, "```")
 	m := manage(t, strings.NewReplacer("10.0.0.53", server, "acme-tsig.key", keyFile, "30s", "0s",
 		"email: admin@example.com", strings.ReplaceAll(a.keys, ", ", "\n      ")).Replace(text))

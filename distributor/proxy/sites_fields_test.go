@@ -105,7 +105,7 @@ func TestChunkedBodiesAreBuffered(t *testing.T) {
 		n, err := io.Copy(io.Discard, r.Body)
 		fmt.Fprint(w, r.ContentLength, n, err)
 	}
-	p, at := serveExample(t, "distributor-http.md", "buffer_requests", "", backend(t, h))
+	p, at := serveExample(t, "distributor-pools.md", "buffer_requests", "", backend(t, h))
 	for _, protocol := range []int{0, 2} {
 		c := &http.Client{Transport: &http.Transport{Protocols: protocolsOf(protocol), ExpectContinueTimeout: time.Hour}}
 		defer c.CloseIdleConnections()

@@ -9,7 +9,7 @@ import (
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
-// CONTRIBUTING.md describes every directory at the top of the tree, and docs/architecture.md names only paths that exist.
+// CONTRIBUTING.md describes every directory at the top of the tree, and ARCHITECTURE.md names only paths that exist.
 func TestDirectoriesAreDescribed(t *testing.T) {
 	read := func(path string) string {
 		return filetest.Read(t, "../../"+path)
@@ -25,13 +25,13 @@ func TestDirectoriesAreDescribed(t *testing.T) {
 		}
 	}
 	paths := 0
-	for _, m := range regexp.MustCompile("`([a-z]+(?:/[a-z0-9_*.]+)+)`").FindAllStringSubmatch(read("docs/architecture.md"), -1) {
+	for _, m := range regexp.MustCompile("`([a-z]+(?:/[a-z0-9_*.]+)+)`").FindAllStringSubmatch(read("ARCHITECTURE.md"), -1) {
 		paths++
 		if _, err := os.Stat("../../" + m[1]); err != nil && !strings.Contains(m[1], "*") {
-			t.Errorf("docs/architecture.md names %s: %v", m[1], err)
+			t.Errorf("ARCHITECTURE.md names %s: %v", m[1], err)
 		}
 	}
 	if paths < 20 {
-		t.Errorf("only %d paths are found in docs/architecture.md", paths)
+		t.Errorf("only %d paths are found in ARCHITECTURE.md", paths)
 	}
 }

@@ -62,7 +62,7 @@ const loadTimeout = 30 * time.Second
 var modules = []string{"iptable_filter", "iptable_mangle", "iptable_raw", "ip6table_filter", "ip6table_mangle", "ip6table_raw", "xt_conntrack", "xt_addrtype", "xt_CT", "ip6t_rpfilter", "ipt_REJECT", "ip6t_REJECT"}
 
 // Load replaces all rules in the network namespace of the calling thread with those of a firewall in which VRRP and the given TCP and UDP
-// ports are open. Packets to the VIPs are not tracked, as docs/firewall.md recommends for directors.
+// ports are open. Packets to the VIPs are not tracked, as docs/networks.md#firewalls recommends for directors.
 func Load(ctx context.Context, name string, vips []netip.Addr, ports []uint16) error {
 	r, ok := known[name]
 	if !ok {

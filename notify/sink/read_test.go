@@ -3,7 +3,6 @@ package sink
 import (
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -145,18 +144,15 @@ func TestTakes(t *testing.T) {
 
 // The documentation lists every kind with its default, and its example is valid.
 func TestManual(t *testing.T) {
-	b := filetest.Read(t, filepath.Join("..", "..", "docs", "notifications.md"))
+	_, section, _ := strings.Cut(filetest.Read(t, "../../docs/monitoring.md"), "\n## Notifications\n")
 	byDefault := make(map[string]string)
 	var example []string
-	for line := range strings.Lines(b) {
-		if strings.HasPrefix(line, "## ") {
-			break
-		}
+	for line := range strings.Lines(section) {
 		if l, ok := strings.CutPrefix(line, "      "); ok && (len(example) > 0 || strings.HasPrefix(l, "notify:")) {
 			example = append(example, l)
 		}
 	}
-	for line := range strings.Lines(b) {
+	for line := range strings.Lines(filetest.Read(t, "../../docs/reference/events.md")) {
 		if cells := strings.Split(line, "|"); len(cells) == 5 {
 			for _, kind := range strings.Split(cells[1], ",") {
 				byDefault[strings.Trim(kind, " `")] = strings.TrimSpace(cells[2])

@@ -4,7 +4,7 @@
 #   systemctl enable --now drover-director
 #   drover status
 #
-# man drover-director.yaml describes all keys. The first steps are in /usr/share/doc/drover/docs/getting-started.md.
+# man drover-director.yaml describes all keys. The first steps are in /usr/share/doc/drover/docs/configuration.md.
 
 # The interface for the virtual IPs.
 #director: {interface: eth0}

@@ -3,7 +3,7 @@
 #   drover-realserver --check                 check this file and this host
 #   systemctl enable --now drover-realserver
 #
-# man drover-realserver.yaml describes all keys. The first steps are in /usr/share/doc/drover/docs/getting-started.md.
+# man drover-realserver.yaml describes all keys. The first steps are in /usr/share/doc/drover/docs/configuration.md.
 
 # The virtual IPs of the services that this host provides.
 #vips: [192.0.2.10]

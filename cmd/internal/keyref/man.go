@@ -1,6 +1,7 @@
 package keyref
 
 import (
+	"path"
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/manpage"
@@ -36,8 +37,8 @@ func (f *File) Man() string {
 			}
 			lines = append(lines, "Keys described above: "+strings.Join(paths, ", "))
 		}
-		if page, _, _ := strings.Cut(e.see, "#"); page != "" {
-			lines = append(lines, "See also: docs/"+page)
+		if e.see != "" {
+			lines = append(lines, "See also: "+path.Join("docs", e.see))
 		}
 		for i := range lines {
 			lines[i] = roff(lines[i])

@@ -12,10 +12,11 @@ import (
 
 // example returns the first block of code in a section of the manual.
 func example(t *testing.T, heading string) string {
-	_, section, _ := strings.Cut(filetest.Read(t, "../../../docs/kubernetes.md"), "# "+heading+"\n")
+	text := filetest.Read(t, "../../../docs/kubernetes.md") + filetest.Read(t, "../../../examples/kubernetes/README.md")
+	_, section, _ := strings.Cut(text, "# "+heading+"\n")
 	m := regexp.MustCompile("(?s)```[a-z]+\n(.*?)```").FindStringSubmatch(section)
 	if m == nil {
-		t.Fatalf("docs/kubernetes.md has no example in %q", heading)
+		t.Fatalf("the manual has no example in %q", heading)
 	}
 	return m[1]
 }

@@ -1,4 +1,4 @@
-// Package readmetest returns the configuration files in docs/getting-started.md for the tests that validate them. The
+// Package readmetest returns the configuration files in docs/configuration.md for the tests that validate them. The
 // tests of examples run the commands of the README.
 package readmetest
 
@@ -12,13 +12,13 @@ import (
 // if the page has fewer than least.
 func Files(t *testing.T, name string, least int) []string {
 	t.Helper()
-	page, err := pages.Read("../../docs/getting-started.md")
+	page, err := pages.Read("../../docs/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	out := page.Named(name)
 	if len(out) < least {
-		t.Fatalf("docs/getting-started.md has %d blocks for %s, want %d at least", len(out), name, least)
+		t.Fatalf("docs/configuration.md has %d blocks for %s, want %d at least", len(out), name, least)
 	}
 	return out
 }

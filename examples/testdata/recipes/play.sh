@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs the quick start and docs/recipes.md as root in the lab's kernel, and checks each result from a client.
+# Runs the quick start and the recipes of the manual as root in the lab's kernel, and checks each result from a client.
 # $1 is the directory of the programs, $2 this directory, and $3 has a script for each recipe.
 set -eu
 export WORK=/run/recipes FILES="$2" PATH="$2/bin:$1:$PATH:/usr/sbin:/sbin" no_proxy='*'

@@ -16,7 +16,7 @@ func missing(why string) handling { return handling{importer.NotTranslated, why}
 const (
 	byItself      = "nothing to set: Drover does this automatically"
 	ownProtocol   = "directors speak their own protocol"
-	sendsMail     = "notify: in the director's file sends mail (docs/notifications.md)"
+	sendsMail     = "notify: in the director's file sends mail (docs/monitoring.md#notifications)"
 	roleEvents    = "notify: in the director's file runs programs for events of kind role"
 	healthEvents  = "notify: in the director's file runs programs for events of kind health"
 	writeTracker  = "write a program for trackers: in the director's file"

@@ -163,7 +163,7 @@ func (s *section) reports(svc *service) {
 	}
 }
 
-const mail = "notify: in the director's file sends mail (docs/notifications.md)"
+const mail = "notify: in the director's file sends mail (docs/monitoring.md#notifications)"
 
 // unusedSettings has the outcomes of settings that do not belong to a service.
 var unusedSettings = map[string]struct {

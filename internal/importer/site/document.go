@@ -15,7 +15,7 @@ import (
 
 // GeneralDifferences names what is different after every import, so that no directive is reported for it.
 const GeneralDifferences = "As with any distributor, servers get its own X-Forwarded- fields and WebSocket upgrades, paths are compared " +
-	"decoded, ambiguous requests get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/nginx.md."
+	"decoded, ambiguous requests get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/reference/imports.md."
 
 // document writes a site.
 type document struct {

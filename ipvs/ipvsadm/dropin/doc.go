@@ -1,5 +1,5 @@
 // Package dropin implements ipvsadm 1.31, ipvsadm-save and ipvsadm-restore with the same command
-// lines, output and exit statuses, based on package ipvs. docs/ipvsadm.md
+// lines, output and exit statuses, based on package ipvs. docs/reference/commands.md
 // lists the differences, and a test compares both programs on two tables of one kernel.
 //
 // [Parse] converts a command line into a [Command] without side effects; a [Resolver] provides the names of hosts and

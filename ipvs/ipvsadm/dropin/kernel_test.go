@@ -26,7 +26,7 @@ import (
 // These tests run command lines with Debian's ipvsadm 1.31 and with the drop-in, on two new tables of the same kernel. They need root and a
 // kernel with IPVS, as in `drover lab exec`.
 
-// differences lists all permitted differences, each with the heading in docs/ipvsadm.md that explains it. Any other difference fails the
+// differences lists all permitted differences, each with its heading in docs/reference/commands.md. Any other difference fails the
 // test, and so does a listed one that never occurs.
 var differences = []struct {
 	heading string
@@ -363,13 +363,13 @@ func TestKernelMatchesIpvsadm(t *testing.T) {
 		d.run(input, "-R")
 	}
 	d.compare(t)
-	docs := filetest.Read(t, filepath.FromSlash("../../../docs/ipvsadm.md"))
+	docs := filetest.Read(t, filepath.FromSlash("../../../docs/reference/commands.md"))
 	for _, x := range differences {
 		if *allLines && !d.seen[x.heading] {
 			t.Errorf("difference %q is listed, but there is none", x.heading)
 		}
 		if !strings.Contains(docs, "\n### "+x.heading+"\n") {
-			t.Errorf("docs/ipvsadm.md does not describe difference %q", x.heading)
+			t.Errorf("docs/reference/commands.md does not describe difference %q", x.heading)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestLoad(t *testing.T) {
 }
 
 func TestKeysAreDocumented(t *testing.T) {
-	pages := map[string]string{"../../../docs/kubernetes.md": "\n| `%s` |", "../../packaging/drover-kubernetes.8": "\n.B %s\n"}
+	pages := map[string]string{"../../../docs/reference/kubernetes.md": "\n| `%s` |", "../../packaging/drover-kubernetes.8": "\n.B %s\n"}
 	for path, format := range pages {
 		text, err := os.ReadFile(path)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestManualListsEveryKeyWithItsDefault(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/kubernetes.md")
+	page, err := os.ReadFile("../../../docs/reference/kubernetes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestManualListsEveryKeyWithItsDefault(t *testing.T) {
 			row += "`" + regexp.QuoteMeta(text) + "`"
 		}
 		if !regexp.MustCompile(row).Match(page) {
-			t.Errorf("docs/kubernetes.md has no row that matches %s", row)
+			t.Errorf("docs/reference/kubernetes.md has no row that matches %s", row)
 		}
 	}
 }

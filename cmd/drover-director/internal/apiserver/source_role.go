@@ -22,7 +22,7 @@ import (
 )
 
 // writerKeys has the keys that the role source may write, by the path of their mapping. A new key is not available until it is added here,
-// which requires that it affects only its own service. docs/sources.md has the same list.
+// which requires that it affects only its own service. docs/reference/specification.md#sources lists the restrictions.
 var writerKeys = map[string]string{
 	"":                     "vips services",
 	"vips":                 "address",

@@ -100,7 +100,7 @@ func TestExampleOfClientCertificates(t *testing.T) {
 	dir, at := t.TempDir(), nettest.Free(t)
 	ca, roots := authority(t, dir)
 	certtest.Write(t, ca, filepath.Join(dir, "staff.pem"), filepath.Join(dir, "staff.key"))
-	start(t, example(t, "distributor-certificates.md", "clients.yaml", dir, "10.0.0.11:8080", app.Listener.Addr().String(),
+	start(t, example(t, "distributor-access.md", "clients.yaml", dir, "10.0.0.11:8080", app.Listener.Addr().String(),
 		"443", fmt.Sprint(at.Port()), "staff.pem", dir+"/staff.pem"))
 	person := func(name string, ca *tls.Certificate) []tls.Certificate {
 		return []tls.Certificate{certtest.New(t, &x509.Certificate{Subject: pkix.Name{CommonName: name, Organization: []string{"Example"}}}, ca)}

@@ -83,7 +83,7 @@ scenario:
       - connections: {probe: client/web, since: calm, max_failed: 0}
       - holders: {address: 10.0.0.100, since: calm, hosts: [d1, d2], max_overlap: 0ms}
 
-  # After a stall, directors extend their leases for a while, and with them the time of a failover (docs/failures.md).
+  # After a stall, directors extend their leases for a while, and with them the time of a failover (docs/guarantees.md#longer-leases).
   - within: 3m
     until:
       - run: &normal_d1 {host: d1, command: [sh, -c, "! drover status -o wide | grep 'lease .* instead of'"]}

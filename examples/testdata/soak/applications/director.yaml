@@ -1,4 +1,4 @@
-# The checks are the recipes of docs/checks.md; a test compares them.
+# The checks are the recipes of docs/services.md#health-checks; a test compares them.
 director: {interface: eth0, drain_keeps_persistent: true}
 vips: [10.0.0.100]
 services:

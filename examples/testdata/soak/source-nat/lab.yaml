@@ -1,6 +1,6 @@
 title: Source NAT, for servers without a route to their clients
 observe: |
-  The recipe of docs/nat.md serves clients outside and inside the subnet of a server that has neither a gateway nor an agent. The doctor
+  The recipe of docs/networks.md#source-nat serves clients outside and inside the subnet of a server that has neither a gateway nor an agent. The doctor
   finds the missing setting and a notrack rule. Connections survive a failover, because their source is a VIP. This lab needs iptables.
 timeout: 240s
 networks:

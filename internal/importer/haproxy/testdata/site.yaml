@@ -1,6 +1,6 @@
 # Imported from testdata/site.cfg.
 # As with any distributor, servers get its own X-Forwarded- fields and WebSocket upgrades, paths are compared decoded, ambiguous requests
-#     get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/nginx.md.
+#     get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/reference/imports.md.
 
 timeouts: {request: 10s, client: 50s}
 distributor: {access_log: '-'}

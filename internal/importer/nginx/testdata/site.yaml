@@ -1,6 +1,6 @@
 # Imported from testdata/site.
 # As with any distributor, servers get its own X-Forwarded- fields and WebSocket upgrades, paths are compared decoded, ambiguous requests
-#     get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/nginx.md.
+#     get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/reference/imports.md.
 #
 # testdata/site/nginx.conf:1: settings for all servers
 #   line 31, approximated: split_clients $remote_addr $variant: the shares are the same, but a hash of the client's address selects other
