@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/checksum"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -69,7 +70,7 @@ func segment(from, to netip.AddrPort, flags byte, sequence, ack uint32, hops byt
 func expiring(from netip.Addr, token uint32) []byte {
 	if from.Is4() {
 		b := be.AppendUint32([]byte{8, 0, 0, 0}, token)
-		be.PutUint16(b[2:], checksum(b))
+		be.PutUint16(b[2:], checksum.Internet(b))
 		return ipPacket(from, beyond4, unix.IPPROTO_ICMP, b, 1)
 	}
 	b := be.AppendUint32([]byte{128, 0, 0, 0}, token)
@@ -93,7 +94,7 @@ func encapsulate(inner []byte, own netip.Addr, port uint16, to *ipvs.Destination
 		}
 		b = slices.Concat(b, []byte{0, 0, 0, 0}, inner)
 		b[0] = 0x80
-		be.PutUint16(b[4:], checksum(b))
+		be.PutUint16(b[4:], checksum.Internet(b))
 		return ipPacket(own, to.Addr, unix.IPPROTO_GRE, b, tunnelHopLimit)
 	case ipvs.TunnelIPIP:
 	}
@@ -118,22 +119,12 @@ func ipPacket(from, to netip.Addr, protocol byte, payload []byte, hops byte) []b
 	}
 	b := append(be.AppendUint16([]byte{0x45, 0}, uint16(20+len(payload))), 0, 0, 0x40, 0, hops, protocol, 0, 0)
 	b = slices.Concat(b, from.AsSlice(), to.AsSlice())
-	be.PutUint16(b[10:], checksum(b))
+	be.PutUint16(b[10:], checksum.Internet(b))
 	return append(b, payload...)
 }
 
 func transportChecksum(from, to netip.Addr, protocol byte, b []byte) uint16 {
-	return checksum(slices.Concat(from.AsSlice(), to.AsSlice(), be.AppendUint16([]byte{0, protocol}, uint16(len(b))), b))
-}
-
-// checksum returns the Internet checksum (RFC 1071) of an even number of bytes.
-func checksum(b []byte) uint16 {
-	var sum uint32
-	for word := range slices.Chunk(b, 2) {
-		sum += uint32(be.Uint16(word))
-	}
-	sum = sum>>16 + sum&0xffff
-	return ^uint16(sum + sum>>16)
+	return checksum.Internet(from.AsSlice(), to.AsSlice(), be.AppendUint16([]byte{0, protocol}, uint16(len(b))), b)
 }
 
 // replyOf returns the token of a received echo or reply; r is missing for other packets. port is the source port of echoes.
