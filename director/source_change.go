@@ -23,11 +23,12 @@ import (
 
 // ChangeSource is like [Specification.Change] for the VIPs and services of a source. It changes the specification if source is "".
 func (s *Specification) ChangeSource(ctx context.Context, source string, c gossip.Change, rollback string) (*gossip.Changed, error) {
-	out, err := s.changeSource(ctx, source, admin.Change(c), rollback)
+	out, err := s.Submit(ctx, source, admin.Change(c), rollback)
 	return (*gossip.Changed)(out), err
 }
 
-func (s *Specification) changeSource(ctx context.Context, source string, c admin.Change, rollback string) (*admin.Changed, error) {
+// Submit is [Specification.ChangeSource] with the types of the daemon's API.
+func (s *Specification) Submit(ctx context.Context, source string, c admin.Change, rollback string) (*admin.Changed, error) {
 	if c.IfVersion == (replica.Version{}).String() { // as a base, the zero version is no condition
 		c.IfVersion = admin.NoVersion
 	}

@@ -389,7 +389,7 @@ func (s *Server) Change(ctx context.Context, ch api.Change, version string) (*ap
 	if len(ch.Content) > api.MaxSpec {
 		return nil, errLongSpec
 	}
-	out, err := s.specification().Change(ctx, ch, version)
+	out, err := s.director.Specification.Submit(ctx, "", ch, version)
 	if errors.Is(err, director.ErrNotReplicated) {
 		return nil, NotReplicatedError(s.path)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 func (s *Server) newRollout() *rollout.Rollout {
-	return rollout.New(rollout.Options{Node: s.director.Node, Specification: s.specification(), Verdict: s.Verdict,
+	return rollout.New(rollout.Options{Node: s.director.Node, Specification: s.director.Specification, Verdict: s.Verdict,
 		Services: s.Services, Event: func(level slog.Level, text string) { s.AddEvent(level, "spec", text) }})
 }
 

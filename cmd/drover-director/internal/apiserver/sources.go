@@ -86,7 +86,7 @@ func (s *Server) changeSource(ctx context.Context, r *http.Request) (*api.Change
 	if _, err := sourcereport.ParseSchedule([]byte(ch.Content)); err != nil {
 		return nil, admin.WithNotMade(admin.Refuse(http.StatusBadRequest, "source %s: %v", r.PathValue("name"), err))
 	}
-	out, err := s.specification().ChangeSource(ctx, r.PathValue("name"), ch, r.PathValue("version"))
+	out, err := s.director.Specification.Submit(ctx, r.PathValue("name"), ch, r.PathValue("version"))
 	if err == nil && !ch.DryRun {
 		s.sourceReports.Touch(r.PathValue("name"), time.Now())
 	}

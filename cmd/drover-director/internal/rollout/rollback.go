@@ -95,7 +95,7 @@ func (r *Rollout) submit(ctx context.Context, plan *history.Rollback, ch admin.C
 		ch.Restores = plan.Restored.String()
 		ch.What = cmp.Or(ch.What, history.RollbackTo(ch.Restores)) // for an active director of an earlier release
 	}
-	out, err := r.o.Specification.Change(ctx, ch, "")
+	out, err := r.o.Specification.Submit(ctx, "", ch, "")
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ type Specification interface {
 	Log() replica.Log
 	Named(version string) string
 	Leader(ctx context.Context, wait bool) (name string, epoch uint64, err error)
-	Change(ctx context.Context, c admin.Change, rollback string) (*admin.Changed, error)
+	Submit(ctx context.Context, source string, c admin.Change, rollback string) (*admin.Changed, error)
 }
 
 // Options are the inputs of a [Rollout].
@@ -100,7 +100,7 @@ func (r *Rollout) apply(ctx context.Context, ch admin.Change, targets []*target,
 	if err := refusal(targets); err != nil && !ch.AllowRejection && !compares {
 		return nil, err
 	}
-	out, err := r.o.Specification.Change(ctx, ch, "")
+	out, err := r.o.Specification.Submit(ctx, "", ch, "")
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func (m *memory) Written() *spec.File {
 func (m *memory) Named(version string) string                          { return version }
 func (m *memory) Leader(context.Context, bool) (string, uint64, error) { return "d1", 1, nil }
 
-func (m *memory) Change(_ context.Context, c admin.Change, _ string) (*admin.Changed, error) {
+func (m *memory) Submit(_ context.Context, _ string, c admin.Change, _ string) (*admin.Changed, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if c.DryRun {
@@ -80,7 +80,7 @@ func (m *memory) Change(_ context.Context, c admin.Change, _ string) (*admin.Cha
 // newRollout returns the rollout of a standby director, whose specification is present.
 func newRollout(t *testing.T, net *clustertest.Network, verdict func() []admin.Problem) (r *Rollout, m *memory, stopLeader func()) {
 	m = new(memory)
-	if _, err := m.Change(t.Context(), admin.Change{Content: present}, ""); err != nil {
+	if _, err := m.Submit(t.Context(), "", admin.Change{Content: present}, ""); err != nil {
 		t.Fatal(err)
 	}
 	d2, _ := gossiptest.Join(t, net, "d2", cluster.Director)
@@ -248,7 +248,7 @@ func TestVerification(t *testing.T) {
 				if c.meanwhile == "fail" {
 					stopLeader()
 				} else if c.meanwhile != "" {
-					_, _ = m.Change(ctx, admin.Change{Content: c.meanwhile}, "")
+					_, _ = m.Submit(ctx, "", admin.Change{Content: c.meanwhile}, "")
 				}
 				r.watchers.Wait()
 				got := r.Verifications()[0]
