@@ -31,6 +31,25 @@ func (p *framePeer) download(t *testing.T, id uint32) (size int, trailers string
 	}
 }
 
+// upload sends frames of 16,000 bytes, as the window of the stream allows.
+func (p *framePeer) upload(t *testing.T, id uint32, frames int) {
+	t.Helper()
+	for window := 1<<16 - 1; frames > 0; {
+		if window >= 16_000 {
+			_ = p.WriteData(id, false, make([]byte, 16_000))
+			window, frames = window-16_000, frames-1
+			continue
+		}
+		f, err := p.ReadFrame()
+		if err != nil {
+			t.Fatalf("stream %d: %v", id, err)
+		}
+		if u, ok := f.(*http2.WindowUpdateFrame); ok && u.StreamID == id {
+			window += int(u.Increment)
+		}
+	}
+}
+
 // The client sends its requests after GOAWAY, as if they had been on their way.
 func TestStreamsAfterUpgradeAreRelayed(t *testing.T) {
 	t.Parallel()
@@ -65,11 +84,12 @@ func TestStreamsAfterUpgradeAreRelayed(t *testing.T) {
 	}{
 		{"bodies and trailers", "", func(t *testing.T, c *framePeer) string {
 			_ = c.request(3, "POST", "/", false, "trailer", "x-sum")
-			_, _ = c.WriteData(3, false, make([]byte, 16_000)), c.headers(3, true, "x-sum", "/")
+			c.upload(t, 3, 64)
+			_ = c.headers(3, true, "x-sum", "/")
 			status := c.await(t, 3)
 			size, trailers := c.download(t, 3)
 			return fmt.Sprint(status, " ", size, trailers)
-		}, "200 1048576 x-sum=16000/127.0.0.1 sensitive=false"},
+		}, "200 1048576 x-sum=1024000/127.0.0.1 sensitive=false"},
 		{"early response", "", func(t *testing.T, c *framePeer) string {
 			_ = c.request(3, "POST", "/early", false)
 			status := c.await(t, 3)
