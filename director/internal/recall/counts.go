@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 // followCounts fetches the tables of directors that get traffic and count other connections than this one, until ctx ends.
 func (r *Recall) followCounts(ctx context.Context, t Table) {
 	differing := 0
-	for sleep(ctx, countInterval) {
+	for wakeup.Sleep(ctx, countInterval) {
 		directors := r.o.Directors()
 		own := directors[r.o.Name].Conns
 		nodes := r.directorNodes(func(d *gossip.Director) bool {
@@ -43,14 +44,14 @@ func (r *Recall) followCounts(ctx context.Context, t Table) {
 		began, s := time.Now(), newSurvey(r, t)
 		s.onlyStandby = true
 		s.ask(ctx, nodes, began)
-		for len(s.pending) > 0 && sleep(ctx, pollInterval) {
+		for len(s.pending) > 0 && wakeup.Sleep(ctx, pollInterval) {
 			s.collect()
 		}
 		if !s.fresh {
-			sleep(ctx, min(countPause*(time.Since(began)-pollInterval), maxFailurePause))
+			wakeup.Sleep(ctx, min(countPause*(time.Since(began)-pollInterval), maxFailurePause))
 			continue
 		}
 		s.apply(ctx)
-		sleep(ctx, min(countPause*(time.Since(began)-pollInterval), maxCountPause))
+		wakeup.Sleep(ctx, min(countPause*(time.Since(began)-pollInterval), maxCountPause))
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/speaker"
 )
 
@@ -92,7 +93,7 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 	var last conntable.Result
 	var complete atomic.Bool
 	go r.suppressResetsUntil(ctx, t, complete.Load)
-	for len(r.moves) == 0 && sleep(ctx, pollInterval) {
+	for len(r.moves) == 0 && wakeup.Sleep(ctx, pollInterval) {
 		elapsed := time.Since(movedAt)
 		round := roundAt(elapsed)
 		s.collect()
@@ -122,7 +123,7 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 // the table is not complete, until ctx ends. It runs on its own, because a single reconciliation can take longer on a busy host.
 func (r *Recall) suppressResetsUntil(ctx context.Context, t Table, complete func() bool) {
 	r.SuppressResets(t)
-	for pause := handover.OverlapFor - time.Second; sleep(ctx, pause); pause = time.Second {
+	for pause := handover.OverlapFor - time.Second; wakeup.Sleep(ctx, pause); pause = time.Second {
 		if !complete() {
 			r.SuppressResets(t)
 		}

@@ -161,13 +161,3 @@ func (r *Recall) held() map[string]time.Time {
 	}
 	return out
 }
-
-// sleep waits for d, and reports whether ctx is still valid.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

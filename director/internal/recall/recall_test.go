@@ -22,6 +22,7 @@ import (
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/gossiptest"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -57,7 +58,7 @@ type director struct {
 }
 
 func (d *director) ReconcileConnections(ctx context.Context, ev *conntable.Evidence) (r conntable.Result, _ error) {
-	defer sleep(ctx, d.takes)
+	defer wakeup.Sleep(ctx, d.takes)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.evidence = append(d.evidence, *ev)
@@ -159,7 +160,7 @@ func (s *site) agent(name, address string, respond func(context.Context) (gossip
 // after returns a function that responds with one connection after a delay.
 func after(delay time.Duration) func(context.Context) (gossip.Recalled, error) {
 	return func(ctx context.Context) (gossip.Recalled, error) {
-		if !sleep(ctx, delay) {
+		if !wakeup.Sleep(ctx, delay) {
 			return gossip.Recalled{}, ctx.Err()
 		}
 		return gossip.Recalled{Connections: []gossip.Connection{{Client: client, Virtual: vip, HeardMS: 1500}}}, nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // vacancyInterval is how often the suppression of resets is renewed. It must be well below handover.OverlapFor.
@@ -12,7 +14,7 @@ const vacancyInterval = time.Second
 // followVacancies suppresses resets for the groups that no director holds, until ctx ends. Clients send to the last holder until a
 // successor announces the VIPs, also after that host has rebooted. If it is also a real server, it would reset the others' connections.
 func (r *Recall) followVacancies(ctx context.Context, t Table) {
-	for sleep(ctx, vacancyInterval) {
+	for wakeup.Sleep(ctx, vacancyInterval) {
 		for _, group := range r.vacant() {
 			t.SuppressResets(group)
 		}

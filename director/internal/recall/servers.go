@@ -46,14 +46,14 @@ func (r *Recall) followServers(ctx context.Context, t Table) {
 		}
 		s := newSurvey(r, t)
 		wanted := make(map[netip.Addr]selection)
-		for r.askServers(ctx, s, wanted) && sleep(ctx, pollInterval) {
+		for r.askServers(ctx, s, wanted) && wakeup.Sleep(ctx, pollInterval) {
 			s.collect()
 			if !s.fresh {
 				continue
 			}
 			began := time.Now()
 			result := s.apply(ctx)
-			sleep(ctx, serverPause*time.Since(began))
+			wakeup.Sleep(ctx, serverPause*time.Since(began))
 			for a, w := range wanted {
 				if result.Added > 0 && !w.repeated { // they count once a second list has them
 					wanted[a] = selection{since: time.Now(), repeated: true}
