@@ -33,6 +33,7 @@ import (
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -225,7 +226,12 @@ func (h *host) difference(unmanaged ...plan.Service) string {
 // lifetime returns the lifetime of a VIP on eth0; ok is false if eth0 does not have it.
 func (h *host) lifetime(addr string) (life time.Duration, ok bool) {
 	h.t.Helper()
-	list, err := h.k.Addresses(context.Background())
+	var list []kernel.Address
+	var err error
+	polltest.Until(h.t, "the kernel lists the addresses", func() bool { // a busy guest can stall for longer than the limit of one call
+		list, err = h.k.Addresses(context.Background())
+		return !errors.Is(err, context.DeadlineExceeded)
+	})
 	if err != nil {
 		h.t.Fatal(err)
 	}
