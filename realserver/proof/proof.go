@@ -68,6 +68,8 @@ const (
 	// chunk is the number of addresses before each control request. Their requests and replies fit into a socket buffer
 	// (212,992 bytes by default; a reply takes about 800 bytes, a request, which has its own page, 5,000).
 	chunk = 8
+	// maxQueued exceeds the number of frames in a full socket buffer.
+	maxQueued = 1024
 	// controlTries and controlWait limit the wait for the reply to the control request, which an idle kernel sends before the injection
 	// returns.
 	controlTries = 3
@@ -300,14 +302,17 @@ func (w *watch) deliver(ctx context.Context, inj injector, requests [][]byte) er
 // until records replies until done returns true for a frame or d has passed. A frame is a reply sent by this host or, if request is not
 // nil, a received request.
 func (w *watch) until(ctx context.Context, d time.Duration, done func(c frame.Claim, request []byte) bool) (bool, error) {
-	deadline := time.Now().Add(d)
-	for ctx.Err() == nil {
-		if err := w.conn.SetReadDeadline(deadline); err != nil {
-			return false, err
-		}
+	if err := w.conn.SetReadDeadline(time.Now().Add(d)); err != nil {
+		return false, err
+	}
+	for late := 0; ctx.Err() == nil; {
 		n, _, err := w.conn.ReadFrom(w.buf[:])
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return false, nil
+		if errors.Is(err, os.ErrDeadlineExceeded) { // if this process has stalled, frames are still queued
+			late++
+			n, err = w.readQueued()
+			if errors.Is(err, unix.EAGAIN) || late > maxQueued {
+				return false, nil
+			}
 		}
 		if err != nil {
 			return false, fmt.Errorf("failed to watch the interface: %w", err)
@@ -328,6 +333,18 @@ func (w *watch) until(ctx context.Context, d time.Duration, done func(c frame.Cl
 		}
 	}
 	return false, ctx.Err()
+}
+
+// readQueued reads a frame without waiting, regardless of the deadline. It returns EAGAIN if there is none.
+func (w *watch) readQueued() (n int, err error) {
+	raw, err := w.conn.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	if err := raw.Control(func(fd uintptr) { n, err = unix.Read(int(fd), w.buf[:]) }); err != nil {
+		return 0, err
+	}
+	return n, err
 }
 
 // listen opens a packet socket for replies sent on ifi and for received requests of the asker.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/lab/topology"
 )
 
@@ -277,6 +278,31 @@ func TestLostRequestIsNotSilence(t *testing.T) {
 			h.want("lost", "unproven (not all test requests were received on the interface)", tc.lost)
 		})
 	}
+}
+
+// A process that stalls until its deadline has passed must still read the replies.
+func TestReplyIsReadAfterDeadline(t *testing.T) {
+	h := newHost(t, ways()[0])
+	h.address("lo", vip4, true)
+	asker := newAsker(true)
+	conn, err := listen(h.ifi, asker.mac)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	inj, err := h.p.open(h.ifi)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inj.close()
+	if err := inj.inject(frame.Question(asker.mac, asker.source, vip4)); err != nil {
+		t.Fatal(err)
+	}
+	w := &watch{conn: conn, asker: asker.mac, list: map[netip.Addr]*Verdict{vip4: {}}}
+	polltest.Until(t, "the reply is read", func() bool {
+		_, err := w.until(t.Context(), -time.Second, nil)
+		return err == nil && w.list[vip4].Result == Answers
+	})
 }
 
 // A proof must not do to the network what it is to prevent.
