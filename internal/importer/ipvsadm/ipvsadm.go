@@ -70,7 +70,7 @@ func Table(table []ipvs.ServiceEntry, host string) *importer.Result {
 		for _, d := range table[i].Destinations {
 			addServer(&s.Service, d.Destination)
 		}
-		t.services = append(t.services, s)
+		t.add(s)
 	}
 	return t.result()
 }

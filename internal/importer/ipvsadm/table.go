@@ -16,10 +16,11 @@ import (
 // table is the IPVS table after the commands read so far.
 type table struct {
 	services []importer.Service
+	index    map[ipvs.Key]int // in services
 	report   importer.Report
 }
 
-func newTable() *table { return &table{} }
+func newTable() *table { return &table{index: map[ipvs.Key]int{}} }
 
 func (t *table) result() *importer.Result {
 	return &importer.Result{Services: t.services, Report: t.report}
@@ -50,6 +51,7 @@ func (t *table) change(words []string, at importer.Place, what string) (importer
 		err = t.changeServer(cmd.Action, &c)
 	case dropin.Clear:
 		t.services = nil
+		clear(t.index)
 	case dropin.SetTimeouts:
 		return importer.Approximated, errors.New("not part of the specification: drover timeouts TCP TCPFIN UDP sets them")
 	case dropin.StartDaemon, dropin.StopDaemon:
@@ -83,13 +85,17 @@ func (t *table) changeService(a dropin.Action, c *ipvs.Command, at importer.Plac
 	case a == dropin.AddService && i >= 0:
 		return fmt.Errorf("%s already exists", c.Service.Key)
 	case a == dropin.AddService:
-		t.services = append(t.services, service(c.Service, at, what))
+		t.add(service(c.Service, at, what))
 	case i < 0:
 		return fmt.Errorf("service %s does not exist", c.Service.Key)
 	case a == dropin.EditService:
 		t.services[i].Service.Service = c.Service
 	default:
 		t.services = slices.Delete(t.services, i, i+1)
+		delete(t.index, c.Service.Key)
+		for ; i < len(t.services); i++ {
+			t.index[t.services[i].Key] = i
+		}
 	}
 	return nil
 }
@@ -118,7 +124,15 @@ func (t *table) changeServer(a dropin.Action, c *ipvs.Command) error {
 }
 
 func (t *table) find(k ipvs.Key) int {
-	return slices.IndexFunc(t.services, func(s importer.Service) bool { return s.Key == k })
+	if i, ok := t.index[k]; ok {
+		return i
+	}
+	return -1
+}
+
+func (t *table) add(s importer.Service) {
+	t.index[s.Key] = len(t.services)
+	t.services = append(t.services, s)
 }
 
 func service(s ipvs.Service, at importer.Place, title string) importer.Service {
