@@ -4,6 +4,7 @@ import (
 	"flag"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"testing"
 	"time"
 
@@ -15,6 +16,8 @@ var measure = flag.Bool("growth", false, "measure all inputs at their full sizes
 const (
 	factor    = 10 // between the sizes
 	maxGrowth = 15
+	// An input is measured in at least minRounds, and until its large runs have taken minCPU.
+	minRounds, minCPU = 3, 700 * time.Millisecond
 )
 
 // cost is what reading a file takes. The allocated bytes are an upper bound of the memory in use.
@@ -23,9 +26,9 @@ type cost struct {
 	bytes uint64
 }
 
-// cost returns the lowest cost of several runs. Garbage is collected between them: small inputs would otherwise end before the first
-// collection, and only the large ones would pay for it.
-func (in input) cost(t *testing.T, items, runs int) cost {
+// cost returns the cost of one run. Garbage is only collected before it: small inputs would otherwise end before the first collection,
+// and only the large ones would pay for it.
+func (in input) cost(t *testing.T, items int) cost {
 	t.Helper()
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -40,38 +43,52 @@ func (in input) cost(t *testing.T, items, runs int) cost {
 		}
 		return cost{time.Duration(cpu.Nano()), memory.TotalAlloc}
 	}
-	lowest := cost{time.Hour, 1 << 62}
-	for range runs {
-		path, err := in.write(t.TempDir(), items)
-		if err != nil {
-			t.Fatal(err)
-		}
-		runtime.GC()
-		before := now()
-		if err := in.read(path); err != nil {
-			t.Fatal(err)
-		}
-		after := now()
-		lowest = cost{min(lowest.cpu, after.cpu-before.cpu), min(lowest.bytes, after.bytes-before.bytes)}
+	path, err := in.write(t.TempDir(), items)
+	if err != nil {
+		t.Fatal(err)
 	}
-	return lowest
+	runtime.GC()
+	before := now()
+	if err := in.read(path); err != nil {
+		t.Fatal(err)
+	}
+	after := now()
+	return cost{after.cpu - before.cpu, after.bytes - before.bytes}
+}
+
+// cpuGrowth returns the median of several rounds. Each compares a large run with small ones right before and after it, because the speed
+// of a virtual machine can change by half within seconds.
+func (in input) cpuGrowth(t *testing.T) float64 {
+	t.Helper()
+	var ratios []float64
+	for spent := time.Duration(0); len(ratios) < minRounds || spent < minCPU; {
+		before, large, after := in.cost(t, in.usual).cpu, in.cost(t, factor*in.usual).cpu, in.cost(t, in.usual).cpu
+		ratios, spent = append(ratios, 2*float64(large)/float64(before+after)), spent+large
+	}
+	slices.Sort(ratios)
+	return ratios[len(ratios)/2]
 }
 
 // Without -growth, the inputs are smaller, and only the memory is checked, which does not depend on the load of the machine.
 func TestGrowth(t *testing.T) {
 	for _, in := range inputs {
 		t.Run(in.name, func(t *testing.T) {
-			items, runs := in.usual/10, 1
+			items := in.usual / 10
 			if *measure {
-				items, runs = in.usual, 3
+				items = in.usual
 			}
-			in.cost(t, 1, 1) // initialises the packages
-			small, large := in.cost(t, items, runs), in.cost(t, factor*items, runs)
-			cpu, memory := float64(large.cpu)/float64(small.cpu), float64(large.bytes)/float64(small.bytes)
-			t.Logf("%d items take %s and %d MiB: %.1f times the CPU time and %.1f times the memory of %d",
-				factor*items, large.cpu.Round(time.Millisecond), large.bytes>>20, cpu, memory, items)
-			if memory > maxGrowth || *measure && cpu > maxGrowth {
-				t.Errorf("grows more than %d times", maxGrowth)
+			in.cost(t, 1) // initialises the packages
+			small, large := in.cost(t, items), in.cost(t, factor*items)
+			check := func(what string, growth float64) {
+				t.Logf("%.1f times the %s of %d items", growth, what, items)
+				if growth > maxGrowth {
+					t.Errorf("the %s grows more than %d times", what, maxGrowth)
+				}
+			}
+			t.Logf("%d items take %s and %d MiB", factor*items, large.cpu.Round(time.Millisecond), large.bytes>>20)
+			check("memory", float64(large.bytes)/float64(small.bytes))
+			if *measure {
+				check("CPU time", in.cpuGrowth(t))
 			}
 		})
 	}
