@@ -270,7 +270,7 @@ func (g *vipGroups) roleErr(group string) error {
 		return nil
 	}
 	if err := errors.Join(g.fenceErr, g.dropErrs[group]); err != nil && !g.active(group) {
-		errs = append(errs, fmt.Errorf("and the kernel may not silence it: %w", err))
+		errs = append(errs, fmt.Errorf("and the kernel may still answer for it: %w", err))
 	}
 	return &RoleError{VIPs: vips, Err: errors.Join(errs...)}
 }

@@ -65,7 +65,7 @@ func Settings(f *spec.File) []Setting {
 	add("net.ipv4.vs.conn_reuse_mode", "1", "a new connection from a port that the client has used before is scheduled again, so it does not reach a real server with weight 0; this is the default of the kernel, but container tools set it to 0", vs, false)
 
 	if hasAnycast(f) {
-		add("net.ipv4.vs.schedule_icmp", "1", "routers may send an ICMP error to another director than its connection; "+
+		add("net.ipv4.vs.schedule_icmp", "1", "routers may send an ICMP error and its connection to different directors; "+
 			"it must reach the real server, or large responses hang", vs, true)
 	}
 

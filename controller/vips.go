@@ -93,7 +93,8 @@ func (v *vip) off() bool {
 func (v *vip) unanswered() bool { return errors.Is(v.err, context.DeadlineExceeded) }
 
 // errStatic is the error of a VIP that another program has added permanently, on a standby.
-var errStatic = errors.New("it is on the interface permanently, not put there by a director, while this director is standby: two hosts may answer for it")
+var errStatic = errors.New("another program has added it permanently to the interface of this standby director, " +
+	"so two hosts may answer for it")
 
 // errLeaseEnded is the error of a VIP whose lease ended before the role changed.
 var errLeaseEnded = errors.New("the lease has ended")
@@ -388,7 +389,8 @@ func (s *vips) links(ctx context.Context, want []vipKey) (links map[string]kerne
 // address is on the wrong interface or on none.
 func (s *vips) removeFromOldLink(ctx context.Context, v *vip) {
 	if err := s.remove(ctx, v.index, v.key.Prefix); err != nil {
-		s.log.Warn("VIP cannot be taken off the interface that had this name", "vip", v.key.Prefix, "interface", v.key.Interface, "error", err)
+		s.log.Warn("VIP cannot be removed from the interface that had this name",
+			"vip", v.key.Prefix, "interface", v.key.Interface, "error", err)
 	}
 	v.held, v.uncertain, v.index = false, false, 0
 }
@@ -429,11 +431,13 @@ func (s *vips) mustAdd(ctx context.Context, v *vip, link kernel.Link, addrs []ke
 		return true
 	case entry.Lifetime == kernel.Forever && !owned && !v.held:
 		if entry.Failed {
-			s.setState(v, VIPFailed, fmt.Errorf("duplicate address detection has found another holder of %s, or is not done", v.key.Prefix.Addr()))
+			s.setState(v, VIPFailed, fmt.Errorf("duplicate address detection has found another holder of %s, or has not finished",
+				v.key.Prefix.Addr()))
 			return false
 		}
 		if s.adopts(v, entry, addrs) {
-			s.log.Warn("VIP is on the interface permanently and not put there by a director: it gets a lifetime, and goes when another director takes over", "vip", v.key.Prefix, "interface", v.key.Interface)
+			s.log.Warn("adopting a VIP that another program has added permanently; it is removed when another director takes over",
+				"vip", v.key.Prefix, "interface", v.key.Interface)
 			return true
 		}
 		s.setState(v, VIPStatic, nil)
@@ -482,7 +486,7 @@ func (s *vips) keepOff(ctx context.Context, v *vip, link kernel.Link, addrs []ke
 		return
 	}
 	if !v.held && v.state != VIPLeaving {
-		s.log.Warn("VIP was on the interface of a standby director: taken off", "vip", v.key.Prefix, "interface", v.key.Interface)
+		s.log.Warn("VIP removed from the interface of a standby director", "vip", v.key.Prefix, "interface", v.key.Interface)
 	}
 	s.withdraw(ctx, v)
 }

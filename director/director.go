@@ -470,8 +470,8 @@ func (d *Director) SetFile(ctx context.Context, f *spec.File) error {
 		if d.Settings.Standalone {
 			return errors.New("a standalone director joins a cluster at its next start")
 		}
-		return errors.New("these settings can be changed only by a restart: name, label, groups, mode and lease of the cluster mapping, " +
-			"and whether the file has vips and services")
+		return errors.New("a restart is required to change cluster.name, label, groups, mode or lease, " +
+			"or to add or remove the keys vips and services")
 	}
 	if f.Cluster != nil {
 		d.setNextVoters(f.Cluster)

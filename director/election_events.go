@@ -71,6 +71,6 @@ func (d *Director) leaseChanged(e election.Event) {
 		d.events.add(slog.LevelInfo, "late", "lease back at the configured %s", e.Lease)
 		return
 	}
-	d.events.add(slog.LevelWarn, "late", "lease extended to %s instead of %s, and so is the time of a failover: %s",
+	d.events.add(slog.LevelWarn, "late", "lease extended to %s instead of %s, so a failover takes longer: %s",
 		e.Lease.Round(time.Millisecond), d.Settings.Lease, e.Why)
 }

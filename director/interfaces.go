@@ -48,7 +48,7 @@ func (w *interfaces) follow(ctx context.Context, log *slog.Logger, recheck <-cha
 	defer close(stop)
 	if err := netlink.LinkSubscribeWithOptions(updates, stop, netlink.LinkSubscribeOptions{
 		ListExisting:  true,
-		ErrorCallback: func(err error) { log.Debug("notifications of interfaces broke off", "error", err) },
+		ErrorCallback: func(err error) { log.Debug("notifications about interfaces were interrupted", "error", err) },
 	}); err != nil {
 		log.Warn("failed to watch the interfaces, retrying", "error", err)
 		return

@@ -20,7 +20,7 @@ func (d *Director) reportPending(f *spec.File) {
 		keys = append(keys, "director.check_mark")
 	}
 	if len(keys) > 0 {
-		d.events.add(slog.LevelWarn, sink.Reload, "the changes of these keys take effect at the next start: %s", strings.Join(keys, ", "))
+		d.events.add(slog.LevelWarn, sink.Reload, "changes to these keys take effect at the next start: %s", strings.Join(keys, ", "))
 	}
 	if err := gossip.ReportPending(d.Node, keys, "run drover restart on "+d.Settings.Name); err != nil {
 		d.log.Warn("failed to report the changes that need a restart", "error", err)

@@ -40,7 +40,7 @@ func TestFoundingWithMajority(t *testing.T) {
 			w.configure("w1", firstVoters, "")
 			w.boot("d1", "w1")
 			time.Sleep(election.FoundingDelay - 10*time.Second)
-			w.expect(w.waiting("d1"), "no response from d2, which may belong to an existing cluster; a new one is founded in 10s, or at once by")
+			w.expect(w.waiting("d1"), "no response from d2, which may belong to an existing cluster; a new one is created in 10s, or at once by")
 			limit := 12 * time.Second
 			if force {
 				_, err := w.director("d1").ForceVoters(w.t.Context())

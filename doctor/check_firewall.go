@@ -93,7 +93,8 @@ func (f *Facts) expectedFromRouters() (out []expected) {
 		if p.Multihop {
 			port = 4784
 		}
-		out = append(out, expected{packet: packet{link: link, protocol: "udp", from: p.Address, to: l.Addrs[to].Addr(), port: port}, harm: "BFD does not work, so routers notice late when this host fails"})
+		out = append(out, expected{packet: packet{link: link, protocol: "udp", from: p.Address, to: l.Addrs[to].Addr(), port: port},
+			harm: "BFD does not work, so routers are slow to notice when this host fails"})
 	}
 	return out
 }

@@ -14,7 +14,9 @@ func unsynchronisedClock(f *Facts) []Finding {
 	if f.Clock.Program != "" {
 		command = "systemctl enable --now " + f.Clock.Program
 	}
-	return []Finding{{What: "the clock of this host is not synchronized", Breaks: "events and changes get wrong times, and the validity of certificates and TLS session ticket keys is misjudged", Command: command}}
+	return []Finding{{What: "the clock of this host is not synchronized",
+		Breaks:  "events and changes get wrong times, and certificates and TLS session ticket keys expire at the wrong time",
+		Command: command}}
 }
 
 func notEnabledAtBoot(f *Facts) (out []Finding) {

@@ -62,7 +62,7 @@ func readMissing(f *Facts) func(context.Context) (func(*Facts), error) {
 			}
 		}
 		if r := f.RealServer; r != nil && r.Load != nil && r.Load.Source == load.Script {
-			add(RealServer, "directors learn no load of this host", r.Load.Command[0], program)
+			add(RealServer, "directors do not receive the load of this host", r.Load.Command[0], program)
 		}
 		return func(f *Facts) { f.Missing = out }, nil
 	}

@@ -248,7 +248,8 @@ func TestFaults(t *testing.T) {
 		{goodRouted, func(f *Facts) {
 			f.Firewall = parseIPTables("*filter\n:INPUT DROP [0:0]\n-A INPUT -p tcp -j ACCEPT\n-A INPUT -p udp -m udp --dport 7946 -j ACCEPT\n-A INPUT -p udp -m udp --dport 8848 -j ACCEPT\n", false)
 		},
-			"firewall-port: the firewall drops packets to UDP port 3784 of 10.0.0.5: BFD does not work, so routers notice late when this host fails. Fix: iptables -t filter -I INPUT -p udp -s 10.0.0.1 -d 10.0.0.5 --dport 3784 -j ACCEPT"},
+			"firewall-port: the firewall drops packets to UDP port 3784 of 10.0.0.5: BFD does not work, " +
+				"so routers are slow to notice when this host fails. Fix: iptables -t filter -I INPUT -p udp -s 10.0.0.1 -d 10.0.0.5 --dport 3784 -j ACCEPT"},
 		{goodDirector, func(f *Facts) {
 			f.Firewall = parseIPTables("*filter\n:INPUT DROP [0:0]\n-A INPUT -p tcp -m tcp --dport 80 -j ACCEPT\n-A INPUT -p udp -j ACCEPT\n-A INPUT -s 10.0.0.11/32 -j ACCEPT\n", false)
 		},
@@ -303,7 +304,8 @@ func TestFaults(t *testing.T) {
 		{goodDirector, func(f *Facts) { f.Answers[0].Others = []Host{host("10.0.0.6")} },
 			"vip-contested: several hosts answer for 10.0.0.100: this host and 10.0.0.6: clients reach any of them, and connections that bypass the active director break or are not balanced. Fix: drover status  # shows which director is active"},
 		{goodDirector, func(f *Facts) { f.Clock.Synchronised = false },
-			"clock: the clock of this host is not synchronized: events and changes get wrong times, and the validity of certificates and TLS session ticket keys is misjudged. Fix: systemctl enable --now chrony"},
+			"clock: the clock of this host is not synchronized: events and changes get wrong times, " +
+				"and certificates and TLS session ticket keys expire at the wrong time. Fix: systemctl enable --now chrony"},
 		{goodDistributor, func(f *Facts) { f.Daemons[0].Files = 1024 },
 			"open-files: drover-distributor can open at most 1024 files: it serves about 512 clients at a time, and others wait. Fix: prlimit --pid 7 --nofile=1048576:1048576  # and LimitNOFILE=1048576 in its unit"},
 		{goodDistributor, func(f *Facts) { f.Settings[portRange] = "60000 60999" },

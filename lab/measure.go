@@ -266,7 +266,7 @@ func (r *run) measure(ctx context.Context, m Measure) (string, error) {
 	if m.MachineStall > 0 {
 		r.pace.known(ctx, w.To)
 		if d := r.pace.stalled(probe.Window{From: w.From - aftermath, To: w.To}); d > m.MachineStall {
-			return fmt.Sprintf("not counted: the machine stood still for %s", round(d)), nil
+			return fmt.Sprintf("not counted: the machine was paused for %s", round(d)), nil
 		}
 	}
 	f := FaultReport{System: m.System, Fault: m.Fault, GapMedian: m.Median, GapP95: m.P95, GapBelow: m.Below, NoMore: m.NoMoreFailed, MaxFailed: m.MaxFailed, MaxBroken: m.MaxBroken, LastMedian: m.LastMedian, LastMax: m.LastMax}

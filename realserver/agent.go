@@ -92,7 +92,7 @@ const (
 	Pending  Phase = iota // not processed yet
 	Failed                // it could not be bound, or must not be bound yet
 	Silent                // bound, and this host is proven not to answer for it
-	Unproven              // bound and the settings are applied, but silence could not be proven
+	Unproven              // bound and the settings are applied, but ARP suppression could not be verified
 	Answered              // not bound, because this host would answer for it
 	Held                  // bound, and the host's own director has it on another interface, where it must answer
 )
@@ -822,7 +822,8 @@ func (a *Agent) evaluate(v *vip) {
 		v.proveAt = v.backoff(a.cfg.CheckInterval, maxReprove)
 		v.phase, v.reason = Unproven, unproven
 		if before != Unproven || reason != unproven {
-			a.log.Warn("VIP is bound and the kernel settings are applied, but silence could not be proven", "address", v.addr, "why", unproven)
+			a.log.Warn("VIP is bound and the kernel settings are applied, but ARP suppression could not be verified",
+				"address", v.addr, "why", unproven)
 		}
 		return
 	}

@@ -311,7 +311,9 @@ func TestUnproven(t *testing.T) {
 		r := h.start(t, "vips: [10.0.0.100]\n")
 		r.ready(true)
 		r.phase(vipA, Unproven, "eth0: this kernel cannot")
-		r.logged("kernel setting applied", "kernel setting applied", "VIP bound", "level=WARN msg=\"VIP is bound and the kernel settings are applied, but silence could not be proven\" address=10.0.0.100 why=\"eth0: this kernel cannot\"", "ready")
+		r.logged("kernel setting applied", "kernel setting applied", "VIP bound",
+			"level=WARN msg=\"VIP is bound and the kernel settings are applied, but ARP suppression could not be verified\" "+
+				"address=10.0.0.100 why=\"eth0: this kernel cannot\"", "ready")
 		sleep(24 * time.Hour)
 		if h.proofs > 200 {
 			t.Errorf("%d proofs in a day", h.proofs)

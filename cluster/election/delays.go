@@ -260,9 +260,9 @@ func (c *Core) delayReason() string {
 	case s.Steps >= max(1, steps):
 		return fmt.Sprintf("this node was not scheduled for %v, %v ago", s.Worst.Round(time.Millisecond), ago(s))
 	case steps == 0: // the next renewal requests a shorter lease
-		return "nodes were not scheduled at times"
+		return "nodes were repeatedly starved of CPU"
 	case c.links[v].reportedSteps >= steps:
-		return c.voters[v] + " is not scheduled at times"
+		return c.voters[v] + " is repeatedly starved of CPU"
 	default:
 		s = &c.links[v].delays
 		return fmt.Sprintf("%s answered after %v, %v ago", c.voters[v], s.Worst.Round(time.Millisecond), ago(s))

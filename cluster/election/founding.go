@@ -133,13 +133,13 @@ func (c *Core) missingListReason(g int, now time.Duration) string {
 		return why + "; start the missing voters, or if they are lost for good, run: drover voters force"
 	case c.cfg.Existing && c.joins():
 		return "no list of voters yet: this node waits for an active director of its cluster, as its file has existing: true; " +
-			"if there is no such cluster any more, run: drover voters force"
+			"if that cluster no longer exists, run: drover voters force"
 	case c.joins():
 		return "no list of voters yet: this node waits for an active director of the cluster that it has seen"
 	case len(silent) == 0:
 		return "no list of voters yet: the configuration files of the voters name different voters"
 	case at != Forever:
-		return fmt.Sprintf("%s, which may belong to an existing cluster; a new one is founded in %v, or at once by: drover voters force",
+		return fmt.Sprintf("%s, which may belong to an existing cluster; a new one is created in %v, or at once by: drover voters force",
 			why, max(at-now, 0).Round(time.Second))
 	}
 	return why

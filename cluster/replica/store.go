@@ -285,7 +285,8 @@ func (s *Store) Lost() error {
 	for _, name := range s.skipped {
 		files = append(files, fmt.Sprintf("%q", s.disk.path(name)))
 	}
-	return fmt.Errorf("%w: wait for another director to bring it, or, to start with an empty one, stop this director and remove %s", ErrDamaged, strings.Join(files, " "))
+	return fmt.Errorf("%w: wait until another director sends it, or, to start with an empty one, stop this director and remove %s",
+		ErrDamaged, strings.Join(files, " "))
 }
 
 // Update replaces the log by the result of change, on disk first. Updates are serialized. If

@@ -16,7 +16,7 @@ import (
 func (o *Options) readJoinOnly(r *conf.Reader, w *Raw, pos conf.Pos, kind Kind) {
 	o.Address = address(r, w.Address, "address")
 	if !w.Address.Set && kind == Distributor {
-		r.Errorf(pos, "address", "is required, with another port than the agent on this host, such as 10.0.0.11:%d", DefaultPort+2)
+		r.Errorf(pos, "address", "is required, with a port that the agent on this host does not use, such as 10.0.0.11:%d", DefaultPort+2)
 	}
 }
 

@@ -157,7 +157,7 @@ func Read(r *conf.Reader, raw conf.At[Raw], kind Kind, path string) *Options {
 	}
 	if !w.Name.Set {
 		if o.Name = HostName(); !ValidName(o.Name) {
-			in.Errorf(raw.Pos, "name", "is required, as the host name (%q) is none that a node can have: must be %s", o.Name, NameRule)
+			in.Errorf(raw.Pos, "name", "is required, because the host name (%q) is not a valid node name: must be %s", o.Name, NameRule)
 		}
 	}
 	if l := o.Label; l == "" || len(l) > maxLabel {
@@ -239,11 +239,11 @@ func (o *Options) list(r *conf.Reader, w *Raw) {
 			continue
 		}
 		if first, twice := names[x.Name]; twice {
-			in.Errorf(v.V.Name.Pos, "name", "%q is a voter already in line %d", x.Name, first)
+			in.Errorf(v.V.Name.Pos, "name", "%q is already a voter in line %d", x.Name, first)
 			continue
 		}
 		if first, twice := addrs[x.Address]; twice {
-			in.Errorf(v.V.Address.Pos, "address", "%s is a voter's already in line %d", x.Address, first)
+			in.Errorf(v.V.Address.Pos, "address", "%s is already the address of a voter in line %d", x.Address, first)
 			continue
 		}
 		names[x.Name], addrs[x.Address] = v.V.Name.Pos.Line, v.V.Address.Pos.Line

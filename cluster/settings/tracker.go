@@ -98,7 +98,7 @@ func (o *Options) trackers(r *conf.Reader, list conf.At[[]conf.At[rawTracker]]) 
 			continue
 		}
 		if first, twice := lines[t.Name]; twice {
-			in.Errorf(w.Name.Pos, "name", "%q is a tracker already in line %d", t.Name, first)
+			in.Errorf(w.Name.Pos, "name", "%q is already a tracker in line %d", t.Name, first)
 			continue
 		}
 		if w.Check.Set {

@@ -86,7 +86,7 @@ func TestInvalidTrackers(t *testing.T) {
 		{"[{name: a}]", "1:46: cluster: trackers[0]: command: is required: the program and its arguments, " +
 			"such as [/etc/drover/check-uplink, eth1]; or write a check instead, such as check: {type: tcp, port: 443}"},
 		{"[{name: a, command: [bin/a]}]", `1:66: cluster: trackers[0]: command: "bin/a" must be an absolute path`},
-		{"[{name: a, command: [/a]}, {name: a, command: [/a]}]", `1:79: cluster: trackers[1]: name: "a" is a tracker already in line 1`},
+		{"[{name: a, command: [/a]}, {name: a, command: [/a]}]", `1:79: cluster: trackers[1]: name: "a" is already a tracker in line 1`},
 		{"[{name: a, command: [/a], timeout: 1ms}]",
 			"1:80: cluster: trackers[0]: timeout: 1ms is out of range: must be between 10ms and 1h0m0s"},
 		{"[{name: a, command: [/a], rise: 0}]", "1:77: cluster: trackers[0]: rise: 0 is out of range: must be between 1 and 100"},

@@ -97,7 +97,7 @@ func TestTruncatedState(t *testing.T) {
 	if log := c.running[1].Log(); !strings.Contains(log, "is damaged, it is kept as") {
 		t.Errorf("d2 does not report the damaged files:\n%s", log)
 	}
-	if got := c.warnings(1); !strings.Contains(got, "every stored specification is damaged: wait for another director to bring it") {
+	if got := c.warnings(1); !strings.Contains(got, "every stored specification is damaged: wait until another director sends it") {
 		t.Errorf("d2 warns of %q", got)
 	}
 	c.noRemovals("truncated, without the others")

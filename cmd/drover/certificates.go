@@ -25,7 +25,7 @@ func certificatesCommand() *cli.Command {
 			"failed order of NAME, or all failed orders, without waiting for the next attempt. In a cluster, it affects all distributors.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "retry", Usage: "repeat failed orders now"},
-			&cli.BoolFlag{Name: "force", Usage: "with --retry, even if the ACME server has demanded a wait"},
+			&cli.BoolFlag{Name: "force", Usage: "with --retry, even if the ACME server has asked to wait"},
 			&cli.StringFlag{Name: "socket", Value: config.DefaultSocket, Usage: "connect to the distributor at `PATH`"},
 			output.OutputFlag,
 		},

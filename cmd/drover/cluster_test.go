@@ -403,7 +403,7 @@ func TestPrintStatus(t *testing.T) {
 		"status-unknown.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing", Spec: api.Spec{Source: "replicated"},
 			Groups:   []api.Group{{Name: "default", Role: "standby", Since: now, Why: "just started", Eligible: true, Active: "d2", Lease: 0.4, Cost: 0.45}},
 			Members:  []api.Member{{Name: "d1", Role: "director", State: "alive", Since: now, Voter: true}},
-			Warnings: []string{"d1: every stored specification is damaged: wait for another director to bring it"}},
+			Warnings: []string{"d1: every stored specification is damaged: wait until another director sends it"}},
 		// Directors with anycast VIPs.
 		"status-routers.golden": {Node: "d1", Label: "drover", Mode: "lease", Lease: 0.4, Fence: "nothing", Spec: api.Spec{Source: "replicated", Version: "1.1", Acked: "1.1", Hash: "ab"},
 			Groups: []api.Group{{Name: "default", Role: "active", Since: now, Why: "granted by 2 of 3 voters", Eligible: true, Active: "d1", Lease: 0.4, Cost: 0.45}},

@@ -68,7 +68,8 @@ var (
 	}
 )
 
-const editHelp = "Comments and layout of the specification are preserved. Exit status 4: another change got in between, and the edit no longer applies."
+const editHelp = "Comments and layout of the specification are preserved. " +
+	"Exit status 4: another change was made in the meantime, and the edit no longer applies."
 
 const serviceArg = "SERVICE is a name, or an option of ipvsadm: -t, -u, --sctp-service or -f."
 

@@ -47,7 +47,11 @@ func checkStatus(c *cli.Context) error {
 }
 
 func checkLine(v *api.Verdict) string {
-	text := pluginWords[v.Code()] + " - " + verdict.Text(v)
+	word, state := pluginWords[v.Code()], verdict.Text(v)
+	if strings.EqualFold(word, v.State) && v.Summary != "" {
+		state = v.Summary // the word already names the state
+	}
+	text := word + " - " + state
 	if len(v.Problems) > 0 && v.Problems[0].Severity == v.State {
 		text += " (" + verdict.Sentence(&v.Problems[0]) + ")"
 	}

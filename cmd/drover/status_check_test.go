@@ -22,9 +22,9 @@ func TestStatusCheck(t *testing.T) {
 		{newDirector(t, http.StatusOK, `{"state": "degraded", "summary": "draining"}`).url, 1, "WARNING - degraded: draining\n"},
 		{newDirector(t, http.StatusOK, `{"state": "critical", `+problem+`}`).url, 2,
 			"CRITICAL - critical (service web serves no clients: a/b c)"},
-		{standaloneDirector(t, true), 2, "CRITICAL - critical: 1 VIP not served"}, // an earlier version
-		{newDirector(t, http.StatusInternalServerError, `{"error": "broken"}`).url, 3, "UNKNOWN - unknown: broken\n"},
-		{filepath.Join(t.TempDir(), "missing.sock"), 3, "UNKNOWN - unknown: "},
+		{standaloneDirector(t, true), 2, "CRITICAL - 1 VIP not served"}, // an earlier version
+		{newDirector(t, http.StatusInternalServerError, `{"error": "broken"}`).url, 3, "UNKNOWN - broken\n"},
+		{filepath.Join(t.TempDir(), "missing.sock"), 3, "UNKNOWN - "},
 	} {
 		status, out, errs := drover(t.Context(), "", "status", "--check", "--director", tc.director)
 		if status != tc.status || !strings.HasPrefix(out, tc.want) || strings.Count(out, "\n") != 1 || errs != "" {

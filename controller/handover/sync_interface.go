@@ -59,7 +59,7 @@ func (p *places) found(have []ipvs.Daemon, moved []ipvs.DaemonRole, now owned.Pl
 }
 
 // errNowhere is returned if no sync daemons are wanted.
-var errNowhere = errors.New("no sync daemon is wanted")
+var errNowhere = errors.New("no sync daemon is configured")
 
 // place returns where the wanted sync daemons, the master first, would run if they were started now. The error wraps fs.ErrNotExist if the interface
 // does not exist; after other errors, the place is unknown.

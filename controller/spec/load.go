@@ -360,7 +360,7 @@ func (rd *reader) vips(raw *rawFile) {
 			continue
 		}
 		if first, again := rd.vip[a]; again {
-			r.Errorf(pos, "address", "%s is a VIP already in line %d", a, first.Line)
+			r.Errorf(pos, "address", "%s is already a VIP in line %d", a, first.Line)
 			continue
 		}
 		rd.vip[a] = pos

@@ -260,7 +260,8 @@ func (s *serviceReader) claimPorts() {
 	for _, r := range ranges {
 		for _, other := range s.claims.ports[at] {
 			if other.overlaps(r) && (other.multi || s.svc.MultiPort()) {
-				s.r.Errorf(s.raw.Port.Pos, "port", "%d of %s belongs to a service already in line %d", max(r.First, other.First), at.Addr, other.line)
+				s.r.Errorf(s.raw.Port.Pos, "port", "%d of %s already belongs to the service in line %d",
+					max(r.First, other.First), at.Addr, other.line)
 				return
 			}
 		}

@@ -72,7 +72,7 @@ func (rd *reader) services(raw *rawFile) {
 			var first conf.Pos
 			pos := s.keyPos()
 			if first, again = keys[s.svc.Key]; again {
-				s.r.Errorf(pos, s.keyField(), "%s is a service already in line %d", s.svc.Key, first.Line)
+				s.r.Errorf(pos, s.keyField(), "%s is already a service in line %d", s.svc.Key, first.Line)
 			} else {
 				keys[s.svc.Key] = pos
 			}
@@ -88,7 +88,7 @@ func (rd *reader) services(raw *rawFile) {
 				pos = s.keyPos()
 			}
 			if first, again := names[name]; again {
-				s.r.Errorf(pos, "name", "%q is the name of a service already in line %d", name, first.Line)
+				s.r.Errorf(pos, "name", "%q is already the name of a service in line %d", name, first.Line)
 			} else {
 				names[name] = pos
 			}
@@ -449,7 +449,7 @@ func (s *serviceReader) readServers(servers []conf.At[rawServer]) serverList {
 			continue
 		}
 		if first, again := out.keys[d.DestKey]; again {
-			r.Errorf(raw.Address.Pos, "address", "%s is a real server of this service already in line %d", d.DestKey, first.Line)
+			r.Errorf(raw.Address.Pos, "address", "%s is already a real server of this service in line %d", d.DestKey, first.Line)
 			continue
 		}
 		out.keys[d.DestKey] = raw.Address.Pos
@@ -458,7 +458,7 @@ func (s *serviceReader) readServers(servers []conf.At[rawServer]) serverList {
 			if !raw.Name.Set {
 				p = raw.Address.Pos
 			}
-			r.Errorf(p, "name", "%q is the name of a real server of this service already in line %d", d.Name, first.Line)
+			r.Errorf(p, "name", "%q is already the name of a real server of this service in line %d", d.Name, first.Line)
 			continue
 		}
 		names[d.Name] = raw.Address.Pos

@@ -14,7 +14,7 @@ func LoadSettings(path string) (*File, error) {
 		return nil, err
 	}
 	if !raw.Director.Set || raw.Cluster.Set || raw.VIPs.Set || raw.Services.Set || raw.Tickets.Set || raw.Timeouts.Set {
-		return nil, fmt.Errorf("%s has more or less than the settings of a standalone director", path)
+		return nil, fmt.Errorf("%s must have exactly the settings of a standalone director", path)
 	}
 	raw.VIPs.Set, raw.Services.Set = true, true
 	return read(path, r, &raw)

@@ -15,7 +15,7 @@ func (s *serviceReader) sorry(r *conf.Reader, raw *conf.At[rawServer]) ipvs.Dest
 	in, addr := r.In("sorry_server"), raw.V.Address
 	if a, err := netip.ParseAddr(addr.Text); addr.Text == Local || err == nil && a.IsLoopback() {
 		if raw.V != (rawServer{Address: addr}) {
-			in.Errorf(raw.Pos, "", "%s is a server on the director itself, at the port of the service: must have no other keys than address", addr.Text)
+			in.Errorf(raw.Pos, "", "%s is a server on the director itself, at the port of the service: must have only the key address", addr.Text)
 		}
 		return s.here()
 	}

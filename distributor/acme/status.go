@@ -35,8 +35,8 @@ func (m *Manager) Status() []Status {
 	return out
 }
 
-// ErrDemandedWait is returned by [Manager.Retry] while the server demands a wait.
-var ErrDemandedWait = errors.New("the ACME server demands a wait")
+// ErrDemandedWait is returned by [Manager.Retry] until the Retry-After of the server has passed.
+var ErrDemandedWait = errors.New("the ACME server has postponed further orders")
 
 // Retry ends the pause after the failed order of a name, or of all names if it is empty, and returns the names. Unless force is true, it
 // skips those for which the server has demanded the pause, and returns an error for them.

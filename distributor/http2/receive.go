@@ -275,7 +275,7 @@ func (c *Conn) applySetting(name uint16, v uint32) (widened bool, err error) {
 		c.enc.setMax(int(min(v, maxTable)))
 	case 2: // SETTINGS_ENABLE_PUSH
 		if v > 1 || c.client && v == 1 {
-			return false, &Error{ProtocolError, "SETTINGS_ENABLE_PUSH has no such value"}
+			return false, &Error{ProtocolError, "SETTINGS_ENABLE_PUSH has an invalid value"}
 		}
 	case 3: // SETTINGS_MAX_CONCURRENT_STREAMS
 		c.max = v
@@ -289,7 +289,7 @@ func (c *Conn) applySetting(name uint16, v uint32) (widened bool, err error) {
 		return more > 0, nil
 	case 5: // ignored: sent frames are never larger than the smallest allowed maximum
 		if v < 16<<10 || v > 1<<24-1 {
-			return false, &Error{ProtocolError, "SETTINGS_MAX_FRAME_SIZE has no such value"}
+			return false, &Error{ProtocolError, "SETTINGS_MAX_FRAME_SIZE has an invalid value"}
 		}
 	case 6: // SETTINGS_MAX_HEADER_LIST_SIZE
 		c.maxHeaderList = v

@@ -100,7 +100,7 @@ func (e *entry) why(f *config.File, c Condition, r *Request, path string) string
 	case Header, Cookie, Query:
 		return fmt.Sprintf("the request has no %s %s", c, e.missing(r, c))
 	case Not:
-		return "an excluded condition (not) holds"
+		return "an excluded condition (not) matches"
 	case Certificate:
 		return "the client has no certificate that matches"
 	case WithoutTLS:

@@ -92,7 +92,7 @@ scenario:
   - kill: [web1/http, web2/http]
   - within: 30s
     until:
-      - run: {host: d1, command: [drover, status, --check], exit: 2, output: '\ACRITICAL - critical: 1 service out'}
+      - run: {host: d1, command: [drover, status, --check], exit: 2, output: '\ACRITICAL - 1 service out'}
       - run: {host: d1, command: [drover, events], output: the site is critical}
       - run:
           host: d2

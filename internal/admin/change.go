@@ -9,12 +9,12 @@ type Change struct {
 	What        string `json:"what,omitempty" doc:"The reason, for the history, which joins its lines."`
 	IfVersion   string `json:"if_version,omitempty" doc:"Fail with 409 unless this version is in force; none if there must be none yet."`
 	DryRun      bool   `json:"dry_run,omitempty" doc:"Only return the effects."`
-	Force       bool   `json:"force,omitempty" doc:"Permit VIPs that other hosts use."`
+	Force       bool   `json:"force,omitempty" doc:"Permit used VIPs, conflicts with sources, and keys that a node may lack."`
 	KeepDrains  bool   `json:"keep_drains,omitempty" doc:"Carry the drains that commands have started over into content."`
 	AllowOutage bool   `json:"allow_outage,omitempty" doc:"Override min_servers."`
 	// The following fields only apply to PUT /v1/spec.
 	AllowRejection bool    `json:"allow_rejection,omitempty" doc:"Store the specification even if distributors or agents would reject it."`
-	VerifySeconds  float64 `json:"verify_seconds,omitempty" doc:"Watch the verdict for so long, and undo the change if clients are worse off."`
+	VerifySeconds  float64 `json:"verify_seconds,omitempty" doc:"How long to watch the verdict; a change that harms clients is undone."`
 	Restores       string  `json:"restores,omitempty" doc:"Only for requests between directors."`
 }
 

@@ -58,9 +58,9 @@ type ServerDrain struct {
 	Server  string `json:"server" doc:"The name of the real server, its address, or its address and port." required:"true"`
 	Service string `json:"service,omitempty" doc:"Only in this service. Default: in all services, and in the pools of distributors."`
 
-	Deadline *float64 `json:"deadline_seconds,omitempty" doc:"Of a drain; 0 for none. Default: that of the service." range:"0..604800"`
+	Deadline *float64 `json:"deadline_seconds,omitempty" doc:"For a drain; 0 for none. Default: as in the service." range:"0..604800"`
 	Then     string   `json:"then,omitempty" doc:"What happens at the end of a drain. Default: as in the service." enum:",keep,remove"`
-	Weight   uint32   `json:"weight,omitempty" doc:"Of an undrain: the new weight. Default: the weight before the drain." range:"0..65535"`
+	Weight   uint32   `json:"weight,omitempty" doc:"The new weight after an undrain. Default: the weight before the drain." range:"0..65535"`
 
 	IfVersion   string `json:"if_version,omitempty" doc:"Fail with 409 unless this version of the specification is in force."`
 	DryRun      bool   `json:"dry_run,omitempty" doc:"Only return the effects."`

@@ -34,7 +34,7 @@ type Revert struct {
 	What        string `json:"what,omitempty" doc:"The reason, for the history."`
 	IfVersion   string `json:"if_version,omitempty" doc:"Fail with 409 unless this version is in force."`
 	DryRun      bool   `json:"dry_run,omitempty" doc:"Only return the effects."`
-	Force       bool   `json:"force,omitempty" doc:"Permit VIPs that other hosts use, and a discarded version."`
+	Force       bool   `json:"force,omitempty" doc:"Permit what force permits for a new specification, and a discarded version."`
 	KeepDrains  bool   `json:"keep_drains,omitempty" doc:"With version: continue all drains that commands have started."`
 	AllowOutage bool   `json:"allow_outage,omitempty" doc:"Override min_servers."`
 }

@@ -167,7 +167,7 @@ func (o *Options) fetch(ctx context.Context, c *http.Client, q Request) response
 	sum, begin := sha256.New(), &bytes.Buffer{}
 	out.size, err = io.Copy(io.MultiWriter(sum, &limited{begin, 64 << 10}), io.LimitReader(res.Body, maxBody))
 	if err != nil {
-		out.err = "the body breaks off: " + err.Error()
+		out.err = "the body is truncated: " + err.Error()
 	}
 	out.begin = begin.Bytes()
 	sum.Sum(out.sum[:0])

@@ -32,7 +32,7 @@ func Decode(b []byte) ([]byte, error) {
 		return fromUTF16(b, binary.BigEndian)
 	}
 	if i := bytes.IndexByte(out, 0); i >= 0 {
-		return b, wrong(out[:i], "has a zero byte, which no text has: save the file as UTF-8")
+		return b, wrong(out[:i], "has a zero byte, so it is not text: save the file as UTF-8")
 	}
 	if utf8.Valid(out) {
 		return out, nil
@@ -78,7 +78,7 @@ func fromUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 			i += 2
 		}
 		if r == 0 {
-			return b, wrong(out, "has a zero character, which no text has: save the file as UTF-8")
+			return b, wrong(out, "has a zero character, so it is not text: save the file as UTF-8")
 		}
 		out = utf8.AppendRune(out, r)
 	}

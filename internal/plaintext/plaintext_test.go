@@ -42,11 +42,11 @@ func TestNoText(t *testing.T) {
 		{"a\nüb: gr\xfcn", "line 2: is not UTF-8 (byte 0xfc, in Latin-1 ü): save the file as UTF-8", 7},
 		{"\xef\xbb\xbfa\xff", "line 1: is not UTF-8 (byte 0xff, in Latin-1 ÿ): save the file as UTF-8", 2},
 		{"a\x93b", "line 1: is not UTF-8 (byte 0x93): save the file as UTF-8", 2},
-		{"a\x00b\x00\n\x00", "line 1: has a zero byte, which no text has: save the file as UTF-8", 2},
+		{"a\x00b\x00\n\x00", "line 1: has a zero byte, so it is not text: save the file as UTF-8", 2},
 		{"\xff\xfea\x00\n\x00b", "line 2: ends within a character of UTF-16: the file is cut off", 1},
 		{"\xff\xfea\x00\x00\xd8b\x00", "line 1: has half a character of UTF-16: save the file as UTF-8", 2},
 		{"\xff\xfea\x00\x00\xd8", "line 1: has half a character of UTF-16: save the file as UTF-8", 2},
-		{"\xff\xfe\x00\x00a\x00\x00\x00", "line 1: has a zero character, which no text has: save the file as UTF-8", 1},
+		{"\xff\xfe\x00\x00a\x00\x00\x00", "line 1: has a zero character, so it is not text: save the file as UTF-8", 1},
 	} {
 		got, err := Decode([]byte(tc.in))
 		var e *Error

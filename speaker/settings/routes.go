@@ -100,7 +100,7 @@ func (o *Options) advertisements(r *conf.Reader, raw conf.At[[]conf.At[rawAdvert
 				continue
 			}
 			if first, again := known[p]; again {
-				in.Errorf(x.Pos, "vips", "%s has attributes already in line %d", p, first)
+				in.Errorf(x.Pos, "vips", "%s already has attributes in line %d", p, first)
 			}
 			known[p] = x.Pos.Line
 			a.VIPs = append(a.VIPs, p.Masked())

@@ -105,7 +105,7 @@ type Order struct {
 // RetryOrders is the body of POST /v1/certificates/retry.
 type RetryOrders struct {
 	Name  string `json:"name,omitempty" doc:"The name in the certificate. Default: all whose last order has failed."`
-	Force bool   `json:"force,omitempty" doc:"Order even if the ACME server has demanded a wait."`
+	Force bool   `json:"force,omitempty" doc:"Order even if the ACME server has asked to wait."`
 }
 
 // Retried is the response to [RetryOrders].

@@ -218,9 +218,9 @@ type Diff struct {
 
 // Timeouts are the timeouts of idle connections in seconds. In a request, 0 keeps the current value.
 type Timeouts struct {
-	TCP    uint32 `json:"tcp" doc:"Of established TCP connections, in seconds. In a request, 0 keeps it."`
-	TCPFin uint32 `json:"tcpfin" doc:"Of TCP connections after a FIN, in seconds. In a request, 0 keeps it."`
-	UDP    uint32 `json:"udp" doc:"Of UDP flows, in seconds. In a request, 0 keeps it."`
+	TCP    uint32 `json:"tcp" doc:"The timeout of established TCP connections, in seconds. In a request, 0 keeps it."`
+	TCPFin uint32 `json:"tcpfin" doc:"The timeout of TCP connections after a FIN, in seconds. In a request, 0 keeps it."`
+	UDP    uint32 `json:"udp" doc:"The timeout of UDP flows, in seconds. In a request, 0 keeps it."`
 }
 
 // NodeTimeouts are the timeouts in the kernel of one director.

@@ -34,7 +34,8 @@ const ClusterTimeout = 15 * time.Second
 var DirectorFlag = &cli.StringFlag{Name: "director", EnvVars: []string{"DROVER_DIRECTOR"}, Value: api.DefaultSocket,
 	DefaultText: api.DefaultSocket, Usage: "connect to the director at `ADDRESS`: its socket, or a list of https://HOST:PORT"}
 
-var ForceFlag = &cli.BoolFlag{Name: "force", Usage: "add a VIP even if another host uses it"}
+var ForceFlag = &cli.BoolFlag{Name: "force",
+	Usage: "accept a VIP that is in use, a conflict with a source, a discarded version, or a new key while a director is down"}
 
 // Action returns the action of a command that accepts least to most arguments and sends requests to a director.
 func Action(least, most int, f func(context.Context, *cli.Context, *api.Client) error) cli.ActionFunc {

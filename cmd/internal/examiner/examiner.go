@@ -102,7 +102,7 @@ func runDoctor(ctx context.Context, path string) ([]byte, error) {
 	}
 	ended := command.Wait()
 	if err != nil || !json.Valid(out) {
-		return nil, fmt.Errorf("drover doctor has failed (%w): %s", cmp.Or(err, ended, errors.New("invalid output")), command.Words())
+		return nil, fmt.Errorf("drover doctor failed (%w): %s", cmp.Or(err, ended, errors.New("invalid output")), command.Words())
 	}
 	return out, nil
 }

@@ -11,8 +11,8 @@ import (
 func TestRunDoctor(t *testing.T) {
 	for _, tc := range []struct{ name, script, want string }{
 		{"findings", `echo "[\"$*\"]"; echo advice >&2; exit 1`, `["doctor --json"]`},
-		{"error", "echo needs root >&2; exit 2", "drover doctor has failed (exit status 2): needs root"},
-		{"endless output", "yes", "drover doctor has failed (the output"},
+		{"error", "echo needs root >&2; exit 2", "drover doctor failed (exit status 2): needs root"},
+		{"endless output", "yes", "drover doctor failed (the output"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "drover")

@@ -120,7 +120,8 @@ func (d *Director) serve(ctx context.Context, from string, payload []byte) ([]by
 func (d *Director) otherSite(from string, q *request) string {
 	for _, m := range d.members() {
 		if m.node != from && m.Pool == q.Pool && m.state == cluster.Alive && m.Set != "" && !shareName(m.Names, q.Names) {
-			return fmt.Sprintf("its certificate is for %s, but the one of %s is for %s: they must not resume each other's sessions and need separate pools", q.Names, m.node, m.Names)
+			return fmt.Sprintf("its certificate is for %s, but the certificate of %s is for %s: they must not resume each other's sessions "+
+				"and need separate pools", q.Names, m.node, m.Names)
 		}
 	}
 	return ""

@@ -424,7 +424,8 @@ func TestSitesDoNotShareKeys(t *testing.T) {
 		}
 		set("w3", "b.example", nil)
 		time.Sleep(2 * time.Minute)
-		if got := w.directors["d2"].Trouble(); len(got) != 1 || !strings.Contains(got[0], "its certificate is for b.example, but the one of w") {
+		if got := w.directors["d2"].Trouble(); len(got) != 1 ||
+			!strings.Contains(got[0], "its certificate is for b.example, but the certificate of w") {
 			t.Errorf("%q", got)
 		}
 		set("w3", "a.example", nil)

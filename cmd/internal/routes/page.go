@@ -84,7 +84,7 @@ func expectedEffects(list *api.Services, q *admin.Drain) []string {
 func describeUndrain(d *api.Server) string {
 	text := d.Name + " gets new connections again"
 	if i := slices.IndexFunc(d.Reasons, func(r api.Reason) bool { return r.Source != "specification" && r.Source != "drain" }); i >= 0 {
-		text += ", as soon as nothing else is in the way: " + d.Reasons[i].Text
+		text += ", once these other causes have ended: " + d.Reasons[i].Text
 	}
 	return text + "."
 }

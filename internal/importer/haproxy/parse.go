@@ -248,7 +248,7 @@ func (ld *loader) sections(list []*line, s *site.Site) (out []*section) {
 			open.read(ld, l)
 			l.st.Done("")
 		case slices.ContainsFunc(open, func(b block) bool { return b.skipped }):
-			l.st.Done("the condition of its block does not hold")
+			l.st.Done("the condition of its block is false")
 		case !isSection:
 			current.lines = append(current.lines, l)
 		default:

@@ -311,7 +311,7 @@ func (s *shell) note(c *syntax.CallExpr, o importer.Outcome, why string) importe
 func (s *shell) skipped() (notes importer.Report) {
 	for _, c := range s.calls(s.file) {
 		if !s.ran[c.Pos().Line()] {
-			notes = append(notes, s.note(c, importer.NotTranslated, "the script does not get there when it starts the service"))
+			notes = append(notes, s.note(c, importer.NotTranslated, "the script does not reach this line when it starts the service"))
 		}
 	}
 	return notes

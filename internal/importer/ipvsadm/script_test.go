@@ -83,7 +83,7 @@ func TestUnresolvedCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line, want := range map[int]string{1: "illegal virtual server address", 2: "typographic dash", 4: "does not get there"} {
+	for line, want := range map[int]string{1: "illegal virtual server address", 2: "typographic dash", 4: "does not reach this line"} {
 		if !slices.ContainsFunc(r.Report, func(n importer.Note) bool {
 			return n.Line == line && n.Outcome == importer.NotTranslated && strings.Contains(n.Why, want)
 		}) {

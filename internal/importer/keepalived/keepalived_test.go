@@ -87,7 +87,7 @@ func TestErrorsHaveLocations(t *testing.T) {
 		{"virtual_server 192.0.2.1 80 {\n lb_algo rr\nvrrp_instance A {\n}\n",
 			":3: vrrp_instance is inside virtual_server of line 1: a } is missing before it"},
 		{"vrrp_instance A {\n priority {{ priority }}\n}\n", ":2: {{ and {% belong to a template"},
-		{"{\n}\n", ":1: a block begins that belongs to nothing"},
+		{"{\n}\n", ":1: a block begins without a keyword"},
 		{"$A=${B}\n$B=${A}\nx ${A}\n", ":3: the parameters of this line refer to each other in an endless loop"},
 		{"$A= \\\n x \\\n $A \\\n x\n\n$A\n", ":6: definitions are nested more than 100 deep"},
 		{"~SEQ(A,1,1000000000) x\n", ":1: ~SEQ(A,1,1000000000): it produces more than 500000 lines"},

@@ -68,7 +68,7 @@ func (r *reader) file(path string, from Place, depth int) error {
 			return &Error{at, err.Error()}
 		}
 		if strings.Contains(line, "{{") || strings.Contains(line, "{%") {
-			return &Error{at, "{{ and {% belong to a template: import the file that is made of it"}
+			return &Error{at, "{{ and {% belong to a template: import the generated file"}
 		}
 		if pattern, ok := include(line); ok {
 			if err := r.include(pattern, line, at, depth); err != nil {

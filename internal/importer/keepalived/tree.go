@@ -101,7 +101,7 @@ func (b *builder) add(line string, at Place) error {
 		case "{":
 			n := b.last
 			if n == nil || n.HasBlock {
-				return &Error{at, "a block begins that belongs to nothing"}
+				return &Error{at, "a block begins without a keyword"}
 			}
 			if len(b.open) == maxDepth {
 				return &Error{at, fmt.Sprintf("blocks are nested more than %d deep", maxDepth)}

@@ -94,7 +94,7 @@ func (l *leaf) checkServerConditions(auth *directive) {
 		}
 		forClient, _ := l.condition(d, client)
 		if forSub, _ := l.condition(d, sub); !forSub.IsNever() && !reflect.DeepEqual(forSub, forClient) {
-			l.fail(d, errors.New("the condition can also hold for the subrequest of auth_request, and make it fail; move it into the locations"))
+			l.fail(d, errors.New("the condition can also match the subrequest of auth_request, and make it fail; move it into the locations"))
 		}
 	}
 }

@@ -98,7 +98,7 @@ type Certificate struct {
 // NoteRenewal reports a certificate of certbot, whose renewal needs the old proxy.
 func NoteRenewal(file string, by *Statement) {
 	if strings.Contains(file, "/letsencrypt/") {
-		by.Approximate("certbot's renewal stops if it needs the old proxy; replace certificates of the listener by acme: {names: [...]}")
+		by.Approximate("certbot's renewal stops if it needs the old proxy; replace the listener's certificates with acme: {names: [...]}")
 	}
 }
 

@@ -190,7 +190,7 @@ func (a *allocator) assignFree(c *claim) {
 		case len(ranges) > 0:
 			c.warn("no %s address is free in %v: delete a Service, or add a range to the source", f, ranges)
 		case c.rangeName != "":
-			c.warn("the range %s has no %s addresses that are among those of the source, %v", c.rangeName, f, a.ranges)
+			c.warn("the range %s has no %s addresses within the source's addresses, %v", c.rangeName, f, a.ranges)
 		case hasFamily(a.ranges, f):
 			c.warn("no %s range has auto_assign: choose one with the annotation %s", f, RangeAnnotation)
 		default:

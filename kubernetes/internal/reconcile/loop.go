@@ -137,7 +137,7 @@ func (l *Loop) step(ctx context.Context) (passed bool, err error) {
 	own, apiError := l.ownSettings()
 	if !source.Leader {
 		l.endTerm()
-		l.logRole("standing by: this director does not order changes")
+		l.logRole("standing by: this director is not the leader")
 		return false, apiError
 	}
 	settings, conflict := chooseSettings(own, source, feedback)
@@ -183,7 +183,7 @@ func chooseSettings(own plan.Settings, source *client.Source, feedback *client.S
 
 func (l *Loop) beginTerm(ctx context.Context, epoch uint64, settings plan.Settings) {
 	l.endTerm()
-	l.logRole("active: this director orders changes")
+	l.logRole("active: this director is the leader")
 	t := &term{epoch: epoch, settings: settings, inUse: make(map[netip.Addr]time.Time), rejected: make(map[plan.Object]rejection)}
 	ctx, t.stop = context.WithCancel(ctx)
 	t.snapshot = l.Cluster.Watch(ctx, settings, func() {

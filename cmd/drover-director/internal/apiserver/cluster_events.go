@@ -34,7 +34,7 @@ func (s *Server) clusterEventsRoute() routes.Route {
 	}
 	return routes.Route{Pattern: "GET /v1/cluster/events", ID: "getClusterEvents", Roles: routes.Viewers,
 		Handler: routes.WithRequest[routes.NoBody](serve), Doc: "List the events of all directors, oldest first",
-		Query: map[string]string{"after": "Only newer events than those of the response that had this value in next."}}
+		Query: map[string]string{"after": "The field next of an earlier response. Only newer events are listed."}}
 }
 
 // clusterEvents collects the events of all directors whose numbers are above those in after.

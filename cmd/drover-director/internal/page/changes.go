@@ -166,7 +166,7 @@ func describeRollback(history []api.Entry, at int, done *api.Changed) *routes.Pa
 			cmp.Or(e.Description, e.What, "a change"), cmp.Or(e.Who, "somebody")))
 	}
 	if len(undone) > most {
-		out.Effects = append(out.Effects, fmt.Sprintf("Likewise %d changes before them.", len(undone)-most))
+		out.Effects = append(out.Effects, fmt.Sprintf("The same applies to %d earlier changes.", len(undone)-most))
 	}
 	if len(done.EndedDrains) > 0 {
 		out.Effects = append(out.Effects, fmt.Sprintf("The drain of %s will end.", strings.Join(done.EndedDrains, ", ")))
@@ -175,7 +175,7 @@ func describeRollback(history []api.Entry, at int, done *api.Changed) *routes.Pa
 		out.Effects = append(out.Effects, "WARNING: "+text+".")
 	}
 	if at >= 0 {
-		out.Effects = append(out.Effects, fmt.Sprintf("VIPs and services are then as on %s. Drains that have ended do not restart. "+
+		out.Effects = append(out.Effects, fmt.Sprintf("VIPs and services return to their state of %s. Drains that have ended do not restart. "+
 			"The rollback is a change itself, which can be rolled back.", history[at].When.Format(time.DateTime)))
 	}
 	return out

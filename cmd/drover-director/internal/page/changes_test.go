@@ -99,7 +99,7 @@ services:
 			"web/10.0.0.11, end: true"},
 		{`{"op": "promote", "node": "d2"}`, "Make d2 the active director?|192.0.2.10 moves from d1 to d2 within a second.|d2 HAS NOT SYNCHRONISED ALL CONNECTIONS", "d2 is active.", ""},
 		{`{"op": "rollback", "version": "1.1"}`, "Roll back the last change?|1.2: more servers, by anna, will no longer be in force.|VIPs " +
-			"and services are then as on", "Version 1.9", "to 1.1"},
+			"and services return to their state of", "Version 1.9", "to 1.1"},
 		{`{"op": "rollback", "version": "1.1", "undo": "1.2"}`, "last change?|The drain of web1 will end.", "Version 1.9", "to latest"},
 		{`{"op": "rollback", "version": "1.2"}`, `error: "1.2" is not an earlier version`, "", ""},
 		{`{"op": "promote", "node": "web1"}`, `error: there is no director "web1"`, "", ""},

@@ -121,7 +121,7 @@ func (r *Rollout) reserve() error {
 	case r.lifetime.Err() != nil:
 		return errors.New("the director is stopping")
 	case r.verifying == maxVerifying:
-		return admin.Refuse(http.StatusTooManyRequests, "%d changes are being verified already: wait for one of them", maxVerifying)
+		return admin.Refuse(http.StatusTooManyRequests, "%d changes are already being verified: wait for one of them", maxVerifying)
 	}
 	r.verifying++
 	r.watchers.Add(1)

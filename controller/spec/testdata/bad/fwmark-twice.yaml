@@ -1,4 +1,4 @@
-# want: 9:13: services[1] ("again"): fwmark: FWM 1 is a service already in line 6
+# want: 9:13: services[1] ("again"): fwmark: FWM 1 is already a service in line 6
 director: {interface: eth0}
 vips: [192.0.2.10]
 services:

@@ -1,4 +1,4 @@
-# want: 10:16: services[0] ("web"): real_servers[1] ("a"): name: "a" is the name of a real server of this service already in line 9
+# want: 10:16: services[0] ("web"): real_servers[1] ("a"): name: "a" is already the name of a real server of this service in line 9
 director: {interface: eth0}
 vips: [192.0.2.10]
 services:

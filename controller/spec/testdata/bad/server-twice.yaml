@@ -1,4 +1,4 @@
-# want: 10:31: services[0] ("web"): real_servers[1] ("web2"): address: 10.0.0.11:80 is a real server of this service already in line 9
+# want: 10:31: services[0] ("web"): real_servers[1] ("web2"): address: 10.0.0.11:80 is already a real server of this service in line 9
 director: {interface: eth0}
 vips: [192.0.2.10]
 services:

@@ -1,4 +1,4 @@
-# want: 9:13: services[1]: name: "FWM 7" is the name of a service already in line 5
+# want: 9:13: services[1]: name: "FWM 7" is already the name of a service in line 5
 director: {interface: eth0}
 vips: [192.0.2.10]
 services:

@@ -1,4 +1,4 @@
-# want: 9:11: services[1] ("web"): name: "web" is the name of a service already in line 5
+# want: 9:11: services[1] ("web"): name: "web" is already the name of a service in line 5
 director: {interface: eth0}
 vips: [192.0.2.10]
 services:

@@ -1,4 +1,4 @@
-# want: 10:14: services[1] ("again"): address: TCP 192.0.2.10:80 is a service already in line 6
+# want: 10:14: services[1] ("again"): address: TCP 192.0.2.10:80 is already a service in line 6
 director: {interface: eth0}
 vips: [192.0.2.10]
 services:

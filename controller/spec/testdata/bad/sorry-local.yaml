@@ -1,4 +1,4 @@
-# want: 9:28: services[0]: health: sorry_server: local is a server on the director itself, at the port of the service: must have no other keys than address
+# want: 9:28: services[0]: health: sorry_server: local is a server on the director itself, at the port of the service: must have only the key address
 director: {interface: eth0}
 vips: [192.0.2.10]
 services:

@@ -1,4 +1,4 @@
-# want: 5:15: vips[1]: address: 192.0.2.10 is a VIP already in line 4
+# want: 5:15: vips[1]: address: 192.0.2.10 is already a VIP in line 4
 director: {interface: eth0}
 vips:
   - 192.0.2.10

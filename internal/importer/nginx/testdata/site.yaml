@@ -13,7 +13,7 @@ listeners:
   - {address: 0.0.0.0, port: 80, header_limit: {size: 8k, buffers: 4}}
   # testdata/site/sites-enabled/www:5: server
   #   testdata/site/snippets/ssl.conf:1, approximated: ssl_certificate /etc/letsencrypt/live/example.com/fullchain.pem: certbot's renewal
-  #     stops if it needs the old proxy; replace certificates of the listener by acme: {names: [...]}
+  #     stops if it needs the old proxy; replace the listener's certificates with acme: {names: [...]}
   - address: 0.0.0.0
     port: 443
     protocol: https
