@@ -68,7 +68,7 @@ func TestMarkOfSeveralPorts(t *testing.T) {
 	if got := mark(web + "[80, 443]}, {fwmark: 4990, real_servers: []}"); got != 4990+1 {
 		t.Errorf("a mark that the user has taken became %d", got)
 	}
-	if _, err := parseServices(t, web+"1-100}, "+web+"80}"); err == nil || !strings.Contains(err.Error(), "80 of 192.0.2.10 belongs to") {
+	if _, err := parseServices(t, web+"1-100}, "+web+"80}"); err == nil || !strings.Contains(err.Error(), "80 of 192.0.2.10 already belongs") {
 		t.Errorf("a port of two services: %v", err)
 	}
 	const ownPort = "{address: 192.0.2.10, port: [1, 2], forwarding: masquerade, real_servers: [{address: 10.0.0.1, port: 80}]}"
