@@ -263,6 +263,7 @@ type reader struct {
 	shared  bool
 	maxName int                          // see nameLimit
 	vip     map[netip.Addr]conf.Pos      // locations of the VIPs that were read
+	anycast map[netip.Addr]bool          // for the same VIPs
 	lists   map[serverListKey]serverList // nil unless services may share their real servers
 }
 
@@ -313,7 +314,7 @@ func list[T any](r *conf.Reader, l conf.At[[]T], field string, pos conf.Pos) []T
 
 func (rd *reader) vips(raw *rawFile) {
 	vips := list(rd.Reader, raw.VIPs, "vips", start)
-	rd.vip = make(map[netip.Addr]conf.Pos, len(vips))
+	rd.vip, rd.anycast = make(map[netip.Addr]conf.Pos, len(vips)), make(map[netip.Addr]bool, len(vips))
 	rd.file.Spec.VIPs = make([]VIP, 0, len(vips))
 	missing := false
 	for i, v := range vips {
@@ -363,7 +364,7 @@ func (rd *reader) vips(raw *rawFile) {
 			r.Errorf(pos, "address", "%s is already a VIP in line %d", a, first.Line)
 			continue
 		}
-		rd.vip[a] = pos
+		rd.vip[a], rd.anycast[a] = pos, vip.IsAnycast()
 		rd.file.Spec.VIPs = append(rd.file.Spec.VIPs, vip)
 	}
 }

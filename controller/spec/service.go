@@ -5,7 +5,6 @@ import (
 	"math"
 	"math/bits"
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -243,7 +242,7 @@ func (s *serviceReader) mark() {
 
 // anycast reports whether the VIP of the service is served by all directors at once.
 func (s *serviceReader) anycast() bool {
-	return s.keyOK && slices.ContainsFunc(s.file.Spec.VIPs, func(v VIP) bool { return v.IsAnycast() && v.Prefix.Addr() == s.svc.VIP() })
+	return s.keyOK && s.reader.anycast[s.svc.VIP()]
 }
 
 func (s *serviceReader) scheduling() {
