@@ -20,7 +20,7 @@ type bucket struct {
 	_     [8]byte
 }
 
-// portCounts counts the slots in use by some bits of the client's port. It spares most packets the lookup of their bucket. Two CPUs that
+// portCounts counts the undecided slots by some bits of the client's port. It spares most packets the lookup of their bucket. Two CPUs that
 // claim one slot leave a count too high, which only costs time.
 type portCounts [portMask/4 + 1]uint32
 
@@ -39,7 +39,8 @@ type slot struct {
 
 // Offsets in a bucket and in a slot.
 const (
-	bucketSize, slotsAt, slotSize = 128, 8, 56
+	bucketShift                   = 7
+	bucketSize, slotsAt, slotSize = 1 << bucketShift, 8, 56
 
 	portsAt, firstAckAt, lastAckAt, flagsAt, synsAt, linkAt = 32, 36, 40, 44, 48, 52
 )
@@ -56,7 +57,6 @@ const (
 	header4, source4, destination4 = -44, -32, -28
 	tcpPorts, tcpAck, tcpFlags     = -24, -16, -11
 	headersEnd                     = -8
-	bucketKey                      = -4
 )
 
 // Registers that keep their values during calls.
@@ -77,20 +77,24 @@ func etherType(t uint16) int32 {
 	return int32(binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, t)))
 }
 
+// families is the address families of the watched addresses.
+type families struct{ ipv4, ipv6 bool }
+
 // program returns the filter for the file descriptors of its maps. seed must be random, so that clients cannot choose their slots.
-func program(table, ports, vips, preferred int, seed uint64) asm.Instructions {
-	return slices.Concat(parse(ports, int64(seed|1)), find(table), claim(ports, vips, preferred), update(), asm.Instructions{
+func program(f families, table, ports, vips, preferred int, seed uint64) asm.Instructions {
+	return slices.Concat(skipUnsampled(f, ports), parse(int64(seed|1)), find(table), claim(ports, vips, preferred), update(), asm.Instructions{
 		asm.Mov.Imm(asm.R0, 0).WithSymbol("end"),
 		asm.Return(),
 	})
 }
 
-func loadHeaders(at int32) asm.Instructions {
-	out := asm.Instructions{asm.Mov.Imm(asm.R2, 0)}
+func loadHeaders(at int32, symbol string) asm.Instructions {
+	out := asm.Instructions{asm.Mov.Imm(asm.R2, 0).WithSymbol(symbol)}
 	for i := int16(header6); i < headersEnd; i += 8 { // without CAP_PERFMON, the verifier requires all of it to be initialised
 		out = append(out, asm.StoreMem(asm.RFP, i, asm.R2, asm.DWord))
 	}
 	return append(out,
+		asm.Mov.Reg(asm.R1, rContext),
 		asm.Mov.Reg(asm.R3, asm.RFP),
 		asm.Add.Imm(asm.R3, at),
 		asm.Mov.Imm(asm.R4, headersEnd-at),
@@ -108,27 +112,40 @@ func portCount(ports int) asm.Instructions {
 	}
 }
 
-// skipUnsampled ends the program unless a packet may be a SYN or have a slot. tcp is the offset of its TCP header, if it has one.
-func skipUnsampled(ports int, tcp int32, next string) asm.Instructions {
-	return slices.Concat(asm.Instructions{
-		asm.LoadAbs(tcp+13, asm.Byte).WithSymbol(next + " filter"),
-		asm.JSet.Imm(asm.R0, flagSYN, next),
-		asm.LoadAbs(tcp, asm.Half),
-	}, portCount(ports), asm.Instructions{
-		asm.LoadMem(asm.R0, asm.R1, 0, asm.Word),
-		asm.JEq.Imm(asm.R0, 0, "end"),
-		asm.Mov.Reg(asm.R1, rContext).WithSymbol(next),
-	})
+// skipUnsampled ends the program unless a packet may be a SYN or have a slot. Nearly all packets end here, so each instruction counts: with
+// one family, it assumes that a packet is a TCP segment of that family. parse verifies that.
+func skipUnsampled(f families, ports int) asm.Instructions {
+	test := func(tcp int32, symbol string) asm.Instructions {
+		return slices.Concat(asm.Instructions{
+			asm.LoadAbs(tcp+13, asm.Byte).WithSymbol(symbol),
+			asm.JSet.Imm(asm.R0, flagSYN, "parse"),
+			asm.LoadAbs(tcp, asm.Half),
+		}, portCount(ports), asm.Instructions{
+			asm.LoadMem(asm.R0, asm.R1, 0, asm.Word),
+			asm.JNE.Imm(asm.R0, 0, "parse"),
+			asm.Return(),
+		})
+	}
+	start, test4, test6 := asm.Instructions{asm.Mov.Reg(rContext, asm.R1)}, test(20, "test ipv4"), test(40, "test ipv6")
+	switch {
+	case !f.ipv6:
+		return append(start, test4...)
+	case !f.ipv4:
+		return append(start, test6...)
+	}
+	return slices.Concat(start, asm.Instructions{
+		asm.LoadMem(asm.R2, rContext, skbProtocol, asm.Word),
+		asm.JEq.Imm(asm.R2, etherType(unix.ETH_P_IPV6), "test ipv6"),
+	}, test4, test6)
 }
 
 // parse loads the headers of a TCP segment, and leaves the hash of its connection in rTag. rSlot is 4 or 6, for the family.
-func parse(ports int, seed int64) asm.Instructions {
+func parse(seed int64) asm.Instructions {
 	return slices.Concat(asm.Instructions{
-		asm.Mov.Reg(rContext, asm.R1),
-		asm.LoadMem(asm.R2, rContext, skbProtocol, asm.Word),
-		asm.JEq.Imm(asm.R2, etherType(unix.ETH_P_IP), "ipv4 filter"),
+		asm.LoadMem(asm.R2, rContext, skbProtocol, asm.Word).WithSymbol("parse"),
+		asm.JEq.Imm(asm.R2, etherType(unix.ETH_P_IP), "ipv4"),
 		asm.JNE.Imm(asm.R2, etherType(unix.ETH_P_IPV6), "end"),
-	}, skipUnsampled(ports, 40, "ipv6"), loadHeaders(header6), asm.Instructions{
+	}, loadHeaders(header6, "ipv6"), asm.Instructions{
 		asm.LoadMem(asm.R1, asm.RFP, header6+6, asm.Byte),
 		asm.JNE.Imm(asm.R1, unix.IPPROTO_TCP, "end"),
 		asm.Mov.Imm(rSlot, 6),
@@ -141,7 +158,7 @@ func parse(ports int, seed int64) asm.Instructions {
 		asm.LoadMem(asm.R1, asm.RFP, destination6+8, asm.DWord),
 		asm.Add.Reg(rTag, asm.R1),
 		asm.Ja.Label("hash"),
-	}, skipUnsampled(ports, 20, "ipv4"), loadHeaders(header4), asm.Instructions{
+	}, loadHeaders(header4, "ipv4"), asm.Instructions{
 		asm.Mov.Imm(rSlot, 4),
 		asm.LoadMem(asm.R1, asm.RFP, header4+9, asm.Byte),
 		asm.JNE.Imm(asm.R1, unix.IPPROTO_TCP, "end"),
@@ -164,13 +181,10 @@ func find(table int) asm.Instructions {
 	return asm.Instructions{
 		asm.Mov.Reg(asm.R1, rTag),
 		asm.RSh.Imm(asm.R1, 64-bucketBits),
-		asm.StoreMem(asm.RFP, bucketKey, asm.R1, asm.Word),
+		asm.LSh.Imm(asm.R1, bucketShift),
 		asm.Or.Imm32(rTag, 1),
-		asm.LoadMapPtr(asm.R1, table),
-		asm.Mov.Reg(asm.R2, asm.RFP),
-		asm.Add.Imm(asm.R2, bucketKey),
-		asm.FnMapLookupElem.Call(),
-		asm.JEq.Imm(asm.R0, 0, "end"),
+		asm.LoadMapValue(asm.R0, table, 0),
+		asm.Add.Reg(asm.R0, asm.R1),
 		asm.LoadMem(asm.R1, asm.R0, 0, asm.Word),
 		asm.JEq.Reg(asm.R1, rTag, "first"),
 		asm.LoadMem(asm.R2, asm.R0, 4, asm.Word),

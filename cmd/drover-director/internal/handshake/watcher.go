@@ -36,12 +36,14 @@ type Watcher struct {
 	counts   *portCounts      // in memory
 	progress [buckets][2]progress
 	watched  map[netip.Addr]bool
-	tap      int // -1 before it is open
+	seed     uint64
+	families families // of the attached filter
+	tap      int      // -1 before it is open
 }
 
 // Open attaches the filter to all interfaces of the network namespace. It watches no address yet.
 func Open() (*Watcher, error) {
-	w := &Watcher{watched: make(map[netip.Addr]bool), tap: -1}
+	w := &Watcher{watched: make(map[netip.Addr]bool), seed: rand.Uint64(), tap: -1}
 	if err := w.open(); err != nil {
 		w.Close()
 		return nil, err
@@ -52,8 +54,8 @@ func Open() (*Watcher, error) {
 func (w *Watcher) open() error {
 	_ = rlimit.RemoveMemlock() // before Linux 5.11, maps count as locked memory; the limit may be high enough anyway
 	var errs [4]error
-	w.table, errs[0] = ebpf.NewMap(&ebpf.MapSpec{Name: "drover_flows", Type: ebpf.Array, KeySize: 4, ValueSize: bucketSize,
-		MaxEntries: buckets, Flags: unix.BPF_F_MMAPABLE})
+	w.table, errs[0] = ebpf.NewMap(&ebpf.MapSpec{Name: "drover_flows", Type: ebpf.Array, KeySize: 4, ValueSize: buckets * bucketSize,
+		MaxEntries: 1, Flags: unix.BPF_F_MMAPABLE})
 	w.ports, errs[1] = ebpf.NewMap(&ebpf.MapSpec{Name: "drover_ports", Type: ebpf.Array, KeySize: 4,
 		ValueSize: uint32(unsafe.Sizeof(portCounts{})), MaxEntries: 1, Flags: unix.BPF_F_MMAPABLE})
 	w.vips, errs[2] = ebpf.NewMap(&ebpf.MapSpec{Name: "drover_watched", Type: ebpf.Hash, KeySize: 16, ValueSize: 1,
@@ -68,17 +70,26 @@ func (w *Watcher) open() error {
 	if err := cmp.Or(errs[:]...); err != nil {
 		return fmt.Errorf("failed to map the table of connections: %w", err)
 	}
-	filter, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "drover_clients", Type: ebpf.SocketFilter, License: "Apache-2.0",
-		Instructions: program(w.table.FD(), w.ports.FD(), w.vips.FD(), w.preferred.FD(), rand.Uint64())})
-	if err != nil {
-		return fmt.Errorf("failed to load the socket filter: %w", err)
-	}
-	defer filter.Close() // the socket keeps it
-	tap, err := echo.OpenTap(func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ATTACH_BPF, filter.FD()) })
+	tap, err := echo.OpenTap(func(fd int) error { return w.attach(fd, families{ipv4: true}) })
 	if err == nil {
 		w.tap = tap
 	}
 	return err
+}
+
+// attach replaces the filter of a socket.
+func (w *Watcher) attach(fd int, f families) error {
+	filter, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "drover_clients", Type: ebpf.SocketFilter, License: "Apache-2.0",
+		Instructions: program(f, w.table.FD(), w.ports.FD(), w.vips.FD(), w.preferred.FD(), w.seed)})
+	if err != nil {
+		return fmt.Errorf("failed to load the socket filter: %w", err)
+	}
+	defer filter.Close() // the socket keeps it
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ATTACH_BPF, filter.FD()); err != nil {
+		return fmt.Errorf("failed to attach the socket filter: %w", err)
+	}
+	w.families = f
+	return nil
 }
 
 // mapMemory returns the values of an array map, which fill a T.
@@ -98,6 +109,15 @@ func (w *Watcher) Watch(vips map[netip.Addr]bool) error {
 		if !vips[a] {
 			errs = append(errs, w.vips.Delete(a.As16()))
 			delete(w.watched, a)
+		}
+	}
+	var f families
+	for a := range vips {
+		f.ipv4, f.ipv6 = f.ipv4 || a.Is4(), f.ipv6 || a.Is6()
+	}
+	if len(vips) > 0 && f != w.families {
+		if err := w.attach(w.tap, f); err != nil {
+			return err
 		}
 	}
 	for a := range vips {
@@ -135,14 +155,16 @@ func (w *Watcher) Scan(now time.Time, out []Outcome) []Outcome {
 			if atomic.LoadUint32(&b.tags[j]) == 0 {
 				continue
 			}
-			s, done := b.slots[j], true
+			s, done, counted := b.slots[j], true, !w.progress[i][j].decided
 			if w.watched[netip.AddrFrom16(s.vip).Unmap()] {
 				out, done = w.progress[i][j].step(&s, now, out)
+			}
+			if counted && (done || w.progress[i][j].decided) {
+				atomic.AddUint32(&w.counts[binary.BigEndian.Uint16(s.ports[:])&portMask/4], ^uint32(0))
 			}
 			if done {
 				w.progress[i][j], b.slots[j] = progress{}, slot{}
 				atomic.StoreUint32(&b.tags[j], 0)
-				atomic.AddUint32(&w.counts[binary.BigEndian.Uint16(s.ports[:])&portMask/4], ^uint32(0))
 			}
 		}
 	}

@@ -178,3 +178,23 @@ func TestFloodDisplacesNoPreferredClient(t *testing.T) {
 		}
 	}
 }
+
+// The filter is replaced when the families of the addresses change, also during a handshake.
+func TestFamilies(t *testing.T) {
+	c := newCable(t)
+	filtertest.DropCapabilities(t)
+	w := openWatcher(t)
+	defer w.Close()
+	both := map[netip.Addr]bool{vip4.Addr(): true, vip6.Addr(): true}
+	for _, ends := range [][2]netip.AddrPort{{client4, vip4}, {client6, vip6}} {
+		must(t, w.Watch(map[netip.Addr]bool{ends[1].Addr(): true}))
+		c.send(c.frame(client4, vip4, flagSYN, 0))
+		c.send(c.frame(client6, vip6, flagSYN, 0))
+		c.send(c.frame(ends[0], ends[1], flagACK, 1))
+		must(t, w.Watch(both))
+		c.send(c.frame(ends[0], ends[1], flagACK, 500))
+		if got := finish(t, w); len(got) != 2 || !got[0].OK || !got[1].OK || got[0].VIP != ends[1] {
+			t.Errorf("at %s: %+v", ends[1], got)
+		}
+	}
+}
