@@ -93,7 +93,8 @@ func (c *pathCheck) closedPorts(vip netip.Addr, ports []uint16, server netip.Add
 			continue
 		}
 		why := "it used to accept them"
-		if i := slices.IndexFunc(c.Results, func(o echo.Result) bool { return o.Kind == r.Kind && o.VIP == r.VIP && o.State == echo.OK }); i >= 0 {
+		accepts := func(o echo.Result) bool { return o.Kind == r.Kind && o.VIP == r.VIP && o.State == echo.OK }
+		if i := slices.IndexFunc(c.Results, accepts); i >= 0 {
 			why = c.Results[i].Server.String() + " accepts them"
 		} else if r.State == echo.NeverOpen {
 			continue

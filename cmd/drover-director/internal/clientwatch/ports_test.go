@@ -22,7 +22,7 @@ func TestClosedPorts(t *testing.T) {
 		{"all are open", "ok ok ok ok", false, "", ""},
 		{"one has closed", "ok closed ok ok", false, first, first},
 		{"one is only open elsewhere", "ok never_open ok ok", false, first, first},
-		{"it has closed everywhere", "ok closed ok closed", false, first + "; degraded port_closed 10.0.0.12",
+		{"it has closed on all servers", "ok closed ok closed", false, first + "; degraded port_closed 10.0.0.12",
 			first + "; degraded port_closed 10.0.0.12"},
 		{"it was never open anywhere", "ok never_open ok never_open", false, "", ""},
 		{"a firewall drops the echoes", "ok lost ok ok", false, "", ""},
