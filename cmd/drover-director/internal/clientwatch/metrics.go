@@ -89,7 +89,8 @@ var (
 		"Sampled TCP connections whose real server was looked up, by result (completed, failed, unanswered).",
 		[]string{"service", "server", "result"}, nil)
 	descEchoes = prometheus.NewDesc("drover_director_echoes",
-		"Echoes of this director, by kind (gateway, to_vip, from_vip, to_server) and state (ok, lost, unverified, pending).",
+		"Echoes of this director, by kind (gateway, first_hop, to_vip, from_vip, to_server, to_port) and state (ok, lost, unverified, "+
+			"pending, closed, never_open).",
 		[]string{"kind", "state"}, nil)
 )
 
