@@ -88,7 +88,12 @@ type Group struct {
 	Rivals       []Rival  `json:"rivals,omitempty"`
 	// VacantSince is when the reporting director noticed that no director is active; zero if one is.
 	VacantSince time.Time `json:"vacant_since,omitzero"`
+	// Moving is set while the reporting director hands the group over, or has been active for less than [MoveTime].
+	Moving bool `json:"moving,omitempty"`
 }
+
+// MoveTime is how long the VIPs of a group may be on no director during a handover before that counts as an outage.
+const MoveTime = 3 * time.Second
 
 // Vote is the last response of a voter for a group.
 type Vote struct {

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
@@ -104,6 +105,16 @@ var siteCases = []struct {
 	{"the holder lacks the address", func(s *Site) {
 		s.Cluster.Groups[0].Active, s.Cluster.Members[1].Unserved = "d2", []string{"192.0.2.10"}
 	}, "critical vip_not_served"},
+	{"elected, but the address is not added yet", func(s *Site) {
+		s.Cluster.Groups[0].Moving, s.Local.VIPs[0].State = true, controller.VIPStandby
+	}, "degraded handover"},
+	{"elected, but the kernel rejects the address", func(s *Site) {
+		s.Cluster.Groups[0].Moving, s.Local.VIPs[0].State = true, controller.VIPFailed
+	}, "critical vip_not_served"},
+	{"between two directors", func(s *Site) { vacate(s, time.Second) }, "degraded handover no_active"},
+	{"no successor in time", func(s *Site) { vacate(s, api.MoveTime) }, "critical vip_not_served"},
+	{"the active director has failed", func(s *Site) { vacate(s, 0); s.Cluster.Members[1].State = "failed" },
+		"critical vip_not_served standby_unavailable quorum_at_risk"},
 	{"withheld", func(s *Site) { s.Cluster.Withheld = map[string]string{"192.0.2.10": "d2 may hold it"} }, "critical vip_not_served"},
 	{"served while the cluster forms", func(s *Site) { s.Cluster.Groups[0].Active = "" }, "degraded no_active"},
 	{"no carrier", func(s *Site) { s.Local.VIPs[0].Carrier = false }, "critical vip_not_served"},
@@ -223,4 +234,10 @@ func TestGroupsWithDifferentVoters(t *testing.T) {
 	if got := Of(s).Problems; len(got) != 2 || got[1].Text != "group b needs a majority of d1, d2, old" {
 		t.Errorf("%+v", got)
 	}
+}
+
+// vacate leaves the group without an active director since some time ago.
+func vacate(s *Site, age time.Duration) {
+	s.Now = time.Unix(1e9, 0)
+	s.Cluster.Groups[0].Active, s.Cluster.Groups[0].VacantSince, s.Local.VIPs[0].State = "", s.Now.Add(-age), controller.VIPStandby
 }

@@ -128,10 +128,36 @@ func (s *Site) anycastVIP(address string, here *controller.VIPStatus) VIP {
 
 func established(r api.Router) bool { return r.State == speaker.Established }
 
+// moving reports whether a VIP that is not served is between two directors in a handover. The election and the kernel do not change at the
+// same instant, and neither do the views of the directors.
+func (s *Site) moving(v *VIP) bool {
+	i := slices.IndexFunc(s.Cluster.Groups, func(g api.Group) bool { return slices.Contains(g.VIPs, v.Address) })
+	if i < 0 {
+		return false
+	}
+	g := &s.Cluster.Groups[i]
+	if g.Active != "" {
+		return g.Moving && (v.State == string(controller.VIPStandby) || v.State == string(controller.VIPLeaving))
+	}
+	directors, eligible := 0, false
+	for j := range s.Cluster.Members {
+		if m := &s.Cluster.Members[j]; m.Role == "director" && m.State != alive && !m.Leaving {
+			return false
+		} else if m.Role == "director" {
+			directors, eligible = directors+1, eligible || m.State == alive && m.Ineligibility(g.Name).Text == ""
+		}
+	}
+	return directors > 1 && eligible && !g.VacantSince.IsZero() && s.Now.Sub(g.VacantSince).Abs() < api.MoveTime
+}
+
 func (s *Site) checkVIPs(r *report, vips []VIP) {
 	for i := range vips {
 		v := &vips[i]
 		if v.Served() {
+			continue
+		}
+		if s.moving(v) {
+			r.add(handover, api.Problem{VIP: v.Address, Text: "VIP " + v.Address + " is moving to another director"})
 			continue
 		}
 		p := api.Problem{VIP: v.Address, Text: "VIP " + v.Address + " is not served", Cause: cmp.Or(v.Remark, v.State), Since: timeOf(v.Since)}
