@@ -112,7 +112,7 @@ function section(title) {
 		recorded ? h("div", { class: "figures" }, recorded.columns.map((c, i) => (recorded.values[i].some((v) => v !== null) || i < 2) && chart(recorded, c, recorded.values[i])))
 			: h("p", { class: "card note" }, recorded === null ? "Nothing is recorded for this yet." : "Loading."),
 		recorded?.marks.length > 0 && h("ul", { class: "soft legend", "aria-label": "Vertical lines in the charts" }, recorded.marks.slice(-SHOWN_MARKS).reverse().map((m) => h("li", { class: m.kind }, h("span", null, time(m.at)), " ", m.text)),
-			recorded.marks.length > SHOWN_MARKS && h("li", null, `and ${recorded.marks.length - SHOWN_MARKS} more vertical lines, for failovers, drains and changes: see the events below`)));
+			recorded.marks.length > SHOWN_MARKS && h("li", null, `and ${recorded.marks.length - SHOWN_MARKS} more: see the events below`)));
 }
 
 async function fetchCharts() {
