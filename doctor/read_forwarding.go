@@ -190,18 +190,19 @@ func (f *Facts) readFittedMTUs(ctx context.Context, ask askFunc, paths []TunnelP
 	narrow := func(role Role) bool {
 		return ask != nil && slices.ContainsFunc(paths, func(p TunnelPath) bool { return p.Role == role && p.narrow() })
 	}
-	var own realserver.Tunnels
+	type agent struct {
+		Address netip.Addr
+		Second  netip.Addr           `json:"second_address"`
+		Fitted  realserver.FittedMTU `json:"fitted_mtu"`
+	}
+	var own agent
 	if narrow(RealServer) {
-		_ = ask(ctx, agentSocket, "/v1/tunnels", &own)
+		_ = ask(ctx, agentSocket, "/v1/status", &own)
 	}
 	var view struct {
 		Members []struct {
 			State string
-			Agent struct {
-				Address netip.Addr
-				Second  netip.Addr           `json:"second_address"`
-				Fitted  realserver.FittedMTU `json:"fitted_mtu"`
-			}
+			Agent agent
 		}
 	}
 	if narrow(Director) {

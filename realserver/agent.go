@@ -121,10 +121,11 @@ type VIPStatus struct {
 
 // Status is the state of an Agent.
 type Status struct {
-	VIPs     []VIPStatus `json:"vips"`
-	Settings string      `json:"settings_error,omitempty"`
-	Repairs  []Repair    `json:"repairs,omitempty"` // oldest first
-	Tunnels  *Tunnels    `json:"tunnels,omitempty"`
+	VIPs      []VIPStatus `json:"vips"`
+	Settings  string      `json:"settings_error,omitempty"`
+	Repairs   []Repair    `json:"repairs,omitempty"` // oldest first
+	Tunnels   *Tunnels    `json:"tunnels,omitempty"`
+	FittedMTU FittedMTU   `json:"fitted_mtu,omitzero"`
 }
 
 // Agent maintains the VIPs and kernel settings of a real server. Create one with [New]; it does nothing before [Agent.Run].
@@ -877,7 +878,7 @@ func (a *Agent) release(pick func(savedVIP) bool) error {
 
 // conclude publishes the status and returns the time until the next pass.
 func (a *Agent) conclude() time.Duration {
-	st := Status{VIPs: make([]VIPStatus, 0, len(a.cfg.VIPs)), Repairs: slices.Clone(a.repairs), Tunnels: a.tunnelStatus()}
+	st := Status{VIPs: make([]VIPStatus, 0, len(a.cfg.VIPs)), Repairs: slices.Clone(a.repairs), Tunnels: a.cfg.Tunnels, FittedMTU: a.tunnels.Fitted}
 	if err := errors.Join(a.settings, a.tunnels.Err); err != nil {
 		st.Settings = err.Error()
 	}

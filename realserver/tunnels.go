@@ -64,8 +64,6 @@ type Tunnels struct {
 	List []Tunnel `json:"tunnels"`
 	// MTU is the MTU of the path from the directors. The MTU of this host's interface applies if it is smaller.
 	MTU int `json:"mtu"`
-	// Fitted is only set in a [Status].
-	Fitted FittedMTU `json:"fitted_mtu,omitzero"`
 }
 
 // FittedMTU is the MTU to which the agent has fitted the MSS, by the family of the directors' addresses. It is 0 for a family without
@@ -197,16 +195,6 @@ func (a *Agent) applyTunnels(t *Tunnels) {
 	for _, v := range a.order() {
 		a.report("tunnel "+v.addr.String(), "failed to set up the tunnel of a VIP", a.tunnels.Failed[v.addr], "address", v.addr)
 	}
-}
-
-// tunnelStatus returns the tunnels for the status; nil if they are not known.
-func (a *Agent) tunnelStatus() *Tunnels {
-	if a.cfg.Tunnels == nil {
-		return nil
-	}
-	t := *a.cfg.Tunnels
-	t.Fitted = a.tunnels.Fitted
-	return &t
 }
 
 // state returns the phase of a VIP and its reason, including the state of its tunnels.

@@ -12,8 +12,8 @@ func TestTunnelAndAddressKeys(t *testing.T) {
 		member = "cluster: {name: web1, address: 10.0.1.11, key_file: key, voters: [{name: d1, address: 10.0.0.5}]}\n"
 	)
 	for text, want := range map[string]string{
-		alone: "&{[] 1500 ",
-		alone + "tunnel: {directors: 10.0.0.5, mtu: 1400}":                                 "&{[{{ipip 0 } 192.0.2.10 [10.0.0.5]}] 1400 ",
+		alone: "&{[] 1500}",
+		alone + "tunnel: {directors: 10.0.0.5, mtu: 1400}":                                 "&{[{{ipip 0 } 192.0.2.10 [10.0.0.5]}] 1400}",
 		alone + "tunnel: {type: gue, port: 6080, checksum: remote, directors: [10.0.0.5]}": "{gue 6080 remote}",
 		alone + member + "tunnel: gre":                                                     "<nil>",
 		member + "pool: web\ntunnel: {mtu: 1400}":                                          "<nil>",

@@ -16,9 +16,7 @@ func agentRecord(m *member, c *realserver.Config, st realserver.Status) api.Agen
 	for _, x := range st.Repairs {
 		out.Repairs = append(out.Repairs, api.Repair{When: x.When.UTC(), What: x.What, VIP: x.VIP})
 	}
-	if st.Tunnels != nil {
-		out.FittedMTU = gossip.FittedMTU(st.Tunnels.Fitted)
-	}
+	out.FittedMTU = gossip.FittedMTU(st.FittedMTU)
 	if m != nil {
 		out.SecondAddress = m.second()
 		if down := m.down.Load(); down != nil {
