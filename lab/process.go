@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/sysmon"
 	"github.com/drover-lb/drover/lab/probe"
 	"github.com/drover-lb/drover/lab/topology"
 )
@@ -200,7 +201,7 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	if p.Probe != nil || filepath.Dir(path) == p.bin {
-		calm(cmd.Process.Pid)
+		sysmon.Calm(cmd.Process.Pid)
 	}
 	if p.Probe != nil {
 		prefer(cmd.Process.Pid)

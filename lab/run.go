@@ -21,6 +21,7 @@ import (
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/sysmon"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/lab/probe"
 	"github.com/drover-lb/drover/lab/topology"
@@ -77,7 +78,7 @@ func Run(whole context.Context, c *Config, o Options) (rep *Report, err error) {
 	if err != nil {
 		return nil, err
 	}
-	calm(os.Getpid())
+	sysmon.Calm(os.Getpid())
 	// With a single one, a thread in a system call would block all others until sysmon, whose wake-ups are reduced here, notices it. The
 	// kernel's events about addresses would then have wrong timestamps.
 	runtime.GOMAXPROCS(4)

@@ -65,7 +65,7 @@ var rules = []struct {
 	{"lab/uml", nil, "boots kernels; independent of clusters"},
 	{"lab/topology", []string{"internal/dump"}, "builds hosts; independent of the programs on them"},
 	{"lab/probe", []string{"arp"}, "measures from outside"},
-	{"lab", []string{"lab", "conf", "ipvs", "controller/plan"}, "runs the programs, not their packages"},
+	{"lab", []string{"lab", "conf", "ipvs", "controller/plan", "internal/sysmon"}, "runs the programs, not their packages"},
 	{"internal", nil, "leaves"},
 	{"internal/admin", nil, "a leaf: the contract between daemons and their operators"},
 	{"internal/access", []string{"internal/certfile", "internal/plaintext"}, "users, their files and the audit trail; independent of daemons"},

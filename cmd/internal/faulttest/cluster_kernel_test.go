@@ -22,6 +22,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/keyring"
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/sysmon"
 	"github.com/drover-lb/drover/lab/probe"
 	"github.com/drover-lb/drover/lab/topology"
 )
@@ -116,6 +117,7 @@ func shapeOf(mode string, seed uint64) shape {
 // newCluster starts the daemons, and waits until they serve the initial specification.
 func newCluster(t *testing.T, s shape) *cluster {
 	c := &cluster{shape: s, t: t, ctx: t.Context(), log: &timeline{start: probe.Now()}, watches: map[string]*watch{}}
+	sysmon.Calm(os.Getpid())
 	c.clients = &clients{c: c, source: sourceWriter{c: c}}
 	c.traffic = newTraffic(c)
 	var err error

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -24,6 +25,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/daemontest"
+	"github.com/drover-lb/drover/internal/sysmon"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/lab/topology"
 )
@@ -200,7 +202,7 @@ func (h *host) start() {
 	cmd := exec.Command(filepath.Join(h.programs, "drover-"+h.program()))
 	cmd.SysProcAttr = &syscall.SysProcAttr{UseCgroupFD: true, CgroupFD: int(h.cgroup.Fd())}
 	h.daemon = daemontest.Start(withoutLog{h.c.t}, cmd, func(cmd *exec.Cmd) error {
-		cmd.Stdout = &logWriter{timeline: h.c.log, source: h.name}
+		cmd.Stdout = &logWriter{timeline: h.c.log, source: h.name, running: sync.OnceFunc(func() { sysmon.Calm(cmd.Process.Pid) })}
 		cmd.Stderr = cmd.Stdout
 		return h.machine.Start(cmd)
 	})

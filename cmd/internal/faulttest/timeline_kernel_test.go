@@ -64,9 +64,13 @@ type logWriter struct {
 	timeline *timeline
 	source   string
 	partial  []byte
+	running  func() // called for each write, unless nil
 }
 
 func (w *logWriter) Write(b []byte) (int, error) {
+	if w.running != nil {
+		w.running()
+	}
 	w.partial = append(w.partial, b...)
 	for {
 		line, rest, ok := bytes.Cut(w.partial, []byte("\n"))

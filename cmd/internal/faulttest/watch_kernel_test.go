@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/internal/sysmon"
 	"github.com/drover-lb/drover/lab/probe"
 )
 
@@ -89,7 +90,9 @@ func (c *cluster) watchARP(vip string, interval time.Duration) {
 	c.t.Cleanup(func() { <-done })
 	go func() {
 		defer close(done)
+		calm := sync.OnceFunc(func() { sysmon.Calm(cmd.Process.Pid) })
 		err := probe.ReadEvents(events, func(e probe.Event) {
+			calm()
 			var replied []*host
 			for _, mac := range slices.Sorted(slices.Values(e.Answered)) {
 				replied = append(replied, hosts[mac])
