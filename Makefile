@@ -325,9 +325,9 @@ soak-firewalls: soak-tools
 	$(LAB_TEST) -parallel 2 -tags 'lab soak' -run TestNextToOtherPrograms ./examples
 
 OLDEST    := $(BUILD)/uml-bullseye
-MAIN_LABS := one-director two-directors dual-stack several-ports tunnels
+MAIN_LABS := one-director two-directors dual-stack several-ports tunnels testdata/soak/capabilities
 
-# One guest at a time: this kernel needs ten times the CPU time of the newest.
+# One guest at a time: this kernel needs two to three times the CPU time of the newest.
 soak-old-kernel: soak-tools
 	$(LAB) kernel --suite bullseye --dir $(OLDEST)
 	DROVER_UML=$(OLDEST) $(GO) test -count=1 -p 1 -timeout 60m -run '^($(KERNEL_TESTS))$$' $(KERNEL) $(KERNEL_PKGS)
