@@ -878,7 +878,8 @@ func (a *Agent) release(pick func(savedVIP) bool) error {
 
 // conclude publishes the status and returns the time until the next pass.
 func (a *Agent) conclude() time.Duration {
-	st := Status{VIPs: make([]VIPStatus, 0, len(a.cfg.VIPs)), Repairs: slices.Clone(a.repairs), Tunnels: a.cfg.Tunnels, FittedMTU: a.tunnels.Fitted}
+	st := Status{VIPs: make([]VIPStatus, 0, len(a.cfg.VIPs)), Repairs: slices.Clone(a.repairs), Tunnels: a.cfg.Tunnels}
+	st.FittedMTU = a.tunnels.Fitted
 	if err := errors.Join(a.settings, a.tunnels.Err); err != nil {
 		st.Settings = err.Error()
 	}

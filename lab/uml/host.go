@@ -36,7 +36,7 @@ type Options struct {
 // unusedDrivers are the initialisation functions of built-in drivers that no lab needs, and that cost much CPU time.
 var unusedDrivers = []string{
 	// JFS allocates 1,400 pages with vmalloc, four fifths of all. Older kernels, such as 5.10, map each such page again after every
-	// vmalloc, of which a BPF program, a socket filter or a module needs several.
+	// vmalloc. Loading a BPF program, a socket filter or a module calls it several times.
 	"init_jfs_fs",
 	// These measure algorithms for RAID, for more than a second.
 	"raid6_select_algo", "raid6_init", "calibrate_xor_blocks",

@@ -84,8 +84,8 @@ func (r *redirectInjector) inject(frame []byte) error {
 	if err := r.conn.SetWriteDeadline(time.Now().Add(controlWait)); err != nil {
 		return err
 	}
-	// Older kernels, such as 5.10, receive the frame within this call, and return ENOBUFS if the host discards it, as it does with requests for
-	// other hosts. A lost frame has the same error, so the caller verifies that each one arrives.
+	// Older kernels, such as 5.10, receive the frame within this call, and return ENOBUFS if the host discards it, as it does with requests
+	// for other hosts. A lost frame has the same error, so the caller verifies that each one arrives.
 	if _, err := r.conn.WriteTo(frame, &packet.Addr{HardwareAddr: frame[:6]}); err != nil && !errors.Is(err, unix.ENOBUFS) {
 		return fmt.Errorf("failed to send on %s: %w", redirectName, err)
 	}
