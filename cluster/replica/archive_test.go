@@ -74,7 +74,7 @@ func TestRoutineChangesDisplaceNoOthers(t *testing.T) {
 			t.Errorf("%s has %v, want %v", name, got, want)
 		}
 		if rep.Log().Digest().Hash != r.all["old"].Log().Digest().Hash {
-			t.Errorf("the log of %s differs from that of an earlier release", name)
+			t.Errorf("the log of %s differs from an earlier release's", name)
 		}
 	}
 }

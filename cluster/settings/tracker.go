@@ -45,7 +45,7 @@ type Tracker struct {
 	// ActiveOnly is set if it only runs while this director is active. It must then pass within StartTime.
 	ActiveOnly bool
 	StartTime  time.Duration
-	// SelectsRole is set if a negative reply means that the host has another role, and is no fault.
+	// SelectsRole is set if a negative reply means that the host has another role, and is not a fault.
 	SelectsRole bool
 	// AwaitClose is set if Check, of type tcp, ends its side of the connection and waits until the program reacts.
 	AwaitClose bool

@@ -46,7 +46,7 @@ func applyAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 	}
 	input, err := readSpec(ctx, c, d, path)
 	if err == nil && c.Bool("end-drains") && c.String("source") == "" {
-		// The director only marks the drains of a file as such while it keeps those of commands.
+		// The director only marks the drains of a file as such while it keeps the drains of commands.
 		file := edit.Document{Text: input.content, Spec: &input.file.Spec}
 		input.content, _, err = edit.KeepDrains(edit.Document{Spec: new(spec.Spec)}, file, nil)
 	}

@@ -82,7 +82,7 @@ type Check struct {
 	ReplyOptional bool  // udp: silence is success; only an ICMP error or a reply that does not match is a failure
 	// Transport is the protocol of a dns check, TCP or UDP, if it was chosen; "" for the default of its service or pool.
 	Transport Kind
-	// SelectsRole is set if an unexpected reply means that the server has another role, and is no fault.
+	// SelectsRole is set if an unexpected reply means that the server has another role, and is not a fault.
 	SelectsRole bool
 }
 

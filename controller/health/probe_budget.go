@@ -23,7 +23,7 @@ const (
 // ProbeLoad describes the checks of the services of sources. All fields are zero while they stay within the limit.
 type ProbeLoad struct {
 	Needed, Limit int // probes per second
-	// Factor multiplies their intervals, and IdleFactor those of servers to which a check assigns weight 0 while another one serves.
+	// Factor multiplies their intervals, and IdleFactor applies to servers with weight 0 from a check while another one serves.
 	Factor, IdleFactor int
 }
 

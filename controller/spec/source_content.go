@@ -147,7 +147,7 @@ func (f *File) WithSources(contents map[string]*Spec) (*File, []Skipped) {
 	return &out, skipped
 }
 
-// FromSource reports whether the services at an address are those of a source, in a result of [File.WithSources].
+// FromSource reports whether the services at an address belong to a source, in a result of [File.WithSources].
 func (f *File) FromSource(a netip.Addr) bool {
 	return f.reserved != nil && !f.reserved[a] && slices.ContainsFunc(f.Spec.Sources, func(s Source) bool { return s.Contains(a) })
 }

@@ -14,7 +14,7 @@ type Preview struct {
 // Share is the part of a specification that concerns one node.
 type Share struct {
 	Distribution string       `json:"distribution,omitempty"` // for a distributor, as in [Distribution]
-	VIPs         []netip.Addr `json:"vips,omitempty"`         // for an agent: those of its pools
+	VIPs         []netip.Addr `json:"vips,omitempty"`         // for an agent: the VIPs of its pools
 }
 
 // Previewed is the response to a [Preview].

@@ -4,7 +4,7 @@ addresses: []
 nodes: []
 # Addresses for the directors, in the same forms. Default: the highest ones of addresses that are free.
 directorAddresses: []
-# The duration of a failover after a crash. Nodes are often busy, so it is longer than that of a dedicated director.
+# The duration of a failover after a crash. Nodes are often busy, so it is longer than on a dedicated director.
 lease: 1s
 
 # Default: the image of "make image", localhost/drover:VERSION.

@@ -239,7 +239,7 @@ func arriving(w writer, flows, answered *ebpf.Map) asm.Instructions {
 			failure, connected, whole := w.NewLabel(), w.NewLabel(), w.NewLabel()
 			w.Add(
 				asm.JEq.Imm(asm.R8, f.ICMP, failure),
-				asm.LoadMem(asm.R1, asm.RFP, destPort, asm.Byte), // packets from clients have ports below those of probes
+				asm.LoadMem(asm.R1, asm.RFP, destPort, asm.Byte), // packets from clients have lower ports than probes
 				asm.JLT.Imm(asm.R1, firstPort>>8, tcfilter.Miss),
 			)
 			w.flowKey(f, true)

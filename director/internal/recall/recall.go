@@ -26,7 +26,7 @@ type Table interface {
 type Options struct {
 	Node *cluster.Node
 	Name string // of this director
-	// Groups are those of the election.
+	// Groups lists the groups of the election.
 	Groups []string
 	// Sync is set if connections are synchronised. Otherwise the table cannot be corrected, and agents are only asked for drains.
 	Sync bool

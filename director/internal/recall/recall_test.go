@@ -536,7 +536,7 @@ func TestResetsWaitForSlowReconciliation(t *testing.T) {
 	}
 }
 
-// The winner of a split brain must not reset the connections of the loser until gossip tells it about them.
+// The winner of a split brain must not reset the connections of the loser until it learns of them by gossip.
 func TestInterruption(t *testing.T) {
 	simulate(t, func(s *site) {
 		active, standby := s.director("d1"), s.director("d2")

@@ -1,5 +1,5 @@
 // Command acceptall attaches a BPF program that accepts every packet of eth0, before all other programs. Its argument is tcx or tc. It
-// stands in for applications such as Cilium, and must only run on a host of a lab.
+// simulates applications such as Cilium, and must only run on a host of a lab.
 package main
 
 import (

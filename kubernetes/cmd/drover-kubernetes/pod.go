@@ -52,7 +52,7 @@ func runContainer(ctx context.Context, name string, c *config.Config, log *slog.
 }
 
 // runController declares the source and maintains it. It also serves the probe and the metrics of the director, whose own addresses
-// include those of the Services.
+// include the addresses of the Services.
 func runController(ctx context.Context, c *config.Config, kubernetes *cluster.Client, director *pod.Director, log *slog.Logger) error {
 	loop, err := newLoop(c, kubernetes, log)
 	if err != nil {

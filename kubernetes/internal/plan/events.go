@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Reasons of events. Those of Services are the ones that Kubernetes' own controller uses.
+// Reasons of events. Services get the same reasons as from Kubernetes' own controller.
 const (
 	Ensured     = "EnsuredLoadBalancer"
 	Deleted     = "DeletedLoadBalancer"

@@ -22,7 +22,7 @@ type Values struct {
 	Namespace string   `json:"namespace"`
 	Secret    string   `json:"secret"` // has the record
 	Addresses []string `json:"addresses"`
-	Nodes     []string `json:"nodes"` // that are to be directors
+	Nodes     []string `json:"nodes"` // the nodes that should run directors
 	// DirectorAddresses has the addresses for the directors that have none yet. By default, they are taken from Addresses.
 	DirectorAddresses []string `json:"directorAddresses"`
 	Lease             string   `json:"lease"`

@@ -85,7 +85,7 @@ type term struct {
 	due      time.Time                // of the next pass without a change
 	err      error                    // of the last pass
 	inUse    map[netip.Addr]time.Time // until when addresses are avoided
-	awaited  []netip.Addr             // those of inUse that Services have
+	awaited  []netip.Addr             // the addresses in inUse that Services have
 	rejected map[plan.Object]rejection
 	recorded map[plan.Event]time.Time
 	port     portProbe

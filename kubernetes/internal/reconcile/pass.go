@@ -100,7 +100,7 @@ func isRejection(err error) bool {
 	return ok && e.Status/100 == 4 && e.Status != http.StatusConflict && e.Status != http.StatusNotFound
 }
 
-// isolate writes the changes of a rejected plan, except those of the Services that cause the rejection.
+// isolate writes the changes of a rejected plan, except for the Services that cause the rejection.
 func (w *writer) isolate(ctx context.Context, rejected plan.Plan, cause error) (plan.Plan, error) {
 	w.hold(rejected.Changed, cause)
 	if _, err := w.write(ctx); err != nil { // no Service is the cause
@@ -111,7 +111,7 @@ func (w *writer) isolate(ctx context.Context, rejected plan.Plan, cause error) (
 	return w.write(ctx)
 }
 
-// bisect writes each half of some held Services, of which the director rejects at least one.
+// bisect writes each half of some held Services. The director rejects at least one of them.
 func (w *writer) bisect(ctx context.Context, held []plan.Object) {
 	if len(held) < 2 {
 		return

@@ -86,7 +86,7 @@ func (s *Server) Document() *api.Document {
 // ownFile returns this director's own settings.
 func (s *Server) ownFile() *spec.File { return s.director.Specification.Own() }
 
-// Services returns the state of the services, with the counters of all directors, and that of the distributors' pools.
+// Services returns the state of the services, and of the distributors' pools, with the counters of all directors.
 func (s *Server) Services(ctx context.Context) (*api.Services, error) {
 	return collectServices(s.StreamServices(ctx))
 }

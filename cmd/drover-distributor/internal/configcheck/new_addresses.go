@@ -41,7 +41,7 @@ func NewAddresses(running, next *config.File) error {
 func mayBind(port uint16) error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil //nolint:nilerr // it says nothing about the port
+		return nil //nolint:nilerr // the error is unrelated to the port
 	}
 	defer unix.Close(fd) //nolint:errcheck // it was never connected
 	if err := unix.Bind(fd, &unix.SockaddrInet4{Port: int(port)}); errors.Is(err, unix.EACCES) {

@@ -28,7 +28,7 @@ type Host struct {
 	RealServer  *api.RealServer  `json:"real_server,omitempty"`
 	Distributor *api.Distributor `json:"distributor,omitempty"`
 
-	// The verdicts of these daemons. Those of earlier releases have none.
+	// The verdicts of these daemons. Daemons of earlier releases have none.
 	RealServerVerdict, DistributorVerdict *api.Verdict `json:"-"`
 }
 
