@@ -172,7 +172,29 @@ func measure(t *testing.T, services, nodes int) (service, node time.Duration, mi
 		shell(t, fmt.Sprintf("%s/drover --director %s %s", programs, socket, command))
 		t.Logf("drover %s: %s, %d MiB", command, time.Since(start).Round(time.Millisecond), peak())
 	}
-	return service, node, peak()
+	mib = peak()
+	if services < 100 { // the smaller table leaves the CPU to the probes
+		exceedProbeLimit(t, c, fmt.Sprintf("%s/drover --director %s status", programs, socket))
+	}
+	return service, node, mib
+}
+
+// exceedProbeLimit adds Services with the policy Local until a status command reports the limit on probes.
+func exceedProbeLimit(t *testing.T, c *memoryCluster, status string) {
+	const probes = 2100 // per second
+	for i := range probes / len(c.nodes) {
+		c.addService()
+		c.change(func() { c.services[len(c.services)-1].HealthPort = int32(30000 + i) })
+	}
+	report := regexp.MustCompile(`need \d+ probes per second, and the limit is \d+`)
+	await(t, func() bool {
+		out, _ := exec.Command("sh", "-c", status).Output() // it is repeated after a timeout
+		found := report.Find(out)
+		if found != nil {
+			t.Logf("drover status: the checks %s", found)
+		}
+		return found != nil
+	})
 }
 
 // TestScale needs a kernel with IPVS and a network namespace of its own; "make bench-kubernetes" runs it in the lab's.
