@@ -166,6 +166,15 @@ func Load(path string, raw any) (*Reader, error) {
 // Parse is like Load for content in memory; errors refer to it by name. It accepts UTF-8, and UTF-16 with a byte order mark, with Unix or
 // Windows line endings.
 func Parse(name string, content []byte, raw any) (*Reader, error) {
+	var body ast.Node
+	if len(content) >= minFlowSize {
+		body = flowTree(content)
+	}
+	if body != nil {
+		if _, err := fill(body, raw); err == nil { // otherwise ParseTree repeats the error, with hints
+			return &Reader{file: name, errs: &complaints{secrets: secretValues{document: body}}}, nil
+		}
+	}
 	r, _, err := ParseTree(name, content, raw)
 	return r, err
 }
