@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/drover-lb/drover/controller/health"
@@ -32,6 +33,7 @@ func (c desiredCache) wanted(s *spec.Spec, v health.View, d *drains, have plan.S
 		draining[k.Service] = true
 	}
 	services := make([]plan.Service, len(s.Services))
+	var previous desiredService
 	for i := range s.Services {
 		now := desiredService{spec: &s.Services[i], health: v[s.Services[i].Key]}
 		if listed := have.Find(now.spec.Key); listed != nil {
@@ -42,14 +44,18 @@ func (c desiredCache) wanted(s *spec.Spec, v health.View, d *drains, have plan.S
 			last = new(desiredService)
 			c[now.spec.Key] = last
 		}
-		if last.sameInputs(&now) && !draining[now.spec.Key] {
+		switch {
+		case last.sameInputs(&now) && !draining[now.spec.Key]:
 			now.out = last.out
-		} else {
+		case previous.sameExceptAddress(&now) && !draining[now.spec.Key] && !draining[previous.spec.Key]:
+			now.out = previous.out
+			now.out.Key = now.spec.Key
+		default:
 			one := &spec.Spec{Services: s.Services[i : i+1]}
 			now.out = wanted(one, one, v, d, have).Services[0]
 			now.out.Servers = slices.Clip(now.out.Servers) // so that appending copies it
 		}
-		*last, services[i] = now, now.out
+		*last, previous, services[i] = now, now, now.out
 	}
 	out := plan.State{Services: services}
 	slices.SortFunc(services, func(a, b plan.Service) int { return a.Key.Compare(b.Key) })
@@ -62,6 +68,21 @@ func (c desiredCache) wanted(s *spec.Spec, v health.View, d *drains, have plan.S
 }
 
 func (x *desiredService) sameInputs(o *desiredService) bool {
-	sameMemory := len(x.have) == len(o.have) && len(x.have) > 0 && &x.have[0] == &o.have[0]
-	return x.spec != nil && x.health == o.health && x.spec.Equal(o.spec) && (sameMemory || slices.Equal(x.have, o.have))
+	return x.spec != nil && x.health == o.health && x.spec.Equal(o.spec) && sameServers(x.have, o.have)
+}
+
+// sameExceptAddress reports whether two services have the same inputs under different names and addresses, as Services of Kubernetes do.
+// It only recognises verdicts that share their memory.
+func (x *desiredService) sameExceptAddress(o *desiredService) bool {
+	if x.health == nil || o.health == nil || x.health.Sorry != o.health.Sorry ||
+		reflect.ValueOf(x.health.Servers).Pointer() != reflect.ValueOf(o.health.Servers).Pointer() {
+		return false
+	}
+	renamed := *o.spec
+	renamed.Name, renamed.Addr = x.spec.Name, x.spec.Addr
+	return x.spec.Equal(&renamed) && sameServers(x.have, o.have)
+}
+
+func sameServers(a, b []ipvs.Destination) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }

@@ -28,7 +28,7 @@ func TestDesiredCacheEqualsFullEvaluation(t *testing.T) {
 		cache = make(desiredCache)
 	)
 	for step := range 3000 {
-		key := ipvs.Key{FWMark: 1 + r.Uint32N(4)}
+		key := ipvs.Key{Addr: server(r.IntN(4)).Addr}
 		svc := spec.Service{Service: ipvs.Service{Key: key, Scheduler: "mh"}, Checks: make([]spec.Check, 1)}
 		results := &health.Service{Servers: make(map[ipvs.DestKey]health.Verdict)}
 		for j := range r.IntN(4) {
@@ -36,7 +36,7 @@ func TestDesiredCacheEqualsFullEvaluation(t *testing.T) {
 			results.Servers[server(j)] = health.Verdict{State: []health.State{health.Unknown, health.Up, health.Down}[r.IntN(3)], Weight: 1}
 		}
 		others := slices.DeleteFunc(slices.Clone(s.Services), func(x spec.Service) bool { return x.Key == key })
-		switch r.IntN(7) {
+		switch r.IntN(9) {
 		case 0, 1:
 			s = &spec.Spec{Services: append(others, svc)}
 		case 2:
@@ -51,6 +51,13 @@ func TestDesiredCacheEqualsFullEvaluation(t *testing.T) {
 		case 6:
 			k := owned.Server{Service: key, Server: server(0)}
 			d.requested, d.verdicts = map[owned.Server]bool{k: true}, map[owned.Server]drain.Verdict{k: {Remove: r.IntN(2) == 0}}
+		case 7, 8:
+			if len(others) > 0 { // a copy of the last service at another address
+				twin := others[len(others)-1]
+				view = maps.Clone(view)
+				view[key], twin.Key = view[twin.Key], key
+				s = &spec.Spec{Services: append(others, twin)}
+			}
 		}
 		got, want := cache.wanted(s, view, &d, have), wanted(s, s, view, &d, have)
 		if !reflect.DeepEqual(got, want) {

@@ -88,7 +88,7 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 		}
 	}
 	out, p.verdicts = new(Service), cmp.Or(p.verdicts, new(verdictMaps))
-	p.members = make([]member, len(inputs))
+	p.members = p.verdicts.scratchMembers(len(inputs))
 	for i := range inputs {
 		p.members[i] = p.member(inputs[i].Key)
 		p.members[i].damp(h, &inputs[i], now, now.Sub(p.born) >= settling)

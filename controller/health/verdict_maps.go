@@ -11,6 +11,13 @@ import (
 type verdictMaps struct {
 	next, last []keyedVerdict
 	built      map[ipvs.DestKey]Verdict // from last
+	members    []member
+}
+
+// scratchMembers returns memory for one step of a pool, with arbitrary content.
+func (m *verdictMaps) scratchMembers(n int) []member {
+	m.members = slices.Grow(m.members[:0], n)[:n]
+	return m.members
 }
 
 type keyedVerdict struct {

@@ -170,6 +170,9 @@ func (p *Plan) changeService(want, have *Service) {
 // changeServers walks over the servers once to count the changes, and then once for each kind of change. This is cheaper than collecting them
 // separately, as usually nothing has changed.
 func (p *Plan) changeServers(want, have *Service) {
+	if n := len(want.Servers); n > 0 && n == len(have.Servers) && &want.Servers[0] == &have.Servers[0] {
+		return
+	}
 	const (
 		add = iota
 		edit
