@@ -223,7 +223,9 @@ func TestFaults(t *testing.T) {
 			f.Speaker.Peers[0].Why, f.Speaker.Peers[0].Cause = "the router sends 300000 routes, which this host rejects", settings.CauseRoutes
 			f.Manual = "/usr/share/doc/drover/docs"
 		},
-			"router: router 10.0.0.1: the router sends 300000 routes, which this host rejects: drover-speaker needs more memory than necessary. Fix: less /usr/share/doc/drover/examples/routers/README.md  # the router's side: it should send directors no routes"},
+			"router: router 10.0.0.1: the router sends 300000 routes, which this host rejects: " +
+				"drover-speaker needs more memory than necessary. Fix: less /usr/share/doc/drover/examples/routers/README.md" +
+				"  # the router's side: it should send directors no routes"},
 		{goodRouted, func(f *Facts) {
 			f.Speakers = []string{"FRR"}
 			p := &f.Speaker.Peers[0]
@@ -249,7 +251,8 @@ func TestFaults(t *testing.T) {
 			f.Firewall = parseIPTables("*filter\n:INPUT DROP [0:0]\n-A INPUT -p tcp -j ACCEPT\n-A INPUT -p udp -m udp --dport 7946 -j ACCEPT\n-A INPUT -p udp -m udp --dport 8848 -j ACCEPT\n", false)
 		},
 			"firewall-port: the firewall drops packets to UDP port 3784 of 10.0.0.5: BFD does not work, " +
-				"so routers are slow to notice when this host fails. Fix: iptables -t filter -I INPUT -p udp -s 10.0.0.1 -d 10.0.0.5 --dport 3784 -j ACCEPT"},
+				"so routers are slow to notice when this host fails. " +
+				"Fix: iptables -t filter -I INPUT -p udp -s 10.0.0.1 -d 10.0.0.5 --dport 3784 -j ACCEPT"},
 		{goodDirector, func(f *Facts) {
 			f.Firewall = parseIPTables("*filter\n:INPUT DROP [0:0]\n-A INPUT -p tcp -m tcp --dport 80 -j ACCEPT\n-A INPUT -p udp -j ACCEPT\n-A INPUT -s 10.0.0.11/32 -j ACCEPT\n", false)
 		},
