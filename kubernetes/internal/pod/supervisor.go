@@ -13,6 +13,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 const (
@@ -130,6 +132,9 @@ func (s *supervisor) follow(ctx context.Context) error {
 			return fmt.Errorf("the director on node %s has no address until its pod starts", node)
 		}
 	}
+	if err := r.validate(&v); err != nil {
+		return fmt.Errorf("ConfigMap %s has invalid values, so the director keeps its configuration: %w", own.Secret, err)
+	}
 	if v.priorityMode() && r.joins(&v, s.node) && !r.listedByAll(&v, s.node) {
 		return errors.New("the other director does not list this one yet")
 	}
@@ -151,6 +156,16 @@ func (s *supervisor) follow(ctx context.Context) error {
 	}
 	s.applied = text
 	return nil
+}
+
+// validate returns an error unless the directors can start with some values. Unlike a rolling update, their restarts would not end at the
+// first one that fails.
+func (r record) validate(v *Values) error {
+	if len(v.Nodes) == 0 {
+		return errors.New("nodes is empty")
+	}
+	_, err := spec.Parse(directorPath, r.directorFile(v, v.Nodes[0]))
+	return err
 }
 
 // replaceFile restarts the director if its file changes, and waits until a director is active again.

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/filetest"
 )
 
 // installation is an API server, and the directors of its pods as seen through their sockets.
@@ -139,6 +140,34 @@ func TestRunningDirectorsFollowTheValues(t *testing.T) {
 			}
 			if got := strings.Join(x.steps, " "); got != row.want {
 				t.Errorf("got %q, want %q", got, row.want)
+			}
+		})
+	}
+}
+
+func TestInvalidValuesStopNoDirector(t *testing.T) {
+	for _, row := range []struct{ name, nodes, lease, want string }{
+		{"a lease without a unit", "a b c", "2", "lease"},
+		{"a lease that is too short", "a b c", "1ms", "lease"},
+		{"a node is removed at the same time", "b c", "2", "lease"},
+		{"a node is listed twice", "a b b", "1s", "voters"},
+		{"no nodes", "", "1s", "nodes"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			x := &installation{data: map[string][]byte{},
+				values: Values{Addresses: []string{"10.0.0.16/28"}, Nodes: []string{"a", "b", "c"}, Lease: "1s"}}
+			socket := filepath.Join(t.TempDir(), "s")
+			s := x.startPod(t, "a", socket)
+			x.startPod(t, "b", socket)
+			x.startPod(t, "c", socket)
+			before := filetest.Read(t, s.path)
+			s.restart = func(context.Context, syscall.Signal) { t.Fatal("the director was stopped") }
+			x.values.Nodes, x.values.Lease = strings.Fields(row.nodes), row.lease
+			if err := s.follow(t.Context()); err == nil || !strings.Contains(err.Error(), row.want) {
+				t.Errorf("got %v, want an error about %s", err, row.want)
+			}
+			if after := filetest.Read(t, s.path); after != before {
+				t.Errorf("the file has changed to %s", after)
 			}
 		})
 	}
