@@ -334,7 +334,7 @@ func TestStandbyRemovesLeftoverVIP(t *testing.T) {
 			}
 			release()
 			<-w.c.Ready()
-			if n := w.logs.count("VIP was on the interface of a standby director"); n != 2 {
+			if n := w.logs.count("VIP removed from the interface of a standby director"); n != 2 {
 				t.Errorf("logged %d times:\n%s", n, w.logs)
 			}
 		})
@@ -386,7 +386,7 @@ func TestStaticVIPAndRoles(t *testing.T) {
 		if st := w.status(); !st.Healthy || st.VIPs[0].State != VIPHeld || w.announcer.epochOf("192.0.2.10") == 0 {
 			t.Errorf("status %+v, claims %v", st.VIPs, w.announcer.claimsNow())
 		}
-		if n := w.logs.count("it gets a lifetime"); n != 1 {
+		if n := w.logs.count("adopting a VIP"); n != 1 {
 			t.Errorf("logged %d times:\n%s", n, w.logs)
 		}
 		w.mustRole("default", Role{})
