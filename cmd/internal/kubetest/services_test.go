@@ -149,7 +149,7 @@ func (s *site) drainsNodes() {
 		streams := s.startStreams(s.local[0], 6)
 		s.request("PATCH", nodesPath+"/n2", change[0])
 		s.awaitWeights(s.local[0], "2 0")
-		s.expect("drover explain", "- drain(ing|ed)", s.drover("d1", "explain", "n2"))
+		s.expect("drover explain", "- is drain(ing|ed)", s.drover("d1", "explain", "n2"))
 		s.expect("connections", `^([ab]:alive=\d+ )+c:alive=2$`, streams.stop())
 		s.request("PATCH", nodesPath+"/n2", change[1])
 		s.awaitWeights(s.local[0], "2 1")
