@@ -45,7 +45,7 @@ type flowParser struct {
 	lineStart int // offset
 }
 
-// skipSpace returns the next character that is no white space; 0 at the end.
+// skipSpace returns the next character that is not white space; 0 at the end.
 func (p *flowParser) skipSpace() byte {
 	for ; p.offset < len(p.text); p.offset++ {
 		switch c := p.text[p.offset]; c {

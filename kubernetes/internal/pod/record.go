@@ -132,7 +132,7 @@ func (r record) findFree(candidates []netip.Prefix, network netip.Prefix, s *sit
 	return netip.Addr{}, errors.New("none is free: extend addresses, or name unused ones in directorAddresses")
 }
 
-// joins reports whether a node is to be a director, and has not started as one.
+// joins reports whether the values list a node that has not started as a director yet.
 func (r record) joins(v *Values, node string) bool {
 	return slices.Contains(v.Nodes, node) && !slices.Contains(r[node].Voters, node)
 }
