@@ -137,6 +137,14 @@ func (t Table) ForUsers() http.Handler {
 	return mux
 }
 
+// adviceFor returns what to do about a path that a daemon has no route for.
+func adviceFor(path string) string {
+	if slices.Contains([]string{"/v1/spec", "/v1/history", "/v1/rollback", "/v1/diff"}, path) {
+		return "only directors store a specification: connect to one with --director, or edit the file of a standalone distributor"
+	}
+	return "/v1/openapi.json lists its routes"
+}
+
 // rejectOthers makes mux respond in the format of the API to requests for which it has no route.
 func rejectOthers(mux *http.ServeMux) {
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -150,7 +158,7 @@ func rejectOthers(mux *http.ServeMux) {
 		}
 		if len(allowed) == 0 {
 			app.WriteJSON(w, http.StatusNotFound, admin.Error{Code: admin.Unsupported, Outcome: admin.NotMade,
-				Text: "this daemon has no route " + r.URL.EscapedPath() + "; /v1/openapi.json lists its routes"})
+				Text: "this daemon has no route " + r.URL.EscapedPath() + "; " + adviceFor(r.URL.Path)})
 			return
 		}
 		w.Header().Set("Allow", strings.Join(allowed, ", "))

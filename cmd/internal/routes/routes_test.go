@@ -48,3 +48,11 @@ func TestSchemaOfRequest(t *testing.T) {
 		t.Error("a field without a description is accepted")
 	}
 }
+
+func TestAdviceForTheRoutesOfDirectors(t *testing.T) {
+	w := httptest.NewRecorder()
+	Table{}.ForUsers().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/history", nil))
+	if w.Code != http.StatusNotFound || !strings.Contains(w.Body.String(), "edit the file of a standalone distributor") {
+		t.Errorf("status %d: %s", w.Code, w.Body)
+	}
+}
