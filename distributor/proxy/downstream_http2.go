@@ -14,6 +14,7 @@ type http2Session struct {
 	http2Conn
 	client    *client
 	relay     *http2Relay // the latest one; nil before an upgrade
+	relayed   bool        // the peer is the http2Relay of a replaced process
 	announced bool        // the client has been notified that the connection will end
 	ending    bool        // the connection is closed after its last stream
 	aged      bool        // it has had a request after max_connection_age
@@ -229,7 +230,9 @@ func (h *http2Session) Expired() {
 		h.core.GoAway(http2.NoError, "")
 	}
 	c.Expire(limit)
-	h.eachRelayed(func(s *relayedStream) { s.expire(limit) })
+	if !h.relayed {
+		h.eachRelayed(func(s *relayedStream) { s.expire(limit) })
+	}
 	// Active requests have the timeouts of their round trips.
 	h.eachStream(func(s *http2Downstream) {
 		if s.exchange.done && s.held.used() && w.Now()-max(s.backlog().last, c.LastDelivery()) >= limit {
@@ -301,6 +304,15 @@ func (s *http2Downstream) resume() {
 	if s.unacknowledged > 0 && s.exchange.acceptsBody() {
 		s.acknowledge()
 	}
+}
+
+// backlog implements [downstream]. A relay reopens its window in large steps, so only its process can detect a client that stops reading.
+func (s *http2Downstream) backlog() progress {
+	p := s.http2Stream.backlog()
+	if p.waiting && s.session.relayed {
+		p.last = s.on.w.Now()
+	}
+	return p
 }
 
 // sendHeader implements [downstream].

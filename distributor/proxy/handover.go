@@ -146,7 +146,7 @@ func (w *worker) takeOver(fd int, c *client, multiplexed bool) {
 	}
 	c.limitConnections()
 	if multiplexed && !c.Closed() {
-		c.speakHTTP2()
+		c.speakHTTP2().relayed = true
 	}
 }
 

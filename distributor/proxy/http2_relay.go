@@ -6,6 +6,7 @@ import (
 	"github.com/drover-lb/drover/distributor/http2"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/loop"
+	"github.com/drover-lb/drover/distributor/stats"
 )
 
 // http2Relay carries the streams that a client opens after an upgrade to the current process, which applies its routes, limits and
@@ -125,10 +126,10 @@ func (s *relayedStream) abort(code message.ResetCode) {
 	s.relay.streamEnded()
 }
 
-// expire resets the client's stream if the rest of a complete response has waited for limit. Until then, the current process has the
-// timeouts.
+// expire resets the stream if its client has taken no data for limit. The current process has all other timeouts.
 func (s *relayedStream) expire(limit time.Duration) {
-	if s.peer.received && s.held.used() && s.on.w.Now()-max(s.backlog().last, s.on.conn.LastDelivery()) >= limit {
+	if s.held.used() && s.on.w.Now()-max(s.backlog().last, s.on.conn.LastDelivery()) >= limit {
+		s.on.w.counts.Refuse(stats.SlowReader)
 		s.abort(message.Cancel)
 	}
 }

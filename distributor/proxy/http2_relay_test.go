@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/net/http2"
 )
@@ -62,6 +63,12 @@ func TestStreamsAfterUpgradeAreRelayed(t *testing.T) {
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 			cancelled <- true
+		case "/hints":
+			w.WriteHeader(http.StatusEarlyHints)
+			_, _ = w.Write(make([]byte, 1<<20))
+		case "/broken":
+			_ = http.NewResponseController(w).Flush()
+			panic(http.ErrAbortHandler)
 		case "/early":
 			http.Error(w, strings.Repeat("x", 99_999), http.StatusRequestEntityTooLarge)
 		default:
@@ -96,6 +103,22 @@ func TestStreamsAfterUpgradeAreRelayed(t *testing.T) {
 			size, _ := c.download(t, 3)
 			return fmt.Sprint(status, " ", size)
 		}, "413 100000"},
+		{"early response to a gRPC call", "", func(t *testing.T, c *framePeer) string { // its reset arrives before the client has read it
+			_ = c.request(3, "POST", "/early", false, "content-type", "application/grpc")
+			status := c.await(t, 3)
+			size, _ := c.download(t, 3)
+			return fmt.Sprint(status, " ", size, " ", c.await(t, 3))
+		}, "413 100000 NO_ERROR"},
+		{"interim response", "", func(t *testing.T, c *framePeer) string {
+			_ = c.request(3, "GET", "/hints", true)
+			interim, status := c.await(t, 3), c.await(t, 3)
+			size, _ := c.download(t, 3)
+			return fmt.Sprint(interim, " ", status, " ", size)
+		}, "103 200 1048576"},
+		{"server aborts its response", "", func(t *testing.T, c *framePeer) string {
+			_ = c.request(3, "GET", "/broken", true)
+			return c.await(t, 3) + " " + c.await(t, 3)
+		}, "200 INTERNAL_ERROR"},
 		{"client resets its stream", "", cancel(func(c *framePeer) { _ = c.WriteRSTStream(3, http2.ErrCodeCancel) }), "200"},
 		{"client disconnects", "", cancel(func(c *framePeer) { _ = c.conn.Close() }), "200"},
 		{"successor would refuse the client", ", proxy_from: [127.0.0.1]", func(t *testing.T, c *framePeer) string {
@@ -122,4 +145,49 @@ func TestStreamsAfterUpgradeAreRelayed(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The current process only learns of progress when the replaced one has emptied its buffer, which can take longer than the timeout.
+func TestReplacedProcessTimesRelayedReaders(t *testing.T) {
+	t.Parallel()
+	const file = `{distributor: {threads: 1, socket: ''}, timeouts: {drain: 100ms, client: %s},
+		listeners: [{address: 127.0.0.1, port: PORT}], pools: [%s], routes: [{pool: a}]}`
+	pool := localPool("a", h2cBackend(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 4<<20)) }),
+		", protocol: h2c")
+	relay := func(t *testing.T, before, after string) *framePeer {
+		t.Parallel()
+		old, at := serve(t, fmt.Sprintf(file, before, pool))
+		c := dialFrames(t, at)
+		_ = c.request(1, "HEAD", "/", true)
+		c.await(t, 1)
+		replaceProxy(t, old, at, fmt.Sprintf(file, after, pool))
+		if f, err := c.ReadFrame(); err != nil || f.Header().Type != http2.FrameGoAway {
+			t.Fatalf("got %v and %v, want GOAWAY", f, err)
+		}
+		_ = c.request(3, "GET", "/", true)
+		return c
+	}
+	t.Run("slow reader", func(t *testing.T) {
+		c := relay(t, "1m", "100ms")
+		for range 20 {
+			time.Sleep(25 * time.Millisecond)
+			_, _ = c.WriteWindowUpdate(0, 1024), c.WriteWindowUpdate(3, 1024)
+		}
+		c.await(t, 3)
+		if size, end := c.download(t, 3); size != 4<<20 {
+			t.Errorf("got %d bytes and %q", size, end)
+		}
+	})
+	t.Run("client stops reading", func(t *testing.T) {
+		c := relay(t, "1s", "1m")
+		for {
+			f, err := c.ReadFrame()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r, ok := f.(*http2.RSTStreamFrame); ok && r.StreamID == 3 && r.ErrCode == http2.ErrCodeCancel {
+				return
+			}
+		}
+	})
 }
