@@ -325,7 +325,7 @@ func (m *Monitor) share(s *site, now time.Time) {
 	if m.round%countsRounds == 0 || !m.o.Clustered && m.round%2 == 0 {
 		m.publish(countsRecord, observations{Counts: m.ledger.summary(m.held), Paths: s.paths()})
 	}
-	if ports := m.ledger.usedPorts(m.held); !maps.EqualFunc(ports, m.ports, slices.Equal) && (len(m.ports) == 0 || m.round%textRounds == 0) {
+	if ports := m.ledger.usedPorts(); !maps.EqualFunc(ports, m.ports, slices.Equal) && (len(m.ports) == 0 || m.round%textRounds == 0) {
 		m.publish(portsRecord, ports)
 		m.ports = ports
 	}

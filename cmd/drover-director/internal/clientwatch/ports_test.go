@@ -65,13 +65,18 @@ func TestPortProbes(t *testing.T) {
 func TestUsedPortsOutlastTheirClients(t *testing.T) {
 	m := newSimulation(t, floating)
 	m.run(5, visits(0, 3, 1, all(noHandshake)))
-	if got := m.ledger.usedPorts(m.held); len(got) > 0 {
+	if got := m.ledger.usedPorts(); len(got) > 0 {
 		t.Errorf("before any client was served: %v", got)
 	}
 	m.run(5, visits(0, 3, 1, all(served)))
 	m.run(70)
 	m.ledger.forget(m.now.Add(2 * knownAge))
-	if got := m.ledger.usedPorts(m.held)[vip]; !slices.Equal(got, []uint16{80}) {
+	if got := m.ledger.usedPorts()[vip]; !slices.Equal(got, []uint16{80}) {
 		t.Errorf("got %v, want port 80", got)
+	}
+	clear(m.held)
+	m.run(5)
+	if got := m.ledger.usedPorts()[vip]; !slices.Equal(got, []uint16{80}) {
+		t.Errorf("after a handover: got %v, want port 80", got)
 	}
 }

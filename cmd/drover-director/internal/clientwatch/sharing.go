@@ -114,11 +114,12 @@ func (s *site) paths() map[netip.Addr]echo.State {
 	return out
 }
 
-// usedPorts returns the TCP ports at which clients have ever been served, for the VIPs without services that this director serves.
-func (l *ledger) usedPorts(held map[netip.Addr]bool) map[netip.Addr][]uint16 {
+// usedPorts returns the TCP ports at which clients have ever been served, for the VIPs without services. It includes VIPs that have
+// moved, because the next holder may never serve a client at a port that has failed there, too.
+func (l *ledger) usedPorts() map[netip.Addr][]uint16 {
 	out := make(map[netip.Addr][]uint16)
 	for a, e := range l.endpoints {
-		if vip := a.Addr(); held[vip] && len(l.index.byVIP[vip]) == 0 && e.total > 0 {
+		if vip := a.Addr(); len(l.index.byVIP[vip]) == 0 && e.total > 0 {
 			out[vip] = append(out[vip], a.Port())
 		}
 	}
