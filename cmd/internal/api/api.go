@@ -88,7 +88,7 @@ type Group struct {
 	Rivals       []Rival  `json:"rivals,omitempty"`
 	// VacantSince is when the reporting director noticed that no director is active; zero if one is.
 	VacantSince time.Time `json:"vacant_since,omitzero"`
-	// Moving is set while the reporting director hands the group over, or has been active for less than [MoveTime].
+	// Moving is set for [MoveTime] after the reporting director has become active, or has begun to hand the group over.
 	Moving bool `json:"moving,omitempty"`
 }
 

@@ -340,7 +340,7 @@ func markBehind(members []api.Member) {
 func groupOf(st *election.Status, o *settings.Options, why string, since time.Time, now time.Duration) api.Group {
 	g := api.Group{Name: st.Group, Role: st.Role.String(), Active: st.Holder, Since: since, Epoch: st.Epoch, Why: why, Eligible: st.Eligible,
 		Lease: st.Lease.Seconds(), LeaseWhy: st.Strained, Voters: st.Voters.Names()}
-	g.Moving = st.Role == election.Yielding || st.Role == election.Active && now-st.Since < api.MoveTime && !o.Standalone
+	g.Moving = st.Role != election.Standby && now-st.Since < api.MoveTime && !o.Standalone
 	if st.Voters.Changing() {
 		g.FormerVoters = strings.Split(st.Voters.Old, ",")
 	}

@@ -107,10 +107,7 @@ func (s *Server) WatchVerdict(ctx context.Context) {
 		if w.changed(v.State, time.Since(s.start) < startGrace) {
 			s.events.Put(verdictEvent(&v), reportsVerdict(site.Cluster))
 		}
-		pause = verdictInterval
-		if v.State == w.reported { // otherwise the next evaluation confirms a change
-			pause = min(verdictInterval+verdictPerServer*time.Duration(servers), maxVerdictInterval)
-		}
+		pause = w.pause(&v, servers)
 	}
 }
 
@@ -119,6 +116,14 @@ type verdictWatch struct {
 	reported string // the state of the last event
 	last     string // the state at the previous evaluation
 	settled  bool   // the site has been healthy since the start
+}
+
+// pause returns the time until the next evaluation. It is short if that must confirm a change, or find out whether a VIP has arrived.
+func (w *verdictWatch) pause(v *api.Verdict, servers int) time.Duration {
+	if v.State != w.reported || slices.ContainsFunc(v.Problems, func(p api.Problem) bool { return p.Code == "handover" && p.VIP != "" }) {
+		return verdictInterval
+	}
+	return min(verdictInterval+verdictPerServer*time.Duration(servers), maxVerdictInterval)
 }
 
 // changed reports whether a state must be reported: it is new, and was found twice in a row.

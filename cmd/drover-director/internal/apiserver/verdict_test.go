@@ -90,6 +90,23 @@ func TestVerdictEventsIgnoreShortChanges(t *testing.T) {
 	}
 }
 
+// An outage can begin like a handover, so a large site must not wait for its usual interval then.
+func TestVerdictPause(t *testing.T) {
+	for _, row := range []struct {
+		name, reported, code string
+		want                 time.Duration
+	}{
+		{"no change", api.Degraded, "vip_claimed", maxVerdictInterval},
+		{"a change", api.Healthy, "vip_claimed", verdictInterval},
+		{"a VIP is moving", api.Degraded, "handover", verdictInterval},
+	} {
+		w, v := verdictWatch{reported: row.reported}, api.Verdict{State: api.Degraded, Problems: []api.Problem{{Code: row.code, VIP: "192.0.2.1"}}}
+		if got := w.pause(&v, 10_000); got != row.want {
+			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
+		}
+	}
+}
+
 func TestRivals(t *testing.T) {
 	var r rivalTimes
 	members := []api.Member{{Name: "d1", Active: []string{"a"}}, {Name: "d2", Holds: []string{"192.0.2.10"}}, {Name: "d3"}}

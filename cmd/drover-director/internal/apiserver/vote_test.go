@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/cmd/internal/api"
 )
 
 // The voters of a director in maintenance are not reported as unresponsive, because the director does not query them.
@@ -15,6 +16,27 @@ func TestVotesInMaintenance(t *testing.T) {
 		st.Eligible = eligible
 		if got := groupOf(&st, &settings.Options{Name: "d1"}, "", time.Time{}, time.Second).Votes[0].Reason; got != want {
 			t.Errorf("eligible %t: %q, want %q", eligible, got, want)
+		}
+	}
+}
+
+// A director that cannot complete a handover must not excuse the outage for as long as that lasts.
+func TestMovingEnds(t *testing.T) {
+	for _, row := range []struct {
+		name string
+		role election.Role
+		age  time.Duration
+		want bool
+	}{
+		{"just elected", election.Active, time.Second, true},
+		{"active", election.Active, api.MoveTime, false},
+		{"handing over", election.Yielding, time.Second, true},
+		{"stuck in a handover", election.Yielding, api.MoveTime, false},
+		{"standby", election.Standby, time.Second, false},
+	} {
+		st := election.Status{Role: row.role, Since: time.Hour}
+		if got := groupOf(&st, &settings.Options{Name: "d1"}, "", time.Time{}, st.Since+row.age).Moving; got != row.want {
+			t.Errorf("%s: moving is %t", row.name, got)
 		}
 	}
 }
