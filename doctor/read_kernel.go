@@ -101,6 +101,9 @@ func readFeatures(f *Facts) func(context.Context) (func(*Facts), error) {
 	return func(context.Context) (func(*Facts), error) {
 		k := kernelfeatures.Running()
 		gaps := map[Role][]kernelfeatures.Gap{RealServer: k.Agent(f.Tunnels)}
+		if f.RealServer != nil {
+			gaps[RealServer] = append(gaps[RealServer], k.ARPTest()...)
+		}
 		if f.Director != nil {
 			gaps[Director] = k.Director(f.Director)
 		}

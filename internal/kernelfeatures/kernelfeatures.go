@@ -10,7 +10,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/asm"
+	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/spec"
@@ -36,6 +38,8 @@ type Kernel struct {
 	Lacks func(module string) bool
 	// Load returns why the kernel rejects a program; nil if it does not, or if this user cannot find out.
 	Load func(*tcfilter.Program) error
+	// LacksLiveFrames reports whether the kernel certainly cannot inject frames with BPF (Linux 5.18).
+	LacksLiveFrames func() bool
 }
 
 // Running returns the running kernel.
@@ -53,7 +57,20 @@ func Running() Kernel {
 			}
 			return err
 		},
+		LacksLiveFrames: lacksLiveFrames,
 	}
+}
+
+// lacksLiveFrames runs a program that drops a live frame.
+func lacksLiveFrames() bool {
+	const xdpDrop = 1
+	_ = rlimit.RemoveMemlock() // Linux before 5.11 counts programs as locked memory
+	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Type: ebpf.XDP, Instructions: asm.Instructions{asm.Mov.Imm(asm.R0, xdpDrop), asm.Return()}})
+	if err == nil {
+		defer p.Close()
+		_, err = p.Run(&ebpf.RunOptions{Data: make([]byte, 60), Repeat: 1, BatchSize: 1, Flags: unix.BPF_F_TEST_XDP_LIVE_FRAMES})
+	}
+	return err != nil && !errors.Is(err, unix.EPERM)
 }
 
 // moduleLists returns the lists of installed and built-in modules; "" without the kernel's package, as in a container.
@@ -132,6 +149,15 @@ func (k Kernel) Director(f *spec.File) (out []Gap) {
 		out = append(out, k.filter(effect, tcfilter.Trial())...)
 	}
 	return out
+}
+
+// ARPTest returns the gaps for an agent's test that ARP is suppressed.
+func (k Kernel) ARPTest() []Gap {
+	gaps := k.modules("the agent cannot test that ARP is suppressed", "dummy", "sch_ingress", "cls_matchall", "act_mirred")
+	if gaps == nil || !k.LacksLiveFrames() {
+		return nil
+	}
+	return gaps
 }
 
 // Agent returns the gaps for the tunnels of a real server.

@@ -43,3 +43,20 @@ services: [{name: web, address: 192.0.2.10, port: [80, 443], scheduler: twos, ch
 		}
 	}
 }
+
+func TestARPTestNeedsBPFOrModules(t *testing.T) {
+	for _, tc := range []struct {
+		name, lacks string
+		old         bool
+		want        string
+	}{
+		{"old kernel with the modules", "", true, "[]"},
+		{"new kernel without them", "act_mirred", false, "[]"},
+		{"neither", "act_mirred", true, "[the kernel lacks the module act_mirred: the agent cannot test that ARP is suppressed]"},
+	} {
+		k := Kernel{Lacks: func(m string) bool { return m == tc.lacks }, LacksLiveFrames: func() bool { return tc.old }}
+		if got := fmt.Sprint(k.ARPTest()); got != tc.want {
+			t.Errorf("%s: got %s, want %s", tc.name, got, tc.want)
+		}
+	}
+}

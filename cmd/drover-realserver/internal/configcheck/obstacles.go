@@ -17,10 +17,15 @@ func Obstacles(path string, _ bool) []string {
 // Unsupported describes the features of a file that the kernel lacks.
 func Unsupported(path string) (out []string) {
 	f, err := Load(path)
-	if err != nil || f.Tunnels == nil {
+	if err != nil {
 		return nil
 	}
-	for _, g := range kernelfeatures.Running().Agent(f.Tunnels.List) {
+	k := kernelfeatures.Running()
+	gaps := k.ARPTest()
+	if f.Tunnels != nil {
+		gaps = append(gaps, k.Agent(f.Tunnels.List)...)
+	}
+	for _, g := range gaps {
 		out = append(out, g.String())
 	}
 	return out
