@@ -12,7 +12,7 @@ hosts:
     role: director
     addresses: [10.0.0.5]
     run:
-      - {name: drover, command: [sh, limit.sh, "+bpf,+sys_resource", drover-director, --config, d1.yaml], ready: {notify: true}}
+      - {name: drover, command: [sh, limit.sh, "+bpf,+sys_resource", drover-director, --config, d1.yaml]}
   - name: plain
     role: director
     addresses: [10.0.0.6]
@@ -26,7 +26,7 @@ hosts:
       - {name: echo, probe: echo, listen: "0.0.0.0:7"}
       - {name: other, probe: echo, listen: "0.0.0.0:9"}
 scenario:
-  - within: 90s
+  - within: 120s # a guest with Linux 5.10 loads BPF programs slowly
     until:
       - run: {host: client, command: [drover, lab, probe, upload, --timeout, 10s, --target, "10.0.0.100:9"]}
       - run: {host: client, command: [drover, lab, probe, upload, --timeout, 10s, --target, "10.0.0.101:7"]}
