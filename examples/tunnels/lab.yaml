@@ -69,7 +69,8 @@ scenario:
       - address: {host: d1, interface: eth0, address: 10.0.0.101, present: true}
       - run: {host: d1, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
       - run: {host: d2, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
-  # The standby receives three connections. The sync datagrams of the others are lost, so it must recover them from the agents.
+  # The standby receives three connections. The sync datagrams of the others are lost, and it cannot fetch the table of d1, so it must
+  # recover them from the agents.
   - start: [client/ipip4, client/gue6, client/gre4]
   - within: 30s
     until:
@@ -80,7 +81,8 @@ scenario:
   - run:
       host: d1
       command: [sh, -ec, "tc qdisc replace dev eth0 root handle 1: prio;
-        tc filter add dev eth0 parent 1: protocol ip flower dst_ip 224.0.0.81 action drop"]
+        tc filter add dev eth0 parent 1: protocol ip flower dst_ip 224.0.0.81 action drop;
+        tc filter add dev eth0 parent 1: protocol ip flower dst_ip 10.0.0.6 ip_proto tcp action drop"]
   - start: [client/ipip6, client/gue4, client/gre6]
   - run: *known
 
