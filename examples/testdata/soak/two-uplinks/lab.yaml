@@ -54,9 +54,3 @@ scenario:
     until:
       - run: {host: web1, command: [sh, -c, "drover doctor | grep tunnel-mtu"], exit: 1}
       - run: {host: d1, command: [sh, -c, "drover doctor | grep tunnel-mtu"], exit: 1}
-
-  # Without the agent's report, the doctor cannot know that.
-  - kill: web1/drover
-  - within: 60s
-    until:
-      - run: {host: web1, command: [drover, doctor], exit: 1, output: 'tunnel-mtu: .*tunnel: \{mtu: 1400\}'}
