@@ -30,6 +30,11 @@ var (
 	Ports         = Filter{Name: "drover_ports", Handle: 0xd0a7}
 	TunnelVIPs    = Filter{Name: "drover_vips", Handle: 0xd0ad}
 	TunnelMSS     = Filter{Name: "drover_mss", Handle: 0xd055, Egress: true}
+
+	ForwardIngress   = Filter{Name: "drover_forward", Handle: 0xd0d1}
+	ForwardEgress    = Filter{Name: "drover_forward", Handle: 0xd0d1, Egress: true}
+	TranslateIngress = Filter{Name: "drover_splice", Handle: 0xd0d2}
+	TranslateEgress  = Filter{Name: "drover_splice", Handle: 0xd0d2, Egress: true}
 )
 
 // Remove removes the filters from all interfaces in the network namespace of the calling thread, whichever process has attached them, and
