@@ -12,6 +12,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover-realserver/internal/agent"
 	"github.com/drover-lb/drover/cmd/drover-realserver/internal/configcheck"
+	"github.com/drover-lb/drover/cmd/drover-realserver/internal/splice"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -33,7 +34,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "state", Value: "/run/drover/realserver.json", Usage: "runtime state `FILE`, with sysctl.json next to it: the original settings, restored when the agent stops; one for each network namespace"},
 			&cli.StringFlag{Name: "data-dir", Value: "/var/lib/drover", Usage: "persistent state `DIR` of a voter: the leases that it has granted"},
-			&cli.BoolFlag{Name: daemon.RemoveFiltersFlag, Usage: "remove the BPF filters of tunnels that a killed agent has left, and exit"},
+			&cli.BoolFlag{Name: daemon.RemoveFiltersFlag,
+				Usage: "remove the BPF filters of tunnels and spliced connections that an agent has left, and exit"},
 		},
 		Manual: manpage.Daemon{
 			Files: [][2]string{
@@ -53,7 +55,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 	if c.Bool(daemon.RemoveFiltersFlag) {
-		return daemon.RemoveFilters(c, filepath.Dir(c.String("state")), "realserver", tcfilter.TunnelVIPs, tcfilter.TunnelMSS)
+		filters := append([]tcfilter.Filter{tcfilter.TunnelVIPs, tcfilter.TunnelMSS}, splice.Filters...)
+		if err := daemon.RemoveFilters(c, filepath.Dir(c.String("state")), "realserver", filters...); err != nil {
+			return err
+		}
+		return splice.Unpin()
 	}
 	gossip.NotesDir = c.String("data-dir")
 	return agent.Run(ctx, agent.Options{Process: p, State: c.String("state")})

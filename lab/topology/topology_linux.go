@@ -308,6 +308,7 @@ func (m *Machine) enter(names map[string][]netip.Addr) error {
 	if err := unix.Mount("sysfs", "/sys", "sysfs", 0, ""); err != nil {
 		return fmt.Errorf("failed to mount /sys: %w", err)
 	}
+	_ = unix.Mount("bpf", "/sys/fs/bpf", "bpf", 0, "mode=700") // as systemd does; a user namespace may not, and only direct return needs it
 	hosts := filepath.Join(m.Dir, ".hosts")
 	var b strings.Builder
 	b.WriteString("127.0.0.1 localhost\n::1 localhost\n")

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/cmd/drover-realserver/internal/configcheck"
+	"github.com/drover-lb/drover/cmd/drover-realserver/internal/splice"
 	"github.com/drover-lb/drover/cmd/drover-realserver/internal/tunnel"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
@@ -63,6 +64,7 @@ func Run(ctx context.Context, o Options) error {
 			return err
 		}
 		m.unread = filepath.Join(dir, "tickets.unread")
+		m.splice = splice.New(splice.Options{Node: m.node, Dir: dir, Log: o.Log})
 		changed = func() { wakeup.Signal(m.changed) }
 		addressTimeout = gossip.Stranded(m.node, o.Notifier.Waiting)
 	}
@@ -82,7 +84,7 @@ func Run(ctx context.Context, o Options) error {
 		Changed:   changed,
 		Tunnels:   tunnels,
 
-		Connections: connectionsTo,
+		Connections: m.connectionsTo,
 	}, cfg)
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/cmd/drover-realserver/internal/splice"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/examiner"
 	"github.com/drover-lb/drover/cmd/internal/keyshare"
@@ -51,6 +52,7 @@ type member struct {
 	tickets                 *keyshare.Member
 	ticketConfig            *keyfile.Config // of the web server that receives keys; used only by the goroutine of follow
 	unread                  string          // see keyfile.New
+	splice                  *splice.Agent
 }
 
 const (
@@ -95,7 +97,7 @@ func (m *member) drain(ctx context.Context, c *realserver.Config, vips []netip.A
 func (m *member) awaitConnections(ctx context.Context, vips []netip.Addr) {
 	for {
 		began := time.Now()
-		left, err := connectionsTo(vips)
+		left, err := m.connectionsTo(vips)
 		left = slices.DeleteFunc(left, func(c local.Connection) bool { return !c.Live() })
 		if len(left) == 0 && err == nil {
 			m.log.Info("drained")
@@ -189,6 +191,13 @@ func (m *member) run(ctx context.Context, a *realserver.Agent, cfg func() *reals
 	})
 	group.Go(func() error {
 		m.sendEchoes(ctx, a.Status)
+		return nil
+	})
+	group.Go(func() error {
+		m.splice.Run(ctx, func() splice.Host {
+			t := a.Status().Tunnels
+			return splice.Host{VIPs: a.VIPs(), Tunnels: t != nil && len(t.List) > 0}
+		})
 		return nil
 	})
 	group.Go(func() error {

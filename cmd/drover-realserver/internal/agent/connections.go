@@ -22,7 +22,7 @@ func (m *member) serveRecall(_ context.Context, from string, request []byte) ([]
 	if !m.isDirector(from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
 	}
-	out, err := recall(&q)
+	out, err := m.recall(&q)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (m *member) serveRecall(_ context.Context, from string, request []byte) ([]
 }
 
 // recall lists the requested connections, including those of containers.
-func recall(q *gossip.Recall) (out gossip.Recalled, err error) {
+func (m *member) recall(q *gossip.Recall) (out gossip.Recalled, err error) {
 	sockets, err := local.OpenSockets()
 	if err != nil {
 		return out, err
@@ -46,6 +46,7 @@ func recall(q *gossip.Recall) (out gossip.Recalled, err error) {
 	if err != nil {
 		return out, err
 	}
+	list = m.splice.Connections(list, q.VIPs)
 	out.Ports, err = sockets.ListeningPorts(q.VIPs)
 	if err != nil {
 		return out, err
@@ -88,12 +89,17 @@ func addConnections(out *gossip.Recalled, q *gossip.Recall, list []local.Connect
 	}
 }
 
-// connectionsTo lists the TCP connections to VIPs, including those of containers; see [local.Sockets.AllConnections].
-func connectionsTo(vips []netip.Addr) ([]local.Connection, error) {
+// connectionsTo lists the TCP connections to VIPs, including spliced ones and those of containers; see [local.Sockets.AllConnections].
+// m is nil outside a cluster.
+func (m *member) connectionsTo(vips []netip.Addr) ([]local.Connection, error) {
 	sockets, err := local.OpenSockets()
 	if err != nil {
 		return nil, err
 	}
 	defer sockets.Close()
-	return sockets.AllConnections(vips)
+	list, err := sockets.AllConnections(vips)
+	if m != nil {
+		list = m.splice.Connections(list, vips)
+	}
+	return list, err
 }
