@@ -5,7 +5,8 @@
 // Each thread of a proxy has a CPU of its own; clients and servers use the others. The most important figure is the CPU time of a proxy per
 // request, and only ratios within one run are meaningful. All proxies run in each round, in random order; a figure is the median of the
 // rounds. Measurements are repeated if other processes use the machine. Everything listens only on loopback addresses, in a
-// network namespace with a fixed congestion control. The proxies have no privileges.
+// network namespace with a fixed congestion control. The proxies have no privileges. TLS passthrough is measured as root, on three
+// namespaces of its own.
 package main
 
 import (
@@ -134,6 +135,11 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) error {
 		f.print(stdout, r.proxies)
 		done = append(done, f)
 	}
+	more, err := r.measurePassthrough(ctx, o, stdout)
+	if err != nil {
+		return fmt.Errorf("passthrough: %w", err)
+	}
+	done = append(done, more...)
 	if len(done) == 0 {
 		return errors.New("no table matches --only")
 	}
