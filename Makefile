@@ -172,7 +172,7 @@ LAB_BOUND := 80m
 LAB_TEST = DROVER_UML=$(FAST) DROVER_UML_FIREWALL=$(DROVER_UML) DROVER=$(BUILD)/drover $(GO) test -count=1 -timeout $(LAB_BOUND)
 
 # The longest labs, which only `make soak` runs.
-LONG_LABS := adaptive-weights|replace-every-host|partitions|rolling-restart|tls-tickets|path-changes
+LONG_LABS := adaptive-weights|replace-every-host|partitions|rolling-restart|tls-tickets|path-changes|direct-return
 
 lab-test: newest
 	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived iptables-legacy=iptables nginx=nginx-light openssl=openssl bird=bird2 haproxy=haproxy)
@@ -216,7 +216,7 @@ faults: newest
 	if [ -n "$$failed" ]; then echo "not as expected:$$failed" >&2; exit 1; fi
 
 SOAK := soak-election soak-cluster soak-faults soak-upgrade soak-kernel soak-distributor soak-import soak-kubernetes soak-chart soak-labs \
-  soak-scenarios soak-verdict soak-firewalls soak-old-kernel soak-repeat soak-fuzz
+  soak-scenarios soak-verdict soak-direct-return soak-firewalls soak-old-kernel soak-repeat soak-fuzz
 
 .PHONY: $(SOAK) soak-tools faulttest
 
@@ -262,6 +262,9 @@ IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 3h --'
 soak-verdict: soak-tools
 	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags 'kernel soak' $(IN_KERNEL) -run ForwardingCost ./cmd/drover-director/internal/handshake
 	DROVER_UML=$(FAST) $(GO) test -count=1 -v -timeout 3h -tags 'kernel soak' $(IN_KERNEL_FOR_HOURS) ./cmd/internal/verdicttest -args -programs $(BUILD)
+
+soak-direct-return: soak-tools
+	DROVER_UML=$(FAST) $(GO) test -count=1 -v -timeout 1h -tags 'kernel soak' $(IN_KERNEL_FOR_HOURS) ./cmd/internal/directtest -args -programs $(BUILD)
 
 soak-upgrade: faulttest
 	rm -rf $(BUILD)/former && mkdir -p $(BUILD)/former/source

@@ -9,6 +9,12 @@ import (
 // SetElsewhere sets the number of active requests that other processes have on a server.
 func (p *Pool) SetElsewhere(server, active int) { p.servers[server].elsewhere.Store(int64(active)) }
 
+// Adopt counts a connection that an earlier process has opened to a server, whatever its state and limit. It needs one [Pool.Done].
+func (p *Pool) Adopt(server int) {
+	p.servers[server].active.Add(1)
+	p.total.Add(1)
+}
+
 // load returns the active requests of all processes.
 func (s *server) load() int64 { return s.active.Load() + s.elsewhere.Load() }
 

@@ -159,6 +159,8 @@ type Pool struct {
 	MaxTTL         time.Duration // limits the TTL of the servers' host names; 0: DefaultMaxTTL
 	BufferRequests bool          // send chunked request bodies with Content-Length
 	SlowStart      time.Duration // over which the share of a new or recovered server grows; 0: at once
+
+	DirectReturn bool // the servers' replies to TLS passthrough bypass the distributor, where possible
 }
 
 // ServerTLS configures TLS for connections to real servers.

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -67,6 +68,7 @@ func (rd *reader) readPools(list conf.At[[]conf.At[rawPool]]) {
 		p.StickyCookie = rd.sticky(r.In("sticky"), w, p.Name)
 		p.Sticky = stickyAttributes(r.In("sticky"), &w.Sticky.V, p.StickyCookie)
 		failover(r, w, &p)
+		p.DirectReturn = rd.directReturn(r, w)
 		rd.servers(r, &raw, &p)
 		rd.serverTLS(r, &raw, &p, protocol == "https" || protocol == "h2")
 		p.Checks = readChecks(r, w, &p)
@@ -79,6 +81,15 @@ func (rd *reader) readPools(list conf.At[[]conf.At[rawPool]]) {
 		}
 		rd.file.Pools = append(rd.file.Pools, p)
 	}
+}
+
+// directReturn reads how the replies of a pool's servers reach the clients.
+func (rd *reader) directReturn(r *conf.Reader, w *rawPool) bool {
+	direct := conf.OneOf(r, w.Return, "return", "relay", "relay", "direct") == "direct"
+	if direct && !slices.ContainsFunc(rd.file.Listeners, func(l Listener) bool { return l.Protocol == TLS }) {
+		rd.warn(w.Return.Pos, label("pools", len(rd.file.Pools), w.Name), "return: direct has no effect without a listener with protocol: tls")
+	}
+	return direct
 }
 
 // serverTLS reads the TLS settings for connections to the real servers of a pool.

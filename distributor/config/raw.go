@@ -106,6 +106,7 @@ type (
 		FailClosed    conf.Value `yaml:"fail_closed"` // see failover.go
 		Backups       conf.Value `yaml:"backups"`
 		CloseWhenDown conf.Value `yaml:"close_when_down"`
+		Return        conf.Value `yaml:"return"`
 		MinServers    conf.Value `yaml:"min_servers"`
 	}
 

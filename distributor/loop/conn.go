@@ -34,6 +34,7 @@ const (
 	limited   // its socket has small buffers
 	discarded // data has arrived after Close, since the last check
 	urgent    // the peer has sent an urgent byte, which the kernel omits: reads stop before it, and splices do not get past it
+	exported  // another process may have its socket
 )
 
 // Conn is a connection of a loop, over TCP or a Unix socket. Users embed it in their own type, and pass it to [Loop.Adopt] or [Loop.Dial] once.
@@ -87,9 +88,12 @@ func (l *Loop) Adopt(c *Conn, fd int, h Handler) error {
 
 // Dial starts to connect. Data that is written before the connection is established is sent afterwards; later errors are reported with
 // [Handler.Lost].
-func (l *Loop) Dial(c *Conn, to netip.AddrPort, h Handler) error {
+func (l *Loop) Dial(c *Conn, to netip.AddrPort, h Handler) error { return l.dial(c, to, h, nil) }
+
+// dial calls prepare, unless that is nil, before a socket connects.
+func (l *Loop) dial(c *Conn, to netip.AddrPort, h Handler, prepare func(fd int)) error {
 	family, sa := sockaddr(to)
-	fd, err := connect(family, sa)
+	fd, err := connect(family, sa, prepare)
 	if err != nil {
 		return fmt.Errorf("failed to connect to %s: %w", to, err)
 	}
@@ -434,6 +438,9 @@ func (c *Conn) shut() {
 	l.open--
 	if c.flags&dialed != 0 {
 		l.dialed--
+	}
+	if c.flags&exported != 0 {
+		c.endExported()
 	}
 	unix.Close(int(c.fd))
 }

@@ -15,7 +15,7 @@ const portAttempts = 32
 
 // openSocket returns a socket for a connection to a server. With SO_REUSEADDR, later connections can reuse its port while it is in
 // TIME_WAIT.
-func openSocket(family int) (int, error) {
+func openSocket(family int, prepare func(fd int)) (int, error) {
 	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return -1, fmt.Errorf("failed to create a socket: %w", err)
@@ -26,14 +26,17 @@ func openSocket(family int) (int, error) {
 			return -1, fmt.Errorf("failed to set a socket option: %w", err)
 		}
 	}
+	if prepare != nil {
+		prepare(fd)
+	}
 	return fd, nil
 }
 
 // connect starts to connect. If all local ports are in use, most of them are usually in TIME_WAIT: a client that closes first leaves a port
 // towards the server in this state for a minute. The kernel assigns such a port only on request, and TCP timestamps distinguish the two
 // connections.
-func connect(family int, to unix.Sockaddr) (int, error) {
-	fd, err := openSocket(family)
+func connect(family int, to unix.Sockaddr, prepare func(fd int)) (int, error) {
+	fd, err := openSocket(family, prepare)
 	if err != nil {
 		return -1, err
 	}
@@ -50,7 +53,7 @@ func connect(family int, to unix.Sockaddr) (int, error) {
 		if port == 0 {
 			break
 		}
-		if fd, err := openSocket(family); err != nil {
+		if fd, err := openSocket(family, prepare); err != nil {
 			return -1, err
 		} else if unix.Bind(fd, anyAddress(family, port)) == nil {
 			if err := unix.Connect(fd, to); err == nil || err == unix.EINPROGRESS {

@@ -7,6 +7,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/directreturn"
 )
 
 // tcpDownstream is the handler of a connection that is routed as a whole, by its addresses or by its ClientHello, until a tunnel
@@ -21,6 +22,10 @@ type tcpDownstream struct {
 	tunnel *tunnel // to the current server; nil while there is none
 	early  []byte  // data for the server that was read before; kept until a server has accepted the connection
 	ended  bool    // the client has closed its side before that
+
+	passthrough bool        // it began with a ClientHello
+	serverName  string      // from there; only for a pool with direct return
+	direct      *directFlow // instead of a tunnel; may be nil
 }
 
 func (w *worker) acceptStream(ln *listener, fd int, from netip.AddrPort) {
@@ -102,6 +107,7 @@ func (d *tcpDownstream) describe(h *hello, withoutTLS bool) {
 // route selects the pool of the connection, and connects to one of its servers. early is the data so far.
 func (d *tcpDownstream) route(h *hello, early []byte) {
 	d.describe(h, false)
+	d.passthrough = h != nil
 	index, why := d.listener.site.routes.Match(&d.w.query)
 	if index >= 0 {
 		d.forward(index, early)
@@ -137,16 +143,33 @@ func (d *tcpDownstream) forward(route int, early []byte) {
 	d.attempt.aim(d.client, site, site.file.Routes[route].Pool, &w.query)
 	d.attempt.owner, d.attempt.record = d, &d.record
 	d.attempt.overrides = site.file.Routes[route].Timeouts
+	if d.attempt.config().DirectReturn {
+		d.serverName = string(w.query.ServerName)
+	}
 	d.attempt.begin()
 }
 
 // connect implements [attemptOwner].
 func (d *tcpDownstream) connect() (opened bool, err error) {
-	a, server := &d.attempt, new(loop.Conn)
-	t := &tunnel{attempt: a, owner: d}
+	a := &d.attempt
+	if pool := a.config(); pool.DirectReturn {
+		why := d.directObstacle()
+		if why == directreturn.None {
+			return true, d.dialDirect()
+		}
+		d.w.agent.countsOf(pool.Name).relayed[why].Add(1)
+	}
+	t, server := &tunnel{attempt: a, owner: d}, new(loop.Conn)
 	if err := a.dialTCP(server, &t.sides[1], a.proxyHeader()); err != nil {
 		return false, err
 	}
+	d.relayTo(t, server)
+	return true, nil
+}
+
+// relayTo sends the data so far to a server, and starts the tunnel.
+func (d *tcpDownstream) relayTo(t *tunnel, server *loop.Conn) {
+	a := &d.attempt
 	server.Write(d.early)
 	a.sent, d.tunnel = int64(len(d.early)), t
 	t.join(&d.Conn, server)
@@ -154,11 +177,14 @@ func (d *tcpDownstream) connect() (opened bool, err error) {
 	if d.ended {
 		t.sides[0].End()
 	}
-	return true, nil
 }
 
 // timerExpired implements [attemptOwner].
 func (d *tcpDownstream) timerExpired() {
+	if d.direct != nil {
+		d.direct.expired()
+		return
+	}
 	if server := d.tunnel.sides[1].conn; !server.Connected() {
 		server.Abort()
 		d.unreachable(errUnreachable)
@@ -209,6 +235,9 @@ func (d *tcpDownstream) End() {
 // Lost implements [loop.Handler].
 func (d *tcpDownstream) Lost(error) {
 	d.input.forget(d.w.Loop)
+	if d.direct != nil {
+		d.direct.cancel()
+	}
 	if d.routed {
 		d.finish()
 		d.attempt.stop(balance.Ended)

@@ -23,6 +23,7 @@ func (w *worker) drainConnections() {
 // that is being closed. It is for a process that another one has replaced.
 func (w *worker) retireConnections() {
 	w.draining = true
+	w.eachSpliced((*directFlow).leave)
 	for _, srv := range w.known {
 		srv.closeIdle()
 	}

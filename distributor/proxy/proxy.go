@@ -26,6 +26,7 @@ type Proxy struct {
 	workers []*worker
 	tickets *ticketKeys
 	issued  *issued
+	agent   *agentLink
 
 	failing atomic.Pointer[func(host string)] // see [Proxy.OnFailure]
 
@@ -51,7 +52,7 @@ func Adopt(f *config.File, fds []int, log *slog.Logger) (*Proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Proxy{log: log, site: s, tickets: keys, issued: issued, engine: config.EngineEpoll}
+	p := &Proxy{log: log, site: s, tickets: keys, issued: issued, agent: newAgentLink(), engine: config.EngineEpoll}
 	p.watchFailures(s)
 	s.activateQueues()
 	threads := f.Distributor.Threads
@@ -76,6 +77,7 @@ func Adopt(f *config.File, fds []int, log *slog.Logger) (*Proxy, error) {
 		}
 		w := &worker{Loop: l, log: log, host: host, checker: checker, connections: connections, listeners: map[netip.AddrPort]*listener{}}
 		w.memory, w.largeHeaders, w.tunnels, w.ended = budget, largeHeaders, tunnels, make(chan struct{})
+		w.agent, w.directFlows = p.agent, map[uint64]*directFlow{}
 		w.Share(budget.buffers)
 		w.use(p.site)
 		p.workers = append(p.workers, w)
@@ -191,6 +193,7 @@ func (p *Proxy) reload(f *config.File) (changed bool, err error) {
 		return false, err
 	}
 	p.site = s
+	p.agent.notify()
 	p.watchFailures(s)
 	s.activateQueues()
 	if p.stopping {
@@ -266,6 +269,7 @@ func (p *Proxy) stop(limit time.Duration, drain func(*worker)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stopping, p.sockets = true, nil
+	p.agent.notify()
 	for _, w := range p.workers {
 		w.Do(func() {
 			w.leaveListeners()

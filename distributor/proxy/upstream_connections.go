@@ -159,6 +159,7 @@ func (w *worker) closeDown() {
 			}
 		}
 	}
+	w.eachSpliced((*directFlow).closeIfDown)
 	w.Each(func(h loop.Handler) {
 		if u, ok := h.(serverUser); ok {
 			u.closeIfDown()

@@ -38,6 +38,9 @@ type worker struct {
 
 	closedBySuccessor map[string]bool // see [Decisions]; nil: the own health checks decide
 
+	agent       *agentLink             // shared by all event loops
+	directFlows map[uint64]*directFlow // those that are offered or spliced, by ID
+
 	memory        *memory           // shared by all event loops
 	largeHeaders  *connectionCounts // likewise; see admitLargeHeader
 	tunnels       *connectionCounts // likewise; see [Proxy.Tunnels]

@@ -23,7 +23,8 @@ func init() {
 		{"distributor/loop", nil, "connections on event loops; independent of protocols"},
 		{"distributor/passwords", []string{"distributor/internal/fair"}, "htpasswd files and authentication"},
 		{"distributor/resolve", nil, "a leaf: host names in, addresses out"},
-		{"distributor/proxy", []string{"distributor", "internal/certfile", "internal/exhausted", "internal/plaintext", "internal/unixsocket"},
+		{"distributor/proxy", []string{"distributor", "internal/certfile", "internal/exhausted", "internal/plaintext", "internal/unixsocket",
+			"internal/directreturn", "internal/wakeup"},
 			"executes the decisions of its siblings"},
 	}...)
 }

@@ -11,9 +11,12 @@ import (
 
 // guarantees has the tests of each row of docs/security.md.
 var guarantees = map[string][]string{
-	"gossip":              {"cluster TestUnknownSendersAreRejected", "cluster TestReplay"},
-	"new keys":            {"cmd/drover-director/internal/apiserver TestKeysForInvitedNodesOnly", "cmd/drover TestNewKeyGoesToConfirmedNodes"},
-	"sockets":             {"cmd/internal/app TestSocket", "internal/origin TestProtectSocket"},
+	"gossip":   {"cluster TestUnknownSendersAreRejected", "cluster TestReplay"},
+	"new keys": {"cmd/drover-director/internal/apiserver TestKeysForInvitedNodesOnly", "cmd/drover TestNewKeyGoesToConfirmedNodes"},
+	"sockets":  {"cmd/internal/app TestSocket", "internal/origin TestProtectSocket"},
+	"direct return": {"cmd/drover-realserver/internal/splice TestSocketAdmitsOnlyDistributors",
+		"cmd/drover-realserver/internal/splice TestOnlyOwnSilentSocketsAreAccepted",
+		"cmd/drover-realserver/internal/splice TestOnlyLegitimateAddressesAreTranslated"},
 	"the page":            {"web TestPublicRequests", "web TestPermissions", "internal/origin TestOwn"},
 	"removed users":       {"web TestPermissions"},
 	"busy clients":        {"web TestSlowRequestsOfOneClient", "web TestStreamsOfOneClient", "web TestIdleConnections"},

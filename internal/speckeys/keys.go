@@ -59,6 +59,7 @@ var keys = map[string]key{
 	"compression.level":               {paths: "listeners.compression.level routes.compression.level"},
 
 	"pools.fail_closed":                {},
+	"pools.return":                     {},
 	"pools.backups":                    {},
 	"pools.close_when_down":            {},
 	"pools.min_servers":                {},
@@ -85,6 +86,7 @@ var keys = map[string]key{
 var ofDistributors = []string{
 	"pools.checks.selects_role",
 	"listeners.max_connection_age", "listeners.client_auth.crl", "rate_limit.by", "pools.slow_start", "routes.timeout", "routes.timeouts",
+	"pools.return",
 }
 
 // NeedsDistributors reports whether a distributor that does not announce a key would reject a specification with it.

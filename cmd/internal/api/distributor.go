@@ -24,6 +24,16 @@ type Distributor struct {
 	Notices  []string `json:"notices,omitempty"` // problems that do not affect the verdict
 	// Replaced are the IDs of earlier processes that still have connections after an upgrade.
 	Replaced []int `json:"replaced,omitempty"`
+	// DirectReturn has the pools with return: direct.
+	DirectReturn []DirectReturn `json:"direct_return,omitempty"`
+}
+
+// DirectReturn counts the connections of a pool with return: direct.
+type DirectReturn struct {
+	Pool    string            `json:"pool"`
+	Open    int64             `json:"open"`    // connections whose replies bypass the distributor
+	Direct  uint64            `json:"direct"`  // spliced since the process has started
+	Relayed map[string]uint64 `json:"relayed"` // relayed instead since then, by reason
 }
 
 // Certificate is a certificate of an https listener.

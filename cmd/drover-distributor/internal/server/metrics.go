@@ -14,7 +14,7 @@ func register(reg prometheus.Registerer, x *reporter, l *accesslog.Log, logDropp
 	if logDropped == nil {
 		logDropped = func() uint64 { return 0 }
 	}
-	reg.MustRegister(x.proxy.Stats(), pools{x}, certificates{x.proxy},
+	reg.MustRegister(x.proxy.Stats(), pools{x}, certificates{x.proxy}, directReturns{x.proxy},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: prefix + "access_log_dropped_total",

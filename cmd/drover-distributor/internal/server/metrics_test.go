@@ -18,8 +18,8 @@ func TestMetricsAreDocumented(t *testing.T) {
 	port := fmt.Sprint(nettest.Free(t).Port())
 	f, err := config.Parse("distributor.yaml", []byte(`
 distributor: {threads: 1}
-listeners: [{address: 127.0.0.1, port: `+port+`}]
-pools: [{name: app, port: 1, checks: {type: tcp, fall: 1}, real_servers: [{name: a, address: 127.0.0.1}]}]
+listeners: [{address: 127.0.0.1, port: `+port+`, protocol: tls}]
+pools: [{name: app, port: 1, return: direct, checks: {type: tcp, fall: 1}, real_servers: [{name: a, address: 127.0.0.1}]}]
 routes: [{pool: app}]
 `))
 	if err != nil {

@@ -76,6 +76,7 @@ func RunUpgradable(ctx context.Context, o *daemon.Process, u Upgrades) error {
 	s.proxy.Log(s.lines)
 	defer s.proxy.FlushLog(true)
 	s.lasting.start(func(ctx context.Context) { flushLog(ctx, s.proxy) })
+	s.lasting.start(s.useAgent)
 	s.logListeners()
 	s.publishState()
 	if u.Previous == nil {

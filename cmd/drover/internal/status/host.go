@@ -251,6 +251,7 @@ func printDistributor(w io.Writer, d *api.Distributor, result *api.Verdict, p ou
 	for _, text := range slices.Concat(d.Warnings, d.Notices) {
 		notes = append(notes, "WARNING: "+text)
 	}
+	notes = append(notes, directReturnNotes(d.DirectReturn)...)
 	for _, pid := range d.Replaced {
 		notes = append(notes, fmt.Sprintf("process %d was replaced, and ends with its last connection", pid))
 	}

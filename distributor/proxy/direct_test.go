@@ -1,0 +1,110 @@
+package proxy
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/directreturn"
+	"github.com/drover-lb/drover/internal/polltest"
+)
+
+func TestDirectNote(t *testing.T) {
+	want := directNote{
+		began: time.Unix(1, 2), preceding: 28, client: netip.MustParseAddrPort("[2001:db8::1]:50000"),
+		listener: netip.MustParseAddrPort("[::]:443"), server: netip.MustParseAddrPort("[2001:db8::21]:8443"),
+		pool: "web", route: "server_name=a.test", serverName: "a.test",
+	}
+	if got := decodeNote(want.encode()); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	want.route = strings.Repeat("x", 1000)
+	if got := decodeNote(want.encode()); got.pool != want.pool || got.server != want.server || got.serverName != "" {
+		t.Errorf("with a long route: got %+v", got)
+	}
+}
+
+// scriptedAgent accepts a session, and passes each offer to answer. It keeps the sockets, as an agent that hangs would.
+func scriptedAgent(t *testing.T, p *Proxy, answer func(c *directreturn.Conn, id uint64)) {
+	path := filepath.Join(t.TempDir(), "agent")
+	l, err := net.ListenUnix(directreturn.Network, &net.UnixAddr{Name: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go p.UseAgent(t.Context(), path, "test")
+	accepted, err := l.AcceptUnix()
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		c := directreturn.NewConn(accepted)
+		defer c.Close()
+		for {
+			list, fds, err := c.Receive()
+			if err != nil {
+				return
+			}
+			for _, fd := range fds {
+				defer unix.Close(fd)
+			}
+			if list[0].Kind == directreturn.Offer {
+				answer(c, list[0].ID)
+			}
+		}
+	}()
+	polltest.Until(t, "the session has begun", p.agent.responds)
+}
+
+func TestDeclinedConnectionsAreRelayed(t *testing.T) {
+	cert := certificate(t)
+	for name, c := range map[string]struct {
+		answer  func(*directreturn.Conn, uint64)
+		reasons []string // any of them
+	}{
+		"no agent": {nil, []string{"no_agent"}},
+		"the agent declines": {func(c *directreturn.Conn, id uint64) {
+			c.Send(directreturn.Message{Kind: directreturn.Answer, ID: id, Reason: directreturn.MTU})
+		}, []string{"mtu", "timeout"}},
+		"the agent hangs": {func(*directreturn.Conn, uint64) {}, []string{"timeout"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			port := listen(t, func(raw *net.TCPConn) {
+				server := tls.Server(raw, &tls.Config{Certificates: []tls.Certificate{cert}})
+				_, _ = io.Copy(server, server)
+				_ = raw.Close()
+			})
+			p, at := serve(t, fmt.Sprintf(`{distributor: {threads: 1, socket: ""}, listeners: [{address: 127.0.0.1, port: PORT, protocol: tls}],
+  pools: [{name: app, return: direct, port: %s, real_servers: [127.0.0.1]}], routes: [{pool: app}]}`, port))
+			if c.answer != nil {
+				scriptedAgent(t, p, c.answer)
+			}
+			raw, err := dial(at)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer raw.Close()
+			client := tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
+			_, _ = io.WriteString(client, "echo")
+			_ = raw.CloseWrite()
+			if got, err := io.ReadAll(client); string(got) != "echo" || err != nil { // up to the server's FIN
+				t.Errorf("got %q and %v", got, err)
+			}
+			counts, relayed := p.DirectReturns()[0], uint64(0)
+			for _, why := range c.reasons {
+				relayed += counts.Relayed[why]
+			}
+			if relayed != 1 || counts.Direct != 0 {
+				t.Errorf("counted %+v, want one of %q", counts, c.reasons)
+			}
+		})
+	}
+}
