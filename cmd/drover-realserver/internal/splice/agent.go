@@ -195,9 +195,7 @@ func (a *Agent) sweep() {
 		a.mu.Lock()
 		tickle := a.forwarder.sweep(a.sessions, time.Now())
 		a.mu.Unlock()
-		if err := tcpsockets.Tickle(tickle); err != nil {
-			a.Log.Debug("failed to reset spliced connections", "error", err)
-		}
+		a.tickle(tickle)
 	}
 }
 
@@ -216,10 +214,17 @@ func (a *Agent) sweepTranslations() {
 		}
 	}
 	a.mu.Lock()
-	reset := a.translator.sweep(sockets, listed, time.Now())
+	reset, tickle := a.translator.sweep(sockets, listed, time.Now())
 	a.mu.Unlock()
 	if len(reset) > 0 {
-		_ = tcpsockets.Abort(reset) // otherwise the distributor's host resets them
+		_ = tcpsockets.Abort(reset) // otherwise they are tickled
+	}
+	a.tickle(tickle)
+}
+
+func (a *Agent) tickle(list []tcpsockets.Flow) {
+	if err := tcpsockets.Tickle(list); err != nil {
+		a.Log.Debug("failed to reset spliced connections", "error", err)
 	}
 }
 

@@ -118,8 +118,9 @@ func report(f *flow[translation]) directreturn.Message {
 	return m
 }
 
-// sweep compares the flows with the sockets that existed at a time, and returns those that must be reset.
-func (t *translator) sweep(sockets []tcpsockets.Socket, listed, now time.Time) (reset []tcpsockets.Socket) {
+// sweep compares the flows with the sockets that existed at a time, and returns those that must be reset. Not every kernel can do that,
+// nor for containers. In the next sweep, they are therefore prompted to send a segment, which the distributor's host answers with a reset.
+func (t *translator) sweep(sockets []tcpsockets.Socket, listed, now time.Time) (reset []tcpsockets.Socket, tickle []tcpsockets.Flow) {
 	open := make(map[*flow[translation]]*tcpsockets.Socket, len(sockets))
 	for i := range sockets {
 		if f := t.byTuple[tupleOf(sockets[i].Peer, sockets[i].Local)]; f != nil {
@@ -134,9 +135,13 @@ func (t *translator) sweep(sockets []tcpsockets.Socket, listed, now time.Time) (
 				reset = append(reset, *s)
 			}
 		}
-		if age := now.Sub(f.over); !f.over.IsZero() && (age > reportLimit || f.role.released && (age > linger || f.role.abort && age > 0)) {
+		switch age := now.Sub(f.over); {
+		case !f.over.IsZero() && f.role.abort && age > 0:
+			tickle = append(tickle, tcpsockets.Flow{From: f.Upstream.from(), To: f.Upstream.to()})
 			t.forget(f)
-		} else if t.reportDue(f, now) {
+		case !f.over.IsZero() && (age > reportLimit || f.role.released && age > linger):
+			t.forget(f)
+		case t.reportDue(f, now):
 			t.refresh(f)
 			f.role.reported = now
 			reports[f.role.owner] = append(reports[f.role.owner], report(f))
@@ -145,7 +150,7 @@ func (t *translator) sweep(sockets []tcpsockets.Socket, listed, now time.Time) (
 	for node, list := range reports {
 		t.send(node, list...)
 	}
-	return reset
+	return reset, tickle
 }
 
 // reportDue reports whether to send an unrequested report. After a restart, it finds the owner by its address.
