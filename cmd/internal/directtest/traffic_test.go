@@ -48,8 +48,8 @@ func hello(name string) []byte {
 	defer far.Close()
 	go func() { _ = tls.Client(near, &tls.Config{ServerName: name + ".test"}).Handshake() }()
 	b, _ := readRecord(far)
-	hellos.Store(name, b)
-	return b
+	first, _ := hellos.LoadOrStore(name, b) // each has other random bytes
+	return first.([]byte)
 }
 
 func readRecord(r io.Reader) ([]byte, error) {
