@@ -42,6 +42,9 @@ func run(t *testing.T, steps ...step) {
 			defer func() {
 				if sub.Failed() {
 					sub.Log(s.counts())
+					for _, h := range append(distributors, servers...) {
+						sub.Log(h, s.on(h, "ss -Htnie '( sport 7000 or dport 7000 )'; nstat -as 'TcpExtTCP*ACK*' TcpEstabResets TcpOutRsts"))
+					}
 				}
 			}()
 			x.run(s)
