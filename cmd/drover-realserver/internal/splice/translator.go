@@ -30,6 +30,10 @@ type translation struct {
 // was unreachable.
 const reminderInterval = 20 * time.Second
 
+// tickleTime is for how long an aborted socket is prompted. It responds only once in 500 ms (net.ipv4.tcp_invalid_ratelimit), and the
+// distributor's host may just have prompted it.
+const tickleTime = 3 * time.Second
+
 // missingLimit is the number of lists after which a socket that has sent no FIN or RST is considered closed. A list can miss sockets while
 // others are opened and closed.
 const missingLimit = 3
@@ -119,7 +123,7 @@ func report(f *flow[translation]) directreturn.Message {
 }
 
 // sweep compares the flows with the sockets that existed at a time, and returns those that must be reset. Not every kernel can do that,
-// nor for containers. In the next sweep, they are therefore prompted to send a segment, which the distributor's host answers with a reset.
+// nor for containers. In the next sweeps, they are therefore prompted to send a segment, which the distributor's host answers with a reset.
 func (t *translator) sweep(sockets []tcpsockets.Socket, listed, now time.Time) (reset []tcpsockets.Socket, tickle []tcpsockets.Flow) {
 	open := make(map[*flow[translation]]*tcpsockets.Socket, len(sockets))
 	for i := range sockets {
@@ -136,9 +140,9 @@ func (t *translator) sweep(sockets []tcpsockets.Socket, listed, now time.Time) (
 			}
 		}
 		switch age := now.Sub(f.over); {
-		case !f.over.IsZero() && f.role.abort && age > 0:
+		case f.role.abort && age > 0 && age < tickleTime:
+			t.removeEntry(f)
 			tickle = append(tickle, tcpsockets.Flow{From: f.Upstream.from(), To: f.Upstream.to()})
-			t.forget(f)
 		case !f.over.IsZero() && (age > reportLimit || f.role.released && age > linger):
 			t.forget(f)
 		case t.reportDue(f, now):
