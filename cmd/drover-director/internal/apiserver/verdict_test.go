@@ -100,7 +100,8 @@ func TestVerdictPause(t *testing.T) {
 		{"a change", api.Healthy, "vip_claimed", verdictInterval},
 		{"a VIP is moving", api.Degraded, "handover", verdictInterval},
 	} {
-		w, v := verdictWatch{reported: row.reported}, api.Verdict{State: api.Degraded, Problems: []api.Problem{{Code: row.code, VIP: "192.0.2.1"}}}
+		w := verdictWatch{reported: row.reported}
+		v := api.Verdict{State: api.Degraded, Problems: []api.Problem{{Code: row.code, VIP: "192.0.2.1"}}}
 		if got := w.pause(&v, 10_000); got != row.want {
 			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
 		}
