@@ -110,6 +110,7 @@ func (m *Monitor) Silent() []controller.Problem { return m.snapshot.Load().silen
 // Run observes until ctx ends, and then withdraws its reports.
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.close()
+	m.watch()
 	for {
 		m.step(ctx)
 		select {
@@ -244,16 +245,31 @@ func (m *Monitor) sendEchoes(s *site) {
 	m.publish(echo.Record, s.Report)
 }
 
-// scan records the outcomes of clients. It skips connections from directors, which are checks.
-func (m *Monitor) scan(s *site, now time.Time) {
-	if m.watcher == nil && len(s.held) > 0 && (m.unwatched == nil || m.round%knownRounds == 0) {
+// watch samples the connections to the VIPs that this director serves. A standalone director starts before it has them: no other director
+// shares its clients, so the first one may be the only one that can vote.
+func (m *Monitor) watch() {
+	vips := m.held
+	if !m.o.Clustered && len(vips) == 0 {
+		vips = make(map[netip.Addr]bool)
+		for _, v := range m.spec.Load().VIPs {
+			vips[v.Prefix.Addr()] = true
+		}
+	}
+	if m.watcher == nil && len(vips) > 0 && (m.unwatched == nil || m.round%knownRounds == 0) {
 		m.watcher, m.unwatched = handshake.Open()
 		m.preferKnown()
 	}
+	if m.watcher != nil {
+		m.unwatched = m.watcher.Watch(vips)
+	}
+}
+
+// scan records the outcomes of clients. It skips connections from directors, which are checks.
+func (m *Monitor) scan(s *site, now time.Time) {
+	m.watch()
 	if m.watcher == nil {
 		return
 	}
-	m.unwatched = m.watcher.Watch(s.held)
 	m.outcomes = m.watcher.Scan(now, m.outcomes[:0])
 	if len(m.outcomes) > 0 && (m.subnets == nil || m.round%countsRounds == 0) {
 		m.subnets = ownSubnets()
