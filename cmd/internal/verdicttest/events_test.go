@@ -110,7 +110,8 @@ var events = []event{
 		s.on("router", "$ip route add local $vip dev lo")
 		return func() { s.on("router", "$ip route del local $vip dev lo") }
 	}},
-	{"the router ignores a handover", fault, true, withARP, func(s *site) func() {
+	// With masquerading, the former director routes the packets to its successor.
+	{"the router ignores a handover", fault, true, func(k *kind) bool { return withARP(k) && !k.nat }, func(s *site) func() {
 		active, standby := s.serving()
 		s.on("router", fmt.Sprintf("$ip neigh replace $vip lladdr %s dev eth0 nud permanent", s.world.Machine(active[0]).MACs[0]))
 		s.drover("promote " + standby)
