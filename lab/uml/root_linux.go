@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -44,6 +45,11 @@ const hostRoot = "/.host"
 // writable are the directories in which such a root accepts new files.
 var writable = []string{"/etc", "/mnt", "/root", "/tmp", "/usr", "/usr/lib", "/usr/lib/modules", "/var", "/var/lib", "/var/log", "/var/tmp"}
 
+// isDrovers reports whether a path belongs to an installation of Drover on the host. The guest's daemons write there.
+func isDrovers(path string) bool {
+	return strings.HasPrefix(path+"/", "/etc/drover/") || strings.HasPrefix(path+"/", "/var/lib/drover/")
+}
+
 // mirrorRoot builds newRoot in a tmpfs, from mounts of the host's directories and links to their entries.
 func mirrorRoot() error {
 	if err := unix.Mount("tmpfs", newRoot, "tmpfs", 0, "mode=755,size=90%"); err != nil {
@@ -82,7 +88,7 @@ func mirrorEntry(path string, e os.DirEntry) error {
 		return os.Symlink(target, to)
 	}
 	switch {
-	case e.IsDir() && slices.Contains(writable, path):
+	case e.IsDir() && (slices.Contains(writable, path) || isDrovers(path)):
 		if err := os.Mkdir(to, 0o755); err != nil {
 			return err
 		}
@@ -92,7 +98,7 @@ func mirrorEntry(path string, e os.DirEntry) error {
 		return mirrorDir(path)
 	case e.IsDir() && filepath.Dir(path) == "/":
 		return bind(from, to)
-	case e.Type().IsRegular() && filepath.Dir(path) == "/etc": // copied, so that the guest can change them
+	case e.Type().IsRegular() && (filepath.Dir(path) == "/etc" || isDrovers(path)): // copied, so that the guest can change them
 		content, err := os.ReadFile(from)
 		if info, statErr := e.Info(); err == nil && statErr == nil {
 			return os.WriteFile(to, content, info.Mode().Perm())
