@@ -69,7 +69,7 @@ if ((NODES > 1)); then
 	new=$((NODES + 1)); add_node $new
 	need 600 "^$new $" ready_nodes
 	need "$PATIENCE" "^$new $" eval 'pods default | grep -c ready'
-	HOSTS=$(seq $new) served "a further node serves" # while it starts, starved nodes fail their checks and would get no connections
+	HOSTS=$(seq $new) NODES=$new served "a further node serves" # while it starts, starved nodes fail their checks and would get no connections
 	begin "$LOCAL"; was=$(active "$LOCAL")
 	ip link set "tap${was#n}" nomaster # a tap that was down once stays dead for the lab's kernel
 	check "the active node is unplugged" from moved "$was"
