@@ -26,6 +26,7 @@ const (
 	// Adopt passes a connection of an earlier process to a distributor, with its note.
 	Adopt
 	// Progress, Closed and Broken report the bytes that the server has received and sent. After Closed, the client knows of the end.
+	// Between agents, they have the reason [RepliesLost] while the client has acknowledged none of the sent bytes.
 	Progress
 	Closed
 	Broken

@@ -79,6 +79,56 @@ func TestFeatures(t *testing.T) {
 	)
 }
 
+func TestPaths(t *testing.T) {
+	run(t,
+		step{"director on a server's host", (*site).testShortcut},
+		step{"lost replies", (*site).testLostReplies},
+	)
+}
+
+// testShortcut has s1 pass the packets for the VIP to l1, as a director would. Its filter then takes those of spliced connections first.
+func (s *site) testShortcut() {
+	s.on("s1", "sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0; "+
+		"ip route add 10.0.0.100 via 10.0.0.11")
+	s.on("router", "ip route add 10.0.0.100 via 10.0.0.21")
+	defer s.on("router", "ip route del 10.0.0.100")
+	list := s.hold(2, "v4")
+	if len(onServer(list, "s1")) == 0 {
+		s.t.Fatal("s1 has no connection")
+	}
+	for range 20 { // for longer than the agents wait for a client's first acknowledgement
+		s.use("through s1", list)
+		time.Sleep(time.Second)
+	}
+	closeAll(list)
+}
+
+// testLostReplies has clients that send a FIN, as they do when they give up.
+func (s *site) testLostReplies() {
+	for _, h := range servers {
+		s.on(h, "ip neighbour add 10.0.0.99 lladdr 02:00:00:00:00:99 dev eth0; ip route add 192.0.2.2 via 10.0.0.99")
+	}
+	var list []*conn
+	for range 24 {
+		c, err := s.dial(vip4, "v4", patience)
+		s.must(err)
+		list = append(list, c)
+		time.Sleep(100 * time.Millisecond) // an early FIN would prevent the splice
+		s.must(c.CloseWrite())
+	}
+	defer closeAll(list)
+	s.awaitOpen(0)
+	for range 4 {
+		c, err := s.open("v4", patience)
+		s.must(err)
+		s.use("after the replies were lost", []*conn{c})
+		c.Close()
+	}
+	if sum, _ := s.counts(); sum.Relayed["replies_lost"] != 4 {
+		s.t.Errorf("relayed: %v", sum.Relayed)
+	}
+}
+
 func (s *site) received(hosts ...string) (sum int) {
 	for _, h := range hosts {
 		n, err := strconv.Atoi(strings.TrimSpace(s.on(h, "cat /sys/class/net/eth0/statistics/rx_bytes")))

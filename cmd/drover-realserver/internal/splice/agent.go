@@ -249,9 +249,9 @@ func (a *Agent) Connections(sockets []local.Connection, vips []netip.Addr) []loc
 			continue
 		}
 		c := local.Connection{Client: f.Client.from(), Local: f.Client.to(), State: local.Established}
-		c.Heard = time.Since(f.added)
+		c.Heard = time.Since(f.role.advanced) // a director on the server's host sends no packets here
 		if f.LastPacket != 0 {
-			c.Heard = max(now-time.Duration(f.LastPacket), 0)
+			c.Heard = min(c.Heard, max(now-time.Duration(f.LastPacket), 0))
 		}
 		if f.ClientFIN != 0 {
 			c.State = local.CloseWait

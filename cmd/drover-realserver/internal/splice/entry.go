@@ -66,6 +66,7 @@ type entry struct {
 
 	// Only on the server's host:
 	Received, Sent uint64 // sequence numbers that the server has acknowledged and used
+	Delivered      uint64 // of the latter, those that the client has acknowledged
 	Owing          uint32 // 1 if the distributor's socket waits for an acknowledgement
 	Owed           uint32 // the end of its segments
 	// The offsets are added to the timestamps of each side. They are known after its first segment.
@@ -97,6 +98,7 @@ const (
 	offLastPacket       = int16(unsafe.Offsetof(entry{}.LastPacket))
 	offReceived         = int16(unsafe.Offsetof(entry{}.Received))
 	offSent             = int16(unsafe.Offsetof(entry{}.Sent))
+	offDelivered        = int16(unsafe.Offsetof(entry{}.Delivered))
 	offOwing            = int16(unsafe.Offsetof(entry{}.Owing))
 	offOwed             = int16(unsafe.Offsetof(entry{}.Owed))
 	offClientOffset     = int16(unsafe.Offsetof(entry{}.ClientOffset))

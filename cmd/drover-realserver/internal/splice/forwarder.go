@@ -35,21 +35,22 @@ type forwarding struct {
 	latest                      directreturn.Message // report
 	pending                     bool                 // the distributor has not received that
 	queried, reported, advanced time.Time
-	resets                      int // remaining rounds of [tcpsockets.Tickle]
+	unacknowledged              time.Time // since when all reports have had [directreturn.RepliesLost]; otherwise zero
+	resets                      int       // remaining rounds of [tcpsockets.Tickle]
 }
 
 // serverState has the recent failures of a server.
 type serverState struct {
 	unanswered int // offers since the last message
 	heard      time.Time
-	lost       int // consecutive connections whose client has not acknowledged the replies
-	lostUntil  time.Time
+	lost       int       // consecutive connections whose client has not acknowledged the replies
+	nextTrial  time.Time // of one connection, while lost is at least [failureLimit]
 }
 
 const (
 	// failureLimit is the number of consecutive failures after which a server's connections are relayed at once.
 	failureLimit = 3
-	// lostPause is for how long, if its replies were lost.
+	// lostPause is the time between trials of a server whose replies were lost.
 	lostPause = time.Minute
 )
 
@@ -170,11 +171,23 @@ func (w *forwarder) checkPath(e *entry, now time.Time) directreturn.Reason {
 	switch s := w.server(server); {
 	case s.silent(now):
 		return directreturn.NoServerAgent
-	case now.Before(s.lostUntil):
+	case !s.admit(now):
 		return directreturn.RepliesLost
 	}
 	e.Interface = uint32(r.link)
 	return directreturn.None
+}
+
+// admit reports whether a connection may be spliced. While replies are lost, that is one per [lostPause]: each of them may hang.
+func (s *serverState) admit(now time.Time) bool {
+	if s.lost < failureLimit {
+		return true
+	}
+	if now.Before(s.nextTrial) {
+		return false
+	}
+	s.nextTrial = now.Add(lostPause)
+	return true
 }
 
 func (s *serverState) silent(now time.Time) bool {

@@ -228,7 +228,7 @@ func TestTranslation(t *testing.T) {
 		c.expect(c.egress,
 			segment{c.server, c.distributor, 24, distributorStart + 320, flagACK | flagFIN, 1, timestamps(10, 100), 0, 0}, redirect,
 			segment{c.vip, c.client, vipStart + 40, 64, flagACK | flagFIN, 1, timestamps(9002, 555), 0, 0})
-		if e := c.entry; e.Received != 320 || e.Sent != 41 || e.ServerFIN != 1 || e.Owing != 0 || e.closed() {
+		if e := c.entry; e.Received != 320 || e.Sent != 41 || e.Delivered != 40 || e.ServerFIN != 1 || e.Owing != 0 || e.closed() {
 			c.t.Errorf("after the exchange: %+v", e)
 		}
 		c.expectFrame(c.ingress, c.tooBig(c.client.Addr().Next(), c.vip.Addr(), segment{from: c.vip, to: c.client, seq: vipStart}),
@@ -299,6 +299,7 @@ func TestStatesOnTheServer(t *testing.T) {
 		{"its acknowledgements", active, active, h.ingress, up(flagACK, 0, marked), tcfilter.Drop},
 		{"the FIN that it has read from the client", active, active, h.ingress, up(flagACK|flagFIN, 0, marked), pass},
 		{"a new connection from a port in use", active, active, h.ingress, up(flagSYN, 0, 0), tcfilter.Drop},
+		{"a client that reuses its port", ended, void, h.ingress, segment{from: c.client, to: c.vip, flags: flagSYN}, pass},
 		{"a new connection after the end", ended, void, h.ingress, up(flagSYN, 0, 0), pass},
 	} {
 		t.Run(x.name, func(t *testing.T) {

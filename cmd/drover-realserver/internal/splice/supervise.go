@@ -13,7 +13,8 @@ const (
 	// queryInterval is how often a server's agent is asked about a connection, for every queryRate connections.
 	queryInterval = time.Second
 	queryRate     = 3000
-	// startLimit is the time within which a server must have received what the distributor has read, and the client must have responded.
+	// startLimit is the time within which a server must have received what the distributor has read, and a client must have
+	// acknowledged the first reply.
 	startLimit = 15 * time.Second
 )
 
@@ -27,7 +28,15 @@ func (w *forwarder) update(f *flow[forwarding], m *directreturn.Message, now tim
 	r.latest.Kind = directreturn.Progress
 	w.refresh(f)
 	s := w.server(f.Upstream.to().Addr())
-	if f.LastPacket != 0 && f.added.Add(startLimit).After(now) {
+	// The client's packets on this host prove nothing: a client that gives up sends a FIN, and a director on the server's host takes a
+	// shortcut.
+	lost, young := m.Reason == directreturn.RepliesLost, now.Sub(f.added) < startLimit
+	if !lost {
+		r.unacknowledged = time.Time{}
+	} else if r.unacknowledged.IsZero() {
+		r.unacknowledged = now
+	}
+	if young && !lost && m.Sent > 0 {
 		s.lost = 0
 	}
 	switch {
@@ -35,11 +44,10 @@ func (w *forwarder) update(f *flow[forwarding], m *directreturn.Message, now tim
 		w.finish(f, directreturn.Closed, now)
 	case m.Kind == directreturn.Broken:
 		w.abort(f, now)
-	case now.Sub(f.added) < startLimit:
-	case m.Sent > 0 && f.LastPacket == 0:
+	case lost && now.Sub(r.unacknowledged) >= startLimit:
 		w.repliesLost(f, s, now)
 		w.abort(f, now)
-	case f.lacks(m.Received):
+	case !young && f.lacks(m.Received):
 		w.abort(f, now)
 	}
 }
@@ -52,10 +60,10 @@ func (e *entry) lacks(received uint64) bool {
 
 func (w *forwarder) repliesLost(f *flow[forwarding], s *serverState, now time.Time) {
 	s.lost++
-	if s.lost >= failureLimit && now.After(s.lostUntil) {
-		s.lostUntil = now.Add(lostPause)
+	if s.lost == failureLimit {
+		s.nextTrial = now.Add(lostPause)
 		w.log.Warn("clients do not acknowledge the direct replies of a server; relaying its connections",
-			"server", f.Upstream.to().Addr(), "for", lostPause)
+			"server", f.Upstream.to().Addr(), "retry", lostPause)
 	}
 }
 

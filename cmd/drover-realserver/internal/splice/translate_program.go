@@ -33,10 +33,10 @@ func (e *emitter) receiveSegment() {
 
 // translateRequest turns a segment of the client into one of the distributor.
 func (e *emitter) translateRequest() {
-	plain, probe, noted := e.NewLabel(), e.NewLabel(), e.NewLabel()
+	plain, probe, reset, noted := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
 	e.Add(field(asm.R2, offState), asm.JEq.Imm(asm.R2, void, miss), asm.JEq.Imm(asm.R2, prepared, drop))
 	e.jumpUnless(flagSYN, probe)
-	e.Add(asm.JEq.Imm(asm.R2, ended, miss))
+	e.Add(asm.JNE.Imm(asm.R2, ended, probe), setConstant(offState, void), asm.Ja.Label(miss)) // this host may be the client's director
 	e.Label(probe)
 	e.noteFlag(flagFIN, offClientFIN)
 	e.rewriteHeader(func() {
@@ -49,7 +49,11 @@ func (e *emitter) translateRequest() {
 		e.shiftNumber(stackAck, asm.Add, offAckOffset)
 		e.scaleWindow(offClientScale, offUpstreamScale)
 	})
-	e.jumpUnless(flagRST, noted)
+	e.jumpIf(flagRST, reset)
+	e.loadNumber(asm.R1, stackAck)
+	e.advance(offServerStart, offDelivered)
+	e.Add(asm.Ja.Label(noted))
+	e.Label(reset)
 	e.loadNumber(asm.R1, stackSeq)
 	e.distance(offDistributorStart, offReceived)
 	e.Add(asm.JGT.Imm(asm.R1, resetWindow, noted), setConstant(offReset, 1))

@@ -110,6 +110,9 @@ func (e *entry) closed() bool { return e.Reset != 0 || e.ClientFIN != 0 && e.Ser
 // report returns the state of a flow. Until its end, the numbers include FINs.
 func report(f *flow[translation]) directreturn.Message {
 	m := directreturn.Message{Kind: directreturn.Progress, ID: f.ID, Received: f.Received, Sent: f.Sent}
+	if f.Sent > 0 && f.Delivered == 0 {
+		m.Reason = directreturn.RepliesLost
+	}
 	if f.over.IsZero() {
 		return m
 	}
