@@ -47,7 +47,7 @@ var reasons = [Reasons]struct{ code, text string }{
 	NoRoute:       {"no_route", "the server has no route to the client through an Ethernet interface"},
 	RepliesLost:   {"replies_lost", "clients have not acknowledged direct replies: check source address filters on the path from the server"},
 	Options:       {"tcp_options", "the two connections differ in SACK, ECN or timestamps"},
-	MTU:           {"mtu", "a link of the server has a smaller MTU than the client's connection"},
+	MTU:           {"mtu", "a link or route of the server has a smaller MTU than the client's connection"},
 	EarlyData:     {"early_data", "the client or the server has sent more data, or closed, before the splice"},
 	Full:          {"full", "a table or queue of an agent is full"},
 	Timeout:       {"timeout", "the agents have not confirmed in time"},

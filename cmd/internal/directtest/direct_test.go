@@ -82,8 +82,29 @@ func TestFeatures(t *testing.T) {
 func TestPaths(t *testing.T) {
 	run(t,
 		step{"director on a server's host", (*site).testShortcut},
+		step{"MTUs", (*site).testMTUs},
 		step{"lost replies", (*site).testLostReplies},
 	)
+}
+
+// testMTUs checks that only a configured MTU prevents a splice, and not the one that a server has learned for another client.
+func (s *site) testMTUs() {
+	s.on("router", "ip route replace 192.0.2.2 dev eth1 mtu lock 1300; ip route replace fd01::2 dev eth1 mtu lock 1300")
+	list := s.hold(8, "v4", "v4", "v4", "v4", "v6", "v6", "v6", "v6")
+	s.use("with a smaller MTU", list)
+	closeAll(list)
+	s.on("router", "ip route del 192.0.2.2; ip route del fd01::2")
+	s.on("client", "ip route flush cache; ip -6 route flush cache")
+	time.Sleep(2 * time.Second) // the agents cache routes
+	s.awaitSplicing()
+	if sum, _ := s.counts(); sum.Relayed["mtu"] > 0 {
+		s.t.Errorf("relayed: %v", sum.Relayed)
+	}
+	for _, h := range servers {
+		s.on(h, "ip route change 10.0.0.0/24 dev eth0 mtu 1400")
+		defer s.on(h, "ip route change 10.0.0.0/24 dev eth0")
+	}
+	s.expectRelayed("mtu", "v4", vip4)
 }
 
 // testShortcut has s1 pass the packets for the VIP to l1, as a director would. Its filter then takes those of spliced connections first.
@@ -213,26 +234,27 @@ func (s *site) testAccessLog() {
 	}
 }
 
+func (s *site) expectRelayed(reason, name string, to netip.AddrPort) {
+	s.t.Helper()
+	s.until("a connection is relayed with the reason "+reason, func() bool {
+		before, _ := s.counts()
+		c, err := s.dial(to, name, patience)
+		s.must(err)
+		defer c.Close()
+		s.must(c.readGreeting())
+		s.use(reason, []*conn{c})
+		after, _ := s.counts()
+		return after.Relayed[reason] > before.Relayed[reason]
+	})
+}
+
 func (s *site) testReasons() {
-	relayed := func(reason, name string, to netip.AddrPort) {
-		s.t.Helper()
-		s.until("a connection is relayed with the reason "+reason, func() bool {
-			before, _ := s.counts()
-			c, err := s.dial(to, name, patience)
-			s.must(err)
-			defer c.Close()
-			s.must(c.readGreeting())
-			s.use(reason, []*conn{c})
-			after, _ := s.counts()
-			return after.Relayed[reason] > before.Relayed[reason]
-		})
-	}
-	relayed("no_server_agent", "agentless", vip4)
-	relayed("not_adjacent", "routed", vip4)
-	relayed("address_family", "v4", vip6)
-	relayed("not_vip", "v4", netip.MustParseAddrPort("10.0.0.11:443"))
+	s.expectRelayed("no_server_agent", "agentless", vip4)
+	s.expectRelayed("not_adjacent", "routed", vip4)
+	s.expectRelayed("address_family", "v4", vip6)
+	s.expectRelayed("not_vip", "v4", netip.MustParseAddrPort("10.0.0.11:443"))
 	s.on("client", "sysctl -qw net.ipv4.tcp_sack=0")
-	relayed("tcp_options", "v4", vip4)
+	s.expectRelayed("tcp_options", "v4", vip4)
 	s.on("client", "sysctl -qw net.ipv4.tcp_sack=1")
 	for _, x := range []struct {
 		hosts  []string
@@ -247,7 +269,7 @@ func (s *site) testReasons() {
 		if x.reason != "no_agent" {
 			to = vip4
 		}
-		relayed(x.reason, "v4", to)
+		s.expectRelayed(x.reason, "v4", to)
 		s.awaitOpen(0)
 		s.until("the servers have no connections", func() bool { return serverConnections.Load() == 0 })
 		for _, h := range x.hosts {

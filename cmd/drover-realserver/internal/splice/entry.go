@@ -49,7 +49,7 @@ type splicing struct {
 	ClientScale, UpstreamScale, ServerScale, DownstreamScale uint32
 
 	Clock uint32 // the first timestamp that the client gets from the server; later than all from the distributor
-	MTU   uint32 // size of the server's largest packets
+	MTU   uint32 // size of the largest packets of the client's connection
 }
 
 // entry is the value of the map of flows, on both hosts. Each field has one writer at a time, so the programs need no lock.

@@ -1,6 +1,7 @@
 package splice
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"net"
@@ -122,9 +123,22 @@ func (n *network) routeTo(a netip.Addr) route {
 	list, err := n.kernel.RouteGet(a.AsSlice())
 	if err == nil && len(list) > 0 && list[0].Type == unix.RTN_UNICAST && n.mtus[list[0].LinkIndex] > 0 {
 		r = route{link: list[0].LinkIndex, mtu: n.mtus[list[0].LinkIndex], adjacent: list[0].Gw == nil && list[0].Via == nil}
+		if list[0].MTU != 0 {
+			r.mtu = min(r.mtu, cmp.Or(n.configuredMTU(a), r.mtu))
+		}
 	}
 	if len(n.routes) < maxRoutes {
 		n.routes[a] = r
 	}
 	return r
+}
+
+// configuredMTU returns the MTU of the route to an address, or 0 if it has none. It ignores an MTU that was learned from ICMP: on a server,
+// the route to a distributor has the smallest one of all clients.
+func (n *network) configuredMTU(a netip.Addr) int {
+	list, err := n.kernel.RouteGetWithOptions(a.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
+	if err != nil || len(list) == 0 {
+		return 0
+	}
+	return list[0].MTU
 }

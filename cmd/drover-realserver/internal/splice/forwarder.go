@@ -163,6 +163,8 @@ func (w *forwarder) checkPath(e *entry, now time.Time) directreturn.Reason {
 		return directreturn.Tunnel
 	case !r.adjacent:
 		return directreturn.NotAdjacent
+	case r.mtu < int(e.MTU):
+		return directreturn.MTU
 	case p == nil || !p.alive:
 		return directreturn.NoServerAgent
 	case !p.Translates:

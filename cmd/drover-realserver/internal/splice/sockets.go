@@ -162,12 +162,9 @@ const hasTimestamps, hasSACK, hasECN, hasMicroseconds = 1, 2, 8, 64
 // compatible checks that the server can use its connection's options with the client. A client without timestamps, as on Windows, ignores
 // the server's (RFC 7323, section 3.2), and Linux does not insist on them.
 func compatible(down, up *unix.TCPInfo) directreturn.Reason {
-	switch {
-	case (down.Options^up.Options)&(hasSACK|hasECN) != 0, down.Options&^up.Options&hasTimestamps != 0,
-		(down.Options|up.Options)&hasMicroseconds != 0:
+	different := (down.Options^up.Options)&(hasSACK|hasECN) | down.Options&^up.Options&hasTimestamps
+	if different != 0 || (down.Options|up.Options)&hasMicroseconds != 0 {
 		return directreturn.Options
-	case segmentSize(up) < segmentSize(down):
-		return directreturn.MTU
 	}
 	return directreturn.None
 }
@@ -222,7 +219,7 @@ func (in *inspector) inspect(offer *directreturn.Message, downstream, upstream i
 		SeqOffset: up.sendNext + uint32(offer.Sent) - (down.receiveNext - uint32(offer.Received)), AckOffset: up.receiveNext - down.sendNext,
 		DistributorStart: up.sendNext, ServerStart: up.receiveNext,
 		ClientScale: down.peerScale, UpstreamScale: up.ownScale, ServerScale: up.peerScale, DownstreamScale: down.ownScale,
-		Clock: uint32(clock) + uint32(2*directreturn.CommitLimit.Milliseconds()), MTU: segmentSize(up.info) + headers,
+		Clock: uint32(clock) + uint32(2*directreturn.CommitLimit.Milliseconds()), MTU: segmentSize(down.info) + headers,
 	}
 	e.Acknowledged = down.receiveNext
 	return e, compatible(down.info, up.info)

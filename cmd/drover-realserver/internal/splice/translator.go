@@ -75,11 +75,11 @@ func (t *translator) prepare(from string, m *directreturn.Message, now time.Time
 	if !t.permits(from, &e.splicing) {
 		return directreturn.Rejected
 	}
-	r := t.network.routeTo(e.Client.from().Addr())
+	r, back := t.network.routeTo(e.Client.from().Addr()), t.network.routeTo(e.Upstream.from().Addr())
 	switch {
-	case r.link == 0, !t.network.routeTo(e.Upstream.from().Addr()).adjacent:
+	case r.link == 0, !back.adjacent:
 		return directreturn.NoRoute
-	case r.mtu < int(e.MTU):
+	case min(r.mtu, back.mtu) < int(e.MTU):
 		return directreturn.MTU
 	}
 	e.Interface, e.Owed = uint32(r.link), e.DistributorStart
