@@ -25,6 +25,7 @@ const (
 	EarlyData
 	Full
 	Timeout
+	LocalClient
 	Unknown
 	// Reasons is the number of reasons.
 	Reasons
@@ -51,6 +52,7 @@ var reasons = [Reasons]struct{ code, text string }{
 	EarlyData:     {"early_data", "the client or the server has sent more data, or closed, before the splice"},
 	Full:          {"full", "a table or queue of an agent is full"},
 	Timeout:       {"timeout", "the agents have not confirmed in time"},
+	LocalClient:   {"local_client", "the client is on this host"},
 	Unknown:       {"unknown", "an agent has a reason that this version does not know"},
 }
 

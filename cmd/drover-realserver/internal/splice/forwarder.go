@@ -154,12 +154,14 @@ func (w *forwarder) offer(s *session, m *directreturn.Message, downstream, upstr
 
 // checkPath checks that the filters see all packets of a connection, and that its server can take them. It sets the interface.
 func (w *forwarder) checkPath(e *entry, now time.Time) directreturn.Reason {
-	server := e.Upstream.to().Addr()
+	client, server := e.Client.from().Addr(), e.Upstream.to().Addr()
 	r, p := w.network.routeTo(server), w.peers.byAddress[server]
 	switch {
 	case !slices.Contains(w.host.VIPs, e.Client.to().Addr()):
 		return directreturn.NotVIP
-	case w.host.Tunnels, w.network.others && w.network.routeTo(e.Client.from().Addr()).link == 0:
+	case slices.Contains(w.host.VIPs, client), slices.Contains(w.network.addresses, client):
+		return directreturn.LocalClient
+	case w.host.Tunnels, w.network.others && w.network.routeTo(client).link == 0:
 		return directreturn.Tunnel
 	case !r.adjacent:
 		return directreturn.NotAdjacent
