@@ -192,8 +192,8 @@ func (f *directFlow) end(how balance.Result, reset bool) {
 // leave leaves a spliced connection to the agents. The next process adopts and logs it.
 func (f *directFlow) leave() {
 	if f.server != nil {
+		f.server.Abandon() // first: its ClientHello activates the entry that drops the reset of the other socket
 		f.Abandon()
-		f.server.Abandon()
 	}
 	f.uncount()
 	f.forget(false)

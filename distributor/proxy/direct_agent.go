@@ -60,6 +60,13 @@ func (l *agentLink) responds() bool {
 	return l.conn != nil && (l.waiting == 0 || clock()-l.waiting < agentPatience)
 }
 
+// inUse reports whether connections depend on the agent. They may outlive the key of their pool.
+func (l *agentLink) inUse() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.owners)+len(l.backlog) > 0
+}
+
 func (l *agentLink) offer(f *directFlow, m directreturn.Message, downstream, upstream int) directreturn.Reason {
 	l.mu.Lock()
 	conn := l.conn
@@ -174,7 +181,7 @@ func (p *Proxy) UseAgent(ctx context.Context, socket, name string) {
 			return
 		}
 		var retry <-chan time.Time
-		if len(servers) > 0 {
+		if len(servers) > 0 || p.agent.inUse() {
 			if conn, err := directreturn.Dial(socket); err == nil { // otherwise the status shows connections without an agent
 				p.runAgentSession(ctx, conn, name)
 			}

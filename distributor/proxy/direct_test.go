@@ -40,6 +40,7 @@ func scriptedAgent(t *testing.T, p *Proxy, answer func(c *directreturn.Conn, id 
 		t.Fatal(err)
 	}
 	defer l.Close()
+	_ = l.SetDeadline(time.Now().Add(time.Minute))
 	go p.UseAgent(t.Context(), path, "test")
 	accepted, err := l.AcceptUnix()
 	if err != nil {
@@ -56,8 +57,10 @@ func scriptedAgent(t *testing.T, p *Proxy, answer func(c *directreturn.Conn, id 
 			for _, fd := range fds {
 				defer unix.Close(fd)
 			}
-			if list[0].Kind == directreturn.Offer {
-				answer(c, list[0].ID)
+			if m := list[0]; m.Kind == directreturn.Offer {
+				answer(c, m.ID)
+			} else if m.Kind == directreturn.Query {
+				c.Send(directreturn.Message{Kind: directreturn.Broken, ID: m.ID})
 			}
 		}
 	}()
@@ -107,4 +110,31 @@ func TestDeclinedConnectionsAreRelayed(t *testing.T) {
 			}
 		})
 	}
+}
+
+const directFile = `{distributor: {threads: 1, socket: ""}, listeners: [{address: 127.0.0.1, port: PORT, protocol: tls}],
+  pools: [{name: app, return: direct, port: %s, real_servers: [127.0.0.2, 127.0.0.3]}], routes: [{pool: app}]}`
+
+func TestRelayedConnectionCountsOnce(t *testing.T) {
+	p, at := serve(t, fmt.Sprintf(directFile, listen(t, func(*net.TCPConn) {}))) // both servers refuse
+	raw, err := dial(at)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer raw.Close()
+	if tls.Client(raw, &tls.Config{InsecureSkipVerify: true}).Handshake() == nil {
+		t.Fatal("a server has responded")
+	}
+	if got := p.DirectReturns()[0].Relayed; got["no_agent"] != 1 {
+		t.Errorf("counted %v", got)
+	}
+}
+
+func TestSplicedConnectionsOutliveTheKey(t *testing.T) {
+	p, _ := serve(t, strings.Replace(fmt.Sprintf(directFile, "1"), "return: direct", "return: relay", 1))
+	p.agent.dispatch([]directreturn.Message{{Kind: directreturn.Adopt, ID: 1, Data: (&directNote{pool: "app"}).encode()}}, p.workers)
+	open := &p.agent.countsOf("app").open
+	polltest.Until(t, "the connection is adopted", func() bool { return open.Load() == 1 })
+	scriptedAgent(t, p, nil)
+	polltest.Until(t, "the next agent has reported its end", func() bool { return open.Load() == 0 })
 }

@@ -24,6 +24,7 @@ type tcpDownstream struct {
 	ended  bool    // the client has closed its side before that
 
 	passthrough bool        // it began with a ClientHello
+	declined    bool        // it is counted as relayed, however many servers it tries
 	serverName  string      // from there; only for a pool with direct return
 	direct      *directFlow // instead of a tunnel; may be nil
 }
@@ -152,12 +153,13 @@ func (d *tcpDownstream) forward(route int, early []byte) {
 // connect implements [attemptOwner].
 func (d *tcpDownstream) connect() (opened bool, err error) {
 	a := &d.attempt
-	if pool := a.config(); pool.DirectReturn {
+	if pool := a.config(); pool.DirectReturn && !d.declined {
 		why := d.directObstacle()
 		if why == directreturn.None {
 			return true, d.dialDirect()
 		}
 		d.w.agent.countsOf(pool.Name).relayed[why].Add(1)
+		d.declined = true
 	}
 	t, server := &tunnel{attempt: a, owner: d}, new(loop.Conn)
 	if err := a.dialTCP(server, &t.sides[1], a.proxyHeader()); err != nil {

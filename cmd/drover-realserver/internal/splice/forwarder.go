@@ -81,6 +81,8 @@ func newForwarder(t *table, path string, now time.Time) (_ *forwarder, err error
 		}
 		if f.over.IsZero() {
 			f.role.port = reservePort(f.Upstream.from())
+		} else {
+			f.role.latest.Kind = directreturn.Broken // the last report may have been lost with the earlier process
 		}
 	}
 	return w, nil

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
@@ -95,6 +96,21 @@ func TestOnlyOwnSilentSocketsAreAccepted(t *testing.T) {
 		if _, why := in.inspect(&directreturn.Message{Received: 100}, fd, up); why == directreturn.None {
 			t.Errorf("%s: accepted", name)
 		}
+	}
+}
+
+func TestEndIsReportedAfterARestart(t *testing.T) {
+	tb, err := openTable("")
+	must(t, err)
+	defer tb.close()
+	must(t, tb.add(&entry{State: ended, splicing: splicing{ID: 1}}))
+	w, err := newForwarder(tb, filepath.Join(t.TempDir(), notesName), time.Now())
+	must(t, err)
+	defer w.close()
+	a := Agent{forwarder: w}
+	a.request(new(session), &directreturn.Message{Kind: directreturn.Query, ID: 1}, nil)
+	if r := w.byID[1].role; !r.pending || r.latest.Kind != directreturn.Broken {
+		t.Errorf("the distributor gets no report: %+v", r)
 	}
 }
 
