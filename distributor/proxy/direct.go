@@ -25,6 +25,8 @@ type directFlow struct {
 	preceding int64  // its length
 	spliced   bool
 	counts    *directCounts
+
+	unassigned *directNote // of an adopted flow, until a site has its server
 }
 
 // directObstacle returns why the connection must be relayed, as far as this process knows.

@@ -84,11 +84,25 @@ func (w *worker) adopt(id uint64, n *directNote) {
 	}
 	a := &d.attempt
 	a.client, a.owner, a.record = d.client, d, &d.record
-	if pool, ok := s.poolIndex[n.pool]; ok {
-		a.poolRef = poolRef{s, pool}
-		if member := a.balancer().Index(config.Endpoint{Address: n.server}); member >= 0 {
-			a.balancer().Adopt(member)
-			a.assign(member)
-		}
+	f.unassigned = n
+	f.findServer()
+}
+
+// findServer counts an adopted connection for its server, if the current site has it. After a start, the members of a pool appear one by
+// one, as the cluster or DNS reports them.
+func (f *directFlow) findServer() {
+	n, a, s := f.unassigned, &f.attempt, f.w.site
+	if n == nil {
+		return
+	}
+	pool, ok := s.poolIndex[n.pool]
+	if !ok {
+		return
+	}
+	a.poolRef = poolRef{s, pool}
+	if member := a.balancer().Index(config.Endpoint{Address: n.server}); member >= 0 {
+		a.balancer().Adopt(member)
+		a.assign(member)
+		f.unassigned = nil
 	}
 }

@@ -138,3 +138,17 @@ func TestSplicedConnectionsOutliveTheKey(t *testing.T) {
 	scriptedAgent(t, p, nil)
 	polltest.Until(t, "the next agent has reported its end", func() bool { return open.Load() == 0 })
 }
+
+func TestAdoptedConnectionCountsForALateMember(t *testing.T) {
+	file := fmt.Sprintf(directFile, "1")
+	p, at := serve(t, file)
+	note := directNote{pool: "app", server: netip.MustParseAddrPort("127.0.0.4:1")}
+	p.agent.dispatch([]directreturn.Message{{Kind: directreturn.Adopt, ID: 1, Data: note.encode()}}, p.workers)
+	reloadAt(t, p, at, strings.Replace(file, "127.0.0.3", "127.0.0.4", 1))
+	active := func() int { return p.current().pools[0].Active(1) }
+	if active() != 1 {
+		t.Errorf("the server has %d connections, want 1", active())
+	}
+	p.agent.dispatch([]directreturn.Message{{Kind: directreturn.Closed, ID: 1}}, p.workers)
+	polltest.Until(t, "the connection has ended", func() bool { return active() == 0 })
+}

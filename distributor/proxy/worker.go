@@ -129,6 +129,7 @@ func (w *worker) use(s *site) {
 		}
 	}
 	w.known = known
+	w.eachSpliced((*directFlow).findServer)
 }
 
 func (w *worker) picker(s *site, pool int) *balance.Picker {
