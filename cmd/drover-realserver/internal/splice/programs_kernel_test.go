@@ -320,6 +320,15 @@ func TestStatesOnTheServer(t *testing.T) {
 			}
 		})
 	}
+	t.Run("a new connection after an end that no agent has seen", func(t *testing.T) {
+		c := h.connect(t, c.Form, active)
+		c.entry.ServerFIN = 1
+		must(t, h.table.add(&c.entry))
+		c.expect(h.ingress, up(flagSYN, 0, 0), pass, up(flagSYN, 0, 0))
+		if c.entry.State != void {
+			t.Errorf("state %d", c.entry.State)
+		}
+	})
 	t.Run("a client's SYN becomes an ACK", func(t *testing.T) {
 		c := h.connect(t, c.Form, active)
 		c.expect(h.ingress, segment{from: c.client, to: c.vip, seq: clientStart, ack: vipStart, flags: flagSYN}, pass, up(flagACK, 0, 0))

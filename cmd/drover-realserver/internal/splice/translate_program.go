@@ -105,7 +105,11 @@ func (e *emitter) admitDistributor() {
 	established, committed, stamp, stamped, older, first := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
 	e.Add(field(asm.R2, offState), asm.JEq.Imm(asm.R2, void, miss))
 	e.jumpUnless(flagSYN, established)
-	e.Add(asm.JEq.Imm(asm.R2, active, drop), setConstant(offState, void), asm.Ja.Label(miss))
+	// Without a running agent, an entry stays active after its end. It must not block the port forever.
+	unused := e.NewLabel()
+	e.Add(asm.JNE.Imm(asm.R2, active, unused))
+	e.Add(field(asm.R1, offServerFIN), field(asm.R3, offReset), asm.Or.Reg(asm.R1, asm.R3), asm.JEq.Imm(asm.R1, 0, drop))
+	e.Add(setConstant(offState, void).WithSymbol(unused), asm.Ja.Label(miss))
 
 	e.Label(established)
 	e.jumpUnlessMarked(miss)
