@@ -104,8 +104,10 @@ func (t *translator) permits(node string, s *splicing) bool {
 		slices.Contains(p.Addresses, source) && slices.Contains(p.vips, vip) && client.IsGlobalUnicast()
 }
 
-// closed reports whether the client has been notified of the end.
-func (e *entry) closed() bool { return e.Reset != 0 || e.ClientFIN != 0 && e.ServerFIN != 0 }
+// closed reports whether the client has been notified of the end. Two FINs are not enough: the server may still repeat earlier segments.
+func (e *entry) closed() bool {
+	return e.Reset != 0 || e.ClientFIN != 0 && e.ServerFIN != 0 && e.Delivered >= e.Sent
+}
 
 // report returns the state of a flow. Until its end, the numbers include FINs.
 func report(f *flow[translation]) directreturn.Message {

@@ -3,6 +3,7 @@ package splice
 import (
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -40,5 +41,18 @@ func TestOnlyLegitimateAddressesAreTranslated(t *testing.T) {
 				t.Errorf("got %t", got)
 			}
 		})
+	}
+}
+
+func TestConnectionOfAContainerLastsUntilTheLastAcknowledgement(t *testing.T) {
+	var x translator
+	f := &flow[translation]{entry: entry{State: active, ClientFIN: 1, ServerFIN: 1, Sent: 5000, Delivered: 1000}}
+	x.check(f, false, time.Now()) // its socket is never listed
+	if !f.over.IsZero() {
+		t.Error("it has ended while the server repeats segments")
+	}
+	f.Delivered = f.Sent
+	if !f.closed() {
+		t.Error("it is open after the last acknowledgement")
 	}
 }
