@@ -113,15 +113,16 @@ func (s *site) testShortcut() {
 		"ip route add 10.0.0.100 via 10.0.0.11")
 	s.on("router", "ip route add 10.0.0.100 via 10.0.0.21")
 	defer s.on("router", "ip route del 10.0.0.100")
-	list := s.hold(2, "v4")
-	if len(onServer(list, "s1")) == 0 {
-		s.t.Fatal("s1 has no connection")
+	var list []*conn
+	for len(onServer(list, "s1")) == 0 {
+		list = append(list, s.hold(1, "v4")...)
 	}
 	for range 20 { // for longer than the agents wait for a client's first acknowledgement
 		s.use("through s1", list)
 		time.Sleep(time.Second)
 	}
 	closeAll(list)
+	s.awaitOpen(0) // the real director does not know these connections
 }
 
 // testLostReplies has clients that send a FIN, as they do when they give up.
