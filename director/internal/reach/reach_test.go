@@ -2,6 +2,7 @@ package reach
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"maps"
 	"net/netip"
@@ -29,7 +30,7 @@ func TestTargets(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	for i := range 100 {
-		s.Services[0].RealServers = append(s.Services[0].RealServers, server(netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 1, 0, byte(i)}), 80).String()))
+		s.Services[0].RealServers = append(s.Services[0].RealServers, server(fmt.Sprintf("10.1.0.%d:80", i)))
 	}
 	got = targets(s, Local())
 	if len(got) != reachServers || slices.ContainsFunc(got, func(a netip.AddrPort) bool { return a.Addr().IsLoopback() }) {
