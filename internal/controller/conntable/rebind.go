@@ -47,7 +47,8 @@ func (t *Table) Rebind(ctx context.Context, selected func(server netip.Addr) boo
 // needsServer reports whether an entry is a connection that still has packets to forward, and that a sync message can describe.
 func (e *Entry) needsServer() bool {
 	client, server := e.Client.Addr(), e.Destination.Addr()
-	open := e.Protocol == ipvs.UDP || e.State == established || e.State == halfClosed
+	// The kernel also changes the state for a FIN that it then drops. Which state depends on whether it has seen replies.
+	open := e.Protocol == ipvs.UDP || slices.Contains([]string{established, halfClosed, "CLOSE_WAIT", "LAST_ACK", "TIME_WAIT"}, e.State)
 	return open && !e.template() && client.Is4() == server.Is4() && !WithItself(client, e.Virtual.Addr(), server)
 }
 

@@ -128,3 +128,34 @@ func TestHandshakesKeepTheirTimeout(t *testing.T) {
 		})
 	}
 }
+
+// recorder is a kernel that keeps the sync messages.
+type recorder struct {
+	listing
+	told []ipvs.Synced
+}
+
+func (r *recorder) Tell(_ context.Context, _ ipvs.Daemon, list []ipvs.Synced, _ bool) error {
+	r.told = append(r.told, list...)
+	return nil
+}
+
+// An entry without a server drops the FIN of its client. Unless it is bound, the retransmissions keep it alive, and never arrive.
+func TestClosingConnectionsAreBound(t *testing.T) {
+	for _, tc := range []struct {
+		state string
+		bound bool
+	}{{established, true}, {halfClosed, true}, {"CLOSE_WAIT", true}, {"LAST_ACK", true}, {"TIME_WAIT", true}, {reset, false}} {
+		t.Run(tc.state, func(t *testing.T) {
+			own := ipvs.Connection{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: tc.state, Expires: 9 * time.Second}
+			k := &recorder{listing: listing{entries: []ipvs.Connection{own}}}
+			table := &Table{Kernel: k, Route: func(*Entry) (Route, bool) { return Route{Forward: ipvs.Tunnel}, true }}
+			if err := table.Rebind(t.Context(), func(netip.Addr) bool { return true }, func() error { return nil }); err != nil {
+				t.Fatal(err)
+			}
+			if bound := len(k.told) == 1 && k.told[0].State == tc.state; bound != tc.bound {
+				t.Errorf("the kernel got %+v", k.told)
+			}
+		})
+	}
+}
