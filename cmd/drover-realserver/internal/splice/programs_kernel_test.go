@@ -281,6 +281,8 @@ func TestStatesOnTheServer(t *testing.T) {
 	down := func(acknowledged uint32, size int) segment {
 		return segment{from: c.server, to: c.distributor, seq: serverStart, ack: distributorStart + acknowledged, flags: flagACK, size: size}
 	}
+	ownSYN := up(flagSYN, 0, 0)
+	ownSYN.seq--
 	const marked, pass = directreturn.CommitTTL, tcfilter.Continue
 	for _, x := range []struct {
 		name          string
@@ -298,6 +300,9 @@ func TestStatesOnTheServer(t *testing.T) {
 		{"the reset of a killed distributor", active, active, h.ingress, up(flagRST, 0, marked), tcfilter.Drop},
 		{"its acknowledgements", active, active, h.ingress, up(flagACK, 0, marked), tcfilter.Drop},
 		{"the FIN that it has read from the client", active, active, h.ingress, up(flagACK|flagFIN, 0, marked), pass},
+		{"a retransmitted SYN before the commit", prepared, prepared, h.ingress, ownSYN, tcfilter.Drop},
+		{"a retransmitted SYN after the end", ended, ended, h.ingress, ownSYN, tcfilter.Drop},
+		{"a new connection before the commit", prepared, void, h.ingress, up(flagSYN, 0, 0), pass},
 		{"a new connection from a port in use", active, active, h.ingress, up(flagSYN, 0, 0), tcfilter.Drop},
 		{"a client that reuses its port", ended, void, h.ingress, segment{from: c.client, to: c.vip, flags: flagSYN}, pass},
 		{"a new connection after the end", ended, void, h.ingress, up(flagSYN, 0, 0), pass},
@@ -331,6 +336,6 @@ func TestStatesOnTheServer(t *testing.T) {
 	})
 	t.Run("a client's SYN becomes an ACK", func(t *testing.T) {
 		c := h.connect(t, c.Form, active)
-		c.expect(h.ingress, segment{from: c.client, to: c.vip, seq: clientStart, ack: vipStart, flags: flagSYN}, pass, up(flagACK, 0, 0))
+		c.expect(h.ingress, segment{from: c.client, to: c.vip, seq: clientStart, flags: flagSYN}, pass, up(flagACK, 0, 0))
 	})
 }

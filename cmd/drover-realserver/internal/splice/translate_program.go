@@ -43,6 +43,9 @@ func (e *emitter) translateRequest() {
 		// A SYN must not open a connection. As an ACK, it makes the server reply, and a client that has restarted then sends a reset.
 		e.jumpUnless(flagSYN, plain)
 		e.Add(asm.StoreImm(asm.RFP, stackFlags, flagACK, asm.Byte))
+		// A SYN has no acknowledgement number, and a server that still waits for the end of its handshake resets a wrong one.
+		e.Add(field(asm.R1, offServerStart), field(asm.R2, offAckOffset), asm.Sub.Reg32(asm.R1, asm.R2))
+		e.storeNumber(stackAck, asm.R1)
 		e.Label(plain)
 		e.setPorts(toServer)
 		e.shiftNumber(stackSeq, asm.Add, offSeqOffset)
@@ -105,6 +108,9 @@ func (e *emitter) admitDistributor() {
 	established, committed, stamp, stamped, older, first := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
 	e.Add(field(asm.R2, offState), asm.JEq.Imm(asm.R2, void, miss))
 	e.jumpUnless(flagSYN, established)
+	// A retransmission of this connection's own SYN can arrive after the offer. It must not void an entry that the agent has confirmed.
+	e.loadNumber(asm.R1, stackSeq)
+	e.Add(asm.Add.Imm32(asm.R1, 1), field(asm.R3, offDistributorStart), asm.JEq.Reg(asm.R1, asm.R3, drop))
 	// Without a running agent, an entry stays active after its end. It must not block the port forever.
 	unused := e.NewLabel()
 	e.Add(asm.JNE.Imm(asm.R2, active, unused))
