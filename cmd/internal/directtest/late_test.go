@@ -30,7 +30,7 @@ func TestDuplicates(t *testing.T) {
 	}})
 }
 
-// TestStalls freezes the daemons briefly under loss, so that offers, answers and releases are late. A late step must not reset a connection.
+// TestStalls freezes the daemons briefly under loss, so that offers, answers and releases are late. That must not reset a connection.
 func TestStalls(t *testing.T) {
 	const connections = 2000
 	daemons := []string{"l1/distributor", "l1/realserver", "s1/realserver"}
