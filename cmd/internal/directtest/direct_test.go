@@ -107,7 +107,7 @@ func (s *site) testMTUs() {
 	s.expectRelayed("mtu", "v4", vip4)
 }
 
-// testShortcut has s1 pass the packets for the VIP to l1, as a director would. Its filter then takes those of spliced connections first.
+// testShortcut has s1 pass the packets for the VIP to l1, as a director would. Its filter takes the spliced packets first.
 func (s *site) testShortcut() {
 	s.on("s1", "sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0; "+
 		"ip route add 10.0.0.100 via 10.0.0.11")
