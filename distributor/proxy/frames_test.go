@@ -21,6 +21,8 @@ type framePeer struct {
 	conn    net.Conn
 	block   bytes.Buffer
 	encoder *hpack.Encoder
+
+	draining bool // a GOAWAY that lets the open streams finish is expected
 }
 
 func newFramePeer(c net.Conn, settings ...http2.Setting) *framePeer {
@@ -75,7 +77,7 @@ func (p *framePeer) await(t *testing.T, id uint32) string {
 		if err != nil {
 			t.Fatalf("stream %d: %v", id, err)
 		}
-		if g, ok := f.(*http2.GoAwayFrame); ok {
+		if g, ok := f.(*http2.GoAwayFrame); ok && (!p.draining || g.ErrCode != http2.ErrCodeNo || g.LastStreamID < id) {
 			t.Fatalf("stream %d: the connection has ended with %v: %s", id, g.ErrCode, g.DebugData())
 		}
 		if text := describeFrame(f); text != "" && f.Header().StreamID == id {

@@ -135,6 +135,7 @@ func TestStreamsAfterUpgradeAreRelayed(t *testing.T) {
 			if f, err := c.ReadFrame(); err != nil || f.Header().Type != http2.FrameGoAway {
 				t.Fatalf("got %v and %v, want GOAWAY", f, err)
 			}
+			c.draining = true
 			if got := row.client(t, c); got != row.want {
 				t.Errorf("got %s, want %s", got, row.want)
 			}
@@ -164,6 +165,7 @@ func TestReplacedProcessTimesRelayedReaders(t *testing.T) {
 		if f, err := c.ReadFrame(); err != nil || f.Header().Type != http2.FrameGoAway {
 			t.Fatalf("got %v and %v, want GOAWAY", f, err)
 		}
+		c.draining = true
 		_ = c.request(3, "GET", "/", true)
 		return c
 	}
