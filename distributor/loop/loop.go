@@ -69,6 +69,7 @@ type Loop struct {
 	maxFiles int
 
 	listeners map[int32]*Listener
+	watcher   func() // see [Loop.Watch]
 	starvation
 	budget
 	timers timers
@@ -268,6 +269,8 @@ func (l *Loop) event(ev *unix.EpollEvent) {
 	if ev.Pad == 0 {
 		if int(ev.Fd) == l.wake {
 			l.runTasks()
+		} else if ev.Fd == watched {
+			l.call(l.watcher)
 		} else if ln := l.listeners[ev.Fd]; ln != nil {
 			defer l.rescue()
 			l.accept(ln)

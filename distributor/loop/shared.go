@@ -72,3 +72,13 @@ func (c *Conn) endExported() {
 	unspecified := unix.RawSockaddr{Family: unix.AF_UNSPEC}
 	_, _, _ = unix.RawSyscall(unix.SYS_CONNECT, uintptr(c.fd), uintptr(unsafe.Pointer(&unspecified)), unsafe.Sizeof(unspecified))
 }
+
+// watched replaces the file descriptor in the events of [Loop.Watch], whose number may have been reused when they are handled.
+const watched = -1
+
+// Watch calls ready in each turn in which the socket to the other process is readable, until any goroutine closes it. A loop watches one
+// socket at a time. ready must not block, and may be called when nothing is waiting.
+func (l *Loop) Watch(fd int, ready func()) error {
+	l.watcher = ready
+	return unix.EpollCtl(l.epfd, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: watched})
+}

@@ -21,6 +21,8 @@ const (
 	agentPatience = 100 * time.Millisecond
 	// maxBacklog limits the messages that wait for the agent.
 	maxBacklog = 1 << 18
+	// packetsPerTurn limits the agent's packets in one turn of an event loop. A turn can make about as many offers.
+	packetsPerTurn = 512
 )
 
 // agentLink is the session with the agent of this host, for pools with return: direct. All event loops share it.
@@ -119,7 +121,30 @@ func (l *agentLink) use(conn *directreturn.Conn) {
 	}
 }
 
-// dispatch passes the messages of a packet to the event loops.
+// listen makes the first event loop read a session, which saves two thread wake-ups for each offer. It calls lost if the session fails.
+func (l *agentLink) listen(conn *directreturn.Conn, workers []*worker, lost func()) {
+	read := func() {
+		for range packetsPerTurn {
+			list, err := conn.TryReceive()
+			if err != nil {
+				conn.Close() // otherwise it stays readable
+				lost()
+			}
+			if len(list) == 0 {
+				return
+			}
+			l.dispatch(list, workers)
+		}
+	}
+	w := workers[0]
+	w.Do(func() { // fails only if the proxy is stopping, which ends the session
+		if conn.Watch(func(fd int) error { return w.Watch(fd, read) }) != nil {
+			lost()
+		}
+	})
+}
+
+// dispatch passes the messages of a packet to the event loops. It runs on the first one.
 func (l *agentLink) dispatch(list []directreturn.Message, workers []*worker) {
 	batches := make([][]directreturn.Message, len(workers))
 	l.mu.Lock()
@@ -138,11 +163,12 @@ func (l *agentLink) dispatch(list []directreturn.Message, workers []*worker) {
 		}
 	}
 	l.mu.Unlock()
-	for i, batch := range batches {
-		if w := workers[i]; len(batch) > 0 {
+	for _, w := range workers[1:] {
+		if batch := batches[w.ID]; len(batch) > 0 {
 			w.Do(func() { w.receiveFromAgent(batch) })
 		}
 	}
+	workers[0].receiveFromAgent(batches[0])
 }
 
 func (w *worker) receiveFromAgent(list []directreturn.Message) {
@@ -197,22 +223,12 @@ func (p *Proxy) UseAgent(ctx context.Context, socket, name string) {
 }
 
 func (p *Proxy) runAgentSession(ctx context.Context, conn *directreturn.Conn, name string) {
-	l, closed := p.agent, make(chan struct{})
-	go func() {
-		defer close(closed)
-		for {
-			list, _, err := conn.Receive() // the agent sends no sockets
-			if err != nil {
-				return
-			}
-			l.dispatch(list, p.workers)
-		}
-	}()
-	defer func() {
-		l.use(nil)
-		conn.Close()
-		<-closed
-	}()
+	l := p.agent
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer conn.Close()
+	defer l.use(nil)
+	l.listen(conn, p.workers, cancel)
 	tick := time.NewTicker(agentRetry)
 	defer tick.Stop()
 	for first, due := true, true; ; {
@@ -230,8 +246,6 @@ func (p *Proxy) runAgentSession(ctx context.Context, conn *directreturn.Conn, na
 		}
 		select {
 		case <-ctx.Done():
-			return
-		case <-closed:
 			return
 		case <-l.changed:
 			due = true
