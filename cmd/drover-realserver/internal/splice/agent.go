@@ -136,13 +136,6 @@ func (a *Agent) Run(ctx context.Context, host func() Host) {
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 // sinceBoot returns the time of the programs' clock.
 func sinceBoot() time.Duration {
 	var t unix.Timespec

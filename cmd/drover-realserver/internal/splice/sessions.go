@@ -88,7 +88,7 @@ func (a *Agent) serve(ctx context.Context) {
 		c, err := l.AcceptUnix()
 		switch {
 		case err != nil:
-			sleep(ctx, sweepInterval)
+			wakeup.Sleep(ctx, sweepInterval)
 		case len(places) == maxSessions || !admit(c, users):
 			_ = c.Close()
 		default:
