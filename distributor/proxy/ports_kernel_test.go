@@ -10,13 +10,20 @@ import (
 	"testing"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/polltest"
 )
 
 // Each client that closes first leaves a local port towards the server in TIME_WAIT. New connections reuse such ports, so the number of
 // local ports does not limit the connection rate.
 func TestMoreConnectionsThanLocalPorts(t *testing.T) {
+	// The kernel never reuses a port from the first second after its boot, because it takes the time 0 for a missing TCP timestamp.
+	polltest.Until(t, "the kernel has run for a second", func() bool {
+		var uptime unix.Timespec
+		return unix.ClockGettime(unix.CLOCK_MONOTONIC, &uptime) == nil && uptime.Sec > 0
+	})
 	lo, err := netlink.LinkByName("lo")
 	if err := errors.Join(err, netlink.LinkSetUp(lo)); err != nil {
 		t.Fatal(err)
