@@ -132,7 +132,7 @@ func TestRelayedConnectionCountsOnce(t *testing.T) {
 
 func TestSplicedConnectionsOutliveTheKey(t *testing.T) {
 	p, _ := serve(t, strings.Replace(fmt.Sprintf(directFile, "1"), "return: direct", "return: relay", 1))
-	p.agent.dispatch([]directreturn.Message{{Kind: directreturn.Adopt, ID: 1, Data: (&directNote{pool: "app"}).encode()}}, p.workers)
+	fromAgent(p, directreturn.Message{Kind: directreturn.Adopt, ID: 1, Data: (&directNote{pool: "app"}).encode()})
 	open := &p.agent.countsOf("app").open
 	polltest.Until(t, "the connection is adopted", func() bool { return open.Load() == 1 })
 	scriptedAgent(t, p, nil)
@@ -143,12 +143,22 @@ func TestAdoptedConnectionCountsForALateMember(t *testing.T) {
 	file := fmt.Sprintf(directFile, "1")
 	p, at := serve(t, file)
 	note := directNote{pool: "app", server: netip.MustParseAddrPort("127.0.0.4:1")}
-	p.agent.dispatch([]directreturn.Message{{Kind: directreturn.Adopt, ID: 1, Data: note.encode()}}, p.workers)
+	fromAgent(p, directreturn.Message{Kind: directreturn.Adopt, ID: 1, Data: note.encode()})
 	reloadAt(t, p, at, strings.Replace(file, "127.0.0.3", "127.0.0.4", 1))
 	active := func() int { return p.current().pools[0].Active(1) }
 	if active() != 1 {
 		t.Errorf("the server has %d connections, want 1", active())
 	}
-	p.agent.dispatch([]directreturn.Message{{Kind: directreturn.Closed, ID: 1}}, p.workers)
+	fromAgent(p, directreturn.Message{Kind: directreturn.Closed, ID: 1})
 	polltest.Until(t, "the connection has ended", func() bool { return active() == 0 })
+}
+
+// fromAgent delivers a message in the event loop that reads the agent's socket.
+func fromAgent(p *Proxy, m directreturn.Message) {
+	done := make(chan struct{})
+	p.workers[0].Do(func() {
+		p.agent.dispatch([]directreturn.Message{m}, p.workers)
+		close(done)
+	})
+	<-done
 }
