@@ -2,9 +2,12 @@
 package nettest
 
 import (
+	"context"
 	"net"
 	"net/http"
+	"net/http/httputil"
 	"net/netip"
+	"net/url"
 	"sync"
 	"testing"
 	"time"
@@ -90,6 +93,20 @@ func ServeHTTP(t testing.TB, socket string, h http.Handler) {
 	s.Protocols.SetUnencryptedHTTP2(true)
 	go s.Serve(Listen(t, "unix", socket))
 	t.Cleanup(func() { s.Close() })
+}
+
+// Forward returns a handler that sends each request to a Unix socket, on a connection of its own. It does not send "Connection: close":
+// a server that rejects a request would then close at once, and writing the body could fail before the response is read.
+func Forward(socket string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", socket)
+		}}
+		defer transport.CloseIdleConnections()
+		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "localhost"})
+		proxy.Transport = transport
+		proxy.ServeHTTP(w, r)
+	})
 }
 
 // Free returns an address of 127.0.0.1 on which nothing listens, for a program that opens the port itself. Until the end of the test, the

@@ -4,6 +4,10 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -29,5 +33,19 @@ func TestFreeReservesOtherAddresses(t *testing.T) {
 	defer func() { _ = unix.Close(fd) }()
 	if err := unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 2}, Port: int(Free(t).Port())}); !errors.Is(err, unix.EADDRINUSE) {
 		t.Errorf("got %v, want EADDRINUSE", err)
+	}
+}
+
+// A server that keeps the connection reads the rest of the body before it responds.
+func TestForwardDeliversRejection(t *testing.T) {
+	socket, rejected := filepath.Join(t.TempDir(), "s"), make(chan bool, 1)
+	ServeHTTP(t, socket, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		rejected <- r.Close
+		w.WriteHeader(http.StatusMethodNotAllowed)
+	}))
+	w := httptest.NewRecorder()
+	Forward(socket).ServeHTTP(w, httptest.NewRequest(http.MethodPut, "/", strings.NewReader("{}")))
+	if closes := <-rejected; closes || w.Code != http.StatusMethodNotAllowed {
+		t.Errorf("status %d, and the server was asked to close: %v; want 405 and false", w.Code, closes)
 	}
 }

@@ -3,15 +3,11 @@
 package conformancetest
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -150,10 +146,7 @@ func runScripts(t *testing.T, programs string, d *Daemon, address, socket string
 func record(t *testing.T, target string) (socket string, called func() map[string]bool) {
 	var mu sync.Mutex
 	seen := make(map[string]bool)
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "localhost"})
-	proxy.Transport = &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", target)
-	}}
+	proxy := nettest.Forward(target)
 	socket = filepath.Join(t.TempDir(), "s")
 	nettest.ServeHTTP(t, socket, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -56,10 +54,7 @@ routes: [{host: db.example, pool: db}, {pool: web}]`, dir, nettest.Free(t), at, 
 
 func TestOpenAPI(t *testing.T) {
 	socket, _ := startWithUsers(t)
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "localhost"})
-	proxy.Transport = &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}}
+	proxy := nettest.Forward(socket)
 	c := routestest.New(t, proxy, "../../../../docs/openapi/distributor.json")
 	c.Send("POST /v1/drains", `{"server": "web1", "deadline_seconds": 30}`, 200)
 	c.Send("POST /v1/drains", `{"server": "web9"}`, 404)
