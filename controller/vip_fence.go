@@ -57,7 +57,7 @@ func (g *vipGroups) attachFence() {
 		return
 	}
 	var err error
-	if g.fenced {
+	if expired := g.moves.expire(); g.fenced && !expired {
 		g.await(func() { err = g.opts.Fence.Repair() })
 	} else {
 		var names []string
@@ -73,6 +73,7 @@ func (g *vipGroups) attachFence() {
 			g.acceptAnycast() // first, because new groups are blocked
 		}
 		g.handover.KeepRelays(context.Background(), addrs)
+		names = append(names, g.guardMoves(addrs)...)
 		slices.Sort(names)
 		names = slices.Compact(names)
 		g.await(func() { err = g.opts.Fence.Set(names, addrs) })

@@ -74,6 +74,7 @@ type vipGroups struct {
 	vips     *vips
 	claims   []Claim
 	handover *handover.Handover
+	moves    vipMoves
 	settled  time.Time // when the VIPs were last reconciled
 
 	fenced           bool             // the fence knows the addresses of this file
@@ -127,7 +128,11 @@ func (g *vipGroups) setFile(f *spec.File) {
 	g.acquire()
 	defer g.release()
 	g.file = f
-	g.keys, g.vips.groups, g.vips.byOthers = keysOf(f), groupsOf(f), advertisedByOthers(f)
+	groups := groupsOf(f)
+	if g.opts.Fence != nil && g.opts.Sync != nil {
+		g.moves.follow(g.vips.groups, groups, f)
+	}
+	g.keys, g.vips.groups, g.vips.byOthers = keysOf(f), groups, advertisedByOthers(f)
 	g.groups, g.fenced = slices.Compact(slices.Sorted(maps.Values(g.vips.groups))), false
 	// The fence blocks a lifted group again when the group has lost its last VIP.
 	maps.DeleteFunc(g.lifted, func(group string, _ bool) bool { return !slices.Contains(g.groups, group) })

@@ -1,0 +1,49 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/controller/kernel/kerneltest"
+)
+
+// A host that is also a real server keeps the address of a VIP that changes its group, and must not reset what still arrives for it.
+func TestMovedVIPSuppressesResets(t *testing.T) {
+	const vips = "vips: [192.0.2.10, {address: 192.0.2.20, group: mail}]"
+	withheld := strings.Replace(two, vips, "vips: [{address: 192.0.2.20, group: mail}]", 1)
+	moved := strings.Replace(two, vips, "vips: [{address: 192.0.2.10, group: mail}, {address: 192.0.2.20, group: mail}]", 1)
+	removed := strings.Replace(withheld, "- {address: 192.0.2.10, port: 80, scheduler: wlc, real_servers: [10.0.0.11]}\n", "", 1)
+	arrives := []string{"fence hush mail 3.5s", "fence eth0: 192.0.2.10 mail, 192.0.2.20 mail"}
+	leaves := []string{"fence hush (none) 30s", "fence eth0: 192.0.2.10 (none), 192.0.2.20 mail"}
+	forgotten := []string{"fence eth0: 192.0.2.20 mail"}
+	for _, tc := range []struct {
+		name  string
+		files []string
+		want  []string
+	}{
+		{"at once", []string{moved}, arrives},
+		{"after a wait", []string{withheld, moved}, slices.Concat(leaves, arrives)},
+		{"never arrives", []string{withheld}, slices.Concat(leaves, forgotten)},
+		{"removed with its services", []string{removed}, forgotten},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			fake(t, func(w *world, k *kerneltest.Kernel) {
+				w.start(two, synced, func(o *Options) { o.Fence = &fakeFence{note: k.Note} })
+				w.mustRole("default", Role{Active: true, Epoch: 1})
+				k.Journal()
+				for _, text := range tc.files {
+					w.reload(text)
+				}
+				time.Sleep(2 * maxMove)
+				got := slices.DeleteFunc(k.Journal(), func(line string) bool {
+					return !strings.HasPrefix(line, "fence hush") && !strings.HasPrefix(line, "fence eth0")
+				})
+				if !slices.Equal(got, tc.want) {
+					t.Errorf("the fence got %q, want %q", got, tc.want)
+				}
+			})
+		})
+	}
+}
