@@ -123,7 +123,7 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 // the table is not complete, until ctx ends. It runs on its own, because a single reconciliation can take longer on a busy host.
 func (r *Recall) suppressResetsUntil(ctx context.Context, t Table, complete func() bool) {
 	r.SuppressResets(t)
-	for pause := handover.OverlapFor - time.Second; wakeup.Sleep(ctx, pause); pause = time.Second {
+	for wakeup.Sleep(ctx, vacancyInterval) {
 		if !complete() {
 			r.SuppressResets(t)
 		}
