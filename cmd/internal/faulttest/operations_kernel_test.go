@@ -126,7 +126,7 @@ func (c *cluster) rollingRestart(rng *rand.Rand) string {
 	order = append(order, shuffled(rng, c.servers())...)
 	for _, h := range order {
 		c.traffic.closeSome()
-		if h == active && c.shared && h.programs != c.programs {
+		if c.shared && h.programs != c.programs && c.holdsVIP(h) {
 			c.stepDownBeforeUpgrade(h)
 		}
 		h.programs = c.programs
@@ -141,10 +141,18 @@ func (c *cluster) rollingRestart(rng *rand.Rand) string {
 // stepDownBeforeUpgrade follows docs/operations.md for an earlier director that is also a real server. It only suppresses the resets of
 // its host while it runs.
 func (c *cluster) stepDownBeforeUpgrade(h *host) {
-	c.operate(h, "stepdown")
-	c.commands.Wait()
-	time.Sleep(4 * time.Second)
+	c.prepare("move the VIPs from "+h.name, func() error {
+		c.operate(h, "stepdown")
+		c.commands.Wait()
+		time.Sleep(4 * time.Second)
+		if c.holdsVIP(h) {
+			return fmt.Errorf("%s holds a VIP again", h)
+		}
+		return nil
+	})
 }
+
+func (c *cluster) holdsVIP(h *host) bool { return c.holder(vip) == h || c.holder(vip6) == h }
 
 // upgrade replaces the programs on all hosts.
 func (c *cluster) upgrade(rng *rand.Rand) string {
