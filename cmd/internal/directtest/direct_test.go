@@ -301,7 +301,11 @@ func onServer(list []*conn, server string) []*conn {
 }
 
 func (s *site) testBalancing() {
-	list := s.hold(12, "v4")
+	var list []*conn
+	s.until("each distributor, which counts on its own, has three connections to s1", func() bool {
+		list = append(list, s.hold(4, "v4")...)
+		return min(len(onServer(list, "s1 via 10.0.0.11")), len(onServer(list, "s1 via 10.0.0.12"))) >= 3
+	})
 	busy := onServer(list, "s1")
 	closeAll(onServer(list, "s2"))
 	s.awaitOpen(len(busy))
