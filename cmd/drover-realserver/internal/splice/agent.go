@@ -66,6 +66,7 @@ type Agent struct {
 	forward, translate role
 	published          gossip.DirectReturn
 	failure            string // last logged
+	unlisted           bool   // the last listing of sockets has failed
 
 	mu         sync.Mutex // guards everything below, and the state of the roles
 	sessions   []*session // oldest first
@@ -205,6 +206,10 @@ func (a *Agent) sweepTranslations() {
 		if err != nil {
 			listed = time.Time{}
 		}
+		if err != nil && !a.unlisted {
+			a.Log.Warn("the ends of spliced connections are not noticed; they count until their timeout", "error", err)
+		}
+		a.unlisted = err != nil
 	}
 	a.mu.Lock()
 	reset, tickle := a.translator.sweep(sockets, listed, time.Now())

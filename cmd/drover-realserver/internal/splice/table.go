@@ -40,6 +40,10 @@ func openMap(path string, keySize, valueSize uintptr) (*ebpf.Map, error) {
 		if m, err := ebpf.LoadPinnedMap(path, nil); err == nil {
 			return m, nil
 		}
+		var dir unix.Statfs_t // checked first, because the agent tries every second, and a map is large
+		if err := unix.Statfs(filepath.Dir(path), &dir); err != nil || uint32(dir.Type) != unix.BPF_FS_MAGIC {
+			return nil, fmt.Errorf("%[1]s is not a BPF file system (fix: mount -t bpf bpf %[1]s)", filepath.Dir(path))
+		}
 	}
 	m, err := ebpf.NewMap(&ebpf.MapSpec{
 		Name: "drover_splice", Type: ebpf.Hash, KeySize: uint32(keySize), ValueSize: uint32(valueSize), MaxEntries: maxFlows,
@@ -52,7 +56,7 @@ func openMap(path string, keySize, valueSize uintptr) (*ebpf.Map, error) {
 	}
 	if err := m.Pin(path); err != nil {
 		_ = m.Close()
-		return nil, fmt.Errorf("failed to pin a BPF map (fix: mount -t bpf bpf %s): %w", filepath.Dir(path), err)
+		return nil, fmt.Errorf("failed to pin a BPF map: %w", err)
 	}
 	return m, nil
 }
