@@ -107,6 +107,9 @@ func readFeatures(f *Facts) func(context.Context) (func(*Facts), error) {
 		if f.Director != nil {
 			gaps[Director] = k.Director(f.Director)
 		}
+		if f.Distributor != nil {
+			gaps[Distributor] = k.Distributor(f.Distributor)
+		}
 		return func(f *Facts) { f.gaps = gaps }, nil
 	}
 }

@@ -40,9 +40,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-director\\fR(8), \\fBdrover\\-realserver\\fR(8)",
 		},
-		Check:     configcheck.Check,
-		Obstacles: configcheck.Obstacles,
-		Serve:     func(ctx context.Context, c *cli.Context, p *daemon.Process) error { return serve(ctx, c, p, args) },
+		Check:       configcheck.Check,
+		Obstacles:   configcheck.Obstacles,
+		Unsupported: configcheck.Unsupported,
+		Serve:       func(ctx context.Context, c *cli.Context, p *daemon.Process) error { return serve(ctx, c, p, args) },
 	}
 	return c.Run(args, stdout, stderr)
 }

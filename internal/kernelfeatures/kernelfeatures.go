@@ -12,10 +12,12 @@ import (
 
 	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/asm"
+	"github.com/cilium/ebpf/features"
 	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/tcfilter"
 	"github.com/drover-lb/drover/realserver"
 )
@@ -40,6 +42,8 @@ type Kernel struct {
 	Load func(*tcfilter.Program) error
 	// LacksLiveFrames reports whether the kernel certainly cannot inject frames with BPF (Linux 5.18).
 	LacksLiveFrames func() bool
+	// LacksHelper reports whether filters certainly cannot call a function of the kernel.
+	LacksHelper func(asm.BuiltinFunc) bool
 }
 
 // Running returns the running kernel.
@@ -58,6 +62,9 @@ func Running() Kernel {
 			return err
 		},
 		LacksLiveFrames: lacksLiveFrames,
+		LacksHelper: func(f asm.BuiltinFunc) bool {
+			return errors.Is(features.HaveProgramHelper(ebpf.SchedCLS, f), ebpf.ErrNotSupported)
+		},
 	}
 }
 
@@ -149,6 +156,18 @@ func (k Kernel) Director(f *spec.File) (out []Gap) {
 		out = append(out, k.filter(effect, tcfilter.Trial())...)
 	}
 	return out
+}
+
+// Distributor returns the gaps for the file of a distributor.
+func (k Kernel) Distributor(f *config.File) []Gap {
+	if !slices.ContainsFunc(f.Pools, func(p config.Pool) bool { return p.DirectReturn }) {
+		return nil
+	}
+	const effect = "the connections of pools with return: direct are relayed"
+	if k.LacksHelper(asm.FnRedirectNeigh) {
+		return []Gap{{Cause: "the kernel lacks bpf_redirect_neigh (Linux 5.10)", Effect: effect}}
+	}
+	return k.modules(effect, "sch_ingress", "cls_bpf")
 }
 
 // ARPTest returns the gaps for an agent's test that ARP is suppressed.

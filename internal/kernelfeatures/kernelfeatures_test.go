@@ -7,7 +7,10 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/cilium/ebpf/asm"
+
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/tcfilter"
 	"github.com/drover-lb/drover/realserver"
 )
@@ -58,5 +61,26 @@ func TestARPTestNeedsBPFOrModules(t *testing.T) {
 		if got := fmt.Sprint(k.ARPTest()); got != tc.want {
 			t.Errorf("%s: got %s, want %s", tc.name, got, tc.want)
 		}
+	}
+}
+
+func TestDirectReturn(t *testing.T) {
+	const effect = ": the connections of pools with return: direct are relayed]"
+	for _, tc := range []struct {
+		name, lacks string
+		direct, old bool
+		want        string
+	}{
+		{"complete", "", true, false, "[]"},
+		{"not used", "cls_bpf", false, true, "[]"},
+		{"helper", "", true, true, "[the kernel lacks bpf_redirect_neigh (Linux 5.10)" + effect},
+		{"classifier", "cls_bpf", true, false, "[the kernel lacks the module cls_bpf" + effect},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			k := Kernel{Lacks: func(m string) bool { return m == tc.lacks }, LacksHelper: func(asm.BuiltinFunc) bool { return tc.old }}
+			if got := fmt.Sprint(k.Distributor(&config.File{Pools: []config.Pool{{DirectReturn: tc.direct}}})); got != tc.want {
+				t.Errorf("got %s, want %s", got, tc.want)
+			}
+		})
 	}
 }

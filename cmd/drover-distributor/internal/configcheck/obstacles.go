@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/proxy"
+	"github.com/drover-lb/drover/internal/kernelfeatures"
 )
 
 // Obstacles returns why the distributor cannot start on this host with a file that has no errors. If strict is true, a
@@ -39,6 +40,18 @@ func Obstacles(path string, strict bool) []string {
 		out = append(out, err.Error())
 	}
 	return append(out, occupiedAddresses(f)...)
+}
+
+// Unsupported describes the features of a file that the kernel lacks.
+func Unsupported(path string) (out []string) {
+	f, err := config.Load(path)
+	if err != nil {
+		return nil
+	}
+	for _, g := range kernelfeatures.Running().Distributor(f) {
+		out = append(out, g.String())
+	}
+	return out
 }
 
 // occupiedAddresses returns the addresses of listeners that another program than a distributor uses.
