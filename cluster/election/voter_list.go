@@ -127,7 +127,9 @@ func (c *Core) loadLists() {
 func (c *Core) setList(g int, l VoterList) {
 	e := &c.electorates[g]
 	e.list, e.old, e.new = l, c.voterSet(l.Old), c.voterSet(l.New)
-	if e.hash = 0; l.New == "" || l.Changing() {
+	e.hash = 0
+	if l.New == "" || l.Changing() {
+		e.settled = cmp.Or(e.settled, l.Old) // operators wait for the event, also if this node has started during the change
 		return
 	}
 	e.hash = c.cfg.hashWith(splitNames(l.New))

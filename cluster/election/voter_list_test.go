@@ -2,6 +2,7 @@ package election
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -298,5 +299,19 @@ func TestJointList(t *testing.T) {
 		if got := p.failure != ""; got != noJoint {
 			t.Errorf("rule disabled: %v, failure: %q", noJoint, p.failure)
 		}
+	}
+}
+
+// The manual tells operators to wait for the event. After a power failure, all nodes start with the joint list.
+func TestChangeIsReportedAfterStartWithJointList(t *testing.T) {
+	joint := VoterList{Epoch: 1, Step: 1, Old: "a,b,c", New: "a,b,d"}
+	c, err := New(Config{Self: "a", Candidate: true, Voters: joint.Names(), Groups: []string{"g"}, Lease: time.Second, Incarnation: 2,
+		Lists: map[string]VoterList{"g": joint}}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	events := c.ForceVoters(time.Second).Events
+	if !slices.ContainsFunc(events, func(e Event) bool { return e.Kind == VotersChanged && e.Why == "a, b, d (were a, b, c)" }) {
+		t.Errorf("events: %+v", events)
 	}
 }
