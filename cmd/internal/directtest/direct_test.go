@@ -474,8 +474,9 @@ func (s *site) load(clients int, failed func(error)) (stop func() int64) {
 		running.Go(func() {
 			for !stopped.Load() {
 				visits.Add(1)
+				begin := time.Now()
 				if err := s.visit(); err != nil {
-					failed(err)
+					failed(fmt.Errorf("from %s for %s: %w", begin.Format(time.StampMilli), time.Since(begin), err))
 					time.Sleep(100 * time.Millisecond)
 				}
 			}

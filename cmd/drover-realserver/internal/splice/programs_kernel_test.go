@@ -236,6 +236,23 @@ func TestTranslation(t *testing.T) {
 	})
 }
 
+// The client does not repeat a FIN that the distributor has acknowledged, so the distributor's must pass the server's check of timestamps.
+func TestReorderingDoesNotTurnTheClockBack(t *testing.T) {
+	c := load(t, translatePrograms).connect(t, &filtertest.Forms[0], prepared)
+	fromDistributor := func(flags byte, size int, stamp uint32) segment {
+		return segment{c.distributor, c.server, distributorStart, serverStart, flags, 500, timestamps(stamp, 7), size, directreturn.CommitTTL}
+	}
+	for _, stamp := range []uint32{1<<31 + 105, 1<<31 + 100} {
+		c.expect(c.ingress, fromDistributor(flagACK, 300, stamp), tcfilter.Continue, fromDistributor(flagACK, 300, stamp))
+	}
+	for _, stamp := range []uint32{555, 560, 550} {
+		c.expect(c.ingress,
+			segment{c.client, c.vip, 44, vipStart, flagACK, 1000, timestamps(stamp, 0), 0, 0}, tcfilter.Continue,
+			segment{c.distributor, c.server, distributorStart + 300, serverStart, flagACK, 2000, timestamps(1<<31+105+stamp-555, 0), 0, 0})
+	}
+	c.expect(c.ingress, fromDistributor(flagFIN, 0, 1<<31+400), tcfilter.Continue, fromDistributor(flagFIN, 0, 1<<31+110))
+}
+
 func TestOptionsAreTranslatedInAnyOrder(t *testing.T) {
 	h, nop := load(t, translatePrograms), []byte{optionNOP}
 	for name, arrange := range map[string]func(stamps []byte, blocks func(n int) []byte) []byte{

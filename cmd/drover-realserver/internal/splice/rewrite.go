@@ -208,6 +208,16 @@ var (
 	serverClock = clock{offServerOffset, offServerKnown, offClock}
 )
 
+// noteTimestamp records the timestamp in register 1, unless the server has received a newer one. The distributor's retransmissions get the
+// recorded one, and the server would discard all of them if a reordered segment had turned it back (RFC 7323, section 5.3).
+func (e *emitter) noteTimestamp() {
+	newer, done := e.NewLabel(), e.NewLabel()
+	e.Add(field(asm.R2, offLastTimestamp), asm.JEq.Imm(asm.R2, 0, newer), asm.Mov.Reg32(asm.R3, asm.R1), asm.Sub.Reg32(asm.R3, asm.R2))
+	e.jumpIfNegative(asm.R3, done)
+	e.Add(setField(offLastTimestamp, asm.R1).WithSymbol(newer))
+	e.Label(done)
+}
+
 // rewriteTimestamps translates the timestamp of a sender, and its echo of the receiver's. The echo is 0 until the receiver has sent one.
 func (e *emitter) rewriteTimestamps(sender, receiver clock) {
 	done, known, echoed := e.NewLabel(), e.NewLabel(), e.NewLabel()
@@ -219,7 +229,7 @@ func (e *emitter) rewriteTimestamps(sender, receiver clock) {
 			field(asm.R2, sender.offset).WithSymbol(known), asm.Add.Reg32(asm.R1, asm.R2),
 		)
 		if sender == clientClock {
-			e.Add(setField(offLastTimestamp, asm.R1))
+			e.noteTimestamp()
 		}
 	})
 	e.rewriteOption(position{slot: slotTimestamps, plus: 4}, func() {

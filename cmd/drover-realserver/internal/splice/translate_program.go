@@ -145,7 +145,8 @@ func (e *emitter) admitDistributor() {
 	e.Label(stamp)
 	e.rewriteOption(position{slot: slotTimestamps}, func() {
 		e.Add(field(asm.R2, offClientKnown), asm.JEq.Imm(asm.R2, 0, first), field(asm.R1, offLastTimestamp), asm.Ja.Label(stamped))
-		e.Add(setField(offLastTimestamp, asm.R1).WithSymbol(first))
+		e.Label(first)
+		e.noteTimestamp()
 		e.Label(stamped)
 	})
 	e.Return(tcfilter.Continue)
