@@ -392,7 +392,8 @@ func TestNoIPVS(t *testing.T) {
 func unload(t *testing.T) {
 	t.Helper()
 	var loaded string
-	for range 300 {
+	// The namespace of an earlier test holds the modules until its last socket is gone. One without a peer takes up to 100 s to close.
+	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		loaded = filetest.Read(t, "/proc/modules")
 		if !strings.Contains(loaded, "ip_vs") {
 			return
@@ -402,7 +403,6 @@ func unload(t *testing.T) {
 				_ = unix.DeleteModule(name, unix.O_NONBLOCK) // modules that are still in use are removed in the next round
 			}
 		}
-		time.Sleep(100 * time.Millisecond) // the kernel is still removing namespaces of earlier tests
 	}
 	t.Fatalf("the modules of IPVS cannot be unloaded:\n%s", loaded)
 }
