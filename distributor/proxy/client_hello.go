@@ -1,12 +1,11 @@
 package proxy
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"io"
-	"net"
-	"time"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
 )
 
 // hello has the parts of a ClientHello that routes can match.
@@ -32,10 +31,7 @@ func (h *hello) Protocol(n int) ([]byte, bool) {
 // maxHello is the size limit of a ClientHello with its record headers. crypto/tls has the same limit.
 const maxHello = 64 << 10
 
-var (
-	errPartialHello = errors.New("incomplete ClientHello")
-	errRead         = errors.New("the ClientHello has been read")
-)
+var errPartialHello = errors.New("incomplete ClientHello")
 
 // helloEnd returns the end of the TLS records that contain the ClientHello at the beginning of b (RFC 8446, sections 4 and 5.1), or 0 if it
 // is incomplete. This is cheaper than parsing the ClientHello again after each received segment.
@@ -66,47 +62,70 @@ func helloEnd(b []byte) (int, error) {
 	return 0, errPartialHello
 }
 
-// readHello parses the ClientHello at the beginning of b. It may span several records.
+// readHello parses the ClientHello at the beginning of b (RFC 8446, section 4.1.2). It may span several records. crypto/tls would need a
+// seventh of the distributor's time for a short connection; a fuzz test compares the results.
 func readHello(b []byte) (*hello, error) {
+	const versionAndRandom, serverName, alpn = 2 + 32, 0, 16
 	end, err := helloEnd(b)
 	if err != nil {
 		return nil, err
 	}
-	var h *hello
-	source := &recorded{rest: b[:end]}
-	err = tls.Server(source, &tls.Config{GetConfigForClient: func(info *tls.ClientHelloInfo) (*tls.Config, error) {
-		h = &hello{name: []byte(info.ServerName), protocols: info.SupportedProtos}
-		return nil, errRead
-	}}).Handshake()
-	switch {
-	case h != nil:
-		return h, nil
-	case source.ended:
-		return nil, errPartialHello
+	var message, body, skipped, extensions cryptobyte.String
+	for records := cryptobyte.String(b[:end]); records.Skip(3) && records.ReadUint16LengthPrefixed(&body); {
+		if message == nil {
+			message = slices.Clip(body) // so that appending copies it
+		} else {
+			message = append(message, body...)
+		}
 	}
-	return nil, err
-}
-
-// recorded is a connection that returns recorded data and discards everything written to it.
-type recorded struct {
-	rest  []byte
-	ended bool
-}
-
-func (r *recorded) Read(b []byte) (int, error) {
-	if len(r.rest) == 0 {
-		r.ended = true
-		return 0, io.ErrUnexpectedEOF
+	ok := message.Skip(1) && message.ReadUint24LengthPrefixed(&body) && body.Skip(versionAndRandom) &&
+		body.ReadUint8LengthPrefixed(&skipped) && body.ReadUint16LengthPrefixed(&skipped) && body.ReadUint8LengthPrefixed(&skipped) &&
+		(body.Empty() || body.ReadUint16LengthPrefixed(&extensions) && body.Empty())
+	h := new(hello)
+	var seen [alpn + 1]bool // a server must not be able to read another name than the routes
+	for ok && !extensions.Empty() {
+		var kind uint16
+		var data, list cryptobyte.String
+		ok = extensions.ReadUint16(&kind) && extensions.ReadUint16LengthPrefixed(&data)
+		if !ok || kind != serverName && kind != alpn {
+			continue
+		}
+		ok = !seen[kind] && data.ReadUint16LengthPrefixed(&list) && data.Empty() && !list.Empty() &&
+			(kind == serverName && h.readName(list) || kind == alpn && h.readProtocols(list))
+		seen[kind] = true
 	}
-	n := copy(b, r.rest)
-	r.rest = r.rest[n:]
-	return n, nil
+	if !ok {
+		return nil, errors.New("the ClientHello is malformed")
+	}
+	return h, nil
 }
 
-func (r *recorded) Write(b []byte) (int, error)      { return len(b), nil }
-func (r *recorded) Close() error                     { return nil }
-func (r *recorded) LocalAddr() net.Addr              { return nil }
-func (r *recorded) RemoteAddr() net.Addr             { return nil }
-func (r *recorded) SetDeadline(time.Time) error      { return nil }
-func (r *recorded) SetReadDeadline(time.Time) error  { return nil }
-func (r *recorded) SetWriteDeadline(time.Time) error { return nil }
+// readName reads a ServerNameList, which has at most one host name, without a final dot (RFC 6066, section 3).
+func (h *hello) readName(list cryptobyte.String) bool {
+	for !list.Empty() {
+		var kind uint8
+		var name cryptobyte.String
+		switch {
+		case !list.ReadUint8(&kind) || !list.ReadUint16LengthPrefixed(&name) || name.Empty():
+			return false
+		case kind != 0:
+		case h.name != nil || name[len(name)-1] == '.':
+			return false
+		default:
+			h.name = slices.Clone(name)
+		}
+	}
+	return true
+}
+
+// readProtocols reads a ProtocolNameList (RFC 7301, section 3.1).
+func (h *hello) readProtocols(list cryptobyte.String) bool {
+	for !list.Empty() {
+		var name cryptobyte.String
+		if !list.ReadUint8LengthPrefixed(&name) || name.Empty() {
+			return false
+		}
+		h.protocols = append(h.protocols, string(name))
+	}
+	return true
+}

@@ -4,15 +4,19 @@ import (
 	"bytes"
 	"crypto/tls"
 	"errors"
+	"net"
 	"slices"
 	"testing"
 )
 
-// speaker is a connection that records what a client sends and never replies.
+// speaker is a connection that returns some data, and records what is sent. crypto/tls uses no other method of it.
 type speaker struct {
-	recorded
-	sent []byte
+	net.Conn
+	received bytes.Buffer
+	sent     []byte
 }
+
+func (s *speaker) Read(b []byte) (int, error) { return s.received.Read(b) }
 
 func (s *speaker) Write(b []byte) (int, error) {
 	s.sent = append(s.sent, b...)
@@ -62,16 +66,70 @@ func TestHello(t *testing.T) {
 	}
 }
 
-// FuzzHello checks that data after a ClientHello does not affect its interpretation.
+// helloWith returns a ClientHello with extensions, each of which is given as its type and a list.
+func helloWith(extensions ...string) []byte {
+	sized := func(s string) string { return string([]byte{byte(len(s) >> 8), byte(len(s))}) + s }
+	all := ""
+	for _, x := range extensions {
+		all += "\x00" + x[:1] + sized(sized(x[1:]))
+	}
+	return []byte("\x16\x03\x01" + sized("\x01\x00"+sized("\x03\x03"+string(make([]byte, 33))+sized("\x13\x01")+"\x01\x00"+sized(all))))
+}
+
+// A server behind the distributor must not read another name or protocol than the routes.
+func TestAmbiguousHellos(t *testing.T) {
+	t.Parallel()
+	const name, protocol = "\x00\x00\x00\x01a", "\x10\x02h2"
+	for _, tc := range []struct {
+		name  string
+		hello []byte
+		valid bool
+	}{
+		{"both", helloWith(name, protocol), true},
+		{"neither", helloWith(), true},
+		{"two extensions with names", helloWith(name, name), false},
+		{"two names", helloWith(name + name[1:]), false},
+		{"final dot", helloWith("\x00\x00\x00\x02a."), false},
+		{"empty name", helloWith("\x00\x00\x00\x00"), false},
+		{"truncated name", helloWith("\x00\x00\x00\x02a"), false},
+		{"two extensions with protocols", helloWith(protocol, protocol), false},
+		{"empty protocol", helloWith("\x10\x00"), false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			if _, err := readHello(tc.hello); (err == nil) != tc.valid || (helloOfLibrary(tc.hello) != nil) != tc.valid {
+				t.Errorf("got %v, and %+v from crypto/tls", err, helloOfLibrary(tc.hello))
+			}
+		})
+	}
+}
+
+// helloOfLibrary returns what crypto/tls reads; nil if it rejects the ClientHello.
+func helloOfLibrary(b []byte) (h *hello) {
+	s := new(speaker)
+	s.received.Write(b)
+	_ = tls.Server(s, &tls.Config{GetConfigForClient: func(info *tls.ClientHelloInfo) (*tls.Config, error) {
+		h = &hello{name: []byte(info.ServerName), protocols: info.SupportedProtos}
+		return nil, errors.ErrUnsupported
+	}}).Handshake()
+	return h
+}
+
+// FuzzHello checks that a ClientHello is read as by crypto/tls, which also validates other extensions, and regardless of the data after it.
 func FuzzHello(f *testing.F) {
 	whole := clientHello(f, "db.example.com", "h2")
 	f.Add(whole)
 	f.Add(inRecords(whole, 50))
+	f.Add(helloWith("\x00\x00\x00\x01a", "\x10\x02h2"))
 	f.Add([]byte{22, 3, 1, 0, 0, 22, 3, 1, 0, 1, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, err := readHello(b)
 		if (h == nil) == (err == nil) {
 			t.Fatalf("got %+v and %v", h, err)
+		}
+		_, incomplete := helloEnd(b) // crypto/tls also skips alerts
+		if want := helloOfLibrary(b); want != nil && incomplete == nil &&
+			(h == nil || !bytes.Equal(want.name, h.name) || !slices.Equal(want.protocols, h.protocols)) {
+			t.Fatalf("got %+v and %v, but crypto/tls reads %+v", h, err, want)
 		}
 		if err != nil {
 			return
