@@ -103,7 +103,7 @@ scenario:
   - {within: 30s, until: [run: *counted, run: {<<: *counted, host: h2}]}
   - name: killed
     kill: h1/director
-  - wait: 1s
+  - {within: 20s, until: [address: {host: h2, interface: eth0, address: 10.0.0.100}]}
   - start: h1/director
   - within: 20s
     until:
