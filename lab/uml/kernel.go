@@ -55,6 +55,10 @@ func Find(dirs ...string) (Kernel, error) {
 }
 
 func at(root string) (Kernel, error) {
+	root, err := filepath.Abs(root) // the guest starts in another directory
+	if err != nil {
+		return Kernel{}, err
+	}
 	k := Kernel{Binary: filepath.Join(root, "usr/bin/linux.uml"), Modules: filepath.Join(root, "usr/lib/uml/modules")}
 	st, err := os.Stat(k.Binary)
 	if err != nil {
