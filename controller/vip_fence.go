@@ -51,22 +51,29 @@ func (g *vipGroups) fenceRuns() bool {
 	return g.opts.Fence != nil && g.fenceErr == nil
 }
 
+// fencedInterface returns the interface on which the packets for a VIP arrive; "" if it is unknown.
+func fencedInterface(f *spec.File, k vipKey, group string) string {
+	if group == AnycastGroup {
+		return f.Director.Interface
+	}
+	return k.Interface
+}
+
 // attachFence keeps the fence attached, and its addresses up to date.
 func (g *vipGroups) attachFence() {
 	if g.opts.Fence == nil {
 		return
 	}
 	var err error
-	if expired := g.moves.expire(); g.fenced && !expired {
+	if ended := g.endMoves(); g.fenced && !ended {
 		g.await(func() { err = g.opts.Fence.Repair() })
 	} else {
 		var names []string
 		addrs := make(map[netip.Addr]string, len(g.keys))
 		for _, k := range g.keys {
-			if addrs[k.Prefix.Addr()] = g.vips.groups[k]; g.vips.groups[k] != AnycastGroup {
-				names = append(names, k.Interface)
-			} else if g.file.Director.Interface != "" {
-				names = append(names, g.file.Director.Interface)
+			addrs[k.Prefix.Addr()] = g.vips.groups[k]
+			if name := fencedInterface(g.file, k, g.vips.groups[k]); name != "" {
+				names = append(names, name)
 			}
 		}
 		if g.active(AnycastGroup) {

@@ -128,11 +128,10 @@ func (g *vipGroups) setFile(f *spec.File) {
 	g.acquire()
 	defer g.release()
 	g.file = f
-	groups := groupsOf(f)
 	if g.opts.Fence != nil && g.opts.Sync != nil {
-		g.moves.follow(g.vips.groups, groups, f)
+		g.moves.follow(f)
 	}
-	g.keys, g.vips.groups, g.vips.byOthers = keysOf(f), groups, advertisedByOthers(f)
+	g.keys, g.vips.groups, g.vips.byOthers = keysOf(f), groupsOf(f), advertisedByOthers(f)
 	g.groups, g.fenced = slices.Compact(slices.Sorted(maps.Values(g.vips.groups))), false
 	// The fence blocks a lifted group again when the group has lost its last VIP.
 	maps.DeleteFunc(g.lifted, func(group string, _ bool) bool { return !slices.Contains(g.groups, group) })

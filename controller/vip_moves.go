@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"context"
 	"errors"
+	"io/fs"
 	"maps"
 	"net/netip"
 	"slices"
@@ -13,7 +15,7 @@ import (
 const (
 	// noGroup is the group in the fence of the VIPs that are between two groups. No group of a file can have this name.
 	noGroup = "(none)"
-	// maxMove is the longest time for which resets are suppressed for such a VIP. It waits for the lease of its former holder at most.
+	// maxMove limits the suppression of resets after the last VIP has left its group. It may have been removed for good.
 	maxMove = 30 * time.Second
 )
 
@@ -21,43 +23,58 @@ const (
 // In between, the file has its services, but not the VIP itself, and neighbours still send to the former holder. If that is also a real
 // server, it keeps the address, and its IPVS may have stopped forwarding.
 type vipMoves struct {
-	between map[vipKey]time.Time // since when
-	due     map[string]bool      // groups whose resets must be suppressed before the fence gets the new addresses
+	last    map[netip.Addr]vipPlace // the VIPs of the last file
+	between map[netip.Addr]vipPlace // those that have left their group
+	due     map[string]bool         // groups whose resets must be suppressed before the fence gets the new addresses
 }
 
-// follow records the differences between the groups of the previous file and those of f.
-func (m *vipMoves) follow(before, after map[vipKey]string, f *spec.File) {
+// vipPlace is where the fence guards a VIP.
+type vipPlace struct {
+	group, link string
+	left        time.Time // when it has left the group
+}
+
+// follow records the differences between the last file and f.
+func (m *vipMoves) follow(f *spec.File) {
 	if m.between == nil {
-		m.between, m.due = make(map[vipKey]time.Time), make(map[string]bool)
+		m.between, m.due = make(map[netip.Addr]vipPlace), make(map[string]bool)
 	}
-	for k, group := range after {
-		_, returns := m.between[k]
-		if former, was := before[k]; returns || was && former != group {
+	places := make(map[netip.Addr]vipPlace)
+	for k, group := range groupsOf(f) {
+		a := k.Prefix.Addr()
+		places[a] = vipPlace{group: group, link: fencedInterface(f, k, group)}
+		_, returns := m.between[a]
+		if former, was := m.last[a]; returns || was && former.group != group {
 			m.due[group] = true
-			delete(m.between, k)
+			delete(m.between, a)
 		}
 	}
-	for k := range before {
-		_, stays := after[k]
-		if !stays && slices.ContainsFunc(f.Spec.Services, func(s spec.Service) bool { return s.VIP() == k.Prefix.Addr() }) {
-			m.between[k], m.due[noGroup] = time.Now(), true
+	for a, p := range m.last {
+		if _, stays := places[a]; !stays && slices.ContainsFunc(f.Spec.Services, func(s spec.Service) bool { return s.VIP() == a }) {
+			p.left = time.Now()
+			m.between[a], m.due[noGroup] = p, true
 		}
 	}
+	m.last = places
 }
 
-// expire forgets the VIPs that have not returned in time, and reports whether there were any.
-func (m *vipMoves) expire() bool {
-	n := len(m.between)
-	maps.DeleteFunc(m.between, func(_ vipKey, since time.Time) bool { return time.Since(since) > maxMove })
-	return len(m.between) < n
+// endMoves forgets the VIPs that have not returned in time or have lost their interface, and reports whether there were any.
+func (g *vipGroups) endMoves() bool {
+	n := len(g.moves.between)
+	maps.DeleteFunc(g.moves.between, func(_ netip.Addr, p vipPlace) bool {
+		if p.link == "" || time.Since(p.left) > maxMove {
+			return true
+		}
+		_, err := g.kernel.Link(context.Background(), p.link)
+		return errors.Is(err, fs.ErrNotExist)
+	})
+	return len(g.moves.between) < n
 }
 
 // guardMoves suppresses the resets that are due, adds the VIPs between groups to addrs, and returns their interfaces.
 func (g *vipGroups) guardMoves(addrs map[netip.Addr]string) (interfaces []string) {
-	for k := range g.moves.between {
-		if _, elsewhere := addrs[k.Prefix.Addr()]; !elsewhere && k.Interface != "" {
-			addrs[k.Prefix.Addr()], interfaces = noGroup, append(interfaces, k.Interface)
-		}
+	for a, p := range g.moves.between {
+		addrs[a], interfaces = noGroup, append(interfaces, p.link)
 	}
 	for _, group := range slices.Sorted(maps.Keys(g.moves.due)) {
 		if group != noGroup {

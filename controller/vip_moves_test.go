@@ -1,12 +1,14 @@
 package controller
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 // A host that is also a real server keeps the address of a VIP that changes its group, and must not reset what still arrives for it.
@@ -15,6 +17,7 @@ func TestMovedVIPSuppressesResets(t *testing.T) {
 	withheld := strings.Replace(two, vips, "vips: [{address: 192.0.2.20, group: mail}]", 1)
 	moved := strings.Replace(two, vips, "vips: [{address: 192.0.2.10, group: mail}, {address: 192.0.2.20, group: mail}]", 1)
 	removed := strings.Replace(withheld, "- {address: 192.0.2.10, port: 80, scheduler: wlc, real_servers: [10.0.0.11]}\n", "", 1)
+	with := func(vip string) string { return strings.Replace(two, "[192.0.2.10,", "["+vip+",", 1) }
 	arrives := []string{"fence hush mail 3.5s", "fence eth0: 192.0.2.10 mail, 192.0.2.20 mail"}
 	leaves := []string{"fence hush (none) 30s", "fence eth0: 192.0.2.10 (none), 192.0.2.20 mail"}
 	forgotten := []string{"fence eth0: 192.0.2.20 mail"}
@@ -27,6 +30,10 @@ func TestMovedVIPSuppressesResets(t *testing.T) {
 		{"after a wait", []string{withheld, moved}, slices.Concat(leaves, arrives)},
 		{"never arrives", []string{withheld}, slices.Concat(leaves, forgotten)},
 		{"removed with its services", []string{removed}, forgotten},
+		{"other prefix, then removed", []string{with("192.0.2.10/24"), removed},
+			slices.Concat([]string{"fence eth0: 192.0.2.10 default, 192.0.2.20 mail"}, forgotten)},
+		{"without its interface", []string{with("{address: 192.0.2.10, interface: gone}"), withheld},
+			slices.Concat([]string{"fence eth0 gone: 192.0.2.10 default, 192.0.2.20 mail", "fence hush (none) 30s"}, forgotten)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			fake(t, func(w *world, k *kerneltest.Kernel) {
@@ -45,5 +52,16 @@ func TestMovedVIPSuppressesResets(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestWithheldAnycastVIPIsGuardedOnTheUplink(t *testing.T) {
+	f := new(spec.File)
+	f.Director.Interface = "eth0"
+	f.Spec.VIPs = []spec.VIP{{Prefix: netip.MustParsePrefix("192.0.2.10/32"), Interface: "lo", Announce: spec.ByBGP}}
+	var m vipMoves
+	m.follow(f)
+	if p := m.last[f.Spec.VIPs[0].Prefix.Addr()]; p.link != "eth0" || p.group != AnycastGroup {
+		t.Errorf("got %+v", p)
 	}
 }

@@ -12,7 +12,7 @@
 // Packets from neighbours that already know the address are accepted for a moment longer ([Options.Relay],
 // [Fence.Relay]), so that they are not lost before another host has it.
 //
-// On request ([Fence.Hush]), a second program at the interfaces' egress drops, for a few seconds after a group has
+// On request ([Fence.Hush]), a second program at the interfaces' egress drops, for a limited time after a group has
 // changed hands, the replies of this host's own TCP to connections that it does not know: TCP resets
 // without ACK from a guarded address. The kernel of the new holder may receive such a connection a moment later, through
 // the connection synchronisation of IPVS; and the old one, if it is also a real server, receives packets for

@@ -71,7 +71,7 @@ type entry struct {
 	Owed           uint32 // the end of its segments
 	// The offsets are added to the timestamps of each side. They are known after its first segment.
 	ClientOffset, ClientKnown, ServerOffset, ServerKnown uint32
-	LastTimestamp                                        uint32 // the newest that the server has received; 0: none
+	LastTimestamp                                        uint32 // the newest that was passed to the server; 0: none
 
 	Slot uint32 // of its note, on the distributor's host
 }
