@@ -84,9 +84,10 @@ scenario:
       - holders: {address: 10.0.0.100, since: calm, hosts: [d1, d2], max_overlap: 0ms}
 
   # After a stall, directors extend their leases for a while, and with them the time of a failover (docs/guarantees.md#longer-leases).
+  # The check pauses, because commands in a loop would cause new stalls.
   - within: 3m
     until:
-      - run: &normal_d1 {host: d1, command: [sh, -c, "! drover status -o wide | grep 'lease .* instead of'"]}
+      - run: &normal_d1 {host: d1, command: [sh, -c, "! drover status -o wide | grep 'lease .* instead of' || ! sleep 5"]}
   - start: client/chat
   - name: quiet # what the machine that measures has by itself
     wait: 2s
@@ -116,7 +117,7 @@ scenario:
       - address: {host: d1, address: 10.0.0.100, present: false}
   - within: 3m
     until:
-      - run: &normal_d2 {host: d2, command: [sh, -c, "! drover status -o wide | grep 'lease .* instead of'"]}
+      - run: &normal_d2 {host: d2, command: [sh, -c, "! drover status -o wide | grep 'lease .* instead of' || ! sleep 5"]}
   - wait: 1500ms # until the other director knows the streams, and at any moment between two renewals
     wait_up_to: 2500ms
   - name: killed
