@@ -122,6 +122,10 @@ func (p *pass) applyDevices(want []*device) {
 	repaired, failed := p.admit.Apply(p.host, filters)
 	working := make(map[string]bool)
 	for _, d := range want {
+		name := d.name()
+		if p.working[name] { // also if this pass fails, so that the one that restores the device reports a repair
+			working[name] = true
+		}
 		if d.link == nil {
 			continue
 		}
@@ -129,7 +133,7 @@ func (p *pass) applyDevices(want []*device) {
 		if err == nil {
 			changed, err = p.configure(d)
 		}
-		switch name := d.name(); {
+		switch {
 		case err != nil:
 			p.fail(d.vips, fmt.Errorf("failed to set up %s: %w", d, err))
 			continue
@@ -138,7 +142,7 @@ func (p *pass) applyDevices(want []*device) {
 		case changed || slices.Contains(repaired, name):
 			p.report.Repairs = append(p.report.Repairs, fmt.Sprintf("the tunnel device %s was changed by another program, and restored", d))
 		}
-		working[d.name()] = true
+		working[name] = true
 	}
 	p.working = working
 }

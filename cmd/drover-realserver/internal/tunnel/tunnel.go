@@ -28,7 +28,7 @@ type Decapsulator struct {
 	ports        guePorts
 	paths        paths
 	admit, clamp tcfilter.Set
-	working      map[string]bool // devices that were complete after the last call
+	working      map[string]bool // wanted devices that were complete after an earlier call
 	idle         bool            // nothing is set up
 }
 
