@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/grant"
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/server"
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/upgrade"
+	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
 )
@@ -52,7 +53,7 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process, args []string
 	if user := c.String("grant"); user != "" {
 		return grant.To(user, p.Config)
 	}
-	keepHeadroom()
+	app.Garbage{Bytes: 16 << 20, Percent: 100}.Allow()
 	requests := make(chan os.Signal, 1)
 	signal.Notify(requests, syscall.SIGUSR2)
 	defer signal.Stop(requests)

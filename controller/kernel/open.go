@@ -170,15 +170,24 @@ func (k *Kernel) Changed() <-chan struct{} { return k.watch.wake }
 // Changes returns the changes since the last call.
 func (k *Kernel) Changes() Changes { return k.watch.take() }
 
-// Connections lists the connections in the kernel; see [ipvs.Client.Connections]. That may use a CPU for a second, so
-// it runs with normal priority: a director has a higher one to keep its lease, and on a host that is also a real
-// server, no other process would run meanwhile.
+// quickListing is the number of connections that can be listed in a few tens of milliseconds.
+const quickListing = 10_000
+
+// Connections lists the connections in the kernel; see [ipvs.Client.Connections]. A large table may use a CPU for a second, so the rest of
+// it is read with normal priority: a director has a higher one to keep its lease, and on a host that is also a real server, no other
+// process would run meanwhile. The first part keeps the priority, because the Go runtime can wait for any thread, and the election with it.
 func (k *Kernel) Connections(ctx context.Context, f func(ipvs.Connection) error) error {
 	done := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread()                        // never unlocked: the thread ends with the goroutine
-		_ = unix.Setpriority(unix.PRIO_PROCESS, 0, 0) // of this thread
-		done <- k.Client.Connections(ctx, f)
+		listed := 0
+		done <- k.Client.Connections(ctx, func(c ipvs.Connection) error {
+			listed++
+			if listed == quickListing {
+				runtime.LockOSThread()                        // never unlocked: the thread ends with the goroutine
+				_ = unix.Setpriority(unix.PRIO_PROCESS, 0, 0) // of this thread
+			}
+			return f(c)
+		})
 	}()
 	return <-done // the listing ends when ctx does
 }

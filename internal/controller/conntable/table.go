@@ -124,31 +124,29 @@ func (t *Table) Entries(ctx context.Context) (out []Entry, err error) {
 	if t.Size > MaxListed {
 		return nil, ErrTooLarge
 	}
-	var list []ipvs.Connection
+	out = make([]Entry, 0, t.Size+t.Size/8)
+	idle := make([]time.Duration, 0, cap(out))
 	err = t.Kernel.Connections(ctx, func(x ipvs.Connection) error {
-		if len(list) > 2*MaxListed { // Size is outdated
+		if len(out) > 2*MaxListed { // Size is outdated
 			return ErrTooLarge
 		}
-		list = append(list, x)
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	now := time.Now()
-	out = make([]Entry, 0, len(list))
-	for i := range list {
-		x := &list[i]
 		if x.PE != "" { // a template that is not identified by its addresses
-			continue
+			return nil
 		}
 		e := Entry{Protocol: x.Protocol, Client: x.Client, Virtual: x.Virtual, Destination: x.Destination, State: x.State}
 		timeout := t.timeout(&e)
 		if x.State == opening && x.Expires > timeout { // added from a socket, and without a packet since
 			timeout = t.timeouts.TCP
 		}
-		e.Last = now.Add(time.Second - max(timeout-x.Expires, 0))
-		out = append(out, e)
+		out, idle = append(out, e), append(idle, max(timeout-x.Expires, 0))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	for i := range out {
+		out[i].Last = now.Add(time.Second - idle[i])
 	}
 	return out, nil
 }
