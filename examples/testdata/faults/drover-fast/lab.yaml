@@ -8,7 +8,7 @@ observe: |
   All hosts of a lab share one CPU. While one director starts or wakes up, the other one may have to wait for it longer than
   such a lease lasts, and lose the VIP. Therefore the director that is supposed to fail is promoted before each fault, and a
   fault that affected the other director is not counted.
-timeout: 15m
+timeout: 35m
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
 hosts:
@@ -84,8 +84,8 @@ scenario:
       - holders: {address: 10.0.0.100, since: calm, hosts: [d1, d2], max_overlap: 0ms}
 
   # After a stall, directors extend their leases for a while, and with them the time of a failover (docs/guarantees.md#longer-leases).
-  # The check pauses, because commands in a loop would cause new stalls.
-  - within: 3m
+  # Each further stall starts that time again. The check pauses, because commands in a loop would use the whole CPU.
+  - within: 10m
     until:
       - run: &normal_d1 {host: d1, command: [sh, -c, "! drover status -o wide | grep 'lease .* instead of' || ! sleep 5"]}
   - start: client/chat
@@ -115,7 +115,7 @@ scenario:
       - run: {host: d2, command: [drover, promote, d2]}
       - address: {host: d2, interface: eth0, address: 10.0.0.100}
       - address: {host: d1, address: 10.0.0.100, present: false}
-  - within: 3m
+  - within: 10m
     until:
       - run: &normal_d2 {host: d2, command: [sh, -c, "! drover status -o wide | grep 'lease .* instead of' || ! sleep 5"]}
   - wait: 1500ms # until the other director knows the streams, and at any moment between two renewals
@@ -142,7 +142,7 @@ scenario:
       - run: {host: d1, command: [drover, promote, d1]}
       - address: {host: d1, interface: eth0, address: 10.0.0.100}
       - address: {host: d2, address: 10.0.0.100, present: false}
-  - {within: 3m, until: [{run: *normal_d1}]}
+  - {within: 10m, until: [{run: *normal_d1}]}
   - wait: 1500ms # until the other director knows the streams, and at any moment between two renewals
     wait_up_to: 2500ms
   - name: frozen
@@ -206,7 +206,7 @@ scenario:
       - run: {host: d2, command: [drover, promote, d2]}
       - address: {host: d2, interface: eth0, address: 10.0.0.100}
       - address: {host: d1, address: 10.0.0.100, present: false}
-  - {within: 3m, until: [{run: *normal_d2}]}
+  - {within: 10m, until: [{run: *normal_d2}]}
   - wait: 1500ms # until the other director knows the streams, and at any moment between two renewals
     wait_up_to: 2500ms
   - name: power
