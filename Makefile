@@ -22,7 +22,7 @@
 #   make soak-election     model checks of the election, and stalled voters
 #   make soak-cluster      simulations of clusters, and floods of packets
 #   make soak-faults       random faults of real clusters with open connections: SEEDS seeds in each of MODES
-#   make soak-verdict      the verdict against what clients get, an hour of ordinary changes, and the cost of watching
+#   make soak-verdict      the verdict against what clients get, an hour of ordinary changes, and the cost of watching; needs root
 #   make soak-upgrade      a rolling upgrade from commit FORMER with open connections
 #   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
 #   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
@@ -261,6 +261,7 @@ IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 3h --'
 
 soak-verdict: soak-tools
 	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags 'kernel soak' $(IN_KERNEL) -run ForwardingCost ./cmd/drover-director/internal/handshake
+	$(GO) test -count=1 -v -tags 'kernel soak' -run ForwardingCost ./cmd/drover-director/internal/handshake
 	DROVER_UML=$(FAST) $(GO) test -count=1 -v -timeout 3h -tags 'kernel soak' $(IN_KERNEL_FOR_HOURS) ./cmd/internal/verdicttest -args -programs $(BUILD)
 
 soak-direct-return: soak-tools

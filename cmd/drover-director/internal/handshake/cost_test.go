@@ -5,17 +5,16 @@ package handshake
 import (
 	"cmp"
 	"net/netip"
+	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/drover-lb/drover/internal/polltest"
 )
 
 const batch = 200
@@ -40,20 +39,43 @@ func (c *cable) sendBatch(frames [][]byte, first int) time.Duration {
 	return time.Since(start) / batch
 }
 
-// TestForwardingCost compares the time for forwarding a packet with direct routing, with and without the filter, while a tenth of the
-// connections are sampled. The packet socket for echoes only listens for a moment in each round. The test takes the fastest of several
-// short batches, and the median of many such pairs, so that other work on the machine has little effect.
-func TestForwardingCost(t *testing.T) {
-	c := newCable(t)
-	run := func(script string) string {
-		out, err := exec.Command("sh", "-ec", script).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		return string(out)
+func shell(t *testing.T, script string) string {
+	out, err := exec.Command("sh", "-ec", script).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
-	run(`ip link add out up type dummy; ip address add 10.1.0.5/24 dev out; ip address add 10.0.0.100/24 dev eth0
-		ip route add default via 10.0.0.1; ipvsadm -A -t 10.0.0.100:80 -s rr; ipvsadm -a -t 10.0.0.100:80 -r 10.1.0.11 -g`)
+	return string(out)
+}
+
+// forward makes the namespace forward the packets for vip4 to a link that discards them, and returns a function that counts those. A
+// kernel without IPVS routes them instead.
+func forward(t *testing.T) (method string, forwarded func() string) {
+	shell(t, `ip address add 10.0.0.5/24 dev eth0; ip route add default via 10.0.0.1
+		ip link add out up type veth peer sink; ip link set sink up; ip address add 10.1.0.5/24 dev out
+		ip neigh add 10.1.0.11 lladdr 2:0:0:0:0:11 dev out; sysctl -qew net.ipv6.conf.out.disable_ipv6=1
+		tc qdisc add dev out root pfifo limit 0`)
+	forwarded = func() string {
+		return regexp.MustCompile(`dropped (\d+)`).FindStringSubmatch(shell(t, "tc -s qdisc show dev out"))[1]
+	}
+	if exec.Command("ipvsadm", "-A", "-t", vip4.String(), "-s", "rr").Run() != nil {
+		shell(t, "sysctl -qw net.ipv4.ip_forward=1; ip route add 10.0.0.100 via 10.1.0.11")
+		return "routing", forwarded
+	}
+	shell(t, "ip address add 10.0.0.100/32 dev eth0; ipvsadm -a -t 10.0.0.100:80 -r 10.1.0.11 -g")
+	return "IPVS", forwarded
+}
+
+// TestForwardingCost compares the time for forwarding a packet with and without the filter, while a tenth of the connections are sampled.
+// The packet socket for echoes only listens for a moment in each round. The test takes the fastest of several short batches, and the
+// median of many such pairs, so that other work on the machine has little effect.
+func TestForwardingCost(t *testing.T) {
+	// Distribution kernels compile BPF programs. User-mode Linux can only interpret them.
+	limit, programs := 10.0, "compiled"
+	if _, err := os.Stat("/proc/sys/net/core/bpf_jit_enable"); err != nil {
+		limit, programs = 15, "interpreted"
+	}
+	c := newCable(t)
+	method, forwarded := forward(t)
 	const flows = 1000
 	frames := make([][]byte, flows)
 	client := func(i int) netip.AddrPort { return netip.AddrPortFrom(client4.Addr(), uint16(32768+28*i)) }
@@ -80,13 +102,13 @@ func TestForwardingCost(t *testing.T) {
 		pairs[n].with = fastest()
 		w.Close()
 	}
-	polltest.Until(t, "IPVS has forwarded every packet", func() bool {
-		return strings.Fields(run("ipvsadm -Ln --stats --exact | grep TCP"))[3] == strconv.Itoa(flows+len(pairs)*(2*25*batch+flows/10))
-	})
+	if got, want := forwarded(), strconv.Itoa(flows+len(pairs)*(2*25*batch+flows/10)); got != want {
+		t.Fatalf("%s packets were forwarded, want %s", got, want)
+	}
 	slices.SortFunc(pairs, func(a, b pair) int { return cmp.Compare(added(a), added(b)) })
 	median := pairs[len(pairs)/2]
-	t.Logf("per packet: %s without watching, %s with it: %+.1f%%", median.without, median.with, added(median))
-	if added(median) > 10 {
-		t.Error("watching adds more than a tenth")
+	t.Logf("%s, %s filter: %s per packet without watching, %s with it: %+.1f%%", method, programs, median.without, median.with, added(median))
+	if added(median) > limit {
+		t.Errorf("watching adds more than %.0f%%", limit)
 	}
 }
