@@ -108,7 +108,10 @@ func hostGone(failure string) string {
 // withAgent combines the results of checks with what the agent of the server reports about a service.
 func (e *Engine) withAgent(s *spec.Service, addr netip.Addr, x finding, now time.Time) finding {
 	a := e.known[addr]
-	why := a.Down[s.ListenerKey()]
+	why := ""
+	if len(a.Down) > 0 { // the key must be formatted
+		why = a.Down[s.ListenerKey()]
+	}
 	switch {
 	case why != "":
 		if x.State != Down {

@@ -567,7 +567,11 @@ func (e *Engine) evaluate() {
 	for k := range e.services {
 		view[k] = old[k]
 	}
-	for k := range e.dirty {
+	for i := range e.current.Services { // in this order, neighbours with equal verdicts share their memory
+		k := e.current.Services[i].Key
+		if !e.dirty[k] {
+			continue
+		}
 		svc := e.services[k]
 		svc.updateTrial()
 		if !svc.spec.Adaptive.On {

@@ -127,10 +127,15 @@ func added(lines []string) []string {
 	return slices.DeleteFunc(lines, func(l string) bool { return l[0] != '+' })
 }
 
-func compareService(old, next *Service) []string {
-	lines := appendDifferences(nil, next.Name+": ", "checks of "+next.Name, old.settings(old), next.settings(next))
+// compareService only formats the parts that differ, because that takes much longer than comparing them.
+func compareService(old, next *Service) (lines []string) {
 	a, b := *old, *next
-	if a.Port == b.Port { // formatting a long list takes much longer than comparing it
+	a.RealServers, b.RealServers = nil, nil
+	if !a.Equal(&b) {
+		lines = appendDifferences(nil, next.Name+": ", "checks of "+next.Name, old.settings(old), next.settings(next))
+	}
+	a.RealServers, b.RealServers = old.RealServers, next.RealServers
+	if a.Port == b.Port {
 		a.RealServers, b.RealServers = listdiff.Trim(a.RealServers, b.RealServers)
 	}
 	return appendDifferences(lines, next.Name+": real server: ", "real servers of "+next.Name, a.serverLines(), b.serverLines())

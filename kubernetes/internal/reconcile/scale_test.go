@@ -15,7 +15,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -85,19 +84,20 @@ func (c *memoryCluster) addService() (served func() bool) {
 	}
 }
 
-// addNode adds a Node, and returns a function that reports whether the last service in the kernel's table has it.
+// addNode adds a Node, and returns a function that reports whether the last service in the kernel's table sends connections to it.
 func (c *memoryCluster) addNode() (used func() bool) {
 	a := netip.AddrFrom4([4]byte{10, 0, 1, byte(len(c.nodes) + 1)})
 	c.change(func() {
 		c.nodes = append(c.nodes, plan.Node{Object: plan.Object{Name: fmt.Sprint("n", len(c.nodes))}, Selected: true, Internal: []netip.Addr{a}})
 	})
 	last := slices.MaxFunc(c.services, func(a, b plan.Service) int { return slices.CompareFunc(a.Status, b.Status, netip.Addr.Compare) })
+	weighted := regexp.MustCompile(regexp.QuoteMeta(a.String()) + `:80 +Route +[1-9]`)
 	return func() bool {
 		if last.Status == nil {
 			return false
 		}
 		out, _ := exec.Command("ipvsadm", "-Ln", "-t", last.Status[0].String()+":80").Output()
-		return strings.Contains(string(out), a.String()+":80")
+		return weighted.Match(out)
 	}
 }
 
