@@ -3,9 +3,11 @@
 package tunnel
 
 import (
+	"errors"
 	"net/netip"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/tcfilter"
@@ -43,5 +45,34 @@ func TestDeviceRemovedDuringPass(t *testing.T) {
 
 	if r := d.Apply(tunnels); len(r.Failed) > 0 || len(r.Repairs) != 1 || !strings.Contains(r.Repairs[0], link.Attrs().Name) {
 		t.Errorf("the next pass reported %+v, want the repair of %s", r, link.Attrs().Name)
+	}
+}
+
+// A pass that cannot even list the interfaces changes the state of no VIP.
+func TestPassWithoutFileDescriptors(t *testing.T) {
+	working, broken := netip.MustParseAddr("10.0.0.100"), netip.MustParseAddr("10.0.0.101")
+	ipip := realserver.Encapsulation{Type: "ipip"}
+	tunnels := &realserver.Tunnels{MTU: 1500, List: []realserver.Tunnel{
+		{Encapsulation: ipip, VIP: working, Directors: []netip.Addr{netip.MustParseAddr("10.0.0.5")}}, {Encapsulation: ipip, VIP: broken}}}
+	d := New(filepath.Join(t.TempDir(), "ports"))
+	before := d.Apply(tunnels)
+	defer d.Apply(&realserver.Tunnels{})
+
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max})
+	after := d.Apply(tunnels)
+	if err := errors.Join(err, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)); err != nil {
+		t.Fatal(err)
+	}
+	if !errors.Is(after.Err, syscall.EMFILE) {
+		t.Fatalf("the pass reported %v, want EMFILE", after.Err)
+	}
+	for _, r := range []realserver.TunnelReport{before, after} {
+		if r.Failed[working] != nil || r.Failed[broken] == nil {
+			t.Errorf("the failed VIPs are %v, want only %s", r.Failed, broken)
+		}
 	}
 }

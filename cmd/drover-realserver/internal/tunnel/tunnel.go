@@ -28,8 +28,9 @@ type Decapsulator struct {
 	ports        guePorts
 	paths        paths
 	admit, clamp tcfilter.Set
-	working      map[string]bool // wanted devices that were complete after an earlier call
-	idle         bool            // nothing is set up
+	working      map[string]bool      // wanted devices that were complete after an earlier call
+	failed       map[netip.Addr]error // of the last call that could list the interfaces
+	idle         bool                 // nothing is set up
 }
 
 // New returns a Decapsulator that records its GUE ports in the file at state.
@@ -67,7 +68,7 @@ func (d *Decapsulator) Apply(t *realserver.Tunnels) realserver.TunnelReport {
 	var err error
 	if p.host, err = tcfilter.Open(); err != nil {
 		for _, x := range t.List {
-			if len(d.working) == 0 {
+			if len(d.working) == 0 || d.failed[x.VIP] != nil {
 				p.fail([]netip.Addr{x.VIP}, err)
 			}
 		}
@@ -83,7 +84,7 @@ func (d *Decapsulator) Apply(t *realserver.Tunnels) realserver.TunnelReport {
 	p.clampMSS(t) // first, so that no connection starts with a larger one
 	p.applyDevices(devicesOf(t))
 	p.applyPorts(t)
-	d.idle = len(t.List) == 0 && p.report.Err == nil
+	d.idle, d.failed = len(t.List) == 0 && p.report.Err == nil, maps.Clone(p.report.Failed)
 	return p.report
 }
 
