@@ -126,8 +126,10 @@ func (t *Table) Entries(ctx context.Context) (out []Entry, err error) {
 	}
 	out = make([]Entry, 0, t.Size+t.Size/8)
 	idle := make([]time.Duration, 0, cap(out))
+	listed := 0
 	err = t.Kernel.Connections(ctx, func(x ipvs.Connection) error {
-		if len(out) > 2*MaxListed { // Size is outdated
+		listed++
+		if listed > 2*MaxListed { // Size is outdated
 			return ErrTooLarge
 		}
 		if x.PE != "" { // a template that is not identified by its addresses
