@@ -3,6 +3,7 @@
 package handshake
 
 import (
+	"bytes"
 	"cmp"
 	"net/netip"
 	"os"
@@ -71,7 +72,7 @@ func forward(t *testing.T) (method string, forwarded func() string) {
 func TestForwardingCost(t *testing.T) {
 	// Distribution kernels compile BPF programs. User-mode Linux can only interpret them.
 	limit, programs := 10.0, "compiled"
-	if _, err := os.Stat("/proc/sys/net/core/bpf_jit_enable"); err != nil {
+	if cpu, _ := os.ReadFile("/proc/cpuinfo"); bytes.Contains(cpu, []byte("User Mode Linux")) {
 		limit, programs = 15, "interpreted"
 	}
 	c := newCable(t)
