@@ -10,8 +10,8 @@ import (
 // runtimeMinimum is the heap size below which the Go runtime does not collect, in bytes. It grows in proportion to GOGC.
 const runtimeMinimum = 4 << 20
 
-// Garbage is how much garbage may accumulate between collections: the larger of the two values. With a percentage alone, the few MB of a
-// daemon would be collected several times per second.
+// Garbage is how much garbage may accumulate between collections: the larger of the two values, but less while the live heap is below
+// runtimeMinimum. With a percentage alone, the few MB of a daemon would be collected several times per second.
 type Garbage struct {
 	Bytes   uint64
 	Percent uint64 // of the live heap

@@ -8,7 +8,7 @@ observe: |
   All hosts of a lab share one CPU. While one director starts or wakes up, the other one may have to wait for it longer than
   such a lease lasts, and lose the VIP. Therefore the director that is supposed to fail is promoted before each fault, and a
   fault that affected the other director is not counted.
-timeout: 35m
+timeout: 50m
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
 hosts:

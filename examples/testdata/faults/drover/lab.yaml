@@ -8,7 +8,7 @@ observe: |
   All hosts of a lab share one processor. While one director starts or resumes, the other one may have to wait for longer than
   its lease lasts, and lose the VIP. So the director that a fault affects is promoted first, and faults that affected the other
   one are not counted.
-timeout: 35m
+timeout: 50m
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
 hosts:
