@@ -87,7 +87,8 @@ type table struct {
 	failing  failures
 
 	fingerprint uint64
-	verified    bool      // the table with this fingerprint was in the desired state
+	verified    bool      // the table with this fingerprint is in the desired state
+	predicted   bool      // the table has changed since the fingerprint was read
 	listed      time.Time // when the whole table was last listed
 	compared    time.Time // the same, or when its fingerprint was found unchanged
 	heals       uint64    // passes that reverted changes of other programs
@@ -252,6 +253,7 @@ func (t *table) observe(entries []ipvs.ServiceEntry) (st plan.State) {
 // The fingerprint is read before the corresponding listing, so that a change between the two is found the next time.
 func (t *table) unchanged(ctx context.Context) bool {
 	if t.outdated || t.want.Servers() < largeTable {
+		t.fingerprint = 0 // it is not that of the listing
 		return false
 	}
 	sum, err := t.kernel.Fingerprint(ctx)
@@ -272,11 +274,12 @@ func (t *table) reconcile(ctx context.Context) {
 	t.followRoles()
 	if have, ok := t.readPartially(ctx); ok {
 		verified := t.verified
-		t.correct(ctx, have)
-		t.verified = t.verified && verified
+		ops, all := t.correct(ctx, have)
+		t.verified = verified && all && t.predictFingerprint(have, ops)
+		t.predicted = t.predicted || len(ops) > 0
 		return
 	}
-	t.compared = time.Now()
+	t.compared, t.predicted = time.Now(), false
 	if t.unchanged(ctx) {
 		return
 	}
@@ -292,8 +295,8 @@ func (t *table) reconcile(ctx context.Context) {
 	}
 }
 
-// correct changes the IPVS table from have to the desired state.
-func (t *table) correct(ctx context.Context, have plan.State) {
+// correct changes the IPVS table from have to the desired state. It returns the changes that it has tried, and whether they reached it.
+func (t *table) correct(ctx context.Context, have plan.State) ([]plan.Op, bool) {
 	t.outdated = false
 	t.discountProbes(ctx)
 	t.stepDrains(time.Now())
@@ -350,6 +353,7 @@ func (t *table) correct(ctx context.Context, have plan.State) {
 	if all && len(p.Ops) == 0 {
 		t.reorderServers(ctx)
 	}
+	return ops, all
 }
 
 // recordResults records the results of executed changes. all is true if every one succeeded. healed lists those that reverted changes of
