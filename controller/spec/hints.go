@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/drover-lb/drover/conf"
 )
@@ -15,6 +16,9 @@ func splitServerPorts(raw *rawFile) {
 		servers := raw.Services.V[i].V.RealServers.V
 		for j := range servers {
 			s := &servers[j].V
+			if !strings.Contains(s.Address.Text, ":") { // an error takes much longer
+				continue
+			}
 			if ap, err := netip.ParseAddrPort(s.Address.Text); err == nil && !s.Port.Set {
 				s.Address.Text = ap.Addr().String()
 				s.Port = conf.Value{Text: strconv.Itoa(int(ap.Port())), Set: true, Pos: s.Address.Pos}

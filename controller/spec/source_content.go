@@ -114,7 +114,11 @@ func (f *File) WithSources(contents map[string]*Spec) (*File, []Skipped) {
 		return f, nil
 	}
 	out := *f
-	out.Spec.VIPs, out.Spec.Services = append([]VIP{}, f.Spec.VIPs...), append([]Service{}, f.Spec.Services...)
+	services := len(f.Spec.Services)
+	for _, content := range contents {
+		services += len(cmp.Or(content, &Spec{}).Services)
+	}
+	out.Spec.VIPs, out.Spec.Services = append([]VIP{}, f.Spec.VIPs...), append(make([]Service, 0, services), f.Spec.Services...)
 	used, names := f.Spec.Addresses(), make(map[string]bool)
 	for i := range f.Spec.Services {
 		names[f.Spec.Services[i].Name] = true
