@@ -125,18 +125,27 @@ func (c *Core) contestYielded(g int) {
 	t.takeOverAt = max(r.pauseUntil, c.now+c.cfg.Lease) + c.skew()
 }
 
+// contestPromote asks the active node to hand over. It only skips the wait for better candidates, not that for an advert: a node that has
+// just started or stepped down has not heard of the active one yet.
 func (c *Core) contestPromote(g int) {
 	r, t := &c.candidacies[g], &c.contests[g]
 	if r.phase != waiting {
 		return
 	}
-	r.pauseUntil = 0
-	if t.activePeer >= 0 && c.now-t.lastSeen < c.cfg.Lease {
-		c.notes = append(c.notes, note{c.peers[t.activePeer].name, Entry{Kind: HandOver, Group: uint8(g), Flags: FlagForce, Epoch: t.peerEpoch}})
-		return
-	}
-	t.takeOverAt = c.now
+	r.pauseUntil, r.promoteEnd, r.askedEpoch = 0, c.now+2*c.patience(), 0
+	c.askActivePeer(g)
+	t.takeOverAt = min(t.takeOverAt, max(t.lastSeen, r.since)+c.patience())
+	c.postponeTakeover()
 	c.tickContests()
+}
+
+// askActivePeer asks the active node to hand over if this node is being promoted and has not asked it yet.
+func (c *Core) askActivePeer(g int) {
+	r, t := &c.candidacies[g], &c.contests[g]
+	if r.phase == waiting && c.now < r.promoteEnd && t.activePeer >= 0 && r.askedEpoch != t.peerEpoch {
+		r.askedEpoch = t.peerEpoch
+		c.notes = append(c.notes, note{c.peers[t.activePeer].name, Entry{Kind: HandOver, Group: uint8(g), Flags: FlagForce, Epoch: t.peerEpoch}})
+	}
 }
 
 // handleAdvert processes an advert.
@@ -201,6 +210,7 @@ func (c *Core) handleAlive(g, p int, m *Message, e Entry) {
 		c.recordDelay(&c.delays, c.now-t.lastSeen-c.cfg.Lease/2)
 	}
 	t.activePeer, t.lastSeen, t.peerEpoch, t.peerPriority = p, c.now, e.Epoch, m.Priority
+	c.askActivePeer(g)
 	if r.phase == waiting && (!c.wantsToPreempt(g) || c.preemptionWait(g).Code != "") {
 		r.pauseUntil = 0
 		t.takeOverAt = c.now + c.takeoverDelay() + c.deferral(g, len(c.candidates)-2)
@@ -238,7 +248,7 @@ func (c *Core) tickContests() {
 			t.takeOverAt = c.rivalUntil + c.skew()
 		}
 		if r.phase == waiting && c.now >= t.takeOverAt {
-			t.takeOverAt = Forever
+			t.takeOverAt, r.promoteEnd = Forever, 0
 			r.epoch, r.deadline, r.lastHolder = c.nextOwnEpoch(g), Forever, c.cfg.Self
 			c.enterPhase(r, active)
 			r.reportedDeadline, r.planned = Forever, false // the reason of the last takeover is unknown

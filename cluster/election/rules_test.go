@@ -342,6 +342,46 @@ func TestPriorityMode(t *testing.T) {
 	}
 }
 
+// A node that is promoted before it has heard of the active one asks for a handover, and never becomes a second owner.
+func TestPriorityModePromotionWaitsForAdvert(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		before func(n *net)
+	}{
+		{"just started", func(n *net) {
+			cfg := n.core("d2").cfg
+			cfg.Incarnation++
+			c, err := New(cfg, n.now)
+			if err != nil {
+				t.Fatal(err)
+			}
+			*n.core("d2") = *c
+			n.do(n.core("d2"), n.core("d2").SetEligible(n.now, "g", true, ""))
+		}},
+		{"has just stepped down", func(n *net) {
+			n.do(n.core("d2"), n.core("d2").Promote(n.now, "g", false))
+			n.run(n.now + time.Second)
+			n.do(n.core("d2"), n.core("d2").StepDown(n.now, "g", "d1"))
+		}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			n := newNet(t, priorities()...)
+			n.run(time.Second)
+			tc.before(n)
+			n.do(n.core("d2"), n.core("d2").Promote(n.now, "g", false))
+			n.run(n.now + 200*ms)
+			n.want("g", "d2")
+			if slices.ContainsFunc(n.event, func(e Event) bool { return e.Kind == Contested }) {
+				t.Errorf("both were active: %+v", n.event)
+			}
+			// The request has ended.
+			n.do(n.core("d2"), n.core("d2").StepDown(n.now, "g", "d1"))
+			n.run(n.now + time.Second)
+			n.want("g", "d1")
+		})
+	}
+}
+
 // A standby that was not scheduled for a while processes the waiting adverts before it takes over.
 func TestPriorityModeReadsWaitingAdverts(t *testing.T) {
 	cfgs := priorities()
