@@ -87,8 +87,7 @@ type table struct {
 	failing  failures
 
 	fingerprint uint64
-	verified    bool      // the table with this fingerprint is in the desired state
-	predicted   bool      // the table has changed since the fingerprint was read
+	verified    bool      // the table with this fingerprint was in the desired state
 	listed      time.Time // when the whole table was last listed
 	compared    time.Time // the same, or when its fingerprint was found unchanged
 	heals       uint64    // passes that reverted changes of other programs
@@ -253,7 +252,6 @@ func (t *table) observe(entries []ipvs.ServiceEntry) (st plan.State) {
 // The fingerprint is read before the corresponding listing, so that a change between the two is found the next time.
 func (t *table) unchanged(ctx context.Context) bool {
 	if t.outdated || t.want.Servers() < largeTable {
-		t.fingerprint = 0 // it is not that of the listing
 		return false
 	}
 	sum, err := t.kernel.Fingerprint(ctx)
@@ -274,12 +272,11 @@ func (t *table) reconcile(ctx context.Context) {
 	t.followRoles()
 	if have, ok := t.readPartially(ctx); ok {
 		verified := t.verified
-		ops, all := t.correct(ctx, have)
-		t.verified = verified && all && t.predictFingerprint(have, ops)
-		t.predicted = t.predicted || len(ops) > 0
+		t.correct(ctx, have)
+		t.verified = t.verified && verified
 		return
 	}
-	t.compared, t.predicted = time.Now(), false
+	t.compared = time.Now()
 	if t.unchanged(ctx) {
 		return
 	}
@@ -295,8 +292,8 @@ func (t *table) reconcile(ctx context.Context) {
 	}
 }
 
-// correct changes the IPVS table from have to the desired state. It returns the changes that it has tried, and whether they reached it.
-func (t *table) correct(ctx context.Context, have plan.State) ([]plan.Op, bool) {
+// correct changes the IPVS table from have to the desired state.
+func (t *table) correct(ctx context.Context, have plan.State) {
 	t.outdated = false
 	t.discountProbes(ctx)
 	t.stepDrains(time.Now())
@@ -353,7 +350,6 @@ func (t *table) correct(ctx context.Context, have plan.State) ([]plan.Op, bool) 
 	if all && len(p.Ops) == 0 {
 		t.reorderServers(ctx)
 	}
-	return ops, all
 }
 
 // recordResults records the results of executed changes. all is true if every one succeeded. healed lists those that reverted changes of

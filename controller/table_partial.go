@@ -21,7 +21,7 @@ func (t *table) mayReadPartially() bool {
 		return false
 	case !t.outdated && !t.newFile: // a tick
 		return false
-	case t.newFile && t.sameSpec && t.verified && !t.predicted: // operators reload an unchanged file to have the table corrected
+	case t.newFile && t.sameSpec && t.verified: // operators reload an unchanged file to have the table corrected
 		return false
 	case time.Since(t.compared) > 2*t.file.Director.ReconcileInterval: // constant changes must not postpone the comparison
 		return false
@@ -63,25 +63,6 @@ func (t *table) readPartially(ctx context.Context) (st plan.State, ok bool) {
 	}
 	t.drains.observe(t.paths.withOldPorts(entries))
 	return withServices(t.have, keys, plan.StateOf(entries)), true
-}
-
-// predictFingerprint sets the fingerprint to the one that ops result in, so that the next tick can confirm them without a listing. have is
-// the table before them. That is only possible for changes of real servers.
-func (t *table) predictFingerprint(have plan.State, ops []plan.Op) (ok bool) {
-	for i := range ops {
-		o := &ops[i]
-		s := have.Find(o.Service.Key)
-		if s == nil || o.Kind != plan.AddServer && o.Kind != plan.EditServer && o.Kind != plan.DeleteServer {
-			return false
-		}
-		if old := s.Find(o.Server.DestKey); old != nil {
-			t.fingerprint -= ipvs.FingerprintShare(s.Key, old)
-		}
-		if o.Kind != plan.DeleteServer {
-			t.fingerprint += ipvs.FingerprintShare(s.Key, &o.Server)
-		}
-	}
-	return true
 }
 
 // withServices returns st without the services that have the given keys, plus the services in read. It does not modify st, which other

@@ -66,28 +66,6 @@ func TestChangeOfLargeTableReadsOnlyItsServices(t *testing.T) {
 	})
 }
 
-func TestFingerprintConfirmsChangesOfServers(t *testing.T) {
-	fake(t, func(w *world, k *kerneltest.Kernel) {
-		text := manyServices("10.0.0.1")
-		listings := startPartial(w, k, text)
-		before := listings()
-		for _, first := range []string{"{address: 10.0.0.1, weight: 5}", "10.0.0.2", "10.0.0.2, 10.0.0.3"} {
-			w.reload(manyServices(first))
-			time.Sleep(w.interval + time.Millisecond)
-		}
-		if n := listings() - before; n != 0 {
-			t.Errorf("%d listings, although the table is as predicted", n)
-		}
-		// Another program changes another service at the same time.
-		other := webKey
-		other.Port = 85
-		k.Hand(ipvs.SetDest(other, dest(ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 85}, 9)))
-		w.reload(text)
-		time.Sleep(w.interval + time.Millisecond)
-		w.wantTable(text)
-	})
-}
-
 func TestDrainInLargeTableCountsConnections(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
 		startPartial(w, k, manyServices("10.0.0.1"))

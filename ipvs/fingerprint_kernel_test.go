@@ -41,26 +41,3 @@ func TestKernelFingerprintOfLargeTable(t *testing.T) {
 		return got == want
 	})
 }
-
-func TestKernelFingerprintIsPredictable(t *testing.T) {
-	ipvstest.NewNamespace(t)
-	c := dial(t)
-	read := func() uint64 {
-		sum, err := c.Fingerprint(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		return sum
-	}
-	for s, dests := range everything() {
-		apply(t, c, NewService(s))
-		want := read()
-		for _, d := range dests {
-			apply(t, c, NewDest(s.Key, d))
-			want += FingerprintShare(s.Key, &d)
-		}
-		if read() != want {
-			t.Errorf("%s: another fingerprint than predicted for %v", s.Key, dests)
-		}
-	}
-}

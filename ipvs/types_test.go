@@ -108,8 +108,6 @@ func TestFingerprint(t *testing.T) {
 		strings.Replace(procTable, "  -> 0A00000C:0050      Route   5      0          0         \n", "", 1),
 		strings.Replace(procTable, "rr\n", "rr ops\n", 1),
 		strings.Replace(procTable, "0A00000C:0050", "0A00000C:0051", 1),
-		strings.Replace(procTable, "  -> 0A00000C:0050      Route   5      0          0         \n", "", 1) + // in another service
-			"  -> 0A00000C:0050      Route   5      0          0         \n",
 	} {
 		if sum(other) == want {
 			t.Errorf("not changed by\n%s", other)

@@ -256,15 +256,15 @@ func (k *Kernel) Fingerprint(ctx context.Context) (uint64, error) {
 	if k.listErr != nil {
 		return 0, k.listErr
 	}
-	h, shares := fnv.New64a(), uint64(0)
+	h := fnv.New64a()
 	for i := range k.services {
 		s := &k.services[i]
 		fmt.Fprintln(h, s.Key, s.Scheduler, s.Flags&(ipvs.Persistent|ipvs.OnePacket), s.Timeout, s.Netmask)
 		for j := range s.Servers {
-			shares += ipvs.FingerprintShare(s.Key, &s.Servers[j])
+			fmt.Fprintln(h, s.Servers[j].DestKey, s.Servers[j].Forward, s.Servers[j].Weight)
 		}
 	}
-	return h.Sum64() + shares, nil
+	return h.Sum64(), nil
 }
 
 // Apply implements controller.Table.
