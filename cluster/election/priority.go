@@ -63,7 +63,7 @@ func (c *Core) postponeTakeover() {
 		return
 	}
 	for g := range c.contests {
-		if t := &c.contests[g]; c.candidacies[g].phase == waiting && t.activePeer >= 0 && t.takeOverAt != Forever {
+		if t := &c.contests[g]; c.candidacies[g].phase == waiting && len(c.candidates) > 1 && t.takeOverAt != Forever {
 			t.takeOverAt = max(t.takeOverAt, c.now+c.cfg.Lease/2)
 		}
 	}
@@ -89,7 +89,7 @@ func (c *Core) contestEligible(g int) {
 		}
 	case !r.eligible && r.phase == waiting:
 		c.enterPhase(r, idle)
-		t.takeOverAt = Forever
+		t.takeOverAt, r.promoteEnd = Forever, 0
 	case !r.eligible && r.phase == active:
 		c.contestYield(g, r.why, "", false)
 	}
@@ -134,8 +134,7 @@ func (c *Core) contestPromote(g int) {
 	}
 	r.pauseUntil, r.promoteEnd, r.askedEpoch = 0, c.now+2*c.patience(), 0
 	c.askActivePeer(g)
-	t.takeOverAt = min(t.takeOverAt, max(t.lastSeen, r.since)+c.patience())
-	c.postponeTakeover()
+	t.takeOverAt = min(t.takeOverAt, max(max(t.lastSeen, r.since)+c.patience(), c.stalledAt+c.cfg.Lease/2))
 	c.tickContests()
 }
 
@@ -144,8 +143,13 @@ func (c *Core) askActivePeer(g int) {
 	r, t := &c.candidacies[g], &c.contests[g]
 	if r.phase == waiting && c.now < r.promoteEnd && t.activePeer >= 0 && r.askedEpoch != t.peerEpoch {
 		r.askedEpoch = t.peerEpoch
-		c.notes = append(c.notes, note{c.peers[t.activePeer].name, Entry{Kind: HandOver, Group: uint8(g), Flags: FlagForce, Epoch: t.peerEpoch}})
+		c.contestRequestHandover(g)
 	}
+}
+
+func (c *Core) contestRequestHandover(g int) {
+	t := &c.contests[g]
+	c.notes = append(c.notes, note{c.peers[t.activePeer].name, Entry{Kind: HandOver, Group: uint8(g), Flags: FlagForce, Epoch: t.peerEpoch}})
 }
 
 // handleAdvert processes an advert.
@@ -246,6 +250,12 @@ func (c *Core) tickContests() {
 		c.overtakeEpochs(g)
 		if t.takeOverAt < c.rivalUntil {
 			t.takeOverAt = c.rivalUntil + c.skew()
+		}
+		if c.now >= t.takeOverAt && c.wantsToPreempt(g) && c.now < t.lastSeen+c.patience() { // the active node must yield first
+			if c.preemptionWait(g).Code == "" {
+				c.contestRequestHandover(g)
+			}
+			t.takeOverAt = c.now + c.cfg.Lease/4
 		}
 		if r.phase == waiting && c.now >= t.takeOverAt {
 			t.takeOverAt, r.promoteEnd = Forever, 0

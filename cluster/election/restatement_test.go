@@ -66,13 +66,14 @@ func TestExplorerWithRestatements(t *testing.T) {
 // The two sides of a partition never use the same epoch, and an active node leaves an epoch that a stored change has overtaken.
 func TestEpochsInPriorityMode(t *testing.T) {
 	n := newNet(t, priorities()...)
+	n.cut = true
+	n.run(time.Minute)
 	seen := make(map[uint64]bool)
 	for _, name := range []string{"d1", "d2"} {
 		c := n.core(name)
-		c.Tick(n.now + time.Minute)
 		for used := range uint64(4) {
 			used = 1000 + 10*used + used%2
-			out := c.SetUsedEpoch(n.now+time.Minute, used)
+			out := c.SetUsedEpoch(n.now, used)
 			if len(out.Roles) != 1 || !out.Roles[0].Continued || out.Roles[0].Epoch <= used || seen[out.Roles[0].Epoch] {
 				t.Fatalf("%s after epoch %d: %+v", name, used, out.Roles)
 			}

@@ -418,6 +418,26 @@ func TestPriorityModeReadsWaitingAdverts(t *testing.T) {
 	}
 }
 
+// After a stall, neither the timer nor a promotion makes a node take over before it has read the waiting adverts, also the first ones.
+func TestPriorityModePromotionAfterStall(t *testing.T) {
+	cfg := priorities()[1]
+	cfg.Lease, cfg.Incarnation, cfg.Groups = 400*ms, 1, []string{"g"}
+	c, err := New(cfg, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.SetEligible(0, "g", true, "")
+	const resumed = time.Minute
+	if roles := slices.Concat(c.Tick(resumed).Roles, c.Promote(resumed+ms, "g", false).Roles); len(roles) > 0 {
+		t.Errorf("right after the stall: %+v", roles)
+	}
+	for c.Status(c.now, "g").Role != Active {
+		if c.Tick(c.Next()); c.now > resumed+cfg.Lease {
+			t.Fatal("it does not take over, although no advert has arrived")
+		}
+	}
+}
+
 // Whatever was partitioned and restarted: shortly after the faults end, one node is active, and during a partition one is active on each side.
 func TestPriorityModeHeals(t *testing.T) {
 	for seed := range uint64(200) {
@@ -465,8 +485,12 @@ func TestPriorityModePreempts(t *testing.T) {
 	n.do(n.core("d1"), n.core("d1").SetEligible(n.now, "g", true, ""))
 	n.run(n.now + 900*ms)
 	n.want("g", "d2")
+	n.event = nil
 	n.run(n.now + 1200*ms)
 	n.want("g", "d1")
+	if want := []Event{{Kind: HandOverAsked, Peer: "d1", Group: "g"}}; !slices.Equal(n.event, want) {
+		t.Errorf("events %+v, want only a handover", n.event)
+	}
 }
 
 func TestSenderHistoryRejectsReplays(t *testing.T) {
