@@ -127,7 +127,7 @@ func (c *cluster) rollingRestart(rng *rand.Rand) string {
 	for _, h := range order {
 		c.traffic.closeSome()
 		if c.shared && h.programs != c.programs && c.holdsVIP(h) {
-			c.stepDownBeforeUpgrade(h)
+			c.vacateBeforeUpgrade(h)
 		}
 		h.programs = c.programs
 		h.restart()
@@ -138,11 +138,12 @@ func (c *cluster) rollingRestart(rng *rand.Rand) string {
 	return fmt.Sprint(order)
 }
 
-// stepDownBeforeUpgrade follows docs/operations.md for an earlier director that is also a real server. It only suppresses the resets of
+// vacateBeforeUpgrade follows docs/operations.md for an earlier director that is also a real server. It only suppresses the resets of
 // its host while it runs.
-func (c *cluster) stepDownBeforeUpgrade(h *host) {
+func (c *cluster) vacateBeforeUpgrade(h *host) {
+	other := c.directors()[slices.IndexFunc(c.directors(), func(d *host) bool { return d != h })]
 	c.prepare("move the VIPs from "+h.name, func() error {
-		c.operate(h, "stepdown")
+		c.operate(h, "promote", other.name)
 		c.commands.Wait()
 		time.Sleep(4 * time.Second)
 		if c.holdsVIP(h) {
