@@ -143,6 +143,10 @@ func (c *cluster) checkBreaks() {
 	}
 }
 
+// lastSYNACK is when a server last repeats its reply to a SYN. If the server is the director's own host, each reply renews the entry of the
+// handshake, which the kernel then counts as active for another minute.
+const lastSYNACK = 31 * time.Second
+
 // checkConnections checks both invariants of connections in a cluster that has converged.
 func (c *cluster) checkConnections(rng *rand.Rand) {
 	t := c.traffic
@@ -161,7 +165,7 @@ func (c *cluster) checkConnections(rng *rand.Rand) {
 		}
 	}
 	c.verify(first)
-	miscounted := c.poll(*patience, c.checkCounts)
+	miscounted := c.poll(*patience+lastSYNACK, c.checkCounts)
 	// Some stay silent for another round. Others make room for new ones.
 	c.verify(slices.DeleteFunc(silent, func(*connection) bool { return miscounted == nil && rng.IntN(3) == 0 }))
 	if miscounted != nil {
