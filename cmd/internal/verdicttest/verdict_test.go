@@ -215,7 +215,7 @@ func TestClosedPort(t *testing.T) {
 	}
 }
 
-// Drains, handovers and reloads are never critical.
+// Drains, handovers and reloads are never critical, and cost no request.
 func TestOrdinaryOperation(t *testing.T) {
 	s := startSite(t, kinds[0])
 	ctx, cancel := context.WithTimeout(t.Context(), *ordinary)
@@ -229,7 +229,7 @@ func TestOrdinaryOperation(t *testing.T) {
 			}
 		}
 	}()
-	n := 0
+	n, began := 0, time.Now()
 	for ; ctx.Err() == nil; n++ {
 		switch server := anyServer(); n % 3 {
 		case 0:
@@ -245,6 +245,9 @@ func TestOrdinaryOperation(t *testing.T) {
 		}
 		s.awaitHealthy("after a change")
 	}
-	failed, all := s.failures(2 * *ordinary)
-	t.Logf("%d changes; %d of %d requests failed", n, failed, all)
+	failed, all := s.failures(time.Since(began) - clientTimeout - clientInterval) // clients also ran while the site was starting
+	t.Logf("%d changes and %d requests", n, all)
+	if failed > 0 {
+		t.Errorf("%d requests failed", failed)
+	}
 }
