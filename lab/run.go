@@ -216,6 +216,7 @@ func (r *run) steps(ctx context.Context, steps []Step) error {
 
 // step runs a step with its timeout and logs the result.
 func (r *run) step(ctx context.Context, s Step) error {
+	r.world.FlushAddresses() // the ledger records a change at the time when it receives it
 	if s.Name != "" {
 		r.marks[s.Name] = probe.Now()
 	}

@@ -33,6 +33,9 @@ type watch struct {
 	done chan struct{}
 	fn   func(AddressChange, error)
 
+	reading sync.Mutex // guards buf, and keeps the calls of fn in order
+	buf     [64 << 10]byte
+
 	mu    sync.Mutex       // guards the following fields
 	hosts map[int]*Machine // by namespace ID
 }
@@ -106,23 +109,36 @@ func (wt *watch) read() {
 		wt.fn(AddressChange{}, err)
 		return
 	}
-	buf, oob := make([]byte, 64<<10), make([]byte, 256)
+	_ = raw.Read(func(fd uintptr) bool { return !wt.drain(fd) }) // fails when the file is closed
+}
+
+// FlushAddresses returns once the function of [World.WatchAddresses] has received all earlier changes. On a busy machine, it can otherwise
+// get them several tenths of a second late.
+func (w *World) FlushAddresses() {
+	if w.watch == nil {
+		return
+	}
+	if raw, err := w.watch.file.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { w.watch.drain(fd) }) // fails when the file is closed
+	}
+}
+
+// drain passes on all waiting events, and reports whether the socket remains usable.
+func (wt *watch) drain(fd uintptr) bool {
+	wt.reading.Lock()
+	defer wt.reading.Unlock()
+	buf, oob := wt.buf[:], make([]byte, 256)
 	for {
-		var n, oobn int
-		var rerr error
-		err := raw.Read(func(fd uintptr) bool {
-			n, oobn, _, _, rerr = unix.Recvmsg(int(fd), buf, oob, 0)
-			return !errors.Is(rerr, unix.EAGAIN)
-		})
+		n, oobn, _, _, err := unix.Recvmsg(int(fd), buf, oob, 0)
 		switch {
-		case err != nil: // closed
-			return
-		case errors.Is(rerr, unix.EINTR):
+		case errors.Is(err, unix.EAGAIN):
+			return true
+		case errors.Is(err, unix.EINTR):
 			continue
-		case rerr != nil: // ENOBUFS: events were lost, and the socket remains usable
-			wt.fn(AddressChange{}, rerr)
-			if !errors.Is(rerr, unix.ENOBUFS) {
-				return
+		case err != nil: // ENOBUFS: events were lost, and the socket remains usable
+			wt.fn(AddressChange{}, err)
+			if !errors.Is(err, unix.ENOBUFS) {
+				return false
 			}
 			continue
 		}
