@@ -332,3 +332,35 @@ func BenchmarkPick(b *testing.B) {
 		})
 	}
 }
+
+// The first server has 20 requests that do not end, and the others respond at once.
+func TestLeastConnAvoidsTheBusiestServer(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		weights     []int
+		least, most int // of 1,000 requests, for the first server
+	}{
+		{name: "two servers", weights: []int{1, 1}},
+		{name: "three servers", weights: []int{1, 1, 1}},
+		{name: "it has more weight", weights: []int{3, 1}},
+		{name: "a canary keeps its small share", weights: []int{99, 1}, least: 960, most: 995},
+		{name: "no other server", weights: []int{1, 0}, least: 1000, most: 1000},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			k, rng, got := New(pool(config.LeastConn, c.weights...), nil).Picker(), rand.New(rand.NewPCG(1, 2)), 0
+			for range 20 {
+				k.Keep(0, 0)
+			}
+			for range 1000 {
+				i := pick(t, k, 0, rng.Uint64(), 0)
+				k.pool.Done(i, Good, 0)
+				if i == 0 {
+					got++
+				}
+			}
+			if got < c.least || got > c.most {
+				t.Errorf("it got %d requests, want %d to %d", got, c.least, c.most)
+			}
+		})
+	}
+}

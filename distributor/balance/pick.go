@@ -123,6 +123,9 @@ func (p *Pool) replace(now time.Duration, random uint64, failed []int) (int, Out
 // least selects the less loaded of two random servers, in proportion to their weights.
 func (p *Pool) least(u *usable, now time.Duration, random uint64, avoid int) int {
 	a, b := u.at(uint32(random)), u.at(uint32(random>>32))
+	if a == b {
+		b = p.rival(u, random, a)
+	}
 	wa, wb := int64(p.config.Servers[a].Weight), int64(p.config.Servers[b].Weight)
 	if a == avoid || b != avoid && p.servers[b].load()*wa < p.servers[a].load()*wb {
 		a, b = b, a
@@ -134,6 +137,16 @@ func (p *Pool) least(u *usable, now time.Duration, random uint64, avoid int) int
 		return b
 	}
 	return -1
+}
+
+// rival returns the second candidate if server a was drawn twice, as happens to half of the requests in a pool of two. It is not drawn by
+// weight, so it must be no busier than a even with this request; otherwise rival returns a.
+func (p *Pool) rival(u *usable, random uint64, a int) int {
+	b := u.first(random, a, func(int) bool { return true })
+	if (p.servers[b].load()+1)*int64(p.config.Servers[a].Weight) > p.servers[a].load()*int64(p.config.Servers[b].Weight) {
+		return a
+	}
+	return b
 }
 
 // at returns a random server, in proportion to the weights.
