@@ -13,9 +13,15 @@ const maxNodes = 4 << 20
 // aliases expands the anchors, aliases and merge keys of a document (YAML 1.2.2, 7.1; merge key "<<"). The library only resolves them while
 // it decodes a whole document, but [At] decodes parts.
 type aliases struct {
-	anchors map[string]ast.Node
+	anchors map[string]anchor
 	nodes   int
 	merged  bool // merge keys were expanded
+}
+
+// anchor is a resolved value, with the number of nodes that each alias adds to the document.
+type anchor struct {
+	value ast.Node
+	nodes int
 }
 
 func tooLarge(at ast.Node) error {
@@ -29,12 +35,12 @@ func (a *aliases) resolve(n ast.Node) (ast.Node, error) {
 	}
 	switch x := n.(type) {
 	case *ast.AnchorNode:
-		name := x.Name.GetToken().Value
+		name, before := x.Name.GetToken().Value, a.nodes
 		v, err := a.resolve(x.Value) // before the name is defined: an alias inside of its own anchor is undefined
 		if err != nil {
 			return nil, err
 		}
-		a.anchors[name] = v
+		a.anchors[name] = anchor{v, a.nodes - before}
 		return v, nil
 	case *ast.AliasNode:
 		name := x.Value.GetToken().Value
@@ -42,10 +48,11 @@ func (a *aliases) resolve(n ast.Node) (ast.Node, error) {
 		if !ok {
 			return nil, &Error{Pos: posOf(x.GetToken()), Message: "*" + name + " is undefined: there is no &" + name + " before it"}
 		}
-		if !a.fits(v) {
+		a.nodes += v.nodes
+		if a.nodes > maxNodes {
 			return nil, tooLarge(x)
 		}
-		return v, nil
+		return v.value, nil
 	case *ast.MappingNode:
 		return x, a.mapping(x)
 	case *ast.MappingValueNode:
@@ -62,30 +69,6 @@ func (a *aliases) resolve(n ast.Node) (ast.Node, error) {
 		}
 	}
 	return n, nil
-}
-
-// fits adds the size of a tree that is inserted again, and reports whether the document is still within the limit.
-func (a *aliases) fits(n ast.Node) bool {
-	if a.nodes++; a.nodes > maxNodes {
-		return false
-	}
-	switch x := n.(type) {
-	case *ast.MappingNode:
-		for _, v := range x.Values {
-			if !a.fits(v.Value) {
-				return false
-			}
-		}
-	case *ast.MappingValueNode:
-		return a.fits(x.Value)
-	case *ast.SequenceNode:
-		for _, v := range x.Values {
-			if !a.fits(v) {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 // mapping resolves the values of m and inserts merged keys; the keys of m itself take precedence.
@@ -136,6 +119,6 @@ func ExpandedTree(content []byte) (ast.Node, error) {
 	if err != nil || body == nil {
 		return nil, err
 	}
-	a := aliases{anchors: map[string]ast.Node{}}
+	a := aliases{anchors: map[string]anchor{}}
 	return a.resolve(body)
 }

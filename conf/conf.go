@@ -209,7 +209,7 @@ func fill(body ast.Node, raw any) (whole bool, err error) {
 			err = fmt.Errorf("invalid YAML (%v)", p)
 		}
 	}()
-	a := aliases{anchors: map[string]ast.Node{}}
+	a := aliases{anchors: map[string]anchor{}}
 	if body, err = a.resolve(body); err != nil {
 		return false, err
 	}

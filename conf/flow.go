@@ -17,7 +17,7 @@ const (
 
 // flowTree returns the same values and positions as [Tree] for a document that a program has written, in a tenth of the time. It supports
 // leading comments, and JSON in ASCII with anchors for lists, but without escapes, null, signs and fractions. It returns nil for any other
-// text, including all invalid ones. The tokens have no links and no original text, so the tree cannot be edited.
+// text, including all invalid ones. Colons have no tokens, and the others have no links, so the tree cannot be edited.
 func flowTree(content []byte) ast.Node {
 	unsupported := func(c byte) bool { return c != '\n' && (c < ' ' || c > '~' || c == '\\') }
 	if len(content) > MaxWords || slices.ContainsFunc(content, unsupported) || signs(content) != nil {
@@ -124,12 +124,13 @@ func (p *flowParser) mapping(depth int) ast.Node {
 			slices.ContainsFunc(m.Values, func(v *ast.MappingValueNode) bool { return v.Key.GetToken().Value == key.Value }) {
 			return false
 		}
-		colon, line := p.take(token.MappingValueType, 1), p.line
+		line := p.line
+		p.offset++
 		p.skipSpace()
 		if p.line != line {
 			return false
 		}
-		m.Values = append(m.Values, ast.MappingValue(colon, key, p.value(depth+1)))
+		m.Values = append(m.Values, ast.MappingValue(key.Token, key, p.value(depth+1)))
 		return m.Values[len(m.Values)-1].Value != nil
 	})
 }

@@ -15,8 +15,7 @@ func ASCIIHost(host string) (string, error) {
 	if i := strings.LastIndexByte(host, ':'); i >= 0 {
 		name, port = host[:i], host[i:]
 	}
-	// UTS 46 defines three more label separators.
-	labels := strings.Split(strings.NewReplacer("。", ".", "．", ".", "｡", ".").Replace(name), ".")
+	labels := strings.Split(labelSeparators.Replace(name), ".")
 	for i, label := range labels {
 		if strings.Trim(label, ascii) == "" {
 			continue // for example _sip, which IDNA does not allow
@@ -29,6 +28,9 @@ func ASCIIHost(host string) (string, error) {
 	}
 	return strings.Join(labels, ".") + port, nil
 }
+
+// labelSeparators replaces the three additional ones of UTS 46.
+var labelSeparators = strings.NewReplacer("。", ".", "．", ".", "｡", ".")
 
 var ascii = func() string {
 	b := make([]byte, 128)

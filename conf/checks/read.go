@@ -91,22 +91,35 @@ type onlyFor struct {
 	kinds []Kind
 }
 
-// only returns the keys that are limited to some types of checks.
-func (c *Raw) only() []onlyFor {
+// rejectForeignKeys reports the keys that only other types of checks have.
+func (c *reader) rejectForeignKeys() {
+	raw := c.raw
 	http := []Kind{HTTP, HTTPS}
 	tls := []Kind{TLS, HTTPS, GRPCS}
 	script := []Kind{ScriptKind}
 	exchange := []Kind{TCP, TLS, UDP}
-	return []onlyFor{
-		{"method", c.Method, http}, {"uri", c.URI, http}, {"host", c.Host, http}, {"headers", firstOf(c.Headers), http},
-		{"status", firstOf(c.Status), http}, {"body", c.Body, http}, {"weight_header", c.WeightHeader, http},
-		{"server_name", c.ServerName, tls}, {"ca", c.CA, tls}, {"cert", c.Cert, tls}, {"key", c.Key, tls}, {"verify", c.Verify, tls},
-		{"service", c.Service, []Kind{GRPC, GRPCS}},
-		{"name", c.Name, []Kind{DNS}}, {"record", c.Record, []Kind{DNS}},
-		{"protocol", c.Protocol, []Kind{DNS}}, {"require_reply", c.RequireReply, []Kind{UDP}},
-		{"send", c.Send, exchange}, {"expect", c.Expect, exchange}, {"steps", conf.Value{Set: c.Steps.Set, Pos: c.Steps.Pos}, exchange},
-		{"helo", c.Helo, []Kind{SMTP}},
-		{"command", firstOf(c.Command), script}, {"user", c.User, script}, {"min_weight", c.MinWeight, script}, {"max_weight", c.MaxWeight, script},
+	limited := []onlyFor{
+		{"method", raw.Method, http}, {"uri", raw.URI, http}, {"host", raw.Host, http}, {"headers", firstOf(raw.Headers), http},
+		{"status", firstOf(raw.Status), http}, {"body", raw.Body, http}, {"weight_header", raw.WeightHeader, http},
+		{"server_name", raw.ServerName, tls}, {"ca", raw.CA, tls}, {"cert", raw.Cert, tls}, {"key", raw.Key, tls},
+		{"verify", raw.Verify, tls},
+		{"service", raw.Service, []Kind{GRPC, GRPCS}},
+		{"name", raw.Name, []Kind{DNS}}, {"record", raw.Record, []Kind{DNS}},
+		{"protocol", raw.Protocol, []Kind{DNS}}, {"require_reply", raw.RequireReply, []Kind{UDP}},
+		{"send", raw.Send, exchange}, {"expect", raw.Expect, exchange},
+		{"steps", conf.Value{Set: raw.Steps.Set, Pos: raw.Steps.Pos}, exchange},
+		{"helo", raw.Helo, []Kind{SMTP}},
+		{"command", firstOf(raw.Command), script}, {"user", raw.User, script},
+		{"min_weight", raw.MinWeight, script}, {"max_weight", raw.MaxWeight, script},
+	}
+	for _, f := range limited {
+		if f.value.Set && !slices.Contains(f.kinds, c.out.Kind) {
+			words := make([]string, len(f.kinds))
+			for i, k := range f.kinds {
+				words[i] = string(k)
+			}
+			c.fail(f.value.Pos, f.key, "is only for checks of type %s, not %s", strings.Join(words, ", "), c.out.Kind)
+		}
 	}
 }
 
@@ -142,15 +155,7 @@ func (c *reader) read(pos conf.Pos) {
 	raw, o := c.raw, &c.out
 	c.timing()
 	o.SelectsRole = c.r.Bool(raw.SelectsRole, "selects_role", false)
-	for _, f := range raw.only() {
-		if f.value.Set && !slices.Contains(f.kinds, o.Kind) {
-			words := make([]string, len(f.kinds))
-			for i, k := range f.kinds {
-				words[i] = string(k)
-			}
-			c.fail(f.value.Pos, f.key, "is only for checks of type %s, not %s", strings.Join(words, ", "), o.Kind)
-		}
-	}
+	c.rejectForeignKeys()
 	switch o.Kind {
 	case HTTP:
 		c.request()
