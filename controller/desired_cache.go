@@ -1,12 +1,12 @@
 package controller
 
 import (
-	"reflect"
 	"slices"
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -33,7 +33,7 @@ func (c desiredCache) wanted(s *spec.Spec, v health.View, d *drains, have plan.S
 		draining[k.Service] = true
 	}
 	services := make([]plan.Service, len(s.Services))
-	var previous desiredService
+	similar := make(map[*health.Service]*desiredService) // the last service with these verdicts and without a drain
 	for i := range s.Services {
 		now := desiredService{spec: &s.Services[i], health: v[s.Services[i].Key]}
 		if listed := have.Find(now.spec.Key); listed != nil {
@@ -44,10 +44,10 @@ func (c desiredCache) wanted(s *spec.Spec, v health.View, d *drains, have plan.S
 			last = new(desiredService)
 			c[now.spec.Key] = last
 		}
-		switch {
+		switch previous := similar[now.health]; {
 		case last.sameInputs(&now) && !draining[now.spec.Key]:
 			now.out = last.out
-		case previous.sameExceptAddress(&now) && !draining[now.spec.Key] && !draining[previous.spec.Key]:
+		case previous != nil && previous.sameExceptAddress(&now) && !draining[now.spec.Key]:
 			now.out = previous.out
 			now.out.Key = now.spec.Key
 		default:
@@ -55,7 +55,10 @@ func (c desiredCache) wanted(s *spec.Spec, v health.View, d *drains, have plan.S
 			now.out = wanted(one, one, v, d, have).Services[0]
 			now.out.Servers = slices.Clip(now.out.Servers) // so that appending copies it
 		}
-		*last, previous, services[i] = now, now, now.out
+		*last, services[i] = now, now.out
+		if now.health != nil && !draining[now.spec.Key] {
+			similar[now.health] = last
+		}
 	}
 	out := plan.State{Services: services}
 	slices.SortFunc(services, func(a, b plan.Service) int { return a.Key.Compare(b.Key) })
@@ -68,21 +71,12 @@ func (c desiredCache) wanted(s *spec.Spec, v health.View, d *drains, have plan.S
 }
 
 func (x *desiredService) sameInputs(o *desiredService) bool {
-	return x.spec != nil && x.health == o.health && x.spec.Equal(o.spec) && sameServers(x.have, o.have)
+	return x.spec != nil && x.health == o.health && x.spec.Equal(o.spec) && listdiff.Equal(x.have, o.have)
 }
 
 // sameExceptAddress reports whether two services have the same inputs under different names and addresses, as Services of Kubernetes do.
-// It only recognises verdicts that share their memory.
 func (x *desiredService) sameExceptAddress(o *desiredService) bool {
-	if x.health == nil || o.health == nil || x.health.Sorry != o.health.Sorry ||
-		reflect.ValueOf(x.health.Servers).Pointer() != reflect.ValueOf(o.health.Servers).Pointer() {
-		return false
-	}
 	renamed := *o.spec
 	renamed.Name, renamed.Addr = x.spec.Name, x.spec.Addr
-	return x.spec.Equal(&renamed) && sameServers(x.have, o.have)
-}
-
-func sameServers(a, b []ipvs.Destination) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+	return x.health == o.health && x.spec.Equal(&renamed) && listdiff.Equal(x.have, o.have)
 }

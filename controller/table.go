@@ -243,7 +243,7 @@ func (t *table) observe(entries []ipvs.ServiceEntry) (st plan.State) {
 	t.connections = count(entries, t.file.Director.CheckMark)
 	t.shape = t.shapeOf(entries)
 	t.drains.observe(t.paths.withOldPorts(entries))
-	st, t.private = plan.Split(plan.StateOf(entries), t.file.Director.CheckMark)
+	st, t.private = plan.Split(sharedState(entries), t.file.Director.CheckMark)
 	t.publish()
 	return st
 }

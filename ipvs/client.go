@@ -66,12 +66,13 @@ type Client struct {
 	// waiting for it has a timeout, and because a goroutine that is blocked in the kernel keeps it.
 	token chan struct{}
 
-	sock   *socket
-	family uint16
-	seq    uint32
-	out    []byte
-	names  names
-	dests  []DestinationEntry // of one service, while it is read
+	sock      *socket
+	family    uint16
+	seq       uint32
+	out       []byte
+	names     names
+	dests     []DestinationEntry // of one service, while it is read
+	lastDests []DestinationEntry // memory for the previous reading of a long list
 	// services is the length of the last list of services, and the initial capacity of the next.
 	services int
 }

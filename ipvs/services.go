@@ -198,7 +198,8 @@ func destKey(d *DestinationEntry) DestKey { return d.DestKey }
 // report that).
 func (c *Client) dumpDests(op *operation, list []DestinationEntry, k Key, passes int) ([]DestinationEntry, error) {
 	start := len(list)
-	var before, all []DestinationEntry // the last reading, and the union of the earlier ones
+	var all []DestinationEntry // the union of the readings before the last
+	before := c.lastDests[:0]
 	for pass := 0; ; pass++ {
 		list = list[:start]
 		datagrams, err := c.exchangeDests(op, k, func(d *DestinationEntry) {
@@ -222,6 +223,7 @@ func (c *Client) dumpDests(op *operation, list []DestinationEntry, k Key, passes
 		}
 		all = append(all, before...)
 		before = append(before[:0], now...)
+		c.lastDests = before
 	}
 }
 

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"net/netip"
 	"time"
-
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // Agent is the status that the agent of a real server reports, and whether its heartbeats arrive.
@@ -45,6 +43,9 @@ func (e *Engine) SetAgents(agents map[netip.Addr]Agent) {
 // updateAgents applies the status of the agents: affected services are evaluated, and servers whose agents have become silent are probed
 // immediately.
 func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
+	if len(agents)+len(e.known) == 0 {
+		return
+	}
 	for k, svc := range e.services {
 		for j := range svc.spec.RealServers {
 			a := svc.spec.RealServers[j].Addr
@@ -105,14 +106,10 @@ func hostGone(failure string) string {
 	return "its agent sends no heartbeats, and " + failure
 }
 
-// withAgent combines the results of checks with what the agent of the server reports about a service.
-func (e *Engine) withAgent(s *spec.Service, addr netip.Addr, x finding, now time.Time) finding {
+// withAgent combines the results of checks with what the agent of the server reports about the service with a listener key.
+func (e *Engine) withAgent(listener string, addr netip.Addr, x finding, now time.Time) finding {
 	a := e.known[addr]
-	why := ""
-	if len(a.Down) > 0 { // the key must be formatted
-		why = a.Down[s.ListenerKey()]
-	}
-	switch {
+	switch why := a.Down[listener]; {
 	case why != "":
 		if x.State != Down {
 			x.Since = now

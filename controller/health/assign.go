@@ -27,7 +27,7 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 		clear(t.users)
 		t.users, t.newPath = t.users[:0], false
 	}
-	before := e.services
+	before, twins := e.services, make(twinIndex)
 	e.services, e.follows = make(map[ipvs.Key]*service, len(before)), false
 	for i := range e.current.Services {
 		s := &e.current.Services[i]
@@ -35,9 +35,13 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 			continue
 		}
 		svc := before[s.Key]
+		key, shareable := e.twinKey(s)
 		if svc == nil || rerouted || !svc.spec.Equal(s) || len(svc.trial.checks)+len(svc.paths)+len(e.paths[s.Key]) > 0 || s.Adaptive.On {
-			svc = e.newService(s, former[s.Key], svc, now)
+			svc = e.newService(s, former[s.Key], svc, twins.find(key, s), now)
 			e.dirty[s.Key] = true
+		}
+		if shareable {
+			twins[key] = svc
 		}
 		svc.spec, svc.sourced = s, inSource(e.current, s)
 		svc.register()
@@ -52,9 +56,9 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 	e.evaluated, e.fresh = time.Time{}, true
 }
 
-// newService returns the state of s, which replaces old. before is the state of old; both may be nil.
-func (e *Engine) newService(s, old *spec.Service, before *service, now time.Time) *service {
-	svc := &service{spec: s, targets: make([][]*target, len(s.RealServers)), pool: &pool{}}
+// newService returns the state of s, which replaces old. before is the state of old. old, before and twin may be nil.
+func (e *Engine) newService(s, old *spec.Service, before, twin *service, now time.Time) *service {
+	svc := &service{spec: s, pool: &pool{}}
 	if s.Adaptive.On {
 		svc.inputs = make([]Input, len(s.RealServers))
 	}
@@ -64,6 +68,12 @@ func (e *Engine) newService(s, old *spec.Service, before *service, now time.Time
 	svc.trial = newTrial(s, old, before)
 	svc.set(s)
 	svc.paths = e.newPathTrials(s, before, now)
+	if twin != nil && (before == nil || len(before.paths) == 0) { // otherwise its targets inherit the state of a former path
+		svc.targets, svc.within = twin.targets, twin.within
+		svc.hasTwin, twin.hasTwin = true, true
+		return svc
+	}
+	svc.targets = make([][]*target, len(s.RealServers))
 	for k := range s.Checks {
 		c := e.intern(&s.Checks[k])
 		svc.within = max(svc.within, minWithin, 2*(c.Interval+time.Duration(c.Fall)*(c.Fast+c.Timeout)))

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -134,7 +133,6 @@ type Engine struct {
 	own       ownAddresses
 	out       ejected // applied value of ejected
 	budget    probeBudget
-	verdicts  verdictMaps
 }
 
 // target is a probe with its state and the servers that share it.
@@ -176,12 +174,13 @@ type result struct {
 // service is a service of the spec with the targets of each server.
 type service struct {
 	spec    *spec.Service
-	targets [][]*target // by server
+	targets [][]*target // by server; never modified
 	pool    *pool
 	inputs  []Input       // of the last evaluation; only kept for load-based weights
 	next    time.Time     // time of the next evaluation without new results; zero: never
 	within  time.Duration // failures within this time count as simultaneous
 	sourced bool          // it belongs to a source
+	hasTwin bool          // another service has shared its targets
 	trial   trial
 	paths   []pathTrial
 	// suspicions has the servers whose failure this director has yet to confirm.
@@ -551,91 +550,6 @@ func (e *Engine) revive() {
 func (e *Engine) wakeAt(t time.Time) {
 	if !t.IsZero() && (e.next.IsZero() || t.Before(e.next)) {
 		e.next = t
-	}
-}
-
-// evaluateGap is the minimum time between two evaluations, so that many simultaneous results cause only one.
-const evaluateGap = 5 * time.Millisecond
-
-// evaluate updates the view of the marked services.
-func (e *Engine) evaluate() {
-	now := time.Now()
-	old := e.View()
-	loud := false
-	var scratch []Input
-	view := make(View, len(e.services))
-	for k := range e.services {
-		view[k] = old[k]
-	}
-	for i := range e.current.Services { // in this order, neighbours with equal verdicts share their memory
-		k := e.current.Services[i].Key
-		if !e.dirty[k] {
-			continue
-		}
-		svc := e.services[k]
-		svc.updateTrial()
-		if !svc.spec.Adaptive.On {
-			svc.inputs = slices.Grow(scratch[:0], len(svc.targets))[:len(svc.targets)]
-		}
-		for j, targets := range svc.targets {
-			d := &svc.spec.RealServers[j]
-			x := e.withAgent(svc.spec, d.Addr, e.sharedState(svc.spec, d.DestKey, worst(targets)), now)
-			x = e.withEjection(k, d.DestKey, x, now)
-			weight, given := e.weight(svc, j)
-			svc.inputs[j] = Input{Key: d.DestKey, Name: d.Name, Weight: weight, Given: given, State: x.State, Since: x.Since, Reason: x.Reason,
-				Cause: x.cause, Factor: svc.factor(d.DestKey)}
-			if x.State == Down {
-				svc.inputs[j].Replied, svc.inputs[j].Spared = e.cause(svc, j)
-			}
-		}
-		rules := svc.spec.Reaction()
-		svc.pool.fine, svc.pool.coarse, svc.pool.verdicts = svc.fine(), svc.spec.Everywhere, &e.verdicts
-		out, next, news := svc.pool.step(&rules, svc.inputs, now, svc.within)
-		svc.next = next
-		e.markProvisional(svc, old[k], out, now)
-		e.wakeAt(svc.next)
-		out.Paths = e.stepPaths(svc, out)
-		view[k] = out
-		loud = loud || !out.same(old[k])
-		e.report(svc, old[k], out, news)
-		if !svc.spec.Adaptive.On {
-			scratch, svc.inputs = svc.inputs, nil
-		}
-	}
-	e.view.Store(&view)
-	e.views.Add(1)
-	e.opts.Viewed()
-	if loud || e.fresh {
-		wakeup.Signal(e.changed)
-	}
-	e.fresh = false
-	clear(e.dirty)
-	e.evaluated = now
-}
-
-// report reports the changes of a service.
-func (e *Engine) report(svc *service, before, now *Service, news []string) {
-	for i := range svc.inputs {
-		in := &svc.inputs[i]
-		was := Verdict{}
-		if before != nil {
-			was = before.Servers[in.Key]
-		}
-		v := now.Servers[in.Key]
-		if svc.sourced && was.State == Unknown && v.State == Up { // a source may add thousands of servers at once
-			continue
-		}
-		if v.State != was.State && v.State != Unknown || lostRole(&was, &v) {
-			text := "is " + v.State.String()
-			if v.State == Down {
-				text += ": " + in.Reason
-			}
-			bad := v.State == Down && (in.Cause != CauseOtherRole || was.State == Up)
-			e.opts.Event(Event{Service: svc.spec.Name, Server: in.Name, State: v.State.String(), Text: text, Bad: bad, First: was.State == Unknown})
-		}
-	}
-	for _, text := range news {
-		e.opts.Event(Event{Service: svc.spec.Name, Text: text, Bad: now.Panics || now.Sorry || now.Unproven})
 	}
 }
 

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,21 +31,34 @@ type pool struct {
 	last *Service
 	// adopted has the servers whose state was copied from another director since then.
 	adopted map[ipvs.DestKey]member
-	// members has the servers in the order of the inputs during a step, and is nil otherwise.
-	members      []member
-	panics       bool // too many servers went down at once: the problem may be on this host
-	lost         bool // the quorum is lost
-	reportedLost bool // as of the last news
-	spares       bool // servers stay in use although they fail a check on trial
-	born         time.Time
+	// members has the servers in the order of the inputs during a step. The caller may provide its memory beforehand.
+	members []member
+	modes
+	born time.Time
 	// fine defines the minimum size of load-based weights, so that factors have an effect, and by how much they may grow; zero if weights
 	// are not load-based.
 	fine fineness
 	// coarse is set if a weight grows in two steps instead of ten; see [coarseStep].
 	coarse bool
-	// verdicts is shared by the pools of an engine. If it is nil, step creates one.
-	verdicts *verdictMaps
 }
+
+// modes is the state of a pool as a whole.
+type modes struct {
+	panics       bool // too many servers went down at once: the problem may be on this host
+	lost         bool // the quorum is lost
+	reportedLost bool // as of the last news
+	spares       bool // servers stay in use although they fail a check on trial
+}
+
+// start records the time of the first step.
+func (p *pool) start(now time.Time) {
+	if p.born.IsZero() {
+		p.born = now
+	}
+}
+
+// settled reports whether [settling] has passed since the first step.
+func (p *pool) settled(now time.Time) bool { return !p.born.IsZero() && now.Sub(p.born) >= settling }
 
 // member is a real server of a pool.
 type member struct {
@@ -79,19 +91,18 @@ func held(first time.Duration, flaps int) time.Duration {
 // step processes the results of the checks at now. next is the time by which it must be called again without new results; zero if that is
 // not necessary. Failures within the time within count as simultaneous.
 func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.Duration) (out *Service, next time.Time, news []string) {
-	if p.born.IsZero() {
-		p.born = now
-	}
+	p.start(now)
+	settled := p.settled(now)
 	wake := func(t time.Time) {
 		if t.After(now) && (next.IsZero() || t.Before(next)) {
 			next = t
 		}
 	}
-	out, p.verdicts = new(Service), cmp.Or(p.verdicts, new(verdictMaps))
-	p.members = p.verdicts.scratchMembers(len(inputs))
+	out = &Service{Servers: make(map[ipvs.DestKey]Verdict, len(inputs))}
+	p.members = slices.Grow(p.members[:0], len(inputs))[:len(inputs)]
 	for i := range inputs {
 		p.members[i] = p.member(inputs[i].Key)
-		p.members[i].damp(h, &inputs[i], now, now.Sub(p.born) >= settling)
+		p.members[i].damp(h, &inputs[i], now, settled)
 	}
 	p.release(h, inputs, now)
 	news = append(news, p.suspect(h, inputs, now, within)...)
@@ -105,20 +116,19 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 		m := &p.members[i]
 		v, again := m.verdict(h, in, scale, p.coarse, now)
 		wake(again)
-		p.verdicts.add(in.Key, &v)
+		out.Servers[in.Key] = v
 		unknown = unknown || m.state == Unknown
 		if m.state == Up || v.Kept {
 			sum += uint64(in.Weight)
 		}
 		out.Unproven = out.Unproven || m.Spared
 	}
-	out.Servers = p.verdicts.finish()
 	if out.Unproven && !p.spares {
 		news = append(news, "a changed check has never passed on any real server: the servers that were up stay in service")
 	}
 	p.spares = out.Unproven
 	p.quorum(h, sum, unknown)
-	if p.lost && len(inputs) == 0 && now.Sub(p.born) < settling && !h.Sorry.Addr.IsValid() {
+	if p.lost && len(inputs) == 0 && !settled && !h.Sorry.Addr.IsValid() {
 		wake(p.born.Add(settling)) // after a start, the members of a pool are not known yet
 	} else if p.lost != p.reportedLost {
 		p.reportedLost = p.lost
@@ -223,7 +233,10 @@ func (m *member) damp(h *spec.Health, in *Input, now time.Time, late bool) {
 		m.Fell = now
 	}
 	if before != Up && in.State == Up {
-		m.Hold = now.Add(held(h.FlapHold, m.Flaps))
+		m.Hold = time.Time{} // and not now, which would differ between twins
+		if hold := held(h.FlapHold, m.Flaps); hold > 0 {
+			m.Hold = now.Add(hold)
+		}
 	}
 	m.enter(h, in, now, late)
 }

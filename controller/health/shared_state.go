@@ -92,17 +92,20 @@ type rankedServer struct {
 }
 
 func rankServers(s *spec.Spec, v View) (out rankedServers) {
+	exhausted := make(map[*Service]bool) // results that twins share, and that add nothing more
 	for i := range s.Services {
 		svc := &s.Services[i]
 		results := v[svc.Key]
-		if results == nil {
+		if results == nil || exhausted[results] {
 			continue
 		}
+		exhausted[results] = true
 		for j := range svc.RealServers {
 			d := &svc.RealServers[j].Destination
 			x := results.Servers[d.DestKey]
 			if rank := results.rank(d.DestKey, &x); x.State != Unknown && len(out[rank]) <= maxShared {
 				out[rank] = append(out[rank], rankedServer{svc.Key, d})
+				exhausted[results] = false
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -170,9 +171,10 @@ func (p *Plan) changeService(want, have *Service) {
 // changeServers walks over the servers once to count the changes, and then once for each kind of change. This is cheaper than collecting them
 // separately, as usually nothing has changed.
 func (p *Plan) changeServers(want, have *Service) {
-	if n := len(want.Servers); n > 0 && n == len(have.Servers) && &want.Servers[0] == &have.Servers[0] {
+	if listdiff.Equal(want.Servers, have.Servers) {
 		return
 	}
+	wanted, present := listdiff.Trim(want.Servers, have.Servers)
 	const (
 		add = iota
 		edit
@@ -195,13 +197,13 @@ func (p *Plan) changeServers(want, have *Service) {
 	}
 	compare := func(a, b *ipvs.Destination) int { return a.DestKey.Compare(b.DestKey) }
 	var count [kinds + 1]int
-	merge(want.Servers, have.Servers, compare, func(w, h *ipvs.Destination) { count[kind(w, h)]++ })
+	merge(wanted, present, compare, func(w, h *ipvs.Destination) { count[kind(w, h)]++ })
 	p.Ops = slices.Grow(p.Ops, count[add]+count[edit]+count[lower]+count[remove]+1)
 	for k := range kinds {
 		if count[k] == 0 {
 			continue
 		}
-		merge(want.Servers, have.Servers, compare, func(w, h *ipvs.Destination) {
+		merge(wanted, present, compare, func(w, h *ipvs.Destination) {
 			if kind(w, h) != k {
 				return
 			}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"sort"
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/ipvs"
@@ -75,7 +76,7 @@ func sortUnique[T any](s *[]T, compare func(a, b T) int) {
 
 // Find returns the service with key k, or nil.
 func (s State) Find(k ipvs.Key) *Service {
-	i, found := slices.BinarySearchFunc(s.Services, k, func(svc Service, k ipvs.Key) int { return svc.Key.Compare(k) })
+	i, found := sort.Find(len(s.Services), func(i int) int { return k.Compare(s.Services[i].Key) }) // does not copy the services
 	if !found {
 		return nil
 	}

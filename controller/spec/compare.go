@@ -14,7 +14,11 @@ import (
 // old has, after "+ " what only next has, and after "~ " the lists whose order differs. It compares the formatted specifications, so it
 // covers every key. The result is empty exactly if they are equal.
 func Compare(old, next *Spec) (lines []string) {
-	before, after := old.sections(), next.sections()
+	a, b := *old, *next
+	if slices.Equal(a.VIPs, b.VIPs) { // a source may have thousands
+		a.VIPs, b.VIPs = nil, nil
+	}
+	before, after := a.sections(), b.sections()
 	var keys []string
 	for _, x := range slices.Concat(before, after) {
 		if !slices.Contains(keys, x.key) {

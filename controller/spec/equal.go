@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+
+	"github.com/drover-lb/drover/internal/listdiff"
 )
 
 // Equal reports whether s and o have equal values in the same order; nil and empty lists are equal.
@@ -24,17 +26,12 @@ func equalServices(a, b []Service) bool {
 	return true
 }
 
-// equalLists is like [slices.Equal], but does not read lists that share their memory, as most do in two versions of a specification.
-func equalLists[T comparable](a, b []T) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
-}
-
 // Equal reports whether s and o have equal values in the same order.
 func (s *Service) Equal(o *Service) bool {
 	return s.Ports == o.Ports && s.Tunnel == o.Tunnel &&
 		s.Name == o.Name && s.Service == o.Service && s.Pool == o.Pool && s.Health == o.Health && s.Drain == o.Drain &&
 		s.Adaptive == o.Adaptive && s.Everywhere == o.Everywhere &&
-		s.MinServers == o.MinServers && equalLists(s.Checks, o.Checks) && equalLists(s.RealServers, o.RealServers)
+		s.MinServers == o.MinServers && listdiff.Equal(s.Checks, o.Checks) && listdiff.Equal(s.RealServers, o.RealServers)
 }
 
 // Clone returns a deep copy of the parts of s that can be modified.

@@ -7,13 +7,19 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/listdiff"
 )
 
 // splitServerPorts accepts real servers that are written as address:port, as in the pools of distributors. If port is also set, the
 // address stays as it is, and is reported later.
 func splitServerPorts(raw *rawFile) {
+	visited := make(map[listdiff.ID[conf.At[rawServer]]]bool) // aliases share their list
 	for i := range raw.Services.V {
 		servers := raw.Services.V[i].V.RealServers.V
+		if visited[listdiff.IDOf(servers)] {
+			continue
+		}
+		visited[listdiff.IDOf(servers)] = true
 		for j := range servers {
 			s := &servers[j].V
 			if !strings.Contains(s.Address.Text, ":") { // an error takes much longer

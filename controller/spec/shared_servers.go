@@ -11,7 +11,8 @@ import (
 type serverList struct {
 	servers []RealServer
 	keys    map[ipvs.DestKey]conf.Pos
-	refuses bool // a server may reject clients with a hashing scheduler
+	refuses bool                    // a server may reject clients with a hashing scheduler
+	byPort  map[uint16][]RealServer // copies of servers for other ports; only set in a shared list
 }
 
 // serverListKey has a list as written, and everything in a service that its real servers depend on, except its address and port.
@@ -32,6 +33,7 @@ func (s *serviceReader) sharedServers(raw []conf.At[rawServer]) serverList {
 	if !ok {
 		known = s.readServers(raw)
 		if !s.r.Failed() && !slices.ContainsFunc(raw, func(x conf.At[rawServer]) bool { return x.V.Port.Set }) {
+			known.byPort = map[uint16][]RealServer{s.svc.Port: known.servers}
 			s.lists[key] = known
 		}
 		return known
@@ -40,11 +42,13 @@ func (s *serviceReader) sharedServers(raw []conf.At[rawServer]) serverList {
 	if _, isVIP := known.keys[ipvs.DestKey{Addr: s.svc.Addr, Port: port}]; isVIP {
 		return s.readServers(raw) // reports the error
 	}
-	if port != s.svc.Port {
-		known.servers = slices.Clone(known.servers)
-		for i := range known.servers {
-			known.servers[i].Port = s.svc.Port
+	if known.byPort[s.svc.Port] == nil {
+		servers := slices.Clone(known.servers)
+		for i := range servers {
+			servers[i].Port = s.svc.Port
 		}
+		known.byPort[s.svc.Port] = servers
 	}
+	known.servers = known.byPort[s.svc.Port]
 	return known
 }

@@ -1,6 +1,8 @@
 // Package listdiff reduces two versions of a long list to the part that has changed.
 package listdiff
 
+import "slices"
+
 // Trim removes the elements that two lists both begin or end with.
 func Trim[T comparable](a, b []T) (_, _ []T) {
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
@@ -10,4 +12,23 @@ func Trim[T comparable](a, b []T) (_, _ []T) {
 		a, b = a[:len(a)-1], b[:len(b)-1]
 	}
 	return a, b
+}
+
+// Equal is like [slices.Equal], but does not read lists that share their memory.
+func Equal[T comparable](a, b []T) bool {
+	return IDOf(a) == IDOf(b) || slices.Equal(a, b)
+}
+
+// ID identifies the memory of a list. It serves as the key for results about lists that are shared and never modified.
+type ID[T any] struct {
+	first *T
+	len   int
+}
+
+// IDOf returns the ID of a list. All empty lists have the same.
+func IDOf[T any](list []T) ID[T] {
+	if len(list) == 0 {
+		return ID[T]{}
+	}
+	return ID[T]{&list[0], len(list)}
 }
