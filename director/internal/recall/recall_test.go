@@ -318,6 +318,25 @@ func TestSecondListAfterAdditions(t *testing.T) {
 	})
 }
 
+// A real server can return to the table before gossip reports that its agent is back.
+func TestAgentIsAskedOnceItIsBack(t *testing.T) {
+	simulate(t, func(s *site) {
+		d := s.director("d1")
+		s.agent("web1", "10.0.0.11", after(0))
+		time.Sleep(settles)
+		s.net.Split("web1")
+		time.Sleep(settles)
+		if found := d.Ask([]netip.Addr{netip.MustParseAddr("10.0.0.11")}); len(found) > 0 {
+			s.t.Fatalf("live agents: %v", found)
+		}
+		s.net.Cut(nil)
+		time.Sleep(time.Minute)
+		if got := servers(d.take()); got != "10.0.0.11" {
+			s.t.Errorf("got the connections of %q", got)
+		}
+	})
+}
+
 // The next holder fetches the table, and a director that is being stopped waits for that. Afterwards its table may be incomplete.
 func TestStopWaitsForSuccessor(t *testing.T) {
 	simulate(t, func(s *site) {

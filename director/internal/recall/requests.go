@@ -14,20 +14,26 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// node is a live node that can be asked for connections.
+// node is a node that can be asked for connections.
 type node struct {
-	name  string
-	agent *gossip.Agent // nil for a director
+	name   string
+	agent  *gossip.Agent // nil for a director
+	absent bool          // gossip does not report it as alive
 }
 
 // agentNodes returns the live agents of some real servers; nil: of all.
-func (r *Recall) agentNodes(servers map[netip.Addr]bool) (out []node) {
+func (r *Recall) agentNodes(servers map[netip.Addr]bool) []node {
+	return slices.DeleteFunc(r.knownAgents(servers), func(n node) bool { return n.absent })
+}
+
+// knownAgents is like agentNodes, but includes those that have failed or left.
+func (r *Recall) knownAgents(servers map[netip.Addr]bool) (out []node) {
 	known := make(map[string]bool)
 	for _, x := range r.o.Node.Records(gossip.AgentRecord) {
 		known[x.Node] = true
 		a, ok := r.agents.Get(&x)
-		if ok && x.State == cluster.Alive && len(a.VIPs) > 0 && (servers == nil || servers[a.Address] || servers[a.SecondAddress]) {
-			out = append(out, node{x.Node, &a})
+		if ok && len(a.VIPs) > 0 && (servers == nil || servers[a.Address] || servers[a.SecondAddress]) {
+			out = append(out, node{x.Node, &a, x.State != cluster.Alive})
 		}
 	}
 	r.agents.Keep(func(name string) bool { return known[name] })

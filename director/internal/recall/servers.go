@@ -12,18 +12,23 @@ import (
 const serverPause = 10
 
 // Ask requests the sockets of real servers, and returns the servers that have a live agent. It does not block.
+//
+// The other agents are asked once they are back: a server can pass its checks before gossip reports its return.
 func (r *Recall) Ask(servers []netip.Addr) map[netip.Addr]bool {
 	wanted := make(map[netip.Addr]bool, len(servers))
 	for _, a := range servers {
 		wanted[a] = true
 	}
 	found := make(map[netip.Addr]bool)
-	nodes := r.agentNodes(wanted)
+	nodes := r.knownAgents(wanted)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, n := range nodes {
 		for _, a := range n.agent.Addresses() {
-			found[a], r.servers[a] = true, true
+			r.servers[a] = true
+			if !n.absent {
+				found[a] = true
+			}
 		}
 		wakeup.Signal(r.requested)
 	}
@@ -76,9 +81,9 @@ func (r *Recall) askServers(ctx context.Context, s *survey, wanted map[netip.Add
 		selected[a] = true
 	}
 	left := false
-	for _, n := range r.agentNodes(selected) {
+	for _, n := range r.knownAgents(selected) {
 		since := wanted[n.agent.Address].since
-		if time.Since(since) < moveLimit && len(s.ask(ctx, []node{n}, since)) > 0 {
+		if time.Since(since) < moveLimit && (n.absent || len(s.ask(ctx, []node{n}, since)) > 0) {
 			left = true
 		}
 	}
