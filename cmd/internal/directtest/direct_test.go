@@ -49,7 +49,7 @@ func run(t *testing.T, steps ...step) {
 			}()
 			x.run(s)
 			s.awaitOpen(0)
-			s.until("the servers have no connections", func() bool { return serverConnections.Load() == 0 })
+			s.until("the servers have no connections", func() bool { return s.serverConnections.Load() == 0 })
 		})
 	}
 }
@@ -272,7 +272,7 @@ func (s *site) testReasons() {
 		}
 		s.expectRelayed(x.reason, "v4", to)
 		s.awaitOpen(0)
-		s.until("the servers have no connections", func() bool { return serverConnections.Load() == 0 })
+		s.until("the servers have no connections", func() bool { return s.serverConnections.Load() == 0 })
 		for _, h := range x.hosts {
 			s.processes[h+"/realserver"].Signal(syscall.SIGCONT)
 		}
@@ -280,7 +280,9 @@ func (s *site) testReasons() {
 	}
 	status := s.on("l1", "$drover status || true; curl -s --noproxy '*' 127.0.0.1:9100/metrics | grep ^drover.*direct_return")
 	s.t.Log(status)
-	for _, want := range []string{"relayed (not_vip): the client has not", `direct_return_relayed_total{pool="v4",reason="not_vip"} 1`} {
+	sum, _ := s.counts("v4") // an agent can still answer an offer just after SIGSTOP, so there may be two
+	metric := fmt.Sprintf("direct_return_relayed_total{pool=\"v4\",reason=\"not_vip\"} %d\n", sum.Relayed["not_vip"])
+	for _, want := range []string{"relayed (not_vip): the client has not", metric} {
 		if !strings.Contains(status, want) {
 			s.t.Errorf("the status and the metrics lack %q", want)
 		}

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -75,6 +76,8 @@ type site struct {
 	world     *topology.World
 	dir       string
 	processes map[string]*daemontest.Process // by host and program, such as "l1/distributor"
+
+	serverConnections atomic.Int64 // open ones
 }
 
 func (s *site) must(err error) {

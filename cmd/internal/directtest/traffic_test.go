@@ -16,7 +16,6 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -34,10 +33,7 @@ var pattern = func() []byte {
 	return b
 }()
 
-var (
-	hellos            sync.Map
-	serverConnections atomic.Int64 // open ones
-)
+var hellos sync.Map
 
 // hello returns a ClientHello. With its ML-KEM key, it takes two segments.
 func hello(name string) []byte {
@@ -95,8 +91,8 @@ func (s *site) serve(host string) {
 				}
 				go func() {
 					defer c.Close()
-					serverConnections.Add(1)
-					defer serverConnections.Add(-1)
+					s.serverConnections.Add(1)
+					defer s.serverConnections.Add(-1)
 					if err := respond(c, host, port == 7001); errors.Is(err, errWrongByte) {
 						s.t.Errorf("%s has received a wrong byte from %s", host, c.RemoteAddr())
 					}
