@@ -264,11 +264,14 @@ func (c *Controller) Run(ctx context.Context) error {
 		case <-c.tick.C:
 			c.pass(ctx)
 		case in := <-c.inputs:
+			lifetime := c.file.Director.VIPLifetime
 			c.input(in)
 			close(in.taken)
 			if in.err == nil {
 				c.pass(ctx)
-				c.groups.renew(ctx) // with the new lifetime
+			}
+			if c.file.Director.VIPLifetime != lifetime {
+				c.groups.renew(ctx)
 			}
 		case reply := <-c.requests:
 			st := c.status()

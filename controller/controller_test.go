@@ -321,6 +321,19 @@ func TestVIPsAreRenewedWhileTheTableHangs(t *testing.T) {
 	})
 }
 
+func TestVIPsAreRenewedDuringConstantChanges(t *testing.T) {
+	fake(t, func(w *world, _ *kerneltest.Kernel) {
+		w.start(config(""))
+		for range 10 * renewals {
+			time.Sleep(w.lifetime / renewals / 2)
+			if a := w.address(vip4.String()); a == nil || a.Lifetime < w.lifetime/2 {
+				t.Fatalf("the VIP is not renewed: %+v", a)
+			}
+			w.reload(config(""))
+		}
+	})
+}
+
 func TestInterfaceMissingRenamedReplaced(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {

@@ -135,11 +135,11 @@ func (g *vipGroups) setFile(f *spec.File) {
 	g.groups, g.fenced = slices.Compact(slices.Sorted(maps.Values(g.vips.groups))), false
 	// The fence blocks a lifted group again when the group has lost its last VIP.
 	maps.DeleteFunc(g.lifted, func(group string, _ bool) bool { return !slices.Contains(g.groups, group) })
-	g.opts.Health.SetLead(g.usesOwnChecks()) // the groups of f may be newer than the roles
-	g.vips.lifetimeInFile = f.Director.VIPLifetime
-	if g.renewal != nil {
+	g.opts.Health.SetLead(g.usesOwnChecks())                                 // the groups of f may be newer than the roles
+	if g.renewal != nil && g.vips.lifetimeInFile != f.Director.VIPLifetime { // otherwise frequent changes would postpone the renewal
 		g.renewal.Reset(f.Director.VIPLifetime / renewals)
 	}
+	g.vips.lifetimeInFile = f.Director.VIPLifetime
 }
 
 // start adopts or removes the VIPs of a predecessor before anything slow happens, and starts serve.
