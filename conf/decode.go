@@ -214,9 +214,12 @@ func (f *fields) meant(key string) string {
 
 // tooDeep finds a key that is indented too far.
 func (f *fields) tooDeep(name string, n ast.Node) error {
-	in := f.mapping(name)
 	mapping, ok := n.(*ast.MappingNode)
-	if in == nil || !ok {
+	if !ok {
+		return nil
+	}
+	in := f.mapping(name)
+	if in == nil {
 		return nil
 	}
 	for _, kv := range mapping.Values {

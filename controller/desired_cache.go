@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"maps"
 	"slices"
+	"sort"
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/plan"
@@ -61,11 +63,9 @@ func (c desiredCache) wanted(s *spec.Spec, v health.View, d *drains, have plan.S
 		}
 	}
 	out := plan.State{Services: services}
-	slices.SortFunc(services, func(a, b plan.Service) int { return a.Key.Compare(b.Key) })
-	for k := range c {
-		if draining[k] || out.Find(k) == nil {
-			delete(c, k)
-		}
+	sort.Slice(services, func(i, j int) bool { return services[i].Key.Compare(services[j].Key) < 0 }) // compares without copying
+	if len(c) > len(services) || len(draining) > 0 {
+		maps.DeleteFunc(c, func(k ipvs.Key, _ *desiredService) bool { return draining[k] || out.Find(k) == nil })
 	}
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -45,6 +46,24 @@ type pathInputs struct {
 	taken    []ipvs.DestKey // results of formerPort
 	after    health.PathChanges
 	keys     map[ipvs.DestKey]bool // results of listed; nil before its first call
+	moved    bool                  // a real server may not be on its configured path
+}
+
+// serverLists identifies the inputs that determine whether the real servers of a service without changes are on their configured paths.
+type serverLists struct {
+	configured listdiff.ID[spec.RealServer]
+	tables     [2]listdiff.ID[ipvs.Destination]
+	sorry      ipvs.DestKey
+}
+
+func (in *pathInputs) lists() serverLists {
+	out := serverLists{configured: listdiff.IDOf(in.service.RealServers), sorry: in.service.Health.Sorry.DestKey}
+	for i, s := range in.tables {
+		if s != nil {
+			out.tables[i] = listdiff.IDOf(s.Servers)
+		}
+	}
+	return out
 }
 
 // next returns the changes of path in progress; nil if there are none.
@@ -85,6 +104,7 @@ func (in *pathInputs) addServer(to ipvs.Destination) {
 	if from == to && in.before == nil && in.checked == nil {
 		return
 	}
+	in.moved = true
 	c, now := in.step(health.PathChange{From: from, To: to}), to
 	if c.Step == health.PathProbing {
 		now = c.From
@@ -311,6 +331,7 @@ func (t *table) stepPaths(have plan.State) (changed bool) {
 		return false
 	}
 	view, next := t.opts.Health.View(), make(paths)
+	settled := make(map[serverLists]bool) // services of a source share their lists
 	for i := range t.file.Spec.Services {
 		s := &t.file.Spec.Services[i]
 		in := pathInputs{service: s, before: t.paths[s.Key], probed: probes && s.Checked()}
@@ -322,9 +343,14 @@ func (t *table) stepPaths(have plan.State) (changed bool) {
 			in.tables[0] = t.want.Find(s.Key)
 		}
 		in.tables[1] = have.Find(s.Key)
+		lists := in.lists()
+		if settled[lists] && in.before == nil && in.checked == nil {
+			continue
+		}
 		if changes := in.next(); changes != nil {
 			next[s.Key] = changes
 		}
+		settled[lists] = !in.moved
 	}
 	changed = !next.equal(t.paths, false)
 	if !next.equal(t.paths, true) {

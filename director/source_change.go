@@ -136,8 +136,11 @@ func (s *Specification) reviewSource(ctx context.Context, q *request, written, n
 	for _, w := range next.Warnings {
 		out.Warnings = append(out.Warnings, w.Error())
 	}
-	_, before := written.WithSources(contents)
 	merged, skipped := written.WithSources(with(contents, q.Source, &next.Spec))
+	var before []spec.Skipped
+	if len(skipped) > 0 {
+		_, before = written.WithSources(contents)
+	}
 	for i := range skipped {
 		if x := &skipped[i]; x.Source != q.Source && !slices.Contains(before, *x) {
 			return nil, admin.Refuse(http.StatusBadRequest, "source %s has a service %q already: choose another name", x.Source, x.Service)

@@ -81,13 +81,17 @@ func (k Key) String() string {
 
 // Compare orders keys by family, protocol, address and port; fwmark services come last.
 func (k Key) Compare(o Key) int {
-	return cmp.Or(
-		cmp.Compare(k.FWMark, o.FWMark),
-		cmp.Compare(k.Family, o.Family),
-		cmp.Compare(k.Protocol, o.Protocol),
-		k.Addr.Compare(o.Addr),
-		cmp.Compare(k.Port, o.Port),
-	)
+	switch { // cmp.Or would evaluate every comparison
+	case k.FWMark != o.FWMark:
+		return cmp.Compare(k.FWMark, o.FWMark)
+	case k.Family != o.Family:
+		return cmp.Compare(k.Family, o.Family)
+	case k.Protocol != o.Protocol:
+		return cmp.Compare(k.Protocol, o.Protocol)
+	case k.Addr != o.Addr:
+		return k.Addr.Compare(o.Addr)
+	}
+	return cmp.Compare(k.Port, o.Port)
 }
 
 // Flags of a service (IP_VS_SVC_F_*). The meaning of Sched1 to Sched3 depends on the scheduler: for sh and mh, they are fallback and port.

@@ -162,6 +162,7 @@ func (d *wiring) join(o director.Options, k apiserver.Kernel, guard string) erro
 	replaced := o.Replaced
 	o.Replaced = func(s *spec.Spec) {
 		replaced(s)
+		allowSourceGarbage(s)
 		d.clients.SetSpec(s) // the director calls it only once it runs
 	}
 	var err error

@@ -10,7 +10,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/drover-director/internal/configcheck"
-	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -64,8 +63,7 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 		return daemon.RemoveFilters(c, c.String("state-dir"), "director",
 			tcfilter.FenceIngress, tcfilter.FenceEgress, tcfilter.ChecksIngress, tcfilter.ChecksEgress, tcfilter.Ports)
 	}
-	// The CPU is mostly idle, so a large heap is collected early, to save memory. On a single CPU, each collection delays the election.
-	app.Garbage{Bytes: 4 << 20, Percent: 25}.Allow()
+	tuneCollector()
 	gossip.NotesDir = c.String("data-dir")
 	return runDirector(ctx, options{Process: p, stateDir: c.String("state-dir"), dataDir: c.String("data-dir")})
 }

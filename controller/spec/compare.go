@@ -170,7 +170,7 @@ func appendDifferences(lines []string, label, list string, old, next []string) [
 	for _, e := range missing(next, old) {
 		lines = append(lines, "+ "+label+e)
 	}
-	if reordered(old, next) {
+	if min(len(old), len(next)) > 1 && reordered(old, next) {
 		lines = append(lines, "~ the order of "+list+" differs")
 	}
 	return lines

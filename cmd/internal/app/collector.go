@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync/atomic"
 )
 
 // runtimeMinimum is the heap size below which the Go runtime does not collect, in bytes. It grows in proportion to GOGC.
@@ -14,7 +15,8 @@ const runtimeMinimum = 4 << 20
 // runtimeMinimum. With a percentage alone, the few MB of a daemon would be collected several times per second.
 type Garbage struct {
 	Bytes   uint64
-	Percent uint64 // of the live heap
+	Percent uint64         // of the live heap
+	Extra   *atomic.Uint64 // is added to Bytes from the next collection on; may be nil
 }
 
 // Allow adjusts the garbage collector to the size of the heap after each collection, unless GOGC is set in the environment.
@@ -39,5 +41,8 @@ func (g Garbage) Allow() {
 
 // gcPercent returns the value of GOGC for a number of live heap bytes.
 func (g Garbage) gcPercent(live uint64) int {
+	if g.Extra != nil {
+		g.Bytes += g.Extra.Load()
+	}
 	return int(max(100*g.Bytes/max(live, runtimeMinimum), g.Percent))
 }

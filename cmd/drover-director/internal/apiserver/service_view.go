@@ -523,37 +523,3 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	}
 	return out
 }
-
-// updateTimes returns when real servers entered their current states: in, weight 0, or out after they were
-// in another state.
-func updateTimes(old map[serverState]time.Time, full *spec.Spec, now time.Time) map[serverState]time.Time {
-	out := make(map[serverState]time.Time, len(old))
-	known := make(map[serverState]bool) // without their states
-	for k := range old {
-		known[serverState{k.service, k.server, ""}] = true
-	}
-	for i := range full.Services {
-		svc := &full.Services[i]
-		for j := range svc.RealServers {
-			k := serverState{svc.Key, svc.RealServers[j].DestKey, intendedState(svc.RealServers[j].InForce())}
-			delete(known, serverState{k.service, k.server, ""})
-			if t, ok := old[k]; ok {
-				out[k] = t
-			} else {
-				out[k] = now
-			}
-		}
-	}
-	for k := range known {
-		k.state = api.Out
-		if !slices.ContainsFunc(full.Services, func(s spec.Service) bool { return s.Key == k.service && s.Pool != "" }) {
-			continue // only a change of the specification can add it again
-		}
-		if t, ok := old[k]; ok {
-			out[k] = t
-		} else {
-			out[k] = now
-		}
-	}
-	return out
-}

@@ -2,7 +2,6 @@ package apiserver
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -28,8 +27,23 @@ type serviceTimes struct {
 
 // changedService has the times of a service that was added or changed after the first specification.
 type changedService struct {
-	added time.Time                 // applies to all real servers that are not in later
-	later map[serverState]time.Time // may be nil
+	added time.Time    // applies to all real servers that are not in later
+	later *serverTimes // may be nil; services with the same history share it
+}
+
+// serverTimes has the last change of state of some real servers.
+type serverTimes map[ipvs.DestKey]stateChange
+
+type stateChange struct {
+	state string
+	at    time.Time
+}
+
+// timesChange is a call of [serverTimes.change].
+type timesChange struct {
+	from      *serverTimes
+	was, next listdiff.ID[spec.RealServer]
+	pooled    bool
 }
 
 // service returns the times of a service.
@@ -43,35 +57,37 @@ func (s *serviceTimes) service(k ipvs.Key) changedService {
 // of returns when a real server entered its current state.
 func (s *serviceTimes) of(k serverState) (t time.Time, ok bool) {
 	times := s.service(k.service)
-	if t, ok := times.later[k]; ok {
-		return t, true
+	if times.later != nil && (*times.later)[k.server].state == k.state {
+		return (*times.later)[k.server].at, true
 	}
 	return times.added, !times.added.IsZero() && k.state != api.Out
 }
 
-// change returns the times after a change of the service.
-func (c changedService) change(was, next *spec.Service, now time.Time) changedService {
-	before, after := *was, *next
-	before.RealServers, after.RealServers = listdiff.Trim(was.RealServers, next.RealServers)
-	changed := make(map[ipvs.DestKey]bool)
-	for _, r := range slices.Concat(before.RealServers, after.RealServers) {
-		changed[r.DestKey] = true
+// change returns the times after a change of the real servers. Removed ones only remain if a pool can add them again. t may be nil.
+func (t *serverTimes) change(was, next []spec.RealServer, pooled bool, now time.Time) *serverTimes {
+	out := make(serverTimes)
+	if t != nil {
+		out = maps.Clone(*t)
 	}
-	out, affected := changedService{added: c.added, later: make(map[serverState]time.Time)}, make(map[serverState]time.Time)
-	for k, t := range c.later {
-		if changed[k.server] || k.state == api.Out {
-			affected[k] = t
-		} else {
-			out.later[k] = t
+	was, next = listdiff.Trim(was, next)
+	states := make(map[ipvs.DestKey]string, len(was))
+	for i := range was {
+		states[was[i].DestKey] = intendedState(was[i].InForce())
+	}
+	for i := range next {
+		k, state := next[i].DestKey, intendedState(next[i].InForce())
+		if state != states[k] {
+			out[k] = stateChange{state, now}
 		}
+		delete(states, k)
 	}
-	affected = updateTimes(affected, &spec.Spec{Services: []spec.Service{before}}, c.added)
-	for k, t := range updateTimes(affected, &spec.Spec{Services: []spec.Service{after}}, now) {
-		if !t.Equal(c.added) || k.state == api.Out {
-			out.later[k] = t
-		}
+	for k := range states {
+		out[k] = stateChange{api.Out, now}
 	}
-	return out
+	if !pooled {
+		maps.DeleteFunc(out, func(_ ipvs.DestKey, c stateChange) bool { return c.state == api.Out })
+	}
+	return &out
 }
 
 // update processes a specification that is passed to the controller, with the members of its pools.
@@ -92,6 +108,7 @@ func (a *stateTimes) updateAt(full *spec.Spec, now time.Time) {
 	}
 	changed := make(map[ipvs.Key]changedService, len(a.times.changed))
 	maps.Copy(changed, a.times.changed)
+	results := make(map[timesChange]*serverTimes)
 	for i := range full.Services {
 		svc := &full.Services[i]
 		was := removed[svc.Key]
@@ -99,7 +116,12 @@ func (a *stateTimes) updateAt(full *spec.Spec, now time.Time) {
 		if was == nil {
 			changed[svc.Key] = changedService{added: now}
 		} else if !was.Equal(svc) {
-			changed[svc.Key] = a.times.service(svc.Key).change(was, svc, now)
+			times := a.times.service(svc.Key)
+			c := timesChange{times.later, listdiff.IDOf(was.RealServers), listdiff.IDOf(svc.RealServers), svc.Pool != ""}
+			if results[c] == nil {
+				results[c] = times.later.change(was.RealServers, svc.RealServers, c.pooled, now)
+			}
+			changed[svc.Key] = changedService{times.added, results[c]}
 		}
 	}
 	for k := range removed {
