@@ -76,11 +76,28 @@ func parseContent(text string) *content {
 	for strings.HasPrefix(text, "#") {
 		_, text, _ = strings.Cut(text, "\n")
 	}
-	c := new(content)
+	c := &content{Services: make([]service, 0, strings.Count(text, "\n"))}
 	if json.Unmarshal([]byte(withoutAnchors.Replace(text)), c) != nil {
 		return new(content)
 	}
 	return c
+}
+
+// Cache has the last content that was parsed. Most plans start from the same content as the previous one. The zero value is empty.
+type Cache struct {
+	text   string
+	parsed *content // never modified
+}
+
+// parse is like parseContent. c may be nil.
+func (c *Cache) parse(text string) *content {
+	if c == nil {
+		return parseContent(text)
+	}
+	if c.parsed == nil || c.text != text {
+		c.text, c.parsed = text, parseContent(text)
+	}
+	return c.parsed
 }
 
 // namePrefix is unambiguous, because the names of namespaces and Services have no dots.
@@ -179,23 +196,34 @@ func resolvePorts(claims []*claim) {
 	}
 }
 
+// usualLine is the approximate size of a service in the content, in bytes.
+const usualLine = 350
+
 // formatContent returns a sorted line for each service, so that the history of the source shows small differences. The nodes of each
 // family are listed once, with a YAML anchor.
 func formatContent(settings *Settings, services []service, servers map[Family][]realServer) string {
-	vips, listed := []netip.Addr{}, make(map[Family]bool)
-	var lines []string
-	for _, s := range slices.SortedFunc(slices.Values(services), func(a, b service) int { return cmp.Compare(a.Name, b.Name) }) {
+	vips, sorted := make([]netip.Addr, len(services)), make([]*service, len(services))
+	for i := range services {
+		vips[i], sorted[i] = services[i].Address, &services[i]
+	}
+	slices.SortFunc(vips, netip.Addr.Compare)
+	slices.SortFunc(sorted, func(a, b *service) int { return cmp.Compare(a.Name, b.Name) })
+	var out strings.Builder
+	out.Grow(usualLine * len(services))
+	fmt.Fprintf(&out, "# drover-report-within: %s each-director\n%s%s\n{\"vips\": %s,\n \"services\": [", ReportWithin,
+		settingsComment, settings, marshal(slices.Compact(vips)))
+	listed, separator := make(map[Family]bool), ""
+	for _, s := range sorted {
 		f := familyOf(s.Address)
 		nodes := "*" + string(f)
 		if !listed[f] {
 			listed[f], nodes = true, fmt.Sprintf("&%s %s", f, marshal(append([]realServer{}, servers[f]...)))
 		}
-		lines = append(lines, fmt.Sprintf("\n  %s,\"real_servers\": %s }", strings.TrimSuffix(marshal(s), "}"), nodes))
-		vips = append(vips, s.Address)
+		fmt.Fprintf(&out, "%s\n  %s,\"real_servers\": %s }", separator, strings.TrimSuffix(marshal(s), "}"), nodes)
+		separator = ","
 	}
-	slices.SortFunc(vips, netip.Addr.Compare)
-	return fmt.Sprintf("# drover-report-within: %s each-director\n%s%s\n{\"vips\": %s,\n \"services\": [%s]}\n", ReportWithin,
-		settingsComment, settings, marshal(slices.Compact(vips)), strings.Join(lines, ","))
+	out.WriteString("]}\n")
+	return out.String()
 }
 
 func marshal(v any) string {

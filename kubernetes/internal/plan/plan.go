@@ -90,6 +90,7 @@ type Input struct {
 
 	Settings   Settings
 	HealthPort PortState // of kube-proxy on the nodes
+	Cache      *Cache    // may be nil
 }
 
 // PortState is whether a port accepts connections.
@@ -120,7 +121,7 @@ type Plan struct {
 
 // Make returns the desired state. The result does not depend on the order of Services and Nodes.
 func Make(in *Input) Plan {
-	current := parseContent(in.Content)
+	current := in.Cache.parse(in.Content)
 	running := current.byService()
 	claims := newClaims(in.Services, running)
 	if why := directorOnNode(in); why != "" {
@@ -142,7 +143,7 @@ func Make(in *Input) Plan {
 	limitSize(claims, servers, in.Ranges)
 	resolvePorts(claims)
 	p := Plan{Events: events}
-	var next []service
+	next := make([]service, 0, len(claims))
 	for _, c := range claims {
 		next = append(next, c.entries...)
 		if addresses := c.addresses(); c.Irregular || !slices.Equal(addresses, c.Status) {

@@ -89,6 +89,7 @@ type term struct {
 	rejected map[plan.Object]rejection
 	recorded map[plan.Event]time.Time
 	port     portProbe
+	cache    plan.Cache
 }
 
 // Run returns when ctx ends. It leaves the source and the statuses as they are.

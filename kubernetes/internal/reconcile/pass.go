@@ -37,7 +37,7 @@ func (l *Loop) pass(ctx context.Context, s *client.Source, f *client.SourceFeedb
 	t := l.term
 	maps.DeleteFunc(t.inUse, func(_ netip.Addr, until time.Time) bool { return time.Now().After(until) })
 	in := &plan.Input{Services: services, Nodes: nodes, Source: l.Source, Content: s.Content, Ranges: s.Addresses, Reserved: s.Reserved,
-		Skipped: s.Skipped, Directors: s.Directors, Networks: s.Networks, Settings: t.settings, Rejected: t.rejections(services)}
+		Skipped: s.Skipped, Directors: s.Directors, Networks: s.Networks, Settings: t.settings, Rejected: t.rejections(services), Cache: &t.cache}
 	in.HealthPort = t.port.state(ctx, l.Connect, nodes, t.settings.HealthPort)
 	addFeedback(in, f)
 	w := &writer{loop: l, in: in, version: s.Version}

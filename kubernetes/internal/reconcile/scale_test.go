@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/client"
+	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/kubernetes/internal/plan"
 )
 
@@ -74,8 +75,9 @@ func (c *memoryCluster) Record(_ context.Context, e plan.Event) error {
 
 // addService adds a Service, and returns a function that reports whether it is served.
 func (c *memoryCluster) addService() (served func() bool) {
+	ports := []int32{443, 80, 5432}
 	s := plan.Service{Object: plan.Object{Namespace: "default", Name: fmt.Sprint("s", len(c.services))}, Managed: true,
-		Families: []plan.Family{plan.IPv4}, Ports: []plan.Port{{Protocol: "TCP", Number: 80}}}
+		Families: []plan.Family{plan.IPv4}, Ports: []plan.Port{{Protocol: "TCP", Number: ports[len(c.services)%len(ports)]}}}
 	c.change(func() { c.services = append(c.services, s) })
 	return func() bool {
 		c.mu.Lock()
@@ -84,21 +86,39 @@ func (c *memoryCluster) addService() (served func() bool) {
 	}
 }
 
-// addNode adds a Node, and returns a function that reports whether the last service in the kernel's table sends connections to it.
-func (c *memoryCluster) addNode() (used func() bool) {
+// addNode adds a Node, and returns its address.
+func (c *memoryCluster) addNode() netip.Addr {
 	a := netip.AddrFrom4([4]byte{10, 0, 1, byte(len(c.nodes) + 1)})
 	c.change(func() {
 		c.nodes = append(c.nodes, plan.Node{Object: plan.Object{Name: fmt.Sprint("n", len(c.nodes))}, Selected: true, Internal: []netip.Addr{a}})
 	})
-	last := slices.MaxFunc(c.services, func(a, b plan.Service) int { return slices.CompareFunc(a.Status, b.Status, netip.Addr.Compare) })
-	weighted := regexp.MustCompile(regexp.QuoteMeta(a.String()) + `:80 +Route +[1-9]`)
-	return func() bool {
-		if last.Status == nil {
-			return false
-		}
-		out, _ := exec.Command("ipvsadm", "-Ln", "-t", last.Status[0].String()+":80").Output()
-		return weighted.Match(out)
+	return a
+}
+
+// timeNodes returns the median time until the last service in the kernel's table sends connections to a new Node.
+func timeNodes(t *testing.T, c *memoryCluster) time.Duration {
+	kernel, err := ipvs.Dial(t.Context(), ipvs.Config{})
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer kernel.Close()
+	all, err := kernel.ListServices(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	last := []ipvs.ServiceEntry{slices.MaxFunc(all, func(a, b ipvs.ServiceEntry) int { return a.Key.Compare(b.Key) })}
+	return median(t, func() func() bool {
+		node := c.addNode()
+		return func() (used bool) {
+			err := kernel.EachDestination(t.Context(), last, func(_ int, d *ipvs.DestinationEntry) {
+				used = used || d.Addr == node && d.Weight > 0
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return used
+		}
+	})
 }
 
 func shell(t *testing.T, script string) string {
@@ -113,7 +133,7 @@ func shell(t *testing.T, script string) string {
 // median returns the median time that a change takes.
 func median(t *testing.T, change func() (done func() bool)) time.Duration {
 	var times []time.Duration
-	for range 5 {
+	for range 11 {
 		time.Sleep(2 * time.Second) // the previous change must not delay this one
 		start := time.Now()
 		await(t, change())
@@ -125,7 +145,7 @@ func median(t *testing.T, change func() (done func() bool)) time.Duration {
 
 func await(t *testing.T, done func() bool) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(10 * time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("timed out")
 		}
@@ -165,7 +185,7 @@ func measure(t *testing.T, services, nodes int) (service, node time.Duration, mi
 		Connect: func(context.Context, netip.AddrPort) error { return nil }}).Run(ctx)
 	await(t, served)
 	t.Logf("%d Services on %d nodes: all after %s, %d MiB", services, nodes, time.Since(start).Round(time.Millisecond), peak())
-	service, node = median(t, c.addService), median(t, c.addNode)
+	service, node = median(t, c.addService), timeNodes(t, c)
 	t.Logf("one more Service: %s; one more Node: %s; %d MiB", service, node, peak())
 	for _, command := range []string{"status", "explain default.s1.tcp-80"} {
 		start := time.Now()
@@ -208,7 +228,7 @@ func TestScale(t *testing.T) {
 	}
 	shell(t, `ip netns add nodes; ip link add eth0 type veth peer eth0 netns nodes
 		ip link set lo up; ip address add 10.0.0.5/16 dev eth0; ip link set eth0 up; ip -n nodes link set eth0 up
-		for n in $(seq 110); do echo "address add 10.0.1.$n/16 dev eth0"; done | ip -n nodes -b -`)
+		for n in $(seq 130); do echo "address add 10.0.1.$n/16 dev eth0"; done | ip -n nodes -b -`)
 	nodes := exec.CommandContext(t.Context(), "ip", "netns", "exec", "nodes", "env", "NODES=1", os.Args[0], "-test.run=TestScale")
 	if err := nodes.Start(); err != nil {
 		t.Fatal(err)
