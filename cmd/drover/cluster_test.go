@@ -88,7 +88,7 @@ func aCluster() *api.Cluster {
 			{Service: "dns", Server: "r9", Drain: api.Drain{State: "expired", Since: before(time.Hour), Then: "remove", Text: "3 connections left at the deadline 59 s ago"}}},
 		Notify: []notify.Status{{Name: "ops", Kind: "webhook", Sent: 7, Error: "once", ErrorAt: before(time.Hour), Last: before(time.Minute)},
 			{Name: "pager", Kind: "script", Queued: 12, Dropped: 3, Failing: before(5 * time.Minute), Error: "exit status 3: no modem"}},
-		Warnings: []string{"d2 has another specification", "mode priority: partitioned directors are both active (split brain)"},
+		Warnings: []string{"d2 has another specification", "mode priority: a partition would leave two active directors (split brain)"},
 	}
 }
 

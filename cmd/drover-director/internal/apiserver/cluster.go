@@ -191,7 +191,7 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 	case o.Standalone:
 		out.Mode = api.Standalone
 	case o.Mode == settings.Priority:
-		out.Warnings = append(out.Warnings, "mode priority: partitioned directors are both active (split brain)")
+		out.Warnings = append(out.Warnings, "mode priority: a partition would leave two active directors (split brain)")
 	}
 	return out, nil
 }

@@ -257,9 +257,11 @@ func printGroups(t io.Writer, st *api.Cluster, now time.Time) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", g.Name, cmp.Or(g.Active, "none"), g.Role, output.Ago(now.Sub(g.Since)), g.Epoch, output.Left(g.Margin), why)
 	}
-	fmt.Fprintf(t, "\nVOTER\tGROUP\tVOTES FOR\tLEFT\tREMARK\n")
+	header := "\nVOTER\tGROUP\tVOTES FOR\tLEFT\tREMARK\n" // mode priority has no votes
 	for _, g := range st.Groups {
 		for _, v := range g.Votes {
+			fmt.Fprint(t, header)
+			header = ""
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", v.Voter, g.Name, cmp.Or(v.For, "-"), output.Left(v.Left), cmp.Or(v.Reason, "-"))
 		}
 	}

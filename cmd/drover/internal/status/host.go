@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/config"
 )
 
@@ -240,14 +241,7 @@ func printDistributor(w io.Writer, d *api.Distributor, result *api.Verdict, p ou
 	if err := t.Write(w); err != nil {
 		return err
 	}
-	var notes []string
-	for _, pool := range d.Pools {
-		for i := range pool.Servers {
-			if s := &pool.Servers[i]; s.Reason != "" {
-				notes = append(notes, fmt.Sprintf("WARNING: %s/%s is down: %s", pool.Name, s.Name, s.Reason))
-			}
-		}
-	}
+	notes := serverNotes(d.Pools)
 	for _, text := range slices.Concat(d.Warnings, d.Notices) {
 		notes = append(notes, "WARNING: "+text)
 	}
@@ -260,4 +254,23 @@ func printDistributor(w io.Writer, d *api.Distributor, result *api.Verdict, p ou
 	}
 	_, err := fmt.Fprintf(w, "\ndrover-distributor %s, started %s ago; drover top shows the traffic\n", d.Version, output.Ago(now.Sub(d.Started)))
 	return err
+}
+
+// serverNotes returns why real servers get no requests.
+func serverNotes(pools []balance.Status) (notes []string) {
+	for _, pool := range pools {
+		for i := range pool.Servers {
+			s := &pool.Servers[i]
+			switch {
+			case s.OtherRole:
+				notes = append(notes, fmt.Sprintf("%s/%s is not used: %s", pool.Name, s.Name, s.Reason))
+			case s.Reason != "":
+				notes = append(notes, fmt.Sprintf("WARNING: %s/%s is down: %s", pool.Name, s.Name, s.Reason))
+			}
+			if s.Drained {
+				notes = append(notes, fmt.Sprintf("%s/%s gets no new requests until drover undrain ends its drain", pool.Name, s.Name))
+			}
+		}
+	}
+	return notes
 }
