@@ -22,8 +22,7 @@ services:
         selects_role: true
         steps:
           - {send: 'PING\r\n', expect: '^\+PONG'}
-          - {send: 'INFO replication\r\n', expect: 'role:master'}
-          - {send: 'QUIT\r\n', expect: '\+OK'}
+          - {send: 'INFO replication\r\nQUIT\r\n', expect: 'role:master'}
   - name: mariadb
     address: 10.0.0.100
     port: 3306
