@@ -40,6 +40,9 @@ func Serving(s *api.Service) (n int) {
 	return n
 }
 
+// Works reports whether a real server serves, or has asked for no connections through its check.
+func Works(d *api.Server) bool { return !Failing(d) && (d.State == api.In || isIdle(d)) }
+
 // Serves reports whether the clients of a service are served.
 func Serves(s *api.Service) bool { return s.State == api.In && Serving(s) > 0 && blocker(s) == nil }
 

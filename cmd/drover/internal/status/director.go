@@ -155,24 +155,51 @@ func printProblems(w io.Writer, v *api.Verdict) {
 
 // printServices prints the services with their real servers. Of a large site, it only prints those that an operator may need to see.
 func (v *Director) printServices(w io.Writer, brief bool) error {
-	list, rows := *v.Services, 0
-	for i := range list.Services {
-		rows += 1 + len(list.Services[i].Servers)
-	}
+	list := *v.Services
 	switch {
 	case len(list.Services) > maxListed && !v.Wide, brief && len(list.Services) > maxBriefRows:
-		list.Services = slices.DeleteFunc(slices.Clone(list.Services), func(s api.Service) bool {
-			return verdict.Serves(&s) && verdict.Serving(&s) == len(s.Servers)
-		})
-		all := len(v.Services.Services)
-		fmt.Fprintf(w, "%d of %d services have no problem; drover service list shows them\n", all-len(list.Services), all)
-	case brief && rows > maxBriefRows:
+		return v.printAffected(w)
+	case brief && countRows(list.Services) > maxBriefRows:
 		return printServiceCounts(w, &list, v.Paint)
 	}
-	if len(list.Services) == 0 {
+	return services.Print(w, &list, v.Wide, v.Paint, v.Now)
+}
+
+func countRows(list []api.Service) (rows int) {
+	for i := range list {
+		rows += 1 + len(list[i].Servers)
+	}
+	return rows
+}
+
+// printAffected prints the services that have a problem, first those that do not serve. One failed server can affect hundreds of them.
+func (v *Director) printAffected(w io.Writer) error {
+	var unserved, degraded []api.Service
+	for _, s := range v.Services.Services {
+		if !verdict.Serves(&s) {
+			unserved = append(unserved, s)
+		} else if slices.ContainsFunc(s.Servers, func(d api.Server) bool { return !verdict.Works(&d) }) {
+			degraded = append(degraded, s)
+		}
+	}
+	list, all := slices.Concat(unserved, degraded), len(v.Services.Services)
+	affected := len(list)
+	fmt.Fprintf(w, "%d of %d services have no problem; drover service list shows them\n", all-affected, all)
+	if affected == 0 {
 		return nil
 	}
-	return services.Print(w, &list, v.Wide, v.Paint, v.Now)
+	if countRows(list) > maxRows {
+		fmt.Fprintln(w, "real servers without a problem are omitted; drover status -o wide shows everything")
+		list = list[:min(affected, maxListed)]
+		for i := range list {
+			list[i].Servers = slices.DeleteFunc(slices.Clone(list[i].Servers), func(d api.Server) bool { return verdict.Works(&d) })
+		}
+	}
+	err := services.Print(w, &api.Services{Services: list}, v.Wide, v.Paint, v.Now)
+	if len(list) < affected {
+		fmt.Fprintf(w, "... and %s with problems\n", cmdline.Plural(affected-len(list), "more service"))
+	}
+	return err
 }
 
 // printServiceCounts prints one line for each service, without its real servers.
@@ -203,6 +230,9 @@ func edited(st *api.Cluster) string {
 
 // maxListed is how many services are listed with all real servers. If there are more, only those with a problem are.
 const maxListed = 20
+
+// maxRows is the number of lines above which the list of services with problems is shortened.
+const maxRows = 500
 
 // maxBriefRows limits the lines for the services and real servers of a healthy site.
 const maxBriefRows = 10
