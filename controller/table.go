@@ -386,6 +386,9 @@ func (t *table) recordResults(ops []plan.Op, outcomes []outcome, errs []error, r
 // dropResolved removes failures whose changes have succeeded or are no longer needed. wanted are all changes of a plan, ops the executed
 // ones.
 func (t *table) dropResolved(wanted, ops []plan.Op, outcomes []outcome) {
+	if len(t.failing) == 0 {
+		return
+	}
 	open := make(map[opKey]struct{}, len(wanted))
 	for i := range wanted {
 		open[keyOf(&wanted[i])] = struct{}{}

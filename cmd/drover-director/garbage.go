@@ -9,25 +9,25 @@ import (
 )
 
 const (
-	// garbagePerService is about what a write of a source allocates for each of its services, in bytes. All of them are parsed again.
-	garbagePerService = 48 << 10
-	maxSourceGarbage  = 32 << 20
+	// heapPerService is about what a service of a source needs during a write of that source, which parses all of them again, in bytes.
+	heapPerService = 80 << 10
+	maxHeapFloor   = 48 << 20
 )
 
-// sourceGarbage is the garbage that is allowed for sources, in bytes. Like the collector, it belongs to the process.
-var sourceGarbage atomic.Uint64
+// heapFloor is [app.Garbage.Floor]. Like the collector, it belongs to the process.
+var heapFloor atomic.Uint64
 
 // tuneCollector makes the collector run early if the heap is large, because the CPU is mostly idle. It must not run more often than
 // necessary: on a single CPU, each collection delays the election.
-func tuneCollector() { app.Garbage{Bytes: 4 << 20, Percent: 25, Extra: &sourceGarbage}.Allow() }
+func tuneCollector() { app.Garbage{Bytes: 4 << 20, Percent: 25, Floor: &heapFloor}.Allow() }
 
 // allowSourceGarbage lets a write of the sources in s complete with one collection instead of six.
 func allowSourceGarbage(s *spec.Spec) {
 	var bytes uint64
 	for i := range s.Services {
 		if slices.ContainsFunc(s.Sources, func(x spec.Source) bool { return x.Contains(s.Services[i].Addr) }) {
-			bytes += garbagePerService
+			bytes += heapPerService
 		}
 	}
-	sourceGarbage.Store(min(bytes, maxSourceGarbage))
+	heapFloor.Store(min(bytes, maxHeapFloor))
 }

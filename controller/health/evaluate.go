@@ -68,19 +68,22 @@ func (e *Engine) evaluate() {
 // update evaluates svc, unless a twin was evaluated with the same premises. It returns the events, without the name of the service.
 func (r *round) update(svc *service) []Event {
 	svc.updateTrial()
-	p, ok := r.premisesOf(svc)
-	if !ok {
+	if !svc.hasTwin {
 		return r.evaluate(svc)
 	}
+	p, common := r.premisesOf(svc)
 	if known, ok := r.outcomes[p]; ok {
 		svc.copyState(known.service, r.now)
 		return known.events
 	}
 	events := r.evaluate(svc)
-	if twin := r.latest[p.targets]; twin != nil && svc.sameState(twin) {
+	if twin := r.latest[&svc.targets[0]]; twin != nil && svc.sameState(twin) {
 		svc.pool.last = twin.pool.last
 	}
-	r.outcomes[p], r.latest[p.targets] = outcome{svc, events}, svc
+	r.latest[&svc.targets[0]] = svc
+	if common {
+		r.outcomes[p] = outcome{svc, events}
+	}
 	return events
 }
 

@@ -57,11 +57,11 @@ type premises struct {
 	anycast bool
 }
 
-// premisesOf returns the premises for evaluating svc. ok is false if it has inputs of its own.
+// premisesOf returns the premises for evaluating a twin. ok is false if it has inputs of its own.
 func (r *round) premisesOf(svc *service) (p premises, ok bool) {
 	e, k := r.engine, svc.spec.Key
 	switch remote := e.others[k]; {
-	case !svc.hasTwin, svc.spec.Adaptive.On, r.agentReports:
+	case svc.spec.Adaptive.On, r.agentReports:
 	case len(svc.trial.checks)+len(svc.pool.adopted)+len(e.out[k]) > 0:
 	case remote != nil && len(remote.Servers) > 0:
 	default:
@@ -81,5 +81,5 @@ func (svc *service) copyState(twin *service, now time.Time) {
 func (svc *service) sameState(twin *service) bool {
 	a, b := svc.pool.last, twin.pool.last
 	return svc.pool.modes == twin.pool.modes && a.Sorry == b.Sorry && maps.Equal(svc.suspicions, twin.suspicions) &&
-		maps.Equal(a.Servers, b.Servers)
+		a.Paths.equal(b.Paths) && maps.Equal(a.Servers, b.Servers)
 }

@@ -15,8 +15,9 @@ const runtimeMinimum = 4 << 20
 // runtimeMinimum. With a percentage alone, the few MB of a daemon would be collected several times per second.
 type Garbage struct {
 	Bytes   uint64
-	Percent uint64         // of the live heap
-	Extra   *atomic.Uint64 // is added to Bytes from the next collection on; may be nil
+	Percent uint64 // of the live heap
+	// Floor is a heap size in bytes that causes no collection yet; may be nil. A change applies from the next collection on.
+	Floor *atomic.Uint64
 }
 
 // Allow adjusts the garbage collector to the size of the heap after each collection, unless GOGC is set in the environment.
@@ -41,8 +42,8 @@ func (g Garbage) Allow() {
 
 // gcPercent returns the value of GOGC for a number of live heap bytes.
 func (g Garbage) gcPercent(live uint64) int {
-	if g.Extra != nil {
-		g.Bytes += g.Extra.Load()
+	if g.Floor != nil {
+		g.Bytes = max(g.Bytes+live, g.Floor.Load()) - live
 	}
 	return int(max(100*g.Bytes/max(live, runtimeMinimum), g.Percent))
 }

@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"net/netip"
@@ -80,21 +81,27 @@ type serviceCounters struct {
 
 type serverCounters struct {
 	Weight  uint32
-	Counts  api.Counts
-	Traffic api.Traffic
+	Counts  api.Counts  `json:",omitzero"`
+	Traffic api.Traffic `json:",omitzero"`
 	// Drain is the state of the drain according to the director of this table, and Progress describes it; "" without a drain.
 	Drain, Progress string `json:",omitempty"`
 }
 
-func countersOf(table []ipvs.ServiceEntry, drains map[[2]string]controller.DrainStatus) tableCounters {
-	out := make(tableCounters, len(table))
+// encodeCounters returns the [tableCounters] of a table as JSON. It converts one service at a time, to save memory.
+func encodeCounters(table []ipvs.ServiceEntry, drains map[[2]string]controller.DrainStatus) ([]byte, error) {
+	parts := make([][]byte, 0, 2*len(table)+2)
+	parts = append(parts, []byte("{"))
+	s, separator := serviceCounters{Servers: make(map[string]*serverCounters)}, ""
 	for i := range table {
-		s := &serviceCounters{Servers: make(map[string]*serverCounters, len(table[i].Destinations))}
 		key := table[i].Key.String()
 		s.fill(&table[i], key, make([]serverCounters, len(table[i].Destinations)), drains)
-		out[key] = s
+		value, err := json.Marshal(s)
+		if err != nil {
+			return nil, err
+		}
+		parts, separator = append(parts, fmt.Appendf(nil, "%s%q:", separator, key), value), ","
 	}
-	return out
+	return slices.Concat(append(parts, []byte("}"))...), nil
 }
 
 // fill sets the counters from a service, whose key has the given text. servers has room for each real server.

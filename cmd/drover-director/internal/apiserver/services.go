@@ -303,7 +303,7 @@ func (s *Server) serveTable(ctx context.Context, from string, request []byte) ([
 		if err != nil { // the controller is busy: return the counters without drains
 			st = &controller.Status{}
 		}
-		return json.Marshal(countersOf(table, drainsOf(st)))
+		return encodeCounters(table, drainsOf(st))
 	case "zero":
 		return []byte("{}"), s.resetLocal(ctx, r.Service)
 	case "timeouts":
