@@ -128,7 +128,8 @@ func (c *claim) selectRanges(named map[string][]netip.Prefix) {
 			c.withhold(fmt.Sprintf("the annotation %s has %.70q, which is not one of the ranges in the settings of drover-kubernetes", key,
 				name), f)
 		case name != "" && a.IsValid() && !within(ranges, a):
-			c.warn("it keeps %s, because the annotation %s only chooses a first address: request another one with %s", a, key, Annotation)
+			c.warn("%s is not in the range %s, but the annotation %s only chooses a first address: request another one with %s",
+				a, name, key, Annotation)
 		}
 	}
 }
