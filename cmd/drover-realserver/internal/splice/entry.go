@@ -73,7 +73,7 @@ type entry struct {
 	ClientOffset, ClientKnown, ServerOffset, ServerKnown uint32
 	LastTimestamp                                        uint32 // the newest that was passed to the server; 0: none
 
-	Slot uint32 // of its note, on the distributor's host
+	Slot uint32 // of its note, on the distributor's host; on the server's, see offDistributorClock
 }
 
 // Offsets in an entry, for the programs.
@@ -106,6 +106,8 @@ const (
 	offServerOffset     = int16(unsafe.Offsetof(entry{}.ServerOffset))
 	offServerKnown      = int16(unsafe.Offsetof(entry{}.ServerKnown))
 	offLastTimestamp    = int16(unsafe.Offsetof(entry{}.LastTimestamp))
+	// The original timestamp of the distributor's last segment. The server's host has no notes, and pinned maps fix the size of an entry.
+	offDistributorClock = int16(unsafe.Offsetof(entry{}.Slot))
 
 	// In a tuple.
 	offSource, offDest, offSourcePort, offDestPort = 0, 16, 32, 34

@@ -8,8 +8,10 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/cilium/ebpf"
 	"golang.org/x/sys/unix"
@@ -251,6 +253,44 @@ func TestReorderingDoesNotTurnTheClockBack(t *testing.T) {
 			segment{c.distributor, c.server, distributorStart + 300, serverStart, flagACK, 2000, timestamps(1<<31+105+stamp-555, 0), 0, 0})
 	}
 	c.expect(c.ingress, fromDistributor(flagFIN, 0, 1<<31+400), tcfilter.Continue, fromDistributor(flagFIN, 0, 1<<31+110))
+}
+
+// The distributor repeats a lost FIN after the client has received a long response.
+func TestLateSegmentOfTheDistributor(t *testing.T) {
+	const delivered, marked = 200_000, directreturn.CommitTTL
+	c := load(t, translatePrograms).connect(t, &filtertest.Forms[0], active)
+	c.entry.Delivered, c.entry.ClientKnown, c.entry.LastTimestamp = delivered, 1, 100
+	must(t, c.table.add(&c.entry))
+	next := c.entry.ServerStart + delivered
+	c.expect(c.ingress,
+		segment{c.distributor, c.server, distributorStart, serverStart, flagACK | flagFIN, 500, timestamps(900, 7), 0, marked},
+		tcfilter.Continue,
+		segment{c.distributor, c.server, distributorStart, next - 1, flagACK | flagFIN, 500, timestamps(100, 7), 0, marked})
+
+	copies := captureLoopback(t)
+	reply := segment{c.server, c.distributor, next, distributorStart + 1, flagACK, 800, timestamps(8, 100), 0, 0}
+	c.expect(c.egress, reply, redirect,
+		segment{c.vip, c.client, vipStart + delivered, clientStart + 1, flagACK, 100, timestamps(9000, 100), 0, 0})
+	reply.seq, reply.options = serverStart, timestamps(8, 900)
+	got := make([]byte, 200)
+	n, err := copies.Read(got)
+	must(t, err)
+	if want := c.link(c.packet(reply)); !bytes.Equal(got[:n], want) {
+		t.Errorf("the distributor gets\n%x, want\n%x", got[:n], want)
+	}
+}
+
+// captureLoopback returns a socket for the frames on the interface on which the kernel runs programs for tests.
+func captureLoopback(t *testing.T) *os.File {
+	runtime.LockOSThread() // never unlocked: the thread ends with the test
+	must(t, unix.Unshare(unix.CLONE_NEWNET))
+	must(t, exec.Command("ip", "link", "set", "lo", "up").Run())
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK, int(tcfilter.Native16(unix.ETH_P_ALL)))
+	must(t, err)
+	f := os.NewFile(uintptr(fd), "packet socket")
+	t.Cleanup(func() { f.Close() })
+	must(t, f.SetReadDeadline(time.Now().Add(time.Minute)))
+	return f
 }
 
 func TestOptionsAreTranslatedInAnyOrder(t *testing.T) {

@@ -138,18 +138,33 @@ func (e *emitter) admitDistributor() {
 	e.Add(setField(offOwed, asm.R2))
 	e.Add(setConstant(offOwing, 1).WithSymbol(older))
 	e.noteFlag(flagFIN, offClientFIN)
+	e.refreshAck()
 
 	// The server must see one clock (RFC 7323, section 5.2): the client's continues the distributor's, and then replaces it.
 	e.findOptions()
 	e.Add(restore(asm.R1, slotTimestamps), asm.JNE.Imm(asm.R1, 0, stamp), asm.Ja.Label(miss))
 	e.Label(stamp)
 	e.rewriteOption(position{slot: slotTimestamps}, func() {
+		e.Add(setField(offDistributorClock, asm.R1))
 		e.Add(field(asm.R2, offClientKnown), asm.JEq.Imm(asm.R2, 0, first), field(asm.R1, offLastTimestamp), asm.Ja.Label(stamped))
 		e.Label(first)
 		e.noteTimestamp()
 		e.Label(stamped)
 	})
 	e.Return(tcfilter.Continue)
+}
+
+// refreshAck advances the acknowledgement in a segment of the distributor, whose socket receives no data. The server discards a segment
+// that is more than a window behind (RFC 5961, section 5.2). It stays one byte behind the client, so that the server ignores its window.
+func (e *emitter) refreshAck() {
+	done := e.NewLabel()
+	e.Add(asm.LoadMem(asm.R1, rEntry, offDelivered, asm.DWord), asm.JEq.Imm(asm.R1, 0, done))
+	e.rewriteHeader(func() {
+		e.Add(asm.LoadMem(asm.R1, rEntry, offDelivered, asm.DWord), field(asm.R2, offServerStart))
+		e.Add(asm.Add.Reg32(asm.R1, asm.R2), asm.Sub.Imm32(asm.R1, 1))
+		e.storeNumber(stackAck, asm.R1)
+	})
+	e.Label(done)
 }
 
 // translateReply turns a segment of the server into one from the VIP, and sends it to the client.
@@ -168,6 +183,7 @@ func (e *emitter) translateReply() {
 	e.holdReply()
 
 	e.Label(spliced)
+	e.findOptions()
 	e.noteFlag(flagFIN, offServerFIN)
 	e.noteFlag(flagRST, offReset)
 	e.jumpIf(flagRST, counted)
@@ -187,7 +203,6 @@ func (e *emitter) translateReply() {
 		e.storeNumber(stackAck, asm.R1)
 		e.scaleWindow(offServerScale, offDownstreamScale)
 	})
-	e.findOptions()
 	e.rewriteTimestamps(serverClock, clientClock)
 	e.rewriteSACK(asm.Sub, offSeqOffset)
 	e.rewriteSegmentAddresses(toClient)
@@ -218,12 +233,27 @@ func (e *emitter) acknowledgeDistributor() {
 		e.storeNumber(stackAck, asm.R2)
 		e.Label(within)
 	})
+	// The server echoes the client's clock, which stands still while the client waits. With that echo, the socket would take each of its
+	// retransmissions for needless and their delay for the round-trip time, and would need many seconds for a few lost segments.
+	e.Add(field(asm.R1, offDistributorClock), save(slotEcho, asm.R1))
+	e.swapEcho()
 	e.Add(
 		asm.Mov.Imm(asm.R1, copyMark), asm.StoreMem(rPacket, tcfilter.OffMark, asm.R1, asm.Word),
 		asm.Mov.Reg(asm.R1, rPacket), asm.LoadMem(asm.R2, rPacket, offInterfaceIndex, asm.Word), asm.Mov.Imm(asm.R3, 0),
 		asm.FnCloneRedirect.Call(),
 		restore(asm.R1, slotMark), asm.StoreMem(rPacket, tcfilter.OffMark, asm.R1, asm.Word),
 	)
+	e.swapEcho()
+}
+
+// swapEcho exchanges slotEcho with the echoed timestamp of the segment, if it has one.
+func (e *emitter) swapEcho() {
+	done := e.NewLabel()
+	e.Add(restore(asm.R1, slotTimestamps), asm.JEq.Imm(asm.R1, 0, done))
+	e.rewriteOption(position{slot: slotTimestamps, plus: 4}, func() {
+		e.Add(restore(asm.R2, slotEcho), save(slotEcho, asm.R1), asm.Mov.Reg(asm.R1, asm.R2))
+	})
+	e.Label(done)
 }
 
 // translateError turns an ICMP error about a segment to the client into one from the distributor, about the server's own segment.
