@@ -253,6 +253,8 @@ func (s *site) awaitOpen(n int) {
 // awaitSplicing waits until both distributors splice connections of both families to both servers.
 func (s *site) awaitSplicing() {
 	s.t.Helper()
+	var opened []*conn // they stay open, because leastconn would otherwise never choose the busier server
+	defer func() { closeAll(opened) }()
 	for _, name := range []string{"v4", "v6"} {
 		seen := map[string]bool{}
 		defer func() {
@@ -266,7 +268,7 @@ func (s *site) awaitSplicing() {
 			c, err := s.open(name, 2*time.Second)
 			if err == nil {
 				seen[c.path] = seen[c.path] || s.direct() > before
-				c.Close()
+				opened = append(opened, c)
 			}
 			n := 0
 			for _, spliced := range seen {
