@@ -101,7 +101,8 @@ func TestReasonIsNotRepeated(t *testing.T) {
 		remote := Share(s, View{svc.Key: &Service{Servers: map[ipvs.DestKey]Verdict{server: verdict}}}, now)
 		x := remote.View(s, now)[svc.Key].Servers[server]
 		e := &Engine{known: map[netip.Addr]Agent{server.Addr: {Silent: true}}}
-		if got := e.withAgent(svc.ListenerKey(), server.Addr, finding{Track{State: x.State, Reason: x.Reason}, x.Cause}, now).Reason; got != text {
+		found := finding{Track{State: x.State, Reason: x.Reason}, x.Cause}
+		if got := e.withAgent(svc.ListenerKey(), server.Addr, found, now).Reason; got != text {
 			t.Errorf("%q", got)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 const twinCheck = "checks: [{type: tcp, path: rip, port: 9}]"
 
 // twinsAndControls returns a service for each of the options, on two ports in turn, and then a control for each. A control has the same
-// probes, but is no twin, because its first server has a name of its own.
+// probes, but is not a twin, because its first server has a name of its own.
 func twinsAndControls(t *testing.T, options []string, servers int) *spec.Spec {
 	t.Helper()
 	var b strings.Builder
