@@ -18,6 +18,10 @@ func mountRoot(modules string) error {
 	if err := insertModule(modules, "overlay"); err != nil {
 		return err
 	}
+	sample, err := filepath.EvalSymlinks(filepath.Join(modules, "modules.dep")) // an absolute link would lead out of the overlay
+	if err != nil {
+		return err
+	}
 	if err := unix.Mount("tmpfs", "/tmp", "tmpfs", 0, "mode=1777,size=90%"); err != nil {
 		return fmt.Errorf("failed to mount a tmpfs: %w", err)
 	}
@@ -30,7 +34,7 @@ func mountRoot(modules string) error {
 		return fmt.Errorf("failed to mount a writable layer over the host's files: %w", err)
 	}
 	// In Linux 5.10, hostfs derives the host's path from the overlay's directory entry, so no file can be opened through an overlay.
-	if f, err := os.Open(filepath.Join(newRoot, modules, "modules.dep")); err == nil {
+	if f, err := os.Open(filepath.Join(newRoot, sample)); err == nil {
 		return f.Close()
 	}
 	if err := unix.Unmount(newRoot, 0); err != nil {
