@@ -280,8 +280,13 @@ func (s *site) testReasons() {
 	}
 	status := s.on("l1", "$drover status || true; curl -s --noproxy '*' 127.0.0.1:9100/metrics | grep ^drover.*direct_return")
 	s.t.Log(status)
-	sum, _ := s.counts("v4") // an agent can still answer an offer just after SIGSTOP, so there may be two
-	metric := fmt.Sprintf("direct_return_relayed_total{pool=\"v4\",reason=\"not_vip\"} %d\n", sum.Relayed["not_vip"])
+	var relayed uint64 // the first connections of a site can also have this reason, because the agent reads its VIPs once per second
+	for _, d := range s.status("l1").DirectReturn {
+		if d.Pool == "v4" {
+			relayed = d.Relayed["not_vip"]
+		}
+	}
+	metric := fmt.Sprintf("direct_return_relayed_total{pool=\"v4\",reason=\"not_vip\"} %d\n", relayed)
 	for _, want := range []string{"relayed (not_vip): the client has not", metric} {
 		if !strings.Contains(status, want) {
 			s.t.Errorf("the status and the metrics lack %q", want)
