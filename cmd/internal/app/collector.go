@@ -16,7 +16,7 @@ const runtimeMinimum = 4 << 20
 type Garbage struct {
 	Bytes   uint64
 	Percent uint64 // of the live heap
-	// Floor is a heap size in bytes that causes no collection yet; may be nil. A change applies from the next collection on.
+	// Floor is a heap size in bytes up to which the heap may triple; may be nil. A change applies from the next collection on.
 	Floor *atomic.Uint64
 }
 
@@ -43,7 +43,8 @@ func (g Garbage) Allow() {
 // gcPercent returns the value of GOGC for a number of live heap bytes.
 func (g Garbage) gcPercent(live uint64) int {
 	if g.Floor != nil {
-		g.Bytes = max(g.Bytes+live, g.Floor.Load()) - live
+		// The percentage can apply to a much larger heap before it is adjusted, so it must stay small.
+		g.Bytes = max(g.Bytes+live, min(g.Floor.Load(), 3*live)) - live
 	}
 	return int(max(100*g.Bytes/max(live, runtimeMinimum), g.Percent))
 }

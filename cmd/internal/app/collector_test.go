@@ -17,7 +17,7 @@ func TestGCPercent(t *testing.T) {
 func TestFloorDoesNotRaiseThePeak(t *testing.T) {
 	g := Garbage{Bytes: 4 << 20, Percent: 25, Floor: new(atomic.Uint64)}
 	g.Floor.Store(40 << 20)
-	if below, above := g.gcPercent(10<<20), g.gcPercent(60<<20); below != 300 || above != 25 {
-		t.Errorf("got %d %% below the floor and %d %% above it, want 300 and 25", below, above)
+	if below, above := g.gcPercent(10<<20), g.gcPercent(60<<20); below != 200 || above != 25 {
+		t.Errorf("got %d %% below the floor and %d %% above it, want 200 and 25", below, above)
 	}
 }
