@@ -350,6 +350,7 @@ func TestStatesOnTheServer(t *testing.T) {
 	}{
 		{"an unmarked ClientHello does not activate", prepared, prepared, h.ingress, up(flagACK, 10, 0), pass},
 		{"a marked one does", prepared, active, h.ingress, up(flagACK, 10, marked), pass},
+		{"a marked acknowledgement does not", prepared, prepared, h.ingress, up(flagACK, 0, marked), tcfilter.Drop},
 		{"the client cannot", prepared, prepared, h.ingress, segment{from: c.client, to: c.vip, flags: flagACK, ttl: marked}, tcfilter.Drop},
 		{"a server that speaks first waits", prepared, prepared, h.egress, down(0, 10), tcfilter.Drop},
 		{"an entry that comes after the relay has begun", prepared, void, h.egress, down(10, 10), pass},

@@ -102,7 +102,7 @@ func (e *emitter) measure() {
 	e.Add(asm.Add.Reg32(asm.R2, asm.R1), save(slotPayload, asm.R2))
 }
 
-// admitDistributor activates the entry at the distributor's first marked segment. It passes only those that carry what the distributor
+// admitDistributor activates the entry at the distributor's first marked data. It passes only segments that carry what the distributor
 // has read from the client, so its socket cannot end the connection.
 func (e *emitter) admitDistributor() {
 	established, committed, stamp, stamped, older, first := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
@@ -121,7 +121,6 @@ func (e *emitter) admitDistributor() {
 	e.jumpUnlessMarked(miss)
 	e.Add(asm.JNE.Imm(asm.R2, prepared, committed))
 	e.jumpIf(flagRST, miss)
-	e.Add(setConstant(offState, active))
 	e.Label(committed)
 	e.jumpIf(flagRST, drop)
 	length, uncounted := e.f.Header+2, int32(0) // a short frame has padding, so only the IP header has the length
@@ -132,6 +131,10 @@ func (e *emitter) admitDistributor() {
 	e.Add(asm.Add.Imm(asm.R2, uncounted), asm.Add.Reg(asm.R2, rIP))
 	e.measure()
 	e.Add(asm.JEq.Imm(asm.R2, 0, drop), asm.LoadMem(asm.R1, rEntry, offReceived, asm.DWord), asm.JGT.Imm(asm.R1, maxRelayed, drop))
+	// A bare acknowledgement that overtakes the ClientHello must not admit the client, whose clock would have no timestamp to continue.
+	activated := e.NewLabel()
+	e.Add(field(asm.R1, offState), asm.JNE.Imm(asm.R1, prepared, activated), setConstant(offState, active))
+	e.Label(activated)
 	e.loadNumber(asm.R1, stackSeq)
 	e.Add(asm.Add.Reg32(asm.R2, asm.R1), asm.Mov.Reg32(asm.R3, asm.R2), field(asm.R1, offOwed), asm.Sub.Reg32(asm.R3, asm.R1))
 	e.jumpIfNegative(asm.R3, older)
