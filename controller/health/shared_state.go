@@ -201,6 +201,10 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 			continue
 		}
 		out := &Service{Servers: make(map[ipvs.DestKey]Verdict, len(remote)), cut: s.Cut}
+		v[svc.Key] = out
+		if len(remote) == 0 && !rest {
+			continue
+		}
 		for j := range svc.RealServers {
 			k := svc.RealServers[j].DestKey
 			one, ok := remote[k.String()]
@@ -221,7 +225,6 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 				Memory: Memory{Checks: checks, Flaps: min(max(one.Flaps, 0), 1000), Fell: when(one.Fell), Hold: when(one.Hold), Ramp: when(one.Ramp),
 					Factor: float64(one.Factor) / 1000, Replied: one.Replied, Unfit: one.Unfit, Spared: one.Spared}}
 		}
-		v[svc.Key] = out
 	}
 	return v
 }
