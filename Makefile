@@ -14,7 +14,7 @@
 #   make faults     measure the effect of each fault of a director or real server in 20 rounds, compared with keepalived
 #   make bench      compare table changes with ipvsadm; measure the cost of health checks and clusters of 10, 100 and 1,000 agents; compare
 #                   the distributor with haproxy and nginx (only that: make bench-distributor)
-#   make bench-kubernetes  compare 500 Services on 100 nodes with 50 on 10
+#   make bench-kubernetes  compare 500 Services on 100 nodes with 50 on 10; needs root and micromamba
 #   make bench-files  check that importers and parsers need at most 15 times the time and memory for a tenfold input
 #
 #   make soak       run all long tests, that is, the following targets
@@ -188,10 +188,14 @@ bench: kernel bench-distributor bench-files
 	DROVER_SCALE="$(AGENTS)" DROVER_SCALE_OUT=$(BUILD)/scale.json $(GO) test -tags bench -count=1 -run TestScale -timeout 30m ./cmd/drover-director
 	$(MAKE) bench-kubernetes
 
-bench-kubernetes: newest
-	$(call need,ipvsadm=ipvsadm ip=iproute2)
-	DROVER_UML=$(FAST) $(GO) test -C kubernetes -count=1 -v -tags bench -timeout 30m ./internal/reconcile \
+KUBE := $(BUILD)/kubernetes/bin
+
+KUBE_TEST = KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST) $(GO) test -count=1
+
+bench-kubernetes: kubernetes-tools
+	DROVER_UML=$(FAST) $(GO) test -C kubernetes -count=1 -v -tags bench -timeout 30m -run TestProbeLimit ./internal/reconcile \
 	  -exec '$(BUILD)/drover lab exec --memory 1536 --timeout 30m -- env DROVER_PROGRAMS=$(BUILD)'
+	$(KUBE_TEST) -v -tags 'soak bench' -timeout 30m -run TestScale ./cmd/internal/kubetest
 
 bench-files:
 	$(GO) test -count=1 -v -run TestGrowth ./bench/internal/growth -args -growth
@@ -218,7 +222,7 @@ faults: newest
 SOAK := soak-election soak-cluster soak-faults soak-upgrade soak-kernel soak-distributor soak-import soak-kubernetes soak-chart soak-labs \
   soak-scenarios soak-verdict soak-direct-return soak-firewalls soak-old-kernel soak-repeat soak-fuzz
 
-.PHONY: $(SOAK) soak-tools faulttest
+.PHONY: $(SOAK) soak-tools kubernetes-tools faulttest
 
 soak: $(SOAK) page-test app-test packages-test image-test ansible-test
 
@@ -296,16 +300,16 @@ soak-import: soak-tools
 	$(GO) test -count=1 -timeout 60m ./internal/importer/comparison -args -configurations 1000
 	$(MAKE) bench-files
 
-KUBE := $(BUILD)/kubernetes/bin
-
 $(KUBE)/helm:
 	micromamba create -q -y -p $(BUILD)/kubernetes --override-channels -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 \
 	  kubernetes-node=1.34.3 kubernetes-helm etcd
 
-soak-kubernetes: newest drover-kubernetes $(KUBE)/helm
+kubernetes-tools: newest drover-kubernetes $(KUBE)/helm
 	$(call need,ip=iproute2 nft=nftables iptables=iptables socat=socat openssl=openssl unshare=util-linux sysctl=procps)
-	KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags soak -timeout 60m ./cmd/internal/kubetest
-	KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST) $(GO) test -count=1 -tags soak -run TestRecipe ./cmd/internal/kubetest -args -proxy-mode iptables
+
+soak-kubernetes: kubernetes-tools
+	$(KUBE_TEST) -v -tags soak -timeout 60m ./cmd/internal/kubetest
+	$(KUBE_TEST) -tags soak -run TestRecipe ./cmd/internal/kubetest -args -proxy-mode iptables
 
 soak-chart: kernel image $(KUBE)/helm
 	$(call need,containerd=containerd crun=crun busybox=busybox-static usr/lib/cni/bridge=containernetworking-plugins ping=iputils-ping)

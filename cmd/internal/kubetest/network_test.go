@@ -19,7 +19,7 @@ ip link set v%[1]s master br0 up
 ip -n %[1]s -batch - <<END
 link set lo up
 link set eth0 up
-address add 10.0.0.%[2]d/24 dev eth0
+address add 10.0.0.%[2]d/21 dev eth0
 address add fd00::%[2]d/64 dev eth0 nodad
 route add default via 10.0.0.1
 route add default via fd00::1
@@ -56,7 +56,7 @@ mount -t tmpfs rig /run/netns
 ip -batch - <<END
 link set lo up
 link add br0 address 02:00:00:00:00:01 type bridge mcast_snooping 0
-address add 10.0.0.1/24 dev br0
+address add 10.0.0.1/21 dev br0
 address add fd00::1/64 dev br0 nodad
 link set br0 up
 tuntap add tap0 mode tap
