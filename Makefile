@@ -193,7 +193,7 @@ KUBE := $(BUILD)/kubernetes/bin
 KUBE_TEST = KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST) $(GO) test -count=1
 
 bench-kubernetes: kubernetes-tools
-	DROVER_UML=$(FAST) $(GO) test -C kubernetes -count=1 -v -tags bench -timeout 30m -run TestProbeLimit ./internal/reconcile \
+	DROVER_UML=$(FAST) $(GO) test -C kubernetes -count=1 -v -tags bench -timeout 30m ./internal/reconcile \
 	  -exec '$(BUILD)/drover lab exec --memory 1536 --timeout 30m -- env DROVER_PROGRAMS=$(BUILD)'
 	$(KUBE_TEST) -v -tags 'soak bench' -timeout 30m -run TestScale ./cmd/internal/kubetest
 
