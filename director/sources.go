@@ -40,7 +40,7 @@ type sources struct {
 	s       *Specification
 	dir     string        // "": sources are not available
 	updated chan struct{} // capacity 1: a log may have changed
-	// unapplied is set when adopt has found a new version. One change causes several requests, of which only one has content.
+	// unapplied is set when adopt has found a new version. One change causes several requests. Only one has content.
 	unapplied atomic.Bool
 
 	adopting     sync.Mutex                // held while logs are parsed; locked before mu

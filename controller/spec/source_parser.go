@@ -12,7 +12,7 @@ import (
 type SourceParser struct {
 	mu      sync.Mutex
 	content []byte
-	raw     *rawFile // decoded from content; nil unless that is valid and may have aliases
+	raw     *rawFile // decoded from content; nil unless that may have aliases, and has no errors or warnings
 }
 
 // Parse returns the same as [ParseSource]. The caller must no longer modify content.
@@ -29,7 +29,7 @@ func (p *SourceParser) Parse(name string, content []byte, within *Source) (*File
 		return nil, err
 	}
 	f, err := readSource(name, r, raw, within)
-	if err == nil && bytes.Contains(content, []byte(": *")) {
+	if err == nil && len(f.Warnings) == 0 && bytes.Contains(content, []byte(": *")) {
 		p.content, p.raw = content, raw
 	}
 	return f, err

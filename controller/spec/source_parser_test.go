@@ -30,7 +30,7 @@ func sharingSource(services, nodes int) string {
 	return fmt.Sprintf("# settings\n{\"vips\": [%s],\n \"services\": [\n%s]}\n", strings.Join(vips, ","), strings.Join(lines, ",\n"))
 }
 
-// parseNext compares the result of p with that of ParseSource, and reports whether p has kept the decoded services.
+// parseNext compares the results of p and ParseSource, and reports whether p has kept the decoded services.
 func parseNext(t *testing.T, p *SourceParser, content string) (kept bool) {
 	t.Helper()
 	raw, before := p.raw, p.content
