@@ -255,6 +255,7 @@ func TestUpdateTimes(t *testing.T) {
 		return serverState{k, ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.11"), Port: 80}, state}
 	}
 	in, drained, none, unpooled := read("pool: web, real_servers: [10.0.0.11]"), read("pool: web, real_servers: [{address: 10.0.0.11, weight: 0}]"), read("pool: web"), read("real_servers: []")
+	var m map[serverState]time.Time
 	var times stateTimes
 	for i, step := range []struct {
 		s     *spec.Spec
@@ -263,6 +264,14 @@ func TestUpdateTimes(t *testing.T) {
 	}{
 		{in, api.In, 0}, {in, api.In, 0}, {drained, api.Draining, 2}, {drained, api.Draining, 2}, {none, api.Out, 4}, {none, api.Out, 4}, {in, api.In, 6}, {none, api.Out, 7}, {unpooled, "", 0}, {in, api.In, 9},
 	} {
+		m = updateTimes(m, step.s, at(i))
+		want := map[serverState]time.Time{key(step.state): at(step.since)}
+		if step.state == "" {
+			want = nil
+		}
+		if fmt.Sprint(m) != fmt.Sprint(want) && (len(m) > 0 || want != nil) {
+			t.Errorf("step %d: %v, want %v", i, m, want)
+		}
 		times.updateAt(step.s, at(i))
 		all := times.all()
 		got, known := all.of(key(cmp.Or(step.state, api.Out)))
