@@ -208,8 +208,8 @@ func New(o Options) (*Director, error) {
 	d.floating = floating.New(floating.Options{Log: o.Log.With("component", "watch"), Served: d.served, Leased: d.leased,
 		Holder: d.peers.otherHolder, Event: d.events.of("role")})
 	d.reach = reach.New(reach.Options{Spec: d.writtenSpec, Checks: o.Health, Standalone: d.peers.o.Standalone,
-		Offline: o.Offline || d.simulated, Changed: announce,
-		Report: func(last gossip.Reach, cut bool) { d.Eligibility.setTracker("reach", d.peers.partitioned(last, cut)) }})
+		Offline: o.Offline || d.simulated, Changed: announce, Others: d.peers.others, Request: d.Node.Request,
+		Report: func(why string) { d.Eligibility.setTracker("reach", why) }})
 	d.sharing = &sharing{log: o.Log, peers: d.peers, health: o.Health, spec: d.spec, roles: d.Roles, changed: make(chan struct{}, 1)}
 	d.connections = &connections{o: c, log: o.Log, events: d.events, peers: d.peers, election: d.Election, start: time.Now()}
 	d.heartbeats = newHeartbeats(o.Health)
@@ -233,6 +233,7 @@ func New(o Options) (*Director, error) {
 	d.Node.HandleRequest(gossip.KindHandover, d.Roles.serveHandover)
 	d.Node.HandleRequest(gossip.KindDistribution, d.Specification.serveDistribution)
 	d.Node.HandleRequest(gossip.KindConnections, d.recall.Handler(d.Controller))
+	d.Node.HandleRequest(gossip.KindReach, d.reach.Serve)
 	d.heartbeats.join = d.Node.Join
 	d.Node.Handle(gossip.KindHeartbeat, d.heartbeats.receive)
 	return d, nil

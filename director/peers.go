@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -180,21 +179,6 @@ func (p *peers) noSuccessor(group string) string {
 		return "no other director can take group " + group
 	}
 	return fmt.Sprintf("no other director could take group %s: %s", group, strings.Join(why, ", "))
-}
-
-// partitioned returns the reason why this director cannot be active if it is cut off from all real servers: another director reaches some.
-// If no director does, the real servers are at fault, and the result is "".
-func (p *peers) partitioned(r gossip.Reach, cut bool) string {
-	if !cut {
-		return ""
-	}
-	others := p.others()
-	for _, name := range slices.Sorted(maps.Keys(others)) {
-		if o := others[name].Reach; o != nil && o.Reached > 0 {
-			return fmt.Sprintf("none of %d real servers can be reached, and %s reaches %d of %d", r.Asked, name, o.Reached, o.Asked)
-		}
-	}
-	return ""
 }
 
 // tableProblem returns the reason why this director cannot be active if its IPVS table cannot be read or changed. If that applies to all

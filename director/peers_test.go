@@ -79,26 +79,15 @@ func why(t *testing.T, d *Director) string {
 	return strings.TrimPrefix(st.Waiting, "not eligible: ")
 }
 
-// A director that reaches no real server, or cannot use its table, leaves the VIPs to one that can. If none can, it
-// it stays.
+// A director that cannot use its table leaves the VIPs to one that can. If none can, it stays.
 func TestYieldOnlyToBetterDirector(t *testing.T) {
 	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), leave func()) {
-		r := gossip.Reach{Asked: 3}
-		if got := d.peers.partitioned(r, true); got != "" {
-			t.Errorf("without a peer: %s", got)
-		}
-		announce(gossip.Director{Reach: &gossip.Reach{Asked: 3}, TableError: "no table"})
-		if got := d.peers.partitioned(r, true); got != "" {
-			t.Errorf("d2 reaches none, either: %s", got)
-		}
+		announce(gossip.Director{TableError: "no table"})
 		d.Eligibility.setTracker("ipvs", d.peers.tableProblem("no table here"))
 		if got := why(t, d); strings.Contains(got, "table") {
 			t.Errorf("d2 has no table, either: %s", got)
 		}
-		announce(gossip.Director{Reach: &gossip.Reach{Asked: 3, Reached: 2}})
-		if got := d.peers.partitioned(r, true); got != "none of 3 real servers can be reached, and d2 reaches 2 of 3" {
-			t.Errorf("d2 reaches two: %q", got)
-		}
+		announce(gossip.Director{})
 		d.Eligibility.setTracker("ipvs", d.peers.tableProblem("no table here"))
 		if got := why(t, d); got != "the IPVS table cannot be read or changed: no table here" {
 			t.Errorf("d2 has a table: %q", got)
@@ -111,7 +100,7 @@ func TestYieldOnlyToBetterDirector(t *testing.T) {
 		for len(d.peers.others()) > 0 {
 			time.Sleep(time.Second)
 		}
-		if got := d.peers.partitioned(r, true); got != "" {
+		if got := d.peers.tableProblem("no table here"); got != "" {
 			t.Errorf("after d2 has left: %s", got)
 		}
 	})

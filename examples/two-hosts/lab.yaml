@@ -119,3 +119,15 @@ scenario:
       - share: {probe: client/web, server: h1, since: whole, min: 40%, max: 60%}
       - share: {probe: client/web, server: h2, since: whole, min: 40%, max: 60%}
       - streams: {probe: client/chat, min_survived: 5, max_broken: 0}
+
+  # The active host loses its network. The other one then reaches no remote real server, and gossip still has the report
+  # of the lost director, which reached one. It must keep the VIP nevertheless.
+  - {within: 30s, until: [run: {host: h2, command: [drover, promote, h1]}]}
+  - name: cut
+    cut: h1
+  - within: 40s
+    until:
+      - run: {host: h2, command: [drover, members], output: 'h1 +director .* failed'}
+      - address: {host: h2, interface: eth0, address: 10.0.0.100}
+  - expect:
+      - log: {process: h2/director, since: cut, lacks: not eligible}

@@ -44,16 +44,21 @@ type Options struct {
 	Standalone bool
 	Offline    bool   // send no packets, and only use the results of checks
 	Changed    func() // called when the result has changed
-	// Report is called after each round. cut is set if no server has responded in several rounds.
-	Report func(last gossip.Reach, cut bool)
+	// Others returns the announcements of the other directors that gossip considers alive.
+	Others func() map[string]gossip.Director
+	// Request sends a request to another director, as [cluster.Node.Request] does.
+	Request func(ctx context.Context, to string, kind byte, payload []byte) ([]byte, error)
+	// Report is called after each round with the reason why this director must not be active; "" if there is none.
+	Report func(why string)
 }
 
 // Checker tries some real servers at regular intervals.
 type Checker struct {
 	o Options
 
-	mu   sync.Mutex // guards what follows
-	last gossip.Reach
+	mu     sync.Mutex // guards what follows
+	last   gossip.Reach
+	chosen reachTargets
 }
 
 // New returns a Checker without a result.
@@ -75,18 +80,9 @@ func (r *Checker) Run(ctx context.Context) {
 	tick := time.NewTicker(reachInterval)
 	defer tick.Stop()
 	misses, interval := 0, reachInterval
-	var chosen reachTargets
+	var better peerReach
 	for {
-		s := r.o.Spec()
-		list := chosen.update(s, ownAddresses())
-		var checked map[netip.Addr]contact
-		if r.o.Checks != nil {
-			listed := func(a netip.Addr) bool {
-				return slices.ContainsFunc(list, func(x netip.AddrPort) bool { return x.Addr() == a })
-			}
-			checked = contacts(s, func(k ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck] { return r.o.Checks.LastChecksOf(k, listed) })
-		}
-		now := gossip.Reach{Asked: len(list), Reached: r.countReached(ctx, list, checked)}
+		now := r.try(ctx, reachInterval)
 		if ctx.Err() != nil {
 			return
 		}
@@ -106,13 +102,37 @@ func (r *Checker) Run(ctx context.Context) {
 			}
 			tick.Reset(interval)
 		}
-		r.o.Report(now, misses >= reachFailures)
+		if misses >= reachFailures {
+			better = r.findBetter(ctx, better.name)
+		} else {
+			better = peerReach{}
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		r.o.Report(better.reason(now))
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
 	}
+}
+
+// try runs one round. A server whose check has received a reply within maxAge is not tried.
+func (r *Checker) try(ctx context.Context, maxAge time.Duration) gossip.Reach {
+	s, own := r.o.Spec(), ownAddresses()
+	r.mu.Lock()
+	list := r.chosen.update(s, own)
+	r.mu.Unlock()
+	var checked map[netip.Addr]contact
+	if r.o.Checks != nil {
+		listed := func(a netip.Addr) bool {
+			return slices.ContainsFunc(list, func(x netip.AddrPort) bool { return x.Addr() == a })
+		}
+		checked = contacts(s, func(k ipvs.Key) iter.Seq2[ipvs.DestKey, health.LastCheck] { return r.o.Checks.LastChecksOf(k, listed) })
+	}
+	return gossip.Reach{Asked: len(list), Reached: r.countReached(ctx, list, checked, maxAge)}
 }
 
 // reachTargets remembers the result of [targets], which sorts all real servers.
@@ -201,14 +221,14 @@ func contacts(s *spec.Spec, last func(ipvs.Key) iter.Seq2[ipvs.DestKey, health.L
 	return out
 }
 
-// countReached returns the number of servers that have just replied to a check, or else respond to ARP or an echo request. It opens no
-// connections, because some servers count them as failed logins.
-func (r *Checker) countReached(ctx context.Context, list []netip.AddrPort, checked map[netip.Addr]contact) int {
+// countReached returns the number of servers that have replied to a check within maxAge, or else respond to ARP or an echo request. It
+// opens no connections, because some servers count them as failed logins.
+func (r *Checker) countReached(ctx context.Context, list []netip.AddrPort, checked map[netip.Addr]contact, maxAge time.Duration) int {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	var unknown []netip.Addr
 	for _, a := range list {
-		if last := checked[a.Addr()]; !last.replied || time.Since(last.when) >= reachInterval {
+		if last := checked[a.Addr()]; !last.replied || time.Since(last.when) >= maxAge {
 			unknown = append(unknown, a.Addr())
 		}
 	}

@@ -48,11 +48,14 @@ func TestChecksShowReachability(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // nothing can be sent
 	list := []netip.AddrPort{netip.AddrPortFrom(server.Addr, 80)}
-	if n := new(Checker).countReached(ended, list, contacts(s, last)); n != 1 {
+	if n := new(Checker).countReached(ended, list, contacts(s, last), time.Hour); n != 1 {
 		t.Errorf("%d servers responded, want 1", n)
 	}
+	if n := New(Options{Offline: true}).countReached(ended, list, contacts(s, last), 0); n != 0 {
+		t.Errorf("an earlier reply counts as %d responses, although another director asked for the present state", n)
+	}
 	s.Services[0].Checks[0] = spec.Check{Kind: spec.CheckUDP, ReplyOptional: true}
-	if n := new(Checker).countReached(ended, list, contacts(s, last)); n != 0 {
+	if n := new(Checker).countReached(ended, list, contacts(s, last), time.Hour); n != 0 {
 		t.Errorf("silence counts as %d responses", n)
 	}
 }
