@@ -31,6 +31,7 @@ var openings = []fault{
 	{"rotate-key", (*cluster).rotateKey},
 	{"promote-unsynced", (*cluster).promoteUnsynced},
 	{"lose-directors", (*cluster).loseDirectors},
+	{"late-agents", (*cluster).loseDirectorsWithLateAgents},
 	{"cut-servers", (*cluster).cutServers},
 	{"lose-uplink", (*cluster).loseUplink},
 	{"isolate-standby", (*cluster).isolateStandby},

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/lab/topology"
 )
 
@@ -80,6 +81,27 @@ func (c *cluster) loseDirectors(*rand.Rand) string {
 		h.powerOff()
 	}
 	return "all directors"
+}
+
+// loseDirectorsWithLateAgents lets the directors serve again before any agent on another host has reconnected to them.
+func (c *cluster) loseDirectorsWithLateAgents(rng *rand.Rand) string {
+	late := slices.DeleteFunc(c.servers(), func(h *host) bool { return h.nodes[0].director })
+	for _, h := range late {
+		h.signal(syscall.SIGSTOP)
+	}
+	c.loseDirectors(rng)
+	for _, h := range c.directors() {
+		h.boot()
+	}
+	for _, h := range c.directors() {
+		h.awaitReady()
+	}
+	c.roles(rng)
+	time.Sleep(handover.OverlapFor + 2*time.Second) // beyond the suppression of resets that every takeover has
+	for _, h := range late {
+		h.signal(syscall.SIGCONT)
+	}
+	return fmt.Sprint("all directors; late: ", late)
 }
 
 // cutServers fails the switch of the real servers briefly. Panic mode must save their connections.

@@ -97,15 +97,16 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 		elapsed := time.Since(movedAt)
 		round := roundAt(elapsed)
 		s.collect()
+		undiscovered := r.mayLackAgents() // before the list of agents, which can grow meanwhile
 		waiting = s.ask(ctx, append(r.agentNodes(), r.directorNodes(nil)...), movedAt.Add(round))
 		if s.fresh || s.applied.IsZero() || last.Waiting && time.Since(s.applied) > time.Second {
 			last = s.apply(ctx)
 		}
-		complete.Store(!last.Waiting && len(s.silent(waiting)) == 0)
+		complete.Store(!undiscovered && !last.Waiting && len(s.silent(waiting)) == 0)
 		if len(waiting) == 0 && round >= afterRelay {
 			r.setAnswered(movedAt)
 		}
-		settled := len(waiting) == 0 && !last.Waiting && s.changed.Before(movedAt.Add(round))
+		settled := !undiscovered && len(waiting) == 0 && !last.Waiting && s.changed.Before(movedAt.Add(round))
 		if settled && round >= lastRound || elapsed > moveLimit {
 			r.setAnswered(movedAt)
 			s.recount = true // the first audit ends what this revives

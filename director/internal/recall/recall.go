@@ -42,6 +42,7 @@ type Options struct {
 // Recall reconciles the connections of a director. Its methods may be called from any goroutine.
 type Recall struct {
 	o       Options
+	started time.Time
 	agents  gossip.Decoded[gossip.Agent]
 	fetched atomic.Bool // see Fetched
 
@@ -69,7 +70,7 @@ type holding struct {
 
 // New returns a Recall for a director that holds no group.
 func New(o Options) *Recall {
-	return &Recall{o: o, groups: make(map[string]*holding), servers: make(map[netip.Addr]bool),
+	return &Recall{o: o, started: time.Now(), groups: make(map[string]*holding), servers: make(map[netip.Addr]bool),
 		moves: make(chan struct{}, 1), requested: make(chan struct{}, 1), served: make(chan struct{}, 1), turns: make(chan struct{}, maxBurst)}
 }
 

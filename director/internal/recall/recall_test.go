@@ -537,6 +537,7 @@ func TestResetsWaitForSlowReconciliation(t *testing.T) {
 			simulate(t, func(s *site) {
 				d := s.director("d1")
 				d.takes = 5 * time.Second
+				time.Sleep(moveLimit) // until then, it would also wait for the first agent
 				if group == controller.AnycastGroup {
 					d.announce(gossip.Director{Routing: &gossip.Routing{VIPs: []netip.Addr{vip.Addr()}}})
 				} else {
@@ -573,4 +574,41 @@ func TestInterruption(t *testing.T) {
 			s.t.Errorf("evidence: %+v", list)
 		}
 	})
+}
+
+// After a failure of all directors, one can be active before any agent has reconnected.
+func TestResetsWaitForFirstAgent(t *testing.T) {
+	for _, row := range []struct {
+		name      string
+		uptime    time.Duration // at the takeover
+		agent     bool          // joins 8 s after the takeover
+		suppress  time.Duration // resets are still suppressed so long after the takeover
+		resetFrom time.Duration // and no longer from then on
+	}{
+		{name: "late agent", uptime: time.Second, agent: true, suppress: 8 * time.Second, resetFrom: 12 * time.Second},
+		{name: "cluster without agents", uptime: time.Second, suppress: 8 * time.Second, resetFrom: moveLimit + 2*time.Second},
+		{name: "director that has run for long", uptime: time.Minute, suppress: time.Second, resetFrom: 3 * time.Second},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			simulate(t, func(s *site) {
+				d := s.director("d1")
+				time.Sleep(row.uptime)
+				d.SetRole("default", true, 1)
+				time.Sleep(row.suppress)
+				if !d.suppresses("default", vacancyInterval) {
+					s.t.Errorf("resets are not suppressed after %s", row.suppress)
+				}
+				if row.agent {
+					s.agent("web1", "10.0.0.11", after(0))
+				}
+				time.Sleep(row.resetFrom - row.suppress)
+				if d.suppresses("default", vacancyInterval) {
+					s.t.Errorf("resets are still suppressed after %s", row.resetFrom)
+				}
+				if got := servers(d.take()); row.agent && got != "10.0.0.11" {
+					s.t.Errorf("the table was reconciled with %q", got)
+				}
+			})
+		})
+	}
 }

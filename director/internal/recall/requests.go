@@ -26,6 +26,25 @@ func (r *Recall) agentNodes() []node {
 	return slices.DeleteFunc(r.knownAgents(nil), func(n node) bool { return n.absent })
 }
 
+// mayLackAgents reports whether agents may exist that gossip has not reported yet. Directors only have each other as seeds, so after a
+// failure of all of them, they learn of agents when one of these reconnects. That exchange brings all members, unless the agent has
+// restarted with a director on its host.
+func (r *Recall) mayLackAgents() bool {
+	if time.Since(r.started) > moveLimit {
+		return false
+	}
+	members, directorHosts := r.o.Node.Members(), make(map[netip.Addr]bool)
+	for i := range members {
+		if members[i].Role == cluster.Director {
+			directorHosts[members[i].Address.Addr()] = true
+		}
+	}
+	return !slices.ContainsFunc(r.agentNodes(), func(n node) bool {
+		m, ok := r.o.Node.Member(n.name)
+		return ok && !directorHosts[m.Address.Addr()]
+	})
+}
+
 // knownAgents returns the agents of some real servers, or with nil of all, including those that have failed or left.
 func (r *Recall) knownAgents(servers map[netip.Addr]bool) (out []node) {
 	known := make(map[string]bool)
