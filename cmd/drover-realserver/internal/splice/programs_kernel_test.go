@@ -265,7 +265,7 @@ func TestLateSegmentOfTheDistributor(t *testing.T) {
 	c.expect(c.ingress,
 		segment{c.distributor, c.server, distributorStart, serverStart, flagACK | flagFIN, 500, timestamps(900, 7), 0, marked},
 		tcfilter.Continue,
-		segment{c.distributor, c.server, distributorStart, next - 1, flagACK | flagFIN, 500, timestamps(100, 7), 0, marked})
+		segment{c.distributor, c.server, distributorStart, next, flagACK | flagFIN, 500, timestamps(100, 7), 0, marked})
 
 	copies := captureLoopback(t)
 	reply := segment{c.server, c.distributor, next, distributorStart + 1, flagACK, 800, timestamps(8, 100), 0, 0}

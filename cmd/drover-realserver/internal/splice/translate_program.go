@@ -158,13 +158,13 @@ func (e *emitter) admitDistributor() {
 }
 
 // refreshAck advances the acknowledgement in a segment of the distributor, whose socket receives no data. The server discards a segment
-// that is more than a window behind (RFC 5961, section 5.2). It stays one byte behind the client, so that the server ignores its window.
+// that is more than a window behind (RFC 5961, section 5.2), and after its FIN, Linux 5.10 discards one that is behind at all. The server
+// keeps the client's window, because the client's segments have later sequence numbers (RFC 9293, section 3.10.7.4).
 func (e *emitter) refreshAck() {
 	done := e.NewLabel()
 	e.Add(asm.LoadMem(asm.R1, rEntry, offDelivered, asm.DWord), asm.JEq.Imm(asm.R1, 0, done))
 	e.rewriteHeader(func() {
-		e.Add(asm.LoadMem(asm.R1, rEntry, offDelivered, asm.DWord), field(asm.R2, offServerStart))
-		e.Add(asm.Add.Reg32(asm.R1, asm.R2), asm.Sub.Imm32(asm.R1, 1))
+		e.Add(asm.LoadMem(asm.R1, rEntry, offDelivered, asm.DWord), field(asm.R2, offServerStart), asm.Add.Reg32(asm.R1, asm.R2))
 		e.storeNumber(stackAck, asm.R1)
 	})
 	e.Label(done)
