@@ -33,7 +33,7 @@ const (
 	slotSeq, slotAck, slotPayload = stackNew - 8, stackNew - 16, stackNew - 24
 	slotDiff, slotMark            = stackNew - 32, stackNew - 40
 	slotOuterIP, slotICMP         = stackNew - 48, stackNew - 56
-	slotEcho                      = stackNew - 64
+	slotEcho, slotFlags           = stackNew - 64, stackNew - 72
 )
 
 // Offsets of TCP options are kept in the field cb of the packet. On the stack, the verifier would track all of their possible values.

@@ -397,3 +397,74 @@ func TestStatesOnTheServer(t *testing.T) {
 		c.expect(h.ingress, segment{from: c.client, to: c.vip, seq: clientStart, flags: flagSYN}, pass, up(flagACK, 0, 0))
 	})
 }
+
+// A segment of an earlier connection from the same port has arbitrary numbers. The server ignores it, and so must the entry.
+func TestStraySegmentsDoNotChangeTheEntry(t *testing.T) {
+	const sent, delivered, lastTimestamp = 1000, 400, 100
+	h := load(t, translatePrograms)
+	for _, x := range []struct {
+		name  string
+		flags byte
+		ack   uint32
+		// The flags and the acknowledgement that the server gets. Without flags, the segment is dropped.
+		wantFlags byte
+		wantAck   uint32
+	}{
+		{name: "an ACK of one byte that was not sent", flags: flagACK, ack: vipStart + sent + 1},
+		{name: "an ACK far ahead", flags: flagACK, ack: vipStart + 1<<30},
+		{name: "an ACK before the first byte", flags: flagACK, ack: vipStart - 1},
+		{name: "a FIN with a wrong ACK", flags: flagACK | flagFIN, ack: vipStart + 1<<30},
+		{name: "no ACK flag", flags: flagFIN, ack: vipStart + sent},
+		{name: "a SYN", flags: flagSYN, wantFlags: flagACK, wantAck: serverStart},
+		{name: "a SYN with FIN", flags: flagSYN | flagFIN, wantFlags: flagACK, wantAck: serverStart},
+		{name: "a reset outside the window", flags: flagRST | flagFIN, ack: vipStart, wantFlags: flagRST | flagFIN, wantAck: serverStart},
+	} {
+		for name, known := range map[string]uint32{"as the client's first segment": 0, "later": 1} {
+			t.Run(x.name+" "+name, func(t *testing.T) {
+				c := h.connect(t, &filtertest.Forms[0], active)
+				c.entry.Sent, c.entry.Delivered, c.entry.LastTimestamp, c.entry.ClientKnown = sent, delivered, lastTimestamp, known
+				must(t, h.table.add(&c.entry))
+				before, action := c.entry, int32(tcfilter.Continue)
+				if x.wantFlags == 0 {
+					action = tcfilter.Drop
+				}
+				c.expect(c.ingress, segment{c.client, c.vip, clientStart - 1<<30, x.ack, x.flags, 0, timestamps(1<<30, 0), 0, 0}, action,
+					segment{c.distributor, c.server, distributorStart + 3<<30, x.wantAck, x.wantFlags, 0, timestamps(lastTimestamp, 0), 0, 0})
+				if c.entry != before {
+					t.Errorf("the entry is\n%+v, want\n%+v", c.entry, before)
+				}
+			})
+		}
+	}
+}
+
+func TestDeliveredFollowsAcknowledgements(t *testing.T) {
+	h := load(t, translatePrograms)
+	for _, x := range []struct {
+		name                       string
+		sent, delivered, ack, want uint64
+	}{
+		{"nothing was sent", 0, 0, 0, 0},
+		{"a part", 1000, 400, 700, 700},
+		{"everything", 1000, 400, 1000, 1000},
+		{"reordered", 1000, 400, 0, 400},
+		{"across 4 GiB", 1<<32 + 500, 1<<32 - 500, 1<<32 + 100, 1<<32 + 100},
+		{"reordered across 4 GiB", 1<<32 + 500, 1<<32 + 100, 1<<32 - 500, 1<<32 + 100},
+		{"ahead after 4 GiB", 1<<33 + 500, 1 << 33, 1<<33 + 501, 1 << 33},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			c := h.connect(t, &filtertest.Forms[0], active)
+			c.entry.Sent, c.entry.Delivered = x.sent, x.delivered
+			must(t, h.table.add(&c.entry))
+			action := int32(tcfilter.Continue)
+			if x.ack > x.sent {
+				action = tcfilter.Drop
+			}
+			c.expect(c.ingress, segment{from: c.client, to: c.vip, seq: clientStart, ack: uint32(vipStart + x.ack), flags: flagACK}, action,
+				segment{from: c.distributor, to: c.server, seq: distributorStart, ack: uint32(serverStart + x.ack), flags: flagACK})
+			if c.entry.Delivered != x.want {
+				t.Errorf("%d bytes are delivered, want %d", c.entry.Delivered, x.want)
+			}
+		})
+	}
+}

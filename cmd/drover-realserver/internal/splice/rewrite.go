@@ -218,18 +218,36 @@ func (e *emitter) noteTimestamp() {
 	e.Label(done)
 }
 
+// shiftTimestamp translates the timestamp in register 1. The first one determines the offset.
+func (e *emitter) shiftTimestamp(sender clock) {
+	known := e.NewLabel()
+	e.Add(
+		field(asm.R2, sender.known), asm.JNE.Imm(asm.R2, 0, known),
+		field(asm.R2, sender.start), asm.Sub.Reg32(asm.R2, asm.R1), setField(sender.offset, asm.R2), setConstant(sender.known, 1),
+		field(asm.R2, sender.offset).WithSymbol(known), asm.Add.Reg32(asm.R1, asm.R2),
+	)
+}
+
+// shiftClientTimestamp translates and records the timestamp in register 1. A SYN or RST may belong to another connection, with another
+// clock, so it gets the recorded timestamp. slotFlags has the original flags.
+func (e *emitter) shiftClientTimestamp() {
+	recorded, done := e.NewLabel(), e.NewLabel()
+	e.Add(restore(asm.R2, slotFlags), asm.JSet.Imm(asm.R2, flagSYN|flagRST, recorded))
+	e.shiftTimestamp(clientClock)
+	e.noteTimestamp()
+	e.Add(asm.Ja.Label(done), field(asm.R1, offLastTimestamp).WithSymbol(recorded))
+	e.Label(done)
+}
+
 // rewriteTimestamps translates the timestamp of a sender, and its echo of the receiver's. The echo is 0 until the receiver has sent one.
 func (e *emitter) rewriteTimestamps(sender, receiver clock) {
-	done, known, echoed := e.NewLabel(), e.NewLabel(), e.NewLabel()
+	done, echoed := e.NewLabel(), e.NewLabel()
 	e.Add(restore(asm.R1, slotTimestamps), asm.JEq.Imm(asm.R1, 0, done))
 	e.rewriteOption(position{slot: slotTimestamps}, func() {
-		e.Add(
-			field(asm.R2, sender.known), asm.JNE.Imm(asm.R2, 0, known),
-			field(asm.R2, sender.start), asm.Sub.Reg32(asm.R2, asm.R1), setField(sender.offset, asm.R2), setConstant(sender.known, 1),
-			field(asm.R2, sender.offset).WithSymbol(known), asm.Add.Reg32(asm.R1, asm.R2),
-		)
 		if sender == clientClock {
-			e.noteTimestamp()
+			e.shiftClientTimestamp()
+		} else {
+			e.shiftTimestamp(sender)
 		}
 	})
 	e.rewriteOption(position{slot: slotTimestamps, plus: 4}, func() {

@@ -33,12 +33,15 @@ func (e *emitter) receiveSegment() {
 
 // translateRequest turns a segment of the client into one of the distributor.
 func (e *emitter) translateRequest() {
-	plain, probe, reset, noted := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
+	plain, probe, checked, noted := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
 	e.Add(field(asm.R2, offState), asm.JEq.Imm(asm.R2, void, miss), asm.JEq.Imm(asm.R2, prepared, drop))
 	e.jumpUnless(flagSYN, probe)
 	e.Add(asm.JNE.Imm(asm.R2, ended, probe), setConstant(offState, void), asm.Ja.Label(miss)) // this host may be the client's director
 	e.Label(probe)
+	e.Add(asm.LoadMem(asm.R1, asm.RFP, stackFlags, asm.Byte), save(slotFlags, asm.R1), asm.JSet.Imm(asm.R1, flagSYN|flagRST, checked))
+	e.acceptAck()
 	e.noteFlag(flagFIN, offClientFIN)
+	e.Label(checked)
 	e.rewriteHeader(func() {
 		// A SYN must not open a connection. As an ACK, it makes the server reply, and a client that has restarted then sends a reset.
 		e.jumpUnless(flagSYN, plain)
@@ -52,11 +55,7 @@ func (e *emitter) translateRequest() {
 		e.shiftNumber(stackAck, asm.Add, offAckOffset)
 		e.scaleWindow(offClientScale, offUpstreamScale)
 	})
-	e.jumpIf(flagRST, reset)
-	e.loadNumber(asm.R1, stackAck)
-	e.advance(offServerStart, offDelivered)
-	e.Add(asm.Ja.Label(noted))
-	e.Label(reset)
+	e.jumpUnless(flagRST, noted)
 	e.loadNumber(asm.R1, stackSeq)
 	e.distance(offDistributorStart, offReceived)
 	e.Add(asm.JGT.Imm(asm.R1, resetWindow, noted), setConstant(offReset, 1))
@@ -67,6 +66,23 @@ func (e *emitter) translateRequest() {
 	e.unmark()
 	e.rewriteSegmentAddresses(toServer)
 	e.Return(tcfilter.Continue)
+}
+
+// acceptAck raises Delivered to the client's acknowledgement. It drops a segment that acknowledges nothing, or a number that the server has
+// not used, such as a late one of an earlier connection. The server would not accept it either (RFC 9293, section 3.10.7.4), so its FIN and
+// its timestamp must not reach the entry.
+func (e *emitter) acceptAck() {
+	done := e.NewLabel()
+	e.jumpUnless(flagACK, drop)
+	e.loadNumber(asm.R1, stackAck)
+	e.Add(field(asm.R2, offAckOffset), asm.Add.Reg32(asm.R1, asm.R2))
+	e.distance(offServerStart, offSent)
+	e.Add(asm.Mov.Imm(asm.R2, 0), asm.Sub.Reg32(asm.R2, asm.R1)) // how far it is behind Sent
+	e.jumpIfNegative(asm.R2, drop)
+	e.Add(asm.JGT.Reg(asm.R2, asm.R3, drop), asm.Sub.Reg(asm.R3, asm.R2))
+	e.Add(asm.LoadMem(asm.R1, rEntry, offDelivered, asm.DWord), asm.JLE.Reg(asm.R3, asm.R1, done))
+	e.Add(asm.StoreMem(rEntry, offDelivered, asm.R3, asm.DWord))
+	e.Label(done)
 }
 
 // shiftNumber adds or subtracts a field of the entry to a number on the stack.
