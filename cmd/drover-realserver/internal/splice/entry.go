@@ -53,6 +53,7 @@ type splicing struct {
 }
 
 // entry is the value of the map of flows, on both hosts. Each field has one writer at a time, so the programs need no lock.
+// They write a flag after the fields that it announces, and read it before them.
 type entry struct {
 	splicing
 	State     uint32

@@ -468,3 +468,28 @@ func TestDeliveredFollowsAcknowledgements(t *testing.T) {
 		})
 	}
 }
+
+// Other CPUs use the timestamps as soon as they see State and Owing. A frame that ends within its options stops the program just before it
+// records the timestamps, and so shows the entry at that moment.
+func TestFlagsAreSetAfterTheirTimestamps(t *testing.T) {
+	c := load(t, translatePrograms).connect(t, &filtertest.Forms[0], prepared)
+	hello := segment{c.distributor, c.server, distributorStart, serverStart, flagACK, 500, timestamps(100, 7), 300, directreturn.CommitTTL}
+	frame := c.link(c.packet(hello))
+	c.expectFrame(c.ingress, frame[:tcpAt+tcpSize+4], tcfilter.Drop, nil)
+	if e := c.entry; e.State != prepared || e.Owing != 0 {
+		t.Errorf("before the timestamps: %+v", e)
+	}
+	c.expect(c.ingress, hello, tcfilter.Continue, hello)
+	if e := c.entry; e.State != active || e.Owing != 1 || e.LastTimestamp != 100 || e.Slot != 100 {
+		t.Errorf("after the timestamps: %+v", e)
+	}
+}
+
+func TestClientClockWaitsForTheDistributorsTimestamp(t *testing.T) {
+	c := load(t, translatePrograms).connect(t, &filtertest.Forms[0], active)
+	c.expect(c.ingress, segment{c.client, c.vip, clientStart, vipStart, flagACK, 0, timestamps(555, 0), 0, 0}, tcfilter.Continue,
+		segment{c.distributor, c.server, distributorStart, serverStart, flagACK, 0, timestamps(0, 0), 0, 0})
+	if c.entry.ClientKnown != 0 {
+		t.Errorf("the client's clock starts at 0: %+v", c.entry)
+	}
+}

@@ -233,6 +233,8 @@ func (e *emitter) shiftTimestamp(sender clock) {
 func (e *emitter) shiftClientTimestamp() {
 	recorded, done := e.NewLabel(), e.NewLabel()
 	e.Add(restore(asm.R2, slotFlags), asm.JSet.Imm(asm.R2, flagSYN|flagRST, recorded))
+	// A CPU that reorders memory accesses can see an active entry before its timestamp, and Linux 5.10 has no barrier for BPF.
+	e.Add(field(asm.R2, offClientKnown), field(asm.R3, offLastTimestamp), asm.Or.Reg(asm.R2, asm.R3), asm.JEq.Imm(asm.R2, 0, recorded))
 	e.shiftTimestamp(clientClock)
 	e.noteTimestamp()
 	e.Add(asm.Ja.Label(done), field(asm.R1, offLastTimestamp).WithSymbol(recorded))
@@ -251,9 +253,9 @@ func (e *emitter) rewriteTimestamps(sender, receiver clock) {
 		}
 	})
 	e.rewriteOption(position{slot: slotTimestamps, plus: 4}, func() {
-		e.Add(
-			field(asm.R2, receiver.offset), asm.Sub.Reg32(asm.R1, asm.R2),
-			field(asm.R2, receiver.known), asm.JNE.Imm(asm.R2, 0, echoed), asm.Mov.Imm(asm.R1, 0),
+		e.Add( // the flag is read first, because another CPU writes it last
+			field(asm.R3, receiver.known), field(asm.R2, receiver.offset), asm.Sub.Reg32(asm.R1, asm.R2),
+			asm.JNE.Imm(asm.R3, 0, echoed), asm.Mov.Imm(asm.R1, 0),
 		)
 		e.Label(echoed)
 	})

@@ -121,7 +121,7 @@ func (e *emitter) measure() {
 // admitDistributor activates the entry at the distributor's first marked data. It passes only segments that carry what the distributor
 // has read from the client, so its socket cannot end the connection.
 func (e *emitter) admitDistributor() {
-	established, committed, stamp, stamped, older, first := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
+	established, committed, older, activated := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
 	e.Add(field(asm.R2, offState), asm.JEq.Imm(asm.R2, void, miss))
 	e.jumpUnless(flagSYN, established)
 	// A retransmission of this connection's own SYN can arrive after the offer. It must not void an entry that the agent has confirmed.
@@ -146,23 +146,29 @@ func (e *emitter) admitDistributor() {
 	e.Add(asm.LoadMem(asm.R2, asm.RFP, length, asm.Half), asm.HostTo(asm.BE, asm.R2, asm.Half))
 	e.Add(asm.Add.Imm(asm.R2, uncounted), asm.Add.Reg(asm.R2, rIP))
 	e.measure()
-	e.Add(asm.JEq.Imm(asm.R2, 0, drop), asm.LoadMem(asm.R1, rEntry, offReceived, asm.DWord), asm.JGT.Imm(asm.R1, maxRelayed, drop))
 	// A bare acknowledgement that overtakes the ClientHello must not admit the client, whose clock would have no timestamp to continue.
-	activated := e.NewLabel()
-	e.Add(field(asm.R1, offState), asm.JNE.Imm(asm.R1, prepared, activated), setConstant(offState, active))
-	e.Label(activated)
+	e.Add(asm.JEq.Imm(asm.R2, 0, drop), asm.LoadMem(asm.R1, rEntry, offReceived, asm.DWord), asm.JGT.Imm(asm.R1, maxRelayed, drop))
 	e.loadNumber(asm.R1, stackSeq)
 	e.Add(asm.Add.Reg32(asm.R2, asm.R1), asm.Mov.Reg32(asm.R3, asm.R2), field(asm.R1, offOwed), asm.Sub.Reg32(asm.R3, asm.R1))
 	e.jumpIfNegative(asm.R3, older)
 	e.Add(setField(offOwed, asm.R2))
-	e.Add(setConstant(offOwing, 1).WithSymbol(older))
+	e.Label(older)
 	e.noteFlag(flagFIN, offClientFIN)
 	e.refreshAck()
+	e.rewriteDistributorTimestamp()
 
-	// The server must see one clock (RFC 7323, section 5.2): the client's continues the distributor's, and then replaces it.
+	// The flags come last: segments of the client and of the server, on other CPUs, use the timestamps as soon as they see them.
+	e.Add(field(asm.R1, offState), asm.JNE.Imm(asm.R1, prepared, activated), setConstant(offState, active))
+	e.Add(setConstant(offOwing, 1).WithSymbol(activated))
+	e.Return(tcfilter.Continue)
+}
+
+// rewriteDistributorTimestamp records the timestamp of the distributor's segment. The server must see one clock (RFC 7323, section 5.2):
+// the client's continues the distributor's, and then replaces it.
+func (e *emitter) rewriteDistributorTimestamp() {
+	first, stamped, done := e.NewLabel(), e.NewLabel(), e.NewLabel()
 	e.findOptions()
-	e.Add(restore(asm.R1, slotTimestamps), asm.JNE.Imm(asm.R1, 0, stamp), asm.Ja.Label(miss))
-	e.Label(stamp)
+	e.Add(restore(asm.R1, slotTimestamps), asm.JEq.Imm(asm.R1, 0, done))
 	e.rewriteOption(position{slot: slotTimestamps}, func() {
 		e.Add(setField(offDistributorClock, asm.R1))
 		e.Add(field(asm.R2, offClientKnown), asm.JEq.Imm(asm.R2, 0, first), field(asm.R1, offLastTimestamp), asm.Ja.Label(stamped))
@@ -170,7 +176,7 @@ func (e *emitter) admitDistributor() {
 		e.noteTimestamp()
 		e.Label(stamped)
 	})
-	e.Return(tcfilter.Continue)
+	e.Label(done)
 }
 
 // refreshAck advances the acknowledgement in a segment of the distributor, whose socket receives no data. The server discards a segment
