@@ -17,8 +17,8 @@ import (
 func TestDuplicates(t *testing.T) {
 	const clients, connections = 4, 1000
 	run(t, step{"none is reset", func(s *site) {
-		// IPVS takes a copy of the SYN that arrives after the client's FIN for a new connection. rr would send the remaining segments to
-		// the other distributor, which resets them, with or without direct return.
+		// A FIN that overtakes all of the client's ACKs moves the entry of IPVS from SYN_RECV to TIME_WAIT, where a copy of the SYN counts as
+		// a reused port (conn_reuse_mode). rr could then choose the other distributor, which resets, with or without direct return.
 		s.write("spec.yaml", strings.ReplaceAll(specification, "scheduler: rr", "scheduler: mh, scheduler_flags: [mh-port, mh-fallback]"))
 		s.on("d1", "$drover apply -f $dir/spec.yaml")
 		for _, h := range append(servers, "client") {
