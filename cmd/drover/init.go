@@ -37,7 +37,7 @@ func initCommand() *cli.Command {
 			&cli.StringFlag{Name: "witness", Usage: "`ADDRESS` of a host that only votes, if two directors have no real server on a third host"},
 			&cli.UintFlag{Name: "port", Value: 80,
 				Usage: "`PORT` of the service, 1 to 65535; with --floating, a port that the holder should have open, without a default"},
-			&cli.StringFlag{Name: "interface", Usage: "`NAME` of the interface for the virtual IPs on the directors (default: this host's interface with a director's address, or eth0)"},
+			&cli.StringFlag{Name: "interface", Usage: "`NAME` of the interface for the virtual IPs on the directors (default: on a director, the one with their subnet; elsewhere, eth0)"},
 			&cli.BoolFlag{Name: "add", Usage: "add --servers and --distributors to the existing files in DIR"},
 			&cli.StringFlag{Name: "pool", Value: "web", Usage: "with --add: `LIST` of pools for the real servers"},
 			&cli.StringFlag{Name: "distributors", Usage: "with --add: hosts for distributors: `LIST` of ADDRESS or NAME=ADDRESS"},
@@ -64,6 +64,11 @@ func initCommand() *cli.Command {
 			if err != nil {
 				return cmdline.UsageErrorf(c, "%v", err)
 			}
+			network := readHostNetwork()
+			warning := network.chooseInterfaces(cluster)
+			if err := cluster.Validate(); err != nil {
+				return cmdline.UsageErrorf(c, "%v", err)
+			}
 			key, err := keyring.Generate()
 			if err != nil {
 				return err
@@ -76,6 +81,9 @@ func initCommand() *cli.Command {
 				fmt.Fprintln(c.App.ErrWriter, "WARNING: with mode: priority, a partition gives two owners: if the directors cannot reach each other, "+
 					"both hold the virtual IPs. A witness on a third host prevents that.")
 			}
+			if warning != "" {
+				fmt.Fprintln(textWriter(c), "WARNING:", warning)
+			}
 			if wantsJSON(c) {
 				return reportHosts(c.App.Writer, dir, hosts)
 			}
@@ -83,16 +91,6 @@ func initCommand() *cli.Command {
 			return nil
 		},
 	}
-}
-
-// interfaceOf returns this host's interface with the address of a director, or eth0 if no director runs here.
-func interfaceOf(directors []starter.Node) string {
-	for _, d := range directors {
-		if name := localAddresses()[d.Address]; name != "" {
-			return name
-		}
-	}
-	return "eth0"
 }
 
 // localAddresses returns the addresses of this host and their interfaces.
@@ -181,8 +179,13 @@ func reportHosts(w io.Writer, dir string, hosts []starter.Host) error {
 
 // explainHosts lists the files, and the commands that start the cluster.
 func explainHosts(w io.Writer, dir string, c *starter.Cluster, hosts []starter.Host) {
-	fmt.Fprintf(w, "Wrote the files of %d hosts to %s. Each director.yaml names the interface for the virtual IPs: %s.\n\n", len(hosts), dir, c.Interface)
-	fmt.Fprintf(w, "Install the package on each host, then copy the files and start the daemons as root:\n\n")
+	fmt.Fprintf(w, "Wrote the files of %d hosts to %s. Each director.yaml names the interface for the virtual IPs: %s.\n", len(hosts), dir, c.Interface)
+	for _, vip := range c.VIPs {
+		if link := c.VIPInterfaces[vip]; link != "" {
+			fmt.Fprintf(w, "site.yaml puts %s on %s, which has its subnet.\n", vip, link)
+		}
+	}
+	fmt.Fprintf(w, "\nInstall the package on each host, then copy the files and start the daemons as root:\n\n")
 	for _, h := range hosts {
 		explainHost(w, h, filepath.Join(dir, h.Dir, "*"))
 	}

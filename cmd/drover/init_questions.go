@@ -30,10 +30,7 @@ func askForCluster(c *cli.Context) (*starter.Cluster, error) {
 			return nil, err
 		}
 	}
-	if f.out.Interface == "" {
-		f.out.Interface = interfaceOf(f.out.Directors)
-	}
-	return f.out, f.out.Validate()
+	return f.out, nil
 }
 
 // options reads the options that have no question.

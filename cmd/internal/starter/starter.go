@@ -35,6 +35,8 @@ type Cluster struct {
 	Bits     map[netip.Addr]int // prefix lengths of the VIPs that were written with one
 	Floating bool               // there are no real servers: the VIPs are for programs on the directors
 	Priority bool               // mode: priority, for two directors without a third vote
+
+	VIPInterfaces map[netip.Addr]string // of the VIPs that are not on Interface
 }
 
 // Host has the configuration files of one host, by their names below /etc/drover.
@@ -300,7 +302,11 @@ func (c *Cluster) site() string {
 		if bits, ok := c.Bits[v]; ok {
 			text = netip.PrefixFrom(v, bits).String()
 		}
-		b.WriteString(quote(text))
+		text = quote(text)
+		if link := c.VIPInterfaces[v]; link != "" {
+			text = fmt.Sprintf("{address: %s, interface: %s}", text, quote(link))
+		}
+		b.WriteString(text)
 	}
 	if c.Floating {
 		return b.String() + "]\nservices: []\n"

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/drover-lb/drover/cmd/internal/starter"
+	"github.com/drover-lb/drover/internal/dump"
+)
+
+// hostNetwork has the addresses and routes of the host that runs drover init.
+type hostNetwork struct {
+	addresses map[netip.Addr]string // with their interfaces
+	routes    []hostRoute           // preferred ones first
+}
+
+// hostRoute is a route through an interface on which a VIP could be announced.
+type hostRoute struct {
+	to      netip.Prefix
+	link    string
+	gateway bool
+}
+
+// readHostNetwork returns the network of this host. It omits what cannot be read.
+func readHostNetwork() hostNetwork {
+	h := hostNetwork{addresses: localAddresses()}
+	links := make(map[int]string)
+	interfaces, _ := net.Interfaces()
+	for _, i := range interfaces {
+		if i.Flags&net.FlagBroadcast != 0 {
+			links[i.Index] = i.Name
+		}
+	}
+	routes, _ := dump.All(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_ALL) })
+	for i := range routes {
+		r := &routes[i]
+		if to, err := netip.ParsePrefix(r.Dst.String()); err == nil && links[r.LinkIndex] != "" {
+			h.routes = append(h.routes, hostRoute{to, links[r.LinkIndex], r.Gw != nil || r.Via != nil})
+		}
+	}
+	return h
+}
+
+// routeTo returns the most specific route to a VIP; its link is "" if there is none. Routes to single addresses do not count, because an
+// IPv6 VIP that is already on an interface has one.
+func (h *hostNetwork) routeTo(vip netip.Addr) (best hostRoute) {
+	for _, r := range h.routes {
+		if r.to.Contains(vip) && !r.to.IsSingleIP() && r.to.Bits() > best.to.Bits() {
+			best = r
+		}
+	}
+	return best
+}
+
+// subnetInterface returns the interface with the subnet of a VIP; "" if there is none.
+func (h *hostNetwork) subnetInterface(vip netip.Addr) string {
+	if r := h.routeTo(vip); !r.gateway {
+		return r.link
+	}
+	return ""
+}
+
+// chooseInterfaces sets the interfaces of the VIPs unless c has one, and returns a warning if they may be wrong. The directors' addresses
+// do not decide, because they may be in a heartbeat network.
+func (h *hostNetwork) chooseInterfaces(c *starter.Cluster) (warning string) {
+	director := slices.IndexFunc(c.Directors, func(d starter.Node) bool { return h.addresses[d.Address] != "" })
+	switch {
+	case director < 0 && c.Interface == "":
+		c.Interface = "eth0"
+		return "this host is not a director, so eth0 is a guess. If the directors have the subnet of the virtual IPs on another interface, " +
+			"correct each director.yaml."
+	case director < 0:
+		return ""
+	case c.Interface != "":
+		return h.checkInterface(c)
+	}
+	c.VIPInterfaces = make(map[netip.Addr]string)
+	for _, vip := range c.VIPs {
+		switch link := h.subnetInterface(vip); {
+		case c.Interface == "":
+			c.Interface = link
+		case link != "" && link != c.Interface:
+			c.VIPInterfaces[vip] = link
+		}
+	}
+	if c.Interface != "" {
+		return ""
+	}
+	own, routed := h.addresses[c.Directors[director].Address], h.routeTo(c.VIPs[0]).link
+	c.Interface = cmp.Or(routed, own)
+	if routed == own {
+		return ""
+	}
+	return fmt.Sprintf("%s is in no subnet of this host, so %s is a guess. If clients arrive on another interface, correct each "+
+		"director.yaml.", c.VIPs[0], c.Interface)
+}
+
+// checkInterface returns a warning if the subnet of a VIP is not on the interface that the user has named.
+func (h *hostNetwork) checkInterface(c *starter.Cluster) string {
+	for _, vip := range c.VIPs {
+		subnet := h.routeTo(vip)
+		if link := h.subnetInterface(vip); link != "" && !slices.Contains(h.routes, hostRoute{to: subnet.to, link: c.Interface}) {
+			return fmt.Sprintf("this host has the subnet of %s on %s, not on %s. Clients on %[2]s would not notice a failover.",
+				vip, link, c.Interface)
+		}
+	}
+	return ""
+}

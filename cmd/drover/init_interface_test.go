@@ -1,0 +1,63 @@
+package main
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/drover-lb/drover/cmd/internal/starter"
+)
+
+func TestInitChoosesInterfaces(t *testing.T) {
+	route := func(to, link string, gateway bool) hostRoute {
+		return hostRoute{netip.MustParsePrefix(to), link, gateway}
+	}
+	host := hostNetwork{
+		addresses: map[netip.Addr]string{netip.MustParseAddr("10.0.0.5"): "lan", netip.MustParseAddr("192.168.9.5"): "heartbeat"},
+		routes: []hostRoute{
+			route("0.0.0.0/0", "lan", true), route("10.0.0.0/8", "office", false), route("10.0.0.0/24", "lan", false),
+			route("10.0.0.0/24", "lan2", false), route("192.168.9.0/24", "heartbeat", false), route("172.16.0.0/24", "dmz", false),
+			route("fd00::100/128", "heartbeat", false), route("fd00::/64", "lan", false),
+		},
+	}
+	for _, tt := range []struct {
+		name, vips, director, option string
+		want, site, warning          string
+	}{
+		{name: "one network", vips: "10.0.0.100", director: "10.0.0.5", want: "lan"},
+		{name: "a heartbeat network", vips: "10.0.0.100", director: "192.168.9.5", want: "lan"},
+		{name: "the default route is elsewhere", vips: "172.16.0.100", director: "10.0.0.5", want: "dmz"},
+		{name: "an IPv6 VIP that is on the wrong interface now", vips: "fd00::100", director: "192.168.9.5", want: "lan"},
+		{name: "VIPs in two subnets", vips: "10.0.0.100 172.16.0.100/24", director: "192.168.9.5", want: "lan",
+			site: `vips: [10.0.0.100, {address: "172.16.0.100/24", interface: dmz}]`},
+		{name: "a routed VIP follows the others", vips: "192.0.2.10 172.16.0.100", director: "192.168.9.5", want: "dmz",
+			site: "vips: [192.0.2.10, 172.16.0.100]"},
+		{name: "a routed VIP", vips: "192.0.2.10", director: "10.0.0.5", want: "lan"},
+		{name: "a routed VIP and a heartbeat network", vips: "192.0.2.10", director: "192.168.9.5", want: "lan", warning: "is a guess"},
+		{name: "no route", vips: "2001:db8::10", director: "10.0.0.5", want: "lan", warning: "is a guess"},
+		{name: "not on a director", vips: "10.0.0.100", director: "10.0.0.6", want: "eth0", warning: "eth0 is a guess"},
+		{name: "the option, not on a director", vips: "10.0.0.100", director: "10.0.0.6", option: "ens3", want: "ens3"},
+		{name: "the option names a second interface in the subnet", vips: "10.0.0.100", director: "10.0.0.5", option: "lan2", want: "lan2"},
+		{name: "the option is wrong", vips: "10.0.0.100", director: "10.0.0.5", option: "heartbeat", want: "heartbeat",
+			warning: "subnet of 10.0.0.100 on lan, not on heartbeat"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			nodes := []starter.Node{{Name: "d1", Address: netip.MustParseAddr(tt.director)}}
+			c := &starter.Cluster{Interface: tt.option, Port: 80, Directors: nodes,
+				Servers: []starter.Node{{Name: "web1", Address: netip.MustParseAddr("10.0.0.11")}}}
+			if err := c.ParseVIPs(strings.Fields(tt.vips)); err != nil {
+				t.Fatal(err)
+			}
+			warning := host.chooseInterfaces(c)
+			if c.Interface != tt.want || !strings.Contains(warning, tt.warning) || tt.warning == "" && warning != "" {
+				t.Errorf("got %s with warning %q, want %s with %q", c.Interface, warning, tt.want, tt.warning)
+			}
+			if err := c.Validate(); err != nil {
+				t.Fatal(err)
+			}
+			if site := c.Hosts("")[0].Files["site.yaml"]; !strings.Contains(site, tt.site) {
+				t.Errorf("site.yaml lacks %q:\n%s", tt.site, site)
+			}
+		})
+	}
+}
