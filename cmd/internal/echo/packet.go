@@ -145,6 +145,8 @@ func replyOf(b []byte, port uint16) (token uint32, r reply) {
 		return be.Uint32(b[tcpAck:]), answered
 	case b[tcpFlags]&(flagRST|flagACK) == flagRST|flagACK && be.Uint32(b[tcpToken:]) == 0:
 		return be.Uint32(b[tcpAck:]), refused
+	case be.Uint16(b) == port && b[tcpFlags] == flagSYN: // its sequence number precedes the token
+		return be.Uint32(b[tcpToken:]) + 1, returned
 	case be.Uint16(b) == port:
 		return be.Uint32(b[tcpToken:]), returned
 	default:

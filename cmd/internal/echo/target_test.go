@@ -1,6 +1,11 @@
 package echo
 
-import "testing"
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/drover-lb/drover/ipvs"
+)
 
 func TestVerificationAcrossTakeovers(t *testing.T) {
 	for _, tt := range []struct {
@@ -34,6 +39,32 @@ func TestVerificationAcrossTakeovers(t *testing.T) {
 			lose(1)
 			if got := x.result().State; got != tt.want {
 				t.Errorf("got %s, want %s", got, tt.want)
+			}
+		})
+	}
+}
+
+// A server without the VIP forwards the packets of an echo back to the director.
+func TestEchoForwardedByServer(t *testing.T) {
+	const port, token = 61000, 1<<31 | 7
+	for _, tt := range []struct {
+		name string
+		kind Kind
+	}{{"a SYN and its reset", ToPort}, {"a segment without SYN", ToServer}} {
+		t.Run(tt.name, func(t *testing.T) {
+			x := track{Probe: Probe{Target: Target{Kind: tt.kind, VIP: netip.MustParseAddrPort("10.0.0.100:80"),
+				Server: netip.MustParseAddr("10.0.0.99")}, Via: ipvs.Destination{Forward: ipvs.DirectRoute}}}
+			for _, b := range x.packets(netip.MustParseAddr("10.0.0.5"), port, token) {
+				if got, r := replyOf(b, port); got != token || r != returned {
+					t.Errorf("got token %x and reply %d, want %x and %d", got, r, uint32(token), returned)
+				}
+			}
+			for range maxLosses {
+				x.awaited = true
+				x.settle(returned, 1, 2)
+			}
+			if got := x.result().State; got != Unverified {
+				t.Errorf("got %s, want %s", got, Unverified)
 			}
 		})
 	}
