@@ -30,6 +30,7 @@ const (
 	codeVIPClaimed     = "vip_claimed"
 	codeReturnPath     = "return_path"
 	codeStandbyPath    = "standby_path"
+	codeSorryServer    = "sorry_server"
 	codeSilent         = "traffic_ended"
 	codeNotWatched     = "not_watched"
 )

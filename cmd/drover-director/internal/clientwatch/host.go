@@ -90,6 +90,21 @@ func filtersReversePath(link string) bool {
 	return enabled("net.ipv4.conf.all.rp_filter") || link != "" && enabled(sysctl.Interface("ipv4", "conf", link, "rp_filter"))
 }
 
+// ownAddresses returns the addresses of this host; nil if they cannot be listed.
+func ownAddresses() map[netip.Addr]bool {
+	list, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil
+	}
+	out := make(map[netip.Addr]bool, len(list))
+	for _, a := range list {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			out[p.Addr()] = true
+		}
+	}
+	return out
+}
+
 // subnets are the addresses of this host with their prefix lengths.
 type subnets []netip.Prefix
 

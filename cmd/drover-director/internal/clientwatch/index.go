@@ -20,6 +20,8 @@ type index struct {
 	hashes bool
 	// masquerades is set if any real server uses masquerading. A VIP without services is then probably its gateway.
 	masquerades bool
+	// withSorry has the services with a sorry server.
+	withSorry []*spec.Service
 }
 
 func newIndex(s *spec.Spec) *index {
@@ -33,6 +35,9 @@ func newIndex(s *spec.Spec) *index {
 			x.byVIP[vip] = append(x.byVIP[vip], svc)
 		} else {
 			x.marked = true
+		}
+		if svc.Health.Sorry.Addr.IsValid() {
+			x.withSorry = append(x.withSorry, svc)
 		}
 		x.hashes = x.hashes || svc.Transport() != ipvs.UDP && (svc.Scheduler == "sh" || svc.Scheduler == "mh")
 		x.masquerades = x.masquerades || masquerades(svc)

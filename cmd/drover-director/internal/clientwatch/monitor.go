@@ -67,6 +67,7 @@ type Monitor struct {
 	unwatched error
 	outcomes  []handshake.Outcome
 	subnets   subnets
+	own       map[netip.Addr]bool // see [site]
 	held      map[netip.Addr]bool
 	link      string // on which clients arrive
 
@@ -174,7 +175,10 @@ func (m *Monitor) updateVIPs(ctx context.Context) {
 
 func (m *Monitor) site() *site {
 	x := m.ledger.index
-	s := &site{peer: peer{name: m.o.Node.Name()}, index: x, view: m.o.Health.View(), held: m.held,
+	if len(x.withSorry) > 0 && (m.own == nil || m.round%countsRounds == 0) {
+		m.own = ownAddresses()
+	}
+	s := &site{peer: peer{name: m.o.Node.Name()}, index: x, view: m.o.Health.View(), held: m.held, own: m.own,
 		agents: make(map[netip.Addr]*peer), hosts: make(map[netip.Addr]bool), watchesPorts: make(map[netip.Addr]bool)}
 	members := make(map[string]cluster.Member)
 	for _, node := range m.o.Node.Members() {
@@ -238,7 +242,7 @@ func (m *Monitor) sendEchoes(s *site) {
 			m.mirrored, m.mirroredLast = list, m.round
 		}
 		m.mirrored = slices.DeleteFunc(m.mirrored, func(p echo.Probe) bool { return s.held[p.VIP.Addr()] || s.scheduled(&p.Target) })
-		probes = slices.Concat(s.ownProbes(m.ledger), m.mirrored, s.portProbes())
+		probes = slices.Concat(s.ownProbes(m.ledger), m.mirrored, s.sorryProbes(), s.portProbes())
 	}
 	s.Results, m.unsent = m.prober.Round(probes)
 	m.paths.markConclusions(&s.peer)

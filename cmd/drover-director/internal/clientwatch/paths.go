@@ -83,6 +83,7 @@ func (r *pathRules) evaluate(s *site, problems []gossip.Problem, now time.Time) 
 		}
 		c.checkPorts(vip)
 	}
+	c.checkSorryServers()
 	for i := range s.directors {
 		c.checkStandbyGateway(&s.directors[i])
 		c.checkStandbyServers(&s.directors[i])

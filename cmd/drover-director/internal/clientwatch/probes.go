@@ -52,6 +52,7 @@ type site struct {
 	directors []peer              // the others, by name
 	agents    map[netip.Addr]*peer
 	hosts     map[netip.Addr]bool // addresses of all directors, including those that agents on their hosts announce
+	own       map[netip.Addr]bool // addresses of this host; only read if there are sorry servers
 	// watchesPorts has the addresses of the agents that report the closed ports of their pools' lists.
 	watchesPorts map[netip.Addr]bool
 	// sloppy is set if IPVS schedules TCP segments without SYN, or is about to.
