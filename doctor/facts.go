@@ -62,6 +62,8 @@ type Facts struct {
 
 	gaps     map[Role][]kernelfeatures.Gap
 	reported []Role // limits the findings to these roles; empty: no limit
+
+	sorryServers []verdictProblem
 }
 
 // page returns the path of a page of the manual.
@@ -110,6 +112,8 @@ type Link struct {
 	Addrs    []netip.Prefix
 	// Default is set if the interface has an IPv4 default route, Routed if it has other routes through a router.
 	Default, Routed bool
+
+	kind string // as in ip link add type KIND
 }
 
 // has reports whether the link has an address.

@@ -9,6 +9,9 @@ var (
 // ConfigurationFile is the ID of findings about invalid files.
 const ConfigurationFile = "configuration-file"
 
+// VIPSubnet is the ID of findings about a VIP whose subnet is on another interface.
+const VIPSubnet = "vip-subnet"
+
 // kinds is also the source of the table in the manual.
 var kinds []Kind
 
@@ -24,11 +27,13 @@ func init() { // the checks refer to nothing here, but the compiler cannot know
 		{"rp-filter", addressed, "the reverse path filter drops packets to a virtual IP, because replies leave through another interface", true, rpFilter},
 		{"ipv6-off", addressed, "IPv6 is disabled on an interface that needs an IPv6 virtual IP", true, disabledIPv6},
 		{"interface", allRoles, "an interface that the files name is missing or down, or has no carrier", false, unusableInterfaces},
+		{VIPSubnet, directors, "a virtual IP is configured for one interface, but its subnet is on another", false, vipsOutsideSubnets},
 		{"arp-off", directors, "ARP is disabled on the interface of a virtual IP", false, disabledARP},
 		{"lro", directors, "the interface of a virtual IP merges incoming packets (large receive offload), and IPVS cannot forward them", true, enabledLRO},
 		{"file-mode", allRoles, "other users can read a key, or write to a file or socket that controls the cluster", true, fileModes},
 		{"script-users", directors, "anyone with permission to change the specification can run programs as root on this director", false, scriptUsers},
 		{"route", directors, "a real server in direct routing is behind a router, or cannot be reached at all", false, indirectServers},
+		{"sorry-server", directors, "a sorry server lacks the virtual IP, is down, or does not listen on the port of the service", false, unusableSorryServers},
 		{"speaker", directors, "`drover-speaker` does not respond, so virtual IPs are not advertised", false, speakerDown},
 		{"router", directors, "a router that `bgp: peers` names has no session with this director", false, missingSessions},
 		{"vip-near", directors, "an anycast virtual IP is in a subnet of this director, whose hosts resolve it by ARP", false, anycastVIPInSubnet},

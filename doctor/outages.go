@@ -19,8 +19,8 @@ type Outage struct {
 	Routed bool
 }
 
-// Outages examines the firewall and the reverse path filter of this host, for a daemon that runs it regularly. It sends no packets. f must
-// only have Director, or RealServer and Tunnels.
+// Outages examines the interfaces of VIPs, the firewall and the reverse path filter of this host, for a daemon that runs it regularly. It
+// sends no packets. f must only have Director, or RealServer and Tunnels.
 func Outages(ctx context.Context, f *Facts) []Outage {
 	f.run(ctx, reader{"the interfaces", readLinks})
 	readers := []reader{{"settings of the kernel", readSettings(f.settingKeys())}}
@@ -41,6 +41,7 @@ func (f *Facts) outages() (out []Outage) {
 			out = append(out, Outage{Finding: x, Certain: id == "firewall-divert", Routed: id == "rp-filter"})
 		}
 	}
+	add(VIPSubnet, vipsOutsideSubnets(f))
 	add("rp-filter", rpFilter(f))
 	if len(f.Firewall) == 0 || f.FirewallUnknown {
 		return out

@@ -56,6 +56,7 @@ func Read(ctx context.Context, o Options) (*Facts, error) {
 		reader{"the rules of the firewall", readFirewall},
 		reader{"the IPVS table", readTable(f)},
 		reader{"the status of the director", readProblems(f, o.Ask)},
+		reader{"the sorry servers", readSorryServers(f, o.Ask)},
 		reader{"the clock", readClock},
 		reader{"programs", readMissing(f)},
 		reader{"drover-speaker", readSpeaker(f, o.Ask)},

@@ -141,6 +141,7 @@ func readLinks(context.Context) (func(*Facts), error) {
 		}
 		l := Link{Name: a.Name, Index: a.Index, Parent: a.ParentIndex, Master: a.MasterIndex, MTU: a.MTU, Ethernet: ethernet,
 			Up: a.Flags&net.FlagUp != 0, Carrier: a.RawFlags&unix.IFF_LOWER_UP != 0, ARP: a.RawFlags&unix.IFF_NOARP == 0, LRO: hasLRO(fd, a.Name)}
+		l.kind = x.Type()
 		for _, y := range addrs {
 			if ip, ok := netip.AddrFromSlice(y.IP); ok && y.LinkIndex == a.Index {
 				bits, _ := y.Mask.Size()

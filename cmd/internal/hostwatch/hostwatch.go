@@ -66,6 +66,8 @@ func problemOf(node string, x *doctor.Outage, routed bool) gossip.Problem {
 	p := gossip.Problem{Code: "packets_dropped", Severity: gossip.Degraded, Summary: "a host drops packets of clients",
 		Text: node + " does not accept all packets of clients", Cause: x.What + "; " + x.Breaks, Fix: "run on " + node + ": " + x.Command}
 	switch {
+	case x.ID == doctor.VIPSubnet:
+		p.Code, p.Summary, p.Text = "network", "a VIP is on the wrong interface", node+" has the wrong interface for a VIP"
 	case x.Certain:
 		p.Severity = gossip.CriticalIfActive
 	case x.Routed && !routed:

@@ -16,6 +16,7 @@ func TestSeverity(t *testing.T) {
 	}{
 		{"rp_filter with local clients", doctor.Outage{Routed: true}, false, gossip.Notice},
 		{"rp_filter with routed clients", doctor.Outage{Routed: true}, true, gossip.Degraded},
+		{"a VIP outside its subnet", doctor.Outage{Finding: doctor.Finding{ID: doctor.VIPSubnet}}, false, gossip.Degraded},
 		{"a rule for some clients", doctor.Outage{}, false, gossip.Degraded},
 		{"a rule for all clients", doctor.Outage{Certain: true}, false, gossip.CriticalIfActive},
 	} {
