@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/bits"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -428,10 +429,24 @@ func (s *serviceReader) servers() {
 	if why := s.svc.MixedFamilies(); why != "" && s.file.synchronises() {
 		s.warn(s.raw.RealServers.Pos, s.place, "%s", why)
 	}
+	if s.svc.losesReplies() {
+		s.warn(s.raw.OnePacket.Pos, s.place, "one_packet: with forwarding: masquerade, replies keep the address of the real server instead "+
+			"of the VIP, and clients discard them: unless the traffic is one-way, remove one_packet, or use forwarding: direct or tunnel")
+	}
 	if s.svc.Scheduler == "mh" && len(servers) > mhSlots {
 		s.r.Errorf(at, "scheduler", "the table of mh has %d slots, too few for %d real servers: must be at most %d", mhSlots, len(servers),
 			mhSlots)
 	}
+}
+
+// losesReplies reports whether the kernel cannot translate the replies of a server with masquerading, because one-packet scheduling keeps
+// no connection entry. With the SIP engine, a reply creates its own (ip_vs_sip_conn_out).
+func (s *Service) losesReplies() bool {
+	if s.Flags&ipvs.OnePacket == 0 || s.PE == "sip" {
+		return false
+	}
+	return s.Health.Sorry.Addr.IsValid() && s.Health.Sorry.Forward == ipvs.Masq ||
+		slices.ContainsFunc(s.RealServers, func(d RealServer) bool { return d.Forward == ipvs.Masq })
 }
 
 // readServers reads a list of real servers.

@@ -131,6 +131,11 @@ func TestGroups(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
+	const (
+		onePacket   = head + "services: [{address: 192.0.2.10, port: 53, protocol: udp, one_packet: true, "
+		lostReplies = "f.yaml:3:71: services[0]: one_packet: with forwarding: masquerade, replies keep the address of the real server instead " +
+			"of the VIP, and clients discard them: unless the traffic is one-way, remove one_packet, or use forwarding: direct or tunnel"
+	)
 	for _, tc := range []struct{ name, in, want string }{
 		{"address is not a VIP", head + "services:\n - {address: 192.0.2.10, port: 80, real_servers: []}\n - {name: b, address: 192.0.2.11, port: 80, real_servers: []}\n",
 			`f.yaml:5:23: services[1] ("b"): 192.0.2.11 is not one of the VIPs of this file`},
@@ -148,6 +153,13 @@ func TestWarnings(t *testing.T) {
 		{"mh, weight 0, fallback", head + "services: [{address: 192.0.2.10, port: 80, scheduler: mh, scheduler_flags: [mh-fallback], real_servers: [{address: 10.0.0.1, weight: 0}]}]\n", ""},
 		{"pool without cluster", head + "services: [{name: web, address: 192.0.2.10, port: 80, pool: web}]\n",
 			`f.yaml:3:61: services[0] ("web"): pool: "web" has no members without cluster: list real_servers, or add cluster: to this file`},
+		{"one_packet, NAT", onePacket + "forwarding: masquerade, real_servers: [10.0.0.1, 10.0.0.2]}]", lostReplies},
+		{"one_packet, NAT for one server", onePacket + "real_servers: [10.0.0.1, {address: 10.0.0.2, forwarding: masquerade}]}]", lostReplies},
+		{"one_packet, NAT for the sorry server",
+			onePacket + "checks: dns, health: {sorry_server: {address: 10.0.0.9, forwarding: masquerade}}, real_servers: [10.0.0.1]}]", lostReplies},
+		{"one_packet, NAT, persistence", onePacket + "forwarding: masquerade, persistence: {timeout: 1m}, real_servers: [10.0.0.1]}]", lostReplies},
+		{"one_packet, NAT, SIP", onePacket + "forwarding: masquerade, persistence: {engine: sip}, real_servers: [10.0.0.1]}]", ""},
+		{"one_packet, direct routing", onePacket + "real_servers: [10.0.0.1]}]", ""},
 		{"idle flag", head + "services: [{address: 192.0.2.10, port: 80, scheduler_flags: [flag-1], real_servers: []}]\n",
 			`f.yaml:3:62: services[0]: scheduler_flags: the scheduler wlc ignores flag-1`},
 	} {
