@@ -172,7 +172,8 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 	for i := range d.Pools {
 		state := PoolState(&d.Pools[i])
 		checkPool(&r, state.Name, map[string]gossip.PoolState{"": state}, nil)
-		serving, servers = serving+state.Serving, servers+state.Servers
+		serving += state.Serving
+		servers += len(d.Pools[i].Servers) + len(d.Pools[i].Unresolved) // including those with another role, as for services
 	}
 	if len(d.Listeners) == 0 && len(d.Pools) == 0 && len(d.Routes) == 0 {
 		r.add(empty, api.Problem{Text: "the distributor has no listeners"})
