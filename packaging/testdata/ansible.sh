@@ -23,7 +23,7 @@ unchanged() { test "$(grep -c ' changed=0 .* failed=0 ' /run/play)" = 3; }
 # in_service N: the service and the distributor's pool, which has the same name, each have N real servers in.
 in_service() {
   on one drover service list web | tee /run/list
-  test "$(grep -cE ':80 +in ' /run/list)" = $((2 * $1))
+  test "$(awk '/^web / { lists++ } /^ .*:80 +in / { n[lists]++ } END { print lists, n[1] + 0, n[2] + 0 }' /run/list)" = "2 $1 $1"
 }
 get() { ip netns exec client curl -sSf --noproxy '*' --max-time 20 "$@" 2>&1; }
 
