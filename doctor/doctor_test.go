@@ -156,11 +156,14 @@ func TestFaults(t *testing.T) {
 		{goodDistributor, func(f *Facts) { f.Daemons[0].NotAtBoot = true },
 			"at-boot: drover-distributor runs, but is not enabled at boot: it will not run after the next reboot. Fix: systemctl enable drover-distributor"},
 		{goodDirector, func(f *Facts) { eth0(f).Addrs[0], f.Links[2].Addrs[0] = f.Links[2].Addrs[0], eth0(f).Addrs[0] },
-			`vip-subnet: virtual IP 10.0.0.100 is configured for eth0, but its subnet 10.0.0.0/24 is on eth1: it is not announced on eth1, so clients there lose it at a failover, or never reach it. ` +
-				`Fix: ${EDITOR:-vi} /etc/drover/director.yaml  # director: {interface: eth1}; or for this VIP only, in vips: {address: "10.0.0.100/32", interface: eth1}`},
+			`vip-subnet: virtual IP 10.0.0.100 is configured for eth0, but its subnet 10.0.0.0/24 is on eth1: ` +
+				`it is not announced on eth1, so clients there lose it at a failover, or never reach it. ` +
+				`Fix: ${EDITOR:-vi} /etc/drover/director.yaml  # director: {interface: eth1}; ` +
+				`or for this VIP only, in vips: {address: "10.0.0.100/32", interface: eth1}`},
 		{goodDirector, func(f *Facts) {
 			f.sorryServers = []verdictProblem{{Service: "web", Server: "10.0.0.99", Text: "TEXT", Cause: "CAUSE", Fix: "FIX"}}
-		}, `sorry-server: TEXT: CAUSE: clients of service "web" may get no response while too few real servers are up. Fix on 10.0.0.99: ip -brief address; ss -lntu  # FIX`},
+		}, `sorry-server: TEXT: CAUSE: clients of service "web" may get no response while too few real servers are up. ` +
+			`Fix on 10.0.0.99: ip -brief address; ss -lntu  # FIX`},
 		{goodDirector, func(f *Facts) { f.Modules[2].There = false },
 			`module: the kernel's module ip_vs_wlc is not loaded: service "web6" needs scheduler wlc, and cannot be created. Fix: modprobe ip_vs_wlc`},
 		{goodDirector, func(f *Facts) { f.Settings["net.ipv4.vs.conn_reuse_mode"] = "0" },

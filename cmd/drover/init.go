@@ -37,7 +37,8 @@ func initCommand() *cli.Command {
 			&cli.StringFlag{Name: "witness", Usage: "`ADDRESS` of a host that only votes, if two directors have no real server on a third host"},
 			&cli.UintFlag{Name: "port", Value: 80,
 				Usage: "`PORT` of the service, 1 to 65535; with --floating, a port that the holder should have open, without a default"},
-			&cli.StringFlag{Name: "interface", Usage: "`NAME` of the interface for the virtual IPs on the directors (default: on a director, the one with their subnet; elsewhere, eth0)"},
+			&cli.StringFlag{Name: "interface",
+				Usage: "`NAME` of the directors' interface for the VIPs (default: the one with their subnet if a director runs here, or eth0)"},
 			&cli.BoolFlag{Name: "add", Usage: "add --servers and --distributors to the existing files in DIR"},
 			&cli.StringFlag{Name: "pool", Value: "web", Usage: "with --add: `LIST` of pools for the real servers"},
 			&cli.StringFlag{Name: "distributors", Usage: "with --add: hosts for distributors: `LIST` of ADDRESS or NAME=ADDRESS"},
@@ -179,7 +180,8 @@ func reportHosts(w io.Writer, dir string, hosts []starter.Host) error {
 
 // explainHosts lists the files, and the commands that start the cluster.
 func explainHosts(w io.Writer, dir string, c *starter.Cluster, hosts []starter.Host) {
-	fmt.Fprintf(w, "Wrote the files of %d hosts to %s. Each director.yaml names the interface for the virtual IPs: %s.\n", len(hosts), dir, c.Interface)
+	fmt.Fprintf(w, "Wrote the files of %d hosts to %s. Each director.yaml names the interface for the virtual IPs: %s.\n",
+		len(hosts), dir, c.Interface)
 	for _, vip := range c.VIPs {
 		if link := c.VIPInterfaces[vip]; link != "" {
 			fmt.Fprintf(w, "site.yaml puts %s on %s, which has its subnet.\n", vip, link)
