@@ -141,14 +141,31 @@ func ClusterSettings(f *spec.File, synced bool) []Setting {
 		add("sync_ports", "1", "all directors must use the same number of ports, and one thread is enough for the connections of one host", vs)
 	}
 	sloppy, why := "0", "the director resets an unknown TCP connection at once: the schedulers in use would send its packets to an arbitrary real server, which would reset it too, and a flood of such packets would fill the table"
-	for i := range f.Spec.Services {
-		if s := &f.Spec.Services[i]; (s.Protocol == ipvs.TCP || s.FWMark != 0) && (s.Scheduler == "sh" || s.Scheduler == "mh") {
-			sloppy, why = "1", "with a scheduler that hashes the client address (sh, mh), an unknown TCP connection reaches the same real server as before and continues"
-			break
-		}
+	if needsSloppyTCP(&f.Spec, synced) {
+		sloppy, why = "1", "with a scheduler that hashes the client address (sh, mh), an unknown TCP connection reaches the same real server "+
+			"as before and continues"
 	}
 	add("sloppy_tcp", sloppy, why, vs+"; tcp_conn_schedule() in net/netfilter/ipvs/ip_vs_proto_tcp.c")
 	return out
+}
+
+// needsSloppyTCP reports whether IPVS should schedule the packets of unknown TCP connections. That saves those of services that hash, but
+// applies to all: after a failover, other schedulers send such packets to a wrong server, which resets the connection before the right one
+// can report it. With both kinds of services, it is therefore only needed for connections that no agent reports in time.
+func needsSloppyTCP(s *spec.Spec, synced bool) bool {
+	var hashing, other bool
+	for i := range s.Services {
+		switch x := &s.Services[i]; {
+		case x.Protocol != ipvs.TCP && x.FWMark == 0:
+		case x.Scheduler != "sh" && x.Scheduler != "mh":
+			other = true
+		case !synced || x.Pool == "" || x.Everywhere:
+			return true
+		default:
+			hashing = true
+		}
+	}
+	return hashing && !other
 }
 
 // settings applies the kernel settings of a director.

@@ -16,7 +16,7 @@ type index struct {
 	anycast map[netip.Addr]bool // has all VIPs
 	// marked is set if a service has a firewall mark of the user, so that its addresses and ports are unknown.
 	marked bool
-	// hashes is set if a scheduler makes a cluster set net.ipv4.vs.sloppy_tcp.
+	// hashes is set if a scheduler can make a cluster set net.ipv4.vs.sloppy_tcp.
 	hashes bool
 	// masquerades is set if any real server uses masquerading. A VIP without services is then probably its gateway.
 	masquerades bool
