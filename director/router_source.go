@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/drover-lb/drover/internal/hostaddr"
 	"github.com/drover-lb/drover/speaker/settings"
 )
 
@@ -15,13 +16,13 @@ func routerIDFor(o *settings.Options) (netip.Addr, error) {
 	if o.RouterID.IsValid() {
 		return o.RouterID, nil
 	}
-	list, err := net.InterfaceAddrs()
+	list, err := hostaddr.Prefixes()
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("failed to list the addresses of this host: %w", err)
 	}
 	for _, p := range o.Peers {
-		for _, a := range list {
-			if own, err := netip.ParsePrefix(a.String()); err == nil && !own.IsSingleIP() && own.Addr().Is4() && own.Contains(p.Address) {
+		for _, own := range list {
+			if !own.IsSingleIP() && own.Addr().Is4() && own.Contains(p.Address) {
 				return own.Addr(), nil
 			}
 		}

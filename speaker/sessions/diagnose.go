@@ -2,14 +2,15 @@ package sessions
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/osrg/gobgp/v4/pkg/packet/bgp"
 
+	"github.com/drover-lb/drover/internal/hostaddr"
 	"github.com/drover-lb/drover/speaker"
 	"github.com/drover-lb/drover/speaker/settings"
 )
@@ -149,14 +150,6 @@ func onLink(a netip.Addr) bool {
 	if a.IsLinkLocalUnicast() {
 		return true
 	}
-	list, err := net.InterfaceAddrs()
-	if err != nil {
-		return true
-	}
-	for _, x := range list {
-		if p, err := netip.ParsePrefix(x.String()); err == nil && p.Contains(a) {
-			return true
-		}
-	}
-	return false
+	list, err := hostaddr.Prefixes()
+	return err != nil || slices.ContainsFunc(list, func(p netip.Prefix) bool { return p.Contains(a) })
 }

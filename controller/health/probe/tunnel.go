@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -143,9 +144,8 @@ func synSegment(from, to netip.AddrPort, sequence uint32) []byte {
 // sourceFor returns an address of this host in the family of a VIP, for probes through a server of the other family. It prefers one with a
 // subnet, which is unlikely to be a VIP. Without any, the result is invalid.
 func sourceFor(vip netip.Addr) (best netip.Addr, err error) {
-	list, err := net.InterfaceAddrs()
-	for _, x := range list {
-		p, _ := netip.ParsePrefix(x.String())
+	list, err := hostaddr.Prefixes()
+	for _, p := range list {
 		switch a := p.Addr(); {
 		case a == vip, a.BitLen() != vip.BitLen(), !a.IsGlobalUnicast():
 		case !p.IsSingleIP():

@@ -10,7 +10,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/hostaddr"
 	"github.com/drover-lb/drover/internal/tcpsockets"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
@@ -145,7 +145,7 @@ func (f *Closer) step(ctx context.Context) (open map[netip.Addr]bool) {
 	file, now := f.o.Served(), time.Now()
 	f.followHolders(ctx, file, now)
 	open, moved := make(map[netip.Addr]bool), make(map[netip.Addr]move)
-	local := sync.OnceValues(hostAddresses)
+	local := sync.OnceValues(hostaddr.Set)
 	for a, m := range f.moves {
 		switch {
 		case m.done:
@@ -299,16 +299,4 @@ func balanced(s *spec.Spec, at netip.AddrPort) bool {
 		}
 	}
 	return false
-}
-
-// hostAddresses returns the addresses on the interfaces of this host.
-func hostAddresses() (map[netip.Addr]bool, error) {
-	list, err := net.InterfaceAddrs()
-	out := make(map[netip.Addr]bool, len(list))
-	for _, x := range list {
-		if p, err := netip.ParsePrefix(x.String()); err == nil {
-			out[p.Addr()] = true
-		}
-	}
-	return out, err
 }

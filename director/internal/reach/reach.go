@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -121,7 +121,8 @@ func (r *Checker) Run(ctx context.Context) {
 
 // try runs one round. A server whose check has received a reply within maxAge is not tried.
 func (r *Checker) try(ctx context.Context, maxAge time.Duration) gossip.Reach {
-	s, own := r.o.Spec(), ownAddresses()
+	s := r.o.Spec()
+	own, _ := hostaddr.Set() // after an error, servers on this host are tried too
 	r.mu.Lock()
 	list := r.chosen.update(s, own)
 	r.mu.Unlock()
@@ -174,26 +175,14 @@ func targets(s *spec.Spec, local func(netip.Addr) bool) []netip.AddrPort {
 }
 
 // Local returns a function that reports whether an address belongs to this host.
-func Local() func(netip.Addr) bool { return among(ownAddresses()) }
+func Local() func(netip.Addr) bool {
+	own, _ := hostaddr.Set() // after an error, only loopback addresses count as local
+	return among(own)
+}
 
 // among returns a function that reports whether an address is one of own, or a loopback address.
 func among(own map[netip.Addr]bool) func(netip.Addr) bool {
 	return func(a netip.Addr) bool { return own[a] || a.IsLoopback() }
-}
-
-// ownAddresses returns the addresses of this host; none if they cannot be listed.
-func ownAddresses() map[netip.Addr]bool {
-	list, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil
-	}
-	own := make(map[netip.Addr]bool, len(list))
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			own[p.Addr().Unmap()] = true
-		}
-	}
-	return own
 }
 
 // contact is the latest result of the checks of a real server.

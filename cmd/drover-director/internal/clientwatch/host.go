@@ -2,13 +2,13 @@ package clientwatch
 
 import (
 	"bytes"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/internal/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/sysctl"
 )
@@ -90,32 +90,12 @@ func filtersReversePath(link string) bool {
 	return enabled("net.ipv4.conf.all.rp_filter") || link != "" && enabled(sysctl.Interface("ipv4", "conf", link, "rp_filter"))
 }
 
-// ownAddresses returns the addresses of this host; nil if they cannot be listed.
-func ownAddresses() map[netip.Addr]bool {
-	list, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil
-	}
-	out := make(map[netip.Addr]bool, len(list))
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			out[p.Addr()] = true
-		}
-	}
-	return out
-}
-
 // subnets are the addresses of this host with their prefix lengths.
 type subnets []netip.Prefix
 
-func ownSubnets() (out subnets) {
-	list, _ := net.InterfaceAddrs() // after an error, every client counts as remote
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil && !p.IsSingleIP() {
-			out = append(out, p)
-		}
-	}
-	return out
+func ownSubnets() subnets {
+	list, _ := hostaddr.Prefixes() // after an error, every client counts as remote
+	return slices.DeleteFunc(list, netip.Prefix.IsSingleIP)
 }
 
 func (s subnets) contains(a netip.Addr) bool {

@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -176,7 +177,7 @@ func (m *Monitor) updateVIPs(ctx context.Context) {
 func (m *Monitor) site() *site {
 	x := m.ledger.index
 	if len(x.withSorry) > 0 && (m.own == nil || m.round%countsRounds == 0) {
-		m.own = ownAddresses()
+		m.own, _ = hostaddr.Set() // after an error, every sorry server counts as remote
 	}
 	s := &site{peer: peer{name: m.o.Node.Name()}, index: x, view: m.o.Health.View(), held: m.held, own: m.own,
 		agents: make(map[netip.Addr]*peer), hosts: make(map[netip.Addr]bool), watchesPorts: make(map[netip.Addr]bool)}
