@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -86,6 +87,32 @@ func TestOutdatedSource(t *testing.T) {
 		w.wipe("d1")
 		w.boot("d1")
 		w.awaitServed("new", "d1", "d2")
+	})
+}
+
+// The replication of a version takes several requests, which must not each cause a pass.
+func TestOnePassForEachVersionOfASource(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.found([]string{"d1", "d2", "w1"}, "", "default")
+		w.must(w.write("d1", sourceText("first")))
+		w.awaitServed("first", "d1", "d2")
+		passes := func(name string) uint64 {
+			st, err := w.director(name).Controller.Status(w.t.Context())
+			w.must(err)
+			return st.Reconcile.Passes
+		}
+		// Each round lasts until the same time after the next tick.
+		time.Sleep(spec.DefaultReconcileInterval)
+		for _, through := range []string{"d1", "d2"} {
+			end, before := time.Now().Add(spec.DefaultReconcileInterval), map[string]uint64{"d1": passes("d1"), "d2": passes("d2")}
+			w.must(w.write(through, sourceText("through-"+through)))
+			time.Sleep(time.Until(end))
+			for name, n := range before {
+				if got := passes(name) - n - 1; got != 1 {
+					w.t.Errorf("a write through %s causes %d passes on %s", through, got, name)
+				}
+			}
+		}
 	})
 }
 
