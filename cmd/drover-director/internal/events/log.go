@@ -19,7 +19,8 @@ import (
 // Log stores events for `drover events`. Its methods may be called from any goroutine and do not
 // block.
 type Log struct {
-	log *slog.Logger
+	log     *slog.Logger
+	repeats repeats
 	// notify receives each event that is worth a notification with its number, in order, and must not block. It is set before the first event.
 	notify func(uint64, notify.Event)
 
@@ -29,7 +30,7 @@ type Log struct {
 }
 
 func NewLog(log *slog.Logger) *Log {
-	return &Log{log: log, stored: routes.NewEventLog()}
+	return &Log{log: log, repeats: repeats{log: log, bursts: make(map[string]*burst)}, stored: routes.NewEventLog()}
 }
 
 // Add stores and logs an event, and sends notifications.
@@ -39,7 +40,11 @@ func (e *Log) Add(level slog.Level, kind, format string, args ...any) {
 
 // Put is like Add, for an event with affected objects. Notifications are sent only if send is set.
 func (e *Log) Put(x notify.Event, send bool) {
-	e.log.Log(context.Background(), x.Level, x.Text, "event", x.Kind)
+	level := x.Level
+	if x.Kind == sink.Health && x.Service != "" && x.State != "" && e.repeats.omits(&x) {
+		level = slog.LevelDebug
+	}
+	e.log.Log(context.Background(), level, x.Text, "event", x.Kind)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	entry := e.stored.Add(api.Event{Kind: x.Kind, Level: notify.LevelWord(x.Level), Text: x.Text,

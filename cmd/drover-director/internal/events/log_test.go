@@ -45,6 +45,40 @@ func TestEvents(t *testing.T) {
 	}
 }
 
+func TestServerInManyServicesIsLoggedBriefly(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		services int
+		states   string
+		lines    int
+		last     string
+	}{
+		{"few services", maxRepeats, "down", maxRepeats, "s2: n1 is down"},
+		{"many services", 500, "down", maxRepeats + 1, `level=WARN msg="n1 is down in 500 services`},
+		{"it returns at once", 400, "down up", 2 * (maxRepeats + 1), `level=INFO msg="n1 is up in 400 services`},
+		{"it flaps in few services", 2, "down up down", 6, "s1: n1 is down"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var logged bytes.Buffer
+				e, events := NewLog(slog.New(slog.NewTextHandler(&logged, nil))), 0
+				for state := range strings.FieldsSeq(c.states) {
+					for i := range c.services {
+						e.Health(health.Event{Service: fmt.Sprint("s", i), Server: "n1", State: state, Text: "is " + state, Bad: state == "down"})
+						events++
+					}
+				}
+				time.Sleep(repeatWindow)
+				synctest.Wait()
+				lines := strings.Split(strings.TrimSpace(logged.String()), "\n")
+				if len(lines) != c.lines || !strings.Contains(lines[len(lines)-1], c.last) || len(e.All()) != events {
+					t.Errorf("%d of %d events are stored; log:\n%.2000s", len(e.All()), events, &logged)
+				}
+			})
+		})
+	}
+}
+
 func TestWaitForEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := NewLog(slog.New(slog.DiscardHandler))
