@@ -144,6 +144,7 @@ var errStopped = errors.New("the controller has ended")
 // SetFile makes f the desired state. It returns when the loop has accepted the file, before the kernel is changed. Failed changes are
 // retried at once. The caller must no longer modify f.
 func (c *Controller) SetFile(ctx context.Context, f *spec.File, path string) error {
+	c.table.expectFile()
 	return c.send(ctx, input{file: f, path: path})
 }
 

@@ -74,6 +74,9 @@ type table struct {
 	// needSettings sets the file from which the kernel settings follow; it may be nil.
 	needSettings func(*spec.File)
 
+	// fileWaits has a value while a new file waits for the loop. Its capacity is 1.
+	fileWaits chan struct{}
+
 	file     *spec.File
 	want     plan.State
 	cache    desiredCache
@@ -131,6 +134,7 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		added:       addedServers{changed: make(chan struct{}, 1)},
 		requestPass: requestPass,
 		save:        save,
+		fileWaits:   make(chan struct{}, 1),
 		cache:       make(desiredCache),
 		failing:     make(failures),
 		drains:      drains{records: make(map[owned.Server]drain.Record), timer: idleTimer()},
@@ -155,6 +159,10 @@ func (t *table) onSettings(f func(*spec.File)) { t.needSettings = f }
 func (t *table) setFile(f *spec.File) {
 	t.sameSpec = t.file != nil && (t.sameSpec || !t.newFile) && t.file.Spec.Equal(&f.Spec)
 	t.file = f
+	select {
+	case <-t.fileWaits:
+	default:
+	}
 	t.addresses = maps.Clone(t.addresses)
 	maps.DeleteFunc(t.addresses, func(k ipvs.Key, _ netip.Addr) bool { return t.have.Find(k) == nil })
 	for i := range f.Spec.Services {
@@ -270,18 +278,38 @@ func (t *table) reconcile(ctx context.Context) {
 	t.localOnly.inUse.Lock()
 	defer t.localOnly.inUse.Unlock()
 	t.followRoles()
+	t.readAndCorrect(ctx)
+}
+
+// readAndCorrect reads as much of the table as necessary, and corrects it.
+func (t *table) readAndCorrect(ctx context.Context) {
 	if have, ok := t.readPartially(ctx); ok {
 		verified := t.verified
 		t.correct(ctx, have)
 		t.verified = t.verified && verified
 		return
 	}
-	t.compared = time.Now()
-	if t.unchanged(ctx) {
+	var entries []ipvs.ServiceEntry
+	var err error
+	begin, unchanged := time.Now(), false
+	interrupted := t.yieldToChanges(ctx, func(ctx context.Context) {
+		unchanged = t.unchanged(ctx)
+		if !unchanged {
+			entries, err = t.kernel.Services(ctx)
+		}
+	})
+	if interrupted {
+		t.requestPass(checkAfter)
+		if t.outdated {
+			t.readAndCorrect(ctx)
+		}
 		return
 	}
-	t.listed = time.Now()
-	entries, err := t.kernel.Services(ctx)
+	t.compared = begin
+	if unchanged {
+		return
+	}
+	t.listed = begin
 	if err != nil {
 		t.setError(ctx, fmt.Errorf("failed to read the IPVS table: %w", err))
 		return

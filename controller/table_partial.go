@@ -4,9 +4,11 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -19,8 +21,6 @@ func (t *table) mayReadPartially() bool {
 	switch {
 	case t.opts.ServicesByKey == nil || !t.read || t.err != nil || t.want.Servers() < largeTable:
 		return false
-	case !t.outdated && !t.newFile: // a tick
-		return false
 	case t.newFile && t.sameSpec && t.verified: // operators reload an unchanged file to have the table corrected
 		return false
 	case time.Since(t.compared) > 2*t.file.Director.ReconcileInterval: // constant changes must not postpone the comparison
@@ -30,10 +30,43 @@ func (t *table) mayReadPartially() bool {
 	return !hasAnycast(t.file) && t.shape.Sum == "" && len(t.private.Services) == 0 && len(t.opts.Health.Private().Services) == 0
 }
 
+// isTick reports whether a pass only looks for changes of other programs.
+func (t *table) isTick() bool { return !t.outdated && !t.newFile }
+
+// expectFile reports that a new file waits for the loop. Any goroutine may call it.
+func (t *table) expectFile() { wakeup.Signal(t.fileWaits) }
+
+// yieldToChanges calls read, and reports whether a new file or check result has interrupted it. That only happens at a tick, and only if
+// the change can be applied without a listing, so [table.mayReadPartially] limits the delay of repairs.
+func (t *table) yieldToChanges(ctx context.Context, read func(context.Context)) (interrupted bool) {
+	if !t.isTick() || !t.mayReadPartially() {
+		read(ctx)
+		return false
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	checked := false
+	watcher.Go(func() {
+		defer cancel()
+		select {
+		case <-t.fileWaits:
+			interrupted = true
+		case <-t.opts.Health.Changed():
+			interrupted, checked = true, true
+		case <-ctx.Done():
+		}
+	})
+	read(ctx)
+	cancel()
+	watcher.Wait()
+	t.outdated = checked
+	return interrupted
+}
+
 // readPartially returns the table as last seen, after reading the services that must be changed or have draining servers again. ok is
 // false if the whole table must be listed.
 func (t *table) readPartially(ctx context.Context) (st plan.State, ok bool) {
-	if !t.mayReadPartially() {
+	if t.isTick() || !t.mayReadPartially() {
 		return st, false
 	}
 	want := t.want

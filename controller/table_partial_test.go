@@ -66,6 +66,70 @@ func TestChangeOfLargeTableReadsOnlyItsServices(t *testing.T) {
 	})
 }
 
+// slowListing is a kernel that takes a second to list its table.
+type slowListing struct{ *kerneltest.Kernel }
+
+func (k slowListing) Services(ctx context.Context) ([]ipvs.ServiceEntry, error) {
+	select {
+	case <-time.After(time.Second):
+		return k.Kernel.Services(ctx)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// changingHealth reports changes of the checks on request.
+type changingHealth struct {
+	noHealth
+	changed chan struct{}
+}
+
+func (h changingHealth) Changed() <-chan struct{} { return h.changed }
+
+// startSlow starts a director with a slow listing, and returns during the one that will find a manual edit.
+func startSlow(w *world, k *kerneltest.Kernel, h Health) {
+	w.more = append(w.more, func(o *Options) { o.Kernel, o.Health = slowListing{k}, h })
+	startPartial(w, k, manyServices("10.0.0.1"))
+	other := webKey
+	other.Port = 85
+	k.Hand(ipvs.SetDest(other, dest(ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 85}, 9)))
+	time.Sleep(time.Until(w.status().Reconcile.Last.Add(w.interval + time.Millisecond)))
+}
+
+func TestChangeInterruptsListing(t *testing.T) {
+	text := manyServices("10.0.0.1")
+	for name, change := range map[string]func(*world, changingHealth){
+		"a new file":     func(w *world, _ changingHealth) { w.reload(text) },
+		"a check result": func(w *world, h changingHealth) { h.changed <- struct{}{}; w.status() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake(t, func(w *world, k *kerneltest.Kernel) {
+				h := changingHealth{changed: make(chan struct{})}
+				startSlow(w, k, h)
+				begin := time.Now()
+				if change(w, h); time.Since(begin) > 0 {
+					t.Errorf("the change has waited for %s", time.Since(begin))
+				}
+				time.Sleep(checkAfter + time.Second + time.Millisecond)
+				w.wantTable(text)
+			})
+		})
+	}
+}
+
+func TestInterruptionsDoNotPreventRepair(t *testing.T) {
+	fake(t, func(w *world, k *kerneltest.Kernel) {
+		startSlow(w, k, noHealth{})
+		var text string
+		for i, end := 0, time.Now().Add(w.interval+2*time.Second); time.Now().Before(end); i++ {
+			text = manyServices(fmt.Sprintf("{address: 10.0.0.1, weight: %d}", 2+i))
+			w.reload(text)
+			time.Sleep(700 * time.Millisecond)
+		}
+		w.wantTable(text)
+	})
+}
+
 func TestDrainInLargeTableCountsConnections(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
 		startPartial(w, k, manyServices("10.0.0.1"))
