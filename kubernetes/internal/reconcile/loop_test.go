@@ -159,6 +159,27 @@ func TestTakeoverFollowsAtOnce(t *testing.T) {
 	})
 }
 
+func TestEventsYieldToAChange(t *testing.T) {
+	w, events := newWorld(), make([]plan.Event, 3*maxWriters)
+	for i := range events {
+		events[i] = plan.Event{Reason: plan.Ensured, Message: fmt.Sprint(i)}
+	}
+	l := &Loop{Cluster: w, Log: slog.New(slog.DiscardHandler), term: new(term)}
+	for _, pass := range []struct {
+		name    string
+		changed bool
+		written int
+	}{
+		{"a change waits", true, maxWriters},
+		{"the next pass", false, len(events)},
+	} {
+		l.term.changed.Store(pass.changed)
+		if err := l.record(t.Context(), events); err != nil || len(w.actions) != pass.written {
+			t.Errorf("%s: %d events are written, %v", pass.name, len(w.actions), err)
+		}
+	}
+}
+
 func TestRejectedServiceAffectsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()

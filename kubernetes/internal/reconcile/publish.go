@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/kubernetes/internal/plan"
@@ -21,6 +22,9 @@ const (
 	// repeatWarnings is shorter than the hour after which Kubernetes deletes an Event.
 	repeatWarnings = 10 * time.Minute
 )
+
+// errPostponed means that an event is left to the pass for a change of the cluster, so that it does not delay that change.
+var errPostponed = errors.New("postponed")
 
 // publish writes the statuses and events of a plan.
 func (l *Loop) publish(ctx context.Context, p plan.Plan) error {
@@ -53,8 +57,18 @@ func (l *Loop) record(ctx context.Context, events []plan.Event) (first error) {
 			due = append(due, e)
 		}
 	}
-	for i, err := range writeAll(ctx, eventTimeout, due, l.Cluster.Record) {
+	var started atomic.Int64
+	write := func(ctx context.Context, e plan.Event) error {
+		if started.Add(1) > maxWriters && l.term.changed.Load() { // after a takeover, every Service gets an event
+			return errPostponed
+		}
+		return l.Cluster.Record(ctx, e)
+	}
+	for i, err := range writeAll(ctx, eventTimeout, due, write) {
 		e := due[i]
+		if errors.Is(err, errPostponed) {
+			continue
+		}
 		if err != nil {
 			first = cmp.Or(first, fmt.Errorf("failed to record the event %q of %s: %w", e.Message, e.Object, err))
 			continue
