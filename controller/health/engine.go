@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -156,7 +157,7 @@ type target struct {
 	passed  bool  // a probe has succeeded on this director
 	replied bool  // the last probe failed with a [*ReplyError]
 	slow    bool  // the agent is silent, but the last reply took longer than [silentTimeout] allows
-	awaited bool  // the next result may confirm the failure of a server
+	awaited bool  // the next result may confirm the failure of a server, or show where its load has moved
 	newPath bool  // it probes a path to which a server is yet to switch
 	limited bool  // see [probeBudget]
 	idle    bool  // it assigns weight 0, and other servers serve; only valid while the limit applies
@@ -379,6 +380,11 @@ func (e *Engine) start(ctx context.Context, running *sync.WaitGroup) time.Durati
 		}
 		heap.Pop(&e.queue)
 		t.queued = false
+		if e.budget.postpones(t, now) {
+			t.due = now.Add(rand.N(e.interval(t)))
+			e.enqueue(t)
+			continue
+		}
 		mark := t.Check.Mark
 		if e.byTable(&t.Place) {
 			mark = e.marks.of[viaOf(t.Place)]

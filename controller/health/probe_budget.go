@@ -18,6 +18,8 @@ const (
 	idleShare = 0.25
 	// budgetInterval is how often the limit is divided again while it applies.
 	budgetInterval = time.Second
+	// maxLag is the delay after which a regular probe within the limit is postponed.
+	maxLag = time.Second
 )
 
 // ProbeLoad describes the checks of the services of sources. All fields are zero while they stay within the limit.
@@ -67,6 +69,12 @@ func (b *probeBudget) factor(t *target) time.Duration {
 		return time.Duration(b.load.IdleFactor)
 	}
 	return time.Duration(b.load.Factor)
+}
+
+// postpones reports whether a due probe must be left for later, because this host is too slow even for the limit. First probes and
+// confirmations would otherwise wait for a whole round of the regular ones.
+func (b *probeBudget) postpones(t *target, now time.Time) bool {
+	return b.load.Limit > 0 && t.limited && !t.track.Changing() && !t.newPath && !t.awaited && now.Sub(t.due) > maxLag
 }
 
 // divideBudget sets the factors, and brings forward the probes whose intervals have become shorter.
@@ -119,7 +127,7 @@ func (e *Engine) setWeight(t *target, weight int, now time.Time) {
 	for _, svc := range t.users {
 		for _, other := range slices.Concat(svc.targets...) {
 			if due := other.began.Add(other.Check.Interval); other.idle && other.queued && other.due.After(now) && other.due.After(due) {
-				other.due, e.reorder = due, true
+				other.due, other.awaited, e.reorder = due, true, true
 			}
 		}
 	}

@@ -24,8 +24,9 @@ func (p *onePod) Probe(_ context.Context, t Target, _ uint32) (int, error) {
 	return 0, nil
 }
 
-func TestProbesOfSourcesAreLimited(t *testing.T) {
-	const services, servers = 60, 100
+// localServices returns the services of a source that each have a check of their own.
+func localServices(t *testing.T, services, servers int) *spec.Spec {
+	t.Helper()
 	text := "vips: [192.0.2.10]\nservices:\n"
 	list := "&all ["
 	for j := range servers {
@@ -43,6 +44,29 @@ func TestProbesOfSourcesAreLimited(t *testing.T) {
 	}
 	s := &f.Spec
 	s.Sources = []spec.Source{{Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}}
+	return s
+}
+
+func TestNewServiceDoesNotWaitForOverdueProbes(t *testing.T) {
+	const services, servers = 50, 50
+	before, after := localServices(t, services, servers), localServices(t, services+1, servers)
+	run(t, Options{InFlight: 2}, func(e *Engine, w *world) {
+		w.takes = 10 * time.Millisecond // a round takes 12.5 s
+		e.SetSpec(before)
+		time.Sleep(20 * time.Second)
+		e.SetSpec(after)
+		time.Sleep(3 * maxLag)
+		for server, v := range e.View()[after.Services[services].Key].Servers {
+			if v.State != Up {
+				t.Fatalf("%s is %s", server, v.State)
+			}
+		}
+	})
+}
+
+func TestProbesOfSourcesAreLimited(t *testing.T) {
+	const services, servers = 60, 100
+	s := localServices(t, services, servers)
 	synctest.Test(t, func(t *testing.T) {
 		pod := new(onePod)
 		pod.on.Store(1)
