@@ -26,18 +26,22 @@ func explainCommand() *cli.Command {
 }
 
 func explainAction(ctx context.Context, c *cli.Context, d *api.Client) error {
-	list, err := services.Fetch(ctx, d, nil)
+	text := strings.Join(c.Args().Slice(), "/")
+	list, err := d.QueryServices(ctx, api.ServiceQuery{Name: text, ActiveOnly: forPeople(c)})
+	// The error for an unknown name needs all names. A daemon that sends no pools has ignored the query.
+	if err == nil && len(list.Services) == 0 && list.Pools != nil && len(services.FindPools(list.Pools, text)) == 0 {
+		list, err = d.QueryServices(ctx, api.ServiceQuery{ActiveOnly: true})
+	}
 	if err != nil {
 		return err
 	}
-	text := strings.Join(c.Args().Slice(), "/")
 	found, err := services.Find(list, text)
 	pools := services.FindPools(list.Pools, text)
 	if list.Pools == nil {
 		pools = legacyPools(ctx, d, text)
 	}
 	if err != nil && len(pools) == 0 {
-		return explainVIP(ctx, c, d, text, err)
+		return explainVIP(ctx, c, d, list, text, err)
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), append(found, pools...)); done {
 		return err
@@ -47,7 +51,7 @@ func explainAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 }
 
 // explainVIP explains a VIP without a service. It returns notFound if text is no VIP, or if the VIP has services on other ports.
-func explainVIP(ctx context.Context, c *cli.Context, d *api.Client, text string, notFound error) error {
+func explainVIP(ctx context.Context, c *cli.Context, d *api.Client, list *api.Services, text string, notFound error) error {
 	cluster, err := d.Cluster(ctx)
 	if err != nil {
 		return notFound
@@ -56,10 +60,8 @@ func explainVIP(ctx context.Context, c *cli.Context, d *api.Client, text string,
 	if group == nil {
 		return notFound
 	}
-	if list, err := services.Fetch(ctx, d, nil); err == nil {
-		if _, err := services.Find(list, vip); err == nil {
-			return notFound
-		}
+	if _, err := services.Find(list, vip); err == nil {
+		return notFound
 	}
 	if done, err := output.PrintAs(c.App.Writer, c.String("output"), group); done {
 		return err

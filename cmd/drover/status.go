@@ -84,7 +84,7 @@ func fetchStatus(ctx context.Context, c *cli.Context, d *api.Client) (*statusRep
 	case admin.Agent:
 		err = host.FetchAgent(ctx, d)
 	default:
-		return fetchDirector(ctx, d, !forPeople(c))
+		return fetchDirector(ctx, c, d)
 	}
 	if err != nil {
 		return nil, err
@@ -108,13 +108,21 @@ func reportOfHost(host *status.Host) *statusReport {
 	return &statusReport{host: host, verdict: host.Verdict(), fields: make(map[string]json.RawMessage)}
 }
 
-func fetchDirector(ctx context.Context, d *api.Client, withFields bool) (r *statusReport, err error) {
+func fetchDirector(ctx context.Context, c *cli.Context, d *api.Client) (r *statusReport, err error) {
+	withFields := !forPeople(c)
 	v := &status.Director{Cluster: new(api.Cluster), Local: new(status.Local), Services: new(api.Services), Now: time.Now()}
 	r = &statusReport{director: v, fields: make(map[string]json.RawMessage)}
 	for _, part := range []struct {
 		name string
 		out  any
 	}{{"cluster", v.Cluster}, {"status", v.Local}, {"services", v.Services}} {
+		if part.name == "services" && c.String("output") == "text" {
+			v.Services, err = d.QueryServices(ctx, api.ServiceQuery{Brief: true, ActiveOnly: true})
+			if err != nil {
+				return nil, err
+			}
+			continue
+		}
 		raw, err := fetchPart(ctx, d, part.name, withFields)
 		if part.name == "cluster" && api.IsMissingRoute(err) { // a standalone director of an earlier version
 			v.Cluster.Mode = api.Standalone
@@ -130,9 +138,12 @@ func fetchDirector(ctx context.Context, d *api.Client, withFields bool) (r *stat
 			return nil, err
 		}
 	}
-	r.verdict, err = d.Verdict(ctx)
-	if err != nil {
-		return nil, err
+	r.verdict = v.Services.Verdict
+	if r.verdict == nil {
+		r.verdict, err = d.Verdict(ctx)
+		if err != nil {
+			return nil, err
+		}
 	}
 	if r.verdict == nil {
 		r.verdict = legacyDirectorVerdict(v)

@@ -29,6 +29,10 @@ type Services struct {
 	// Pools has the pools of a cluster's distributors, without counters.
 	// It is nil for a daemon of an earlier release.
 	Pools []Service `json:"pools,omitzero"`
+	// Affected is set if Services lacks the real servers; see [ServiceQuery].
+	Affected *Affected `json:"affected,omitempty" doc:"Only with brief=true: replaces the real servers in services."`
+	// Verdict is only set in a brief list.
+	Verdict *Verdict `json:"verdict,omitempty" doc:"Only with brief=true."`
 }
 
 // All returns the services, followed by the pools.

@@ -46,10 +46,19 @@ func OfBalancer(b Balancer) Table {
 		}
 		return b.DrainProgress(ctx, target)
 	}
+	services := func(ctx context.Context, r *http.Request) (any, error) {
+		return listServices(ctx, b, api.ServiceQueryOf(r))
+	}
 	return Table{Verdict(b.Verdict), {
 		Pattern: "GET /v1/services", ID: "getServices", Roles: Viewers.With(access.Deployer),
-		Handler: Typed[NoBody, *api.Services](respond(func(ctx context.Context, _ *http.Request) (any, error) { return listServices(ctx, b) })),
-		Doc:     "List the services or pools and their real servers, with states and counters\nA deployer only sees its own.",
+		Handler: Typed[NoBody, *api.Services](respond(services)),
+		Doc: "List the services or pools and their real servers, with states and counters\nA deployer only sees its own. " +
+			"The parameters only reduce the services of a director.",
+		Query: map[string]string{
+			"name":        "Selects a service, the services at a VIP, or a real server, like the argument of drover explain.",
+			"brief":       "true adds the verdict, and replaces the real servers with the field affected if there are more than 20 services.",
+			"active_only": "true omits the traffic of other directors that are on standby.",
+		},
 	}, {
 		Pattern: "GET /v1/checks", ID: "getChecks", Roles: Viewers, Handler: WithoutBody(b.Checks),
 		Doc: "List the results of the health checks",

@@ -5,16 +5,19 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/internal/access"
 )
 
 // serviceStreamer is a [Balancer] whose list of services may be too large to keep in memory.
 type serviceStreamer interface {
 	// StreamServices returns the result of Services without the services, and a function that passes these to f, which must not keep them.
-	StreamServices(context.Context) (head *api.Services, each func(f func(*api.Service)), err error)
+	// It applies [api.ServiceQuery.ActiveOnly], and adds the verdict to a brief list.
+	StreamServices(context.Context, api.ServiceQuery) (head *api.Services, each func(f func(*api.Service)), err error)
 }
 
 // streamer is a response that writes its JSON in parts.
@@ -24,21 +27,63 @@ type streamer interface{ stream(*bufio.Writer) }
 type streamedServices struct {
 	head *api.Services
 	each func(func(*api.Service))
-	user *access.User
 }
 
 // listServices returns the response for the services in the scope of the user.
-func listServices(ctx context.Context, b Balancer) (any, error) {
+func listServices(ctx context.Context, b Balancer, q api.ServiceQuery) (any, error) {
 	s, ok := b.(serviceStreamer)
 	if !ok {
 		return visibleServices(ctx, b)
 	}
-	head, each, err := s.StreamServices(ctx)
+	head, all, err := s.StreamServices(ctx, q)
 	if err != nil {
 		return nil, err
 	}
 	head.Pools = visible(ctx, head.Pools)
-	return streamedServices{head, each, access.FromContext(ctx)}, nil
+	user := access.FromContext(ctx)
+	if user != nil && !slices.Contains(Viewers, user.Role) {
+		head.Verdict = nil
+	}
+	each := func(f func(*api.Service)) {
+		all(func(svc *api.Service) {
+			switch {
+			case !InScope(user, svc):
+			case q.Name == "":
+				f(svc)
+			default:
+				if selected, ok := svc.Select(q.Name); ok {
+					f(&selected)
+				}
+			}
+		})
+	}
+	if q.Brief {
+		head.Services, head.Affected = summarize(each)
+		return head, nil
+	}
+	return streamedServices{head, each}, nil
+}
+
+// summarize returns a brief list of the services that each passes; see [api.ServiceQuery].
+func summarize(each func(func(*api.Service))) ([]api.Service, *api.Affected) {
+	list := []api.Service{}
+	var affected verdict.Affected
+	each(func(svc *api.Service) {
+		affected.Add(svc)
+		kept := *svc
+		kept.Servers = []api.Server{}
+		if len(list) < api.MaxListed {
+			kept.Servers = append(kept.Servers, svc.Servers...)
+		}
+		list = append(list, kept)
+	})
+	if len(list) <= api.MaxListed {
+		return list, nil
+	}
+	for i := range api.MaxListed {
+		list[i].Servers = list[i].Servers[:0]
+	}
+	return list, affected.Result()
 }
 
 // stream ignores errors: the values always encode, and the client may have disconnected.
@@ -51,11 +96,9 @@ func (s streamedServices) stream(w *bufio.Writer) {
 	_, _ = w.WriteString(`,"services":[`)
 	encoder, separator := json.NewEncoder(w), ""
 	s.each(func(svc *api.Service) {
-		if InScope(s.user, svc) {
-			_, _ = w.WriteString(separator)
-			_ = encoder.Encode(app.AdjustTimes(svc))
-			separator = ","
-		}
+		_, _ = w.WriteString(separator)
+		_ = encoder.Encode(app.AdjustTimes(svc))
+		separator = ","
 	})
 	_, _ = w.WriteString("]}\n")
 }

@@ -38,8 +38,8 @@ func (s *Server) withDrains(ctx context.Context, local func(context.Context) (*a
 		return nil, err
 	}
 	if st, err := s.controller.BriefStatus(ctx); err == nil && len(st.Drains) > 0 {
-		if list, err := s.Services(ctx); err == nil {
-			out.Drains = drainedServers(list.Services)
+		if v, _, err := s.newView(ctx, s.listOnce(ctx), activePeers); err == nil {
+			v.eachService(func(svc *api.Service) { out.Drains = append(out.Drains, drainedServers(svc)...) })
 		}
 	}
 	return out, nil

@@ -193,7 +193,7 @@ func (s localState) Services(ctx context.Context) (*api.Services, error) {
 	if !slices.ContainsFunc(s.director.Specification.Written().Spec.Services, func(x spec.Service) bool { return x.Pool != "" }) {
 		return new(api.Services), nil
 	}
-	return s.services(ctx, false)
+	return s.services(ctx, noPeers)
 }
 
 // DrainProgress implements [routes.Balancer].
@@ -210,7 +210,7 @@ func (s *Server) DrainProgress(ctx context.Context, t admin.DrainTarget) (*admin
 	if err := checkService(u, &q, written, cluster.Members); err != nil {
 		return nil, err
 	}
-	list, err := s.services(ctx, true)
+	list, err := s.services(ctx, allPeers)
 	if err != nil {
 		return nil, err
 	}

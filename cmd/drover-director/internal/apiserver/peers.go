@@ -4,26 +4,46 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
 // peerTimeout limits the wait for the kernel state of another director.
 const peerTimeout = 2 * time.Second
 
-// tables returns the kernel counters of the other directors, and why those of some are missing.
-func (s *Server) tables(ctx context.Context) (tables map[string]tableCounters, missing map[string]string) {
+// peerSet selects the other directors whose counters a list of services includes.
+type peerSet int
+
+const (
+	noPeers     peerSet = iota
+	activePeers         // those that serve a VIP, which have the weights and the connections
+	allPeers
+)
+
+// of returns the selected ones of all peers.
+func (p peerSet) of(peers []string, v *view) []string {
+	if p == allPeers || slices.ContainsFunc(v.full.VIPs, func(vip spec.VIP) bool { return vip.IsAnycast() }) {
+		return peers
+	}
+	active := slices.Collect(maps.Values(v.active))
+	return slices.DeleteFunc(slices.Clone(peers), func(name string) bool { return !slices.Contains(active, name) })
+}
+
+// tables returns the kernel counters of other directors, and why those of some are missing.
+func (s *Server) tables(ctx context.Context, peers []string) (tables map[string]tableCounters, missing map[string]string) {
 	ctx, cancel := context.WithTimeoutCause(ctx, peerTimeout, fmt.Errorf("no response after %s", peerTimeout))
 	defer cancel()
 	tables = make(map[string]tableCounters)
 	var mu sync.Mutex // guards tables and missing
 	var all sync.WaitGroup
-	for _, peer := range s.director.Peers() {
+	for _, peer := range peers {
 		all.Go(func() {
 			var t tableCounters
 			b, err := s.director.Node.Request(ctx, peer, gossip.KindTable, []byte(`{"op":"list"}`))

@@ -422,13 +422,11 @@ func (v *view) drain(service string, d *api.Server, progress *serverCounters) *a
 	return out
 }
 
-// drainedServers returns the real servers that are being drained.
-func drainedServers(services []api.Service) (out []api.DrainedServer) {
-	for i := range services {
-		for _, d := range services[i].Servers {
-			if d.Drain != nil {
-				out = append(out, api.DrainedServer{Service: services[i].Name, Server: d.Name, Drain: *d.Drain})
-			}
+// drainedServers returns the real servers of a service that are being drained.
+func drainedServers(svc *api.Service) (out []api.DrainedServer) {
+	for i := range svc.Servers {
+		if d := &svc.Servers[i]; d.Drain != nil {
+			out = append(out, api.DrainedServer{Service: svc.Name, Server: d.Name, Drain: *d.Drain})
 		}
 	}
 	return out

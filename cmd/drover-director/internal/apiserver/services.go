@@ -88,12 +88,20 @@ func (s *Server) ownFile() *spec.File { return s.director.Specification.Own() }
 
 // Services returns the state of the services, and of the distributors' pools, with the counters of all directors.
 func (s *Server) Services(ctx context.Context) (*api.Services, error) {
-	return collectServices(s.StreamServices(ctx))
+	return collectServices(s.StreamServices(ctx, api.ServiceQuery{}))
 }
 
 // StreamServices is like [Server.Services], but passes the services to a function one at a time, with a fraction of the memory.
-func (s *Server) StreamServices(ctx context.Context) (head *api.Services, each func(func(*api.Service)), err error) {
-	head, each, err = s.streamServices(ctx, true)
+// The caller selects the services for q.
+func (s *Server) StreamServices(ctx context.Context, q api.ServiceQuery) (head *api.Services, each func(func(*api.Service)), err error) {
+	list, peers := s.listOnce(ctx), allPeers
+	if q.ActiveOnly {
+		peers = activePeers
+	}
+	head, each, err = s.streamServices(ctx, list, peers)
+	if err == nil && q.Brief {
+		head.Verdict = s.verdictOf(ctx, list)
+	}
 	d := &s.director.Specification.Written().Spec.Distribution
 	if err != nil || len(d.PoolConfigs()) == 0 {
 		return head, each, err
@@ -106,13 +114,13 @@ func (s *Server) StreamServices(ctx context.Context) (head *api.Services, each f
 	return head, each, nil
 }
 
-// services returns the state of the services. Without peers, it has the weights and counters of this director.
-func (s *Server) services(ctx context.Context, peers bool) (*api.Services, error) {
-	return collectServices(s.streamServices(ctx, peers))
+// services returns the state of the services. With noPeers, it has the weights and counters of this director.
+func (s *Server) services(ctx context.Context, peers peerSet) (*api.Services, error) {
+	return collectServices(s.streamServices(ctx, s.listOnce(ctx), peers))
 }
 
-func (s *Server) streamServices(ctx context.Context, peers bool) (head *api.Services, each func(func(*api.Service)), err error) {
-	v, head, err := s.listedView(ctx, peers)
+func (s *Server) streamServices(ctx context.Context, list lister, peers peerSet) (*api.Services, func(func(*api.Service)), error) {
+	v, head, err := s.newView(ctx, list, peers)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -158,14 +166,17 @@ func (s *Server) statusRoute() routes.Route {
 	return route
 }
 
-// listedView lists the kernel's table, and returns the result of newView.
-func (s *Server) listedView(ctx context.Context, peers bool) (*view, *api.Services, error) {
-	table, unlisted := s.kernel.Services(ctx)
-	return s.newView(ctx, table, unlisted, peers)
+// lister returns the kernel's table.
+type lister func() ([]ipvs.ServiceEntry, error)
+
+// listOnce returns a lister that reads the table at its first call. For a large table, that is most of the cost of a view.
+func (s *Server) listOnce(ctx context.Context) lister {
+	return sync.OnceValues(func() ([]ipvs.ServiceEntry, error) { return s.kernel.Services(ctx) })
 }
 
-// newView returns the inputs of the list of services, and that list without its services. unlisted is the error of the listing table.
-func (s *Server) newView(ctx context.Context, table []ipvs.ServiceEntry, unlisted error, peers bool) (*view, *api.Services, error) {
+// newView returns the inputs of the list of services, and that list without its services.
+func (s *Server) newView(ctx context.Context, list lister, peers peerSet) (*view, *api.Services, error) {
+	table, unlisted := list()
 	st, err := s.controller.StatusWithoutChecks(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -177,9 +188,14 @@ func (s *Server) newView(ctx context.Context, table []ipvs.ServiceEntry, unliste
 		loads: s.health.Adapted(), paths: pathsOf(st)}
 	out := &api.Services{When: v.now}
 	v.node, out.Node, v.standalone = s.director.Settings.Name, s.director.Settings.Name, s.director.Settings.Standalone
-	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), !peers, localAddresses()
-	if peers {
-		v.tables, out.Missing = s.tables(ctx)
+	v.tables, v.localOnly, v.hasAddress = make(map[string]tableCounters), peers == noPeers, localAddresses()
+	v.active, err = s.activeDirectors(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	v.base, v.full = s.specifications()
+	if peers != noPeers {
+		v.tables, out.Missing = s.tables(ctx, peers.of(s.director.Peers(), v))
 	}
 	v.local = newServiceCursor(table, s.health.LastChecksOf)
 	if unlisted == nil {
@@ -190,10 +206,6 @@ func (s *Server) newView(ctx context.Context, table []ipvs.ServiceEntry, unliste
 	}
 	slices.Sort(out.Counted)
 	v.agents, v.routing, v.synced = s.agents(), s.routing(), s.director.Settings.Sync.Enabled
-	if v.active, err = s.activeDirectors(ctx); err != nil {
-		return nil, nil, err
-	}
-	v.base, v.full = s.specifications()
 	v.clients = clientwatch.Read(s.director.Node)
 	v.lacking = s.director.Members.Lacking(v.base)
 	v.since, out.Version = s.stateTimes.all(), s.named(s.director.Specification.Source()).Version

@@ -22,7 +22,7 @@ type ServiceObserver interface {
 
 // ObserveServices passes the result of [Server.Services] to o, without the owners of the services and with a fraction of the memory.
 func (s *Server) ObserveServices(ctx context.Context, o ServiceObserver) error {
-	v, head, err := s.listedView(ctx, true)
+	v, head, err := s.newView(ctx, s.listOnce(ctx), allPeers)
 	if err != nil {
 		return err
 	}
@@ -78,20 +78,26 @@ func (w *surveySchedule) await(ctx context.Context, pause time.Duration) (listin
 	}
 }
 
-// survey is like [Server.site], but tallies the services instead of keeping them. It lists the table if listing is nil. servers is the
-// number of real servers.
-func (s *Server) survey(ctx context.Context, listing []ipvs.ServiceEntry) (site *verdict.Site, servers int, err error) {
-	if site, err = s.siteWithoutServices(ctx); err != nil {
-		return nil, 0, err
+// scheduledSurvey is a survey of [Server.WatchVerdict]. It lists the table if listing is nil.
+func (s *Server) scheduledSurvey(ctx context.Context, listing []ipvs.ServiceEntry) (site *verdict.Site, servers int, err error) {
+	if listing == nil {
+		return s.survey(ctx, s.listOnce(ctx), nil)
 	}
 	var observer ServiceObserver
-	var unlisted error
-	if listing == nil {
-		listing, unlisted = s.kernel.Services(ctx)
-	} else if s.newObserver != nil && s.director.Settings.Standalone { // in a cluster, observers need the counters of all directors
+	if s.newObserver != nil && s.director.Settings.Standalone { // in a cluster, observers need the counters of all directors
 		observer = s.newObserver()
 	}
-	v, head, err := s.newView(ctx, listing, unlisted, false)
+	return s.survey(ctx, func() ([]ipvs.ServiceEntry, error) { return listing, nil }, observer)
+}
+
+// survey is like [Server.site], but tallies the services instead of keeping them. observer may be nil. servers is the number of real
+// servers.
+func (s *Server) survey(ctx context.Context, list lister, observer ServiceObserver) (site *verdict.Site, servers int, err error) {
+	site, err = s.siteWithoutServices(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	v, head, err := s.newView(ctx, list, noPeers)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -79,7 +79,7 @@ services:
 	}
 	var seen serviceList
 	d.ShareSurveys(func() ServiceObserver { return &seen })
-	site, servers, err := d.survey(t.Context(), []ipvs.ServiceEntry{entry(0, 2), entry(2, 1)})
+	site, servers, err := d.scheduledSurvey(t.Context(), []ipvs.ServiceEntry{entry(0, 2), entry(2, 1)})
 	if err != nil || servers != 5 || len(seen.Counted) != 1 {
 		t.Fatalf("%d real servers, counters of %v: %v", servers, seen.Counted, err)
 	}

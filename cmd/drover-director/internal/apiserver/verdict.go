@@ -32,7 +32,7 @@ func (s *Server) site(ctx context.Context) (*verdict.Site, error) {
 	if err != nil {
 		return nil, err
 	}
-	site.Services, err = s.services(ctx, false)
+	site.Services, err = s.services(ctx, noPeers)
 	return site, err
 }
 
@@ -51,13 +51,15 @@ func (s *Server) siteWithoutServices(ctx context.Context) (*verdict.Site, error)
 
 // Verdict returns whether clients are served, and whether they would still be after one more failure.
 func (s *Server) Verdict(ctx context.Context) (*api.Verdict, error) {
-	site, _, err := s.survey(ctx, nil)
+	return s.verdictOf(ctx, s.listOnce(ctx)), nil
+}
+
+func (s *Server) verdictOf(ctx context.Context, list lister) *api.Verdict {
+	site, _, err := s.survey(ctx, list, nil)
 	if err != nil {
-		v := verdict.Unavailable(err)
-		return &v, nil
+		return new(verdict.Unavailable(err))
 	}
-	v := verdict.Of(site)
-	return &v, nil
+	return new(verdict.Of(site))
 }
 
 // alive returns an error if the reconcile loop does not respond.
@@ -99,7 +101,7 @@ func (s *Server) WatchVerdict(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		site, servers, err := s.survey(ctx, listing)
+		site, servers, err := s.scheduledSurvey(ctx, listing)
 		if err != nil {
 			continue
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cmd/drover/internal/services"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/spec"
@@ -261,7 +260,7 @@ func arguments(path, rest []string, from Source) []candidate {
 		if n == 0 {
 			return append(serviceNames(list), serverNames(list, false)...)
 		}
-		if i := slices.IndexFunc(list, func(s api.Service) bool { return services.IsService(&s, rest[0]) }); n == 1 && i >= 0 {
+		if i := slices.IndexFunc(list, func(s api.Service) bool { return s.IsCalled(rest[0]) }); n == 1 && i >= 0 {
 			return serverNames(list[i:i+1], false)
 		}
 	case "promote":

@@ -37,7 +37,7 @@ func FindDistributed(f *config.File, members []api.Member, text string) []api.Se
 func FindPools(pools []api.Service, text string) (out []api.Service) {
 	for _, p := range pools {
 		p.Servers = slices.DeleteFunc(slices.Clone(p.Servers), func(s api.Server) bool {
-			return text != p.Name && text != p.Name+"/"+s.Name && text != s.Server && !isServer(&s, text)
+			return text != p.Name && text != p.Name+"/"+s.Name && text != s.Server && !s.IsCalled(text)
 		})
 		if len(p.Servers) > 0 || text == p.Name {
 			out = append(out, p)

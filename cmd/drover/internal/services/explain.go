@@ -105,7 +105,7 @@ func explainRouters(b *strings.Builder, s *api.Service) {
 // ExplainLocalClients explains why the director that holds a VIP cannot connect to it; text is the name that the user gave.
 func ExplainLocalClients(list []api.Service, text string) string {
 	if !slices.ContainsFunc(list, func(s api.Service) bool {
-		return isAt(&s, text) && slices.ContainsFunc(s.Servers, func(d api.Server) bool { return d.Forward == ipvs.DirectRoute.String() })
+		return s.IsAt(text) && slices.ContainsFunc(s.Servers, func(d api.Server) bool { return d.Forward == ipvs.DirectRoute.String() })
 	}) {
 		return ""
 	}

@@ -5,79 +5,52 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
-	"github.com/drover-lb/drover/controller/spec/edit"
 )
 
 // Find returns what text names: a service, all services at a VIP, a real server in one service, or a real server in all services that have it. A service
 // that is named itself includes all of its servers; others only include the matching ones.
 func Find(list *api.Services, text string) ([]api.Service, error) {
 	var out []api.Service
-	var names []string
-	service, server, both := strings.Cut(text, "/")
-	for _, s := range list.Services {
-		names = append(names, s.Name)
-		if IsService(&s, text) {
-			return []api.Service{s}, nil
+	for i := range list.Services {
+		s := &list.Services[i]
+		if s.IsCalled(text) {
+			return []api.Service{*s}, nil
 		}
-		if isAt(&s, text) {
-			out = append(out, s)
-			continue
-		}
-		if both && !IsService(&s, service) {
-			continue
-		}
-		word := text
-		if both {
-			word = server
-		}
-		var servers []api.Server
-		for _, d := range s.Servers {
-			names = append(names, d.Name)
-			if isServer(&d, word) {
-				servers = append(servers, d)
-			}
-		}
-		if len(servers) > 0 {
-			s.Servers = servers
-			out = append(out, s)
+		if selected, ok := s.Select(text); ok {
+			out = append(out, selected)
 		}
 	}
 	if len(out) == 0 {
-		if i := slices.IndexFunc(list.Services, func(s api.Service) bool { return both && IsService(&s, service) }); i >= 0 {
-			names = nil
-			for _, d := range list.Services[i].Servers {
-				names = append(names, d.Name)
-			}
-			return nil, fmt.Errorf("service %s has no real server %q%s (it has %s)", list.Services[i].Name, server, cmdline.DidYouMean(server, names), cmp.Or(strings.Join(names, ", "), "none"))
-		}
-		return nil, fmt.Errorf("no service or real server is called %q%s (drover service list -o name lists them)", text, cmdline.DidYouMean(text, names))
+		return nil, notFound(list.Services, text)
 	}
 	return out, nil
 }
 
-// isAt reports whether text is the VIP of a service.
-func isAt(s *api.Service, text string) bool {
-	_, at, _ := strings.Cut(s.Service, " ")
-	vip, err := netip.ParseAddr(text)
-	return err == nil && strings.HasPrefix(at, strings.TrimSuffix(netip.AddrPortFrom(vip, 0).String(), "0")) // one or more ports follow
-}
-
-// IsService reports whether text refers to s.
-func IsService(s *api.Service, text string) bool {
-	_, addr, _ := strings.Cut(s.Service, " ")
-	return s.Name == text || s.Service == text || addr == text
-}
-
-// isServer reports whether text refers to d.
-func isServer(d *api.Server, text string) bool {
-	a, b := edit.ParseServer(text), edit.ParseServer(d.Server)
-	return d.Name == text || d.Node == text || a.Addr.IsValid() && a.Addr == b.Addr && (a.Port == 0 || a.Port == b.Port)
+// notFound returns the error for a text that names nothing, with the most similar name.
+func notFound(list []api.Service, text string) error {
+	var names []string
+	service, server, both := strings.Cut(text, "/")
+	for i := range list {
+		s := &list[i]
+		servers := make([]string, len(s.Servers))
+		for j := range s.Servers {
+			servers[j] = s.Servers[j].Name
+		}
+		if both && s.IsCalled(service) {
+			return fmt.Errorf("service %s has no real server %q%s (it has %s)", s.Name, server, cmdline.DidYouMean(server, servers),
+				cmp.Or(strings.Join(servers, ", "), "none"))
+		}
+		names = append(names, s.Name)
+		if !both {
+			names = append(names, servers...)
+		}
+	}
+	return fmt.Errorf("no service or real server is called %q%s (drover service list -o name lists them)", text, cmdline.DidYouMean(text, names))
 }
 
 // Fetch returns what names refer to, see [Find], or all services if names is empty.

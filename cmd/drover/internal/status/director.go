@@ -109,11 +109,16 @@ func (v *Director) printVIPs(w io.Writer) error {
 	if len(rows) == 0 {
 		return nil
 	}
+	hasService := make(map[netip.Addr]bool)
+	for i := range v.Services.Services {
+		hasService[v.Services.Services[i].VIP()] = true
+	}
 	t := output.Table{}
 	t.Row("VIP", "DIRECTOR", "INTERFACE", "STATE", "SINCE", "REMARK")
 	for _, r := range rows {
-		if g, _ := services.FindGroup(v.Cluster, r.Address); g != nil && r.Served() && r.Remark == "" {
-			if _, err := services.Find(v.Services, r.Address); err != nil { // without a service, the holder is all that matters
+		vip, _ := netip.ParseAddr(r.Address)
+		if !hasService[vip] && r.Served() && r.Remark == "" { // without a service, the holder is all that matters
+			if g, _ := services.FindGroup(v.Cluster, r.Address); g != nil {
 				r.Remark = strings.Join(services.WhyActive(v.Cluster, g), "; ")
 			}
 		}
@@ -157,7 +162,7 @@ func printProblems(w io.Writer, v *api.Verdict) {
 func (v *Director) printServices(w io.Writer, brief bool) error {
 	list := *v.Services
 	switch {
-	case len(list.Services) > maxListed && !v.Wide, brief && len(list.Services) > maxBriefRows:
+	case len(list.Services) > api.MaxListed && !v.Wide, brief && len(list.Services) > maxBriefRows:
 		return v.printAffected(w)
 	case brief && countRows(list.Services) > maxBriefRows:
 		return printServiceCounts(w, &list, v.Paint)
@@ -172,32 +177,26 @@ func countRows(list []api.Service) (rows int) {
 	return rows
 }
 
-// printAffected prints the services that have a problem, first those that do not serve. One failed server can affect hundreds of them.
+// printAffected prints the services that have a problem, first those that do not serve.
 func (v *Director) printAffected(w io.Writer) error {
-	var unserved, degraded []api.Service
-	for _, s := range v.Services.Services {
-		if !verdict.Serves(&s) {
-			unserved = append(unserved, s)
-		} else if slices.ContainsFunc(s.Servers, func(d api.Server) bool { return !verdict.Works(&d) }) {
-			degraded = append(degraded, s)
+	affected, all := v.Services.Affected, len(v.Services.Services)
+	if affected == nil {
+		var collected verdict.Affected
+		for i := range v.Services.Services {
+			collected.Add(&v.Services.Services[i])
 		}
+		affected = collected.Result()
 	}
-	list, all := slices.Concat(unserved, degraded), len(v.Services.Services)
-	affected := len(list)
-	fmt.Fprintf(w, "%d of %d services have no problem; drover service list shows them\n", all-affected, all)
-	if affected == 0 {
+	fmt.Fprintf(w, "%d of %d services have no problem; drover service list shows them\n", all-affected.Count, all)
+	if affected.Count == 0 {
 		return nil
 	}
-	if countRows(list) > maxRows {
+	if affected.Shortened {
 		fmt.Fprintln(w, "real servers without a problem are omitted; drover status -o wide shows everything")
-		list = list[:min(affected, maxListed)]
-		for i := range list {
-			list[i].Servers = slices.DeleteFunc(slices.Clone(list[i].Servers), func(d api.Server) bool { return verdict.Works(&d) })
-		}
 	}
-	err := services.Print(w, &api.Services{Services: list}, v.Wide, v.Paint, v.Now)
-	if len(list) < affected {
-		fmt.Fprintf(w, "... and %s with problems\n", cmdline.Plural(affected-len(list), "more service"))
+	err := services.Print(w, &api.Services{Services: affected.Services}, v.Wide, v.Paint, v.Now)
+	if more := affected.Count - len(affected.Services); more > 0 {
+		fmt.Fprintf(w, "... and %s with problems\n", cmdline.Plural(more, "more service"))
 	}
 	return err
 }
@@ -227,12 +226,6 @@ func edited(st *api.Cluster) string {
 	}
 	return ", version " + st.Spec.Version
 }
-
-// maxListed is how many services are listed with all real servers. If there are more, only those with a problem are.
-const maxListed = 20
-
-// maxRows is the number of lines above which the list of services with problems is shortened.
-const maxRows = 500
 
 // maxBriefRows limits the lines for the services and real servers of a healthy site.
 const maxBriefRows = 10
