@@ -52,7 +52,7 @@ func Explain(list []api.Service, p output.Paint, now time.Time) string {
 			if len(healthy) > 1 && isHealthy(&d) {
 				continue
 			}
-			fmt.Fprintf(&b, "  real server %s (%s) is %s", d.Name, strings.TrimSuffix(d.Server, ":0"), p.State(d.State))
+			fmt.Fprintf(&b, "  real server %s (%s) is %s", d.Name, strings.TrimSuffix(d.Server, ":0"), p.State(stateOf(&d)))
 			if d.Since != nil {
 				fmt.Fprintf(&b, ", for %s", output.Ago(now.Sub(*d.Since)))
 			}

@@ -26,7 +26,7 @@ func caseOf(s *api.Service) (c serverCase, ok bool) {
 			details = append(details, r.Text)
 		}
 	}
-	return serverCase{d.Name, d.State, strings.Join(details, "\n")}, true
+	return serverCase{d.Name, stateOf(d), strings.Join(details, "\n")}, true
 }
 
 // omitRepeated returns the services to explain, and a summary of the others. A node of Kubernetes may be in hundreds.

@@ -28,3 +28,23 @@ func TestExplainOmitsOnlyRepetitions(t *testing.T) {
 		t.Errorf("%d services are explained", n)
 	}
 }
+
+func TestExplainCallsOnlyDrainsDrained(t *testing.T) {
+	down := []api.Reason{{Source: "check", Text: "is down"}}
+	for _, c := range []struct {
+		name   string
+		server api.Server
+		want   string
+	}{
+		{"failed", api.Server{State: api.Drained, Reasons: down}, "is out"},
+		{"failed with connections", api.Server{State: api.Draining, Reasons: down}, "is out"},
+		{"failed during a drain", api.Server{State: api.Drained, Reasons: down, Drain: new(api.Drain)}, "is drained"},
+		{"kept by panic mode", api.Server{State: api.In, Reasons: down}, "is in"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if got := Explain([]api.Service{{Servers: []api.Server{c.server}}}, output.Paint{}, time.Now()); !strings.Contains(got, c.want+":") {
+				t.Errorf("%q is missing in\n%s", c.want, got)
+			}
+		})
+	}
+}
