@@ -299,7 +299,7 @@ func (t *table) readAndCorrect(ctx context.Context) {
 		}
 	})
 	if interrupted {
-		t.requestPass(checkAfter)
+		t.requestPass(t.file.Director.ReconcileInterval / 2) // further changes are likely until then
 		if t.outdated {
 			t.readAndCorrect(ctx)
 		}

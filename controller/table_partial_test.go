@@ -110,7 +110,7 @@ func TestChangeInterruptsListing(t *testing.T) {
 				if change(w, h); time.Since(begin) > 0 {
 					t.Errorf("the change has waited for %s", time.Since(begin))
 				}
-				time.Sleep(checkAfter + time.Second + time.Millisecond)
+				time.Sleep(w.interval/2 + time.Second + time.Millisecond)
 				w.wantTable(text)
 			})
 		})
