@@ -11,7 +11,8 @@ import (
 	"github.com/drover-lb/drover/controller/spec/edit"
 )
 
-// ServiceQuery reduces a list of services, which has about 400 bytes for each real server of each service. The zero value selects everything.
+// ServiceQuery reduces a list of services, which has about 400 bytes for each real server of each service. The zero value selects
+// everything.
 type ServiceQuery struct {
 	// Name is the text for [Service.Select].
 	Name string

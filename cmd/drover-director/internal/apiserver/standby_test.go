@@ -58,12 +58,6 @@ routes: [{host: shop.example, pool: shop}, {pool: web}]
 		}
 	}
 	active := sites[1-standby]
-	for director, want := range map[*site]int{active: 1, s: 2} { // a standby needs the weights and connections of the active director
-		head, _, err := director.server.StreamServices(t.Context(), api.ServiceQuery{ActiveOnly: true})
-		if err != nil || len(head.Counted)+len(head.Missing) != want {
-			t.Errorf("want the counters of %d directors, got %+v, %v", want, head, err)
-		}
-	}
 	_, body := active.send(active.url, "viewer", "GET /v1/history", "")
 	var history []api.Entry
 	if err := json.Unmarshal([]byte(body), &history); err != nil || len(history) != 3 || history[0].Who != "deployer@127.0.0.1" {

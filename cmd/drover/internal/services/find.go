@@ -50,7 +50,8 @@ func notFound(list []api.Service, text string) error {
 			names = append(names, servers...)
 		}
 	}
-	return fmt.Errorf("no service or real server is called %q%s (drover service list -o name lists them)", text, cmdline.DidYouMean(text, names))
+	return fmt.Errorf("no service or real server is called %q%s (drover service list -o name lists them)", text,
+		cmdline.DidYouMean(text, names))
 }
 
 // Fetch returns what names refer to, see [Find], or all services if names is empty.

@@ -41,7 +41,8 @@ func Print(w io.Writer, list *api.Services, wide bool, p output.Paint, now time.
 			if d.Since != nil {
 				since = output.Ago(now.Sub(*d.Since))
 			}
-			row := []string{"  " + d.Name, d.Server, "", p.State(stateOf(d)), since, fmt.Sprint(d.Weight), fmt.Sprint(d.Counts.Active), fmt.Sprint(d.Counts.Inactive)}
+			row := []string{"  " + d.Name, d.Server, "", p.State(stateOf(d)), since, fmt.Sprint(d.Weight),
+				fmt.Sprint(d.Counts.Active), fmt.Sprint(d.Counts.Inactive)}
 			if wide {
 				row = append(append(row, counters(d.Counts, d.Traffic)...), d.Forward, cmp.Or(d.Node, "-"))
 			}
@@ -58,7 +59,8 @@ func Print(w io.Writer, list *api.Services, wide bool, p output.Paint, now time.
 	return t.Write(w)
 }
 
-// stateOf returns the state of a real server for people. In the API, one that has weight 0 only because of its checks is drained or draining.
+// stateOf returns the state of a real server for people. In the API, one that has weight 0 only because of its checks is drained or
+// draining.
 func stateOf(d *api.Server) string {
 	if d.State != api.In && d.Drain == nil && slices.ContainsFunc(d.Reasons, func(r api.Reason) bool { return r.Source == "check" }) {
 		return api.Out
