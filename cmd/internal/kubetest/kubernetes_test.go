@@ -125,7 +125,8 @@ func (r *rig) startNodes() {
 func (r *rig) startKubeProxy(node string) {
 	r.start(node, on(node, kubeProgram("kube-proxy"), "--kubeconfig="+r.path("kubeconfig"), "--hostname-override="+node,
 		"--proxy-mode="+*proxyMode, "--cluster-cidr=10.244.0.0/16,fd44::/48", "--conntrack-max-per-core=0",
-		"--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0", "--oom-score-adj=0")...)
+		"--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0", "--oom-score-adj=0",
+		"--nodeport-addresses=0.0.0.0/0,::/0")...) // the health ports of Services also serve the additional Nodes of TestScale
 }
 
 // health returns the status and the weight that a health port of kube-proxy reports.

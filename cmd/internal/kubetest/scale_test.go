@@ -3,11 +3,13 @@
 package kubetest
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +25,8 @@ const (
 	maxSlowdown = 3 // compared with 50 Services on 10 nodes
 	maxMiB      = 120
 )
+
+var localEvery = flag.Int("local-every", 10, "TestScale ends with the policy Local for every Nth Service")
 
 // envObserver is set in the process that reads the table of d1.
 const envObserver = "DROVER_KUBETEST_OBSERVER"
@@ -56,6 +60,7 @@ type largeCluster struct {
 	*rig
 	services, nodes int            // that were added
 	last            netip.AddrPort // of the newest Service, which is the last one in the kernel's table
+	local           bool           // new Services have the policy Local
 }
 
 func nodeAddress(n int) string { return fmt.Sprint("10.0.1.", n) }
@@ -64,8 +69,20 @@ func (c *largeCluster) growServices() {
 	n, ports := c.services, []uint16{443, 80, 5432}
 	c.services++
 	c.last = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(4 + n/250), byte(1 + n%250)}), ports[n%len(ports)])
+	policy := "Cluster"
+	if c.local {
+		policy = "Local"
+		c.addEndpoint(n)
+	}
 	c.request("POST", servicesPath, fmt.Sprintf(`{"metadata": {"name": "s%d"}, "spec": {"type": "LoadBalancer", "loadBalancerIP": %q,
-		"allocateLoadBalancerNodePorts": false, "ports": [{"port": %d}]}}`, n, c.last.Addr(), c.last.Port()))
+		"allocateLoadBalancerNodePorts": false, "externalTrafficPolicy": %q, "ports": [{"port": %d}]}}`, n, c.last.Addr(), policy, c.last.Port()))
+}
+
+// addEndpoint gives a Service a pod on n2. With the policy Local, all other Nodes are idle.
+func (c *largeCluster) addEndpoint(service int) {
+	c.request("POST", "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", fmt.Sprintf(`{"addressType": "IPv4",
+		"metadata": {"name": "s%[1]d", "labels": {"kubernetes.io/service-name": "s%[1]d"}},
+		"ports": [{"name": "", "port": 80}], "endpoints": [{"addresses": ["10.244.1.2"], "nodeName": "n2"}]}`, service))
 }
 
 func (c *largeCluster) growNodes() {
@@ -73,10 +90,14 @@ func (c *largeCluster) growNodes() {
 	c.addNode(fmt.Sprint("x", c.nodes), nodeAddress(c.nodes))
 }
 
-// awaitUse waits until the newest Service uses the newest Node, or no longer does.
+// awaitUse waits until the newest Service uses the newest Node, or no longer does. With the policy Local, that is the Node of its pod.
 func (c *largeCluster) awaitUse(used bool) {
+	node := nodeAddress(c.nodes)
+	if c.local {
+		node = fmt.Sprint("10.0.0.", nodes["n2"])
+	}
 	client := http.Client{Timeout: patience}
-	response, err := client.Get(fmt.Sprintf("http://10.0.0.%d:1100/%s/%s/%t", directors["d1"], c.last, nodeAddress(c.nodes), used))
+	response, err := client.Get(fmt.Sprintf("http://10.0.0.%d:1100/%s/%s/%t", directors["d1"], c.last, node, used))
 	c.must(err)
 	defer response.Body.Close()
 	if text, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
@@ -84,12 +105,24 @@ func (c *largeCluster) awaitUse(used bool) {
 	}
 }
 
+// series is a number of changes, with a pause before each.
+type series struct {
+	changes int
+	pause   time.Duration
+}
+
+var (
+	// In separate changes, both directors have listed their tables at the tick after the previous one.
+	separate = series{11, spec.DefaultReconcileInterval + time.Second}
+	burst    = series{11, 500 * time.Millisecond}
+	few      = series{5, 2 * time.Second}
+)
+
 // median returns the median time from a request to the API server until the active director's kernel has the change.
-func (c *largeCluster) median(change func()) time.Duration {
+func (c *largeCluster) median(s series, change func()) time.Duration {
 	var times []time.Duration
-	for range 11 {
-		// The previous change must not delay this one, and both directors list their tables at the next tick after it.
-		time.Sleep(spec.DefaultReconcileInterval + time.Second)
+	for range s.changes {
+		time.Sleep(s.pause)
 		start := time.Now()
 		change()
 		c.awaitUse(true)
@@ -110,9 +143,47 @@ func (c *largeCluster) measure(services, allNodes int) (service, node time.Durat
 	}
 	c.await("Services with an address", fmt.Sprintf("^%d$", services), func() string { return strconv.Itoa(len(c.statuses())) })
 	c.awaitUse(true)
-	service, node = c.median(c.growServices), c.median(c.growNodes)
+	service, node = c.median(separate, c.growServices), c.median(separate, c.growNodes)
 	c.Logf("%d Services on %d nodes: one more Service: %s; one more Node: %s", services, allNodes, service, node)
+	c.Logf("one more Node in a burst: %s", c.median(burst, c.growNodes))
 	return service, node
+}
+
+// measureLocal gives a share of the Services the policy Local. Their checks reach the limit on probes, which is more than the emulated CPU
+// can run, so the times have no limits.
+func (c *largeCluster) measureLocal() {
+	for n := 10; n < c.services-1; n += *localEvery { // the newest shows when a Node is in use
+		c.addEndpoint(n)
+		c.request("PATCH", fmt.Sprint(servicesPath, "/s", n), `{"spec": {"externalTrafficPolicy": "Local"}}`)
+	}
+	c.awaitWeights("10.0.4.11", "0 1( 0)+") // of s10, which has port 80
+	node := c.median(few, c.growNodes)
+	c.local = true
+	c.Logf("with Local for 1 in %d: one more such Service: %s; one more Node: %s", *localEvery, c.median(few, c.growServices), node)
+	c.timed("d1", "the limit is", "status")
+}
+
+// timed logs how long a command takes, whose output must match a regular expression.
+func (c *largeCluster) timed(director, pattern, command string, args ...string) {
+	c.Helper()
+	start := time.Now()
+	out := c.drover(director, command, args...)
+	c.Logf("drover %s on %s: %s", strings.Join(append([]string{command}, args...), " "), director,
+		time.Since(start).Round(time.Millisecond))
+	if !regexp.MustCompile(pattern).MatchString(out) {
+		c.Errorf("want %s, got %.500s", pattern, out)
+	}
+}
+
+func (c *largeCluster) checkMemory() {
+	for director := range directors {
+		kib, err := strconv.Atoi(c.guest("grep VmHWM /proc/$(cat /run/" + director + ".pid)/status | tr -dc 0-9"))
+		c.must(err)
+		c.Logf("peak memory of %s: %d MiB", director, kib>>10)
+		if kib>>10 > maxMiB {
+			c.Errorf("want at most %d MiB", maxMiB)
+		}
+	}
 }
 
 // TestScale runs in "make bench-kubernetes".
@@ -122,7 +193,7 @@ func TestScale(t *testing.T) {
 	}
 	withRig(t, func(r *rig) {
 		r.guest(r.daemonScript("observer", "d1", "env "+envObserver+"=1 "+os.Args[0]+" -test.run=TestScale"))
-		r.shell(`for n in $(seq 120); do echo "address add 10.0.1.$n/21 dev eth0"; done | ip -n n1 -batch -`)
+		r.shell(`for n in $(seq 130); do echo "address add 10.0.1.$n/21 dev eth0"; done | ip -n n1 -batch -`)
 		r.installControllers("sources: [{name: k8s, addresses: [10.0.4.0/22]}]\nvips: []\nservices: []", "default: true\n")
 		c := &largeCluster{rig: r}
 		smallService, smallNode := c.measure(50, 10)
@@ -132,19 +203,15 @@ func TestScale(t *testing.T) {
 
 		r.shell("ip -n n1 address del %s/21 dev eth0", nodeAddress(c.nodes))
 		c.awaitUse(false)
-		start := time.Now()
-		r.expect("status with a failed node", "1 real server out", fmt.Sprintf("%.110s", r.drover("d1", "status")))
-		t.Logf("drover status: %s", time.Since(start).Round(time.Millisecond))
-		r.expect("explain", "is in, served by d1", fmt.Sprintf("%.80s", r.drover("d1", "explain", "default.s1.tcp-80")))
-		explained := strings.Split(r.drover("d1", "explain", fmt.Sprint("x", c.nodes)), "\n")
-		r.expect("explain the node", `likewise \w+ for \d{3} more services`, explained[len(explained)-1])
-		for director := range directors {
-			kib, err := strconv.Atoi(r.guest("grep VmHWM /proc/$(cat /run/" + director + ".pid)/status | tr -dc 0-9"))
-			r.must(err)
-			t.Logf("peak memory of %s: %d MiB", director, kib>>10)
-			if kib>>10 > maxMiB {
-				t.Errorf("want at most %d MiB", maxMiB)
-			}
-		}
+		failed := fmt.Sprint("x", c.nodes)
+		c.timed("d1", "1 real server out", "status")
+		c.timed("d2", "1 real server out", "status")
+		c.timed("d1", "is in, served by d1", "explain", "default.s1.tcp-80")
+		c.timed("d1", `likewise out for \d{3} more services`, "explain", failed)
+		r.expect("warnings about the node", `^\d$`, strconv.Itoa(strings.Count(r.read("d1.log"), failed+" is down")))
+		c.checkMemory()
+
+		c.measureLocal()
+		c.checkMemory()
 	})
 }
