@@ -77,8 +77,8 @@ func sorryProblem(director string, svc *spec.Service, r *echo.Result) gossip.Pro
 	case r.State == echo.Closed || r.State == echo.NeverOpen:
 		p.Cause = fmt.Sprintf("it resets the connections that %s opens to %s there", director, to)
 		p.Fix = fmt.Sprintf("start a program on %s that listens on %s", d.Addr, to)
-	case r.State == echo.Unverified && (svc.Transport() != ipvs.TCP || r.VIP.Port() == discardPort):
-		// Its firewall may admit only what clients send.
+	case r.State == echo.Unverified && r.Kind != echo.ToPort:
+		// Its firewall may admit only what clients send, which is not a segment without SYN.
 		p.Severity, p.Text = gossip.Notice, fmt.Sprintf("sorry server %s of %s cannot be verified", d.Addr, svc.Name)
 	}
 	return p

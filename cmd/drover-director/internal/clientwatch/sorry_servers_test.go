@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/echo"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/gossip"
 )
 
 func withSorry(sorry string) string {
@@ -40,6 +41,32 @@ func TestSorryServers(t *testing.T) {
 			m.expect(tt.want, 0, visits(0, 59, 8, all(served))) // the clients of real servers prove nothing
 			if (len(m.problems) == 0) != (tt.fix == "") || tt.fix != "" && !strings.Contains(m.problems[0].Fix, tt.fix) {
 				t.Errorf("got %+v, want a fix with %q", m.problems, tt.fix)
+			}
+		})
+	}
+}
+
+// With IPv6 and direct routing, the echo is not a SYN, so a stateful firewall may drop it.
+func TestSorryServerWithoutSYN(t *testing.T) {
+	f, err := spec.ParseSpec("test", []byte(
+		`{vips: [], services: [{address: "fd00::100", port: 80, checks: tcp, health: {sorry_server: "fd00::99"}, pool: web}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	svc := &f.Spec.Services[0]
+	s := &site{index: newIndex(&f.Spec), held: map[netip.Addr]bool{svc.VIP(): true}}
+	for _, tt := range []struct {
+		name  string
+		state echo.State
+		want  gossip.Severity
+	}{
+		{"it has never replied", echo.Unverified, gossip.Notice},
+		{"it no longer replies", echo.Lost, gossip.Degraded},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := sorryProblem("d1", svc, &echo.Result{Target: s.sorryProbes()[0].Target, State: tt.state})
+			if got.Severity != tt.want {
+				t.Errorf("got %+v, want the severity %s", got, tt.want)
 			}
 		})
 	}

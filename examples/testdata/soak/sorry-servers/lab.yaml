@@ -33,7 +33,9 @@ scenario:
   - within: 40s
     until: &missing
       - run: {host: director, command: [drover, status, --check], exit: 1, output: "a sorry server could not serve"}
-      - run: {host: director, command: [drover, status], output: "(?s)10.0.0.99 of web could not.*fd00::99 of web6 could not.*10.0.0.99 of dns c"}
+      - run: {host: director, command: [drover, status], output: "10.0.0.99 of web could not"}
+      - run: {host: director, command: [drover, status], output: "fd00::99 of web6 (could not|cannot be verified)"}
+      - run: {host: director, command: [drover, status], output: "10.0.0.99 of dns (could not|cannot be verified)"}
       - run: {host: director, command: [drover, doctor], exit: 1, output: 'sorry-server: .* of web .* Fix on 10.0.0.99: .*vips: \[10.0.0.100\]'}
 
   - start: sorry/drover
