@@ -9,9 +9,10 @@ import (
 )
 
 // verdictProblem is a problem in the verdict of a director.
-type verdictProblem struct{ Code, Service, Server, Text, Cause, Fix string }
+type verdictProblem struct{ Code, Severity, Service, Server, Text, Cause, Fix string }
 
-// readSorryServers requests what the active director has concluded from its echoes to sorry servers.
+// readSorryServers requests what the active director has concluded from its echoes to sorry servers. A notice is no finding, because
+// the firewall of a working server can cause it.
 func readSorryServers(f *Facts, ask askFunc) func(context.Context) (func(*Facts), error) {
 	return func(ctx context.Context) (func(*Facts), error) {
 		if !slices.ContainsFunc(f.services(), func(s *spec.Service) bool { return s.Health.Sorry.Addr.IsValid() }) {
@@ -19,7 +20,7 @@ func readSorryServers(f *Facts, ask askFunc) func(context.Context) (func(*Facts)
 		}
 		var verdict struct{ Problems []verdictProblem }
 		err := f.askDirector(ctx, ask, "/v1/verdict", &verdict)
-		found := slices.DeleteFunc(verdict.Problems, func(p verdictProblem) bool { return p.Code != "sorry_server" })
+		found := slices.DeleteFunc(verdict.Problems, func(p verdictProblem) bool { return p.Code != "sorry_server" || p.Severity == "notice" })
 		return func(f *Facts) { f.sorryServers = found }, err
 	}
 }
