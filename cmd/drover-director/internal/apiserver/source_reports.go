@@ -1,6 +1,7 @@
 package apiserver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -78,8 +79,8 @@ func outageOf(svc *spec.Service, checked *health.Service) admin.SourceOutage {
 			return admin.SourceOutage{}
 		case v.State == health.Unknown:
 			out = admin.SourceOutage{Code: admin.OutageChecking}
-		case out.Code == admin.OutageIdle:
-			out = admin.SourceOutage{Code: admin.OutageFailing, Text: r.Name + ": " + v.Failure()}
+		case out.Code == admin.OutageIdle: // a server that is down has no failure once a probe has passed
+			out = admin.SourceOutage{Code: admin.OutageFailing, Text: r.Name + ": " + cmp.Or(v.Failure(), "it is not up again yet")}
 		}
 	}
 	return out
