@@ -35,8 +35,9 @@ func (r *Checker) Serve(ctx context.Context, _ string, _ []byte) ([]byte, error)
 
 // findBetter returns another director that reaches real servers. If there is none, the real servers are at fault.
 //
-// An announcement is not enough, because the event that has cut off the servers may have hit that director, too, and gossip takes seconds to
-// notice. Only for confirmed, the result of the previous round, does it suffice: one lost request must not move the VIPs back.
+// An announcement is not enough, because the event that has cut off the servers may have hit that director, too, and gossip takes
+// seconds to notice. Only for confirmed, the result of the previous round, does it suffice: one lost request must not move the
+// VIPs back.
 func (r *Checker) findBetter(ctx context.Context, confirmed string) peerReach {
 	others := r.o.Others()
 	maps.DeleteFunc(others, func(_ string, d gossip.Director) bool { return d.Reach == nil || d.Reach.Reached == 0 })
