@@ -45,7 +45,8 @@ type Config struct {
 	Networks    []topology.Network
 	Hosts       []Host
 	Scenario    []Step
-	patience    int // factor for default step timeouts; 0 means 1
+	patience    int              // factor for default step timeouts; 0 means 1
+	services    []netip.AddrPort // destinations of clients that no probe or command names
 	marks       map[string]bool
 	timelineFor string
 }
@@ -178,6 +179,7 @@ type rawLab struct {
 	Memory   conf.Value            `yaml:"memory_mib"`
 	Seed     conf.Value            `yaml:"seed"`
 	Timeline conf.Value            `yaml:"timeline"`
+	Services conf.List             `yaml:"services"`
 	Networks []conf.At[rawNetwork] `yaml:"networks"`
 	Hosts    []conf.At[rawHost]    `yaml:"hosts"`
 	Scenario []conf.At[rawStep]    `yaml:"scenario"`
@@ -319,6 +321,9 @@ func build(r *conf.Reader, folder string, raw *rawLab) (*Config, error) {
 	c.Timeout = r.Duration(raw.Timeout, "timeout", time.Second, maxTime, defaultTotal)
 	c.MemoryMiB = int(r.Int(raw.Memory, "memory_mib", 128, 16384, 1024))
 	c.Seed = r.Int(raw.Seed, "seed", 0, 1<<62, 1)
+	for _, v := range raw.Services {
+		c.services = append(c.services, readAddrPort(r, v, "services"))
+	}
 	if len(raw.Networks) == 0 {
 		r.Errorf(conf.Pos{}, "networks", "is required: at least one network")
 	}

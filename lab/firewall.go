@@ -29,9 +29,9 @@ func (r *run) protect(ctx context.Context, host string) error {
 	})
 }
 
-// targets returns the destinations of clients, from their probes and their commands.
+// targets returns the destinations of clients, from their probes, their commands and the key "services".
 func (c *Config) targets() []netip.AddrPort {
-	var out []netip.AddrPort
+	out := slices.Clone(c.services)
 	command := func(host string, argv []string) {
 		if c.host(host).Role != Client {
 			return

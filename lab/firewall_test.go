@@ -15,11 +15,13 @@ func TestTargets(t *testing.T) {
         - within: 5s
           until:
             - run: {host: client, command: [openssl, "[fd00::100]:8443"]}
+services: ["10.0.0.101:53"]
 `)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(c.targets()), "[10.0.0.100:80 10.0.0.100:7 10.0.0.100:443 [fd00::100]:8443]"; got != want {
+	const want = "[10.0.0.101:53 10.0.0.100:80 10.0.0.100:7 10.0.0.100:443 [fd00::100]:8443]"
+	if got := fmt.Sprint(c.targets()); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -5,6 +5,7 @@ observe: |
   client themselves. Watch: the rates that download.sh prints, and the last lines of "drover status".
 timeout: 240s
 memory_mib: 1024
+services: ["10.0.0.100:443"]
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
 hosts:

@@ -4,6 +4,7 @@ observe: |
   it receives nothing, although clients still receive its packets; nothing receives its packets; a third of its packets are
   lost. Watch: the side with a majority serves, and there are never two active directors, even if the client can reach both.
 timeout: 180s
+services: ["10.0.0.100:7"]
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
 hosts:

@@ -5,6 +5,7 @@ observe: |
   one, and "drover apply" and "drover status" report it. The old paths disappear after their last connections.
 timeout: 300s
 memory_mib: 768
+services: ["[fd00::101]:80"]
 networks:
   - {name: outside, subnets: [192.0.2.0/24, "2001:db8::/64"]}
   - {name: lan, subnets: [10.0.0.0/24, "fd00::/64"]}
@@ -62,6 +63,12 @@ hosts:
       - {name: echo-8007, probe: echo, listen: "0.0.0.0:8007"}
       - {name: echo-9007, probe: echo, listen: "0.0.0.0:9007", start: manual}
 scenario:
+  # If the directors have a firewall, it must accept the replies to their checks through tunnels.
+  - run: &accept
+      host: d1
+      command: [sh, -c, "iptables-legacy -I INPUT -s 10.0.0.101 -j ACCEPT; ip6tables-legacy -I INPUT -s fd00::101 -j ACCEPT;
+        ip6tables-legacy -t mangle -F; true"]
+  - run: {<<: *accept, host: d2}
   # For NAT, replies from the server's own address pass through the active director.
   - run: {host: app, command: [sh, -ec, "ip rule add from 10.0.0.21 to 192.0.2.0/24 table 1; ip route add default via 10.0.0.254 table 1"]}
   - within: 30s
