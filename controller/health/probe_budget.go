@@ -20,6 +20,9 @@ const (
 	budgetInterval = time.Second
 	// maxLag is the delay after which a regular probe within the limit is postponed.
 	maxLag = time.Second
+	// maxPostponement is the time beyond its interval after which a probe is no longer postponed. The probes that are never postponed could
+	// otherwise displace it forever.
+	maxPostponement = time.Minute
 )
 
 // ProbeLoad describes the checks of the services of sources. All fields are zero while they stay within the limit.
@@ -73,8 +76,12 @@ func (b *probeBudget) factor(t *target) time.Duration {
 
 // postpones reports whether a due probe must be left for later, because this host is too slow even for the limit. First probes and
 // confirmations would otherwise wait for a whole round of the regular ones.
-func (b *probeBudget) postpones(t *target, now time.Time) bool {
-	return b.load.Limit > 0 && t.limited && !t.track.Changing() && !t.newPath && !t.awaited && now.Sub(t.due) > maxLag
+func (e *Engine) postpones(t *target, now time.Time) bool {
+	if e.budget.load.Limit == 0 || !t.limited || now.Sub(t.due) <= maxLag {
+		return false
+	}
+	urgent := t.track.Changing() || t.newPath || t.awaited
+	return !urgent && now.Sub(t.began) < e.interval(t)+maxPostponement
 }
 
 // divideBudget sets the factors, and brings forward the probes whose intervals have become shorter.

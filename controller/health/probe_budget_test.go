@@ -64,6 +64,31 @@ func TestNewServiceDoesNotWaitForOverdueProbes(t *testing.T) {
 	})
 }
 
+// The probes of the operator's own services are never postponed, and can occupy a slow host on their own.
+func TestProbesAreNotPostponedForever(t *testing.T) {
+	const sourced, own, servers = 50, 10, 50
+	s := localServices(t, sourced+own, servers)
+	for i := range own {
+		s.Services[sourced+i].Addr = netip.MustParseAddr("198.51.100.10")
+	}
+	run(t, Options{InFlight: 2}, func(e *Engine, w *world) {
+		w.takes = 10 * time.Millisecond // a round of the own services takes 2.5 s, and one of all 15 s
+		e.SetSpec(s)
+		time.Sleep(20 * time.Second)
+		before := w.counts()
+		time.Sleep(maxPostponement + 30*time.Second)
+		after, starved := w.counts(), 0
+		for place, n := range before {
+			if after[place] == n {
+				starved++
+			}
+		}
+		if starved > 0 || len(before) != (sourced+own)*servers {
+			t.Errorf("%d of %d targets are no longer probed", starved, len(before))
+		}
+	})
+}
+
 func TestProbesOfSourcesAreLimited(t *testing.T) {
 	const services, servers = 60, 100
 	s := localServices(t, services, servers)
