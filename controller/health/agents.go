@@ -70,7 +70,11 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 
 // hurry starts a probe of a target now, unless one is running.
 func (e *Engine) hurry(t *target, now time.Time) {
-	if t.cancel == nil && t.polled == nil && t.due.After(now) {
+	if t.cancel != nil || t.polled != nil {
+		return
+	}
+	t.awaited = true
+	if t.due.After(now) {
 		t.due = now
 		e.reorder = true
 	}

@@ -133,8 +133,12 @@ func (e *Engine) setWeight(t *target, weight int, now time.Time) {
 	}
 	for _, svc := range t.users {
 		for _, other := range slices.Concat(svc.targets...) {
-			if due := other.began.Add(other.Check.Interval); other.idle && other.queued && other.due.After(now) && other.due.After(due) {
-				other.due, other.awaited, e.reorder = due, true, true
+			if !other.idle || !other.queued {
+				continue
+			}
+			other.awaited = true
+			if due := other.began.Add(other.Check.Interval); other.due.After(now) && other.due.After(due) {
+				other.due, e.reorder = due, true
 			}
 		}
 	}

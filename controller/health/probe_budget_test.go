@@ -89,6 +89,38 @@ func TestProbesAreNotPostponedForever(t *testing.T) {
 	})
 }
 
+func TestUrgentProbesAreNotPostponed(t *testing.T) {
+	now := time.Now()
+	podMoves := func(e *Engine, idle *target) {
+		serving := &target{targetKey: idle.targetKey, weight: 1}
+		serving.users = []*service{{targets: [][]*target{{serving}, {idle}}}}
+		e.setWeight(serving, 0, now)
+	}
+	agentIsLate := func(e *Engine, x *target) { e.hurry(x, now) }
+	for _, c := range []struct {
+		name      string
+		due       time.Duration // from now
+		event     func(*Engine, *target)
+		postponed bool
+	}{
+		{"regular probe", 0, func(*Engine, *target) {}, true},
+		{"a pod moves", time.Second, podMoves, false},
+		{"a pod moves while the probe is due", -maxLag / 2, podMoves, false},
+		{"its agent is late", time.Second, agentIsLate, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			e := New(Options{})
+			e.budget.load = ProbeLoad{Limit: maxSourceProbes, Factor: 1, IdleFactor: 30}
+			x := &target{track: Track{State: Up}, limited: true, idle: true, queued: true}
+			x.Check, x.began, x.due = &spec.Check{Interval: time.Second}, now.Add(-29*time.Second), now.Add(c.due)
+			c.event(e, x)
+			if got := e.postpones(x, now.Add(2*maxLag)); got != c.postponed {
+				t.Errorf("postponed: %t, want %t", got, c.postponed)
+			}
+		})
+	}
+}
+
 func TestProbesOfSourcesAreLimited(t *testing.T) {
 	const services, servers = 60, 100
 	s := localServices(t, services, servers)
