@@ -245,6 +245,8 @@ func (c *Controller) Run(ctx context.Context) error {
 			c.pass(ctx)
 		case <-c.delayedPass.C:
 			c.pass(ctx)
+		case <-c.table.relistDue():
+			c.pass(ctx)
 		case <-c.opts.Health.Changed():
 			c.updateTable(ctx)
 		case <-c.table.drainsDue():

@@ -76,6 +76,7 @@ type table struct {
 
 	// fileWaits has a value while a new file waits for the loop. Its capacity is 1.
 	fileWaits chan struct{}
+	relist    *time.Timer
 
 	file     *spec.File
 	want     plan.State
@@ -135,6 +136,7 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		requestPass: requestPass,
 		save:        save,
 		fileWaits:   make(chan struct{}, 1),
+		relist:      idleTimer(),
 		cache:       make(desiredCache),
 		failing:     make(failures),
 		drains:      drains{records: make(map[owned.Server]drain.Record), timer: idleTimer()},
@@ -224,6 +226,7 @@ func (t *table) drainsDue() <-chan time.Time { return t.drains.timer.C }
 func (t *table) stopTimer() {
 	t.drains.timer.Stop()
 	t.oldPaths.timer.Stop()
+	t.relist.Stop()
 }
 
 // summary returns the size of the table, the number of changes that the kernel rejects, and the error if it cannot be read or changed.
@@ -299,7 +302,7 @@ func (t *table) readAndCorrect(ctx context.Context) {
 		}
 	})
 	if interrupted {
-		t.requestPass(t.file.Director.ReconcileInterval / 2) // further changes are likely until then
+		t.relist.Reset(min(t.file.Director.ReconcileInterval/2, maxRelistDelay)) // further changes are likely until then
 		if t.outdated {
 			t.readAndCorrect(ctx)
 		}

@@ -15,6 +15,9 @@ import (
 // maxPartial is the maximum number of services that are read one by one. Each takes about twice as long as in a listing.
 const maxPartial = 200
 
+// maxRelistDelay limits the wait after an interrupted listing, which an operator may have requested.
+const maxRelistDelay = 5 * time.Second
+
 // mayReadPartially reports whether a change of the desired state can be applied without listing the whole table. Changes of other
 // programs in the remaining services are then found at the next tick, as they would be without that change.
 func (t *table) mayReadPartially() bool {
@@ -35,6 +38,9 @@ func (t *table) isTick() bool { return !t.outdated && !t.newFile }
 
 // expectFile reports that a new file waits for the loop. Any goroutine may call it.
 func (t *table) expectFile() { wakeup.Signal(t.fileWaits) }
+
+// relistDue fires when an interrupted listing is to be repeated.
+func (t *table) relistDue() <-chan time.Time { return t.relist.C }
 
 // yieldToChanges calls read, and reports whether a new file or check result has interrupted it. That only happens at a tick, and only if
 // the change can be applied without a listing, so [table.mayReadPartially] limits the delay of repairs.

@@ -87,9 +87,9 @@ type changingHealth struct {
 func (h changingHealth) Changed() <-chan struct{} { return h.changed }
 
 // startSlow starts a director with a slow listing, and returns during the one that will find a manual edit.
-func startSlow(w *world, k *kerneltest.Kernel, h Health) {
+func startSlow(w *world, k *kerneltest.Kernel, h Health, text string) {
 	w.more = append(w.more, func(o *Options) { o.Kernel, o.Health = slowListing{k}, h })
-	startPartial(w, k, manyServices("10.0.0.1"))
+	startPartial(w, k, text)
 	other := webKey
 	other.Port = 85
 	k.Hand(ipvs.SetDest(other, dest(ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 85}, 9)))
@@ -105,7 +105,7 @@ func TestChangeInterruptsListing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fake(t, func(w *world, k *kerneltest.Kernel) {
 				h := changingHealth{changed: make(chan struct{})}
-				startSlow(w, k, h)
+				startSlow(w, k, h, text)
 				begin := time.Now()
 				if change(w, h); time.Since(begin) > 0 {
 					t.Errorf("the change has waited for %s", time.Since(begin))
@@ -117,9 +117,20 @@ func TestChangeInterruptsListing(t *testing.T) {
 	}
 }
 
+func TestReloadDuringListingRepairsDespiteLongInterval(t *testing.T) {
+	fake(t, func(w *world, k *kerneltest.Kernel) {
+		text := strings.Replace(manyServices("10.0.0.1"), "eth0", "eth0, reconcile_interval: 1h", 1)
+		w.interval = time.Hour
+		startSlow(w, k, noHealth{}, text)
+		w.reload(text)
+		time.Sleep(maxRelistDelay + time.Second + time.Millisecond)
+		w.wantTable(text)
+	})
+}
+
 func TestInterruptionsDoNotPreventRepair(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
-		startSlow(w, k, noHealth{})
+		startSlow(w, k, noHealth{}, manyServices("10.0.0.1"))
 		var text string
 		for i, end := 0, time.Now().Add(w.interval+2*time.Second); time.Now().Before(end); i++ {
 			text = manyServices(fmt.Sprintf("{address: 10.0.0.1, weight: %d}", 2+i))
