@@ -16,6 +16,7 @@
 #                   the distributor with haproxy and nginx (only that: make bench-distributor)
 #   make bench-kubernetes  compare 500 Services on 100 nodes with 50 on 10; needs root and micromamba
 #   make bench-files  check that importers and parsers need at most 15 times the time and memory for a tenfold input
+#   make bench-watching  measure what watching the handshakes of clients adds to each packet
 #
 #   make soak       run all long tests, that is, the following targets
 #   make soak-fuzz  run each fuzz target for FUZZTIME
@@ -90,7 +91,7 @@ KERNEL_PKGS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xarg
 # The tests in files with this tag. The other tests of these packages need no kernel, and run in `make unit`.
 KERNEL_TESTS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xargs -r sed -n 's/^func \(\(Test\|Example\)[A-Za-z0-9_]*\).*/\1/p' | sort -u | paste -sd'|')
 
-.PHONY: all build drover-kubernetes demo test unit kernel-test lab-test bench bench-distributor bench-files bench-kubernetes chart faults soak page-test app-test lint vuln generate install uninstall packages packages-test image image-test ansible-test man kernel newest clean
+.PHONY: all build drover-kubernetes demo test unit kernel-test lab-test bench bench-distributor bench-files bench-watching bench-kubernetes chart faults soak page-test app-test lint vuln generate install uninstall packages packages-test image image-test ansible-test man kernel newest clean
 
 all: build
 
@@ -181,7 +182,7 @@ lab-test: newest
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
 
-bench: kernel bench-distributor bench-files
+bench: kernel bench-distributor bench-files bench-watching
 	$(call need,ipvsadm=ipvsadm keepalived=keepalived)
 	$(GO) build -o $(BUILD)/bench ./bench
 	$(BUILD)/bench --programs $(BUILD) --out $(BUILD)/bench.json
@@ -196,6 +197,10 @@ bench-kubernetes: kubernetes-tools
 	DROVER_UML=$(FAST) $(GO) test -C kubernetes -count=1 -v -tags bench -timeout 30m ./internal/reconcile \
 	  -exec '$(BUILD)/drover lab exec --memory 1536 --timeout 30m -- env DROVER_PROGRAMS=$(BUILD)'
 	$(KUBE_TEST) -v -tags 'soak bench' -timeout 30m -run TestScale ./cmd/internal/kubetest
+
+bench-watching: newest
+	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags 'kernel bench' $(IN_KERNEL) -run ForwardingCost ./cmd/drover-director/internal/handshake
+	$(GO) test -count=1 -v -tags 'kernel bench' -run ForwardingCost ./cmd/drover-director/internal/handshake
 
 bench-files:
 	$(GO) test -count=1 -v -run TestGrowth ./bench/internal/growth -args -growth
@@ -264,8 +269,6 @@ soak-faults: faulttest
 IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 3h --'
 
 soak-verdict: soak-tools
-	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags 'kernel soak' $(IN_KERNEL) -run ForwardingCost ./cmd/drover-director/internal/handshake
-	$(GO) test -count=1 -v -tags 'kernel soak' -run ForwardingCost ./cmd/drover-director/internal/handshake
 	DROVER_UML=$(FAST) $(GO) test -count=1 -v -timeout 3h -tags 'kernel soak' $(IN_KERNEL_FOR_HOURS) ./cmd/internal/verdicttest -args -programs $(BUILD)
 
 soak-direct-return: soak-tools

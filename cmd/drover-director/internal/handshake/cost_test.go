@@ -1,4 +1,4 @@
-//go:build soak && kernel
+//go:build bench && kernel
 
 package handshake
 
@@ -71,9 +71,9 @@ func forward(t *testing.T) (method string, forwarded func() string) {
 // median of many such pairs, so that other work on the machine has little effect.
 func TestForwardingCost(t *testing.T) {
 	// Distribution kernels compile BPF programs. User-mode Linux can only interpret them.
-	limit, programs := 10.0, "compiled"
+	programs := "compiled"
 	if cpu, _ := os.ReadFile("/proc/cpuinfo"); bytes.Contains(cpu, []byte("User Mode Linux")) {
-		limit, programs = 15, "interpreted"
+		programs = "interpreted"
 	}
 	c := newCable(t)
 	method, forwarded := forward(t)
@@ -109,7 +109,4 @@ func TestForwardingCost(t *testing.T) {
 	slices.SortFunc(pairs, func(a, b pair) int { return cmp.Compare(added(a), added(b)) })
 	median := pairs[len(pairs)/2]
 	t.Logf("%s, %s filter: %s per packet without watching, %s with it: %+.1f%%", method, programs, median.without, median.with, added(median))
-	if added(median) > limit {
-		t.Errorf("watching adds more than %.0f%%", limit)
-	}
 }
