@@ -67,7 +67,7 @@ TAGS    := urfave_cli_no_docs
 # The version already identifies the commit. Go's own stamping fails in a repository that belongs to another user.
 FLAGS := -buildvcs=false -tags $(TAGS) -ldflags '$(LDFLAGS)'
 
-GOLANGCI := $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+GOLANGCI := GO='$(GO)' $(CURDIR)/packaging/golangci.sh $(BUILD)/tools
 NFPM := $(GO) run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 # With these tags, vet and staticcheck cover all files, except for other architectures and the race detector.
