@@ -139,8 +139,11 @@ demo:
 
 NGINX_STREAM := usr/lib/nginx/modules/ngx_stream_module.so=libnginx-mod-stream
 
+# make -n runs every line that names $(MAKE) itself, which would replace the log of a running test.
+SUBMAKE = $(MAKE)
+
 test:
-	@$(GO) run ./internal/tools/testsummary build/logs/test.log $(MAKE) --no-print-directory unit kernel-test lab-test
+	@$(GO) run ./internal/tools/testsummary build/logs/test.log $(SUBMAKE) --no-print-directory unit kernel-test lab-test
 
 # These packages use a single goroutine, or compare the results of code that has its own tests, so the race detector has nothing to find.
 PURE := internal/importer/comparison packaging cmd/drover-director/internal/clientwatch \

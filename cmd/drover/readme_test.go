@@ -31,6 +31,8 @@ func TestCommandsOfTheReadme(t *testing.T) {
 			cmd.Dir = "../.."
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%q: %v: %s", text, err, out)
+			} else if strings.Contains(string(out), "Complete output:") {
+				t.Errorf("%q replaces the log of the tests even with -n", text)
 			}
 		case strings.HasSuffix(words[0], "drover") && len(words) == 4 && words[1] == "lab" && words[2] == "run":
 			if _, err := lab.Load("../../" + words[3]); err != nil {
