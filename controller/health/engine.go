@@ -381,7 +381,7 @@ func (e *Engine) start(ctx context.Context, running *sync.WaitGroup) time.Durati
 		heap.Pop(&e.queue)
 		t.queued = false
 		if e.postpones(t, now) {
-			t.due = now.Add(rand.N(e.interval(t)))
+			t.due = postponedUntil(t.began, now, e.interval(t))
 			e.enqueue(t)
 			continue
 		}

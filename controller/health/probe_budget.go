@@ -3,6 +3,7 @@ package health
 import (
 	"math"
 	"math/rand/v2"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -82,6 +83,11 @@ func (e *Engine) postpones(t *target, now time.Time) bool {
 	}
 	urgent := t.track.Changing() || t.newPath || t.awaited
 	return !urgent && now.Sub(t.began) < e.interval(t)+maxPostponement
+}
+
+// postponedUntil returns a random time within an interval for a probe whose predecessor began at last.
+func postponedUntil(last, now time.Time, interval time.Duration) time.Time {
+	return now.Add(min(rand.N(interval), last.Add(interval+maxPostponement).Sub(now)))
 }
 
 // divideBudget sets the factors, and brings forward the probes whose intervals have become shorter.

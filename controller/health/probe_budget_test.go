@@ -89,6 +89,18 @@ func TestProbesAreNotPostponedForever(t *testing.T) {
 	})
 }
 
+func TestLastPostponementEndsAtTheLimit(t *testing.T) {
+	const interval = 30 * time.Second
+	last := time.Now()
+	limit := last.Add(interval + maxPostponement)
+	now := limit.Add(-time.Second)
+	for range 100 {
+		if due := postponedUntil(last, now, interval); due.Before(now) || due.After(limit) {
+			t.Fatalf("due %s after the limit", due.Sub(limit))
+		}
+	}
+}
+
 func TestUrgentProbesAreNotPostponed(t *testing.T) {
 	now := time.Now()
 	podMoves := func(e *Engine, idle *target) {
