@@ -16,14 +16,14 @@
 #                   the distributor with haproxy and nginx (only that: make bench-distributor)
 #   make bench-kubernetes  compare 500 Services on 100 nodes with 50 on 10; needs root and micromamba
 #   make bench-files  check that importers and parsers need at most 15 times the time and memory for a tenfold input
-#   make bench-watching  measure what watching the handshakes of clients adds to each packet
+#   make bench-watching  measure what watching the handshakes of clients adds to each packet; needs root
 #
 #   make soak       run all long tests, that is, the following targets
 #   make soak-fuzz  run each fuzz target for FUZZTIME
 #   make soak-election     model checks of the election, and stalled voters
 #   make soak-cluster      simulations of clusters, and floods of packets
 #   make soak-faults       random faults of real clusters with open connections: SEEDS seeds in each of MODES
-#   make soak-verdict      the verdict against what clients get, an hour of ordinary changes, and the cost of watching; needs root
+#   make soak-verdict      the verdict against what clients get, and an hour of ordinary changes
 #   make soak-upgrade      a rolling upgrade from commit FORMER with open connections
 #   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
 #   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
@@ -185,11 +185,12 @@ lab-test: newest
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
 
-bench: kernel bench-distributor bench-files bench-watching
+bench: kernel bench-distributor bench-files
 	$(call need,ipvsadm=ipvsadm keepalived=keepalived)
 	$(GO) build -o $(BUILD)/bench ./bench
 	$(BUILD)/bench --programs $(BUILD) --out $(BUILD)/bench.json
 	DROVER_SCALE="$(AGENTS)" DROVER_SCALE_OUT=$(BUILD)/scale.json $(GO) test -tags bench -count=1 -run TestScale -timeout 30m ./cmd/drover-director
+	$(MAKE) bench-watching
 	$(MAKE) bench-kubernetes
 
 KUBE := $(BUILD)/kubernetes/bin
@@ -202,6 +203,7 @@ bench-kubernetes: kubernetes-tools
 	$(KUBE_TEST) -v -tags 'soak bench' -timeout 30m -run TestScale ./cmd/internal/kubetest
 
 bench-watching: newest
+	$(call need,ipvsadm=ipvsadm ip=iproute2)
 	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags 'kernel bench' $(IN_KERNEL) -run ForwardingCost ./cmd/drover-director/internal/handshake
 	$(GO) test -count=1 -v -tags 'kernel bench' -run ForwardingCost ./cmd/drover-director/internal/handshake
 
