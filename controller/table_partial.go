@@ -39,7 +39,7 @@ func (t *table) isTick() bool { return !t.outdated && !t.newFile }
 // expectFile reports that a new file waits for the loop. Any goroutine may call it.
 func (t *table) expectFile() { wakeup.Signal(t.fileWaits) }
 
-// relistDue fires when an interrupted listing is to be repeated.
+// relistDue fires when an interrupted listing must be repeated.
 func (t *table) relistDue() <-chan time.Time { return t.relist.C }
 
 // yieldToChanges calls read, and reports whether a new file or check result has interrupted it. That only happens at a tick, and only if

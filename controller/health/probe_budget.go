@@ -3,7 +3,6 @@ package health
 import (
 	"math"
 	"math/rand/v2"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"

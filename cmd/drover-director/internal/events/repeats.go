@@ -61,7 +61,7 @@ func (r *repeats) end(b *burst) {
 	}
 	delete(r.bursts, x.Server)
 	if b.count > maxRepeats {
-		text := fmt.Sprintf("%s is %s in %d services, of which %d were logged; drover status shows the current states",
+		text := fmt.Sprintf("%s is %s in %d services, of which %d were logged; see drover status",
 			x.Server, x.State, b.count, maxRepeats)
 		r.log.Log(context.Background(), x.Level, text, "event", x.Kind)
 	}
