@@ -334,7 +334,7 @@ soak-labs: soak-tools
 soak-scenarios: soak-tools
 	$(call need,vsftpd=vsftpd redis-server=redis-server mariadbd=mariadb-server pg_ctlcluster=postgresql slapd=slapd dovecot=dovecot-imapd)
 	$(call need,python3=python3 strace=strace pgrep=procps)
-	$(LAB_TEST) -v -parallel 2 -tags 'lab soak' -run 'TestScenarios|TestTakeover' ./examples
+	$(LAB_TEST) -v -parallel 2 -tags 'lab soak' -run 'TestScenarios|TestTakeover|TestMachineBecomesBusy' ./examples
 
 soak-firewalls: soak-tools
 	for f in ufw firewalld; do $(LAB) run --kernel uml --firewall $$f $(dir $(wildcard examples/*/lab.yaml)) || exit 1; done

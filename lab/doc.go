@@ -14,9 +14,9 @@
 // compares the waiting time of clients with an earlier period of the same run.
 //
 // All hosts share the CPUs of one machine, which may be slow or busy. So the lab measures the machine's speed continuously and extends
-// timeouts accordingly. If an expectation about time fails, but would have been met on a fast enough machine, it counts as not measured, and
-// the report has the speed of the machine. All other expectations must be met on every machine. A scenario can also keep the machine busy on
-// purpose, or stall processes at random.
+// timeouts accordingly, and clients send fewer requests while the CPUs are overloaded. If an expectation about time fails, but would have
+// been met on a fast enough machine, it counts as not measured, and the report has the speed of the machine. All other expectations must be
+// met on every machine. A scenario can also keep the machine busy on purpose, or stall processes at random.
 //
 // The same directory runs in user-mode Linux as an ordinary user, or as root in namespaces of a host whose kernel has IPVS.
 package lab

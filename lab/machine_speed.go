@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/drover-lb/drover/lab/probe"
@@ -30,28 +29,39 @@ func (r *run) measureMachine(ctx context.Context) (stop func(), err error) {
 	if share >= fair {
 		return stop, nil
 	}
-	text := fmt.Sprintf("the machine has %s of the required speed: timeouts are extended", percent(share))
-	if r.steady() {
-		r.slower = int(math.Round(min(1/share, 5)))
-	}
-	if r.slower > 1 {
-		text += fmt.Sprintf(", and clients send %d times fewer requests", r.slower)
-	}
-	r.out.note(text + ". Expectations do not change; those that cannot be measured are reported")
+	r.out.note(fmt.Sprintf("the machine has %s of the required speed: timeouts are extended. "+
+		"Expectations do not change; those that cannot be measured are reported", percent(share)))
 	return stop, nil
 }
 
-// steady reports whether the request rate of clients can be changed without affecting the result. It cannot if a server is so slow that
-// requests are queued.
-func (r *run) steady() bool {
+// allClients is the share of overloaded CPUs that all clients together may use. Their back ends need about as much again.
+const allClients = 0.25
+
+// clientShare returns the share of overloaded CPUs that each client may use. It returns 0, for no limit, if a server is so slow that
+// requests are queued, because the result then depends on their rate.
+func (r *run) clientShare() float64 {
+	clients := 0
 	for _, h := range r.Hosts {
 		for _, p := range h.Run {
-			if p.Probe != nil && p.Probe.ServiceTime > 0 {
-				return false
+			switch {
+			case p.Probe == nil:
+			case p.Probe.ServiceTime > 0:
+				return 0
+			case !p.Probe.Listen.IsValid():
+				clients++
 			}
 		}
 	}
-	return true
+	return allClients / float64(max(clients, 1))
+}
+
+// noteSlowedClients reports the clients that have sent fewer requests than the lab specifies.
+func (r *run) noteSlowedClients() {
+	for _, p := range r.order {
+		if fewer := p.series.Fewer(); fewer > 1 {
+			r.out.note(fmt.Sprintf("%s sent up to %d times fewer requests while the machine was overloaded", p.Ref(), fewer))
+		}
+	}
 }
 
 func percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }

@@ -52,11 +52,11 @@ type logLine struct {
 // process is a running Process of the lab; it can be started more than once.
 type process struct {
 	Process
-	machine *topology.Machine
-	bin     string // directory with Drover's programs
-	series  *probe.Series
-	onEnd   func(*process, exitState) // called if it ends without being stopped
-	slower  int                       // factor by which the request rate of a client is reduced
+	machine  *topology.Machine
+	bin      string // directory with Drover's programs
+	series   *probe.Series
+	onEnd    func(*process, exitState) // called if it ends without being stopped
+	cpuShare float64                   // of a client on an overloaded machine; 0: no limit
 
 	mu       sync.Mutex // guards the following fields
 	cmd      *exec.Cmd
@@ -82,7 +82,10 @@ func (p *process) argv() ([]string, error) {
 		return nil, err
 	}
 	args := []string{self, "lab", "probe", p.Probe.Kind}
-	every := (p.Probe.Every * time.Duration(max(p.slower, 1))).String()
+	every := p.Probe.Every.String()
+	if !p.Probe.Listen.IsValid() {
+		args = append(args, "--cpu-share", strconv.FormatFloat(p.cpuShare, 'f', -1, 64))
+	}
 	switch p.Probe.Kind {
 	case "connect", "udp":
 		args = append(args, "--target", p.Probe.Target.String(), "--every", every, "--timeout", p.Probe.Timeout.String())

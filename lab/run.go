@@ -58,7 +58,6 @@ type run struct {
 	out    *account
 	ledger *ledger
 	pace   *pace
-	slower int // factor by which the request rate of clients is reduced
 
 	firewall string // firewall of the directors
 
@@ -120,7 +119,7 @@ func Run(whole context.Context, c *Config, o Options) (rep *Report, err error) {
 		}
 		for _, p := range h.Run {
 			pr := newProcess(p, m, r.bin)
-			pr.onEnd, pr.slower = r.onEnd, r.slower
+			pr.onEnd, pr.cpuShare = r.onEnd, r.clientShare()
 			r.procs[p.Ref()] = pr
 			r.order = append(r.order, pr)
 		}
@@ -133,6 +132,7 @@ func Run(whole context.Context, c *Config, o Options) (rep *Report, err error) {
 	}
 
 	failed := r.play(ctx)
+	r.noteSlowedClients()
 	r.summarise(ctx)
 	r.report.Took = probe.Now() - r.start
 	r.report.Machine = r.pace.share(probe.Window{From: r.start, To: probe.Now()})

@@ -56,7 +56,11 @@ var probes = map[string]cli.ActionFunc{
 		if err != nil {
 			return cli.Exit(fmt.Sprintf("--address %q is not an address", c.String("address")), 2)
 		}
-		return probe.Claimants(c.Context, probe.NewWriter(os.Stdout), a, c.Duration("every"))
+		w := probe.NewWriter(os.Stdout)
+		if err := throttle(c, w); err != nil {
+			return err
+		}
+		return probe.Claimants(c.Context, w, a, c.Duration("every"))
 	},
 	"pace": func(c *cli.Context) error {
 		probe.Pace(c.Context, probe.NewWriter(os.Stdout))
@@ -71,7 +75,20 @@ var probes = map[string]cli.ActionFunc{
 
 // client returns the action of a probe that measures --target.
 func client(run func(*cli.Context, *probe.Writer, netip.AddrPort) error) cli.ActionFunc {
-	return at("target", run)
+	return at("target", func(c *cli.Context, w *probe.Writer, ap netip.AddrPort) error {
+		if err := throttle(c, w); err != nil {
+			return err
+		}
+		return run(c, w, ap)
+	})
+}
+
+// throttle applies --cpu-share to the context of c.
+func throttle(c *cli.Context, w *probe.Writer) (err error) {
+	if share := c.Float64("cpu-share"); share > 0 {
+		c.Context, err = probe.Throttled(c.Context, w, share)
+	}
+	return err
 }
 
 // server returns the action of a probe that serves at --listen.

@@ -57,6 +57,7 @@ func Claimants(ctx context.Context, w *Writer, addr netip.Addr, d time.Duration)
 	buf, oob := make([]byte, 2048), make([]byte, 64)
 	e := Event{Kind: Answers}
 	var asked time.Time
+	interval := d
 	receive := func() error {
 		for {
 			n, oobn, _, _, err := unix.Recvmsg(fd, buf, oob, unix.MSG_DONTWAIT)
@@ -78,7 +79,7 @@ func Claimants(ctx context.Context, w *Writer, addr netip.Addr, d time.Duration)
 				e.MACs = append(e.MACs, m)
 			}
 			late := received(oob[:oobn]).Sub(asked)
-			if m := c.MAC.String(); c.Kind == frame.Answer && late >= 0 && late <= d && !slices.Contains(e.Answered, m) {
+			if m := c.MAC.String(); c.Kind == frame.Answer && late >= 0 && late <= interval && !slices.Contains(e.Answered, m) {
 				e.Answered = append(e.Answered, m)
 			}
 		}
@@ -109,13 +110,13 @@ func Claimants(ctx context.Context, w *Writer, addr netip.Addr, d time.Duration)
 		if addr.Is4() && n%2 == 1 {
 			from = netip.Addr{} // RFC 5227's form, which is answered by hosts that check the sender address
 		}
-		asked = kernelTime()
+		asked, interval = kernelTime(), stretched(ctx, d)
 		// Requests that cannot be sent, for example without a carrier, are treated as unanswered.
 		if err := unix.Sendto(fd, frame.Question(mac, from, addr), 0, to); err != nil &&
 			!errors.Is(err, unix.ENETDOWN) && !errors.Is(err, unix.ENOBUFS) {
 			return fmt.Errorf("failed to send a request for %s on %q: %w", addr, link.Name, err)
 		}
-		due += d * ((Now()-due)/d + 1) // late requests are skipped
+		due += interval * ((Now()-due)/interval + 1) // late requests are skipped
 		for wait := due - Now(); wait > 0 && ctx.Err() == nil; wait = due - Now() {
 			ts := unix.NsecToTimespec(int64(wait))
 			if _, err := unix.Ppoll([]unix.PollFd{{Fd: int32(wake), Events: unix.POLLIN}}, &ts, nil); err != nil && !errors.Is(err, unix.EINTR) {

@@ -45,12 +45,17 @@ func kindOf(err error) string {
 	return err.Error()
 }
 
-// every calls fn at each multiple of d until ctx ends. Late ticks are skipped.
-func every(ctx context.Context, d time.Duration, fn func(n int)) {
+// every calls fn at each multiple of d until ctx ends. Late ticks are skipped. If the client is [Throttled], fn receives the time by
+// which the next call is postponed.
+func every(ctx context.Context, d time.Duration, fn func(n int, postponed time.Duration)) {
 	t := time.NewTicker(d)
 	defer t.Stop()
-	for n := 0; ; n++ {
-		fn(n)
+	for n, interval := 0, d; ; n++ {
+		if next := stretched(ctx, d); next != interval {
+			interval = next
+			t.Reset(interval)
+		}
+		fn(n, interval-d)
 		select {
 		case <-ctx.Done():
 			return
@@ -65,7 +70,7 @@ func attempts(ctx context.Context, w *Writer, d time.Duration, try func(n int, e
 	var wg sync.WaitGroup
 	last := Now()
 	w.Write(Event{Kind: Ready, At: last})
-	every(ctx, d, func(n int) {
+	every(ctx, d, func(n int, _ time.Duration) {
 		now := Now()
 		late := max(now-last-d, 0)
 		last = now
@@ -182,7 +187,7 @@ func Datagrams(ctx context.Context, w *Writer, target netip.AddrPort, d, timeout
 // stream is a long-lived connection.
 type stream struct {
 	mu     sync.Mutex
-	last   time.Duration // of the last echo
+	last   time.Duration // of the last echo, plus the time for which the client itself pauses
 	broken bool
 }
 
@@ -228,7 +233,7 @@ func Stream(ctx context.Context, w *Writer, o StreamOptions) {
 		})
 	}
 	w.Write(Event{Kind: Ready, At: Now()})
-	tick := func(int) {
+	tick := func(int, time.Duration) {
 		e := Event{Kind: Tick, At: Now()}
 		for _, s := range streams {
 			s.mu.Lock()
@@ -242,7 +247,7 @@ func Stream(ctx context.Context, w *Writer, o StreamOptions) {
 	}
 	every(ctx, max(o.Every, 100*time.Millisecond), tick)
 	wg.Wait()
-	tick(0)
+	tick(0, 0)
 }
 
 // open returns nil if the stream cannot be opened and is therefore broken.
@@ -275,7 +280,7 @@ func (s *stream) run(ctx context.Context, w *Writer, i int, c net.Conn, o *Strea
 	}
 	var msg, echo [8]byte
 	var failed error
-	every(life, o.Every, func(n int) {
+	every(life, o.Every, func(n int, postponed time.Duration) {
 		if failed != nil {
 			return
 		}
@@ -307,7 +312,7 @@ func (s *stream) run(ctx context.Context, w *Writer, i int, c net.Conn, o *Strea
 			if now-s.last > 2*o.Every {
 				w.Write(Event{Kind: Stall, Start: s.last, At: now, Stream: i})
 			}
-			s.last = now
+			s.last = now + postponed
 		}
 		s.mu.Unlock()
 	})

@@ -24,6 +24,7 @@ const (
 	Answers  Kind = "answers"  // answers to an ARP request or neighbour solicitation; At is when the next one was due
 	Listened Kind = "listened" // a back end has served a client
 	Worked   Kind = "worked"   // a unit of work, due at Start, was completed
+	Slowed   Kind = "slowed"   // a client has reduced its rate; see [Throttled]
 )
 
 // Event is one line of a probe's output.
@@ -42,6 +43,7 @@ type Event struct {
 	Answered []string      `json:"answered,omitempty"`
 	Alive    int           `json:"alive,omitempty"`  // Tick: streams that are not broken
 	Silent   time.Duration `json:"silent,omitempty"` // Tick: longest current wait for a reply on a working stream
+	Fewer    int           `json:"fewer,omitempty"`  // Slowed: factor by which the rate is reduced
 }
 
 // Now returns CLOCK_MONOTONIC.

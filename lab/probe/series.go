@@ -61,6 +61,12 @@ func (s *Series) each(fn func(Event)) {
 	}
 }
 
+// Fewer returns the largest factor by which the client has reduced its rate, or 0.
+func (s *Series) Fewer() (factor int) {
+	s.each(func(e Event) { factor = max(factor, e.Fewer) })
+	return factor
+}
+
 // Window is the period for a result.
 type Window struct{ From, To time.Duration }
 

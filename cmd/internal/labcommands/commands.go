@@ -132,8 +132,10 @@ func probeCommand(action Action) *cli.Command {
 	listen := &cli.StringFlag{Name: "listen", Required: true, Usage: "`ADDRESS:PORT` to serve"}
 	every := &cli.DurationFlag{Name: "every", Value: 20 * time.Millisecond, Usage: "start one every `TIME`"}
 	timeout := &cli.DurationFlag{Name: "timeout", Value: 2 * time.Second, Usage: "timeout of each"}
+	// For labs, in which the clients share the CPUs with what they measure.
+	share := &cli.Float64Flag{Name: "cpu-share", Hidden: true}
 	client := func(name, usage string, flags ...cli.Flag) *cli.Command {
-		return &cli.Command{Name: name, Usage: usage, Flags: append([]cli.Flag{target, every, timeout}, flags...), Action: action("probe " + name)}
+		return &cli.Command{Name: name, Usage: usage, Flags: append([]cli.Flag{target, every, timeout, share}, flags...), Action: action("probe " + name)}
 	}
 	server := func(name, usage string, flags ...cli.Flag) *cli.Command {
 		return &cli.Command{Name: name, Usage: usage, Flags: append([]cli.Flag{listen}, flags...), Action: action("probe " + name)}
@@ -154,7 +156,7 @@ func probeCommand(action Action) *cli.Command {
 				&cli.BoolFlag{Name: "hold", Usage: "continue slowly until SIGHUP"}),
 			{
 				Name: "arp", Usage: "repeatedly send ARP requests for an address",
-				Flags:  []cli.Flag{&cli.StringFlag{Name: "address", Required: true, Usage: "the `ADDRESS` to ask for"}, every},
+				Flags:  []cli.Flag{&cli.StringFlag{Name: "address", Required: true, Usage: "the `ADDRESS` to ask for"}, every, share},
 				Action: action("probe arp"),
 			},
 			{
