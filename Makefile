@@ -76,9 +76,10 @@ ALL_TAGS := kernel,lab,soak,bench
 # Directory for the kernel of labs.
 export DROVER_UML := $(BUILD)/uml
 
-# Programs, tests and checks use the same settings, so that each package is compiled only once. The race detector needs others.
+# Programs, tests and checks use the same settings, so that each package is compiled only once. The race detector needs others. Debug
+# information would take 15 % of the compiler's time, and the linker discards it.
 export CGO_ENABLED := 0
-export GOFLAGS     := -trimpath
+export GOFLAGS     := -trimpath -gcflags=all=-dwarf=false
 
 # Installing packages must not ask questions.
 export DEBIAN_FRONTEND := noninteractive
@@ -152,8 +153,9 @@ PURE := internal/importer/comparison packaging cmd/drover-director/internal/clie
   $(addprefix internal/importer/,haproxy keepalived nginx site)
 
 # Simulators and property tests run without the race detector, because they take many steps. The slowest package comes first. More packages
-# run in parallel than there are CPUs, because their tests often wait.
-unit:
+# run in parallel than there are CPUs, because their tests often wait. Several tests build drover, and would compile the same packages at
+# the same time if the programs were not built first.
+unit: build
 	$(call need,gcc=gcc gcc=libc6-dev bash=bash zsh=zsh fish=fish nginx=nginx-light haproxy=haproxy apache2=apache2-bin curl=curl jq=jq ip=iproute2)
 	$(call need,redis-server=redis-server openssl=openssl $(NGINX_STREAM))
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=10 $(GO) test -p 4 -race -short -vet=off ./distributor/proxy $$($(GO) list ./... | grep -v $(PURE:%=-e '/%$$'))

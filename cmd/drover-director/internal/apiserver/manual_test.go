@@ -25,6 +25,7 @@ import (
 func TestAutomationManual(t *testing.T) {
 	dir, down, up := t.TempDir(), nettest.Free(t).String(), nettest.Free(t)
 	build := exec.CommandContext(t.Context(), "go", "build", "-tags", "urfave_cli_no_docs", "-ldflags=-s -w", "-o", dir, "../../../drover")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as the Makefile does, whose compiled packages are in the cache
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
