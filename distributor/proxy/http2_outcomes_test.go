@@ -18,10 +18,11 @@ import (
 func TestResetsLeaveOtherStreamsOpen(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
-		name   string
-		age    time.Duration
-		goAway bool
-	}{{name: "expired deadlines", age: 150 * time.Millisecond}, {name: "flood", goAway: true}} {
+		name     string
+		together uint32 // streams that are opened before the first of them is reset
+		age      time.Duration
+		goAway   bool
+	}{{name: "expired deadlines", together: 240, age: 150 * time.Millisecond}, {name: "flood", together: 1, goAway: true}} {
 		t.Run(row.name, func(t *testing.T) {
 			release := make(chan struct{})
 			slow := backend(t, func(http.ResponseWriter, *http.Request) { <-release })
@@ -36,14 +37,18 @@ func TestResetsLeaveOtherStreamsOpen(t *testing.T) {
 				}
 			}
 			for batch := 0; !goAway && (batch < 6 || row.goAway && batch < 100); batch++ {
-				for i := range uint32(240) {
-					_ = c.request(id+2*i, "GET", "/", true)
-				}
-				synchronize()
-				time.Sleep(row.age)
-				for range 240 {
-					_ = c.WriteRSTStream(id, http2.ErrCodeCancel)
-					id += 2
+				for range 240 / row.together {
+					for i := range row.together {
+						_ = c.request(id+2*i, "GET", "/", true)
+					}
+					if row.age > 0 {
+						synchronize()
+						time.Sleep(row.age)
+					}
+					for range row.together {
+						_ = c.WriteRSTStream(id, http2.ErrCodeCancel)
+						id += 2
+					}
 				}
 				synchronize()
 			}
