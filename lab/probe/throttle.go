@@ -46,7 +46,8 @@ func Throttled(ctx context.Context, w *Writer, share float64) (context.Context, 
 			total := float64(now.at-before.at) * float64(runtime.NumCPU())
 			factor := nextFactor(int(fewer.Load()), float64(now.own-before.own)/total/share, float64(now.idle-before.idle)/total)
 			fewer.Store(int64(factor))
-			if before = now; factor > largest {
+			before = now
+			if factor > largest {
 				largest = factor
 				w.Write(Event{Kind: Slowed, At: now.at, Fewer: factor})
 			}
