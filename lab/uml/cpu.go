@@ -6,13 +6,14 @@ import (
 	"math/rand/v2"
 	"net"
 	"runtime"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
 
 // onOneCPU calls start, and limits the started process to one CPU. The guest's kernel and processes run alternately. On one CPU this
 // requires only a task switch; on two, an interrupt must wake the other one, which makes system calls of the guest three to four times
-// slower if the host is a virtual machine. Concurrent guests use different CPUs, if there are enough. The CPU is reserved until claim is
+// slower if the host is a virtual machine. Concurrent guests are spread evenly over the CPUs. The CPU is reserved until claim is
 // closed, which is nil if none was free.
 func onOneCPU(start func() error) (claim io.Closer, err error) {
 	// A new process inherits the CPU affinity of the thread that starts it.
@@ -28,18 +29,27 @@ func onOneCPU(start func() error) (claim io.Closer, err error) {
 			cpus = append(cpus, cpu)
 		}
 	}
-	cpu := cpus[rand.IntN(len(cpus))] // if all are reserved
-	for i := len(cpus) - 1; i >= 0; i-- {
-		// The kernel releases this name when the process ends.
-		if l, err := net.Listen("unix", fmt.Sprintf("@drover-lab-cpu-%d", cpus[i])); err == nil {
-			cpu, claim = cpus[i], l
-			break
-		}
-	}
+	cpu, claim := claimCPU(cpus)
 	var one unix.CPUSet
 	one.Set(cpu)
 	if unix.SchedSetaffinity(0, &one) == nil {
 		defer func() { _ = unix.SchedSetaffinity(0, &all) }()
 	}
 	return claim, start()
+}
+
+// guestsPerCPU is the number of claims that each CPU has.
+const guestsPerCPU = 8
+
+// claimCPU returns a CPU with as few guests as possible. If there is no free claim, it returns a random CPU and nil.
+func claimCPU(cpus []int) (int, io.Closer) {
+	for place := range guestsPerCPU {
+		for _, cpu := range slices.Backward(cpus) {
+			// The kernel releases this name when the process ends.
+			if l, err := net.Listen("unix", fmt.Sprintf("@drover-lab-cpu-%d-%d", cpu, place)); err == nil {
+				return cpu, l
+			}
+		}
+	}
+	return cpus[rand.IntN(len(cpus))], nil
 }
