@@ -208,8 +208,6 @@ func (p *process) start(ctx context.Context) error {
 	}
 	if p.Probe != nil {
 		prefer(cmd.Process.Pid)
-	} else {
-		release(cmd.Process.Pid)
 	}
 	return nil
 }

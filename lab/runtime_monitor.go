@@ -10,8 +10,8 @@ import (
 	"github.com/drover-lb/drover/lab/topology"
 )
 
-// turn is the nice value of starting programs. Voting directors and agents have -15, so on the single CPU of a lab, a program that starts
-// with 0 next to several busy ones would get a thirtieth of the CPU time.
+// turn is the nice value of the programs of a lab. Directors and agents have -15, so on the single CPU of a lab, a distributor with 0 would
+// get a thirtieth of the CPU time that each of them gets.
 const turn = -8
 
 // startSoon starts a program on a host with increased priority.
@@ -26,17 +26,8 @@ func startSoon(m *topology.Machine, cmd *exec.Cmd) error {
 	})
 }
 
-// release restores the default priority of a program that has started, unless the program has set its own.
-func release(pid int) {
-	eachThread(pid, func(id int) {
-		if p, err := unix.Getpriority(unix.PRIO_PROCESS, id); err == nil && 20-p == turn { // the kernel returns 40 to 1
-			_ = unix.Setpriority(unix.PRIO_PROCESS, id, 0)
-		}
-	})
-}
-
 // prefer gives a probe that is ready the highest priority. In reality, clients and their servers have their own CPUs; here they share one
-// with the directors, whose work would otherwise affect the measured times. A probe that is not ready yet has normal priority, because
+// with the directors, whose work would otherwise affect the measured times. A probe that is not ready yet only has [turn], because
 // starting it and opening many streams could prevent a director from renewing its lease.
 func prefer(pid int) {
 	eachThread(pid, func(id int) { _ = unix.Setpriority(unix.PRIO_PROCESS, id, -20) })
