@@ -163,6 +163,9 @@ cat /run/status
 for vip in $VIPS; do ip netns exec router timeout 3 drover lab probe connect --target $vip:$PORT --every 500ms || true; done
 `
 
+// setByMake matches the variables that make and this test have added. Those of the user, such as GOCACHE and GOPROXY, remain.
+var setByMake = regexp.MustCompile(`^(DROVER.*|MAKE.*|MFLAGS|GOFLAGS|CGO_ENABLED)$`)
+
 // newcomer is a user with a fresh clone.
 type newcomer struct {
 	clone, root string // root is where make install writes to
@@ -175,8 +178,8 @@ func arrive(t *testing.T) *newcomer {
 	t.Helper()
 	dir := t.TempDir()
 	n := &newcomer{clone: filepath.Join(dir, "drover"), root: filepath.Join(dir, "root")}
-	for _, v := range os.Environ() { // none of what make and this test know
-		if name, _, _ := strings.Cut(v, "="); !strings.HasPrefix(name, "DROVER") && !strings.HasPrefix(name, "MAKE") && !strings.HasPrefix(name, "GO") && name != "MFLAGS" && name != "CGO_ENABLED" {
+	for _, v := range os.Environ() {
+		if name, _, _ := strings.Cut(v, "="); !setByMake.MatchString(name) {
 			n.env = append(n.env, v)
 		}
 	}
