@@ -123,7 +123,7 @@ NEWEST := $(BUILD)/uml-sid
 
 FAST = $(shell [ -x $(NEWEST)/usr/bin/linux.uml ] && echo $(NEWEST) || echo $(DROVER_UML))
 
-# Kernels that run at the same time. Older ones need three times the CPU time.
+# The most kernels that run at the same time. Older ones need three times the CPU time.
 GUESTS = $(if $(filter $(DROVER_UML),$(FAST)),2,4)
 
 newest: kernel

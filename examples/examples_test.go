@@ -41,6 +41,7 @@ func folders(t *testing.T) []string {
 // labRun runs `drover lab run` in user-mode Linux and returns its output and exit status.
 func labRun(t *testing.T, configure func(*exec.Cmd), args ...string) (string, int) {
 	t.Helper()
+	defer awaitCPU(t)()
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute) // the lab has its own bounds, which are longer on a slow machine
 	defer cancel()
 	args, reports := withReports(t, args)
