@@ -339,8 +339,7 @@ soak-scenarios: soak-tools
 	$(LAB_TEST) -v -parallel 2 -tags 'lab soak' -run 'TestScenarios|TestTakeover|TestMachineBecomesBusy' ./examples
 
 soak-firewalls: soak-tools
-	for f in ufw firewalld; do $(LAB) run --kernel uml --firewall $$f $(dir $(wildcard examples/*/lab.yaml)) || exit 1; done
-	$(LAB_TEST) -parallel 2 -tags 'lab soak' -run TestNextToOtherPrograms ./examples
+	$(LAB_TEST) -v -parallel 2 -tags 'lab soak' -run 'TestExamplesBehindFirewalls|TestNextToOtherPrograms' ./examples
 
 OLDEST    := $(BUILD)/uml-bullseye
 MAIN_LABS := one-director two-directors dual-stack several-ports tunnels testdata/soak/capabilities
