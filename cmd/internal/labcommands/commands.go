@@ -135,7 +135,8 @@ func probeCommand(action Action) *cli.Command {
 	// For labs, in which the clients share the CPUs with what they measure.
 	share := &cli.Float64Flag{Name: "cpu-share", Hidden: true}
 	client := func(name, usage string, flags ...cli.Flag) *cli.Command {
-		return &cli.Command{Name: name, Usage: usage, Flags: append([]cli.Flag{target, every, timeout, share}, flags...), Action: action("probe " + name)}
+		flags = append([]cli.Flag{target, every, timeout, share}, flags...)
+		return &cli.Command{Name: name, Usage: usage, Flags: flags, Action: action("probe " + name)}
 	}
 	server := func(name, usage string, flags ...cli.Flag) *cli.Command {
 		return &cli.Command{Name: name, Usage: usage, Flags: append([]cli.Flag{listen}, flags...), Action: action("probe " + name)}
