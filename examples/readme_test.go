@@ -163,7 +163,7 @@ cat /run/status
 for vip in $VIPS; do ip netns exec router timeout 3 drover lab probe connect --target $vip:$PORT --every 500ms || true; done
 `
 
-// setByMake matches the variables that make and this test have added. Those of the user, such as GOCACHE and GOPROXY, remain.
+// setByMake matches the variables that make and this test have added. The user's variables, such as GOCACHE, remain.
 var setByMake = regexp.MustCompile(`^(DROVER.*|MAKE.*|MFLAGS|GOFLAGS|CGO_ENABLED)$`)
 
 // newcomer is a user with a fresh clone.
