@@ -49,6 +49,7 @@ type Config struct {
 	services    []netip.AddrPort // destinations of clients that no probe or command names
 	marks       map[string]bool
 	timelineFor string
+	measures    bool // the scenario has a measure step
 }
 
 // Host is one machine.

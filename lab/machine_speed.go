@@ -37,11 +37,14 @@ func (r *run) measureMachine(ctx context.Context) (stop func(), err error) {
 // allClients is the share of overloaded CPUs that all clients together may use. Their back ends need about as much again.
 const allClients = 0.25
 
-// clientShare returns the share of overloaded CPUs that each client may use. It returns 0, for no limit, if a server is so slow that
-// requests are queued, because the result then depends on their rate.
-func (r *run) clientShare() float64 {
+// clientShare returns the share of overloaded CPUs that each client may use. It returns 0, for no limit, if the result depends on
+// the rate of requests: the lab measures faults, or a server is so slow that requests are queued.
+func (c *Config) clientShare() float64 {
+	if c.measures {
+		return 0
+	}
 	clients := 0
-	for _, h := range r.Hosts {
+	for _, h := range c.Hosts {
 		for _, p := range h.Run {
 			switch {
 			case p.Probe == nil:

@@ -74,3 +74,24 @@ func TestReportOfFailedStep(t *testing.T) {
 		t.Errorf("no %q in\n%s", want, b.String())
 	}
 }
+
+func TestClientShare(t *testing.T) {
+	for _, tc := range []struct {
+		name, folder string
+		want         float64
+	}{
+		{name: "four clients", folder: "two-groups", want: allClients / 4},
+		{name: "queued requests", folder: "adaptive-weights"},
+		{name: "measured faults", folder: "testdata/faults/drover"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			c, err := Load("../examples/" + tc.folder)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := c.clientShare(); got != tc.want {
+				t.Errorf("share %v, want %v", got, tc.want)
+			}
+		})
+	}
+}

@@ -67,6 +67,7 @@ type rawMeasure struct {
 }
 
 func (b *builder) measure(r *conf.Reader, v conf.At[rawMeasure]) Action {
+	b.measures = true
 	m := Measure{System: r.String(v.V.System, filepath.Base(b.Folder)), Since: b.since(r, v.V.Since)}
 	if r.Required(v.V.Since, "since", v.Pos) {
 		m.Fault = r.String(v.V.Fault, v.V.Since.Text)

@@ -110,7 +110,7 @@ func Claimants(ctx context.Context, w *Writer, addr netip.Addr, d time.Duration)
 		if addr.Is4() && n%2 == 1 {
 			from = netip.Addr{} // RFC 5227's form, which is answered by hosts that check the sender address
 		}
-		asked, interval = kernelTime(), stretched(ctx, d)
+		asked, interval = kernelTime(), stretched(ctx, d, maxClaimPause)
 		// Requests that cannot be sent, for example without a carrier, are treated as unanswered.
 		if err := unix.Sendto(fd, frame.Question(mac, from, addr), 0, to); err != nil &&
 			!errors.Is(err, unix.ENETDOWN) && !errors.Is(err, unix.ENOBUFS) {

@@ -51,7 +51,7 @@ func every(ctx context.Context, d time.Duration, fn func(n int, postponed time.D
 	t := time.NewTicker(d)
 	defer t.Stop()
 	for n, interval := 0, d; ; n++ {
-		if next := stretched(ctx, d); next != interval {
+		if next := stretched(ctx, d, maxPause); next != interval {
 			interval = next
 			t.Reset(interval)
 		}

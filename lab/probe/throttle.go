@@ -19,6 +19,9 @@ const (
 	scarce, ample = 0.1, 0.4
 	// maxFewer is the largest factor by which a client reduces its rate.
 	maxFewer = 20
+	// A throttled client pauses for at most maxPause, or it would not notice a broken connection in time. Two holders of an address are
+	// only seen while they overlap, so the limit for ARP is maxClaimPause.
+	maxPause, maxClaimPause = 500 * time.Millisecond, 50 * time.Millisecond
 )
 
 type throttleKey struct{}
@@ -67,10 +70,10 @@ func nextFactor(factor int, used, idle float64) int {
 	return factor
 }
 
-// stretched returns the current interval of a client whose normal interval is d.
-func stretched(ctx context.Context, d time.Duration) time.Duration {
+// stretched returns the current interval of a client whose normal interval is d. The throttle does not extend it beyond limit.
+func stretched(ctx context.Context, d, limit time.Duration) time.Duration {
 	if fewer, ok := ctx.Value(throttleKey{}).(*atomic.Int64); ok {
-		return d * time.Duration(fewer.Load())
+		return max(d, min(d*time.Duration(fewer.Load()), limit))
 	}
 	return d
 }

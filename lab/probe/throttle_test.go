@@ -38,17 +38,17 @@ func TestEveryFollowsTheThrottle(t *testing.T) {
 		fewer.Store(1)
 		ctx, cancel := context.WithCancel(context.WithValue(t.Context(), throttleKey{}, fewer))
 		defer cancel()
-		start, next := time.Now(), []int64{4, 4, 1, 1}
-		var got [][2]float64 // seconds of the call, and of the postponement
-		every(ctx, time.Second, func(n int, postponed time.Duration) {
-			got = append(got, [2]float64{time.Since(start).Seconds(), postponed.Seconds()})
+		start, next := time.Now(), []int64{4, maxFewer, 1, 1}
+		var got [][2]int64 // milliseconds of the call, and of the postponement
+		every(ctx, 100*time.Millisecond, func(n int, postponed time.Duration) {
+			got = append(got, [2]int64{time.Since(start).Milliseconds(), postponed.Milliseconds()})
 			if n == len(next) {
 				cancel()
 				return
 			}
 			fewer.Store(next[n])
 		})
-		if want := [][2]float64{{0, 0}, {1, 3}, {5, 3}, {9, 0}, {10, 0}}; !slices.Equal(got, want) {
+		if want := [][2]int64{{0, 0}, {100, 300}, {500, 400}, {1000, 0}, {1100, 0}}; !slices.Equal(got, want) {
 			t.Errorf("calls %v, want %v", got, want)
 		}
 	})
