@@ -103,6 +103,7 @@ scenario:
       - run: {host: d1, command: [drover, promote, d1]}
   - power_off: d2
   - power_on: d2
+  - run: {<<: *accept, host: d2} # the reboot has removed the rule
   - within: 60s
     until: *held
   - within: 30s
