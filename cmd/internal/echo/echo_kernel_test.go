@@ -90,6 +90,8 @@ func TestEchoes(t *testing.T) {
 			n.on("holder", fmt.Sprintf("ip address add @100 dev eth0%s; ipvsadm -A -t %s -s rr; ipvsadm -a -t %[2]s -r %s -g",
 				family.nodad, vip, netip.AddrPortFrom(n.addr(11), 80)))
 			n.on("sender", "ip address add @200 dev lo"+family.nodad)
+			// The router sends the echo for the absent director back to the sender.
+			n.on("router", "ip neigh replace @101 dev eth0 nud permanent lladdr "+n.world.Machine("sender").MACs[0].String())
 			probes := []Probe{
 				{Target: GatewayOf(vip.Addr())},
 				{Target: Target{Kind: FromVIP, VIP: netip.AddrPortFrom(n.addr(200), 0)}},

@@ -146,8 +146,9 @@ func (t *track) update(p *Probe) {
 // settle records whether the echo has returned since the last round. A late one counts, too. pause is the number of rounds between echoes
 // while nothing changes.
 func (t *track) settle(r reply, round, pause uint64) {
-	// A server that forwards an echo back does not have the VIP.
-	ok := r == returned && !t.Server.IsValid() || r == answered && !t.Exclusive
+	// A server that forwards an echo back does not have the VIP. An echo for another director can return here while the VIP moves, which
+	// does not show that this other director would ever answer it.
+	ok := r == returned && !t.Server.IsValid() && (t.Responder == "" || t.verified) || r == answered && !t.Exclusive
 	switch {
 	case ok:
 		t.verified, t.losses, t.refusals, t.before = true, 0, 0, t.gateway

@@ -29,7 +29,7 @@ func TestVerificationAcrossTakeovers(t *testing.T) {
 					x.settle(missing, 1, 2)
 				}
 			}
-			x.settle(returned, 1, 2)
+			x.settle(answered, 1, 2)
 			lose(tt.losses)
 			x.update(&Probe{Responder: tt.to})
 			lose(maxLosses - 1)
@@ -37,6 +37,32 @@ func TestVerificationAcrossTakeovers(t *testing.T) {
 				t.Errorf("lost after %d echoes", maxLosses-1)
 			}
 			lose(1)
+			if got := x.result().State; got != tt.want {
+				t.Errorf("got %s, want %s", got, tt.want)
+			}
+		})
+	}
+}
+
+// While a VIP moves, the gateway may send the echo of a standby back to that standby.
+func TestEchoReturnedToStandby(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		responder string
+		replies   []reply // the last one is repeated
+		want      State
+	}{
+		{"the responder never answers", "d1", []reply{returned, missing}, Unverified},
+		{"it has answered", "d1", []reply{answered, returned, missing}, Lost},
+		{"the standby forwards the echo to it", "d1", []reply{answered, returned}, OK},
+		{"this director serves the VIP", "", []reply{returned, missing}, Lost},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			x := track{Probe: Probe{Target: Target{Kind: ToVIP}, Responder: tt.responder}}
+			for i := range len(tt.replies) + maxLosses {
+				x.awaited = true
+				x.settle(tt.replies[min(i, len(tt.replies)-1)], 1, 2)
+			}
 			if got := x.result().State; got != tt.want {
 				t.Errorf("got %s, want %s", got, tt.want)
 			}
