@@ -27,6 +27,19 @@ func (c *cluster) await(what string, condition func(context.Context) error) {
 	}
 }
 
+// awaitSetup is await for the initial state. It waits again if the machine has stalled meanwhile.
+func (c *cluster) awaitSetup(what string, condition func(context.Context) error) {
+	c.t.Helper()
+	c.prepare("wait for "+what, func() error {
+		begin := c.log.now()
+		err := c.poll(*patience, condition)
+		if err != nil && c.watches[vip].state().stalled < begin {
+			c.fail("timed out waiting for %s: %v", what, err)
+		}
+		return err
+	})
+}
+
 // poll returns the last error of a condition that is not met within a time.
 func (c *cluster) poll(limit time.Duration, condition func(context.Context) error) error {
 	var previous error

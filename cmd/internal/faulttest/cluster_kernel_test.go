@@ -146,20 +146,20 @@ func newCluster(t *testing.T, s shape) *cluster {
 	c.watchARP(vip, 40*time.Millisecond)
 	c.watchARP(vip6, 100*time.Millisecond)
 	c.watchARP(sourceVIP, 40*time.Millisecond)
-	c.await("the first specification", func(context.Context) error {
+	c.awaitSetup("the first specification", func(context.Context) error {
 		if status, text := c.members[0].drover(c.initialSpec(), "apply", "-f", "-"); status != 0 {
 			return errors.New(text)
 		}
 		return nil
 	})
-	c.await("the first source", func(context.Context) error { return c.clients.source.write(c.members[0]) })
+	c.awaitSetup("the first source", func(context.Context) error { return c.clients.source.write(c.members[0]) })
 	if s.former != "" && s.mode == priorityMode { // older directors serve the first VIP of a group only after a restart
 		for _, h := range c.directors() {
 			h.restart()
 		}
 	}
-	c.await("convergence", c.clients.checkConverged)
-	c.await("service", c.checkService)
+	c.awaitSetup("convergence", c.clients.checkConverged)
+	c.awaitSetup("service", c.checkService)
 	return c
 }
 
