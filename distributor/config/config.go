@@ -298,6 +298,8 @@ type Route struct {
 
 	Timeouts RouteTimeouts
 
+	Unlogged bool // the access log omits the requests and connections of this route
+
 	// Exactly one of these actions is set:
 	Pool     int // index in File.Pools, or -1
 	Redirect *Redirect

@@ -190,6 +190,8 @@ type (
 
 		Timeout  conf.Value                `yaml:"timeout"` // see route_timeouts.go
 		Timeouts conf.At[rawRouteTimeouts] `yaml:"timeouts"`
+
+		AccessLog conf.Value `yaml:"access_log"`
 	}
 
 	rawPath struct {

@@ -35,6 +35,7 @@ func (rd *reader) readRoutes(list conf.At[[]conf.At[rawRoute]]) {
 		x.not()
 		x.out.Policy = rd.policy(x.r, x.raw.policy())
 		x.out.ErrorPages = rd.errorPages(x.r.In("error_pages"), &x.raw.ErrorPages)
+		x.out.Unlogged = !x.r.Bool(x.raw.AccessLog, "access_log", true)
 		x.action(w.Pos)
 		x.out.Name = name(x.r, w.V.Name)
 		if names[x.out.Name] {

@@ -118,7 +118,7 @@ func (w *worker) completeRecord(rec *record, refused string) {
 		seen.Pools[rec.target.pool].Answered(status, took)
 		seen.Servers[rec.target.pool][rec.member].Answered(status, took)
 	}
-	if rec.line != nil {
+	if rec.line != nil && (rec.route < 0 || !s.file.Routes[rec.route].Unlogged) {
 		o := accesslog.Outcome{Status: status, Refused: refused, Duration: took, Received: rec.received, Sent: rec.sent, User: rec.user}
 		if rec.first > 0 {
 			o.FirstByte = rec.first - rec.began
@@ -134,6 +134,8 @@ func (w *worker) completeRecord(rec *record, refused string) {
 			o.Tries = int(rec.tries)
 		}
 		w.lines.Add(rec.line, &o)
+	}
+	if rec.line != nil {
 		w.Free(rec.line)
 	}
 	*rec = record{}

@@ -3,6 +3,7 @@ package proxy
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -23,6 +24,7 @@ import (
 // logged has the fields of an access log line that the tests check.
 type logged struct {
 	Target   string
+	Route    string
 	Received int64 `json:"received_bytes"`
 	Sent     int64 `json:"sent_bytes"`
 }
@@ -116,6 +118,67 @@ func TestAccessLogCountsBytes(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestAccessLogOmitsRoutes(t *testing.T) {
+	t.Parallel()
+	port := backend(t, func(http.ResponseWriter, *http.Request) {})
+	at, next := serveLogged(t, `
+distributor: {threads: 1, socket: '', access_log: LOG}
+timeouts: {drain: 2s}
+listeners: [{address: 127.0.0.1, port: PORT}]
+pools: [{name: a, port: `+port+`, real_servers: [127.0.0.1]}]
+routes:
+  - {path: /pool, pool: a, access_log: false}
+  - {path: /answer, answer: 204, access_log: false}
+  - {path: /refused, pool: a, max_body_size: 1, access_log: false}
+  - {path: /logged, pool: a, access_log: true}`)
+	post := func(t *testing.T, path string, status int) {
+		res, err := http.Post("http://"+at+path, "", strings.NewReader("body"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		if res.StatusCode != status {
+			t.Fatalf("%s: got %s, want %d", path, res.Status, status)
+		}
+	}
+	for name, status := range map[string]int{"pool": 200, "answer": 204, "refused": 413} {
+		t.Run(name, func(t *testing.T) {
+			post(t, "/"+name, status)
+			for path, status := range map[string]int{"/logged": 200, "/without-route": 404} {
+				post(t, path, status)
+				if got := next(); got.Target != path {
+					t.Errorf("the next line is for %s, want %s", got.Target, path)
+				}
+			}
+		})
+	}
+}
+
+func TestAccessLogOmitsRoutesOfConnections(t *testing.T) {
+	t.Parallel()
+	port := listen(t, func(c *net.TCPConn) { _ = c.Close() })
+	at, next := serveLogged(t, `
+distributor: {threads: 1, socket: '', access_log: LOG}
+timeouts: {drain: 2s}
+listeners: [{address: 127.0.0.1, port: PORT, protocol: tcp}]
+pools: [{name: a, port: `+port+`, real_servers: [127.0.0.1]}]
+routes: [{name: monitor, client: 127.0.0.2, pool: a, access_log: false}, {name: others, pool: a}]`)
+	for _, from := range []string{"127.0.0.2", "127.0.0.1"} {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
+		c, err := dialer.DialContext(t.Context(), "tcp", at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = io.Copy(io.Discard, c)
+		if err := errors.Join(err, c.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := next(); got.Route != "others" {
+		t.Errorf("the first line is for the route %s, want others", got.Route)
 	}
 }
 

@@ -75,6 +75,7 @@ var keys = map[string]key{
 	"routes.server_name_regexp":  {paths: "routes.server_name_regexp routes.not.server_name_regexp"},
 	"routes.timeout":             {},
 	"routes.timeouts":            {},
+	"routes.access_log":          {},
 	"routes.without_tls":         {},
 	"routes.rewrite_location":    {},
 	"routes.rewrite_cookie_path": {},
@@ -86,7 +87,7 @@ var keys = map[string]key{
 var ofDistributors = []string{
 	"pools.checks.selects_role",
 	"listeners.max_connection_age", "listeners.client_auth.crl", "rate_limit.by", "pools.slow_start", "routes.timeout", "routes.timeouts",
-	"pools.return",
+	"pools.return", "routes.access_log",
 }
 
 // NeedsDistributors reports whether a distributor that does not announce a key would reject a specification with it.
