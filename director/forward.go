@@ -123,6 +123,7 @@ func decodeForwarded(answer []byte) (_ *admin.Changed, again bool, _ error) {
 		return nil, false, admin.UnknownOutcome(fmt.Errorf("invalid response of the active director: %w", err))
 	}
 	if out.Text == "" {
+		out.Forwarded = true
 		return &out.Changed, false, nil
 	}
 	err := admin.InferOutcome(&admin.Error{Status: out.Status, Text: out.Text, Code: out.Code, Outcome: out.Outcome,

@@ -46,6 +46,8 @@ type Changed struct {
 	Nodes []Node `json:"nodes,omitempty"`
 	// Verification is the state of the verification that the change has started.
 	Verification *Verification `json:"verification,omitempty"`
+	// Forwarded is set on the director that has received the request, if another one has made the change.
+	Forwarded bool `json:"-"`
 
 	// A [Revert] either has Restored a version and Undone an applied one, or only changes drains, and Applied stays in force.
 	Restored string  `json:"restored,omitempty"`

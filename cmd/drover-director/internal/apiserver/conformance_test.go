@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/apiserver"
+	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/conformancetest"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
@@ -46,14 +48,14 @@ func TestConformance(t *testing.T) {
 			return conforming(t, apiserver.RunningOn(t, t.TempDir(), "director: {socket: \"\"}\n"+conformingSite, k), k)
 		},
 		"standby": func(t *testing.T) *conformancetest.Daemon {
-			_, standby, k := startCluster(t, conformingSite)
+			_, standby, k := startCluster(t, conformingSite, "5s") // a stall must not make the other kernel the active one
 			return conforming(t, standby, k)
 		},
 	})
 }
 
 // startCluster runs two directors with a specification. k is the kernel of the active one.
-func startCluster(t *testing.T, text string) (active, standby *apiserver.Server, k *kerneltest.Kernel) {
+func startCluster(t *testing.T, text, lease string) (active, standby *apiserver.Server, k *kerneltest.Kernel) {
 	voters := fmt.Sprintf(`[{name: d0, address: "%s"}, {name: d1, address: "%s"}, {name: w, address: "%s", director: false}]`,
 		nettest.Free(t), nettest.Free(t), nettest.Free(t))
 	key := t.TempDir() + "/key"
@@ -62,7 +64,7 @@ func startCluster(t *testing.T, text string) (active, standby *apiserver.Server,
 	var kernels [2]*kerneltest.Kernel
 	for i := range servers {
 		kernels[i] = kerneltest.New("lo", "eth0")
-		own := fmt.Sprintf("director: {socket: \"\"}\ncluster: {name: d%d, key_file: %s, lease: 2s, voters: %s}\n", i, key, voters)
+		own := fmt.Sprintf("director: {socket: \"\"}\ncluster: {name: d%d, key_file: %s, lease: %s, voters: %s}\n", i, key, lease, voters)
 		servers[i] = apiserver.RunningOn(t, t.TempDir(), own, kernels[i])
 	}
 	polltest.Until(t, "the specification is applied", func() bool {
@@ -99,6 +101,31 @@ func conforming(t *testing.T, s *apiserver.Server, k *kerneltest.Kernel) *confor
 	}}
 }
 
+// The director that receives a drain has one event with its message, whichever role it has by the time the change is made.
+func TestEachDrainHasOneEvent(t *testing.T) {
+	t.Parallel()
+	first, second, _ := startCluster(t, conformingSite, "2s")
+	for i, s := range []*apiserver.Server{first, second, second, first, first, second} {
+		var handover sync.WaitGroup
+		if i >= 2 {
+			handover.Go(func() { _ = s.Handover(t.Context(), api.Handover{}) }) // it only has to disturb the drain
+		}
+		q := admin.Drain{End: i%2 == 1, ServerDrain: admin.ServerDrain{Server: "both"}}
+		q.What = fmt.Sprintf("ticket-%d", i)
+		var out *admin.Changed
+		polltest.Until(t, "the drain is stored", func() bool {
+			var err error
+			out, err = s.Drain(t.Context(), q)
+			return err == nil
+		})
+		handover.Wait()
+		events := slices.DeleteFunc(s.Events(), func(e api.Event) bool { return !strings.Contains(e.Text, q.What) })
+		if !out.Unchanged && len(events) != 1 { // unchanged: an attempt with an unknown outcome has made it
+			t.Errorf("%s has the events %+v, want one", q.What, events)
+		}
+	}
+}
+
 // Parallel drains and undrains through both directors wait for each other, and none is lost.
 func TestParallelDrains(t *testing.T) {
 	t.Parallel()
@@ -111,7 +138,7 @@ func TestParallelDrains(t *testing.T) {
 	for i := range servers {
 		text += fmt.Sprintf("      - 10.0.1.%d\n", i+1)
 	}
-	active, standby, _ := startCluster(t, text)
+	active, standby, _ := startCluster(t, text, "2s")
 	for _, tc := range []struct {
 		end    bool
 		drains int

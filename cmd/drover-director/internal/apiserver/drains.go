@@ -77,8 +77,8 @@ func (s *Server) Drain(ctx context.Context, q admin.Drain) (*admin.Changed, erro
 	if e, ok := errors.AsType[*admin.Error](err); ok && e.Code == admin.Unsupported {
 		out, err = s.drainAtEarlierRelease(ctx, ch, order)
 	}
-	if err == nil && !q.DryRun && !out.Unchanged {
-		s.recordForwarded(ctx, &q, out)
+	if err == nil && out.Forwarded && !q.DryRun && !out.Unchanged {
+		s.recordForwarded(&q, out)
 	}
 	if err == nil && routes.Restricted(ctx) != nil {
 		out = hideSecrets(ctx, out)
@@ -88,11 +88,7 @@ func (s *Server) Drain(ctx context.Context, q admin.Drain) (*admin.Changed, erro
 }
 
 // recordForwarded adds an event for a drain that another director has ordered. That one has its own event, and sends the notification.
-func (s *Server) recordForwarded(ctx context.Context, q *admin.Drain, out *admin.Changed) {
-	leader, _, err := s.director.Specification.Leader(ctx, false)
-	if err == nil && leader == s.director.Settings.Name {
-		return
-	}
+func (s *Server) recordForwarded(q *admin.Drain, out *admin.Changed) {
 	verb := "started the drain of"
 	if q.End {
 		verb = "ended the drain of"

@@ -67,7 +67,7 @@ func TestServiceQuery(t *testing.T) {
 
 // A standby needs the weights and connections of the active director.
 func TestActiveOnlyAsksNoStandby(t *testing.T) {
-	active, standby, _ := startCluster(t, strings.Replace(siteText, "[192.0.2.10]", "[{address: 192.0.2.10, interface: eth0}]", 1))
+	active, standby, _ := startCluster(t, strings.Replace(siteText, "[192.0.2.10]", "[{address: 192.0.2.10, interface: eth0}]", 1), "2s")
 	for director, want := range map[*apiserver.Server]int{active: 1, standby: 2} {
 		polltest.Until(t, fmt.Sprintf("the list has the counters of %d directors", want), func() bool {
 			head, _, err := director.StreamServices(t.Context(), api.ServiceQuery{ActiveOnly: true})
