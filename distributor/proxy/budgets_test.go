@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,22 +16,30 @@ import (
 	"github.com/drover-lb/drover/internal/polltest"
 )
 
-// untilBlocked calls send until the proxy no longer reads from c, and fails if it buffers more than limit meanwhile.
+// untilBlocked calls send until the proxy holds responses for c and no longer reads from it, and fails if it buffers more than limit
+// meanwhile. The last call returns when c is closed.
 func untilBlocked(t *testing.T, p *Proxy, c net.Conn, limit int, send func() error) {
 	t.Helper()
-	for i := 0; ; i++ {
-		_ = c.SetWriteDeadline(time.Now().Add(300 * time.Millisecond))
-		err := send()
-		if i%64 != 0 && err == nil {
-			continue
+	_ = c.SetDeadline(time.Time{})
+	_ = c.(*net.TCPConn).SetWriteBuffer(32 << 10) // the default holds 300,000 compressed requests
+	before := borrowedMemory(p)
+	var sent atomic.Int64
+	go func() {
+		for send() == nil {
+			sent.Add(1)
 		}
-		if n := borrowedMemory(p); n > limit {
-			t.Fatalf("%d bytes are buffered after %d requests", n, i)
+	}()
+	last, since := int64(0), time.Now()
+	polltest.Until(t, "the proxy no longer reads", func() bool {
+		held, now := borrowedMemory(p), sent.Load()
+		if held > limit {
+			t.Fatalf("%d bytes are buffered after %d requests", held, now)
 		}
-		if err != nil {
-			return
+		if now != last || held <= before {
+			last, since = now, time.Now()
 		}
-	}
+		return time.Since(since) > 300*time.Millisecond
+	})
 }
 
 // A client that sends requests and never reads is no longer read from, also if the responses have no flow control.

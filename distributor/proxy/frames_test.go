@@ -105,7 +105,7 @@ func describeFrame(f http2.Frame) string {
 // oneLoop serves pools and routes on a single event loop. listener has further keys of the listener.
 func oneLoop(t *testing.T, listener, pools, routes string) (*Proxy, string) {
 	t.Helper()
-	return serve(t, fmt.Sprintf(`{distributor: {threads: 1, socket: ''}, timeouts: {drain: 100ms},
+	return serve(t, fmt.Sprintf(`{distributor: {threads: 1, socket: ''}, timeouts: {drain: 100ms, client: 1h},
 		listeners: [{address: 127.0.0.1, port: PORT%s}], pools: [%s], routes: [%s]}`, listener, pools, routes))
 }
 
