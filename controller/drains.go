@@ -148,11 +148,7 @@ func (t *table) stepDrains(now time.Time) {
 	if t.want.Servers() >= largeTable {
 		interval = drainIntervalLarge
 	}
-	groups := make(map[netip.Addr]string, len(t.file.Spec.VIPs))
-	for i := range t.file.Spec.VIPs {
-		groups[t.file.Spec.VIPs[i].Prefix.Addr()] = groupOf(&t.file.Spec.VIPs[i])
-	}
-	ages, roles := t.ages(), t.vips.roleSet()
+	groups, ages, roles := groupsByAddress(t.file), t.ages(), t.vips.roleSet()
 	for i := range t.file.Spec.Services {
 		s := &t.file.Spec.Services[i]
 		for j := range s.RealServers {

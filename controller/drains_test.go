@@ -198,6 +198,22 @@ func TestDrainSurvivesRestart(t *testing.T) {
 	}
 }
 
+// A director that is active for a group does not see the connections to a VIP that another one may still hold.
+func TestDrainWaitsForWithheldVIP(t *testing.T) {
+	drainTest(t, func(w *drainWorld) {
+		text := drained(", drain: {then: remove}")
+		w.counts(0, 0)
+		w.start(text, member)
+		w.withholdFirstVIP(text)
+		w.mustRole("default", Role{Active: true, Epoch: 1})
+		time.Sleep(10 * time.Second)
+		w.expect("withheld", halfIn, "draining", "0 connections, no deadline")
+		w.reload(text)
+		time.Sleep(10 * time.Second)
+		w.expect("held", oneOut, "drained", "no connection left")
+	})
+}
+
 // A standby does not count connections, because it may not know all of them. It ends a drain at the deadline, or after a takeover.
 func TestDrainAndTakeover(t *testing.T) {
 	drainTest(t, func(w *drainWorld) {

@@ -53,18 +53,10 @@ func (x *localService) inKernel() plan.Service {
 // localServices returns the services of f that have a real server at one of the addresses of this host, unless backup_only is sufficient.
 // synced is set if connections are synchronised.
 func localServices(f *spec.File, roles roleSet, synced bool, addresses map[netip.Addr]bool) map[ipvs.Key]localService {
-	if roles == nil {
+	if roles == nil || synced && !hasSeveralGroups(f) {
 		return nil
 	}
-	groups, names := make(map[netip.Addr]string), make(map[string]bool)
-	for i := range f.Spec.VIPs {
-		v := &f.Spec.VIPs[i]
-		groups[v.Prefix.Addr()], names[groupOf(v)] = groupOf(v), true
-	}
-	if synced && len(names) < 2 {
-		return nil
-	}
-	out := make(map[ipvs.Key]localService)
+	groups, out := groupsByAddress(f), make(map[ipvs.Key]localService)
 	for i := range f.Spec.Services {
 		s := &f.Spec.Services[i]
 		if groups[s.VIP()] == AnycastGroup { // the tables of all directors must be equal

@@ -91,6 +91,40 @@ func TestOneGroupOnlyReachesTheLocalServer(t *testing.T) {
 	}
 }
 
+// While a VIP changes its group, its last holder still sends packets to the real server on this host. If this director balanced them again,
+// the two kernels would record different servers, and synchronise them to each other.
+func TestWithheldVIPOnlyReachesTheLocalServer(t *testing.T) {
+	const both, onlyLocal = "real_servers: [10.0.0.11, 10.0.0.12]", "real_servers: [10.0.0.11, {address: 10.0.0.12, weight: 0}]"
+	for name, others := range map[string]string{
+		"one group is left":   "",
+		"two groups are left": "192.0.2.30, ",
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake(t, func(w *world, k *kerneltest.Kernel) {
+				isServer(k)
+				before := strings.Replace(withGroups(web+both), "[192.0.2.10, ", "[192.0.2.10, "+others, 1)
+				w.start(before, synced)
+				w.mustRole("mail", Role{Active: true, Epoch: 1})
+				w.withholdFirstVIP(before)
+				w.wantTable(withGroups(web + onlyLocal))
+				w.reload(strings.Replace(before, "[192.0.2.10, ", "[{address: 192.0.2.10, group: mail}, ", 1))
+				w.wantTable(before)
+			})
+		})
+	}
+}
+
+// withholdFirstVIP applies a file as a director does while another one may hold its first VIP.
+func (w *world) withholdFirstVIP(text string) {
+	w.t.Helper()
+	f := w.file(text)
+	f.Withheld, f.Spec.VIPs = []netip.Addr{f.Spec.VIPs[0].Prefix.Addr()}, f.Spec.VIPs[1:]
+	if err := w.c.SetFile(context.Background(), f, "test.yaml"); err != nil {
+		w.t.Fatal(err)
+	}
+	w.status() // after the pass
+}
+
 // The holder's checks must reach a local server that is down, but the first clients after a takeover must not.
 func TestTakeoverChangesTheTableFirstIfTheLocalServerIsDown(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {

@@ -340,6 +340,18 @@ func groupsOf(f *spec.File) map[vipKey]string {
 	return groups
 }
 
+// groupsByAddress returns the group of each VIP of a file. Those that are withheld have noGroup, for which no director is active.
+func groupsByAddress(f *spec.File) map[netip.Addr]string {
+	groups := make(map[netip.Addr]string, len(f.Spec.VIPs)+len(f.Withheld))
+	for i := range f.Spec.VIPs {
+		groups[f.Spec.VIPs[i].Prefix.Addr()] = groupOf(&f.Spec.VIPs[i])
+	}
+	for _, a := range f.Withheld {
+		groups[a] = noGroup
+	}
+	return groups
+}
+
 // settle reconciles the VIPs without the rest.
 func (g *vipGroups) settle(ctx context.Context) {
 	g.vips.settle(ctx, g.keys, g.table.serves)

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// noGroup is the group in the fence of the VIPs that are between two groups. No group of a file can have this name.
+	// noGroup is the group of the VIPs that are between two groups. No group of a file can have this name.
 	noGroup = "(none)"
 	// maxMove limits the suppression of resets after the last VIP has left its group. It may have been removed for good.
 	maxMove = 30 * time.Second

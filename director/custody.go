@@ -127,7 +127,7 @@ func (c *custody) rule(f *spec.File, version replica.Version, claimed map[netip.
 	}
 	if r.open {
 		own := *f
-		own.Spec.VIPs, r.file = vips, &own
+		own.Spec.VIPs, own.Withheld, r.file = vips, slices.SortedFunc(maps.Keys(r.withheld), netip.Addr.Compare), &own
 	}
 	if len(r.kept) == 0 && !version.IsZero() {
 		r.version = version.String()

@@ -194,6 +194,7 @@ func New(o Options) (*Director, error) {
 		co.Roles[controller.AnycastGroup] = controller.Role{Active: true, Epoch: 1, Why: "they are already on this host, and routers may send packets"}
 	}
 	full, _ := d.Members.withDraining(f)
+	d.recall.SetFile(full)
 	if d.Controller, err = controller.New(co, full, o.Path); err != nil {
 		return nil, err
 	}
@@ -440,6 +441,7 @@ func (d *Director) program(ctx context.Context) {
 	r := d.custody.evaluate(ctx)
 	full, draining := d.Members.withDraining(r.file)
 	d.replaced(&full.Spec)
+	d.recall.SetFile(full)
 	err := d.Controller.SetFile(ctx, full, d.path)
 	if err == nil {
 		d.custody.applied.Store(r)

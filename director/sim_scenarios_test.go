@@ -3,6 +3,7 @@ package director
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -177,6 +178,9 @@ func TestVIPBecomesAnycast(t *testing.T) {
 			w.t.Errorf("%v hold the VIP, and %v serve it as anycast", arp, anycast)
 		}
 		w.expect(w.director("d1").Warnings(), "d1 does not serve 192.0.2.100")
+		if got := w.director("d1").served().Withheld; !slices.Equal(got, []netip.Addr{simVIP}) {
+			w.t.Errorf("the controller of d1 takes %v as withheld", got)
+		}
 		w.heal()
 		w.until(recovery, "no director has the VIP by lease, and d1 may serve it", func() bool {
 			arp, _ := w.holders()

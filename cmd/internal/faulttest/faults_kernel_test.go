@@ -215,11 +215,15 @@ func (c *cluster) moveVIP(rng *rand.Rand) string {
 	c.commands.Wait()
 	c.moving.Store(true)
 	c.repairs = append(c.repairs, func() { c.moving.Store(false) })
-	if rng.IntN(2) == 0 {
-		return fmt.Sprint("between ", holders)
+	switch rng.IntN(3) {
+	case 0:
+		c.loseSync(rng)
+		return fmt.Sprint("between ", holders, ", without synchronisation")
+	case 1:
+		c.separate(holders[0], holders[1:], true, true)
+		return fmt.Sprint("between ", holders, ", which cannot reach each other")
 	}
-	c.separate(holders[0], holders[1:], true, true)
-	return fmt.Sprint("between ", holders, ", which cannot reach each other")
+	return fmt.Sprint("between ", holders)
 }
 
 // rotateKey adds a key and uses it. The commands name all members, so they must not lock one out.

@@ -2,9 +2,9 @@
 //
 // It does so for three reasons, each in a goroutine of its own:
 //
-//   - Traffic has moved to this director, after a crash, a handover, a split brain or a change of the anycast routes. All agents and
-//     directors are asked several times, because connections open and close while the traffic moves. The agents are asked again at
-//     growing intervals for several minutes (moves.go).
+//   - Traffic has moved to this director, after a crash, a handover, a split brain, or a change of a VIP's group or of the anycast routes.
+//     All agents and directors are asked several times, because connections open and close while the traffic moves. The agents are asked
+//     again at growing intervals for several minutes (moves.go).
 //   - A drain is about to end, or a real server has entered the table. Its agent is asked (servers.go).
 //   - This director counts other connections than one that gets traffic, because sync datagrams were lost. That director is asked, so that
 //     its crash loses nothing even if the servers have no agents (counts.go).

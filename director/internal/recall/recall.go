@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -53,6 +54,7 @@ type Recall struct {
 
 	mu       sync.Mutex // guards what follows
 	groups   map[string]*holding
+	places   map[netip.Addr]string // the group of each VIP, or "" while it is withheld; see SetFile
 	releases uint64
 	movedAt  time.Time           // when traffic last moved to this director
 	answered time.Time           // the latest movedAt about which all nodes have reported
@@ -104,6 +106,32 @@ func (r *Recall) SetRole(group string, active bool, epoch uint64) {
 		h.until = time.Now()
 		r.releases++
 	}
+}
+
+// SetFile records the VIPs that this director may hold, before the kernel gets them. If one joins a group that it holds, traffic moves
+// although no role changes. It does not block.
+func (r *Recall) SetFile(f *spec.File) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	places := make(map[netip.Addr]string, len(f.Spec.VIPs))
+	for _, a := range f.Withheld {
+		if _, known := r.places[a]; known || r.places == nil { // a VIP that has just been added has no connections
+			places[a] = ""
+		}
+	}
+	for i := range f.Spec.VIPs {
+		a, group := f.Spec.VIPs[i].Prefix.Addr(), f.Spec.VIPs[i].Group
+		if f.Spec.VIPs[i].IsAnycast() {
+			group = controller.AnycastGroup
+		}
+		places[a] = group
+		former, known := r.places[a]
+		if h := r.groups[group]; known && former != group && h != nil && h.until.IsZero() {
+			h.complete = false
+			r.moved()
+		}
+	}
+	r.places = places
 }
 
 // Interrupted reports that another director may have had the traffic of this one's groups, although it has kept its roles. It does

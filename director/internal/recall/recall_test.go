@@ -576,6 +576,46 @@ func TestInterruption(t *testing.T) {
 	})
 }
 
+// A VIP that changes its group can bring traffic to a director whose roles stay the same.
+func TestVIPJoinsHeldGroup(t *testing.T) {
+	in := func(group string) *spec.File {
+		return &spec.File{Spec: spec.Spec{VIPs: []spec.VIP{{Prefix: netip.PrefixFrom(vip.Addr(), 32), Group: group}}}}
+	}
+	absent, withheld := new(spec.File), &spec.File{Withheld: []netip.Addr{vip.Addr()}}
+	anycast := in("default")
+	anycast.Spec.VIPs[0].Announce = spec.ByBGP
+	for name, tc := range map[string]struct {
+		files []*spec.File
+		asked string
+	}{
+		"at once":                  {[]*spec.File{in("mail"), in("default")}, "10.0.0.11"},
+		"after a wait":             {[]*spec.File{in("mail"), withheld, withheld, in("default")}, "10.0.0.11"},
+		"back from a rival":        {[]*spec.File{in("default"), withheld, in("default")}, "10.0.0.11"},
+		"withheld since the start": {[]*spec.File{withheld, in("default")}, "10.0.0.11"},
+		"was anycast":              {[]*spec.File{anycast, in("default")}, "10.0.0.11"},
+		"stays":                    {[]*spec.File{in("default"), in("default")}, ""},
+		"leaves":                   {[]*spec.File{in("default"), withheld, in("mail")}, ""},
+		"is new":                   {[]*spec.File{absent, withheld, withheld, in("default")}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *site) {
+				d := s.director("d1")
+				s.agent("web1", "10.0.0.11", after(0))
+				d.SetRole("default", true, 1)
+				time.Sleep(4 * maxAuditDelay)
+				d.take()
+				for _, f := range tc.files {
+					d.SetFile(f)
+				}
+				time.Sleep(time.Second)
+				if got := servers(d.take()); got != tc.asked {
+					s.t.Errorf("asked %q, want %q", got, tc.asked)
+				}
+			})
+		})
+	}
+}
+
 // After a failure of all directors, one can be active before any agent has reconnected.
 func TestResetsWaitForFirstAgent(t *testing.T) {
 	for _, row := range []struct {
