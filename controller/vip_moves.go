@@ -21,7 +21,8 @@ const (
 
 // vipMoves suppresses this host's resets while a VIP changes its group. The roles stay the same then, but the VIP can change its holder.
 // In between, the file has its services, but not the VIP itself, and neighbours still send to the former holder. If that is also a real
-// server, it keeps the address, and its IPVS may have stopped forwarding.
+// server, it keeps the address, and its IPVS may have stopped forwarding. The same applies to a former holder that starts while a VIP is
+// withheld, or without the specification.
 type vipMoves struct {
 	last    map[netip.Addr]vipPlace // the VIPs of the last file
 	between map[netip.Addr]vipPlace // those that have left their group
@@ -47,6 +48,11 @@ func (m *vipMoves) follow(f *spec.File) {
 		if former, was := m.last[a]; returns || was && former.group != group {
 			m.due[group] = true
 			delete(m.between, a)
+		}
+	}
+	for _, a := range f.Withheld {
+		if _, guarded := m.between[a]; !guarded && (f.Unknown || m.last == nil) {
+			m.between[a], m.due[noGroup] = vipPlace{link: f.Director.Interface, left: time.Now()}, true
 		}
 	}
 	for a, p := range m.last {

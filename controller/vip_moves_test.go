@@ -55,6 +55,31 @@ func TestMovedVIPSuppressesResets(t *testing.T) {
 	}
 }
 
+// The last holder may have been this host, and its agent binds the VIP as soon as it has started.
+func TestVIPWithheldAtTheStartIsGuarded(t *testing.T) {
+	vip := netip.MustParseAddr("192.0.2.10")
+	withheld := []netip.Addr{vip}
+	for name, tc := range map[string]struct {
+		files   []spec.File
+		guarded bool
+	}{
+		"in the first file":         {[]spec.File{{Withheld: withheld}}, true},
+		"without the specification": {[]spec.File{{Unknown: true}, {Unknown: true, Withheld: withheld}}, true},
+		"just added":                {[]spec.File{{}, {Withheld: withheld}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var m vipMoves
+			for i := range tc.files {
+				tc.files[i].Director.Interface = "eth0"
+				m.follow(&tc.files[i])
+			}
+			if guarded := m.between[vip].link == "eth0" && m.due[noGroup]; guarded != tc.guarded {
+				t.Errorf("guarded: %t", guarded)
+			}
+		})
+	}
+}
+
 func TestWithheldAnycastVIPIsGuardedOnTheUplink(t *testing.T) {
 	f := new(spec.File)
 	f.Director.Interface = "eth0"

@@ -53,6 +53,11 @@ type ruling struct {
 	open     bool                  // the result can change without a signal
 }
 
+// sameVIPs reports whether two rulings give the controller the same VIPs, for the same version.
+func (r *ruling) sameVIPs(o *ruling) bool {
+	return r.version == o.version && slices.Equal(r.file.Spec.VIPs, o.file.Spec.VIPs) && slices.Equal(r.file.Withheld, o.file.Withheld)
+}
+
 // newCustody returns the custody of a director that does not run yet.
 func newCustody(d *Director) *custody {
 	c := &custody{d: d, recheck: make(chan struct{}, 1), disputes: make(map[string]time.Time)}
@@ -73,7 +78,7 @@ func newCustody(d *Director) *custody {
 func (c *custody) run(ctx context.Context) {
 	for {
 		r := c.evaluate(ctx)
-		if last := c.applied.Load(); r.version != last.version || !slices.Equal(r.file.Spec.VIPs, last.file.Spec.VIPs) {
+		if !r.sameVIPs(c.applied.Load()) {
 			c.d.program(ctx)
 		}
 		c.evaluating.Lock()
@@ -104,8 +109,23 @@ func (c *custody) evaluate(ctx context.Context) *ruling {
 		c.placements.settle(ctx, applied)
 	}
 	r := c.rule(f, head.Version, c.claimed(ctx, f, holdings))
+	if f.Unknown {
+		own := *f
+		own.Withheld, r.file = c.poolVIPs(), &own
+	}
 	c.current.Store(r)
 	return r
+}
+
+// poolVIPs returns the VIPs that an agent on this host can learn from the other directors, sorted.
+func (c *custody) poolVIPs() (out []netip.Addr) {
+	for _, d := range c.d.peers.announcements {
+		for _, vips := range d.Pools {
+			out = append(out, vips...)
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return slices.Compact(out)
 }
 
 // rule returns the ruling for a specification. claimed has the VIPs that are left to rivals, with reasons.

@@ -158,7 +158,8 @@ type File struct {
 	// Unknown is set if the replicated specification has not been received yet. The kernel's table is not changed until then.
 	Unknown bool
 	Spec    Spec
-	// Withheld has the VIPs that Spec omits because another director may hold them. This director is standby for their services.
+	// Withheld has the VIPs that Spec omits because another director may hold them. This director is standby for their services. If Unknown
+	// is set, they are the VIPs of the pools that other directors announce.
 	Withheld []netip.Addr
 	// Warnings are about values that are allowed but probably unintended. They have the same format as errors.
 	Warnings conf.Errors

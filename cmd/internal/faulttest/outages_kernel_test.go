@@ -104,6 +104,20 @@ func (c *cluster) loseDirectorsWithLateAgents(rng *rand.Rand) string {
 	return fmt.Sprint("all directors; late: ", late)
 }
 
+// returnEmpty boots the holder with an empty disk, while no other director can take over. The disk is also full, so the agent on that host
+// binds the VIPs long before its director has the specification.
+func (c *cluster) returnEmpty(rng *rand.Rand) string {
+	holder, standby := c.roles(rng)
+	c.operate(standby, "maintenance", "on")
+	c.commands.Wait()
+	holder.powerOff()
+	holder.eraseDisk()
+	holder.fillDisk()
+	holder.boot()
+	time.Sleep(handover.OverlapFor + 2*time.Second) // beyond the suppression of resets that every start has
+	return holder.name
+}
+
 // cutServers fails the switch of the real servers briefly. Panic mode must save their connections.
 func (c *cluster) cutServers(rng *rand.Rand) string {
 	if c.shared {

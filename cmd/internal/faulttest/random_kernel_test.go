@@ -52,6 +52,13 @@ func TestSingleFaults(t *testing.T) {
 	c.finish()
 }
 
+// Clients still send to the host of the last holder. It is also a real server, and must not reset the connections of the others.
+func TestHolderReturnsWithoutSpecification(t *testing.T) {
+	c := newCluster(t, shapeOf(leaseMode, 12))
+	c.runRound([]fault{{"return-empty", (*cluster).returnEmpty}}, rand.New(rand.NewPCG(1, 0)))
+	c.finish()
+}
+
 func splitNames(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 }
