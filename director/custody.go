@@ -144,6 +144,9 @@ func (c *custody) rule(f *spec.File, version replica.Version, claimed map[netip.
 		default:
 			r.withheld[a], r.open = x.why, true
 		}
+		if _, withheld := r.withheld[a]; withheld {
+			c.placements.release(a)
+		}
 	}
 	if r.open {
 		own := *f

@@ -202,6 +202,14 @@ func (p *placements) kept(x *vipPlacement) bool {
 	return x.needs.IsZero() || x.vip.IsAnycast() || p.roles.isActive(x.vip.Group)
 }
 
+// release records that this director no longer holds a VIP. Once it has announced that, another one can take the VIP, so it must not count
+// as kept again, whatever the next change or role is.
+func (p *placements) release(a netip.Addr) {
+	if x := p.vips[a]; x != nil {
+		x.formerEpoch = 0
+	}
+}
+
 // settle ends the wait of the VIPs that no other director can hold under another lease. applied has the versions that the other
 // directors have applied.
 func (p *placements) settle(ctx context.Context, applied map[string]replica.Version) {

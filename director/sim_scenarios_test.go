@@ -211,6 +211,27 @@ func TestVIPMoves(t *testing.T) {
 	})
 }
 
+// A director that has given up a moving VIP must wait for it like any other, even if the next change returns it at once.
+func TestVIPMovesBack(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.found(firstVoters, "groups: [blue, green],", "blue")
+		w.must(w.promote("d1", "blue"))
+		w.must(w.promote("d2", "green"))
+		w.must(w.edit("d1", func(text string) string {
+			return strings.Replace(text, "vips: [", "vips: [{address: 192.0.2.77, group: green}, ", 1)
+		}))
+		time.Sleep(time.Second)
+		// d2 cannot remove that address, so it announces the next change late, and d1 has not seen the end of the first move.
+		w.host("d2").kernel.FailAddress(nil, errors.New("busy"))
+		w.must(w.edit("d1", func(string) string { return site("green") }))
+		w.until(recovery, "d2 holds the VIP", func() bool { return w.holder() == "d2" })
+		w.must(w.edit("d1", func(string) string { return site("blue") }))
+		time.Sleep(time.Second)
+		w.host("d2").kernel.FailAddress(nil, nil)
+		w.until(recovery, "d1 holds the VIP", func() bool { return w.holder() == "d1" })
+	})
+}
+
 // A standalone director grows into a cluster, becomes standalone again, is changed, and returns. The VIP is served all the time.
 func TestStandaloneGrowsAndShrinks(t *testing.T) {
 	simulate(t, func(w *world) {
