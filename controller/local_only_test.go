@@ -95,19 +95,25 @@ func TestOneGroupOnlyReachesTheLocalServer(t *testing.T) {
 // the two kernels would record different servers, and synchronise them to each other.
 func TestWithheldVIPOnlyReachesTheLocalServer(t *testing.T) {
 	const both, onlyLocal = "real_servers: [10.0.0.11, 10.0.0.12]", "real_servers: [10.0.0.11, {address: 10.0.0.12, weight: 0}]"
+	const mail = "{address: 192.0.2.20, group: mail}"
 	for name, others := range map[string]string{
-		"one group is left":   "",
-		"two groups are left": "192.0.2.30, ",
+		"no group is left":    "",
+		"one group is left":   ", " + mail,
+		"two groups are left": ", 192.0.2.30, " + mail,
 	} {
 		t.Run(name, func(t *testing.T) {
 			fake(t, func(w *world, k *kerneltest.Kernel) {
 				isServer(k)
-				before := strings.Replace(withGroups(web+both), "[192.0.2.10, ", "[192.0.2.10, "+others, 1)
+				before := strings.Replace(withGroups(web+both), ", "+mail, others, 1)
 				w.start(before, synced)
 				w.mustRole("mail", Role{Active: true, Epoch: 1})
+				k.HandSetAddress("lo", netip.MustParsePrefix("192.0.2.10/32"), kernel.Forever)
 				w.withholdFirstVIP(before)
+				if vip, err := w.c.groups.otherInterface(t.Context()); !vip.IsValid() {
+					t.Errorf("a stop would not take this host for a real server: %v", err)
+				}
 				w.wantTable(withGroups(web + onlyLocal))
-				w.reload(strings.Replace(before, "[192.0.2.10, ", "[{address: 192.0.2.10, group: mail}, ", 1))
+				w.reload(strings.Replace(before, "[192.0.2.10", "[{address: 192.0.2.10, group: mail}", 1))
 				w.wantTable(before)
 			})
 		})

@@ -393,6 +393,11 @@ func (g *vipGroups) vipOnOtherInterface(ctx context.Context) (netip.Addr, error)
 			return k.Prefix.Addr(), nil
 		}
 	}
+	for _, a := range g.file.Withheld {
+		if handover.Besides(addrs, a, 0) {
+			return a, nil
+		}
+	}
 	return netip.Addr{}, nil
 }
 

@@ -24,7 +24,7 @@ const (
 // server, it keeps the address, and its IPVS may have stopped forwarding. The same applies to a former holder that starts while a VIP is
 // withheld, or without the specification.
 type vipMoves struct {
-	last    map[netip.Addr]vipPlace // the VIPs of the last file
+	last    map[netip.Addr]vipPlace // the VIPs of the last file with a specification; nil before the first
 	between map[netip.Addr]vipPlace // those that have left their group
 	due     map[string]bool         // groups whose resets must be suppressed before the fence gets the new addresses
 }
@@ -61,7 +61,9 @@ func (m *vipMoves) follow(f *spec.File) {
 			m.between[a], m.due[noGroup] = p, true
 		}
 	}
-	m.last = places
+	if !f.Unknown {
+		m.last = places
+	}
 }
 
 // endMoves forgets the VIPs that have not returned in time or have lost their interface, and reports whether there were any.

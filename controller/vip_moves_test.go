@@ -63,9 +63,10 @@ func TestVIPWithheldAtTheStartIsGuarded(t *testing.T) {
 		files   []spec.File
 		guarded bool
 	}{
-		"in the first file":         {[]spec.File{{Withheld: withheld}}, true},
-		"without the specification": {[]spec.File{{Unknown: true}, {Unknown: true, Withheld: withheld}}, true},
-		"just added":                {[]spec.File{{}, {Withheld: withheld}}, false},
+		"in the first file":          {[]spec.File{{Withheld: withheld}}, true},
+		"without the specification":  {[]spec.File{{Unknown: true}, {Unknown: true, Withheld: withheld}}, true},
+		"in the first specification": {[]spec.File{{Unknown: true}, {Withheld: withheld}}, true},
+		"just added":                 {[]spec.File{{}, {Withheld: withheld}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var m vipMoves

@@ -111,6 +111,9 @@ func (r *Recall) SetRole(group string, active bool, epoch uint64) {
 // SetFile records the VIPs that this director may hold, before the kernel gets them. If one joins a group that it holds, traffic moves
 // although no role changes. It does not block.
 func (r *Recall) SetFile(f *spec.File) {
+	if f.Unknown {
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	places := make(map[netip.Addr]string, len(f.Spec.VIPs))

@@ -592,6 +592,7 @@ func TestVIPJoinsHeldGroup(t *testing.T) {
 		"after a wait":             {[]*spec.File{in("mail"), withheld, withheld, in("default")}, "10.0.0.11"},
 		"back from a rival":        {[]*spec.File{in("default"), withheld, in("default")}, "10.0.0.11"},
 		"withheld since the start": {[]*spec.File{withheld, in("default")}, "10.0.0.11"},
+		"after a lost disk":        {[]*spec.File{{Unknown: true}, withheld, in("default")}, "10.0.0.11"},
 		"was anycast":              {[]*spec.File{anycast, in("default")}, "10.0.0.11"},
 		"stays":                    {[]*spec.File{in("default"), in("default")}, ""},
 		"leaves":                   {[]*spec.File{in("default"), withheld, in("mail")}, ""},
