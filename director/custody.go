@@ -132,20 +132,22 @@ func (c *custody) poolVIPs() (out []netip.Addr) {
 func (c *custody) rule(f *spec.File, version replica.Version, claimed map[netip.Addr]string) *ruling {
 	r := &ruling{file: f, withheld: make(map[netip.Addr]string), kept: make(map[string]uint64), open: len(claimed) > 0}
 	var vips []spec.VIP
+	elsewhere := c.placements.keptElsewhere()
 	for _, v := range f.Spec.VIPs {
 		a := v.Prefix.Addr()
-		switch x := c.placements.vips[a]; {
+		x := c.placements.vips[a]
+		switch {
 		case claimed[a] != "":
 			r.withheld[a] = claimed[a]
 		case x == nil || !x.pending:
 			vips = append(vips, v)
-		case c.placements.kept(x):
+		case c.placements.kept(x, elsewhere):
 			vips, r.kept[x.former.Group], r.open = append(vips, x.former), x.formerEpoch, true
 		default:
 			r.withheld[a], r.open = x.why, true
 		}
-		if _, withheld := r.withheld[a]; withheld {
-			c.placements.release(a)
+		if x != nil {
+			_, x.released = r.withheld[a]
 		}
 	}
 	if r.open {

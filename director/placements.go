@@ -44,6 +44,8 @@ type placements struct {
 type vipPlacement struct {
 	vip     spec.VIP
 	pending bool
+	// released is set if the last ruling has withheld it. Another director may have taken it since, so this one cannot keep it.
+	released bool
 
 	// The following fields apply while it is pending.
 
@@ -98,7 +100,7 @@ func (p *placements) load(f *spec.File, change replica.Version) {
 // encode returns the content of the file; nil if none is needed.
 func (p *placements) encode() []byte {
 	out := savedPlacements{p.change, make(map[netip.Addr]string)}
-	needed := p.saved != nil
+	needed := p.saved != nil || p.spec.Replicated() && len(p.roles.o.Groups) > 1 // before the first VIPs, which a restart must find pending
 	for a, x := range p.vips {
 		needed = needed || p.mayCollide(x)
 		if !x.pending {
@@ -194,20 +196,28 @@ func (p *placements) move(x *vipPlacement, to spec.VIP, change replica.Version) 
 }
 
 // kept reports whether this director still holds a pending VIP as it did before. It does so until the change is acknowledged, and longer
-// if it is also the next holder.
-func (p *placements) kept(x *vipPlacement) bool {
-	if !x.pending || x.formerEpoch == 0 || p.roles.activeEpoch(x.former.Group) != x.formerEpoch {
+// if it is also the next holder. Two directors that did so would wait for each other forever, so the first group by name has precedence;
+// elsewhere is the result of keptElsewhere.
+func (p *placements) kept(x *vipPlacement, elsewhere string) bool {
+	if !x.pending || x.released || x.formerEpoch == 0 || p.roles.activeEpoch(x.former.Group) != x.formerEpoch {
 		return false
 	}
-	return x.needs.IsZero() || x.vip.IsAnycast() || p.roles.isActive(x.vip.Group)
+	next := x.vip.IsAnycast() || p.roles.isActive(x.vip.Group)
+	return x.needs.IsZero() || next && (elsewhere == "" || x.former.Group < elsewhere)
 }
 
-// release records that this director no longer holds a VIP. Once it has announced that, another one can take the VIP, so it must not count
-// as kept again, whatever the next change or role is.
-func (p *placements) release(a netip.Addr) {
-	if x := p.vips[a]; x != nil {
-		x.formerEpoch = 0
+// keptElsewhere returns the first group, by name, whose holder is another director that may keep a pending VIP; "" if there is none.
+func (p *placements) keptElsewhere() (first string) {
+	for _, x := range p.vips {
+		from := x.former.Group
+		if !x.pending || from == "" || x.former.IsAnycast() || first != "" && first <= from {
+			continue
+		}
+		if !p.roles.isActive(from) && (x.vip.IsAnycast() || !p.roles.isActive(x.vip.Group)) {
+			first = from
+		}
 	}
+	return first
 }
 
 // settle ends the wait of the VIPs that no other director can hold under another lease. applied has the versions that the other

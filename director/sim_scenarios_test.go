@@ -232,6 +232,59 @@ func TestVIPMovesBack(t *testing.T) {
 	})
 }
 
+// A director keeps a moving VIP if it is also the next holder, and meanwhile does not announce the change. Two must not both do so.
+func TestTwoDirectorsAreTheirOwnNextHolders(t *testing.T) {
+	vips := func(first, second string) func(string) string {
+		return func(string) string {
+			return fmt.Sprintf("vips: [{address: 192.0.2.100, %s}, {address: 192.0.2.77, %s}]\nservices: []\n", first, second)
+		}
+	}
+	for name, change := range map[string]func(string) string{
+		"other groups": vips("group: red", "group: yellow"),
+		"anycast":      vips("group: blue, announce: none", "group: green, announce: none"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(w *world) {
+				w.found(firstVoters, "groups: [blue, green, red, yellow],", "blue")
+				w.must(errors.Join(w.promote("d1", "blue"), w.promote("d1", "red"), w.promote("d2", "green"), w.promote("d2", "yellow")))
+				w.must(w.edit("d1", vips("group: blue", "group: green")))
+				time.Sleep(time.Second)
+				w.must(w.edit("d1", change))
+				time.Sleep(time.Second)
+				for _, name := range []string{"d1", "d2"} {
+					if r := w.director(name).custody.current.Load(); len(r.withheld)+len(r.kept) > 0 {
+						w.t.Errorf("%s keeps the VIPs of %v, and withholds %v", name, r.kept, r.withheld)
+					}
+				}
+			})
+		})
+	}
+}
+
+// A director with an empty disk is killed after it has stored the specification, and before it has stored that the VIPs are pending.
+func TestKilledBeforePlacementsAreStored(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.found(firstVoters, "groups: [blue, green],", "blue")
+		w.wipe("d2")
+		w.partition("d2", "d1", "w1")
+		w.boot("d2")
+		time.Sleep(time.Second)
+		path, err := filepath.Rel(w.host("d2").disk, filepath.Join(w.director("d2").Specification.dir, placementsFile))
+		w.must(err)
+		before, err := os.ReadFile(filepath.Join(w.host("d2").disk, path))
+		w.must(err)
+		w.heal()
+		w.until(recovery, "d2 has the VIP in its specification", func() bool { return len(w.director("d2").served().Spec.VIPs) > 0 })
+		w.kill("d2")
+		w.must(os.WriteFile(filepath.Join(w.host("d2").disk, path), before, 0o600))
+		w.partition("d2", "d1", "w1")
+		w.boot("d2")
+		if got := w.director("d2").served().Withheld; !slices.Contains(got, simVIP) {
+			w.t.Errorf("d2 withholds %v", got)
+		}
+	})
+}
+
 // A standalone director grows into a cluster, becomes standalone again, is changed, and returns. The VIP is served all the time.
 func TestStandaloneGrowsAndShrinks(t *testing.T) {
 	simulate(t, func(w *world) {
