@@ -107,10 +107,12 @@ func TestWithheldVIPOnlyReachesTheLocalServer(t *testing.T) {
 				before := strings.Replace(withGroups(web+both), ", "+mail, others, 1)
 				w.start(before, synced)
 				w.mustRole("mail", Role{Active: true, Epoch: 1})
-				k.HandSetAddress("lo", netip.MustParsePrefix("192.0.2.10/32"), kernel.Forever)
 				w.withholdFirstVIP(before)
-				if vip, err := w.c.groups.otherInterface(t.Context()); !vip.IsValid() {
-					t.Errorf("a stop would not take this host for a real server: %v", err)
+				for _, link := range []string{"eth0", "lo"} {
+					k.HandSetAddress(link, netip.MustParsePrefix("192.0.2.10/32"), kernel.Forever)
+					if vip, err := w.c.groups.otherInterface(t.Context()); err != nil || vip.IsValid() != (link == "lo") {
+						t.Errorf("with the VIP on %s, a stop takes this host for a real server of %v: %v", link, vip, err)
+					}
 				}
 				w.wantTable(withGroups(web + onlyLocal))
 				w.reload(strings.Replace(before, "[192.0.2.10", "[{address: 192.0.2.10, group: mail}", 1))

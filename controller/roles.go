@@ -384,18 +384,17 @@ func (g *vipGroups) vipOnOtherInterface(ctx context.Context) (netip.Addr, error)
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	for _, k := range g.keys {
+	keys := slices.Clone(g.keys)
+	for _, a := range g.file.Withheld {
+		keys = append(keys, vipKey{Prefix: netip.PrefixFrom(a, a.BitLen()), Interface: g.file.Director.Interface})
+	}
+	for _, k := range keys {
 		link, err := g.kernel.Link(ctx, k.Interface)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return netip.Addr{}, err
 		}
 		if handover.Besides(addrs, k.Prefix.Addr(), link.Index) {
 			return k.Prefix.Addr(), nil
-		}
-	}
-	for _, a := range g.file.Withheld {
-		if handover.Besides(addrs, a, 0) {
-			return a, nil
 		}
 	}
 	return netip.Addr{}, nil
