@@ -54,6 +54,7 @@ type vipPlacement struct {
 	wasAnycast  bool            // live directors may serve it without a lease
 	former      spec.VIP        // as this director held it before the change
 	formerEpoch uint64          // of that lease; 0: it did not hold it
+	left        []string        // the groups in which any director may have taken it since it was last settled here
 	why         string          // what it waits for
 }
 
@@ -190,6 +191,9 @@ func (p *placements) move(x *vipPlacement, to spec.VIP, change replica.Version) 
 	if !x.pending {
 		x.former, x.formerEpoch = x.vip, p.roles.activeEpoch(leaseGroup(&x.vip))
 	}
+	if !x.vip.IsAnycast() && !slices.Contains(x.left, x.vip.Group) {
+		x.left = append(x.left, x.vip.Group)
+	}
 	x.wasAnycast = x.wasAnycast || x.vip.IsAnycast() && !to.IsAnycast()
 	x.vip, x.since, x.needs = to, change, replica.Version{}
 	x.pending = p.mayCollide(x)
@@ -209,12 +213,13 @@ func (p *placements) kept(x *vipPlacement, elsewhere string) bool {
 // keptElsewhere returns the first group, by name, whose holder is another director that may keep a pending VIP; "" if there is none.
 func (p *placements) keptElsewhere() (first string) {
 	for _, x := range p.vips {
-		from := x.former.Group
-		if !x.pending || from == "" || x.former.IsAnycast() || first != "" && first <= from {
+		if !x.pending || !x.vip.IsAnycast() && p.roles.isActive(x.vip.Group) {
 			continue
 		}
-		if !p.roles.isActive(from) && (x.vip.IsAnycast() || !p.roles.isActive(x.vip.Group)) {
-			first = from
+		for _, from := range x.left {
+			if (first == "" || from < first) && !p.roles.isActive(from) {
+				first = from
+			}
 		}
 	}
 	return first

@@ -239,18 +239,29 @@ func TestTwoDirectorsAreTheirOwnNextHolders(t *testing.T) {
 			return fmt.Sprintf("vips: [{address: 192.0.2.100, %s}, {address: 192.0.2.77, %s}]\nservices: []\n", first, second)
 		}
 	}
-	for name, change := range map[string]func(string) string{
-		"other groups": vips("group: red", "group: yellow"),
-		"anycast":      vips("group: blue, announce: none", "group: green, announce: none"),
+	for name, tc := range map[string]struct {
+		change  func(string) string
+		failure error // of removals on d1, which then does not announce the first change
+	}{
+		"other groups":                           {vips("group: red", "group: yellow"), nil},
+		"anycast":                                {vips("group: blue, announce: none", "group: green, announce: none"), nil},
+		"one VIP has only settled on its holder": {vips("group: red", "group: yellow"), errors.New("busy")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(w *world) {
 				w.found(firstVoters, "groups: [blue, green, red, yellow],", "blue")
 				w.must(errors.Join(w.promote("d1", "blue"), w.promote("d1", "red"), w.promote("d2", "green"), w.promote("d2", "yellow")))
+				w.must(w.edit("d1", func(string) string {
+					return "vips: [{address: 192.0.2.66, group: blue}, {address: 192.0.2.77, group: green}]\nservices: []\n"
+				}))
+				time.Sleep(time.Second)
+				w.host("d1").kernel.FailAddress(nil, tc.failure)
 				w.must(w.edit("d1", vips("group: blue", "group: green")))
 				time.Sleep(time.Second)
-				w.must(w.edit("d1", change))
+				w.must(w.edit("d1", tc.change))
 				time.Sleep(time.Second)
+				w.host("d1").kernel.FailAddress(nil, nil)
+				time.Sleep(10 * time.Second)
 				for _, name := range []string{"d1", "d2"} {
 					if r := w.director(name).custody.current.Load(); len(r.withheld)+len(r.kept) > 0 {
 						w.t.Errorf("%s keeps the VIPs of %v, and withholds %v", name, r.kept, r.withheld)
