@@ -38,8 +38,8 @@ const (
 	UntoldLifetime = AnycastLifetimeByOthers
 )
 
-// groupOf returns the group of a VIP as this director handles it: AnycastGroup for all anycast VIPs.
-func groupOf(v *spec.VIP) string {
+// GroupOf returns the group whose role decides whether a director serves a VIP: [AnycastGroup] for all anycast VIPs.
+func GroupOf(v *spec.VIP) string {
 	if v.IsAnycast() {
 		return AnycastGroup
 	}
@@ -96,7 +96,7 @@ func (g *vipGroups) stopAccepting(ctx context.Context) {
 	}
 	list, err := k.Accepted(ctx)
 	for _, a := range list {
-		if groupOf(vipAt(g.file, a)) != AnycastGroup {
+		if GroupOf(vipAt(g.file, a)) != AnycastGroup {
 			err = errors.Join(err, k.Accept(ctx, a, false))
 		}
 	}

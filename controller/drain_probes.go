@@ -79,5 +79,5 @@ func (t *table) recountActive(list []ipvs.Connection) {
 
 // hasSeveralGroups reports whether the VIPs of f can be on different directors.
 func hasSeveralGroups(f *spec.File) bool {
-	return len(f.Withheld) > 0 || slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return groupOf(&v) != groupOf(&f.Spec.VIPs[0]) })
+	return len(f.Withheld) > 0 || slices.ContainsFunc(f.Spec.VIPs, func(v spec.VIP) bool { return GroupOf(&v) != GroupOf(&f.Spec.VIPs[0]) })
 }

@@ -127,10 +127,7 @@ func (w *world) withholdFirstVIP(text string) {
 	w.t.Helper()
 	f := w.file(text)
 	f.Withheld, f.Spec.VIPs = []netip.Addr{f.Spec.VIPs[0].Prefix.Addr()}, f.Spec.VIPs[1:]
-	if err := w.c.SetFile(context.Background(), f, "test.yaml"); err != nil {
-		w.t.Fatal(err)
-	}
-	w.status() // after the pass
+	w.apply(f)
 }
 
 // The holder's checks must reach a local server that is down, but the first clients after a takeover must not.

@@ -335,7 +335,7 @@ func (g *vipGroups) groupStatus() []GroupStatus {
 func groupsOf(f *spec.File) map[vipKey]string {
 	groups := make(map[vipKey]string, len(f.Spec.VIPs))
 	for i, k := range unsortedKeys(f) {
-		groups[k] = groupOf(&f.Spec.VIPs[i])
+		groups[k] = GroupOf(&f.Spec.VIPs[i])
 	}
 	return groups
 }
@@ -344,7 +344,7 @@ func groupsOf(f *spec.File) map[vipKey]string {
 func groupsByAddress(f *spec.File) map[netip.Addr]string {
 	groups := make(map[netip.Addr]string, len(f.Spec.VIPs)+len(f.Withheld))
 	for i := range f.Spec.VIPs {
-		groups[f.Spec.VIPs[i].Prefix.Addr()] = groupOf(&f.Spec.VIPs[i])
+		groups[f.Spec.VIPs[i].Prefix.Addr()] = GroupOf(&f.Spec.VIPs[i])
 	}
 	for _, a := range f.Withheld {
 		groups[a] = noGroup

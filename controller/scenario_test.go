@@ -258,7 +258,12 @@ func (w *world) kill() {
 
 func (w *world) reload(text string) {
 	w.t.Helper()
-	if err := w.c.SetFile(context.Background(), w.file(text), "test.yaml"); err != nil {
+	w.apply(w.file(text))
+}
+
+func (w *world) apply(f *spec.File) {
+	w.t.Helper()
+	if err := w.c.SetFile(context.Background(), f, "test.yaml"); err != nil {
 		w.t.Fatal(err)
 	}
 	w.status() // after the pass

@@ -68,7 +68,7 @@ func (t *table) reorderServers(ctx context.Context) {
 	var p plan.Plan
 	for i := range t.want.Services {
 		s := &t.want.Services[i]
-		if groupOf(vipAt(t.file, t.vipOf(s.Key))) != AnycastGroup || len(s.Servers) > maxReordered {
+		if GroupOf(vipAt(t.file, t.vipOf(s.Key))) != AnycastGroup || len(s.Servers) > maxReordered {
 			continue
 		}
 		have, want := t.shape.Order[s.Key], t.opts.Order(s.Key)

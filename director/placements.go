@@ -64,14 +64,6 @@ type savedPlacements struct {
 	Groups map[netip.Addr]string `json:"groups"`
 }
 
-// leaseGroup returns the group whose lease protects a VIP, or [controller.AnycastGroup].
-func leaseGroup(v *spec.VIP) string {
-	if v.IsAnycast() {
-		return controller.AnycastGroup
-	}
-	return v.Group
-}
-
 // mayCollide reports whether another director could hold a VIP under another lease.
 func (p *placements) mayCollide(x *vipPlacement) bool {
 	return len(p.roles.o.Groups) > 1 || x.wasAnycast || x.vip.IsAnycast()
@@ -105,7 +97,7 @@ func (p *placements) encode() []byte {
 	for a, x := range p.vips {
 		needed = needed || p.mayCollide(x)
 		if !x.pending {
-			out.Groups[a] = leaseGroup(&x.vip)
+			out.Groups[a] = controller.GroupOf(&x.vip)
 		}
 	}
 	if !needed {
@@ -176,7 +168,7 @@ func (p *placements) place(vips []spec.VIP, change replica.Version) {
 		case x == nil:
 			x = &vipPlacement{vip: v, since: change}
 			x.pending = p.mayCollide(x)
-		case leaseGroup(&x.vip) != leaseGroup(&v):
+		case controller.GroupOf(&x.vip) != controller.GroupOf(&v):
 			p.move(x, v, change)
 		case x.pending && x.since != change && p.spec.Log().Outcome(x.since) == replica.Discarded:
 			x.since = change
@@ -189,7 +181,7 @@ func (p *placements) place(vips []spec.VIP, change replica.Version) {
 // move makes a VIP pending from a change on.
 func (p *placements) move(x *vipPlacement, to spec.VIP, change replica.Version) {
 	if !x.pending {
-		x.former, x.formerEpoch = x.vip, p.roles.activeEpoch(leaseGroup(&x.vip))
+		x.former, x.formerEpoch = x.vip, p.roles.activeEpoch(controller.GroupOf(&x.vip))
 	}
 	if !x.vip.IsAnycast() && !slices.Contains(x.left, x.vip.Group) {
 		x.left = append(x.left, x.vip.Group)
@@ -240,7 +232,7 @@ func (p *placements) settle(ctx context.Context, applied map[string]replica.Vers
 		}
 	}
 	for _, x := range p.vips {
-		q := question{needs, leaseGroup(&x.vip), x.wasAnycast}
+		q := question{needs, controller.GroupOf(&x.vip), x.wasAnycast}
 		switch _, asked := answers[q]; {
 		case !x.pending:
 			continue

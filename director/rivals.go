@@ -57,7 +57,7 @@ type dispute struct {
 
 // judge evaluates the claim of another director to a VIP. held reports whether this director holds it, too.
 func (r *rivalry) judge(v *spec.VIP, c claim, held bool) dispute {
-	group := leaseGroup(v)
+	group := controller.GroupOf(v)
 	var theirsWins bool
 	switch {
 	case group == controller.AnycastGroup && c.group == group:

@@ -123,10 +123,7 @@ func (r *Recall) SetFile(f *spec.File) {
 		}
 	}
 	for i := range f.Spec.VIPs {
-		a, group := f.Spec.VIPs[i].Prefix.Addr(), f.Spec.VIPs[i].Group
-		if f.Spec.VIPs[i].IsAnycast() {
-			group = controller.AnycastGroup
-		}
+		a, group := f.Spec.VIPs[i].Prefix.Addr(), controller.GroupOf(&f.Spec.VIPs[i])
 		places[a] = group
 		former, known := r.places[a]
 		if h := r.groups[group]; known && former != group && h != nil && h.until.IsZero() {
