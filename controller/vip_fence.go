@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math"
 	"net/netip"
@@ -13,6 +14,10 @@ import (
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/spec"
 )
+
+// leavingGroup is always blocked. It has the VIPs that are still on this host, but in no group: if the process stops before it has removed
+// one, no lease would keep the host from answering for it. No group of a file can have this name.
+const leavingGroup = "(leaving)"
 
 // blockGroup makes the kernel drop all packets for the VIPs of a group.
 func (g *vipGroups) blockGroup(group string) {
@@ -59,13 +64,33 @@ func fencedInterface(f *spec.File, k vipKey, group string) string {
 	return k.Interface
 }
 
+// leavingVIPs returns the addresses that this director has yet to remove because the file no longer has them, sorted, with the interfaces
+// on which their packets arrive.
+func (g *vipGroups) leavingVIPs() (out []vipKey) {
+	for k := range g.vips.owned {
+		_, wanted := g.vips.groups[k]
+		if wanted || slices.ContainsFunc(g.keys, func(x vipKey) bool { return x.Prefix.Addr() == k.Prefix.Addr() }) {
+			continue
+		}
+		if k.Interface == spec.Loopback {
+			k.Interface = g.file.Director.Interface
+		}
+		if _, err := g.kernel.Link(context.Background(), k.Interface); !errors.Is(err, fs.ErrNotExist) {
+			out = append(out, k)
+		}
+	}
+	slices.SortFunc(out, vipKey.Compare)
+	return out
+}
+
 // attachFence keeps the fence attached, and its addresses up to date.
 func (g *vipGroups) attachFence() {
 	if g.opts.Fence == nil {
 		return
 	}
 	var err error
-	if ended := g.endMoves(); g.fenced && !ended {
+	ended, leaving := g.endMoves(), g.leavingVIPs()
+	if g.fenced && !ended && slices.Equal(leaving, g.blocked) {
 		g.await(func() { err = g.opts.Fence.Repair() })
 	} else {
 		var names []string
@@ -81,10 +106,16 @@ func (g *vipGroups) attachFence() {
 		}
 		g.handover.KeepRelays(context.Background(), addrs)
 		names = append(names, g.guardMoves(addrs)...)
+		for _, k := range leaving {
+			addrs[k.Prefix.Addr()], names = leavingGroup, append(names, k.Interface)
+			if _, moves := g.moves.between[k.Prefix.Addr()]; moves {
+				g.moves.due[noGroup] = true // the fence forgets a group without addresses, and blocks it when it returns
+			}
+		}
 		slices.Sort(names)
 		names = slices.Compact(names)
 		g.await(func() { err = g.opts.Fence.Set(names, addrs) })
-		g.fenced = err == nil
+		g.fenced, g.blocked = err == nil, leaving
 		if err == nil && !g.resetsSuppressed { // a predecessor may have been killed while active
 			g.resetsSuppressed = true
 			for _, group := range g.groups {

@@ -78,6 +78,7 @@ type vipGroups struct {
 	settled  time.Time // when the VIPs were last reconciled
 
 	fenced           bool             // the fence knows the addresses of this file
+	blocked          []vipKey         // the result of leavingVIPs that the fence knows
 	resetsSuppressed bool             // resets were suppressed at startup
 	lifted           map[string]bool  // by group: whether the fence accepts all packets; missing if unknown
 	awaitsBackup     map[string]bool  // by group: it was released, and stays blocked until the backup daemon has been started
@@ -288,6 +289,9 @@ func (g *vipGroups) removeUnwanted(ctx context.Context) {
 	defer g.release()
 	g.vips.releaseUnwanted(ctx, g.keys)
 	g.vips.releaseStandby(ctx, g.keys)
+	if len(g.blocked) > 0 {
+		g.attachFence()
+	}
 	// Announcements of a removed address must stop.
 	g.announce()
 	g.followSync(ctx)

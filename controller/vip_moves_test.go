@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 	"strings"
@@ -19,7 +20,8 @@ func TestMovedVIPSuppressesResets(t *testing.T) {
 	removed := strings.Replace(withheld, "- {address: 192.0.2.10, port: 80, scheduler: wlc, real_servers: [10.0.0.11]}\n", "", 1)
 	with := func(vip string) string { return strings.Replace(two, "[192.0.2.10,", "["+vip+",", 1) }
 	arrives := []string{"fence hush mail 3.5s", "fence eth0: 192.0.2.10 mail, 192.0.2.20 mail"}
-	leaves := []string{"fence hush (none) 30s", "fence eth0: 192.0.2.10 (none), 192.0.2.20 mail"}
+	blocked := []string{"fence eth0: 192.0.2.10 (leaving), 192.0.2.20 mail"}
+	leaves := []string{"fence hush (none) 30s", blocked[0], "fence hush (none) 30s", "fence eth0: 192.0.2.10 (none), 192.0.2.20 mail"}
 	forgotten := []string{"fence eth0: 192.0.2.20 mail"}
 	for _, tc := range []struct {
 		name  string
@@ -29,9 +31,9 @@ func TestMovedVIPSuppressesResets(t *testing.T) {
 		{"at once", []string{moved}, arrives},
 		{"after a wait", []string{withheld, moved}, slices.Concat(leaves, arrives)},
 		{"never arrives", []string{withheld}, slices.Concat(leaves, forgotten)},
-		{"removed with its services", []string{removed}, forgotten},
+		{"removed with its services", []string{removed}, slices.Concat(blocked, forgotten)},
 		{"other prefix, then removed", []string{with("192.0.2.10/24"), removed},
-			slices.Concat([]string{"fence eth0: 192.0.2.10 default, 192.0.2.20 mail"}, forgotten)},
+			slices.Concat([]string{"fence eth0: 192.0.2.10 default, 192.0.2.20 mail"}, blocked, forgotten)},
 		{"without its interface", []string{with("{address: 192.0.2.10, interface: gone}"), withheld},
 			slices.Concat([]string{"fence eth0 gone: 192.0.2.10 default, 192.0.2.20 mail", "fence hush (none) 30s"}, forgotten)},
 	} {
@@ -49,6 +51,49 @@ func TestMovedVIPSuppressesResets(t *testing.T) {
 				})
 				if !slices.Equal(got, tc.want) {
 					t.Errorf("the fence got %q, want %q", got, tc.want)
+				}
+			})
+		})
+	}
+}
+
+// Another director may take a VIP once the lease of its former group has ended, so the fence blocks it for as long as it is on the host.
+func TestVIPIsBlockedUntilItIsRemoved(t *testing.T) {
+	withheld := strings.Replace(two, "[192.0.2.10, ", "[", 1)
+	options := func(k *kerneltest.Kernel) func(*Options) {
+		return func(o *Options) { o.Fence = &fakeFence{note: k.Note} }
+	}
+	for name, change := range map[string]func(*world, *kerneltest.Kernel){
+		"reload": func(w *world, _ *kerneltest.Kernel) { w.reload(withheld) },
+		"restart": func(w *world, k *kerneltest.Kernel) {
+			w.kill()
+			w.start(withheld, synced, options(k))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake(t, func(w *world, k *kerneltest.Kernel) {
+				last := false
+				blocked := func() bool {
+					for _, line := range k.Journal() {
+						if strings.HasPrefix(line, "fence eth0") {
+							last = strings.Contains(line, "192.0.2.10 "+leavingGroup)
+						}
+					}
+					return last
+				}
+				w.start(two, synced, options(k))
+				w.mustRole("default", Role{Active: true, Epoch: 1})
+				time.Sleep(time.Second)
+				k.FailAddress(nil, errors.New("busy"))
+				change(w, k)
+				w.status()
+				if !blocked() {
+					t.Errorf("the fence does not block a VIP that is among %v", w.addrs())
+				}
+				k.FailAddress(nil, nil)
+				w.reload(withheld)
+				if blocked() {
+					t.Errorf("the fence blocks a VIP that is not among %v", w.addrs())
 				}
 			})
 		})
