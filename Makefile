@@ -254,7 +254,7 @@ soak-election:
 
 soak-cluster: soak-tools
 	DROVER_SOAK_PACKETS=1000000 $(GO) test -count=1 -run Flood -timeout 10m ./cluster
-	$(GO) test -count=1 -run TestSimulation -timeout 30m ./director -args -seeds 100
+	$(GO) test -count=1 -run 'TestSimulation|TestRandomMovesSettle' -timeout 30m ./director -args -seeds 100
 	$(GO) test -count=1 -run TestParallelDrains -timeout 10m ./cmd/drover-director/internal/apiserver
 	CGO_ENABLED=1 $(GO) test -count=1 -race -timeout 30m ./director
 

@@ -50,12 +50,14 @@ type ruling struct {
 	version  string                // of file; "" if a VIP is held according to an earlier one
 	withheld map[netip.Addr]string // the other VIPs, with reasons
 	kept     map[string]uint64     // groups with VIPs of an earlier version, and the epochs of the leases that cover them
+	waits    bool                  // it keeps a VIP until other directors have applied a version; see [gossip.Holding]
 	open     bool                  // the result can change without a signal
 }
 
-// sameVIPs reports whether two rulings give the controller the same VIPs, for the same version.
-func (r *ruling) sameVIPs(o *ruling) bool {
-	return r.version == o.version && slices.Equal(r.file.Spec.VIPs, o.file.Spec.VIPs) && slices.Equal(r.file.Withheld, o.file.Withheld)
+// sameEffect reports whether two rulings give the controller the same VIPs, and lead to the same announcement.
+func (r *ruling) sameEffect(o *ruling) bool {
+	return r.version == o.version && r.waits == o.waits &&
+		slices.Equal(r.file.Spec.VIPs, o.file.Spec.VIPs) && slices.Equal(r.file.Withheld, o.file.Withheld)
 }
 
 // newCustody returns the custody of a director that does not run yet.
@@ -68,7 +70,7 @@ func newCustody(d *Director) *custody {
 		c.placements.load(f, head.Change)
 		c.placements.follow(f, &head)
 	}
-	r := c.rule(f, head.Version, nil)
+	r := c.rule(f, head.Version, nil, false)
 	c.current.Store(r)
 	c.applied.Store(r)
 	return c
@@ -78,7 +80,7 @@ func newCustody(d *Director) *custody {
 func (c *custody) run(ctx context.Context) {
 	for {
 		r := c.evaluate(ctx)
-		if !r.sameVIPs(c.applied.Load()) {
+		if !r.sameEffect(c.applied.Load()) {
 			c.d.program(ctx)
 		}
 		c.evaluating.Lock()
@@ -108,13 +110,21 @@ func (c *custody) evaluate(ctx context.Context) *ruling {
 		c.placements.follow(f, &head)
 		c.placements.settle(ctx, applied)
 	}
-	r := c.rule(f, head.Version, c.claimed(ctx, f, holdings))
+	r := c.rule(f, head.Version, c.claimed(ctx, f, holdings), c.mustYield(holdings))
 	if f.Unknown {
 		own := *f
 		own.Withheld, r.file = c.poolVIPs(), &own
 	}
 	c.current.Store(r)
 	return r
+}
+
+// mustYield reports whether this director must not wait for others while it keeps a VIP. Two that did so would wait for each other
+// forever, so only the first by name may.
+func (c *custody) mustYield(holdings map[string]*gossip.Holding) bool {
+	return slices.ContainsFunc(c.d.peers.Live(), func(name string) bool {
+		return name < c.d.Settings.Name && holdings[name] != nil && holdings[name].Waits
+	})
 }
 
 // poolVIPs returns the VIPs that an agent on this host can learn from the other directors, sorted.
@@ -128,11 +138,11 @@ func (c *custody) poolVIPs() (out []netip.Addr) {
 	return slices.Compact(out)
 }
 
-// rule returns the ruling for a specification. claimed has the VIPs that are left to rivals, with reasons.
-func (c *custody) rule(f *spec.File, version replica.Version, claimed map[netip.Addr]string) *ruling {
+// rule returns the ruling for a specification. claimed has the VIPs that are left to rivals, with reasons; yield is the result of
+// mustYield.
+func (c *custody) rule(f *spec.File, version replica.Version, claimed map[netip.Addr]string, yield bool) *ruling {
 	r := &ruling{file: f, withheld: make(map[netip.Addr]string), kept: make(map[string]uint64), open: len(claimed) > 0}
 	var vips []spec.VIP
-	elsewhere := c.placements.keptElsewhere()
 	for _, v := range f.Spec.VIPs {
 		a := v.Prefix.Addr()
 		x := c.placements.vips[a]
@@ -141,8 +151,9 @@ func (c *custody) rule(f *spec.File, version replica.Version, claimed map[netip.
 			r.withheld[a] = claimed[a]
 		case x == nil || !x.pending:
 			vips = append(vips, v)
-		case c.placements.kept(x, elsewhere):
+		case c.placements.kept(x, yield):
 			vips, r.kept[x.former.Group], r.open = append(vips, x.former), x.formerEpoch, true
+			r.waits = r.waits || c.placements.isNextHolder(x)
 		default:
 			r.withheld[a], r.open = x.why, true
 		}
@@ -270,7 +281,7 @@ func (c *custody) identify(h *gossip.Holding) *gossip.Holding {
 
 // announcement returns what this director holds according to its kernel, which has applied the ruling r.
 func (c *custody) announcement(r *ruling, vips []controller.VIPStatus) *gossip.Holding {
-	h := c.identify(&gossip.Holding{Applied: r.version, Groups: make(map[string]gossip.Held)})
+	h := c.identify(&gossip.Holding{Applied: r.version, Waits: r.waits, Groups: make(map[string]gossip.Held)})
 	unserved, n := slices.Collect(maps.Keys(c.d.Withheld())), 0
 	for _, v := range vips {
 		switch v.State {

@@ -54,7 +54,6 @@ type vipPlacement struct {
 	wasAnycast  bool            // live directors may serve it without a lease
 	former      spec.VIP        // as this director held it before the change
 	formerEpoch uint64          // of that lease; 0: it did not hold it
-	left        []string        // the groups in which any director may have taken it since it was last settled here
 	why         string          // what it waits for
 }
 
@@ -183,38 +182,23 @@ func (p *placements) move(x *vipPlacement, to spec.VIP, change replica.Version) 
 	if !x.pending {
 		x.former, x.formerEpoch = x.vip, p.roles.activeEpoch(controller.GroupOf(&x.vip))
 	}
-	if !x.vip.IsAnycast() && !slices.Contains(x.left, x.vip.Group) {
-		x.left = append(x.left, x.vip.Group)
-	}
 	x.wasAnycast = x.wasAnycast || x.vip.IsAnycast() && !to.IsAnycast()
 	x.vip, x.since, x.needs = to, change, replica.Version{}
 	x.pending = p.mayCollide(x)
 }
 
 // kept reports whether this director still holds a pending VIP as it did before. It does so until the change is acknowledged, and longer
-// if it is also the next holder. Two directors that did so would wait for each other forever, so the first group by name has precedence;
-// elsewhere is the result of keptElsewhere.
-func (p *placements) kept(x *vipPlacement, elsewhere string) bool {
+// if it is also the next holder, unless it must yield to another director that waits in the same way.
+func (p *placements) kept(x *vipPlacement, yield bool) bool {
 	if !x.pending || x.released || x.formerEpoch == 0 || p.roles.activeEpoch(x.former.Group) != x.formerEpoch {
 		return false
 	}
-	next := x.vip.IsAnycast() || p.roles.isActive(x.vip.Group)
-	return x.needs.IsZero() || next && (elsewhere == "" || x.former.Group < elsewhere)
+	return x.needs.IsZero() || p.isNextHolder(x) && !yield
 }
 
-// keptElsewhere returns the first group, by name, whose holder is another director that may keep a pending VIP; "" if there is none.
-func (p *placements) keptElsewhere() (first string) {
-	for _, x := range p.vips {
-		if !x.pending || !x.vip.IsAnycast() && p.roles.isActive(x.vip.Group) {
-			continue
-		}
-		for _, from := range x.left {
-			if (first == "" || from < first) && !p.roles.isActive(from) {
-				first = from
-			}
-		}
-	}
-	return first
+// isNextHolder reports whether this director would serve a VIP if it were not pending.
+func (p *placements) isNextHolder(x *vipPlacement) bool {
+	return x.vip.IsAnycast() || p.roles.isActive(x.vip.Group)
 }
 
 // settle ends the wait of the VIPs that no other director can hold under another lease. applied has the versions that the other

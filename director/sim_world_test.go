@@ -60,6 +60,9 @@ type simHost struct {
 	stop     func() // returns when it has ended
 }
 
+// runDir returns the directory that survives the end of a process, but not a loss of power.
+func (h *simHost) runDir() string { return filepath.Join(h.disk, "run") }
+
 var simVIP = netip.MustParseAddr("192.0.2.100")
 
 const sampleInterval = 20 * time.Millisecond
@@ -223,8 +226,10 @@ func (w *world) boot(names ...string) {
 
 func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Host) (*Director, func(context.Context)) {
 	log, life := slog.New(slog.DiscardHandler), h.lives
-	o := Options{File: f, Path: filepath.Join(w.dir, h.name+".yaml"), DataDir: h.disk, Controller: controller.Options{Kernel: h.kernel},
-		Health: health.New(health.Options{}), Announce: func(...netip.Addr) {}, Registry: prometheus.NewRegistry(),
+	w.must(os.MkdirAll(h.runDir(), 0o700))
+	o := Options{File: f, Path: filepath.Join(w.dir, h.name+".yaml"), DataDir: h.disk,
+		Controller: controller.Options{Kernel: h.kernel, StateDir: h.runDir()},
+		Health:     health.New(health.Options{}), Announce: func(...netip.Addr) {}, Registry: prometheus.NewRegistry(),
 		Log: log, transport: transport}
 	o.Event = func(e Event) {
 		w.mu.Lock()
@@ -312,6 +317,7 @@ func (w *world) kill(name string) {
 func (w *world) powerOff(name string) {
 	w.kill(name)
 	h := w.host(name)
+	w.must(os.RemoveAll(h.runDir()))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	h.kernel, h.fence = kerneltest.New("lo", "eth0"), newSimFence()

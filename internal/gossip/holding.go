@@ -17,6 +17,8 @@ type Holding struct {
 	// Applied is a version of the specification. The director holds no VIP according to an earlier one.
 	Applied string          `json:"applied,omitempty"`
 	Groups  map[string]Held `json:"groups,omitempty"`
+	// Waits is set while the director keeps a VIP that moves between its groups. Applied then only advances after the other directors.
+	Waits bool `json:"waits,omitempty"`
 	// Unserved has the VIPs that the director cannot serve although it is active for them.
 	Unserved []netip.Addr `json:"unserved,omitempty"`
 }
