@@ -5,7 +5,7 @@ observe: |
   equal weights the small server gets 28 of them, and its queue grows. Then the weights follow the loads that the services
   report: the queue disappears, and the 99th percentile of the response time is compared with the one before. "drover
   explain" shows the loads. Finally the active director is killed, and the other one continues with the same weights.
-timeout: 150s
+timeout: 270s
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
 hosts:
@@ -59,13 +59,13 @@ scenario:
       - run: {host: d1, command: [drover, promote, d1], output: "d1 is active"}
   - name: switched
     run: {host: d1, command: [drover, apply, -f, adaptive.yaml], output: "on 2 of 2 directors"}
-  - within: 60s
-    until: # the queue of web2 is empty
-      - run: {host: d1, command: [drover, explain, web2], output: 'adaptive weight, [3-8].% of the configured weight( and [a-z]+)?: load 0[0-9.]+, mean of all [0-9.]+'}
+  - within: 180s
+    until: # the queue of web2 is empty, and its weight, which fell below 67 % until then, has recovered
+      - run: {host: d1, command: [drover, explain, web2], output: 'adaptive weight, [5-8].% of the configured weight( and [a-z]+)?: load 0[0-9.]+, mean of all [0-9.]+'}
   - name: adaptive
     wait: 12s
   - expect:
-      - share: {probe: client/web, since: adaptive, server: web1, min: 55%, max: 85%}
+      - share: {probe: client/web, since: adaptive, server: web1, min: 55%, max: 80%}
       - latency: {probe: client/web, since: adaptive, below: {since: fixed, to: switched}}
       - connections: {probe: client/web, since: fixed, max_failed: 0}
   - run: {host: d1, command: [drover, service, list]}
@@ -74,7 +74,7 @@ scenario:
   # The other director has the same weights, and continues from there.
   - within: 20s
     until:
-      - run: {host: d2, command: [drover, list], output: '10.0.0.12:80 +Route +(1[0-7]|[6-9]) '}
+      - run: {host: d2, command: [drover, list], output: '10.0.0.12:80 +Route +(1[0-7]|[89]) '}
   - name: killed
     kill: d1/drover
   - within: 20s
@@ -82,6 +82,6 @@ scenario:
       - run: {host: d2, command: [drover, status], output: "default  d2 "}
   - wait: 3s
   - expect:
-      - run: {host: d2, command: [drover, list], output: '10.0.0.12:80 +Route +(1[0-7]|[6-9]) '}
-      - run: {host: d2, command: [drover, explain, web2], output: 'served by d2(.|\n)*adaptive weight, [3-8].%'}
+      - run: {host: d2, command: [drover, list], output: '10.0.0.12:80 +Route +(1[0-7]|[89]) '}
+      - run: {host: d2, command: [drover, explain, web2], output: 'served by d2(.|\n)*adaptive weight, [4-8].%'}
       - share: {probe: client/web, since: killed, server: web1, min: 55%, max: 80%}
