@@ -139,7 +139,7 @@ func vipsIn(groups ...string) func(string) string {
 
 var threeDirectors = []string{"d1", "d2", "d3"}
 
-// A director that has restarted does not know from which group a pending VIP came, nor who may keep it.
+// A director that has restarted does not know from which group a pending VIP came, nor which director may keep it.
 func TestOwnNextHolderHasRestarted(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.found(threeDirectors, "groups: [blue, green, red, white, yellow],", "blue")
