@@ -39,7 +39,7 @@ func TestMovedVIPSuppressesResets(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			fake(t, func(w *world, k *kerneltest.Kernel) {
-				w.start(two, synced, func(o *Options) { o.Fence = &fakeFence{note: k.Note} })
+				w.start(two, synced, fenced(k))
 				w.mustRole("default", Role{Active: true, Epoch: 1})
 				k.Journal()
 				for _, text := range tc.files {
@@ -60,14 +60,11 @@ func TestMovedVIPSuppressesResets(t *testing.T) {
 // Another director may take a VIP once the lease of its former group has ended, so the fence blocks it for as long as it is on the host.
 func TestVIPIsBlockedUntilItIsRemoved(t *testing.T) {
 	withheld := strings.Replace(two, "[192.0.2.10, ", "[", 1)
-	options := func(k *kerneltest.Kernel) func(*Options) {
-		return func(o *Options) { o.Fence = &fakeFence{note: k.Note} }
-	}
 	for name, change := range map[string]func(*world, *kerneltest.Kernel){
 		"reload": func(w *world, _ *kerneltest.Kernel) { w.reload(withheld) },
 		"restart": func(w *world, k *kerneltest.Kernel) {
 			w.kill()
-			w.start(withheld, synced, options(k))
+			w.start(withheld, synced, fenced(k))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -81,7 +78,7 @@ func TestVIPIsBlockedUntilItIsRemoved(t *testing.T) {
 					}
 					return last
 				}
-				w.start(two, synced, options(k))
+				w.start(two, synced, fenced(k))
 				w.mustRole("default", Role{Active: true, Epoch: 1})
 				time.Sleep(time.Second)
 				k.FailAddress(nil, errors.New("busy"))
