@@ -119,12 +119,15 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 	if err != nil {
 		return fmt.Errorf("failed to boot %q: %w", k.Binary, err)
 	}
-	busyCtx, idle := context.WithCancel(ctx)
-	var busy sync.WaitGroup
-	busy.Go(func() { serveBusy(busyCtx, umlDir) })
+	running, exited := context.WithCancel(ctx)
+	var tasks sync.WaitGroup
+	tasks.Go(func() { serveBusy(running, umlDir) })
+	if missesTimerSignals(k.Release) {
+		tasks.Go(func() { keepAwake(running, cmd.Process) })
+	}
 	waitErr := cmd.Wait()
-	idle()
-	busy.Wait()
+	exited()
+	tasks.Wait()
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // normally fails with ESRCH
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
