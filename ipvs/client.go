@@ -32,7 +32,7 @@ type Config struct {
 	// NetNS is a file descriptor of the network namespace, only needed during Dial. 0 is the namespace of the calling thread.
 	NetNS int
 	// Timeout limits the time without a response in calls whose context has no deadline; 0 means
-	// DefaultTimeout.
+	// DefaultTimeout. Progress is checked at this interval, so a blocked call can take up to twice as long to fail.
 	Timeout time.Duration
 }
 

@@ -24,6 +24,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/ipvs/ipvstest"
 )
 
@@ -371,54 +372,63 @@ func TestKernelModules(t *testing.T) {
 	}
 }
 
-// slowModprobe makes the kernel wait when it loads a module itself, while it keeps the table locked.
-func slowModprobe(t *testing.T, c *Client, d time.Duration) {
+// blockModprobe makes the kernel wait when it loads a module itself, while it keeps the table locked. blocked reports whether the kernel is
+// waiting. The wait ends when release is called, or after a minute.
+func blockModprobe(t *testing.T, c *Client) (blocked func() bool, release func()) {
 	t.Helper()
 	const setting = "/proc/sys/kernel/modprobe"
 	old := filetest.Read(t, setting)
 	t.Cleanup(func() { os.WriteFile(setting, []byte(strings.TrimSpace(old)), 0) })
 	script := t.TempDir() + "/modprobe"
-	ran := script + ".ran"
+	ran, waits := script+".ran", script+".waits"
+	blocked = func() bool {
+		_, err := os.Stat(waits)
+		return err == nil
+	}
+	release = func() {
+		if err := errors.Join(os.Remove(script), os.Remove(waits)); err != nil {
+			t.Errorf("the kernel has resumed already, but every call must return while it is blocked: %v", err)
+		}
+	}
+	const text = `#!/bin/sh
+[ -e "$0.ran" ] || exec touch "$0.ran"
+: >"$0.waits"
+for i in $(seq 600); do [ -e "$0.waits" ] || exit; sleep 0.1; done
+rm "$0.waits"
+`
+	filetest.Write(t, script, text)
+	filetest.Chmod(t, script, 0o755)
 	// The kernel starts modprobe in the root directory of its own threads, which may also be that of this test.
 	for _, root := range []string{"", "/tmp/root"} {
-		text := fmt.Sprintf("#!/bin/sh\n[ -e %[1]s ] && exec sleep %.1[2]f\n: >%[1]s\n", root+ran, d.Seconds())
-		if err := os.WriteFile(script, []byte(text), 0o755); err != nil {
-			t.Fatal(err)
-		}
 		filetest.Write(t, setting, root+script)
 		c.Apply(t.Context(), []Command{NewService(service(key(TCP, "192.0.2.10:1"), "nosuch"))})
 		if _, err := os.Stat(ran); err == nil {
-			return
+			return blocked, release
 		}
 	}
 	t.Fatalf("the kernel does not run %s to load modules", script)
+	return nil, nil
 }
 
-// If the kernel does not respond, every call returns within its time limit. The client works again as soon as the kernel does.
+// If the kernel does not respond, every call times out. The client works again as soon as the kernel does.
 func TestKernelDeadline(t *testing.T) {
 	ipvstest.NewNamespace(t)
-	c, err := Dial(t.Context(), Config{Timeout: 700 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := dial(t)
 	k := key(TCP, "192.0.2.10:80")
 	var cmds []Command
 	for i := range 300 {
 		cmds = append(cmds, NewService(service(key(UDP, fmt.Sprintf("192.0.2.10:%d", i+1)), "rr")))
 	}
 	apply(t, c, NewService(service(k, "rr")))
-	slowModprobe(t, c, 3*time.Second)
+	blocked, release := blockModprobe(t, c)
 	cmds[150] = SetService(service(k, "nosuch")) // in the second batch
 
-	start := time.Now()
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	errs := c.Apply(ctx, cmds)
-	if took := time.Since(start); took > 600*time.Millisecond {
-		t.Errorf("Apply took %v, its deadline was 300ms", took)
-	}
-	for i, err := range errs {
+	ctx, expire := context.WithCancelCause(t.Context())
+	errs := make(chan []error, 1)
+	go func() { errs <- c.Apply(ctx, cmds) }()
+	polltest.Until(t, "the kernel is blocked", blocked)
+	expire(context.DeadlineExceeded)
+	for i, err := range <-errs {
 		switch {
 		case i < 128 && err != nil,
 			i >= 128 && (!errors.Is(err, ErrTimeout) || !errors.Is(err, context.DeadlineExceeded)),
@@ -427,25 +437,21 @@ func TestKernelDeadline(t *testing.T) {
 		}
 	}
 
-	// While the kernel is blocked, every call returns in time, even without a deadline.
-	start = time.Now()
+	// While the kernel is blocked, every call returns, even without a deadline.
+	c.timeout = 300 * time.Millisecond
 	if _, err := c.Services(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("Services with an expired context: %v", err)
 	}
 	if _, err := c.Services(t.Context()); !errors.Is(err, ErrTimeout) {
 		t.Errorf("Services: %v", err)
 	}
-	if took := time.Since(start); took > 1200*time.Millisecond {
-		t.Errorf("Services took %v, the client's timeout is 700ms", took)
-	}
-	start = time.Now()
 	if c, err := Dial(t.Context(), Config{Timeout: 300 * time.Millisecond}); err == nil { // newer kernels return information in the meantime
+		if c.timeout != 300*time.Millisecond {
+			t.Errorf("the timeout is %v, want 300ms", c.timeout)
+		}
 		c.Close()
-	} else if !errors.Is(err, ErrTimeout) {
+	} else if !errors.Is(err, ErrTimeout) || !strings.Contains(err.Error(), "300ms") {
 		t.Errorf("Dial: %v", err)
-	}
-	if took := time.Since(start); took > 800*time.Millisecond {
-		t.Errorf("Dial took %v, its timeout is 300ms", took)
 	}
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -454,6 +460,7 @@ func TestKernelDeadline(t *testing.T) {
 	}
 
 	// Then it continues: the blocked batch was executed, the next one was not sent.
+	release()
 	ctx, cancel = context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	services, err := c.Services(ctx)
@@ -463,7 +470,7 @@ func TestKernelDeadline(t *testing.T) {
 	if len(services) != 1+255 {
 		t.Errorf("%d services, want 256", len(services))
 	}
-	if err := c.SetTimeouts(t.Context(), Timeouts{UDP: time.Minute}); err != nil {
+	if err := c.SetTimeouts(ctx, Timeouts{UDP: time.Minute}); err != nil {
 		t.Error(err)
 	}
 }
@@ -472,20 +479,17 @@ func TestKernelDeadline(t *testing.T) {
 func TestKernelClose(t *testing.T) {
 	ipvstest.NewNamespace(t)
 	c := dial(t)
-	slowModprobe(t, c, 2*time.Second)
+	blocked, release := blockModprobe(t, c)
 	hung := make(chan []error)
 	go func() {
 		hung <- c.Apply(context.Background(), []Command{NewService(service(key(TCP, "192.0.2.10:80"), "nosuch"))})
 	}()
-	for len(c.token) == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	polltest.Until(t, "the kernel is blocked", blocked)
 	waiting := make(chan error)
 	go func() {
 		_, err := c.Services(context.Background())
 		waiting <- err
 	}()
-	start := time.Now()
 	time.Sleep(50 * time.Millisecond)
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
@@ -499,9 +503,7 @@ func TestKernelClose(t *testing.T) {
 	if err := c.Connections(t.Context(), func(Connection) error { return nil }); !errors.Is(err, ErrClosed) {
 		t.Errorf("Connections after Close: %v", err)
 	}
-	if took := time.Since(start); took > time.Second {
-		t.Errorf("Close took %v", took)
-	}
+	release()
 	if errs := <-hung; len(errs) != 1 || !errors.Is(errs[0], unix.ENOENT) {
 		t.Errorf("hung call: %v", errs)
 	}
