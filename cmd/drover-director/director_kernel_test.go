@@ -359,17 +359,7 @@ func large(services int, weight int) string {
 // Without IPVS in the kernel, the director logs one clear line and adds no VIP.
 func TestNoIPVS(t *testing.T) {
 	h := newHost(t)
-	h.k.Close()
-	// Neither the kernel nor the program finds the module.
-	old := filetest.Read(t, "/proc/sys/kernel/modprobe")
-	unload(t)
-	filetest.Write(t, "/proc/sys/kernel/modprobe", "/bin/false")
-	defer func() {
-		filetest.Write(t, "/proc/sys/kernel/modprobe", old)
-		if out, err := exec.Command("modprobe", "ip_vs").CombinedOutput(); err != nil {
-			t.Fatalf("modprobe ip_vs: %s", out)
-		}
-	}()
+	removeIPVS(h)
 	h.write(small)
 	p := h.startAs([]string{"env", "PATH=/nonexistent"})
 	if code := p.Wait(); code != exitFailed || !strings.Contains(p.Log(), "ip_vs") || strings.Count(p.Log(), "\n") != 1 {

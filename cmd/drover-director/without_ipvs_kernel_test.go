@@ -3,8 +3,10 @@
 package main
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,7 +23,6 @@ func removeIPVS(h *host) (restore func()) {
 	t := h.t
 	_ = h.k.Close()
 	modprobe := filetest.Read(t, "/proc/sys/kernel/modprobe")
-	unload(t)
 	filetest.Write(t, "/proc/sys/kernel/modprobe", "/bin/false")
 	restore = func() {
 		filetest.Write(t, "/proc/sys/kernel/modprobe", modprobe)
@@ -30,7 +31,19 @@ func removeIPVS(h *host) (restore func()) {
 		}
 	}
 	t.Cleanup(restore)
+	// moby/ipvs runs "modprobe ip_vs" in the background at the first change. That process can outlive the director.
+	polltest.Until(t, "modprobe has exited", func() bool { return !modprobeRuns() })
+	unload(t)
 	return restore
+}
+
+func modprobeRuns() bool {
+	paths, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
+	return slices.ContainsFunc(paths, func(path string) bool {
+		stat, _ := os.ReadFile(path) // the process may have exited
+		_, state, found := strings.Cut(string(stat), " (modprobe) ")
+		return found && !strings.HasPrefix(state, "Z")
+	})
 }
 
 // On a kernel without IPVS, a director without services holds its VIP, runs its role hooks, and rejects a service.
