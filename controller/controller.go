@@ -357,7 +357,9 @@ func (c *Controller) stop(ctx context.Context) error {
 		if !c.opts.clustered() {
 			err := c.groups.keepVIPs(ctx)
 			c.save(c.groups.owned())
-			c.log.Info("stopped: the IPVS table, the VIPs and the kernel settings stay (on_stop: keep)")
+			if err == nil {
+				c.log.Info("stopped: the IPVS table, the VIPs and the kernel settings stay (on_stop: keep)")
+			}
 			return err
 		}
 		// Without its director a VIP has no lease.

@@ -184,7 +184,7 @@ func TestAbandoned(t *testing.T) {
 type fakeSysctls struct {
 	note    func(string, ...any)
 	rows    []sysctl.Row
-	changed []sysctl.Change // returned by the next Repair
+	changed []sysctl.Change // returned by the next Repair, and by Restore
 	err     error
 }
 
@@ -202,7 +202,7 @@ func (f *fakeSysctls) Repair() ([]sysctl.Change, error) {
 
 func (f *fakeSysctls) Restore() ([]sysctl.Change, error) {
 	f.note("sysctls restored")
-	return nil, f.err
+	return f.changed, f.err
 }
 
 // A failed command delays only changes that depend on it. It is retried at growing intervals, and logged when the failure begins and ends.

@@ -97,14 +97,14 @@ func (t *table) logPaths(next paths) {
 		case x.Failure != "" && last.Failure == "":
 			log.Warn("real server stays on its old path, because a probe of the new one has failed", "error", x.Failure)
 		case !known && x.Switched:
-			log.Info("real server switched to its new path")
+			log.Info("switching a real server to its new path")
 		case !known:
 			log.Info("probing the new path of a real server")
 		}
 	}
 	for _, x := range before {
 		if x.Switched {
-			t.log.Info("old path of a real server removed", "service", x.Name, "server", x.ServerName, "path", x.From)
+			t.log.Info("removing the old path of a real server", "service", x.Name, "server", x.ServerName, "path", x.From)
 		}
 	}
 }

@@ -234,7 +234,7 @@ func (s *settings) apply() {
 		s.applied = err == nil
 	}
 	for _, ch := range changes {
-		s.opts.Log.Info(message, "change", ch.String(), "reason", ch.Reason)
+		s.logChange(message, ch, "reason", ch.Reason)
 	}
 	if fmt.Sprint(err) != fmt.Sprint(s.err) {
 		if err != nil {
@@ -269,9 +269,17 @@ func (s *settings) restore(vip netip.Addr) error {
 	}
 	changes, err := put()
 	for _, ch := range changes {
-		s.opts.Log.Info("kernel setting restored", "change", ch.String())
+		s.logChange("kernel setting restored", ch)
 	}
 	return err
+}
+
+// logChange logs a change. The message is only used if the setting was written.
+func (s *settings) logChange(message string, ch sysctl.Change, attrs ...any) {
+	if ch.Action != sysctl.Written && ch.Action != sysctl.Restored {
+		message = "kernel setting not restored"
+	}
+	s.opts.Log.With("change", ch.String()).Info(message, attrs...)
 }
 
 // addStatus adds the settings, and reports whether they are applied.

@@ -357,7 +357,7 @@ func (t *table) correct(ctx context.Context, have plan.State) {
 	t.dropResolved(p.Ops, ops, outcomes)
 	t.recallAdded(ops, outcomes)
 	t.verified = len(p.Ops) == 0 // the next listing must confirm the changes
-	t.logChanges(p, ops, healed, writes)
+	t.logChanges(p, ops, outcomes, healed, writes)
 	after := have
 	if all {
 		t.private = checks
@@ -559,13 +559,28 @@ func (t *table) apply(ctx context.Context, ops []plan.Op) (errs []error, writes 
 	return errs, t.kernel.Writes() - before
 }
 
-// logChanges logs the result of a pass.
-func (t *table) logChanges(p plan.Plan, ops, healed []plan.Op, writes uint64) {
+// confirmed returns the changes that the kernel has applied.
+func confirmed(ops []plan.Op, outcomes []outcome) plan.Plan {
+	if !slices.ContainsFunc(outcomes, func(o outcome) bool { return o != done }) {
+		return plan.Plan{Ops: ops} // saves a copy of a large plan
+	}
+	var p plan.Plan
+	for i := range ops {
+		if outcomes[i] == done {
+			p.Ops = append(p.Ops, ops[i])
+		}
+	}
+	return p
+}
+
+// logChanges logs the result of a pass. ops are the changes of p that were due.
+func (t *table) logChanges(p plan.Plan, ops []plan.Op, outcomes []outcome, healed []plan.Op, writes uint64) {
 	if t.newFile {
 		if len(p.Ops) == 0 {
 			t.log.Info("IPVS table is up to date, nothing written", "services", len(t.want.Services), "real_servers", t.want.Servers(), "unmanaged", len(p.Strangers))
-		} else if len(ops) > 0 {
-			t.log.Info("IPVS table updated", "plan", p.Summary(), "writes", writes, "services", len(t.want.Services), "real_servers", t.want.Servers(), "unmanaged", len(p.Strangers))
+		} else if applied := confirmed(ops, outcomes); len(applied.Ops) > 0 {
+			t.log.Info("IPVS table updated", "plan", applied.Summary(), "pending", len(p.Ops)-len(applied.Ops), "writes", writes,
+				"services", len(t.want.Services), "real_servers", t.want.Servers(), "unmanaged", len(p.Strangers))
 		}
 	}
 	if len(healed) > 0 {

@@ -499,10 +499,10 @@ func (s *vips) keepOff(ctx context.Context, v *vip, link kernel.Link, addrs []ke
 		s.setState(v, s.offState(v), s.offError(v))
 		return
 	}
-	if !v.held && v.state != VIPLeaving {
+	unexpected := !v.held && v.state != VIPLeaving
+	if s.withdraw(ctx, v) && unexpected {
 		s.log.Warn("VIP removed from the interface of a standby director", "vip", v.key.Prefix, "interface", v.key.Interface)
 	}
-	s.withdraw(ctx, v)
 }
 
 // withdraw removes a VIP that this director may not hold, and returns whether it succeeded. The kernel processes requests in order, so its

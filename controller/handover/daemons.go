@@ -113,7 +113,7 @@ func (h *Handover) report(err error) (counting bool) {
 	switch news := fmt.Sprint(err) != fmt.Sprint(h.err); {
 	case news && err != nil:
 		h.o.Log.Error("connection synchronisation has failed", "error", err)
-	case news, roles != h.roles:
+	case err == nil && (news || roles != h.roles):
 		h.o.Log.Info("connection synchronisation is running", "role", roles)
 	}
 	if roles != h.roles && roles != ipvs.Master.String() {
