@@ -172,7 +172,7 @@ func (s *Server) apply(ctx context.Context, cfg *Config) {
 			s.log.Info("recovered: the director's configuration is applied")
 		}
 	}
-	if s.current == nil || !slices.Equal(s.current.Routes, cfg.Routes) {
+	if err == nil && (s.err != nil || s.current == nil || !slices.Equal(s.current.Routes, cfg.Routes)) {
 		s.log.Info("advertising VIPs to routers", "routes", routeNames(cfg.Routes))
 	}
 	s.current, s.err = cfg, err

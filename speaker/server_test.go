@@ -80,3 +80,16 @@ func TestWithdrawalFails(t *testing.T) {
 		}
 	})
 }
+
+func TestRoutesAreLoggedOnceApplied(t *testing.T) {
+	var routers routerState
+	var log bytes.Buffer
+	srv := NewServer(&routers, "test", slog.New(slog.NewTextHandler(&log, nil)))
+	routers.fails.Store(1)
+	for attempt, want := range []int{0, 1, 1} {
+		srv.apply(t.Context(), &Config{Routes: []Route{{Prefix: netip.MustParsePrefix("198.51.100.10/32")}}})
+		if got := bytes.Count(log.Bytes(), []byte("advertising VIPs")); got != want {
+			t.Fatalf("attempt %d: logged %d times, want %d:\n%s", attempt, got, want, &log)
+		}
+	}
+}

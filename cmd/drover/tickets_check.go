@@ -94,8 +94,10 @@ func resumeAction(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
+		if err := os.WriteFile(c.Path("save"), b, 0o600); err != nil {
+			return err
+		}
 		fmt.Fprintf(c.App.Writer, "%d sessions saved\n", len(saved))
-		return os.WriteFile(c.Path("save"), b, 0o600)
 	}
 	return tlssessions.NotAll(failed)
 }

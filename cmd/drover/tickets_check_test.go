@@ -108,3 +108,10 @@ func TestTicketsCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestTicketsCheckCannotSave(t *testing.T) {
+	status, out, errs := drover(t.Context(), "", "tickets", "check", "-n", "1", "--save", t.TempDir(), pair(t, true))
+	if status == 0 || out != "" || !strings.Contains(errs, "is a directory") {
+		t.Errorf("status %d, %q, %q", status, out, errs)
+	}
+}

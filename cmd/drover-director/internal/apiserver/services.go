@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -279,6 +281,7 @@ func (s *Server) timeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeou
 	if err != nil {
 		return nil, err
 	}
+	var failed []string
 	for _, peer := range dir.Peers() {
 		x := api.NodeTimeouts{Node: peer}
 		b, err := dir.Node.Request(ctx, peer, gossip.KindTable, request)
@@ -286,14 +289,23 @@ func (s *Server) timeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeou
 			err = json.Unmarshal(b, &x.Timeouts)
 		}
 		if err != nil {
-			x.Error = err.Error()
+			x.Error, failed = err.Error(), append(failed, peer)
 		}
 		out = append(out, x)
 	}
 	if t != (api.Timeouts{}) {
-		s.events.Add(slog.LevelInfo, "timeouts", "timeouts of connections set: tcp %d, tcpfin %d, udp %d seconds (0: unchanged)", t.TCP, t.TCPFin, t.UDP)
+		s.events.Add(slog.LevelInfo, "timeouts", "timeouts of connections set: tcp %d, tcpfin %d, udp %d seconds (0: unchanged)%s",
+			t.TCP, t.TCPFin, t.UDP, unconfirmedBy(failed))
 	}
 	return out, nil
+}
+
+// unconfirmedBy returns the end of an event about a request that has failed on some directors; "" if there are none.
+func unconfirmedBy(directors []string) string {
+	if len(directors) == 0 {
+		return ""
+	}
+	return "; not confirmed by " + strings.Join(directors, ", ")
 }
 
 // serveTable handles a [tableRequest].
@@ -364,7 +376,7 @@ func (s *Server) resetCounters(ctx context.Context, z api.Zero) (*api.Zeroed, er
 		}
 		out.Done = append(out.Done, peer)
 	}
-	s.events.Add(slog.LevelInfo, "zero", "counters reset: %s", cmp.Or(key, "all"))
+	s.events.Add(slog.LevelInfo, "zero", "counters reset: %s%s", cmp.Or(key, "all"), unconfirmedBy(slices.Sorted(maps.Keys(out.Failed))))
 	return out, nil
 }
 

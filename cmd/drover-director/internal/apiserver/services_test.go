@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,10 +13,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/internal/runtest"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -148,5 +152,26 @@ func TestServicesOfStandaloneDirector(t *testing.T) {
 		if status, got := ask("GET", target, "", &refused); status != 500 || refused.Text != "no kernel" {
 			t.Errorf("%s: %d %s", target, status, got)
 		}
+	}
+}
+
+// The event about a request to all directors names those on which it has failed.
+func TestEventsNameFailedDirectors(t *testing.T) {
+	voters := fmt.Sprintf(`[{name: d0, address: "%s"}, {name: d1, address: "%s"}, {name: w, address: "%s", director: false}]`,
+		nettest.Free(t), nettest.Free(t), nettest.Free(t))
+	key := t.TempDir() + "/key"
+	clustertest.WriteKey(t, key)
+	file := func(name string) string {
+		return fmt.Sprintf("director: {socket: \"\"}\ncluster: {name: %s, key_file: %s, voters: %s}\n", name, key, voters)
+	}
+	s, ask, _ := running(t, t.TempDir(), file("d0"))
+	failing := kerneltest.New("lo", "eth0")
+	failing.FailApply(func(ipvs.Command) error { return errors.ErrUnsupported })
+	RunningOn(t, t.TempDir(), file("d1"), failing)
+	polltest.Until(t, "d1 has joined", func() bool { return len(s.director.Peers()) == 1 })
+	ask("POST", "/v1/zero", api.Zero{}, new(api.Zeroed))
+	ask("PUT", "/v1/timeouts", api.Timeouts{TCP: 600}, new([]api.NodeTimeouts))
+	if events := eventTexts(s.Events()); strings.Count(events, "; not confirmed by d1") != 2 {
+		t.Errorf("want two events that name d1: %s", events)
 	}
 }
