@@ -16,30 +16,39 @@ import (
 	"github.com/drover-lb/drover/internal/polltest"
 )
 
-// untilBlocked calls send until the proxy holds responses for c and no longer reads from it, and fails if it buffers more than limit
-// meanwhile. The last call returns when c is closed.
+// untilBlocked calls send until the proxy holds redirects for c and leaves its further requests unanswered. It fails if the proxy buffers
+// more than limit meanwhile. The calls end when c is closed.
+//
+// Whether send blocks says nothing about the proxy: the kernel may grow its receive buffer to hold millions of compressed requests.
 func untilBlocked(t *testing.T, p *Proxy, c net.Conn, limit int, send func() error) {
 	t.Helper()
 	_ = c.SetDeadline(time.Time{})
-	_ = c.(*net.TCPConn).SetWriteBuffer(32 << 10) // the default holds 300,000 compressed requests
-	before := borrowedMemory(p)
-	var sent atomic.Int64
+	heldBefore, answeredBefore := borrowedMemory(p), redirectsSent(p)
+	var sent atomic.Uint64
 	go func() {
 		for send() == nil {
 			sent.Add(1)
 		}
 	}()
-	last, since := int64(0), time.Now()
+	last, idleTurns := uint64(0), 0
 	polltest.Until(t, "the proxy no longer reads", func() bool {
-		held, now := borrowedMemory(p), sent.Load()
+		held, answered := borrowedMemory(p), redirectsSent(p)-answeredBefore // takes a turn of the loop
 		if held > limit {
-			t.Fatalf("%d bytes are buffered after %d requests", held, now)
+			t.Fatalf("%d bytes are buffered after %d requests", held, answered)
 		}
-		if now != last || held <= before {
-			last, since = now, time.Now()
+		idleTurns++
+		if answered != last || answered >= sent.Load() || held <= heldBefore {
+			last, idleTurns = answered, 0
 		}
-		return time.Since(since) > 300*time.Millisecond
+		return idleTurns > 30
 	})
+}
+
+func redirectsSent(p *Proxy) (n uint64) {
+	for _, route := range p.Stats().Read().Routes {
+		n += route.Classes[3]
+	}
+	return n
 }
 
 // A client that sends requests and never reads is no longer read from, also if the responses have no flow control.
