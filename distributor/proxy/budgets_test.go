@@ -7,41 +7,59 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/net/http2"
 
+	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/internal/polltest"
 )
 
-// untilBlocked calls send until the proxy holds redirects for c and leaves its further requests unanswered. It fails if the proxy buffers
+// untilBlocked calls send until the proxy holds redirects for c and no longer reads from any client. It fails if the proxy buffers
 // more than limit meanwhile. The calls end when c is closed.
 //
 // Whether send blocks says nothing about the proxy: the kernel may grow its receive buffer to hold millions of compressed requests.
 func untilBlocked(t *testing.T, p *Proxy, c net.Conn, limit int, send func() error) {
 	t.Helper()
 	_ = c.SetDeadline(time.Time{})
-	heldBefore, answeredBefore := borrowedMemory(p), redirectsSent(p)
-	var sent atomic.Uint64
+	before := borrowedMemory(p)
 	go func() {
-		for send() == nil {
-			sent.Add(1)
+		for {
+			if err := send(); err != nil {
+				return
+			}
 		}
 	}()
 	last, idleTurns := uint64(0), 0
 	polltest.Until(t, "the proxy no longer reads", func() bool {
-		held, answered := borrowedMemory(p), redirectsSent(p)-answeredBefore // takes a turn of the loop
+		held, answered := borrowedMemory(p), redirectsSent(p)
 		if held > limit {
 			t.Fatalf("%d bytes are buffered after %d requests", held, answered)
 		}
 		idleTurns++
-		if answered != last || answered >= sent.Load() || held <= heldBefore {
+		if answered != last || held <= before || readsFromClients(p) {
 			last, idleTurns = answered, 0
 		}
-		return idleTurns > 30
+		return idleTurns > 30 // reading also pauses while received requests wait for their turn
 	})
+}
+
+func readsFromClients(p *Proxy) bool {
+	w, result := p.workers[0], make(chan bool)
+	w.Do(func() {
+		reads := false
+		w.Each(func(h loop.Handler) {
+			switch h := h.(type) {
+			case *http1Downstream:
+				reads = reads || !h.Paused()
+			case *http2Session:
+				reads = reads || !h.conn.Paused()
+			}
+		})
+		result <- reads
+	})
+	return <-result
 }
 
 func redirectsSent(p *Proxy) (n uint64) {
@@ -91,15 +109,15 @@ func TestDownloadsOfStalledStreams(t *testing.T) {
 		}
 		sent, unchanged := uint64(0), 0
 		polltest.Until(t, "the transfers stall", func() bool {
-			now := p.Stats().Read().Copied
-			if unchanged++; now != sent || p.Pools()[0].Servers[0].Active < streams {
+			held, now := borrowedMemory(p), p.Stats().Read().Copied
+			if held > 2<<20 {
+				t.Fatalf("window %d: %d bytes are buffered", window, held)
+			}
+			if unchanged++; now != sent || held == 0 || p.Pools()[0].Servers[0].Active < streams {
 				sent, unchanged = now, 0
 			}
 			return unchanged > 10
 		})
-		if n := borrowedMemory(p); n > 2<<20 {
-			t.Errorf("window %d: %d bytes are buffered", window, n)
-		}
 		_ = c.conn.Close()
 	}
 }

@@ -36,6 +36,7 @@ pools: [{name: a, port: %s, protocol: https, tls: {verify: false}, real_servers:
 routes: [{pool: a}]
 `, port))
 	c := nettest.Dial(t, at)
+	_ = c.SetReadBuffer(256 << 10) // it could grow to hold the whole response
 	if _, err := io.WriteString(c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +81,7 @@ func TestBodyIsNotParsedAfterAnInterruptedSplice(t *testing.T) {
 	}
 	_, _ = c.Write(make([]byte, part))
 	<-stopped
-	_, err = c.Write(make([]byte, 32*part)) // more than the sockets hold
+	_, err = c.Write(make([]byte, 64*part)) // more than the sockets hold
 	close(written)
 	if err != nil {
 		t.Fatalf("the rest is not discarded: %v", err)

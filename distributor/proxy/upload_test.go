@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"sync"
@@ -129,7 +130,7 @@ routes: [{pool: app}]
 // A server that reads a large request slowly but continuously may take longer than the timeout of the pool.
 func TestLargeRequestsToSlowServers(t *testing.T) {
 	const size, slow = 32 << 20, 20 << 20 // the kernel buffers some of the data
-	port := backend(t, func(_ http.ResponseWriter, r *http.Request) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		got, b := 0, make([]byte, 1<<20)
 		for {
 			n, err := io.ReadFull(r.Body, b)
@@ -143,14 +144,18 @@ func TestLargeRequestsToSlowServers(t *testing.T) {
 		if got != size {
 			t.Errorf("the server got %d of %d bytes", got, size)
 		}
-	})
+	}))
+	// Otherwise, the buffer may grow to hold the whole request, and the proxy cannot see that the server reads.
+	server.Config.ConnState = func(c net.Conn, _ http.ConnState) { _ = c.(*net.TCPConn).SetReadBuffer(256 << 10) }
+	server.Start()
+	t.Cleanup(server.Close)
 	_, at := serve(t, fmt.Sprintf(`
 distributor: {threads: 1, socket: ""}
 timeouts: {drain: 1s}
 listeners: [{address: 127.0.0.1, port: PORT}]
 pools: [{name: app, port: %s, timeout: 1500ms, connect_timeout: 1500ms, real_servers: [127.0.0.1]}]
 routes: [{pool: app}]
-`, port))
+`, nettest.Port(server.Listener)))
 	for range 2 { // over a new connection, and over a reused one
 		req, err := http.NewRequest("POST", "http://"+at, io.LimitReader(zeros{}, size))
 		if err != nil {
