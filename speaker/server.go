@@ -172,8 +172,11 @@ func (s *Server) apply(ctx context.Context, cfg *Config) {
 			s.log.Info("recovered: the director's configuration is applied")
 		}
 	}
-	if err == nil && (s.err != nil || s.current == nil || !slices.Equal(s.current.Routes, cfg.Routes)) {
+	switch changed := s.current == nil || !slices.Equal(s.current.Routes, cfg.Routes); {
+	case err == nil && (changed || s.err != nil):
 		s.log.Info("advertising VIPs to routers", "routes", routeNames(cfg.Routes))
+	case changed:
+		s.log.Warn("the routes have changed, but may not reach every router", "routes", routeNames(cfg.Routes), "error", err)
 	}
 	s.current, s.err = cfg, err
 }

@@ -93,3 +93,17 @@ func TestRoutesAreLoggedOnceApplied(t *testing.T) {
 		}
 	}
 }
+
+// An error can concern a single router, while the others still get every change.
+func TestRouteChangesAreLoggedDuringAFailure(t *testing.T) {
+	var routers routerState
+	var log bytes.Buffer
+	srv := NewServer(&routers, "test", slog.New(slog.NewTextHandler(&log, nil)))
+	routers.fails.Store(3)
+	for _, prefix := range []string{"198.51.100.10/32", "198.51.100.11/32", "198.51.100.11/32"} {
+		srv.apply(t.Context(), &Config{Routes: []Route{{Prefix: netip.MustParsePrefix(prefix)}}})
+		if got := bytes.Count(log.Bytes(), []byte(prefix)); got != 1 {
+			t.Fatalf("%s is logged %d times, want once:\n%s", prefix, got, &log)
+		}
+	}
+}

@@ -110,10 +110,10 @@ func (h *Handover) Follow(ctx context.Context) (moved, counting bool) {
 // report logs changes of the daemons, and reports whether a backup daemon is new.
 func (h *Handover) report(err error) (counting bool) {
 	roles := Roles(h.daemons)
-	switch news := fmt.Sprint(err) != fmt.Sprint(h.err); {
+	switch news := fmt.Sprint(err) != fmt.Sprint(h.err) || roles != h.roles; {
 	case news && err != nil:
-		h.o.Log.Error("connection synchronisation has failed", "error", err)
-	case err == nil && (news || roles != h.roles):
+		h.o.Log.Error("connection synchronisation has failed", "error", err, "role", roles)
+	case news:
 		h.o.Log.Info("connection synchronisation is running", "role", roles)
 	}
 	if roles != h.roles && roles != ipvs.Master.String() {
