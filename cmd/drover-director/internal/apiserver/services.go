@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -281,7 +280,7 @@ func (s *Server) timeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeou
 	if err != nil {
 		return nil, err
 	}
-	var failed []string
+	done := []string{dir.Settings.Name}
 	for _, peer := range dir.Peers() {
 		x := api.NodeTimeouts{Node: peer}
 		b, err := dir.Node.Request(ctx, peer, gossip.KindTable, request)
@@ -289,19 +288,22 @@ func (s *Server) timeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeou
 			err = json.Unmarshal(b, &x.Timeouts)
 		}
 		if err != nil {
-			x.Error, failed = err.Error(), append(failed, peer)
+			x.Error = err.Error()
+		} else {
+			done = append(done, peer)
 		}
 		out = append(out, x)
 	}
 	if t != (api.Timeouts{}) {
 		s.events.Add(slog.LevelInfo, "timeouts", "timeouts of connections set: tcp %d, tcpfin %d, udp %d seconds (0: unchanged)%s",
-			t.TCP, t.TCPFin, t.UDP, unconfirmedBy(failed))
+			t.TCP, t.TCPFin, t.UDP, s.unconfirmed(done))
 	}
 	return out, nil
 }
 
-// unconfirmedBy returns the end of an event about a request that has failed on some directors; "" if there are none.
-func unconfirmedBy(directors []string) string {
+// unconfirmed returns the end of an event that names the directors other than done, including unreachable ones; "" if there are none.
+func (s *Server) unconfirmed(done []string) string {
+	directors := slices.DeleteFunc(slices.Clone(s.director.Directors()), func(name string) bool { return slices.Contains(done, name) })
 	if len(directors) == 0 {
 		return ""
 	}
@@ -376,7 +378,7 @@ func (s *Server) resetCounters(ctx context.Context, z api.Zero) (*api.Zeroed, er
 		}
 		out.Done = append(out.Done, peer)
 	}
-	s.events.Add(slog.LevelInfo, "zero", "counters reset: %s%s", cmp.Or(key, "all"), unconfirmedBy(slices.Sorted(maps.Keys(out.Failed))))
+	s.events.Add(slog.LevelInfo, "zero", "counters reset: %s%s", cmp.Or(key, "all"), s.unconfirmed(out.Done))
 	return out, nil
 }
 

@@ -155,9 +155,9 @@ func TestServicesOfStandaloneDirector(t *testing.T) {
 	}
 }
 
-// The event about a request to all directors names those on which it has failed.
+// The event about a request to all directors names those on which it has failed, and those that are down.
 func TestEventsNameFailedDirectors(t *testing.T) {
-	voters := fmt.Sprintf(`[{name: d0, address: "%s"}, {name: d1, address: "%s"}, {name: w, address: "%s", director: false}]`,
+	voters := fmt.Sprintf(`[{name: d0, address: "%s"}, {name: d1, address: "%s"}, {name: d2, address: "%s"}]`,
 		nettest.Free(t), nettest.Free(t), nettest.Free(t))
 	key := t.TempDir() + "/key"
 	clustertest.WriteKey(t, key)
@@ -171,7 +171,7 @@ func TestEventsNameFailedDirectors(t *testing.T) {
 	polltest.Until(t, "d1 has joined", func() bool { return len(s.director.Peers()) == 1 })
 	ask("POST", "/v1/zero", api.Zero{}, new(api.Zeroed))
 	ask("PUT", "/v1/timeouts", api.Timeouts{TCP: 600}, new([]api.NodeTimeouts))
-	if events := eventTexts(s.Events()); strings.Count(events, "; not confirmed by d1") != 2 {
-		t.Errorf("want two events that name d1: %s", events)
+	if events := eventTexts(s.Events()); strings.Count(events, "; not confirmed by d1, d2") != 2 {
+		t.Errorf("want two events that name d1 and d2: %s", events)
 	}
 }
