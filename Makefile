@@ -58,6 +58,9 @@ endif
 PREFIX ?= /usr/local
 BUILD  := $(abspath build)
 
+# Excludes build/, into which some targets unpack the Go files of other projects.
+SOURCES := $(addprefix ./,$(filter-out build/,$(wildcard *.go */)))
+
 VERSION := $(shell packaging/version.sh)
 LDFLAGS := -s -w -X github.com/drover-lb/drover/internal/version.Version=$(VERSION)
 
@@ -88,9 +91,9 @@ LAB       := $(BUILD)/drover lab
 IN_KERNEL := -exec '$(LAB) exec --memory 1536 --'
 KERNEL    := -tags kernel $(IN_KERNEL)
 # Packages with tests for the real kernel, which have the build tag "kernel".
-KERNEL_PKGS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xargs -r -n1 dirname | sort -u)
+KERNEL_PKGS = $(shell grep -rl --include=*_test.go '^//go:build kernel' $(SOURCES) | xargs -r -n1 dirname | sort -u)
 # The tests in files with this tag. The other tests of these packages need no kernel, and run in `make unit`.
-KERNEL_TESTS = $(shell grep -rl --include=*_test.go '^//go:build kernel' . | xargs -r sed -n 's/^func \(\(Test\|Example\)[A-Za-z0-9_]*\).*/\1/p' | sort -u | paste -sd'|')
+KERNEL_TESTS = $(shell grep -rl --include=*_test.go '^//go:build kernel' $(SOURCES) | xargs -r sed -n 's/^func \(\(Test\|Example\)[A-Za-z0-9_]*\).*/\1/p' | sort -u | paste -sd'|')
 
 .PHONY: all build drover-kubernetes demo test unit kernel-test lab-test bench bench-distributor bench-files bench-watching bench-kubernetes chart faults soak page-test app-test lint vuln generate install uninstall packages packages-test image image-test ansible-test man kernel newest clean
 
@@ -365,7 +368,7 @@ app-test:
 	$(GO) test -count=1 -v -tags soak -run '^Test(Ghost|JupyterLab|Gitea)$$' -timeout 90m ./cmd/drover-distributor
 
 lint:
-	@test -z "$$(gofmt -l . | tee /dev/stderr)" || { echo "gofmt: the files above are not formatted" >&2; exit 1; }
+	@test -z "$$(gofmt -l $(SOURCES) | tee /dev/stderr)" || { echo "gofmt: the files above are not formatted" >&2; exit 1; }
 	$(GO) run ./internal/tools/ifassign b983e2e0
 	$(GO) vet -tags $(ALL_TAGS) ./...
 	$(GO) tool staticcheck -tags $(ALL_TAGS) ./...
