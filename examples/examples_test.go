@@ -102,9 +102,13 @@ func TestAsOrdinaryUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
+	programs, err := filepath.Glob(drover(t) + "*") // other targets leave gigabytes next to them
+	if err != nil {
+		t.Fatal(err)
+	}
 	uml := os.Getenv("DROVER_UML")
 	for _, cp := range [][]string{
-		{"cp", "-r", filepath.Dir(drover(t)) + "/.", dir + "/bin"}, {"rm", "-rf", dir + "/bin/uml", dir + "/bin/lab"},
+		{"mkdir", dir + "/bin"}, append([]string{"cp", "-t", dir + "/bin"}, programs...),
 		{"cp", "-r", "one-director", dir}, {"cp", "-r", uml, dir + "/uml"}, {"chmod", "-R", "go+rX", dir},
 	} {
 		if out, err := exec.Command(cp[0], cp[1:]...).CombinedOutput(); err != nil {
