@@ -82,5 +82,6 @@ func (c *Controller) bindConnections(ctx context.Context, servers map[netip.Addr
 	if len(servers) == 0 {
 		return nil
 	}
-	return c.groups.connectionTable().Rebind(ctx, func(a netip.Addr) bool { return servers[a] }, func() error { return c.receive(ctx) })
+	added := func(a netip.Addr) bool { return servers[a] }
+	return c.groups.connectionTable().Rebind(ctx, added, nil, func() error { return c.receive(ctx) })
 }

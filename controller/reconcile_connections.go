@@ -38,7 +38,7 @@ func (c *Controller) ReconcileConnections(ctx context.Context, ev *conntable.Evi
 		result, err = table.Reconcile(ctx, ev, receive)
 	}
 	if synced && err == nil && ev.Recount {
-		err = table.Rebind(ctx, ev.Lists, receive)
+		err = table.Rebind(ctx, ev.Lists, ev.Servers, receive)
 	}
 	timeouts, terr := table.Timeouts(ctx)
 	if terr != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"runtime"
 	"slices"
@@ -15,7 +16,9 @@ import (
 
 	"github.com/vishvananda/netns"
 
+	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -183,6 +186,7 @@ func TestReconcileConnections(t *testing.T) {
 		})
 	}
 	t.Run("an established entry that counts as inactive", func(t *testing.T) { testRecount(t, h) })
+	t.Run("only synchronised entries are bound", func(t *testing.T) { testRebindSynced(t, h, peer) })
 }
 
 // describe returns the state of an entry in the kernel, a "*" for each active connection there, and "2" if it is at the second server.
@@ -231,4 +235,45 @@ func testRecount(t *testing.T, h *host) {
 		t.Fatal(err)
 	}
 	await("ESTABLISHED*")
+}
+
+// An entry that the kernel has scheduled itself is not sent to it again, which could revive a connection that has just ended.
+func testRebindSynced(t *testing.T, h *host, client netns.NsHandle) {
+	runtime.LockOSThread() // never unlocked, so that the thread ends with the test
+	configure(t, client, "192.0.2.2/24")
+	flow, err := net.Dial("udp", "192.0.2.10:53")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer flow.Close()
+	synced := (&reconciled{port: 53}).entry(998, &knowledge{state: "UDP"})
+	scheduled := synced
+	scheduled.Client = netip.MustParseAddrPort(flow.LocalAddr().String())
+	polltest.Until(t, "the kernel has scheduled the flow", func() bool {
+		_, _ = flow.Write([]byte("x")) // the server does not exist
+		return h.describe(t, scheduled) != ""
+	})
+	ev := conntable.Evidence{Directors: []conntable.DirectorList{{Entries: []conntable.Entry{synced}}}}
+	if _, err := h.c.ReconcileConnections(t.Context(), &ev); err != nil {
+		t.Fatal(err)
+	}
+	table, k := h.c.groups.connectionTable(), toldKernel{h.k, make(map[netip.AddrPort]bool)}
+	table.Kernel = k
+	err = table.Rebind(t.Context(), func(netip.Addr) bool { return true }, nil, func() error { return h.c.receive(t.Context()) })
+	if err != nil || !k.clients[synced.Client] || k.clients[scheduled.Client] {
+		t.Errorf("sent %v, want %s but not %s: %v", k.clients, synced.Client, scheduled.Client, err)
+	}
+}
+
+// toldKernel records the clients in sync messages.
+type toldKernel struct {
+	*kernel.Kernel
+	clients map[netip.AddrPort]bool
+}
+
+func (k toldKernel) Tell(ctx context.Context, d ipvs.Daemon, list []ipvs.Synced, own bool) error {
+	for i := range list {
+		k.clients[list[i].Client] = true
+	}
+	return k.Kernel.Tell(ctx, d, list, own)
 }

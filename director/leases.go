@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/kernel"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -51,6 +52,13 @@ func (k leasedKernel) Timeouts(ctx context.Context) (ipvs.Timeouts, error) {
 		return x.Timeouts(ctx)
 	}
 	return ipvs.Timeouts{}, errors.ErrUnsupported
+}
+
+var _ conntable.OriginLister = leasedKernel{}
+
+// ConnectionOrigins implements [conntable.OriginLister].
+func (k leasedKernel) ConnectionOrigins(ctx context.Context, f func(c ipvs.Connection, synced bool) error) error {
+	return conntable.Origins(ctx, k.Kernel, f)
 }
 
 // OrdinaryWrites returns the counter of the wrapped kernel, which package controller exports.

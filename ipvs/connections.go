@@ -32,6 +32,10 @@ type Connection struct {
 // Connections decodes the connection table in the format of /proc/net/ip_vs_conn (ip_vs_conn_seq_show in net/netfilter/ipvs/ip_vs_conn.c).
 // It ends after the first error, which contains the line number.
 func Connections(r io.Reader) iter.Seq2[Connection, error] {
+	return decodeConnections(r, names.parseConnection)
+}
+
+func decodeConnections(r io.Reader, parse func(names, []byte) (Connection, error)) iter.Seq2[Connection, error] {
 	return func(yield func(Connection, error) bool) {
 		s := bufio.NewScanner(r)
 		// The kernel returns at most a page of lines per read, and walks the table to find the position at which it
@@ -46,7 +50,7 @@ func Connections(r io.Reader) iter.Seq2[Connection, error] {
 				}
 				continue
 			}
-			c, err := n.parseConnection(s.Bytes())
+			c, err := parse(n, s.Bytes())
 			if err != nil {
 				yield(Connection{}, fmt.Errorf("line %d: %w", line, err))
 				return
@@ -155,16 +159,38 @@ func parseHexAddr(b []byte) (netip.Addr, bool) {
 // ends the list. The list is not a consistent snapshot: a connection that is created or ends in the meantime may be missing or appear
 // twice.
 func (c *Client) Connections(ctx context.Context, f func(Connection) error) error {
+	return c.listConnections(ctx, "ip_vs_conn", names.parseConnection, f)
+}
+
+// ConnectionOrigins is like [Client.Connections], but leaves PE and PEData empty. synced is set if a sync message has created the entry,
+// instead of a packet.
+func (c *Client) ConnectionOrigins(ctx context.Context, f func(c Connection, synced bool) error) error {
+	var synced bool
+	parse := func(n names, line []byte) (Connection, error) {
+		// The origin precedes the expiry (ip_vs_conn_sync_seq_show).
+		before, after, local := bytes.Cut(line, []byte(" LOCAL"))
+		if !local {
+			before, after, _ = bytes.Cut(line, []byte(" SYNC"))
+		}
+		synced = !local
+		return n.parseConnection(append(before, after...))
+	}
+	return c.listConnections(ctx, "ip_vs_conn_sync", parse, func(x Connection) error { return f(x, synced) })
+}
+
+func (c *Client) listConnections(ctx context.Context, name string, parse func(names, []byte) (Connection, error),
+	f func(Connection) error,
+) error {
 	var file *os.File
 	err := c.inNetNS(func() (err error) {
-		file, err = os.Open("/proc/thread-self/net/ip_vs_conn")
+		file, err = os.Open("/proc/thread-self/net/" + name)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("failed to list connections: %w", err)
 	}
 	defer file.Close()
-	for conn, err := range Connections(file) {
+	for conn, err := range decodeConnections(file, parse) {
 		if err == nil {
 			err = context.Cause(ctx)
 		}

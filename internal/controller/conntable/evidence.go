@@ -76,6 +76,7 @@ type Entry struct {
 	Last                         time.Time // of its last packet or sync message, rounded up: the kernel lists whole seconds
 
 	connected bool // its real server has completed the handshake
+	scheduled bool // by this kernel; only known in [Table.Rebind]
 }
 
 // States of an [Entry].

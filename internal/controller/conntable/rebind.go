@@ -14,10 +14,12 @@ import (
 //
 // A sync message that arrives before its real server creates an entry without a server. The listing shows no difference, but the kernel
 // does not count the connection, and drops its packets if it uses a tunnel. If such an entry is synchronised in turn, the other director
-// counts it as inactive. Only another sync message corrects either. It revives a connection that has ended since the listing, so the agents
-// should be asked afterwards.
-func (t *Table) Rebind(ctx context.Context, selected func(server netip.Addr) bool, receive func() error) error {
-	entries, err := t.Entries(ctx)
+// counts it as inactive. Only another sync message corrects either.
+//
+// The message revives a connection that has ended since the listing, which would block drains for the whole TCP timeout. Connections that
+// this kernel has scheduled already have their server, so they are only sent if one of agents can report their end.
+func (t *Table) Rebind(ctx context.Context, selected func(server netip.Addr) bool, agents []ServerList, receive func() error) error {
+	entries, err := t.entries(ctx, Origins)
 	if errors.Is(err, ErrTooLarge) { // a large table gets all reported connections again at a takeover
 		return nil
 	}
@@ -31,7 +33,7 @@ func (t *Table) Rebind(ctx context.Context, selected func(server netip.Addr) boo
 		if expiring || !selected(e.Destination.Addr()) || !e.needsServer() {
 			continue
 		}
-		if r, ok := t.Route(e); ok {
+		if r, ok := t.Route(e); ok && (!e.scheduled || r.Forward != ipvs.Masq && e.seenBy(agents)) {
 			list = append(list, Correction{Synced: t.message(e, r, false)})
 		}
 	}
@@ -42,6 +44,11 @@ func (t *Table) Rebind(ctx context.Context, selected func(server netip.Addr) boo
 		return err
 	}
 	return t.Send(ctx, list)
+}
+
+// seenBy reports whether one of lists would have the socket of an entry.
+func (e *Entry) seenBy(lists []ServerList) bool {
+	return slices.ContainsFunc(lists, func(l ServerList) bool { return l.Has(e.Destination.Addr()) && l.Sees(e.Virtual) })
 }
 
 // needsServer reports whether an entry is a connection that still has packets to forward, and that a sync message can describe.

@@ -114,7 +114,9 @@ func (t *Table) timeout(e *Entry) time.Duration {
 }
 
 // Entries lists the table.
-func (t *Table) Entries(ctx context.Context) (out []Entry, err error) {
+func (t *Table) Entries(ctx context.Context) ([]Entry, error) { return t.entries(ctx, withoutOrigins) }
+
+func (t *Table) entries(ctx context.Context, list lister) (out []Entry, err error) {
 	ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
 	defer cancel()
 	t.timeouts, err = t.Timeouts(ctx)
@@ -127,7 +129,7 @@ func (t *Table) Entries(ctx context.Context) (out []Entry, err error) {
 	out = make([]Entry, 0, t.Size+t.Size/8)
 	idle := make([]time.Duration, 0, cap(out))
 	listed := 0
-	err = t.Kernel.Connections(ctx, func(x ipvs.Connection) error {
+	err = list(ctx, t.Kernel, func(x ipvs.Connection, synced bool) error {
 		listed++
 		if listed > 2*MaxListed { // Size is outdated
 			return ErrTooLarge
@@ -135,7 +137,7 @@ func (t *Table) Entries(ctx context.Context) (out []Entry, err error) {
 		if x.PE != "" { // a template that is not identified by its addresses
 			return nil
 		}
-		e := Entry{Protocol: x.Protocol, Client: x.Client, Virtual: x.Virtual, Destination: x.Destination, State: x.State}
+		e := Entry{Protocol: x.Protocol, Client: x.Client, Virtual: x.Virtual, Destination: x.Destination, State: x.State, scheduled: !synced}
 		timeout := t.timeout(&e)
 		if x.State == opening && x.Expires > timeout { // added from a socket, and without a packet since
 			timeout = t.timeouts.TCP

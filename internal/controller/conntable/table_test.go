@@ -150,11 +150,45 @@ func TestClosingConnectionsAreBound(t *testing.T) {
 			own := ipvs.Connection{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: tc.state, Expires: 9 * time.Second}
 			k := &recorder{listing: listing{entries: []ipvs.Connection{own}}}
 			table := &Table{Kernel: k, Route: func(*Entry) (Route, bool) { return Route{Forward: ipvs.Tunnel}, true }}
-			if err := table.Rebind(t.Context(), func(netip.Addr) bool { return true }, func() error { return nil }); err != nil {
+			if err := table.Rebind(t.Context(), func(netip.Addr) bool { return true }, nil, func() error { return nil }); err != nil {
 				t.Fatal(err)
 			}
 			if bound := len(k.told) == 1 && k.told[0].State == tc.state; bound != tc.bound {
 				t.Errorf("the kernel got %+v", k.told)
+			}
+		})
+	}
+}
+
+// scheduler is a kernel that has scheduled all its connections itself.
+type scheduler struct{ recorder }
+
+func (s *scheduler) ConnectionOrigins(ctx context.Context, f func(ipvs.Connection, bool) error) error {
+	return s.Connections(ctx, func(c ipvs.Connection) error { return f(c, false) })
+}
+
+// Sending an entry again can revive its connection, which only an agent that sees it can end.
+func TestScheduledConnectionsAreOnlyBoundWithAnAgent(t *testing.T) {
+	agent := func(sees bool) []ServerList {
+		return []ServerList{{Addresses: []netip.Addr{server.Addr()}, Sees: func(netip.AddrPort) bool { return sees }}}
+	}
+	for name, tc := range map[string]struct {
+		agents  []ServerList
+		forward ipvs.Forward
+		want    int
+	}{
+		"seen":     {agent(true), ipvs.DirectRoute, 1},
+		"not seen": {agent(false), ipvs.DirectRoute, 0},
+		"NAT":      {agent(true), ipvs.Masq, 0},
+		"no agent": {nil, ipvs.DirectRoute, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			own := ipvs.Connection{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: established, Expires: time.Minute}
+			k := &scheduler{recorder{listing: listing{entries: []ipvs.Connection{own}}}}
+			table := &Table{Kernel: k, Route: func(*Entry) (Route, bool) { return Route{Forward: tc.forward}, true }}
+			err := table.Rebind(t.Context(), func(netip.Addr) bool { return true }, tc.agents, func() error { return nil })
+			if err != nil || len(k.told) != tc.want {
+				t.Errorf("the kernel got %+v, want %d entries: %v", k.told, tc.want, err)
 			}
 		})
 	}

@@ -1,0 +1,1 @@
+../../../service-edits/d2.yaml
