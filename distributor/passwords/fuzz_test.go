@@ -2,8 +2,10 @@ package passwords
 
 import (
 	"bytes"
-	"strings"
 	"testing"
+
+	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // The first line of a user applies, and line endings do not matter.
@@ -12,12 +14,16 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("bob:$2y$05$" + string(bytes.Repeat([]byte("a"), 53))))
 	f.Add([]byte("eve:$5$rounds=1000$salt$" + string(bytes.Repeat([]byte("a"), 43))))
 	f.Add([]byte("joe:{SSHA}AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\n:x"))
+	f.Add([]byte(filetest.UTF16("ann:" + hashes["sha"])))
+	f.Add([]byte("\xff\xfeann:" + hashes["sha"]))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		users, err := Parse(content)
-		if err != nil || len(content) > 0 && content[0] >= 0xfe { // UTF-16 has other line endings
+		if err != nil {
 			return
 		}
-		twice, err := Parse(bytes.ReplaceAll(bytes.Join([][]byte{content, content}, []byte("\n")), []byte("\n"), []byte("\r\n")))
+		text, _ := plaintext.Decode(content)
+		text = append([]byte("\n"), text...) // invalid UTF-16 must not become valid by repetition
+		twice, err := Parse(bytes.ReplaceAll(bytes.Repeat(text, 2), []byte("\n"), []byte("\r\n")))
 		if err != nil || twice.Len() != users.Len() {
 			t.Fatalf("repeated with CRLF: %v, %v", twice, err)
 		}
@@ -35,7 +41,7 @@ func TestEncodings(t *testing.T) {
 		"byte-order mark":   "\ufeff" + line,
 		"concatenated":      "\ufeff# users\n\ufeff" + line,
 		"a Latin-1 comment": "\ufeff" + line + "# f\xfcr\n",
-		"UTF-16":            "\xff\xfe" + strings.Join(strings.Split(line, ""), "\x00") + "\x00",
+		"UTF-16":            filetest.UTF16(line),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if users, err := Parse([]byte(text)); err != nil || users.by["ann"].hash != hashes["sha"] {

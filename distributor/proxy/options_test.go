@@ -96,7 +96,7 @@ func TestRevocationLists(t *testing.T) {
 		{"a certificate", filetest.Read(t, staff.file), "refused, refused, kept known"},
 		{"DER", string(block.Bytes), "new known, new known, refused"},
 		{"two in DER", string(block.Bytes) + string(first.Bytes), "refused, refused, refused"},
-		{"UTF-16", "\xff\xfe" + strings.Join(strings.Split(revoked, ""), "\x00") + "\x00", "refused, refused, new known"},
+		{"UTF-16", filetest.UTF16(revoked), "refused, refused, new known"},
 	} {
 		filetest.Replace(t, crl, step.content)
 		p.ReadChangedFiles()

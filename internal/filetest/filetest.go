@@ -2,9 +2,11 @@
 package filetest
 
 import (
+	"encoding/binary"
 	"os"
 	"path/filepath"
 	"testing"
+	"unicode/utf16"
 )
 
 // Write writes a file that only its owner may read, as the daemons require of files with keys. It creates missing directories.
@@ -49,6 +51,15 @@ func Read(t testing.TB, path string) string {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
+	}
+	return string(b)
+}
+
+// UTF16 encodes text as Windows PowerShell saves it: little-endian, with a byte-order mark.
+func UTF16(text string) string {
+	var b []byte
+	for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
+		b = binary.LittleEndian.AppendUint16(b, unit)
 	}
 	return string(b)
 }

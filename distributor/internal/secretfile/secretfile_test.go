@@ -42,7 +42,7 @@ func TestContent(t *testing.T) {
 		"short text":         {"admin only", 0o644, ""},
 		"certificate":        {filetest.Read(t, dir+"/cert"), 0o644, ""},
 		"cluster key":        {"# keys\r\n" + ring + "\r\n", 0o644, clusterKey},
-		"key in UTF-16":      {"\xff\xfe" + strings.Join(strings.Split(ring, ""), "\x00") + "\x00", 0o600, clusterKey},
+		"key in UTF-16":      {filetest.UTF16(ring), 0o600, clusterKey},
 		"key after a chain":  {filetest.Read(t, dir+"/cert") + key, 0o644, privateKey},
 		"key in DER":         {string(der), 0o644, privateKey},
 		"key of SSH":         {"-----BEGIN OPENSSH PRIVATE KEY-----\n", 0o600, privateKey},
