@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/internal/filetest"
 )
 
 func TestRead(t *testing.T) {
@@ -34,6 +36,22 @@ func TestRead(t *testing.T) {
 	}
 	if _, err := Read(strings.NewReader("/x"), nil, 1); err == nil || !strings.Contains(err.Error(), "line 1") {
 		t.Errorf("a path without a site: %v", err)
+	}
+}
+
+func TestReadEncodings(t *testing.T) {
+	const text = "http://example.com/a\r\n"
+	for name, file := range map[string]string{
+		"byte-order mark":   "\ufeff" + text,
+		"UTF-16":            filetest.UTF16(text),
+		"a Latin-1 comment": "# f\xfcr\n" + text,
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, err := Read(strings.NewReader(file), nil, 10)
+			if err != nil || !slices.Equal(r.List, []Request{{"GET", "http://example.com/a"}}) {
+				t.Errorf("got %v, %v", r, err)
+			}
+		})
 	}
 }
 

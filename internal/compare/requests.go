@@ -9,6 +9,9 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Request is sent to both proxies.
@@ -30,7 +33,7 @@ var logged = regexp.MustCompile(`^(?:(\S+?)(?::\d+)? )?\S+ \S+ \S+ \[[^\]]*\] "(
 func Read(r io.Reader, base *url.URL, limit int) (*Requests, error) {
 	out := &Requests{}
 	seen := map[Request]bool{}
-	lines := bufio.NewScanner(r)
+	lines := bufio.NewScanner(transform.NewReader(r, unicode.BOMOverride(transform.Nop))) // a log can be too large for plaintext.Decode
 	lines.Buffer(nil, 1<<20)
 	for n := 1; lines.Scan() && len(out.List) < limit; n++ {
 		text := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\ufeff"))
