@@ -1,21 +1,18 @@
 package apiconn
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"unicode"
 	"unicode/utf8"
-)
 
-// maxFile limits the size of a file with credentials, in bytes.
-const maxFile = 1 << 20
+	"github.com/drover-lb/drover/internal/plaintext"
+)
 
 // Credentials identify a client and its directors. Regular files with a token or a client certificate are read again for each request or
 // connection, so that they can be renewed.
@@ -45,7 +42,7 @@ func (c *Credentials) load() (*tls.Config, error) {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.CAFile != "" {
-		b, err := readFile(c.CAFile)
+		b, err := readPEM(c.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("failed to read the CA: %w", err)
 		}
@@ -71,10 +68,11 @@ func (c *Credentials) load() (*tls.Config, error) {
 func (c *Credentials) token() (string, error) {
 	text := c.Token
 	if c.TokenFile != "" {
-		b, err := readFile(c.TokenFile)
+		b, err := plaintext.ReadArgument(c.TokenFile, plaintext.MaxFile)
 		if err != nil {
 			return "", fmt.Errorf("failed to read the token: %w", err)
 		}
+		b, _ = plaintext.Decode(b) // its error would quote a byte of the token
 		text = string(b)
 	}
 	text = strings.TrimSpace(text)
@@ -88,10 +86,10 @@ func (c *Credentials) token() (string, error) {
 }
 
 func (c *Credentials) certificate() (*tls.Certificate, error) {
-	cert, err := readFile(c.CertFile)
+	cert, err := readPEM(c.CertFile)
 	key := cert
 	if err == nil && c.KeyFile != "" {
-		key, err = readFile(c.KeyFile)
+		key, err = readPEM(c.KeyFile)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the client certificate: %w", err)
@@ -103,21 +101,10 @@ func (c *Credentials) certificate() (*tls.Certificate, error) {
 	return &pair, nil
 }
 
-// readFile returns the content of a file without a byte order mark.
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	b, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	switch {
-	case len(b) > maxFile:
-		return nil, fmt.Errorf("%s: exceeds the limit of %d bytes", path, maxFile)
-	case bytes.HasPrefix(b, []byte{0xff, 0xfe}) || bytes.HasPrefix(b, []byte{0xfe, 0xff}):
-		return nil, fmt.Errorf("%s: is UTF-16; save it as UTF-8", path)
-	}
-	return bytes.TrimPrefix(b, []byte("\ufeff")), err
+// readPEM reads certificates or a key from a file or a pipe.
+func readPEM(path string) ([]byte, error) {
+	b, err := plaintext.ReadArgument(path, plaintext.MaxFile)
+	return plaintext.DecodePEM(b), err
 }
 
 func isRegular(path string) bool {

@@ -136,7 +136,7 @@ func TestInvalidSettings(t *testing.T) {
 		{"https://d1", Credentials{}, "needs a token"},
 		{"https://d1", Credentials{TokenFile: file("\n")}, "is empty"},
 		{"https://d1", Credentials{TokenFile: file("admin me secret\n")}, "the token alone"},
-		{"https://d1", Credentials{TokenFile: file("\xff\xfes\x00")}, "UTF-16"},
+		{"https://d1", Credentials{TokenFile: file("\xff\xfes\x00e")}, "in UTF-8"},
 		{"https://d1", Credentials{Token: "secret", CAFile: file("x")}, "has no PEM certificate"},
 		{"https://d1", Credentials{CertFile: file("x")}, "the client certificate"},
 		{"https://me:secret@d1", Credentials{}, "must not contain"},

@@ -55,12 +55,8 @@ func regular(path string, st fs.FileInfo) error {
 
 // ReadFile reads a regular file of at most limit bytes that a configuration names.
 func ReadFile(path string, limit int) ([]byte, error) {
-	f, err := Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return ReadAll(f, path, limit)
+	b, _, err := ReadFileInfo(path, limit)
+	return b, err
 }
 
 // ReadFileInfo is like [ReadFile], and also describes the file that it has read, even if path is replaced meanwhile.

@@ -1,4 +1,5 @@
 // Package plaintext decodes text files as editors save them: with a byte-order mark, in UTF-16, or with Windows line endings.
+// It imports only the standard library, because the public client uses it.
 package plaintext
 
 import (
