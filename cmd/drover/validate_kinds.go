@@ -71,6 +71,8 @@ func kindOfFile(path string, content []byte, o outline) string {
 		}
 	}
 	switch {
+	case o.votesAsDirector && !o.has("pool", "vips"):
+		return directorFile
 	case o.has("http"):
 		return distributorFile
 	case len(o.keys) == 0:
@@ -104,6 +106,8 @@ func kindOfAccounts(content []byte) string {
 type outline struct {
 	keys   []string // at the top level
 	voters []string // names
+
+	votesAsDirector bool // the voters list the node itself as a director
 }
 
 func (o outline) has(keys ...string) bool {
@@ -153,11 +157,20 @@ func parseOutline(content []byte) (o outline) {
 		o.keys = append(o.keys, kv.Key.GetToken().Value)
 	}
 	var file struct {
-		Cluster struct{ Voters []struct{ Name string } }
+		Cluster struct {
+			Name   string
+			Voters []struct {
+				Name     string
+				Director any
+			}
+		}
 	}
 	if o.has("cluster") && yaml.NodeToValue(body, &file) == nil {
 		for _, v := range file.Cluster.Voters {
 			o.voters = append(o.voters, v.Name)
+			if v.Name == file.Cluster.Name {
+				o.votesAsDirector = v.Director == nil || v.Director == true
+			}
 		}
 	}
 	return o

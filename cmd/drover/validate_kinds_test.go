@@ -12,10 +12,18 @@ import (
 
 func TestValidateKnowsEveryKind(t *testing.T) {
 	const source = "vips: [192.0.2.10]\nservices: [{name: a, address: 192.0.2.10, port: 80, real_servers: [10.0.0.1]}]\n"
+	node := func(name string) string {
+		return "cluster: {name: " + name + ", key_file: key, voters: [{name: d1, address: 10.0.0.1}, {name: d2, address: 10.0.0.2}, " +
+			"{name: w, address: 10.0.0.3, director: false}]}\n"
+	}
 	for _, tc := range []struct {
 		name, file, as, text, want string
 		status                     int
 	}{
+		{name: "director by its vote", file: "a.yaml", text: node("d1"), want: "valid (director)"},
+		{name: "director with a page", file: "a.yaml", text: node("d1") + "http: {listen: '127.0.0.1:9180'}\n", want: "valid (director)"},
+		{name: "witness", file: "a.yaml", text: node("w"), want: "valid (realserver)"},
+		{name: "agent listed as a director", file: "a.yaml", text: node("d1") + "pool: web\n", want: "director: false", status: 2},
 		{name: "kubernetes", file: "a.yaml", text: "source: k8s\ndirector: /run/d.sock\n", want: "valid (kubernetes)"},
 		{name: "kubernetes without keys", file: "kubernetes.yaml", text: "# defaults\n", want: "valid (kubernetes)"},
 		{name: "no-break space", file: "kubernetes.yaml", text: "source:\u00a0k8s\ndefault: true\n", want: "U+00A0", status: 2},
