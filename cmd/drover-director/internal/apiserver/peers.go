@@ -38,7 +38,7 @@ func (p peerSet) of(peers []string, v *view) []string {
 }
 
 // askTables sends a request to all peers at once, so that one that hangs does not use up the time of the others. It returns their
-// responses, and why those of some are missing.
+// responses, and the reason for each missing one.
 func askTables[T any](ctx context.Context, node *cluster.Node, peers []string,
 	r tableRequest) (got map[string]T, missing map[string]string) {
 	ctx, cancel := context.WithTimeoutCause(ctx, peerTimeout, fmt.Errorf("no response after %s", peerTimeout))
