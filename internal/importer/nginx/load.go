@@ -54,6 +54,7 @@ func open(path string) (*loader, []*directive, error) {
 		if st, err := os.Stat(f); err == nil && !st.Mode().IsRegular() {
 			continue
 		}
+		l.complete = false // a main file among the sites, such as a backup, says nothing about the others
 		list, err := l.file(f)
 		if err != nil {
 			return nil, nil, err

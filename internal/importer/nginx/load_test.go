@@ -108,3 +108,13 @@ func TestWildcardsReachTheParentOnlyFromASite(t *testing.T) {
 		}
 	}
 }
+
+func TestMainFileAmongSitesDoesNotHideTheirIncludes(t *testing.T) {
+	dir := t.TempDir()
+	filetest.Write(t, dir+"/conf.d/db.stream", "stream {}")
+	filetest.Write(t, dir+"/conf.d/site.conf", "server { include snippets/deny*.conf; }")
+	filetest.Write(t, dir+"/snippets/deny.conf", "deny all;")
+	if got := loaded(dir + "/conf.d"); !strings.Contains(got, "deny|all") {
+		t.Errorf("the included rule is missing: %s", got)
+	}
+}
