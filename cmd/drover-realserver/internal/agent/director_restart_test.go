@@ -64,11 +64,16 @@ func TestWithdrawnTunnelSourceStaysForAWhile(t *testing.T) {
 func TestServicesAreCheckedWithoutDirector(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, announce, leave := withOneDirector(t)
-		announce(gossip.Director{Services: map[string][]string{"web": {"TCP 192.0.2.10:80"}}})
+		announce(gossip.Director{Spec: gossip.Spec{Hash: "h"}, Services: map[string][]string{"web": {"TCP 192.0.2.10:80"}}})
 		last := m.services(nil, "web")
 		if got := m.services(last, "other"); len(got) != 0 {
 			t.Errorf("a pool without services has %v", got)
 		}
+		announce(gossip.Director{})
+		if got := m.services(last, "web"); len(got) != 1 {
+			t.Errorf("without a specification: got %v, want %v", got, last)
+		}
+		announce(gossip.Director{Spec: gossip.Spec{Hash: "no services"}})
 		leave()
 		time.Sleep(gossipTime)
 		if got := m.services(last, "web"); len(got) != 1 {

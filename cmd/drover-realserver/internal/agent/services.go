@@ -133,13 +133,14 @@ func (m *member) sendHeartbeat(c *realserver.Config, every time.Duration) {
 // maxHeartbeat limits the size of a heartbeat, in bytes.
 const maxHeartbeat = 1000
 
-// services returns the services of pools that directors announce, or last while no director is alive: distributors still use the results.
+// services returns the services of pools that directors announce, or last while no live director has a specification: distributors still
+// use the results.
 func (m *member) services(last []local.Service, pools ...string) (out []local.Service) {
 	if len(pools) == 0 {
 		return nil
 	}
 	for r, d := range m.directors() {
-		if r.State != cluster.Alive {
+		if r.State != cluster.Alive || d.Spec.Hash == "" {
 			continue
 		}
 		last = nil
