@@ -147,7 +147,8 @@ scenario:
     until: &direct
       - run: {host: d1, command: *table, output: '(?s)(Route +1 .*){5}'}
       - run: {host: d2, command: *table, output: '(?s)(Route +1 .*){5}'}
-  - kill: [web1/drover, d2/drover]
+  - name: joint-restart
+    kill: [web1/drover, d2/drover]
   - start: [web1/drover, d2/drover]
   - within: 30s
     until: *direct
@@ -157,6 +158,7 @@ scenario:
   - start: [client/last4, client/last6]
   - wait: 16s # a connection that hangs reaches its timeout
   - expect:
+      - log: {process: web1/drover, since: joint-restart, lacks: 'drover-t\w+ removed'}
       - streams: {probe: client/direct4, min_survived: 4, max_broken: 0}
       - streams: {probe: client/direct6, min_survived: 4, max_broken: 0}
       - streams: {probe: client/gue4, min_survived: 4, max_broken: 0}
