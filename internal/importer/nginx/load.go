@@ -96,23 +96,23 @@ func (l *loader) file(path string) ([]*directive, error) {
 		return nil, err
 	}
 	if len(l.stack) == 0 {
-		l.complete = l.complete || isMain(list) || hasMain(l.root)
+		// nginx requires events in its main file. One with only an http or stream block may be included from the parent directory.
+		l.complete = l.complete || hasBlock(list, "events") || hasMain(l.root)
 	}
 	l.stack = append(l.stack, path)
 	defer func() { l.stack = l.stack[:len(l.stack)-1] }()
 	return l.include(list)
 }
 
-// isMain reports whether directives belong to nginx's main context.
-func isMain(list []*directive) bool {
-	return slices.ContainsFunc(list, func(d *directive) bool { return d.name == "events" || d.name == "http" || d.name == "stream" })
+func hasBlock(list []*directive, names ...string) bool {
+	return slices.ContainsFunc(list, func(d *directive) bool { return slices.Contains(names, d.name) })
 }
 
 // hasMain reports whether a directory has an nginx.conf that is more than a site.
 func hasMain(dir string) bool {
 	l := &loader{root: dir, complete: true, missing: map[*directive]error{}}
 	list, _ := l.file(filepath.Join(dir, "nginx.conf"))
-	return isMain(list)
+	return hasBlock(list, "events", "http", "stream")
 }
 
 // checkEncoding rejects directives whose characters may have been misread, so that they would match other requests.

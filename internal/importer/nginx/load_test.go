@@ -89,7 +89,9 @@ func TestWildcardsReachTheParentOnlyFromASite(t *testing.T) {
 			found             bool
 		}{
 			{"main file", "nginx/nginx.conf", "http", false},
-			{"main file with another name", "nginx/production.conf", "stream", false},
+			{"main file with another name", "nginx/production.conf", "events {} stream", false},
+			{"included stream block", "conf.d/db.stream", "stream", true},
+			{"included http block", "main.d/web.conf", "http", true},
 			{"site next to a main file of includes", "split/shop.conf", "server", false},
 			{"site", "conf.d/shop.conf", "server", true},
 			{"site with the name of the main file", "conf.d/nginx.conf", "server", true},
@@ -111,7 +113,7 @@ func TestWildcardsReachTheParentOnlyFromASite(t *testing.T) {
 
 func TestMainFileAmongSitesDoesNotHideTheirIncludes(t *testing.T) {
 	dir := t.TempDir()
-	filetest.Write(t, dir+"/conf.d/db.stream", "stream {}")
+	filetest.Write(t, dir+"/conf.d/nginx.conf.bak", "events {} stream {}")
 	filetest.Write(t, dir+"/conf.d/site.conf", "server { include snippets/deny*.conf; }")
 	filetest.Write(t, dir+"/snippets/deny.conf", "deny all;")
 	if got := loaded(dir + "/conf.d"); !strings.Contains(got, "deny|all") {
