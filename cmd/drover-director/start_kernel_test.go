@@ -19,8 +19,10 @@ import (
 
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemontest"
 	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/polltest"
 )
 
 // A director that starts before its host has its address waits for it, reports that, and then becomes active.
@@ -68,7 +70,7 @@ func TestFailedStartKeepsKernel(t *testing.T) {
 	serves := func() bool { _, on := h.lifetime("192.0.2.10"); return on && h.difference() == "" }
 	p := start().Ready()
 	h.eventually("it is active", 20*time.Second, serves)
-	p.Kill()
+	h.killAndRelease(p)
 	fence := h.filters()
 	if fence == "" {
 		t.Error("eth0 has no fence")
@@ -112,6 +114,20 @@ func TestFailedStartKeepsKernel(t *testing.T) {
 	}
 	start().Ready()
 	h.eventually("it is active again", 20*time.Second, serves)
+}
+
+// killAndRelease kills a director, and waits until its files and ports are free: a child that it has just forked can still hold them.
+// The lock has a lower descriptor than these, so the kernel releases it after them.
+func (h *host) killAndRelease(p *daemontest.Process) {
+	h.t.Helper()
+	p.Kill()
+	polltest.Until(h.t, "the director's lock is free", func() bool {
+		unlock, err := app.Lock(h.dir+"/state", "director")
+		if err == nil {
+			unlock()
+		}
+		return err == nil
+	})
 }
 
 // filters returns the filters for packets received on eth0.
@@ -161,7 +177,7 @@ func TestStartWithFailingDisk(t *testing.T) {
 		})
 	}
 	h.eventually("it serves", 20*time.Second, serves)
-	p.Kill()
+	h.killAndRelease(p)
 
 	changes, err := filepath.Glob(h.dir + "/data/spec/change-*.1-*")
 	if err != nil || len(changes) != 1 {

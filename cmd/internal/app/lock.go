@@ -18,13 +18,32 @@ import (
 // ErrLocked is returned by Lock when another process has the lock.
 var ErrLocked = errors.New("already running")
 
+// Lock counts retries instead of time, so that a stall of the host does not use up its wait.
+const (
+	lockRetries  = 100
+	lockInterval = 10 * time.Millisecond
+)
+
 // Lock acquires the lock NAME.lock in dir, which it creates if necessary. The kernel releases it when the process ends for any reason. If
 // the file cannot be written, for example on a full or read-only file system, an abstract socket of the network namespace replaces it.
+//
+// It waits about a second for a lock that is held: a killed process needs time to exit, and a child that it has just forked keeps all
+// its files and sockets until execve(2).
 func Lock(dir, name string) (unlock func(), err error) {
 	path, err := filepath.Abs(filepath.Join(dir, name+".lock"))
 	if err != nil {
 		return nil, err
 	}
+	for retries := 0; ; retries++ {
+		unlock, err := tryLock(path)
+		if !errors.Is(err, ErrLocked) || retries == lockRetries {
+			return unlock, err
+		}
+		time.Sleep(lockInterval)
+	}
+}
+
+func tryLock(path string) (unlock func(), err error) {
 	f, err := openLock(path)
 	if err != nil {
 		return lockSocket(path, err)
@@ -50,8 +69,7 @@ func Lock(dir, name string) (unlock func(), err error) {
 		f.Close()
 		return lockSocket(path, err)
 	}
-	if c, err := net.DialTimeout("unix", socketOf(path), time.Second); err == nil {
-		c.Close()
+	if socketLocked(path) {
 		f.Close()
 		return nil, lockedError("another process", path)
 	}
@@ -84,6 +102,16 @@ func openLock(path string) (*os.File, error) {
 
 // socketOf returns the name of the socket that replaces a lock file. It is a hash because a path may be too long.
 func socketOf(path string) string { return fmt.Sprintf("@drover-lock-%x", sha256.Sum256([]byte(path))) }
+
+// socketLocked reports whether a process has locked path without a file. It binds instead of connecting: the holder accepts no
+// connections, so they would fill its backlog.
+func socketLocked(path string) bool {
+	l, err := net.Listen("unix", socketOf(path))
+	if err == nil {
+		l.Close()
+	}
+	return errors.Is(err, unix.EADDRINUSE)
+}
 
 // lockSocket locks path without a file. why is the error that prevents using the file.
 func lockSocket(path string, why error) (unlock func(), err error) {
