@@ -195,7 +195,5 @@ func TestStartWithFailingDisk(t *testing.T) {
 	}
 	p = start()
 	h.eventually("it serves again", 20*time.Second, serves)
-	if !strings.Contains(p.Log(), "is ignored") {
-		t.Errorf("it does not report the file that it cannot read:\n%s", p.Log())
-	}
+	polltest.Until(t, "it reports the file that it cannot read", func() bool { return strings.Contains(p.Log(), "is ignored") })
 }

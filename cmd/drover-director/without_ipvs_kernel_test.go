@@ -57,7 +57,8 @@ func TestFloatingAddressWithoutIPVS(t *testing.T) {
 	h.write(file + "services: []\n")
 	p := h.startAs([]string{"env", "PATH=/nonexistent"})
 	polltest.Until(t, "the hook has run", func() bool { return filetest.Read(t, roles) != "" })
-	if log := p.Log(); !strings.Contains(log, "running without IPVS") || strings.Contains(log, "level=ERROR") {
+	polltest.Until(t, "it reports its mode", func() bool { return strings.Contains(p.Log(), "running without IPVS") })
+	if log := p.Log(); strings.Contains(log, "level=ERROR") {
 		t.Errorf("log:\n%s", log)
 	}
 	h.write(file + "services: [{name: web, address: 192.0.2.10, port: 80, real_servers: [192.0.2.1]}]\n")

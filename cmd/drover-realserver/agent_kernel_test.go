@@ -407,11 +407,11 @@ func TestKilledAndRestarted(t *testing.T) {
 		t.Error("the VIP does not serve after the agent was killed")
 	}
 	p := w.start().Ready()
-	if logged(p, "VIP bound") || logged(p, "kernel setting applied") {
-		t.Error("the successor repeated completed changes")
-	}
 	if status := p.Stop(syscall.SIGTERM); status != 0 {
 		t.Errorf("exit status %d", status)
+	}
+	if logged(p, "VIP bound") || logged(p, "kernel setting applied") {
+		t.Error("the successor repeated completed changes")
 	}
 	w.same(before)
 	if asked, claims := stop(); len(claims) > 0 {

@@ -66,7 +66,7 @@ func Start(t testing.TB, cmd *exec.Cmd, start func(*exec.Cmd) error) *Process {
 	return p
 }
 
-// Log returns the output of the process.
+// Log returns the output that has arrived. Until the process has ended, it can lag behind its actions and notifications.
 func (p *Process) Log() string { return p.log.String() }
 
 // ResetLog forgets the output.
