@@ -20,8 +20,10 @@ const (
 
 // loader reads files with what they include.
 type loader struct {
-	root       string // directory of the main file, to which paths of includes are relative
-	complete   bool   // root is nginx's own directory, not one such as conf.d
+	root       string // directory of the imported file
+	complete   bool   // root has a main file, unlike a directory such as conf.d
+	mainDir    string // if the imported file is not a main file, the directory of the nearest one, or ""
+	shallow    bool   // includes within blocks are ignored
 	files      int
 	statements int
 	stack      []string
@@ -35,34 +37,33 @@ func open(path string) (*loader, []*directive, error) {
 		return nil, nil, err
 	}
 	l := &loader{root: filepath.Dir(path), missing: map[*directive]error{}}
-	if !st.IsDir() {
-		list, err := l.file(path)
-		return l, list, err
+	if st.IsDir() {
+		l.root, path = path, filepath.Join(path, "nginx.conf")
 	}
-	l.root = path
-	if main := filepath.Join(path, "nginx.conf"); exists(main) {
-		list, err := l.file(main)
+	if exists(path) {
+		list, err := l.imported(path, findMainDir(l.root))
 		return l, list, err
 	}
 	// Without the main file, it is a directory such as conf.d or sites-enabled.
-	files, err := importer.Glob(path, "*")
+	files, err := importer.Glob(l.root, "*")
 	if err != nil {
 		return nil, nil, err
 	}
 	var out []*directive
+	mainDir := findMainDir(l.root)
 	for _, f := range files {
 		if st, err := os.Stat(f); err == nil && !st.Mode().IsRegular() {
 			continue
 		}
-		l.complete = false // a main file among the sites, such as a backup, says nothing about the others
-		list, err := l.file(f)
+		list, err := l.imported(f, mainDir)
 		if err != nil {
 			return nil, nil, err
 		}
 		out = append(out, list...)
 	}
+	l.mainDir = mainDir // for the paths of certificates, even if the last file was a backup of a main file
 	if l.files == 0 {
-		return nil, nil, fmt.Errorf("%s has neither nginx.conf nor other files", path)
+		return nil, nil, fmt.Errorf("%s has neither nginx.conf nor other files", l.root)
 	}
 	return l, out, nil
 }
@@ -95,24 +96,41 @@ func (l *loader) file(path string) ([]*directive, error) {
 	if err := checkEncoding(source, list); err != nil {
 		return nil, err
 	}
-	if len(l.stack) == 0 {
-		// nginx requires events in its main file. One with only an http or stream block may be included from the parent directory.
-		l.complete = l.complete || hasBlock(list, "events") || hasMain(l.root)
-	}
 	l.stack = append(l.stack, path)
 	defer func() { l.stack = l.stack[:len(l.stack)-1] }()
 	return l.include(list)
 }
 
-func hasBlock(list []*directive, names ...string) bool {
-	return slices.ContainsFunc(list, func(d *directive) bool { return slices.Contains(names, d.name) })
+// imported reads a file that the user has named, or one in such a directory. mainDir applies unless it is a main file itself.
+func (l *loader) imported(path, mainDir string) ([]*directive, error) {
+	l.complete, l.mainDir = true, ""
+	if !isMain(path) {
+		l.complete, l.mainDir = declares(filepath.Join(l.root, "nginx.conf"), "events", "http", "stream"), mainDir
+	}
+	return l.file(path)
 }
 
-// hasMain reports whether a directory has an nginx.conf that is more than a site.
-func hasMain(dir string) bool {
-	l := &loader{root: dir, complete: true, missing: map[*directive]error{}}
-	list, _ := l.file(filepath.Join(dir, "nginx.conf"))
-	return hasBlock(list, "events", "http", "stream")
+// findMainDir returns the nearest directory at or above dir whose nginx.conf is a main file, or "".
+func findMainDir(dir string) string {
+	for ; !isMain(filepath.Join(dir, "nginx.conf")); dir = filepath.Join(dir, "..") {
+		if abs, err := filepath.Abs(dir); err != nil || abs == "/" {
+			return ""
+		}
+	}
+	return dir
+}
+
+// isMain reports whether nginx could start from a file. One with only an http or stream block may be included by another.
+func isMain(path string) bool { return declares(path, "events") }
+
+// declares reports whether a file has one of the blocks at its top level, directly or through includes.
+func declares(path string, blocks ...string) bool {
+	if st, err := os.Stat(path); err != nil || !st.Mode().IsRegular() { // a pipe can only be read once
+		return false
+	}
+	l := &loader{root: filepath.Dir(path), complete: true, shallow: true, missing: map[*directive]error{}}
+	list, _ := l.file(path)
+	return slices.ContainsFunc(list, func(d *directive) bool { return slices.Contains(blocks, d.name) })
 }
 
 // checkEncoding rejects directives whose characters may have been misread, so that they would match other requests.
@@ -135,7 +153,7 @@ func (l *loader) include(list []*directive) (out []*directive, err error) {
 			return nil, fmt.Errorf("%s: there are more than %d directives", d.Place, maxStatements)
 		}
 		out = append(out, d)
-		if d.block != nil {
+		if d.block != nil && !l.shallow {
 			if d.block, err = l.include(d.block); err != nil {
 				return nil, err
 			}
@@ -181,10 +199,14 @@ type candidate struct{ dir, pattern string }
 func (l *loader) candidates(pattern string) []candidate {
 	belowRoot := !filepath.IsAbs(pattern) || strings.HasPrefix(pattern, standardRoot)
 	near := func(rest string) []candidate {
-		if l.complete && belowRoot && strings.ContainsAny(pattern, "*?[") {
-			return []candidate{{l.root, rest}} // a wildcard may match nothing, and the files next to nginx's directory belong to other programs
+		list := []candidate{{l.root, rest}}
+		if l.mainDir != "" {
+			list = slices.Insert(list, 0, candidate{l.mainDir, rest}) // where nginx looks
 		}
-		return []candidate{{l.root, rest}, {filepath.Join(l.root, ".."), rest}}
+		if l.complete && belowRoot && strings.ContainsAny(pattern, "*?[") {
+			return list // a wildcard may match nothing, and the files next to nginx's directory belong to other programs
+		}
+		return append(list, candidate{filepath.Join(l.root, ".."), rest})
 	}
 	if !filepath.IsAbs(pattern) {
 		return near(pattern)

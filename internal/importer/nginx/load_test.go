@@ -90,6 +90,7 @@ func TestWildcardsReachTheParentOnlyFromASite(t *testing.T) {
 		}{
 			{"main file", "nginx/nginx.conf", "http", false},
 			{"main file with another name", "nginx/production.conf", "events {} stream", false},
+			{"main file that includes events", "other/production.conf", "include events.conf; stream", false},
 			{"included stream block", "conf.d/db.stream", "stream", true},
 			{"included http block", "main.d/web.conf", "http", true},
 			{"site next to a main file of includes", "split/shop.conf", "server", false},
@@ -100,11 +101,38 @@ func TestWildcardsReachTheParentOnlyFromASite(t *testing.T) {
 				dir := t.TempDir()
 				filetest.Write(t, dir+"/"+c.file, c.block+" { include "+pattern+"; }")
 				filetest.Write(t, dir+"/split/nginx.conf", "include main.d/*;")
+				filetest.Write(t, dir+"/other/events.conf", "events {}")
 				filetest.Write(t, dir+"/split/main.d/http", "http {}")
 				filetest.Write(t, dir+"/a.acl", "deny all;")
 				filetest.Write(t, dir+"/acl.d/a", "deny all;")
 				if got := loaded(dir + "/" + c.file); !strings.Contains(got, "include|"+pattern) || strings.Contains(got, "deny|all") != c.found {
 					t.Errorf("got %s; want the rule of the parent directory: %t", got, c.found)
+				}
+			})
+		}
+	}
+}
+
+func TestIncludesAreRelativeToTheNearestMainFile(t *testing.T) {
+	for name, pattern := range map[string]string{"wildcard": "acl/*", "file": "acl/a", "standard path": "/etc/nginx/acl/*", "other path": "/opt/web/acl/*"} {
+		for _, c := range []struct{ name, file, block, imported string }{
+			{"site two levels down", "conf.d/tcp/db.conf", "server", "conf.d/tcp/db.conf"},
+			{"directory two levels down", "conf.d/tcp/db.conf", "server", "conf.d/tcp"},
+			{"block with the name of the main file", "stream/nginx.conf", "stream", "stream"},
+			{"site next to other rules", "sites/db.conf", "server", "sites/db.conf"},
+			{"main file below another", "nginx.conf", "events {} stream", "."},
+		} {
+			t.Run(name+" in a "+c.name, func(t *testing.T) {
+				dir := t.TempDir()
+				filetest.Write(t, dir+"/nginx.conf", "events {}")
+				filetest.Write(t, dir+"/acl/a", "allow all;")
+				filetest.Write(t, dir+"/copy/nginx.conf", "events {} http { include broken; }")
+				filetest.Write(t, dir+"/copy/broken", "{")
+				filetest.Write(t, dir+"/copy/acl/a", "deny all;")
+				filetest.Write(t, dir+"/copy/sites/acl/a", "allow all;")
+				filetest.Write(t, dir+"/copy/"+c.file, c.block+" { include "+pattern+"; }")
+				if got := loaded(dir + "/copy/" + c.imported); !strings.Contains(got, "deny|all") || strings.Contains(got, "allow|all") {
+					t.Errorf("got %s, want only the rule next to the nearest main file", got)
 				}
 			})
 		}
@@ -118,5 +146,23 @@ func TestMainFileAmongSitesDoesNotHideTheirIncludes(t *testing.T) {
 	filetest.Write(t, dir+"/snippets/deny.conf", "deny all;")
 	if got := loaded(dir + "/conf.d"); !strings.Contains(got, "deny|all") {
 		t.Errorf("the included rule is missing: %s", got)
+	}
+}
+
+func TestPathsOfASiteStartFromTheMainFile(t *testing.T) {
+	dir := t.TempDir()
+	filetest.Write(t, dir+"/nginx.conf", "events {}")
+	filetest.Write(t, dir+"/conf.d/a.conf", "server {}")
+	filetest.Write(t, dir+"/conf.d/nginx.conf.bak", "events {}")
+	for name, path := range map[string]string{"file": "/conf.d/a.conf", "directory": "/conf.d"} {
+		t.Run(name, func(t *testing.T) {
+			l, _, err := open(dir + path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, want := (&translator{loader: l}).absolute("a.pem"), dir+"/a.pem"; got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -154,7 +155,7 @@ func (t *translator) translate(top *scope, stream bool) {
 
 // absolute returns the absolute name of a file. Relative names start from the directory of the main file.
 func (t *translator) absolute(p string) string {
-	if abs, err := filepath.Abs(filepath.Join(t.root, p)); err == nil && !filepath.IsAbs(p) {
+	if abs, err := filepath.Abs(filepath.Join(cmp.Or(t.mainDir, t.root), p)); err == nil && !filepath.IsAbs(p) {
 		return abs
 	}
 	return p
