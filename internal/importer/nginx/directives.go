@@ -149,6 +149,8 @@ func (t *translator) noteRest(list []*directive) {
 		switch {
 		case t.missing[d] != nil:
 			d.st.Omit(t.missing[d].Error())
+		case t.unresolved[d]:
+			d.st.Omit("matches no file here, but might restrict access; import nginx's main file instead")
 		case d.st.Outcome != 0:
 		case isHarmless:
 			d.st.Done(why)

@@ -22,12 +22,18 @@ const (
 type loader struct {
 	root       string // directory of the imported file
 	complete   bool   // root has a main file, unlike a directory such as conf.d
-	mainDir    string // if the imported file is not a main file, the directory of the nearest one, or ""
+	mainDir    string // directory of the main file that includes the imported file, or ""
 	shallow    bool   // includes within blocks are ignored
 	files      int
 	statements int
 	stack      []string
+	read       map[string]bool // by realPath
 	missing    map[*directive]error
+	unresolved map[*directive]bool // includes with a wildcard that may match elsewhere, as nginx's directory is unknown
+}
+
+func newLoader(root string) *loader {
+	return &loader{root: root, read: map[string]bool{}, missing: map[*directive]error{}, unresolved: map[*directive]bool{}}
 }
 
 // open reads the file or directory at path.
@@ -36,12 +42,15 @@ func open(path string) (*loader, []*directive, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &loader{root: filepath.Dir(path), missing: map[*directive]error{}}
+	l := newLoader(filepath.Dir(path))
 	if st.IsDir() {
 		l.root, path = path, filepath.Join(path, "nginx.conf")
 	}
 	if exists(path) {
-		list, err := l.imported(path, findMainDir(l.root))
+		if !isMain(path) {
+			l.mainDir = findMainDir(path)
+		}
+		list, err := l.imported(path)
 		return l, list, err
 	}
 	// Without the main file, it is a directory such as conf.d or sites-enabled.
@@ -50,18 +59,17 @@ func open(path string) (*loader, []*directive, error) {
 		return nil, nil, err
 	}
 	var out []*directive
-	mainDir := findMainDir(l.root)
+	l.mainDir = findMainDir(files...)
 	for _, f := range files {
 		if st, err := os.Stat(f); err == nil && !st.Mode().IsRegular() {
 			continue
 		}
-		list, err := l.imported(f, mainDir)
+		list, err := l.imported(f)
 		if err != nil {
 			return nil, nil, err
 		}
 		out = append(out, list...)
 	}
-	l.mainDir = mainDir // for the paths of certificates, even if the last file was a backup of a main file
 	if l.files == 0 {
 		return nil, nil, fmt.Errorf("%s has neither nginx.conf nor other files", l.root)
 	}
@@ -80,6 +88,7 @@ func (l *loader) file(path string) ([]*directive, error) {
 	if l.files++; l.files > maxFiles {
 		return nil, fmt.Errorf("%s: more than %d files are included", path, maxFiles)
 	}
+	l.read[realPath(path)] = true
 	f, err := plaintext.Open(path)
 	if err != nil {
 		return nil, err
@@ -101,36 +110,10 @@ func (l *loader) file(path string) ([]*directive, error) {
 	return l.include(list)
 }
 
-// imported reads a file that the user has named, or one in such a directory. mainDir applies unless it is a main file itself.
-func (l *loader) imported(path, mainDir string) ([]*directive, error) {
-	l.complete, l.mainDir = true, ""
-	if !isMain(path) {
-		l.complete, l.mainDir = declares(filepath.Join(l.root, "nginx.conf"), "events", "http", "stream"), mainDir
-	}
+// imported reads a file that the user has named, or one in such a directory.
+func (l *loader) imported(path string) ([]*directive, error) {
+	l.complete = isMain(path) || declares(filepath.Join(l.root, "nginx.conf"), "events", "http", "stream")
 	return l.file(path)
-}
-
-// findMainDir returns the nearest directory at or above dir whose nginx.conf is a main file, or "".
-func findMainDir(dir string) string {
-	for ; !isMain(filepath.Join(dir, "nginx.conf")); dir = filepath.Join(dir, "..") {
-		if abs, err := filepath.Abs(dir); err != nil || abs == "/" {
-			return ""
-		}
-	}
-	return dir
-}
-
-// isMain reports whether nginx could start from a file. One with only an http or stream block may be included by another.
-func isMain(path string) bool { return declares(path, "events") }
-
-// declares reports whether a file has one of the blocks at its top level, directly or through includes.
-func declares(path string, blocks ...string) bool {
-	if st, err := os.Stat(path); err != nil || !st.Mode().IsRegular() { // a pipe can only be read once
-		return false
-	}
-	l := &loader{root: filepath.Dir(path), complete: true, shallow: true, missing: map[*directive]error{}}
-	list, _ := l.file(path)
-	return slices.ContainsFunc(list, func(d *directive) bool { return slices.Contains(blocks, d.name) })
 }
 
 // checkEncoding rejects directives whose characters may have been misread, so that they would match other requests.
@@ -170,6 +153,7 @@ func (l *loader) include(list []*directive) (out []*directive, err error) {
 			l.missing[d] = err
 			continue
 		}
+		l.unresolved[d] = len(files) == 0 && !l.complete && !l.hasDirectory(d.args[0])
 		for _, f := range files {
 			inner, err := l.file(f)
 			if err != nil {
@@ -200,7 +184,7 @@ func (l *loader) candidates(pattern string) []candidate {
 	belowRoot := !filepath.IsAbs(pattern) || strings.HasPrefix(pattern, standardRoot)
 	near := func(rest string) []candidate {
 		list := []candidate{{l.root, rest}}
-		if l.mainDir != "" {
+		if l.mainDir != "" && belowRoot {
 			list = slices.Insert(list, 0, candidate{l.mainDir, rest}) // where nginx looks
 		}
 		if l.complete && belowRoot && strings.ContainsAny(pattern, "*?[") {
@@ -224,6 +208,14 @@ func (l *loader) candidates(pattern string) []candidate {
 		return append(list[1:], list[0]) // in a copy, files of this host's own nginx come last
 	}
 	return list
+}
+
+// hasDirectory reports whether the directory of a pattern is known, so that it really has no matches.
+func (l *loader) hasDirectory(pattern string) bool {
+	return slices.ContainsFunc(l.candidates(pattern), func(c candidate) bool {
+		dirs, _ := importer.Glob(c.dir, filepath.Dir(c.pattern))
+		return c.dir == l.mainDir || filepath.Dir(c.pattern) != "." && slices.ContainsFunc(dirs, exists)
+	})
 }
 
 const incomplete = "it might restrict access, so run the import where the configuration is complete"

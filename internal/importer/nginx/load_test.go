@@ -113,32 +113,6 @@ func TestWildcardsReachTheParentOnlyFromASite(t *testing.T) {
 	}
 }
 
-func TestIncludesAreRelativeToTheNearestMainFile(t *testing.T) {
-	for name, pattern := range map[string]string{"wildcard": "acl/*", "file": "acl/a", "standard path": "/etc/nginx/acl/*", "other path": "/opt/web/acl/*"} {
-		for _, c := range []struct{ name, file, block, imported string }{
-			{"site two levels down", "conf.d/tcp/db.conf", "server", "conf.d/tcp/db.conf"},
-			{"directory two levels down", "conf.d/tcp/db.conf", "server", "conf.d/tcp"},
-			{"block with the name of the main file", "stream/nginx.conf", "stream", "stream"},
-			{"site next to other rules", "sites/db.conf", "server", "sites/db.conf"},
-			{"main file below another", "nginx.conf", "events {} stream", "."},
-		} {
-			t.Run(name+" in a "+c.name, func(t *testing.T) {
-				dir := t.TempDir()
-				filetest.Write(t, dir+"/nginx.conf", "events {}")
-				filetest.Write(t, dir+"/acl/a", "allow all;")
-				filetest.Write(t, dir+"/copy/nginx.conf", "events {} http { include broken; }")
-				filetest.Write(t, dir+"/copy/broken", "{")
-				filetest.Write(t, dir+"/copy/acl/a", "deny all;")
-				filetest.Write(t, dir+"/copy/sites/acl/a", "allow all;")
-				filetest.Write(t, dir+"/copy/"+c.file, c.block+" { include "+pattern+"; }")
-				if got := loaded(dir + "/copy/" + c.imported); !strings.Contains(got, "deny|all") || strings.Contains(got, "allow|all") {
-					t.Errorf("got %s, want only the rule next to the nearest main file", got)
-				}
-			})
-		}
-	}
-}
-
 func TestMainFileAmongSitesDoesNotHideTheirIncludes(t *testing.T) {
 	dir := t.TempDir()
 	filetest.Write(t, dir+"/conf.d/nginx.conf.bak", "events {} stream {}")
@@ -146,23 +120,5 @@ func TestMainFileAmongSitesDoesNotHideTheirIncludes(t *testing.T) {
 	filetest.Write(t, dir+"/snippets/deny.conf", "deny all;")
 	if got := loaded(dir + "/conf.d"); !strings.Contains(got, "deny|all") {
 		t.Errorf("the included rule is missing: %s", got)
-	}
-}
-
-func TestPathsOfASiteStartFromTheMainFile(t *testing.T) {
-	dir := t.TempDir()
-	filetest.Write(t, dir+"/nginx.conf", "events {}")
-	filetest.Write(t, dir+"/conf.d/a.conf", "server {}")
-	filetest.Write(t, dir+"/conf.d/nginx.conf.bak", "events {}")
-	for name, path := range map[string]string{"file": "/conf.d/a.conf", "directory": "/conf.d"} {
-		t.Run(name, func(t *testing.T) {
-			l, _, err := open(dir + path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got, want := (&translator{loader: l}).absolute("a.pem"), dir+"/a.pem"; got != want {
-				t.Errorf("got %s, want %s", got, want)
-			}
-		})
 	}
 }
