@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	defaultSocket = "/run/drover/director.sock"
+	defaultSocket = admin.DirectorSocket
 	// requestTimeout limits a request, with all directors that it tries.
 	requestTimeout = time.Minute
 )

@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover-director/internal/configcheck"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
+	"github.com/drover-lb/drover/cmd/internal/daemon/leftover"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/tcfilter"
@@ -39,7 +40,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 			&cli.StringFlag{Name: "state-dir", Value: "/run/drover", Usage: "runtime state `DIR`, one for each network namespace; it need not survive a reboot"},
 			&cli.StringFlag{Name: "data-dir", Value: "/var/lib/drover", Destination: &configcheck.DataDir,
 				Usage: "persistent state `DIR`: the replicated specification and its history"},
-			&cli.BoolFlag{Name: daemon.RemoveFiltersFlag,
+			&cli.BoolFlag{Name: leftover.RemoveFiltersFlag,
 				Usage: "remove the fence and the other BPF filters that a killed director has left, and exit"},
 		},
 		Manual: manpage.Daemon{
@@ -59,8 +60,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 }
 
 func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
-	if c.Bool(daemon.RemoveFiltersFlag) {
-		return daemon.RemoveFilters(c, c.String("state-dir"), "director",
+	if c.Bool(leftover.RemoveFiltersFlag) {
+		return leftover.RemoveFilters(c, c.String("state-dir"), "director",
 			tcfilter.FenceIngress, tcfilter.FenceEgress, tcfilter.ChecksIngress, tcfilter.ChecksEgress, tcfilter.Ports)
 	}
 	tuneCollector()

@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover-realserver/internal/configcheck"
 	"github.com/drover-lb/drover/cmd/drover-realserver/internal/splice"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
+	"github.com/drover-lb/drover/cmd/internal/daemon/leftover"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/tcfilter"
@@ -34,7 +35,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "state", Value: "/run/drover/realserver.json", Usage: "runtime state `FILE`, with sysctl.json next to it: the original settings, restored when the agent stops; one for each network namespace"},
 			&cli.StringFlag{Name: "data-dir", Value: "/var/lib/drover", Usage: "persistent state `DIR` of a voter: the leases that it has granted"},
-			&cli.BoolFlag{Name: daemon.RemoveFiltersFlag,
+			&cli.BoolFlag{Name: leftover.RemoveFiltersFlag,
 				Usage: "remove the BPF filters of tunnels and spliced connections that an agent has left, and exit"},
 		},
 		Manual: manpage.Daemon{
@@ -54,9 +55,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 }
 
 func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
-	if c.Bool(daemon.RemoveFiltersFlag) {
+	if c.Bool(leftover.RemoveFiltersFlag) {
 		filters := append([]tcfilter.Filter{tcfilter.TunnelVIPs, tcfilter.TunnelMSS}, splice.Filters...)
-		if err := daemon.RemoveFilters(c, filepath.Dir(c.String("state")), "realserver", filters...); err != nil {
+		if err := leftover.RemoveFilters(c, filepath.Dir(c.String("state")), "realserver", filters...); err != nil {
 			return err
 		}
 		return splice.Unpin()

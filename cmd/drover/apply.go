@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/spec"
@@ -32,7 +33,7 @@ func applyCommand() *cli.Command {
 			&cli.BoolFlag{Name: "end-drains", Usage: "end the drains that commands have started"},
 			verifyFlag, sourceFlag, dryRunFlag, outageFlag, rejectionFlag, cmdline.ForceFlag, resultFlag,
 		},
-		Action: cmdline.Action(0, 1, applyAction),
+		Action: connect.Action(0, 1, applyAction),
 	}
 }
 
@@ -110,7 +111,7 @@ func applyInput(ctx context.Context, c *cli.Context, d *api.Client, input specIn
 		return err
 	}
 	var out api.Changed
-	in := api.Change{Content: string(input.content), Who: cmdline.User(), What: whatFor(c),
+	in := api.Change{Content: string(input.content), Who: connect.User(), What: whatFor(c),
 		IfVersion: cmp.Or(c.String("if-version"), input.ifVersion),
 		DryRun:    c.Bool("dry-run"), Force: c.Bool("force"), KeepDrains: keepDrains, AllowOutage: c.Bool("allow-outage"),
 		AllowRejection: c.Bool("allow-rejection"), VerifySeconds: seconds}

@@ -10,7 +10,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/plaintext"
@@ -56,7 +55,7 @@ func requireNoServices(ctx context.Context, d *api.Client, path string) (version
 	}
 	if vips, services := len(f.Spec.VIPs), len(f.Spec.Services); vips+services > 0 {
 		return "", cli.Exit(fmt.Sprintf("%s has no vips and services, so it would delete %s and %s: copy them from drover save, "+
-			"or write vips: [] and services: []", path, cmdline.Plural(vips, "VIP"), cmdline.Plural(services, "service")), 2)
+			"or write vips: [] and services: []", path, plaintext.Plural(vips, "VIP"), plaintext.Plural(services, "service")), 2)
 	}
 	return doc.Condition(), nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -29,7 +30,7 @@ func certificatesCommand() *cli.Command {
 			&cli.StringFlag{Name: "socket", Value: config.DefaultSocket, Usage: "connect to the distributor at `PATH`"},
 			output.OutputFlag,
 		},
-		Action: cmdline.Action(0, 1, certificatesAction),
+		Action: connect.Action(0, 1, certificatesAction),
 	}
 }
 

@@ -38,7 +38,7 @@ func textWriter(c *cli.Context) io.Writer {
 	return c.App.Writer
 }
 
-// checkResultFormat validates resultFlag for commands that do not use [cmdline.Action].
+// checkResultFormat validates resultFlag for commands that do not use [connect.Action].
 func checkResultFormat(c *cli.Context) error {
 	if format := c.String("output"); format != "text" && format != output.AsJSON {
 		return cmdline.UsageErrorf(c, "output %q is not one of: text, json", format)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -21,7 +22,7 @@ func checksCommand() *cli.Command {
 		Name: "checks", Usage: "show the results of the health checks",
 		UsageText: "drover checks [-o FORMAT] [--director ADDRESS]",
 		Flags:     []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
-		Action:    cmdline.BalancerAction(0, 0, checksAction),
+		Action:    connect.BalancerAction(0, 0, checksAction),
 	}
 }
 

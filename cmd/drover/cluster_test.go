@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/services"
 	"github.com/drover-lb/drover/cmd/drover/internal/status"
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -101,7 +102,7 @@ func TestCommands(t *testing.T) {
 	file := filetest.Temp(t, "s.yaml", specification)
 	change := func(extra string) string {
 		b, _ := json.Marshal(specification)
-		who, _ := json.Marshal(cmdline.User())
+		who, _ := json.Marshal(connect.User())
 		return `PUT /v1/spec {"content":` + string(b) + `,"who":` + string(who) + extra + `,"keep_drains":true}`
 	}
 	changed := `{"version":"7.4","stored":["d1","d3"],"missing":{"d9":"no answer","d2":"is down"}}`
@@ -113,19 +114,19 @@ func TestCommands(t *testing.T) {
 		want   string
 	}{
 		{"promote d1", string(st),
-			`POST /v1/handover {"to":"d1","why":"drover promote","by":"` + cmdline.User() + `"}`,
+			`POST /v1/handover {"to":"d1","why":"drover promote","by":"` + connect.User() + `"}`,
 			"blue: d1 is active\ngreen: no director is active\n"},
 		{"promote --force d1", string(st),
-			`POST /v1/handover {"to":"d1","why":"drover promote","by":"` + cmdline.User() + `","force":true}`,
+			`POST /v1/handover {"to":"d1","why":"drover promote","by":"` + connect.User() + `","force":true}`,
 			"blue: d1 is active\ngreen: no director is active\n"},
 		{"promote d1 -g green", string(st),
-			`POST /v1/handover {"group":"green","to":"d1","why":"drover promote","by":"` + cmdline.User() + `"}`,
+			`POST /v1/handover {"group":"green","to":"d1","why":"drover promote","by":"` + connect.User() + `"}`,
 			"green: no director is active\n"},
 		{"promote -g green d1", string(st),
-			`POST /v1/handover {"group":"green","to":"d1","why":"drover promote","by":"` + cmdline.User() + `"}`,
+			`POST /v1/handover {"group":"green","to":"d1","why":"drover promote","by":"` + connect.User() + `"}`,
 			"green: no director is active\n"},
 		{"stepdown -g blue", string(st),
-			`POST /v1/handover {"group":"blue","why":"drover stepdown","by":"` + cmdline.User() + `"}`,
+			`POST /v1/handover {"group":"blue","why":"drover stepdown","by":"` + connect.User() + `"}`,
 			"blue: d1 is active\n"},
 		{"maintenance on", `{"on":true}`, `POST /v1/maintenance {"on":true}`, ""},
 		{"maintenance on --force", `{"on":true,"force":true}`, `POST /v1/maintenance {"on":true,"force":true}`, ""},
@@ -137,9 +138,9 @@ func TestCommands(t *testing.T) {
 			"version 7.4 is on 1 of 1 directors: d1\n  d2 does not use it: has no bgp:\n  warning: no node is a member of pool \"wbe\"; there is: web\n"},
 		{"apply --dry-run -f -", `{"plan":"# nothing to do\n","lacking":{"wbe":"no node"}}`, change(`,"what":"drover apply --dry-run -f -","dry_run":true`), "# nothing to do\n# warning: no node\n"},
 		{"apply --dry-run -f -", `{"plan":"# nothing to do\n"}`, change(`,"what":"drover apply --dry-run -f -","dry_run":true`), "# nothing to do\n"},
-		{"rollback --if-version 7.3 7.1", changed, `POST /v1/rollback {"version":"7.1","who":"` + cmdline.User() + `","if_version":"7.3"}`,
+		{"rollback --if-version 7.3 7.1", changed, `POST /v1/rollback {"version":"7.1","who":"` + connect.User() + `","if_version":"7.3"}`,
 			"version 7.4 is on 2 of 4 directors: d1, d3\n  d2 will get it when it is back: is down\n  d9 will get it when it is back: no answer\n"},
-		{"rollback --source a ../spec", changed, `POST /v1/sources/a/history/..%2Fspec/rollback {"content":"","who":"` + cmdline.User() + `"}`,
+		{"rollback --source a ../spec", changed, `POST /v1/sources/a/history/..%2Fspec/rollback {"content":"","who":"` + connect.User() + `"}`,
 			"version 7.4 is on 2 of 4 directors: d1, d3\n  d2 will get it when it is back: is down\n  d9 will get it when it is back: no answer\n"},
 		{"history", "[" + entry + `,{"version":"7.2","when":"2026-03-01T11:00:00Z","node":"d2","acknowledged":false}]`, "GET /v1/history",
 			"VERSION  WHEN                 WHO      BY  WHAT\n7.3      2026-03-01 12:00:00  me@here  d1  more\n7.2      2026-03-01 11:00:00  -        d2  (not acknowledged yet)\n"},
@@ -151,9 +152,10 @@ func TestCommands(t *testing.T) {
 		{"notify list", `[]`, "GET /v1/notify", "no recipients are configured (director: notify)\n"},
 		{"notify list", `[{"name":"ops","kind":"webhook","sent":0,"queued":0,"dropped":0}]`, "GET /v1/notify",
 			"SINK  KIND     SENT  QUEUED  DROPPED  LAST SENT  STATE\nops   webhook  0     0       0        -          -\n"},
-		{"notify test", `[{"name":"ops","kind":"webhook","took_seconds":0.0123}]`, `POST /v1/notify/test {"who":"` + cmdline.User() + `"}`,
+		{"notify test", `[{"name":"ops","kind":"webhook","took_seconds":0.0123}]`, `POST /v1/notify/test {"who":"` + connect.User() + `"}`,
 			"SINK  KIND     TOOK  ANSWER\nops   webhook  12ms  accepted\n"},
-		{"notify test -o json ops", `[{"name":"ops","kind":"mail","took_seconds":1}]`, `POST /v1/notify/test {"sink":"ops","who":"` + cmdline.User() + `"}`,
+		{"notify test -o json ops", `[{"name":"ops","kind":"mail","took_seconds":1}]`,
+			`POST /v1/notify/test {"sink":"ops","who":"` + connect.User() + `"}`,
 			"[\n  {\n    \"name\": \"ops\",\n    \"kind\": \"mail\",\n    \"took_seconds\": 1\n  }\n]\n"},
 		{"keys list", `[{"node":"d1","keys":["aa","bb"]},{"node":"w","keys":["aa"]}]`, `POST /v1/keys {"op":"list"}`, "NODE  KEYS\nd1    aa bb\nw     aa\n"},
 		{"voters force", `{"voters":["d1","web2"]}`, "POST /v1/voters/force", "voters are now d1, web2\n"},
@@ -372,11 +374,11 @@ func TestWhoami(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("SUDO_USER", "alice")
-	if got := cmdline.User(); got != "alice@"+host {
+	if got := connect.User(); got != "alice@"+host {
 		t.Errorf("behind sudo: %q", got)
 	}
 	t.Setenv("SUDO_USER", "")
-	if got := cmdline.User(); got == "alice@"+host || !strings.HasSuffix(got, "@"+host) {
+	if got := connect.User(); got == "alice@"+host || !strings.HasSuffix(got, "@"+host) {
 		t.Errorf("got %q", got)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -35,7 +36,7 @@ func diffCommand() *cli.Command {
 			if c.NArg() == 2 && !c.IsSet("file") {
 				return diffFiles(c, c.Args().Get(0), c.Args().Get(1))
 			}
-			return cmdline.Action(0, 2, diffAction)(c)
+			return connect.Action(0, 2, diffAction)(c)
 		},
 	}
 }

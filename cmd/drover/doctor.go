@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -40,7 +41,7 @@ func doctorCommand() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Bool("cluster") {
-				return cmdline.Action(0, 0, examineCluster)(c)
+				return connect.Action(0, 0, examineCluster)(c)
 			}
 			if slices.ContainsFunc(cmdline.Arguments(c), func(a string) bool { return strings.HasPrefix(a, "--director") }) {
 				return cmdline.UsageErrorf(c, "--director needs --cluster")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/internal/admin"
@@ -49,7 +50,7 @@ type drainer interface {
 
 // drainAction returns the action of drover server drain or, with end, undrain.
 func drainAction(end bool) cli.ActionFunc {
-	return cmdline.BalancerAction(0, 2, func(_ context.Context, c *cli.Context, d *api.Client) error {
+	return connect.BalancerAction(0, 2, func(_ context.Context, c *cli.Context, d *api.Client) error {
 		q, err := parseDrain(c, end)
 		if err != nil {
 			return err
@@ -74,7 +75,7 @@ func parseDrain(c *cli.Context, end bool) (*admin.Drain, error) {
 		return nil, err
 	}
 	q := &admin.Drain{End: end, ServerDrain: admin.ServerDrain{Service: ref.Name, Server: server.Name, Then: c.String("then"),
-		IfVersion: c.String("if-version"), DryRun: c.Bool("dry-run"), AllowOutage: c.Bool("allow-outage"), Who: cmdline.User(), What: whatFor(c)}}
+		IfVersion: c.String("if-version"), DryRun: c.Bool("dry-run"), AllowOutage: c.Bool("allow-outage"), Who: connect.User(), What: whatFor(c)}}
 	if ref.Key != (ipvs.Key{}) {
 		q.Service = ref.Key.String()
 	}

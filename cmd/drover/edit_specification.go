@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/spec/edit"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
@@ -66,7 +66,7 @@ func submitEdits(ctx context.Context, c *cli.Context, d *api.Client, service edi
 			return nil, err
 		}
 		var out api.Changed
-		in := api.Change{Content: string(r.Text), Who: cmdline.User(), What: whatFor(c), IfVersion: doc.Condition(), DryRun: c.Bool("dry-run"),
+		in := api.Change{Content: string(r.Text), Who: connect.User(), What: whatFor(c), IfVersion: doc.Condition(), DryRun: c.Bool("dry-run"),
 			AllowOutage: c.Bool("allow-outage"), AllowRejection: c.Bool("allow-rejection")}
 		err = d.Do(ctx, "PUT", "/v1/spec", in, &out)
 		var refused *api.Error

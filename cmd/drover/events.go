@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 )
@@ -27,7 +28,7 @@ func eventsCommand() *cli.Command {
 			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Usage: "merge the events of all running directors"},
 			&cli.StringFlag{Name: "service", Aliases: []string{"s"}, Usage: "only events of the service or real server `NAME`"},
 			&cli.DurationFlag{Name: "since", Usage: "only events of the last `TIME`, such as 30m or 24h"}},
-		Action: cmdline.BalancerAction(0, 1, eventsAction),
+		Action: connect.BalancerAction(0, 1, eventsAction),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/drover/internal/services"
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -21,7 +22,7 @@ func explainCommand() *cli.Command {
 		Description: "SERVICE is a name, or an address with a port. A VIP selects all services at that address, and POOL a pool of the distributors. SERVER is a " +
 			"name or an address; SERVICE/SERVER works, too.",
 		Flags:  []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
-		Action: cmdline.BalancerAction(1, 2, explainAction),
+		Action: connect.BalancerAction(1, 2, explainAction),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -25,7 +26,7 @@ func historyCommand() *cli.Command {
 			"A change without a mark is in force, unless a later one has replaced it. " +
 			"The cluster has continued without one that is marked as discarded. One that is not acknowledged yet can still end either way.",
 		Flags:  []cli.Flag{cmdline.DirectorFlag, sourceFlag, output.OutputFlag},
-		Action: cmdline.Action(0, 1, historyAction),
+		Action: connect.Action(0, 1, historyAction),
 	}
 }
 

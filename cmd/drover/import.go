@@ -179,7 +179,7 @@ func writeImport(c *cli.Context, r *importer.Result, source string) error {
 		return fmt.Errorf("the imported specification is not valid: %w", err)
 	}
 	fmt.Fprintf(c.App.ErrWriter, "%s, %s; %s\n",
-		cmdline.Plural(len(made.Spec.VIPs), "virtual IP"), cmdline.Plural(len(made.Spec.Services), "service"), countOutcomes(report))
+		plaintext.Plural(len(made.Spec.VIPs), "virtual IP"), plaintext.Plural(len(made.Spec.Services), "service"), countOutcomes(report))
 	if len(made.Spec.VIPs)+len(made.Spec.Services) == 0 {
 		return cli.Exit(fmt.Errorf("nothing of %s could be translated: see above", source), 2)
 	}

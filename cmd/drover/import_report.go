@@ -8,9 +8,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/internal/importer"
 	importsite "github.com/drover-lb/drover/internal/importer/site"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // keepWebServer explains how to serve the closed paths that need files or FastCGI.
@@ -73,5 +73,5 @@ func enforceStrict(c *cli.Context, r importer.Report, closures int) error {
 	if !c.Bool("strict") || inexact+closures == 0 {
 		return nil
 	}
-	return cli.Exit("the translation is not exact: see the "+cmdline.Plural(max(inexact, 1), "note")+" above", 1)
+	return cli.Exit("the translation is not exact: see the "+plaintext.Plural(max(inexact, 1), "note")+" above", 1)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/internal/importer/haproxy"
 	"github.com/drover-lb/drover/internal/importer/nginx"
 	importsite "github.com/drover-lb/drover/internal/importer/site"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // aboutSites is the part of the help text that the importers of HTTP proxies share.
@@ -73,10 +74,10 @@ func writeSite(c *cli.Context, s *importsite.Site, err error) error {
 	}
 	closed := ""
 	if len(s.Closures) > 0 {
-		closed = "; " + cmdline.Plural(len(s.Closures), "place") + " closed"
+		closed = "; " + plaintext.Plural(len(s.Closures), "place") + " closed"
 	}
-	fmt.Fprintf(c.App.ErrWriter, "%s, %s, %s; %s%s\n", cmdline.Plural(len(made.Listeners), "listener"),
-		cmdline.Plural(len(made.Pools), "pool"), cmdline.Plural(len(made.Routes), "route"), countOutcomes(s.Report()), closed)
+	fmt.Fprintf(c.App.ErrWriter, "%s, %s, %s; %s%s\n", plaintext.Plural(len(made.Listeners), "listener"),
+		plaintext.Plural(len(made.Pools), "pool"), plaintext.Plural(len(made.Routes), "route"), countOutcomes(s.Report()), closed)
 	if _, err = c.App.Writer.Write(text); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/starter"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // additions are the options of drover init --add.
@@ -136,7 +137,7 @@ func explainAdditions(w io.Writer, dir string, hosts []starter.Host, adviseSite 
 		return
 	}
 	_, _ = fmt.Fprintf(w, "Wrote files of %s to %s. If the cluster key has been replaced since, use the current one.\n\n",
-		cmdline.Plural(len(hosts), "host"), dir)
+		plaintext.Plural(len(hosts), "host"), dir)
 	_, _ = fmt.Fprint(w, "Install the package on each new host, then copy the files and start the daemons as root:\n\n")
 	for _, h := range hosts {
 		var files []string

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -29,7 +30,7 @@ func keysCommand() *cli.Command {
 			Name: op, Usage: usage, UsageText: "drover keys " + op + " [--nodes NAME,...] [options] " + what,
 			Flags: []cli.Flag{cmdline.DirectorFlag, resultFlag,
 				&cli.StringFlag{Name: "nodes", Usage: "only this director and the nodes in the comma-separated `LIST`"}},
-			Action: cmdline.Action(1, 1, func(ctx context.Context, c *cli.Context, d *api.Client) error { return keys(ctx, c, d, op) }),
+			Action: connect.Action(1, 1, func(ctx context.Context, c *cli.Context, d *api.Client) error { return keys(ctx, c, d, op) }),
 		}
 	}
 	return &cli.Command{
@@ -48,7 +49,7 @@ func keysCommand() *cli.Command {
 				Name: "list", Usage: "list the fingerprints of the keys on each node, starting with the one in use",
 				UsageText: "drover keys list [-o FORMAT] [--director ADDRESS]",
 				Flags:     []cli.Flag{cmdline.DirectorFlag, resultFlag},
-				Action:    cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error { return keys(ctx, c, d, "list") }),
+				Action:    connect.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error { return keys(ctx, c, d, "list") }),
 			},
 			operation("add", "FILE", "install a key on all nodes, in addition to the current one"),
 			operation("use", "FILE|FINGERPRINT", "switch all nodes to an installed key"),

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -98,7 +99,7 @@ func listCluster(c *cli.Context) error {
 	default:
 		return listUsage(fmt.Sprintf("output (%q) must be text, wide, name, json or yaml with --cluster", format))
 	}
-	return cmdline.WithDirector(c, func(ctx context.Context, c *cli.Context, d *api.Client) error {
+	return connect.WithDirector(c, func(ctx context.Context, c *cli.Context, d *api.Client) error {
 		return printList(ctx, c, d, c.Args().Slice(), format)
 	})
 }

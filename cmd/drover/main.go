@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/ipvs/ipvsadm/dropin"
 )
@@ -40,7 +41,7 @@ func commands() []*cli.Command {
 			completionWordsCommand(), manCommand(), versionCommand()),
 	)
 	cmdline.AddExamples(list, "", helpExamples)
-	cmdline.AddRemoteOptions(list)
+	connect.AddRemoteOptions(list)
 	return list
 }
 
@@ -56,7 +57,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	line := typed(args)
 	list := []*cli.Command{listCommand()}
 	cmdline.AddExamples(list, "", helpExamples)
-	cmdline.AddRemoteOptions(list)
+	connect.AddRemoteOptions(list)
 	// For list, setting up the other commands would add a tenth to the start time.
 	if len(args) < 2 || !list[0].HasName(args[1]) {
 		list = commands()

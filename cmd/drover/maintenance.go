@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -21,7 +22,7 @@ func maintenanceCommand() *cli.Command {
 		Flags: []cli.Flag{cmdline.DirectorFlag, resultFlag,
 			&cli.BoolFlag{Name: "persist", Usage: "stay in maintenance through restarts, upgrades and reboots"},
 			&cli.BoolFlag{Name: "force", Usage: "enter maintenance even if no other director can serve the VIPs"}},
-		Action: cmdline.Action(1, 1, maintenanceAction),
+		Action: connect.Action(1, 1, maintenanceAction),
 	}
 }
 

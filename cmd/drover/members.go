@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -19,7 +20,7 @@ func membersCommand() *cli.Command {
 		Name: "members", Usage: "list the nodes of the cluster",
 		UsageText: "drover members [-o FORMAT] [--director ADDRESS]",
 		Flags:     []cli.Flag{cmdline.DirectorFlag, output.FormatFlag},
-		Action:    cmdline.Action(0, 0, membersAction),
+		Action:    connect.Action(0, 0, membersAction),
 	}
 }
 

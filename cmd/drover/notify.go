@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -23,14 +24,14 @@ func notifyCommand() *cli.Command {
 				Name: "list", Usage: "list the recipients, with their queues and errors",
 				UsageText: "drover notify list [-o FORMAT] [--director ADDRESS]",
 				Flags:     []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
-				Action:    cmdline.Action(0, 0, sinksAction),
+				Action:    connect.Action(0, 0, sinksAction),
 			},
 			{
 				Name: "test", Usage: "send a test event to one recipient, or to all, and show the responses",
 				UsageText:   "drover notify test [-o FORMAT] [--director ADDRESS] [NAME]",
 				Description: "Every recipient gets the event, whatever kinds of events it has selected. Exit status 1: one did not accept it.",
 				Flags:       []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
-				Action:      cmdline.Action(0, 1, testSinks),
+				Action:      connect.Action(0, 1, testSinks),
 			},
 		},
 	}
@@ -70,7 +71,7 @@ func sinksAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 
 func testSinks(ctx context.Context, c *cli.Context, d *api.Client) error {
 	var list []api.SinkTested
-	if err := d.Do(ctx, "POST", "/v1/notify/test", api.SinkTest{Sink: c.Args().First(), Who: cmdline.User()}, &list); err != nil {
+	if err := d.Do(ctx, "POST", "/v1/notify/test", api.SinkTest{Sink: c.Args().First(), Who: connect.User()}, &list); err != nil {
 		return err
 	}
 	done, err := output.PrintAs(c.App.Writer, c.String("output"), list)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 )
@@ -18,7 +19,7 @@ func pageCommand() *cli.Command {
 			"port: ssh -L 9180:127.0.0.1:9180 DIRECTOR. The link allows all changes that the page offers, for at most 8 hours. The history " +
 			"records changes with your name.",
 		Flags: []cli.Flag{cmdline.DirectorFlag},
-		Action: cmdline.BalancerAction(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
+		Action: connect.BalancerAction(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
 			var out api.PageLink
 			if err := d.Do(ctx, "POST", "/v1/page", struct{}{}, &out); err != nil {
 				return err

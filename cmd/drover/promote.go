@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -21,9 +22,9 @@ func promoteCommand() *cli.Command {
 			"have the latest changes of the specification will not return.",
 		Flags: []cli.Flag{cmdline.DirectorFlag, groupFlag, resultFlag,
 			&cli.BoolFlag{Name: "force", Usage: "promote it even if it lacks acknowledged changes, which are then lost"}},
-		Action: cmdline.Action(1, 1, func(ctx context.Context, c *cli.Context, d *api.Client) error {
+		Action: connect.Action(1, 1, func(ctx context.Context, c *cli.Context, d *api.Client) error {
 			return handover(ctx, c, d, api.Handover{Group: c.String("group"), To: c.Args().First(), Force: c.Bool("force"),
-				Why: "drover promote", By: cmdline.User()})
+				Why: "drover promote", By: connect.User()})
 		}),
 	}
 }

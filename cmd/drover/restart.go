@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -199,7 +200,7 @@ func awaitTurn(c *cli.Context, socket string) error {
 // without this director; it cannot while the director serves anycast VIPs. A failed handover is reported, and interrupts service for the duration of a
 // lease.
 func handOver(c *cli.Context) (free bool) {
-	err := cmdline.WithDirector(c, func(ctx context.Context, c *cli.Context, d *api.Client) error {
+	err := connect.WithDirector(c, func(ctx context.Context, c *cli.Context, d *api.Client) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, successorWait, errors.New("no other director has the complete connection table yet"))
 		defer cancel()
 		refused := make(map[string]error) // by director, such as one in maintenance
@@ -219,7 +220,7 @@ func handOver(c *cli.Context) (free bool) {
 			next, late := successor(&st, refused)
 			switch {
 			case next != "":
-				h := api.Handover{Group: st.Groups[group].Name, To: next, Why: "drover restart, by " + cmdline.User()}
+				h := api.Handover{Group: st.Groups[group].Name, To: next, Why: "drover restart, by " + connect.User()}
 				if _, err := requestHandover(ctx, textWriter(c), d, h); err != nil {
 					refused[next] = fmt.Errorf("%s: %w", next, err)
 				}

@@ -15,8 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/spec"
 )
 
@@ -114,7 +114,7 @@ func (v *invocation) checkCluster(c *cli.Context) error {
 	ask := func(ctx context.Context, _ *cli.Context, d *api.Client) error {
 		return d.Do(ctx, "GET", "/v1/cluster", nil, &st)
 	}
-	if cmdline.WithDirector(c, ask) != nil {
+	if connect.WithDirector(c, ask) != nil {
 		return nil // a director that does not respond needs the restart
 	}
 	var directors []string // none if the file, which is valid, only has the settings of a standalone director

@@ -6,8 +6,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 )
 
 func restoreCommand() *cli.Command {
@@ -16,7 +16,7 @@ func restoreCommand() *cli.Command {
 		UsageText:   "drover restore [--if-version VERSION] [--dry-run] [--message TEXT] [--director ADDRESS] [FILE]",
 		Description: "Like drover apply --end-drains: only the drains in FILE remain. It reads standard input if FILE is omitted.",
 		Flags:       editFlags,
-		Action:      cmdline.Action(0, 1, restoreAction),
+		Action:      connect.Action(0, 1, restoreAction),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/internal/admin"
@@ -27,12 +28,12 @@ func rollbackCommand() *cli.Command {
 			&cli.StringFlag{Name: "message", Aliases: []string{"m"}, Usage: "record `TEXT` in the history as the reason"},
 			&cli.BoolFlag{Name: "keep-drains", Usage: "with VERSION: continue the drains that commands have started"},
 			sourceFlag, dryRunFlag, outageFlag, cmdline.ForceFlag, resultFlag},
-		Action: cmdline.Action(0, 1, rollbackAction),
+		Action: connect.Action(0, 1, rollbackAction),
 	}
 }
 
 func rollbackAction(ctx context.Context, c *cli.Context, d *api.Client) error {
-	q := admin.Revert{Version: c.Args().First(), Who: cmdline.User(), What: c.String("message"), IfVersion: c.String("if-version"),
+	q := admin.Revert{Version: c.Args().First(), Who: connect.User(), What: c.String("message"), IfVersion: c.String("if-version"),
 		Force: c.Bool("force"), DryRun: c.Bool("dry-run"), AllowOutage: c.Bool("allow-outage"), KeepDrains: c.Bool("keep-drains")}
 	if c.NArg() > 0 && q.Version == "" { // such as an unset variable of a script
 		return cmdline.UsageErrorf(c, "VERSION is empty: omit it to undo the latest change")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -25,7 +26,7 @@ func saveCommand() *cli.Command {
 			"those.\n\nWith -o json, it also prints the version, for drover apply --if-version.",
 		Flags: []cli.Flag{cmdline.DirectorFlag, sourceFlag, output.OutputFlag,
 			&cli.BoolFlag{Name: "without-drains", Usage: "omit the drains that commands have started, as for a file in Git"}},
-		Action: cmdline.Action(0, 0, saveAction),
+		Action: connect.Action(0, 0, saveAction),
 	}
 }
 

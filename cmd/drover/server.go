@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/drains"
@@ -29,21 +30,21 @@ func serverCommand() *cli.Command {
 				UsageText:   "drover server add [options] SERVICE ADDRESS[:PORT]",
 				Description: help + "\n\n" + editHelp,
 				Flags:       cmdline.Join(keyFlags, serverFlags, []cli.Flag{&cli.StringFlag{Name: "name", Usage: "`NAME` of the real server"}}, editFlags),
-				Action:      cmdline.Action(0, 2, addServer),
+				Action:      connect.Action(0, 2, addServer),
 			},
 			{
 				Name: "edit", Usage: "change options of a real server",
 				UsageText:   "drover server edit [options] " + args,
 				Description: "Unlike ipvsadm -e, it only changes the given options. " + help + every + editHelp,
 				Flags:       cmdline.Join(keyFlags, serverFlags, []cli.Flag{&cli.StringFlag{Name: "name", Usage: "`NAME` of the real server"}}, editFlags),
-				Action:      cmdline.Action(0, 2, editServer),
+				Action:      connect.Action(0, 2, editServer),
 			},
 			{
 				Name: "delete", Aliases: []string{"rm"}, Usage: "delete a real server from a service",
 				UsageText:   "drover server delete [options] " + args,
 				Description: help + every + editHelp,
 				Flags:       cmdline.Join(keyFlags, serverFlags[:1], editFlags),
-				Action:      cmdline.Action(0, 2, deleteServer),
+				Action:      connect.Action(0, 2, deleteServer),
 			},
 			{
 				Name: "drain", Usage: "stop new connections to a real server, and let established ones finish",

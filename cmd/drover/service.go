@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -83,35 +84,35 @@ func serviceCommand() *cli.Command {
 				UsageText:   "drover service add -t|-u|--sctp-service ADDRESS:PORT | -f MARK [options] [NAME]",
 				Description: "Add real servers with drover server add, or use the members of a pool with --pool.\n\n" + editHelp,
 				Flags:       cmdline.Join(keyFlags, serviceFlags, []cli.Flag{vip("also add the address to the virtual IPs")}, serviceEditFlags),
-				Action:      cmdline.Action(0, 1, addService),
+				Action:      connect.Action(0, 1, addService),
 			},
 			{
 				Name: "edit", Usage: "change options of a service",
 				UsageText:   "drover service edit [options] SERVICE",
 				Description: "Unlike ipvsadm -E, it only changes the given options. " + serviceArg + "\n\n" + editHelp,
 				Flags:       cmdline.Join(keyFlags, serviceFlags, []cli.Flag{vip("also add its address to the virtual IPs")}, serviceEditFlags),
-				Action:      cmdline.Action(0, 1, editService),
+				Action:      connect.Action(0, 1, editService),
 			},
 			{
 				Name: "delete", Aliases: []string{"rm"}, Usage: "delete a service with its real servers",
 				UsageText:   "drover service delete [options] SERVICE",
 				Description: serviceArg + "\n\n" + editHelp,
 				Flags:       cmdline.Join(keyFlags, []cli.Flag{vip("also delete its address from the virtual IPs, unless another service uses it")}, editFlags),
-				Action:      cmdline.Action(0, 1, deleteService),
+				Action:      connect.Action(0, 1, deleteService),
 			},
 			{
 				Name: "list", Aliases: []string{"ls"}, Usage: "list services and real servers, with their state",
 				UsageText:   "drover service list [--out] [-o FORMAT] [SERVICE...]",
 				Description: listHelp,
 				Flags:       []cli.Flag{cmdline.DirectorFlag, output.FormatFlag, &cli.BoolFlag{Name: "out", Usage: "only those that get no new connections"}},
-				Action:      cmdline.BalancerAction(0, 1000, listServices),
+				Action:      connect.BalancerAction(0, 1000, listServices),
 			},
 			{
 				Name: "show", Usage: "print a service as it is in the specification",
 				UsageText:   "drover service show [-o FORMAT] SERVICE",
 				Description: serviceArg + "\n\nWith -o json or yaml, it prints the same as drover service list.",
 				Flags:       cmdline.Join(keyFlags, []cli.Flag{cmdline.DirectorFlag, output.FormatFlag}),
-				Action:      cmdline.Action(0, 1, showService),
+				Action:      connect.Action(0, 1, showService),
 			},
 		},
 	}

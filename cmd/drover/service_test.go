@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/drover/internal/services"
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -165,7 +166,7 @@ func TestEdits(t *testing.T) {
 		if status != 0 || out != "version 1.2 is on 1 of 1 directors: d1\n" || errs != "" || withoutTimes(g.versions[0].Content) != want {
 			t.Errorf("%s: exit status %d, %q, %q, got\n%s\nwant\n%s", tc.args, status, out, errs, g.versions[0].Content, want)
 		}
-		if g.last.What != "drover "+strings.Join(words(tc.args), " ") || g.last.IfVersion != "1.1" || g.last.Who != cmdline.User() {
+		if g.last.What != "drover "+strings.Join(words(tc.args), " ") || g.last.IfVersion != "1.1" || g.last.Who != connect.User() {
 			t.Errorf("%s: %+v", tc.args, g.last)
 		}
 	}
@@ -564,11 +565,11 @@ func TestSocketGroup(t *testing.T) {
 	if err := errors.Join(os.Chown(path, -1, gid), os.Chmod(path, 0o660)); err != nil {
 		t.Fatal(err)
 	}
-	if got := cmdline.SocketGroup("unix://" + path); got != g.Name {
+	if got := connect.SocketGroup("unix://" + path); got != g.Name {
 		t.Errorf("got %q, want %q", got, g.Name)
 	}
 	filetest.Chmod(t, path, 0o600)
-	if got := cmdline.SocketGroup(path); got != "" {
+	if got := connect.SocketGroup(path); got != "" {
 		t.Errorf("a socket with mode 0600: got %q", got)
 	}
 }

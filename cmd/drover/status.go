@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/drover/internal/status"
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -48,7 +49,7 @@ func statusCommand() *cli.Command {
 			if c.Bool("check") {
 				return checkStatus(c)
 			}
-			show := cmdline.Action(0, 0, statusAction)
+			show := connect.Action(0, 0, statusAction)
 			if !c.Bool("watch") {
 				return show(c)
 			}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 )
 
@@ -23,7 +23,7 @@ const exitUnknown = 3
 // checkStatus prints the verdict in one line, and exits like a monitoring plugin. Any error results in the state unknown.
 func checkStatus(c *cli.Context) error {
 	var v api.Verdict
-	err := cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) (err error) {
+	err := connect.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) (err error) {
 		if c.Bool("watch") {
 			return errors.New("--check and --watch exclude each other")
 		}

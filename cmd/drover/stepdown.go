@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 )
@@ -14,8 +15,8 @@ func stepdownCommand() *cli.Command {
 		Name: "stepdown", Usage: "move the VIPs from the active director to another one",
 		UsageText: "drover stepdown [--group GROUP] [-o FORMAT] [--director ADDRESS]",
 		Flags:     []cli.Flag{cmdline.DirectorFlag, groupFlag, resultFlag},
-		Action: cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
-			return handover(ctx, c, d, api.Handover{Group: c.String("group"), Why: "drover stepdown", By: cmdline.User()})
+		Action: connect.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
+			return handover(ctx, c, d, api.Handover{Group: c.String("group"), Why: "drover stepdown", By: connect.User()})
 		}),
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -24,7 +25,7 @@ func ticketsCommand() *cli.Command {
 			{
 				Name: "list", Usage: "show the age of each pool's keys, and which servers have them", UsageText: "drover tickets list [-o FORMAT] [--director ADDRESS]",
 				Flags: []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
-				Action: cmdline.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
+				Action: connect.Action(0, 0, func(ctx context.Context, c *cli.Context, d *api.Client) error {
 					var list []api.TicketPool
 					if err := d.Do(ctx, "GET", "/v1/tickets", nil, &list); err != nil {
 						return err
@@ -41,7 +42,7 @@ func ticketsCommand() *cli.Command {
 					"tickets of the others.",
 				Flags: []cli.Flag{cmdline.DirectorFlag, resultFlag,
 					&cli.BoolFlag{Name: "force", Usage: "rotate even if some members lack the current keys"}},
-				Action: cmdline.Action(0, 1, changeTickets("rotate")),
+				Action: connect.Action(0, 1, changeTickets("rotate")),
 			},
 			{
 				Name: "revoke", Usage: "replace all keys, which ends all earlier sessions",
@@ -49,7 +50,7 @@ func ticketsCommand() *cli.Command {
 				Description: "Use this when a real server is decommissioned, or if its memory may have been read. Clients need one full handshake. Exit status 1: some " +
 					"servers have not loaded the new keys yet, and still accept the old ones.",
 				Flags:  []cli.Flag{cmdline.DirectorFlag, resultFlag},
-				Action: cmdline.Action(0, 1, changeTickets("revoke")),
+				Action: connect.Action(0, 1, changeTickets("revoke")),
 			},
 			resumeCommand(),
 		},
@@ -63,7 +64,8 @@ func changeTickets(op string) func(context.Context, *cli.Context, *api.Client) e
 			return err
 		}
 		var list []api.TicketPool
-		if err := d.Do(ctx, "POST", "/v1/tickets", api.TicketChange{Op: op, Pool: c.Args().First(), Who: cmdline.User(), Force: c.Bool("force")}, &list); err != nil {
+		change := api.TicketChange{Op: op, Pool: c.Args().First(), Who: connect.User(), Force: c.Bool("force")}
+		if err := d.Do(ctx, "POST", "/v1/tickets", change, &list); err != nil {
 			return err
 		}
 		if err := reportTickets(c, op, before.Spec.Version, list); err != nil {

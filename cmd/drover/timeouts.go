@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -21,7 +22,7 @@ func timeoutsCommand() *cli.Command {
 		Description: "Sets the timeouts of established TCP connections, of TCP connections after a FIN, and of UDP on all directors, in seconds as with ipvsadm " +
 			"--set; 0 keeps the current value. They last until the host reboots; timeouts: in the specification makes them permanent.",
 		Flags:  []cli.Flag{cmdline.DirectorFlag, output.OutputFlag},
-		Action: cmdline.Action(0, 3, timeoutsAction),
+		Action: connect.Action(0, 3, timeoutsAction),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/drover/internal/top"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -57,7 +58,7 @@ func topAction(c *cli.Context) error {
 	if s == nil {
 		return cmdline.UsageErrorf(c, "--sort (%q) must be one of: name, connections, packets, bytes, requests, active", c.String("sort"))
 	}
-	d, err := cmdline.Connect(c, topAddress(c.String("director"), c.IsSet("director")))
+	d, err := connect.To(c, topAddress(c.String("director"), c.IsSet("director")))
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -24,7 +25,7 @@ func votersCommand() *cli.Command {
 				"Make sure that the lost voters do not come back without a connection to the others: they would " +
 				"elect a second active director.",
 			Flags:  []cli.Flag{cmdline.DirectorFlag, resultFlag},
-			Action: cmdline.Action(0, 0, forceVoters),
+			Action: connect.Action(0, 0, forceVoters),
 		}},
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
@@ -20,7 +21,7 @@ func zeroCommand() *cli.Command {
 		UsageText:   "drover zero [options] [SERVICE]",
 		Description: serviceArg + " Without SERVICE, it resets the counters of all services.",
 		Flags:       cmdline.Join(keyFlags, []cli.Flag{cmdline.DirectorFlag, resultFlag}),
-		Action:      cmdline.Action(0, 1, zeroAction),
+		Action:      connect.Action(0, 1, zeroAction),
 	}
 }
 

@@ -18,3 +18,6 @@ type Daemon struct {
 
 // Supports reports whether the daemon has an operation.
 func (d *Daemon) Supports(operation string) bool { return slices.Contains(d.Operations, operation) }
+
+// DirectorSocket is the path of a director's socket unless its file specifies another one.
+const DirectorSocket = "/run/drover/director.sock"

@@ -14,4 +14,10 @@ type (
 
 	ServerDrain   = admin.ServerDrain
 	DrainProgress = admin.DrainProgress
+
+	Handshakes = admin.Handshakes
+
+	TicketPool       = admin.TicketPool
+	TicketPoolMember = admin.TicketPoolMember
+	TicketChange     = admin.TicketChange
 )

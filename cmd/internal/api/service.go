@@ -233,3 +233,6 @@ type NodeTimeouts struct {
 	Error string `json:"error,omitempty"`
 	Timeouts
 }
+
+// SourceClients is the source of a [Reason] that rests on handshakes or echoes. The verdict has it as a problem of its own.
+const SourceClients = "clients"

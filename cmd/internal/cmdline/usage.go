@@ -169,3 +169,19 @@ func Join(lists ...[]cli.Flag) []cli.Flag {
 	}
 	return out
 }
+
+// WithArguments returns an action that checks the number of arguments and the output format before it runs another one.
+func WithArguments(least, most int, action cli.ActionFunc) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		switch n := c.NArg(); {
+		case n > most:
+			return UsageErrorf(c, "unexpected argument %q", c.Args().Get(most))
+		case n < least:
+			return UsageErrorf(c, "an argument is missing")
+		}
+		if err := checkFormat(c); err != nil {
+			return err
+		}
+		return action(c)
+	}
+}

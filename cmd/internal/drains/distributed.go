@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // ErrNoServer is the error if no service has a real server.
@@ -70,7 +70,7 @@ func Progress(c *api.Cluster, names []string) (text string, open bool) {
 	case len(late) > 0:
 		return "the drain has not reached " + strings.Join(late, ", ") + " yet", true
 	case busy > 0:
-		return "the distributors have " + cmdline.Plural(busy, "active request"), true
+		return "the distributors have " + plaintext.Plural(busy, "active request"), true
 	}
 	return "the distributors have no active requests", false
 }

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -50,7 +49,7 @@ type Director struct {
 	o       Options
 	changed chan struct{} // capacity 1
 	decoded gossip.Decoded[gossip.TicketKeys]
-	servers gossip.Decoded[api.TicketServer]
+	servers gossip.Decoded[admin.TicketServer]
 
 	mu   sync.Mutex // guards what follows
 	sets map[string]*tickets.Set
@@ -74,7 +73,7 @@ func NewDirector(o Options) *Director {
 type member struct {
 	node  string
 	state cluster.State
-	api.TicketServer
+	admin.TicketServer
 }
 
 func (d *Director) members() (out []member) {
@@ -321,12 +320,12 @@ func (d *Director) publish() {
 }
 
 // List returns the state of the keys of all pools.
-func (d *Director) List() []api.TicketPool {
-	by := make(map[string]*api.TicketPool)
-	get := func(pool string) *api.TicketPool {
+func (d *Director) List() []admin.TicketPool {
+	by := make(map[string]*admin.TicketPool)
+	get := func(pool string) *admin.TicketPool {
 		if by[pool] == nil {
 			p := d.o.Policy(pool)
-			by[pool] = &api.TicketPool{Pool: pool, Rotate: p.Rotate.Seconds(), Lifetime: p.Lifetime.Seconds(), Members: []api.TicketPoolMember{}}
+			by[pool] = &admin.TicketPool{Pool: pool, Rotate: p.Rotate.Seconds(), Lifetime: p.Lifetime.Seconds(), Members: []admin.TicketPoolMember{}}
 		}
 		return by[pool]
 	}
@@ -341,20 +340,20 @@ func (d *Director) List() []api.TicketPool {
 	d.mu.Unlock()
 	for _, m := range d.members() {
 		p := get(m.Pool)
-		p.Members = append(p.Members, api.TicketPoolMember{Node: m.node, State: m.state.String(), TicketServer: m.TicketServer,
+		p.Members = append(p.Members, admin.TicketPoolMember{Node: m.node, State: m.state.String(), TicketServer: m.TicketServer,
 			Current: m.Error == "" && !m.Alone && m.Key == p.Key && m.Version == p.Version && m.Key != 0})
 	}
-	return slices.SortedFunc(func(yield func(api.TicketPool) bool) {
+	return slices.SortedFunc(func(yield func(admin.TicketPool) bool) {
 		for _, p := range by {
 			if !yield(*p) {
 				return
 			}
 		}
-	}, func(a, b api.TicketPool) int { return strings.Compare(a.Pool, b.Pool) })
+	}, func(a, b admin.TicketPool) int { return strings.Compare(a.Pool, b.Pool) })
 }
 
 // lateMembers returns the live members of a pool that lack its current keys, with the reasons.
-func lateMembers(p *api.TicketPool) (out []string) {
+func lateMembers(p *admin.TicketPool) (out []string) {
 	for _, m := range p.Members {
 		if m.State == cluster.Alive.String() && !m.Current {
 			out = append(out, fmt.Sprintf("%s (%s)", m.Node, cmp.Or(m.Error, "not yet")))
@@ -364,7 +363,7 @@ func lateMembers(p *api.TicketPool) (out []string) {
 }
 
 // Forward forwards a change to the active director.
-func (d *Director) Forward(ctx context.Context, to string, c api.TicketChange) ([]api.TicketPool, error) {
+func (d *Director) Forward(ctx context.Context, to string, c admin.TicketChange) ([]admin.TicketPool, error) {
 	q, err := json.Marshal(request{Change: &c})
 	if err != nil {
 		return nil, err
@@ -380,21 +379,21 @@ func (d *Director) Forward(ctx context.Context, to string, c api.TicketChange) (
 		return nil, err
 	}
 	if a.Refused != "" {
-		return nil, &api.Error{Status: a.Status, Text: a.Refused}
+		return nil, &admin.Error{Status: a.Status, Text: a.Refused}
 	}
 	return a.Pools, nil
 }
 
 // changeResponse preserves the status code of an error.
 type changeResponse struct {
-	Pools   []api.TicketPool `json:"pools"`
-	Refused string           `json:"refused,omitempty"`
-	Status  int              `json:"status,omitempty"`
+	Pools   []admin.TicketPool `json:"pools"`
+	Refused string             `json:"refused,omitempty"`
+	Status  int                `json:"status,omitempty"`
 }
 
-func encodeResponse(pools []api.TicketPool, err error) ([]byte, error) {
+func encodeResponse(pools []admin.TicketPool, err error) ([]byte, error) {
 	a := changeResponse{Pools: pools}
-	var refused *api.Error
+	var refused *admin.Error
 	switch {
 	case errors.As(err, &refused):
 		a.Refused, a.Status = refused.Text, refused.Status
@@ -406,7 +405,7 @@ func encodeResponse(pools []api.TicketPool, err error) ([]byte, error) {
 
 // Change changes keys on the active director, and waits until all live members and directors have the new ones. The returned
 // state shows which ones do.
-func (d *Director) Change(ctx context.Context, c api.TicketChange) ([]api.TicketPool, error) {
+func (d *Director) Change(ctx context.Context, c admin.TicketChange) ([]admin.TicketPool, error) {
 	epoch, active := d.o.Active()
 	if !active {
 		return nil, admin.Refuse(http.StatusServiceUnavailable, "%s is not the active director, which generates the keys; try again",
@@ -459,14 +458,14 @@ func ofPool(name string) string {
 }
 
 // await waits until all live nodes have the keys of pools.
-func (d *Director) await(ctx context.Context, pools []string) (out []api.TicketPool) {
+func (d *Director) await(ctx context.Context, pools []string) (out []admin.TicketPool) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	records, stop := d.o.Node.WatchRecords(gossip.TicketsRecord, gossip.ServerRecord)
 	defer stop()
 	for {
-		out = slices.DeleteFunc(d.List(), func(p api.TicketPool) bool { return !slices.Contains(pools, p.Pool) })
-		if !slices.ContainsFunc(out, func(p api.TicketPool) bool { return len(lateMembers(&p)) > 0 || !d.directorsHave(&p) }) {
+		out = slices.DeleteFunc(d.List(), func(p admin.TicketPool) bool { return !slices.Contains(pools, p.Pool) })
+		if !slices.ContainsFunc(out, func(p admin.TicketPool) bool { return len(lateMembers(&p)) > 0 || !d.directorsHave(&p) }) {
 			return out
 		}
 		select {
@@ -478,7 +477,7 @@ func (d *Director) await(ctx context.Context, pools []string) (out []api.TicketP
 }
 
 // directorsHave reports whether all live directors have the keys of a pool.
-func (d *Director) directorsHave(p *api.TicketPool) bool {
+func (d *Director) directorsHave(p *admin.TicketPool) bool {
 	have := holders(d.o.Node, d.directors(), p.Pool, &d.decoded)
 	for _, name := range d.directors() {
 		m, ok := d.o.Node.Member(name)

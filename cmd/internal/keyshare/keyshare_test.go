@@ -14,7 +14,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/gossiptest"
 	"github.com/drover-lb/drover/tickets"
@@ -294,8 +294,8 @@ func TestChange(t *testing.T) {
 		w := newWorld(t, rotate)
 		time.Sleep(20 * time.Second)
 		first := w.common("start")
-		change := func(op, pool string, force bool) ([]api.TicketPool, error) {
-			return w.directors["d2"].Forward(t.Context(), "d1", api.TicketChange{Op: op, Pool: pool, Who: "me", Force: force})
+		change := func(op, pool string, force bool) ([]admin.TicketPool, error) {
+			return w.directors["d2"].Forward(t.Context(), "d1", admin.TicketChange{Op: op, Pool: pool, Who: "me", Force: force})
 		}
 		list, err := change("rotate", "web", false)
 		if err != nil || len(list) != 1 || len(lateMembers(&list[0])) != 0 {
@@ -313,7 +313,7 @@ func TestChange(t *testing.T) {
 		if !accepts(w.servers["w1"].keys(), w.servers["w2"].keys().Current) {
 			t.Error("tickets of the broken server are rejected")
 		}
-		var refused *api.Error
+		var refused *admin.Error
 		if _, err = change("rotate", "web", false); !errors.As(err, &refused) || !refused.Conflict() || !strings.Contains(err.Error(), "w2 (it is broken)") {
 			t.Errorf("rotated twice: %v", err)
 		}
@@ -387,7 +387,7 @@ func TestKeysStayInPool(t *testing.T) {
 				t.Errorf("an outsider gets keys from %s", to)
 			}
 		}
-		if err := gossip.Publish(outsider, gossip.ServerRecord, api.TicketServer{Pool: "shop"}); err != nil {
+		if err := gossip.Publish(outsider, gossip.ServerRecord, admin.TicketServer{Pool: "shop"}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(20 * time.Second)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/tickets"
@@ -52,11 +52,11 @@ type Member struct {
 	ownKeys bool // this host has generated set
 
 	// The following fields are used only by the goroutine of Run.
-	status      api.TicketServer // the announced state of the server
-	retryAt     time.Time        // when writing to the server is retried
-	pause       time.Duration    // before the next retry
-	siteChecked time.Time        // when server.Site was last called
-	conflict    error            // why it must not share keys
+	status      admin.TicketServer // the announced state of the server
+	retryAt     time.Time          // when writing to the server is retried
+	pause       time.Duration      // before the next retry
+	siteChecked time.Time          // when server.Site was last called
+	conflict    error              // why it must not share keys
 }
 
 // NewMember creates a member before its node runs. now is a clock that includes the time in which the host is suspended.
@@ -120,7 +120,7 @@ func (m *Member) update(ctx context.Context) time.Duration {
 	m.mu.Unlock()
 	if server == nil {
 		m.node.Unpublish(gossip.ServerRecord)
-		m.status = api.TicketServer{}
+		m.status = admin.TicketServer{}
 		return maxRetry
 	}
 	var have tickets.Version

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/tickets"
 )
@@ -26,9 +26,9 @@ const (
 
 // request requests the keys of a pool, with an encoded set as the response, or a change from a director.
 type request struct {
-	Pool   string            `json:"pool,omitempty"`
-	Names  string            `json:"names,omitempty"` // in the certificate of a member's web server
-	Change *api.TicketChange `json:"change,omitempty"`
+	Pool   string              `json:"pool,omitempty"`
+	Names  string              `json:"names,omitempty"` // in the certificate of a member's web server
+	Change *admin.TicketChange `json:"change,omitempty"`
 }
 
 // rejectedPrefix marks the response to a member that must not have the keys. Other errors are temporary. It is the code of

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // drainedInPool is the state of a real server with weight 0 in a pool.
@@ -184,7 +184,7 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 	for _, text := range d.Notices {
 		r.add(notice, api.Problem{Text: text})
 	}
-	return r.verdict(fmt.Sprintf("%s, %d of %s in", cmdline.Plural(len(d.Pools), "pool"), serving, cmdline.Plural(servers, "real server")))
+	return r.verdict(fmt.Sprintf("%s, %d of %s in", plaintext.Plural(len(d.Pools), "pool"), serving, plaintext.Plural(servers, "real server")))
 }
 
 // PoolState summarises a pool. It omits the real servers that only have another role.

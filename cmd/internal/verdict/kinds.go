@@ -2,7 +2,7 @@ package verdict
 
 import (
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // kind is a kind of problem. Its summary is the number of problems with the noun, followed by the phrase; without a noun, only the phrase.
@@ -15,7 +15,7 @@ func (k *kind) summarize(n int) string {
 	if k.noun == "" {
 		return k.phrase
 	}
-	return cmdline.Plural(n, k.noun) + " " + k.phrase
+	return plaintext.Plural(n, k.noun) + " " + k.phrase
 }
 
 // Kinds of problems. Their codes appear in JSON and in metrics, and must not change.

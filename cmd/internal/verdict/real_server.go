@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // OfRealServer returns the verdict on one real server, according to its agent.
@@ -30,5 +30,5 @@ func OfRealServer(s *api.RealServer) api.Verdict {
 	if s.Draining {
 		r.add(draining, api.Problem{Text: "the server is draining"})
 	}
-	return r.verdict(fmt.Sprintf("%d of %s ready", ready, cmdline.Plural(len(s.VIPs), "VIP")))
+	return r.verdict(fmt.Sprintf("%d of %s ready", ready, plaintext.Plural(len(s.VIPs), "VIP")))
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // Local is the part of a [controller.Status] that the verdict needs. Other parts cannot be decoded.
@@ -131,12 +131,12 @@ func (s *Site) counts(vips []VIP) string {
 			held++
 		}
 	}
-	text, pools := fmt.Sprintf("%d of %s served", held, cmdline.Plural(len(vips), "VIP")), s.Pools()
+	text, pools := fmt.Sprintf("%d of %s served", held, plaintext.Plural(len(vips), "VIP")), s.Pools()
 	if n := len(s.Tally.endpoints); n > 0 || len(pools) == 0 {
-		text += fmt.Sprintf(", %d of %s in, %d of %s in", up, cmdline.Plural(n, "service"), serving, cmdline.Plural(servers, "real server"))
+		text += fmt.Sprintf(", %d of %s in, %d of %s in", up, plaintext.Plural(n, "service"), serving, plaintext.Plural(servers, "real server"))
 	}
 	if len(pools) > 0 {
-		text += fmt.Sprintf(", %d of %s in", poolsInService(pools), cmdline.Plural(len(pools), "pool"))
+		text += fmt.Sprintf(", %d of %s in", poolsInService(pools), plaintext.Plural(len(pools), "pool"))
 	}
 	return text
 }

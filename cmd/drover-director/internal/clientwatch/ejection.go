@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/echo"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -51,7 +51,7 @@ func (all ejections) update(s *site, convicted map[*endpoint][]conviction, now t
 				out = make(map[ipvs.DestKey]ejection)
 			}
 			out[c.server] = ejection{since: now, reason: fmt.Sprintf("it is ejected, because its last %s %s",
-				cmdline.Plural(len(c.voters), "client"), symptom(c.stage))}
+				plaintext.Plural(len(c.voters), "client"), symptom(c.stage))}
 			if affordable(svc, e.serving, out) {
 				all[svc.Key] = out
 			}

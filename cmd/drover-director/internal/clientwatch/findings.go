@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/drover-director/internal/handshake"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/echo"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -116,7 +116,7 @@ func (s *site) endpointProblem(e *endpoint, v *votes) gossip.Problem {
 		p.Text, p.Total = "all clients of "+e.subject()+" fail", len(s.index.byVIP[e.addr.Addr()]) <= 1
 	}
 	p.Cause, p.Fix = s.explain(e, &v.failures, v.stage,
-		fmt.Sprintf("%d of %s %s", len(v.voters), cmdline.Plural(v.tried, "recent client"), symptom(v.stage)))
+		fmt.Sprintf("%d of %s %s", len(v.voters), plaintext.Plural(v.tried, "recent client"), symptom(v.stage)))
 	return p
 }
 
@@ -132,7 +132,7 @@ func (s *site) serverProblem(e *endpoint, c *conviction) gossip.Problem {
 		p.Text = fmt.Sprintf("real server %s of %s has failed its clients, and currently gets none", name, e.subject())
 	}
 	p.Cause, p.Fix = s.explain(e, &c.failures, c.stage,
-		fmt.Sprintf("its last %s %s, while other servers served %d", cmdline.Plural(len(c.voters), "client"), symptom(c.stage), c.others))
+		fmt.Sprintf("its last %s %s, while other servers served %d", plaintext.Plural(len(c.voters), "client"), symptom(c.stage), c.others))
 	p.Fix += "; to take it out, run drover server drain " + name
 	return p
 }
@@ -142,7 +142,7 @@ func (s *site) serverProblem(e *endpoint, c *conviction) gossip.Problem {
 func (s *site) unservedProblem(e *endpoint, f *failures) gossip.Problem {
 	p := gossip.Problem{Code: codeNeverServed, Severity: gossip.Notice, Summary: "no client was served",
 		Text: e.subject() + " has not served any client recently"}
-	p.Cause, p.Fix = s.explain(e, f, handshake.Connect, cmdline.Plural(len(f.voters), "client")+" "+symptom(handshake.Connect))
+	p.Cause, p.Fix = s.explain(e, f, handshake.Connect, plaintext.Plural(len(f.voters), "client")+" "+symptom(handshake.Connect))
 	unrouted := 0
 	for k := range e.serving {
 		if r := s.agentResult(k.Addr, e.addr.Addr()); r != nil && !r.Gateway.IsValid() {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/handshake"
-	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/echo"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -149,8 +149,8 @@ type Counts map[string]*ServiceCounts
 
 // ServiceCounts has the handshakes of a service, and of its real servers by name.
 type ServiceCounts struct {
-	api.Handshakes
-	Servers map[string]*api.Handshakes `json:"servers,omitempty"`
+	admin.Handshakes
+	Servers map[string]*admin.Handshakes `json:"servers,omitempty"`
 }
 
 // summary returns the counts of the busiest services.
@@ -162,7 +162,7 @@ func (l *ledger) summary(held map[netip.Addr]bool) Counts {
 		}
 		c := out[e.name()]
 		if c == nil {
-			c = &ServiceCounts{Servers: make(map[string]*api.Handshakes)}
+			c = &ServiceCounts{Servers: make(map[string]*admin.Handshakes)}
 			out[e.name()] = c
 			room--
 		}
@@ -172,7 +172,7 @@ func (l *ledger) summary(held map[netip.Addr]bool) Counts {
 			count(&c.Handshakes, x)
 			d := e.serving[x.server]
 			if d != nil && c.Servers[d.Name] == nil && room > 0 {
-				c.Servers[d.Name] = new(api.Handshakes)
+				c.Servers[d.Name] = new(admin.Handshakes)
 				room--
 			}
 			if d != nil && c.Servers[d.Name] != nil {
@@ -183,7 +183,7 @@ func (l *ledger) summary(held map[netip.Addr]bool) Counts {
 	return out
 }
 
-func count(h *api.Handshakes, x *entry) {
+func count(h *admin.Handshakes, x *entry) {
 	switch {
 	case x.ignored:
 	case x.stage == handshake.Reply && !x.ok:
@@ -223,15 +223,15 @@ func (c Counts) add(other Counts) {
 			continue
 		}
 		if c[name] == nil {
-			c[name] = &ServiceCounts{Servers: make(map[string]*api.Handshakes)}
+			c[name] = &ServiceCounts{Servers: make(map[string]*admin.Handshakes)}
 		}
 		sum := c[name]
 		sum.Add(&x.Handshakes)
 		for server, h := range x.Servers {
 			if sum.Servers[server] == nil {
-				sum.Servers[server] = new(api.Handshakes)
+				sum.Servers[server] = new(admin.Handshakes)
 			}
-			sum.Servers[server].Add(cmp.Or(h, new(api.Handshakes)))
+			sum.Servers[server].Add(cmp.Or(h, new(admin.Handshakes)))
 		}
 	}
 }

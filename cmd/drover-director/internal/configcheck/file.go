@@ -13,11 +13,11 @@ import (
 
 	"github.com/drover-lb/drover/cluster/keyring"
 	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/notify"
 	"github.com/drover-lb/drover/web"
 )
@@ -98,7 +98,8 @@ func Describe(path string) (summary string, warnings conf.Errors, err error) {
 	if f.Replicated {
 		return fmt.Sprintf("%s: valid: a director of a cluster; VIPs and services are replicated", path), f.Warnings, nil
 	}
-	return fmt.Sprintf("%s: valid: %s, %s, %s", path, cmdline.Plural(len(f.Spec.VIPs), "VIP"), cmdline.Plural(len(f.Spec.Services), "service"), cmdline.Plural(n, "real server")), f.Warnings, nil
+	return fmt.Sprintf("%s: valid: %s, %s, %s", path, plaintext.Plural(len(f.Spec.VIPs), "VIP"), plaintext.Plural(len(f.Spec.Services), "service"),
+		plaintext.Plural(n, "real server")), f.Warnings, nil
 }
 
 // Check validates a file and prints the errors and warnings, one per line, like a compiler.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/resolve"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/web"
 	"github.com/urfave/cli/v2"
 )
@@ -99,7 +99,8 @@ func Check(path string, stdout, stderr io.Writer) error {
 	for _, text := range slices.Concat(badFiles(f, files...), unresolvedNames(f), socketWarnings(f), proxy.CertificateWarnings(f, time.Now())) {
 		fmt.Fprintln(stderr, "warning:", text)
 	}
-	fmt.Fprintf(stdout, "%s: valid: %s, %s, %s\n", path, cmdline.Plural(len(f.Listeners), "listener"), cmdline.Plural(len(f.Pools), "pool"), cmdline.Plural(len(f.Routes), "route"))
+	fmt.Fprintf(stdout, "%s: valid: %s, %s, %s\n", path, plaintext.Plural(len(f.Listeners), "listener"), plaintext.Plural(len(f.Pools), "pool"),
+		plaintext.Plural(len(f.Routes), "route"))
 	return nil
 }
 

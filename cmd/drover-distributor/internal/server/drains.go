@@ -357,7 +357,7 @@ func checkCapacity(pools []balance.Status, before, after drainList, allowOutage 
 		case left == was:
 		case left < p.MinServers && !allowOutage:
 			return admin.Refuse(http.StatusPreconditionFailed, "pool %s would have %s in service, but min_servers is %d: "+
-				"wait for other servers, or use --allow-outage", p.Name, cmdline.Plural(left, "real server"), p.MinServers)
+				"wait for other servers, or use --allow-outage", p.Name, plaintext.Plural(left, "real server"), p.MinServers)
 		case left == 0:
 			out.Warnings = append(out.Warnings, fmt.Sprintf("no real server of pool %s is left in service", p.Name))
 		}

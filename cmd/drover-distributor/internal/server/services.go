@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
@@ -15,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/distributor/check"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/risefall"
 )
 
@@ -71,7 +71,7 @@ func poolReasons(p *balance.Status, state string, failClosed bool) (out []api.Re
 		out = append(out, api.Reason{Source: "distributor", Text: text})
 	}
 	if p.Waiting > 0 {
-		out = append(out, api.Reason{Source: "distributor", Text: cmdline.Plural(p.Waiting, "request") + " in the queue"})
+		out = append(out, api.Reason{Source: "distributor", Text: plaintext.Plural(p.Waiting, "request") + " in the queue"})
 	}
 	return out
 }

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/program"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/load"
@@ -119,7 +119,7 @@ func Check(path string, stdout, stderr io.Writer) error {
 	for _, text := range MissingOnHost(cfg) {
 		fmt.Fprintf(stderr, "%s: %s (warning)\n", path, text)
 	}
-	has := cmdline.Plural(len(cfg.VIPs), "VIP") + " on " + cfg.Device
+	has := plaintext.Plural(len(cfg.VIPs), "VIP") + " on " + cfg.Device
 	switch {
 	case len(cfg.Pools) > 1:
 		has = "a member of the pools " + strings.Join(cfg.Pools, ", ") + "; its VIPs come from the directors"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/echo"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -141,7 +141,8 @@ func summarizeServers(list []api.Server) string {
 	if more := len(list) - maxNamed; more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Sprintf("  %d real servers are in, with weight %d and %s in total: %s\n", len(list), weight, cmdline.Plural(int(active), "active connection"), strings.Join(names, ", "))
+	return fmt.Sprintf("  %d real servers are in, with weight %d and %s in total: %s\n", len(list), weight,
+		plaintext.Plural(int(active), "active connection"), strings.Join(names, ", "))
 }
 
 // maxNamed limits the healthy real servers listed in a summary.

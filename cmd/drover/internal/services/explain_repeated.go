@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // maxRepeated is the number of services that are explained if a real server is in the same state in all of them, for the same reasons.
@@ -45,7 +45,7 @@ func omitRepeated(list []api.Service) (shown []api.Service, summary string) {
 	}
 	for _, c := range omitted {
 		summary += fmt.Sprintf("real server %s is likewise %s for %s; -o json lists all\n", c.server, c.state,
-			cmdline.Plural(counts[c]-maxRepeated, "more service"))
+			plaintext.Plural(counts[c]-maxRepeated, "more service"))
 	}
 	return shown, summary
 }

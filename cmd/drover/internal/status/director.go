@@ -15,8 +15,8 @@ import (
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/drover/internal/services"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // Local is the part of a director's own status that is shown.
@@ -196,7 +196,7 @@ func (v *Director) printAffected(w io.Writer) error {
 	}
 	err := services.Print(w, &api.Services{Services: affected.Services}, v.Wide, v.Paint, v.Now)
 	if more := affected.Count - len(affected.Services); more > 0 {
-		fmt.Fprintf(w, "... and %s with problems\n", cmdline.Plural(more, "more service"))
+		fmt.Fprintf(w, "... and %s with problems\n", plaintext.Plural(more, "more service"))
 	}
 	return err
 }
@@ -397,7 +397,7 @@ func printServers(t io.Writer, st *api.Cluster, now time.Time) {
 				}
 			}
 			pool = cmp.Or(strings.Join(a.AllPools(), ","), "(static)")
-			weight, ready = fmt.Sprint(a.Weight), fmt.Sprintf("%d of %s", n, cmdline.Plural(len(a.VIPs), "VIP"))
+			weight, ready = fmt.Sprint(a.Weight), fmt.Sprintf("%d of %s", n, plaintext.Plural(len(a.VIPs), "VIP"))
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.State, output.Ago(now.Sub(m.Since)), pool, weight, ready, cmp.Or(outBecause(m), "-"))
 	}

@@ -16,12 +16,12 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // Host is the state of the daemons on a host without a director.
@@ -168,7 +168,7 @@ func printRealServer(w io.Writer, s *api.RealServer, result *api.Verdict, p outp
 	if s.Pool != "" {
 		name += ", pool " + strings.Join(s.AllPools(), ",")
 	}
-	fmt.Fprintf(w, "%s: %d of %s ready; %s\n", name, ready, cmdline.Plural(len(s.VIPs), "VIP"), paintVerdict(p, result))
+	fmt.Fprintf(w, "%s: %d of %s ready; %s\n", name, ready, plaintext.Plural(len(s.VIPs), "VIP"), paintVerdict(p, result))
 	if len(s.VIPs) > 0 {
 		t := output.Table{}
 		t.Row("VIP", "STATE", "REMARK")
@@ -236,8 +236,9 @@ func printDistributor(w io.Writer, d *api.Distributor, result *api.Verdict, p ou
 		requests += r.Requests
 		failed += r.Codes["5xx"]
 	}
-	fmt.Fprintf(w, "distributor: %s, %d of %s in, %s (%d failed); %s\n\n", cmdline.Plural(len(d.Pools), "pool"), up, cmdline.Plural(servers, "real server"),
-		cmdline.Plural(int(requests), "request"), failed, paintVerdict(p, result))
+	fmt.Fprintf(w, "distributor: %s, %d of %s in, %s (%d failed); %s\n\n", plaintext.Plural(len(d.Pools), "pool"), up,
+		plaintext.Plural(servers, "real server"),
+		plaintext.Plural(int(requests), "request"), failed, paintVerdict(p, result))
 	if err := t.Write(w); err != nil {
 		return err
 	}

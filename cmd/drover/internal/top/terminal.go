@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 )
@@ -73,7 +74,7 @@ func Print(c *cli.Context, d *api.Client, s *Screen, interval time.Duration, cou
 			return nil
 		}
 		if err != nil {
-			return cmdline.ExitError(err)
+			return connect.ExitError(err)
 		}
 		s.width, s.height = 200, 1<<20
 		rows := s.rows(s.before(), s.after())
@@ -92,7 +93,7 @@ func Run(ctx context.Context, d *api.Client, s *Screen, interval time.Duration, 
 	// Without a director, this fails before the screen is drawn, like all commands.
 	first, err := look(ctx, d)
 	if err != nil {
-		return cmdline.ExitError(err)
+		return connect.ExitError(err)
 	}
 	s.take(first)
 	old, err := term.MakeRaw(int(in.Fd()))

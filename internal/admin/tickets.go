@@ -1,4 +1,4 @@
-package api
+package admin
 
 import "time"
 
@@ -30,4 +30,21 @@ type TicketChange struct {
 	Pool  string `json:"pool,omitempty" doc:"The name of the pool. Default: all."`
 	Who   string `json:"who,omitempty" doc:"The user that the client claims to be."`
 	Force bool   `json:"force,omitempty" doc:"Rotate even if some members lack the current keys."`
+}
+
+// TicketServer is the state of the keys on a member of a pool.
+type TicketServer struct {
+	Pool   string `json:"pool"`
+	Format string `json:"format"`
+	Set    string `json:"set,omitempty"` // version of the set of keys that the member has
+	// Names has the names for which its web server has a certificate, as far as known.
+	Names string `json:"names,omitempty"`
+	// Version and Key identify what its web server has loaded: the version of the set, and the number of the key that issues tickets.
+	Version string `json:"version,omitempty"`
+	Key     uint64 `json:"key,omitempty"`
+	// Error is the reason why its web server does not have the newest keys.
+	Error string `json:"error,omitempty"`
+	// Alone means that the member has received no keys from a director for so long that it has generated its own, which
+	// other members do not accept.
+	Alone bool `json:"alone,omitempty"`
 }

@@ -1,4 +1,4 @@
-package cmdline
+package connect
 
 import (
 	"crypto/tls"
@@ -13,19 +13,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/internal/apiconn"
 )
-
-// tokenVariable has the token itself, as CI systems provide secrets. There is no such option, because all users can see a command line.
-const tokenVariable = "DROVER_TOKEN"
-
-// credentialOptions are the options for a director at an https URL.
-var credentialOptions = []cli.StringFlag{
-	{Name: "token-file", EnvVars: []string{"DROVER_TOKEN_FILE"}, Usage: "with https: read the token from `FILE` instead of $" + tokenVariable},
-	{Name: "ca-file", EnvVars: []string{"DROVER_CA_FILE"}, Usage: "with https: trust the certificates in `FILE` instead of the system's"},
-	{Name: "cert-file", EnvVars: []string{"DROVER_CERT_FILE"}, Usage: "with https: use the client certificate in `FILE`"},
-	{Name: "key-file", EnvVars: []string{"DROVER_KEY_FILE"}, Usage: "with https: read the key of the client certificate from `FILE`"},
-}
 
 // socketCommands are the commands that do not work over HTTPS, with their subcommands.
 var socketCommands = []string{"keys", "tickets", "voters", "page", "restart"}
@@ -41,17 +31,17 @@ func addRemoteOptions(c *cli.Command, socketOnly bool) {
 	for _, sub := range c.Subcommands {
 		addRemoteOptions(sub, socketOnly)
 	}
-	if Option(c.Flags, DirectorFlag.Name) == nil {
+	if cmdline.Option(c.Flags, cmdline.DirectorFlag.Name) == nil {
 		return
 	}
 	c.Flags = slices.Clip(c.Flags) // commands share lists
-	for _, f := range credentialOptions {
+	for _, f := range cmdline.CredentialOptions {
 		f.Hidden, f.TakesFile = socketOnly, true
 		c.Flags = append(c.Flags, &f)
 	}
 	if action := c.Action; socketOnly && action != nil {
 		c.Action = func(c *cli.Context) error {
-			if apiconn.IsRemote(c.String(DirectorFlag.Name)) {
+			if apiconn.IsRemote(c.String(cmdline.DirectorFlag.Name)) {
 				return cli.Exit(c.Command.HelpName+" does not work over HTTPS: run it on the director's host, "+
 					"without --director and $DROVER_DIRECTOR", 2)
 			}
@@ -60,28 +50,19 @@ func addRemoteOptions(c *cli.Command, socketOnly bool) {
 	}
 }
 
-// connectionOption returns the flag for --director or one of the options for credentials, which may precede the command; nil for others.
-func connectionOption(argument string) cli.Flag {
-	flags := []cli.Flag{DirectorFlag}
-	for i := range credentialOptions {
-		flags = append(flags, &credentialOptions[i])
-	}
-	return Option(flags, argument)
-}
-
-// Connect returns a client for the daemon at address, with the credentials on the command line. Errors have exit status 2.
-func Connect(c *cli.Context, address string) (*api.Client, error) {
+// To returns a client for the daemon at address, with the credentials on the command line. Errors have exit status 2.
+func To(c *cli.Context, address string) (*api.Client, error) {
 	if c.Command.HelpName == "drover maintenance" && len(apiconn.Split(address)) > 1 {
 		return nil, cli.Exit("drover maintenance applies to one director: name only that one with --director", 2)
 	}
 	// With an unset variable in a script, the change would otherwise be made on this host, and without the limits of the role.
-	if slices.ContainsFunc(Arguments(c), isTokenOption) && !apiconn.IsRemote(address) {
+	if slices.ContainsFunc(cmdline.Arguments(c), isTokenOption) && !apiconn.IsRemote(address) {
 		return nil, cli.Exit("--token-file and --cert-file need --director https://HOST:PORT", 2)
 	}
-	d, err := api.Connect(address, apiconn.Credentials{Token: os.Getenv(tokenVariable), TokenFile: c.String("token-file"),
+	d, err := api.Connect(address, apiconn.Credentials{Token: os.Getenv(cmdline.TokenVariable), TokenFile: c.String("token-file"),
 		CAFile: c.String("ca-file"), CertFile: c.String("cert-file"), KeyFile: c.String("key-file")})
 	if errors.Is(err, apiconn.ErrNoCredentials) {
-		err = fmt.Errorf("%w: use --token-file, $%s or --cert-file", err, tokenVariable)
+		err = fmt.Errorf("%w: use --token-file, $%s or --cert-file", err, cmdline.TokenVariable)
 	}
 	if err != nil {
 		return nil, cli.Exit(err, 2)

@@ -1,4 +1,5 @@
-package cmdline
+// Package connect connects commands to the daemon that the command line names, and turns its errors into exit statuses.
+package connect
 
 import (
 	"context"
@@ -9,64 +10,30 @@ import (
 	"os/user"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/apiconn"
 )
 
-// Exit statuses in addition to 0, 1 and 2.
-const (
-	ExitNoDirector = 3
-	ExitConflict   = 4
-	ExitUnknown    = 5 // a change may have been made
-	ExitRejected   = 6 // a change is stored, but distributors or agents reject it
-	ExitDiffers    = 7 // of drover diff --detailed-exit-code
-)
-
-// ClusterTimeout limits a request to a director.
-const ClusterTimeout = 15 * time.Second
-
-var DirectorFlag = &cli.StringFlag{Name: "director", EnvVars: []string{"DROVER_DIRECTOR"}, Value: api.DefaultSocket,
-	DefaultText: api.DefaultSocket, Usage: "connect to the director at `ADDRESS`: its socket, or a list of https://HOST:PORT"}
-
-var ForceFlag = &cli.BoolFlag{Name: "force",
-	Usage: "accept a VIP that is in use, a conflict with a source, a discarded version, or a new key while a director is down"}
-
 // Action returns the action of a command that accepts least to most arguments and sends requests to a director.
 func Action(least, most int, f func(context.Context, *cli.Context, *api.Client) error) cli.ActionFunc {
-	return withArguments(least, most, func(c *cli.Context) error { return WithDirector(c, f) })
+	return cmdline.WithArguments(least, most, func(c *cli.Context) error { return WithDirector(c, f) })
 }
 
 // BalancerAction is like [Action] for the routes that distributors have too. Without --director, it connects to the distributor of a host
 // that has no director.
 func BalancerAction(least, most int, f func(context.Context, *cli.Context, *api.Client) error) cli.ActionFunc {
-	return withArguments(least, most, func(c *cli.Context) error {
+	return cmdline.WithArguments(least, most, func(c *cli.Context) error {
 		if !c.IsSet("director") && onlyDistributor() {
 			return withDaemon(c, config.DefaultSocket, f)
 		}
 		return WithDirector(c, f)
 	})
-}
-
-// withArguments returns an action that checks the number of arguments and the output format before it runs another one.
-func withArguments(least, most int, action cli.ActionFunc) cli.ActionFunc {
-	return func(c *cli.Context) error {
-		switch n := c.NArg(); {
-		case n > most:
-			return UsageErrorf(c, "unexpected argument %q", c.Args().Get(most))
-		case n < least:
-			return UsageErrorf(c, "an argument is missing")
-		}
-		if err := checkFormat(c); err != nil {
-			return err
-		}
-		return action(c)
-	}
 }
 
 // WithDirector runs f with a client for the director on the command line.
@@ -76,13 +43,13 @@ func WithDirector(c *cli.Context, f func(context.Context, *cli.Context, *api.Cli
 
 func withDaemon(c *cli.Context, address string, f func(context.Context, *cli.Context, *api.Client) error) error {
 	if c.IsSet("if-version") && strings.TrimSpace(c.String("if-version")) == "" {
-		return UsageErrorf(c, "--if-version is empty: write a version, or %s if there is no specification yet", api.NoVersion)
+		return cmdline.UsageErrorf(c, "--if-version is empty: write a version, or %s if there is no specification yet", api.NoVersion)
 	}
-	d, err := Connect(c, address)
+	d, err := To(c, address)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := ContextWithTimeout(c, ClusterTimeout)
+	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
 	defer cancel()
 	return ExitError(f(ctx, c, d))
 }
@@ -100,11 +67,11 @@ func ExitError(err error) error {
 	var refused *api.Error
 	switch {
 	case errors.As(err, &refused) && refused.Outcome == api.Unknown:
-		return cli.Exit(err, ExitUnknown)
+		return cli.Exit(err, cmdline.ExitUnknown)
 	case errors.As(err, &none):
-		return cli.Exit(fmt.Sprintf("%v (%s)", err, adviceFor(none)), ExitNoDirector)
+		return cli.Exit(fmt.Sprintf("%v (%s)", err, adviceFor(none)), cmdline.ExitNoDirector)
 	case errors.As(err, &refused) && refused.Conflict():
-		return cli.Exit(err, ExitConflict)
+		return cli.Exit(err, cmdline.ExitConflict)
 	}
 	return err
 }

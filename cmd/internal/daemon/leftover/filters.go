@@ -1,4 +1,5 @@
-package daemon
+// Package leftover implements --remove-filters. It is apart from package daemon so that daemons without BPF do not link its library.
+package leftover
 
 import (
 	"fmt"

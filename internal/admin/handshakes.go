@@ -1,4 +1,4 @@
-package api
+package admin
 
 import (
 	"fmt"
@@ -35,6 +35,3 @@ func (h *Handshakes) Text() string {
 	}
 	return b.String()
 }
-
-// SourceClients is the source of a [Reason] that rests on handshakes or echoes. The verdict has it as a problem of its own.
-const SourceClients = "clients"
