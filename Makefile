@@ -151,7 +151,7 @@ test:
 	@$(GO) run ./internal/tools/testsummary build/logs/test.log $(SUBMAKE) --no-print-directory unit kernel-test lab-test
 
 # These packages use a single goroutine, or compare the results of code that has its own tests, so the race detector has nothing to find.
-PURE := internal/importer/comparison packaging cmd/drover-director/internal/clientwatch \
+PURE := internal/importer/comparison packaging internal/observe/clientwatch \
   bench/internal/growth cmd/internal/keyref cmd/internal/starter cluster/election conf \
   controller/adapt controller/spec controller/spec/edit distributor/route internal/layout \
   $(addprefix internal/importer/,haproxy keepalived nginx site)
@@ -235,8 +235,8 @@ bench-kubernetes: kubernetes-tools
 
 bench-watching: newest
 	$(call need,ipvsadm=ipvsadm ip=iproute2)
-	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags 'kernel bench' $(IN_KERNEL) -run ForwardingCost ./cmd/drover-director/internal/handshake
-	$(GO) test -count=1 -v -tags 'kernel bench' -run ForwardingCost ./cmd/drover-director/internal/handshake
+	DROVER_UML=$(FAST) $(GO) test -count=1 -v -tags 'kernel bench' $(IN_KERNEL) -run ForwardingCost ./internal/observe/handshake
+	$(GO) test -count=1 -v -tags 'kernel bench' -run ForwardingCost ./internal/observe/handshake
 
 bench-files:
 	$(GO) test -count=1 -v -run TestGrowth ./bench/internal/growth -args -growth

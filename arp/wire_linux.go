@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
-	"github.com/drover-lb/drover/internal/dump"
+	"github.com/drover-lb/drover/internal/host/dump"
 )
 
 // writeTimeout limits the wait for space in a socket's send buffer.

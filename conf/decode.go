@@ -11,7 +11,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/drover-lb/drover/internal/spelling"
+	"github.com/drover-lb/drover/internal/config/spelling"
 )
 
 // decoder has the long lists that it has decoded, so that each alias of such a list shares its memory. A nil decoder shares nothing.

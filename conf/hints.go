@@ -8,8 +8,8 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/drover-lb/drover/internal/config/secrets"
 	"github.com/drover-lb/drover/internal/plaintext"
-	"github.com/drover-lb/drover/internal/secrets"
 )
 
 // synonyms are words for the same thing in the files of directors, of distributors, and of other load balancers. The first allowed word

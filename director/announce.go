@@ -9,8 +9,8 @@ import (
 
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/internal/config/speckeys"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/speckeys"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 

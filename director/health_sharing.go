@@ -14,8 +14,8 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/config/listdiff"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 

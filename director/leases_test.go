@@ -13,7 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel"
-	"github.com/drover-lb/drover/internal/boottime"
+	"github.com/drover-lb/drover/internal/host/boottime"
 )
 
 // lifetimes records the lifetimes of addresses.

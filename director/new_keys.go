@@ -10,8 +10,8 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/config/speckeys"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/speckeys"
 )
 
 // rejectNewKeys rejects a change that introduces a key which another director or a live distributor does not support: that

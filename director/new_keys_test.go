@@ -9,8 +9,8 @@ import (
 
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/config/speckeys"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/speckeys"
 )
 
 func TestNewKeysNeedAllDirectors(t *testing.T) {

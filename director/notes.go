@@ -7,7 +7,7 @@ import (
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/spec/edit"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/history"
+	"github.com/drover-lb/drover/internal/config/history"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/internal/config/history"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/history"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/drover-lb/drover/director/internal/impact"
 	"github.com/drover-lb/drover/director/internal/reroute"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/config/history"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/history"
 )
 
 // maxChanges limits the differences in the response to a change.

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/drover-lb/drover/internal/hostaddr"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/speaker/settings"
 )
 

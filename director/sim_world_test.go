@@ -25,8 +25,8 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/boottime"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/host/boottime"
 )
 
 // world runs whole directors and witnesses on a simulated clock, network and kernel. Their disks are real.

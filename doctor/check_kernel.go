@@ -10,7 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/kernelfeatures"
+	"github.com/drover-lb/drover/internal/config/kernelfeatures"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/sysctl"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/kernelfeatures"
-	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/internal/config/kernelfeatures"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/speaker/settings"
 )

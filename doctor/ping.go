@@ -8,7 +8,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/drover-lb/drover/internal/pathmtu"
+	"github.com/drover-lb/drover/internal/host/pathmtu"
 )
 
 // ping finds the largest packet that reaches a host without fragmentation, up to the MTU of the interface, and to limit unless it is 0.

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
-	"github.com/drover-lb/drover/internal/dump"
-	"github.com/drover-lb/drover/internal/kernelfeatures"
+	"github.com/drover-lb/drover/internal/config/kernelfeatures"
+	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/sysctl"
 )

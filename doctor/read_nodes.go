@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp"
-	"github.com/drover-lb/drover/internal/dump"
+	"github.com/drover-lb/drover/internal/host/dump"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/sysmon"
+	"github.com/drover-lb/drover/internal/host/sysmon"
 	"github.com/drover-lb/drover/lab/probe"
 	"github.com/drover-lb/drover/lab/topology"
 )

@@ -21,7 +21,7 @@ import (
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/sysmon"
+	"github.com/drover-lb/drover/internal/host/sysmon"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/lab/probe"
 	"github.com/drover-lb/drover/lab/topology"

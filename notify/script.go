@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/plaintext"
-	"github.com/drover-lb/drover/internal/program"
 	"github.com/drover-lb/drover/notify/sink"
 )
 

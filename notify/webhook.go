@@ -19,8 +19,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/internal/config/secrets"
 	"github.com/drover-lb/drover/internal/plaintext"
-	"github.com/drover-lb/drover/internal/secrets"
 	"github.com/drover-lb/drover/notify/sink"
 )
 

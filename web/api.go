@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/access"
-	"github.com/drover-lb/drover/internal/origin"
+	"github.com/drover-lb/drover/internal/access/origin"
 	"github.com/drover-lb/drover/web/settings"
 )
 

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/access"
-	"github.com/drover-lb/drover/internal/origin"
+	"github.com/drover-lb/drover/internal/access/origin"
 	"github.com/drover-lb/drover/web/settings"
 	"github.com/drover-lb/drover/web/trends"
 )

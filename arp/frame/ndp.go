@@ -7,7 +7,7 @@ import (
 
 	"github.com/mdlayher/ndp"
 
-	"github.com/drover-lb/drover/internal/checksum"
+	"github.com/drover-lb/drover/internal/host/checksum"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/internal/atomicfile"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 

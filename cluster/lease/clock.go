@@ -3,7 +3,7 @@ package lease
 import (
 	"time"
 
-	"github.com/drover-lb/drover/internal/boottime"
+	"github.com/drover-lb/drover/internal/host/boottime"
 )
 
 // Now returns the time of CLOCK_BOOTTIME.

@@ -2,8 +2,8 @@ package main
 
 import (
 	"github.com/drover-lb/drover/cmd/drover-director/internal/apiserver"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/clientwatch"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/observe/clientwatch"
 )
 
 // newClientMonitor returns the monitor of handshakes and echoes, and adds it to the metrics and the status.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/portmark"
 	"github.com/drover-lb/drover/controller/fence"
 	"github.com/drover-lb/drover/controller/health/dnat"
+	"github.com/drover-lb/drover/internal/controller/portmark"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/pages"
-	"github.com/drover-lb/drover/internal/program"
 )
 
 const (

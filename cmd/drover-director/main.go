@@ -14,7 +14,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/daemon/leftover"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
 // Exit statuses.

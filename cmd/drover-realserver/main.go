@@ -12,12 +12,12 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover-realserver/internal/agent"
 	"github.com/drover-lb/drover/cmd/drover-realserver/internal/configcheck"
-	"github.com/drover-lb/drover/cmd/drover-realserver/internal/splice"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/cmd/internal/daemon/leftover"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
+	"github.com/drover-lb/drover/internal/directreturn/splice"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/compare"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
-	"github.com/drover-lb/drover/internal/compare"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/cmd/drover/internal/compare"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
-	"github.com/drover-lb/drover/internal/compare"
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/runtest"

@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/drover-lb/drover/cmd/internal/starter"
-	"github.com/drover-lb/drover/internal/dump"
+	"github.com/drover-lb/drover/internal/host/dump"
 )
 
 // hostNetwork has the addresses and routes of the host that runs drover init.

@@ -15,7 +15,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
-	"github.com/drover-lb/drover/internal/history"
+	"github.com/drover-lb/drover/internal/config/history"
 )
 
 func saveCommand() *cli.Command {

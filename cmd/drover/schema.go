@@ -8,7 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/keyref"
-	"github.com/drover-lb/drover/internal/spelling"
+	"github.com/drover-lb/drover/internal/config/spelling"
 )
 
 func schemaCommand() *cli.Command {

@@ -21,7 +21,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/passwords"
 	"github.com/drover-lb/drover/internal/access"
-	"github.com/drover-lb/drover/internal/kubesettings"
+	"github.com/drover-lb/drover/internal/config/kubesettings"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/realserver"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
 // Repair attaches the programs to interfaces on which they are missing, or follow other programs, and verifies that they run

@@ -21,8 +21,8 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/tcfilter"
-	"github.com/drover-lb/drover/internal/tcfilter/filtertest"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
+	"github.com/drover-lb/drover/internal/host/tcfilter/filtertest"
 )
 
 func TestMain(m *testing.M) {

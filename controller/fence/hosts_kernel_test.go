@@ -15,7 +15,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/tcfilter/filtertest"
+	"github.com/drover-lb/drover/internal/host/tcfilter/filtertest"
 )
 
 // Many hosts already have an ingress discipline, for policing or created by a hypervisor. It has a single list of filters for both directions.

@@ -4,7 +4,7 @@ import (
 	"github.com/cilium/ebpf/asm"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
 // Nearly all packets pass. On links with an Ethernet header, the first part of each program detects most of these without copying headers. It never

@@ -14,7 +14,7 @@ import (
 	"github.com/drover-lb/drover/controller/adapt"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/exhausted"
+	"github.com/drover-lb/drover/internal/host/exhausted"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/listdiff"
+	"github.com/drover-lb/drover/internal/config/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/dump"
+	"github.com/drover-lb/drover/internal/host/dump"
 )
 
 // callTimeout limits one rtnetlink call. The kernel replies within microseconds unless another program holds its RTNL lock, for example while thousands

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/listdiff"
+	"github.com/drover-lb/drover/internal/config/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/drover-lb/drover/internal/listdiff"
+	"github.com/drover-lb/drover/internal/config/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 

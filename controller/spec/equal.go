@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 	"slices"
 
-	"github.com/drover-lb/drover/internal/listdiff"
+	"github.com/drover-lb/drover/internal/config/listdiff"
 )
 
 // Equal reports whether s and o have equal values in the same order; nil and empty lists are equal.

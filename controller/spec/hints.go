@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/internal/listdiff"
+	"github.com/drover-lb/drover/internal/config/listdiff"
 )
 
 // splitServerPorts accepts real servers that are written as address:port, as in the pools of distributors. If port is also set, the

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/internal/iprange"
+	"github.com/drover-lb/drover/internal/config/iprange"
 )
 
 // Limits of sources.

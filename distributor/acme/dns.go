@@ -11,8 +11,8 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/plaintext"
-	"github.com/drover-lb/drover/internal/program"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/exhausted"
+	"github.com/drover-lb/drover/internal/host/exhausted"
 	"github.com/drover-lb/drover/internal/risefall"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
 )
 
 // Condition is a condition of a route in a readable form.

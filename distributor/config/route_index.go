@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"github.com/drover-lb/drover/internal/prefixtree"
+	"github.com/drover-lb/drover/internal/config/prefixtree"
 )
 
 // routeIndex has the positions of routes by their names and paths. It selects the few routes that can hide another one.

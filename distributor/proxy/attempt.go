@@ -12,7 +12,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/route"
-	"github.com/drover-lb/drover/internal/exhausted"
+	"github.com/drover-lb/drover/internal/host/exhausted"
 )
 
 // attempts is the maximum number of servers that one request or connection is sent to.

@@ -8,7 +8,7 @@ import (
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/stats"
-	"github.com/drover-lb/drover/internal/unixsocket"
+	"github.com/drover-lb/drover/internal/host/unixsocket"
 )
 
 // cause is why an attempt has failed.

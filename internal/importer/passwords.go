@@ -3,7 +3,7 @@ package importer
 import (
 	"regexp"
 
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
 )
 
 // passwords matches the usual ways to give a password to a program. The first group precedes it. NUL separates arguments.

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
-	"github.com/drover-lb/drover/internal/dump"
+	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/realserver/proof"
 )
 

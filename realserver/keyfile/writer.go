@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/atomicfile"
-	"github.com/drover-lb/drover/internal/program"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/tickets"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/program"
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
+	"github.com/drover-lb/drover/internal/host/program"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/sockdiag"
 	"github.com/drover-lb/drover/internal/nettest"
-	"github.com/drover-lb/drover/internal/sockdiag"
 )
 
 func listener(p Protocol, at string, only bool) Listener {

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/sockdiag"
+	"github.com/drover-lb/drover/internal/host/sockdiag"
 )
 
 // From include/uapi/linux/inet_diag.h and include/net/tcp_states.h.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/osrg/gobgp/v4/pkg/packet/bgp"
 
-	"github.com/drover-lb/drover/internal/hostaddr"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/speaker"
 	"github.com/drover-lb/drover/speaker/settings"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 )
 
 // MaxBody limits the size of a request and a response, in bytes.

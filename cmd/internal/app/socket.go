@@ -15,7 +15,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/drover-lb/drover/internal/origin"
+	"github.com/drover-lb/drover/internal/access/origin"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/drover-lb/drover/internal/spelling"
+	"github.com/drover-lb/drover/internal/config/spelling"
 )
 
 // UsageErrorf returns an error for an invalid command line.

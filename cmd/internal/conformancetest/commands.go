@@ -15,7 +15,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 )
 
 // runCommand implements "drover [=STATUS] ARGUMENT...", which expects an exit status, by default 0.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"

@@ -12,7 +12,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 )
 
 // step is a drain or an undrain by an operator. Each step builds on the previous ones.

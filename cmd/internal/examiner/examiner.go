@@ -19,8 +19,8 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/plaintext"
-	"github.com/drover-lb/drover/internal/program"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/keyring"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/internal/sysmon"
+	"github.com/drover-lb/drover/internal/host/sysmon"
 	"github.com/drover-lb/drover/lab/probe"
 	"github.com/drover-lb/drover/lab/topology"
 )

@@ -25,7 +25,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/daemontest"
-	"github.com/drover-lb/drover/internal/sysmon"
+	"github.com/drover-lb/drover/internal/host/sysmon"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/lab/topology"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/internal/sysmon"
+	"github.com/drover-lb/drover/internal/host/sysmon"
 	"github.com/drover-lb/drover/lab/probe"
 )
 

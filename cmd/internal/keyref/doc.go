@@ -1,7 +1,8 @@
 // Package keyref turns the descriptions of configuration keys into JSON Schemas, reference pages and manual pages.
 //
 // Each package that reads keys describes them in a file keys.txt. "make generate" collects these files in all_keys.txt, which this package
-// embeds, and rewrites packaging/schema, docs/reference and internal/secrets/paths.txt. The tests compare each description with the parser.
+// embeds, and rewrites packaging/schema, docs/reference and internal/config/secrets/paths.txt. The tests compare each description with the
+// parser.
 //
 // # Format
 //
@@ -31,7 +32,7 @@
 //	with      a YAML mapping with other keys that the example needs; null removes a key
 //	see       a page in docs
 //	page      the kind of file whose reference describes this key, if several kinds have it
-//	secret    the part of the value that only an admin may see: value, field, query, url or arguments (package internal/secrets)
+//	secret    the part of the value that only an admin may see: value, field, query, url or arguments (package internal/config/secrets)
 //	names     for a key with a variable name: a regular expression, and an example
 //
 // The text is Markdown, limited to code spans and lines that begin with "- ".

@@ -48,7 +48,7 @@ func generate(t *testing.T) map[string]string {
 	}
 	files := filesOf(func() catalog { return c })
 	out := map[string]string{"cmd/internal/keyref/all_keys.txt": all, "docs/reference/README.md": index(files)}
-	out["internal/secrets/paths.txt"] = secretPaths(files)
+	out["internal/config/secrets/paths.txt"] = secretPaths(files)
 	for _, f := range files {
 		out["docs/reference/"+f.Kind+".md"] = f.markdown()
 		out["packaging/schema/"+f.SchemaName()] = string(f.Schema())

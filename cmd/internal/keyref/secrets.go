@@ -1,6 +1,6 @@
 package keyref
 
-import "github.com/drover-lb/drover/internal/secrets"
+import "github.com/drover-lb/drover/internal/config/secrets"
 
 // secretText describes the values of the attribute "secret"; "" for others.
 func secretText(part string) string {

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
 )
 
-// secretPaths returns the content of internal/secrets/paths.txt.
+// secretPaths returns the content of internal/config/secrets/paths.txt.
 func secretPaths(files []*File) string {
 	lines := make(map[string]bool)
 	for _, f := range files {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
 )
 
 // PageResult is the response to a change on a web page: the expected effects of a dry run, or the actual ones.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
 )
 
 func TestEverySecretKeyHasAMarker(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
 // attachTowards installs the filters on the interface towards a real server, unless they run there.

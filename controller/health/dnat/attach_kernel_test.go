@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/spec"
-	ft "github.com/drover-lb/drover/internal/tcfilter/filtertest"
+	ft "github.com/drover-lb/drover/internal/host/tcfilter/filtertest"
 )
 
 // A reply may arrive on any uplink, also on one that is added later.

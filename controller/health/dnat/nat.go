@@ -12,7 +12,7 @@ import (
 	"github.com/cilium/ebpf/rlimit"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
 const (

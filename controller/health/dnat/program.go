@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
 // Flags of bpf_skb_store_bytes and bpf_l4_csum_replace.

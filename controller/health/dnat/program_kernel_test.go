@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/tcfilter"
-	ft "github.com/drover-lb/drover/internal/tcfilter/filtertest"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
+	ft "github.com/drover-lb/drover/internal/host/tcfilter/filtertest"
 )
 
 func TestPackets(t *testing.T) {

@@ -24,9 +24,9 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"
-	"github.com/drover-lb/drover/internal/program"
 )
 
 func TestTLS(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/internal/program"
+	"github.com/drover-lb/drover/internal/host/program"
 )
 
 // script runs a program in its own process group, which is killed when ctx ends. Its environment consists of PATH and the destination of the

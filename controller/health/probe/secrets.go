@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
 )
 
 // unexpectedResponseError is a failure whose text has nothing from the server except for numbers.

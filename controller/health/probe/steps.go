@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/conf/checks"
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
 )
 
 // maxShown is the number of bytes of an unexpected response that an error shows.

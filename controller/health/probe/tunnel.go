@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/health"
-	"github.com/drover-lb/drover/internal/hostaddr"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 

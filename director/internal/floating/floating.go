@@ -17,8 +17,8 @@ import (
 
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/hostaddr"
-	"github.com/drover-lb/drover/internal/tcpsockets"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/tcpsockets"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/tcpsockets"
+	"github.com/drover-lb/drover/internal/host/tcpsockets"
 )
 
 func floatingFile(t *testing.T) *spec.File {

@@ -17,7 +17,7 @@ import (
 	"github.com/drover-lb/drover/controller/health/probe"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/hostaddr"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 

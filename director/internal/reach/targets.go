@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/hostaddr"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 // reachTargets chooses the real servers to try. It keeps them sorted, which takes a while if there are thousands.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/listdiff"
+	"github.com/drover-lb/drover/internal/config/listdiff"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/internal/program"
+	"github.com/drover-lb/drover/internal/host/program"
 )
 
 // runScript runs the program of a tracker once, as its user and in a process group of its own, in which no process is left on return. The

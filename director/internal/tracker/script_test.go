@@ -15,8 +15,8 @@ import (
 
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/polltest"
-	"github.com/drover-lb/drover/internal/program"
 )
 
 // tracker returns a tracker that runs a shell command as the user of the test.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/drover-lb/drover/internal/tcfilter/filtertest"
+	"github.com/drover-lb/drover/internal/host/tcfilter/filtertest"
 )
 
 // fatal ends the process where a test would fail.

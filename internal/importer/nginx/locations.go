@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/drover-lb/drover/internal/config/prefixtree"
 	"github.com/drover-lb/drover/internal/importer/site"
-	"github.com/drover-lb/drover/internal/prefixtree"
 )
 
 // location is a location block.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/drover-lb/drover/internal/config/prefixtree"
 	"github.com/drover-lb/drover/internal/importer/site"
-	"github.com/drover-lb/drover/internal/prefixtree"
 )
 
 // socket is an address with the servers that listen on it.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/drover-lb/drover/internal/prefixtree"
+	"github.com/drover-lb/drover/internal/config/prefixtree"
 )
 
 // ruleIndex selects the rules that are worth comparing with another one. It returns positions in ascending order, and may return too many.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/drover-lb/drover/internal/kubesettings"
+	"github.com/drover-lb/drover/internal/config/kubesettings"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 

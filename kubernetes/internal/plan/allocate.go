@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/drover-lb/drover/internal/iprange"
+	"github.com/drover-lb/drover/internal/config/iprange"
 )
 
 const usedByHost = "is used by another host"

@@ -14,7 +14,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 )
 
 const requestTimeout = 30 * time.Second

@@ -11,7 +11,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/drover-lb/drover/internal/iprange"
+	"github.com/drover-lb/drover/internal/config/iprange"
 )
 
 // maxCandidates limits the addresses that are probed for one director.

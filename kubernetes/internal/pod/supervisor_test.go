@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/filetest"
 )
 

@@ -1,10 +1,10 @@
 package apiserver
 
 import (
-	"github.com/drover-lb/drover/cmd/drover-director/internal/clientwatch"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/observe/clientwatch"
 )
 
 // addClients adds what the directors have observed about the clients of a service and of its real servers.

@@ -4,11 +4,11 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/drover-lb/drover/cmd/drover-director/internal/clientwatch"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/observe/clientwatch"
 )
 
 func TestProblemsOfClientsBecomeReasons(t *testing.T) {

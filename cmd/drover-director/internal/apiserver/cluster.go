@@ -17,13 +17,13 @@ import (
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/clientwatch"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/config/history"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/history"
+	"github.com/drover-lb/drover/internal/observe/clientwatch"
 )
 
 // Cluster returns the state of the cluster. During drains it queries all directors for them.

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/clientwatch"
 	"github.com/drover-lb/drover/cmd/internal/metricstest"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
@@ -21,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/observe/clientwatch"
 	"github.com/drover-lb/drover/internal/runtest"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/notify"

@@ -7,7 +7,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
 )
 
 // hideSecrets removes the secrets from the response to a change, unless its user may read the specification. out may be nil.

@@ -18,7 +18,6 @@ import (
 	"github.com/drover-lb/drover/cmd/drover-director/internal/sourcereport"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/examiner"
-	"github.com/drover-lb/drover/cmd/internal/keyshare"
 	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
@@ -26,6 +25,7 @@ import (
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/keyshare"
 	"github.com/drover-lb/drover/ipvs"
 )
 

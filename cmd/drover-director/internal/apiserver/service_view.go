@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/clientwatch"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/observe/clientwatch"
 	"github.com/drover-lb/drover/ipvs"
 )
 

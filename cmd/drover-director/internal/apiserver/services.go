@@ -16,7 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/cmd/drover-director/internal/clientwatch"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/drains"
 	"github.com/drover-lb/drover/cmd/internal/routes"
@@ -24,6 +23,7 @@ import (
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/observe/clientwatch"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/secrets"
+	"github.com/drover-lb/drover/internal/config/secrets"
 	"github.com/drover-lb/drover/ipvs"
 )
 

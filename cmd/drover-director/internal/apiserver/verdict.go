@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/hostwatch"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
+	"github.com/drover-lb/drover/internal/observe/hostwatch"
 	"github.com/drover-lb/drover/notify"
 	"github.com/drover-lb/drover/notify/sink"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/dump"
+	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/spelling"
+	"github.com/drover-lb/drover/internal/config/spelling"
 	"github.com/drover-lb/drover/ipvs"
 )
 

@@ -2,7 +2,7 @@ package configcheck
 
 import (
 	"github.com/drover-lb/drover/cmd/internal/daemon"
-	"github.com/drover-lb/drover/internal/kernelfeatures"
+	"github.com/drover-lb/drover/internal/config/kernelfeatures"
 )
 
 // Obstacles returns why the director cannot start on this host with a file that has no errors.

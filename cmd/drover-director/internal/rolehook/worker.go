@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/director"
-	"github.com/drover-lb/drover/internal/program"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/notify/sink"
 )
 

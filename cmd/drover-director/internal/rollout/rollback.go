@@ -7,7 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/history"
+	"github.com/drover-lb/drover/internal/config/history"
 )
 
 // Rollback restores a version, or undoes the latest change. It does not wait for nodes. The rollback to a version is planned again if

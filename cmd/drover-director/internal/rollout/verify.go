@@ -14,8 +14,8 @@ import (
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/config/history"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/history"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/proxy"
-	"github.com/drover-lb/drover/internal/kernelfeatures"
+	"github.com/drover-lb/drover/internal/config/kernelfeatures"
 )
 
 // Obstacles returns why the distributor cannot start on this host with a file that has no errors. If strict is true, a

@@ -4,7 +4,7 @@ import (
 	"os"
 
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/unixsocket"
+	"github.com/drover-lb/drover/internal/host/unixsocket"
 )
 
 // serviceUser is the user that the unit of the package runs the distributor as.

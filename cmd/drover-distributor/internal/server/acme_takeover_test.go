@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/distributor/acme"
-	"github.com/drover-lb/drover/internal/atomicfile"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/nettest"
 )
 

@@ -18,11 +18,11 @@ import (
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/keyshare"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/config/speckeys"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/speckeys"
+	"github.com/drover-lb/drover/internal/gossip/keyshare"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/atomicfile"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxyproto"
-	"github.com/drover-lb/drover/internal/unixsocket"
+	"github.com/drover-lb/drover/internal/host/unixsocket"
 )
 
 // probers check real servers at their own addresses. The index is the version of the PROXY protocol to send.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/internal/atomicfile"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 

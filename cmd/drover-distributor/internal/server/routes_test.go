@@ -11,7 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/routes/routestest"
-	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 	"github.com/drover-lb/drover/internal/certtest"
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/nettest"

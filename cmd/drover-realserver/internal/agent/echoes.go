@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cmd/internal/echo"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/realserver"
 )
 

@@ -3,9 +3,9 @@ package agent
 import (
 	"context"
 
-	"github.com/drover-lb/drover/cmd/internal/hostwatch"
 	"github.com/drover-lb/drover/doctor"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/observe/hostwatch"
 	"github.com/drover-lb/drover/realserver"
 )
 

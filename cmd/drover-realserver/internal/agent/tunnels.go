@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cmd/drover-realserver/internal/tunnel"
-	"github.com/drover-lb/drover/internal/dump"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/realserver/tunnel"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
+	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/plaintext"
-	"github.com/drover-lb/drover/internal/program"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/load"
 	"github.com/urfave/cli/v2"

@@ -17,7 +17,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/distributor/config"
-	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 )
 
 // Action returns the action of a command that accepts least to most arguments and sends requests to a director.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
-	"github.com/drover-lb/drover/internal/apiconn"
+	"github.com/drover-lb/drover/internal/admin/apiconn"
 )
 
 // socketCommands are the commands that do not work over HTTPS, with their subcommands.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/echo"
+	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/ipvs"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/internal/tcfilter"
+	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
 // RemoveFiltersFlag is the option of daemons that attach BPF filters. [RemoveFilters] implements it.

@@ -1,7 +1,7 @@
 title: Clients that wait for a floating address notice that it has moved
 observe: |
   Two clients connect and send nothing. Watch: their connections end after a promotion, a stop and a pause of the director, but not if the
-  address only lapses. The lab's kernel cannot close the sockets of the server; the tests of internal/tcpsockets cover that.
+  address only lapses. The lab's kernel cannot close the sockets of the server; the tests of internal/host/tcpsockets cover that.
 timeout: 240s
 networks:
   - {name: lan, subnets: [10.0.0.0/24, "fd00::/64"]}

@@ -1,0 +1,209 @@
+package clientwatch
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/observe/echo"
+	"github.com/drover-lb/drover/internal/observe/handshake"
+	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// Topic is the topic of the problems that a [Monitor] reports.
+const Topic = "clients"
+
+// Codes of problems. They appear in JSON and in metrics, and must not change.
+const (
+	codeClientsFail    = "clients_failing"
+	codeServerFails    = "server_unreachable"
+	codePortClosed     = "port_closed"
+	codeNeverServed    = "never_served"
+	codeVIPUnreachable = "vip_unreachable"
+	codeVIPClaimed     = "vip_claimed"
+	codeReturnPath     = "return_path"
+	codeStandbyPath    = "standby_path"
+	codeSorryServer    = "sorry_server"
+	codeSilent         = "traffic_ended"
+	codeNotWatched     = "not_watched"
+)
+
+// maxNames limits the real servers that a message lists.
+const maxNames = 4
+
+// findings are the results of the rules for handshakes.
+type findings struct {
+	problems []gossip.Problem
+	// silent has the real servers with masquerading whose replies do not return, for drover doctor.
+	silent    []controller.Problem
+	convicted map[*endpoint][]conviction
+}
+
+// evaluate applies the rules for handshakes.
+func (l *ledger) evaluate(s *site, now time.Time) findings {
+	out := findings{convicted: make(map[*endpoint][]conviction)}
+	for _, a := range slices.SortedFunc(maps.Keys(l.endpoints), netip.AddrPort.Compare) {
+		e := l.endpoints[a]
+		for stage := range handshake.Stages {
+			if !e.troubled(stage) {
+				continue
+			}
+			convicted := make(map[ipvs.DestKey]bool)
+			for _, c := range e.convictions(stage, now) {
+				convicted[c.server] = true
+				out.convicted[e] = append(out.convicted[e], c)
+				out.add(e, &c.failures, stage, s.serverProblem(e, &c))
+			}
+			if v := e.vote(stage, convicted, now); e.alarm(&v, now) {
+				p := s.endpointProblem(e, &v)
+				p.Total = p.Total && !l.servesOtherPort(e, stage, v.first)
+				out.add(e, &v.failures, stage, p)
+			}
+		}
+		if e.silent(now) {
+			out.add(e, new(failures), handshake.Connect, gossip.Problem{Code: codeSilent, Severity: gossip.Notice, Since: e.lastSeen.UTC(),
+				Text:  e.subject() + " gets no new connections",
+				Cause: fmt.Sprintf("they ended abruptly, after at least %d a second", e.lastRate/busyRate),
+				Fix:   "if clients are expected, test the service from outside"})
+		}
+		if f := e.unserved(now); len(f.connections) >= minConnections {
+			out.add(e, &f, handshake.Connect, s.unservedProblem(e, &f))
+		}
+	}
+	return out
+}
+
+func (out *findings) add(e *endpoint, f *failures, stage handshake.Stage, p gossip.Problem) {
+	p.VIP, p.Service = e.addr.Addr().String(), e.name()
+	out.problems = append(out.problems, p)
+	for _, k := range slices.SortedFunc(maps.Keys(f.servers), ipvs.DestKey.Compare) {
+		if d := e.serving[k]; d != nil && d.Forward == ipvs.Masq && stage == handshake.Connect && !f.refused(stage) {
+			out.silent = append(out.silent, controller.Problem{Code: controller.NoReplies, Service: p.Service, Server: d.Name,
+				Text: p.Cause, Fix: p.Fix, Outage: p.Severity == gossip.Critical && p.Server == ""})
+		}
+	}
+}
+
+// subject returns how messages call an endpoint.
+func (e *endpoint) subject() string {
+	switch {
+	case e.service == nil:
+		return e.addr.String()
+	case e.service.Port == 0:
+		return fmt.Sprintf("port %d of service %s", e.addr.Port(), e.service.Name)
+	}
+	return "service " + e.service.Name
+}
+
+func symptom(stage handshake.Stage) string {
+	if stage == handshake.Connect {
+		return "could not complete a handshake"
+	}
+	return "sent a request and closed without receiving a reply"
+}
+
+func (s *site) endpointProblem(e *endpoint, v *votes) gossip.Problem {
+	p := gossip.Problem{Code: codeClientsFail, Severity: gossip.Critical, Summary: "clients fail",
+		Text: "some clients of " + e.subject() + " fail"}
+	if v.total {
+		p.Text, p.Total = "all clients of "+e.subject()+" fail", len(s.index.byVIP[e.addr.Addr()]) <= 1
+	}
+	p.Cause, p.Fix = s.explain(e, &v.failures, v.stage,
+		fmt.Sprintf("%d of %s %s", len(v.voters), plaintext.Plural(v.tried, "recent client"), symptom(v.stage)))
+	return p
+}
+
+func (s *site) serverProblem(e *endpoint, c *conviction) gossip.Problem {
+	name := e.serving[c.server].Name
+	p := gossip.Problem{Code: codeServerFails, Severity: gossip.Critical, Summary: "a real server fails its clients", Server: name,
+		Text: fmt.Sprintf("real server %s of %s fails its clients", name, e.subject())}
+	switch {
+	case e.service.MultiPort() && c.refused(c.stage):
+		p.Code, p.Severity, p.Summary = codePortClosed, gossip.Degraded, "a port is closed on a real server"
+	case c.avoided:
+		p.Severity = gossip.Degraded
+		p.Text = fmt.Sprintf("real server %s of %s has failed its clients, and currently gets none", name, e.subject())
+	}
+	p.Cause, p.Fix = s.explain(e, &c.failures, c.stage,
+		fmt.Sprintf("its last %s %s, while other servers served %d", plaintext.Plural(len(c.voters), "client"), symptom(c.stage), c.others))
+	p.Fix += "; to take it out, run drover server drain " + name
+	return p
+}
+
+// unservedProblem describes an endpoint without known clients. Unknown clients may be blocked on purpose, so they only raise an alarm if no
+// real server has a route to them.
+func (s *site) unservedProblem(e *endpoint, f *failures) gossip.Problem {
+	p := gossip.Problem{Code: codeNeverServed, Severity: gossip.Notice, Summary: "no client was served",
+		Text: e.subject() + " has not served any client recently"}
+	p.Cause, p.Fix = s.explain(e, f, handshake.Connect, plaintext.Plural(len(f.voters), "client")+" "+symptom(handshake.Connect))
+	unrouted := 0
+	for k := range e.serving {
+		if r := s.agentResult(k.Addr, e.addr.Addr()); r != nil && !r.Gateway.IsValid() {
+			unrouted++
+		}
+	}
+	if f.remote && unrouted > 0 && unrouted == len(e.serving) {
+		p.Severity = gossip.Critical
+	}
+	return p
+}
+
+// explain adds to the evidence where the connections were lost, as far as observed.
+func (s *site) explain(e *endpoint, f *failures, stage handshake.Stage, evidence string) (cause, fix string) {
+	names, masquerading, lostEcho := s.describeServers(e, f)
+	switch {
+	case stage == handshake.Reply && names != "":
+		return fmt.Sprintf("%s; %s forwarded them to %s", evidence, s.name, names),
+			"check whether the program responds to clients, and whether large packets reach them (MTU)"
+	case stage == handshake.Reply:
+		return evidence, "check whether the program responds to clients, and whether large packets reach them (MTU)"
+	case f.refused(stage) && (e.service == nil || names != ""):
+		where := cmp.Or(names, s.name)
+		return fmt.Sprintf("%s at %s; they did not repeat their SYN, so it was probably rejected", evidence, where),
+			"check that the program listens on " + where + ", and that no firewall there rejects clients"
+	case e.service == nil:
+		return fmt.Sprintf("%s, although their SYNs arrive at %s", evidence, s.name),
+			"check the program, the firewall and the route to clients on " + s.name + "; run drover doctor there"
+	case f.missing > 0 && 2*f.missing > len(f.connections):
+		return fmt.Sprintf("%s; their SYNs arrive at %s, but IPVS has not forwarded them", evidence, s.name),
+			"check the firewall, the routes and rp_filter on " + s.name + "; run drover doctor there"
+	case names == "":
+		return fmt.Sprintf("%s, although their SYNs arrive at %s", evidence, s.name), "run drover doctor on " + s.name + " and the real servers"
+	}
+	cause = fmt.Sprintf("%s; %s forwarded their SYNs, but no replies of %s return to them%s", evidence, s.name, names, lostEcho)
+	if masquerading {
+		return cause, "masquerading requires that the director is the server's gateway, that its FORWARD rules accept the replies, " +
+			"and that clients are outside the servers' subnet; run drover doctor on " + s.name
+	}
+	return cause, "check the firewall and the route to clients there, and the filters of the gateway"
+}
+
+// describeServers returns the names of the real servers of some failures, whether any uses masquerading, and what an agent has observed.
+func (s *site) describeServers(e *endpoint, f *failures) (names string, masquerading bool, lostEcho string) {
+	var list []string
+	for _, k := range slices.SortedFunc(maps.Keys(f.servers), ipvs.DestKey.Compare) {
+		d := e.serving[k]
+		if d == nil {
+			continue
+		}
+		list, masquerading = append(list, d.Name), masquerading || d.Forward == ipvs.Masq
+		if r := s.agentResult(k.Addr, e.addr.Addr()); r != nil && lostEcho == "" && (r.State == echo.Lost || !r.Gateway.IsValid()) {
+			lostEcho = "; " + describeLoss(d.Name, r)
+		}
+	}
+	return joinNames(list), masquerading, lostEcho
+}
+
+func joinNames(list []string) string {
+	if len(list) > maxNames {
+		return fmt.Sprintf("%s and %d more", strings.Join(list[:maxNames], ", "), len(list)-maxNames)
+	}
+	return strings.Join(list, ", ")
+}

@@ -1,0 +1,102 @@
+package clientwatch
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/observe/echo"
+	"github.com/drover-lb/drover/internal/observe/handshake"
+)
+
+// Traffic has ended together with the echoes if there were busyConnections in the busyWindow before their loss was noticed, and one of them
+// in the last lossAge. Noticing it takes up to 7 s.
+const (
+	lossAge         = 10 * time.Second
+	busyWindow      = 40 * time.Second
+	busyConnections = 8
+)
+
+// checkGateway decides whether the gateway still works, although it no longer returns this director's datagrams: it forwards clients, or
+// echoes to a VIP. A standby adopts the conclusion of the active director, so that it raises no alarm after a takeover.
+func (c *pathCheck) checkGateway(own *echo.Result) {
+	is4, key := own.VIP.Addr().Is4(), suspicionKey{c.name, own.Target}
+	adopted := slices.ContainsFunc(c.directors, func(d peer) bool {
+		r := d.lost(own.Target)
+		return r != nil && r.Overruled && r.Gateway == own.Gateway
+	})
+	lasts := c.confirmed(key, lossLead, func(since time.Time) bool {
+		return adopted || c.ledger.servedSince(since, func(a netip.AddrPort) bool { return a.Addr().Is4() == is4 })
+	})
+	c.unreturned[is4] = c.suspicions[key].overruled || lasts && slices.ContainsFunc(c.Results, func(r echo.Result) bool {
+		return r.Kind == echo.ToVIP && r.State == echo.OK && r.VIP.Addr().Is4() == is4
+	})
+	if !c.unreturned[is4] {
+		c.checkFirstHop(own, key)
+	}
+}
+
+// checkFirstHop decides whether a gateway has merely stopped returning echoes, while no client shows that. It has if it still routes, and
+// traffic did not end at that moment. A filter that drops everything at night looks the same, and so only causes a notice.
+func (c *pathCheck) checkFirstHop(own *echo.Result, key suspicionKey) {
+	vips := slices.DeleteFunc(c.heldVIPs(), func(a netip.Addr) bool { return a.Is4() != own.VIP.Addr().Is4() })
+	x, returnsOthers := c.suspicions[key], false
+	for i := range c.directors {
+		if r := c.directors[i].result(own.Target); r != nil && r.Gateway == own.Gateway {
+			x.interrupted, returnsOthers = x.interrupted || r.Interrupted, returnsOthers || r.State == echo.OK
+		}
+	}
+	x.interrupted = x.interrupted || slices.ContainsFunc(vips, func(vip netip.Addr) bool { return c.ledger.busyUntil(vip, x.since) })
+	c.suspicions[key] = x
+	// UDP clients have no history, but their next datagram shows that they still arrive.
+	udpEnded := slices.ContainsFunc(vips, func(vip netip.Addr) bool {
+		last := c.ledger.datagrams[vip]
+		c.needsDatagrams = c.needsDatagrams || c.index.servesUDP(vip) && last.Before(x.since)
+		return last.After(x.since.Add(-lossAge)) && last.Before(x.since.Add(-lossLead))
+	})
+	hop := c.result(echo.FirstHopOf(own.VIP.Addr()))
+	if x.interrupted || udpEnded || returnsOthers || hop == nil || hop.State != echo.OK {
+		return
+	}
+	c.routing[own.Gateway] = true
+	if len(vips) > 0 && c.now.Sub(x.since) >= pathGrace {
+		c.problems = append(c.problems, gossip.Problem{Code: codeNotWatched, Severity: gossip.Notice,
+			Text:  c.name + " cannot verify the path of clients",
+			Cause: describeLoss(c.name, own) + ", although it still routes packets",
+			Fix:   "if the filters of the gateway have changed, test the service from outside"})
+	}
+}
+
+// inconclusive reports whether an echo is lost at a gateway that returns none, but still routes.
+func (c *pathCheck) inconclusive(r *echo.Result) bool { return !r.Rerouted() && c.routing[r.Gateway] }
+
+// busyUntil reports whether clients behind a gateway were regularly served at a VIP until the loss of an echo that was noticed at t.
+func (l *ledger) busyUntil(vip netip.Addr, t time.Time) bool {
+	n, last := 0, time.Time{}
+	for a, e := range l.endpoints {
+		for i := 0; a.Addr() == vip && i < len(e.history); i++ {
+			if x := &e.history[i]; x.ok && !x.local && x.stage == handshake.Connect && x.start.After(t.Add(-busyWindow)) {
+				n, last = n+1, later(last, x.start)
+			}
+		}
+	}
+	return n >= busyConnections && last.After(t.Add(-lossAge))
+}
+
+// markConclusions copies the conclusions of checkGateway in the last evaluation into the report of this director.
+func (r *pathRules) markConclusions(self *peer) {
+	for i := range self.Results {
+		x := &self.Results[i]
+		if s := r.suspicions[suspicionKey{self.name, x.Target}]; x.State == echo.Lost {
+			x.Overruled, x.Interrupted = s.overruled, s.interrupted
+		}
+	}
+}
+
+// neverReturned reports whether the gateway of an agent's lost echo has returned no echo of this director. It may have stopped doing so
+// before this process started, without any effect on clients.
+func (s *site) neverReturned(r *echo.Result) bool {
+	own := s.result(echo.GatewayOf(r.VIP.Addr()))
+	return own != nil && !r.Rerouted() && own.Gateway == r.Gateway && (own.State == echo.Pending || own.State == echo.Unverified)
+}

@@ -1,0 +1,183 @@
+package handshake
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"github.com/cilium/ebpf"
+	"github.com/cilium/ebpf/rlimit"
+	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/observe/echo"
+)
+
+const (
+	// Interval is the minimum time between two calls of [Watcher.Scan].
+	Interval = time.Second
+	// maxVIPs limits the watched addresses.
+	maxVIPs = 4096
+	// maxPreferred limits the preferred clients. The kernel evicts those that have not connected for the longest time.
+	maxPreferred = 4096
+)
+
+// Watcher samples the connections to some addresses. It is not safe for concurrent use.
+type Watcher struct {
+	table, ports, vips, preferred *ebpf.Map
+
+	memory   [][]byte
+	buckets  *[buckets]bucket // in memory
+	counts   *portCounts      // in memory
+	progress [buckets][2]progress
+	watched  map[netip.Addr]bool
+	seed     uint64
+	families families // of the attached filter
+	tap      int      // -1 before it is open
+}
+
+// Open attaches the filter to all interfaces of the network namespace. It watches no address yet.
+func Open() (*Watcher, error) {
+	w := &Watcher{watched: make(map[netip.Addr]bool), seed: rand.Uint64(), tap: -1}
+	if err := w.open(); err != nil {
+		w.Close()
+		return nil, err
+	}
+	return w, nil
+}
+
+func (w *Watcher) open() error {
+	_ = rlimit.RemoveMemlock() // before Linux 5.11, maps count as locked memory; the limit may be high enough anyway
+	var errs [4]error
+	w.table, errs[0] = ebpf.NewMap(&ebpf.MapSpec{Name: "drover_flows", Type: ebpf.Array, KeySize: 4, ValueSize: buckets * bucketSize,
+		MaxEntries: 1, Flags: unix.BPF_F_MMAPABLE})
+	w.ports, errs[1] = ebpf.NewMap(&ebpf.MapSpec{Name: "drover_ports", Type: ebpf.Array, KeySize: 4,
+		ValueSize: uint32(unsafe.Sizeof(portCounts{})), MaxEntries: 1, Flags: unix.BPF_F_MMAPABLE})
+	w.vips, errs[2] = ebpf.NewMap(&ebpf.MapSpec{Name: "drover_watched", Type: ebpf.Hash, KeySize: 16, ValueSize: 1,
+		MaxEntries: maxVIPs})
+	w.preferred, errs[3] = ebpf.NewMap(&ebpf.MapSpec{Name: "drover_clients", Type: ebpf.LRUHash, KeySize: 8, ValueSize: 1,
+		MaxEntries: maxPreferred})
+	if err := cmp.Or(errs[:]...); err != nil {
+		return fmt.Errorf("failed to create a BPF map, which requires Linux 5.5 and CAP_BPF: %w", err)
+	}
+	w.buckets, errs[0] = mapMemory[[buckets]bucket](w, w.table)
+	w.counts, errs[1] = mapMemory[portCounts](w, w.ports)
+	if err := cmp.Or(errs[:]...); err != nil {
+		return fmt.Errorf("failed to map the table of connections: %w", err)
+	}
+	tap, err := echo.OpenTap(func(fd int) error { return w.attach(fd, families{ipv4: true}) })
+	if err == nil {
+		w.tap = tap
+	}
+	return err
+}
+
+// attach replaces the filter of a socket.
+func (w *Watcher) attach(fd int, f families) error {
+	filter, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "drover_clients", Type: ebpf.SocketFilter, License: "Apache-2.0",
+		Instructions: program(f, w.table.FD(), w.ports.FD(), w.vips.FD(), w.preferred.FD(), w.seed)})
+	if err != nil {
+		return fmt.Errorf("failed to load the socket filter: %w", err)
+	}
+	defer filter.Close() // the socket keeps it
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ATTACH_BPF, filter.FD()); err != nil {
+		return fmt.Errorf("failed to attach the socket filter: %w", err)
+	}
+	w.families = f
+	return nil
+}
+
+// mapMemory returns the values of an array map, which fill a T.
+func mapMemory[T any](w *Watcher, m *ebpf.Map) (*T, error) {
+	b, err := unix.Mmap(m.FD(), 0, int(m.ValueSize()*m.MaxEntries()), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	if err != nil {
+		return nil, err
+	}
+	w.memory = append(w.memory, b)
+	return (*T)(unsafe.Pointer(&b[0])), nil
+}
+
+// Watch sets the addresses whose connections are sampled.
+func (w *Watcher) Watch(vips map[netip.Addr]bool) error {
+	var errs []error
+	for a := range w.watched {
+		if !vips[a] {
+			errs = append(errs, w.vips.Delete(a.As16()))
+			delete(w.watched, a)
+		}
+	}
+	var f families
+	for a := range vips {
+		f.ipv4, f.ipv6 = f.ipv4 || a.Is4(), f.ipv6 || a.Is6()
+	}
+	if len(vips) > 0 && f != w.families {
+		if err := w.attach(w.tap, f); err != nil {
+			return err
+		}
+	}
+	for a := range vips {
+		if w.watched[a] {
+			continue
+		}
+		if err := w.vips.Put(a.As16(), uint8(1)); err != nil {
+			return fmt.Errorf("failed to watch %s: %w", a, err)
+		}
+		w.watched[a] = true
+	}
+	return errors.Join(errs...)
+}
+
+// Prefer lets a client use the reserved slots. For IPv6, this applies to its /64.
+func (w *Watcher) Prefer(client netip.Addr) {
+	_ = w.preferred.Put(preferenceKey(client), uint8(1)) // without it, the client is sampled like any other
+}
+
+// preferenceKey returns the half of an address that identifies a client: the prefix of IPv6, or the end of an IPv4-mapped address.
+func preferenceKey(client netip.Addr) [8]byte {
+	b := client.As16()
+	if client.Is4() {
+		return [8]byte(b[8:])
+	}
+	return [8]byte(b[:8])
+}
+
+// Scan appends the outcomes since the last scan, at most two for each slot. It discards connections to addresses that are no longer
+// watched, because their packets may arrive at another director.
+func (w *Watcher) Scan(now time.Time, out []Outcome) []Outcome {
+	for i := range w.buckets {
+		b := &w.buckets[i]
+		for j := range b.tags {
+			if atomic.LoadUint32(&b.tags[j]) == 0 {
+				continue
+			}
+			s, done, counted := b.slots[j], true, !w.progress[i][j].decided
+			if w.watched[netip.AddrFrom16(s.vip).Unmap()] {
+				out, done = w.progress[i][j].step(&s, now, out)
+			}
+			if counted && (done || w.progress[i][j].decided) {
+				atomic.AddUint32(&w.counts[binary.BigEndian.Uint16(s.ports[:])&portMask/4], ^uint32(0))
+			}
+			if done {
+				w.progress[i][j], b.slots[j] = progress{}, slot{}
+				atomic.StoreUint32(&b.tags[j], 0)
+			}
+		}
+	}
+	return out
+}
+
+// Close detaches the filter.
+func (w *Watcher) Close() {
+	if w.tap >= 0 {
+		_ = unix.Close(w.tap)
+	}
+	for _, b := range w.memory {
+		_ = unix.Munmap(b)
+	}
+	_ = errors.Join(w.table.Close(), w.ports.Close(), w.vips.Close(), w.preferred.Close())
+}

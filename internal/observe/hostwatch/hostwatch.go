@@ -1,0 +1,80 @@
+// Package hostwatch reports the findings of the doctor that mean an outage to the verdict. A standby has no traffic that would show them.
+package hostwatch
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/doctor"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/observe/echo"
+)
+
+const (
+	// interval is the pause between two examinations, unless they would take more than 1/share of the time.
+	interval    = 10 * time.Second
+	share       = 20
+	maxInterval = time.Minute
+	// confirmation is the pause before a new finding is examined again. A firewall drops everything while it is being reloaded.
+	confirmation = 2 * time.Second
+)
+
+// Run examines this host regularly, until ctx ends. subject returns the argument for [doctor.Outages], or nil if there is nothing to serve.
+func Run(ctx context.Context, node *cluster.Node, log *slog.Logger, subject func() *doctor.Facts) {
+	var before []doctor.Outage
+	for pause := interval; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		began := time.Now()
+		var now []doctor.Outage
+		if f := subject(); f != nil {
+			now = doctor.Outages(ctx, f)
+		}
+		pause = min(max(interval, share*time.Since(began)), maxInterval)
+		var problems []gossip.Problem
+		for i := range now {
+			if slices.ContainsFunc(before, func(o doctor.Outage) bool { return o.What == now[i].What }) {
+				problems = append(problems, problemOf(node.Name(), &now[i], hasRoutedClients(node)))
+			} else {
+				pause = confirmation
+			}
+		}
+		before = now
+		if err := gossip.Report(node, "doctor", problems...); err != nil {
+			log.Warn("failed to report the findings of the doctor", "error", err)
+		}
+	}
+}
+
+// hasRoutedClients reports whether a live director has seen clients outside its subnets.
+func hasRoutedClients(node *cluster.Node) bool {
+	return slices.ContainsFunc(node.Records(echo.Record), func(r cluster.Record) bool {
+		var report echo.Report
+		return r.State == cluster.Alive && json.Unmarshal(r.Value, &report) == nil && report.Routed
+	})
+}
+
+// problemOf returns the problem for a finding on a node. routed is set if the site has clients behind a router.
+func problemOf(node string, x *doctor.Outage, routed bool) gossip.Problem {
+	p := gossip.Problem{Code: "packets_dropped", Severity: gossip.Degraded, Summary: "a host drops packets of clients",
+		Text: node + " does not accept all packets of clients", Cause: x.What + "; " + x.Breaks, Fix: "run on " + node + ": " + x.Command}
+	switch {
+	case x.ID == doctor.VIPSubnet:
+		p.Code, p.Summary, p.Text = "network", "a VIP is on the wrong interface", node+" has the wrong interface for a VIP"
+	case x.Certain:
+		p.Severity = gossip.CriticalIfActive
+	case x.Routed && !routed:
+		p.Severity, p.Text = gossip.Notice, node+" would drop clients behind a router; no director has seen any"
+	}
+	if x.VIP.IsValid() {
+		p.VIP = x.VIP.String()
+	}
+	return p
+}
