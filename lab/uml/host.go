@@ -77,6 +77,10 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 		return err
 	}
 	defer os.RemoveAll(umlDir)
+	program, err := k.programForCPU(umlDir)
+	if err != nil {
+		return fmt.Errorf("failed to adapt the kernel to this CPU: %w", err)
+	}
 
 	words := []string{
 		fmt.Sprintf("mem=%dM", o.MemoryMiB), "root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro",
@@ -86,7 +90,7 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 		"uml_dir=" + umlDir + "/", "umid=lab",
 		envJob + "=" + umlDir,
 	}
-	cmd := exec.CommandContext(ctx, k.Binary, append(words, devices...)...)
+	cmd := exec.CommandContext(ctx, program, append(words, devices...)...)
 	if o.Line != nil {
 		cmd.ExtraFiles = []*os.File{o.Line}
 	}
