@@ -165,9 +165,10 @@ func (t *table) stepDrains(now time.Time) {
 			if counts { // the other directors learn the age from this one
 				age = 0
 			}
+			_, listed := d.listed[k]
 			rec, v := drain.Step(before, drain.Input{Wish: requested, Counts: connections, Now: now, Age: age, New: d.started[k],
-				Unconfirmed: !confirmed,
-				Templates:   s.Flags&ipvs.Persistent != 0 && keepsTemplates(&t.file.Director), Whole: s.Transport() != ipvs.TCP})
+				Unconfirmed: !confirmed, UDP: s.Transport() == ipvs.UDP, Reschedules: t.file.Director.Sysctls, Listed: listed,
+				Templates: s.Flags&ipvs.Persistent != 0 && keepsTemplates(&t.file.Director), Whole: s.Transport() != ipvs.TCP})
 			t.reportDrain(s, r, before, d.verdicts[k], v, roles.countsSince(s, groups), now)
 			if v.State == drain.Serving {
 				continue
@@ -175,7 +176,7 @@ func (t *table) stepDrains(now time.Time) {
 			records[k], verdicts[k] = rec, v
 			if v.State == drain.Draining {
 				wake(now.Add(interval))
-				if !v.Until.IsZero() {
+				if v.Until.After(now) {
 					wake(v.Until)
 				}
 				if v.Settles.After(now) { // an unconfirmed drain outlasts it

@@ -323,3 +323,28 @@ func TestDrainContinues(t *testing.T) {
 		w.wantDrain("after the director has started again", "draining")
 	})
 }
+
+func TestDrainOfUDPSenders(t *testing.T) {
+	const hint = "; UDP senders stay while they send: to move them, drain it in this service with --deadline 5s --then remove"
+	for _, tc := range []struct{ name, director, policy, table, state, text string }{
+		{"default", "", "{}", halfIn, "draining", "2 connections, no deadline" + hint},
+		{"no deadline", "", "{then: remove}", halfIn, "draining", "2 connections, no deadline" + hint},
+		{"kept", "", "{deadline: 5s}", halfIn, "expired", "2 connections left at the deadline 2 s ago" + hint},
+		{"waiting", "", "{deadline: 9s, then: remove}", halfIn, "draining", "2 connections, 2 s left until its UDP senders are moved"},
+		{"moved", "", "{deadline: 5s, then: remove}", oneOut, "drained", "its UDP senders were moved at the deadline"},
+		{"maybe dropped", ", sysctls: false", "{deadline: 5s, then: remove}", oneOut, "expired", "2 connections left at the deadline 2 s ago"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			drainTest(t, func(w *drainWorld) {
+				udp := strings.NewReplacer("port: 80", "port: 80, protocol: udp, drain: "+tc.policy, "eth0", "eth0"+tc.director, " -t ", " -u ")
+				key := webKey
+				key.Protocol = ipvs.UDP
+				w.k.SetCounts(key, rip11, ipvs.Counts{Inactive: 2})
+				w.start(udp.Replace(drained("")))
+				w.reload(udp.Replace(drained(", drain: true")))
+				time.Sleep(7*time.Second - drainInterval)
+				w.expect("after 7 s", udp.Replace(tc.table), tc.state, tc.text)
+			})
+		})
+	}
+}

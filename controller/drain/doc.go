@@ -8,7 +8,8 @@
 // (tcp_state_active_table and tcp_timeouts in net/netfilter/ipvs/ip_vs_proto_tcp.c), because with direct routing IPVS does not see the
 // server's packets. Waiting for inactive connections would extend a drain by minutes. Not waiting at all would cut off the rest of a
 // response to a client that has closed its side. So the drain waits for [spec.DrainPolicy.Settle]. UDP connections are always inactive, so
-// for protocols other than TCP all connections count.
+// for protocols other than TCP all connections count. A UDP sender with a fixed port renews its entry forever. Removing the server at the
+// deadline moves such senders to other servers, so that drain succeeds once the server has left the kernel's table.
 //
 // The kernel's count can be wrong after a takeover. If the server has an agent, the drain therefore also waits for its sockets, including
 // those that the client has closed, and ends only after the agent has listed them ([Input.Unconfirmed]).

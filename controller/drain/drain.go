@@ -14,7 +14,7 @@ type State uint8
 const (
 	Serving  State = iota // not draining
 	Draining              // has connections left, or their number is unknown
-	Drained               // no connections were left
+	Drained               // no connections were left, or only UDP flows, which have been moved
 	Expired               // connections were left at the deadline
 )
 
@@ -72,6 +72,12 @@ type Input struct {
 	Templates bool
 	// Whole is set if inactive connections may be in use too, because the protocol is not TCP, or may not be.
 	Whole bool
+	// UDP is set if all connections are UDP flows, which last as long as their senders keep sending.
+	UDP bool
+	// Reschedules is set if the kernel selects another server for the flows of a removed one, instead of dropping their packets.
+	Reschedules bool
+	// Listed is set while the kernel's table has the server.
+	Listed bool
 	// Now includes a monotonic clock reading, because the clock may be adjusted during a drain.
 	Now time.Time
 	// Age is the duration of the drain so far, according to the director that counts the connections; 0 if unknown.
@@ -115,6 +121,9 @@ type Verdict struct {
 	Settles time.Time
 	// Unconfirmed is as in [Input].
 	Unconfirmed bool
+
+	udp   bool // some of Live are UDP flows
+	moves bool // the deadline moves them to other servers
 }
 
 // Step calculates the state of a drain from its record and the current input, and returns the updated record.
@@ -151,17 +160,26 @@ func Step(r Record, in Input) (Record, Verdict) {
 		v.Settles = r.Quiet.Add(cmp.Or(w.Settle, spec.DefaultSettle))
 		r.Done = r.Done || !in.Unconfirmed && !in.Now.Before(v.Settles)
 	}
+	v.conclude(&in, r.Done)
+	return r, v
+}
+
+// conclude sets the state of a drain, and applies its deadline. done is set if no connections were left.
+func (v *Verdict) conclude(in *Input, done bool) {
+	w := &in.Wish
 	if w.Deadline > 0 {
-		v.Until = r.Since.Add(w.Deadline)
+		v.Until = v.Since.Add(w.Deadline)
 	}
+	late := w.Deadline > 0 && !in.Now.Before(v.Until)
+	v.udp = in.UDP && in.Counts.Inactive > 0
+	v.moves = in.UDP && in.Reschedules && w.Remove && w.Deadline > 0
+	v.Remove = w.Remove && (done || late)
 	switch {
-	case r.Done:
+	case done, late && v.moves && !in.Listed:
 		v.State = Drained
-	case !v.Until.IsZero() && !in.Now.Before(v.Until):
+	case late && !v.moves:
 		v.State = Expired
 	}
-	v.Remove = w.Remove && v.State != Draining
-	return r, v
 }
 
 // Progress describes the progress at a time, for example "12 connections, 25 s left".
@@ -169,7 +187,16 @@ func (v *Verdict) Progress(now time.Time) string {
 	if v.State == Draining && !v.Settles.IsZero() {
 		return fmt.Sprintf("%s, none of them active, over in %s", connections(v.Live), seconds(v.Settles.Sub(now)))
 	}
-	return Progress(v.State, v.Live, v.Until, now)
+	text := Progress(v.State, v.Live, v.Until, now)
+	switch {
+	case v.udp && v.State == Drained:
+		return "its UDP senders were moved at the deadline"
+	case v.udp && v.moves:
+		return text + " until its UDP senders are moved"
+	case v.udp && !v.Remove:
+		return text + "; UDP senders stay while they send: to move them, drain it in this service with --deadline 5s --then remove"
+	}
+	return text
 }
 
 func connections(n uint64) string {

@@ -250,3 +250,10 @@ func TestStateString(t *testing.T) {
 		}
 	}
 }
+
+func TestUDPSendersHaveNotMovedWhileTheServerIsListed(t *testing.T) {
+	in := Input{Wish: since(request(5, true), 0), Counts: known(0, 2), Whole: true, UDP: true, Reschedules: true, Listed: true, Now: at(9)}
+	if _, v := Step(Record{}, in); v.State != Draining || !v.Remove {
+		t.Errorf("got %+v, want a removal that is still draining", v)
+	}
+}
