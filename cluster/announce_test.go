@@ -39,7 +39,12 @@ func TestFewMembers(t *testing.T) {
 
 // With many members, a record of a real server is sent to the directors, even if its first datagram is lost, and a record of
 // a director to every member. Only records that every member needs are gossiped.
+//
+//test:heavy
 func TestManyMembers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	bubble(t, func(t *testing.T) {
 		var net clustertest.Network
 		opt := options("d1")

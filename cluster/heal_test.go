@@ -20,6 +20,9 @@ import (
 // Within 15 seconds after the end of a fault, every node regards every other node as alive, and has all records that were published in the
 // meantime. The timing is the default one. The test uses the clock of a synctest bubble, so it does not actually wait.
 func TestRecoversFromFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	const within = 15 * time.Second
 	names := []string{"d1", "d2", "d3", "w1", "w2", "w3"}
 	among := func(list ...string) func(string) bool {

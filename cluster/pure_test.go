@@ -120,6 +120,7 @@ func itemsOf(m map[recordID]entry) (out []item) {
 	return out
 }
 
+//test:heavy
 func TestMergeProperties(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	now := time.Unix(1_000_000, 0)

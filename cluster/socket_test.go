@@ -208,7 +208,13 @@ func TestReplay(t *testing.T) {
 
 // The port receives random and repeated packets, 100,000 or DROVER_SOAK_PACKETS of them. All are counted, memory does not grow, and the
 // members keep working.
+//
+//test:heavy
+//test:soak-cluster
 func TestFlood(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	packets := 100_000
 	if s := os.Getenv("DROVER_SOAK_PACKETS"); s != "" {
 		n, err := strconv.Atoi(s)

@@ -63,6 +63,7 @@ func fake(t *testing.T, f func(w *world, k *kerneltest.Kernel)) {
 	})
 }
 
+//test:heavy
 func TestScenariosOnFakeKernel(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {

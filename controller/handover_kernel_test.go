@@ -66,6 +66,8 @@ func configure(t *testing.T, ns netns.NsHandle, own string, onLo ...string) netl
 
 // A connection that begins right before a handover continues at the new director. The kernel of the old director would only send it seconds
 // later, so the old director sends it itself. Until then, the client must not get a reset.
+//
+//test:essential
 func TestNewestConnectionSurvivesHandover(t *testing.T) {
 	runtime.LockOSThread() // never unlocked, so that the thread ends with the test
 	a, b := &host{t: t}, &host{t: t}

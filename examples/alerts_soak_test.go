@@ -11,6 +11,8 @@ import (
 )
 
 // Debian's Prometheus fires each packaged alert for a real failure, and none for a healthy site.
+//
+//test:soak-labs
 func TestAlerts(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "alerts")
 	if err := os.CopyFS(dir, os.DirFS("testdata/alerts")); err != nil {

@@ -14,6 +14,8 @@ import (
 )
 
 // The clients of a lab have the highest priority, but leave CPU time to its other programs if the machine becomes busy during the run.
+//
+//test:soak-scenarios
 func TestMachineBecomesBusy(t *testing.T) {
 	var loops sync.WaitGroup
 	defer loops.Wait()

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -61,9 +62,39 @@ func labRun(t *testing.T, configure func(*exec.Cmd), args ...string) (string, in
 	return out.String(), cmd.ProcessState.ExitCode()
 }
 
+// essentialLabs show Drover's guarantees in `make test`.
+var essentialLabs = []string{
+	"one-specification", // one replicated specification; requests reach the right pool
+	"health",            // the reported health is what clients get
+	"many-directors",    // capacity is not limited to one host
+	"director-upgrade",  // connections survive an upgrade
+	"from-keepalived",   // an existing setup can be replaced
+	"two-directors",     // never two active directors; connections survive a failover
+	"arp-problem",       // no real server answers ARP for the VIP
+	"hand-edits",        // the kernel's table is read, not assumed
+}
+
+// longLabs only run in `make soak`.
+var longLabs = []string{
+	"adaptive-weights", "replace-every-host", "partitions", "rolling-restart", "tls-tickets", "path-changes", "direct-return",
+	"safe-changes", "doctor", "takeover-midway", "notifications", "directors-lost",
+}
+
+//test:essential
+func TestEssentialExamples(t *testing.T) { runExamples(t, essentialLabs) }
+
 func TestExamples(t *testing.T) {
+	runExamples(t, slices.DeleteFunc(folders(t), func(name string) bool {
+		return slices.Contains(essentialLabs, name) || slices.Contains(longLabs, name)
+	}))
+}
+
+//test:long
+func TestLongExamples(t *testing.T) { runExamples(t, longLabs) }
+
+func runExamples(t *testing.T, labs []string) {
 	t.Parallel()
-	for _, f := range folders(t) {
+	for _, f := range labs {
 		t.Run(f, func(t *testing.T) {
 			t.Parallel()
 			if out, status := labRun(t, nil, "--out", filepath.Join(filepath.Dir(drover(t)), "lab"), f); status != 0 {
@@ -92,10 +123,12 @@ func TestBehindAFirewall(t *testing.T) {
 }
 
 // A lab runs as an ordinary user: here "nobody", with read-only files.
+//
+//test:essential
 func TestAsOrdinaryUser(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("TestExamples has just shown it: this is an ordinary user")
+		t.Skip("the other labs show it: this is an ordinary user")
 	}
 	dir, err := os.MkdirTemp("", "drover-user-") // t.TempDir is closed to others
 	if err != nil {
@@ -162,6 +195,8 @@ func TestClosedOutput(t *testing.T) {
 }
 
 // A lab with an unmet expectation fails, and reports the measured value.
+//
+//test:essential
 func TestUnmetExpectationFails(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -4,6 +4,7 @@ package examples
 
 import "testing"
 
+//test:soak-firewalls
 func TestExamplesBehindFirewalls(t *testing.T) {
 	t.Parallel()
 	for _, firewall := range []string{"firewalld", "ufw"} {

@@ -16,6 +16,8 @@ import (
 )
 
 // The labs of all filters pass next to a program that accepts every packet, on each director and real server. It needs Linux 6.6.
+//
+//test:soak-firewalls
 func TestNextToOtherPrograms(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "acceptall")

@@ -10,6 +10,8 @@ import (
 )
 
 // Every lab in the README runs in a fresh clone, with the commands and in the order given there.
+//
+//test:soak-labs
 func TestReadmeLabs(t *testing.T) {
 	page, err := pages.Read("../README.md")
 	if err != nil {

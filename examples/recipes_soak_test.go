@@ -18,6 +18,8 @@ import (
 
 // The recipes, which are the sections with a block marked "sh", work as typed on the cluster of the quick start.
 // testdata/recipes/play.sh builds the machines and checks the results.
+//
+//test:soak-labs
 func TestRecipes(t *testing.T) {
 	dir := t.TempDir()
 	quickStart, err := pages.Read("../docs/quick-start.md")

@@ -12,6 +12,8 @@ import (
 )
 
 // The long labs, with real applications and routers.
+//
+//test:soak-scenarios
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/soak/*/lab.yaml")

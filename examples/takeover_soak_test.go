@@ -26,6 +26,8 @@ func (e labEdit) apply(t *testing.T, dir string) {
 
 // TestTakeoverWithTwoHosts runs the lab from-keepalived in mode: priority, as docs/migrating.md describes it for two hosts.
 // At its end, the VIP moves to a director that has just started.
+//
+//test:soak-scenarios
 func TestTakeoverWithTwoHosts(t *testing.T) {
 	t.Parallel()
 	const witness = `, \{name: web1, .*\]`

@@ -40,6 +40,7 @@ func dial(t testing.TB) *Client {
 	return c
 }
 
+//test:essential
 func TestKernelListingMatchesChanges(t *testing.T) {
 	ipvstest.NewNamespace(t)
 	c := dial(t)
@@ -790,6 +791,8 @@ func TestKernelDaemons(t *testing.T) {
 }
 
 // Traffic is counted and listed as connections. The counters can be reset.
+//
+//test:essential
 func TestKernelTraffic(t *testing.T) {
 	ipvstest.NewNamespace(t)
 	c := dial(t)

@@ -153,7 +153,7 @@ func FuzzLoad(f *testing.F) {
 	})
 }
 
-// The labs that `make test` does not run are valid, too.
+// The labs that CI does not run are valid, too.
 func TestLongLabsAreValid(t *testing.T) {
 	for _, group := range []string{"faults", "server-faults", "busy", "routers", "soak"} {
 		folders, err := filepath.Glob("../examples/testdata/" + group + "/*")

@@ -10,6 +10,8 @@ import (
 )
 
 // TestAnsible runs the playbooks of examples/ansible over SSH against three fresh machines with systemd and nginx.
+//
+//test:ansible-test
 func TestAnsible(t *testing.T) {
 	share := debianRoot(t, "ansible-test", "openssh-server,python3-apt,nginx-light")
 	build(t, "..")

@@ -11,6 +11,8 @@ import (
 )
 
 // Debian's Go is older than the version that go.mod requires, and is configured not to fetch newer versions automatically.
+//
+//test:packages-test
 func TestOlderGoFetchesTheRequiredOne(t *testing.T) {
 	root, err := filepath.Abs("..")
 	if err != nil {

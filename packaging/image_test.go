@@ -27,6 +27,7 @@ func buildImage(t *testing.T, dir string) string {
 	return paths[0]
 }
 
+//test:image-test
 func TestImageBuildsAreIdentical(t *testing.T) {
 	copied := t.TempDir()
 	run(t, "sh", "-c", `cd .. && git ls-files -co --exclude-standard -z | tar -c --null -T - | tar -x -C "$1"`, "sh", copied)
@@ -52,6 +53,8 @@ func documentedPrivileges(t *testing.T) string {
 }
 
 // TestImageRuns runs each daemon from the image with runc, with no other privileges than the manual lists.
+//
+//test:image-test
 func TestImageRuns(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("unpacking an image with its owners needs root")

@@ -1,3 +1,5 @@
+//test:pure
+
 package packaging
 
 import (

@@ -8,6 +8,9 @@ import (
 
 // Packages contain the licenses of all modules that are linked into the programs.
 func TestLicenses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	out, err := exec.CommandContext(t.Context(), "./licenses.sh").Output()
 	if err != nil {
 		t.Fatal(err)

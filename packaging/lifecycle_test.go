@@ -54,6 +54,8 @@ func quickStart(t *testing.T) string {
 // TestPackageLifecycle follows the quick start on three fresh machines with systemd. It then upgrades the package on each machine under
 // traffic, and removes it. DEBIAN selects another Debian release than the one of this host, and BEFORE a directory with packages of an
 // earlier version.
+//
+//test:packages-test
 func TestPackageLifecycle(t *testing.T) {
 	share := debianRoot(t, "packages-test", "rpm,chrony")
 	run(t, "sh", "-c", `rm -rf "$1/1" "$1/2" && mkdir -p "$1/1" "$1/2"`, "sh", share)

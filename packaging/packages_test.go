@@ -28,6 +28,8 @@ func build(t *testing.T, dir string, args ...string) map[string][]byte {
 }
 
 // Builds of the same version are identical, byte for byte. deb and rpm contain the same files, except for some that only Debian requires.
+//
+//test:packages-test
 func TestReproducible(t *testing.T) {
 	// Values that a copy without the Git repository cannot determine.
 	known := []string{"RELEASE=1", "VERSION=0.0.1", "SOURCE_DATE_EPOCH=1700000000", "ARCHS=amd64 arm64"}
@@ -58,6 +60,8 @@ func TestReproducible(t *testing.T) {
 }
 
 // The packages pass the linters of Debian and rpm. The exceptions are explained in their configuration files.
+//
+//test:packages-test
 func TestPackagesHaveNoLint(t *testing.T) {
 	build(t, "..")
 	run(t, "sh", "-c", "lintian --allow-root --fail-on error,warning ../build/packages/*.deb")

@@ -196,6 +196,7 @@ func busy(t *testing.T, h http.Handler) http.Handler {
 	})
 }
 
+//test:page-test
 func TestPageInABrowser(t *testing.T) {
 	axe := ""
 	if path := os.Getenv("DROVER_AXE"); path != "" {
@@ -310,6 +311,8 @@ func many(t *testing.T, h http.Handler) http.Handler {
 }
 
 // With 500 real servers only the service with a problem is expanded, and on a phone an operator sees the reason and the buttons.
+//
+//test:page-test
 func TestManyServers(t *testing.T) {
 	s := New(Options{Kind: "director", Source: many(t, recorded(t, "calm")), Parts: directorParts, Change: func(context.Context, string, json.RawMessage) (any, error) { return "", nil }})
 	a := nettest.Free(t)
@@ -351,6 +354,8 @@ func TestManyServers(t *testing.T) {
 }
 
 // The link of "drover page" grants operator permissions to the browser that opens it, on a page without TLS, for this tab.
+//
+//test:page-test
 func TestOperatorByLink(t *testing.T) {
 	asked := make(chan string, 10)
 	s := New(Options{Kind: "director", Source: recorded(t, "calm"), Parts: directorParts, Change: func(_ context.Context, who string, _ json.RawMessage) (any, error) {
@@ -384,6 +389,8 @@ func TestOperatorByLink(t *testing.T) {
 }
 
 // An operator drains a real server with the keyboard, after the page has explained the effect.
+//
+//test:page-test
 func TestOperatorAtThePage(t *testing.T) {
 	dir, a := t.TempDir(), nettest.Free(t)
 	certificate(t, dir, "page", nil)

@@ -1,3 +1,6 @@
+//test:soak-election -sim.steps 10000000
+//test:pure
+
 package election
 
 import (
@@ -290,6 +293,9 @@ func (n *net) until(group string, limit time.Duration) time.Duration {
 // Without other faults and with equal clocks, a director is active within one lease of a crash, plus the time of
 // a campaign; in a planned handover, the group has no active node for the duration of one message.
 func TestTakeoverDuration(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	const lease, delay = 400 * ms, ms / 2
 	for _, five := range []bool{false, true} {
 		var crash, planned []time.Duration

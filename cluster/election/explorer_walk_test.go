@@ -141,7 +141,17 @@ var (
 )
 
 // Whatever happens while the list of voters changes, there is at most one active director, and afterwards the list can be changed.
-func TestWalks(t *testing.T) { walks(t, *walkSeed, *walkSteps, 0) }
+func TestWalks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
+	walks(t, *walkSeed, *walkSteps, 0)
+}
 
 // The same holds if one node loses its disk.
-func TestWalksWithLostDisk(t *testing.T) { walks(t, *walkSeed, *walkSteps, 1) }
+func TestWalksWithLostDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
+	walks(t, *walkSeed, *walkSteps, 1)
+}

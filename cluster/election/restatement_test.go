@@ -53,6 +53,9 @@ func TestVotersStoreChange(t *testing.T) {
 
 // No schedule lets a director that rebuilds a restated version serve without an acknowledged change.
 func TestExplorerWithRestatements(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	x := exploration{faults: 2, horizon: exploredLease / 2, only: []action{crash, stepDown}, quiet: true, change: true, restate: true}
 	if failure, _ := x.explore(); failure != "" || x.rebuilt == 0 {
 		t.Errorf("%d versions rebuilt, failure %q", x.rebuilt, failure)

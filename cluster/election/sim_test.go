@@ -881,6 +881,9 @@ func simulate(seed uint64, steps int, br broken) (bad *sim, used int, total simS
 }
 
 func TestSimulator(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	bad, used, stats, runs := simulate(max(*simSeed, 1), *simSteps, broken{})
 	if bad != nil {
 		t.Fatalf("%s\nrun again with -run TestSimulator -sim.seed=%d\n%s", bad.fault, bad.seed, bad.story())

@@ -36,6 +36,9 @@ func stalls(t *testing.T, seed uint64, long, longest time.Duration) int {
 
 // Stalls cause a few changes of the active director until the leases are long enough, and then hardly any.
 func TestStalls(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	const runs, minutes = 12, 10
 	sum, without := 0, 0
 	for seed := range uint64(runs) {

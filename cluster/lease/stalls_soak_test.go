@@ -112,6 +112,8 @@ type held struct {
 
 // Real processes are suspended at random, on an idle or a busy machine. Only one of them holds the group at a time, and the active node
 // changes only a few times.
+//
+//test:soak-election
 func TestStalledProcesses(t *testing.T) {
 	for _, test := range []struct {
 		name    string

@@ -250,6 +250,7 @@ func encoded(t *testing.T, l Log) string {
 	return string(b)
 }
 
+//test:heavy
 func TestMergeProperties(t *testing.T) {
 	for seed := range uint64(150) {
 		rng := rand.New(rand.NewPCG(seed, 2))

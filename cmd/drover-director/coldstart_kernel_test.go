@@ -37,6 +37,8 @@ func (c *threeDirectors) warnings(i int) string {
 // All three directors start in any order, with their old disks or with an empty disk for one of them: the last
 // acknowledged specification is in force on all, never an older one than on a director's own disk, and no table is
 // emptied meanwhile, not even the table of a director without a specification.
+//
+//test:soak-kernel
 func TestColdStart(t *testing.T) {
 	c := newThreeDirectors(t)
 	c.start(2, 0, 1)
@@ -68,6 +70,8 @@ func TestColdStart(t *testing.T) {
 
 // Truncated files are set aside and reported. The director leaves the table unchanged, and catches
 // up with the others.
+//
+//test:soak-kernel
 func TestTruncatedState(t *testing.T) {
 	c := newThreeDirectors(t)
 	c.start(0, 1, 2)
@@ -109,6 +113,8 @@ func TestTruncatedState(t *testing.T) {
 
 // A change needs the disk of every live director. If one is full, the error names it. All keep their
 // specification, and accept changes when there is space again.
+//
+//test:soak-kernel
 func TestFullDisk(t *testing.T) {
 	c := newThreeDirectors(t)
 	if err := os.MkdirAll(c.data(1), 0o755); err != nil {

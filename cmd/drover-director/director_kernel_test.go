@@ -404,6 +404,9 @@ var (
 
 // A director is killed at random moments and restarted: the table ends up correct, correct entries are not written again, the
 // unmanaged service is unchanged, and the VIP stays.
+//
+//test:long
+//test:soak-host-kernel -kills 40 -one-in 1
 func TestKilledAtRandomMoments(t *testing.T) {
 	h := newHost(t)
 	h.hand(addUnmanaged...)
@@ -604,6 +607,7 @@ func TestReload(t *testing.T) {
 	}
 }
 
+//test:soak-host-kernel -kills 40 -one-in 1
 func TestBadFileAtStart(t *testing.T) {
 	h := newHost(t)
 	h.hand(addUnmanaged...)

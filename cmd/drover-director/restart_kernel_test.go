@@ -60,6 +60,8 @@ func (o *speakerSessions) advertised() bool {
 
 // A VIP is advertised only after its first real server has passed its check: if the director is killed before that, it leaves a table that
 // rejects clients. Afterwards, neither a kill nor a start changes the table, the VIP or the route.
+//
+//test:soak-host-kernel -kills 40 -one-in 1
 func TestRestartWithRouters(t *testing.T) {
 	for _, tc := range []struct{ name, cluster string }{
 		{"standalone", ""},

@@ -491,6 +491,7 @@ type scaleFigures struct {
 	Kernels, Reached        []time.Duration // from the acknowledgement
 }
 
+//test:bench-agents
 func TestScale(t *testing.T) {
 	sizes := []int{10, 100, 1000}
 	if s := os.Getenv("DROVER_SCALE"); s != "" {

@@ -239,6 +239,8 @@ func (c *threeDirectors) noRemovals(what string) {
 // A writer changes a weight ten times a second through the three directors in turn, while the active one is killed
 // with SIGKILL. No acknowledged change is lost, and finally all three have the same specification and
 // kernel table.
+//
+//test:soak-kernel -active-kills 50
 func TestActiveKilledDuringChanges(t *testing.T) {
 	c := newThreeDirectors(t)
 	c.start(0, 1, 2)

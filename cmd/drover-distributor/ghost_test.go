@@ -29,6 +29,8 @@ func ghost(t *testing.T, node string) string {
 }
 
 // Ghost redirects requests to its https URL unless X-Forwarded-Proto says that the client uses it, and rejects logins with another Origin.
+//
+//test:app-test
 func TestGhost(t *testing.T) {
 	node := conda(t, "nodejs=22.22.3")
 	program := ghost(t, node)

@@ -42,6 +42,8 @@ MODE = console
 
 // Gitea sends its cookies over HTTPS only and checks the Origin of changes. Each of the two servers keeps sessions, uploads and event streams for itself, so that
 // these must be sticky.
+//
+//test:app-test
 func TestGitea(t *testing.T) {
 	gitea := filepath.Join(conda(t, "gitea=1.25.5"), "gitea")
 	dir, socket := t.TempDir(), database(t)

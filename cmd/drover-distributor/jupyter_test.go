@@ -21,6 +21,8 @@ const notebook = `{"cells": [{"cell_type": "code", "execution_count": null, "id"
 
 // JupyterLab limits its login to HTTPS only if X-Forwarded-Proto is https, and accepts WebSocket connections only if their Origin is the
 // Host. A kernel runs at one of the servers, so that sessions must be sticky.
+//
+//test:app-test
 func TestJupyterLab(t *testing.T) {
 	programs := conda(t, "jupyterlab=4.6.3")
 	dir := t.TempDir()

@@ -76,6 +76,8 @@ func largeResponses() http.Handler {
 }
 
 // The worst clients neither end a distributor with 256 MB and four loops, nor cause an error for an ordinary client.
+//
+//test:soak-distributor
 func TestMemoryCap(t *testing.T) {
 	const download = "GET /100000000 HTTP/1.1\r\nHost: a\r\n"
 	insecure := &tls.Config{InsecureSkipVerify: true}

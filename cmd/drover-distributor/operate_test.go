@@ -17,6 +17,8 @@ import (
 )
 
 // An operator uses the commands of the manual and the page of a standalone distributor.
+//
+//test:page-test
 func TestStandaloneOperation(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "drover")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../drover").CombinedOutput(); err != nil {

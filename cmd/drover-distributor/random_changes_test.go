@@ -94,6 +94,8 @@ func newVisitors(user tls.Certificate) (all []*visitor) {
 }
 
 // Clients keep their connections through random reloads and upgrades. Each response must equal that of a fresh distributor with the file.
+//
+//test:soak-distributor -change-seeds 10 -change-steps 100
 func TestRandomReloadsAndUpgrades(t *testing.T) {
 	g, dir := new(randomFiles), t.TempDir()
 	var user tls.Certificate

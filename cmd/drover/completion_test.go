@@ -135,6 +135,9 @@ func TestShells(t *testing.T) {
 		// zsh only completes on a terminal. The test therefore checks that its script can be parsed, and what it requests.
 		"zsh": `autoload -Uz compinit; compinit -D -u; . "$DIR/zsh"; whence _drover >/dev/null && words=(drover explain we) CURRENT=3; _describe() { print -l ${out%%:*}; }; _drover`,
 	} {
+		if testing.Short() && shell != "bash" {
+			continue
+		}
 		path, err := exec.LookPath(shell)
 		if err != nil {
 			t.Logf("%s is not installed", shell)

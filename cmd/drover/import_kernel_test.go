@@ -27,6 +27,8 @@ var samples = flag.Bool("samples", false, "compare what the package of keepalive
 
 // An imported specification creates the same kernel table as keepalived does for the same file. It tests our own files and, if the keepalived package is
 // installed, its samples.
+//
+//test:soak-host-kernel -samples
 func TestKernelImportMatchesKeepalived(t *testing.T) {
 	if _, err := exec.LookPath("keepalived"); err != nil {
 		t.Skip("keepalived is not installed")
@@ -55,6 +57,8 @@ func TestKernelImportMatchesKeepalived(t *testing.T) {
 }
 
 // The same for ldirectord, which runs ipvsadm several times for each real server: this takes minutes in the lab's kernel.
+//
+//test:soak-host-kernel -samples
 func TestKernelImportMatchesLdirectord(t *testing.T) {
 	if !*samples {
 		t.Skip("make soak runs it")

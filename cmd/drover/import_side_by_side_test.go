@@ -148,6 +148,9 @@ func received(w http.ResponseWriter, r *http.Request) {
 
 // An imported configuration behaves like the original program.
 func TestImportMatchesOriginalProxy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compares with another program")
+	}
 	for _, tc := range sideBySide {
 		t.Run(tc.program, func(t *testing.T) {
 			program, err := exec.LookPath(tc.program)

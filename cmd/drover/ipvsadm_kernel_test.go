@@ -51,6 +51,8 @@ func runScript(t *testing.T, dropIn string, argv ...string) string {
 }
 
 // Scripts written for ipvsadm have the same effect with Drover: one of our own, and Debian's init script for ipvsadm.
+//
+//test:long
 func TestKernelScriptsRunUnchanged(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {

@@ -1,3 +1,5 @@
+//test:heavy
+
 package main
 
 import (

@@ -338,6 +338,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
+//test:essential
 func TestLease(t *testing.T) {
 	p := newPair(t)
 	p.want(nil, "no fence", map[netip.Addr]bool{vip4: true, vip6: true, own4: true, own6: true, other: true})
@@ -524,6 +525,8 @@ func TestSetHold(t *testing.T) {
 }
 
 // Killing a process only closes its file descriptors.
+//
+//test:essential
 func TestKilledProcessKeepsFencing(t *testing.T) {
 	p := newPair(t)
 	f := p.open(Options{})

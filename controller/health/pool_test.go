@@ -216,6 +216,8 @@ func TestRestartsOfADrainedServer(t *testing.T) {
 }
 
 // Properties of a pool for any input.
+//
+//test:heavy
 func TestPoolProperties(t *testing.T) {
 	n := uint64(3000)
 	if testing.Short() {

@@ -65,6 +65,8 @@ func TestNewServiceDoesNotWaitForOverdueProbes(t *testing.T) {
 }
 
 // The probes of the operator's own services are never postponed, and can occupy a slow host on their own.
+//
+//test:heavy
 func TestProbesAreNotPostponedForever(t *testing.T) {
 	const sourced, own, servers = 50, 10, 50
 	s := localServices(t, sourced+own, servers)

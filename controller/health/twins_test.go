@@ -118,6 +118,8 @@ func (s *twinSite) change(t *testing.T) {
 }
 
 // The runs are short, because twins with different histories no longer share anything.
+//
+//test:heavy
 func TestTwinsBehaveLikeOtherServices(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { compareTwins(t, seed) })

@@ -78,6 +78,9 @@ func TestSourceParser(t *testing.T) {
 }
 
 func TestSourceParserWithRandomEdits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	random := rand.New(rand.NewPCG(1, 2))
 	pieces := []string{"", "", " ", "1", "\n", "\r", ",", "]", "}", "[", `"`, "#", "é", "&IPv4 ", "*IPv4 ", ":80",
 		`"10.9.9.9",`, `"weight":0,`}

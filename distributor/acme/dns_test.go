@@ -1,3 +1,6 @@
+//test:soak-distributor
+//test:first
+
 package acme
 
 import (

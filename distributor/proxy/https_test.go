@@ -39,6 +39,7 @@ routes:
   - {pool: app}
 `
 
+//test:soak-distributor -connections 100000
 func TestHTTPS(t *testing.T) {
 	t.Parallel()
 	cert, key := certificateFiles(t)

@@ -1,3 +1,6 @@
+//test:soak-distributor-race
+//test:first
+
 package proxy
 
 import (

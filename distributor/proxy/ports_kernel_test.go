@@ -18,6 +18,8 @@ import (
 
 // Each client that closes first leaves a local port towards the server in TIME_WAIT. New connections reuse such ports, so the number of
 // local ports does not limit the connection rate.
+//
+//test:essential
 func TestMoreConnectionsThanLocalPorts(t *testing.T) {
 	// The kernel never reuses a port from the first second after its boot, because it takes the time 0 for a missing TCP timestamp.
 	polltest.Until(t, "the kernel has run for a second", func() bool {

@@ -370,6 +370,7 @@ func (e *testExchange) compare(br *bufio.Reader) (over bool, err error) {
 	return res.Close, nil
 }
 
+//test:soak-distributor -connections 100000
 func TestEveryByteArrives(t *testing.T) {
 	engines(t, func(t *testing.T, engine string) {
 		o := &origin{t: t}
@@ -384,6 +385,7 @@ func TestEveryByteArrives(t *testing.T) {
 	})
 }
 
+//test:soak-distributor -connections 100000
 func TestEveryByteArrivesOverTLS(t *testing.T) {
 	o := &origin{t: t}
 	cert, key := certificateFiles(t)

@@ -95,6 +95,8 @@ func TestCrowd(t *testing.T) {
 
 // Slow and incomplete clients, malicious or not: each of them is disconnected in time and counted with the right reason, their total memory
 // is limited, and other clients are served in the meantime.
+//
+//test:soak-distributor -connections 2500
 func TestSlowClients(t *testing.T) {
 	body := make([]byte, 16<<20) // more than the kernel buffers for a client that does not read
 	port := backend(t, func(w http.ResponseWriter, r *http.Request) {

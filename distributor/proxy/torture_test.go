@@ -33,6 +33,8 @@ var (
 // TestTorture sends requests with known content from clients of all protocols to servers of all protocols, through routes with all
 // combinations of features, while the configuration is reloaded. Clients cancel, and servers abort or respond early. No message may be
 // corrupt, misrouted, executed twice, or incomplete without an error, and the proxy must hold nothing at the end.
+//
+//test:soak-distributor -torture-seeds 20 -torture-requests 5000
 func TestTorture(t *testing.T) {
 	for seed := range uint64(*tortureSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

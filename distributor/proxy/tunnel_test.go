@@ -152,6 +152,7 @@ func listenAndWait(t *testing.T, serve func(*net.TCPConn)) (port string, wait fu
 	}
 }
 
+//test:soak-distributor -connections 100000
 func TestEveryByteArrivesOverTCP(t *testing.T) {
 	t.Parallel()
 	port, wait := listenAndWait(t, func(c *net.TCPConn) { serveTransfer(t, c, c) })
@@ -169,6 +170,7 @@ func TestEveryByteArrivesOverTCP(t *testing.T) {
 	})
 }
 
+//test:soak-distributor -connections 100000
 func TestEveryByteArrivesAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	port, wait := listenAndWait(t, func(c *net.TCPConn) {
@@ -209,6 +211,7 @@ func certificate(t testing.TB) tls.Certificate {
 	return certtest.New(t, &x509.Certificate{DNSNames: []string{"db.example.com", "other.example.com"}}, nil)
 }
 
+//test:soak-distributor -connections 100000
 func TestServerNamesRouteConnections(t *testing.T) {
 	cert := certificate(t)
 	server := func(name string) string {

@@ -234,6 +234,8 @@ func TestKernelTableOfOthers(t *testing.T) {
 }
 
 // Random addresses, marks and orders of insertion: ipvsadm's comparison is not a consistent ordering, and this package must produce the same result.
+//
+//test:long
 func TestKernelOrder(t *testing.T) {
 	ipvstest.NewNamespace(t)
 	c := dial(t)

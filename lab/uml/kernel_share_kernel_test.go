@@ -9,6 +9,8 @@ import (
 )
 
 // A process in the root cgroup has the weight of a kernel thread. A process with the nice value -20 has about 90 times that weight.
+//
+//test:essential
 func TestPreferredProgramsShareCPUWithKernel(t *testing.T) {
 	if err := ShareCPUWithKernel(); err != nil {
 		t.Fatal(err)

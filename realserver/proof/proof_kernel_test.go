@@ -163,6 +163,7 @@ func (h *host) want(name, want string, addrs ...netip.Addr) {
 	}
 }
 
+//test:essential
 func TestProof(t *testing.T) {
 	for _, w := range ways() {
 		t.Run(w.String(), func(t *testing.T) {

@@ -1,3 +1,5 @@
+//test:first
+
 package sessions
 
 import (

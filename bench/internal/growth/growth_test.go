@@ -1,3 +1,5 @@
+//test:pure
+
 package growth
 
 import (
@@ -70,6 +72,8 @@ func (in input) cpuGrowth(t *testing.T) float64 {
 }
 
 // Without -growth, the inputs are smaller, and only the memory is checked, which does not depend on the load of the machine.
+//
+//test:bench-files -growth
 func TestGrowth(t *testing.T) {
 	for _, in := range inputs {
 		t.Run(in.name, func(t *testing.T) {

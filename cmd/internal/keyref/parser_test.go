@@ -149,6 +149,9 @@ func (t trial) otherVariant(name string) *description {
 }
 
 func TestDefaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	eachKey(t, false, func(t trial) {
 		k := t.key
 		if k.required != "" {
@@ -219,6 +222,9 @@ var stricter = []string{
 }
 
 func TestRanges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	eachKey(t, false, func(t trial) {
 		for _, f := range t.key.forms {
 			if f.max == "" {
@@ -272,6 +278,9 @@ func (t trial) checkLength(f form) {
 }
 
 func TestWords(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	eachKey(t, false, func(t trial) {
 		var words []string
 		for _, f := range t.key.forms {
@@ -296,6 +305,9 @@ func TestWords(t *testing.T) {
 
 // The parser and the schema agree on the forms that a value can have.
 func TestForms(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	eachKey(t, false, func(t trial) {
 		k, one := t.key, t.example()
 		switch k.list {

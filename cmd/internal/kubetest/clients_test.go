@@ -1,5 +1,7 @@
 //go:build soak
 
+//test:soak-kubernetes
+
 package kubetest
 
 import (

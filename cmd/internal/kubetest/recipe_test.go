@@ -22,6 +22,8 @@ func example(t *testing.T, heading string) string {
 }
 
 // The data path works with the specification in the manual, without a controller.
+//
+//test:soak-kube-proxy -proxy-mode iptables
 func TestRecipe(t *testing.T) {
 	const local, local6, cluster = "10.0.0.100", "fd00::100", "10.0.0.101"
 	const spread = `^a<198.51.100.2=\d+ b<198.51.100.2=\d+ c<198.51.100.2=8$`

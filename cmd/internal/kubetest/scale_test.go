@@ -187,6 +187,8 @@ func (c *largeCluster) checkMemory() {
 }
 
 // TestScale runs in "make bench-kubernetes".
+//
+//test:bench-kubernetes
 func TestScale(t *testing.T) {
 	if os.Getenv(envObserver) != "" {
 		observeTable(t)

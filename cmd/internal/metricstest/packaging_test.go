@@ -49,6 +49,8 @@ func TestPackagedMetricsExist(t *testing.T) {
 }
 
 // Prometheus's own tool accepts both, and the alerts fire as expected.
+//
+//test:page-test
 func TestPromtool(t *testing.T) {
 	tool, err := exec.LookPath("promtool")
 	if err != nil {

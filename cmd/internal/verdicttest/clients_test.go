@@ -1,5 +1,7 @@
 //go:build soak && kernel
 
+//test:soak-verdict
+
 package verdicttest
 
 import (

@@ -1,3 +1,5 @@
+//test:iptables
+
 package probe
 
 import (

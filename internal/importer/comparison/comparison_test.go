@@ -42,10 +42,16 @@ func nginxArgs(file string) []string {
 func haproxyArgs(file string) []string { return []string{"-db", "-f", file} }
 
 func TestNginx(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compares with another program")
+	}
 	compare(t, oldProxy{"nginx", nginxArgs, nginx.Read, generateNginx, false})
 }
 
 func TestHAProxy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compares with another program")
+	}
 	compare(t, oldProxy{"haproxy", haproxyArgs, haproxy.Read, generateHAProxy, false})
 }
 

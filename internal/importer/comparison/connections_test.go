@@ -19,6 +19,9 @@ import (
 const streamModule = "/usr/lib/nginx/modules/ngx_stream_module.so"
 
 func TestNginxStream(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compares with another program")
+	}
 	if _, err := os.Stat(streamModule); err != nil {
 		t.Skip("needs the package libnginx-mod-stream")
 	}
@@ -26,6 +29,9 @@ func TestNginxStream(t *testing.T) {
 }
 
 func TestHAProxyTCP(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compares with another program")
+	}
 	compare(t, oldProxy{"haproxy", haproxyArgs, haproxy.Read, generateTCP, true})
 }
 

@@ -13,6 +13,9 @@ import (
 
 // The generated requests show that no larger header passes. This test shows that the limits are not lower than documented.
 func TestHeaderLimits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compares with another program")
+	}
 	if !isolated {
 		t.Skip("needs a network namespace")
 	}

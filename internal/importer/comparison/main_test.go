@@ -1,3 +1,6 @@
+//test:soak-import -configurations 1000
+//test:pure
+
 package comparison
 
 import (

@@ -1,3 +1,5 @@
+//test:pure
+
 package nginx
 
 import (

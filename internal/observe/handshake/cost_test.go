@@ -69,6 +69,8 @@ func forward(t *testing.T) (method string, forwarded func() string) {
 // TestForwardingCost compares the time for forwarding a packet with and without the filter, while a tenth of the connections are sampled.
 // The packet socket for echoes only listens for a moment in each round. The test takes the fastest of several short batches, and the
 // median of many such pairs, so that other work on the machine has little effect.
+//
+//test:bench-watching
 func TestForwardingCost(t *testing.T) {
 	// Distribution kernels compile BPF programs. User-mode Linux can only interpret them.
 	programs := "compiled"

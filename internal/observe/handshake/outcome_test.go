@@ -1,3 +1,5 @@
+//test:essential
+
 package handshake
 
 import (

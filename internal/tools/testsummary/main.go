@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,10 +59,10 @@ func run(out io.Writer, logPath string, argv []string) (int, error) {
 	}()
 	s := summary{out: out, logPath: logPath}
 	var logErr error
-	for lines := bufio.NewReader(r); ; {
-		line, _ := lines.ReadString('\n') // the pipe only ends with io.EOF
+	for line := range linesOf(r, progressInterval) {
 		if line == "" {
-			break
+			fmt.Fprintf(out, "... %s, still running; %d package runs passed so far\n", time.Since(began).Round(time.Second), s.passed)
+			continue
 		}
 		if logErr == nil {
 			_, logErr = log.WriteString(line)
@@ -74,6 +75,30 @@ func run(out io.Writer, logPath string, argv []string) (int, error) {
 	status := cmd.ProcessState.ExitCode()
 	s.finish(io.MultiWriter(out, log), status, time.Since(began))
 	return status, errors.Join(logErr, log.Close())
+}
+
+// progressInterval is the longest time without output.
+const progressInterval = 15 * time.Second
+
+// linesOf yields the lines of a pipe until it is closed, and "" after each interval without a line.
+func linesOf(r io.Reader, interval time.Duration) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		lines, next := bufio.NewReader(r), make(chan string, 1)
+		read := func() {
+			line, _ := lines.ReadString('\n') // the pipe only ends with io.EOF
+			next <- line
+		}
+		go read()
+		for ok := true; ok; {
+			select {
+			case <-time.After(interval):
+				ok = yield("")
+			case line := <-next:
+				ok = line != "" && yield(line)
+				go read()
+			}
+		}
+	}
 }
 
 var (

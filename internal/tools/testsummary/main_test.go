@@ -1,9 +1,14 @@
 package main
 
 import (
+	"fmt"
+	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/drover-lb/drover/internal/filetest"
 )
@@ -53,4 +58,19 @@ func TestSummary(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSilenceIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		go func() {
+			defer w.Close()
+			fmt.Fprint(w, "a\nb")
+			time.Sleep(2500 * time.Millisecond)
+			fmt.Fprint(w, "c\n\n")
+		}()
+		if got, want := slices.Collect(linesOf(r, time.Second)), []string{"a\n", "", "", "bc\n", "\n"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }

@@ -149,6 +149,8 @@ func (l *writer) write(w word, arg string) {
 }
 
 // Generated command lines vary enough: many are accepted, and many are rejected for different reasons.
+//
+//test:soak-kernel -lines 5000 -all
 func TestGeneratedLinesVary(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 4))
 	understood, refused := map[Action]int{}, map[string]int{}

@@ -339,6 +339,8 @@ func split(line string) (words []string) {
 // allLines needs an additional minute on a slow machine. `make soak` sets it.
 var allLines = flag.Bool("all", false, "take all lines of testdata/lines.txt, not three of five")
 
+//test:long
+//test:soak-kernel -lines 5000 -all
 func TestKernelMatchesIpvsadm(t *testing.T) {
 	d := &differential{}
 	text := filetest.Read(t, "testdata/lines.txt")
@@ -433,6 +435,8 @@ func TestKernelRestoreOfMany(t *testing.T) {
 var generated = flag.Int("lines", 0, "run `N` generated command lines, others each time, instead of 100 that are always the same")
 
 // Generated command lines run on the table that they create.
+//
+//test:soak-kernel -lines 5000 -all
 func TestKernelMatchesForGeneratedLines(t *testing.T) {
 	n, seed := 100, uint64(1)
 	if *generated > 0 {

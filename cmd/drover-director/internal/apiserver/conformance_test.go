@@ -40,7 +40,11 @@ services:
     real_servers: [{name: db1, address: 10.0.0.21}, {name: both, address: 10.0.0.12}]
 `
 
+//test:heavy
 func TestConformance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	t.Parallel()
 	conformancetest.Run(t, map[string]func(*testing.T) *conformancetest.Daemon{
 		"standalone": func(t *testing.T) *conformancetest.Daemon {
@@ -127,6 +131,8 @@ func TestEachDrainHasOneEvent(t *testing.T) {
 }
 
 // Parallel drains and undrains through both directors wait for each other, and none is lost.
+//
+//test:soak-cluster
 func TestParallelDrains(t *testing.T) {
 	t.Parallel()
 	servers := 100

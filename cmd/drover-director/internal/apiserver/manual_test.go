@@ -22,7 +22,12 @@ import (
 )
 
 // The commands of docs/automation.md work as written, while the first of their two directors is down.
+//
+//test:heavy
 func TestAutomationManual(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	dir, down, up := t.TempDir(), nettest.Free(t).String(), nettest.Free(t)
 	build := exec.CommandContext(t.Context(), "go", "build", "-tags", "urfave_cli_no_docs", "-ldflags=-s -w", "-o", dir, "../../../drover")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as the Makefile does, whose compiled packages are in the cache

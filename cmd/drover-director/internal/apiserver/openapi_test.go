@@ -14,6 +14,8 @@ import (
 )
 
 // The document has every route, and describes the responses of a running director.
+//
+//test:generate -update
 func TestOpenAPI(t *testing.T) {
 	const services = "vips: [192.0.2.10]\nservices: [{name: web, address: 192.0.2.10, port: 80, real_servers: [10.0.0.11, 10.0.0.12]}]\n" +
 		"sources: [{name: k8s, addresses: [192.0.2.128/26]}]\n"

@@ -21,6 +21,8 @@ import (
 )
 
 // A complete director with a fake kernel.
+//
+//test:page-test
 func TestPrometheusScrapes(t *testing.T) {
 	f, err := spec.Parse("director.yaml", []byte(apiFile))
 	if err != nil {

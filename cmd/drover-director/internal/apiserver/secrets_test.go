@@ -35,6 +35,8 @@ func changeBody(ch api.Change) string {
 }
 
 // No output of a director shows a secret to another role than admin.
+//
+//test:heavy
 func TestSecretsOfDirector(t *testing.T) {
 	var log logtest.Buffer
 	notifications, dir := make(chan string, 1000), t.TempDir()

@@ -49,6 +49,8 @@ func (e *endless) Read(p []byte) (int, error) {
 }
 
 // A specification is rejected as soon as it exceeds the limit, however long the request is, and with any JSON escapes.
+//
+//test:heavy
 func TestSpecificationTooLong(t *testing.T) {
 	const tooLong = "413 the specification exceeds the limit of 8 MiB (8388608 bytes)"
 	ask := func(content io.Reader) (api.Change, string) {

@@ -20,6 +20,8 @@ import (
 )
 
 // A standby forwards changes with their user, and enforces scopes that include pools of distributors.
+//
+//test:heavy
 func TestUsersOfStandby(t *testing.T) {
 	const pools = `listeners: [{address: 192.0.2.10, port: 8080}]
 pools:

@@ -44,6 +44,7 @@ func TestEventsSurviveARestart(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestJournalIsBounded(t *testing.T) {
 	l := restored(t.TempDir())
 	for range 5000 {

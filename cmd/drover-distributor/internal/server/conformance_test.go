@@ -13,7 +13,11 @@ import (
 	"github.com/drover-lb/drover/internal/nettest"
 )
 
+//test:heavy
 func TestConformance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	t.Parallel()
 	conformancetest.Run(t, map[string]func(*testing.T) *conformancetest.Daemon{"distributor": startConforming})
 }

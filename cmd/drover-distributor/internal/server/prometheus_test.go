@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/internal/nettest"
 )
 
+//test:page-test
 func TestPrometheusScrapes(t *testing.T) {
 	at, page := nettest.Free(t).String(), nettest.Free(t).String()
 	_, port, _ := net.SplitHostPort(at)

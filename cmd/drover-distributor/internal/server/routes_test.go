@@ -50,6 +50,7 @@ routes: [{host: db.example, pool: db}, {pool: web}]`, dir, nettest.Free(t), at, 
 	return socket, as
 }
 
+//test:generate -update
 func TestOpenAPI(t *testing.T) {
 	socket, _ := startWithUsers(t)
 	proxy := nettest.Forward(socket)

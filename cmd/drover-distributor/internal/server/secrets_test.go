@@ -24,6 +24,8 @@ import (
 )
 
 // No output of a distributor shows a secret to another role than admin, and no error page is a secret file.
+//
+//test:heavy
 func TestSecretsOfDistributor(t *testing.T) {
 	const suffix = "-0123456789abcdef"
 	dir, secure, plain, listener := t.TempDir(), nettest.Free(t), nettest.Free(t), nettest.Free(t)

@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/realserver"
 )
 
+//test:generate -update
 func TestOpenAPI(t *testing.T) { synctest.Test(t, testOpenAPI) }
 
 func testOpenAPI(t *testing.T) {

@@ -1,0 +1,46 @@
+# Measurements. The Makefile includes this file, and describes the targets.
+
+.PHONY: bench bench-distributor bench-files bench-watching bench-kubernetes faults
+
+# Cluster sizes to measure, in agents.
+AGENTS ?= 10 100 1000
+
+bench: kernel bench-distributor bench-files
+	$(call need,ipvsadm=ipvsadm keepalived=keepalived)
+	$(GO) build -o $(BUILD)/bench ./bench
+	$(BUILD)/bench --programs $(BUILD) --out $(BUILD)/bench.json
+	DROVER_SCALE="$(AGENTS)" DROVER_SCALE_OUT=$(BUILD)/scale.json $(call tests,bench-agents) -count=1 -tags bench -timeout 30m
+	$(MAKE) bench-watching
+	$(MAKE) bench-kubernetes
+
+bench-kubernetes: kubernetes-tools
+	DROVER_UML=$(FAST) $(call tests,module bench) -count=1 -v -tags bench -timeout 30m \
+	  -exec '$(BUILD)/drover lab exec --memory 1536 --timeout 30m -- env DROVER_PROGRAMS=$(BUILD)'
+	$(WITH_KUBE) $(call tests,$@) -count=1 -v -tags soak,bench -timeout 30m
+
+bench-watching: newest
+	$(call need,ipvsadm=ipvsadm ip=iproute2)
+	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench $(IN_KERNEL)
+	$(call tests,$@) -count=1 -v -tags kernel,bench
+
+bench-files:
+	$(call tests,$@) -count=1 -v
+
+bench-distributor: build
+	$(call need,haproxy=haproxy nginx=nginx-light h2load=nghttp2-client)
+	$(GO) build -o $(BUILD)/bench-distributor ./bench/distributor
+	$(BUILD)/bench-distributor --programs $(BUILD) --out $(BUILD)/distributor.json
+
+# Settings of `make faults`: the number of rounds, and the directories below examples/testdata with the labs to compare.
+#   faults, server-faults  faults of directors, and of real servers
+#   busy                   a busy machine, and stalls of the directors
+#   routers                several active directors, with and without connection synchronisation
+ROUNDS ?= 20
+FAULTS ?= faults server-faults
+
+faults: newest
+	$(call need,ipvsadm=ipvsadm keepalived=keepalived ip=iproute2 bird=bird2)
+	@if [ -d $(NEWEST) ]; then export DROVER_UML=$(NEWEST); fi; \
+	failed=; for group in $(FAULTS); do \
+	  $(LAB) faults --kernel uml --rounds $(ROUNDS) --out $(BUILD)/$$group examples/testdata/$$group/* || failed="$$failed $$group"; done; \
+	if [ -n "$$failed" ]; then echo "not as expected:$$failed" >&2; exit 1; fi

@@ -1,0 +1,159 @@
+# Long tests. The Makefile includes this file. `make soak` runs these targets:
+#
+#   make soak-fuzz         run each fuzz target for FUZZTIME
+#   make soak-race         the race detector on the tests for which `make test-more` omits it to save time
+#   make soak-election     model checks of the election, and stalled voters
+#   make soak-cluster      simulations of clusters, and floods of packets
+#   make soak-faults       random faults of real clusters with open connections: SEEDS seeds in each of MODES
+#   make soak-verdict      the verdict against what clients get, and an hour of ordinary changes
+#   make soak-upgrade      a rolling upgrade from commit FORMER with open connections
+#   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
+#   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
+#   make soak-import       compare imported configurations with nginx and HAProxy
+#   make soak-kubernetes   directors in front of a real API server and kube-proxies, from conda-forge; needs root and micromamba
+#   make soak-chart        the Helm chart on one, two and three real kubelets; needs the same
+#   make soak-labs         the alerts, the recipes of the manual, and all labs on this host's release
+#   make soak-scenarios    the long labs, with real applications and routers
+#   make soak-direct-return  spliced connections with loss, reordering and killed daemons
+#   make soak-firewalls    the labs behind the rules of ufw and firewalld, and next to other BPF programs
+#   make soak-old-kernel   the kernel tests and the main labs on Linux 5.10, from Debian 11
+#   make soak-repeat       every lab ten times
+#   make page-test  test the web pages in Chromium, and the metrics in Prometheus
+#   make app-test   test Ghost, JupyterLab and Gitea behind the distributor in Chromium; installs them from conda-forge and npm into build/applications
+#   make packages-test  install, upgrade and remove the packages on fresh systems
+#   make image-test     run each daemon from the image with runc
+#   make ansible-test   install a cluster with examples/ansible, and deploy to it under traffic
+
+SOAK := soak-race soak-election soak-cluster soak-faults soak-upgrade soak-kernel soak-distributor soak-import soak-kubernetes soak-chart soak-labs \
+  soak-scenarios soak-verdict soak-direct-return soak-firewalls soak-old-kernel soak-repeat soak-fuzz
+
+.PHONY: $(SOAK) soak-tools kubernetes-tools faulttest page-test app-test soak-list
+
+ALL_SOAK = $(SOAK) page-test app-test packages-test image-test ansible-test
+
+soak: $(ALL_SOAK)
+
+# For the scheduled workflow, which runs each target as a job.
+soak-list:
+	@echo $(ALL_SOAK)
+
+soak-tools: newest
+	$(call need,ipvsadm=ipvsadm arping=iputils-arping ip=iproute2 keepalived=keepalived ldirectord=ldirectord iptables-legacy=iptables)
+	$(call need,haproxy=haproxy nginx=nginx-light apache2=apache2-bin openssl=openssl curl=curl jq=jq bird=bird2 vtysh=frr)
+
+# About 75 targets, each with a build of its own, must take less than an hour.
+FUZZTIME ?= 30s
+
+soak-fuzz:
+	GO='$(GO)' packaging/fuzz.sh $(FUZZTIME)
+
+soak-race: unit-tools build
+	$(RACE) $(call tests,heavy) -count=1 -p 4 -race -timeout 30m
+
+soak-election:
+	$(call tests,$@) -count=1 -p 1 -tags soak -timeout 70m
+
+soak-cluster: soak-tools
+	DROVER_SOAK_PACKETS=1000000 $(call tests,$@) -count=1 -p 1 -timeout 30m
+	$(GO) test -count=1 -run 'TestSimulation|TestRandomMovesSettle' -timeout 30m ./director -args -seeds 100
+	CGO_ENABLED=1 $(GO) test -count=1 -race -timeout 30m ./director -args -seeds 6
+
+# Settings of `make soak-faults` and `make soak-upgrade`. The first seed is new in each run, and is printed.
+SEED  := $(shell date +%s)
+SEEDS ?= 20
+MODES ?= lease priority
+# The commit from which `make soak-upgrade` upgrades.
+FORMER ?= b983e2e0
+
+FAULT_SEEDS = DROVER_UML=$(FAST) cmd/internal/faulttest/seeds.sh $(BUILD) '$(MODES)' $(SEED)
+
+faulttest: newest
+	$(GO) test -c -tags kernel -o $(BUILD)/faulttest ./cmd/internal/faulttest
+
+soak-faults: faulttest
+	$(FAULT_SEEDS) $(SEEDS) -rounds 4
+
+IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 3h --'
+
+soak-verdict: soak-tools
+	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 3h -tags kernel,soak $(IN_KERNEL_FOR_HOURS) -programs $(BUILD)
+
+soak-direct-return: soak-tools
+	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 1h -tags kernel,soak $(IN_KERNEL_FOR_HOURS) -programs $(BUILD)
+
+soak-upgrade: faulttest
+	rm -rf $(BUILD)/former && mkdir -p $(BUILD)/former/source
+	$(GIT) archive $(FORMER) | tar -x -C $(BUILD)/former/source
+	$(GO) build -C $(BUILD)/former/source -buildvcs=false -tags $(TAGS) -o $(BUILD)/former/ ./cmd/drover-director ./cmd/drover-realserver
+	rm -rf $(BUILD)/former/source
+	$(FAULT_SEEDS) 4 -rounds 0 -upgrade-from $(BUILD)/former
+
+soak-kernel: soak-tools
+	$(MAKE) kernel-test NEWEST=$(DROVER_UML) LONG_KERNEL_TESTS=
+	$(call tests,soak-host-kernel) -count=1 -timeout 25m $(KERNEL)
+	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 25m -tags kernel,soak $(IN_KERNEL)
+
+soak-distributor: soak-tools
+	$(call need,named=bind9)
+	$(RACE) $(call tests,$@-race) -count=1 -race -timeout 30m
+	DROVER_UML=$(FAST) $(call tests,$@ kernel) -count=1 -timeout 30m -tags kernel,soak -exec '$(LAB) exec --memory 3072 --timeout 30m --'
+	$(call tests,$@) -count=1 -timeout 90m
+
+soak-import: soak-tools
+	$(call need,$(NGINX_STREAM))
+	$(call tests,$@) -count=1 -timeout 60m
+	$(MAKE) bench-files
+
+KUBE := $(BUILD)/kubernetes/bin
+
+WITH_KUBE = KUBE=$(KUBE) DROVER=$(BUILD)/drover DROVER_UML=$(FAST)
+
+$(KUBE)/helm:
+	micromamba create -q -y -p $(BUILD)/kubernetes --override-channels -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 \
+	  kubernetes-node=1.34.3 kubernetes-helm etcd
+
+kubernetes-tools: newest drover-kubernetes $(KUBE)/helm
+	$(call need,ip=iproute2 nft=nftables iptables=iptables socat=socat openssl=openssl unshare=util-linux sysctl=procps)
+
+soak-kubernetes: kubernetes-tools
+	$(WITH_KUBE) $(call tests,$@) -count=1 -v -tags soak -timeout 60m
+	$(WITH_KUBE) $(call tests,soak-kube-proxy) -count=1 -tags soak
+
+soak-chart: kernel image $(KUBE)/helm
+	$(call need,containerd=containerd crun=crun busybox=busybox-static usr/lib/cni/bridge=containernetworking-plugins ping=iputils-ping)
+	$(call need,ip=iproute2 iptables=iptables socat=socat jq=jq curl=curl openssl=openssl python3=python3 unshare=util-linux sysctl=procps)
+	for n in 1 2 3; do NODES=$$n IPV6=$$((n < 3)) B=$(BUILD) KUBE=$(KUBE) DROVER_UML=$(DROVER_UML) \
+	  IMAGE=$(BUILD)/image/drover_$(VERSION)_$$($(GO) env GOHOSTARCH).oci.tar kubernetes/chart-test/run.sh || exit 1; done
+
+soak-labs: soak-tools
+	$(call need,prometheus=prometheus pgrep=procps)
+	$(MAKE) lab-test NEWEST=$(DROVER_UML) LONG_LABS=
+	DROVER=$(BUILD)/drover $(call tests,$@) -count=1 -timeout 2h -tags lab,soak
+
+soak-scenarios: soak-tools
+	$(call need,vsftpd=vsftpd redis-server=redis-server mariadbd=mariadb-server pg_ctlcluster=postgresql slapd=slapd dovecot=dovecot-imapd)
+	$(call need,python3=python3 strace=strace pgrep=procps)
+	$(call lab-tests,$@) -v -parallel 2 -tags lab,soak
+
+soak-firewalls: soak-tools
+	$(call lab-tests,$@) -v -parallel 2 -tags lab,soak
+
+OLDEST := $(BUILD)/uml-bullseye
+
+# One guest at a time: this kernel needs two to three times the CPU time of the newest.
+soak-old-kernel: soak-tools
+	$(LAB) kernel --suite bullseye --dir $(OLDEST)
+	DROVER_UML=$(OLDEST) $(call tests,kernel) -count=1 -p 1 -timeout 60m $(KERNEL)
+	DROVER_UML=$(OLDEST) DROVER=$(BUILD)/drover $(call tests,$@) -count=1 -timeout $(LAB_BOUND) -parallel 1 -tags lab,soak
+
+soak-repeat: soak-tools
+	for i in 1 2 3 4 5 6 7 8 9 10; do $(call lab-tests) -parallel $(GUESTS) -tags lab || exit 1; done
+
+# Tests the web pages of directors and distributors in Debian's Chromium, and metrics and alerts in its Prometheus.
+page-test:
+	$(call need,chromedriver=chromium-driver prometheus=prometheus)
+	$(call tests,$@) -count=1 -p 1 -tags soak
+
+app-test:
+	$(call need,chromedriver=chromium-driver git=git)
+	$(call tests,$@) -count=1 -v -tags soak -timeout 90m
