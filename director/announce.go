@@ -9,6 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/director/internal/custody"
 	"github.com/drover-lb/drover/internal/config/speckeys"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -38,7 +39,7 @@ func (d *Director) announce(ctx context.Context) {
 // evaluate compares the kernel state of this director with the others. It decides whether this one can be active, whether it may preempt,
 // and whether it must send its connections to others.
 func (d *Director) evaluate(ctx context.Context, now *KernelReport) {
-	d.Eligibility.setTracker("ipvs", d.peers.tableProblem(now.TableError))
+	d.Eligibility.setTracker("ipvs", d.peers.TableProblem(now.TableError))
 	d.makeWay(ctx, now.Connections)
 	d.connections.delayPreemption(ctx, now.Connections)
 	if len(d.Roles.Active()) > 0 && d.connections.mustSendAll(now.Connections, time.Now()) {
@@ -46,12 +47,21 @@ func (d *Director) evaluate(ctx context.Context, now *KernelReport) {
 	}
 }
 
+// announceSoon signals that there are changes to announce. It does not block.
+func (d *Director) announceSoon() { wakeup.Signal(d.unannounced) }
+
+// publishNow is like publish, but reads the kernel state itself.
+func (d *Director) publishNow(ctx context.Context) {
+	now := d.Report(ctx)
+	d.publish(ctx, &now)
+}
+
 // publish announces the current state of this director.
 func (d *Director) publish(ctx context.Context, now *KernelReport) {
 	var err error
 	if now.ruling != nil && !d.Settings.Standalone {
-		err = gossip.Publish(d.Node, gossip.HoldingRecord, d.custody.announcement(now.ruling, now.vips))
-		wakeup.Signal(d.custody.recheck)
+		err = gossip.Publish(d.Node, gossip.HoldingRecord, d.custody.Announcement(now.ruling, now.vips))
+		d.custody.Recheck()
 	}
 	if err = errors.Join(err, gossip.Publish(d.Node, gossip.DirectorRecord, d.announcement(ctx, now))); err != nil {
 		d.log.Warn("failed to announce the state of this director", "error", err)
@@ -59,13 +69,13 @@ func (d *Director) publish(ctx context.Context, now *KernelReport) {
 }
 
 func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.Director {
-	f, _ := d.Specification.InForce()
+	f, _ := d.store.InForce()
 	out := &gossip.Director{
-		Spec:         d.Specification.Source(),
+		Spec:         d.store.Source(),
 		Cluster:      d.Election.Membership().Identity.Cluster(),
-		Sources:      d.Specification.sources.versions(),
+		Sources:      d.store.Sources().Versions(),
 		Keys:         speckeys.All(),
-		StorageError: d.Specification.storageError(),
+		StorageError: d.store.StorageError(),
 		Pools:        f.Spec.Pools(),
 		Services:     f.Spec.PoolServices(),
 		PortLists:    portLists(&f.Spec),
@@ -80,7 +90,7 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 		DrainAges:    now.DrainAges,
 		Releases:     d.recall.Releases(),
 		Tunnels:      d.tunnels(&f.Spec),
-		Routing:      d.anycast.routing(now.Shape.Sum),
+		Routing:      d.anycast.Routing(now.Shape.Sum),
 	}
 	d.announceIneligibility(ctx, out)
 	if out.Routing != nil {
@@ -97,7 +107,7 @@ type KernelReport struct {
 	Shape       controller.Shape
 	DrainAges   map[int64]float64 // see [gossip.Director]
 
-	ruling *ruling // which the kernel has applied; nil if that is unknown
+	ruling *custody.Ruling // which the kernel has applied; nil if that is unknown
 	vips   []controller.VIPStatus
 }
 
@@ -106,7 +116,7 @@ func (d *Director) Report(ctx context.Context) KernelReport {
 	out := KernelReport{Sync: gossip.SyncReport{Enabled: d.Settings.Sync.Enabled}}
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
-	applied := d.custody.applied.Load() // the controller completes its pass before it reports
+	applied := d.custody.Applied() // the controller completes its pass before it reports
 	st, err := d.Controller.BriefStatus(ctx)
 	if err != nil {
 		out.Sync.Error = err.Error()
@@ -137,4 +147,9 @@ func syncOptions(o *settings.Options) *controller.Sync {
 		return nil
 	}
 	return &controller.Sync{Interface: s.Interface, ID: s.ID, Group: s.Group, Port: s.Port, TTL: s.TTL, MaxLen: s.MaxLen}
+}
+
+// Routing returns how this director advertises its VIPs; nil if there are neither anycast VIPs nor bgp:.
+func (d *Director) Routing(ctx context.Context) *gossip.Routing {
+	return d.anycast.Routing(d.Report(ctx).Shape.Sum)
 }

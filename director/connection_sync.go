@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -28,7 +30,8 @@ type connections struct {
 	o         *settings.Options
 	log       *slog.Logger
 	events    events
-	peers     *peers
+	node      *cluster.Node
+	peers     *peers.Peers
 	election  *lease.Keeper
 	start     time.Time                 // of this director
 	held      bool                      // this director does not preempt yet
@@ -63,7 +66,7 @@ func (c *connections) delayPreemption(ctx context.Context, own *gossip.Conns) {
 		return
 	}
 	left := maxSyncWait - time.Since(c.start)
-	hold := left > 0 && !caughtUp(own, c.peers.others())
+	hold := left > 0 && !caughtUp(own, c.peers.Others())
 	if !hold {
 		left = 0
 	}
@@ -77,10 +80,10 @@ func (c *connections) delayPreemption(ctx context.Context, own *gossip.Conns) {
 // mustSendAll reports whether this director must send its connections, own, to a director that started recently: once after each start, and
 // again as long as that director lacks them.
 func (c *connections) mustSendAll(own *gossip.Conns, now time.Time) (found bool) {
-	others := c.peers.others()
+	others := c.peers.Others()
 	maps.DeleteFunc(c.directors, func(name string, _ *directorStart) bool { _, there := others[name]; return !there })
 	for name, d := range others {
-		x, _ := c.peers.node.Member(name)
+		x, _ := c.node.Member(name)
 		a := c.directors[name]
 		if a == nil || a.start != x.Start {
 			if c.directors == nil {

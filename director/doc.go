@@ -12,4 +12,7 @@
 // The controller programs IPVS according to the first two. Every two seconds, and after each change, the director announces its state to
 // all nodes. It also evaluates the announcements of the others: a director that reaches no real server, or cannot use its IPVS table,
 // leaves the VIPs to one that can.
+//
+// [New] builds each part from its inputs, and no part refers to the Director. The larger ones are internal packages: peers (the other
+// directors), store (the specification on this director), changes (review and ordering), custody (which VIPs it may hold) and anycast.
 package director

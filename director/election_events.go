@@ -2,75 +2,98 @@ package director
 
 import (
 	"log/slog"
+	"maps"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/internal/wakeup"
+	"github.com/drover-lb/drover/director/internal/peers"
 )
+
+// electionEvents passes the events of the election to operators, and to the parts that they concern.
+type electionEvents struct {
+	o           *settings.Options
+	events      events
+	interrupted func() // called when another director may have been active, too
+	changed     func() // called when there are changes to announce
+
+	restated, contested func(election.Event) // called with the events of these kinds
+
+	mu           sync.Mutex           // guards what follows
+	mismatched   map[string]time.Time // nodes whose files differ in keys that must be the same on all nodes, and when that was noticed
+	lateReported time.Time
+}
+
+// mismatches returns the nodes whose files differ from that of this director, and when that was noticed.
+func (x *electionEvents) mismatches() map[string]time.Time {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return maps.Clone(x.mismatched)
+}
 
 // stalled handles that this process was not scheduled in time. It reports that at most once a minute, because overloaded machines usually
 // stay overloaded for a while.
-func (d *Director) stalled(by time.Duration) {
-	if d.Settings.Standalone {
+func (x *electionEvents) stalled(by time.Duration) {
+	if x.o.Standalone {
 		return // without a lease, there is nothing to lose
 	}
-	if d.Settings.Mode == settings.Priority && by > d.Settings.Lease/2 { // another director may have taken over meanwhile
-		d.recall.Interrupted()
+	if x.o.Mode == settings.Priority && by > x.o.Lease/2 { // another director may have taken over meanwhile
+		x.interrupted()
 	}
-	d.mu.Lock()
-	due := time.Since(d.lateReported) >= time.Minute
+	x.mu.Lock()
+	due := time.Since(x.lateReported) >= time.Minute
 	if due {
-		d.lateReported = time.Now()
+		x.lateReported = time.Now()
 	}
-	d.mu.Unlock()
+	x.mu.Unlock()
 	if due {
-		d.events.add(slog.LevelWarn, "late", "this process was not scheduled for %s: it was stopped, or the CPU is overloaded", by.Round(time.Millisecond))
+		x.events.add(slog.LevelWarn, "late", "this process was not scheduled for %s: it was stopped, or the CPU is overloaded",
+			by.Round(time.Millisecond))
 	}
 }
 
-// electionEvent converts events of the election to events for operators.
-func (d *Director) electionEvent(e election.Event) {
+// handle converts events of the election to events for operators.
+func (x *electionEvents) handle(e election.Event) {
 	switch e.Kind {
 	case election.ConfigMismatch:
-		d.mu.Lock()
-		d.mismatched[e.Peer] = time.Now()
-		d.mu.Unlock()
-		d.events.add(slog.LevelError, "election", "%s has different voters, groups, mode or lease in its file, so votes between it and this director are ignored", e.Peer)
+		x.mu.Lock()
+		x.mismatched[e.Peer] = time.Now()
+		x.mu.Unlock()
+		x.events.add(slog.LevelError, "election", "%s has different voters, groups, mode or lease in its file, "+
+			"so votes between it and this director are ignored", e.Peer)
 	case election.MismatchFixed:
-		d.mu.Lock()
-		delete(d.mismatched, e.Peer)
-		d.mu.Unlock()
+		x.mu.Lock()
+		delete(x.mismatched, e.Peer)
+		x.mu.Unlock()
 	case election.ForeignCluster:
-		d.events.add(slog.LevelError, "election", "%s", foreignWarning(e.Peer))
+		x.events.add(slog.LevelError, "election", "%s", peers.ForeignWarning(e.Peer))
 	case election.TooManyPeers:
-		d.events.add(slog.LevelError, "election", "%s is rejected: too many candidates", e.Peer)
+		x.events.add(slog.LevelError, "election", "%s is rejected: too many candidates", e.Peer)
 	case election.VersionRefused:
-		d.events.add(slog.LevelWarn, "election", "%s rejects this director: its specification is older than the acknowledged version %v", e.Peer, e.Version)
-		wakeup.Signal(d.unannounced)
+		x.events.add(slog.LevelWarn, "election", "%s rejects this director: its specification is older than the acknowledged version %v",
+			e.Peer, e.Version)
+		x.changed()
 	case election.Restated:
-		select { // the election must not wait for the disk, and it repeats the event
-		case d.Specification.restated <- e:
-		default:
-		}
+		x.restated(e)
 	case election.HandOverAsked:
-		d.events.add(slog.LevelInfo, "election", "%s requests group %s", e.Peer, e.Group)
+		x.events.add(slog.LevelInfo, "election", "%s requests group %s", e.Peer, e.Group)
 	case election.Contested:
-		d.recall.Interrupted() // neighbours may send to this director before its next announcement is due
-		d.vips.contested(e)
+		x.interrupted() // neighbours may send to this director before its next announcement is due
+		x.contested(e)
 	case election.VotersChanged:
-		d.events.add(slog.LevelInfo, "election", "group %s: voters are now %s", e.Group, e.Why)
+		x.events.add(slog.LevelInfo, "election", "group %s: voters are now %s", e.Group, e.Why)
 	case election.LeaseChanged:
-		d.leaseChanged(e)
+		x.leaseChanged(e)
 	}
 }
 
 // leaseChanged reports that the leases have become much longer, or are back at the configured duration.
-func (d *Director) leaseChanged(e election.Event) {
+func (x *electionEvents) leaseChanged(e election.Event) {
 	if e.Why == "" {
-		d.events.add(slog.LevelInfo, "late", "lease back at the configured %s", e.Lease)
+		x.events.add(slog.LevelInfo, "late", "lease back at the configured %s", e.Lease)
 		return
 	}
-	d.events.add(slog.LevelWarn, "late", "lease extended to %s instead of %s, so a failover takes longer: %s",
-		e.Lease.Round(time.Millisecond), d.Settings.Lease, e.Why)
+	x.events.add(slog.LevelWarn, "late", "lease extended to %s instead of %s, so a failover takes longer: %s",
+		e.Lease.Round(time.Millisecond), x.o.Lease, e.Why)
 }

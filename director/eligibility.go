@@ -80,6 +80,8 @@ func (f *facts) fault(group string) string {
 type eligibilityOptions struct {
 	Groups   []string // of VIPs
 	Trackers []settings.Tracker
+	// Maintenance is set if the director starts in maintenance.
+	Maintenance bool
 	// Specification returns the specification in force, and why a newer one is not in force; "" if it is.
 	Specification func() (f *spec.File, unfit string)
 	// SetEligible updates the eligibility in the election.
@@ -121,7 +123,7 @@ type exclusion struct {
 
 // newEligibility returns an Eligibility that has not reported to the election yet.
 func newEligibility(o eligibilityOptions) *Eligibility {
-	e := &Eligibility{o: o, events: o.Event, recheck: make(chan struct{}, 1), updated: make(chan struct{}),
+	e := &Eligibility{o: o, events: o.Event, maintenance: o.Maintenance, recheck: make(chan struct{}, 1), updated: make(chan struct{}),
 		excluded: make(map[string]exclusion), trackers: make(map[string]string), interfaces: make(map[string]string)}
 	e.configured = tracker.New(tracker.Options{Groups: o.Groups, Trackers: o.Trackers, Activation: o.Activation, Hold: excludeDuration,
 		Changed: e.update, Event: e.events.of(sink.Tracker)})

@@ -32,7 +32,7 @@ func (r *Roles) Handover(ctx context.Context, h gossip.Handover) error {
 		}
 		groups = []string{h.Group}
 	}
-	if directors := r.peers.membership().directors; h.To != "" && !slices.Contains(directors, h.To) {
+	if directors := r.peers.Membership().Directors; h.To != "" && !slices.Contains(directors, h.To) {
 		return admin.Refuse(http.StatusNotFound, "%q is not a director of this cluster: the directors are %s", h.To,
 			strings.Join(directors, ", "))
 	}
@@ -49,7 +49,7 @@ func (r *Roles) Handover(ctx context.Context, h gossip.Handover) error {
 
 // handOver carries out a handover for one group.
 func (r *Roles) handOver(ctx context.Context, h gossip.Handover, st *election.Status, group string) error {
-	step, target, err := nextStep(&h, st, r.o.Name, group, r.peers.noSuccessor(group))
+	step, target, err := nextStep(&h, st, r.o.Name, group, r.peers.NoSuccessor(group))
 	if err != nil {
 		return err
 	}
@@ -152,14 +152,14 @@ func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) err
 	if err != nil {
 		return err
 	}
-	if x, ok := r.peers.node.Member(node); !ok || x.State != cluster.Alive {
+	if x, ok := r.node.Member(node); !ok || x.State != cluster.Alive {
 		state := "was never seen by " + r.o.Name
 		if ok {
 			state = fmt.Sprintf("is %s since %s", x.State, x.Since.Format(time.DateTime))
 		}
 		return fmt.Errorf("director %s %s", node, state)
 	}
-	_, err = r.peers.node.Request(ctx, node, gossip.KindHandover, b)
+	_, err = r.node.Request(ctx, node, gossip.KindHandover, b)
 	if remote, ok := errors.AsType[*cluster.RemoteError](err); ok {
 		return errors.New(remote.Text) // the errors of serveHandover name the director that they are about
 	}
@@ -172,7 +172,7 @@ func (r *Roles) serveHandover(ctx context.Context, from string, request []byte) 
 	if err := json.Unmarshal(request, &h); err != nil {
 		return nil, err
 	}
-	if err := r.peers.admit(from); err != nil {
+	if err := r.peers.Admit(from); err != nil {
 		return nil, fmt.Errorf("%s rejects the handover: %w", r.o.Name, err)
 	}
 	h.Forwarded = true

@@ -1,11 +1,24 @@
 package director
 
 import (
+	"errors"
+	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/cluster/lease"
+	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/gossiptest"
+	"github.com/drover-lb/drover/internal/runtest"
 )
 
 // Handover requests to d1, one of the directors d1, d2 and d3.
@@ -44,4 +57,72 @@ func TestNextStep(t *testing.T) {
 			t.Errorf("%s: %d %q %v", tc.name, step, target, err)
 		}
 	}
+}
+
+// After an operator has forced a director to become active although it lacks an acknowledged change, which no other director has,
+// it can order changes.
+func TestForcedDirectorOrdersChanges(t *testing.T) {
+	for _, empty := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := soleVoter(t)
+			k := d.Election
+			if !empty {
+				_, e, err := replica.Log{}.Propose(3, replica.Version{}, []byte("vips: []\nservices: []\n"), replica.Meta{Node: "d2", When: time.Now()})
+				if err := errors.Join(err, d.store.Replica().Receive(e, e.Version)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			lost := replica.Version{Epoch: 3, Index: 5}
+			d.store.Replica().Acknowledged(lost) // as the other directors reported before they failed
+			if err := k.SetEligible(t.Context(), "default", true, ""); err != nil {
+				t.Fatal(err)
+			}
+			if err := d.Roles.await(t.Context(), "default", election.Active); err != nil {
+				t.Fatal(err)
+			}
+			now, _ := d.Roles.Leading()
+			change := func() error {
+				_, err := d.store.Replica().Change(t.Context(), now.Epoch, replica.Version{}, []byte("vips: []\nservices: []\n# another\n"),
+					replica.Meta{})
+				return err
+			}
+			if err := change(); !errors.Is(err, replica.ErrBehind) {
+				t.Errorf("before the lost change is abandoned: %v", err)
+			}
+			if err := d.Roles.Handover(t.Context(), gossip.Handover{To: "d1", Force: true}); err != nil {
+				t.Fatal(err)
+			}
+			d.store.Replica().Acknowledged(lost) // as the announcements repeat it
+			if err := change(); err != nil || !lost.Less(d.store.Log().Acked()) {
+				t.Errorf("after that: %v, acknowledged is %v", err, d.store.Log().Acked())
+			}
+		})
+	}
+}
+
+// soleVoter returns director d1 of two with a replicated specification, and runs an election in which it is the only voter.
+func soleVoter(t *testing.T) *Director {
+	t.Helper()
+	o := &settings.Options{Name: "d1", Groups: []string{"default"},
+		Voters: []settings.Voter{{Name: "d1", Director: true}, {Name: "d2", Director: true}}}
+	d := &Director{Settings: o, log: slog.New(slog.DiscardHandler), events: func(Event) {}}
+	gossiptest.JoinWith(t, new(clustertest.Network), "d1", cluster.Director, func(n *cluster.Node) {
+		d.Node, d.peers = n, peers.New(n, o)
+		useFile(t, d, &spec.File{Cluster: o, Replicated: true, Unknown: true})
+	})
+	start := time.Now()
+	k, err := lease.New(lease.Options{
+		Config: election.Config{Self: "d1", Candidate: true, Voters: []string{"d1"}, Groups: o.Groups, Lease: settings.DefaultLease,
+			Incarnation: 1, Epoch: 8},
+		Now:  func() time.Duration { return time.Hour + time.Since(start) },
+		Send: func(string, []byte) {}, Role: func(r election.RoleChange) { d.Roles.groups[r.Group].set(r) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.Election = k
+	d.buildRoles()
+	d.buildFollower()
+	runtest.Start(t, k.Run)
+	return d
 }

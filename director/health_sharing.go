@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/internal/config/listdiff"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
@@ -25,7 +26,8 @@ const shareInterval = 100 * time.Millisecond
 // sharing makes all directors use the check results of the active director of each service.
 type sharing struct {
 	log     *slog.Logger
-	peers   *peers
+	node    *cluster.Node
+	peers   *peers.Peers
 	health  *health.Engine
 	spec    func() *spec.Spec // in force, with the members of pools
 	roles   *Roles
@@ -51,7 +53,7 @@ func (s *sharing) run(ctx context.Context) {
 			continue
 		}
 		announced = n
-		if err := gossip.Publish(s.peers.node, gossip.HealthRecord, health.Share(s.spec(), s.health.View(), time.Now())); err != nil {
+		if err := gossip.Publish(s.node, gossip.HealthRecord, health.Share(s.spec(), s.health.View(), time.Now())); err != nil {
 			s.log.Warn("failed to announce the health of real servers to the other directors", "error", err)
 		}
 		select { // collects further results
@@ -82,7 +84,7 @@ type sharedRecord struct {
 
 // follow applies the check results of other directors if they are new. Each service gets the results of the holder of its group.
 func (s *sharing) follow(last sharedBy) sharedBy {
-	inForce, others := s.spec(), s.peers.others()
+	inForce, others := s.spec(), s.peers.Others()
 	now := sharedBy{servers: hashServers(inForce)}
 	if s.expired.Load() {
 		last.records, last.view = nil, nil
@@ -110,7 +112,7 @@ func (s *sharing) follow(last sharedBy) sharedBy {
 		now.view[k] = results
 	}
 	s.health.SetShared(now.view)
-	if len(s.peers.o.Groups) > 1 {
+	if len(s.roles.o.Groups) > 1 {
 		s.health.SetDelegated(now.view)
 	}
 	return now
@@ -137,7 +139,7 @@ func hashServers(s *spec.Spec) (sum uint64) {
 func (s *sharing) readRecords(inForce *spec.Spec, others map[string]gossip.Director,
 	known map[string]sharedRecord) map[string]sharedRecord {
 	out := make(map[string]sharedRecord)
-	for _, r := range s.peers.node.Records(gossip.HealthRecord) {
+	for _, r := range s.node.Records(gossip.HealthRecord) {
 		if len(others[r.Node].Active) == 0 {
 			continue
 		}

@@ -79,8 +79,8 @@ func (x *heartbeat) inheritSlack(old *heartbeat, stalled time.Time) {
 	}
 }
 
-func newHeartbeats(h *health.Engine) *heartbeats {
-	return &heartbeats{health: h, first: make(chan struct{}, 1), join: func(string, netip.AddrPort) {}, agents: make(map[string]*heartbeat)}
+func newHeartbeats(h *health.Engine, join func(string, netip.AddrPort)) *heartbeats {
+	return &heartbeats{health: h, first: make(chan struct{}, 1), join: join, agents: make(map[string]*heartbeat)}
 }
 
 // receive processes a heartbeat.

@@ -3,6 +3,7 @@ package director
 import (
 	"context"
 	"math"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -34,7 +35,7 @@ func TestHeartbeats(t *testing.T) {
 		defer cancel()
 		e := health.New(health.Options{Prober: bad{}})
 		e.SetSpec(&f.Spec)
-		b := newHeartbeats(e)
+		b := newHeartbeats(e, func(string, netip.AddrPort) {})
 		done := make(chan struct{}, 2)
 		go func() { _ = e.Run(ctx); done <- struct{}{} }()
 		go func() { b.run(ctx); done <- struct{}{} }()
@@ -107,7 +108,7 @@ func TestReportedLoads(t *testing.T) {
 		e := health.New(health.Options{Prober: bad{}})
 		e.SetLead(true)
 		e.SetSpec(&f.Spec)
-		b := newHeartbeats(e)
+		b := newHeartbeats(e, func(string, netip.AddrPort) {})
 		done := make(chan struct{})
 		go func() { _ = e.Run(ctx); close(done) }()
 		for range 60 {

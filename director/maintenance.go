@@ -8,11 +8,13 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/renameio/v2"
 
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/notify/sink"
 )
 
@@ -22,39 +24,47 @@ const minSuccessorWait = time.Second
 // maintenanceFile, in the data directory, exists while maintenance lasts through restarts.
 const maintenanceFile = "maintenance"
 
-// resumeMaintenance continues a persistent maintenance. It must be called before the director runs.
-func (d *Director) resumeMaintenance(dataDir string) {
-	if dataDir == "" || d.Settings.Standalone {
-		return
+// maintenance stores whether a director is in maintenance after its next start.
+type maintenance struct {
+	path     string // "" if that cannot be stored
+	persists atomic.Bool
+}
+
+// readMaintenance returns the stored state, and reports a maintenance that continues.
+func readMaintenance(o *settings.Options, dataDir string, events events) *maintenance {
+	if dataDir == "" || o.Standalone {
+		return new(maintenance)
 	}
-	d.maintenancePath = filepath.Join(dataDir, maintenanceFile)
-	if _, err := os.Stat(d.maintenancePath); err == nil {
-		d.maintenancePersists.Store(true)
-		d.Eligibility.maintenance = true
-		d.events.add(slog.LevelInfo, sink.Maintenance, "maintenance is still on, until drover maintenance off")
+	m := &maintenance{path: filepath.Join(dataDir, maintenanceFile)}
+	if _, err := os.Stat(m.path); err == nil {
+		m.persists.Store(true)
+		events.add(slog.LevelInfo, sink.Maintenance, "maintenance is still on, until drover maintenance off")
 	}
+	return m
 }
 
 // MaintenancePersists reports whether this director is in maintenance after its next start.
-func (d *Director) MaintenancePersists() bool { return d.maintenancePersists.Load() }
+func (d *Director) MaintenancePersists() bool { return d.maintenance.persists.Load() }
 
 // PersistMaintenance stores whether this director is in maintenance after its next start.
-func (d *Director) PersistMaintenance(on bool) (err error) {
+func (d *Director) PersistMaintenance(on bool) (err error) { return d.maintenance.persist(on) }
+
+func (m *maintenance) persist(on bool) (err error) {
 	switch {
-	case on == d.MaintenancePersists():
+	case on == m.persists.Load():
 		return nil
-	case d.maintenancePath == "":
+	case m.path == "":
 		return errors.New("this director has no data directory")
 	case on:
-		err = renameio.WriteFile(d.maintenancePath, nil, 0o600)
+		err = renameio.WriteFile(m.path, nil, 0o600)
 	default:
-		err = os.Remove(d.maintenancePath)
+		err = os.Remove(m.path)
 	}
 	if err != nil && (on || !errors.Is(err, fs.ErrNotExist)) {
 		return err
 	}
-	d.maintenancePersists.Store(on)
-	if dir, err := os.Open(filepath.Dir(d.maintenancePath)); err == nil {
+	m.persists.Store(on)
+	if dir, err := os.Open(filepath.Dir(m.path)); err == nil {
 		defer dir.Close()
 		return dir.Sync()
 	}
@@ -80,7 +90,7 @@ func (d *Director) EnterMaintenance(ctx context.Context) error {
 		return err
 	}
 	for _, g := range needed {
-		if reason := d.peers.noSuccessor(g); reason != "" {
+		if reason := d.peers.NoSuccessor(g); reason != "" {
 			return lastDirector(reason)
 		}
 	}
@@ -101,7 +111,7 @@ func lastDirector(why string) error {
 
 // vipGroups lists the groups that have VIPs.
 func (d *Director) vipGroups() map[string]bool {
-	f, _ := d.Specification.InForce()
+	f, _ := d.store.InForce()
 	out := make(map[string]bool)
 	for i := range f.Spec.VIPs {
 		if v := &f.Spec.VIPs[i]; !v.IsAnycast() {

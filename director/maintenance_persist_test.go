@@ -1,6 +1,7 @@
 package director
 
 import (
+	"log/slog"
 	"testing"
 
 	"github.com/drover-lb/drover/cluster/settings"
@@ -9,9 +10,11 @@ import (
 func TestPersistentMaintenance(t *testing.T) {
 	dir := t.TempDir()
 	start := func() *Director {
-		events := new(eventRecorder)
-		d := &Director{Settings: new(settings.Options), Eligibility: eligibilityWith(events), events: events.event}
-		d.resumeMaintenance(dir)
+		d := &Director{Settings: new(settings.Options), log: slog.New(slog.DiscardHandler), events: func(Event) {}}
+		d.maintenance = readMaintenance(d.Settings, dir, d.events)
+		o := eligibilityWith(new(eventRecorder)).o
+		o.Maintenance = d.MaintenancePersists()
+		d.Eligibility = newEligibility(o)
 		return d
 	}
 	for _, on := range []bool{true, false} {

@@ -1,7 +1,6 @@
 package director
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -17,8 +16,7 @@ func TestLastDirectorRejectsMaintenance(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.Specification = newSpecification(d.Settings, f, "director.yaml", slog.New(slog.DiscardHandler), func(Event) {}, d.peers)
-		d.Roles.election = d.Election
+		useFile(t, d, f)
 		d.Eligibility.update()
 		enter := func(want string) {
 			t.Helper()

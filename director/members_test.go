@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/store"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/gossiptest"
 )
@@ -96,9 +97,10 @@ func TestEmptyPools(t *testing.T) {
 		for _, p := range tc.pools {
 			m.ready = append(m.ready, spec.Member{Pool: p})
 		}
-		s := newSpecification(&settings.Options{}, f, "", nil, nil, nil)
-		s.emptyPools = m.Lacking
-		if got := s.warnings(); !slices.Equal(got, tc.want) {
+		d := &Director{Settings: new(settings.Options)}
+		useFile(t, d, f)
+		s := store.NewFollower(d.store, store.FollowerOptions{EmptyPools: m.Lacking})
+		if got := s.Warnings(); !slices.Equal(got, tc.want) {
 			t.Errorf("%q: %q, want %q", tc.pools, got, tc.want)
 		}
 	}
@@ -111,7 +113,7 @@ func TestVIPOwner(t *testing.T) {
 		if err := gossip.Publish(d1, gossip.DirectorRecord, gossip.Director{MACs: []string{"02:00:00:00:00:01", "02:00:00:00:00:02"}}); err != nil {
 			t.Fatal(err)
 		}
-		v := &vips{peers: &peers{node: d1}}
+		v := &vips{node: d1}
 		for mac, want := range map[string]string{"02:00:00:00:00:02": "d1 (02:00:00:00:00:02)", "02:00:00:00:00:03": "an unknown host (02:00:00:00:00:03)"} {
 			if got := v.owner(mac); got != want {
 				t.Errorf("%s: %s, want %s", mac, got, want)

@@ -1,69 +1,43 @@
 package director
 
 import (
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cluster/clustertest"
-	"github.com/drover-lb/drover/cluster/election"
-	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/peers/peerstest"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/gossip/gossiptest"
-	"github.com/drover-lb/drover/internal/polltest"
 )
 
 // withPeer runs f with director d1 of two. Its peer d2 announces what f passes to announce, and leaves the cluster with leave.
 func withPeer(t *testing.T, f func(t *testing.T, d *Director, announce func(gossip.Director), leave func())) {
-	synctest.Test(t, func(t *testing.T) {
-		// memberlist ends its last probes after all nodes have stopped.
-		t.Cleanup(func() { time.Sleep(time.Minute) })
-		var network clustertest.Network
-		d1, _ := gossiptest.Join(t, &network, "d1", cluster.Director)
-		d2, leave := gossiptest.Join(t, &network, "d2", cluster.Director, d1.Address().String())
-		k, err := lease.New(lease.Options{
-			Config: election.Config{Self: "d1", Candidate: true, Voters: []string{"d1", "d2", "w"}, Groups: []string{"default"}, Lease: settings.DefaultLease, Incarnation: 1},
-			Send:   func(string, []byte) {},
-			Now:    func() time.Duration { return time.Since(time.Unix(0, 0)) },
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		go func() { _ = k.Run(t.Context()) }()
-		o := &settings.Options{Name: "d1", Groups: []string{"default"}, Sync: settings.Sync{Enabled: true},
-			Voters: []settings.Voter{{Name: "d1", Director: true}, {Name: "d2", Director: true}, {Name: "w"}}}
-		log, others := slog.New(slog.DiscardHandler), &peers{node: d1, o: o}
-		d := &Director{Settings: o, Node: d1, Election: k, peers: others, Roles: newRoles(o, log, func(Event) {}, others)}
-		d.Eligibility = newEligibility(eligibilityOptions{Groups: o.Groups, Specification: func() (*spec.File, string) { return &spec.File{}, "" }, SetEligible: k.SetEligible, Substitute: others.substitute, Event: func(Event) {}, Log: log})
-		d.Roles.exclude = d.Eligibility.exclude
-		d.Roles.onlySources = (&Specification{inForce: &spec.File{}}).onlySources
-		d.connections = &connections{o: o, log: log, events: func(Event) {}, peers: others, election: k, start: time.Now()}
-		f(t, d, func(x gossip.Director) {
-			t.Helper()
-			b, err := json.Marshal(x)
-			if err == nil {
-				err = d2.Publish(gossip.DirectorRecord, b)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			polltest.Until(t, "d1 receives the announcement of d2", func() bool {
-				got, ok := others.others()["d2"]
-				g, _ := json.Marshal(got)
-				return ok && slices.Equal(g, b)
-			})
-		}, leave)
+	peerstest.Run(t, func(t *testing.T, p *peerstest.Pair) {
+		d := &Director{Settings: p.Settings, Node: p.Node, Election: p.Election, peers: p.Peers,
+			log: slog.New(slog.DiscardHandler), events: func(Event) {}}
+		useFile(t, d, &spec.File{})
+		d.buildRoles()
+		d.Eligibility = newEligibility(eligibilityOptions{Groups: d.Settings.Groups, Specification: d.store.WithoutSources,
+			SetEligible: d.Election.SetEligible, Substitute: d.peers.Substitute, Event: d.events, Log: d.log})
+		d.connections = &connections{o: d.Settings, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
+			start: time.Now()}
+		f(t, d, p.Announce, p.Leave)
 	})
+}
+
+// useFile gives a director a new store for a file.
+func useFile(t *testing.T, d *Director, f *spec.File) {
+	t.Helper()
+	if err := d.buildStore(&Options{File: f, Path: "director.yaml", DataDir: t.TempDir()}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(d.store.Close)
 }
 
 // why returns why this director is not eligible; "" if it is.
@@ -83,24 +57,24 @@ func why(t *testing.T, d *Director) string {
 func TestYieldOnlyToBetterDirector(t *testing.T) {
 	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), leave func()) {
 		announce(gossip.Director{TableError: "no table"})
-		d.Eligibility.setTracker("ipvs", d.peers.tableProblem("no table here"))
+		d.Eligibility.setTracker("ipvs", d.peers.TableProblem("no table here"))
 		if got := why(t, d); strings.Contains(got, "table") {
 			t.Errorf("d2 has no table, either: %s", got)
 		}
 		announce(gossip.Director{})
-		d.Eligibility.setTracker("ipvs", d.peers.tableProblem("no table here"))
+		d.Eligibility.setTracker("ipvs", d.peers.TableProblem("no table here"))
 		if got := why(t, d); got != "the IPVS table cannot be read or changed: no table here" {
 			t.Errorf("d2 has a table: %q", got)
 		}
-		d.Eligibility.setTracker("ipvs", d.peers.tableProblem(""))
+		d.Eligibility.setTracker("ipvs", d.peers.TableProblem(""))
 		if got := why(t, d); got != "" {
 			t.Errorf("after recovery: %q", got)
 		}
 		leave()
-		for len(d.peers.others()) > 0 {
+		for len(d.peers.Others()) > 0 {
 			time.Sleep(time.Second)
 		}
-		if got := d.peers.tableProblem("no table here"); got != "" {
+		if got := d.peers.TableProblem("no table here"); got != "" {
 			t.Errorf("after d2 has left: %s", got)
 		}
 	})
@@ -125,7 +99,7 @@ func TestSuccessors(t *testing.T) {
 		announce(gossip.Director{Unfit: map[string]string{"other": "maintenance"}})
 		expect("d2 could", "d1", true, "d3 (never seen)")
 		leave()
-		for len(d.peers.others()) > 0 {
+		for len(d.peers.Others()) > 0 {
 			time.Sleep(time.Second)
 		}
 		expect("d2 has left on purpose", "d1", false, "d3 (never seen)")
@@ -145,10 +119,10 @@ func TestGiveAwayIncompleteGroup(t *testing.T) {
 		if d.Roles.giveAway(t.Context(), "default", broken) || why(t, d) != "" {
 			t.Error("given to a director in maintenance")
 		}
-		if got := d.peers.noSuccessor("default"); got != "no other director could take group default: d2 (maintenance)" {
+		if got := d.peers.NoSuccessor("default"); got != "no other director could take group default: d2 (maintenance)" {
 			t.Errorf("with d2 in maintenance: %q", got)
 		}
-		if got := d.peers.noSuccessor("other"); got != "" {
+		if got := d.peers.NoSuccessor("other"); got != "" {
 			t.Errorf("another group: %q", got)
 		}
 		announce(gossip.Director{Unfit: map[string]string{"other": "maintenance"}})

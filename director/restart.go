@@ -18,7 +18,7 @@ func (d *Director) AwaitRestart(ctx context.Context) (gossip.RestartTurn, error)
 		d.restarting.Store(int64(lease.Now() + restartGrace))
 		d.program(ctx) // which renews the VIPs
 	}
-	if err := d.prepareLeaving(); err != nil {
+	if err := d.store.PrepareLeaving(); err != nil {
 		return gossip.RestartTurn{}, err
 	}
 	return gossip.AwaitRestart(ctx, d.Node, d.Voters())

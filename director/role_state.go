@@ -65,7 +65,7 @@ func (d *Director) roleState(group string) (s RoleState, settled bool, changed <
 	g.mu.Lock()
 	now, applied, changed := g.now, g.applied, g.changed
 	g.mu.Unlock()
-	f, _ := d.Specification.InForce()
+	f, _ := d.store.InForce()
 	s = RoleState{Active: now.Role == election.Active, Epoch: now.Epoch, Why: now.Why, VIPs: d.vipsOfGroup(f, group)}
 	if s.Active {
 		s.Repairs = d.restored.count(s.VIPs)

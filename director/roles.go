@@ -11,10 +11,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/director/internal/peers"
+	"github.com/drover-lb/drover/director/internal/store"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/notify/sink"
 )
@@ -38,13 +42,17 @@ type Fence interface {
 // Roles manages the role of this director for each group of VIPs. The election decides the roles. Roles applies them to the kernel, one
 // change at a time, and hands groups over.
 type Roles struct {
+	rolesOptions
+	groups map[string]*role // contains all groups from the start
+}
+
+// rolesOptions are the dependencies of [Roles].
+type rolesOptions struct {
 	o      *settings.Options
 	log    *slog.Logger
 	events events
-	peers  *peers
-	groups map[string]*role // contains all groups from the start
-
-	// The following fields are set before Run.
+	node   *cluster.Node
+	peers  *peers.Peers
 
 	vipsOf   func(group string) []netip.Addr
 	election *lease.Keeper
@@ -56,11 +64,11 @@ type Roles struct {
 	whyStandby func(*election.Status) string
 	// onlySources reports whether an error of setRole only concerns VIPs of sources.
 	onlySources func(error) bool
-	started     func(ctx context.Context, r election.RoleChange) // became active; the kernel may not have the role yet
-	changed     func()                                           // called when a role may have changed in the kernel
+	started     func() // became active; the kernel may not have the role yet
+	changed     func() // called when a role may have changed in the kernel
 
 	successor func(group string) string                        // the director that should get a group next; "": any
-	inherited func() bool                                      // see [seed.inherited]
+	inherited func() bool                                      // see [store.Store.ServesSeed]
 	forced    func(ctx context.Context, r election.RoleChange) // this director is active even if it lacks acknowledged changes
 }
 
@@ -77,11 +85,9 @@ type role struct {
 }
 
 // newRoles returns the initial roles of a director.
-func newRoles(o *settings.Options, log *slog.Logger, events events, peers *peers) *Roles {
-	r := &Roles{o: o, log: log, events: events, peers: peers, groups: make(map[string]*role),
-		successor: func(string) string { return "" }, inherited: func() bool { return false },
-		whyStandby: func(st *election.Status) string { return st.Waiting }}
-	for _, g := range o.Groups {
+func newRoles(o rolesOptions) *Roles {
+	r := &Roles{rolesOptions: o, groups: make(map[string]*role)}
+	for _, g := range r.o.Groups {
 		r.groups[g] = &role{group: g, updated: make(chan struct{}, 1), since: time.Now(), changed: make(chan struct{}),
 			now: election.RoleChange{Group: g, Role: election.Standby, Why: "just started"}}
 	}
@@ -226,7 +232,15 @@ func (r *Roles) follow(ctx context.Context, g *role) {
 // serveInherited keeps the VIPs of a group on this host for another while, regardless of its lease.
 func (r *Roles) serveInherited(ctx context.Context, group string) error {
 	r.extend(group, 0)
-	return r.program(ctx, election.RoleChange{Group: group, Role: election.Active, Epoch: 1, Why: whyInherited})
+	return r.program(ctx, election.RoleChange{Group: group, Role: election.Active, Epoch: 1, Why: store.WhyInherited})
+}
+
+// acquireInherited makes this director, which serves its seed, active for all groups.
+func (r *Roles) acquireInherited(ctx context.Context) error {
+	if slices.Equal(r.Active(), r.o.Groups) {
+		return nil
+	}
+	return r.Handover(ctx, gossip.Handover{To: r.o.Name, Why: "it has served the VIPs as a standalone director"})
 }
 
 // extendInherited accepts packets for all groups if this director serves its seed.
@@ -237,9 +251,6 @@ func (r *Roles) extendInherited() {
 		}
 	}
 }
-
-// whyInherited is the reason for the role of a director that serves its seed.
-const whyInherited = "it was standalone, and the cluster does not have its specification yet"
 
 // program makes the controller apply a role to the kernel.
 func (r *Roles) program(ctx context.Context, now election.RoleChange) error {
@@ -267,14 +278,14 @@ func (r *Roles) hold(ctx context.Context, g *role, now election.RoleChange, news
 		r.extend(now.Group, until)
 	}
 	if news {
-		r.started(ctx, now)
+		r.started()
 	}
 }
 
 // giveAway releases a group that this director has leased but cannot apply to its kernel, if there is another director that may be able to.
 // It returns whether it did.
 func (r *Roles) giveAway(ctx context.Context, group string, why error) bool {
-	other := r.peers.substitute(group)
+	other := r.peers.Substitute(group)
 	if other == "" || r.onlySources(why) {
 		return false
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/director/internal/custody"
 )
 
 // A VIP that becomes anycast is not served that way while its holder has not learned of the change.
@@ -55,7 +57,7 @@ func TestVIPMoves(t *testing.T) {
 		w.powerOff("d2")
 		w.must(w.edit("d1", func(string) string { return site("green") }))
 		time.Sleep(time.Second)
-		if _, waiting := w.director("d1").custody.current.Load().withheld[simVIP]; waiting || w.holder() != "d1" {
+		if _, waiting := w.director("d1").custody.Current().Withheld[simVIP]; waiting || w.holder() != "d1" {
 			w.t.Errorf("%q holds the VIP: %q", w.holder(), w.director("d1").Warnings())
 		}
 	})
@@ -122,8 +124,8 @@ func TestTwoDirectorsAreTheirOwnNextHolders(t *testing.T) {
 func (w *world) expectSettled() {
 	w.t.Helper()
 	for _, name := range []string{"d1", "d2"} {
-		if r := w.director(name).custody.current.Load(); len(r.withheld)+len(r.kept) > 0 {
-			w.t.Errorf("%s keeps the VIPs of %v, and withholds %v", name, r.kept, r.withheld)
+		if r := w.director(name).custody.Current(); len(r.Withheld)+len(r.Kept) > 0 {
+			w.t.Errorf("%s keeps the VIPs of %v, and withholds %v", name, r.Kept, r.Withheld)
 		}
 	}
 }
@@ -226,7 +228,7 @@ func TestKilledBeforePlacementsAreStored(t *testing.T) {
 		w.partition("d2", "d1", "w1")
 		w.boot("d2")
 		time.Sleep(time.Second)
-		path, err := filepath.Rel(w.host("d2").disk, filepath.Join(w.director("d2").Specification.dir, placementsFile))
+		path, err := filepath.Rel(w.host("d2").disk, filepath.Join(w.director("d2").store.Dir(), custody.PlacementsFile))
 		w.must(err)
 		before, err := os.ReadFile(filepath.Join(w.host("d2").disk, path))
 		w.must(err)

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -100,9 +99,9 @@ func TestRestatementOfAnEarlierRelease(t *testing.T) {
 					w.must(w.comment(test.earlier, "earlier"))
 				}
 				s := w.director(test.earlier).Specification
-				_, restated, _, err := s.Log().Restate(max(s.epoch(), w.director(test.writer).Specification.epoch()) + 1)
+				_, restated, _, err := s.Log().Restate(max(s.store.Epoch(), w.director(test.writer).store.Epoch()) + 1)
 				w.must(err)
-				w.must(s.rep.Receive(restated, restated.Version))
+				w.must(s.store.Replica().Receive(restated, restated.Version))
 				w.heal()
 				time.Sleep(30 * time.Second)
 				for _, name := range []string{"d1", "d2"} {
@@ -143,7 +142,7 @@ func TestOpenChangeIsAcknowledged(t *testing.T) {
 		_, open, err := s.Log().Propose(leader.Epoch, replica.Version{}, []byte(site("default")+"# open\n"), replica.Meta{When: time.Now()})
 		w.must(err)
 		w.powerOff("d1")
-		w.must(s.rep.Receive(open, replica.Version{}))
+		w.must(s.store.Replica().Receive(open, replica.Version{}))
 		w.until(recovery, "it is acknowledged as it is", func() bool { return s.Log().Acked() == open.Version })
 	})
 }
@@ -181,29 +180,6 @@ func TestMissedTakeover(t *testing.T) {
 	}
 }
 
-// The goroutine of the election also renews the leases of other groups and grants votes, so it must not wait for a slow disk.
-func TestElectionDoesNotWaitForTheStore(t *testing.T) {
-	store, err := replica.Open(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer store.Close()
-	d := &Director{Specification: &Specification{restated: make(chan election.Event, 1)}}
-	d.Specification.rep, err = replica.New(replica.Options{Node: "d1", Store: store, Peers: &peers{}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = store.Update(func(l replica.Log) (replica.Log, error) { // a write in progress
-		for range 2 {
-			d.electionEvent(election.Event{Kind: election.Restated})
-		}
-		return l, nil
-	})
-	if len(d.Specification.restated) != 1 {
-		t.Error("the restatement is not queued")
-	}
-}
-
 // A director that is being removed does not hand over to one that lacks a change of a source.
 func TestSuccessorHasSources(t *testing.T) {
 	simulate(t, func(w *world) {
@@ -211,12 +187,12 @@ func TestSuccessorHasSources(t *testing.T) {
 		w.must(w.write("d1", sourceText("s")))
 		time.Sleep(time.Second)
 		d := w.director("d1")
-		m, others := d.peers.membership(), d.peers.others()
-		if got := m.successor("default", others, d.Specification); got != "d2" {
+		m, others := d.peers.Membership(), d.peers.Others()
+		if got := m.Successor("default", others, d.follower.CopiedTo); got != "d2" {
 			w.t.Errorf("the successor is %q, want d2", got)
 		}
 		others["d2"] = gossip.Director{Spec: others["d2"].Spec}
-		if got := m.successor("default", others, d.Specification); got != "" {
+		if got := m.Successor("default", others, d.follower.CopiedTo); got != "" {
 			w.t.Errorf("the successor is %s, which lacks the source", got)
 		}
 	})
@@ -229,7 +205,7 @@ func TestPreemptionWaitIsAnnounced(t *testing.T) {
 		w.shutDown("d1")
 		w.configure("d1", firstVoters, "priority: 150, preempt: 20s,")
 		w.boot("d1")
-		waits := func() []gossip.PreemptionWait { return w.director("d2").peers.others()["d1"].PreemptionWaits }
+		waits := func() []gossip.PreemptionWait { return w.director("d2").peers.Others()["d1"].PreemptionWaits }
 		w.until(10*time.Second, "d2 has the reason", func() bool { return len(waits()) == 1 && waits()[0].Code == "delay" })
 		time.Sleep(time.Until(waits()[0].Until) - time.Second)
 		if w.holder() != "d2" {

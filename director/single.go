@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/anycast"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/speaker"
 )
@@ -27,7 +28,7 @@ type Single struct {
 
 	mu       sync.Mutex       // guards what follows
 	bgp      *speaker.Updater // nil until the file has routers
-	sessions *sessions
+	sessions *anycast.Sessions
 	routes   []speaker.Route
 	err      error // why the VIPs cannot be advertised
 }
@@ -47,7 +48,7 @@ func (s *Single) Run(ctx context.Context, c *controller.Controller) error {
 		case <-ctx.Done():
 			return
 		}
-		tick := time.NewTicker(evaluateInterval)
+		tick := time.NewTicker(anycast.EvaluateInterval)
 		defer tick.Stop()
 		for {
 			if t := s.update(); t != nil {
@@ -74,10 +75,11 @@ func (s *Single) update() (created *speaker.Updater) {
 			return nil
 		}
 		var self netip.Addr
-		if self, s.err = routerIDFor(f.BGP); s.err != nil {
+		self, s.err = anycast.RouterIDFor(f.BGP)
+		if s.err != nil {
 			return nil
 		}
-		s.sessions = newSessions(s.Event)
+		s.sessions = anycast.NewSessions(events(s.Event).of("bgp"))
 		s.bgp = speaker.NewUpdater(self, s.Log.With("component", "bgp"))
 		created = s.bgp
 	}
@@ -85,13 +87,13 @@ func (s *Single) update() (created *speaker.Updater) {
 	s.routes = nil
 	for i := range f.Spec.VIPs {
 		v := &f.Spec.VIPs[i]
-		if v.Announce == spec.ByBGP && here[v.Prefix.Addr()] && mayRespond(s.Health.View(), &f.Spec, v.Prefix.Addr()) {
-			s.routes = append(s.routes, speaker.Route{Prefix: v.Prefix, Behind: !healthy(s.Health.View(), &f.Spec, v.Prefix.Addr())})
+		if v.Announce == spec.ByBGP && here[v.Prefix.Addr()] && anycast.MayRespond(s.Health.View(), &f.Spec, v.Prefix.Addr()) {
+			s.routes = append(s.routes, speaker.Route{Prefix: v.Prefix, Behind: !anycast.Healthy(s.Health.View(), &f.Spec, v.Prefix.Addr())})
 		}
 	}
 	s.bgp.Set(f.BGP, s.routes)
 	st, err := s.bgp.Status()
-	s.sessions.evaluate(st, err, time.Now())
+	s.sessions.Evaluate(st, err, time.Now())
 	return created
 }
 
@@ -106,8 +108,8 @@ func (s *Single) leave() {
 	}
 	select {
 	case <-t.Set(f.BGP, nil):
-		time.Sleep(withdrawDelay)
-	case <-time.After(maxQuiet):
+		time.Sleep(anycast.WithdrawDelay)
+	case <-time.After(anycast.MaxQuiet):
 	}
 }
 
@@ -119,7 +121,7 @@ func (s *Single) Routing() *gossip.Routing {
 	if t == nil {
 		t = new(speaker.Updater)
 	}
-	out := routing(s.File(), t, s.routes)
+	out := anycast.RoutingOf(s.File(), t, s.routes)
 	if out != nil && s.err != nil {
 		out.Error = s.err.Error()
 	}

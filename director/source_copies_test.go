@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/director/internal/store"
 )
 
 // blockSources prevents a director from storing sources, until the result is called.
 func (w *world) blockSources(name string) (unblock func()) {
-	path := filepath.Join(w.host(name).disk, sourcesDir)
+	path := filepath.Join(w.host(name).disk, store.SourcesDir)
 	w.must(os.MkdirAll(filepath.Dir(path), 0o700))
 	w.must(os.WriteFile(path, nil, 0o600))
 	return func() {
@@ -45,7 +45,7 @@ func TestSourceOutlivesAllDirectors(t *testing.T) {
 		}
 		w.must(w.promote("d3", ""))
 		w.until(recovery, "the voters have changed", func() bool {
-			return slices.Equal(w.director("d3").peers.membership().directors, next[:2])
+			return slices.Equal(w.director("d3").peers.Membership().Directors, next[:2])
 		})
 		const warning = "d4 does not have source k8s yet: keep d1 running until it does"
 		w.until(recovery, "d3 warns", func() bool { return slices.Contains(w.director("d3").Warnings(), warning) })
@@ -56,13 +56,4 @@ func TestSourceOutlivesAllDirectors(t *testing.T) {
 		w.awaitServed("kept", "d3", "d4")
 		w.until(recovery, "the warning ends", func() bool { return !slices.Contains(w.director("d3").Warnings(), warning) })
 	})
-}
-
-func TestHasSources(t *testing.T) {
-	own := map[string]gossip.SourceVersion{"k8s": {Version: "1.3", Acked: "1.2"}}
-	for version, want := range map[string]bool{"": false, "1.1": false, "1.2": true, "2.4": true} {
-		if got := hasSources(map[string]gossip.SourceVersion{"k8s": {Version: version}}, own); got != want {
-			t.Errorf("version %q: got %v, want %v", version, got, want)
-		}
-	}
 }

@@ -3,6 +3,7 @@ package director
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -19,7 +20,7 @@ const minSettle = time.Second
 func (d *Director) Speaks(ctx context.Context, service string, when time.Time, active []string) bool {
 	group := d.Roles.leading()
 	if service != "" {
-		group = d.Specification.groupOf(service)
+		group = d.groupOf(service)
 	}
 	if slices.Contains(active, group) {
 		return true
@@ -73,7 +74,7 @@ func (d *Director) holders(ctx context.Context, group string) holders {
 			h.active = d.Settings.Name
 		}
 	}
-	for r, x := range d.peers.announcements {
+	for r, x := range d.peers.Announcements {
 		if r.Node == d.Settings.Name || r.State == cluster.Left || !slices.Contains(x.Active, group) {
 			continue
 		}
@@ -103,4 +104,21 @@ func speaks(self, before string, now holders) bool {
 		}
 	}
 	return first == self
+}
+
+// groupOf returns the group of a service's VIP. A service without a VIP, for example one by firewall mark, belongs to the first group.
+func (d *Director) groupOf(service string) string {
+	f, _ := d.store.InForce()
+	var addr netip.Addr
+	for i := range f.Spec.Services {
+		if f.Spec.Services[i].Name == service {
+			addr = f.Spec.Services[i].VIP()
+		}
+	}
+	for i := range f.Spec.VIPs {
+		if f.Spec.VIPs[i].Prefix.Addr() == addr {
+			return f.Spec.VIPs[i].Group
+		}
+	}
+	return d.Roles.leading()
 }

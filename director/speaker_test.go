@@ -55,9 +55,10 @@ services:
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Specification{inForce: f, roles: newRoles(f.Cluster, nil, nil, nil)}
+	d := &Director{Settings: f.Cluster, Roles: newRoles(rolesOptions{o: f.Cluster})}
+	useFile(t, d, f)
 	for service, want := range map[string]string{"web": "green", "dns": "blue", "marked": "blue", "elsewhere": "blue", "gone": "blue"} {
-		if got := s.groupOf(service); got != want {
+		if got := d.groupOf(service); got != want {
 			t.Errorf("%s: %s, want %s", service, got, want)
 		}
 	}

@@ -31,8 +31,8 @@ func (d *Director) syncWarnings() []string {
 		return nil
 	}
 	subnets := make(map[string][]netip.Prefix)
-	others := d.peers.others()
-	for r, x := range d.peers.announcements {
+	others := d.peers.Others()
+	for r, x := range d.peers.Announcements {
 		if _, alive := others[r.Node]; x.Sync != nil && (alive || r.Node == d.Settings.Name) {
 			subnets[r.Node] = x.Sync.Subnets
 		}

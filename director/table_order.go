@@ -1,6 +1,7 @@
 package director
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -22,7 +23,7 @@ func orderText(order map[ipvs.Key][]ipvs.DestKey) map[string][]string {
 // referenceDirector returns the state of the director whose table the others must match: the leader, or otherwise any director that serves.
 // It returns nil if there is no other director.
 func (d *Director) referenceDirector() (out *gossip.Routing) {
-	others := d.peers.others()
+	others := d.peers.Others()
 	for _, name := range slices.Sorted(maps.Keys(others)) {
 		x := others[name]
 		if x.Routing == nil || x.Routing.Table == "" {
@@ -45,7 +46,7 @@ func (d *Director) orderOf(service ipvs.Key) []ipvs.DestKey {
 	if from == nil || from.Order[service.String()] == nil {
 		return nil
 	}
-	f, _ := d.Specification.InForce()
+	f, _ := d.store.InForce()
 	full := d.Members.With(&f.Spec)
 	var out []ipvs.DestKey
 	for i := range full.Services {
@@ -61,4 +62,20 @@ func (d *Director) orderOf(service ipvs.Key) []ipvs.DestKey {
 		}
 	}
 	return out
+}
+
+// synchronised reports whether this director has the table and the connections of the others, which anycast VIPs require.
+func (d *Director) synchronised(ctx context.Context) bool {
+	report := d.Report(ctx)
+	if m := d.referenceDirector(); m != nil && m.Table != report.Shape.Sum {
+		d.Controller.Reconcile() // the tables may differ only in the order of real servers
+		return false
+	}
+	own := report.Connections
+	for _, other := range d.peers.Others() {
+		if !KnowsConnections(own, other.Conns) {
+			return false
+		}
+	}
+	return true
 }

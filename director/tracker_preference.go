@@ -9,9 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/cluster/lease"
+	"github.com/drover-lb/drover/director/internal/peers"
+	"github.com/drover-lb/drover/director/internal/store"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/notify/sink"
 )
 
@@ -57,12 +60,25 @@ func rank(self standing, others []standing) ranking {
 	return r
 }
 
+// preferenceOptions are the dependencies of a [preference].
+type preferenceOptions struct {
+	name        string // of this director
+	log         *slog.Logger
+	events      events
+	node        *cluster.Node
+	peers       *peers.Peers
+	election    *lease.Keeper
+	eligibility *Eligibility
+	roles       *Roles
+	store       *store.Store
+}
+
 // preference applies the optional trackers to one group.
 //
 // A failing optional tracker never makes a director ineligible, because the group would then be without a director until gossip noticed the
 // failure of the better one. Instead, the better director requests a handover, like drover promote.
 type preference struct {
-	d         *Director
+	preferenceOptions
 	group     string
 	deferring bool // as last set in the election
 
@@ -81,13 +97,15 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 	defer stopRecords()
 	members, stopMembers := d.Node.WatchMembers()
 	defer stopMembers()
+	o := preferenceOptions{name: d.Settings.Name, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
+		eligibility: d.Eligibility, roles: d.Roles, store: d.store}
 	groups := make([]preference, len(d.Settings.Groups))
 	for i, g := range d.Settings.Groups {
-		groups[i] = preference{d: d, group: g}
+		groups[i] = preference{preferenceOptions: o, group: g}
 	}
 	for {
 		updated := d.Eligibility.watch()
-		trackers, others := d.peers.trackers(), d.peers.others()
+		trackers, others := d.peers.Trackers(), d.peers.Others()
 		d.Eligibility.configured.SetProven(trackers)
 		own, trials := d.ownTrackers(), d.Eligibility.configured.TrialProblems(d.Settings.Name)
 		if err := errors.Join(gossip.Publish(d.Node, gossip.TrackersRecord, own), gossip.Report(d.Node, "trackers", trials...)); err != nil {
@@ -103,7 +121,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-updated:
-			wakeup.Signal(d.unannounced) // the announcement has the eligibility
+			d.announceSoon() // the announcement has the eligibility
 		case <-records:
 		case <-members:
 		case <-poll:
@@ -114,10 +132,10 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 // rivals returns the other directors that can serve the group. A director that has not been seen yet counts as one whose trackers pass, so
 // that this one does not preempt it right after a start.
 func (p *preference) rivals(trackers map[string]gossip.Trackers, others map[string]gossip.Director) (out []standing) {
-	for _, name := range p.d.peers.All() {
+	for _, name := range p.peers.All() {
 		a, announced := others[name]
 		_, unfit := a.Unfit[p.group]
-		if _, seen := p.d.Node.Member(name); !seen || announced && !unfit {
+		if _, seen := p.node.Member(name); !seen || announced && !unfit {
 			t := trackers[name]
 			out = append(out, standing{name: name, penalty: t.Penalty(p.group), priority: t.Priority, active: slices.Contains(a.Active, p.group)})
 		}
@@ -128,23 +146,22 @@ func (p *preference) rivals(trackers map[string]gossip.Trackers, others map[stri
 // evaluate updates the election, and reports whether it must be called again soon even if nothing changes.
 func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers map[string]gossip.Trackers,
 	others map[string]gossip.Director) (poll bool) {
-	d := p.d
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
-	r := rank(standing{name: d.Settings.Name, penalty: own.Penalty(p.group), priority: own.Priority}, p.rivals(trackers, others))
+	r := rank(standing{name: p.name, penalty: own.Penalty(p.group), priority: own.Priority}, p.rivals(trackers, others))
 	if r.deferring != p.deferring {
-		if d.Election.Defer(ctx, p.group, r.deferring) != nil {
+		if p.election.Defer(ctx, p.group, r.deferring) != nil {
 			return true
 		}
 		p.deferring = r.deferring
 	}
-	if r.holder.name == "" || d.Eligibility.why(p.group) != "" {
+	if r.holder.name == "" || p.eligibility.why(p.group) != "" {
 		p.since, p.requested, p.pause = time.Time{}, time.Time{}, 0
 		return false
 	}
 	if p.since.IsZero() {
 		p.since = time.Now()
-		d.Eligibility.configured.RerunOptional(p.group)
+		p.eligibility.configured.RerunOptional(p.group)
 	}
 	if p.due(r) && p.mayRequest(ctx, r.holder, others[r.holder.name].Spec) {
 		p.request(ctx, r.holder.name, trackers[r.holder.name])
@@ -154,21 +171,21 @@ func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers
 
 // due reports whether all delays before a request have passed.
 func (p *preference) due(r ranking) bool {
-	_, since, _ := p.d.Roles.Of(p.group)
+	_, since, _ := p.roles.Of(p.group)
 	return time.Since(since) >= claimDelay && time.Since(p.requested) >= p.pause && (r.first || time.Since(p.since) >= claimDelay)
 }
 
 // mayRequest reports whether a handover from holder would succeed, and improve anything.
 func (p *preference) mayRequest(ctx context.Context, holder standing, theirs gossip.Spec) bool {
 	// If a shared back end fails, the trackers of all directors fail, but not at the same moment.
-	if p.d.Eligibility.configured.ConfirmedPenalty(p.group, p.since) >= holder.penalty {
+	if p.eligibility.configured.ConfirmedPenalty(p.group, p.since) >= holder.penalty {
 		return false
 	}
 	// Voters would reject a director with an older specification after the holder has released the group.
-	if p.d.Specification.Replicated() && p.d.Specification.Source().Version != theirs.Version {
+	if p.store.Replicated() && p.store.Source().Version != theirs.Version {
 		return false
 	}
-	st, err := p.d.Election.Status(ctx, p.group)
+	st, err := p.election.Status(ctx, p.group)
 	return err == nil && st.Role == election.Standby && st.Holder == holder.name
 }
 
@@ -176,8 +193,8 @@ func (p *preference) mayRequest(ctx context.Context, holder standing, theirs gos
 func (p *preference) request(ctx context.Context, holder string, theirs gossip.Trackers) {
 	first := p.pause == 0
 	p.requested, p.pause = time.Now(), min(max(2*p.pause, claimDelay), maxClaimPause)
-	if err := p.d.Election.Promote(ctx, p.group, false); err != nil {
-		p.d.log.Error("failed to request a group; retrying", "group", p.group, "error", err)
+	if err := p.election.Promote(ctx, p.group, false); err != nil {
+		p.log.Error("failed to request a group; retrying", "group", p.group, "error", err)
 	}
 	if !first {
 		return
@@ -188,6 +205,6 @@ func (p *preference) request(ctx context.Context, holder string, theirs gossip.T
 			names = append(names, t.Name)
 		}
 	}
-	p.d.events.add(slog.LevelInfo, sink.Tracker, "group %s: requesting a handover from %s, whose trackers fail: %s", p.group, holder,
+	p.events.add(slog.LevelInfo, sink.Tracker, "group %s: requesting a handover from %s, whose trackers fail: %s", p.group, holder,
 		strings.Join(names, ", "))
 }

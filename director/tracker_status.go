@@ -2,11 +2,9 @@ package director
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
 	"slices"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -27,7 +25,7 @@ type TrackerStatus struct {
 
 // Trackers returns the trackers in the files of all live directors, sorted by director.
 func (d *Director) Trackers() []TrackerStatus {
-	all := d.peers.trackers()
+	all := d.peers.Trackers()
 	all[d.Settings.Name] = d.ownTrackers()
 	var out []TrackerStatus
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -43,23 +41,10 @@ func (d *Director) ownTrackers() gossip.Trackers {
 	return gossip.Trackers{Priority: d.Settings.Priority, List: d.Eligibility.configured.States()}
 }
 
-// trackers returns the trackers that the other live directors have published, by director.
-func (p *peers) trackers() map[string]gossip.Trackers {
-	out := make(map[string]gossip.Trackers)
-	directors := p.All()
-	for _, r := range p.node.Records(gossip.TrackersRecord) {
-		var t gossip.Trackers
-		if r.State == cluster.Alive && slices.Contains(directors, r.Node) && json.Unmarshal(r.Value, &t) == nil {
-			out[r.Node] = t
-		}
-	}
-	return out
-}
-
 // activation returns the epoch in which this director serves a group; 0 if it does not, or if role hooks do not run yet.
 func (d *Director) activation(group string) uint64 {
 	now, _, _ := d.Roles.Of(group)
-	if f, _ := d.Specification.InForce(); f.Unknown || now.Role != election.Active {
+	if f, _ := d.store.InForce(); f.Unknown || now.Role != election.Active {
 		return 0
 	}
 	return now.Epoch

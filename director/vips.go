@@ -20,7 +20,7 @@ import (
 // vips ensures that neighbours send packets for leased VIPs to this director and not to another host.
 type vips struct {
 	events      events
-	peers       *peers
+	node        *cluster.Node
 	served      func() *spec.File // the specification with the VIPs that this director may hold
 	roles       *Roles
 	election    *lease.Keeper
@@ -70,7 +70,7 @@ func (v *vips) conflict(c arp.Conflict) {
 
 // owner returns the name of the node with a hardware address, if it belongs to the cluster.
 func (v *vips) owner(mac string) string {
-	for _, r := range v.peers.node.Records(gossip.DirectorRecord) {
+	for _, r := range v.node.Records(gossip.DirectorRecord) {
 		var who struct {
 			MACs []string `json:"macs"`
 		}
@@ -102,7 +102,7 @@ func (v *vips) contested(e election.Event) {
 // failed nodes with their start times.
 func (v *vips) rejoined(lost map[string]uint64) {
 	healed := false
-	for _, x := range v.peers.node.Members() {
+	for _, x := range v.node.Members() {
 		start, was := lost[x.Name]
 		switch {
 		case x.State == cluster.Failed:
@@ -116,3 +116,6 @@ func (v *vips) rejoined(lost map[string]uint64) {
 		v.reannouncer.reannounce(v.leased()...)
 	}
 }
+
+// Withheld returns the VIPs that this director would serve now if no other one might hold them, with reasons.
+func (d *Director) Withheld() map[netip.Addr]string { return d.custody.Withheld() }

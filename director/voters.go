@@ -14,7 +14,6 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // wantedVoters returns the voters in the file of each live node, in the format of an [election.VoterList].
@@ -38,22 +37,22 @@ func (d *Director) announceVoters() {
 	d.announcingVoters.Lock()
 	defer d.announcingVoters.Unlock()
 	var next []string
-	if p := d.peers.nextVoters.Load(); p != nil {
+	if p := d.peers.NextVoters(); p != nil {
 		next = *p
 	}
 	if err := gossip.PublishVoters(d.Node, d.Settings, d.Election.Membership(), next); err != nil {
 		d.log.Warn("failed to announce the voters in force", "error", err)
 	}
-	wakeup.Signal(d.unannounced)
+	d.announceSoon()
 }
 
 // setNextVoters records the voters of a file that was reloaded. They take effect at the next start, but already show who is leaving.
 func (d *Director) setNextVoters(o *settings.Options) {
 	names := o.Names()
 	if slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(d.Settings.Names()))) {
-		d.peers.nextVoters.Store(nil)
+		d.peers.SetNextVoters(nil)
 	} else {
-		d.peers.nextVoters.Store(&names)
+		d.peers.SetNextVoters(&names)
 	}
 	d.announceVoters()
 }
@@ -63,7 +62,7 @@ func (d *Director) VoterWarnings(ctx context.Context) (out []string) {
 	if d.Settings.Mode == settings.Priority {
 		return nil
 	}
-	if next := d.peers.nextVoters.Load(); next != nil {
+	if next := d.peers.NextVoters(); next != nil {
 		names := strings.Join(*next, ", ")
 		out = append(out, fmt.Sprintf("the file of %s names new voters (%s): run drover restart there", d.Settings.Name, names))
 	}
@@ -156,4 +155,21 @@ func (d *Director) ForceVoters(ctx context.Context) (voters []string, err error)
 	voters = slices.Sorted(slices.Values(d.Settings.Names()))
 	d.events.add(slog.LevelWarn, "election", "voters are now %s, by force", strings.Join(voters, ", "))
 	return voters, nil
+}
+
+// Directors returns the names of the directors of this cluster, including those that are joining or leaving.
+func (d *Director) Directors() []string { return d.peers.Membership().Directors }
+
+// Leaving returns the directors that are being removed from the cluster.
+func (d *Director) Leaving() []string {
+	m := d.peers.Membership()
+	return slices.DeleteFunc(slices.Clone(m.Directors), func(name string) bool { return !m.Leaving(name) })
+}
+
+// Foreign returns the live nodes of other clusters.
+func (d *Director) Foreign() []string { return d.peers.Membership().Foreign }
+
+// Voters returns the voters in force together with those in this director's file.
+func (d *Director) Voters() []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Election.Membership().Voters(), d.Settings.Names()))))
 }

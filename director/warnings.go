@@ -2,12 +2,13 @@ package director
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/peers"
+	"github.com/drover-lb/drover/director/internal/store"
 )
 
 // rejectedPacketsTTL is how long a warning about rejected packets is shown.
@@ -15,29 +16,26 @@ const rejectedPacketsTTL = time.Hour
 
 // Warnings returns the problems of the cluster that this director detects.
 func (d *Director) Warnings() []string {
-	out := d.Specification.warnings()
-	d.mu.Lock()
-	mismatched := maps.Clone(d.mismatched)
-	d.mu.Unlock()
-	for peer, when := range mismatched {
-		if m, ok := d.peers.node.Member(peer); ok && m.State != cluster.Alive {
+	out := d.follower.Warnings()
+	for peer, when := range d.electionEvents.mismatches() {
+		if m, ok := d.Node.Member(peer); ok && m.State != cluster.Alive {
 			continue // it may have been removed for good
 		}
 		out = append(out, fmt.Sprintf("the file of %s differs in voters, groups, mode or lease (noticed %s): "+
 			"votes between it and this director are ignored", peer, when.Format(time.DateTime)))
 	}
-	for _, name := range d.peers.membership().foreign {
-		out = append(out, foreignWarning(name))
+	for _, name := range d.peers.Membership().Foreign {
+		out = append(out, peers.ForeignWarning(name))
 	}
 	slices.Sort(out)
-	out = append(out, d.custody.warnings()...)
-	here := d.Specification.Source()
-	for r, x := range d.peers.announcements {
+	out = append(out, d.custody.Warnings()...)
+	here := d.store.Source()
+	for r, x := range d.peers.Announcements {
 		if r.State != cluster.Alive || r.Node == d.Settings.Name {
 			continue
 		}
 		if x.StorageError != "" {
-			out = append(out, cannotStore(r.Node, x.StorageError))
+			out = append(out, store.CannotStore(r.Node, x.StorageError))
 		}
 		switch {
 		case x.Spec.Error != "":
@@ -56,7 +54,7 @@ func (d *Director) Warnings() []string {
 			out = append(out, fmt.Sprintf("%s; %s ago", x, ago.Round(time.Second)))
 		}
 	}
-	if f, _ := d.Specification.InForce(); unusedRouters(f) {
+	if f, _ := d.store.InForce(); unusedRouters(f) {
 		out = append(out, "the file has routers (bgp:) but no VIP with announce: bgp, so none is advertised")
 	}
 	out = append(out, d.syncWarnings()...)

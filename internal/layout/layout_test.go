@@ -96,6 +96,8 @@ var rules = []struct {
 		"internal/config/history", "internal/config/speckeys", "internal/controller/conntable", "director/internal", "internal/host/tcpsockets",
 		"internal/host/hostaddr"},
 		"joins the election and the replicated specification with the reconcile loop"},
+	{"director/internal/peers/peerstest", []string{"cluster", "director/internal/peers", "internal/gossip", "internal/polltest"},
+		"connects two directors in tests"},
 	{"cmd", []string{""}, "joins everything"},
 }
 

@@ -1,0 +1,44 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/google/renameio/v2"
+
+	"github.com/drover-lb/drover/cluster/election"
+)
+
+// clusterFile is next to the replicated specification, and names the cluster from which it comes. The director thus stays in that cluster
+// even if its list of voters is lost or its name changes, and cannot bring the specification into another one.
+const clusterFile = "cluster"
+
+// StoredIdentity returns the cluster of the stored specification; the zero value if it is unknown.
+func (s *Store) StoredIdentity() election.Identity {
+	if s.dir == "" {
+		return election.Identity{}
+	}
+	text, err := os.ReadFile(filepath.Join(s.dir, clusterFile))
+	if err == nil {
+		err = s.cluster.UnmarshalText([]byte(strings.TrimSpace(string(text))))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.o.Event(slog.LevelWarn, "failed to read from which cluster the specification comes: %v", err)
+	}
+	return election.Identity{ID: s.cluster, Final: s.cluster != 0}
+}
+
+// storeIdentity records the cluster of the stored specification once it is known. After a failure, the next call tries again.
+func (f *Follower) storeIdentity() {
+	id := f.o.Election.Membership().Identity.Cluster()
+	if f.store.dir == "" || id == 0 || id == f.store.cluster {
+		return
+	}
+	if renameio.WriteFile(filepath.Join(f.store.dir, clusterFile), []byte(id.String()+"\n"), 0o600) == nil {
+		f.store.cluster = id
+	}
+}
