@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -18,13 +19,21 @@ func indirectServers(f *Facts) (out []Finding) {
 				Command: fmt.Sprintf("ip route add %s dev %s", s.Addr, quote(f.Director.Director.Interface))})
 		case s.Gateway.IsValid() && s.Route.IsSingleIP():
 			out = append(out, Finding{What: fmt.Sprintf("real server %s is reached through the router %s", s.Addr, s.Gateway), Breaks: fmt.Sprintf("direct routing only reaches neighbours, so it gets no connections of service %q", s.Service),
-				Command: fmt.Sprintf("ip route del %s via %s", s.Route, s.Gateway)})
+				Command: fmt.Sprintf("ip route del %s %s", s.Route, via(s.Addr, s.Gateway))})
 		case s.Gateway.IsValid():
 			out = append(out, Finding{What: fmt.Sprintf("real server %s is behind the router %s", s.Addr, s.Gateway), Breaks: fmt.Sprintf("direct routing only reaches neighbours, so it gets no connections of service %q", s.Service),
 				Command: fmt.Sprintf("drover server edit --ipip %s %s  # if it supports tunnels", quote(s.Service), s.Addr)})
 		}
 	}
 	return out
+}
+
+// via returns the arguments of ip route for the gateway towards an address.
+func via(to, gateway netip.Addr) string {
+	if to.Is4() && gateway.Is6() {
+		return "via inet6 " + gateway.String()
+	}
+	return "via " + gateway.String()
 }
 
 // program returns the daemon of a voter.

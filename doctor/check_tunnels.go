@@ -114,7 +114,7 @@ func narrowTunnels(f *Facts) (out []Finding) {
 		} else {
 			route := []string{"ip route replace", t.To.String()}
 			if t.Gateway.IsValid() {
-				route = append(route, "via", t.Gateway.String())
+				route = append(route, via(t.To, t.Gateway))
 			}
 			x.Command = fmt.Sprintf("%s dev %s mtu %d  # and in the file of its agent, unless it is in a pool: tunnel: {mtu: %[3]d}",
 				strings.Join(route, " "), quote(p.Link), p.Largest)

@@ -204,6 +204,10 @@ func TestFaults(t *testing.T) {
 		{goodDirector, func(f *Facts) {
 			f.Servers[0].Gateway, f.Servers[0].Route = must(netip.ParseAddr("10.0.0.1")), netip.MustParsePrefix("10.0.0.11/32")
 		}, `route: real server 10.0.0.11 is reached through the router 10.0.0.1: direct routing only reaches neighbours, so it gets no connections of service "web". Fix: ip route del 10.0.0.11/32 via 10.0.0.1`},
+		{goodDirector, func(f *Facts) {
+			f.Servers[0].Gateway, f.Servers[0].Route = must(netip.ParseAddr("fe80::1")), netip.MustParsePrefix("10.0.0.11/32")
+		}, `route: real server 10.0.0.11 is reached through the router fe80::1: direct routing only reaches neighbours, ` +
+			`so it gets no connections of service "web". Fix: ip route del 10.0.0.11/32 via inet6 fe80::1`},
 		{goodDirector, func(f *Facts) { f.Servers[0].None = true },
 			`route: there is no route to real server 10.0.0.11: it gets no connections of service "web". Fix: ip route add 10.0.0.11 dev eth0`},
 		{goodServer, func(f *Facts) { eth0(f).Addrs = append(eth0(f).Addrs, prefixes("10.0.0.100/24")...) },

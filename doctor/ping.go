@@ -6,20 +6,19 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/vishvananda/netlink"
-
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/pathmtu"
 )
 
 // ping finds the largest packet that reaches a host without fragmentation, up to the MTU of the interface, and to limit unless it is 0.
 func (f *Facts) ping(ctx context.Context, to netip.Addr, limit int) (*Ping, error) {
-	routes, err := netlink.RouteGet(to.AsSlice())
-	if err != nil || len(routes) == 0 {
+	hop, err := hostaddr.NextHop(nil, to, netip.Addr{})
+	if err != nil {
 		return nil, nil // another check reports it
 	}
 	var l *Link
 	for i := range f.Links {
-		if f.Links[i].Index == routes[0].LinkIndex {
+		if f.Links[i].Index == hop.Link {
 			l = &f.Links[i]
 		}
 	}

@@ -12,10 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vishvananda/netlink"
-
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/realserver"
 )
@@ -171,12 +170,10 @@ func readTunnels(f *Facts, ask askFunc) func(context.Context) (func(*Facts), err
 		errs := make([]error, len(paths))
 		forEach(len(paths), func(i int) {
 			p, limit := &paths[i], accepted.MTU
-			if routes, _ := netlink.RouteGetWithOptions(p.To.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true}); p.Role == Director {
-				limit = 0
-				for _, r := range routes {
-					gateway, _ := netip.AddrFromSlice(r.Gw)
-					p.Gateway, limit = gateway.Unmap(), r.MTU
-				}
+			if p.Role == Director {
+				route, _ := hostaddr.RouteTo(nil, p.To) // another check reports a missing route
+				pinged, _ := hostaddr.NextHop(nil, p.To, netip.Addr{})
+				p.Gateway, limit = pinged.Gateway, route.Entry.MTU
 			}
 			p.Ping, errs[i] = f.ping(ctx, p.To, limit)
 		})

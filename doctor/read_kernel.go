@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/internal/config/kernelfeatures"
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/sysctl"
 )
@@ -149,18 +150,14 @@ func readLinks(context.Context) (func(*Facts), error) {
 			}
 		}
 		for _, r := range routes {
-			way := r.LinkIndex == a.Index
-			gateway := r.Gw != nil || r.Via != nil
-			for _, hop := range r.MultiPath {
-				way = way || hop.LinkIndex == a.Index
-				gateway = gateway || hop.Gw != nil
-			}
 			bits := 0
 			if r.Dst != nil {
 				bits, _ = r.Dst.Mask.Size()
 			}
-			l.Default = l.Default || way && bits == 0
-			l.Routed = l.Routed || way && gateway && bits > 0
+			for _, hop := range hostaddr.Hops(&r) {
+				l.Default = l.Default || hop.Link == a.Index && bits == 0
+				l.Routed = l.Routed || hop.Link == a.Index && hop.Gateway.IsValid() && bits > 0
+			}
 		}
 		out = append(out, l)
 	}
@@ -187,18 +184,15 @@ func readRoutes(f *Facts) func(context.Context) (func(*Facts), error) {
 				}
 				seen[r.Addr] = true
 				x := Server{Addr: r.Addr, Service: s.Name}
-				// FIBMatch returns the configured route instead of its clone for this address.
-				list, err := netlink.RouteGetWithOptions(r.Addr.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
+				route, err := hostaddr.RouteTo(nil, r.Addr)
 				switch {
 				case errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTUNREACH):
 					x.None = true
 				case err != nil:
 					return nil, fmt.Errorf("%s: %w", r.Addr, err)
-				case len(list) > 0:
-					if gateway, _ := netip.AddrFromSlice(list[0].Gw); gateway.Unmap() != r.Addr { // a neighbour can be its own gateway
-						x.Gateway = gateway.Unmap()
-					}
-					if d := list[0].Dst; d != nil {
+				default:
+					x.Gateway = route.Router()
+					if d := route.Entry.Dst; d != nil {
 						a, _ := netip.AddrFromSlice(d.IP)
 						bits, _ := d.Mask.Size()
 						x.Route = netip.PrefixFrom(a.Unmap(), bits)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/starter"
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 // hostNetwork has the addresses and routes of the host that runs drover init.
@@ -38,9 +39,10 @@ func readHostNetwork() hostNetwork {
 	}
 	routes, _ := dump.All(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_ALL) })
 	for i := range routes {
-		r := &routes[i]
-		if to, err := netip.ParsePrefix(r.Dst.String()); err == nil && links[r.LinkIndex] != "" {
-			h.routes = append(h.routes, hostRoute{to, links[r.LinkIndex], r.Gw != nil || r.Via != nil})
+		for _, hop := range hostaddr.Hops(&routes[i]) {
+			if to, err := netip.ParsePrefix(routes[i].Dst.String()); err == nil && links[hop.Link] != "" {
+				h.routes = append(h.routes, hostRoute{to, links[hop.Link], hop.Gateway.IsValid()})
+			}
 		}
 	}
 	return h

@@ -3,6 +3,6 @@ package layout
 func init() {
 	rules = append(rules,
 		rule{"controller/fence", []string{"internal/host/tcfilter"}, "a BPF filter with its deadlines"},
-		rule{"controller/health/dnat", []string{"controller/spec", "internal/host/tcfilter"}, "a BPF filter with its flows"},
+		rule{"controller/health/dnat", []string{"controller/spec", "internal/host"}, "a BPF filter with its flows"},
 	)
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/realserver/proof"
 )
 
@@ -245,13 +246,12 @@ func (k *Kernel) ARPIgnore(link string) (int, error) {
 // Unnumbered reports whether the default route leaves through an Ethernet interface without an IPv4 address, with a source address other
 // than a VIP on another interface. Its router may then need ARP replies that arp_ignore=1 would suppress.
 func (k *Kernel) Unnumbered(vips []netip.Addr) bool {
-	routes, err := k.h.RouteGet(net.IPv4(192, 0, 2, 1)) // any remote address; nothing is sent
-	if err != nil || len(routes) == 0 {
+	hop, err := hostaddr.NextHop(k.h, netip.MustParseAddr("192.0.2.1"), netip.Addr{}) // any remote address; nothing is sent
+	if err != nil {
 		return false
 	}
-	source, ok := netip.AddrFromSlice(routes[0].Src)
-	l, err := k.h.LinkByIndex(routes[0].LinkIndex)
-	if !ok || err != nil || l.Attrs().EncapType != "ether" || slices.Contains(vips, source.Unmap()) {
+	l, err := k.h.LinkByIndex(hop.Link)
+	if !hop.Source.IsValid() || err != nil || l.Attrs().EncapType != "ether" || slices.Contains(vips, hop.Source) {
 		return false
 	}
 	addrs, err := k.h.AddrList(l, netlink.FAMILY_V4)

@@ -9,6 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
@@ -16,14 +17,14 @@ import (
 func (n *NAT) attachTowards(server netip.Addr) error {
 	n.attachMu.Lock()
 	defer n.attachMu.Unlock()
-	list, err := n.h.RouteGet(server.AsSlice())
+	hop, err := hostaddr.NextHop(n.h.Handle, server, netip.Addr{})
 	if err != nil {
 		return fmt.Errorf("failed to look up the route to %s: %w", server, err)
 	}
-	if len(list) == 0 || list[0].Type == unix.RTN_LOCAL {
+	if hop.Type == unix.RTN_LOCAL {
 		return fmt.Errorf("%w: %s is this host", ErrNot, server)
 	}
-	index := list[0].LinkIndex
+	index := hop.Link
 	if n.links[index] {
 		return nil
 	}

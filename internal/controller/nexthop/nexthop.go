@@ -15,6 +15,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 const (
@@ -23,18 +25,15 @@ const (
 	timeout  = 2 * time.Second
 )
 
-// lookUp returns the configured route to a server, nil if there is none, and a handle that the caller must close.
-func lookUp(server netip.Addr) (*netlink.Route, *netlink.Handle, error) {
+// lookUp returns the route to a server, which is empty if there is none, and a handle that the caller must close.
+func lookUp(server netip.Addr) (hostaddr.Route, *netlink.Handle, error) {
 	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
-		return nil, nil, err
+		return hostaddr.Route{}, nil, err
 	}
-	_ = h.SetSocketTimeout(timeout) // it only rejects invalid durations
-	list, err := h.RouteGetWithOptions(server.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
-	if err != nil || len(list) == 0 {
-		return nil, h, nil
-	}
-	return &list[0], h, nil
+	_ = h.SetSocketTimeout(timeout)         // it only rejects invalid durations
+	route, _ := hostaddr.RouteTo(h, server) // without a route, no packet is sent
+	return route, h, nil
 }
 
 // Routed reports whether this host reaches a server through a router.
@@ -44,28 +43,24 @@ func Routed(server netip.Addr) bool {
 		return false
 	}
 	defer h.Close()
-	return r != nil && !direct(r) && !r.Gw.Equal(server.AsSlice())
+	return r.Router().IsValid()
 }
-
-// direct reports whether a route has no gateway.
-func direct(r *netlink.Route) bool { return r.Gw == nil && r.Via == nil && len(r.MultiPath) == 0 }
 
 // Set adds or removes the route to a real server. It does not change the routes of other programs, and adds none for this host or for a
 // server behind a router.
 func Set(server netip.Addr, on bool) error {
-	r, h, err := lookUp(server)
+	route, h, err := lookUp(server)
 	if err != nil {
 		return err
 	}
 	defer h.Close()
-	switch {
-	case r == nil: // no packet is sent
+	switch r := &route.Entry; {
 	case !on && r.Protocol == protocol:
 		err = h.RouteDel(r)
-	case on && r.Type == unix.RTN_UNICAST && direct(r):
+	case on && r.Type == unix.RTN_UNICAST && len(route.Hops) == 1 && !route.Hops[0].Gateway.IsValid():
 		bits := server.BitLen()
 		err = h.RouteAppend(&netlink.Route{Dst: &net.IPNet{IP: server.AsSlice(), Mask: net.CIDRMask(bits, bits)}, Gw: server.AsSlice(),
-			Flags: int(netlink.FLAG_ONLINK), LinkIndex: r.LinkIndex, Src: r.Src, Table: r.Table, MTU: r.MTU, Protocol: protocol})
+			Flags: int(netlink.FLAG_ONLINK), LinkIndex: route.Hops[0].Link, Src: r.Src, Table: r.Table, MTU: r.MTU, Protocol: protocol})
 		if errors.Is(err, unix.EEXIST) {
 			err = errors.New("another host route takes precedence")
 		}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
@@ -120,25 +121,17 @@ func (n *network) routeTo(a netip.Addr) route {
 	if ok {
 		return r
 	}
-	list, err := n.kernel.RouteGet(a.AsSlice())
-	if err == nil && len(list) > 0 && list[0].Type == unix.RTN_UNICAST && n.mtus[list[0].LinkIndex] > 0 {
-		r = route{link: list[0].LinkIndex, mtu: n.mtus[list[0].LinkIndex], adjacent: list[0].Gw == nil && list[0].Via == nil}
-		if list[0].MTU != 0 {
-			r.mtu = min(r.mtu, cmp.Or(n.configuredMTU(a), r.mtu))
+	hop, err := hostaddr.NextHop(n.kernel, a, netip.Addr{})
+	if err == nil && hop.Type == unix.RTN_UNICAST && n.mtus[hop.Link] > 0 {
+		r = route{link: hop.Link, mtu: n.mtus[hop.Link], adjacent: !hop.Gateway.IsValid()}
+		if hop.MTU != 0 {
+			// An MTU that was learned from ICMP does not count: on a server, the route to a distributor has the smallest one of all clients.
+			configured, _ := hostaddr.RouteTo(n.kernel, a)
+			r.mtu = min(r.mtu, cmp.Or(configured.Entry.MTU, r.mtu))
 		}
 	}
 	if len(n.routes) < maxRoutes {
 		n.routes[a] = r
 	}
 	return r
-}
-
-// configuredMTU returns the MTU of the route to an address, or 0 if it has none. It ignores an MTU that was learned from ICMP: on a server,
-// the route to a distributor has the smallest one of all clients.
-func (n *network) configuredMTU(a netip.Addr) int {
-	list, err := n.kernel.RouteGetWithOptions(a.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
-	if err != nil || len(list) == 0 {
-		return 0
-	}
-	return list[0].MTU
 }

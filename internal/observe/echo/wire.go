@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -197,15 +198,8 @@ func (w *wire) lookUp(to, from netip.Addr, cache routeCache) route {
 	if ok {
 		return r
 	}
-	list, err := w.routes.RouteGetWithOptions(to.AsSlice(), &netlink.RouteGetOptions{SrcAddr: from.AsSlice()})
-	if err == nil && len(list) > 0 && list[0].Type == unix.RTN_UNICAST {
-		gateway := list[0].Gw
-		if via, ok := list[0].Via.(*netlink.Via); ok {
-			gateway = via.Addr
-		}
-		r.gateway, _ = netip.AddrFromSlice(gateway)
-		r.source, _ = netip.AddrFromSlice(list[0].Src)
-		r = route{r.gateway.Unmap(), r.source.Unmap()}
+	if hop, err := hostaddr.NextHop(w.routes, to, from); err == nil && hop.Type == unix.RTN_UNICAST {
+		r = route{hop.Gateway, hop.Source}
 	}
 	cache[[2]netip.Addr{to, from}] = r
 	return r

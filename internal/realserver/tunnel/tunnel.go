@@ -18,6 +18,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 	"github.com/drover-lb/drover/realserver"
 )
@@ -167,16 +168,14 @@ func segmentHeaders(vip netip.Addr) int {
 
 // route returns the MTU towards a director, at most limit, and adds the interfaces of the route to links.
 func (p *pass) route(director netip.Addr, limit int, links []netlink.Link) (int, []netlink.Link) {
-	routes, _ := p.host.RouteGet(director.AsSlice()) // packets may arrive even without a route
-	matched, _ := p.host.RouteGetWithOptions(director.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
-	for _, r := range matched {
-		for _, hop := range r.MultiPath {
-			routes = append(routes, netlink.Route{LinkIndex: hop.LinkIndex})
-		}
+	chosen, _ := hostaddr.NextHop(p.host.Handle, director, netip.Addr{}) // packets may arrive even without a route
+	hops := []hostaddr.Hop{chosen}
+	if route, _ := hostaddr.RouteTo(p.host.Handle, director); len(route.Hops) > 1 {
+		hops = append(hops, route.Hops...)
 	}
-	for _, r := range routes {
+	for _, r := range hops {
 		for _, l := range p.host.Links {
-			if a := l.Attrs(); a.Index == r.LinkIndex && a.EncapType != "loopback" {
+			if a := l.Attrs(); a.Index == r.Link && a.EncapType != "loopback" {
 				limit, links = min(limit, a.MTU, cmp.Or(r.MTU, limit)), append(links, l)
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
@@ -122,10 +123,9 @@ func defaultGateways() map[netip.Addr]bool {
 				continue
 			}
 		}
-		hops := []*netlink.NexthopInfo{{Gw: r.Gw}}
-		for _, h := range append(hops, r.MultiPath...) {
-			if a, ok := netip.AddrFromSlice(h.Gw); ok {
-				out[a.Unmap()] = true
+		for _, hop := range hostaddr.Hops(&r) {
+			if hop.Gateway.IsValid() {
+				out[hop.Gateway] = true
 			}
 		}
 	}

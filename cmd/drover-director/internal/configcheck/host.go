@@ -7,11 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vishvananda/netlink"
-
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/config/spelling"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -141,12 +140,12 @@ func unreachableServers(s *spec.Spec) (out []string) {
 			}
 			asked[r.Addr] = true
 			why := ""
-			routes, err := netlink.RouteGet(r.Addr.AsSlice())
+			route, err := hostaddr.RouteTo(nil, r.Addr)
 			switch {
 			case err != nil:
 				why = "this host has no route to it"
-			case len(routes) > 0 && len(routes[0].Gw) > 0 && !routes[0].Gw.Equal(r.Addr.AsSlice()):
-				why = fmt.Sprintf("it is behind the router %s", routes[0].Gw)
+			case route.Router().IsValid():
+				why = fmt.Sprintf("it is behind the router %s", route.Router())
 			default:
 				continue
 			}

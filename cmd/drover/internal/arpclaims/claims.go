@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 const (
@@ -305,20 +306,20 @@ func interfaceFor(vip netip.Addr, mine []string) (string, error) {
 		}
 		return "", fmt.Errorf("this host has %s itself, on %s: choose the link to query with -i", vip, strings.Join(mine, ", "))
 	}
-	routes, err := netlink.RouteGet(vip.AsSlice())
-	if errors.Is(err, unix.ENETUNREACH) || err == nil && len(routes) == 0 {
+	hop, err := hostaddr.NextHop(nil, vip, netip.Addr{})
+	if errors.Is(err, unix.ENETUNREACH) {
 		return "", fmt.Errorf("this host has no route to %s: choose the link to query with -i", vip)
 	}
 	if err != nil {
 		return "", fmt.Errorf("failed to look up the route to %s: %w", vip, err)
 	}
-	r := routes[0]
-	if r.Gw != nil {
-		return "", fmt.Errorf("%s is reached through the router %s, so its hosts are on another link: run this there, or choose the link to query with -i", vip, r.Gw)
+	if !hop.Direct(vip) {
+		return "", fmt.Errorf("%s is reached through the router %s, so its hosts are on another link: "+
+			"run this there, or choose the link to query with -i", vip, hop.Gateway)
 	}
-	ifi, err := net.InterfaceByIndex(r.LinkIndex)
+	ifi, err := net.InterfaceByIndex(hop.Link)
 	if err != nil {
-		return "", fmt.Errorf("failed to find interface %d, to which %s is routed: %w", r.LinkIndex, vip, err)
+		return "", fmt.Errorf("failed to find interface %d, to which %s is routed: %w", hop.Link, vip, err)
 	}
 	return ifi.Name, nil
 }
