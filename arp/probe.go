@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/bpf"
 
 	"github.com/drover-lb/drover/arp/frame"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 // MaxAnswers limits how many different MACs a probe distinguishes.
@@ -149,7 +150,7 @@ func listenForClaims(iface string, results ...*Result) (conn *packet.Conn, mac f
 	if ifi.Flags&net.FlagUp == 0 || ifi.Flags&net.FlagRunning == 0 {
 		return nil, mac, fmt.Errorf("interface %q: %w", iface, errDown)
 	}
-	addrs, err := ifi.Addrs()
+	addrs, err := hostaddr.Of(ifi)
 	if err != nil {
 		return nil, mac, fmt.Errorf("failed to list the addresses of %q: %w", iface, err)
 	}
@@ -198,22 +199,13 @@ func (r *Result) add(c frame.Claim, after time.Duration) {
 
 // source selects the source address for requests for target from the addresses of the interface. It never selects target itself,
 // because that would claim it.
-func source(addrs []net.Addr, target netip.Addr) netip.Addr {
-	for _, a := range addrs {
-		n, ok := a.(*net.IPNet)
-		if !ok {
-			continue
-		}
-		own, ok := netip.AddrFromSlice(n.IP)
-		if !ok {
-			continue
-		}
-		own = own.Unmap()
-		switch {
+func source(addrs []netip.Prefix, target netip.Addr) netip.Addr {
+	for _, p := range addrs {
+		switch own := p.Addr(); {
 		case own == target || own.Is4() != target.Is4():
 		case target.Is6() && own.IsLinkLocalUnicast():
 			return own
-		case target.Is4() && n.Contains(target.AsSlice()):
+		case target.Is4() && p.Contains(target):
 			return own
 		}
 	}

@@ -120,7 +120,7 @@ func readLinks(context.Context) (func(*Facts), error) {
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := dump.All(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	addrs, err := hostaddr.Details(nil)
 	if err != nil {
 		return nil, err
 	}

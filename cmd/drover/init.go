@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/starter"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 func initCommand() *cli.Command {
@@ -99,11 +100,9 @@ func localAddresses() map[netip.Addr]string {
 	out := make(map[netip.Addr]string)
 	interfaces, _ := net.Interfaces() // without a list, the host has no known address
 	for _, i := range interfaces {
-		addresses, _ := i.Addrs()
-		for _, a := range addresses {
-			if p, err := netip.ParsePrefix(a.String()); err == nil {
-				out[p.Addr()] = i.Name
-			}
+		addresses, _ := hostaddr.Of(&i)
+		for _, p := range addresses {
+			out[p.Addr()] = i.Name
 		}
 	}
 	return out

@@ -1,12 +1,12 @@
 package health
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -194,7 +194,7 @@ func countsReplies(h *spec.Health) bool {
 
 // ownAddresses caches the addresses of this host. A real server on this host replies even without a network.
 type ownAddresses struct {
-	addresses []netip.Addr
+	addresses map[netip.Addr]bool
 	listed    time.Time
 }
 
@@ -202,14 +202,9 @@ type ownAddresses struct {
 func (o *ownAddresses) contains(a netip.Addr, now time.Time) bool {
 	if now.Sub(o.listed) > outageGrace {
 		o.listed = now
-		if list, err := net.InterfaceAddrs(); err == nil { // otherwise the previous list remains
-			o.addresses = o.addresses[:0]
-			for _, x := range list {
-				if p, err := netip.ParsePrefix(x.String()); err == nil {
-					o.addresses = append(o.addresses, p.Addr().Unmap())
-				}
-			}
+		if set, err := hostaddr.Set(); err == nil { // otherwise the previous set remains
+			o.addresses = set
 		}
 	}
-	return slices.Contains(o.addresses, a)
+	return o.addresses[a]
 }

@@ -156,7 +156,7 @@ func (s *site) step(line string) {
 
 func (s *site) start(director int) {
 	e := New(Options{Prober: &s.network})
-	e.own = ownAddresses{addresses: []netip.Addr{netip.MustParseAddr("10.0.1.1")}, listed: time.Now().Add(time.Hour)}
+	e.own = ownAddresses{addresses: map[netip.Addr]bool{netip.MustParseAddr("10.0.1.1"): true}, listed: time.Now().Add(time.Hour)}
 	e.SetLead(director == 0)
 	s.engines[director], s.revision = e, 0
 	stop := runtest.Start(s.t, e.Run)

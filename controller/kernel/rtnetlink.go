@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 // callTimeout limits one rtnetlink call. The kernel replies within microseconds unless another program holds its RTNL lock, for example while thousands
@@ -97,7 +98,7 @@ func (r *rtnetlink) link(ctx context.Context, name string) (link Link, err error
 // addresses lists all addresses of the network namespace.
 func (r *rtnetlink) addresses(ctx context.Context) (out []Address, err error) {
 	err = r.do(ctx, func() error {
-		list, err := dump.All(func() ([]netlink.Addr, error) { return r.h.AddrList(nil, netlink.FAMILY_ALL) })
+		list, err := hostaddr.Details(r.h)
 		if err != nil {
 			return fmt.Errorf("failed to list the addresses: %w", err)
 		}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 // Claimants sends a request for addr every d, and reports for each request which hosts have answered it and which have claimed the address
@@ -199,15 +200,13 @@ func linkOf(addr netip.Addr) (*net.Interface, netip.Addr, error) {
 		return nil, netip.Addr{}, err
 	}
 	for _, i := range ifs {
-		addrs, err := i.Addrs()
+		addrs, err := hostaddr.Of(&i)
 		if err != nil {
 			return nil, netip.Addr{}, err
 		}
 		var found, linkLocal netip.Addr
-		for _, a := range addrs {
-			p, err := netip.ParsePrefix(a.String())
+		for _, p := range addrs {
 			switch {
-			case err != nil:
 			case p.Addr().Is6() && p.Addr().IsLinkLocalUnicast():
 				linkLocal = p.Addr()
 			case p.Contains(addr) && !p.IsSingleIP() && i.Flags&net.FlagLoopback == 0:

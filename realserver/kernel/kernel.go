@@ -84,7 +84,7 @@ func (k *Kernel) Snapshot() (*Snapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to list the interfaces: %w", err)
 	}
-	addrs, err := dump.All(func() ([]netlink.Addr, error) { return k.h.AddrList(nil, netlink.FAMILY_ALL) })
+	addrs, err := hostaddr.Details(k.h)
 	if err != nil {
 		return nil, fmt.Errorf("failed to list the addresses: %w", err)
 	}

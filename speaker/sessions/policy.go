@@ -11,6 +11,7 @@ import (
 	"github.com/osrg/gobgp/v4/api"
 	"github.com/osrg/gobgp/v4/pkg/server"
 
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/speaker"
 	"github.com/drover-lb/drover/speaker/settings"
 )
@@ -122,21 +123,12 @@ func otherAddress(p *speaker.Peer) (netip.Addr, error) {
 		return own, fmt.Errorf("failed to list interfaces: %w", err)
 	}
 	for i := range links {
-		list, err := links[i].Addrs()
-		if err != nil {
+		list, err := hostaddr.Of(&links[i])
+		if err != nil || !hostaddr.Has(list, own) {
 			continue
 		}
-		addrs := make([]netip.Addr, 0, len(list))
-		for _, a := range list {
-			if x, err := netip.ParsePrefix(a.String()); err == nil {
-				addrs = append(addrs, x.Addr())
-			}
-		}
-		if !slices.Contains(addrs, own) {
-			continue
-		}
-		if i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return a.Is4() != own.Is4() && a.IsGlobalUnicast() }); i >= 0 {
-			return addrs[i], nil
+		if i := slices.IndexFunc(list, func(p netip.Prefix) bool { return p.Addr().Is4() != own.Is4() && p.Addr().IsGlobalUnicast() }); i >= 0 {
+			return list[i].Addr(), nil
 		}
 		return netip.Addr{}, fmt.Errorf("%s, the interface towards the router, has no address of the other family for dual_stack: add one, or set next_hop", links[i].Name)
 	}

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"os/exec"
 
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
@@ -43,15 +43,13 @@ func FileProblem(path string, secret bool) string {
 
 // AddressProblem returns an error text if no interface of this host has an address; "" if one has.
 func AddressProblem(a netip.Addr) string {
-	list, err := net.InterfaceAddrs()
+	list, err := hostaddr.Prefixes()
 	if err != nil {
 		return "the addresses of this host cannot be listed: " + err.Error()
 	}
-	for _, x := range list {
-		if n, ok := x.(*net.IPNet); ok {
-			if have, _ := netip.AddrFromSlice(n.IP); have.Unmap() == a.Unmap() || n.IP.IsLoopback() && n.Contains(a.AsSlice()) {
-				return ""
-			}
+	for _, p := range list {
+		if p.Addr() == a.Unmap() || p.Addr().IsLoopback() && p.Contains(a.Unmap()) {
+			return ""
 		}
 	}
 	return fmt.Sprintf("no interface of this host has the address %s, and the daemon would wait for it", a)

@@ -11,7 +11,6 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
@@ -97,7 +96,7 @@ func readNetwork(h *tcfilter.Host, kernel *netlink.Handle) (*network, error) {
 			n.others = true
 		}
 	}
-	addrs, err := dump.All(func() ([]netlink.Addr, error) { return h.AddrList(nil, netlink.FAMILY_ALL) })
+	addrs, err := hostaddr.Details(h.Handle)
 	for _, a := range addrs {
 		if ip, _ := netip.AddrFromSlice(a.IP); n.mtus[a.LinkIndex] > 0 && ip.IsGlobalUnicast() && len(n.addresses) < maxAddresses {
 			n.addresses = append(n.addresses, ip.Unmap())

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 const callTimeout = 5 * time.Second // the kernel may need to load a module
@@ -91,7 +92,7 @@ func (h *Host) enter(f func() error) error {
 // Uplinks returns the interfaces through which clients may be reached: those with a global address, hardware, and bonds. Ports of bridges
 // and bonds are omitted, as is loopback.
 func (h *Host) Uplinks() ([]netlink.Link, error) {
-	addrs, err := dump.All(func() ([]netlink.Addr, error) { return h.AddrList(nil, netlink.FAMILY_ALL) })
+	addrs, err := hostaddr.Details(h.Handle)
 	if err != nil {
 		return nil, fmt.Errorf("failed to list the addresses: %w", err)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 const (
@@ -50,7 +51,7 @@ func single(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) 
 
 // findUplink returns the interface with the addresses in NODE_IPS.
 func findUplink() (*uplink, error) {
-	list, err := dump.All(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	list, err := hostaddr.Details(nil)
 	if err != nil {
 		return nil, fmt.Errorf("failed to list the addresses of the node: %w", err)
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -23,6 +22,7 @@ import (
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/observe/clientwatch"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -215,15 +215,10 @@ func (s *Server) newView(ctx context.Context, list lister, peers peerSet) (*view
 
 // localAddresses returns a function that reports whether an address is on an interface of this host. It lists them on first use.
 func localAddresses() func(netip.Addr) bool {
-	list := sync.OnceValue(func() []net.Addr {
-		all, _ := net.InterfaceAddrs() // after an error, no address counts as local
-		return all
-	})
+	list := sync.OnceValues(hostaddr.Set)
 	return func(a netip.Addr) bool {
-		return slices.ContainsFunc(list(), func(x net.Addr) bool {
-			p, err := netip.ParsePrefix(x.String())
-			return err == nil && p.Addr() == a
-		})
+		local, _ := list() // after an error, no address counts as local
+		return local[a]
 	}
 }
 

@@ -3,7 +3,6 @@ package apiserver
 import (
 	"context"
 	"maps"
-	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/config/secrets"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -81,10 +81,8 @@ func (s *Server) ownAddresses(next *spec.Spec) map[netip.Addr]bool {
 	f, _ := s.director.Specification.InForce()
 	own := f.Spec.Addresses()
 	maps.Copy(own, next.Addresses())
-	list, _ := net.InterfaceAddrs() // the members include this director
-	for _, p := range parsePrefixes(list) {
-		own[p.Addr()] = true
-	}
+	local, _ := hostaddr.Set() // the members include this director
+	maps.Copy(own, local)
 	for _, a := range s.directorAddresses() {
 		own[a] = true
 	}

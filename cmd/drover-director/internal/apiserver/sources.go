@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 func (s *Server) sourceRoutes() routes.Table {
@@ -135,7 +135,7 @@ func (s *Server) serveSource(ctx context.Context, r *http.Request) (*api.Source,
 func (s *Server) addTopology(out *api.Source) {
 	f, _ := s.director.Specification.InForce()
 	vips := f.Spec.Addresses()
-	for _, p := range interfacePrefixes(f.Director.Interface) {
+	for _, p := range hostaddr.On(f.Director.Interface) {
 		// The VIP of a source stays on the interface briefly after its removal.
 		removed := p.IsSingleIP() && slices.ContainsFunc(f.Spec.Sources, func(x spec.Source) bool { return x.Contains(p.Addr()) })
 		if !vips[p.Addr()] && !removed && !p.Addr().IsLinkLocalUnicast() {
@@ -152,25 +152,6 @@ func (s *Server) directorAddresses() (out []netip.Addr) {
 	for _, m := range s.director.Node.Members() {
 		if m.Role == cluster.Director && m.State != cluster.Left && !s.director.Settings.Standalone {
 			out = append(out, m.Address.Addr().Unmap())
-		}
-	}
-	return out
-}
-
-// interfacePrefixes returns the addresses of an interface; none if it does not exist.
-func interfacePrefixes(name string) []netip.Prefix {
-	link, err := net.InterfaceByName(name)
-	if err != nil {
-		return nil
-	}
-	list, _ := link.Addrs() // it may have disappeared
-	return parsePrefixes(list)
-}
-
-func parsePrefixes(list []net.Addr) (out []netip.Prefix) {
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			out = append(out, p)
 		}
 	}
 	return out

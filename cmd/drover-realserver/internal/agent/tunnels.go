@@ -11,7 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/realserver/tunnel"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
@@ -121,7 +121,7 @@ func (m *member) second() netip.Addr {
 func (m *member) findSecondAddress(c *realserver.Config, vips []netip.Addr) {
 	a := c.SecondAddress
 	if !a.IsValid() && c.Learn && slices.ContainsFunc(vips, func(vip netip.Addr) bool { return vip.Is4() != c.Address.Is4() }) {
-		addrs, err := dump.All(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+		addrs, err := hostaddr.Details(nil)
 		if err != nil {
 			m.log.Warn("failed to list the addresses of this host", "error", err)
 			return

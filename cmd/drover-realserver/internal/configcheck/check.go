@@ -10,13 +10,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/load"
-	"github.com/urfave/cli/v2"
 )
 
 // MissingOnHost returns what this host lacks for a valid file, which may be intended for another host.
@@ -61,12 +63,12 @@ func misplacedVIPs(c *realserver.Config) (out []string) {
 		return []string{"the interfaces cannot be listed: " + err.Error()}
 	}
 	for _, l := range links {
-		list, err := l.Addrs()
+		addrs, err := hostaddr.Of(&l)
 		if err != nil {
 			continue
 		}
 		if l.Flags&net.FlagLoopback != 0 || l.Name == c.Device {
-			for _, p := range addressesOf(list) {
+			for _, p := range addrs {
 				if slices.Contains(c.VIPs, p.Addr()) && !p.IsSingleIP() {
 					out = append(out, fmt.Sprintf("VIP %s: it is on %s with netmask /%d, which hides that subnet from this host; the agent corrects it", p.Addr(), l.Name, p.Bits()))
 				}
@@ -76,7 +78,6 @@ func misplacedVIPs(c *realserver.Config) (out []string) {
 		if len(l.HardwareAddr) != 6 { // a tunnel, which has no ARP
 			continue
 		}
-		addrs := addressesOf(list)
 		ownAddress := slices.ContainsFunc(addrs, func(p netip.Prefix) bool { return !slices.Contains(c.VIPs, p.Addr()) && !p.Addr().IsLinkLocalUnicast() })
 		for _, p := range addrs {
 			switch a := p.Addr(); {
@@ -86,15 +87,6 @@ func misplacedVIPs(c *realserver.Config) (out []string) {
 			default:
 				out = append(out, fmt.Sprintf("VIP %s: interface %s has it, too: remove it there, unless this host is also a director", a, l.Name))
 			}
-		}
-	}
-	return out
-}
-
-func addressesOf(list []net.Addr) (out []netip.Prefix) {
-	for _, x := range list {
-		if p, err := netip.ParsePrefix(x.String()); err == nil {
-			out = append(out, netip.PrefixFrom(p.Addr().Unmap(), p.Bits()))
 		}
 	}
 	return out

@@ -251,15 +251,12 @@ func devicesWith(addr netip.Addr) ([]string, error) {
 	}
 	var out []string
 	for _, i := range ifs {
-		addrs, err := i.Addrs()
+		addrs, err := hostaddr.Of(&i)
 		if err != nil {
 			return nil, fmt.Errorf("failed to list the addresses of %s: %w", i.Name, err)
 		}
-		for _, a := range addrs {
-			if n, ok := a.(*net.IPNet); ok && n.IP.Equal(addr.AsSlice()) {
-				out = append(out, i.Name)
-				break
-			}
+		if hostaddr.Has(addrs, addr.Unmap().WithZone("")) {
+			out = append(out, i.Name)
 		}
 	}
 	return out, nil
@@ -267,12 +264,10 @@ func devicesWith(addr netip.Addr) ([]string, error) {
 
 func ownAddresses(ifi *net.Interface, except netip.Addr) []netip.Addr {
 	out := []netip.Addr{}
-	addrs, _ := ifi.Addrs()
-	for _, a := range addrs {
-		if n, ok := a.(*net.IPNet); ok {
-			if ip, ok := netip.AddrFromSlice(n.IP); ok && ip.Unmap() != except {
-				out = append(out, ip.Unmap())
-			}
+	addrs, _ := hostaddr.Of(ifi)
+	for _, p := range addrs {
+		if p.Addr() != except {
+			out = append(out, p.Addr())
 		}
 	}
 	return out
@@ -297,11 +292,8 @@ func interfaceFor(vip netip.Addr, mine []string) (string, error) {
 			if _, ok := frame.Ethernet(&i); !ok {
 				continue
 			}
-			addrs, _ := i.Addrs()
-			for _, a := range addrs {
-				if n, ok := a.(*net.IPNet); ok && n.Contains(vip.AsSlice()) {
-					return i.Name, nil
-				}
+			if addrs, _ := hostaddr.Of(&i); slices.ContainsFunc(addrs, func(p netip.Prefix) bool { return p.Contains(vip) }) {
+				return i.Name, nil
 			}
 		}
 		return "", fmt.Errorf("this host has %s itself, on %s: choose the link to query with -i", vip, strings.Join(mine, ", "))
