@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
-	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/linkwatch"
 )
 
 // writeTimeout limits the wait for space in a socket's send buffer.
@@ -41,69 +41,11 @@ type netWire struct{}
 var _ wire = netWire{}
 
 func (netWire) Links(stop <-chan struct{}) ([]link, <-chan link, error) {
-	// After a socket error, the library closes updates, but it closes the socket only after done.
-	updates, done := make(chan netlink.LinkUpdate, 64), make(chan struct{})
-	err := netlink.LinkSubscribeWithOptions(updates, done, netlink.LinkSubscribeOptions{
-		ErrorCallback:     func(error) {}, // it would be logged otherwise
-		ReceiveBufferSize: 1 << 20,
+	return linkwatch.Subscribe(stop, func(x netlink.Link, removed bool) link {
+		l := linkOf(x.Attrs())
+		l.gone = removed
+		return l
 	})
-	if err != nil {
-		close(done)
-		return nil, nil, fmt.Errorf("failed to subscribe to link messages: %w", err)
-	}
-	// The list is read after the subscription has started, so that no change is missed.
-	list, err := listLinks()
-	if err != nil {
-		close(done)
-		go drain(updates)
-		return nil, nil, err
-	}
-	out := make(chan link, 64)
-	go func() {
-		defer drain(updates)
-		defer close(done)
-		defer close(out)
-		for {
-			select {
-			case u, ok := <-updates:
-				if !ok {
-					return
-				}
-				// Messages of the bridge family concern bridge ports: their DELLINK does not remove the interface.
-				if u.Family != unix.AF_UNSPEC {
-					continue
-				}
-				l := linkOf(u.Attrs())
-				l.gone = u.Header.Type == unix.RTM_DELLINK
-				select {
-				case out <- l:
-				case <-stop:
-					return
-				}
-			case <-stop:
-				return
-			}
-		}
-	}()
-	return list, out, nil
-}
-
-// drain empties the channel so that the library's goroutine can end, which would otherwise block.
-func drain[T any](ch <-chan T) {
-	for range ch {
-	}
-}
-
-func listLinks() ([]link, error) {
-	list, err := dump.All(netlink.LinkList)
-	if err != nil {
-		return nil, fmt.Errorf("failed to list the interfaces: %w", err)
-	}
-	links := make([]link, len(list))
-	for i, l := range list {
-		links[i] = linkOf(l.Attrs())
-	}
-	return links, nil
 }
 
 func (netWire) Open(l link) (port, error) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/linkwatch"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -61,7 +61,7 @@ func (k *Kernel) Watch(ctx context.Context, log *slog.Logger, settings ...string
 // follow returns nil when a subscription was lost, and an error if it failed to subscribe.
 func (k *Kernel) follow(ctx context.Context, settings <-chan fsnotify.Event) error {
 	done := make(chan struct{})
-	addrs, links := make(chan netlink.AddrUpdate, 64), make(chan netlink.LinkUpdate, 64)
+	addrs := make(chan netlink.AddrUpdate, 64)
 	defer close(done) // closes the library's sockets, and thereby the channels
 	const buffer = 1 << 20
 	quiet := func(error) {} // the library would print the error; it also closes the channel
@@ -69,18 +69,20 @@ func (k *Kernel) follow(ctx context.Context, settings <-chan fsnotify.Event) err
 		return fmt.Errorf("failed to subscribe to address messages: %w", err)
 	}
 	defer drain(addrs)
-	if err := netlink.LinkSubscribeWithOptions(links, done, netlink.LinkSubscribeOptions{ErrorCallback: quiet, ReceiveBufferSize: buffer}); err != nil {
-		return fmt.Errorf("failed to subscribe to link messages: %w", err)
-	}
-	defer drain(links)
-
-	k.wake() // for changes before the subscription
 	// Most link messages only report counters and the state of bridge ports.
 	type state struct {
-		name             string
-		answers, running bool
-		master           int
+		name                      string
+		index, master             int
+		answers, running, removed bool
 	}
+	_, links, err := linkwatch.Subscribe(done, func(x netlink.Link, removed bool) state {
+		a, l := x.Attrs(), linkOf(x, "", nil)
+		return state{a.Name, a.Index, a.MasterIndex, l.Answers, l.Running, removed}
+	})
+	if err != nil {
+		return err
+	}
+	k.wake() // for changes before the subscription
 	known := make(map[int]state)
 	for {
 		select {
@@ -91,24 +93,16 @@ func (k *Kernel) follow(ctx context.Context, settings <-chan fsnotify.Event) err
 				return nil
 			}
 			k.wake()
-		case u, ok := <-links:
+		case now, ok := <-links:
 			if !ok {
 				return nil
 			}
-			a := u.Attrs()
-			if u.Family != unix.AF_UNSPEC {
-				continue
-			}
-			if u.Header.Type == unix.RTM_DELLINK {
-				delete(known, a.Index)
+			if known[now.index] != now {
 				k.wake()
-				continue
 			}
-			l := linkOf(u.Link, "", nil)
-			now := state{name: a.Name, answers: l.Answers, running: l.Running, master: a.MasterIndex}
-			if before, ok := known[a.Index]; !ok || before != now {
-				known[a.Index] = now
-				k.wake()
+			known[now.index] = now
+			if now.removed {
+				delete(known, now.index)
 			}
 		case _, ok := <-settings:
 			if !ok {
