@@ -15,6 +15,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 )
 
 // Notes stores the [election.Record] of a voter on disk. A voter without a record has no file.
@@ -161,13 +162,5 @@ func (n *Notes) write(r election.Record) error {
 	if err != nil {
 		return err
 	}
-	if err := renameio.WriteFile(n.granted, append(b, '\n'), 0o600); err != nil {
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
+	return atomicfile.Replace(n.granted, append(b, '\n'))
 }

@@ -15,9 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 )
 
 // VoterFile stores the lists of voters in force on disk. A node without the file is new or reinstalled, and gets the lists from the
@@ -129,28 +128,14 @@ func (f *VoterFile) write(m Membership) error {
 	if err != nil {
 		return err
 	}
-	if err := writeSynced(f.path, append(b, '\n')); err != nil {
+	if err := os.MkdirAll(filepath.Dir(f.path), 0o755); err != nil {
+		return err
+	}
+	if err := atomicfile.Replace(f.path, append(b, '\n')); err != nil {
 		return err
 	}
 	f.lists, f.identity = all, m.Identity
 	return nil
-}
-
-// writeSynced replaces a file durably.
-func writeSynced(path string, b []byte) error {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	if err := renameio.WriteFile(path, b, 0o600); err != nil {
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }
 
 // saveVoters writes the newest lists of voters to disk until the keeper ends. The election does not wait for the disk. Until a list is

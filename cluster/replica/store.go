@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/google/renameio/v2"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 )
 
 const (
@@ -477,18 +477,7 @@ func (d dirDisk) replace(name string, b []byte) error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
 	}
-	f, err := renameio.NewPendingFile(d.path(name), renameio.WithTempDir(string(d)), renameio.WithStaticPermissions(0o600))
-	if err != nil {
-		return err
-	}
-	defer f.Cleanup()
-	if _, err := f.Write(b); err != nil {
-		return err
-	}
-	if err := f.CloseAtomicallyReplace(); err != nil {
-		return err
-	}
-	return d.sync() // renameio does not sync the directory
+	return atomicfile.Replace(d.path(name), b)
 }
 
 func (d dirDisk) remove(name string) error { return os.Remove(d.path(name)) }
@@ -500,14 +489,7 @@ func (d dirDisk) rename(from, to string) error {
 	return d.sync()
 }
 
-func (d dirDisk) sync() error {
-	f, err := os.Open(string(d))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
-}
+func (d dirDisk) sync() error { return atomicfile.SyncDir(string(d)) }
 
 // ReadHead returns the newest change in dir. It changes nothing, so another process may be using the directory.
 func ReadHead(dir string) (head Entry, err error) {

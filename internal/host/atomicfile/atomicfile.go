@@ -1,4 +1,4 @@
-// Package atomicfile replaces files with secrets atomically, and removes temporary files of killed processes.
+// Package atomicfile replaces files atomically and durably, and removes temporary files of killed processes.
 package atomicfile
 
 import (
@@ -14,29 +14,58 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Write replaces a file, with permissions for its owner only. The owner stays the same if this process may change owners. The temporary file is in the
-// same directory, and locked while this process lives, so that [RemoveLeftovers] can distinguish it from one of a killed process. If this process
-// may write to the file but not to the directory, the file is overwritten.
+// Replace replaces a file, with permissions for its owner only. After a success, the new content survives a power failure.
+func Replace(path string, content []byte) error {
+	return replace(path, content, func(*os.File) error { return nil })
+}
+
+// Write is [Replace] for files that several users and processes write. The owner stays the same if this process may change owners. The
+// temporary file is locked while this process lives, so that [RemoveLeftovers] can distinguish it from one of a killed process. If this
+// process may write to the file but not to the directory, the file is overwritten.
 func Write(path string, content []byte) error {
-	f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(0o600))
-	if errors.Is(err, fs.ErrPermission) && overwrite(path, content) == nil {
+	err := replace(path, content, func(f *os.File) error {
+		if err := lock(f); err != nil {
+			return fmt.Errorf("failed to lock %s: %w", f.Name(), err)
+		}
+		var st unix.Stat_t
+		if unix.Stat(path, &st) == nil && int(st.Uid) != os.Geteuid() {
+			_ = f.Chown(int(st.Uid), -1) // otherwise it belongs to this process, as a new file would
+		}
+		return nil
+	})
+	// Some file systems cannot sync directories, and return EINVAL.
+	if (errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EINVAL)) && overwrite(path, content) == nil {
 		return nil
 	}
+	return err
+}
+
+func replace(path string, content []byte, prepare func(*os.File) error) error {
+	f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(0o600))
 	if err != nil {
 		return err
 	}
 	defer f.Cleanup() //nolint:errcheck // without effect after the replacement
-	if err := lock(f.File); err != nil {
-		return fmt.Errorf("failed to lock %s: %w", f.Name(), err)
+	if err := prepare(f.File); err != nil {
+		return err
 	}
 	if _, err := f.Write(content); err != nil {
 		return err
 	}
-	var st unix.Stat_t
-	if unix.Stat(path, &st) == nil && int(st.Uid) != os.Geteuid() {
-		_ = f.Chown(int(st.Uid), -1) // otherwise it belongs to this process, as a new file would
+	if err := f.CloseAtomicallyReplace(); err != nil {
+		return err
 	}
-	return f.CloseAtomicallyReplace()
+	return SyncDir(filepath.Dir(path))
+}
+
+// SyncDir makes the creation, renaming and removal of files in a directory durable.
+func SyncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return d.Sync()
 }
 
 // overwrite changes the content of a small text file in a single write, so that it is whole at any time. Empty lines make up for what was longer
