@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 var (
@@ -126,11 +127,8 @@ func printNodes(w io.Writer, out *api.Changed) {
 			fmt.Fprintf(w, "  version %s stays in force on distributor %s\n", n.Version, n.Name)
 		}
 	}
-	if n := len(running); n > maxSummary {
-		running = append(running[:maxSummary], fmt.Sprintf("%d more", n-maxSummary))
-	}
 	if len(running) > 0 {
-		fmt.Fprintf(w, "  version %s is in force on %s\n", out.Version, strings.Join(running, ", "))
+		fmt.Fprintf(w, "  version %s is in force on %s\n", out.Version, plaintext.List(running, maxSummary))
 	}
 }
 

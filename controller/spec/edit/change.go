@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -116,14 +117,10 @@ func (r ServerRef) find(svc *spec.Service) (int, error) {
 
 // listed returns a short list of the existing names.
 func listed(intro string, names []string) string {
-	const most = 10
-	switch {
-	case len(names) == 0:
+	if len(names) == 0 {
 		return "there are none"
-	case len(names) > most:
-		return fmt.Sprintf("%s %s and %d more", intro, strings.Join(names[:most], ", "), len(names)-most)
 	}
-	return intro + " " + strings.Join(names, ", ")
+	return intro + " " + plaintext.List(names, 10)
 }
 
 // AddService appends a service.

@@ -1,12 +1,12 @@
 package history
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // maxNamed limits the objects that one phrase of a summary names.
@@ -63,10 +63,8 @@ type phrases []string
 
 // add adds a phrase about objects, if there are any.
 func (p *phrases) add(verb string, objects []string) {
-	if n := len(objects); n > maxNamed {
-		*p = append(*p, fmt.Sprintf("%s %s and %d more", verb, strings.Join(objects[:maxNamed], ", "), n-maxNamed))
-	} else if n > 0 {
-		*p = append(*p, verb+" "+strings.Join(objects, ", "))
+	if len(objects) > 0 {
+		*p = append(*p, verb+" "+plaintext.List(objects, maxNamed))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // Closure is a set of requests or connections that the result refuses, although the old proxy may have served them.
@@ -121,10 +122,7 @@ func (a Atom) describeValues() string {
 			texts[i] = "~ " + v.Expression()
 		}
 	}
-	if len(texts) > 3 {
-		return fmt.Sprintf("%s and %d more", strings.Join(texts[:3], ", "), len(texts)-3)
-	}
-	return strings.Join(texts, ", ")
+	return plaintext.List(texts, 3)
 }
 
 // Report returns the outcome of each directive, in the order of the source.

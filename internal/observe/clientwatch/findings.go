@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/controller"
@@ -201,9 +200,4 @@ func (s *site) describeServers(e *endpoint, f *failures) (names string, masquera
 	return joinNames(list), masquerading, lostEcho
 }
 
-func joinNames(list []string) string {
-	if len(list) > maxNames {
-		return fmt.Sprintf("%s and %d more", strings.Join(list[:maxNames], ", "), len(list)-maxNames)
-	}
-	return strings.Join(list, ", ")
-}
+func joinNames(list []string) string { return plaintext.List(list, maxNames) }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // applyTimeout is when a change stops waiting for nodes. Commands of earlier releases wait 15 s for the response.
@@ -182,15 +182,11 @@ func describe(nodes []admin.Node) (lines []string) {
 		names[key] = append(names[key], n.Name)
 	}
 	for _, p := range problems[:min(len(problems), maxLines)] {
-		list := names[p]
-		if n := len(list); n > maxNamed {
-			list = append(slices.Clip(list[:maxNamed]), fmt.Sprintf("%d more", n-maxNamed))
-		}
 		verb := "not confirmed by"
 		if p.State == admin.NodeRejects {
 			verb = "rejected by"
 		}
-		lines = append(lines, fmt.Sprintf("%s %s %s: %s", verb, p.Kind, strings.Join(list, ", "), p.Reason))
+		lines = append(lines, fmt.Sprintf("%s %s %s: %s", verb, p.Kind, plaintext.List(names[p], maxNamed), p.Reason))
 	}
 	if len(problems) > maxLines {
 		lines = append(lines, fmt.Sprintf("%d more problems of nodes", len(problems)-maxLines))

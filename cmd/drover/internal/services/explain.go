@@ -132,17 +132,12 @@ func summarizeServers(list []api.Server) string {
 	var names []string
 	weight, active := uint64(0), uint64(0)
 	for i := range list {
-		if i < maxNamed {
-			names = append(names, list[i].Name)
-		}
+		names = append(names, list[i].Name)
 		weight += uint64(list[i].Weight)
 		active += list[i].Counts.Active
 	}
-	if more := len(list) - maxNamed; more > 0 {
-		names = append(names, fmt.Sprintf("and %d more", more))
-	}
 	return fmt.Sprintf("  %d real servers are in, with weight %d and %s in total: %s\n", len(list), weight,
-		plaintext.Plural(int(active), "active connection"), strings.Join(names, ", "))
+		plaintext.Plural(int(active), "active connection"), plaintext.List(names, maxNamed))
 }
 
 // maxNamed limits the healthy real servers listed in a summary.
