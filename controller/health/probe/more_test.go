@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
+	"os/user"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -285,7 +286,11 @@ func script(t *testing.T, text string) string {
 func runScript(t *testing.T, timeout time.Duration, text string, change func(*spec.ScriptCheck)) (weight int, reason string) {
 	t.Helper()
 	c := spec.Check{Kind: spec.CheckScript, Timeout: timeout, Script: spec.ScriptCheck{Command: script(t, text) + "\na b"}}
-	c.Script.User = map[bool]string{true: "root", false: os.Getenv("USER")}[os.Getuid() == 0]
+	self, err := user.LookupId(strconv.Itoa(os.Getuid()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Script.User = self.Username
 	if change != nil {
 		change(&c.Script)
 	}
