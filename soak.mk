@@ -55,8 +55,7 @@ soak-election:
 
 soak-cluster: soak-tools
 	DROVER_SOAK_PACKETS=1000000 $(call tests,$@) -count=1 -p 1 -timeout 30m
-	$(GO) test -count=1 -run 'TestSimulation|TestRandomMovesSettle' -timeout 30m ./director -args -seeds 100
-	CGO_ENABLED=1 $(GO) test -count=1 -race -timeout 30m ./director -args -seeds 6
+	$(RACE) $(call tests,$@-race) -count=1 -race -timeout 30m
 
 # Settings of `make soak-faults` and `make soak-upgrade`. The first seed is new in each run, and is printed.
 SEED  := $(shell date +%s)

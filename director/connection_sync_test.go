@@ -1,3 +1,5 @@
+//test:soak-cluster-race -seeds 6
+
 package director
 
 import (

@@ -184,6 +184,8 @@ func TestOnlyOneDirectorIsItsOwnNextHolder(t *testing.T) {
 }
 
 // After any series of moves and faults, all VIPs settle. The world checks that there are never two holders.
+//
+//test:soak-cluster -seeds 100
 func TestRandomMovesSettle(t *testing.T) {
 	groups, directors := []string{"blue", "green", "red", "yellow"}, []string{"d1", "d2"}
 	for seed := *simFirst; seed < *simFirst+max(1, *simSeeds/3); seed++ {

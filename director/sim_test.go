@@ -97,6 +97,8 @@ type chaos struct {
 
 // TestSimulation verifies that no two hosts answer for the VIP, that each change has the outcome that was reported for it, and that the
 // cluster recovers by itself. The seed determines the faults, but not the order of goroutines.
+//
+//test:soak-cluster -seeds 100
 func TestSimulation(t *testing.T) {
 	for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { simulate(t, func(w *world) { runChaos(w, seed) }) })

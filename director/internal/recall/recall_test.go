@@ -577,6 +577,8 @@ func TestInterruption(t *testing.T) {
 }
 
 // A VIP that changes its group can bring traffic to a director whose roles stay the same.
+//
+//test:heavy
 func TestVIPJoinsHeldGroup(t *testing.T) {
 	in := func(group string) *spec.File {
 		return &spec.File{Spec: spec.Spec{VIPs: []spec.VIP{{Prefix: netip.PrefixFrom(vip.Addr(), 32), Group: group}}}}
