@@ -9,6 +9,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/host/linkwatch"
 )
 
 // resubscribeDelay is the delay before a new subscription after the kernel's notifications have ended.
@@ -36,68 +38,55 @@ type interfaces struct {
 
 	// The following fields are only valid during one subscription.
 
-	index   map[int32]string
-	state   map[string]string // by name: why the interface cannot be used; "" if it can
-	settled bool              // the initial listing, which arrives in parts, is complete
+	index map[int]string
+	state map[string]string // by name: why the interface cannot be used; "" if it can
+}
+
+// linkState is what a notification says about an interface.
+type linkState struct {
+	index   int
+	name    string
+	flags   uint32
+	removed bool
 }
 
 // follow processes the kernel's notifications until ctx or the notifications end.
 func (w *interfaces) follow(ctx context.Context, log *slog.Logger, recheck <-chan struct{}) {
-	w.index, w.state, w.settled = make(map[int32]string), make(map[string]string), false
-	updates, stop := make(chan netlink.LinkUpdate, 64), make(chan struct{})
-	defer close(stop)
-	if err := netlink.LinkSubscribeWithOptions(updates, stop, netlink.LinkSubscribeOptions{
-		ListExisting:  true,
-		ErrorCallback: func(err error) { log.Debug("notifications about interfaces were interrupted", "error", err) },
-	}); err != nil {
+	existing, changes, err := linkwatch.Subscribe(ctx.Done(), func(l netlink.Link, removed bool) linkState {
+		return linkState{l.Attrs().Index, l.Attrs().Name, l.Attrs().RawFlags, removed}
+	})
+	if err != nil {
 		log.Warn("failed to watch the interfaces, retrying", "error", err)
 		return
 	}
-	defer func() {
-		go func() { // the library blocks while it sends, and closes the channel when it ends
-			for range updates {
-			}
-		}()
-	}()
-	settle := time.NewTimer(50 * time.Millisecond)
-	defer settle.Stop()
-	for {
+	w.index, w.state = make(map[int]string), make(map[string]string)
+	for _, l := range existing {
+		w.update(l)
+	}
+	for ctx.Err() == nil {
+		w.report()
 		select {
-		case <-ctx.Done():
-			return
 		case <-recheck:
-		case <-settle.C:
-			w.settled = true
-		case u, ok := <-updates:
+		case l, ok := <-changes:
 			if !ok {
 				return
 			}
-			w.update(&u)
+			w.update(l)
 		}
-		w.report()
 	}
 }
 
 // update processes one notification.
-func (w *interfaces) update(u *netlink.LinkUpdate) {
-	name, gone := u.Attrs().Name, u.Header.Type == unix.RTM_DELLINK
-	if old := w.index[u.Index]; old != "" && (gone || old != name) {
-		delete(w.state, old)
+func (w *interfaces) update(l linkState) {
+	delete(w.state, w.index[l.index])
+	delete(w.index, l.index)
+	if !l.removed {
+		w.index[l.index], w.state[l.name] = l.name, flagsProblem(l.name, l.flags)
 	}
-	if gone {
-		delete(w.index, u.Index)
-		delete(w.state, name)
-		return
-	}
-	w.index[u.Index] = name
-	w.state[name] = flagsProblem(name, u.Attrs().RawFlags)
 }
 
 // report calls changed for the interfaces whose state has changed.
 func (w *interfaces) report() {
-	if !w.settled {
-		return
-	}
 	for _, name := range w.names() {
 		why, there := w.state[name]
 		if !there { // it does not exist, or its notification is lost or late

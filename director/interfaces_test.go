@@ -88,7 +88,7 @@ func TestInterfaceWithoutNotification(t *testing.T) {
 	if _, err := net.InterfaceByName("lo"); err != nil {
 		t.Skipf("no loopback interface: %v", err)
 	}
-	w := interfaces{names: func() []string { return []string{"lo"} }, known: make(map[string]string), settled: true, changed: func(_, why string) {
+	w := interfaces{names: func() []string { return []string{"lo"} }, known: make(map[string]string), changed: func(_, why string) {
 		if why == "interface lo does not exist" {
 			t.Error(why)
 		}
