@@ -3,7 +3,6 @@ package director
 import (
 	"context"
 	"log/slog"
-	"net"
 	"net/netip"
 	"sync"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director/internal/anycast"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/speaker"
 )
 
@@ -131,18 +131,8 @@ func (s *Single) Routing() *gossip.Routing {
 // onLoopback returns the addresses of the loopback interface, which has the VIPs that are advertised over BGP.
 func onLoopback() map[netip.Addr]bool {
 	out := make(map[netip.Addr]bool)
-	i, err := net.InterfaceByName(spec.Loopback)
-	if err != nil {
-		return out
-	}
-	list, err := i.Addrs()
-	if err != nil {
-		return out
-	}
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			out[p.Addr()] = true
-		}
+	for _, p := range hostaddr.On(spec.Loopback) {
+		out[p.Addr()] = true
 	}
 	return out
 }

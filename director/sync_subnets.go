@@ -3,20 +3,16 @@ package director
 import (
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 // subnetsOf returns the subnets of an interface, without link-local ones and single addresses.
 func subnetsOf(name string) (out []netip.Prefix) {
-	i, err := net.InterfaceByName(name)
-	if err != nil {
-		return nil
-	}
-	addrs, _ := i.Addrs() // without them, nothing is reported
-	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() && !p.IsSingleIP() {
+	for _, p := range hostaddr.On(name) {
+		if p.Addr().IsGlobalUnicast() && !p.IsSingleIP() {
 			out = append(out, p.Masked())
 		}
 	}

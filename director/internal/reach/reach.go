@@ -288,9 +288,8 @@ func groupByLink(servers []netip.Addr) map[serverLink][]netip.Addr {
 	out := make(map[serverLink][]netip.Addr)
 	for _, server := range servers {
 		link := serverLink{ipv4: server.Is4()}
-		routes, err := h.RouteGet(server.AsSlice())
-		if err == nil && len(routes) > 0 && (routes[0].Gw == nil || routes[0].Gw.Equal(server.AsSlice())) && routes[0].Via == nil {
-			index := routes[0].LinkIndex
+		if hop, err := hostaddr.NextHop(h, server, netip.Addr{}); err == nil && hop.Direct(server) {
+			index := hop.Link
 			if _, known := names[index]; !known {
 				names[index] = ethernetName(h, index)
 			}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 // MaxTunnelSources limits the announced source addresses of each family. Agents create devices for each of them.
@@ -41,11 +42,19 @@ func TunnelSources(servers []netip.Addr, vips []spec.VIP) (out Sources) {
 	expanded := make(map[string]bool)
 	slices.SortFunc(servers, netip.Addr.Compare)
 	for _, server := range slices.Compact(servers) {
-		routes, _ := h.RouteGet(server.AsSlice()) // without a route, no packet is sent
-		for _, r := range append(routes, nextHops(h, server, expanded)...) {
-			sources = append(sources, r.Src)
-			lower(r.MTU)
-			links6[r.LinkIndex] = links6[r.LinkIndex] || server.Is6()
+		chosen, err := hostaddr.NextHop(h, server, netip.Addr{})
+		if err != nil { // without a route, no packet is sent
+			continue
+		}
+		hops := []hostaddr.Hop{chosen}
+		if route, _ := hostaddr.RouteTo(h, server); len(route.Hops) > 1 && !expanded[route.Entry.String()] {
+			expanded[route.Entry.String()] = true
+			hops = append(hops, route.Resolve(h)...)
+		}
+		for _, hop := range hops {
+			sources = append(sources, hop.Source.AsSlice())
+			lower(hop.MTU)
+			links6[hop.Link] = links6[hop.Link] || server.Is6()
 		}
 	}
 	for index := range links6 {
@@ -53,32 +62,13 @@ func TunnelSources(servers []netip.Addr, vips []spec.VIP) (out Sources) {
 			lower(l.Attrs().MTU)
 		}
 	}
-	addrs, _ := h.AddrList(nil, netlink.FAMILY_V6)
+	addrs, _ := hostaddr.Details(h)
 	for _, a := range addrs {
-		if links6[a.LinkIndex] {
+		if links6[a.LinkIndex] && a.IP.To4() == nil {
 			sources = append(sources, a.IP)
 		}
 	}
 	out.Addrs, out.Omitted = limitSources(sources, vips)
-	return out
-}
-
-// nextHops returns a route for each next hop towards a server, unless there is only one, or its multipath route is in expanded.
-func nextHops(h *netlink.Handle, server netip.Addr, expanded map[string]bool) (out []netlink.Route) {
-	matched, _ := h.RouteGetWithOptions(server.AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
-	if len(matched) == 0 || len(matched[0].MultiPath) == 0 || expanded[matched[0].String()] {
-		return nil
-	}
-	expanded[matched[0].String()] = true
-	for _, hop := range matched[0].MultiPath {
-		through := &netlink.RouteGetOptions{OifIndex: hop.LinkIndex}
-		routes, _ := h.RouteGetWithOptions(server.AsSlice(), through)
-		out = append(out, routes...)
-		if matched[0].Src == nil && hop.Gw.To4() != nil { // several gateways on one interface may be in different subnets
-			routes, _ = h.RouteGetWithOptions(hop.Gw, through)
-			out = append(out, routes...)
-		}
-	}
 	return out
 }
 
