@@ -11,10 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/notify/sink"
 )
 
@@ -56,19 +55,18 @@ func (m *maintenance) persist(on bool) (err error) {
 	case m.path == "":
 		return errors.New("this director has no data directory")
 	case on:
-		err = renameio.WriteFile(m.path, nil, 0o600)
+		err = atomicfile.Replace(m.path, nil)
 	default:
 		err = os.Remove(m.path)
+		if err == nil {
+			err = atomicfile.SyncDir(filepath.Dir(m.path))
+		} else if errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
 	}
-	if err != nil && (on || !errors.Is(err, fs.ErrNotExist)) {
-		return err
-	}
-	m.persists.Store(on)
-	if dir, err := os.Open(filepath.Dir(m.path)); err == nil {
-		defer dir.Close()
-		return dir.Sync()
-	}
-	return nil
+	_, missing := os.Stat(m.path) // the file may have changed even after an error
+	m.persists.Store(missing == nil)
+	return err
 }
 
 // SetMaintenance starts or ends maintenance. At the start, this director hands over its groups and no longer takes part in the election,

@@ -8,9 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 )
 
 // clusterFile is next to the replicated specification, and names the cluster from which it comes. The director thus stays in that cluster
@@ -38,7 +37,7 @@ func (f *Follower) storeIdentity() {
 	if f.store.dir == "" || id == 0 || id == f.store.cluster {
 		return
 	}
-	if renameio.WriteFile(filepath.Join(f.store.dir, clusterFile), []byte(id.String()+"\n"), 0o600) == nil {
+	if atomicfile.Replace(filepath.Join(f.store.dir, clusterFile), []byte(id.String()+"\n")) == nil {
 		f.store.cluster = id
 	}
 }

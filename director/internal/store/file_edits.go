@@ -10,11 +10,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 )
 
 // fileEdits contains the edits of a specification that is defined in this director's own file. The replicated log contains the
@@ -115,7 +114,7 @@ func (s *Store) RecordFile(ctx context.Context, epoch uint64, force bool) error 
 			return fmt.Errorf("failed to store the content of %s: %w", s.o.Path, err)
 		}
 	}
-	if err := renameio.WriteFile(s.edits.path, own.Spec.Format(), 0o600); err != nil {
+	if err := atomicfile.Replace(s.edits.path, own.Spec.Format()); err != nil {
 		return fmt.Errorf("failed to store the content of %s: %w", s.o.Path, err)
 	}
 	s.mu.Lock()

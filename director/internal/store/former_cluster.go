@@ -5,11 +5,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 )
 
 // leftFile, in the data directory, permits a standalone director to serve the replicated specification. Without this proof of intent, a
@@ -48,7 +47,7 @@ func (s *Store) PrepareLeaving() error {
 			return nil // the check of the file reports that it has no VIPs and services
 		}
 	}
-	if err := renameio.WriteFile(filepath.Join(filepath.Dir(s.dir), leftFile), nil, 0o600); err != nil {
+	if err := atomicfile.Replace(filepath.Join(filepath.Dir(s.dir), leftFile), nil); err != nil {
 		return fmt.Errorf("failed to record that this director leaves its cluster: %w", err)
 	}
 	return nil

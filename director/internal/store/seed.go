@@ -12,11 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 )
 
 // Files in [editsDir].
@@ -59,7 +58,7 @@ func (s *Store) recordServed(f *spec.File) {
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {
 		return
 	}
-	if err := renameio.WriteFile(path, content, 0o600); err != nil {
+	if err := atomicfile.Replace(path, content); err != nil {
 		_ = os.Remove(path) // no specification is better than an outdated one
 		s.o.Log.Warn("failed to store the specification for a later start in a cluster", "error", err)
 	}
@@ -113,7 +112,7 @@ func (d *seed) read(own *spec.File, head replica.Version) (err error) {
 	text, err := os.ReadFile(filepath.Join(d.dir, joiningFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		d.base = head
-		return renameio.WriteFile(filepath.Join(d.dir, joiningFile), []byte(head.String()), 0o600)
+		return atomicfile.Replace(filepath.Join(d.dir, joiningFile), []byte(head.String()))
 	}
 	return errors.Join(err, d.base.UnmarshalText(text))
 }
