@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/director/internal/store"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/notify/sink"
 )
@@ -323,22 +323,16 @@ func (r *Roles) extend(group string, until time.Duration) {
 
 // describeVIPs returns " for" and the first VIPs of a group; "" if it has none.
 func (r *Roles) describeVIPs(group string) string {
-	const named = 3
-	var vips []netip.Addr
-	if r.vipsOf != nil {
-		vips = r.vipsOf(group)
-	}
 	var words []string
-	for _, a := range vips[:min(len(vips), named)] {
-		words = append(words, a.String())
+	if r.vipsOf != nil {
+		for _, a := range r.vipsOf(group) {
+			words = append(words, a.String())
+		}
 	}
-	switch {
-	case len(vips) == 0:
+	if len(words) == 0 {
 		return ""
-	case len(vips) > named:
-		return fmt.Sprintf(" for %s and %d more VIPs", strings.Join(words, ", "), len(vips)-named)
 	}
-	return " for " + strings.Join(words, ", ")
+	return " for " + plaintext.List(words, 3)
 }
 
 // report adds an event for a role change, including the error if it could not be applied to the kernel.
