@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +35,11 @@ func (m *Manager) login(ctx context.Context, o *order, verify bool) (acme.Accoun
 	defer m.creating.Unlock()
 	id := accountID(o.from)
 	e := m.entry(id)
+	contactChanged := false
+	if len(e.Key) == 0 { // the identifier contains the address, but a new address needs no new account
+		e.Key = m.previousKey(o.from, true)
+		contactChanged = e.Key != nil
+	}
 	key, err := decodeKey(e.Key)
 	if err != nil { // stored before it is used, because the response to the registration may be lost
 		if key, e.Key, err = newKey(); err != nil {
@@ -43,13 +49,63 @@ func (m *Manager) login(ctx context.Context, o *order, verify bool) (acme.Accoun
 		m.update(id, func(x *Entry) { x.Key, x.Created, x.Unregistered = e.Key, time.Now().UnixNano(), true })
 	}
 	account, err := o.register(ctx, key, verify)
+	if err == nil {
+		o.updateContact(ctx, account, contactChanged)
+	}
 	switch {
-	case err == nil && e.Unregistered:
+	case err == nil && (e.Unregistered || contactChanged):
 		m.offer(id, Entry{Key: e.Key, Created: time.Now().UnixNano(), Generation: e.Generation})
 	case !e.Unregistered && unauthorized(err):
 		return m.replaceAccount(ctx, o, e.Generation+1, err)
+	case err != nil:
+		return m.previousAccount(ctx, o, err)
 	}
-	return account, err
+	return account, nil
+}
+
+// previousKey returns the key of the newest registered account at the server of a, or nil. If vacant is true, the account must have the
+// same external binding, and no listener may use it.
+func (m *Manager) previousKey(a *config.ACME, vacant bool) []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if own := m.state[accountID(a)]; len(own.Key) > 0 && !own.Unregistered {
+		return own.Key
+	}
+	var newest Entry
+	used := m.ids()
+	for id, e := range m.state {
+		fits := !vacant || strings.HasSuffix(id, ":"+a.KeyID) && !slices.Contains(used, id)
+		if fits && strings.HasPrefix(id, a.ID(accountPrefix)) && !e.Unregistered && e.created() > newest.created() {
+			newest = e
+		}
+	}
+	return newest.Key
+}
+
+// previousAccount returns an account that still works after a registration has failed, and otherwise the error of that registration.
+func (m *Manager) previousAccount(ctx context.Context, o *order, why error) (acme.Account, error) {
+	key, err := decodeKey(m.previousKey(o.from, false))
+	if wait, _ := o.transport.demanded(); err != nil || wait > 0 {
+		return acme.Account{}, why
+	}
+	account, err := o.client.GetAccount(ctx, acme.Account{PrivateKey: key})
+	if err != nil {
+		return account, why
+	}
+	o.log.Warn("failed to register an ACME account with the current settings; using the previous account", "error", why)
+	return account, nil
+}
+
+// updateContact sends the configured address to the server if it has changed. A failure does not prevent orders.
+func (o *order) updateContact(ctx context.Context, account acme.Account, changed bool) {
+	contact := []string{"mailto:" + o.from.Email}
+	if o.from.Email == "" || !changed && slices.Equal(account.Contact, contact) {
+		return
+	}
+	update := acme.Account{PrivateKey: account.PrivateKey, Location: account.Location, Status: account.Status, Contact: contact}
+	if _, err := o.client.UpdateAccount(ctx, update); err != nil {
+		o.log.Warn("failed to change the email address of the ACME account", "error", err)
+	}
 }
 
 // replaceAccount registers a new key. The previous one stays unless that succeeds, because why may have another cause.

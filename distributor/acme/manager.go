@@ -31,7 +31,7 @@ type Peers interface {
 type Options struct {
 	Self string // name of this node; "" outside of a cluster
 	File string // stores the certificates and account keys
-	// Use replaces the certificates in use. The keys are their identifiers.
+	// Use replaces the certificates in use. The keys are their identifiers. Those of earlier settings are included, as stand-ins.
 	Use func(map[string]*tls.Certificate)
 	// Covered reports whether a certificate file of the listener covers the name, so that no order is needed.
 	Covered func(l *config.Listener, name string) bool
@@ -130,8 +130,8 @@ func (m *Manager) Serve(f *config.File) {
 // apply puts the certificates of the state into use and announces them.
 func (m *Manager) apply() {
 	use := map[string]*tls.Certificate{}
-	for id, w := range m.wants {
-		if pair := m.pair(id, w.name); pair != nil {
+	for id := range m.state {
+		if pair := m.pair(id, nameOf(id)); pair != nil {
 			use[id] = pair
 		}
 	}

@@ -318,3 +318,32 @@ func TestLibraryGetsAUsableRetryAfter(t *testing.T) {
 		})
 	}
 }
+
+func TestAccountSurvivesChangedSettings(t *testing.T) {
+	a, secret := startAuthority(t, "", nil), base64.RawURLEncoding.EncodeToString(make([]byte, 32))
+	if err := a.store.AddExternalAccountKeyByID("kid", secret); err != nil {
+		t.Fatal(err)
+	}
+	keys, file := a.keys+", email: %s, eab: {key_id: %s, key_file: %s}", filetest.Temp(t, "eab", secret)
+	a.keys = fmt.Sprintf(keys, "old@example.com", "kid", file)
+	m := manage(t, a.site(testName))
+	settled(t, m)
+	key, err := decodeKey(m.previousKey(&config.ACME{Directory: a.URL + wfe.DirectoryPath}, false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, step := range []struct{ email, keyID, file string }{
+		{"new@example.com", "kid", file},
+		{"old@example.com", "kid", file},
+		{"old@example.com", "unknown", file},
+		{"old@example.com", "kid", file + ".missing"},
+	} {
+		a.keys = fmt.Sprintf(keys, step.email, step.keyID, step.file)
+		serve(t, m, a.site(fmt.Sprintf("n%d.site.example", i)))
+		s := settled(t, m)[0]
+		account, err := a.store.GetAccountByKey(key.Public())
+		if s.Expires.IsZero() || err != nil || account.Contact[0] != "mailto:"+step.email {
+			t.Errorf("%v: got %+v with the account %+v, %v", step, s, account, err)
+		}
+	}
+}

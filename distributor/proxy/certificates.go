@@ -26,7 +26,7 @@ type rank uint8
 
 const (
 	rankValid    rank = iota
-	rankExpiring      // a file that ACME replaces
+	rankExpiring      // a file or a stand-in that ACME replaces
 	rankInvalid       // expired, or not valid yet
 )
 

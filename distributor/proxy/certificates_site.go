@@ -19,7 +19,7 @@ type siteTLS struct {
 }
 
 // newSiteTLS reads the certificates and keys that f names. It uses the readable part of damaged files: see [DamagedFiles].
-func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued) (*siteTLS, error) {
+func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued, previous []*tls.Certificate) (*siteTLS, error) {
 	t := &siteTLS{
 		listeners: make([]*tls.Config, len(f.Listeners)), served: make([]*servedCertificates, len(f.Listeners)),
 		pools: make([]*upstreamTLS, len(f.Pools)), clientCAs: map[[2]string]*followed[*clientAuthorities]{},
@@ -48,7 +48,8 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued) (*siteTLS, err
 		if l.Protocol != config.HTTPS {
 			continue
 		}
-		if t.served[i], err = readCertificates(l, issued); err != nil {
+		t.served[i], err = readCertificates(l, issued, previous)
+		if err != nil {
 			return nil, err
 		}
 		c := &tls.Config{

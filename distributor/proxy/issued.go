@@ -34,11 +34,10 @@ func newIssued() *issued {
 	return x
 }
 
-// of returns the ACME certificates of a listener, except for the names that a file covers. Until one is issued, it returns a self-signed
-// one, so that health checks and ACME servers can connect.
-func (x *issued) of(l *config.Listener, covered func(name string) bool) (out []tls.Certificate, err error) {
+// of returns the ACME certificates of a listener, except for the names that a file covers.
+func (x *issued) of(l *config.Listener, covered func(name string) bool) (out []tls.Certificate) {
 	if l.ACME == nil {
-		return nil, nil
+		return nil
 	}
 	known := *x.certificates.Load()
 	for _, name := range l.ACME.Names {
@@ -46,11 +45,7 @@ func (x *issued) of(l *config.Listener, covered func(name string) bool) (out []t
 			out = append(out, *c)
 		}
 	}
-	if len(out) == 0 && len(l.Certificates) == 0 {
-		c, err := x.placeholder()
-		return []tls.Certificate{c}, err
-	}
-	return out, nil
+	return out
 }
 
 func selfSigned() (tls.Certificate, error) {

@@ -296,6 +296,6 @@ func Check(f *config.File) error {
 	if _, err := readFiles(f); err != nil {
 		return err
 	}
-	_, err := newSiteTLS(f, newTicketKeys(), newIssued())
+	_, err := newSiteTLS(f, newTicketKeys(), newIssued(), nil)
 	return err
 }

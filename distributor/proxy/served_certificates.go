@@ -23,13 +23,14 @@ type servedCertificates struct {
 
 	pairs []*followed[tls.Certificate] // in the order of the listener's Certificates
 
-	mu    sync.Mutex // guards ranks, and serialises changes of current
-	ranks []rank     // of the certificates in current
+	mu       sync.Mutex         // guards the following fields, and serialises changes of current
+	ranks    []rank             // of the certificates in current
+	standIns []*tls.Certificate // see findStandIns
 }
 
-// readCertificates reads the certificate files of an https listener.
-func readCertificates(l *config.Listener, issued *issued) (*servedCertificates, error) {
-	s := &servedCertificates{listener: l, issued: issued}
+// readCertificates reads the certificate files of an https listener. previous are the certificates of the configuration before.
+func readCertificates(l *config.Listener, issued *issued, previous []*tls.Certificate) (*servedCertificates, error) {
+	s := &servedCertificates{listener: l, issued: issued, standIns: previous}
 	for _, files := range l.Certificates {
 		x, err := followKeyPair(files.Cert, files.Key)
 		if err != nil {
@@ -71,14 +72,23 @@ func (s *servedCertificates) use(changed bool) error {
 	for _, x := range s.pairs {
 		list = append(list, *x.value.Load())
 	}
-	issued, err := s.issued.of(s.listener, func(name string) bool { return s.fileCovers(name, rankValid) })
-	if err != nil {
-		return err
-	}
-	list = append(list, issued...)
+	list = append(list, s.issued.of(s.listener, func(name string) bool { return s.fileCovers(name, rankValid) })...)
 	ranks, now := make([]rank, len(list)), time.Now()
 	for i := range list {
 		ranks[i] = rankOf(list[i].Leaf, s.listener.ACME != nil && i < len(s.pairs), now)
+	}
+	standIns := s.findStandIns(now)
+	changed = changed || !slices.Equal(standIns, s.standIns)
+	s.standIns = standIns
+	for _, c := range standIns {
+		list, ranks = append(list, *c), append(ranks, rankExpiring)
+	}
+	if len(list) == 0 { // health checks and ACME servers must be able to connect
+		c, err := s.issued.placeholder()
+		if err != nil {
+			return err
+		}
+		list, ranks = append(list, c), append(ranks, rankInvalid)
 	}
 	if changed || !slices.Equal(ranks, s.ranks) {
 		s.ranks = ranks
@@ -113,7 +123,7 @@ func (s *servedCertificates) reread(log *slog.Logger) {
 type CertificateStatus struct {
 	Listener string
 	Names    []string
-	Source   string // a file name, or acme
+	Source   string // a file name, acme, or previous
 	Begins   time.Time
 	Expires  time.Time
 }
@@ -162,6 +172,11 @@ func (s *servedCertificates) status() (out []CertificateStatus) {
 		if inUse || slices.ContainsFunc(status.Names, func(name string) bool { return !replaced[strings.ToLower(name)] }) {
 			out = append(out, status)
 		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.standIns {
+		issued = append(issued, statusOf(s.listener, "previous", c))
 	}
 	return append(out, issued...)
 }

@@ -82,3 +82,45 @@ func TestExpiryWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestCertificateStaysUntilItsReplacementIsIssued(t *testing.T) {
+	t.Parallel()
+	const file = `{distributor: {threads: 1, socket: ''}, timeouts: {drain: 100ms}, routes: [{answer: 200}],
+		listeners: [{address: 127.0.0.1, port: PORT, protocol: https, %s}]}`
+	const www, wildcard = "www.site.example", "*.site.example"
+	acme := func(ca, name string) string {
+		return fmt.Sprintf("acme: {directory: 'https://%s', names: ['%s'], dns: {command: [/bin/true]}}", ca, name)
+	}
+	cert, key := issue(t, t.TempDir(), www, -time.Hour, time.Hour)
+	for _, row := range []struct{ name, before, stored, wanted string }{
+		{"other directory", acme("old", www), www, www},
+		{"after a restart", acme("new", www), www, www},
+		{"to a wildcard", acme("old", www), www, wildcard},
+		{"from a wildcard", acme("old", wildcard), wildcard, www},
+		{"from a file", fmt.Sprintf("certificates: [{cert: %s, key: %s}]", cert, key), "other.example", www},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			p, at := serve(t, fmt.Sprintf(file, row.before))
+			served := func() *x509.Certificate {
+				c := tls.Client(dialFrom(t, 1, at), &tls.Config{InsecureSkipVerify: true, ServerName: www})
+				if err := c.Handshake(); err != nil {
+					t.Fatal(err)
+				}
+				return c.ConnectionState().PeerCertificates[0]
+			}
+			old := certtest.New(t, &x509.Certificate{DNSNames: []string{row.stored}}, nil)
+			p.SetIssued(map[string]*tls.Certificate{"https://old " + row.stored: &old})
+			for range 2 {
+				reloadAt(t, p, at, fmt.Sprintf(file, acme("new", row.wanted)))
+				if err := served().VerifyHostname(www); err != nil {
+					t.Fatal(err)
+				}
+			}
+			next := certtest.New(t, &x509.Certificate{DNSNames: []string{row.wanted}}, nil)
+			p.SetIssued(map[string]*tls.Certificate{"https://old " + row.stored: &old, "https://new " + row.wanted: &next})
+			if !served().Equal(next.Leaf) || len(p.Certificates()) != 1 {
+				t.Errorf("the previous certificate is still in use: %v", p.Certificates())
+			}
+		})
+	}
+}

@@ -41,7 +41,8 @@ func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *s
 		if s.files, err = readFiles(f); err != nil {
 			return nil, err
 		}
-		if s.files.tls, err = newSiteTLS(f, keys, issued); err != nil {
+		s.files.tls, err = newSiteTLS(f, keys, issued, old.certificatesInUse())
+		if err != nil {
 			return nil, err
 		}
 		s.limiters = limitersOf(f, s.limiters)
