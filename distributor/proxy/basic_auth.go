@@ -47,6 +47,9 @@ func (x *exchange) checkPassword() verdict {
 	case passwords.Busy:
 		return x.refuseWith([]byte(retrySoon), http.StatusServiceUnavailable, stats.AuthBusy, "too many passwords are being checked")
 	default:
+		if ok && x.refuseFor(x.countFailedLogin(ifAllowed)) == stop {
+			return stop
+		}
 		challenge := message.AppendLine(nil, "WWW-Authenticate", `Basic realm="`+b.Realm+`", charset="UTF-8"`)
 		return x.refuseWith(challenge, http.StatusUnauthorized, stats.Unauthorized, "a user name and password are required")
 	}

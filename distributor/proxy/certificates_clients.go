@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/distributor/internal/clientcert"
 	"github.com/drover-lb/drover/internal/certfile"
 )
 
@@ -19,14 +20,14 @@ type clientAuthorities struct {
 	pool        *x509.CertPool
 	id          []byte          // identifies them in session tickets
 	roots       map[string]bool // by their DER encoding
-	revocations revocations
+	revocations clientcert.Revocations
 }
 
 // validUntil returns when the last of the verified chains of a client expires. It is zero if the authorities accept none of them.
 func (a *clientAuthorities) validUntil(chains [][]*x509.Certificate) (until time.Time) {
 	for _, chain := range chains {
 		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-		if a.roots[string(chain[len(chain)-1].Raw)] && first.NotAfter.After(until) && !slices.ContainsFunc(chain, a.revocations.revoked) {
+		if a.roots[string(chain[len(chain)-1].Raw)] && first.NotAfter.After(until) && !slices.ContainsFunc(chain, a.revocations.Revoked) {
 			until = first.NotAfter
 		}
 	}
@@ -48,15 +49,16 @@ func (t *siteTLS) authorities(auth *config.ClientAuth) *clientAuthorities {
 	return *t.clientCAs[[2]string{auth.CA, auth.CRL}].value.Load()
 }
 
-func readClientAuthorities(auth config.ClientAuth) (_ *clientAuthorities, err error) {
-	var revoked revocations
+func readClientAuthorities(auth config.ClientAuth) (*clientAuthorities, error) {
+	list, err := certfile.Authorities(auth.CA, true)
+	var revoked clientcert.Revocations
 	if auth.CRL != "" {
-		revoked, err = readRevocations(auth.CRL)
+		var err error
+		revoked, err = clientcert.ReadRevocations(auth.CRL, list)
 		if err != nil {
 			return nil, err
 		}
 	}
-	list, err := certfile.Authorities(auth.CA, true)
 	h, roots := sha256.New(), map[string]bool{}
 	for _, c := range list {
 		h.Write(c.Raw)

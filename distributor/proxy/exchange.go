@@ -38,6 +38,7 @@ type exchange struct {
 	id       []byte // see requestID; nil until it is needed
 	idSpace  [32]byte
 	user     string    // authenticated user
+	logins   *limiter  // counts wrong credentials; nil unless the request has a keyed limit
 	bodyWait *bodyWait // non-nil while the body is being collected
 	maxBody  int64     // 0: no limit
 	stripped bool      // the rewrite step has removed the route's prefix

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"slices"
+	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/secretfile"
@@ -84,4 +86,33 @@ func (p *Proxy) ReadChangedFiles() {
 			w.Do(func() { w.readmitClients(false) })
 		}
 	}
+}
+
+// FileWarnings describes the changed files that are not in effect, and the problems of revocation lists. It must not run concurrently with
+// [Proxy.ReadChangedFiles].
+func (p *Proxy) FileWarnings(now time.Time) (out []string) {
+	f := p.current().files
+	for _, x := range f.users {
+		out = x.appendFailure(out)
+	}
+	for _, x := range f.pages {
+		out = x.appendFailure(out)
+	}
+	for _, x := range f.tls.clientCAs {
+		out = append(x.appendFailure(out), (*x.value.Load()).revocations.Warnings(now)...)
+	}
+	for _, s := range f.tls.served {
+		if s != nil {
+			for _, x := range s.pairs {
+				out = x.appendFailure(out)
+			}
+		}
+	}
+	for _, u := range f.tls.pools {
+		if u != nil {
+			out = u.pair.appendFailure(u.roots.appendFailure(out))
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -58,7 +59,7 @@ func follow[T any](all map[string]*followed[T], path string, parse func([]byte) 
 // reread reads the files again if they have changed, and reports whether there is new content.
 func (x *followed[T]) reread(log *slog.Logger) bool {
 	now := stampsOf(x.paths)
-	if slices.Equal(now, x.stamps) || slices.ContainsFunc(x.paths, plaintext.BeingWritten) {
+	if slices.Equal(now, x.stamps) && x.failed == "" || slices.ContainsFunc(x.paths, plaintext.BeingWritten) {
 		return false
 	}
 	v, err := x.read()
@@ -73,6 +74,14 @@ func (x *followed[T]) reread(log *slog.Logger) bool {
 	x.stamps, x.failed = now, ""
 	log.Info("file reloaded", "path", x.paths[0])
 	return true
+}
+
+// appendFailure appends a warning if the last change is not in effect. x may be nil.
+func (x *followed[T]) appendFailure(out []string) []string {
+	if x == nil || x.failed == "" {
+		return out
+	}
+	return append(out, "a change of "+strings.Join(x.paths, " or ")+" is rejected, the previous content stays in effect: "+x.failed)
 }
 
 // stamp identifies a version of a file. It is zero if the file is missing.

@@ -137,6 +137,9 @@ func (x *exchange) applyAuthResponse(f *config.ForwardAuth, q *authRequest) verd
 		x.adoptIdentity(f, &h)
 		return proceed
 	}
+	if q.status < 500 && x.refuseFor(x.countFailedLogin(ifAllowed)) == stop {
+		return stop
+	}
 	x.client.w.counts.Refuse(stats.Unauthorized)
 	r := ownResponse{status: q.status, content: string(q.body)}
 	if x.grpc && r.status < 400 { // a redirect to a login form

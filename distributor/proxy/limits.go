@@ -99,11 +99,25 @@ func limitersOf(f *config.File, old map[*config.RateLimit]*limiter) map[*config.
 
 // take counts a request. If the client has exceeded its limit, it returns how long the client must wait.
 func (l *limiter) take(who netip.Addr, now time.Duration) time.Duration {
+	return l.count(who, now, ifAllowed)
+}
+
+// charge is when [limiter.count] counts a request.
+type charge uint8
+
+const (
+	ifAllowed charge = iota
+	never
+	always
+)
+
+func (l *limiter) count(who netip.Addr, now time.Duration, when charge) time.Duration {
 	s := &l.shards[shardOf(who)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	empty := max(s.empty[who], now)
-	if wait := empty + l.limit.Interval - now - time.Duration(l.limit.Burst)*l.limit.Interval; wait > 0 {
+	wait := max(empty+l.limit.Interval-now-time.Duration(l.limit.Burst)*l.limit.Interval, 0)
+	if when == never || when == ifAllowed && wait > 0 {
 		return wait
 	}
 	if s.empty == nil {
@@ -113,7 +127,7 @@ func (l *limiter) take(who netip.Addr, now time.Duration) time.Duration {
 		s.forget(now)
 	}
 	s.empty[who] = empty + l.limit.Interval
-	return 0
+	return wait
 }
 
 const retrySoon = "Retry-After: 1\r\n"
@@ -129,10 +143,36 @@ func (x *exchange) checkLimits() verdict {
 		}
 		x.maxBody = *size
 	}
-	if rate := x.rateLimit(); rate != nil && rate.Header == "" && !rate.ByUser {
+	switch rate := x.rateLimit(); {
+	case rate == nil:
+		return proceed
+	case rate.Header == "" && !rate.ByUser:
 		return x.takeRate(rate, networkOf(x.address))
+	case x.listener.Policy != nil:
+		x.logins = x.site.limiters[x.listener.Policy.RateLimit]
 	}
-	return proceed
+	return x.refuseFor(x.countFailedLogin(never))
+}
+
+// countFailedLogin counts wrong credentials against the listener's limit, and returns how long the client must wait. The failures also have
+// a bucket of their own, which alone can block a route with a keyed limit: requests for other routes must not.
+func (x *exchange) countFailedLogin(when charge) time.Duration {
+	if x.logins == nil {
+		return 0
+	}
+	who, now := networkOf(x.address), clock()
+	if when != never {
+		x.logins.take(who, now)
+	}
+	address := who.As16()
+	return x.logins.count(bucketOf(1, address[:]), now, when)
+}
+
+// bucketOf lets keys of any length share the table with clients, as multicast addresses. Different salts separate kinds of keys.
+func bucketOf(salt byte, key []byte) netip.Addr {
+	digest := sha256.Sum256(key) // the same in all processes
+	digest[0], digest[1] = 0xff, digest[1]^salt
+	return netip.AddrFrom16([16]byte(digest[:16]))
 }
 
 // rateLimit returns the limit of the request, or nil.
@@ -150,6 +190,8 @@ func (x *exchange) checkKeyedRate() verdict {
 	switch {
 	case rate == nil || rate.Header == "" && !rate.ByUser:
 		return proceed
+	case x.refuseFor(x.countFailedLogin(never)) == stop: // among concurrent guesses, the right one must not stand out
+		return stop
 	case rate.ByUser:
 		key = message.Bytes(x.user)
 	default:
@@ -158,14 +200,16 @@ func (x *exchange) checkKeyedRate() verdict {
 	if len(key) == 0 {
 		return x.takeRate(rate, networkOf(x.address))
 	}
-	// Keys of any length share the table with clients, as multicast addresses.
-	digest := sha256.Sum256(key) // the same in all processes
-	digest[0] = 0xff
-	return x.takeRate(rate, netip.AddrFrom16([16]byte(digest[:16])))
+	return x.takeRate(rate, bucketOf(0, key))
 }
 
 func (x *exchange) takeRate(rate *config.RateLimit, who netip.Addr) verdict {
-	if wait := x.site.limiters[rate].take(who, clock()); wait > 0 {
+	return x.refuseFor(x.site.limiters[rate].take(who, clock()))
+}
+
+// refuseFor rejects the request if the client must wait.
+func (x *exchange) refuseFor(wait time.Duration) verdict {
+	if wait > 0 {
 		fields := fmt.Appendf(nil, "Retry-After: %d\r\n", int(math.Ceil(wait.Seconds())))
 		return x.refuseWith(fields, http.StatusTooManyRequests, stats.RateLimit, "the client has sent too many requests")
 	}

@@ -108,6 +108,88 @@ func TestRevocationLists(t *testing.T) {
 		if strings.Join(got, ", ") != step.want {
 			t.Errorf("%s: got %q, want %s", step.name, got, step.want)
 		}
+		invalid := step.name == "truncated" || step.name == "empty" || step.name == "a certificate"
+		if list := p.FileWarnings(time.Now()); strings.Contains(fmt.Sprint(list), "is rejected") != invalid {
+			t.Errorf("%s: got the warnings %q", step.name, list)
+		}
+	}
+}
+
+// lasting begins a response or a tunnel, which stays open until the client leaves.
+func lasting(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get("Upgrade") != "" {
+		w.Header().Set("Connection", "upgrade")
+		w.Header().Set("Upgrade", "websocket")
+		w.WriteHeader(http.StatusSwitchingProtocols)
+	}
+	_ = http.NewResponseController(w).Flush()
+	<-r.Context().Done()
+}
+
+// openLasting opens a tunnel, and a stream with each version of HTTP.
+func openLasting(t *testing.T, at string, certs ...tls.Certificate) (bodies []io.ReadCloser) {
+	for _, kind := range []string{"tunnel", "HTTP/1.1", "HTTP/2"} {
+		r, _ := http.NewRequest("GET", "https://"+at, nil)
+		if kind == "tunnel" {
+			r.Header = http.Header{"Connection": {"upgrade"}, "Upgrade": {"websocket"}}
+		}
+		res, err := newKeptClient(t, kind == "HTTP/2", certs...).Do(r)
+		if err != nil || res.StatusCode > http.StatusOK {
+			t.Fatal(kind, res, err)
+		}
+		t.Cleanup(func() { _ = res.Body.Close() })
+		bodies = append(bodies, res.Body)
+	}
+	return bodies
+}
+
+func TestRevocationEndsTunnelsAndStreams(t *testing.T) {
+	t.Parallel()
+	staff := newAuthority(t, "staff")
+	crl := filetest.Temp(t, "crl.pem", revocationList(t, staff, 9))
+	cert, key := certificateFiles(t)
+	keys := fmt.Sprintf(", protocol: https, certificates: [{cert: %s, key: %s}], client_auth: {ca: %s, crl: %s}", cert, key, staff.file, crl)
+	p, at := oneLoop(t, keys, localPool("a", backend(t, lasting), ""), "{pool: a}")
+	revoked := openLasting(t, at, clientCertificate(t, staff, 1, time.Hour))
+	others := openLasting(t, at, clientCertificate(t, staff, 2, time.Hour))
+	filetest.Replace(t, crl, revocationList(t, staff, 1))
+	p.ReadChangedFiles()
+	_ = p.Ping(t.Context())
+	if n := p.Pools()[0].Servers[0].Active; n != len(others) {
+		t.Fatalf("%d requests are active, want %d", n, len(others))
+	}
+	for i, body := range revoked {
+		if _, err := io.ReadAll(body); err == nil {
+			t.Errorf("connection %d was not reset", i)
+		}
+	}
+}
+
+func TestWrongCredentialsCountAgainstTheListener(t *testing.T) {
+	t.Parallel()
+	const right, wrong = "dXNlcjpwYXNzd29yZA==", "dXNlcjp3cm9uZw=="
+	basic := "basic_auth: " + filetest.Temp(t, "users", "user:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n")
+	pool := localPool("a", backend(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Basic "+right {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}), "")
+	const byHeader, limited = "rate_limit: {rate: 9/h, by: header, name: Authorization}", "200 200 200 401 401 429 429 "
+	for keys, want := range map[string]string{
+		basic + ", rate_limit: {rate: 9/h, by: user}":  limited,
+		"forward_auth: {pool: a, uri: /}, " + byHeader: limited,
+		byHeader:                      limited,
+		basic + ", rate_limit: false": "200 200 200 401 401 401 200 ",
+		basic + ", rate_limit: 6/h":   "200 200 200 401 401 401 429 ",
+	} {
+		_, at := oneLoop(t, ", rate_limit: 2/h", pool, "{pool: a, "+keys+"}")
+		got := ""
+		for _, credentials := range []string{right, right, right, wrong, wrong, wrong, right} {
+			got += outcomeOn(sendRaw(t, at, "GET / HTTP/1.1\r\nHost: a\r\nAuthorization: Basic "+credentials+"\r\n\r\n"))[:3] + " "
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", keys, got, want)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/http2"
@@ -35,9 +36,17 @@ func (w *worker) readmitClients(moved bool) {
 		if moved {
 			c.findListener()
 		}
-		if c.admissible() {
+		switch {
+		case c.revoked():
+			c.Abort()
+			if s, ok := h.(*side); ok {
+				s.abort()
+			} else {
+				h.Lost(nil)
+			}
+		case c.admissible():
 			c.recount()
-		} else {
+		default:
 			d.dismiss()
 		}
 	})
@@ -64,6 +73,19 @@ func (c *client) admissible() bool {
 		return false
 	}
 	return c.secure == nil || c.secure.version >= l.MinTLSVersion && c.verifyCertificate()
+}
+
+// revoked reports whether the client has lost its access through a revocation list, even if a reload has removed its listener.
+func (c *client) revoked() bool {
+	if c.secure == nil || len(c.secure.chains) == 0 {
+		return false
+	}
+	auth, files := c.listener.config().ClientAuthFor(c.secure.name), c.w.site.files.tls
+	if auth == nil || files.clientCAs[[2]string{auth.CA, auth.CRL}] == nil {
+		return false
+	}
+	a := files.authorities(auth)
+	return slices.ContainsFunc(slices.Concat(c.secure.chains...), a.revocations.Revoked) && a.validUntil(c.secure.chains).IsZero()
 }
 
 // verifyCertificate applies the listener's client_auth to the result of the handshake, and reports whether the client passes.

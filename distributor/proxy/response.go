@@ -18,6 +18,9 @@ func (x *exchange) responseHeader(r *message.Response) {
 		x.record.first = clock()
 	}
 	x.trip.streams = isStream(r.Get("Content-Type"))
+	if x.user == "" && (r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden) {
+		x.countFailedLogin(always) // the server verifies the key
+	}
 	if r.Status >= 400 && x.intercept(r) {
 		return
 	}

@@ -192,8 +192,16 @@ func (c *CertificateStatus) Warning(now time.Time) string {
 	return certfile.ValidityWarning(what, c.Begins, c.Expires, now)
 }
 
-// CertificateWarnings returns warnings for the certificates in a configuration that have expired or will expire soon.
+// CertificateWarnings returns warnings for the certificates in a configuration that have expired or will expire soon, and for its
+// revocation lists.
 func CertificateWarnings(f *config.File, now time.Time) (out []string) {
+	for _, auth := range f.ClientAuths() {
+		if a, err := readClientAuthorities(auth); certfile.IgnoreDamage(err) == nil {
+			out = append(out, a.revocations.Warnings(now)...)
+		}
+	}
+	slices.Sort(out)
+	out = slices.Compact(out)
 	for i := range f.Listeners {
 		l := &f.Listeners[i]
 		for _, files := range l.Certificates {

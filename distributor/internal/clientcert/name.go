@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // attributeNames are the short names that OpenSSL prints, by object identifier.
@@ -86,4 +89,39 @@ func (a attribute) String() string {
 		}
 	}
 	return string(b)
+}
+
+// canonicalName returns the same string for distinguished names that differ only in encoding, case and spaces (RFC 5280, section 7.1).
+func canonicalName(der []byte) string {
+	var name []attributeSET
+	if _, err := asn1.Unmarshal(der, &name); err != nil {
+		return string(der)
+	}
+	sets := make([][]string, len(name))
+	for i, set := range name {
+		for _, a := range set {
+			sets[i] = append(sets[i], a.Type.String()+"="+strings.Join(strings.Fields(strings.ToLower(norm.NFKC.String(a.text()))), " "))
+		}
+		slices.Sort(sets[i])
+	}
+	return fmt.Sprintf("%q", sets)
+}
+
+// text decodes a string of any type. Unlike encoding/asn1, it accepts characters that the type does not allow.
+func (a attribute) text() string {
+	const tagUniversalString = 28
+	width := 1 // Latin-1
+	switch {
+	case a.Value.Tag == asn1.TagBMPString:
+		width = 2
+	case a.Value.Tag == tagUniversalString:
+		width = 4
+	case utf8.Valid(a.Value.Bytes):
+		return string(a.Value.Bytes)
+	}
+	runes := make([]rune, (len(a.Value.Bytes)+width-1)/width)
+	for i, b := range a.Value.Bytes {
+		runes[i/width] = runes[i/width]<<8 | rune(b)
+	}
+	return string(runes)
 }

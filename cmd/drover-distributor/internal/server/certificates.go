@@ -18,11 +18,11 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
-// expiry holds the current warnings about certificates that have expired, will expire soon, or could not be issued.
+// expiry holds the current warnings about certificates that have expired, will expire soon, or could not be issued, and about files.
 type expiry struct{ warnings []string }
 
 // log logs each warning once. Warnings about the remaining time change every day.
-func (e *expiry) log(log *slog.Logger, list []proxy.CertificateStatus, problems []acme.Problem) {
+func (e *expiry) log(log *slog.Logger, list []proxy.CertificateStatus, problems []acme.Problem, files []string) {
 	var now []string
 	add := func(text string) {
 		if text == "" || slices.Contains(now, text) || len(now) == gossip.MaxOut {
@@ -32,6 +32,9 @@ func (e *expiry) log(log *slog.Logger, list []proxy.CertificateStatus, problems 
 		if !slices.Contains(e.warnings, text) {
 			log.Warn("certificate warning", "warning", text)
 		}
+	}
+	for _, text := range files {
+		add(text)
 	}
 	for i := range list {
 		add(list[i].Warning(time.Now()))

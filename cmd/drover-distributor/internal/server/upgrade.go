@@ -138,10 +138,12 @@ func (s *site) retire(ctx context.Context, next *upgrade.Successor) {
 	next.Release()
 	tick, reported := time.NewTicker(reportInterval), time.Now()
 	defer tick.Stop()
-	for {
+	for files := time.Tick(pollInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
+		case <-files:
+			s.proxy.ReadChangedFiles() // a revocation also ends the tunnels of this process
 		case <-tick.C:
 			successor.apply(s.reports.Notice())
 			if now := s.ownReport(); !reflect.DeepEqual(now, own) || time.Since(reported) >= pollInterval {
