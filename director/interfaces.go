@@ -42,7 +42,7 @@ type interfaces struct {
 	state map[string]string // by name: why the interface cannot be used; "" if it can
 }
 
-// linkState is what a notification says about an interface.
+// linkState is the state of an interface in a notification.
 type linkState struct {
 	index   int
 	name    string

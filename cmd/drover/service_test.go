@@ -541,7 +541,8 @@ func TestExplainSummarizesHealthyServers(t *testing.T) {
 	s.Servers = append(s.Servers, api.Server{Name: "web13", Server: "10.0.0.23:80", State: api.Out,
 		Reasons: []api.Reason{{Source: "check", Text: "is down: connection refused", Change: "start the program"}}})
 	want := `service web (TCP 192.0.2.10:80) is in
-  12 real servers are in, with weight 24 and 36 active connections in total: web1, web2, web3, web4, web5, web6, web7, web8, web9, web10 and 2 more
+  12 real servers are in, with weight 24 and 36 active connections in total: ` +
+		`web1, web2, web3, web4, web5, web6, web7, web8, web9, web10 and 2 more
   real server web13 (10.0.0.23:80) is out: weight 0, 0 active and 0 inactive connections
     - is down: connection refused (check)
       to change that: start the program

@@ -1,4 +1,4 @@
-// Package hostaddr reads the addresses and routes of this host. A nil *netlink.Handle stands for the network namespace of the caller.
+// Package hostaddr reads the addresses and routes of this host. A nil *netlink.Handle selects the network namespace of the caller.
 package hostaddr
 
 import (

@@ -15,7 +15,7 @@ type Hop struct {
 	Link    int        // the index of the interface
 	Gateway netip.Addr // invalid if there is none; an IPv4 route can have an IPv6 gateway
 	Source  netip.Addr
-	MTU     int // 0 if that of the interface applies
+	MTU     int // 0 if the MTU of the interface applies
 }
 
 // Direct reports whether the hop reaches an address without a router. A neighbour can be its own gateway.

@@ -98,7 +98,8 @@ func Describe(path string) (summary string, warnings conf.Errors, err error) {
 	if f.Replicated {
 		return fmt.Sprintf("%s: valid: a director of a cluster; VIPs and services are replicated", path), f.Warnings, nil
 	}
-	return fmt.Sprintf("%s: valid: %s, %s, %s", path, plaintext.Plural(len(f.Spec.VIPs), "VIP"), plaintext.Plural(len(f.Spec.Services), "service"),
+	return fmt.Sprintf("%s: valid: %s, %s, %s", path,
+		plaintext.Plural(len(f.Spec.VIPs), "VIP"), plaintext.Plural(len(f.Spec.Services), "service"),
 		plaintext.Plural(n, "real server")), f.Warnings, nil
 }
 
