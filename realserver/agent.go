@@ -81,7 +81,11 @@ type Options struct {
 	Changed func()
 	// Tunnels sets up the tunnels of the configuration; nil for none.
 	Tunnels Decapsulator
-	// Connections lists the TCP connections to VIPs, for which tunnels remain after a reload. If it is nil, they are removed at once.
+	// EachConnection lists the TCP connections to VIPs, for which tunnels remain after a reload. If it is nil, they are removed at once.
+	EachConnection func(vips []netip.Addr, f func(local.Connection)) error
+	// Connections is used if EachConnection is nil.
+	//
+	// Deprecated: use EachConnection, which needs no memory for the list.
 	Connections func(vips []netip.Addr) ([]local.Connection, error)
 }
 

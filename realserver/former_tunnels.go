@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/internal/host/flowset"
 	"github.com/drover-lb/drover/realserver/local"
 )
 
@@ -15,8 +16,8 @@ const switchGrace = time.Minute
 type formerTunnel struct {
 	Tunnel
 	until time.Time // directors may start new connections through it before then
-	// open has the VIP's connections from that time that have not ended, as client and local address; nil before.
-	open map[[2]netip.AddrPort]bool
+	// open has the VIP's connections from that time that have not ended; nil before.
+	open flowset.Set
 }
 
 // formerTunnels keeps the tunnels of an earlier file. For the members of pools, the directors do that.
@@ -25,8 +26,11 @@ type formerTunnels struct {
 	kept []formerTunnel
 }
 
-// addTo returns t, the tunnels of c, with the former ones that are still needed. connections lists the TCP connections to VIPs.
-func (f *formerTunnels) addTo(t *Tunnels, c *Config, connections func([]netip.Addr) ([]local.Connection, error), now time.Time) *Tunnels {
+// connectionLister calls f for the TCP connections to VIPs.
+type connectionLister = func(vips []netip.Addr, f func(local.Connection)) error
+
+// addTo returns t, the tunnels of c, with the former ones that are still needed.
+func (f *formerTunnels) addTo(t *Tunnels, c *Config, connections connectionLister, now time.Time) *Tunnels {
 	for _, x := range f.last {
 		if !slices.ContainsFunc(t.List, x.sameAs) {
 			k := formerTunnel{Tunnel: x, until: now}
@@ -44,9 +48,7 @@ func (f *formerTunnels) addTo(t *Tunnels, c *Config, connections func([]netip.Ad
 	if len(f.kept) == 0 {
 		return t
 	}
-	if list, err := connections(c.VIPs); err == nil { // otherwise the tunnels stay until the next pass
-		f.expire(list, now)
-	}
+	f.expire(c.VIPs, connections, now)
 	out := &Tunnels{List: slices.Clone(t.List), MTU: t.MTU}
 	for _, k := range f.kept {
 		if len(t.List) > 0 { // a director that was removed loses its access at once
@@ -58,20 +60,25 @@ func (f *formerTunnels) addTo(t *Tunnels, c *Config, connections func([]netip.Ad
 }
 
 // expire removes the tunnels whose connections have ended.
-func (f *formerTunnels) expire(list []local.Connection, now time.Time) {
+func (f *formerTunnels) expire(vips []netip.Addr, connections connectionLister, now time.Time) {
+	open := make(map[*formerTunnel]flowset.Set)
 	for i := range f.kept {
-		k := &f.kept[i]
-		if now.Before(k.until) {
-			continue
+		if k := &f.kept[i]; !now.Before(k.until) {
+			open[k] = flowset.Set{}
 		}
-		open := make(map[[2]netip.AddrPort]bool)
-		for j := range list {
-			c := &list[j]
-			if id := [2]netip.AddrPort{c.Client, c.Local}; c.Live() && c.Local.Addr() == k.VIP && (k.open == nil || k.open[id]) {
-				open[id] = true
+	}
+	err := connections(vips, func(c local.Connection) {
+		for k, set := range open {
+			if c.Live() && c.Local.Addr() == k.VIP && (k.open == nil || k.open.Has(c.Client, c.Local)) {
+				set.Add(c.Client, c.Local)
 			}
 		}
-		k.open = open
+	})
+	if err != nil {
+		return // the tunnels stay until the next pass
+	}
+	for k, set := range open {
+		k.open = set
 	}
 	f.kept = slices.DeleteFunc(f.kept, func(k formerTunnel) bool { return k.open != nil && len(k.open) == 0 })
 }
@@ -81,8 +88,19 @@ func (t Tunnel) sameAs(o Tunnel) bool { return t.Encapsulation == o.Encapsulatio
 
 // tunnelsInUse returns the tunnels of the configuration, and the former ones that connections may use; nil if they are not known yet.
 func (a *Agent) tunnelsInUse() *Tunnels {
-	if a.cfg.Tunnels == nil || a.cfg.Learn || a.opts.Connections == nil {
+	if a.cfg.Tunnels == nil || a.cfg.Learn || a.opts.EachConnection == nil && a.opts.Connections == nil {
 		return a.cfg.Tunnels
 	}
-	return a.former.addTo(a.cfg.Tunnels, a.cfg, a.opts.Connections, time.Now())
+	return a.former.addTo(a.cfg.Tunnels, a.cfg, a.opts.eachConnection, time.Now())
+}
+
+func (o *Options) eachConnection(vips []netip.Addr, f func(local.Connection)) error {
+	if o.EachConnection != nil {
+		return o.EachConnection(vips, f)
+	}
+	list, err := o.Connections(vips)
+	for _, c := range list {
+		f(c)
+	}
+	return err
 }

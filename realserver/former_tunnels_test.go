@@ -48,7 +48,7 @@ func TestFormerTunnelsStayForTheirConnections(t *testing.T) {
 				now = now.Add(s.after)
 				c := config(t, s.file)
 				var types []string
-				for _, x := range f.addTo(c.Tunnels, c, connections, now).List {
+				for _, x := range f.addTo(c.Tunnels, c, (&Options{Connections: connections}).eachConnection, now).List {
 					types = append(types, x.Type)
 				}
 				if got := strings.Join(types, " "); got != s.want {

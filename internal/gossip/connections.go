@@ -1,12 +1,18 @@
 package gossip
 
-import "net/netip"
+import (
+	"net/netip"
+
+	"github.com/drover-lb/drover/internal/gossip/stream"
+)
 
 // Recall requests the TCP connections of a real server to VIPs.
 type Recall struct {
 	VIPs []netip.Addr `json:"vips"`
 	// Translated has addresses and ports of the server itself, to which a director may have forwarded connections with NAT.
 	Translated []netip.AddrPort `json:"translated,omitempty"`
+	// Stream requests the response in chunks; see [Recalled.Chunk]. Only the last one has Ports and More.
+	Stream *stream.Cursor `json:"stream,omitempty"`
 }
 
 // Recalled is the response to a Recall.
@@ -19,8 +25,8 @@ type Recalled struct {
 	Ports []uint16 `json:"ports,omitempty"`
 }
 
-// MaxRecalled limits the connections in a response.
-const MaxRecalled = 100_000
+// MaxUnstreamed limits the connections in a response to a director of release 0.5, which requests no stream.
+const MaxUnstreamed = 100_000
 
 // Connection is a TCP connection of a real server. The JSON names are short because there may be many connections.
 type Connection struct {
@@ -35,6 +41,10 @@ type TableRequest struct {
 	// Received has the groups that the requesting director has taken over, if it already has a table from this one. A director that is being
 	// stopped waits for that.
 	Received []string `json:"received,omitempty"`
+	// Stream requests the response in chunks; see [TableResponse.Chunk].
+	Stream *stream.Cursor `json:"stream,omitempty"`
+	// Urgent is set if the requesting director may lack connections, rather than comparing them as a routine.
+	Urgent bool `json:"urgent,omitempty"`
 }
 
 // TableResponse is the response to a TableRequest.
@@ -42,6 +52,8 @@ type TableResponse struct {
 	Entries []TableEntry `json:"entries"`
 	// HeldMS has the groups for which the table is complete, with the milliseconds since the director has given them up; 0 if it holds them.
 	HeldMS map[string]int64 `json:"held_ms,omitempty"`
+	// Inexact is set if the kernel can have skipped entries, because others have expired during the listing.
+	Inexact bool `json:"inexact,omitempty"`
 }
 
 // TableEntry is a connection or a persistence template in the kernel of a director.

@@ -61,7 +61,7 @@ var rules = []struct {
 		"shows the responses of daemons, which its caller provides"},
 	{"realserver", []string{"realserver", "conf", "sysctl", "arp/frame", "cluster/settings", "internal/host"},
 		"arp/frame and cluster/settings are pure leaves; declares interfaces for what it needs from its siblings"},
-	{"realserver/local", []string{"internal/host/sockdiag", "internal/host/dump"}, "lists the sockets of this host"},
+	{"realserver/local", []string{"internal/host/sockdiag"}, "lists the sockets of this host"},
 	{"distributor/check", []string{"distributor/config", "internal/host/exhausted", "internal/plaintext", "internal/risefall"},
 		"the health of real servers, which it reports to the load balancer"},
 	{"speaker/settings", []string{"conf"}, "a leaf: the routers in a configuration file"},

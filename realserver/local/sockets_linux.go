@@ -91,18 +91,26 @@ func (s *Sockets) list(out []Listener, q sockdiag.Query) ([]Listener, error) {
 
 // Connections lists the TCP connections to the given addresses of this host, including those in the handshake.
 func (s *Sockets) Connections(addrs []netip.Addr) (out []Connection, err error) {
+	if err := s.EachConnection(addrs, func(c Connection) { out = append(out, c) }); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// EachConnection is like [Sockets.Connections], but calls f for each connection, and keeps none.
+func (s *Sockets) EachConnection(addrs []netip.Addr, f func(Connection)) error {
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		q := sockdiag.Query{Family: family, Protocol: uint8(TCP), Attributes: 1 << (attrInfo - 1), States: stateConnected}
 		err := s.conn.List(q, func(m sockdiag.Message) {
 			if c := decodeConnection(&m); slices.Contains(addrs, c.Local.Addr()) {
-				out = append(out, c)
+				f(c)
 			}
 		})
 		if err != nil {
-			return nil, fmt.Errorf("failed to list the connections: %w", err)
+			return fmt.Errorf("failed to list the connections: %w", err)
 		}
 	}
-	return out, nil
+	return nil
 }
 
 func decodeListener(m *sockdiag.Message, p Protocol) Listener {

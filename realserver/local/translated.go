@@ -2,7 +2,6 @@ package local
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -10,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
+	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/sockdiag"
 )
 
 // Translated is a flow that this host forwards with destination NAT, as for the published port of a container. No socket of this network
@@ -28,42 +27,77 @@ type Translated struct {
 
 // Translations lists the translated flows to the given addresses, from the kernel's connection tracking.
 func Translations(addrs []netip.Addr) (out []Translated, err error) {
-	if netfilterSetting("nf_conntrack_count") == 0 { // a request would load the modules
-		return nil, nil
-	}
-	h, err := netlink.NewHandle(unix.NETLINK_NETFILTER)
-	if err != nil {
-		return nil, fmt.Errorf("failed to open a socket to the connection tracking: %w", err)
-	}
-	defer h.Close()
-	if err := h.SetSocketTimeout(time.Second); err != nil {
+	if err := EachTranslation(addrs, func(t Translated) { out = append(out, t) }); err != nil {
 		return nil, err
-	}
-	flows, err := dump.All(func() ([]*netlink.ConntrackFlow, error) {
-		return h.ConntrackTableList(netlink.ConntrackTable, unix.AF_UNSPEC)
-	})
-	if err != nil {
-		return nil, fmt.Errorf("failed to list the tracked connections (requires the module nf_conntrack_netlink): %w", err)
-	}
-	idle := netfilterSetting("nf_conntrack_tcp_timeout_established")
-	for _, f := range flows {
-		if t, ok := translationOf(f, idle); ok && slices.Contains(addrs, t.Local.Addr()) {
-			out = append(out, t)
-		}
 	}
 	return out, nil
 }
 
-// translationOf converts a flow; ok is false if its destination is not translated. idle is the timeout of connections in seconds.
-func translationOf(f *netlink.ConntrackFlow, idle int) (t Translated, ok bool) {
-	at := func(ip net.IP, port uint16) netip.AddrPort {
-		a, _ := netip.AddrFromSlice(ip)
-		return netip.AddrPortFrom(a.Unmap(), port)
+// From include/uapi/linux/netfilter/nfnetlink_conntrack.h and nf_conntrack_common.h.
+const (
+	attrStatusMask = 26     // CTA_STATUS_MASK
+	statusDstNAT   = 1 << 5 // IPS_DST_NAT
+)
+
+// EachTranslation is like [Translations], but calls f for each flow, and keeps none.
+func EachTranslation(addrs []netip.Addr, f func(Translated)) error {
+	if netSetting("netfilter/nf_conntrack_count") == 0 { // a request would load the modules
+		return nil
 	}
-	t.Protocol = Protocol(f.Forward.Protocol)
-	t.Client, t.Local = at(f.Forward.SrcIP, f.Forward.SrcPort), at(f.Forward.DstIP, f.Forward.DstPort)
-	if tcp, isTCP := f.ProtoInfo.(*netlink.ProtoInfoTCP); isTCP {
-		switch tcp.State {
+	s, err := nl.GetNetlinkSocketAt(netns.None(), netns.None(), unix.NETLINK_NETFILTER)
+	if err != nil {
+		return fmt.Errorf("failed to open a socket to the connection tracking: %w", err)
+	}
+	defer s.Close()
+	if err := s.SetReceiveTimeout(&unix.Timeval{Sec: 1}); err != nil {
+		return err
+	}
+	req := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
+	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_NETFILTER: {Socket: s}}
+	req.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
+	// Linux before 5.15 ignores this filter. It would hide the flows of kube-proxy's mode ipvs, which translates without that status.
+	if netSetting("ipv4/vs/conntrack") == 0 {
+		req.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(statusDstNAT)))
+		req.AddData(nl.NewRtAttr(attrStatusMask, nl.BEUint32Attr(statusDstNAT)))
+	}
+	idle := netSetting("netfilter/nf_conntrack_tcp_timeout_established")
+	err = req.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(b []byte) bool {
+		if t, ok := translationOf(b[min(nl.SizeofNfgenmsg, len(b)):], idle); ok && slices.Contains(addrs, t.Local.Addr()) {
+			f(t)
+		}
+		return true
+	})
+	if err != nil {
+		return fmt.Errorf("failed to list the tracked connections (requires the module nf_conntrack_netlink): %w", err)
+	}
+	return nil
+}
+
+// number returns an attribute that is an integer in network order; 0 if it is missing.
+func number(attributes []byte, path ...uint16) (n int) {
+	for _, b := range sockdiag.Attribute(attributes, path...) {
+		n = n<<8 | int(b)
+	}
+	return n
+}
+
+// endpoint returns one side of a tuple, given the types of its attributes.
+func endpoint(tuple []byte, v4, v6, port uint16) netip.AddrPort {
+	a, ok := netip.AddrFromSlice(sockdiag.Attribute(tuple, nl.CTA_TUPLE_IP, v4))
+	if !ok {
+		a, _ = netip.AddrFromSlice(sockdiag.Attribute(tuple, nl.CTA_TUPLE_IP, v6))
+	}
+	return netip.AddrPortFrom(a, uint16(number(tuple, nl.CTA_TUPLE_PROTO, port)))
+}
+
+// translationOf decodes a flow; ok is false if its destination is not translated. idle is the timeout of connections in seconds.
+func translationOf(flow []byte, idle int) (t Translated, ok bool) {
+	tuple := sockdiag.Attribute(flow, nl.CTA_TUPLE_ORIG)
+	t.Protocol = Protocol(number(tuple, nl.CTA_TUPLE_PROTO, nl.CTA_PROTO_NUM))
+	t.Client = endpoint(tuple, nl.CTA_IP_V4_SRC, nl.CTA_IP_V6_SRC, nl.CTA_PROTO_SRC_PORT)
+	t.Local = endpoint(tuple, nl.CTA_IP_V4_DST, nl.CTA_IP_V6_DST, nl.CTA_PROTO_DST_PORT)
+	if t.Protocol == TCP {
+		switch number(flow, nl.CTA_PROTOINFO, nl.CTA_PROTOINFO_TCP, nl.CTA_PROTOINFO_TCP_STATE) {
 		case nl.TCP_CONNTRACK_SYN_SENT:
 			t.Unanswered = true
 		case nl.TCP_CONNTRACK_SYN_RECV:
@@ -71,19 +105,19 @@ func translationOf(f *netlink.ConntrackFlow, idle int) (t Translated, ok bool) {
 		case nl.TCP_CONNTRACK_ESTABLISHED:
 			t.State = Established
 			// Each packet resets the timeout: to idle, or to five minutes while data is unacknowledged.
-			if left := int(f.TimeOut); left > 300 {
+			if left := number(flow, nl.CTA_TIMEOUT); left > 300 {
 				t.Heard = time.Duration(max(idle-left, 0)) * time.Second
 			}
 		case nl.TCP_CONNTRACK_FIN_WAIT, nl.TCP_CONNTRACK_CLOSE_WAIT: // one side has closed it, and the other may still send
 			t.State = CloseWait
 		}
 	}
-	return t, t.Local != at(f.Reverse.SrcIP, f.Reverse.SrcPort)
+	return t, t.Local != endpoint(sockdiag.Attribute(flow, nl.CTA_TUPLE_REPLY), nl.CTA_IP_V4_SRC, nl.CTA_IP_V6_SRC, nl.CTA_PROTO_SRC_PORT)
 }
 
-// netfilterSetting returns a number in net.netfilter; 0 if the kernel lacks it.
-func netfilterSetting(name string) int {
-	b, _ := os.ReadFile("/proc/sys/net/netfilter/" + name)
+// netSetting returns a number below /proc/sys/net; 0 if the kernel lacks it.
+func netSetting(name string) int {
+	b, _ := os.ReadFile("/proc/sys/net/" + name)
 	n, _ := strconv.Atoi(strings.TrimSpace(string(b)))
 	return n
 }

@@ -202,7 +202,11 @@ func (a *Agent) sweepTranslations() {
 	if open {
 		var err error
 		listed = time.Now()
-		sockets, err = tcpsockets.List(func(*tcpsockets.Socket) bool { return true })
+		sockets, err = tcpsockets.List(func(s *tcpsockets.Socket) bool {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			return a.translator.byTuple[tupleOf(s.Peer, s.Local)] != nil
+		})
 		if err != nil {
 			listed = time.Time{}
 		}
@@ -226,17 +230,46 @@ func (a *Agent) tickle(list []tcpsockets.Flow) {
 	}
 }
 
-// Connections adds the connections to the VIPs that this host forwards to a list of its sockets. They replace the distributor's sockets,
-// which see no packets. a may be nil.
-func (a *Agent) Connections(sockets []local.Connection, vips []netip.Addr) []local.Connection {
+// EachConnection is like [local.Sockets.EachConnection], but spliced connections replace their sockets. a may be nil.
+func (a *Agent) EachConnection(sockets *local.Sockets, addrs []netip.Addr, visit func(local.Connection)) error {
 	if a == nil {
-		return sockets
+		return sockets.EachConnection(addrs, visit)
 	}
+	err := sockets.EachConnection(addrs, func(c local.Connection) {
+		if !a.forwards(&c) {
+			visit(c)
+		}
+	})
+	for _, c := range a.forwarded(addrs) {
+		visit(c)
+	}
+	return err
+}
+
+// forwards reports whether the connection of a socket is spliced.
+func (a *Agent) forwards(c *local.Connection) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.forwarder == nil {
+		return false
+	}
+	f := a.forwarder.byTuple[tupleOf(c.Client, c.Local)]
+	if f == nil {
+		return false
+	}
+	if f.over.IsZero() {
+		a.forwarder.refresh(f)
+	}
+	return f.State == active
+}
+
+// forwarded returns the spliced connections to some addresses.
+func (a *Agent) forwarded(vips []netip.Addr) []local.Connection {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w, now := a.forwarder, sinceBoot()
 	if w == nil {
-		return sockets
+		return nil
 	}
 	var forwarded []local.Connection
 	for _, f := range w.byID {
@@ -256,8 +289,5 @@ func (a *Agent) Connections(sockets []local.Connection, vips []netip.Addr) []loc
 		}
 		forwarded = append(forwarded, c)
 	}
-	return append(slices.DeleteFunc(sockets, func(c local.Connection) bool {
-		f := w.byTuple[tupleOf(c.Client, c.Local)]
-		return f != nil && f.State == active
-	}), forwarded...)
+	return forwarded
 }

@@ -69,14 +69,20 @@ func Parse(b []byte) (m Message, ok bool) {
 }
 
 // Attribute returns the value of an attribute, or nil if it is missing.
-func (m *Message) Attribute(want uint16) []byte {
-	for b := m.attributes; len(b) >= unix.SizeofRtAttr; {
+func (m *Message) Attribute(want uint16) []byte { return Attribute(m.attributes, want) }
+
+// Attribute returns the value at a path through nested netlink attributes, or nil if it is missing.
+func Attribute(b []byte, path ...uint16) []byte {
+	if len(path) == 0 {
+		return b
+	}
+	for len(b) >= unix.SizeofRtAttr {
 		n, typ := int(binary.NativeEndian.Uint16(b)), binary.NativeEndian.Uint16(b[2:])
 		if n < unix.SizeofRtAttr || n > len(b) {
 			break
 		}
-		if typ == want {
-			return b[unix.SizeofRtAttr:n]
+		if typ&nl.NLA_TYPE_MASK == path[0] {
+			return Attribute(b[unix.SizeofRtAttr:n], path[1:]...)
 		}
 		b = b[min((n+3)&^3, len(b)):]
 	}

@@ -84,7 +84,7 @@ func Run(ctx context.Context, o Options) error {
 		Changed:   changed,
 		Tunnels:   tunnels,
 
-		Connections: m.connectionsTo,
+		EachConnection: m.eachConnection,
 	}, cfg)
 	if err != nil {
 		return err

@@ -23,6 +23,7 @@ import (
 	"github.com/drover-lb/drover/internal/directreturn/splice"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/keyshare"
+	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/keyfile"
@@ -31,6 +32,8 @@ import (
 
 // member is a real server as a member of its cluster: it votes, receives the VIPs of its pool, and reports their state.
 type member struct {
+	streams stream.Server // of connections, to directors
+
 	log    *slog.Logger
 	node   *cluster.Node
 	keeper *lease.Keeper // nil if it does not vote
@@ -98,9 +101,13 @@ func (m *member) drain(ctx context.Context, c *realserver.Config, vips []netip.A
 func (m *member) awaitConnections(ctx context.Context, vips []netip.Addr) {
 	for {
 		began := time.Now()
-		left, err := m.connectionsTo(vips)
-		left = slices.DeleteFunc(left, func(c local.Connection) bool { return !c.Live() })
-		if len(left) == 0 && err == nil {
+		left, example := 0, local.Connection{}
+		err := m.eachConnection(vips, func(c local.Connection) {
+			if c.Live() {
+				left, example = left+1, c
+			}
+		})
+		if left == 0 && err == nil {
 			m.log.Info("drained")
 			return
 		}
@@ -112,7 +119,7 @@ func (m *member) awaitConnections(ctx context.Context, vips []netip.Addr) {
 		if err != nil {
 			m.log.Warn("the drain timed out, because the connections could not be counted", "error", err)
 		} else {
-			m.log.Warn("the drain timed out with connections left", "connections", len(left), "such_as", left[0].String())
+			m.log.Warn("the drain timed out with connections left", "connections", left, "such_as", example.String())
 		}
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -12,9 +13,8 @@ import (
 	"github.com/drover-lb/drover/realserver/local"
 )
 
-// serveRecall returns the connections of this host to a director, which corrects its kernel's table with them. The most recently active
-// connections come first.
-func (m *member) serveRecall(_ context.Context, from string, request []byte) ([]byte, error) {
+// serveRecall sends the connections of this host to a director, which corrects its kernel's table with them.
+func (m *member) serveRecall(ctx context.Context, from string, request []byte) ([]byte, error) {
 	var q gossip.Recall
 	if err := json.Unmarshal(request, &q); err != nil {
 		return nil, err
@@ -22,15 +22,41 @@ func (m *member) serveRecall(_ context.Context, from string, request []byte) ([]
 	if !m.isDirector(from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
 	}
-	out, err := m.recall(&q)
+	if q.Stream == nil {
+		return m.recallAtOnce(&q)
+	}
+	return m.streams.Respond(ctx, q.Stream, func(_ context.Context, emit func([]byte) error) ([]byte, error) {
+		var failed error
+		rest, err := m.recall(&q, gossip.ChunkSize, func(a *gossip.Recalled) {
+			if failed == nil { // the kernel's listing cannot be aborted
+				failed = emit(a.Chunk())
+			}
+			a.Connections, a.Translated = a.Connections[:0], a.Translated[:0]
+		})
+		return rest.Chunk(), cmp.Or(failed, err)
+	})
+}
+
+// recallAtOnce returns the response for a director of release 0.5: the most recently active connections that fit into one message.
+func (m *member) recallAtOnce(q *gossip.Recall) ([]byte, error) {
+	trim := func(a *gossip.Recalled) {
+		room := gossip.MaxUnstreamed
+		for _, list := range []*[]gossip.Connection{&a.Connections, &a.Translated} {
+			slices.SortFunc(*list, func(x, y gossip.Connection) int { return cmp.Compare(x.HeardMS, y.HeardMS) })
+			kept := min(len(*list), room)
+			a.More, *list, room = a.More+len(*list)-kept, (*list)[:kept], room-kept
+		}
+	}
+	out, err := m.recall(q, 2*gossip.MaxUnstreamed, trim)
 	if err != nil {
 		return nil, err
 	}
+	trim(&out)
 	return json.Marshal(out)
 }
 
-// recall lists the requested connections, including those of containers.
-func (m *member) recall(q *gossip.Recall) (out gossip.Recalled, err error) {
+// recall lists the requested connections, including those of containers. Whenever the response has limit of them, shorten must remove some.
+func (m *member) recall(q *gossip.Recall, limit int, shorten func(*gossip.Recalled)) (out gossip.Recalled, err error) {
 	sockets, err := local.OpenSockets()
 	if err != nil {
 		return out, err
@@ -42,64 +68,54 @@ func (m *member) recall(q *gossip.Recall) (out gossip.Recalled, err error) {
 			addrs = append(addrs, at.Addr())
 		}
 	}
-	list, err := sockets.Connections(addrs)
-	if err != nil {
-		return out, err
-	}
-	list = m.splice.Connections(list, q.VIPs)
-	out.Ports, err = sockets.ListeningPorts(q.VIPs)
-	if err != nil {
-		return out, err
-	}
-	flows, err := local.Translations(addrs)
-	if err != nil {
-		out.More = 1 // the list may be incomplete
-	}
-	for i := range flows {
-		f := &flows[i]
-		if f.Protocol == local.TCP && slices.Contains(q.VIPs, f.Local.Addr()) {
-			out.Ports = append(out.Ports, f.Local.Port())
-		}
-		if f.State != 0 {
-			list = append(list, f.Connection)
-		}
-	}
-	slices.Sort(out.Ports)
-	out.Ports = slices.Compact(out.Ports)
-	addConnections(&out, q, list)
-	return out, nil
-}
-
-// addConnections adds the requested connections of a list to a response, up to its limit.
-func addConnections(out *gossip.Recalled, q *gossip.Recall, list []local.Connection) {
-	slices.SortFunc(list, func(a, b local.Connection) int { return cmp.Compare(a.Heard, b.Heard) })
-	out.Connections = []gossip.Connection{}
-	for i := range list {
-		c := &list[i]
+	add := func(c local.Connection) {
 		x := gossip.Connection{Client: c.Client, Virtual: c.Local, Closed: c.ClientClosed(), HeardMS: c.Heard.Milliseconds()}
-		switch toVIP := slices.Contains(q.VIPs, c.Local.Addr()); {
-		case !toVIP && !slices.Contains(q.Translated, c.Local):
-		case len(out.Connections)+len(out.Translated) == gossip.MaxRecalled:
-			out.More++
-		case toVIP:
+		if slices.Contains(q.VIPs, c.Local.Addr()) {
 			out.Connections = append(out.Connections, x)
-		default:
+		} else if slices.Contains(q.Translated, c.Local) {
 			out.Translated = append(out.Translated, x)
 		}
+		if len(out.Connections)+len(out.Translated) == limit {
+			shorten(&out)
+		}
 	}
+	if err := m.splice.EachConnection(sockets, addrs, add); err != nil {
+		return out, err
+	}
+	translated := make(map[uint16]bool)
+	err = local.EachTranslation(addrs, func(f local.Translated) {
+		if f.Protocol == local.TCP && slices.Contains(q.VIPs, f.Local.Addr()) {
+			translated[f.Local.Port()] = true
+		}
+		if f.State != 0 {
+			add(f.Connection)
+		}
+	})
+	if err != nil {
+		out.More++ // the list may be incomplete
+	}
+	out.Ports, err = sockets.ListeningPorts(q.VIPs)
+	out.Ports = slices.AppendSeq(out.Ports, maps.Keys(translated))
+	slices.Sort(out.Ports)
+	out.Ports = slices.Compact(out.Ports)
+	return out, err
 }
 
-// connectionsTo lists the TCP connections to VIPs, including spliced ones and those of containers; see [local.Sockets.AllConnections].
-// m is nil outside a cluster.
-func (m *member) connectionsTo(vips []netip.Addr) ([]local.Connection, error) {
+// eachConnection calls f for the TCP connections to VIPs, including spliced ones and those of containers. m is nil outside a cluster.
+func (m *member) eachConnection(vips []netip.Addr, f func(local.Connection)) error {
 	sockets, err := local.OpenSockets()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer sockets.Close()
-	list, err := sockets.AllConnections(vips)
 	if m != nil {
-		list = m.splice.Connections(list, vips)
+		err = m.splice.EachConnection(sockets, vips, f)
+	} else {
+		err = sockets.EachConnection(vips, f)
 	}
-	return list, err
+	return cmp.Or(err, local.EachTranslation(vips, func(t local.Translated) {
+		if t.State != 0 {
+			f(t.Connection)
+		}
+	}))
 }

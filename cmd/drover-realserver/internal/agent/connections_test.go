@@ -41,3 +41,18 @@ func TestServeRecall(t *testing.T) {
 		}
 	}
 }
+
+// An agent holds no more connections than fit into a chunk.
+func TestRecallInChunks(t *testing.T) {
+	l := nettest.Listen(t, "tcp", "127.0.0.12:0")
+	for range 7 {
+		nettest.Dial(t, l.Addr().String())
+	}
+	var sizes []int
+	rest, err := new(member).recall(&gossip.Recall{VIPs: []netip.Addr{netip.MustParseAddr("127.0.0.12")}}, 3, func(a *gossip.Recalled) {
+		sizes, a.Connections = append(sizes, len(a.Connections)), nil
+	})
+	if err != nil || !slices.Equal(sizes, []int{3, 3}) || len(rest.Connections) != 1 || len(rest.Ports) == 0 {
+		t.Errorf("chunks of %d, and then %+v, %v", sizes, rest, err)
+	}
+}

@@ -3,9 +3,9 @@ package agent
 import (
 	"maps"
 	"net/netip"
-	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/internal/host/flowset"
 	"github.com/drover-lb/drover/realserver/local"
 )
 
@@ -20,7 +20,7 @@ const (
 // sockets of this host say nothing about them.
 type listenerTracker struct {
 	local.Tracker
-	translations func([]netip.Addr) ([]local.Translated, error)
+	translations func([]netip.Addr, func(local.Translated)) error
 	searched     time.Time
 	lost         map[local.Service]lostListener
 	down         map[local.Service]string
@@ -29,7 +29,7 @@ type listenerTracker struct {
 // lostListener is the moment when a service lost its listener.
 type lostListener struct {
 	when    time.Time
-	clients map[netip.AddrPort]bool // of its translated flows, which remain for minutes after a container has stopped
+	clients flowset.Set // of its translated flows, which remain for minutes after a container has stopped
 }
 
 // step is like [local.Tracker.Step]. own is the address of this host, which checks may use instead of the VIP.
@@ -59,23 +59,23 @@ func (t *listenerTracker) search(down map[local.Service]string, own netip.Addr, 
 	addrs := []netip.Addr{own}
 	for s := range down {
 		addrs = append(addrs, s.At.Addr())
-	}
-	all, _ := t.translations(addrs) // without them, the sockets are the only evidence
-	for s := range down {
-		flows := slices.DeleteFunc(slices.Clone(all), func(f local.Translated) bool {
-			return f.Protocol != s.Protocol || f.Local != s.At && f.Local != netip.AddrPortFrom(own, s.At.Port())
-		})
 		lost, known := before[s]
 		if !known {
-			lost = lostListener{when: now, clients: make(map[netip.AddrPort]bool)}
-			for _, f := range flows {
-				lost.clients[f.Client] = true
+			lost = lostListener{when: now, clients: flowset.Set{}}
+		}
+		t.lost[s] = lost
+	}
+	_ = t.translations(addrs, func(f local.Translated) { // without them, the sockets are the only evidence
+		for s, lost := range t.lost {
+			if f.Protocol != s.Protocol || f.Local != s.At && f.Local != netip.AddrPortFrom(own, s.At.Port()) {
+				continue
+			}
+			if _, known := before[s]; !known {
+				lost.clients.Add(f.Client, s.At)
+			} else if !f.Unanswered && !lost.clients.Has(f.Client, s.At) {
+				t.Forget(s)
+				delete(t.lost, s)
 			}
 		}
-		if slices.ContainsFunc(flows, func(f local.Translated) bool { return !f.Unanswered && !lost.clients[f.Client] }) {
-			t.Forget(s)
-		} else {
-			t.lost[s] = lost
-		}
-	}
+	})
 }

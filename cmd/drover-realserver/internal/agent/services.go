@@ -30,7 +30,7 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 	} else {
 		defer sockets.Close()
 	}
-	tracker := listenerTracker{translations: local.Translations}
+	tracker := listenerTracker{translations: local.EachTranslation}
 	var failed string
 	var services []local.Service
 	next := time.Time{} // next heartbeat

@@ -60,7 +60,12 @@ func TestListenerOfContainer(t *testing.T) {
 			flows = append(flows, local.Translated{Protocol: local.TCP, Unanswered: unanswered,
 				Connection: local.Connection{Client: client, Local: web.At}})
 		}
-		tracker := listenerTracker{translations: func([]netip.Addr) ([]local.Translated, error) { return flows, nil }}
+		tracker := listenerTracker{translations: func(_ []netip.Addr, visit func(local.Translated)) error {
+			for _, f := range flows {
+				visit(f)
+			}
+			return nil
+		}}
 		step := func(listeners []local.Listener, wantDown int, wantChange bool) {
 			t.Helper()
 			time.Sleep(translationGrace)
