@@ -11,9 +11,9 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// crowd adds more connections to the kernel than it can list in time.
+// crowd makes the kernel count a million connections.
 func (w *world) crowd(k *kerneltest.Kernel) {
-	k.SetCounts(w.c.table.want.Services[0].Key, w.c.table.want.Services[0].Servers[0].DestKey, ipvs.Counts{Active: handover.SendMost + 1})
+	k.SetCounts(w.c.table.want.Services[0].Key, w.c.table.want.Services[0].Servers[0].DestKey, ipvs.Counts{Active: 1e6})
 	w.c.Reconcile()
 	time.Sleep(time.Second)
 	k.Journal()
@@ -59,10 +59,8 @@ services: [{address: 192.0.2.10, port: 80, scheduler: wlc, real_servers: [10.0.0
 		k.ConnectAs("ESTABLISHED", true) // from the real servers to themselves, as received from the last director
 		adopt(3, nil)
 		w.journal(k, "adopt 10.0.0.11:1026 to 10.0.0.11:80 CLOSE, 10.0.0.12:1026 to 10.0.0.12:80 CLOSE, 198.51.100.7:1 to 10.0.0.11:80 SYN_RECV, 198.51.100.7:2 to 10.0.0.12:80 FIN_WAIT, 198.51.100.7:3 to 10.0.0.12:80 SYN_RECV")
-		// If the kernel has too many connections to list them in time, the newest ones are sent even if it already has them.
 		w.crowd(k)
-		adopt(2, nil)
-		w.journal(k, "adopt 198.51.100.7:3 to 10.0.0.12:80 SYN_RECV, 203.0.113.7:1024 to 10.0.0.12:80 SYN_RECV")
+		adopt(3, nil) // the size of the table makes no difference
 		time.Sleep(time.Minute)
 		adopt(0, handover.ErrNoBackup) // the kernel no longer receives connections
 	})

@@ -10,12 +10,8 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
-const (
-	// bindTimeout limits one call of bindConnections.
-	bindTimeout = 20 * time.Second
-	// bindPause is the pause after it, as a multiple of its duration.
-	bindPause = 10
-)
+// bindPause is the pause after a call of bindConnections, as a multiple of its duration.
+const bindPause = 10
 
 // addedServers collects the real servers that have entered the table. Any goroutine can use it.
 type addedServers struct {
@@ -73,8 +69,6 @@ func (c *Controller) followAddedServers(ctx context.Context) {
 
 // bindConnections binds the entries of real servers that have just entered the table; see [conntable.Table.Rebind].
 func (c *Controller) bindConnections(ctx context.Context, servers map[netip.Addr]bool) error {
-	ctx, cancel := context.WithTimeout(ctx, bindTimeout)
-	defer cancel()
 	// Wait for the end of the pass, which publishes the routes to the servers.
 	if err := c.withHandover(ctx, func(*handover.Handover) error { return nil }); err != nil {
 		return err
@@ -83,5 +77,5 @@ func (c *Controller) bindConnections(ctx context.Context, servers map[netip.Addr
 		return nil
 	}
 	added := func(a netip.Addr) bool { return servers[a] }
-	return c.groups.connectionTable().Rebind(ctx, added, nil, func() error { return c.receive(ctx) })
+	return c.groups.connectionTable().Rebind(ctx, added, func() error { return c.receive(ctx) })
 }

@@ -6,7 +6,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/handover"
+	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
@@ -37,8 +39,8 @@ const (
 	// length, all but the newest connection reach the standby within 20 ms (IPVS_SYNC_SEND_DELAY). With the kernel's default of 1,472
 	// bytes, the newest 40 would be missing.
 	//
-	// The cost is one datagram of 72 bytes for each new or changed connection, which makes about four for a short connection. The kernel's
-	// default needs a fortieth of that. Increase the length if more than about 10,000 connections begin per second.
+	// The cost is one datagram of 72 bytes for each new or changed connection, which makes about four for a short connection. A busy site
+	// therefore uses long messages, unless Sync.MaxLen is set.
 	DefaultSyncMaxLen = 64
 )
 
@@ -52,7 +54,7 @@ type Sync struct {
 	Group     netip.Addr // multicast; default 224.0.0.81
 	Port      uint16     // default DefaultSyncPort
 	TTL       uint8      // default DefaultSyncTTL
-	MaxLen    uint16     // bytes of a message; default DefaultSyncMaxLen
+	MaxLen    uint16     // bytes of a message; default DefaultSyncMaxLen, and more while the site is busy
 	Mode      SyncMode
 }
 
@@ -89,6 +91,9 @@ func (g *vipGroups) syncDaemon() ipvs.Daemon {
 		Port:      cmp.Or(s.Port, DefaultSyncPort),
 		TTL:       cmp.Or(s.TTL, DefaultSyncTTL),
 		MaxLen:    cmp.Or(s.MaxLen, DefaultSyncMaxLen),
+	}
+	if g.busy {
+		d.MaxLen = busySyncMaxLen
 	}
 	if !d.Group.IsValid() {
 		d.Group = defaultSyncGroup
@@ -128,10 +133,19 @@ func (l loop) Facts() handover.Facts { return l.g.facts() }
 // facts returns the state that a handover depends on.
 func (g *vipGroups) facts() handover.Facts {
 	f := handover.Facts{Daemon: g.syncDaemon(), Groups: g.groups, Active: g.activeGroups(), Both: hasAnycast(g.file), VIPs: make([]handover.VIP, len(g.keys)), Table: g.table.desired(), Connections: g.table.connectionCount()}
-	f.Ports = make(map[ipvs.Key]spec.Ports)
+	f.Ports, f.Drained = make(map[ipvs.Key]spec.Ports), make(map[owned.Server]bool)
 	for i := range g.file.Spec.Services {
-		if s := &g.file.Spec.Services[i]; s.MultiPort() {
+		s := &g.file.Spec.Services[i]
+		if s.MultiPort() {
 			f.Ports[s.Key] = s.Ports
+		}
+		if s.Flags&ipvs.Persistent == 0 || keepsTemplates(&g.file.Director) {
+			continue
+		}
+		for j := range s.RealServers {
+			if r := &s.RealServers[j]; drain.Requested(r).On {
+				f.Drained[owned.Server{Service: s.Key, Server: r.DestKey}] = true
+			}
 		}
 	}
 	for i, k := range g.keys {

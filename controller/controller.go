@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/controller/health"
@@ -48,10 +49,12 @@ type Controller struct {
 	passRequests chan struct{} // capacity 1: requests a full reconciliation
 	delayedPass  *time.Timer   // fires when a delayed full reconciliation is due
 	requests     chan chan *Status
-	introduce    chan struct{} // capacity 1: a director has joined
-	recalls      chan func()   // functions to call in the loop
+	introduce    chan struct{}  // capacity 1: a director has joined
+	resend       chan time.Time // capacity 1: sync messages since then were discarded
+	recalls      chan func()    // functions to call in the loop
 	ready        chan struct{}
 	done         chan struct{}
+	dropped      atomic.Uint64 // sync messages, by the backup daemon
 
 	// Only the goroutine of Run uses the following fields.
 
@@ -98,6 +101,7 @@ func New(opts Options, f *spec.File, path string) (*Controller, error) {
 		delayedPass:  idleTimer(),
 		requests:     make(chan chan *Status),
 		introduce:    make(chan struct{}, 1),
+		resend:       make(chan time.Time, 1),
 		recalls:      make(chan func()),
 		ready:        make(chan struct{}),
 		done:         make(chan struct{}),
@@ -113,7 +117,7 @@ func New(opts Options, f *spec.File, path string) (*Controller, error) {
 		}
 	})
 	c.groups = newVIPGroups(&c.opts, c.metrics, c.table, c.requestPass, c.save, c.summary.setVIPs)
-	c.table.connect(c.groups)
+	c.table.connect(c.groups, c.groups.reader())
 	c.table.onPersistentDrain(c.settings.keepPersistent)
 	c.table.onSettings(c.settings.setFile)
 	c.setFile(f, path)
@@ -222,9 +226,11 @@ func (c *Controller) Run(ctx context.Context) error {
 	c.groups.start(ctx, &left)
 	defer c.groups.end()
 	syncSoon, syncLinger := c.groups.syncDaemonsDue()
-	var binding sync.WaitGroup
-	defer binding.Wait()
-	binding.Go(func() { c.followAddedServers(ctx) })
+	var background sync.WaitGroup
+	defer background.Wait()
+	for _, follow := range []func(context.Context){c.followAddedServers, c.followResends, c.followSyncLoad} {
+		background.Go(func() { follow(ctx) })
+	}
 	c.pass(ctx)
 	for ctx.Err() == nil {
 		c.opts.Turn()
@@ -240,8 +246,6 @@ func (c *Controller) Run(ctx context.Context) error {
 			if c.groups.sendConnections(ctx) {
 				c.updateTable(ctx) // the private services may be deleted now
 			}
-		case <-c.introduce:
-			c.groups.introduce(ctx)
 		case f := <-c.recalls:
 			f()
 		case <-c.passRequests:
@@ -255,7 +259,9 @@ func (c *Controller) Run(ctx context.Context) error {
 		case <-c.table.drainsDue():
 			c.updateTable(ctx) // the kernel does not report when a connection ends, and the fingerprint of the table does not change either
 		case <-c.table.oldPathsDue():
-			if c.table.countOldPaths(ctx) {
+			c.table.countOldPaths(ctx)
+		case apply := <-c.table.readingsDone():
+			if apply() {
 				c.updateTable(ctx)
 			}
 		case <-c.opts.Kernel.Changed():

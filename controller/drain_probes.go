@@ -2,24 +2,27 @@ package controller
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/ipvs"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 )
 
 const (
 	// maxProbes is the highest number of active connections to a server that may all be health checks.
 	maxProbes = 16
-	// maxProbeSearch is the highest number of connections that are searched for health checks. With more traffic, the end of a check is
-	// synchronised at once.
-	maxProbeSearch = 20_000
-	// probeSearchTimeout limits one search.
-	probeSearchTimeout = time.Second
+	// probeSearchTimeout limits one search, and the age of its result. With more traffic, the end of a check is synchronised at once.
+	probeSearchTimeout = 2 * time.Second
 )
+
+// probeSearch has the open connections of draining servers that are no health checks.
+type probeSearch struct {
+	running bool
+	began   time.Time // of the search that has found clients
+	clients map[owned.Server]uint64
+}
 
 // discountProbes makes drains count this director's own health checks as inactive connections.
 //
@@ -27,54 +30,54 @@ const (
 // delays the newest message, which is the end of the check, so a drain would never see the server without an active connection.
 // That message may never be sent if the other director loses its group.
 func (t *table) discountProbes(ctx context.Context) {
-	few := func(x listedServer) bool { return x.counts.Active > 0 && x.counts.Active <= maxProbes }
-	if t.opts.Sync == nil || !slices.ContainsFunc(slices.Collect(maps.Values(t.drains.listed)), few) || t.connectionCount() > maxProbeSearch {
+	if t.opts.Sync == nil || len(t.drains.listed) == 0 || !hasSeveralGroups(t.file) || !t.vips.roleSet().anyActive() {
 		return
 	}
-	if !hasSeveralGroups(t.file) || !t.vips.roleSet().anyActive() {
-		return
-	}
-	own := t.vips.hostAddresses()
-	var clients []ipvs.Connection
-	ctx, cancel := context.WithTimeout(ctx, probeSearchTimeout)
-	defer cancel()
-	err := t.opts.Kernel.Connections(ctx, func(c ipvs.Connection) error {
-		// The clients on this host have the VIP as their source.
-		if probe := own[c.Client.Addr()] && c.Client.Addr() != c.Virtual.Addr(); !probe && isOpen(&c) {
-			clients = append(clients, c)
-		}
-		return nil
-	})
-	if err != nil {
-		t.log.Debug("failed to list the connections of draining real servers", "error", err)
-		return
-	}
-	t.recountActive(clients)
-}
-
-// recountActive lowers the active connections of draining servers to those in list.
-func (t *table) recountActive(list []ipvs.Connection) {
+	p, servers := &t.drains.probes, make(map[owned.Server]*spec.Service)
 	for i := range t.file.Spec.Services {
 		s := &t.file.Spec.Services[i]
 		for j := range s.RealServers {
 			k := owned.Server{Service: s.Key, Server: s.RealServers[j].DestKey}
-			x, draining := t.drains.listed[k]
-			if !draining {
+			x := t.drains.listed[k]
+			if x.weight > 0 || x.counts.Active > maxProbes || x.counts.Active+x.counts.Inactive == 0 {
 				continue
 			}
-			var active uint64
-			for c := range list {
-				if list[c].Destination.Addr() == k.Server.Addr && usesPath(&list[c], s, 0) {
-					active++
-				}
-			}
-			if active < x.counts.Active {
-				x.counts.Inactive += x.counts.Active - active
-				x.counts.Active = active
+			servers[k] = s
+			if n, ok := p.clients[k]; ok && n < x.counts.Active && time.Since(p.began) < probeSearchTimeout {
+				x.counts.Active, x.counts.Inactive = n, x.counts.Inactive+x.counts.Active-n
 				t.drains.listed[k] = x
 			}
 		}
 	}
+	if len(servers) > 0 && !p.running && time.Since(p.began) >= drainInterval/2 {
+		t.searchProbes(ctx, servers)
+	}
+}
+
+// searchProbes starts to count the clients of some servers.
+func (t *table) searchProbes(ctx context.Context, servers map[owned.Server]*spec.Service) {
+	own, began, clients := t.vips.hostAddresses(), time.Now(), make(map[owned.Server]uint64)
+	for k := range servers {
+		clients[k] = 0
+	}
+	t.drains.probes.running = true
+	t.readConnections(ctx, probeSearchTimeout, func(e *conntable.Entry) {
+		// The clients on this host have the VIP as their source.
+		if probe := own[e.Client.Addr()] && e.Client.Addr() != e.Virtual.Addr(); probe || !isOpen(e) {
+			return
+		}
+		for k, s := range servers {
+			if e.Destination.Addr() == k.Server.Addr && usesPath(e, s, 0) {
+				clients[k]++
+			}
+		}
+	}, func(inexact bool, err error) bool {
+		t.drains.probes = probeSearch{began: began}
+		if err == nil && !inexact {
+			t.drains.probes.clients = clients
+		}
+		return false // the next step of the drain is soon
+	})
 }
 
 // hasSeveralGroups reports whether the VIPs of f can be on different directors.

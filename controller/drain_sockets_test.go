@@ -62,6 +62,19 @@ func TestDrainWithAgent(t *testing.T) {
 			w.report(socketList(true, 4))
 			w.expect("at the end", oneOut, "drained", "no connection left")
 		},
+		"counts a list in chunks": func(w *drainWorld, _ *witnesses) {
+			w.expect("before the list", halfIn, "draining", "0 connections, no deadline")
+			first, last := socketList(true), socketList(true, 1, 2)
+			first.Servers[0].More, last.Servers[0].Continued = true, true
+			for range 5 { // longer than the timeout of an agent
+				w.report(first)
+				first.Servers[0].Continued = true
+				time.Sleep(4 * time.Second)
+			}
+			w.expect("during the list", halfIn, "draining", "0 connections, no deadline")
+			w.report(last)
+			w.expect("with the list", halfIn, "draining", "2 connections, no deadline")
+		},
 		"ignores entries without sockets": func(w *drainWorld, _ *witnesses) {
 			w.counts(7, 0)
 			w.expect("before the list", halfIn, "draining", "7 connections, no deadline")
@@ -158,7 +171,7 @@ func TestLostCorrections(t *testing.T) {
 		time.Sleep(time.Minute)
 		k.Journal()
 		result, err := w.c.ReconcileConnections(w.t.Context(), socketList(false, 1))
-		if journal := k.Journal(); err == nil || result.Added != 0 || len(journal) < 3 || journal[0] != startBackup {
+		if journal := k.Journal(); err == nil || result.Added != 0 || len(journal) < 2 || journal[0] != startBackup {
 			t.Errorf("%+v, %v, %q", result, err, journal)
 		}
 		time.Sleep(2 * handover.OverlapFor)
@@ -168,15 +181,18 @@ func TestLostCorrections(t *testing.T) {
 	})
 }
 
-// If the table is too large to be listed, idle connections are sent all the same, and as active: the kernel may have them.
+// While the table has not been read, idle connections are sent all the same, and as active: the kernel may have them.
 func TestCorrectionsOfLargeTable(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {
 		w.start(drained(""), synced)
 		w.mustRole("default", Role{Active: true, Epoch: 1})
 		w.crowd(k)
 		ev := socketList(true, 1, 2)
+		ev.Servers[0].Part = conntable.Part{Need: conntable.Urgent, Continued: true} // such a chunk starts no reading
 		ev.Servers[0].Sockets[1].Idle = time.Second
-		w.report(ev)
+		if _, err := w.c.CompareConnections(w.t.Context(), true).Add(ev); err != nil {
+			t.Error(err)
+		}
 		w.journal(k, "adopt 198.51.100.7:1 to 10.0.0.11:80 ESTABLISHED, 198.51.100.7:2 to 10.0.0.11:80 SYN_RECV")
 	})
 }

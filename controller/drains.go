@@ -34,6 +34,7 @@ type drains struct {
 	unsaved   bool                          // records differ from the state file
 	timer     *time.Timer                   // for the next step
 	census    conntable.Census              // of the sockets of the real servers; other goroutines use it too
+	probes    probeSearch
 }
 
 // listedServer is a real server as listed by the kernel.
@@ -159,6 +160,9 @@ func (t *table) stepDrains(now time.Time) {
 			if !requested.On && !was {
 				continue
 			}
+			if !was {
+				t.reader.Hurry()
+			}
 			counts := roles.counts(s, groups)
 			connections, confirmed := t.countDraining(s, r, counts, now)
 			age := ages[requested.Since.Unix()]
@@ -222,12 +226,27 @@ func (t *table) countDraining(s *spec.Service, r *spec.RealServer, active bool, 
 	return c, confirmed && !t.opts.Witnesses.Recovering()
 }
 
-// recordSockets passes the lists of real servers to the drains. corrected is set if the kernel's table has been reconciled with them,
-// changed if that has changed its counts. Any goroutine may call it.
-func (t *table) recordSockets(lists []conntable.ServerList, timeouts ipvs.Timeouts, corrected, changed bool) {
-	if t.drains.census.Record(lists, timeouts, corrected) || changed {
-		t.drains.timer.Reset(0)
+// recordSockets passes chunks of the lists of real servers to the drains. Any goroutine may call it.
+func (t *table) recordSockets(lists []conntable.ServerList, timeouts ipvs.Timeouts) {
+	if t.drains.census.Record(lists, timeouts) {
+		t.countAgain()
 	}
+}
+
+// countAgain makes the loop read the counts of the real servers. Any goroutine may call it.
+func (t *table) countAgain() { t.drains.timer.Reset(0) }
+
+// drainText returns the progress of a drain, and why it waits if a large table delays it.
+func (t *table) drainText(v *drain.Verdict, now time.Time) string {
+	text := v.Progress(now)
+	switch slow := t.slowReading(longestTimeout(&t.file.Spec)); {
+	case v.State != drain.Draining || !v.Counts.Known:
+	case now.Sub(v.Since) > drainIntervalLarge && t.opts.Witnesses.Recovering():
+		text += fmt.Sprintf("; other nodes are still reporting their connections after a takeover, for at most %s", longestTimeout(&t.file.Spec))
+	case slow != "" && v.Counts.Active > 0:
+		text += "; " + slow
+	}
+	return text
 }
 
 // keepsTemplates reports whether persistent clients may stay on a draining server.
@@ -322,7 +341,7 @@ func (t *table) drainStatus(now time.Time) []DrainStatus {
 			}
 			out = append(out, DrainStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, State: v.State.String(),
 				Since: v.Since, Until: v.Until, Then: drain.Requested(r).Then(), Active: v.Counts.Active, Inactive: v.Counts.Inactive, Persistent: v.Counts.Persistent,
-				Text: v.Progress(now), Asked: drain.Requested(r).Since, Counted: v.Counts.Known})
+				Text: t.drainText(&v, now), Asked: drain.Requested(r).Since, Counted: v.Counts.Known})
 		}
 	}
 	return out

@@ -45,8 +45,7 @@ services:
 			"203.0.113.7:1028 to 10.0.0.11:80 FIN_WAIT, 203.0.113.8:1024 to 10.0.0.12:80 NONE, "+
 			"203.0.113.8:1025 to 10.0.0.12:80 NONE, 203.0.113.8:1026 to 10.0.0.12:80 NONE, 203.0.113.8:1028 to 10.0.0.12:80 NONE")
 		w.crowd(k)
-		ended(0, nil) // listing so many connections takes too long
-		w.journal(k)
+		ended(7, nil) // the size of the table makes no difference
 		time.Sleep(time.Minute)
 		ended(0, handover.ErrNoBackup) // the kernel no longer receives connections
 	})

@@ -83,12 +83,15 @@ func newMetrics(reg prometheus.Registerer, c *Controller) (*metrics, error) {
 		}
 		return 0
 	})
+	dropped := prometheus.NewCounterFunc(prometheus.CounterOpts(opts("sync_dropped_datagrams_total",
+		"Sync datagrams for which the backup daemon had no room.")), func() float64 { return float64(c.dropped.Load()) })
 	for _, result := range []string{"done", "failed"} {
 		m.passes.WithLabelValues(result)
 		m.renewals.WithLabelValues(result)
 		m.reloads.WithLabelValues(result)
 	}
-	for _, col := range []prometheus.Collector{m.passes, m.duration, m.ops, m.heals, m.renewals, m.reloads, writes, ordinary, newStateCollector(c)} {
+	for _, col := range []prometheus.Collector{m.passes, m.duration, m.ops, m.heals, m.renewals, m.reloads, writes, ordinary, dropped,
+		newStateCollector(c)} {
 		if err := reg.Register(col); err != nil {
 			return nil, err
 		}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/host/flowset"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -29,15 +31,16 @@ func TestEndOfOldPath(t *testing.T) {
 			var p oldPath
 			began := time.Now()
 			for age := time.Duration(0); age < time.Minute; age += 2 * oldPathInterval {
-				c := ipvs.Connection{Protocol: ipvs.TCP, Client: netip.MustParseAddrPort("203.0.113.7:1024"), State: tt.state, Expires: time.Hour}
-				if !tt.busy {
-					c.Expires -= age
+				e := conntable.Entry{Protocol: ipvs.TCP, Client: netip.MustParseAddrPort("203.0.113.7:1024"), State: tt.state, Expires: time.Hour,
+					Last: began}
+				if tt.busy {
+					e.Last = began.Add(age)
 				}
-				list := []ipvs.Connection{c}
-				if tt.later && age == 0 {
-					list = nil
+				c := pathCount{before: p, service: &spec.Service{Pool: tt.pool}, own: tt.own, flows: flowset.Set{}}
+				if !tt.later || age > 0 {
+					c.add(&e)
 				}
-				p.observe(list, &spec.Service{Pool: tt.pool}, tt.own, began.Add(age))
+				p = c.result(began.Add(age), false)
 			}
 			if p.ended != tt.ended {
 				t.Errorf("ended: %v", p.ended)

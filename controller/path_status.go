@@ -24,6 +24,8 @@ type PathStatus struct {
 	Switched    bool   `json:"switched"`
 	Failure     string `json:"failure,omitempty"`     // of the last probe of the new path
 	Connections int    `json:"connections,omitempty"` // that may still use the old path after the switch; absent before the first count
+	// Waits is the reason why they are not counted exactly yet.
+	Waits string `json:"waits,omitempty"`
 
 	Key ipvs.Key         `json:"-"` // of the service
 	Old ipvs.Destination `json:"-"` // the old path
@@ -32,6 +34,8 @@ type PathStatus struct {
 // Text describes the state of the change in a sentence about the real server, without its subject.
 func (p *PathStatus) Text() string {
 	switch {
+	case p.Waits != "":
+		return fmt.Sprintf("uses %s, and keeps %s until the earlier connections have ended; %s", p.To, p.From, p.Waits)
 	case p.Switched && p.Connections == 0: // they may not have been counted yet
 		return fmt.Sprintf("uses %s, and keeps %s until the earlier connections have ended", p.To, p.From)
 	case p.Switched:
@@ -69,7 +73,7 @@ func (t *table) statusOf(p paths) (out []PathStatus) {
 				x := PathStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, Key: s.Key, Old: c.From,
 					From: spec.DescribePath(&c.From), To: spec.DescribePath(&c.To), Switched: c.Step != health.PathProbing, Failure: c.Failure}
 				if old := t.oldPaths.all[oldPathKey{s.Key, c.From}]; old != nil && x.Switched {
-					x.Connections = old.open
+					x.Connections, x.Waits = old.open, t.slowReading(oldPathTimeout)
 				}
 				out = append(out, x)
 			}

@@ -3,14 +3,17 @@ package controller
 import (
 	"context"
 	"net/netip"
+	"sync"
 
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // Witnesses reach the nodes that know connections: the agents of real servers, and other directors. They pass what these report to
-// [Controller.ReconcileConnections]. No method may block.
+// [Controller.CompareConnections]. No method may block. If they also have a method Restore with the argument of Ask, that is called instead
+// for real servers that have entered the table.
 type Witnesses interface {
 	// Ask requests the sockets of real servers, and returns the servers that have a live agent.
 	Ask(servers []netip.Addr) map[netip.Addr]bool
@@ -26,34 +29,89 @@ func (noWitnesses) Ask([]netip.Addr) map[netip.Addr]bool { return nil }
 func (noWitnesses) Recovering() bool                     { return false }
 func (noWitnesses) Fetched() bool                        { return false }
 
-// ReconcileConnections brings the kernel's table of connections in line with what other nodes have reported, and lets drains count the
-// sockets of their servers. Without [Options.Sync], the table cannot be changed. It does not delay changes of roles or services.
-func (c *Controller) ReconcileConnections(ctx context.Context, ev *conntable.Evidence) (result conntable.Result, err error) {
-	if len(c.table.desired().Services) == 0 { // the kernel may not even have IPVS
-		return result, nil
+// CompareConnections returns a comparison that brings the kernel's table of connections in line with what other nodes report, and lets
+// drains count the sockets of their servers, until ctx ends. Without [Options.Sync], the table cannot be changed. It does not delay changes
+// of roles or services. With urgent, the table is read without a rest.
+func (c *Controller) CompareConnections(ctx context.Context, urgent bool) conntable.Comparer {
+	return comparison{
+		Comparer: conntable.NewComparison(ctx, c.groups.connectionTable, func() error { return c.receive(ctx) }, urgent),
+		table:    c.table, synced: c.opts.Sync != nil,
+		timeouts: sync.OnceValue(func() ipvs.Timeouts {
+			if timeouts, err := c.groups.connectionTable().Timeouts(ctx); err == nil {
+				return timeouts
+			}
+			return conntable.DefaultTimeouts
+		}),
 	}
-	table, synced := c.groups.connectionTable(), c.opts.Sync != nil
-	receive := func() error { return c.receive(ctx) }
-	if synced {
-		result, err = table.Reconcile(ctx, ev, receive)
+}
+
+// comparison connects a [conntable.Comparison] with the drains.
+type comparison struct {
+	conntable.Comparer
+	table    *table
+	synced   bool
+	timeouts func() ipvs.Timeouts
+}
+
+// hasServices is false if the kernel may not even have IPVS.
+func (t *table) hasServices() bool { return len(t.desired().Services) > 0 }
+
+func (c comparison) Add(ev *conntable.Evidence) (conntable.Result, error) {
+	if !c.table.hasServices() {
+		return conntable.Result{}, nil
 	}
-	if synced && err == nil && ev.Recount {
-		err = table.Rebind(ctx, ev.Lists, ev.Servers, receive)
+	c.table.recordSockets(ev.Servers, c.timeouts())
+	if !c.synced {
+		return conntable.Result{}, nil
 	}
-	timeouts, terr := table.Timeouts(ctx)
-	if terr != nil {
-		timeouts = conntable.DefaultTimeouts
+	return c.Comparer.Add(ev)
+}
+
+func (c comparison) Settle(recount bool) (conntable.Result, error) {
+	if !c.synced || !c.table.hasServices() {
+		return conntable.Result{}, nil
 	}
-	c.table.recordSockets(ev.Servers, timeouts, synced && !result.Blind, result.Added+result.Changed > 0)
+	result, err := c.Comparer.Settle(recount)
+	if result.Sent > 0 {
+		c.table.countAgain()
+	}
 	return result, err
 }
 
-// Connections lists the kernel's table of connections for another director.
-func (c *Controller) Connections(ctx context.Context) ([]conntable.Entry, error) {
-	if len(c.table.desired().Services) == 0 {
-		return nil, nil
+// ReconcileConnections is [Controller.CompareConnections] for complete lists.
+func (c *Controller) ReconcileConnections(ctx context.Context, ev *conntable.Evidence) (conntable.Result, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	x := c.CompareConnections(ctx, true)
+	result, err := x.Add(ev)
+	if err != nil {
+		return result, err
 	}
-	return c.groups.connectionTable().Entries(ctx)
+	settled, err := x.Settle(false)
+	result.Merge(settled)
+	if err == nil && ev.Recount {
+		_, err = x.Settle(true)
+	}
+	return result, err
+}
+
+// EachConnection lists the kernel's table of connections for another director; see [conntable.Table.Each].
+func (c *Controller) EachConnection(ctx context.Context, urgent bool, visit func([]conntable.Entry) error) (inexact bool, err error) {
+	if !c.table.hasServices() {
+		return false, nil
+	}
+	return c.groups.connectionTable().Each(ctx, urgent, visit)
+}
+
+// Connections returns the entries of [Controller.EachConnection].
+//
+// Deprecated: use EachConnection, which needs no memory for the list.
+func (c *Controller) Connections(ctx context.Context) (out []conntable.Entry, err error) {
+	_, err = c.EachConnection(ctx, true, func(entries []conntable.Entry) error {
+		out = append(out, entries...)
+		return nil
+	})
+	return out, err
 }
 
 // SuppressResets keeps this host from resetting unknown connections to the VIPs of a group for the next few seconds.
@@ -78,7 +136,12 @@ func (t *table) recallAdded(ops []plan.Op, outcomes []outcome) {
 		return
 	}
 	t.added.add(servers)
-	if t.vips.roleSet().anyActive() {
+	if !t.vips.roleSet().anyActive() {
+		return
+	}
+	if w, ok := t.opts.Witnesses.(interface{ Restore([]netip.Addr) }); ok {
+		w.Restore(servers)
+	} else {
 		t.opts.Witnesses.Ask(servers)
 	}
 }

@@ -28,8 +28,8 @@ vips: [192.0.2.10, "2001:db8::10"]
 services:
   - {address: 192.0.2.10, port: 80, scheduler: rr, real_servers: [192.0.2.4, 192.0.2.5]}
   - {address: 192.0.2.10, port: 81, scheduler: rr, forwarding: masquerade, real_servers: [192.0.2.4]}
-  - {address: 192.0.2.10, port: 82, scheduler: rr, persistence: 10m, real_servers: [192.0.2.4]}
-  - {address: 192.0.2.10, port: 53, protocol: udp, scheduler: rr, real_servers: [192.0.2.4]}
+  - {address: 192.0.2.10, port: 82, scheduler: rr, persistence: 10m, real_servers: [192.0.2.4, 192.0.2.5]}
+  - {address: 192.0.2.10, port: 53, protocol: udp, scheduler: rr, real_servers: [192.0.2.4, 192.0.2.5]}
   - {address: "2001:db8::10", port: 80, scheduler: rr, real_servers: ["2001:db8::4"]}
 `
 
@@ -132,8 +132,10 @@ func TestReconcileConnections(t *testing.T) {
 		"an entry of a director with NAT": {port: 81, director: &established, agent: nothing, want: "ESTABLISHED* ESTABLISHED*"},
 		"a UDP flow of a director":        {port: 53, director: &knowledge{state: "UDP", idle: long}, want: "UDP UDP"},
 		"a template of a director":        {port: 82, template: true, director: &knowledge{state: "ASSURED"}, want: "ASSURED ASSURED"},
-		"the agent overrules a director":  {director: &established, held: true, agent: nothing, want: "NONE NONE"},
-		"closed at the director":          {own: established, director: &closed, want: "NONE NONE"},
+		"a UDP flow that has moved": {port: 53, own: knowledge{state: "UDP", idle: long}, director: &knowledge{state: "UDP", second: true},
+			held: true, want: "UDP2 UDP2"},
+		"the agent overrules a director": {director: &established, held: true, agent: nothing, want: "NONE NONE"},
+		"closed at the director":         {own: established, director: &closed, want: "NONE NONE"},
 		"closed there before a reuse": {own: knowledge{state: "ESTABLISHED", idle: 5 * time.Second}, director: &closed,
 			want: "ESTABLISHED* ESTABLISHED*"},
 		"closed here":                {own: closed, director: &established, want: "FIN_WAIT FIN_WAIT"},
@@ -187,6 +189,8 @@ func TestReconcileConnections(t *testing.T) {
 	}
 	t.Run("an established entry that counts as inactive", func(t *testing.T) { testRecount(t, h) })
 	t.Run("only synchronised entries are bound", func(t *testing.T) { testRebindSynced(t, h, peer) })
+	t.Run("a list that exceeds the buffer", func(t *testing.T) { testLongList(t, h) })
+	t.Run("the holder's template wins", func(t *testing.T) { testTemplateSwap(t, h, peer) })
 }
 
 // describe returns the state of an entry in the kernel, a "*" for each active connection there, and "2" if it is at the second server.
@@ -259,7 +263,7 @@ func testRebindSynced(t *testing.T, h *host, client netns.NsHandle) {
 	}
 	table, k := h.c.groups.connectionTable(), toldKernel{h.k, make(map[netip.AddrPort]bool)}
 	table.Kernel = k
-	err = table.Rebind(t.Context(), func(netip.Addr) bool { return true }, nil, func() error { return h.c.receive(t.Context()) })
+	err = table.Rebind(t.Context(), func(netip.Addr) bool { return true }, func() error { return h.c.receive(t.Context()) })
 	if err != nil || !k.clients[synced.Client] || k.clients[scheduled.Client] {
 		t.Errorf("sent %v, want %s but not %s: %v", k.clients, synced.Client, scheduled.Client, err)
 	}
@@ -276,4 +280,48 @@ func (k toldKernel) Tell(ctx context.Context, d ipvs.Daemon, list []ipvs.Synced,
 		k.clients[list[i].Client] = true
 	}
 	return k.Kernel.Tell(ctx, d, list, own)
+}
+
+// The backup daemon gets every message, however fast they are sent.
+func testLongList(t *testing.T, h *host) {
+	const entries = 8000
+	var l conntable.DirectorList
+	for i := range uint16(entries) {
+		l.Entries = append(l.Entries, (&reconciled{port: 53}).entry(10_000+i, &knowledge{state: "UDP"}))
+	}
+	result, err := h.c.ReconcileConnections(t.Context(), &conntable.Evidence{Directors: []conntable.DirectorList{l}})
+	if err != nil || result.Added != entries {
+		t.Errorf("%+v, %v", result, err)
+	}
+}
+
+// A former holder replaces a template even if that still controls a connection, which stays.
+func testTemplateSwap(t *testing.T, h *host, client netns.NsHandle) {
+	runtime.LockOSThread() // never unlocked, so that the thread ends with the test
+	if err := netns.Set(client); err != nil {
+		t.Fatal(err)
+	}
+	row := &reconciled{port: 82}
+	connection, template := row.entry(0, new(knowledge)), row.entry(0, &knowledge{state: "ASSURED"})
+	connection.Client, template.Client = netip.MustParseAddrPort("192.0.2.2:999"), netip.MustParseAddrPort("192.0.2.2:0")
+	polltest.Until(t, "the kernel has scheduled a connection", func() bool {
+		d := net.Dialer{Timeout: 50 * time.Millisecond, LocalAddr: net.TCPAddrFromAddrPort(connection.Client)}
+		_, _ = d.Dial("tcp", connection.Virtual.String()) // the server does not exist
+		return h.describe(t, connection) != ""
+	})
+	second := func(e conntable.Entry) bool { return strings.HasSuffix(h.describe(t, e), "2") }
+	before := second(connection)
+	template.Destination = row.entry(0, &knowledge{second: !before}).Destination
+	h.role(Role{Epoch: 1})
+	polltest.Until(t, "the template has the holder's server", func() bool {
+		l := conntable.DirectorList{Asked: time.Now(), Entries: []conntable.Entry{template},
+			Held: map[netip.Addr]time.Time{template.Virtual.Addr(): time.Now()}}
+		if _, err := h.c.ReconcileConnections(t.Context(), &conntable.Evidence{Directors: []conntable.DirectorList{l}}); err != nil {
+			t.Fatal(err)
+		}
+		return h.describe(t, template) != "" && !second(template)
+	})
+	if got := h.describe(t, connection); !strings.HasPrefix(got, "SYN_RECV") || second(connection) != before {
+		t.Errorf("the connection is %q", got)
+	}
 }

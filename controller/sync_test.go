@@ -287,7 +287,8 @@ func TestClusterSettings(t *testing.T) {
 		}
 		return strings.Join(out, ", ")
 	}
-	const sync = "sync_refresh_period=10, sync_threshold=0 0, sync_retries=3, sync_persist_mode=0, sync_ports=1, "
+	const sync = "sync_refresh_period=10, sync_threshold=0 0, sync_retries=3, sync_persist_mode=0, " +
+		"sync_sock_size=16777216, sync_ports=1, "
 	for _, tc := range []struct {
 		text   string
 		synced bool

@@ -138,6 +138,7 @@ func ClusterSettings(f *spec.File, synced bool) []Setting {
 		add("sync_threshold", "0 0", "a connection is sent to the standby with the first packet after its handshake instead of the third, which is the default, so that a request in progress is not reset if the active director fails", needed)
 		add("sync_retries", "3", "an active connection is sent up to three more times, 1.25 seconds apart (an eighth of the refresh period), so that a lost datagram is replaced after about a second instead of ten", needed)
 		add("sync_persist_mode", "0", "for persistent services, connections are sent in addition to the server of each client; without the connection, the next packet of an established stream would be reset", vs)
+		add("sync_sock_size", "16777216", "the backup daemon loses fewer messages in a burst; the kernel limits this to net.core.rmem_max", vs)
 		add("sync_ports", "1", "all directors must use the same number of ports, and one thread is enough for the connections of one host", vs)
 	}
 	sloppy, why := "0", "the director resets an unknown TCP connection at once: the schedulers in use would send its packets to an arbitrary real server, which would reset it too, and a flood of such packets would fill the table"

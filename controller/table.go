@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -100,8 +101,11 @@ type table struct {
 	// published is the state of the table for other goroutines.
 	published atomic.Pointer[publishedTable]
 
-	shape       Shape             // the zero value without anycast VIPs, or before the table was listed
-	connections *ConnectionStatus // nil before the table was listed
+	shape       Shape                 // the zero value without anycast VIPs, or before the table was listed
+	connections *ConnectionStatus     // nil before the table was listed
+	active      map[netip.Addr]uint64 // see [conntable.Summary]; never modified
+	reader      *conntable.Reader
+	readings    chan func() bool // see readConnections
 	drains      drains
 	localOnly   localOnly
 	absent      absentMembers
@@ -118,6 +122,7 @@ type publishedTable struct {
 	want, have  plan.State
 	read        bool // have is known
 	connections uint64
+	active      map[netip.Addr]uint64
 	addresses   map[ipvs.Key]netip.Addr
 	spec        *spec.Spec
 	paths       []PathStatus
@@ -136,6 +141,7 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 		requestPass: requestPass,
 		save:        save,
 		fileWaits:   make(chan struct{}, 1),
+		readings:    make(chan func() bool),
 		relist:      idleTimer(),
 		cache:       make(desiredCache),
 		failing:     make(failures),
@@ -148,8 +154,8 @@ func newTable(opts *Options, m *metrics, requestPass func(time.Duration), save f
 	}
 }
 
-// connect sets the VIPs that the table depends on.
-func (t *table) connect(v vipState) { t.vips = v }
+// connect sets the VIPs that the table depends on, and the reader of its connections.
+func (t *table) connect(v vipState, r *conntable.Reader) { t.vips, t.reader = v, r }
 
 // onPersistentDrain sets the function that makes persistent clients stay on servers with weight 0, or not.
 func (t *table) onPersistentDrain(f func(keep bool)) { t.keepPersistent = f }
@@ -252,6 +258,7 @@ func (t *table) list(ctx context.Context) (st plan.State, err error) {
 // observe processes a listing, and returns its state without the private services.
 func (t *table) observe(entries []ipvs.ServiceEntry) (st plan.State) {
 	t.connections = count(entries, t.file.Director.CheckMark)
+	t.active = activeByServer(entries, t.file.Director.CheckMark)
 	t.shape = t.shapeOf(entries)
 	t.drains.observe(t.paths.withOldPorts(entries))
 	st, t.private = plan.Split(sharedState(entries), t.file.Director.CheckMark)
@@ -693,7 +700,7 @@ func count(entries []ipvs.ServiceEntry, private uint32) *ConnectionStatus {
 func (t *table) publish() {
 	p := &publishedTable{want: t.want, have: t.have, read: t.read, addresses: t.addresses, spec: &t.file.Spec, paths: t.statusOf(t.paths)}
 	if t.connections != nil {
-		p.connections = t.connections.Active + t.connections.Inactive
+		p.connections, p.active = t.connections.Active+t.connections.Inactive, t.active
 	}
 	t.published.Store(p)
 }

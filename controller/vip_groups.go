@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -75,6 +76,7 @@ type vipGroups struct {
 	vips     *vips
 	claims   []Claim
 	handover *handover.Handover
+	busy     bool // see [syncLoad]
 	moves    vipMoves
 	settled  time.Time // when the VIPs were last reconciled
 
@@ -343,12 +345,15 @@ func (g *vipGroups) sendConnections(ctx context.Context) (done bool) {
 	return !g.handover.Telling()
 }
 
-// introduce sends all connections of active groups to a director that has just joined.
-func (g *vipGroups) introduce(ctx context.Context) {
+// resend sends connections of active groups to the other directors; see [handover.Handover.Resend].
+func (g *vipGroups) resend(ctx context.Context, since time.Time) {
 	g.acquire()
 	defer g.release()
-	g.handover.Introduce(ctx)
+	g.handover.Resend(ctx, since)
 }
+
+// reader returns the reader of the kernel's connections.
+func (g *vipGroups) reader() *conntable.Reader { return g.handover.Reader() }
 
 // roleSet implements [vipState].
 func (g *vipGroups) roleSet() roleSet {

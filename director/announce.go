@@ -113,7 +113,7 @@ type KernelReport struct {
 
 // Report returns the kernel state, as reported by the controller.
 func (d *Director) Report(ctx context.Context) KernelReport {
-	out := KernelReport{Sync: gossip.SyncReport{Enabled: d.Settings.Sync.Enabled}}
+	out := KernelReport{Sync: gossip.SyncReport{Enabled: d.Settings.Sync.Enabled, Table: d.recall.Report(d.Controller)}}
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
 	applied := d.custody.Applied() // the controller completes its pass before it reports

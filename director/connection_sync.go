@@ -16,8 +16,7 @@ import (
 )
 
 const (
-	// maxSyncWait limits how long a director of higher priority waits for the connections of the active one. The kernel synchronises a
-	// connection only when it has packets, so idle connections never arrive.
+	// maxSyncWait limits how long a director of higher priority waits for the connections of the active one.
 	maxSyncWait = 2 * time.Minute
 	// resendWithin is how long after its start a director can be sent all connections, repeatedly if necessary. Later, it may have fewer
 	// connections for other reasons.
@@ -78,7 +77,7 @@ func (c *connections) delayPreemption(ctx context.Context, own *gossip.Conns) {
 }
 
 // mustSendAll reports whether this director must send its connections, own, to a director that started recently: once after each start, and
-// again as long as that director lacks them.
+// again as long as that director lacks them. Since release 0.6, directors fetch them instead.
 func (c *connections) mustSendAll(own *gossip.Conns, now time.Time) (found bool) {
 	others := c.peers.Others()
 	maps.DeleteFunc(c.directors, func(name string, _ *directorStart) bool { _, there := others[name]; return !there })
@@ -92,7 +91,7 @@ func (c *connections) mustSendAll(own *gossip.Conns, now time.Time) (found bool)
 			a = &directorStart{start: x.Start, at: now}
 			c.directors[name] = a
 		}
-		if d.Sync == nil || !slices.Contains(d.Sync.Roles, ipvs.Backup.String()) || now.Sub(a.at) >= resendWithin {
+		if d.Sync == nil || d.Sync.Table != nil || !slices.Contains(d.Sync.Roles, ipvs.Backup.String()) || now.Sub(a.at) >= resendWithin {
 			continue
 		}
 		if !a.sent || !KnowsConnections(d.Conns, own) {

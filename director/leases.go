@@ -61,6 +61,14 @@ func (k leasedKernel) ConnectionOrigins(ctx context.Context, f func(c ipvs.Conne
 	return conntable.Origins(ctx, k.Kernel, f)
 }
 
+// SyncCounters returns the counters of the wrapped kernel.
+func (k leasedKernel) SyncCounters(d ipvs.Daemon) (ipvs.SyncCounters, error) {
+	if x, ok := k.Kernel.(conntable.SyncMeter); ok {
+		return x.SyncCounters(d)
+	}
+	return ipvs.SyncCounters{}, errors.ErrUnsupported
+}
+
 // OrdinaryWrites returns the counter of the wrapped kernel, which package controller exports.
 func (k leasedKernel) OrdinaryWrites() uint64 {
 	if x, ok := k.Kernel.(interface{ OrdinaryWrites() uint64 }); ok {

@@ -55,7 +55,7 @@ func New(o Options) (*Director, error) {
 	}
 	d.recall = recall.New(recall.Options{Node: d.Node, Name: c.Name, Groups: c.Groups, Sync: c.Sync.Enabled && !c.Standalone, Log: o.Log,
 		Directors: d.peers.Alive, Spec: func() *spec.Spec { return &d.served().Spec },
-		Event: d.events.of(sink.Sync)})
+		Event: d.events.of(sink.Sync), Changed: d.announceSoon})
 	if err := d.buildElection(); err != nil {
 		return nil, err
 	}

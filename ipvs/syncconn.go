@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"time"
 
 	"golang.org/x/net/ipv4"
@@ -21,6 +22,8 @@ type Synced struct {
 	// Tentative: a backup that has the connection with another destination keeps that one. Otherwise the backup regards the connection
 	// as inactive until its next packet.
 	Tentative bool
+	// Active overrides Tentative and the state: the connection counts as active, and replaces one with another destination.
+	Active bool
 }
 
 // SyncConn sends connections to backup daemons, in the same format as the master daemon of a kernel. It is for connections
@@ -29,6 +32,8 @@ type SyncConn struct {
 	conn *net.UDPConn
 	to   *net.UDPAddr
 	id   uint8
+	// sockets lists the UDP sockets of the network namespace, if the backup of this host receives the messages.
+	sockets *os.File
 }
 
 // DialSync opens a socket, in the client's network namespace, to the backups that listen on the destination of d: its interface, group,
@@ -36,6 +41,9 @@ type SyncConn struct {
 func (c *Client) DialSync(d Daemon, loop bool) (s *SyncConn, err error) {
 	err = c.inNetNS(func() error {
 		s, err = dialSync(d, loop)
+		if err == nil && loop {
+			s.sockets, _ = openUDPSockets(d.Group) // without it, Tell pauses
+		}
 		return err
 	})
 	return s, err
@@ -68,30 +76,67 @@ func dialSync(d Daemon, loop bool) (*SyncConn, error) {
 		conn.Close()
 		return nil, fmt.Errorf("failed to set up multicast on %q: %w", d.Interface, err)
 	}
-	return &SyncConn{conn, &net.UDPAddr{IP: d.Group.AsSlice(), Port: int(d.Port)}, d.SyncID}, nil
+	return &SyncConn{conn, &net.UDPAddr{IP: d.Group.AsSlice(), Port: int(d.Port)}, d.SyncID, nil}, nil
 }
 
 // Close closes the socket.
-func (s *SyncConn) Close() error { return s.conn.Close() }
+func (s *SyncConn) Close() error {
+	if s.sockets != nil {
+		s.sockets.Close()
+	}
+	return s.conn.Close()
+}
 
 // Tell sends the connections. Backups do not acknowledge them, and messages that do not fit into a backup's buffer are lost; Tell therefore pauses
-// after every few messages.
+// after every few messages. If the backup of this host receives them, Tell waits for it instead, and repeats what it may have dropped.
 func (s *SyncConn) Tell(ctx context.Context, list []Synced) error {
-	for sent := 1; len(list) > 0; sent++ {
-		if sent%syncBurst == 0 {
-			select {
-			case <-time.After(syncPause):
-			case <-ctx.Done():
-				return context.Cause(ctx)
+	before := findBackupSocket(s.sockets, s.to.AddrPort())
+	for burst := syncBurst; len(list) > 0; {
+		rest := list
+		for i := 0; i < burst && len(rest) > 0; i++ {
+			b, n := syncMessage(s.id, rest)
+			rest = rest[n:]
+			if _, err := s.conn.WriteTo(b, s.to); err != nil {
+				return err
 			}
 		}
-		b, n := syncMessage(s.id, list)
-		list = list[n:]
-		if _, err := s.conn.WriteTo(b, s.to); err != nil {
+		after, err := s.awaitBackup(ctx)
+		if err == nil && after.inode == 0 && len(rest) > 0 {
+			err = pause(ctx, syncPause)
+		}
+		if err != nil {
 			return err
 		}
+		if after.dropped > before.dropped {
+			burst = max(burst/2, 1)
+		} else {
+			list = rest
+		}
+		before = after
 	}
 	return nil
+}
+
+// awaitBackup waits until the backup daemon of this host has read its messages. If others keep it busy, a short backlog is enough.
+func (s *SyncConn) awaitBackup(ctx context.Context) (backupSocket, error) {
+	for wait := syncPause / 16; ; wait *= 2 {
+		b := findBackupSocket(s.sockets, s.to.AddrPort())
+		wait = min(wait, 16*syncPause)
+		if b.backlog == 0 || wait == 16*syncPause && b.backlog < syncBacklog {
+			return b, context.Cause(ctx)
+		}
+		if err := pause(ctx, wait); err != nil {
+			return b, fmt.Errorf("the backup daemon does not read its messages: %w", err)
+		}
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
 }
 
 const (
@@ -104,6 +149,8 @@ const (
 	// About ninety messages fit into a socket buffer of the default size (net.core.rmem_default).
 	syncBurst = 32
 	syncPause = 5 * time.Millisecond
+	// syncBacklog is the number of bytes in that buffer that leaves room for a burst.
+	syncBacklog = 64 << 10
 )
 
 // syncMessage packs as many connections as fit into a message of version 1 (net/netfilter/ipvs/ip_vs_sync.c), and returns their number.
@@ -123,6 +170,9 @@ func syncMessage(id uint8, list []Synced) (b []byte, n int) {
 		state, flags := tcpState(c.State)
 		if c.Tentative {
 			flags = connInactive // ip_vs_proc_conn() replaces the destination only for active connections
+		}
+		if c.Active {
+			flags = 0
 		}
 		if c.Client.Port() == 0 {
 			state, flags = templateAssured, connInactive|connTemplate

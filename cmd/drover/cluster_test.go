@@ -167,8 +167,12 @@ func TestCommands(t *testing.T) {
 		if status != 0 || out != tc.want || errs != "" {
 			t.Errorf("%s: exit status %d, %q\ngot\n%s\nwant\n%s", tc.args, status, errs, out, tc.want)
 		}
-		if !slices.Equal(d.asked, []string{tc.Names}) {
-			t.Errorf("%s: asked\n%q\nwant\n%q", tc.args, d.asked, tc.Names)
+		want := []string{tc.Names}
+		if strings.HasPrefix(tc.args, "promote") { // whether the standby is complete
+			want = []string{"GET /v1/cluster?tables=false", tc.Names}
+		}
+		if !slices.Equal(d.asked, want) {
+			t.Errorf("%s: asked\n%q\nwant\n%q", tc.args, d.asked, want)
 		}
 	}
 }

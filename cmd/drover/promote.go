@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -12,21 +14,83 @@ import (
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 func promoteCommand() *cli.Command {
 	return &cli.Command{
 		Name: "promote", Usage: "make a director active",
-		UsageText: "drover promote [--group GROUP] [--force] [-o FORMAT] [--director ADDRESS] NODE",
-		Description: "Moves the VIPs to NODE without a failed connection. The command fails if NODE cannot become active.\n\nUse --force if the directors that " +
-			"have the latest changes of the specification will not return.",
+		UsageText: "drover promote [--group GROUP] [--wait TIME] [--break-connections] [--force] [-o FORMAT] [--director ADDRESS] NODE",
+		Description: "Moves the VIPs to NODE without a failed connection. The command fails if NODE cannot become active.\n\n" +
+			"If NODE is still fetching the connections of the active director, the command waits. It then fails if established connections " +
+			"that no agent restores may still be missing.\n\n" +
+			"Use --force if the directors that have the latest changes of the specification will not return.",
 		Flags: []cli.Flag{cmdline.DirectorFlag, groupFlag, resultFlag,
+			&cli.DurationFlag{Name: "wait", Value: 30 * time.Second, Usage: "wait up to `TIME` until it has all connections"},
+			&cli.BoolFlag{Name: "break-connections", Usage: "promote it even if it lacks connections; without --wait, at once"},
 			&cli.BoolFlag{Name: "force", Usage: "promote it even if it lacks acknowledged changes, which are then lost"}},
-		Action: connect.Action(1, 1, func(ctx context.Context, c *cli.Context, d *api.Client) error {
+		Action: connect.Action(1, 1, func(_ context.Context, c *cli.Context, d *api.Client) error {
+			if err := awaitStandby(c, d, c.Args().First()); err != nil {
+				return err
+			}
+			ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
+			defer cancel()
 			return handover(ctx, c, d, api.Handover{Group: c.String("group"), To: c.Args().First(), Force: c.Bool("force"),
 				Why: "drover promote", By: connect.User()})
 		}),
 	}
+}
+
+// awaitStandby waits until a director has the connections of the active one, and returns an error if promoting it may break some.
+func awaitStandby(c *cli.Context, d *api.Client, name string) error {
+	const pollInterval, reportInterval = 200 * time.Millisecond, 5 * time.Second
+	wait, anyway := c.Duration("wait"), c.Bool("break-connections")
+	if wait < 0 {
+		return cmdline.UsageErrorf(c, "--wait (%s) must not be negative", wait)
+	}
+	if anyway && !c.IsSet("wait") {
+		return nil
+	}
+	for began, report := time.Now(), time.Second; ; {
+		progress, err := progressOf(c, d, name)
+		switch waited := time.Since(began); {
+		case progress == nil:
+			return err
+		case waited >= wait && progress.AtRisk > 0 && !anyway:
+			return fmt.Errorf("%s was not promoted: it is incomplete (%s), so up to %s that no agent restores would break. "+
+				"Wait longer with --wait, or go ahead with --break-connections", name, progress.Text(),
+				plaintext.Plural(int(progress.AtRisk), "established connection"))
+		case waited >= wait:
+			fmt.Fprintf(c.App.ErrWriter, "drover: promote: going ahead with %s; UDP flows and persistent clients may change their server\n",
+				progress.Text())
+			return nil
+		case waited >= report:
+			report = waited + reportInterval
+			fmt.Fprintf(c.App.ErrWriter, "waiting up to %s until %s has all connections: %s\n", (wait - waited).Round(time.Second), name,
+				progress.Text())
+		}
+		if !wakeup.Sleep(c.Context, pollInterval) {
+			return context.Cause(c.Context)
+		}
+	}
+}
+
+// progressOf returns nil if a director is complete, or if no other one serves the groups that it is to get.
+func progressOf(c *cli.Context, d *api.Client, name string) (*api.Incomplete, error) {
+	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
+	defer cancel()
+	var st api.Cluster
+	if err := d.Do(ctx, "GET", "/v1/cluster?tables=false", nil, &st); err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(st.Members, func(m api.Member) bool { return m.Name == name })
+	for _, holder := range activeDirectors(&st, c.String("group")) {
+		if i >= 0 && holder != "" && holder != name {
+			return st.Members[i].Incomplete, nil
+		}
+	}
+	return nil, nil
 }
 
 var groupFlag = &cli.StringFlag{Name: "group", Aliases: []string{"g"}, Usage: "only this `GROUP` of VIPs (default: all)"}

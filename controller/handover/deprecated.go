@@ -32,7 +32,7 @@ func (h *Handover) Adopt(ctx context.Context, from []ServerConnection) (n int, e
 	route := h.Table().Route
 	for _, x := range from {
 		to := netip.AddrPortFrom(x.Server, x.Virtual.Port())
-		if _, ok := route(&conntable.Entry{Protocol: ipvs.TCP, Virtual: x.Virtual, Destination: to}); !ok {
+		if _, ok := route(conntable.Entry{Protocol: ipvs.TCP, Virtual: x.Virtual, Destination: to}); !ok {
 			h.waiting = append(h.waiting, x)
 		}
 	}
@@ -68,7 +68,15 @@ func (h *Handover) correct(ctx context.Context, q Asked, from []ServerConnection
 	for _, server := range q.Servers {
 		sockets[server] = nil
 	}
+	// If a client has used a port twice, the older connection has ended.
+	newest := make(map[[2]netip.AddrPort]ServerConnection)
 	for _, x := range from {
+		k := [2]netip.AddrPort{x.Client, x.Virtual}
+		if other, ok := newest[k]; !ok || x.Heard < other.Heard {
+			newest[k] = x
+		}
+	}
+	for _, x := range newest {
 		sockets[x.Server] = append(sockets[x.Server], conntable.Socket{Client: x.Client, Local: x.Virtual, Closed: x.Closed, Idle: x.Heard})
 	}
 	var ev conntable.Evidence
@@ -81,7 +89,7 @@ func (h *Handover) correct(ctx context.Context, q Asked, from []ServerConnection
 	t := h.Table()
 	h.o.Loop.Await(ctx, func() {
 		var list []conntable.Correction
-		list, _, err = t.Corrections(ctx, &ev)
+		list, err = t.Corrections(ctx, &ev)
 		list = slices.DeleteFunc(list, func(x conntable.Correction) bool {
 			return missing != (x.New || x.State == "CLOSE") || !t.Holds(x.Virtual.Addr())
 		})

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -68,6 +69,8 @@ type Facts struct {
 	Connections uint64 // last known number of connections in the kernel
 	// Ports has the destinations of the services in Table that have several ports.
 	Ports map[ipvs.Key]spec.Ports
+	// Drained has the real servers that persistent clients leave because of the specification.
+	Drained map[owned.Server]bool
 }
 
 // VIP is a virtual address with its group.
@@ -104,7 +107,8 @@ type Options struct {
 // Handover preserves the connections of groups that move to another director. Its owner calls one method at a time, except while a method
 // waits in [Loop].Await.
 type Handover struct {
-	o Options
+	o      Options
+	reader *conntable.Reader
 
 	// Soon and Linger fire when [Handover.Follow] is due, Step when [Handover.Continue] is.
 	Soon, Linger, Step *time.Timer
@@ -133,7 +137,7 @@ func New(o Options) *Handover {
 		return t
 	}
 	return &Handover{o: o, Soon: idle(), Linger: idle(), Step: idle(), handoffs: make(map[string]*handoff), sent: make(map[connection]string),
-		places: places{at: make(map[ipvs.DaemonRole]owned.Place)}}
+		places: places{at: make(map[ipvs.DaemonRole]owned.Place)}, reader: conntable.NewReader(o.Kernel)}
 }
 
 // Stop stops the timers.

@@ -215,9 +215,9 @@ func (h *Handover) Continue(ctx context.Context) (ended bool) {
 		}
 	}
 	f := h.o.Loop.Facts()
-	all := f.Connections <= SendMost && sendable(f.Table)
+	all := f.Connections <= quickListing && sendable(f.Table)
 	if len(unfetched) > 0 {
-		all = h.send(ctx, SendSince, unfetched, h.sent) && all
+		all = f.Connections <= quickListing && h.send(ctx, unfetched) && all
 	}
 	for group, f := range due {
 		switch { // roles may have changed meanwhile

@@ -42,7 +42,7 @@ func TestRecent(t *testing.T) {
 		{0, []time.Duration{14 * time.Minute, 59 * time.Second, 50 * time.Second, 899 * time.Second, 890 * time.Second}},
 	} {
 		var got []time.Duration
-		err := recent(t.Context(), k, within(tc.since), func(x *ipvs.Connection) { got = append(got, x.Expires) })
+		err := recent(t.Context(), k, tc.since, func(x *ipvs.Connection) { got = append(got, x.Expires) })
 		if err != nil || !slices.Equal(got, tc.want) {
 			t.Errorf("since %s: %v, %v, want %v", tc.since, got, err, tc.want)
 		}

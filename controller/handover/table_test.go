@@ -21,7 +21,7 @@ func TestConnectionsGetTheMarkOfTheirService(t *testing.T) {
 	several := &f.Spec.Services[1]
 	facts := Facts{Table: plan.Want(&f.Spec), Ports: map[ipvs.Key]spec.Ports{several.Key: several.Ports}}
 	for port, want := range map[uint16]uint32{25: 0, 443: 8, 22: 7} {
-		got, ok := facts.router()(&conntable.Entry{Protocol: ipvs.TCP,
+		got, ok := facts.router()(conntable.Entry{Protocol: ipvs.TCP,
 			Virtual: netip.AddrPortFrom(several.VIP(), port), Destination: netip.AddrPortFrom(several.RealServers[0].Addr, port)})
 		if !ok || got.FWMark != want || (got.Forward == ipvs.Tunnel) != (want == 8) {
 			t.Errorf("port %d: mark %d, %s", port, got.FWMark, got.Forward)

@@ -103,6 +103,14 @@ type Conns struct {
 	Inactive uint64 `json:"inactive"`
 }
 
+// Total returns the number of entries; 0 for nil.
+func (c *Conns) Total() uint64 {
+	if c == nil {
+		return 0
+	}
+	return c.Active + c.Inactive
+}
+
 // Spec identifies the specification in force.
 type Spec struct {
 	Source  string `json:"source"`  // a file's path, or "replicated"
@@ -120,6 +128,29 @@ type SyncReport struct {
 	Error   string   `json:"error,omitempty"`
 	// Subnets are the subnets of the interface on which the daemons run.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
+	// Table is nil without synchronisation, and for release 0.5.
+	Table *TableReport `json:"table,omitempty"`
+}
+
+// TableReport describes the connections in the kernel of a director.
+type TableReport struct {
+	// Complete is set if it has all entries of the directors that get traffic.
+	Complete bool `json:"complete"`
+	// Lacks is set if connections may be missing, and not only the servers of persistent clients. That ends after LeftSeconds at the latest.
+	Lacks       bool   `json:"lacks_connections,omitempty"`
+	LeftSeconds int64  `json:"left_seconds,omitempty"`
+	Received    uint64 `json:"received,omitempty"` // entries of the transfer in progress
+	// WithoutAgent counts the active connections that no agent would restore.
+	WithoutAgent uint64 `json:"without_agent,omitempty"`
+	Dropped      uint64 `json:"dropped_datagrams,omitempty"` // by its backup daemon, since the director started
+}
+
+// TableReport returns Sync.Table, or nil.
+func (d *Director) TableReport() *TableReport {
+	if d.Sync == nil {
+		return nil
+	}
+	return d.Sync.Table
 }
 
 // SourceVersion has the newest version of a source that a director has stored, and the newest acknowledged one.

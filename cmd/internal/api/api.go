@@ -141,6 +141,8 @@ type Member struct {
 	Distributor *Distributing `json:"distributor,omitempty"`
 	// Behind is set for a standby director that lacks synchronised connections: they would break if it became active now.
 	Behind bool `json:"behind,omitempty"`
+	// Incomplete is set for a director that is still fetching entries of an active one, even if their counts are close.
+	Incomplete *Incomplete `json:"incomplete,omitempty"`
 	// Holds has the leased VIPs that a live director has on its host, and Unserved those that it should have, but does not.
 	Holds    []string `json:"holds,omitempty"`
 	Unserved []string `json:"unserved,omitempty"`

@@ -79,7 +79,15 @@ func (s *Site) checkStandby(r *report, m *api.Member) {
 			return
 		}
 	}
-	if m.Behind {
+	if i := m.Incomplete; i != nil {
+		p := api.Problem{Node: m.Name, Text: m.Name + " is fetching the connections of the active director", Cause: i.Text()}
+		if i.AtRisk > 0 {
+			p.Text, p.Fix = "some connections would break if "+m.Name+" took over now", "if this lasts, run drover doctor on "+m.Name
+		}
+		if i.Total > 0 {
+			r.add(notice, p)
+		}
+	} else if m.Behind {
 		r.add(notice, api.Problem{Node: m.Name, Text: "some connections would break if " + m.Name + " took over now",
 			Cause: "it knows fewer of them than the active director", Fix: "if this lasts, run drover doctor on " + m.Name})
 	}

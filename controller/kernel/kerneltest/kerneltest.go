@@ -523,6 +523,15 @@ func (k *Kernel) Timeouts(context.Context) (ipvs.Timeouts, error) {
 
 // Connections implements controller.Syncer. Each server has one connection in each of two states, and the ones from Connect.
 func (k *Kernel) Connections(_ context.Context, f func(ipvs.Connection) error) error {
+	for _, c := range k.connections() { // f may call the kernel
+		if err := f(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (k *Kernel) connections() (out []ipvs.Connection) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	clients := append([]client{{state: "SYN_RECV"}, {state: "ESTABLISHED"}}, k.clients...)
@@ -534,13 +543,11 @@ func (k *Kernel) Connections(_ context.Context, f func(ipvs.Connection) error) e
 					from = d.Addr
 				}
 				c := ipvs.Connection{Protocol: s.Protocol, State: x.state, Expires: x.expires, Client: netip.AddrPortFrom(from, uint16(1024+i)), Virtual: netip.AddrPortFrom(s.Addr, s.Port), Destination: netip.AddrPortFrom(d.Addr, d.Port)}
-				if err := f(c); err != nil {
-					return err
-				}
+				out = append(out, c)
 			}
 		}
 	}
-	return nil
+	return out
 }
 
 // Tell implements controller.Syncer. The journal contains the sorted states, or with own the clients and servers.

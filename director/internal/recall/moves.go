@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/controller"
@@ -31,7 +30,7 @@ const (
 	roundInterval = 2 * time.Second
 	// lastRound is the first round that finds the entries which the kernel of the last holder sends late.
 	lastRound = firstQuiet + 2*roundInterval
-	// moveLimit ends the rounds even if nodes are silent or entries keep differing.
+	// moveLimit ends the rounds even if entries keep differing. It is also how long a node may make no progress.
 	moveLimit = 15 * time.Second
 	// firstAuditDelay separates the last round from the first audit. The delay doubles with each audit, up to maxAuditDelay.
 	firstAuditDelay = 8 * time.Second
@@ -45,6 +44,8 @@ func roundAt(elapsed time.Duration) time.Duration {
 		return firstRound
 	case elapsed < firstQuiet:
 		return afterRelay
+	case elapsed > moveLimit:
+		return lastRound
 	}
 	return firstQuiet + (elapsed - firstQuiet).Truncate(roundInterval)
 }
@@ -53,12 +54,13 @@ func roundAt(elapsed time.Duration) time.Duration {
 func (r *Recall) followMoves(ctx context.Context, t Table) {
 	var audit <-chan time.Time // nil after the last one
 	var delay time.Duration
+	var restored map[string]bool
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-audit:
-			r.audit()
+			r.audit(restored)
 			audit, delay = nil, 2*delay
 			if delay <= maxAuditDelay {
 				audit = time.After(delay)
@@ -66,68 +68,119 @@ func (r *Recall) followMoves(ctx context.Context, t Table) {
 			continue
 		case <-r.moves:
 		}
-		r.mu.Lock()
-		at := r.movedAt
-		r.mu.Unlock()
-		r.reconcileAfterMove(ctx, t, at)
+		restored = r.reconcileAfterMove(ctx, t, r.lastMove())
 		audit, delay = time.After(firstAuditDelay), firstAuditDelay
 	}
 }
 
 // audit asks all agents once more. The rounds after a move miss the agents that were unreachable meanwhile, and they can make a check of a
-// director count whose end then bypasses IPVS.
-func (r *Recall) audit() {
-	var servers []netip.Addr
+// director count whose end then bypasses IPVS. restored has the names of the others.
+func (r *Recall) audit(restored map[string]bool) {
+	servers := make(map[bool][]netip.Addr)
 	for _, n := range r.agentNodes() {
-		servers = append(servers, n.agent.Address)
+		servers[restored[n.name]] = append(servers[restored[n.name]], n.agent.Address)
+		restored[n.name] = true
 	}
-	r.Ask(servers)
+	r.Ask(servers[true])
+	r.Restore(servers[false])
 }
 
-// reconcileAfterMove asks all nodes in rounds, until a late round changes nothing, or traffic moves again.
-func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.Time) {
-	ctx, cancel := context.WithCancel(ctx)
+// move is the reconciliation after traffic has moved to this director.
+type move struct {
+	*survey
+	at     time.Time
+	lacked bool     // this director was an incomplete standby
+	silent []string // nodes that were given up without a list
+}
+
+// outlook is what a move still waits for.
+type outlook struct {
+	lists     bool // of the current round
+	missing   bool // connections, whose packets must not be reset
+	uncertain bool // counts, on which no drain may end
+}
+
+// step asks the nodes whose lists are due in a round.
+func (m *move) step(round time.Duration) (o outlook) {
+	late := time.Since(m.at) > moveLimit
+	o.missing = !late && m.r.mayLackAgents() // before the list of agents, which can grow meanwhile
+	o.uncertain = round < afterRelay
+	for _, n := range append(m.r.agentNodes(), m.r.directorNodes(m.r.o.Directors())...) {
+		x := m.of(n)
+		if late && x.stalled() {
+			if x.asked.IsZero() && !slices.Contains(m.silent, n.name) {
+				m.silent = append(m.silent, n.name)
+			}
+			continue
+		}
+		o.lists = len(m.ask([]node{n}, m.at.Add(round), conntable.Urgent)) > 0 || o.lists
+		m.expect(&o, n, &x, late)
+	}
+	return o
+}
+
+// expect adds what depends on a node. The list of a director can take minutes, so it then only counts if agents cannot replace it.
+func (m *move) expect(o *outlook, n node, x *source, late bool) {
+	first, current := x.asked.IsZero(), !x.asked.Before(m.at.Add(afterRelay))
+	switch {
+	case !late || n.agent != nil:
+		o.missing = o.missing || first || !late && (x.waiting || x.again)
+		o.uncertain = o.uncertain || !current
+	case n.director.TableReport() != nil && n.director.TableReport().WithoutAgent > 0:
+		o.missing = o.missing || first
+		o.uncertain = o.uncertain || first && m.lacked
+	}
+}
+
+// reconcileAfterMove asks all nodes in rounds, until a late round changes nothing, or traffic moves again. It returns the names of the
+// agents that have responded.
+func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.Time) map[string]bool {
+	// By then, all entries from before the move have expired.
+	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
 	defer cancel()
-	s := newSurvey(r, t)
-	var waiting []string // nodes without a response in the current round
-	var last conntable.Result
-	var complete atomic.Bool
-	go r.suppressResetsUntil(ctx, t, complete.Load)
-	for len(r.moves) == 0 && wakeup.Sleep(ctx, pollInterval) {
-		elapsed := time.Since(movedAt)
-		round := roundAt(elapsed)
-		s.collect()
-		undiscovered := r.mayLackAgents() // before the list of agents, which can grow meanwhile
-		waiting = s.ask(ctx, append(r.agentNodes(), r.directorNodes(nil)...), movedAt.Add(round))
-		if s.fresh || s.applied.IsZero() || last.Waiting && time.Since(s.applied) > time.Second {
-			last = s.apply(ctx)
+	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !r.updateCopy(func(*completeness) {}).lost.IsZero()}
+	m.unsettled = true
+	r.SuppressResets(t)
+	for suppressed, warned := time.Now(), 0; len(r.moves) == 0 && wakeup.Sleep(ctx, pollInterval); {
+		round, busy := roundAt(time.Since(movedAt)), m.settle()
+		o := m.step(round)
+		if o.missing && time.Since(suppressed) >= vacancyInterval {
+			suppressed = time.Now()
+			r.SuppressResets(t)
 		}
-		complete.Store(!undiscovered && !last.Waiting && len(s.silent(waiting)) == 0)
-		if len(waiting) == 0 && round >= afterRelay {
+		if !o.uncertain {
 			r.setAnswered(movedAt)
 		}
-		settled := !undiscovered && len(waiting) == 0 && !last.Waiting && s.changed.Before(movedAt.Add(round))
-		if settled && round >= lastRound || elapsed > moveLimit {
-			r.setAnswered(movedAt)
-			s.recount = true // the first audit ends what this revives
-			s.apply(ctx)
+		if len(m.silent) > warned {
+			warned = len(m.silent)
+			r.o.Event(slog.LevelWarn, "%d nodes, such as %s, have not reported their connections: those that were not synchronised may break",
+				len(m.silent), slices.Min(m.silent))
+		}
+		if o == (outlook{}) && !busy && m.mayEnd(round) {
+			m.recount()
 			break
 		}
 	}
-	if silent := s.silent(waiting); len(silent) > 0 && time.Since(movedAt) > moveLimit {
-		r.o.Event(slog.LevelWarn, "%d nodes, such as %s, have not reported their connections: those that were not synchronised may break",
-			len(silent), slices.Min(silent))
+	r.setAnswered(movedAt)
+	restored := make(map[string]bool)
+	for _, n := range r.agentNodes() {
+		restored[n.name] = !m.of(n).asked.IsZero()
 	}
+	return restored
 }
 
-// suppressResetsUntil makes this host drop the packets of unknown connections instead of resetting them: for a few seconds, and then while
-// the table is not complete, until ctx ends. It runs on its own, because a single reconciliation can take longer on a busy host.
-func (r *Recall) suppressResetsUntil(ctx context.Context, t Table, complete func() bool) {
-	r.SuppressResets(t)
-	for wakeup.Sleep(ctx, vacancyInterval) {
-		if !complete() {
-			r.SuppressResets(t)
-		}
+// mayEnd reports whether a round whose lists have arrived is the last one.
+func (m *move) mayEnd(round time.Duration) bool {
+	return !m.settle() && round >= lastRound && (m.quietSince(m.at.Add(round)) || time.Since(m.at) > moveLimit)
+}
+
+// recount has the connections of the agents counted anew, unless traffic moves again. The first audit ends what this revives.
+func (m *move) recount() {
+	m.mu.Lock()
+	m.settling = true
+	m.mu.Unlock()
+	go m.read(true)
+	for m.settle() && len(m.r.moves) == 0 && m.await() {
 	}
 }
 

@@ -13,13 +13,15 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // Table is the kernel's table of connections; package controller implements it.
 type Table interface {
-	ReconcileConnections(context.Context, *conntable.Evidence) (conntable.Result, error)
-	Connections(context.Context) ([]conntable.Entry, error)
+	CompareConnections(ctx context.Context, urgent bool) conntable.Comparer
+	EachConnection(ctx context.Context, urgent bool, visit func([]conntable.Entry) error) (inexact bool, err error)
+	SummarizeConnections() conntable.Summary
 	SuppressResets(group string)
 }
 
@@ -37,7 +39,9 @@ type Options struct {
 	Spec func() *spec.Spec
 	// Event reports something that an operator should know.
 	Event func(level slog.Level, format string, args ...any)
-	Log   *slog.Logger
+	// Changed is called when the table has become complete or incomplete. It may be nil, and must not block.
+	Changed func()
+	Log     *slog.Logger
 }
 
 // Recall reconciles the connections of a director. Its methods may be called from any goroutine.
@@ -46,20 +50,23 @@ type Recall struct {
 	started time.Time
 	agents  gossip.Decoded[gossip.Agent]
 	fetched atomic.Bool // see Fetched
+	streams stream.Server
 
 	moves     chan struct{} // capacity 1: movedAt has changed
 	requested chan struct{} // capacity 1: servers has entries
 	served    chan struct{} // capacity 1: a holding has been received by its successor
-	turns     chan struct{} // capacity maxBurst: one value for each request to an agent; see awaitTurn
+	turns     chan struct{} // capacity maxBurst: one value for each turn
 
 	mu       sync.Mutex // guards what follows
 	groups   map[string]*holding
 	places   map[netip.Addr]string // the group of each VIP, or "" while it is withheld; see SetFile
 	releases uint64
-	movedAt  time.Time           // when traffic last moved to this director
-	answered time.Time           // the latest movedAt about which all nodes have reported
-	servers  map[netip.Addr]bool // whose agents must be asked
-	stopping bool                // the table may be cleared at any time
+	movedAt  time.Time                     // when traffic last moved to this director
+	answered time.Time                     // the latest movedAt about which all nodes have reported
+	servers  map[netip.Addr]conntable.Need // whose agents must be asked
+	stopping bool                          // the table may be cleared at any time
+	copy     completeness
+	warned   time.Time // see mayWarn
 }
 
 // holding is the current or last period in which this director has held a group.
@@ -72,7 +79,8 @@ type holding struct {
 
 // New returns a Recall for a director that holds no group.
 func New(o Options) *Recall {
-	return &Recall{o: o, started: time.Now(), groups: make(map[string]*holding), servers: make(map[netip.Addr]bool),
+	return &Recall{o: o, started: time.Now(), groups: make(map[string]*holding), servers: make(map[netip.Addr]conntable.Need),
+		copy:  completeness{lost: time.Now()},
 		moves: make(chan struct{}, 1), requested: make(chan struct{}, 1), served: make(chan struct{}, 1), turns: make(chan struct{}, maxBurst)}
 }
 
@@ -83,7 +91,7 @@ func (r *Recall) Run(ctx context.Context, t Table) {
 	if r.o.Sync {
 		all.Go(func() { r.followMoves(ctx, t) })
 		all.Go(func() { r.followDirectors(ctx) })
-		all.Go(func() { r.followCounts(ctx, t) })
+		all.Go(func() { r.followHolders(ctx, t) })
 		all.Go(func() { r.followVacancies(ctx, t) })
 	}
 	all.Wait()
@@ -156,6 +164,12 @@ func (r *Recall) moved() {
 		r.movedAt = time.Now()
 		wakeup.Signal(r.moves)
 	}
+}
+
+func (r *Recall) lastMove() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.movedAt
 }
 
 // Releases returns the value for [gossip.Director].Releases.

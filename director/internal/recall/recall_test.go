@@ -43,13 +43,14 @@ type director struct {
 	*Recall
 	t    *testing.T
 	node *cluster.Node
-	// takes is the duration of a reconciliation.
+	// takes is the duration of a reading.
 	takes time.Duration
-	// listing, if set, returns the error of a listing.
-	listing func() error
 
 	mu       sync.Mutex // guards what follows
 	entries  []conntable.Entry
+	listing  func(context.Context, func([]conntable.Entry) error) error // if set, replaces entries
+	summary  conntable.Summary
+	adds     time.Duration // that a chunk takes
 	evidence []conntable.Evidence
 	added    int // by the next reconciliation
 	waiting  bool
@@ -57,20 +58,52 @@ type director struct {
 	hushed   map[string]time.Time // the last call of SuppressResets for each group
 }
 
-func (d *director) ReconcileConnections(ctx context.Context, ev *conntable.Evidence) (r conntable.Result, _ error) {
-	defer wakeup.Sleep(ctx, d.takes)
+// comparison records the evidence of a director.
+type comparison struct {
+	*director
+	ctx context.Context
+}
+
+func (d *director) CompareConnections(ctx context.Context, _ bool) conntable.Comparer {
+	return comparison{d, ctx}
+}
+
+func (d comparison) Add(ev *conntable.Evidence) (conntable.Result, error) {
 	d.mu.Lock()
+	defer wakeup.Sleep(d.ctx, d.adds)
 	defer d.mu.Unlock()
 	d.evidence = append(d.evidence, *ev)
-	r.Added, r.Waiting, d.added = d.added, d.waiting, 0
+	return conntable.Result{Waiting: d.waiting}, nil
+}
+
+func (d comparison) Settle(bool) (r conntable.Result, _ error) {
+	defer wakeup.Sleep(d.ctx, d.takes)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r.Added, d.added = d.added, 0
 	return r, nil
 }
 
-func (d *director) Connections(context.Context) ([]conntable.Entry, error) {
-	if d.listing != nil {
-		return nil, d.listing()
+func (d *director) EachConnection(ctx context.Context, _ bool, visit func([]conntable.Entry) error) (bool, error) {
+	d.mu.Lock()
+	listing := d.listing
+	d.mu.Unlock()
+	if listing != nil {
+		return false, listing(ctx, visit)
 	}
-	return d.entries, nil
+	return false, visit(d.entries)
+}
+
+func (d *director) SummarizeConnections() conntable.Summary {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.summary
+}
+
+func (d *director) set(f func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f()
 }
 
 func (d *director) SuppressResets(group string) {
@@ -110,7 +143,8 @@ func (s *site) director(name string) *director {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	d := &director{t: s.t}
+	d := &director{t: s.t, summary: conntable.Summary{Services: true, Longest: 15 * time.Minute}}
+	s.t.Cleanup(func() { d.streams.Close() })
 	d.entries = []conntable.Entry{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: netip.MustParseAddrPort("10.0.0.11:80"),
 		State: "ESTABLISHED", Last: time.Now()}}
 	directors := func() map[string]gossip.Director {
@@ -399,13 +433,17 @@ func TestAnycastRoutesChange(t *testing.T) {
 	})
 }
 
-// A standby fetches the table of the active director only while their counts differ, and the active one never that of the standby.
+// A complete standby fetches the table of the active director only while their counts differ, and the active one never that of the standby.
 func TestCountsDiffer(t *testing.T) {
 	simulate(t, func(s *site) {
 		d1, d2 := s.director("d1"), s.director("d2")
 		d1.SetRole("default", true, 1)
 		d1.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 41}})
 		d2.announce(gossip.Director{Conns: &gossip.Conns{Active: 41}})
+		time.Sleep(settles)
+		if n := len(directorLists(d2.take())); n == 0 {
+			s.t.Error("a new standby has not fetched the table")
+		}
 		time.Sleep(time.Minute)
 		d1.take()
 		if n := len(d2.take()); n != 0 {
@@ -475,18 +513,23 @@ func TestCountsOfLargeTable(t *testing.T) {
 		inactive uint64
 		requests int
 	}{
-		"too large to be listed": {conntable.MaxListed, 0},
-		"the request fails":      {0, 1},
+		"too large for release 0.5": {gossip.MaxUnstreamed, 0},
+		"the request fails":         {0, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(s *site) {
 				d1, d2 := s.director("d1"), s.director("d2")
 				var requests atomic.Int32
-				d1.listing = func() error {
-					requests.Add(1)
-					time.Sleep(time.Second)
-					return errors.New("timed out")
-				}
+				d1.SetRole("default", true, 1)
+				d1.announce(gossip.Director{Active: []string{"default"}})
+				time.Sleep(time.Minute) // d2 becomes complete
+				d1.set(func() {
+					d1.listing = func(context.Context, func([]conntable.Entry) error) error {
+						requests.Add(1)
+						time.Sleep(time.Second)
+						return errors.New("timed out")
+					}
+				})
 				d1.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 41, Inactive: tc.inactive}})
 				d2.announce(gossip.Director{Conns: &gossip.Conns{Active: 40}})
 				time.Sleep(time.Minute)
@@ -506,7 +549,7 @@ func TestTableBeyondMessageLimit(t *testing.T) {
 		time.Sleep(time.Minute)
 		long := netip.MustParseAddrPort("[2001:db8:1111:2222:3333:4444:5555:6666]:40000")
 		e := conntable.Entry{Protocol: ipvs.TCP, Client: long, Virtual: long, Destination: long, State: "FIN_WAIT", Last: time.Now()}
-		d.entries = append(slices.Repeat([]conntable.Entry{e}, conntable.MaxListed-1), d.entries...)
+		d.entries = append(slices.Repeat([]conntable.Entry{e}, gossip.MaxUnstreamed-1), d.entries...)
 		b, err := d.Handler(d)(s.t.Context(), "d1", []byte("{}"))
 		if err != nil || len(b) > cluster.MaxMessage || !strings.Contains(string(b), client.String()) || strings.Contains(string(b), "held_ms") {
 			s.t.Errorf("%d bytes, %v", len(b), err)
@@ -536,14 +579,15 @@ func TestResetsWaitForSlowReconciliation(t *testing.T) {
 		t.Run(group, func(t *testing.T) {
 			simulate(t, func(s *site) {
 				d := s.director("d1")
-				d.takes = 5 * time.Second
-				time.Sleep(moveLimit) // until then, it would also wait for the first agent
+				d.set(func() { d.adds = 5 * time.Second })
+				s.agent("web1", "10.0.0.11", after(0))
+				time.Sleep(moveLimit)
 				if group == controller.AnycastGroup {
 					d.announce(gossip.Director{Routing: &gossip.Routing{VIPs: []netip.Addr{vip.Addr()}}})
 				} else {
 					d.SetRole(group, true, 1)
 				}
-				time.Sleep(d.takes)
+				time.Sleep(d.adds)
 				if !d.suppresses(group, time.Second) {
 					s.t.Errorf("resets were last suppressed at %v", d.hushed)
 				}

@@ -6,19 +6,22 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/ipvs"
 )
 
 // node is a node that can be asked for connections.
 type node struct {
-	name   string
-	agent  *gossip.Agent // nil for a director
-	absent bool          // gossip does not report it as alive
+	name     string
+	agent    *gossip.Agent    // nil for a director
+	director *gossip.Director // nil for an agent
+	absent   bool             // gossip does not report it as alive
 }
 
 // agentNodes returns the live agents of all real servers.
@@ -52,57 +55,81 @@ func (r *Recall) knownAgents(servers map[netip.Addr]bool) (out []node) {
 		known[x.Node] = true
 		a, ok := r.agents.Get(&x)
 		if ok && len(a.VIPs) > 0 && (servers == nil || servers[a.Address] || servers[a.SecondAddress]) {
-			out = append(out, node{x.Node, &a, x.State != cluster.Alive})
+			out = append(out, node{name: x.Node, agent: &a, absent: x.State != cluster.Alive})
 		}
 	}
 	r.agents.Keep(func(name string) bool { return known[name] })
 	return out
 }
 
-// directorNodes returns the other live directors that serve their tables and satisfy selected, which may be nil.
-func (r *Recall) directorNodes(selected func(*gossip.Director) bool) (out []node) {
-	for name, d := range r.o.Directors() {
-		if name != r.o.Name && d.Releases != nil && (selected == nil || selected(&d)) {
-			out = append(out, node{name: name})
+// directorNodes returns the other directors that serve their tables.
+func (r *Recall) directorNodes(directors map[string]gossip.Director) (out []node) {
+	for name, d := range directors {
+		if name != r.o.Name && d.Releases != nil {
+			out = append(out, node{name: name, director: &d})
 		}
 	}
 	return out
 }
 
-// request sends a request in JSON, and decodes the response.
-func (r *Recall) request(ctx context.Context, to string, kind byte, request, response any) error {
+// request sends a request in JSON.
+func (r *Recall) request(ctx context.Context, to string, kind byte, request any) ([]byte, error) {
 	b, err := json.Marshal(request)
 	if err != nil {
-		return err
-	}
-	b, err = r.o.Node.Request(ctx, to, kind, b)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(b, response)
-}
-
-// askAgent returns the sockets of a real server.
-func (r *Recall) askAgent(ctx context.Context, n node, now time.Time) (*conntable.ServerList, error) {
-	q := r.questionFor(n.agent)
-	var a gossip.Recalled
-	if err := r.request(ctx, n.name, gossip.KindRecall, q, &a); err != nil {
 		return nil, err
 	}
-	if a.More > 0 {
-		r.o.Log.Debug("a real server has not reported all its connections", "server", n.name, "left_out", a.More)
-	}
-	seen := make(map[uint16]bool)
-	for _, port := range a.Ports {
-		seen[port] = true
-	}
-	for _, c := range a.Connections { // all that an agent of an earlier version reveals
-		seen[c.Virtual.Port()] = true
-	}
-	complete := a.More == 0
-	return &conntable.ServerList{Addresses: n.agent.Addresses(), Asked: now, Sockets: sockets(a.Connections),
-		Translated: sockets(a.Translated),
-		Sees:       func(at netip.AddrPort) bool { return complete && seen[at.Port()] && slices.Contains(q.VIPs, at.Addr()) }}, nil
+	ctx, cancel := context.WithTimeout(ctx, stream.RequestTimeout)
+	defer cancel()
+	return r.o.Node.Request(ctx, to, kind, b)
+}
+
+// receiver gets the chunks of a list, which it must not keep; nil if the node only shows that it is still working.
+type receiver func(chunk *conntable.Evidence, more bool) error
+
+// agentBuffer has the decoded forms of a chunk, which are ten times as large.
+type agentBuffer struct {
+	response            gossip.Recalled
+	sockets, translated []conntable.Socket
+}
+
+var agentBuffers = sync.Pool{New: func() any { return new(agentBuffer) }}
+
+// askAgent fetches the sockets of a real server.
+func (r *Recall) askAgent(ctx context.Context, n node, need conntable.Need, receive receiver) error {
+	q, seen, t := r.questionFor(n.agent), make(map[uint16]bool), turn{turns: r.turns}
+	list := conntable.ServerList{Part: conntable.Part{Need: need}, Addresses: n.agent.Addresses(), Asked: time.Now()}
+	defer t.end()
+	return stream.Fetch(ctx, func(ctx context.Context, c *stream.Cursor) (b []byte, err error) {
+		q := q
+		q.Stream = c
+		if c.Cancel {
+			return r.request(ctx, n.name, gossip.KindRecall, q)
+		}
+		t.during(func() { b, err = r.request(ctx, n.name, gossip.KindRecall, q) })
+		return b, err
+	}, func(chunk []byte, more bool) error {
+		if len(chunk) == 0 && more {
+			return receive(nil, more)
+		}
+		t.begin()
+		buffer, _ := agentBuffers.Get().(*agentBuffer)
+		defer agentBuffers.Put(buffer)
+		a, l := &buffer.response, list
+		if err := a.SetChunk(chunk); err != nil {
+			return err
+		}
+		for _, port := range a.Ports {
+			seen[port] = true
+		}
+		for _, c := range a.Connections { // all that an agent of an earlier version reveals
+			seen[c.Virtual.Port()] = true
+		}
+		buffer.sockets, buffer.translated = sockets(buffer.sockets[:0], a.Connections), sockets(buffer.translated[:0], a.Translated)
+		complete := a.More == 0 && !more
+		l.Sockets, l.Translated, l.More, list.Continued = buffer.sockets, buffer.translated, more, true
+		l.Sees = func(at netip.AddrPort) bool { return complete && seen[at.Port()] && slices.Contains(q.VIPs, at.Addr()) }
+		return receive(&conntable.Evidence{Servers: []conntable.ServerList{l}}, more)
+	})
 }
 
 // questionFor returns the request for an agent.
@@ -123,46 +150,77 @@ func (r *Recall) questionFor(a *gossip.Agent) (q gossip.Recall) {
 	return q
 }
 
-func sockets(list []gossip.Connection) []conntable.Socket {
-	out := make([]conntable.Socket, len(list))
-	for i, c := range list {
-		out[i] = conntable.Socket{Client: c.Client, Local: c.Virtual, Closed: c.Closed, Idle: time.Duration(c.HeardMS) * time.Millisecond}
+func sockets(out []conntable.Socket, list []gossip.Connection) []conntable.Socket {
+	for _, c := range list {
+		idle := time.Duration(c.HeardMS) * time.Millisecond
+		out = append(out, conntable.Socket{Client: c.Client, Local: c.Virtual, Closed: c.Closed, Idle: idle})
 	}
 	return out
 }
 
-// askDirector returns the table of another director. again is set if it has responded before. With onlyStandby, the entries of the groups
-// that this director holds are omitted.
-func (r *Recall) askDirector(ctx context.Context, name string, now time.Time, again, onlyStandby bool) (*conntable.DirectorList, error) {
-	var q gossip.TableRequest
-	if again {
+// askDirector fetches the table of another director, and sets held and whole in x. With onlyStandby, the entries of the groups that this
+// director holds are omitted.
+func (r *Recall) askDirector(ctx context.Context, n node, need conntable.Need, onlyStandby bool, x *source, receive receiver) error {
+	q := gossip.TableRequest{Urgent: need != conntable.Routine}
+	if !x.asked.IsZero() {
 		q.Received = slices.Collect(maps.Keys(r.held()))
 	}
 	var a gossip.TableResponse
-	if err := r.request(ctx, name, gossip.KindConnections, q, &a); err != nil {
-		return nil, err
-	}
-	out, received, own := &conntable.DirectorList{Asked: now, Held: make(map[netip.Addr]time.Time)}, time.Now(), r.held()
-	omitted := make(map[netip.Addr]bool)
+	var omitted map[netip.Addr]bool
+	var count uint64
+	l := conntable.DirectorList{Part: conntable.Part{Need: need}, Asked: time.Now(), Held: make(map[netip.Addr]time.Time)}
+	maps.Copy(l.Held, x.held)
+	return stream.Fetch(ctx, func(ctx context.Context, c *stream.Cursor) ([]byte, error) {
+		q := q
+		q.Stream = c
+		return r.request(ctx, n.name, gossip.KindConnections, q)
+	}, func(chunk []byte, more bool) error {
+		if len(chunk) == 0 && more {
+			return receive(nil, more)
+		}
+		if err := a.SetChunk(chunk); err != nil {
+			return err
+		}
+		l.Entries, l.Continued, l.More, l.Inexact = l.Entries[:0], omitted != nil, more, a.Inexact
+		if !l.Continued {
+			omitted, x.held = r.addHeld(&l, a.HeldMS, onlyStandby), l.Held
+			x.whole = !slices.ContainsFunc(n.director.Active, func(group string) bool { _, ok := a.HeldMS[group]; return !ok })
+		}
+		received := time.Now()
+		for _, e := range a.Entries {
+			if !omitted[e.Virtual.Addr()] && e.Client.IsValid() && e.Virtual.IsValid() && e.Destination.IsValid() {
+				l.Entries = append(l.Entries, conntable.Entry{Protocol: ipvs.Protocol(e.Protocol), Client: e.Client, Virtual: e.Virtual,
+					Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond)})
+			}
+		}
+		count += uint64(len(a.Entries))
+		if onlyStandby && q.Urgent {
+			r.updateCopy(func(c *completeness) { c.received = max(c.received, count) })
+		}
+		return receive(&conntable.Evidence{Directors: []conntable.DirectorList{l}}, more)
+	})
+}
+
+// addHeld adds the VIPs of the groups in [gossip.TableResponse].HeldMS to a list. With onlyStandby, it returns those that this director
+// holds instead.
+func (r *Recall) addHeld(l *conntable.DirectorList, heldMS map[string]int64, onlyStandby bool) (omitted map[netip.Addr]bool) {
+	omitted, own := make(map[netip.Addr]bool), r.held()
 	for _, v := range r.o.Spec().VIPs {
 		if v.IsAnycast() {
 			continue
 		}
 		since, holds := own[v.Group]
 		omitted[v.Prefix.Addr()] = holds && onlyStandby
-		if ms, ok := a.HeldMS[v.Group]; ok && !omitted[v.Prefix.Addr()] {
-			until := now.Add(-time.Duration(ms) * time.Millisecond)
+		if ms, ok := heldMS[v.Group]; ok && !omitted[v.Prefix.Addr()] {
+			until := l.Asked.Add(-time.Duration(ms) * time.Millisecond)
 			if holds && since.Before(until) { // a split brain, or the other director has noticed the takeover late
 				until = since
 			}
-			out.Held[v.Prefix.Addr()] = until
+			l.Held[v.Prefix.Addr()] = until
+			if len(heldMS) == len(r.o.Groups) {
+				l.Held[netip.Addr{}] = until
+			}
 		}
 	}
-	for _, e := range a.Entries {
-		if !omitted[e.Virtual.Addr()] && e.Client.IsValid() && e.Virtual.IsValid() && e.Destination.IsValid() {
-			out.Entries = append(out.Entries, conntable.Entry{Protocol: ipvs.Protocol(e.Protocol), Client: e.Client, Virtual: e.Virtual,
-				Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond)})
-		}
-	}
-	return out, nil
+	return omitted
 }

@@ -20,6 +20,8 @@ const (
 	completeFor = moveLimit
 	// successorTimeout is how long after giving up a group a director that is being stopped waits for the next holder to fetch its table.
 	successorTimeout = 3 * time.Second
+	// chunkTime is how long a slow listing may take to fill a chunk.
+	chunkTime = 250 * time.Millisecond
 )
 
 // Handler returns the function for requests of [gossip.KindConnections].
@@ -32,25 +34,61 @@ func (r *Recall) Handler(t Table) cluster.RequestFunc {
 		if _, ok := r.o.Directors()[from]; !ok {
 			return nil, fmt.Errorf("%s is not a director of this cluster", from)
 		}
-		out := gossip.TableResponse{HeldMS: r.completeGroups()}
-		entries, err := t.Connections(ctx)
-		if !r.recordReceived(q.Received) {
-			return nil, errors.New("this director is being stopped")
+		if q.Stream == nil {
+			return r.tableAtOnce(ctx, t, &q)
 		}
-		if errors.Is(err, conntable.ErrTooLarge) { // asking again would not help
-			r.o.Log.Info("too many connections to send to another director; the kernel sends each with its next packet", "director", from)
-			out.HeldMS = nil
-		} else if err != nil {
-			return nil, err
-		}
-		out.Entries = make([]gossip.TableEntry, len(entries))
-		now := time.Now()
-		for i, e := range entries {
-			out.Entries[i] = gossip.TableEntry{Protocol: uint16(e.Protocol), Client: e.Client, Virtual: e.Virtual, Destination: e.Destination,
-				State: e.State, IdleMS: now.Sub(e.Last).Milliseconds()}
-		}
-		return encodeTable(&out)
+		return r.streams.Respond(ctx, q.Stream, func(ctx context.Context, emit func([]byte) error) ([]byte, error) {
+			emitted := time.Now()
+			rest, err := r.listTable(ctx, t, &q, func(a *gossip.TableResponse) error {
+				if len(a.Entries) < gossip.ChunkSize && time.Since(emitted) < chunkTime {
+					return nil
+				}
+				err := emit(a.Chunk())
+				a.Entries, emitted = a.Entries[:0], time.Now()
+				return err
+			})
+			return rest.Chunk(), err
+		})
 	}
+}
+
+// listTable returns the response to a request. It calls grown after each batch of entries, which may remove them.
+func (r *Recall) listTable(ctx context.Context, t Table, q *gossip.TableRequest, grown func(*gossip.TableResponse) error,
+) (out gossip.TableResponse, err error) {
+	out.HeldMS = r.completeGroups()
+	out.Inexact, err = t.EachConnection(ctx, q.Urgent || q.Stream == nil, func(entries []conntable.Entry) error {
+		now := time.Now()
+		for i := range entries {
+			e := &entries[i]
+			out.Entries = append(out.Entries, gossip.TableEntry{Protocol: uint16(e.Protocol), Client: e.Client, Virtual: e.Virtual,
+				Destination: e.Destination, State: e.State, IdleMS: now.Sub(e.Last).Milliseconds()})
+		}
+		return grown(&out)
+	})
+	if !r.recordReceived(q.Received) {
+		return out, errors.New("this director is being stopped")
+	}
+	return out, err
+}
+
+var errFull = errors.New("the table does not fit into one message")
+
+// tableAtOnce returns the response for a director of release 0.5, which ignores it if its own table is large.
+func (r *Recall) tableAtOnce(ctx context.Context, t Table, q *gossip.TableRequest) ([]byte, error) {
+	if r.o.Directors()[r.o.Name].Conns.Total() > gossip.MaxUnstreamed {
+		r.recordReceived(q.Received)
+		return encodeTable(new(gossip.TableResponse))
+	}
+	out, err := r.listTable(ctx, t, q, func(a *gossip.TableResponse) error {
+		if len(a.Entries) > 2*gossip.MaxUnstreamed { // the announcement is outdated
+			return errFull
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return encodeTable(&out)
 }
 
 // encodeTable returns a response that fits into a message. If entries must be omitted, as with long IPv6 addresses, established connections
@@ -98,7 +136,7 @@ func (r *Recall) recordReceived(groups []string) bool {
 
 // Stop waits until the next holders of the groups that this director has just given up have its table, and then stops serving it.
 func (r *Recall) Stop() {
-	for r.o.Sync && len(r.directorNodes(nil)) > 0 {
+	for r.o.Sync && len(r.directorNodes(r.o.Directors())) > 0 {
 		left := r.leftForSuccessors()
 		if left <= 0 {
 			break
@@ -111,6 +149,7 @@ func (r *Recall) Stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stopping = true
+	r.streams.Close()
 }
 
 // leftForSuccessors returns how much longer Stop waits at most.

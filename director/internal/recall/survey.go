@@ -2,152 +2,244 @@ package recall
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
+	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
-	// pollInterval is how long responses are collected before the table is reconciled with them.
+	// pollInterval is how often a survey decides whom to ask, and whether to read the table.
 	pollInterval = 50 * time.Millisecond
-	// requestTimeout is enough for a busy node with many connections.
-	requestTimeout = 5 * time.Second
 	// retryDelay is the delay before a request that has failed is repeated.
 	retryDelay = 200 * time.Millisecond
-	// maxBurst limits the concurrent requests to agents. One that takes longer than turnTimeout no longer counts, so that agents that hang
-	// do not delay the others for long.
-	maxBurst    = 64
-	turnTimeout = 500 * time.Millisecond
+	// maxBurst limits the chunks of agents that are requested or wait for the kernel. A request that takes longer than turnTimeout no longer
+	// counts, so that agents that hang do not delay the others for long.
+	maxBurst    = 32
+	turnTimeout = 250 * time.Millisecond
+	// maxRepeats limits how often a director's list is requested again because of [conntable.Result].Again.
+	maxRepeats = 3
 )
 
-// response is the result of a request to a node. If err is nil, it has one list.
-type response struct {
-	node     string
-	asked    time.Time
-	err      error
-	server   *conntable.ServerList
-	director *conntable.DirectorList
+// source is the state of a node in a survey.
+type source struct {
+	pending  bool      // a list is in progress
+	progress time.Time // when its last chunk went to the kernel
+	failed   time.Time // when a request last failed
+	repeats  int
+
+	// These describe the latest complete list.
+	asked          time.Time
+	waiting, again bool // see [conntable.Result]
+	whole          bool // the director has had all connections of its groups
+	// held is [conntable.DirectorList].Held. It is kept for later lists, which can begin long after the director has given up a group.
+	held map[netip.Addr]time.Time
 }
 
-// survey asks nodes for their connections, and keeps the latest response of each. Only one goroutine uses it.
+// stalled reports whether a node's requests fail, and it has made no progress for moveLimit.
+func (x *source) stalled() bool {
+	return x.failed.After(x.progress) && time.Since(x.progress) > moveLimit
+}
+
+// survey asks nodes for their connections, and passes them to one comparison with the kernel's table.
 type survey struct {
-	r     *Recall
-	table Table
+	ctx        context.Context
+	r          *Recall
+	comparison conntable.Comparer
 	// onlyStandby makes it ignore what directors report about the groups that this one holds.
 	onlyStandby bool
-	recount     bool // see [conntable.Evidence]
+	news        chan struct{} // capacity 1: a list or a reading has ended
 
-	mu        sync.Mutex // guards responses
-	responses []response // at most one for each node in pending
-
-	pending map[string]bool
-	failed  map[string]time.Time // when the last request to a node failed
-	latest  map[string]response
-
-	fresh   bool      // latest has changed since the last call of apply
-	applied time.Time // of that call
-	changed time.Time // of the last call that has corrected the table, or has failed
-	err     error     // of the last call
+	mu        sync.Mutex // guards what follows
+	sources   map[string]source
+	unsettled bool      // a list has ended since the last reading began
+	settling  bool      // a reading is in progress
+	settled   time.Time // when the last one ended
+	streaming time.Time // when an agent last sent a chunk that was not its last
+	changed   time.Time // when the table was last corrected, or that has failed
+	result    conntable.Result
+	err       error // of the last reading
 	// reported is set once an event has reported recovered connections. Later rounds mostly find those whose sync messages are on their way.
 	reported bool
 }
 
-func newSurvey(r *Recall, t Table) *survey {
-	return &survey{r: r, table: t, pending: make(map[string]bool), failed: make(map[string]time.Time), latest: make(map[string]response)}
+// newSurvey returns a survey that works until ctx ends.
+func newSurvey(ctx context.Context, r *Recall, t Table, urgent bool) *survey {
+	return &survey{ctx: ctx, r: r, comparison: t.CompareConnections(ctx, urgent), sources: make(map[string]source),
+		news: make(chan struct{}, 1)}
 }
 
-// ask sends requests to the nodes that have not responded to one since a time, and returns their names.
-func (s *survey) ask(ctx context.Context, nodes []node, since time.Time) (waiting []string) {
+func (s *survey) of(n node) source {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sources[n.name]
+}
+
+func (s *survey) update(n node, f func(*source)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := s.sources[n.name]
+	f(&x)
+	s.sources[n.name] = x
+}
+
+// await waits for news, at most for pollInterval, and reports whether the survey goes on.
+func (s *survey) await() bool {
+	select {
+	case <-s.news:
+	case <-time.After(pollInterval):
+	}
+	return s.ctx.Err() == nil
+}
+
+// ask requests lists from the nodes that have not completed one that was requested since a time, and returns these nodes.
+func (s *survey) ask(nodes []node, since time.Time, need conntable.Need) (waiting []node) {
 	for _, n := range nodes {
-		last, answered := s.latest[n.name]
-		if answered && !last.asked.Before(since) {
-			continue
-		}
-		waiting = append(waiting, n.name)
-		if s.pending[n.name] || time.Since(s.failed[n.name]) < retryDelay {
-			continue
-		}
-		s.pending[n.name] = true
-		go func() {
-			if n.agent != nil {
-				defer s.r.awaitTurn()()
+		s.update(n, func(x *source) {
+			repeat := x.again && x.repeats < maxRepeats
+			if !x.pending && !repeat && !x.asked.IsZero() && !x.asked.Before(since) {
+				return
 			}
-			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-			defer cancel()
-			x := response{node: n.name, asked: time.Now()}
-			if n.agent != nil {
-				x.server, x.err = s.r.askAgent(ctx, n, x.asked)
-			} else {
-				x.director, x.err = s.r.askDirector(ctx, n.name, x.asked, answered, s.onlyStandby)
+			waiting = append(waiting, n)
+			// A repeat needs a reading first. A short list is not delayed for that if it is outdated.
+			read := s.settled.After(x.progress) || !s.unsettled && !s.settling
+			short := x.asked.Before(since) && x.progress.Sub(x.asked) < roundInterval
+			if x.pending || time.Since(x.failed) < retryDelay || repeat && !read && !short {
+				return
 			}
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.responses = append(s.responses, x)
-		}()
+			if repeat && read {
+				x.repeats++
+			}
+			x.pending = true
+			go s.fetch(n, *x, need)
+		})
 	}
 	return waiting
 }
 
-// awaitTurn waits until a request to an agent may begin, in the order of the calls. It returns the function that ends the turn.
-func (r *Recall) awaitTurn() (end func()) {
-	r.turns <- struct{}{}
-	release := func() { <-r.turns }
-	timer := time.AfterFunc(turnTimeout, release)
-	return func() {
-		if timer.Stop() {
-			release()
+// fetch passes one list of a node to the comparison. last is the state of the node before.
+func (s *survey) fetch(n node, last source, need conntable.Need) {
+	var all conntable.Result
+	add := func(ev *conntable.Evidence, more bool) (err error) {
+		var result conntable.Result
+		if ev != nil {
+			result, err = s.comparison.Add(ev)
 		}
+		all.Merge(result)
+		s.update(n, func(x *source) {
+			s.record(result, err)
+			if err == nil {
+				x.progress = time.Now()
+			}
+			if more && n.agent != nil {
+				s.streaming = time.Now()
+			}
+		})
+		return err
+	}
+	var err error
+	asked := time.Now()
+	if n.agent != nil {
+		err = s.r.askAgent(s.ctx, n, need, add)
+	} else {
+		err = s.r.askDirector(s.ctx, n, need, s.onlyStandby, &last, add)
+	}
+	s.update(n, func(x *source) {
+		x.pending = false
+		if err != nil {
+			x.failed = time.Now()
+			s.r.o.Log.Debug("failed to get the connections of a node", "node", n.name, "error", err)
+			return
+		}
+		x.asked, x.waiting, x.again, x.whole, x.held = asked, all.Waiting, all.Again, last.whole, last.held
+		s.unsettled = true
+	})
+	wakeup.Signal(s.news)
+}
+
+// turn is the right to request a chunk of an agent, and to hold it.
+type turn struct {
+	turns chan struct{}
+	held  bool
+}
+
+// during calls request in a turn, in the order of the calls. The turn lasts until end, unless the request is slow.
+func (t *turn) during(request func()) {
+	t.end()
+	t.begin()
+	timer := time.AfterFunc(turnTimeout, func() { <-t.turns })
+	request()
+	t.held = timer.Stop()
+}
+
+func (t *turn) begin() {
+	if !t.held {
+		t.held = true
+		t.turns <- struct{}{}
 	}
 }
 
-// collect takes the responses that have arrived.
-func (s *survey) collect() {
+func (t *turn) end() {
+	if t.held {
+		t.held = false
+		<-t.turns
+	}
+}
+
+// settle starts a reading of the table if one is due, and reports whether one is due or in progress. Long lists of agents go first.
+func (s *survey) settle() (busy bool) {
 	s.mu.Lock()
-	arrived := s.responses
-	s.responses = nil
-	s.mu.Unlock()
-	for _, x := range arrived {
-		delete(s.pending, x.node)
-		if x.err != nil {
-			s.failed[x.node] = time.Now()
-			s.r.o.Log.Debug("failed to get the connections of a node", "node", x.node, "error", x.err)
-			continue
-		}
-		s.latest[x.node], s.fresh = x, true
+	defer s.mu.Unlock()
+	if s.unsettled && !s.settling && time.Since(s.streaming) > turnTimeout {
+		s.unsettled, s.settling = false, true
+		go s.read(false)
 	}
+	return s.unsettled || s.settling
 }
 
-// silent returns those of the nodes that have never responded.
-func (s *survey) silent(nodes []string) []string {
-	return slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return !s.latest[name].asked.IsZero() })
+// read calls [conntable.Comparison.Settle].
+func (s *survey) read(recount bool) {
+	result, err := s.comparison.Settle(recount)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.record(result, err)
+	s.settling, s.settled, s.err = false, time.Now(), err
+	for name, x := range s.sources {
+		x.again = x.again || result.Again && x.held != nil
+		s.sources[name] = x
+	}
+	wakeup.Signal(s.news)
 }
 
-// apply reconciles the table with the latest responses. Old ones would bring back connections that the table has rightly forgotten.
-func (s *survey) apply(ctx context.Context) conntable.Result {
-	ev := conntable.Evidence{Recount: s.recount}
-	for _, name := range slices.Sorted(maps.Keys(s.latest)) {
-		switch x := s.latest[name]; {
-		case time.Since(x.asked) > requestTimeout+roundInterval:
-		case x.server != nil:
-			ev.Servers = append(ev.Servers, *x.server)
-		default:
-			ev.Directors = append(ev.Directors, *x.director)
-		}
-	}
-	result, err := s.table.ReconcileConnections(ctx, &ev)
-	s.fresh, s.applied = false, time.Now()
+// take returns the results since its last call, and the current error.
+func (s *survey) take() (conntable.Result, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	result := s.result
+	s.result = conntable.Result{}
+	return result, s.err
+}
+
+// quietSince reports whether the table has needed no correction since a time.
+func (s *survey) quietSince(t time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.changed.Before(t)
+}
+
+// record reports the result of a chunk or a reading. The caller holds mu.
+func (s *survey) record(result conntable.Result, err error) {
+	s.result.Merge(result)
 	if err != nil || result.Added+result.Changed > 0 {
-		s.changed = s.applied
+		s.changed = time.Now()
 	}
 	o := &s.r.o
 	switch {
-	case ctx.Err() != nil:
-	case err != nil && fmt.Sprint(err) != fmt.Sprint(s.err):
+	case s.ctx.Err() != nil:
+	case err != nil && s.r.mayWarn():
 		o.Event(slog.LevelWarn, "failed to recover connections, so some may break or be counted wrongly: %v", err)
 	case result.Added > 0 && !s.onlyStandby && !s.reported:
 		s.reported = true
@@ -155,6 +247,15 @@ func (s *survey) apply(ctx context.Context) conntable.Result {
 	case result.Added+result.Changed > 0:
 		o.Log.Debug("connections corrected", "added", result.Added, "changed", result.Changed)
 	}
-	s.err = err
-	return result
+}
+
+// mayWarn limits the events about failed corrections, which are retried often.
+func (r *Recall) mayWarn() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.warned) < time.Minute {
+		return false
+	}
+	r.warned = time.Now()
+	return true
 }

@@ -1,6 +1,7 @@
 package conntable
 
 import (
+	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/host/flowset"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -16,8 +18,10 @@ const (
 	// While the kernel counts connections to a draining server, its agent is asked after a quarter of the drain's age, within these limits.
 	minCensusInterval = time.Second
 	maxCensusInterval = 10 * time.Second
-	// censusTimeout is how long a drain waits for the list of an agent before the kernel's count decides.
+	// censusTimeout is how long a drain waits for the next chunk of an agent before the kernel's count decides.
 	censusTimeout = 10 * time.Second
+	// censusPause is the pause after a list of several chunks, as a multiple of its duration.
+	censusPause = 4
 )
 
 // Census counts the connections of draining real servers by the lists of their agents. The zero value is ready to use. Record may be called
@@ -37,9 +41,21 @@ type tally struct {
 	asked  time.Time // of the oldest request without a response; zero if there is none
 	listed time.Time // of the latest list, or when the drain stopped waiting for one; zero before the first
 	// open has the sockets that have been in all lists. Later ones are checks or bypass the director, or the kernel counts them.
-	open map[Socket]bool
-	// limit is the most that the kernel's count can be right about, if its entries cannot be corrected.
+	open    flowset.Set
+	sockets uint64 // their number
+	// next has the lists in progress, by the time of their request. A takeover and the drain can each have one.
+	next   map[time.Time]*partialCount
+	rested time.Time // a long list is not requested again before then
+	// limit is the most that the kernel's count can be right about. Its entries are corrected later, if at all.
 	limit uint64
+}
+
+// partialCount is the part of a list that has arrived.
+type partialCount struct {
+	open         flowset.Set
+	sockets, all uint64
+	translated   bool
+	updated      time.Time
 }
 
 // Count returns the number of connections that the drain of a server with weight 0 must wait for; active is the kernel's count. confirmed
@@ -50,32 +66,35 @@ func (c *Census) Count(s *spec.Service, server ipvs.DestKey, active uint64, now 
 	k := owned.Server{Service: s.Key, Server: server}
 	t := c.servers[k]
 	if t == nil {
-		t = &tally{since: now, limit: math.MaxUint64}
+		t = &tally{since: now, limit: math.MaxUint64, next: make(map[time.Time]*partialCount)}
 		if c.servers == nil {
 			c.servers = make(map[owned.Server]*tally)
 		}
 		c.servers[k] = t
 	}
 	t.service, t.counted, t.active = s, true, active
-	if !t.asked.IsZero() && now.Sub(t.asked) > censusTimeout {
+	maps.DeleteFunc(t.next, func(_ time.Time, p *partialCount) bool { return now.Sub(p.updated) > censusTimeout })
+	if len(t.next) == 0 && !t.asked.IsZero() && now.Sub(t.asked) > censusTimeout {
 		t.giveUp(now)
 	}
-	return max(uint64(len(t.open)), min(active, t.limit)), !t.listed.IsZero()
+	return max(t.sockets, min(active, t.limit)), !t.listed.IsZero()
 }
 
 // giveUp lets the kernel's count decide.
 func (t *tally) giveUp(now time.Time) {
-	t.asked, t.listed, t.open, t.limit = time.Time{}, now, nil, math.MaxUint64
+	t.asked, t.listed, t.open, t.sockets, t.limit = time.Time{}, now, nil, 0, math.MaxUint64
 }
 
 // due reports whether the agent should be asked.
 func (t *tally) due(now time.Time) bool {
 	switch {
+	case len(t.next) > 0 || now.Before(t.rested) && t.active > 0:
+		return false
 	case t.listed.IsZero():
 		return true
-	case t.active == 0 && len(t.open) == 0:
+	case t.active == 0 && t.sockets == 0:
 		return false
-	case t.active < uint64(len(t.open)) && now.Sub(t.listed) >= minCensusInterval/4: // the drain may only be waiting for a new list
+	case t.active < t.sockets && now.Sub(t.listed) >= minCensusInterval/4: // the drain may only be waiting for a new list
 		return true
 	}
 	return now.Sub(t.listed) >= min(max(now.Sub(t.since)/4, minCensusInterval), maxCensusInterval)
@@ -113,9 +132,8 @@ func (c *Census) Ask(now time.Time, ask func([]netip.Addr) map[netip.Addr]bool) 
 	return confirmed
 }
 
-// Record counts the sockets in lists, and reports whether a drain can end now. corrected is set if the kernel's entries have been corrected
-// with them.
-func (c *Census) Record(lists []ServerList, timeouts ipvs.Timeouts, corrected bool) (ends bool) {
+// Record counts the sockets in chunks, and reports whether a drain can end now.
+func (c *Census) Record(lists []ServerList, timeouts ipvs.Timeouts) (ends bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for k, t := range c.servers {
@@ -123,33 +141,52 @@ func (c *Census) Record(lists []ServerList, timeouts ipvs.Timeouts, corrected bo
 		if i < 0 || lists[i].Asked.Before(t.since) || !lists[i].Asked.After(t.listed) {
 			continue
 		}
-		waited := t.listed.IsZero() || len(t.open) > 0
-		t.record(&lists[i], k.Server.Addr, timeouts, corrected)
-		ends = ends || waited && len(t.open) == 0
+		waited := t.listed.IsZero() || t.sockets > 0
+		t.record(&lists[i], k.Server.Addr, timeouts)
+		ends = ends || waited && !lists[i].More && t.sockets == 0
 	}
 	return ends
 }
 
-func (t *tally) record(l *ServerList, server netip.Addr, timeouts ipvs.Timeouts, corrected bool) {
+func (t *tally) record(l *ServerList, server netip.Addr, timeouts ipvs.Timeouts) {
 	s := t.service
 	ranges := s.Ports.Ranges()
 	serves := func(at netip.AddrPort) bool {
 		inList := slices.ContainsFunc(ranges, func(r spec.PortRange) bool { return r.First <= at.Port() && at.Port() <= r.Last })
 		return at.Addr() == s.VIP() && (inList || !s.MultiPort() && (s.Port == 0 || s.Port == at.Port()))
 	}
-	open, all := make(map[Socket]bool), uint64(0)
+	if !l.Continued {
+		t.next[l.Asked] = &partialCount{open: flowset.Set{}}
+	}
+	p := t.next[l.Asked]
+	if p == nil {
+		return
+	}
 	for _, x := range l.Sockets {
 		if !serves(x.Local) || !x.Balanced(server, timeouts) {
 			continue
 		}
-		all++
-		if k := (Socket{Client: x.Client, Local: x.Local}); t.open == nil || t.open[k] {
-			open[k] = true
+		p.all++
+		if t.open == nil || t.open.Has(x.Client, x.Local) {
+			p.open.Add(x.Client, x.Local)
+			p.sockets++
 		}
 	}
-	t.asked, t.listed, t.open, t.limit = time.Time{}, l.Asked, open, math.MaxUint64
-	translated := slices.ContainsFunc(l.Translated, func(x Socket) bool { return x.Local.Port() == s.Port })
-	if !corrected && !translated && s.Port != 0 && l.Sees(netip.AddrPortFrom(s.VIP(), s.Port)) {
-		t.limit = all
+	p.updated = time.Now()
+	p.translated = p.translated || slices.ContainsFunc(l.Translated, func(x Socket) bool { return x.Local.Port() == s.Port })
+	if !l.More {
+		t.complete(p, l)
+	}
+}
+
+// complete takes the count of a list that has ended with l.
+func (t *tally) complete(p *partialCount, l *ServerList) {
+	maps.DeleteFunc(t.next, func(asked time.Time, _ *partialCount) bool { return !asked.After(l.Asked) })
+	t.asked, t.listed, t.open, t.sockets, t.limit = time.Time{}, l.Asked, p.open, p.sockets, math.MaxUint64
+	if l.Continued {
+		t.rested = time.Now().Add(censusPause * time.Since(l.Asked))
+	}
+	if s := t.service; !p.translated && s.Port != 0 && l.Sees(netip.AddrPortFrom(s.VIP(), s.Port)) {
+		t.limit = p.all
 	}
 }

@@ -1,6 +1,7 @@
 package conntable
 
 import (
+	"maps"
 	"net/netip"
 	"time"
 
@@ -15,33 +16,12 @@ const syncDelay = 4 * time.Second
 // net.ipv4.vs.sync_refresh_period behind.
 const staleAfter = 10*time.Second + syncDelay
 
-// comparison calculates the entries that a table should have.
-type comparison struct {
+// batch decides about the entries of one chunk or of one part of a reading, while it holds the lock of its Comparison.
+type batch struct {
+	*Comparison
 	*Table
-	listed  bool           // have is the kernel's table; otherwise it is empty
-	have    map[key]*Entry // never modified
-	changed map[key]Entry
-}
-
-// compare returns the entries that must be added or changed. Agents overrule directors.
-func (c *comparison) compare(ev *Evidence) (out []Entry) {
-	c.changed = make(map[key]Entry)
-	for i := range ev.Directors {
-		c.mergeDirector(&ev.Directors[i])
-	}
-	for i := range ev.Directors {
-		c.endMissingAtDirector(&ev.Directors[i])
-	}
-	c.endMissingAtServers(ev.Servers)
-	c.mergeServers(ev.Servers)
-	c.endLocalOfOthers()
-	for k, e := range c.changed {
-		old := c.have[k]
-		if old == nil || old.State != e.State || old.Destination != e.Destination || old.staleFor(&e) {
-			out = append(out, e)
-		}
-	}
-	return out
+	current bool // the table has been read since the chunk arrived
+	result  Result
 }
 
 // staleFor reports whether e would expire much earlier than newer, which is the same connection to the same server.
@@ -53,206 +33,190 @@ func (e *Entry) staleFor(newer *Entry) bool {
 // may have been suppressed or ignored, and no further packet would then change the state CLOSE.
 func (e *Entry) mayBeOpen() bool { return e.State == opening || e.State == ended || e.State == reset }
 
-// get returns an entry with the changes so far.
-func (c *comparison) get(k key) (Entry, bool) {
-	if e, ok := c.changed[k]; ok {
-		return e, true
-	}
-	if e := c.have[k]; e != nil {
-		return *e, true
-	}
-	return Entry{}, false
-}
+// covers reports whether the latest reading shows what the kernel has for a connection that another node reports.
+func (b *batch) covers(e *Entry) bool { return b.current || e.Last.Before(b.listed) }
 
-// established yields the established TCP connections, with the changes so far.
-func (c *comparison) established(yield func(Entry) bool) {
-	for k, e := range c.changed {
-		if c.have[k] == nil && e.tcp() && e.State == established && !yield(e) {
-			return
-		}
-	}
-	for k := range c.have {
-		if e, _ := c.get(k); e.tcp() && e.State == established && !yield(e) {
-			return
-		}
-	}
-}
-
-// counted yields the TCP connections that the kernel may count as active: the established ones, and its own handshakes.
-func (c *comparison) counted(yield func(Entry) bool) {
-	for k := range c.have {
-		if e, _ := c.get(k); e.tcp() && e.State == opening && !yield(e) {
-			return
-		}
-	}
-	c.established(yield)
-}
-
-func (c *comparison) setState(e Entry, state string) {
+// put sends an entry in a state, unless the kernel is known to have it like that.
+func (b *batch) put(rec *record, e Entry, state string) {
 	e.State = state
-	c.changed[e.key()] = e
+	own, exists := b.known.entry(rec, &e)
+	if exists && own.State == state && own.Destination == e.Destination && (!own.staleFor(&e) || !b.covers(&e)) {
+		return
+	}
+	r, ok := b.route(&e)
+	if !ok {
+		return
+	}
+	blind := !exists && !b.covers(&e)
+	m := e.message(r, b.timeouts, blind && b.Holds(r.VIP))
+	moves := exists && own.Destination != e.Destination
+	if moves && m.Tentative {
+		b.out = append(b.out, replacing(m))
+	}
+	b.out = append(b.out, Correction{m, !exists})
+	b.known.set(rec, &e, b.readings)
+	rec.flags |= unread
+	if moves || !exists {
+		rec.flags |= sent
+	}
+	switch {
+	case exists:
+		b.result.Changed++
+	case !blind && !e.closed() && m.Expires > staleAfter: // checks and short requests never stop coming
+		rec.flags |= added
+	}
 }
 
-// mergeDirector adds the entries of another director that are missing, and takes its TCP states and timeouts if they are newer.
-func (c *comparison) mergeDirector(l *DirectorList) {
-	if !c.listed {
-		return // its entries could replace newer ones
-	}
-	for _, other := range l.Entries {
-		if r, ok := c.Route(&other); !ok || other.Protocol == ipvs.SCTP || other.template() && r.Persistence == 0 {
+// mergeDirector adds the entries of another director that are missing, and takes those that are newer.
+func (b *batch) mergeDirector(l *DirectorList) {
+	for i := range l.Entries {
+		other := &l.Entries[i]
+		r, ok := b.route(other)
+		if !ok {
+			_, held := l.Held[other.Virtual.Addr()]
+			b.result.Waiting = b.result.Waiting || held && other.State == established
 			continue
 		}
-		own, ok := c.get(other.key())
-		switch {
-		case !ok, own.Protocol == ipvs.UDP && !own.template() && own.staleFor(&other):
-			c.changed[other.key()] = other
-		case own.tcp():
-			c.mergeState(own, other, l)
+		rec := b.known.find(other.key(), true)
+		until, held := l.Held[r.VIP]
+		if held {
+			rec.flags |= atHolder
 		}
+		// Without a reading, only the holder is trusted. What it has got since its time comes from this kernel, and may be outdated.
+		trusted := held && l.Need != Routine && (!b.Holds(r.VIP) || other.Last.Before(until.Add(syncDelay)) && !other.closed())
+		if trusted || b.covers(other) || other.template() {
+			b.mergeEntry(rec, other, r, l)
+		}
+	}
+	b.result.Again = b.result.Again || b.listed.IsZero()
+	if !l.More {
+		b.endDirectorList(l)
 	}
 }
 
-// mergeState decides between two versions of a TCP connection.
-func (c *comparison) mergeState(own, other Entry, l *DirectorList) {
+// endDirectorList lets readings end the entries that a list lacks. Inexact lists are repeated until one brings nothing new.
+func (b *batch) endDirectorList(l *DirectorList) {
+	if l.Inexact {
+		b.inexact++
+	}
+	if l.Inexact && (b.inexact == 1 || b.recovered) {
+		b.result.Again = true
+	} else {
+		maps.Copy(b.held, l.Held)
+	}
+	b.recovered = false
+}
+
+func (b *batch) mergeEntry(rec *record, other *Entry, r Route, l *DirectorList) {
+	own, exists := b.known.entry(rec, other)
+	until, held := l.Held[r.VIP]
+	differs := own.Destination != other.Destination
+	switch {
+	case other.template() && r.Drained:
+	case !exists:
+		b.recovered = b.recovered || !other.closed() && other.Last.Add(staleAfter).Before(l.Asked)
+		b.put(rec, *other, other.State)
+	case own.template():
+		if differs && held && (!own.scheduled || !b.Holds(r.VIP)) {
+			b.swap(&own, other, r)
+		}
+	case own.tcp():
+		b.mergeState(rec, own, *other, until, l.Asked)
+	case own.staleFor(other), differs && own.Last.Before(until):
+		b.put(rec, *other, other.State)
+	}
+}
+
+// mergeState decides between two versions of a TCP connection. until is the other director's time in [DirectorList].Held.
+func (b *batch) mergeState(rec *record, own, other Entry, until, asked time.Time) {
 	// The other director has seen all that this one knows, unless a real server has reported the end.
-	outdated := own.Last.Before(l.Held[own.Virtual.Addr()]) && own.State != ended
+	outdated := own.Last.Before(until) && own.State != ended
 	switch other.State {
 	case established:
 		handshake := own.State == opening && own.Destination == other.Destination
 		if outdated || handshake || other.Last.After(own.Last.Add(syncDelay)) {
-			c.changed[own.key()] = other
+			b.put(rec, other, established)
 		}
 	case opening:
 	default: // a sync message that was on its way may have overwritten the end here
-		if own.State == established && own.Last.Before(l.Asked) && (outdated || other.Last.Add(syncDelay).After(own.Last)) {
-			c.setState(own, ended)
+		newer := outdated || other.Last.Add(syncDelay).After(own.Last)
+		if own.State == established && own.Last.Before(asked) && newer && !b.socketOf(rec) {
+			b.put(rec, own, ended)
 		}
 	}
 }
 
-// endMissingAtDirector ends the connections that the holder of their VIP lacks, although it has seen all their packets.
-func (c *comparison) endMissingAtDirector(l *DirectorList) {
-	if len(l.Held) == 0 {
-		return
+// mergeServer records the sockets of a real server, adds those that are missing, and makes those count that are open.
+func (b *batch) mergeServer(l *ServerList) {
+	number, listed := b.servers[l.Addresses[0]].number+1, l.Asked
+	if l.Continued {
+		listed = time.Now()
 	}
-	listed := make(map[key]bool, len(l.Entries))
-	for i := range l.Entries {
-		listed[l.Entries[i].key()] = true
-	}
-	for e := range c.established {
-		if !listed[e.key()] && e.Last.Before(l.Held[e.Virtual.Addr()]) {
-			c.setState(e, ended)
-		}
-	}
-}
-
-// endMissingAtServers ends the connections that their real servers lack, or that their clients have closed there.
-func (c *comparison) endMissingAtServers(lists []ServerList) {
-	type socketKey struct {
-		server        netip.Addr
-		client, local netip.AddrPort
-	}
-	listOf, closed := make(map[netip.Addr]*ServerList), make(map[socketKey]bool)
-	for i := range lists {
-		l := &lists[i]
-		for _, a := range l.Addresses {
-			listOf[a] = l
-		}
-		for _, sockets := range [][]Socket{l.Sockets, l.Translated} {
-			for _, s := range sockets {
-				closed[socketKey{l.Addresses[0], s.Client, s.Local}] = s.Closed
-			}
-		}
-	}
-	for e := range c.counted {
-		l := listOf[e.Destination.Addr()]
-		if l == nil || !e.Last.Before(l.Asked) || !l.Sees(e.Virtual) || !c.keepsAddress(&e) {
-			continue
-		}
-		half, found := closed[socketKey{l.Addresses[0], e.Client, e.Virtual}]
-		_, translated := closed[socketKey{l.Addresses[0], e.Client, e.Destination}] // opened before a change of forwarding
-		switch {
-		case half:
-			e.Last = l.Asked
-			c.setState(e, halfClosed)
-		case found || translated:
-		case e.State == opening: // it must not stay longer than a handshake, or a flood would fill the table
-			e.Last = l.Asked.Add(fixedTimeouts[opening] - c.timeouts.TCP)
-			c.setState(e, ended)
-		default:
-			c.setState(e, ended)
-		}
-	}
-}
-
-// keepsAddress reports whether the packets of an entry reach a server in the table with the VIP as their destination.
-func (c *comparison) keepsAddress(e *Entry) bool {
-	r, ok := c.Route(e)
-	return ok && r.Forward != ipvs.Masq
-}
-
-// report is a socket as the entry that it needs.
-type report struct {
-	Entry
-	socket *Socket
-	list   *ServerList
-}
-
-// newest returns the sockets that need an entry. If a client has used the same port twice, the older connection has ended.
-func (c *comparison) newest(lists []ServerList) map[key]report {
-	out := make(map[key]report)
-	for i := range lists {
-		l := &lists[i]
-		for j := range l.Sockets {
-			s := &l.Sockets[j]
+	for kind, sockets := range [][]Socket{l.Sockets, l.Translated} {
+		for i := range sockets {
+			s := &sockets[i]
 			server := l.addressFor(s.Local.Addr())
 			e := Entry{Protocol: ipvs.TCP, Client: s.Client, Virtual: s.Local, Destination: netip.AddrPortFrom(server, s.Local.Port()),
-				Last: l.Asked.Add(-s.Idle), connected: s.Idle > 0}
-			if twice, ok := out[e.key()]; ok && twice.Last.After(e.Last) {
-				continue
+				Last: listed.Add(-s.Idle), connected: s.Idle > 0}
+			rec := b.known.find(e.key(), true)
+			if kind == 0 && s.Balanced(server, b.timeouts) {
+				r, ok := b.route(&e)
+				b.result.Waiting = b.result.Waiting || r.NoServer
+				if ok {
+					b.mergeSocket(rec, e, s, l)
+				}
 			}
-			if !s.Balanced(server, c.timeouts) {
-				continue
-			}
-			r, ok := c.Route(&e)
-			if ok {
-				out[e.key()] = report{e, s, l}
-			}
-			c.waiting = c.waiting || r.NoServer
+			b.markSocket(rec, b.known.serverOf(&e), number, s.Closed)
 		}
 	}
-	return out
-}
-
-// mergeServers adds the sockets of the real servers that are missing, and makes those count that are open.
-func (c *comparison) mergeServers(lists []ServerList) {
-	for k, r := range c.newest(lists) {
-		own, ok := c.get(k)
-		open := !r.socket.Closed && r.socket.Idle > 0
-		switch {
-		case !c.listed && r.socket.Idle > syncDelay: // the kernel may have it, and would stop counting it as SYN_RECV
-			if open && r.list.Sees(r.Virtual) {
-				c.setState(r.Entry, established)
-			}
-		case !ok && r.socket.Closed:
-			c.setState(r.Entry, halfClosed)
-		case !ok:
-			c.setState(r.Entry, opening)
-		case !open || own.State == established && !own.staleFor(&r.Entry):
-		case own.Destination == r.Destination && (own.mayBeOpen() || own.Last.Before(r.list.Asked)):
-			c.setState(r.Entry, established)
-		case own.Destination != r.Destination && own.Last.Before(r.Last): // an earlier connection from that port
-			c.setState(r.Entry, established)
+	for _, a := range l.Addresses {
+		if !l.More {
+			b.servers[a] = completeList{number, l.Asked, l.Sees}
 		}
 	}
 }
 
-// endLocalOfOthers closes the connections of other hosts to themselves, whose end a failed director may not have sent.
-func (c *comparison) endLocalOfOthers() {
-	for e := range c.established {
-		client := e.Client.Addr()
-		if c.Holds(e.Virtual.Addr()) && WithItself(client, e.Virtual.Addr(), e.Destination.Addr()) && !c.local(client) {
-			c.setState(e, reset)
-		}
+// markSocket records that a list of a server has the socket of a connection.
+func (b *batch) markSocket(rec *record, server uint16, list uint8, closed bool) {
+	switch {
+	case rec.server == server:
+	case rec.state != 0:
+		return
+	case rec.flags&hasSocket != 0:
+		rec.flags |= ambiguous
+	}
+	rec.server, rec.list, rec.flags = server, list, rec.flags&^socketClosed|hasSocket
+	if closed {
+		rec.flags |= socketClosed
+	}
+}
+
+// mergeSocket decides about e, the entry that a socket needs.
+func (b *batch) mergeSocket(rec *record, e Entry, s *Socket, l *ServerList) {
+	own, exists := b.known.entry(rec, &e)
+	same := own.Destination == e.Destination
+	if l.Need == Returned && same && !b.current {
+		rec.state, exists = 0, false
+	}
+	switch {
+	case !exists:
+		b.addSocket(rec, e, s, l.Need)
+	case s.Closed || s.Idle == 0:
+	case same && (own.State == established || own.mayBeOpen() || own.Last.Before(l.Asked)):
+		b.put(rec, e, established)
+	case !same && own.Last.Before(e.Last) && (own.State != established || rec.flags&sent != 0 && b.socketOf(rec)):
+		b.put(rec, e, established) // own is an earlier connection from that port
+	}
+}
+
+func (b *batch) addSocket(rec *record, e Entry, s *Socket, need Need) {
+	switch {
+	case need == Routine && !b.covers(&e):
+	case s.Closed:
+		b.put(rec, e, halfClosed)
+	case s.Idle > syncDelay && !b.current: // the kernel may have it, and would stop counting it as SYN_RECV
+		b.put(rec, e, established)
+	default:
+		b.put(rec, e, opening)
 	}
 }

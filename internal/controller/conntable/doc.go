@@ -1,9 +1,12 @@
 // Package conntable brings the kernel's table of connections in line with what real servers and other directors know.
 //
 // The sync daemons of IPVS send unacknowledged datagrams, so a director that takes over can lack connections, and count others that have
-// ended. [Table.Reconcile] compares the table with [Evidence]: the sockets of the real servers, and the tables of other directors for
-// everything that no agent sees, such as NAT, UDP and persistent clients. The only way to change an entry is a sync message, which it sends
-// to the backup daemon of its own host. It then reads the table again to see whether the kernel has accepted the message.
+// ended. A [Comparison] gets [Evidence] in chunks: the sockets of the real servers, and the tables of other directors for everything that
+// no agent sees, such as NAT, UDP and persistent clients. The only way to change an entry is a sync message, which it sends to the backup
+// daemon of its own host.
+//
+// Each chunk goes to the kernel at once, apart from the entries that the kernel is known to have. That knowledge comes from the [Reader],
+// which can take minutes, so no urgent chunk waits for it. Only a reading can end entries, and confirm that messages have arrived.
 //
 // Evidence is older than the table, and can be incomplete. Corrections are therefore reversible:
 //

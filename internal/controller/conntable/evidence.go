@@ -8,7 +8,7 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// Evidence is what other nodes have reported about connections.
+// Evidence is what other nodes have reported about connections: usually one chunk of one list.
 type Evidence struct {
 	Servers   []ServerList
 	Directors []DirectorList
@@ -16,14 +16,41 @@ type Evidence struct {
 	Recount bool
 }
 
+// part returns the Part of the first list.
+func (ev *Evidence) part() Part {
+	switch {
+	case len(ev.Servers) > 0:
+		return ev.Servers[0].Part
+	case len(ev.Directors) > 0:
+		return ev.Directors[0].Part
+	}
+	return Part{}
+}
+
+// Part describes a chunk of a list. The zero value is a whole list that is not urgent.
+type Part struct {
+	Need            Need
+	Continued, More bool // other chunks precede it, or follow it
+}
+
+// Need is the reason for a list.
+type Need uint8
+
+const (
+	Routine  Need = iota // entries are only added if a reading lacks them
+	Urgent               // entries are added unless the kernel is known to have them
+	Returned             // like Urgent, but the real server has left the table, so earlier readings do not count
+)
+
 // ServerList has the TCP sockets of a real server.
 type ServerList struct {
+	Part
 	Addresses []netip.Addr // to which directors send its packets; at most one of each family
 	Asked     time.Time    // the list is no older than this
 	Sockets   []Socket     // to VIPs
 	// Translated has the sockets to the server's own addresses, which a director may have reached with NAT.
 	Translated []Socket
-	// Sees reports whether Sockets has all connections to an address and port. It is never nil.
+	// Sees reports whether the list has all connections to an address and port. Only the last chunk must have it.
 	Sees func(virtual netip.AddrPort) bool
 }
 
@@ -62,9 +89,12 @@ func WithItself(client, vip, server netip.Addr) bool { return client == server |
 
 // DirectorList has the table of another director.
 type DirectorList struct {
+	Part
+	Inexact bool      // in the last chunk; see [Reader.Read]
 	Asked   time.Time // the list is no older than this
 	Entries []Entry
-	// Held has, for VIPs that the director holds or has just held, the time until which it alone has seen their packets.
+	// Held has, for VIPs that the director holds or has just held, the time until which it alone has seen their packets. The zero
+	// address stands for the services that have none.
 	Held map[netip.Addr]time.Time
 }
 
@@ -72,11 +102,12 @@ type DirectorList struct {
 type Entry struct {
 	Protocol                     ipvs.Protocol
 	Client, Virtual, Destination netip.AddrPort
-	State                        string    // as in [ipvs.Connection]
-	Last                         time.Time // of its last packet or sync message, rounded up: the kernel lists whole seconds
+	State                        string        // as in [ipvs.Connection]
+	Last                         time.Time     // of its last packet or sync message, rounded up: the kernel lists whole seconds
+	Expires                      time.Duration // only in a reading
 
 	connected bool // its real server has completed the handshake
-	scheduled bool // by this kernel; only known in [Table.Rebind]
+	scheduled bool // by this kernel; only in a reading
 }
 
 // States of an [Entry].
@@ -101,3 +132,6 @@ func (e *Entry) template() bool { return e.Client.Port() == 0 }
 
 // tcp reports whether the entry is a TCP connection.
 func (e *Entry) tcp() bool { return e.Protocol == ipvs.TCP && !e.template() }
+
+// closed reports whether a TCP connection has been closed by at least one side.
+func (e *Entry) closed() bool { return e.tcp() && e.State != established && e.State != opening }

@@ -2,7 +2,6 @@ package conntable
 
 import (
 	"context"
-	"errors"
 	"net/netip"
 	"slices"
 	"time"
@@ -10,56 +9,65 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// Rebind sends the kernel its own entries for some real servers. receive is as for [Table.Reconcile].
+// Rebind sends the kernel its own entries for some real servers. receive is as for [NewComparison].
 //
 // A sync message that arrives before its real server creates an entry without a server. The listing shows no difference, but the kernel
 // does not count the connection, and drops its packets if it uses a tunnel. If such an entry is synchronised in turn, the other director
 // counts it as inactive. Only another sync message corrects either.
 //
 // The message revives a connection that has ended since the listing, which would block drains for the whole TCP timeout. Connections that
-// this kernel has scheduled already have their server, so they are only sent if one of agents can report their end.
-func (t *Table) Rebind(ctx context.Context, selected func(server netip.Addr) bool, agents []ServerList, receive func() error) error {
-	entries, err := t.entries(ctx, Origins)
-	if errors.Is(err, ErrTooLarge) { // a large table gets all reported connections again at a takeover
-		return nil
-	}
+// this kernel has scheduled already have their server, so they are only sent by [Comparison.Settle], if an agent can report their end.
+func (t *Table) Rebind(ctx context.Context, selected func(server netip.Addr) bool, receive func() error) error {
+	return t.rebind(ctx, func(e *Entry, _ Route) bool { return !e.scheduled && selected(e.Destination.Addr()) },
+		func(list []Correction) error { return t.deliver(ctx, list, receive) })
+}
+
+func (t *Table) rebind(ctx context.Context, selected func(*Entry, Route) bool, send func([]Correction) error) error {
+	return t.repeat(ctx, func(e *Entry, r Route) bool {
+		return e.Expires > time.Second && (e.template() && !r.Drained || e.needsServer()) && selected(e, r)
+	}, send)
+}
+
+// Broadcast sends the entries of this director's VIPs to the backup daemons of the others: those that have had a packet since a time, or
+// with the zero time those that can have more.
+func (t *Table) Broadcast(ctx context.Context, since time.Time) error {
+	return t.repeat(ctx, func(e *Entry, r Route) bool {
+		switch {
+		case !t.Holds(r.VIP) || WithItself(e.Client.Addr(), e.Virtual.Addr(), e.Destination.Addr()):
+			return false
+		case e.template():
+			return r.Persistence-e.Expires < time.Since(since)
+		case since.IsZero(): // most connections that their clients have closed have ended, and the kernel sends the others
+			return !e.closed() || e.State == "CLOSE_WAIT" || e.State == halfClosed && time.Since(e.Last) < staleAfter
+		}
+		return e.State != opening && e.Last.After(since) // like the kernel, which sends no handshakes
+	}, func(list []Correction) error { return t.tell(ctx, list, false) })
+}
+
+// repeat reads the table, and sends the selected entries as they are.
+func (t *Table) repeat(ctx context.Context, selected func(*Entry, Route) bool, send func([]Correction) error) error {
+	timeouts, err := t.Timeouts(ctx)
 	if err != nil {
 		return err
 	}
 	var list []Correction
-	for i := range entries {
-		e := &entries[i]
-		expiring := time.Since(e.Last) >= t.timeout(e)-time.Second
-		if expiring || !selected(e.Destination.Addr()) || !e.needsServer() {
-			continue
+	_, err = t.Reader.Read(ctx, true, func(entries []Entry) error {
+		list = list[:0]
+		for i := range entries {
+			e := &entries[i]
+			if r, ok := t.route(e); ok && selected(e, r) {
+				list = append(list, Correction{Synced: e.message(r, timeouts, false)})
+			}
 		}
-		if r, ok := t.Route(e); ok && (!e.scheduled || r.Forward != ipvs.Masq && e.seenBy(agents)) {
-			list = append(list, Correction{Synced: t.message(e, r, false)})
-		}
-	}
-	if len(list) == 0 {
-		return nil
-	}
-	if err := receive(); err != nil {
-		return err
-	}
-	return t.Send(ctx, list)
+		return send(list)
+	})
+	return err
 }
 
-// seenBy reports whether one of lists would have the socket of an entry.
-func (e *Entry) seenBy(lists []ServerList) bool {
-	return slices.ContainsFunc(lists, func(l ServerList) bool { return l.Has(e.Destination.Addr()) && l.Sees(e.Virtual) })
-}
-
-// needsServer reports whether an entry is a connection that still has packets to forward, and that a sync message can describe.
+// needsServer reports whether an entry is a connection that still has packets to forward.
 func (e *Entry) needsServer() bool {
 	client, server := e.Client.Addr(), e.Destination.Addr()
 	// The kernel also changes the state for a FIN that it then drops. Which state depends on whether it has seen replies.
 	open := e.Protocol == ipvs.UDP || slices.Contains([]string{established, halfClosed, "CLOSE_WAIT", "LAST_ACK", "TIME_WAIT"}, e.State)
-	return open && !e.template() && client.Is4() == server.Is4() && !WithItself(client, e.Virtual.Addr(), server)
-}
-
-// Lists reports whether the evidence has the sockets of a real server.
-func (ev *Evidence) Lists(server netip.Addr) bool {
-	return slices.ContainsFunc(ev.Servers, func(l ServerList) bool { return l.Has(server) })
+	return open && !e.template() && !WithItself(client, e.Virtual.Addr(), server)
 }

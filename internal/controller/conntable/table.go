@@ -1,30 +1,20 @@
 package conntable
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/ipvs"
 )
 
-const (
-	// MaxListed limits the entries of a table that is listed. The kernel's time grows with their square, to about a second at this limit.
-	MaxListed = 100_000
-	// kernelTimeout limits one listing, and the sending of one set of corrections.
-	kernelTimeout = 10 * time.Second
-	// firstPause is the time that the backup daemon gets for corrections before the table is listed again. It quadruples with each of
-	// maxAttempts.
-	firstPause  = 10 * time.Millisecond
-	maxAttempts = 4
-)
-
-// ErrTooLarge is returned for a table with more than [MaxListed] entries.
-var ErrTooLarge = fmt.Errorf("the kernel has more than %d connections, which take too long to list", MaxListed)
+// kernelTimeout limits a call to the kernel, apart from a listing.
+const kernelTimeout = 10 * time.Second
 
 // DefaultTimeouts are the defaults of Linux.
 var DefaultTimeouts = ipvs.Timeouts{TCP: 15 * time.Minute, TCPFin: 2 * time.Minute, UDP: 5 * time.Minute}
@@ -49,36 +39,55 @@ type Kernel interface {
 	Addresses(ctx context.Context) ([]kernel.Address, error)
 }
 
+// SyncMeter is an optional part of a [Kernel]; see [ipvs.Client.SyncCounters].
+type SyncMeter interface {
+	SyncCounters(ipvs.Daemon) (ipvs.SyncCounters, error)
+}
+
 // Route is the place of a connection in the services of a director.
 type Route struct {
 	FWMark      uint32 // of its service
 	Forward     ipvs.Forward
 	Persistence time.Duration // the timeout of the service's templates
+	VIP         netip.Addr    // whose holder gets its packets; zero for the templates of a service with only a mark
+	Drained     bool          // persistent clients leave the real server
 	NoServer    bool          // there is no route, because the service lacks the real server
 }
 
-// Table is the table of connections in the kernel of this director, for one reconciliation.
+// Table is the table of connections in the kernel of this director, with the services and roles of one moment.
 type Table struct {
 	Kernel Kernel
+	Reader *Reader
 	Daemon ipvs.Daemon // the settings of the backup daemon; with TTL 0, other directors receive no corrections
-	Size   uint64      // last known number of entries
 	// Route returns the route of an entry; ok is false if the table has no such service and real server.
-	Route func(*Entry) (r Route, ok bool)
-	// Holds reports whether this director is active for a VIP.
+	Route func(Entry) (r Route, ok bool)
+	// Holds reports whether this director is active for a VIP, or with the zero address for any.
 	Holds func(vip netip.Addr) bool
-
-	timeouts ipvs.Timeouts
-	local    func(netip.Addr) bool // reports whether this host has an address
-	waiting  bool                  // see [Result].Waiting
 }
 
-// Result describes a reconciliation.
-type Result struct {
-	Added   int  // open connections that were missing and are in the table now
-	Changed int  // entries whose state, real server or timeout was wrong
-	Blind   bool // the table is too large to be listed, so corrections were sent on suspicion, and no connection was ended
-	// Waiting is set if a real server has connections that cannot be added before it is in the table.
-	Waiting bool
+// route is like Route, but ok is also false for entries that no correction can describe or needs to.
+func (t *Table) route(e *Entry) (r Route, ok bool) {
+	// The kernel gives port 65535 to a template that it has replaced (ip_vs_check_template).
+	if e.Protocol == ipvs.SCTP || e.Client.Addr().Is4() != e.Destination.Addr().Is4() || e.template() && e.Virtual.Port() == 0xffff {
+		return r, false
+	}
+	r, ok = t.Route(*e)
+	if !e.template() {
+		r.VIP = e.Virtual.Addr()
+	}
+	return r, ok && (r.Persistence > 0 || !e.template())
+}
+
+// Summary describes a table without listing it.
+type Summary struct {
+	Services bool // it has any
+	// Persistent changes whenever a real server of a persistent service starts or stops getting clients; 0 without such services.
+	Persistent uint64
+	Moving     bool          // persistent clients are leaving a real server
+	Longest    time.Duration // the longest timeout of an entry
+	Dropped    uint64        // sync datagrams that this host has dropped
+	// Active has the active connections by real server. The zero address has those that no agent can see.
+	Active map[netip.Addr]uint64
 }
 
 // Correction is an entry for the kernel.
@@ -87,9 +96,23 @@ type Correction struct {
 	New bool // the kernel lacks the entry
 }
 
+func (x *Correction) key() key { return key{x.Protocol, x.Client, x.Virtual} }
+
+// replacing returns a message that replaces an entry with another destination. The original must follow, because the entry then counts.
+func replacing(m ipvs.Synced) Correction {
+	m.Active = true
+	return Correction{Synced: m}
+}
+
 // Timeouts returns the timeouts of the kernel.
 func (t *Table) Timeouts(ctx context.Context) (ipvs.Timeouts, error) {
-	if k, ok := t.Kernel.(interface {
+	return timeoutsOf(ctx, t.Kernel)
+}
+
+func timeoutsOf(ctx context.Context, kernel Kernel) (ipvs.Timeouts, error) {
+	ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
+	defer cancel()
+	if k, ok := kernel.(interface {
 		Timeouts(context.Context) (ipvs.Timeouts, error)
 	}); ok {
 		if timeouts, err := k.Timeouts(ctx); !errors.Is(err, errors.ErrUnsupported) {
@@ -100,158 +123,91 @@ func (t *Table) Timeouts(ctx context.Context) (ipvs.Timeouts, error) {
 }
 
 // timeout returns how long the kernel keeps an entry after its last packet.
-func (t *Table) timeout(e *Entry) time.Duration {
-	fixed, isFixed := fixedTimeouts[e.State]
+func (e *Entry) timeout(t ipvs.Timeouts) time.Duration {
 	switch {
 	case e.Protocol == ipvs.UDP:
-		return t.timeouts.UDP
+		return t.UDP
+	case e.State == established:
+		return t.TCP
 	case e.State == halfClosed:
-		return t.timeouts.TCPFin
-	case isFixed:
-		return fixed
+		return t.TCPFin
 	}
-	return t.timeouts.TCP
+	return cmp.Or(fixedTimeouts[e.State], t.TCP)
 }
 
-// Entries lists the table.
-func (t *Table) Entries(ctx context.Context) ([]Entry, error) { return t.entries(ctx, withoutOrigins) }
+// idle returns the time since the last packet of a listed entry.
+func (e *Entry) idle(t ipvs.Timeouts) time.Duration {
+	timeout := e.timeout(t)
+	if e.State == opening && e.Expires > timeout { // added from a socket, and without a packet since
+		timeout = t.TCP
+	}
+	return max(timeout-e.Expires, 0)
+}
 
-func (t *Table) entries(ctx context.Context, list lister) (out []Entry, err error) {
-	ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
-	defer cancel()
-	t.timeouts, err = t.Timeouts(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if t.Size > MaxListed {
-		return nil, ErrTooLarge
-	}
-	out = make([]Entry, 0, t.Size+t.Size/8)
-	idle := make([]time.Duration, 0, cap(out))
-	listed := 0
-	err = list(ctx, t.Kernel, func(x ipvs.Connection, synced bool) error {
-		listed++
-		if listed > 2*MaxListed { // Size is outdated
-			return ErrTooLarge
+// Each passes the entries that another director can use to visit, in batches that it must not keep; see [Reader.Read].
+func (t *Table) Each(ctx context.Context, urgent bool, visit func([]Entry) error) (inexact bool, err error) {
+	var usable []Entry
+	return t.Reader.Read(ctx, urgent, func(entries []Entry) error {
+		usable = usable[:0]
+		for i := range entries {
+			if _, ok := t.route(&entries[i]); ok {
+				usable = append(usable, entries[i])
+			}
 		}
-		if x.PE != "" { // a template that is not identified by its addresses
-			return nil
-		}
-		e := Entry{Protocol: x.Protocol, Client: x.Client, Virtual: x.Virtual, Destination: x.Destination, State: x.State, scheduled: !synced}
-		timeout := t.timeout(&e)
-		if x.State == opening && x.Expires > timeout { // added from a socket, and without a packet since
-			timeout = t.timeouts.TCP
-		}
-		out, idle = append(out, e), append(idle, max(timeout-x.Expires, 0))
-		return nil
+		return visit(usable)
 	})
-	if err != nil {
-		return nil, err
-	}
-	now := time.Now()
-	for i := range out {
-		out[i].Last = now.Add(time.Second - idle[i])
-	}
-	return out, nil
 }
 
-// Corrections lists the table, and returns what the evidence changes in it. blind is set if the table is too large to be listed.
-func (t *Table) Corrections(ctx context.Context, ev *Evidence) (out []Correction, blind bool, err error) {
-	entries, err := t.Entries(ctx)
-	blind = errors.Is(err, ErrTooLarge)
-	if err != nil && !blind {
-		return nil, false, err
-	}
-	addrs, err := t.Kernel.Addresses(ctx)
-	t.local = func(a netip.Addr) bool {
+// localAddresses returns a function that reports whether this host may have an address.
+func (t *Table) localAddresses(ctx context.Context) func(netip.Addr) bool {
+	list := sync.OnceValues(func() ([]kernel.Address, error) { return t.Kernel.Addresses(ctx) })
+	return func(a netip.Addr) bool {
+		addrs, err := list()
 		return err != nil || slices.ContainsFunc(addrs, func(x kernel.Address) bool { return x.Prefix.Addr() == a })
 	}
-	c := comparison{Table: t, listed: !blind, have: make(map[key]*Entry, len(entries))}
-	for i := range entries {
-		c.have[entries[i].key()] = &entries[i]
-	}
-	for _, e := range c.compare(ev) {
-		// A sync message cannot describe a tunnel to a server of the other address family.
-		if r, ok := t.Route(&e); ok && e.Client.Addr().Is4() == e.Destination.Addr().Is4() {
-			out = append(out, Correction{t.message(&e, r, blind), c.have[e.key()] == nil})
-		}
-	}
-	return out, blind, nil
 }
 
 // message returns the sync message for an entry. With blind, it may replace an established connection, and so must not shorten its life.
-func (t *Table) message(e *Entry, r Route, blind bool) ipvs.Synced {
-	left := t.timeout(e) - max(time.Since(e.Last), 0)
+func (e *Entry) message(r Route, t ipvs.Timeouts, blind bool) ipvs.Synced {
+	left := e.timeout(t) - max(time.Since(e.Last), 0)
 	switch {
 	case e.template():
 		left = r.Persistence // the kernel keeps using this value as the timeout
 	case e.State == opening && (blind || e.connected || left < 0): // not a handshake, which would have expired
-		left = t.timeouts.TCP - time.Since(e.Last)
+		left = t.TCP - time.Since(e.Last)
 	}
 	left = max(left, 1) + time.Second - 1 // rounded up, so that the entry never appears older than it is
 	return ipvs.Synced{Forward: r.Forward, FWMark: r.FWMark, Tentative: e.State != established, Connection: ipvs.Connection{
 		Protocol: e.Protocol, Client: e.Client, Virtual: e.Virtual, Destination: e.Destination, State: e.State, Expires: left}}
 }
 
-// Send sends corrections to the backup daemon.
-func (t *Table) Send(ctx context.Context, list []Correction) error {
+// Send sends corrections to the backup daemon, and returns when it has taken them.
+func (t *Table) Send(ctx context.Context, list []Correction) error { return t.tell(ctx, list, true) }
+
+// deliver is like Send, but first calls receive, which must keep the backup daemon running for a few seconds.
+func (t *Table) deliver(ctx context.Context, list []Correction, receive func() error) error {
+	if len(list) == 0 {
+		return nil
+	}
+	if err := receive(); err != nil {
+		return err
+	}
+	return t.Send(ctx, list)
+}
+
+var messageBuffers = sync.Pool{New: func() any { return new([]ipvs.Synced) }}
+
+func (t *Table) tell(ctx context.Context, list []Correction, own bool) error {
+	if len(list) == 0 {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, kernelTimeout)
 	defer cancel()
-	messages := make([]ipvs.Synced, len(list))
+	messages, _ := messageBuffers.Get().(*[]ipvs.Synced)
+	defer messageBuffers.Put(messages)
+	*messages = (*messages)[:0]
 	for i := range list {
-		messages[i] = list[i].Synced
+		*messages = append(*messages, list[i].Synced)
 	}
-	return t.Kernel.Tell(ctx, t.Daemon, messages, true)
+	return t.Kernel.Tell(ctx, t.Daemon, *messages, own)
 }
-
-// Reconcile corrects the table, and returns once the kernel has the corrections. Before it sends any, it calls receive, which must keep the
-// backup daemon running for a second or two.
-func (t *Table) Reconcile(ctx context.Context, ev *Evidence, receive func() error) (Result, error) {
-	list, blind, err := t.Corrections(ctx, ev)
-	result := Result{Blind: blind, Waiting: t.waiting}
-	for attempt := 0; err == nil && len(list) > 0; attempt++ {
-		if attempt == maxAttempts {
-			return result, fmt.Errorf("the kernel has not accepted %d connections; check that this host can receive its own datagrams to %s",
-				len(list), netip.AddrPortFrom(t.Daemon.Group, t.Daemon.Port))
-		}
-		if err := receive(); err != nil {
-			return result, err
-		}
-		if err := t.Send(ctx, list); err != nil || blind {
-			return result, err
-		}
-		select {
-		case <-time.After(firstPause << (2 * attempt)):
-		case <-ctx.Done():
-			return result, context.Cause(ctx)
-		}
-		list, err = t.verify(ctx, ev, list, &result)
-	}
-	return result, err
-}
-
-// verify counts the corrections that are no longer needed, and returns the others.
-func (t *Table) verify(ctx context.Context, ev *Evidence, sent []Correction, result *Result) (rest []Correction, err error) {
-	needed, blind, err := t.Corrections(ctx, ev)
-	if err != nil || blind {
-		return nil, err
-	}
-	states := make(map[key]string, len(needed))
-	for i := range needed {
-		states[needed[i].key()] = needed[i].State
-	}
-	for i := range sent {
-		switch x := &sent[i]; {
-		case states[x.key()] == x.State:
-			rest = append(rest, *x)
-		case x.New && slices.Contains([]string{halfClosed, reset, "TIME_WAIT"}, x.State): // checks and short requests never stop coming
-		case x.New:
-			result.Added++
-		default:
-			result.Changed++
-		}
-	}
-	return rest, nil
-}
-
-func (x *Correction) key() key { return key{x.Protocol, x.Client, x.Virtual} }

@@ -37,8 +37,9 @@ func (l listing) Connections(_ context.Context, f func(ipvs.Connection) error) e
 // correctedLife returns the timeout that evidence gives to the only connection in a table; 0 if it stays as it is.
 func correctedLife(t *testing.T, table *Table, ev *Evidence) time.Duration {
 	t.Helper()
-	table.Route = func(*Entry) (Route, bool) { return Route{Forward: ipvs.DirectRoute}, true }
-	list, _, err := table.Corrections(t.Context(), ev)
+	table.Route = func(Entry) (Route, bool) { return Route{Forward: ipvs.DirectRoute}, true }
+	table.Reader = NewReader(table.Kernel)
+	list, err := table.Corrections(t.Context(), ev)
 	if err != nil || len(list) > 1 {
 		t.Fatalf("%+v, %v", list, err)
 	}
@@ -53,13 +54,15 @@ func socketIdleFor(idle time.Duration) *Evidence {
 		Sockets: []Socket{{Client: client, Local: vip, Idle: idle}}, Sees: func(netip.AddrPort) bool { return true }}}}
 }
 
-// A table that is too large to be listed may have the connection, which must not expire like a handshake.
+// A table that has not been read yet may have the connection, which must not expire like a handshake.
 func TestBlindCorrectionsKeepTheTimeout(t *testing.T) {
 	for _, idle := range []time.Duration{0, time.Second, time.Minute} {
 		t.Run(idle.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				table := &Table{Kernel: listing{}, Size: MaxListed + 1, Holds: func(netip.Addr) bool { return true }}
-				if got, want := correctedLife(t, table, socketIdleFor(idle)), DefaultTimeouts.TCP-idle; got != want {
+				k, ev := &slowKernel{}, socketIdleFor(idle)
+				ev.Servers[0].Need = Urgent
+				add(t, compare(t, tableOf(k, Route{})), ev)
+				if got, want := k.told[0].Expires.Truncate(time.Second), DefaultTimeouts.TCP-idle; got != want {
 					t.Errorf("expires after %s, want %s", got, want)
 				}
 			})
@@ -149,8 +152,8 @@ func TestClosingConnectionsAreBound(t *testing.T) {
 		t.Run(tc.state, func(t *testing.T) {
 			own := ipvs.Connection{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: tc.state, Expires: 9 * time.Second}
 			k := &recorder{listing: listing{entries: []ipvs.Connection{own}}}
-			table := &Table{Kernel: k, Route: func(*Entry) (Route, bool) { return Route{Forward: ipvs.Tunnel}, true }}
-			if err := table.Rebind(t.Context(), func(netip.Addr) bool { return true }, nil, func() error { return nil }); err != nil {
+			table := tableOf(k, Route{Forward: ipvs.Tunnel})
+			if err := table.Rebind(t.Context(), func(netip.Addr) bool { return true }, func() error { return nil }); err != nil {
 				t.Fatal(err)
 			}
 			if bound := len(k.told) == 1 && k.told[0].State == tc.state; bound != tc.bound {
@@ -185,8 +188,10 @@ func TestScheduledConnectionsAreOnlyBoundWithAnAgent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			own := ipvs.Connection{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: established, Expires: time.Minute}
 			k := &scheduler{recorder{listing: listing{entries: []ipvs.Connection{own}}}}
-			table := &Table{Kernel: k, Route: func(*Entry) (Route, bool) { return Route{Forward: tc.forward}, true }}
-			err := table.Rebind(t.Context(), func(netip.Addr) bool { return true }, tc.agents, func() error { return nil })
+			table := tableOf(k, Route{Forward: tc.forward})
+			c := compare(t, table)
+			add(t, c, &Evidence{Servers: tc.agents})
+			_, err := c.Settle(true)
 			if err != nil || len(k.told) != tc.want {
 				t.Errorf("the kernel got %+v, want %d entries: %v", k.told, tc.want, err)
 			}

@@ -35,16 +35,12 @@ type Cursor struct {
 	Cancel bool   `json:"cancel,omitempty"` // the receiver needs no more chunks
 }
 
-// Fetch calls receive for each chunk, which is empty if the sender only shows that it is still working. request sends one request.
+// Fetch calls receive for each chunk, which is empty if the sender only shows that it is still working. request sends one request within
+// RequestTimeout; the one with Cancel can follow after Fetch has returned.
 func Fetch(ctx context.Context, request func(context.Context, *Cursor) ([]byte, error), receive func(chunk []byte, more bool) error) error {
-	send := func(ctx context.Context, c Cursor) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-		defer cancel()
-		return request(ctx, &c)
-	}
 	c := Cursor{ID: rand.Uint64()}
 	for failures := 0; ; {
-		b, err := send(ctx, c)
+		b, err := request(ctx, &c)
 		_, rejected := errors.AsType[*cluster.RemoteError](err)
 		switch {
 		case err != nil && !rejected && c.Chunk > 0 && failures+1 < attempts && ctx.Err() == nil:
@@ -64,9 +60,9 @@ func Fetch(ctx context.Context, request func(context.Context, *Cursor) ([]byte, 
 		if err == nil {
 			continue
 		}
-		if c.Chunk > 0 && !rejected {
+		if (c.Chunk > 0 || ctx.Err() != nil) && !rejected {
 			c.Cancel = true
-			go func() { _, _ = send(context.WithoutCancel(ctx), c) }() // if it is lost, the sender times out
+			go func() { _, _ = request(context.WithoutCancel(ctx), &c) }() // if it is lost, the sender times out
 		}
 		return err
 	}

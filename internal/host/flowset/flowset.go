@@ -28,3 +28,10 @@ func (s Set) Has(client, local netip.AddrPort) bool {
 	word, bit := position(client, local)
 	return s[word]&bit != 0
 }
+
+// Merge adds the flows of another set.
+func (s Set) Merge(other Set) {
+	for word, bits := range other {
+		s[word] |= bits
+	}
+}

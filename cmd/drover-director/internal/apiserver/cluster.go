@@ -155,7 +155,8 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 		out.Warnings = append(out.Warnings, warningsOf(x, &r)...)
 	}
 	if o.Sync.Enabled {
-		markBehind(out.Members)
+		f, _ := d.Specification.InForce()
+		markBehind(out.Members, &f.Spec)
 	}
 	f, _ := d.Specification.InForce()
 	for _, name := range slices.Sorted(slices.Values(o.Groups)) {
@@ -324,15 +325,6 @@ func removeFormerHolders(members []api.Member, groups []api.Group) {
 		m.Active = slices.DeleteFunc(m.Active, func(group string) bool {
 			return slices.ContainsFunc(groups, func(g api.Group) bool { return g.Name == group && g.Active != "" && g.Active != m.Name })
 		})
-	}
-}
-
-// markBehind marks the standby directors that lack connections of an active one.
-func markBehind(members []api.Member) {
-	for i := range members {
-		x := &members[i]
-		x.Behind = x.State == cluster.Alive.String() && x.Conns != nil && len(x.Active) == 0 &&
-			slices.ContainsFunc(members, func(h api.Member) bool { return len(h.Active) > 0 && !director.KnowsConnections(x.Conns, h.Conns) })
 	}
 }
 

@@ -117,7 +117,7 @@ func (p *changer) promote(ctx context.Context, who string, w *changeRequest) (*r
 		}
 		out.Effects = append(out.Effects, fmt.Sprintf("%s moves from %s to %s within a second.", cmp.Or(strings.Join(g.VIPs, ", "), "Group "+g.Name), cmp.Or(g.Active, "nobody"), w.Node))
 	}
-	if c.Members[i].Behind {
+	if m := &c.Members[i]; m.Behind || m.Incomplete != nil && m.Incomplete.AtRisk > 0 {
 		out.Effects = append(out.Effects, fmt.Sprintf("%s HAS NOT SYNCHRONISED ALL CONNECTIONS: the missing ones would break. Synchronisation takes a few minutes.", w.Node))
 	} else {
 		out.Effects = append(out.Effects, "Connections continue on the same real servers.")

@@ -307,8 +307,11 @@ func printDirectors(t io.Writer, st *api.Cluster, now time.Time) {
 		}
 		if m.Conns != nil {
 			conns = fmt.Sprintf("%d active, %d inactive", m.Conns.Active, m.Conns.Inactive)
-			if m.Behind {
+			if m.Behind || m.Incomplete != nil {
 				conns += ", behind"
+			}
+			if m.Incomplete != nil {
+				conns += " (" + m.Incomplete.Text() + ")"
 			}
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.State, output.Ago(now.Sub(m.Since)), cmp.Or(strings.Join(m.Active, ", "), "-"), spec, sync, conns, cmp.Or(m.Version, "-"))

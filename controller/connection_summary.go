@@ -1,0 +1,78 @@
+package controller
+
+import (
+	"cmp"
+	"fmt"
+	"hash/maphash"
+	"net/netip"
+	"time"
+
+	"github.com/drover-lb/drover/controller/owned"
+	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+var summarySeed = maphash.MakeSeed()
+
+// SummarizeConnections describes the kernel's table of connections as of the last pass. It does not block.
+func (c *Controller) SummarizeConnections() conntable.Summary {
+	s := c.table.summarize()
+	s.Dropped = c.dropped.Load()
+	return s
+}
+
+func (t *table) summarize() conntable.Summary {
+	p := t.published.Load()
+	out := conntable.Summary{Services: len(p.want.Services) > 0, Active: p.active, Longest: longestTimeout(p.spec)}
+	for i := range p.want.Services {
+		s := &p.want.Services[i]
+		for j := 0; s.Flags&ipvs.Persistent != 0 && j < len(s.Servers); j++ {
+			if d := &s.Servers[j]; d.Weight > 0 {
+				out.Persistent += maphash.Comparable(summarySeed, owned.Server{Service: s.Key, Server: d.DestKey})
+			} else {
+				out.Moving = true
+			}
+		}
+	}
+	return out
+}
+
+// longestTimeout returns how long the kernel keeps any entry without a packet.
+func longestTimeout(s *spec.Spec) time.Duration {
+	t, standard := s.Timeouts, conntable.DefaultTimeouts
+	longest := max(cmp.Or(t.TCP, standard.TCP), cmp.Or(t.TCPFin, standard.TCPFin), cmp.Or(t.UDP, standard.UDP))
+	for i := range s.Services {
+		longest = max(longest, time.Duration(s.Services[i].Timeout)*time.Second)
+	}
+	return longest
+}
+
+// activeByServer returns the value for [conntable.Summary].Active.
+func activeByServer(entries []ipvs.ServiceEntry, private uint32) map[netip.Addr]uint64 {
+	out := make(map[netip.Addr]uint64)
+	for i := range entries {
+		s := &entries[i]
+		for j := range s.Destinations {
+			switch d := &s.Destinations[j]; {
+			case d.Counts.Active == 0 || plan.Private(s.Key, private):
+			case d.Forward == ipvs.Masq || s.Protocol == ipvs.SCTP:
+				out[netip.Addr{}] += uint64(d.Counts.Active)
+			default:
+				out[d.Addr] += uint64(d.Counts.Active)
+			}
+		}
+	}
+	return out
+}
+
+// slowReading returns the reason why connections are not counted exactly yet, for the status; "" if the table can be read quickly.
+func (t *table) slowReading(limit time.Duration) string {
+	listed, slow := t.reader.Progress()
+	if !slow {
+		return ""
+	}
+	return fmt.Sprintf("waiting at most %[3]s for the kernel to list its table (%[1]d of %[2]d entries), which shows the ended ones",
+		listed, max(listed, t.connectionCount()), limit)
+}

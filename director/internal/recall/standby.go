@@ -1,0 +1,255 @@
+package recall
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+const (
+	// countInterval is how often the counts of the directors are compared at least. They announce them as often.
+	countInterval = 2 * time.Second
+	// countsDiffer is how long the counts must differ for a comparison, so that a connection on its way is not taken for a lost one.
+	countsDiffer = 3 * countInterval
+	// A table is incomplete if it has lacked a tenth of the holder's connections and lackTolerance more for countsLack. Handshakes only count
+	// at the holder.
+	countsLack    = 10 * time.Second
+	lackTolerance = 10
+	// templateInterval is how often persistent clients are compared without a known cause.
+	templateInterval = time.Minute
+
+	// The counts of a busy site always differ, so a comparison is followed by a pause of routinePause times its duration. Beyond
+	// longPause, the factor falls to minPause.
+	routinePause = 100
+	minPause     = 20
+	longPause    = time.Minute
+)
+
+// completeness is what a director knows about its copy of the connections of the others.
+type completeness struct {
+	lost     time.Time // when it last may have missed sync messages; zero if it has caught up since
+	outdated time.Time // likewise for persistent clients that have moved
+	received uint64    // entries of the transfer in progress
+}
+
+func (c *completeness) complete() bool { return c.lost.IsZero() && c.outdated.IsZero() }
+
+// catchUp records that the table has everything that has happened until a time.
+func (c *completeness) catchUp(until time.Time) {
+	for _, at := range []*time.Time{&c.lost, &c.outdated} {
+		if !at.After(until) {
+			*at = time.Time{}
+		}
+	}
+}
+
+// updateCopy changes the completeness, and returns it.
+func (r *Recall) updateCopy(f func(*completeness)) completeness {
+	r.mu.Lock()
+	before := r.copy.complete()
+	f(&r.copy)
+	after := r.copy
+	r.mu.Unlock()
+	if after.complete() != before && r.o.Changed != nil {
+		r.o.Changed()
+	}
+	return after
+}
+
+// Report returns the state of a table for the other directors; nil without synchronisation.
+func (r *Recall) Report(t Table) *gossip.TableReport {
+	if !r.o.Sync {
+		return nil
+	}
+	sum, c := t.SummarizeConnections(), r.updateCopy(func(*completeness) {})
+	out := &gossip.TableReport{Complete: c.complete(), Received: c.received, Dropped: sum.Dropped}
+	if !c.lost.IsZero() {
+		out.Lacks, out.LeftSeconds = true, int64(max(sum.Longest-time.Since(c.lost), 0)/time.Minute+1)*60
+	}
+	for _, n := range sum.Active {
+		out.WithoutAgent += n
+	}
+	if out.WithoutAgent == 0 {
+		return out
+	}
+	seen := make(map[netip.Addr]bool)
+	for _, n := range r.agentNodes() {
+		for _, a := range n.agent.Addresses() {
+			if !seen[a] && a.IsValid() {
+				seen[a] = true
+				out.WithoutAgent -= sum.Active[a]
+			}
+		}
+	}
+	return out
+}
+
+// standby decides when to fetch the tables of the directors that get traffic.
+type standby struct {
+	last    conntable.Summary
+	alive   map[string]gossip.Director // at the last observation
+	differs time.Time                  // since when the counts have differed; zero if they are equal
+	lacks   time.Time                  // likewise; see countsLack
+	fetched time.Time                  // end of the last comparison
+	took    time.Duration              // its duration
+	backoff time.Duration              // the pause after it for an incomplete table, as a multiple of took
+}
+
+// since returns when a condition began to be true, given the last result; zero if it is false.
+func since(last time.Time, condition bool) time.Time {
+	switch {
+	case !condition:
+		return time.Time{}
+	case last.IsZero():
+		return time.Now()
+	}
+	return last
+}
+
+func lasted(since time.Time, d time.Duration) bool { return !since.IsZero() && time.Since(since) >= d }
+
+// observe looks for signs of loss. own has this director's counts, and may be nil.
+func (s *standby) observe(c *completeness, sum conntable.Summary, own *gossip.Conns, holders []node) {
+	var differs, lacks, unheard, used bool
+	for _, n := range holders {
+		_, known := s.alive[n.name]
+		unheard = unheard || !known
+		if other := n.director.Conns; other != nil && own != nil {
+			differs = differs || other.Active != own.Active
+			lacks = lacks || own.Active+lackTolerance < other.Active-other.Active/10
+		}
+		used = used || n.director.Conns.Total() > 0
+	}
+	s.differs, s.lacks = since(s.differs, differs), since(s.lacks, lacks && c.lost.IsZero())
+	if unheard || sum.Dropped > s.last.Dropped || lasted(s.lacks, countsLack) || !s.last.Services {
+		c.lost = time.Now()
+	}
+	if sum.Persistent != s.last.Persistent {
+		c.outdated = time.Now()
+	}
+	// After the longest timeout, every entry has either expired or been synchronised with a packet.
+	c.catchUp(time.Now().Add(-sum.Longest))
+	if !sum.Services && !used {
+		c.catchUp(time.Now())
+	}
+	s.last = sum
+}
+
+// wait returns the time until the next comparison, or until the next observation if that is earlier.
+func (s *standby) wait(complete bool) time.Duration {
+	pause := min(routinePause*s.took, max(minPause*s.took, longPause))
+	switch {
+	case !s.last.Services:
+		return countInterval
+	case !complete:
+		pause = s.backoff * max(s.took, 2*pollInterval)
+	case s.last.Moving:
+		pause = max(minPause*s.took, countInterval)
+	case lasted(s.differs, countsDiffer):
+	case s.last.Persistent != 0:
+		pause = max(routinePause*s.took, templateInterval)
+	default:
+		return countInterval
+	}
+	return min(pause-time.Since(s.fetched), countInterval)
+}
+
+// finish records the end of a comparison. Those for an incomplete table back off while they follow each other closely.
+func (s *standby) finish(began time.Time, urgent bool) {
+	if urgent && began.Sub(s.fetched) < 2*minPause*max(s.took, 2*pollInterval) {
+		s.backoff = min(max(2*s.backoff, 1), minPause)
+	} else {
+		s.backoff = 0
+	}
+	s.fetched, s.took, s.differs = time.Now(), time.Since(began), time.Time{}
+}
+
+// followHolders keeps this director's copy of the others' connections complete, until ctx ends.
+func (r *Recall) followHolders(ctx context.Context, t Table) {
+	records, stop := r.o.Node.WatchRecords(gossip.DirectorRecord)
+	defer stop()
+	var s standby
+	var fetching chan func() // gets the function that records the end of the comparison in progress
+	for {
+		directors, sum := r.o.Directors(), t.SummarizeConnections()
+		holders := slices.DeleteFunc(r.directorNodes(directors), node.idle)
+		recovering, holds := r.Recovering(), len(r.held()) > 0
+		c := r.updateCopy(func(c *completeness) {
+			s.observe(c, sum, directors[r.o.Name].Conns, holders)
+			if holds && len(holders) == 0 && !recovering {
+				c.catchUp(time.Now())
+			}
+		})
+		s.alive = directors
+		wait := s.wait(c.complete())
+		if wait <= 0 && fetching == nil && len(holders) > 0 && !recovering && !slices.ContainsFunc(holders, node.cannotSend) {
+			done, began := make(chan func(), 1), time.Now()
+			fetching = done
+			go func() {
+				r.fetchTables(ctx, t, holders, !c.complete())
+				done <- func() { s.finish(began, !c.complete()) }
+			}()
+		}
+		if wait <= 0 {
+			wait = countInterval / 4
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case finish := <-fetching:
+			finish()
+			fetching = nil
+		case <-records:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// idle reports whether a director gets no traffic.
+func (n node) idle() bool {
+	return len(n.director.Active) == 0 && (n.director.Routing == nil || len(n.director.Routing.VIPs) == 0)
+}
+
+// cannotSend reports whether a director is of release 0.5, and has more connections than that sends.
+func (n node) cannotSend() bool {
+	return n.director.TableReport() == nil && n.director.Conns.Total() > gossip.MaxUnstreamed
+}
+
+// fetchTables corrects the table with those of the holders, unless traffic moves to this director meanwhile.
+func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgent bool) {
+	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
+	defer cancel()
+	defer r.updateCopy(func(c *completeness) { c.received = 0 })
+	began, s, need := time.Now(), newSurvey(ctx, r, t, urgent), conntable.Urgent
+	s.onlyStandby = true
+	if !urgent { // nothing would be added before the table has been read
+		need, s.unsettled = conntable.Routine, true
+		for s.settle() && r.lastMove().Before(began) && s.await() {
+		}
+	}
+	for {
+		if r.lastMove().After(began) || slices.ContainsFunc(holders, func(n node) bool { return !s.of(n).failed.IsZero() }) {
+			return
+		}
+		if busy := s.settle(); len(s.ask(holders, began, need)) == 0 && !busy && !s.settle() {
+			break
+		}
+		if !s.await() {
+			return
+		}
+	}
+	_, err := s.take()
+	lacks := err != nil || slices.ContainsFunc(holders, func(n node) bool { x := s.of(n); return !x.whole || x.waiting })
+	r.updateCopy(func(c *completeness) {
+		if !lacks {
+			c.catchUp(began)
+		}
+		if slices.ContainsFunc(holders, func(n node) bool { return s.of(n).again }) {
+			c.outdated = time.Now()
+		}
+	})
+}

@@ -1,0 +1,124 @@
+package recall
+
+import (
+	"cmp"
+	"context"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
+)
+
+// listsSlowly makes each listing of a director take that many seconds, with one entry in each.
+func (d *director) listsSlowly(seconds int) {
+	d.set(func() {
+		d.listing = func(ctx context.Context, visit func([]conntable.Entry) error) (err error) {
+			for i := 0; i < seconds && err == nil && wakeup.Sleep(ctx, time.Second); i++ {
+				err = visit(d.entries)
+			}
+			return cmp.Or(err, ctx.Err())
+		}
+	})
+}
+
+// holder starts an active director with a million connections, whose listing takes that many seconds.
+func (s *site) holder(seconds int, withoutAgent uint64) *director {
+	d := s.director("d1")
+	d.listsSlowly(seconds)
+	d.SetRole("default", true, 1)
+	d.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 1e6},
+		Sync: &gossip.SyncReport{Table: &gossip.TableReport{Complete: true, WithoutAgent: withoutAgent}}})
+	time.Sleep(time.Minute)
+	return d
+}
+
+func (d *director) expectComplete(want bool, when string) {
+	d.t.Helper()
+	if got := d.Report(d); got.Complete != want {
+		d.t.Errorf("%s: %+v", when, got)
+	}
+}
+
+// A standby is complete when the holder's table has arrived, or when it has listened for the longest timeout.
+func TestStandbyBecomesComplete(t *testing.T) {
+	for seconds, after := range map[int]time.Duration{120: 2 * time.Minute, 3600: 15 * time.Minute} {
+		simulate(t, func(s *site) {
+			s.holder(seconds, 0)
+			d := s.director("d2")
+			time.Sleep(after - settles)
+			if got := d.Report(d); got.Complete || got.Received < 100 || got.LeftSeconds == 0 || len(d.take()) < 100 {
+				s.t.Errorf("during the transfer: %+v", got)
+			}
+			time.Sleep(2 * settles)
+			d.expectComplete(true, "afterwards")
+		})
+	}
+}
+
+func TestStandbyNoticesLoss(t *testing.T) {
+	for name, lose := range map[string]func(*site, *director){
+		"dropped datagrams":               func(_ *site, d *director) { d.set(func() { d.summary.Dropped++ }) },
+		"a drain of a persistent service": func(_ *site, d *director) { d.set(func() { d.summary.Persistent++ }) },
+		"a partition": func(s *site, _ *director) {
+			s.net.Split("d2")
+			time.Sleep(settles)
+			s.net.Cut(nil)
+		},
+		"far fewer connections": func(_ *site, d *director) {
+			d.announce(gossip.Director{Conns: &gossip.Conns{Active: 5}})
+			time.Sleep(2 * countsLack)
+			d.announce(gossip.Director{})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *site) {
+				s.holder(30, 0)
+				d := s.director("d2")
+				time.Sleep(time.Minute)
+				d.expectComplete(true, "before")
+				lose(s, d)
+				time.Sleep(settles)
+				d.expectComplete(false, "after the loss")
+				time.Sleep(time.Minute)
+				d.expectComplete(true, "at the end")
+			})
+		})
+	}
+}
+
+// Connections to a server that is not in the table yet cannot be added.
+func TestStandbyWaitsForServers(t *testing.T) {
+	simulate(t, func(s *site) {
+		s.holder(1, 0)
+		d := s.director("d2")
+		d.set(func() { d.waiting = true })
+		time.Sleep(time.Minute)
+		d.expectComplete(false, "without the server")
+		d.set(func() { d.waiting = false })
+		time.Sleep(time.Minute)
+		d.expectComplete(true, "with it")
+	})
+}
+
+// A transfer has no deadline. Resets and drains wait for it, unless agents know all connections.
+func TestLongTransferAfterMove(t *testing.T) {
+	for withoutAgent, waits := range map[uint64]bool{0: false, 50: true} {
+		simulate(t, func(s *site) {
+			d1 := s.holder(120, withoutAgent)
+			d := s.director("d2")
+			time.Sleep(settles)
+			d1.SetRole("default", false, 1)
+			d.SetRole("default", true, 2)
+			time.Sleep(110 * time.Second)
+			if hushed := d.suppresses("default", time.Second); hushed != waits || d.Recovering() != waits || len(d.take()) < 100 {
+				s.t.Errorf("with %d connections without an agent: resets suppressed %t, recovering %t", withoutAgent, hushed, d.Recovering())
+			}
+			time.Sleep(2 * settles)
+			if d.suppresses("default", time.Second) || d.Recovering() {
+				s.t.Error("it still waits after the transfer")
+			}
+		})
+	}
+}

@@ -1,0 +1,150 @@
+package conntable
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// slowKernel lists entries of another client, one every 10 ms; with size 0 endlessly.
+type slowKernel struct {
+	recorder
+	size     int
+	listings atomic.Int32
+}
+
+func (k *slowKernel) Connections(_ context.Context, f func(ipvs.Connection) error) (err error) {
+	k.listings.Add(1)
+	for i := 0; err == nil && (i < k.size || k.size == 0); i++ {
+		time.Sleep(10 * time.Millisecond)
+		err = f(ipvs.Connection{Protocol: ipvs.TCP, Client: nthClient(i), Virtual: vip, Destination: server, State: halfClosed})
+	}
+	return err
+}
+
+func nthClient(i int) netip.AddrPort {
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{198, 18, byte(i >> 16), byte(i >> 8)}), uint16(1024+i%256))
+}
+
+func tableOf(k Kernel, r Route) *Table {
+	return &Table{Kernel: k, Reader: NewReader(k), Route: func(Entry) (Route, bool) { return r, true },
+		Holds: func(netip.Addr) bool { return true }}
+}
+
+func compare(t *testing.T, table *Table) *Comparison {
+	if _, ok := table.Kernel.(*slowKernel); ok {
+		t.Cleanup(func() { time.Sleep(time.Second) }) // in a bubble: the reader ends with its next batch
+	}
+	return NewComparison(t.Context(), func() *Table { return table }, func() error { return nil }, true)
+}
+
+func add(t *testing.T, c *Comparison, ev *Evidence) {
+	t.Helper()
+	if _, err := c.Add(ev); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAddingNeedsNoReading(t *testing.T) {
+	agent := func(need Need, idle time.Duration, at netip.Addr) *Evidence {
+		ev := socketIdleFor(idle)
+		ev.Servers[0].Part, ev.Servers[0].Addresses[0] = Part{Need: need, More: true}, at
+		return ev
+	}
+	director := func(held bool, state string) *Evidence {
+		l := DirectorList{Part: Part{Need: Urgent}, Asked: time.Now(), Entries: []Entry{{Protocol: ipvs.TCP, Client: client, Virtual: vip,
+			Destination: server, State: state, Last: time.Now().Add(-time.Minute)}}}
+		if held {
+			l.Held = map[netip.Addr]time.Time{vip.Addr(): l.Asked}
+		}
+		return &Evidence{Directors: []DirectorList{l}}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		a, b := server.Addr(), server.Addr().Next()
+		idle, busy, elsewhere := agent(Urgent, time.Minute, a), agent(Urgent, time.Second, a), agent(Urgent, 10*time.Second, b)
+		for name, tc := range map[string]struct {
+			chunks []*Evidence
+			want   string
+		}{
+			"an idle socket, once":       {[]*Evidence{idle, idle}, "ESTABLISHED 11;"},
+			"a busy socket":              {[]*Evidence{busy, busy}, "SYN_RECV 11;ESTABLISHED 11;"},
+			"a server that has returned": {[]*Evidence{idle, agent(Returned, time.Minute, a)}, "ESTABLISHED 11;ESTABLISHED 11;"},
+			"a reused port":              {[]*Evidence{idle, elsewhere}, "ESTABLISHED 11;ESTABLISHED 12;"},
+			"in the other order":         {[]*Evidence{elsewhere, idle}, "ESTABLISHED 12;"},
+			"a routine list":             {[]*Evidence{agent(Routine, time.Minute, a)}, ""},
+			"the last holder":            {[]*Evidence{director(true, established)}, "ESTABLISHED 11;"},
+			"closed there":               {[]*Evidence{director(true, halfClosed)}, ""},
+			"another standby":            {[]*Evidence{director(false, established)}, ""},
+		} {
+			k, began := new(slowKernel), time.Now()
+			c, got := compare(t, tableOf(k, Route{})), ""
+			for _, ev := range tc.chunks {
+				add(t, c, ev)
+			}
+			for _, x := range k.told {
+				got += fmt.Sprintf("%s %d;", x.State, x.Destination.Addr().As4()[3])
+			}
+			if got != tc.want || got != "" && time.Since(began) > takeoverPatience {
+				t.Errorf("%s: got %q after %s, want %q", name, got, time.Since(began), tc.want)
+			}
+		}
+	})
+}
+
+// Only a complete list ends connections, and exactly those that none of its chunks has.
+func TestListInChunks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const entries, gone = 20_000, 7
+		k, ev := new(recorder), socketIdleFor(time.Minute)
+		var sockets []Socket
+		for i := range entries {
+			k.entries = append(k.entries, ipvs.Connection{Protocol: ipvs.TCP, Client: nthClient(i), Virtual: vip, Destination: server,
+				State: established, Expires: 14 * time.Minute})
+			sockets = append(sockets, Socket{Client: nthClient(i), Local: vip, Idle: time.Minute})
+		}
+		c, l := compare(t, tableOf(k, Route{Forward: ipvs.DirectRoute})), &ev.Servers[0]
+		for l.Sockets = range slices.Chunk(sockets[gone:], 8000) {
+			if len(k.told) > 0 {
+				t.Fatalf("before the end of the list: %+v", k.told[0])
+			}
+			l.Continued, l.More = l.More, len(l.Sockets) == 8000
+			add(t, c, ev)
+			if _, err := c.Settle(false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(k.told) != gone || k.told[gone-1].Client != nthClient(gone-1) || k.told[0].State != ended {
+			t.Errorf("%d corrections, want %d", len(k.told), gone)
+		}
+	})
+}
+
+// Callers share readings, which take half of a CPU at most, and are followed by a rest unless they are urgent.
+func TestReaderKeepsItsShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cost = 10 * time.Second
+		k := &slowKernel{size: 1000}
+		r := NewReader(k)
+		read := func(urgent bool) time.Duration {
+			began, n := time.Now(), 0
+			if _, err := r.Read(t.Context(), urgent, func(list []Entry) error { n += len(list); return nil }); err != nil || n != k.size {
+				t.Errorf("%d entries, %v", n, err)
+			}
+			return time.Since(began).Round(cost)
+		}
+		if first, urgent := read(false), read(true); first != 2*cost || urgent != 2*cost {
+			t.Errorf("the first reading takes %s, an urgent one %s", first, urgent)
+		}
+		go read(false)
+		if took := read(false); took != (restFactor+2)*cost || k.listings.Load() != 3 {
+			t.Errorf("two routine readings take %s; %d listings in all", took, k.listings.Load())
+		}
+	})
+}

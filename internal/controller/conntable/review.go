@@ -1,0 +1,60 @@
+package conntable
+
+import (
+	"net/netip"
+
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// review records an entry of a reading, and ends it if a complete list lacks it. local reports whether this host has an address.
+func (b *batch) review(e Entry, local func(netip.Addr) bool) {
+	rec := b.known.find(e.key(), true)
+	if rec.flags&unread != 0 && rec.reading == uint8(b.readings) && rec.server == b.known.serverOf(&e) {
+		return // the correction may be newer than e
+	}
+	if rec.flags&added != 0 {
+		b.result.Added++
+	}
+	b.known.set(rec, &e, b.readings)
+	rec.flags &^= unread | added | scheduled
+	if e.scheduled {
+		rec.flags |= scheduled
+	}
+	r, ok := b.route(&e)
+	if !ok || b.reviewPersistent(&e, r) || !e.tcp() {
+		return
+	}
+	client, vip := e.Client.Addr(), e.Virtual.Addr()
+	switch {
+	case e.State == established && WithItself(client, vip, e.Destination.Addr()) && b.Holds(vip) && !local(client):
+		b.put(rec, e, reset) // a failed director may not have sent the end
+	case r.Forward != ipvs.Masq && b.reviewSocket(rec, e):
+	case e.State == established && rec.flags&atHolder == 0 && e.Last.Before(b.held[r.VIP]) && !b.socketOf(rec):
+		b.put(rec, e, ended) // the holder lacks it, although it has seen all its packets
+	}
+}
+
+// reviewSocket compares an entry with the latest complete list of its real server, and reports whether it has changed the entry.
+func (b *batch) reviewSocket(rec *record, e Entry) bool {
+	counted := e.State == established || e.State == opening // the kernel counts its own handshakes as active
+	if !counted || rec.flags&ambiguous != 0 || rec.server == 0 {
+		return false
+	}
+	l := b.servers[e.Destination.Addr()]
+	if !e.Last.Before(l.asked) || !l.sees(e.Virtual) {
+		return false
+	}
+	state := ended
+	switch found := b.socketOf(rec); {
+	case found && rec.flags&socketClosed != 0:
+		e.Last, state = l.asked, halfClosed
+	case found && e.State == opening && rec.flags&sent == 0 && e.Expires > fixedTimeouts[opening]: // added by an earlier comparison
+		state = established
+	case found, b.socketOf(b.known.find(key{e.Protocol, e.Client, e.Destination}, false)): // opened before a change of forwarding
+		return false
+	case e.State == opening: // it must not stay longer than a handshake, or a flood would fill the table
+		e.Last = l.asked.Add(fixedTimeouts[opening] - b.timeouts.TCP)
+	}
+	b.put(rec, e, state)
+	return true
+}
