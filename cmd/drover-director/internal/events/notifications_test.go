@@ -164,14 +164,10 @@ func TestKindsOfEvents(t *testing.T) {
 		}
 		ast.Inspect(f, func(n ast.Node) bool {
 			call, ok := n.(*ast.CallExpr)
-			if !ok || len(call.Args) < 3 {
+			if !ok {
 				return true
 			}
-			if fun, ok := call.Fun.(*ast.SelectorExpr); !ok || strings.ToLower(fun.Sel.Name) != "add" {
-				return true
-			}
-			hasLevel := strings.Contains(strings.ToLower(types.ExprString(call.Args[0])), "level")
-			if lit, ok := call.Args[1].(*ast.BasicLit); ok && hasLevel {
+			if lit, ok := kindArgument(call).(*ast.BasicLit); ok {
 				kind, _ := strconv.Unquote(lit.Value)
 				seen[kind] = true
 				if !slices.Contains(sink.Kinds, kind) {
@@ -190,4 +186,18 @@ func TestKindsOfEvents(t *testing.T) {
 			t.Errorf("no event has the kind %s", k)
 		}
 	}
+}
+
+// kindArgument returns the kind in a call that adds an event, or that returns such a function for a part; nil for other calls.
+func kindArgument(call *ast.CallExpr) ast.Expr {
+	switch fun, ok := call.Fun.(*ast.SelectorExpr); {
+	case !ok:
+	case fun.Sel.Name == "of" && len(call.Args) == 1:
+		return call.Args[0]
+	case strings.EqualFold(fun.Sel.Name, "add") && len(call.Args) >= 3:
+		if strings.Contains(strings.ToLower(types.ExprString(call.Args[0])), "level") {
+			return call.Args[1]
+		}
+	}
+	return nil
 }
