@@ -13,6 +13,7 @@ import (
 
 	"github.com/mdlayher/packet"
 	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
@@ -159,10 +160,8 @@ func listenForClaims(iface string, results ...*Result) (conn *packet.Conn, mac f
 		r.Source, targets[i] = source(addrs, r.Addr), r.Addr
 	}
 	filter, proto := claimFilter(targets...)
-	if conn, err = packet.Listen(ifi, packet.Raw, int(proto), &packet.Config{Filter: filter}); err != nil {
-		return nil, mac, hint(fmt.Errorf("failed to open a packet socket on %s: %w", iface, err))
-	}
-	return conn, mac, nil
+	conn, err = openSocket(ifi, proto, filter)
+	return conn, mac, err
 }
 
 // ask sends the next request.
@@ -215,10 +214,18 @@ func source(addrs []netip.Prefix, target netip.Addr) netip.Addr {
 // claimFilter makes the kernel drop frames that cannot claim one of addrs, which are almost all frames on a busy host.
 func claimFilter(addrs ...netip.Addr) ([]bpf.RawInstruction, frame.EtherType) {
 	const all = 2048
-	prog, proto := []bpf.Instruction{
+	prog, proto := []bpf.Instruction{ // sees all frames; see openSocket
+		bpf.LoadExtension{Num: bpf.ExtProto},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: uint32(frame.TypeIPv6), SkipTrue: 12},
 		bpf.LoadAbsolute{Off: frame.HeaderLen + 6, Size: 1}, // next header
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: 58, SkipTrue: 4},
-		bpf.LoadAbsolute{Off: frame.HeaderLen + 40, Size: 1}, // ICMPv6 type: 135 solicitation, 136 advertisement
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: 58, SkipTrue: 10},
+		bpf.LoadExtension{Num: bpf.ExtType},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.PACKET_OUTGOING, SkipTrue: 8},
+		bpf.LoadExtension{Num: bpf.ExtVLANTagPresent},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: 0, SkipTrue: 2},
+		bpf.LoadExtension{Num: bpf.ExtVLANTag},
+		bpf.JumpIf{Cond: bpf.JumpBitsSet, Val: 0xfff, SkipTrue: 4}, // a VLAN is another link
+		bpf.LoadAbsolute{Off: frame.HeaderLen + 40, Size: 1},       // ICMPv6 type: 135 solicitation, 136 advertisement
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: 135, SkipTrue: 1},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: 136, SkipTrue: 1},
 		bpf.RetConstant{Val: all},

@@ -226,11 +226,8 @@ func openListener(name string, proto frame.EtherType, addrs []netip.Addr) (*pack
 	if proto == frame.TypeARP {
 		filter = othersFilter(mac, addrs)
 	}
-	conn, err := packet.Listen(ifi, packet.Raw, int(proto), &packet.Config{Filter: filter})
-	if err != nil {
-		return nil, mac, hint(fmt.Errorf("failed to open a packet socket on %s: %w", name, err))
-	}
-	return conn, mac, nil
+	conn, err := openSocket(ifi, proto, filter)
+	return conn, mac, err
 }
 
 // maxFiltered limits the number of addresses in a filter. With more addresses, every frame is checked in user space. Two filters must fit

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mdlayher/packet"
 	"github.com/vishvananda/netlink"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
@@ -55,6 +56,22 @@ func (netWire) Open(l link) (port, error) {
 		return nil, hint(fmt.Errorf("failed to open a packet socket on %s: %w", l.name, err))
 	}
 	return &packetPort{conn: c, link: l}, nil
+}
+
+// openSocket opens a socket for the incoming frames of a protocol. For IPv6, the filter must select these among all frames: with a socket
+// for ETH_P_IPV6, the kernel would copy every packet that it forwards; see package tap.
+func openSocket(ifi *net.Interface, proto frame.EtherType, filter []bpf.RawInstruction) (*packet.Conn, error) {
+	if proto == frame.TypeIPv6 {
+		proto = unix.ETH_P_ALL
+	}
+	conn, err := packet.Listen(ifi, packet.Raw, int(proto), &packet.Config{Filter: filter})
+	if err != nil {
+		return nil, hint(fmt.Errorf("failed to open a packet socket on %s: %w", ifi.Name, err))
+	}
+	if raw, err := conn.SyscallConn(); err == nil { // before Linux 4.20, only the filter drops outgoing frames
+		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1) })
+	}
+	return conn, nil
 }
 
 type packetPort struct {

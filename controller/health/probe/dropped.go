@@ -1,18 +1,12 @@
 package probe
 
 import (
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
-
-	"golang.org/x/net/bpf"
-	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/controller/spec"
 )
@@ -24,6 +18,9 @@ import (
 type ears struct {
 	mu     sync.Mutex
 	silent *map[spec.Place]bool // a pointer, so that a Prober remains comparable
+
+	capture *capture // open while users > 0
+	users   int
 }
 
 // maxSilent limits the number of records.
@@ -48,80 +45,66 @@ func (e *ears) note(p spec.Place, silent bool) {
 	}
 }
 
-// ear captures incoming packets from a VIP.
+// ear captures the replies to one probe.
 type ear struct {
-	fd   int
-	vip  netip.Addr
-	port atomic.Uint32 // source port of the probe; 0 if unknown
+	capture *capture
+	vip     netip.AddrPort
+	flow    flow // zero until the probe has a source port
+	ended   bool // a dial can outlast its probe
 }
 
-// listen starts to capture packets from the port of a VIP.
-func listen(from netip.AddrPort) (*ear, error) {
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return nil, os.NewSyscallError("socket AF_PACKET", err)
+// listen returns an ear for replies from the port of a VIP, which the caller must release.
+func (e *ears) listen(vip netip.AddrPort) (*ear, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.users == 0 {
+		c, err := openCapture()
+		if err != nil {
+			return nil, err
+		}
+		e.capture = c
 	}
-	e := &ear{fd: fd, vip: from.Addr()}
-	filter, err := bpf.Assemble(fromAddrPort(from))
-	if err != nil {
-		return nil, errors.Join(err, e.close())
-	}
-	prog := make([]unix.SockFilter, len(filter))
-	for i, x := range filter {
-		prog[i] = unix.SockFilter{Code: x.Op, Jt: x.Jt, Jf: x.Jf, K: x.K}
-	}
-	if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(prog)), Filter: &prog[0]}); err != nil {
-		return nil, errors.Join(os.NewSyscallError("setsockopt SO_ATTACH_FILTER", err), e.close())
-	}
-	protocol := uint16(unix.ETH_P_IP)
-	if from.Addr().Is6() {
-		protocol = unix.ETH_P_IPV6
-	}
-	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol<<8 | protocol>>8}); err != nil {
-		return nil, errors.Join(os.NewSyscallError("bind", err), e.close())
-	}
-	return e, nil
+	e.users++
+	return &ear{capture: e.capture, vip: vip}, nil
 }
 
-// fromAddrPort accepts packets from an address and port; the offsets assume IP headers without options.
-func fromAddrPort(from netip.AddrPort) []bpf.Instruction {
-	source, ports := uint32(12), uint32(20)
-	if from.Addr().Is6() {
-		source, ports = 8, 40
+// release ends an ear, and closes the capture after the last one.
+func (e *ears) release(x *ear) {
+	x.capture.mu.Lock()
+	x.ended = true
+	delete(x.capture.arrivals, x.flow)
+	x.capture.mu.Unlock()
+
+	e.mu.Lock()
+	e.users--
+	last := e.users == 0
+	e.mu.Unlock()
+	if last {
+		_ = x.capture.file.Close() // blocks in the kernel
 	}
-	var out []bpf.Instruction
-	want := func(offset uint32, size int, value uint32) {
-		out = append(out, bpf.LoadAbsolute{Off: offset, Size: size}, bpf.JumpIf{Cond: bpf.JumpEqual, Val: value, SkipTrue: 1}, bpf.RetConstant{})
-	}
-	b := from.Addr().AsSlice()
-	for i := 0; i < len(b); i += 4 {
-		want(source+uint32(i), 4, uint32(b[i])<<24|uint32(b[i+1])<<16|uint32(b[i+2])<<8|uint32(b[i+3]))
-	}
-	want(ports, 2, uint32(from.Port()))
-	return append(out, bpf.RetConstant{Val: 64})
 }
 
-func (e *ear) close() error { return unix.Close(e.fd) }
+// expect sets the source of the probe.
+func (e *ear) expect(source netip.Addr, port uint16) {
+	e.capture.mu.Lock()
+	defer e.capture.mu.Unlock()
+	if e.ended {
+		return
+	}
+	delete(e.capture.arrivals, e.flow)
+	e.flow = flow{vip: e.vip, local: netip.AddrPortFrom(source.Unmap().WithZone(""), port)}
+	e.capture.expect(e.flow)
+}
 
 // received returns the interface on which a reply to the probe has arrived, or "".
 func (e *ear) received() string {
-	ports := 20
-	if e.vip.Is6() {
-		ports = 40
-	}
-	b := make([]byte, ports+4)
-	for e.port.Load() != 0 {
-		n, from, err := unix.Recvfrom(e.fd, b, 0)
-		if err != nil {
-			return ""
-		}
-		l, ok := from.(*unix.SockaddrLinklayer)
-		if !ok || n < len(b) || uint32(binary.BigEndian.Uint16(b[ports+2:])) != e.port.Load() {
-			continue // reply to another probe
-		}
-		if i, err := net.InterfaceByIndex(l.Ifindex); err == nil {
-			return i.Name
-		}
+	c := e.capture
+	_ = c.raw.Control(func(fd uintptr) { c.read(fd) }) // the reader may lag behind
+	c.mu.Lock()
+	index := c.arrivals[e.flow]
+	c.mu.Unlock()
+	if i, err := net.InterfaceByIndex(index); err == nil {
+		return i.Name
 	}
 	return ""
 }
@@ -134,7 +117,7 @@ func (e *ear) from(source netip.Addr) uint16 {
 	}
 	defer l.Close()
 	port := uint16(l.Addr().(*net.TCPAddr).Port)
-	e.port.Store(uint32(port))
+	e.expect(source, port)
 	return port
 }
 
@@ -148,13 +131,14 @@ func (e *ear) why(dev string) error {
 		}
 		return most
 	}
-	fix := "accept it earlier: iptables -I INPUT -s " + e.vip.String() + " -j ACCEPT"
+	vip := e.vip.Addr()
+	fix := "accept it earlier: iptables -I INPUT -s " + vip.String() + " -j ACCEPT"
 	switch {
-	case e.vip.Is6():
-		fix = "accept it earlier: ip6tables -I INPUT -s " + e.vip.String() + " -j ACCEPT, and with firewalld IPv6_rpfilter=no"
+	case vip.Is6():
+		fix = "accept it earlier: ip6tables -I INPUT -s " + vip.String() + " -j ACCEPT, and with firewalld IPv6_rpfilter=no"
 	case set("accept_local") == "0":
 		return fmt.Errorf("a reply arrived on %s and was dropped: set net.ipv4.conf.%s.accept_local=1", dev, dev)
-	case set("rp_filter") == "1" && !has(dev, e.vip):
+	case set("rp_filter") == "1" && !has(dev, vip):
 		return fmt.Errorf("a reply arrived on %s and was dropped: set net.ipv4.conf.%s.rp_filter=2", dev, dev)
 	}
 	return fmt.Errorf("a reply arrived on %s and was dropped by this host's firewall as INVALID; %s", dev, fix)

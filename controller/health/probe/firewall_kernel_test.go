@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netns"
 
@@ -249,6 +250,42 @@ func TestDroppedAnswers(t *testing.T) {
 		cancel()
 		if got := fmt.Sprint(err); got != tc.want && (err != nil || tc.want != "") {
 			t.Errorf("%s: got %q, want %q", tc.before, got, tc.want)
+		}
+	}
+}
+
+// Probes of silent servers share one packet socket, and each of them learns only of its own replies.
+func TestSilentServersShareOneSocket(t *testing.T) {
+	build(t)
+	if err := firewall.Load(t.Context(), "none", nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	l, p := &layouts[0], &Prober{}
+	sockets := func() int { return strings.Count(run(t, "cat /proc/net/packet"), "\n") - 1 }
+	for family, own := range []string{"10.0.0.5", "fd00::5"} {
+		run(t, fmt.Sprintf("ip route add %s via %s", l.vip[family], l.rip[family]))
+		var list []*ear
+		for vip := l.vip[family]; len(list) < maxFiltered+2; vip = vip.Next() {
+			e, err := p.ears.listen(netip.AddrPortFrom(vip, 80))
+			if err != nil {
+				t.Fatal(err)
+			}
+			list = append(list, e)
+			port := e.from(netip.MustParseAddr(own))
+			w := wire{target: &health.Target{Place: spec.Place{To: list[0].vip}}, ear: list[0]}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			err = w.syn(ctx)
+			cancel()
+			if err != nil || list[0].received() != "eth0" || e != list[0] && e.received() != "" {
+				t.Fatalf("%s, port %d: error %v; the reply arrived on %q, and for this probe on %q", vip, port, err, list[0].received(), e.received())
+			}
+		}
+		open := sockets()
+		for _, e := range list {
+			p.ears.release(e)
+		}
+		if left := sockets(); open != 1 || left != 0 {
+			t.Errorf("%d packet sockets during the probes, and %d afterwards; want 1 and 0", open, left)
 		}
 	}
 }

@@ -55,9 +55,9 @@ func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weigh
 	}
 	byIPVS := t.Place.Via.Addr.IsValid() && mark != 0
 	if byIPVS && p.ears.wanted(t.Place) {
-		if e, lerr := listen(t.Place.To); lerr == nil { // if this fails, the error has less detail
+		if e, lerr := p.ears.listen(t.Place.To); lerr == nil { // if this fails, the error has less detail
 			w.ear = e
-			defer e.close()
+			defer p.ears.release(e)
 		}
 	}
 	if t.Place.Via.Addr.IsValid() && mark == 0 {

@@ -100,7 +100,7 @@ func (w *wire) syn(ctx context.Context) error {
 		return err
 	}
 	if w.ear != nil {
-		w.ear.port.Store(uint32(port))
+		w.ear.expect(source, port)
 	}
 	sequence := rand.Uint32()
 	if _, err := c.Write(synSegment(netip.AddrPortFrom(source.Unmap(), port), to, sequence)); err != nil {

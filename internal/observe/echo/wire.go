@@ -2,7 +2,6 @@ package echo
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/tap"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -45,35 +45,12 @@ func openWire(port uint16, prefix uint32) (*wire, error) {
 	}
 	_ = routes.SetSocketTimeout(Interval) // fails only for an invalid duration
 	w := &wire{port: port, listens: true, prefix: prefix, raw: make(map[int]int), routes: routes}
-	w.tap, err = OpenTap(func(fd int) error { return attachFilter(fd, prefix) })
+	w.tap, err = tap.Open(func(fd int) error { return attachFilter(fd, prefix) })
 	if err != nil {
 		routes.Close()
 		return nil, err
 	}
 	return w, nil
-}
-
-// OpenTap returns a packet socket for the incoming packets of all interfaces, without link headers. attach must add a filter.
-//
-// The socket receives all protocols, because the kernel then calls the filter first. With ETH_P_IP, it would copy every packet.
-func OpenTap(attach func(fd int) error) (int, error) {
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
-	if err != nil {
-		return 0, fmt.Errorf("failed to open a packet socket, which requires CAP_NET_RAW: %w", err)
-	}
-	err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1), attach(fd))
-	if err == nil {
-		err = bind(fd, unix.ETH_P_ALL)
-	}
-	if err != nil {
-		_ = unix.Close(fd)
-		return 0, fmt.Errorf("failed to set up a packet socket, which requires Linux 4.20: %w", err)
-	}
-	return fd, nil
-}
-
-func bind(fd int, etherType uint16) error {
-	return unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: binary.NativeEndian.Uint16(be.AppendUint16(nil, etherType))})
 }
 
 // listen starts or stops the tap, and reports whether it is in that state. A packet socket cannot be unbound, so it gets an unused type.
@@ -82,7 +59,7 @@ func (w *wire) listen(on bool) bool {
 	if on {
 		etherType = unix.ETH_P_ALL
 	}
-	if w.listens != on && bind(w.tap, etherType) == nil {
+	if w.listens != on && tap.Bind(w.tap, etherType) == nil {
 		w.listens = on
 	}
 	return w.listens == on
@@ -100,7 +77,7 @@ func (w *wire) await(deadline time.Time) bool {
 
 // attachFilter passes only packets with a token, so that no amount of other traffic displaces an echo.
 func attachFilter(fd int, prefix uint32) error {
-	program, err := bpf.Assemble([]bpf.Instruction{
+	return tap.SetFilter(fd, []bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtProto},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.ETH_P_IP, SkipFalse: 3},
 		bpf.LoadConstant{Dst: bpf.RegX, Val: 20},
@@ -129,14 +106,6 @@ func attachFilter(fd int, prefix uint32) error {
 		bpf.RetConstant{Val: snapLength},
 		bpf.RetConstant{Val: 0},
 	})
-	if err != nil {
-		return err
-	}
-	filter := make([]unix.SockFilter, len(program))
-	for i, x := range program {
-		filter[i] = unix.SockFilter{Code: x.Op, Jt: x.Jt, Jf: x.Jf, K: x.K}
-	}
-	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
 }
 
 // arrival is a reply with the link address of its sender.

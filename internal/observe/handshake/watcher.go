@@ -15,7 +15,7 @@ import (
 	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/observe/echo"
+	"github.com/drover-lb/drover/internal/host/tap"
 )
 
 const (
@@ -70,7 +70,7 @@ func (w *Watcher) open() error {
 	if err := cmp.Or(errs[:]...); err != nil {
 		return fmt.Errorf("failed to map the table of connections: %w", err)
 	}
-	tap, err := echo.OpenTap(func(fd int) error { return w.attach(fd, families{ipv4: true}) })
+	tap, err := tap.Open(func(fd int) error { return w.attach(fd, families{ipv4: true}) })
 	if err == nil {
 		w.tap = tap
 	}

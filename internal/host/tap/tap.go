@@ -1,0 +1,50 @@
+// Package tap opens packet sockets that observe incoming packets without making the kernel copy them.
+//
+// The kernel runs the filter of a socket for ETH_P_ALL before the IP stack. A socket for ETH_P_IP or ETH_P_IPV6 can run after it, so the stack
+// must clone each packet, and copy it before forwarding. A socket that also sees outgoing packets has each of them cloned before its filter
+// runs. Every packet of a client passes every tap, so their number must not depend on services, servers or faults.
+package tap
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+)
+
+// Open returns a non-blocking socket for the incoming packets of all interfaces, without link headers. attach must add a filter.
+func Open(attach func(fd int) error) (int, error) {
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return 0, fmt.Errorf("failed to open a packet socket, which requires CAP_NET_RAW: %w", err)
+	}
+	err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1), attach(fd))
+	if err == nil {
+		err = Bind(fd, unix.ETH_P_ALL)
+	}
+	if err != nil {
+		_ = unix.Close(fd)
+		return 0, fmt.Errorf("failed to set up a packet socket, which requires Linux 4.20: %w", err)
+	}
+	return fd, nil
+}
+
+// Bind selects the packets of a socket by their type.
+func Bind(fd int, etherType uint16) error {
+	return unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, etherType))})
+}
+
+// SetFilter replaces the filter of a socket.
+func SetFilter(fd int, instructions []bpf.Instruction) error {
+	program, err := bpf.Assemble(instructions)
+	if err != nil {
+		return err
+	}
+	filter := make([]unix.SockFilter, len(program))
+	for i, x := range program {
+		filter[i] = unix.SockFilter{Code: x.Op, Jt: x.Jt, Jf: x.Jf, K: x.K}
+	}
+	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
+}
