@@ -105,6 +105,7 @@ func execInKernel(c *cli.Context) error {
 		return err
 	}
 	o := uml.Options{Argv: c.Args().Slice(), Dir: dir, Share: share, MemoryMiB: c.Int("memory"), Stdout: io.Writer(os.Stdout), Env: guestEnvironment(), Modules: labModules}
+	o.Modules = append(c.StringSlice("module"), o.Modules...)
 	o.Tap = c.String("tap")
 	if len(o.Argv) == 0 {
 		o.Argv = []string{"/bin/sh", "-i"}

@@ -125,7 +125,8 @@ func setUpSystem(j *job) error {
 		}
 	}
 	for _, m := range j.LoadModules {
-		if err := insertModule(j.Modules, m); err != nil {
+		name, parameters, _ := strings.Cut(m, " ")
+		if err := insertModule(j.Modules, name, parameters); err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,7 @@ type Options struct {
 	Share       string    // a directory of the host that is writable in the guest, with the same path; required
 	MemoryMiB   int       // memory of the guest; default 1024
 	Interactive bool      // Stdin is a terminal that the command controls
-	Modules     []string  // kernel modules to load before the command
+	Modules     []string  // kernel modules to load before the command, each with any parameters: "ip_vs conn_tab_bits=20"
 	Stdin       *os.File  // default: none
 	Stdout      io.Writer // console of the guest: standard output and errors of the command
 	Line        *os.File  // a socket that is connected to the guest's serial line [Serial]; default: none

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -24,6 +25,7 @@ func Modprobe(args []string) int {
 		return 1
 	}
 	dir, quiet, status := string(b), false, 0
+	parameters := slices.DeleteFunc(slices.Clone(args), func(a string) bool { return a == "" || a[0] == '-' || !strings.Contains(a, "=") })
 	for i := 0; i < len(args); i++ {
 		switch a := args[i]; {
 		case a == "-q":
@@ -31,9 +33,9 @@ func Modprobe(args []string) int {
 		case a == "-d", a == "-S", a == "-C":
 			i++
 		case strings.HasPrefix(a, "-"):
-		case strings.Contains(a, "="): // module parameters are not needed in the lab
+		case strings.Contains(a, "="):
 		default:
-			if err := insertModule(dir, a); err != nil {
+			if err := insertModule(dir, a, parameters...); err != nil {
 				if !quiet {
 					fmt.Fprintf(os.Stderr, "modprobe: %v\n", err)
 				}
@@ -45,8 +47,8 @@ func Modprobe(args []string) int {
 }
 
 // insertModule loads the module with a name, or all modules with this alias, after their dependencies. Modules that are already loaded are
-// skipped.
-func insertModule(dir, name string) error {
+// skipped. The parameters, such as conn_tab_bits=20, apply to the last module.
+func insertModule(dir, name string, parameters ...string) error {
 	deps, err := readDeps(filepath.Join(dir, "modules.dep"))
 	if err != nil {
 		return err
@@ -77,7 +79,11 @@ func insertModule(dir, name string) error {
 		if err != nil {
 			return err
 		}
-		err = unix.FinitModule(int(fd.Fd()), "", 0)
+		options := ""
+		if f == files[len(files)-1] {
+			options = strings.Join(parameters, " ")
+		}
+		err = unix.FinitModule(int(fd.Fd()), options, 0)
 		fd.Close()
 		if err != nil && !errors.Is(err, unix.EEXIST) {
 			return fmt.Errorf("failed to load %s: %w", f, err)

@@ -103,6 +103,7 @@ func execCommand(action Action) *cli.Command {
 			&cli.IntFlag{Name: "memory", Value: 1024, Usage: "memory of the kernel in `MiB`"},
 			&cli.DurationFlag{Name: "timeout", Value: 30 * time.Minute, Usage: "kill the kernel after this `TIME`"},
 			&cli.StringFlag{Name: "share", Usage: "a `DIR` of this system in which the command's changes are kept"},
+			&cli.StringSliceFlag{Name: "module", Usage: "first load a kernel `MODULE` with parameters, such as 'ip_vs conn_tab_bits=20'"},
 			&cli.StringFlag{Name: "tap", Usage: "connect the kernel's interface vec0 to an existing tap `DEVICE` of this system"},
 		},
 		Action: action("exec"),
