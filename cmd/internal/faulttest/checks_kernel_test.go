@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -200,5 +201,23 @@ func (c *cluster) checkChanges() {
 	err = errors.Join(checkLostChanges(parseState(doc.Content), history), checkLostChanges(state{sourceName: source.found}, source.history))
 	if err != nil {
 		c.fail("%v", err)
+	}
+}
+
+// checkPacketSockets fails the test if packets pass too many packet sockets on a host, or one that makes the kernel copy them.
+func (c *cluster) checkPacketSockets() {
+	// A director captures handshakes, echoes and replies to checks, and with IPv6 also claims (twice) and replies of neighbours. An agent
+	// captures echoes, and its proofs.
+	const maxTaps = 8
+	for _, h := range c.members {
+		list, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/packet", h.daemon.Process.Pid))
+		c.must(err)
+		byType := map[string]int{}
+		for line := range strings.Lines(string(list)) {
+			byType[strings.Fields(line)[3]]++
+		}
+		if byType["0800"]+byType["86dd"] > 0 || byType["0003"] > maxTaps {
+			c.t.Errorf("%s has packet sockets for IPv4 or IPv6, or more than %d for all types:\n%s", h, maxTaps, list)
+		}
 	}
 }

@@ -65,7 +65,8 @@ type cluster struct {
 	repairs    []func()                // undo the faults of this round
 	exposed    []exposure              // to the faults of this round
 	roundBegan time.Duration
-	drained    *drain // in this round, or nil
+	drained    *drain               // in this round, or nil
+	pinned     map[netip.Addr]*host // the servers of persistent clients
 }
 
 // shape is the configuration of a cluster.
@@ -76,6 +77,11 @@ type shape struct {
 	tunnelled   int        // index of the service that starts with a tunnel
 	forwarding  forwarding // of that service
 	former      string     // the directory of the programs with which the daemons start, if they are upgraded later
+	// longestLease is also the minimum duration of a reboot. A real voter waits for its former grants from the start of its new clock, which
+	// the hosts here do not get.
+	longestLease time.Duration
+	persistent   bool // there is a persistent service
+	fillers      []filler
 }
 
 // layout is the number of hosts of each kind.
@@ -103,7 +109,7 @@ var layouts = map[string][]layout{
 }
 
 func shapeOf(mode string, seed uint64) shape {
-	s := shape{layout: layouts[mode][seed%4], mode: mode, lease: "default", groups: []string{"blue", "green"}}
+	s := shape{layout: layouts[mode][seed%4], mode: mode, lease: "default", groups: []string{"blue", "green"}, longestLease: 2 * time.Second}
 	s.tunnelled, s.forwarding = int(seed%7%3), forwardings[1+seed/4%3]
 	if seed%3 == 0 {
 		s.groups = []string{"green"}
@@ -114,8 +120,8 @@ func shapeOf(mode string, seed uint64) shape {
 	return s
 }
 
-// newCluster starts the daemons, and waits until they serve the initial specification.
-func newCluster(t *testing.T, s shape) *cluster {
+// newNetwork returns a cluster whose hosts are all switched off.
+func newNetwork(t *testing.T, s shape) *cluster {
 	c := &cluster{shape: s, t: t, ctx: t.Context(), log: &timeline{start: probe.Now()}, watches: map[string]*watch{}}
 	sysmon.Calm(os.Getpid())
 	c.clients = &clients{c: c, source: sourceWriter{c: c}}
@@ -132,7 +138,12 @@ func newCluster(t *testing.T, s shape) *cluster {
 			fmt.Println(strings.Join(c.log.recent(*printAll), "\n"))
 		}
 	})
-	key := c.newKey()
+	return c
+}
+
+// startDaemons boots the hosts of the layout, and applies the first specification.
+func (c *cluster) startDaemons(specification string) {
+	s, key := c.shape, c.newKey()
 	var hosts []*host
 	for i := range s.layout.directors + s.layout.servers {
 		hosts = append(hosts, c.takeSpare(i < s.layout.directors))
@@ -142,16 +153,22 @@ func newCluster(t *testing.T, s shape) *cluster {
 		c.install(h, key)
 	}
 	c.setMembers(c.members)
-	t.Logf("mode %s, voters %v, members %v, groups %v, lease %s", c.mode, c.voters, c.members, c.groups, c.lease)
+	c.t.Logf("mode %s, voters %v, members %v, groups %v, lease %s", c.mode, c.voters, c.members, c.groups, c.lease)
 	c.watchARP(vip, 40*time.Millisecond)
-	c.watchARP(vip6, 100*time.Millisecond)
-	c.watchARP(sourceVIP, 40*time.Millisecond)
 	c.awaitSetup("the first specification", func(context.Context) error {
-		if status, text := c.members[0].drover(c.initialSpec(), "apply", "-f", "-"); status != 0 {
+		if status, text := c.members[0].drover(specification, "apply", "-f", "-"); status != 0 {
 			return errors.New(text)
 		}
 		return nil
 	})
+}
+
+// newCluster starts the daemons, and waits until they serve the initial specification.
+func newCluster(t *testing.T, s shape) *cluster {
+	c := newNetwork(t, s)
+	c.watchARP(vip6, 100*time.Millisecond)
+	c.watchARP(sourceVIP, 40*time.Millisecond)
+	c.startDaemons(c.initialSpec())
 	c.awaitSetup("the first source", func(context.Context) error { return c.clients.source.write(c.members[0]) })
 	if s.former != "" && s.mode == priorityMode { // older directors serve the first VIP of a group only after a restart
 		for _, h := range c.directors() {

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -59,6 +60,9 @@ func (c *cluster) awaitAccepted(list []*connection) error {
 }
 
 func (c *cluster) markReplicated() {
+	if c.listsSlowly() {
+		return
+	}
 	list := c.traffic.matching(isOpen)
 	for _, k := range list {
 		k.replicated = true
@@ -76,6 +80,7 @@ func (c *cluster) markReplicated() {
 // connections that hang and are allowed to, and fails the test for others.
 func (c *cluster) awaitResponses(list []*connection, after time.Duration) {
 	begin := c.log.now()
+	var hanging uint16
 	err := c.poll(*patience, func(context.Context) error {
 		var waiting []*connection
 		for _, k := range list {
@@ -90,12 +95,13 @@ func (c *cluster) awaitResponses(list []*connection, after time.Duration) {
 			waiting = append(waiting, seen)
 		}
 		if len(waiting) > 0 {
-			return fmt.Errorf("%d connections hang, such as the %s; entries: %s", len(waiting), waiting[0], c.describeEntries(waiting[0].port))
+			hanging = waiting[0].port
+			return fmt.Errorf("%d connections hang, such as the %s", len(waiting), waiting[0])
 		}
 		return nil
 	})
 	if err != nil {
-		c.fail("%v", err)
+		c.fail("%v; entries: %s", err, c.describeEntries(hanging))
 	}
 }
 
@@ -193,10 +199,14 @@ func (c *cluster) closeAndCount() {
 // checkCounts returns an error unless the holder of each VIP counts as many active connections for each server as the server has sockets.
 func (c *cluster) checkCounts(ctx context.Context) error {
 	var errs []error
+	listings := map[*host]listing{}
 	for _, s := range services {
 		h := c.holder(s.vip)
 		if h == nil {
 			return fmt.Errorf("no director has %s", s.vip)
+		}
+		if listings[h] == nil {
+			listings[h] = sync.OnceValues(func() (map[uint16]ipvs.Connection, error) { return h.entries(ctx) })
 		}
 		t, err := h.table(ctx)
 		if err != nil {
@@ -207,19 +217,22 @@ func (c *cluster) checkCounts(ctx context.Context) error {
 			if i := slices.IndexFunc(t[s.port], func(d ipvs.DestinationEntry) bool { return d.Addr == server.addressFor(s) }); i >= 0 {
 				active = int(t[s.port][i].Counts.Active)
 			}
-			errs = append(errs, c.checkCount(ctx, h, s, server, active))
+			errs = append(errs, c.checkCount(ctx, h, s, server, active, listings[h]))
 		}
 	}
 	return errors.Join(errs...)
 }
 
+// listing returns the result of [host.entries].
+type listing func() (map[uint16]ipvs.Connection, error)
+
 // checkCount compares the number of active connections of one server on director h with the server's sockets.
-func (c *cluster) checkCount(ctx context.Context, h *host, s *service, server *host, active int) error {
+func (c *cluster) checkCount(ctx context.Context, h *host, s *service, server *host, active int, list listing) error {
 	sockets, err := server.sockets(s)
 	if err != nil || active == len(sockets) {
 		return err
 	}
-	entries, err := h.entries(ctx)
+	entries, err := list()
 	if err != nil {
 		return err
 	}
@@ -249,6 +262,9 @@ func (c *cluster) checkCount(ctx context.Context, h *host, s *service, server *h
 
 // countStates counts the entries of all clients for one server of a service. It only serves to explain a failure.
 func (h *host) countStates(ctx context.Context, s *service, server *host) map[string]int {
+	if h.c.fillers != nil {
+		return nil
+	}
 	out := map[string]int{}
 	_ = h.withIPVS(ctx, func(conn *ipvs.Client) error {
 		return conn.Connections(ctx, func(x ipvs.Connection) error {

@@ -9,6 +9,7 @@
 //   - no connection has broken whose client and server stayed up;
 //   - the active director counts as many active connections for each server as that server has sockets;
 //   - a drain does not end while its server has connections, and ends when it has none;
+//   - with -persistence, clients that a drain has moved stay on their new server through a crash, a handover and later faults;
 //   - with leases, no ARP request for a VIP had two replies, the source has lost no acknowledged change, and reads and changes are
 //     linearizable, given the outcomes that commands and the API have reported;
 //   - in mode priority, an acknowledged change is lost only if the other side of a partition has made one, too.
@@ -40,6 +41,9 @@
 // -only and -without select faults by name, and -programs tests another build. After a failure, the test prints a timeline with the faults,
 // commands, logs, broken connections and their entries in the kernels. If a stall of the machine upsets a preparation, the test logs "SETUP
 // REPEATED" and tries again, up to three times. It never repeats an assertion that has failed.
+//
+// -entries fills the tables with other established connections before each round. Before Linux 6.14, the test then avoids listings, and
+// assumes that a director may have lacked any entry. "make bench-connections" measures single events with such tables.
 //
 // All hosts share one kernel and its clock. A reboot therefore empties /run and changes the boot ID, but does not reset CLOCK_BOOTTIME.
 package faulttest

@@ -30,10 +30,6 @@ import (
 	"github.com/drover-lb/drover/lab/topology"
 )
 
-// longestLease is also the minimum duration of a reboot. A real voter waits for its former grants from the start of its new clock, which
-// the hosts here do not get.
-const longestLease = 2 * time.Second
-
 // host is a node: a director, or a member of the pool with its agent and echo servers. A director and an agent can share a machine. The
 // fields from programs on belong to the goroutine of the test.
 type host struct {
@@ -95,7 +91,7 @@ func (h *host) program() string {
 
 // configure writes the file of the daemon, with the voters that the cluster should have.
 func (h *host) configure() {
-	text := "pool: web\ndrain: 0s\n"
+	text := fmt.Sprintf("pool: [web, %s]\ndrain: 0s\n", h.name)
 	if h.director {
 		text = fmt.Sprintf("director: {interface: eth0, socket: %s}\n", h.path("socket"))
 	}
@@ -106,7 +102,7 @@ func (h *host) configure() {
 	text += fmt.Sprintf("cluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n", h.name, address)
 	text += fmt.Sprintf("  mode: %s\n  lease: %s\n  groups: [%s]\n", h.c.mode, h.c.lease, strings.Join(h.c.groups, ", "))
 	if h.director {
-		text += fmt.Sprintf("  longest_lease: %s\n", longestLease)
+		text += fmt.Sprintf("  longest_lease: %s\n", h.c.longestLease)
 	}
 	if h.nodes[0].joins {
 		text += "  existing: true\n"
@@ -121,11 +117,11 @@ func (h *host) configure() {
 
 // powerOn boots the host with its files, its disk and a new boot ID.
 func (h *host) powerOn() {
-	time.Sleep(time.Until(h.offSince.Add(longestLease)))
+	time.Sleep(time.Until(h.offSince.Add(h.c.longestLease)))
 	h.c.must(h.c.world.PowerOn(h.machine.Name))
 	h.c.must(h.machine.Do(func() error {
 		if server := h.server(); server != nil {
-			if err := h.c.traffic.listen(server); err != nil {
+			if err := errors.Join(h.c.traffic.listen(server), server.serveName()); err != nil {
 				return err
 			}
 		}
@@ -198,8 +194,12 @@ func (h *host) start() {
 	if h.daemon != nil || !h.machine.On() {
 		return
 	}
+	h.run(exec.Command(filepath.Join(h.programs, "drover-"+h.program())))
+}
+
+// run starts a command as the daemon of the host.
+func (h *host) run(cmd *exec.Cmd) {
 	h.c.log.logf(h.name, "starting")
-	cmd := exec.Command(filepath.Join(h.programs, "drover-"+h.program()))
 	cmd.SysProcAttr = &syscall.SysProcAttr{UseCgroupFD: true, CgroupFD: int(h.cgroup.Fd())}
 	h.daemon = daemontest.Start(withoutLog{h.c.t}, cmd, func(cmd *exec.Cmd) error {
 		cmd.Stdout = &logWriter{timeline: h.c.log, source: h.name, running: sync.OnceFunc(func() { sysmon.Calm(cmd.Process.Pid) })}

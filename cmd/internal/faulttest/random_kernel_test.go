@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,16 +17,18 @@ import (
 )
 
 var (
-	mode      = flag.String("mode", leaseMode, "the mode of the election: lease or priority")
-	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seeds     = flag.Uint64("seeds", 1, "the number of seeds")
-	rounds    = flag.Int("rounds", 3, "rounds of faults for each seed")
-	only      = flag.String("only", "", "names of the only faults to inject, separated by commas")
-	without   = flag.String("without", "", "names of faults to omit, separated by commas")
-	programs  = flag.String("programs", "../../../build", "the directory with the programs under test")
-	former    = flag.String("upgrade-from", "", "a directory with older programs: start with those, and upgrade before the first round")
-	patience  = flag.Duration("patience", 90*time.Second, "the limit of every wait; the kernel counts a failed handshake for 60 s")
-	printAll  = flag.Bool("timeline", false, "print the whole timeline, instead of the last two rounds after a failure")
+	mode        = flag.String("mode", leaseMode, "the mode of the election: lease or priority")
+	firstSeed   = flag.Uint64("seed", 1, "the first seed")
+	seeds       = flag.Uint64("seeds", 1, "the number of seeds")
+	rounds      = flag.Int("rounds", 3, "rounds of faults for each seed")
+	only        = flag.String("only", "", "names of the only faults to inject, separated by commas")
+	without     = flag.String("without", "", "names of faults to omit, separated by commas")
+	programs    = flag.String("programs", "../../../build", "the directory with the programs under test")
+	former      = flag.String("upgrade-from", "", "a directory with older programs: start with those, and upgrade before the first round")
+	patience    = flag.Duration("patience", 90*time.Second, "the limit of every wait; the kernel counts a failed handshake for 60 s")
+	persistence = flag.Bool("persistence", false, "begin with two rounds in which drains move persistent clients")
+	tableSize   = flag.Int("entries", 0, "the number of other established connections in the table of each director")
+	printAll    = flag.Bool("timeline", false, "print the whole timeline, instead of the last two rounds after a failure")
 )
 
 func TestRandomFaults(t *testing.T) {
@@ -65,7 +68,7 @@ func splitNames(list string) []string {
 
 func faultNamed(t *testing.T, name string) fault {
 	var known []string
-	for _, f := range slices.Concat(openings, faults, []fault{upgrade}) {
+	for _, f := range slices.Concat(openings, faults, persistenceFaults, []fault{upgrade}) {
 		if f.name == name {
 			return f
 		}
@@ -104,9 +107,18 @@ func runSeed(t *testing.T, seed uint64) {
 			t.Fatal(err)
 		}
 	}
+	s.persistent = *persistence
+	if *tableSize > 0 {
+		s.fillers = []filler{{port: firstFillerPort, count: *tableSize, server: netip.MustParseAddr("10.0.1.3")}}
+	}
 	c := newCluster(t, s)
 	if s.former != "" && !slices.Contains(splitNames(*without), upgrade.name) {
 		c.runRound([]fault{upgrade}, rng)
+	}
+	if s.persistent {
+		for i, f := range persistenceFaults {
+			c.runRound([]fault{f}, rand.New(rand.NewPCG(seed, uint64(1+i)))) // the other rounds do not depend on the flag
+		}
 	}
 	first, others := newDeck(openings), newDeck(faults)
 	for range *rounds {
@@ -118,6 +130,7 @@ func runSeed(t *testing.T, seed uint64) {
 // finish verifies and closes the remaining connections, and logs what the test has covered.
 func (c *cluster) finish() {
 	c.closeAndCount()
+	c.checkPacketSockets()
 	changes := map[outcome]int{}
 	for _, o := range c.clients.operations() {
 		if o.key != "" {
@@ -135,6 +148,7 @@ func (c *cluster) runRound(list []fault, rng *rand.Rand) {
 	split := func() *rand.Rand { return rand.New(rand.NewPCG(rng.Uint64(), 0)) }
 	c.log.beginRound()
 	c.clients.round.Add(1)
+	c.fillTables(c.directors())
 	c.openConnections()
 	stopClients, stopTraffic := c.clients.start(split()), c.traffic.start(split())
 	var injected []string
@@ -166,6 +180,7 @@ func (c *cluster) runRound(list []fault, rng *rand.Rand) {
 	converged := c.log.now()
 	c.checkChanges()
 	c.checkDrain()
+	c.checkPersistence()
 	c.checkConnections(split())
 	c.finishDrain()
 	c.t.Logf("%7.2f repaired; served after %.1f s, converged after %.1f s, checked after %.1f s", repaired.Seconds(),

@@ -60,6 +60,12 @@ func (c *cluster) initialSpec() string {
 		text += "    scheduler: rr\n    pool: web\n    checks: tcp\n    drain: {settle: 1s}\n"
 		text += fmt.Sprintf("    health: {flap_hold: 0s, on_fail: %s}\n", onFail)
 	}
+	if c.persistent {
+		text += persistentSpec
+	}
+	for _, f := range c.fillers {
+		text += f.spec()
+	}
 	return text + fmt.Sprintf(`  - name: ledger
     address: %s
     port: %d

@@ -175,7 +175,7 @@ func (t *traffic) open(s *service, b behaviour) *connection {
 	t.list[k.port] = k
 	t.mu.Unlock()
 	var err error
-	k.client, err = connect(t.c.client(), k.port, s.address())
+	k.client, err = connect(t.c.client(), netip.IPv4Unspecified(), k.port, s.address())
 	if err != nil {
 		t.end(k, err)
 		return k
@@ -232,7 +232,7 @@ func (t *traffic) end(k *connection, err error) {
 	if report {
 		t.reported++
 	}
-	detailed := t.reported <= maxDetails
+	detailed := t.reported <= maxDetails && t.c.fillers == nil // listings of large tables would delay the recovery
 	t.mu.Unlock()
 	if report && detailed {
 		text += "; entries: " + t.c.describeEntries(k.port)
@@ -345,11 +345,13 @@ func (t *traffic) request(ctx context.Context, s *service) error {
 }
 
 // connect begins a handshake on a host without waiting for it, because a host runs one call at a time. The first write waits instead.
-func connect(m *topology.Machine, port uint16, to netip.AddrPort) (*net.TCPConn, error) {
+// source only applies to IPv4.
+func connect(m *topology.Machine, source netip.Addr, port uint16, to netip.AddrPort) (*net.TCPConn, error) {
 	family := unix.AF_INET
 	var local, remote unix.Sockaddr
 	if to.Addr().Is4() {
-		local, remote = &unix.SockaddrInet4{Port: int(port)}, &unix.SockaddrInet4{Addr: to.Addr().As4(), Port: int(to.Port())}
+		local = &unix.SockaddrInet4{Addr: source.As4(), Port: int(port)}
+		remote = &unix.SockaddrInet4{Addr: to.Addr().As4(), Port: int(to.Port())}
 	} else {
 		family = unix.AF_INET6
 		local, remote = &unix.SockaddrInet6{Port: int(port)}, &unix.SockaddrInet6{Addr: to.Addr().As16(), Port: int(to.Port())}

@@ -26,6 +26,8 @@ type watch struct {
 // observation has the latest results of a watch. Times are relative to the timeline, or 0.
 type observation struct {
 	replied  []*host // to the latest request
+	last     *host   // the latest host that was the only one to reply
+	moves    int     // how often last has changed
 	requests int
 	at       time.Duration // of the latest request
 	changed  time.Duration // when replied last changed
@@ -59,6 +61,10 @@ func (w *watch) observe(replied []*host, now time.Duration) (changed bool) {
 	changed = !slices.Equal(replied, s.replied)
 	if changed {
 		s.changed = now
+	}
+	if len(replied) == 1 && replied[0] != s.last {
+		s.last = replied[0]
+		s.moves++
 	}
 	s.replied, s.at = replied, now
 	s.requests++
