@@ -266,8 +266,11 @@ func (f *Facts) onlyNearbyClients(server netip.Addr) (some bool) {
 	return some
 }
 
-// maxTableBits is the largest conn_tab_bits that all kernels accept.
-const maxTableBits = 20
+// Values of conn_tab_bits.
+const (
+	packagedTableBits = 18 // as in packaging/drover.modprobe
+	maxTableBits      = 20 // the largest that all kernels accept
+)
 
 // smallConnectionTable finds a hash table whose chains have more than two connections on average.
 func smallConnectionTable(f *Facts) []Finding {
@@ -278,5 +281,5 @@ func smallConnectionTable(f *Facts) []Finding {
 	return []Finding{{What: fmt.Sprintf("the connection table of IPVS has %d buckets for %d connections", t.Buckets, t.Connections),
 		Breaks: "each packet searches a long chain, which costs CPU time",
 		Command: fmt.Sprintf("echo 'options ip_vs conn_tab_bits=%d' >/etc/modprobe.d/ip_vs.conf  # then reboot, one director at a time",
-			min(bits.Len64(t.Connections)+1, maxTableBits))}}
+			min(max(bits.Len64(t.Connections), packagedTableBits), maxTableBits))}}
 }

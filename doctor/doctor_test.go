@@ -352,7 +352,7 @@ func TestFaults(t *testing.T) {
 				`"web" get no reply. Fix on 198.51.100.11: ip route replace default via 198.51.100.5  # in a cluster, a VIP: docs/networks.md#nat`},
 		{goodDirector, func(f *Facts) { f.Table = parseTable(fullTable) },
 			`connection-table: the connection table of IPVS has 4096 buckets for 50000 connections: each packet searches a long chain, which ` +
-				`costs CPU time. Fix: echo 'options ip_vs conn_tab_bits=17' >/etc/modprobe.d/ip_vs.conf  # then reboot, one director at a time`},
+				`costs CPU time. Fix: echo 'options ip_vs conn_tab_bits=18' >/etc/modprobe.d/ip_vs.conf  # then reboot, one director at a time`},
 		{goodTunnel, rules("*filter\n:INPUT DROP [0:0]\n-A INPUT -p tcp -j ACCEPT\n-A INPUT -p udp -j ACCEPT\n"),
 			`firewall-tunnel: the firewall drops ipip packets from the director 10.0.0.5: the tunnel does not work. ` +
 				`Fix: iptables -t filter -I INPUT -p 4 -s 10.0.0.5 -j ACCEPT`},

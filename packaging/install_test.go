@@ -82,6 +82,7 @@ func TestInstallAndUninstall(t *testing.T) {
 	installed := files(t, dest)
 	for _, name := range append([]string{
 		prefix + "/sbin/drover-director", prefix + "/lib/systemd/system/drover-director.service", prefix + "/lib/sysusers.d/drover.conf",
+		prefix + "/lib/modprobe.d/+drover.conf",
 		prefix + "/share/man/man5/drover-director.yaml.5", prefix + "/share/doc/drover/docs/operations.md", "/etc/drover/realserver.yaml",
 		prefix + "/share/drover/schema/specification.schema.json", prefix + "/share/doc/drover/docs/reference/README.md",
 	}, own...) {

@@ -26,6 +26,7 @@ put 755 "$to/sbin" "$programs/drover-director" "$programs/drover-speaker" "$prog
 for f in packaging/*.service packaging/*.socket; do own "$f" "$to/lib/systemd/system/${f##*/}"; done
 own packaging/drover.sysusers "$to/lib/sysusers.d/drover.conf"
 own packaging/drover.tmpfiles "$to/lib/tmpfiles.d/drover.conf"
+own packaging/drover.modprobe "$to/lib/modprobe.d/+drover.conf"
 for f in packaging/starter/*; do
   own "$f" "$dir/etc/drover/${f##*/}"
   own "$f" "$doc/$f"
