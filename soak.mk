@@ -4,7 +4,7 @@
 #   make soak-race         the race detector on the tests for which `make test-more` omits it to save time
 #   make soak-election     model checks of the election, and stalled voters
 #   make soak-cluster      simulations of clusters, and floods of packets
-#   make soak-faults       random faults of real clusters with open connections: SEEDS seeds in each of MODES
+#   make soak-faults       random faults of real clusters with open connections: SEEDS seeds in each of MODES and ENTRIES
 #   make soak-verdict      the verdict against what clients get, and an hour of ordinary changes
 #   make soak-upgrade      a rolling upgrade from commit FORMER with open connections
 #   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
@@ -59,10 +59,12 @@ soak-cluster: soak-tools
 
 # Settings of `make soak-faults` and `make soak-upgrade`. The first seed is new in each run, and is printed.
 SEED  := $(shell date +%s)
-SEEDS ?= 20
+SEEDS ?= 10
 MODES ?= lease priority
+# The numbers of other connections in the tables. FAST=DIR selects another kernel, such as build/uml.
+ENTRIES ?= 0 95000 300000
 # The commit from which `make soak-upgrade` upgrades.
-FORMER ?= b983e2e0
+FORMER ?= 45847eaa
 
 FAULT_SEEDS = DROVER_UML=$(FAST) cmd/internal/faulttest/seeds.sh $(BUILD) '$(MODES)' $(SEED)
 
@@ -70,7 +72,7 @@ faulttest: newest
 	$(GO) test -c -tags kernel -o $(BUILD)/faulttest ./cmd/internal/faulttest
 
 soak-faults: faulttest
-	$(FAULT_SEEDS) $(SEEDS) -rounds 4
+	for n in $(ENTRIES); do LABEL=$$n $(FAULT_SEEDS) $(SEEDS) -rounds 4 -persistence -entries $$n || failed=1; done; [ -z "$$failed" ]
 
 IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 3h --'
 

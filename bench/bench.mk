@@ -1,6 +1,6 @@
 # Measurements. The Makefile includes this file, and describes the targets.
 
-.PHONY: bench bench-distributor bench-files bench-watching bench-kubernetes faults
+.PHONY: bench bench-distributor bench-files bench-watching bench-kubernetes bench-connections bench-buckets faults
 
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
@@ -11,6 +11,8 @@ bench: kernel bench-distributor bench-files
 	$(BUILD)/bench --programs $(BUILD) --out $(BUILD)/bench.json
 	DROVER_SCALE="$(AGENTS)" DROVER_SCALE_OUT=$(BUILD)/scale.json $(call tests,bench-agents) -count=1 -tags bench -timeout 30m
 	$(MAKE) bench-watching
+	$(MAKE) bench-buckets
+	$(MAKE) bench-connections
 	$(MAKE) bench-kubernetes
 
 bench-kubernetes: kubernetes-tools
@@ -22,6 +24,25 @@ bench-watching: newest
 	$(call need,ipvsadm=ipvsadm ip=iproute2)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench $(IN_KERNEL)
 	$(call tests,$@) -count=1 -v -tags kernel,bench
+
+# Settings of `make bench-connections`; cmd/internal/faulttest/bench.sh explains its table. FAST=DIR selects another kernel, such as build/uml.
+SYSTEMS ?= agents no-agents keepalived
+SIZES ?= 10000 100000 1000000
+EVENTS ?= drain,power,reboot
+LEASE ?= default
+# Further flags of the test, such as -aftermath 30s.
+ARGS ?=
+
+bench-connections: newest
+	$(call need,keepalived=keepalived)
+	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \
+	  -exec '$(CURDIR)/cmd/internal/faulttest/bench.sh $(BUILD) "$(SYSTEMS)" "$(SIZES)"' -events $(EVENTS) -lease $(LEASE) $(ARGS)
+
+bench-buckets: newest
+	$(call need,ipvsadm=ipvsadm)
+	for run in 12:100000 16:1000000 18:1000000 20:1000000; do \
+	  DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench \
+	    -exec "$(LAB) exec --module 'ip_vs conn_tab_bits=$${run%:*}' --" -entries $${run#*:} || exit 1; done
 
 bench-files:
 	$(call tests,$@) -count=1 -v

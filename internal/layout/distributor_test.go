@@ -14,7 +14,7 @@ func init() {
 			"recognises files that must not be sent to clients"},
 		{"internal/certfile", []string{"internal/plaintext"}, "reads certificates and keys"},
 		{"controller/health/probe", []string{"controller", "conf", "ipvs", "internal/certfile", "internal/host/exhausted", "internal/plaintext",
-			"internal/host/program", "internal/host/hostaddr"}, "checks real servers once, for directors and distributors"},
+			"internal/host/program", "internal/host/hostaddr", "internal/host/tap"}, "checks real servers once, for directors and distributors"},
 		{"distributor/compress", nil, "a leaf: content in, compressed content out"},
 		{"distributor/proxyproto", nil, "a leaf: the header of the PROXY protocol"},
 		{"distributor/http1", []string{"distributor/internal/message"}, "pure: messages of HTTP/1.1, as bytes"},

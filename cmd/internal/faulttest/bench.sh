@@ -1,7 +1,7 @@
 #!/bin/sh
-# Usage: bench.sh BUILD SYSTEMS SIZES [FLAG...]
+# Usage: bench.sh BUILD SYSTEMS SIZES TEST [FLAG...]
 #
-# Runs TestLargeTable of BUILD/faultbench for each system and size, each in a kernel of its own, and JOBS at a time. Prints a table, and keeps
+# Runs the test program for each system and size, each in a kernel of its own, and JOBS at a time. Prints a table, and keeps
 # the output in BUILD/logs, with LABEL in its name. BITS is conn_tab_bits. With agents, a million entries need 7 GiB.
 #
 # "served" is the time from the event until the real connections have responded or broken, and "complete" until the holder also has all
@@ -12,12 +12,12 @@ set -eu
 log() { echo "$build/logs/connections-$1-$2${LABEL:+-$LABEL}.log"; }
 
 if [ "$1" = --one ]; then
-  build=$2 system=$3 size=$4
-  shift 4
+  build=$2 system=$3 size=$4 test=$5
+  shift 5
   result=ok begin=$(date +%s) kib=2
   [ "$system" != agents ] || kib=6
   "$build/drover" lab exec --memory $((1024 + size * kib / 1024)) --timeout 15m --module "ip_vs conn_tab_bits=${BITS:-18}" -- \
-    "$build/faultbench" -test.v -test.run TestLargeTable -programs "$build" -timeline -patience 4m -system "$system" -entries "$size" "$@" \
+    "$test" -programs "$build" -timeline -patience 4m -system "$system" -entries "$size" "$@" \
     >"$(log "$system" "$size")" 2>&1 </dev/null || result=FAIL
   echo "$result: $system, $size entries: $(($(date +%s) - begin)) s; $(log "$system" "$size")"
   [ $result = ok ]

@@ -15,6 +15,8 @@ import (
 )
 
 // TestBuckets prints the time of a packet and of a listing for the kernel's conn_tab_bits, with tables of up to -entries.
+//
+//test:bench-buckets
 func TestBuckets(t *testing.T) {
 	c := newNetwork(t, shape{})
 	h := c.spares[0]

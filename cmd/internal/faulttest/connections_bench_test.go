@@ -41,6 +41,8 @@ type benchmark struct {
 }
 
 // TestLargeTable prints a row of the table of bench.sh for each event.
+//
+//test:bench-connections
 func TestLargeTable(t *testing.T) {
 	b := newBenchmark(t)
 	for _, name := range splitNames(*events) {
@@ -48,7 +50,6 @@ func TestLargeTable(t *testing.T) {
 		case "drain":
 			b.measure(name, 0, b.drainServer)
 		case "power":
-			b.fillTables(b.pair)
 			b.measure(name, 1, b.failPower)
 		case "reboot":
 			_, standby := b.currentRoles()
@@ -80,7 +81,7 @@ func newBenchmark(t *testing.T) *benchmark {
 	}
 	switch *system {
 	case "agents", "no-agents":
-		c.startDaemons(droverSpec(c.fillers))
+		b.startDrover()
 	case "keepalived":
 		c.mode, b.balancer = priorityMode, keepalived{c.fillers}
 		c.setMembers(nil)
@@ -90,19 +91,28 @@ func newBenchmark(t *testing.T) *benchmark {
 	default:
 		t.Fatalf("-system must be agents, no-agents or keepalived, not %q", *system)
 	}
-	for i, h := range b.backends {
-		h.listenFor(c.fillers[i])
-	}
-	b.replenish()
-	for i, h := range b.backends {
-		if agents {
-			c.fillers[i].holdSockets(h)
-		}
-	}
+	b.awaitServers(b.fillers)
 	c.fillTables(b.pair)
 	c.await("a complete standby", c.checkCaughtUp)
 	t.Logf("%7.2f filled; meanwhile, the VIP has moved %d times", c.log.now().Seconds(), c.watches[vip].state().moves-1)
 	return b
+}
+
+// startDrover adds the services of the fillers last, so that no director fetches their sockets while those are created.
+func (b *benchmark) startDrover() {
+	text := droverSpec(b.fillers)
+	b.startDaemons(text)
+	b.awaitServers(nil)
+	for i, f := range b.fillers {
+		if f.pool != "" {
+			b.backends[i].listenFor(f)
+			f.holdSockets(b.backends[i])
+		}
+		text += f.spec()
+	}
+	file := b.pair[0].path("site.yaml")
+	b.must(os.WriteFile(file, []byte(text), 0o600))
+	b.pair[0].insist("apply", "-f", file)
 }
 
 func (b *benchmark) currentRoles() (active, standby *host) {
@@ -111,16 +121,22 @@ func (b *benchmark) currentRoles() (active, standby *host) {
 	return b.pair[i], b.pair[1-i]
 }
 
-// replenish waits until all servers are in service, and replaces the real connections that have ended.
-func (b *benchmark) replenish() {
+// awaitServers waits until the servers of the echo service and of some fillers are in service.
+func (b *benchmark) awaitServers(fillers []filler) {
 	b.await("all real servers", func(ctx context.Context) error {
 		active, _ := b.currentRoles()
 		t, err := active.table(ctx)
-		if n := len(t.weights(services[0].port)) + len(t.weights(b.fillers[0].port)) + len(t.weights(b.fillers[1].port)); n < 4 {
-			return fmt.Errorf("%s has %d of 4 in service (error: %v)", active, n, err)
+		unserved := func(f filler) bool { return len(t.weights(f.port)) == 0 }
+		if err == nil && (len(t.weights(services[0].port)) < len(b.backends) || slices.ContainsFunc(fillers, unserved)) {
+			return fmt.Errorf("some are out of service on %s", active)
 		}
-		return nil
+		return err
 	})
+}
+
+// replenish opens real connections in place of those that have ended.
+func (b *benchmark) replenish() {
+	b.awaitServers(b.fillers)
 	for kind, want := range map[behaviour]int{idle: idleConnections, busy: busyConnections} {
 		b.prepare("open connections", func() error {
 			var opened []*connection

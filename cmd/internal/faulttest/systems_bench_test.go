@@ -54,7 +54,7 @@ func (h *host) listenFor(f filler) {
 
 type drover struct{}
 
-// droverSpec returns the specification for the servers of the fillers.
+// droverSpec returns the specification of the echo service, on the servers of the fillers.
 func droverSpec(fillers []filler) string {
 	servers := "pool: web"
 	if fillers[0].pool == "" {
@@ -63,7 +63,7 @@ func droverSpec(fillers []filler) string {
 	return fmt.Sprintf(`vips: [{address: %s, group: green}]
 services:
   - {name: echo, address: %[1]s, port: %d, scheduler: rr, checks: tcp, drain: {settle: 1s}, %s}
-`, vip, services[0].port, servers) + fillers[0].spec() + fillers[1].spec()
+`, vip, services[0].port, servers)
 }
 
 // insist repeats a command until it succeeds.
