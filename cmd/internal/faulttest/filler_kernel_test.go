@@ -23,6 +23,8 @@ const (
 	firstFillerPort = 20
 	// fillBatch is the number of connections for one system call, during which no daemon runs.
 	fillBatch = 128
+	// fillBurst is the number of new connections between pauses. A long queue would keep the sync thread on the only CPU.
+	fillBurst = 8 * fillBatch
 
 	flagSYN, flagACK = 0x02, 0x10
 )
@@ -90,6 +92,9 @@ func (f filler) send(h *host, flags ...byte) error {
 				}
 			}
 			err = sendBatch(fd, to, packets)
+			if flags[0] == flagSYN && first%fillBurst == 0 {
+				time.Sleep(10 * time.Millisecond)
+			}
 		}
 		return errors.Join(err, unix.Close(fd))
 	})
@@ -153,8 +158,8 @@ func (f filler) missing(h *host) int {
 	return max(n, 0)
 }
 
-// fillTables gives the directors all connections of the fillers. The holder gets them as packets, and synchronises them. A standby that is a
-// real server does not count the connections of other servers, so it is not verified.
+// fillTables gives the directors all connections of the fillers. The holder gets them as packets, and synchronises them. A standby that is
+// a real server does not count the connections of other servers, so it is not verified.
 func (c *cluster) fillTables(directors []*host) {
 	for _, f := range c.fillers {
 		c.await("a full table on the holder", func(context.Context) error {

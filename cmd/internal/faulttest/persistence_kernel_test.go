@@ -168,8 +168,8 @@ func (c *cluster) checkPinned() {
 	}
 }
 
-// checkPersistence checks the persistent clients after a round. It forgets those whose server may have left the pool, and all if a table was
-// lost, because further faults may then have left no director with their entries.
+// checkPersistence checks the persistent clients after a round. It forgets those whose server may have left the pool, and all if a table
+// was lost, because further faults may then have left no director with their entries.
 func (c *cluster) checkPersistence() {
 	maps.DeleteFunc(c.pinned, func(_ netip.Addr, server *host) bool {
 		return slices.ContainsFunc(c.exposed, func(x exposure) bool { return x.effect == tableLost || x.server == server })

@@ -103,7 +103,7 @@ func (drover) awaitDrained(active, server *host) {
 	active.insist("server", "drain", "--wait", patience.String(), "echo", server.address.String())
 }
 
-// keepalived runs with the kernel's sync daemon. Its settings make the kernel synchronise each connection at once, and busy ones every 10 s.
+// keepalived runs with the kernel's sync daemon. It is tuned to synchronise each connection at once, and busy ones every 10 s.
 type keepalived struct{ fillers []filler }
 
 func (k keepalived) configure(h *host, drained netip.Addr) {

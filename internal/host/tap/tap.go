@@ -1,7 +1,7 @@
 // Package tap opens packet sockets that observe incoming packets without making the kernel copy them.
 //
-// The kernel runs the filter of a socket for ETH_P_ALL before the IP stack. A socket for ETH_P_IP or ETH_P_IPV6 can run after it, so the stack
-// must clone each packet, and copy it before forwarding. A socket that also sees outgoing packets has each of them cloned before its filter
+// The kernel runs the filter of a socket for ETH_P_ALL before the IP stack. A socket for ETH_P_IP or ETH_P_IPV6 can run after it, so the
+// stack must clone each packet, and copy it before forwarding. If a socket also sees outgoing packets, each is cloned before the filter
 // runs. Every packet of a client passes every tap, so their number must not depend on services, servers or faults.
 package tap
 
