@@ -34,6 +34,7 @@ type SyncConn struct {
 	id   uint8
 	// sockets lists the UDP sockets of the network namespace, if the backup of this host receives the messages.
 	sockets *os.File
+	self    *net.UDPAddr // of conn on the loopback interface; likewise
 }
 
 // DialSync opens a socket, in the client's network namespace, to the backups that listen on the destination of d: its interface, group,
@@ -41,9 +42,6 @@ type SyncConn struct {
 func (c *Client) DialSync(d Daemon, loop bool) (s *SyncConn, err error) {
 	err = c.inNetNS(func() error {
 		s, err = dialSync(d, loop)
-		if err == nil && loop {
-			s.sockets, _ = openUDPSockets(d.Group) // without it, Tell pauses
-		}
 		return err
 	})
 	return s, err
@@ -76,7 +74,15 @@ func dialSync(d Daemon, loop bool) (*SyncConn, error) {
 		conn.Close()
 		return nil, fmt.Errorf("failed to set up multicast on %q: %w", d.Interface, err)
 	}
-	return &SyncConn{conn, &net.UDPAddr{IP: d.Group.AsSlice(), Port: int(d.Port)}, d.SyncID, nil}, nil
+	s := &SyncConn{conn: conn, to: &net.UDPAddr{IP: d.Group.AsSlice(), Port: int(d.Port)}, id: d.SyncID}
+	if own, ok := conn.LocalAddr().(*net.UDPAddr); ok && loop {
+		s.sockets, _ = openUDPSockets(d.Group) // without it, Tell pauses
+		s.self = &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: own.Port}
+		if d.Group.Is6() {
+			s.self.IP = net.IPv6loopback
+		}
+	}
+	return s, nil
 }
 
 // Close closes the socket.
@@ -119,6 +125,7 @@ func (s *SyncConn) Tell(ctx context.Context, list []Synced) error {
 
 // awaitBackup waits until the backup daemon of this host has read its messages. If others keep it busy, a short backlog is enough.
 func (s *SyncConn) awaitBackup(ctx context.Context) (backupSocket, error) {
+	s.awaitDelivery()
 	for wait := syncPause / 16; ; wait *= 2 {
 		b := findBackupSocket(s.sockets, s.to.AddrPort())
 		wait = min(wait, 16*syncPause)
@@ -128,6 +135,22 @@ func (s *SyncConn) awaitBackup(ctx context.Context) (backupSocket, error) {
 		if err := pause(ctx, wait); err != nil {
 			return b, fmt.Errorf("the backup daemon does not read its messages: %w", err)
 		}
+	}
+}
+
+// awaitDelivery waits until the messages have left the receive queue of the CPU, where a busy kernel keeps them without a trace in the
+// socket. A datagram over the loopback interface passes the same queue.
+func (s *SyncConn) awaitDelivery() {
+	if s.self == nil {
+		return
+	}
+	marker := []byte{0}
+	_, err := s.conn.WriteToUDP(marker, s.self)
+	if err == nil && s.conn.SetReadDeadline(time.Now().Add(time.Second)) == nil {
+		_, err = s.conn.Read(marker)
+	}
+	if err != nil { // that interface is down or filtered
+		s.self = nil
 	}
 }
 
