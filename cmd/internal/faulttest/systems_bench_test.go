@@ -145,7 +145,9 @@ func (k keepalived) boot(h *host) {
 	h.powerOn()
 	h.setSysctls(map[string]string{"vs/sync_refresh_period": "10", "vs/sync_retries": "3"})
 	h.setSysctls(map[string]string{"vs/sync_threshold": "0 0"})
-	h.run(exec.Command("keepalived", "--dont-fork", "--log-console", "--no-syslog", "--use-file", h.path("etc/keepalived.conf")))
+	// By default, a stop removes the services before the VIP, which resets busy connections.
+	h.run(exec.Command("keepalived", "--dont-release-ipvs", "--dont-fork", "--log-console", "--no-syslog",
+		"--use-file", h.path("etc/keepalived.conf")))
 }
 
 // promote waits until the busy connections have been synchronised, as a careful operator would.
