@@ -15,6 +15,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/lab/topology"
 )
 
@@ -83,6 +84,26 @@ func (c *cluster) pinClients() {
 		c.pinned[client] = c.serverOf(client)
 	}
 	time.Sleep(syncDelay)
+	c.log.logf("test", "persistent clients: %v", c.pinned)
+	if c.fillers == nil { // a long listing would give the standbys more time
+		c.logTemplates()
+	}
+}
+
+// logTemplates adds the persistence templates of all directors to the timeline. It only serves to explain a failure.
+func (c *cluster) logTemplates() {
+	for _, h := range c.directors() {
+		templates := map[netip.Addr]netip.Addr{}
+		err := h.withIPVS(c.ctx, func(conn *ipvs.Client) error {
+			return conn.Connections(c.ctx, func(x ipvs.Connection) error {
+				if x.Client.Port() == 0 && x.Virtual.Port() == persistentPort {
+					templates[x.Client.Addr()] = x.Destination.Addr()
+				}
+				return nil
+			})
+		})
+		c.log.logf("test", "templates of %s: %v (error: %v)", h, templates, err)
+	}
 }
 
 // addAddress adds an address without a subnet to an interface.
@@ -137,6 +158,10 @@ func (c *cluster) crashAfterMove(rng *rand.Rand) string {
 		active.powerOff()
 	}
 	c.await("a failover", func(context.Context) error { return c.checkMovedFrom(active) })
+	if c.shared { // without its director, the server on that host does not respond
+		active.start()
+		active.awaitReady()
+	}
 	c.checkPinned()
 	return fmt.Sprintf("clients left %s, and %s crashed", from, active)
 }
