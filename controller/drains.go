@@ -237,13 +237,14 @@ func (t *table) recordSockets(lists []conntable.ServerList, timeouts ipvs.Timeou
 func (t *table) countAgain() { t.drains.timer.Reset(0) }
 
 // drainText returns the progress of a drain, and why it waits if a large table delays it.
-func (t *table) drainText(v *drain.Verdict, now time.Time) string {
+func (t *table) drainText(k owned.Server, now time.Time) string {
+	v := t.drains.verdicts[k]
 	text := v.Progress(now)
 	switch slow := t.slowReading(longestTimeout(&t.file.Spec)); {
 	case v.State != drain.Draining || !v.Counts.Known:
 	case now.Sub(v.Since) > drainIntervalLarge && t.opts.Witnesses.Recovering():
 		text += fmt.Sprintf("; other nodes are still reporting their connections after a takeover, for at most %s", longestTimeout(&t.file.Spec))
-	case slow != "" && v.Counts.Active > 0:
+	case slow != "" && v.Counts.Active > 0 && t.drains.listed[k].counts.Active >= v.Counts.Active:
 		text += "; " + slow
 	}
 	return text
@@ -335,13 +336,14 @@ func (t *table) drainStatus(now time.Time) []DrainStatus {
 		s := &t.file.Spec.Services[i]
 		for j := range s.RealServers {
 			r := &s.RealServers[j]
-			v, ok := t.drains.verdicts[owned.Server{Service: s.Key, Server: r.DestKey}]
+			k := owned.Server{Service: s.Key, Server: r.DestKey}
+			v, ok := t.drains.verdicts[k]
 			if !ok {
 				continue
 			}
 			out = append(out, DrainStatus{Service: s.Key.String(), Name: s.Name, Server: r.DestKey.String(), ServerName: r.Name, State: v.State.String(),
 				Since: v.Since, Until: v.Until, Then: drain.Requested(r).Then(), Active: v.Counts.Active, Inactive: v.Counts.Inactive, Persistent: v.Counts.Persistent,
-				Text: t.drainText(&v, now), Asked: drain.Requested(r).Since, Counted: v.Counts.Known})
+				Text: t.drainText(k, now), Asked: drain.Requested(r).Since, Counted: v.Counts.Known})
 		}
 	}
 	return out

@@ -140,6 +140,8 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 	defer cancel()
 	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !r.updateCopy(func(*completeness) {}).lost.IsZero()}
 	m.unsettled = true
+	r.moving.Store(true)
+	defer r.moving.Store(false)
 	r.SuppressResets(t)
 	for suppressed, warned := time.Now(), 0; len(r.moves) == 0 && wakeup.Sleep(ctx, pollInterval); {
 		round, busy := roundAt(time.Since(movedAt)), m.settle()

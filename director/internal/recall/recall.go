@@ -50,6 +50,7 @@ type Recall struct {
 	started time.Time
 	agents  gossip.Decoded[gossip.Agent]
 	fetched atomic.Bool // see Fetched
+	moving  atomic.Bool // the reconciliation after a move is in progress
 	streams stream.Server
 
 	moves     chan struct{} // capacity 1: movedAt has changed

@@ -120,7 +120,7 @@ func (s *standby) observe(c *completeness, sum conntable.Summary, own *gossip.Co
 		unheard = unheard || !known
 		if other := n.director.Conns; other != nil && own != nil {
 			differs = differs || other.Active != own.Active
-			lacks = lacks || own.Active+lackTolerance < other.Active-other.Active/10
+			lacks = lacks || farFewer(own, other)
 		}
 		used = used || n.director.Conns.Total() > 0
 	}
@@ -186,7 +186,8 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 		})
 		s.alive = directors
 		wait := s.wait(c.complete())
-		if wait <= 0 && fetching == nil && len(holders) > 0 && !recovering && !slices.ContainsFunc(holders, node.cannotSend) {
+		busy := fetching != nil || recovering || c.complete() && r.moving.Load() // each comparison needs memory
+		if wait <= 0 && !busy && len(holders) > 0 && !slices.ContainsFunc(holders, node.cannotSend) {
 			done, began := make(chan func(), 1), time.Now()
 			fetching = done
 			go func() {
@@ -231,25 +232,50 @@ func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgen
 		for s.settle() && r.lastMove().Before(began) && s.await() {
 		}
 	}
+	anyHolder := func(f func(source) bool) bool {
+		return slices.ContainsFunc(holders, func(n node) bool { return f(s.of(n)) })
+	}
+	lacks := func(x source) bool { return !x.whole || x.waiting }
 	for {
-		if r.lastMove().After(began) || slices.ContainsFunc(holders, func(n node) bool { return !s.of(n).failed.IsZero() }) {
+		if r.lastMove().After(began) || anyHolder(func(x source) bool { return !x.failed.IsZero() }) {
 			return
 		}
-		if busy := s.settle(); len(s.ask(holders, began, need)) == 0 && !busy && !s.settle() {
+		busy := s.settle()
+		arrived := len(s.ask(holders, began, need)) == 0
+		if arrived && !busy && !s.settle() {
 			break
+		}
+		// If the reading takes long, the counts show that the kernel has accepted the entries.
+		if arrived && !anyHolder(func(x source) bool { return lacks(x) || x.again || time.Since(x.progress) < time.Second }) && r.countsMatch() {
+			r.updateCopy(func(c *completeness) { c.catchUp(began) })
 		}
 		if !s.await() {
 			return
 		}
 	}
 	_, err := s.take()
-	lacks := err != nil || slices.ContainsFunc(holders, func(n node) bool { x := s.of(n); return !x.whole || x.waiting })
+	whole, again := !anyHolder(lacks), anyHolder(func(x source) bool { return x.again })
 	r.updateCopy(func(c *completeness) {
-		if !lacks {
+		if err != nil {
+			c.lost = time.Now()
+		} else if whole {
 			c.catchUp(began)
 		}
-		if slices.ContainsFunc(holders, func(n node) bool { return s.of(n).again }) {
+		if again {
 			c.outdated = time.Now()
 		}
 	})
+}
+
+// countsMatch reports whether this director counts nearly all connections of the others.
+func (r *Recall) countsMatch() bool {
+	directors := r.o.Directors()
+	own := directors[r.o.Name].Conns
+	return own != nil && !slices.ContainsFunc(r.directorNodes(directors), func(n node) bool {
+		return !n.idle() && (n.director.Conns == nil || farFewer(own, n.director.Conns))
+	})
+}
+
+func farFewer(own, other *gossip.Conns) bool {
+	return own.Active+lackTolerance < other.Active-other.Active/10
 }

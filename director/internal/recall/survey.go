@@ -2,6 +2,7 @@ package recall
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"sync"
@@ -138,6 +139,9 @@ func (s *survey) fetch(n node, last source, need conntable.Need) {
 				s.streaming = time.Now()
 			}
 		})
+		if err == nil && more && result.Waiting && s.onlyStandby && time.Since(s.r.started) < moveLimit {
+			return errors.New("real servers are still being checked, so the whole list would be needed twice")
+		}
 		return err
 	}
 	var err error

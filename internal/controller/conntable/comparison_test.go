@@ -3,6 +3,7 @@ package conntable
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -145,6 +146,24 @@ func TestReaderKeepsItsShare(t *testing.T) {
 		go read(false)
 		if took := read(false); took != (restFactor+2)*cost || k.listings.Load() != 3 {
 			t.Errorf("two routine readings take %s; %d listings in all", took, k.listings.Load())
+		}
+	})
+}
+
+func TestUrgentReadingBeginsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, routine := NewReader(&slowKernel{size: 1000}), make(chan error)
+		go func() {
+			_, err := r.Read(t.Context(), false, func([]Entry) error { return nil })
+			routine <- err
+		}()
+		time.Sleep(5 * time.Second)
+		began := time.Now()
+		if _, err := r.Read(t.Context(), true, func([]Entry) error { return io.EOF }); err != io.EOF || time.Since(began) > time.Second {
+			t.Errorf("the first entries arrived after %s: %v", time.Since(began), err)
+		}
+		if err := <-routine; err != nil {
+			t.Errorf("the routine reading: %v", err)
 		}
 	})
 }

@@ -51,8 +51,8 @@ type visitor struct {
 // NewReader returns the Reader of a kernel.
 func NewReader(k Kernel) *Reader { return &Reader{kernel: k, hurry: make(chan struct{}, 1)} }
 
-// Read passes the entries of the next reading to visit, which must neither change nor keep a batch. inexact is set if the kernel can have
-// skipped some.
+// Read passes the entries of the next reading to visit, which must neither change nor keep a batch. An entry can appear twice, because
+// an urgent call restarts a routine reading. inexact is set if the kernel can have skipped some.
 func (r *Reader) Read(ctx context.Context, urgent bool, visit func([]Entry) error) (inexact bool, err error) {
 	v := &visitor{urgent: urgent, batches: make(chan []Entry), visited: make(chan struct{}), left: make(chan struct{})}
 	r.update(func() {
@@ -125,11 +125,24 @@ func (r *Reader) next() (visitors []*visitor, rest time.Duration) {
 	if !r.running {
 		return nil, 0
 	}
-	if rest > 0 && !slices.ContainsFunc(r.waiting, func(v *visitor) bool { return v.urgent }) {
+	if rest > 0 && !slices.ContainsFunc(r.waiting, isUrgent) {
 		return nil, rest
 	}
 	visitors, r.waiting, r.began, r.listed = r.waiting, nil, time.Now(), 0
 	return visitors, 0
+}
+
+func isUrgent(v *visitor) bool { return v.urgent }
+
+// yield moves the visitors of a routine reading to the next one if that is urgent.
+func (r *Reader) yield(visitors []*visitor) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if slices.ContainsFunc(visitors, isUrgent) || !slices.ContainsFunc(r.waiting, isUrgent) {
+		return false
+	}
+	r.waiting = append(r.waiting, visitors...)
+	return true
 }
 
 // take passes a batch to a visitor, and reports whether it wants more.
@@ -175,6 +188,9 @@ func (r *Reader) read(visitors []*visitor) {
 			return nil
 		}
 		flush()
+		if cost > cheapReading && r.yield(visitors) {
+			visitors = nil
+		}
 		if len(visitors) == 0 {
 			return errUnwanted
 		}
