@@ -25,14 +25,13 @@ func (c *Controller) SummarizeConnections() conntable.Summary {
 
 func (t *table) summarize() conntable.Summary {
 	p := t.published.Load()
-	out := conntable.Summary{Services: len(p.want.Services) > 0, Active: p.active, Longest: longestTimeout(p.spec)}
+	out := p.summary
+	out.Services, out.Longest = len(p.want.Services) > 0, longestTimeout(p.spec)
 	for i := range p.want.Services {
 		s := &p.want.Services[i]
 		for j := 0; s.Flags&ipvs.Persistent != 0 && j < len(s.Servers); j++ {
 			if d := &s.Servers[j]; d.Weight > 0 {
 				out.Persistent += maphash.Comparable(summarySeed, owned.Server{Service: s.Key, Server: d.DestKey})
-			} else {
-				out.Moving = true
 			}
 		}
 	}
@@ -49,18 +48,20 @@ func longestTimeout(s *spec.Spec) time.Duration {
 	return longest
 }
 
-// activeByServer returns the value for [conntable.Summary].Active.
-func activeByServer(entries []ipvs.ServiceEntry, private uint32) map[netip.Addr]uint64 {
-	out := make(map[netip.Addr]uint64)
+// summarizeCounts returns the part of a summary that follows from the counts in a listing.
+func summarizeCounts(entries []ipvs.ServiceEntry, private uint32) conntable.Summary {
+	out := conntable.Summary{Active: make(map[netip.Addr]uint64)}
 	for i := range entries {
 		s := &entries[i]
 		for j := range s.Destinations {
-			switch d := &s.Destinations[j]; {
+			d := &s.Destinations[j]
+			out.Moving = out.Moving || d.Weight == 0 && d.Counts.Persistent > 0
+			switch {
 			case d.Counts.Active == 0 || plan.Private(s.Key, private):
 			case d.Forward == ipvs.Masq || s.Protocol == ipvs.SCTP:
-				out[netip.Addr{}] += uint64(d.Counts.Active)
+				out.Active[netip.Addr{}] += uint64(d.Counts.Active)
 			default:
-				out[d.Addr] += uint64(d.Counts.Active)
+				out.Active[d.Addr] += uint64(d.Counts.Active)
 			}
 		}
 	}

@@ -60,12 +60,14 @@ func (r *Recall) updateCopy(f func(*completeness)) completeness {
 	return after
 }
 
+func (r *Recall) ownCopy() *completeness { return new(r.updateCopy(func(*completeness) {})) }
+
 // Report returns the state of a table for the other directors; nil without synchronisation.
 func (r *Recall) Report(t Table) *gossip.TableReport {
 	if !r.o.Sync {
 		return nil
 	}
-	sum, c := t.SummarizeConnections(), r.updateCopy(func(*completeness) {})
+	sum, c := t.SummarizeConnections(), r.ownCopy()
 	out := &gossip.TableReport{Complete: c.complete(), Received: c.received, Dropped: sum.Dropped}
 	if !c.lost.IsZero() {
 		out.Lacks, out.LeftSeconds = true, int64(max(sum.Longest-time.Since(c.lost), 0)/time.Minute+1)*60
@@ -129,7 +131,7 @@ func (s *standby) observe(c *completeness, sum conntable.Summary, own *gossip.Co
 		c.lost = time.Now()
 	}
 	if sum.Persistent != s.last.Persistent {
-		c.outdated = time.Now()
+		c.outdated, s.backoff = time.Now(), 0
 	}
 	// After the longest timeout, every entry has either expired or been synchronised with a packet.
 	c.catchUp(time.Now().Add(-sum.Longest))
@@ -148,7 +150,7 @@ func (s *standby) wait(complete bool) time.Duration {
 	case !complete:
 		pause = s.backoff * max(s.took, 2*pollInterval)
 	case s.last.Moving:
-		pause = max(minPause*s.took, countInterval)
+		pause = max(minPause/2*(s.took-countInterval), countInterval) // a short comparison mostly waits for templates to expire
 	case lasted(s.differs, countsDiffer):
 	case s.last.Persistent != 0:
 		pause = max(routinePause*s.took, templateInterval)
@@ -220,16 +222,17 @@ func (n node) cannotSend() bool {
 	return n.director.TableReport() == nil && n.director.Conns.Total() > gossip.MaxUnstreamed
 }
 
-// fetchTables corrects the table with those of the holders, unless traffic moves to this director meanwhile.
+// fetchTables corrects the table with those of the holders, unless something more urgent happens meanwhile.
 func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgent bool) {
 	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
 	defer cancel()
 	defer r.updateCopy(func(c *completeness) { c.received = 0 })
 	began, s, need := time.Now(), newSurvey(ctx, r, t, urgent), conntable.Urgent
 	s.onlyStandby = true
+	superseded := func() bool { return r.lastMove().After(began) || !urgent && !r.ownCopy().complete() }
 	if !urgent { // nothing would be added before the table has been read
 		need, s.unsettled = conntable.Routine, true
-		for s.settle() && r.lastMove().Before(began) && s.await() {
+		for s.settle() && !superseded() && s.await() {
 		}
 	}
 	anyHolder := func(f func(source) bool) bool {
@@ -237,7 +240,7 @@ func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgen
 	}
 	lacks := func(x source) bool { return !x.whole || x.waiting }
 	for {
-		if r.lastMove().After(began) || anyHolder(func(x source) bool { return !x.failed.IsZero() }) {
+		if superseded() || anyHolder(func(x source) bool { return !x.failed.IsZero() }) {
 			return
 		}
 		busy := s.settle()

@@ -18,9 +18,10 @@ const (
 // must expire first. That fails if the holder refreshes it meanwhile, which the next comparison notices, or if it still controls
 // connections; see detach.
 type templateSwaps struct {
-	right []Correction
-	due   time.Time
-	wrong map[netip.Addr]bool // the servers of wrong templates
+	right  []Correction
+	due    time.Time           // when all have expired
+	voided int                 // the first reading that has found templates of a drained server
+	wrong  map[netip.Addr]bool // the servers of wrong templates
 }
 
 // expire makes a template expire.
@@ -44,12 +45,12 @@ func (b *batch) swap(own, other *Entry, r Route) {
 func (c *Comparison) swapTemplates(all bool) error {
 	c.acquire()
 	right, due := c.templates.right, c.templates.due
-	wait := len(right) == 0 || !all && len(right) < maxSwaps && time.Now().Before(due)
+	wait := !all && len(right) < maxSwaps && time.Now().Before(due)
 	if !wait {
 		c.templates.right = nil
 	}
 	c.release()
-	if wait || !wakeup.Sleep(c.ctx, time.Until(due)) {
+	if wait || !wakeup.Sleep(c.ctx, time.Until(due)) || len(right) == 0 {
 		return nil
 	}
 	return c.send(c.table(), right)
@@ -62,7 +63,13 @@ func (b *batch) reviewPersistent(e *Entry, r Route) bool {
 	case r.Persistence == 0 || b.Holds(r.VIP):
 		return false
 	case e.template() && r.Drained:
-		b.expire(e, r)
+		if e.Expires > time.Second {
+			b.expire(e, r)
+		}
+		// A client that moves within that second revives its template, so one more list must follow.
+		if s := &b.templates; s.voided == 0 || s.voided == b.readings {
+			s.voided, s.due, b.result.Again = b.readings, time.Now().Add(templateExpiry), true
+		}
 	case !e.template() && e.scheduled && (r.Drained || b.templates.wrong[e.Destination.Addr()]):
 		b.detach(e, r)
 		b.result.Again = true
