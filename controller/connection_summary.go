@@ -25,7 +25,7 @@ func (c *Controller) SummarizeConnections() conntable.Summary {
 
 func (t *table) summarize() conntable.Summary {
 	p := t.published.Load()
-	out := p.summary
+	out := p.counts
 	out.Services, out.Longest = len(p.want.Services) > 0, longestTimeout(p.spec)
 	for i := range p.want.Services {
 		s := &p.want.Services[i]

@@ -103,7 +103,7 @@ type table struct {
 
 	shape       Shape             // the zero value without anycast VIPs, or before the table was listed
 	connections *ConnectionStatus // nil before the table was listed
-	summary     conntable.Summary // see summarizeCounts
+	counts      conntable.Summary // see summarizeCounts
 	reader      *conntable.Reader
 	readings    chan func() bool // see readConnections
 	drains      drains
@@ -122,7 +122,7 @@ type publishedTable struct {
 	want, have  plan.State
 	read        bool // have is known
 	connections uint64
-	summary     conntable.Summary // see summarizeCounts
+	counts      conntable.Summary // see summarizeCounts
 	addresses   map[ipvs.Key]netip.Addr
 	spec        *spec.Spec
 	paths       []PathStatus
@@ -258,7 +258,7 @@ func (t *table) list(ctx context.Context) (st plan.State, err error) {
 // observe processes a listing, and returns its state without the private services.
 func (t *table) observe(entries []ipvs.ServiceEntry) (st plan.State) {
 	t.connections = count(entries, t.file.Director.CheckMark)
-	t.summary = summarizeCounts(entries, t.file.Director.CheckMark)
+	t.counts = summarizeCounts(entries, t.file.Director.CheckMark)
 	t.shape = t.shapeOf(entries)
 	t.drains.observe(t.paths.withOldPorts(entries))
 	st, t.private = plan.Split(sharedState(entries), t.file.Director.CheckMark)
@@ -700,7 +700,7 @@ func count(entries []ipvs.ServiceEntry, private uint32) *ConnectionStatus {
 func (t *table) publish() {
 	p := &publishedTable{want: t.want, have: t.have, read: t.read, addresses: t.addresses, spec: &t.file.Spec, paths: t.statusOf(t.paths)}
 	if t.connections != nil {
-		p.connections, p.summary = t.connections.Active+t.connections.Inactive, t.summary
+		p.connections, p.counts = t.connections.Active+t.connections.Inactive, t.counts
 	}
 	t.published.Store(p)
 }
