@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -14,9 +15,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -75,11 +78,18 @@ func largeResponses() http.Handler {
 	})
 }
 
-// The worst clients neither end a distributor with 256 MB and four loops, nor cause an error for an ordinary client.
+// The worst clients neither end a distributor with 256 MB and four loops, nor cause an error for an ordinary client or a steady download.
 //
 //test:soak-distributor
 func TestMemoryCap(t *testing.T) {
 	const download = "GET /100000000 HTTP/1.1\r\nHost: a\r\n"
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 1 << 15, Max: 1 << 15}); err != nil {
+		t.Fatal(err)
+	}
+	// The sockets of the clients and the server must not exhaust the limit that they share with the distributor.
+	if err := os.WriteFile("/proc/sys/net/ipv4/tcp_mem", []byte("400000 400000 400000"), 0); err != nil {
+		t.Fatal(err)
+	}
 	insecure := &tls.Config{InsecureSkipVerify: true}
 	for _, row := range []struct {
 		name    string
@@ -98,7 +108,9 @@ func TestMemoryCap(t *testing.T) {
 		{"incomplete headers", 3000, true, "GET / HTTP/1.1\r\nCookie: " + strings.Repeat("x", 60_000)},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			x, server := install(t), httptest.NewServer(largeResponses())
+			x, server := install(t), httptest.NewUnstartedServer(largeResponses())
+			server.Config.ConnState = func(c net.Conn, _ http.ConnState) { _ = c.(*net.TCPConn).SetWriteBuffer(64 << 10) }
+			server.Start()
 			defer server.CloseClientConnections()
 			cert, key := filepath.Join(t.TempDir(), "site.pem"), filepath.Join(t.TempDir(), "site.key")
 			certtest.Write(t, new(certtest.New(t, &x509.Certificate{DNSNames: []string{"a"}}, nil)), cert, key)
@@ -109,6 +121,7 @@ func TestMemoryCap(t *testing.T) {
 				routes: [{path: /buffered, pool: b}, {compression: {min_size: 0}, pool: a}]}`,
 				x.socket, x.web.Port(), x.tcp.Port(), cert, key, server.Listener.Addr()))
 			group := x.startLimited()
+			complete := steadyDownloads(t, "https://"+x.tcp.String(), insecure)
 			stop := ordinaryClient(t, "https://"+x.tcp.String(), insecure)
 			multiplexed := &http.Transport{
 				DialContext: dialerFrom(3).DialContext, TLSClientConfig: insecure.Clone(), ForceAttemptHTTP2: true, DisableCompression: true,
@@ -137,6 +150,8 @@ func TestMemoryCap(t *testing.T) {
 				_, _ = io.WriteString(sender, row.request) // the distributor may refuse it
 			}
 			stop()
+			t.Log(regexp.MustCompile(`(?m)^(anon|sock|kernel) .*`).FindAllString(filetest.Read(t, group+"/memory.stat"), -1))
+			complete()
 			events, peak := filetest.Read(t, group+"/memory.events"), filetest.Read(t, group+"/memory.peak")
 			t.Logf("peak %s%s", peak, events)
 			if !strings.Contains(events, "oom_kill 0") {
@@ -173,4 +188,70 @@ func ordinaryClient(t *testing.T, origin string, config *tls.Config) (stop func(
 		}
 	})
 	return func() { close(done); sender.Wait() }
+}
+
+// steadyDownloads starts 1,000 downloads over HTTP/1.1 and 1,000 over HTTP/2, each from its own address. They read slowly until the
+// returned function is called. All must complete.
+func steadyDownloads(t *testing.T, origin string, config *tls.Config) (complete func()) {
+	const downloads, step = 2000, 16 << 10
+	var readers sync.WaitGroup
+	var failures atomic.Int32
+	fail := func(i int, why ...any) {
+		if failures.Add(1) <= 5 {
+			t.Errorf("download %d: %v", i, why)
+		}
+	}
+	hurry := make(chan struct{})
+	for i := range downloads {
+		size := int64(512 << 10)
+		if i < 20 { // the kernel still grows their buffers
+			size = 16 << 20
+		}
+		dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 1, byte(i/250), byte(i%250+1))}}
+		dialer.Control = func(_, _ string, c syscall.RawConn) error {
+			return c.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, step) })
+		}
+		// The socket is read slowly, as behind a slow link. The windows of HTTP/2 stay open.
+		dial := func(_ context.Context, network, address string) (net.Conn, error) {
+			c, err := dialer.Dial(network, address)
+			return &slowLink{Conn: c, step: step, left: 2 * step, hurry: hurry}, err
+		}
+		tr := &http.Transport{DialContext: dial, TLSClientConfig: config.Clone(), ForceAttemptHTTP2: i%2 == 0, DisableCompression: true}
+		res, err := (&http.Client{Transport: tr, Timeout: 10 * time.Minute}).Get(fmt.Sprint(origin, "/", size))
+		if err != nil {
+			fail(i, err)
+			continue
+		}
+		readers.Go(func() {
+			defer tr.CloseIdleConnections()
+			if n, err := io.Copy(io.Discard, res.Body); n != size {
+				fail(i, res.Proto, res.Status, n, err)
+			}
+		})
+	}
+	return func() {
+		close(hurry)
+		readers.Wait()
+		t.Logf("%d of %d downloads have failed", failures.Load(), downloads)
+	}
+}
+
+// slowLink pauses after each step of bytes, until hurry is closed.
+type slowLink struct {
+	net.Conn
+	step, left int
+	hurry      <-chan struct{}
+}
+
+func (c *slowLink) Read(b []byte) (int, error) {
+	if c.left <= 0 {
+		c.left += c.step
+		select {
+		case <-c.hurry:
+		case <-time.After(3 * time.Second):
+		}
+	}
+	n, err := c.Conn.Read(b)
+	c.left -= n
+	return n, err
 }

@@ -122,6 +122,11 @@ func New(c *config.Pool, old *Pool) *Pool {
 	return p
 }
 
+// Excerpt returns a pool with only one of the servers, on which requests in progress can end. c is its configuration.
+func (p *Pool) Excerpt(c *config.Pool, member int) *Pool {
+	return &Pool{config: c, servers: []*server{p.servers[member]}, common: p.common}
+}
+
 // forgetHealth gives a server that returns to its pool the health of a new one.
 func (s *server) forgetHealth() {
 	s.down.Store(false)

@@ -26,7 +26,7 @@ type buffers struct {
 type Memory struct {
 	limit, keepFree int
 	used            atomic.Int64
-	limitsSockets   atomic.Bool
+	socketShortage  atomic.Uint32
 }
 
 const (

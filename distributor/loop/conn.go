@@ -31,7 +31,6 @@ const (
 	queued    // its next read or handshake step is deferred
 	dirty     // in Loop.dirty
 	dialed    // this side has initiated the connection
-	limited   // its socket has small buffers
 	discarded // data has arrived after Close, since the last check
 	urgent    // the peer has sent an urgent byte, which the kernel omits: reads stop before it, and splices do not get past it
 	exported  // another process may have its socket
@@ -55,6 +54,7 @@ type Conn struct {
 	checks    uint8    // without progress since Close
 	maxChecks uint8    // see [Conn.GiveUp]; 0: closeChecks
 	lingered  uint8    // checks that found the peer still sending
+	shrunk    uint8    // see [Memory.ShortOfSockets]; 0: the kernel sizes the buffers of the socket
 	pending   int      // unacknowledged bytes at the last check
 	secure    *security
 	throttle  Throttle // may be nil
@@ -65,9 +65,11 @@ type Conn struct {
 }
 
 // Adopt adds a connected, non-blocking socket to the loop.
-func (l *Loop) Adopt(c *Conn, fd int, h Handler) error {
+func (l *Loop) Adopt(c *Conn, fd int, h Handler) error { return l.adopt(c, fd, h, 0) }
+
+func (l *Loop) adopt(c *Conn, fd int, h Handler, flags state) error {
 	l.serial = max(l.serial+1, 1) // 0 is for other file descriptors
-	*c = Conn{loop: l, handler: h, fd: int32(fd), serial: l.serial}
+	*c = Conn{loop: l, handler: h, fd: int32(fd), serial: l.serial, flags: flags}
 	const events = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLPRI | unix.EPOLLRDHUP | unix.EPOLLET&0xffffffff
 	if err := l.control(unix.EPOLL_CTL_ADD, fd, events, c.serial); err != nil {
 		unix.Close(fd)
@@ -80,8 +82,8 @@ func (l *Loop) Adopt(c *Conn, fd int, h Handler) error {
 	}
 	l.conns[fd] = c
 	l.open++
-	if m := l.pool.shared; m != nil && m.limitsSockets.Load() {
-		c.limitBuffers()
+	if level := l.socketShortage(); level > 0 {
+		c.limitBuffers(level)
 	}
 	return nil
 }
@@ -93,14 +95,16 @@ func (l *Loop) Dial(c *Conn, to netip.AddrPort, h Handler) error { return l.dial
 // dial calls prepare, unless that is nil, before a socket connects.
 func (l *Loop) dial(c *Conn, to netip.AddrPort, h Handler, prepare func(fd int)) error {
 	family, sa := sockaddr(to)
+	if level := l.socketShortage(); level > 1 && prepare == nil { // the handshake announces a window
+		prepare = func(fd int) { setBuffer(fd, unix.SO_RCVBUF, smallSocketBuffer>>(level-1)) }
+	}
 	fd, err := connect(family, sa, prepare)
 	if err != nil {
 		return fmt.Errorf("failed to connect to %s: %w", to, err)
 	}
-	if err := l.Adopt(c, fd, h); err != nil {
+	if err := l.adopt(c, fd, h, connecting|dialed); err != nil {
 		return err
 	}
-	c.flags |= connecting | dialed
 	l.dialed++
 	return nil
 }
@@ -115,10 +119,9 @@ func (l *Loop) DialSocket(c *Conn, path string, h Handler) error {
 		unix.Close(fd)
 		return fmt.Errorf("failed to connect to %s: %w", path, err)
 	}
-	if err := l.Adopt(c, fd, h); err != nil {
+	if err := l.adopt(c, fd, h, dialed); err != nil {
 		return err
 	}
-	c.flags |= dialed
 	l.dialed++
 	return nil
 }
@@ -170,7 +173,7 @@ func (c *Conn) write(b []byte) {
 	c.out = c.loop.pool.add(c.out, b)
 	if c.flags&blocked == 0 {
 		c.mark()
-		if len(c.out)-c.sent >= highWater {
+		if n := len(c.out) - c.sent; n >= smallestRead && n >= min(highWater, c.loop.readSize()) {
 			c.send(nil)
 		}
 	}
@@ -190,7 +193,7 @@ func (c *Conn) written() {
 	if c.flags&blocked != 0 {
 		return
 	}
-	if len(c.out)-c.sent < direct || c.flags&retained != 0 {
+	if len(c.out)-c.sent < min(direct, c.loop.readSize()) || c.flags&retained != 0 {
 		c.mark()
 		return
 	}
@@ -216,7 +219,7 @@ func (c *Conn) send(more []byte) int {
 	for {
 		if len(more) == 0 {
 			n, _, errno = syscall.RawSyscall6(unix.SYS_SENDTO, uintptr(c.fd), uintptr(unsafe.Pointer(unsafe.SliceData(pending))),
-				uintptr(len(pending)), unix.MSG_NOSIGNAL, 0, 0)
+				uintptr(len(pending)), c.sendFlags(), 0, 0)
 		} else {
 			iov := l.iov[:0]
 			if len(pending) > 0 {
@@ -224,7 +227,7 @@ func (c *Conn) send(more []byte) int {
 			}
 			iov = append(iov, unix.Iovec{Base: unsafe.SliceData(more), Len: uint64(len(more))})
 			l.msg = unix.Msghdr{Iov: unsafe.SliceData(iov), Iovlen: uint64(len(iov))}
-			n, _, errno = unix.RawSyscall6(unix.SYS_SENDMSG, uintptr(c.fd), uintptr(unsafe.Pointer(&l.msg)), unix.MSG_NOSIGNAL, 0, 0, 0)
+			n, _, errno = unix.RawSyscall6(unix.SYS_SENDMSG, uintptr(c.fd), uintptr(unsafe.Pointer(&l.msg)), c.sendFlags(), 0, 0, 0)
 		}
 		if errno != unix.EINTR {
 			break
@@ -363,7 +366,7 @@ func (c *Conn) read() {
 			c.passes.move()
 			return
 		}
-		if got >= usualRead || got > 0 && l.spent >= turnBytes {
+		if got > 0 && (got >= l.readSize() || l.spent >= turnBytes) {
 			c.later()
 			return
 		}
@@ -382,12 +385,12 @@ func (c *Conn) read() {
 // them.
 func (l *Loop) readSize() int {
 	switch used, limit := l.Usage(); {
-	case used < limit/4:
+	case used < limit/4 && l.socketShortage() <= 1:
 		return usualRead
-	case used < limit:
-		return 16 << 10
+	case used < limit/2:
+		return crowdedRead
 	}
-	return 4 << 10
+	return smallestRead
 }
 
 func (c *Conn) lose(err error) {

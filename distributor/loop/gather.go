@@ -92,7 +92,7 @@ func (l *Loop) receiveAll() {
 			case c.passes != nil:
 				c.later()
 			default:
-				if i, size := len(l.turn), c.allowance(slot); size > 0 {
+				if i, size := len(l.turn), c.allowance(min(slot, l.readSize())); size > 0 {
 					l.ring.add(opRecv, c.fd, l.slots[i*slot:][:size], i)
 					l.turn, l.requested[i] = append(l.turn, c), size
 				}
@@ -158,7 +158,7 @@ func (l *Loop) sendAll(dirty []*Conn) {
 	l.turn = dirty
 	for i, c := range dirty {
 		c.seal()
-		if !c.sendable() {
+		if !c.sendable() || c.shrunk > 1 { // see sendFlags
 			continue
 		}
 		if l.ring.full() {

@@ -40,6 +40,8 @@ const (
 	highWater  = 64 << 10 // collected data is sent when it reaches this size, so that Blocked shows a peer that does not read
 	maxEvents  = 512
 	tick       = 100 // resolution of timeouts in ms
+	// With their framing, these reads fit into buffers of 16 and 4 KiB.
+	crowdedRead, smallestRead = 15 << 10, 7 << 9
 	// The last file descriptors are reserved for connections to servers: without them, client connections are useless.
 	reserved = 8
 )
@@ -67,6 +69,7 @@ type Loop struct {
 	open     int
 	dialed   int // open connections that this side has initiated
 	maxFiles int
+	cramped  bool // some sockets may have less than smallSocketBuffer
 
 	listeners map[int32]*Listener
 	watcher   func() // see [Loop.Watch]

@@ -5,24 +5,81 @@ import "golang.org/x/sys/unix"
 // smallSocketBuffer is the size of each buffer of a socket while memory is short. The kernel otherwise grows them to several MiB.
 const smallSocketBuffer = 128 << 10
 
-// LimitSockets sets whether new sockets get small buffers.
-func (m *Memory) LimitSockets(on bool) { m.limitsSockets.Store(on) }
+const (
+	maxSocketShortage = 5
+	// maxRegrown is the number of sockets whose buffers one search enlarges. All at once would cause the next shortage.
+	maxRegrown = 8
+)
 
-// ShrinkSockets gives small buffers to the sockets that hold more than those would. It needs a system call for each socket.
-func (l *Loop) ShrinkSockets() {
-	for _, c := range l.conns {
-		if c != nil && c.flags&limited == 0 && c.SocketBytes() > smallSocketBuffer {
-			c.limitBuffers()
-		}
+// LimitSockets sets whether new sockets get small buffers.
+func (m *Memory) LimitSockets(on bool) {
+	if on {
+		m.ShortOfSockets(1)
+	} else {
+		m.ShortOfSockets(0)
 	}
 }
 
-// limitBuffers applies for the life of the socket. No data is discarded.
-func (c *Conn) limitBuffers() {
-	c.flags |= limited
-	for _, option := range [...]int{unix.SO_SNDBUF, unix.SO_RCVBUF} {
-		_ = unix.SetsockoptInt(int(c.fd), unix.SOL_SOCKET, option, smallSocketBuffer/2) // the kernel doubles it
+// ShortOfSockets sets the buffers of new and full sockets: 128 KiB at level 1, and half as much at each further one, down to 8 KiB. Below
+// level 1, the kernel sizes them.
+func (m *Memory) ShortOfSockets(level int) {
+	m.socketShortage.Store(uint32(min(max(level, 0), maxSocketShortage)))
+}
+
+func (l *Loop) socketShortage() uint8 {
+	if l.pool.shared == nil {
+		return 0
 	}
+	return uint8(l.pool.shared.socketShortage.Load())
+}
+
+// ShrinkSockets gives the buffers of the current level to the sockets that hold more than those would, and to a few that have smaller
+// ones. During a shortage, it needs a system call for each socket.
+func (l *Loop) ShrinkSockets() {
+	level, regrown := l.socketShortage(), 0
+	if level == 0 && !l.cramped {
+		return
+	}
+	l.cramped = false
+	for _, c := range l.conns {
+		switch {
+		case c == nil:
+			continue
+		case c.shrunk < level && c.SocketBytes() > smallSocketBuffer>>(level-1):
+			c.limitBuffers(level)
+		case c.shrunk > max(level, 1) && regrown < maxRegrown:
+			c.limitBuffers(max(level, 1))
+			regrown++
+		}
+		l.cramped = l.cramped || c.shrunk > 1
+	}
+}
+
+// limitBuffers ends the kernel's sizing for the life of the socket. No data is discarded.
+func (c *Conn) limitBuffers(level uint8) {
+	c.shrunk, c.loop.cramped = level, true
+	size := smallSocketBuffer >> (level - 1)
+	setBuffer(int(c.fd), unix.SO_SNDBUF, size)
+	// A sender stalls if its segments do not fit, and those on the loopback interface have up to 64 KiB.
+	info, err := unix.GetsockoptTCPInfo(int(c.fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil || c.flags&dialed == 0 {
+		size = smallSocketBuffer
+	} else {
+		size = max(size, min(4*int(info.Rcv_mss), smallSocketBuffer))
+	}
+	setBuffer(int(c.fd), unix.SO_RCVBUF, size)
+}
+
+func setBuffer(fd, option, size int) {
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, option, size/2) // the kernel doubles it
+}
+
+// sendFlags returns the flags for send(2). Without MSG_EOR, the kernel fills its last packet to 64 KiB, whatever the size of the buffer.
+func (c *Conn) sendFlags() uintptr {
+	if c.shrunk > 1 {
+		return unix.MSG_NOSIGNAL | unix.MSG_EOR
+	}
+	return unix.MSG_NOSIGNAL
 }
 
 // SocketBytes returns the memory that the kernel uses for the buffers of the socket. It needs a system call.

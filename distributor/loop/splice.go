@@ -63,11 +63,11 @@ func splice(from, to, n int) (int, unix.Errno) {
 // splice moves about as much as the receiver takes through the pipe, and returns the number of bytes.
 func (p *passage) splice() int {
 	from, l := p.from, p.from.loop
-	if from.flags&urgent != 0 || !l.pipe.prepare(l.now) {
+	if from.flags&urgent != 0 || p.to.shrunk > 1 || !l.pipe.prepare(l.now) {
 		p.setSplices(false)
 		return 0
 	}
-	room := minRoom
+	room := min(minRoom, l.readSize())
 	if !l.Crowded() { // the estimate can be too high, and the excess then needs a buffer
 		room = max(room, p.to.sendRoom())
 	}

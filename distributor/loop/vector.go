@@ -25,7 +25,7 @@ func (c *Conn) WriteVector(parts [][]byte) {
 		return
 	}
 	s.gatherRecords(parts)
-	if len(c.out)-c.sent >= batchSize {
+	if len(c.out)-c.sent >= min(batchSize, c.loop.readSize()) {
 		c.written()
 	}
 	c.mark()

@@ -133,7 +133,8 @@ func TestLargestHolderIsShed(t *testing.T) {
 		_ = hog.WriteData(id, false, make([]byte, 16<<10))
 	}
 	polltest.Until(t, "the uploads wait", func() bool { return p.Pools()[0].Waiting == 51 && borrowedMemory(p) > 800<<10 })
-	p.workers[0].Do(func() { p.workers[0].shed(0) })
+	usage := func(w *worker) (used, limit int) { return w.Buffered(), 700 << 10 }
+	p.workers[0].memory.relieve(shortage{size: memoryHolder.buffered, fair: fairBuffer, usage: usage})
 	polltest.Until(t, "only the modest client waits", func() bool { return p.Pools()[0].Waiting == 1 })
 	if n, held := p.Stats().Read().Refused["memory_limit"], borrowedMemory(p); n != 1 || held > fairBuffer {
 		t.Errorf("%d connections were closed, and %d bytes remain", n, held)

@@ -79,12 +79,12 @@ func (t *siteTLS) requestCertificates(l *config.Listener, base *tls.Config) {
 	if len(variants) == 0 {
 		return
 	}
-	base.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	base.GetConfigForClient = weakly(t, func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if auth := l.ClientAuthFor([]byte(hello.ServerName)); auth != nil {
 			return variants[auth](), nil
 		}
 		return nil, nil
-	}
+	})
 }
 
 // verifying returns a function that returns a copy of base that verifies clients with the current content of the CA file.
@@ -98,6 +98,7 @@ func (t *siteTLS) verifying(base *tls.Config, auth *config.ClientAuth) func() *t
 	if auth.Optional {
 		mode = tls.VerifyClientCertIfGiven
 	}
+	latest := weakly(t, func(struct{}) (*clientAuthorities, error) { return t.authorities(auth), nil })
 	return func() *tls.Config {
 		now := t.authorities(auth)
 		v := current.Load()
@@ -105,7 +106,10 @@ func (t *siteTLS) verifying(base *tls.Config, auth *config.ClientAuth) func() *t
 			v = &version{now, base.Clone()}
 			v.tls.GetConfigForClient = nil
 			v.tls.ClientAuth, v.tls.ClientCAs = mode, now.pool
-			v.tls.VerifyConnection = now.verify
+			v.tls.VerifyConnection = func(state tls.ConnectionState) error {
+				a, _ := latest(struct{}{})
+				return a.verify(state)
+			}
 			restrictTickets(v.tls, now.id)
 			current.Store(v)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"weak"
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certfile"
@@ -16,6 +17,7 @@ type siteTLS struct {
 	served    []*servedCertificates                       // the same
 	pools     []*upstreamTLS                              // by index of the pool; nil for pools without TLS
 	clientCAs map[[2]string]*followed[*clientAuthorities] // by the paths of the CA file and the CRL file
+	callbacks []any                                       // see weakly
 }
 
 // newSiteTLS reads the certificates and keys that f names. It uses the readable part of damaged files: see [DamagedFiles].
@@ -53,7 +55,7 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued, previous []*tl
 			return nil, err
 		}
 		c := &tls.Config{
-			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetCertificate: t.served[i].of,
+			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetCertificate: weakly(t, t.served[i].of),
 			// Without this, the first 128 KiB of a connection are sent in records of about 1 KiB.
 			DynamicRecordSizingDisabled: true,
 		}
@@ -68,6 +70,14 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued, previous []*tl
 		t.listeners[i] = c
 	}
 	return t, keys.from(f) // last, because it changes the keys in use
+}
+
+// weakly returns a callback for handshakes that does not keep the data of f in memory longer than t. crypto/tls keeps the configuration of
+// a connection until its end.
+func weakly[A, R any](t *siteTLS, f func(A) (R, error)) func(A) (R, error) {
+	t.callbacks = append(t.callbacks, &f)
+	ref := weak.Make(&f)
+	return func(a A) (R, error) { return (*ref.Value())(a) }
 }
 
 // upstream returns the configuration for connections to a real server of a pool; nil if they are not encrypted.

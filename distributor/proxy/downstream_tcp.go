@@ -40,8 +40,12 @@ func (w *worker) acceptStream(ln *listener, fd int, from netip.AddrPort) {
 	}
 }
 
-// withinLimit closes the connection if its client has too many.
+// withinLimit closes the connection if its client has too many, or memory is short.
 func (d *tcpDownstream) withinLimit() bool {
+	if !d.w.memory.admits(d.from.Addr()) {
+		d.refuse(stats.MemoryLimit)
+		return false
+	}
 	if d.countConnection() > 0 {
 		d.refuse(stats.ConnectionLimit)
 		return false

@@ -3,15 +3,13 @@ package proxy
 import (
 	"crypto/tls"
 	"net/netip"
-
-	"github.com/drover-lb/drover/distributor/config"
 )
 
 // tlsDownstream is the handler of an HTTPS client until the end of the TLS handshake.
 type tlsDownstream struct {
 	*client
-	input input            // the PROXY protocol header
-	rules *config.Listener // at the start of the handshake
+	input input    // the PROXY protocol header
+	rules listener // at the start of the handshake; it keeps the site in memory until the end: see weakly
 }
 
 // acceptTLS starts the TLS handshake with a client, or first reads the PROXY protocol header.
@@ -29,13 +27,14 @@ func (w *worker) acceptTLS(ln *listener, fd int, from netip.AddrPort) {
 func (d *tlsDownstream) startHandshake() {
 	d.limitConnections()
 	if !d.Closed() {
-		d.rules = d.listener.config()
+		d.rules = *d.listener
 		d.Secure(d.listener.site.listenerTLS(d.listener.index), d.handshakeEnded)
 	}
 }
 
 func (d *tlsDownstream) handshakeEnded(state tls.ConnectionState, err error) {
-	c, w := d.client, d.w
+	c, w, rules := d.client, d.w, d.rules.config()
+	d.rules = listener{}
 	switch {
 	case err != nil:
 		w.counts.HandshakesFailed.Add(1)
@@ -53,7 +52,7 @@ func (d *tlsDownstream) handshakeEnded(state tls.ConnectionState, err error) {
 	w.accepted(c.listener)
 	c.secure = &hello{name: []byte(state.ServerName), protocols: []string{state.NegotiatedProtocol}}
 	c.secure.version, c.secure.chains = state.Version, state.VerifiedChains
-	c.secure.requested = d.rules.ClientAuthFor(c.secure.name) != nil
+	c.secure.requested = rules.ClientAuthFor(c.secure.name) != nil
 	if !c.admissible() { // the configuration has changed during the handshake
 		c.Close()
 		return

@@ -56,10 +56,11 @@ func (p *Proxy) Pools() []balance.Status {
 // the event loops, and must not block.
 func (p *Proxy) OnFailure(f func(host string)) { p.failing.Store(&f) }
 
-// watchFailures connects the pools of a new site to the function of [Proxy.OnFailure].
+// watchFailures connects the pools of a new site to the log, and to the function of [Proxy.OnFailure].
 func (p *Proxy) watchFailures(s *site) {
 	for i, pool := range s.pools {
 		c := &s.file.Pools[i]
+		logEjections(pool, c, p.log)
 		if len(c.Names) == 0 {
 			continue
 		}

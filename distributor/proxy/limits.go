@@ -132,10 +132,13 @@ func (l *limiter) count(who netip.Addr, now time.Duration, when charge) time.Dur
 
 const retrySoon = "Retry-After: 1\r\n"
 
-// checkLimits is the step that applies the limits for connections, body size and request rate.
+// checkLimits is the step that applies the limits for connections, memory, body size and request rate.
 func (x *exchange) checkLimits() verdict {
 	if x.client.overLimit {
 		return x.refuseWith([]byte(retrySoon), http.StatusTooManyRequests, stats.ConnectionLimit, "the client has too many connections")
+	}
+	if x.route.Pool >= 0 && !x.client.w.memory.admits(x.address) {
+		return x.refuseWith([]byte(retrySoon), http.StatusServiceUnavailable, stats.MemoryLimit, "there is no memory for another request")
 	}
 	if size := setting(x, func(p *config.Policy) *int64 { return p.MaxBody }); size != nil && *size > 0 {
 		if max(x.request.Length, x.record.received) > *size {

@@ -4,10 +4,8 @@ import (
 	"math"
 	"net/netip"
 	"os"
-	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +24,8 @@ const (
 	// While the heap is too large, each connection counts as connectionCost in addition to its buffers, and clients may hold fairHeap.
 	connectionCost, fairHeap = 16 << 10, 1 << 20
 	encoderSize              = 1536 << 10
+	// readerPatience is long, because a slow reader reopens its window only after 100 KiB or more.
+	readerPatience = time.Minute
 	// shedInterval is the pause after a search that has found too little to close, and the interval at which the heap is measured.
 	shedInterval = 100 * time.Millisecond
 )
@@ -51,15 +51,17 @@ type memory struct {
 	encoders   int        // for each loop and level of compression
 	sockets    func() int // measures the kernel's buffers; nil: they need no budget
 	maxSockets int
+	yields     atomic.Bool // see yieldToSockets
 	workers    []*worker
-	shedding   atomic.Bool
+	patience   time.Duration // without progress, after which a connection counts as stalled
+	reliefs    [resourceKinds]relief
 }
 
 func newMemory(available, loops int) *memory {
 	buffers := min(available/4, maxBufferedPerLoop*loops)
 	return &memory{
 		buffers: loop.NewMemory(buffers, loops), maxHeap: available / 2, encoders: max(available/16/loops/encoderSize, 1),
-		sockets: socketUsage(), maxSockets: available / 4,
+		sockets: socketUsage(), maxSockets: available / 4, patience: readerPatience,
 	}
 }
 
@@ -78,8 +80,9 @@ type memoryHolder interface {
 func (w *worker) turnEnded() {
 	w.compressor.spent = 0
 	if used, limit := w.Usage(); used > limit {
-		w.shed(limit / 4 * 3)
-	} else if w.Now() >= w.nextHeapCheck {
+		w.memory.relieve(shortage{of: ofBuffers, size: memoryHolder.buffered, fair: fairBuffer, usage: (*worker).Usage})
+	}
+	if w.Now() >= w.nextHeapCheck {
 		w.checkHeap()
 	}
 	if w.memory.sockets != nil {
@@ -93,86 +96,18 @@ func (w *worker) turnEnded() {
 	w.counts.Buffered.Set(w.Buffered())
 }
 
-// shed starts to close connections until the buffers of all loops have at most target bytes.
-func (w *worker) shed(target int) {
-	if m := w.memory; m.shedding.CompareAndSwap(false, true) {
-		used, _ := w.Usage()
-		go func() {
-			defer m.shedding.Store(false)
-			if !m.free(shortage{size: memoryHolder.buffered, fair: fairBuffer, excess: used - target}) {
-				time.Sleep(shedInterval)
-			}
-		}()
-	}
-}
-
-// checkHeap starts to close connections if the heap is too large. That covers what is not in buffers, such as the state of TLS.
+// checkHeap enforces the limit of the heap. That covers what is not in buffers, such as the state of TLS.
 func (w *worker) checkHeap() {
 	w.nextHeapCheck = w.Now() + shedInterval
+	if used, limit := w.heapUsage(); used > limit {
+		w.memory.relieve(shortage{of: ofHeap, size: memoryHolder.buffered, overhead: connectionCost, fair: fairHeap, usage: (*worker).heapUsage})
+	}
+}
+
+func (w *worker) heapUsage() (used, limit int) {
 	w.heap[0].Name = "/gc/heap/live:bytes"
 	metrics.Read(w.heap[:])
-	m, live := w.memory, int(w.heap[0].Value.Uint64())
-	if live > m.maxHeap && m.shedding.CompareAndSwap(false, true) {
-		go func() {
-			defer m.shedding.Store(false)
-			if m.free(shortage{size: memoryHolder.buffered, overhead: connectionCost, fair: fairHeap, excess: live - m.maxHeap/8*7}) {
-				runtime.GC() // renews the measurement
-			} else {
-				time.Sleep(shedInterval)
-			}
-		}()
-	}
-}
-
-// shortage describes the memory to free.
-type shortage struct {
-	size     func(memoryHolder) int
-	overhead int // of each holder, in addition to its size
-	fair     int // a client may hold this much in any case
-	excess   int // to free
-	keep     int // all clients together may hold this much in any case
-}
-
-// holding is the memory of one holder.
-type holding struct {
-	holder memoryHolder
-	client netip.AddrPort // see eachHolder
-	size   int
-	rank   int // what the client holds after its larger connections were closed
-}
-
-// free repeatedly closes the largest connection of the client that holds the most, until the excess is gone or no client holds more than
-// is fair. It reports whether it has closed any. It must not run on a loop.
-func (m *memory) free(s shortage) bool {
-	var all []holding
-	total := 0
-	m.onEachLoop(func(w *worker) {
-		w.eachHolder(s.size, func(holder memoryHolder, client netip.AddrPort, size int) {
-			if n := size + s.overhead; n > 0 {
-				all = append(all, holding{holder: holder, client: client, size: n})
-				total += n
-			}
-		})
-	})
-	slices.SortFunc(all, func(a, b holding) int { return a.size - b.size })
-	totals := map[netip.AddrPort]int{}
-	for i := range all {
-		totals[all[i].client] += all[i].size
-		all[i].rank = totals[all[i].client]
-	}
-	slices.SortFunc(all, func(a, b holding) int { return b.rank - a.rank })
-	victims, excess := map[memoryHolder]netip.AddrPort{}, min(s.excess, total-s.keep)
-	for _, h := range all {
-		if excess <= 0 || h.rank <= s.fair {
-			break
-		}
-		victims[h.holder] = h.client
-		excess -= h.size
-	}
-	if len(victims) > 0 {
-		m.onEachLoop(func(w *worker) { w.evict(victims) })
-	}
-	return len(victims) > 0
+	return int(w.heap[0].Value.Uint64()), w.memory.maxHeap
 }
 
 // eachHolder calls f for the holders of the loop, with the network of their client and their size. The requests of a trusted proxy belong

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"os"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -18,7 +19,7 @@ type socketCheck struct {
 	shrinkAt time.Duration // earliest time to search for large sockets again
 }
 
-// checkSockets enforces the budget for socket buffers. Above half of it, sockets get small buffers; above all of it, it closes some.
+// checkSockets enforces the budget for socket buffers. From a quarter of it on, each further eighth halves the buffers of sockets.
 func (w *worker) checkSockets() {
 	m, next, sent := w.memory, &w.socketCheck, w.counts.Copied.Load()+w.counts.Spliced.Load()
 	if w.Now() < next.at && sent < next.sent {
@@ -26,22 +27,30 @@ func (w *worker) checkSockets() {
 	}
 	next.at, next.sent = w.Now()+shedInterval, sent+uint64(m.maxSockets/8/len(m.workers))
 	used := m.sockets()
-	m.buffers.LimitSockets(used > m.maxSockets/2)
-	if used > m.maxSockets/2 && w.Now() >= next.shrinkAt {
+	m.buffers.ShortOfSockets(used/(m.maxSockets/8) - 1)
+	m.yieldToSockets(used)
+	if w.Now() >= next.shrinkAt {
 		began := clock()
 		w.ShrinkSockets()
-		next.shrinkAt = w.Now() + 20*(clock()-began)
+		next.shrinkAt = w.Now() + min(20*(clock()-began), time.Second)
 	}
-	if used > m.maxSockets && m.shedding.CompareAndSwap(false, true) {
-		go func() {
-			defer m.shedding.Store(false)
-			// The group's figure includes other processes and closed sockets, so the target applies to the sum of the open ones.
-			if !m.free(shortage{size: memoryHolder.socketBytes, fair: fairBuffer, keep: m.maxSockets / 4 * 3, excess: used}) {
-				time.Sleep(shedInterval)
-			}
-		}()
+	if used > m.maxSockets {
+		m.relieve(shortage{of: ofSockets, size: memoryHolder.socketBytes, fair: fairBuffer, usage: (*worker).socketUsage})
 	}
 }
+
+// yieldToSockets lowers Go's limit by a sixteenth of the available memory while the sockets use most of their budget. Garbage would
+// otherwise leave them no room to exceed it.
+func (m *memory) yieldToSockets(used int) {
+	switch {
+	case used > m.maxSockets/4*3 && m.yields.CompareAndSwap(false, true):
+		debug.SetMemoryLimit(int64(availableMemory() / 16 * 9))
+	case used < m.maxSockets/2 && m.yields.CompareAndSwap(true, false):
+		debug.SetMemoryLimit(int64(availableMemory() / 8 * 5))
+	}
+}
+
+func (w *worker) socketUsage() (used, limit int) { return w.memory.sockets(), w.memory.maxSockets }
 
 // socketBytes implements [memoryHolder] for the handlers that have no connection to a server.
 func (c *client) socketBytes() int { return c.SocketBytes() }

@@ -8,9 +8,12 @@ import (
 	"net/http"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
+	"weak"
 
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"
@@ -136,6 +139,7 @@ func TestSocketBuffersHaveABudget(t *testing.T) {
 	const budget = 2 << 20
 	var measured atomic.Int64
 	p, at := withMemory(t, 1<<30, fmt.Sprintf(fourLoops, localPool("a", backend(t, endless), "")), func(m *memory) {
+		m.patience = shedInterval
 		m.maxSockets, m.sockets = budget, func() int { return int(measured.Load()) }
 	})
 	bystander := dialFrom(t, 2, at)
@@ -154,5 +158,107 @@ func TestSocketBuffersHaveABudget(t *testing.T) {
 	_, _ = io.WriteString(bystander, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 	if _, err := bystander.Read(make([]byte, 1)); err != nil {
 		t.Errorf("the bystander got %v", err)
+	}
+}
+
+func TestShortageSparesTransfersThatMove(t *testing.T) {
+	const limit = 80
+	for _, row := range []struct {
+		name  string
+		sizes []int // of one connection per client; negative if it has stalled
+		want  string
+	}{
+		{"the largest has stalled", []int{-50, 20, 15}, "reset ok ok"},
+		{"the largest reads", []int{50, 20, -15}, "barred ok ok"},
+		{"one client fills the budget", []int{110, 5}, "barred ok"},
+		{"many clients do", []int{21, 20, 20, 20, 20, 15, 1}, "barred barred barred barred barred barred barred"},
+		{"a stalled one makes room", []int{23, 22, 21, 20, 19, -14}, "barred barred barred barred barred reset"},
+		{"the process would be killed", []int{100, 30}, "reset ok"},
+	} {
+		var all []holding
+		used, m := 0, new(memory)
+		for i, n := range row.sizes {
+			client := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 0)
+			all, used = append(all, holding{holder: new(side), client: client, size: max(n, -n), moving: n > 0}), used+max(n, -n)
+		}
+		victims, b := (&shortage{fair: 2}).decide(slices.Clone(all), used, limit)
+		m.reliefs[ofBuffers].barred.Store(&b)
+		var got []string
+		for _, h := range all {
+			outcome := map[bool]string{true: "ok", false: "barred"}[m.admits(h.client.Addr())]
+			if victims[h.holder].IsValid() {
+				outcome = "reset"
+			}
+			got = append(got, outcome)
+		}
+		if strings.Join(got, " ") != row.want {
+			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
+		}
+	}
+}
+
+func TestFullBudgetRefusesRequestsInsteadOfResetting(t *testing.T) {
+	t.Parallel()
+	const request = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
+	for protocol, refused := range map[string]string{"http": "HTTP/1.1 503", "tcp": ""} {
+		var measured atomic.Int64
+		file := strings.Replace(fmt.Sprintf(fourLoops, localPool("a", backend(t, endless), "")), "PORT", "PORT, protocol: "+protocol, 1)
+		_, at := withMemory(t, 1<<30, file, func(m *memory) {
+			m.patience, m.maxSockets, m.sockets = time.Hour, 64<<10, func() int { return int(measured.Load()) }
+		})
+		try := func(host byte) string {
+			c := dialFrom(t, host, at)
+			defer func() { _ = c.Close() }()
+			_, _ = io.WriteString(c, request)
+			b, _ := io.ReadAll(io.LimitReader(c, 12))
+			return string(b)
+		}
+		download := sendRaw(t, at, request)
+		_, _ = io.CopyN(io.Discard, download, 1<<20)
+		measured.Store(70 << 10)
+		polltest.Until(t, "the largest client is refused", func() bool { return try(1) == refused })
+		if got := try(2); got != "HTTP/1.1 200" {
+			t.Errorf("%s: another client got %q", protocol, got)
+		}
+		measured.Store(0)
+		polltest.Until(t, "the client is admitted again", func() bool { return try(1) == "HTTP/1.1 200" })
+		if _, err := io.CopyN(io.Discard, download, 16<<20); err != nil {
+			t.Errorf("%s: the download: %v", protocol, err)
+		}
+	}
+}
+
+func TestConnectionsDoNotKeepOldConfigurations(t *testing.T) {
+	staff, tcp, port := newAuthority(t, "staff"), free(t), backend(t, lasting)
+	cert, key := certificateFiles(t)
+	const general = "distributor: {threads: 1, socket: ''}, timeouts: {drain: 100ms}"
+	file := fmt.Sprintf(`{%s, pools: [%s], routes: [{pool: a}], listeners: [{address: 127.0.0.1, port: %s, protocol: tcp},
+		{address: 127.0.0.1, port: PORT, protocol: https, certificates: [{cert: %s, key: %s}], KEYS}]}`,
+		general, localPool("a", port, ""), tcp, cert, key)
+	verifying, limited := strings.Replace(file, "KEYS", "client_auth: "+staff.file, 1), "max_connections_per_client: 9"
+	for name, files := range map[string][2]string{
+		"unchanged": {verifying, verifying},
+		"removed": {
+			strings.Replace(file, "KEYS", limited, 1), "{" + general + ", listeners: [{address: 127.0.0.2, port: PORT}], routes: [{answer: 204}]}",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p, at := serve(t, files[0])
+			stream := sendRaw(t, "127.0.0.1:"+tcp, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+			_, _ = stream.Read(make([]byte, 1))
+			open := append(openLasting(t, at, clientCertificate(t, staff, 1, time.Hour)), stream)
+			s := p.current()
+			pools, routes, listeners := weak.Make(&s.file.Pools[0]), weak.Make(&s.file.Routes[0]), weak.Make(&s.file.Listeners[0])
+			reloadAt(t, p, at, files[1])
+			polltest.Until(t, "the configuration is freed", func() bool {
+				runtime.GC()
+				return pools.Value() == nil && routes.Value() == nil && listeners.Value() == nil
+			})
+			reloadAt(t, p, at, files[0])
+			for i, c := range open {
+				polltest.Until(t, "the others still count", func() bool { return p.Pools()[0].Servers[0].Active == len(open)-i })
+				_ = c.Close()
+			}
+		})
 	}
 }

@@ -48,7 +48,7 @@ func Adopt(f *config.File, fds []int, log *slog.Logger) (*Proxy, error) {
 	}
 	defer sockets(inherited).close()
 	keys, issued := newTicketKeys(), newIssued()
-	s, err := newSite(f, nil, keys, issued, log)
+	s, err := newSite(f, nil, keys, issued)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +187,7 @@ func (p *Proxy) reload(f *config.File) (changed bool, err error) {
 			return false, err
 		}
 	}
-	s, err := newSite(f, p.site, p.tickets, p.issued, p.log)
+	s, err := newSite(f, p.site, p.tickets, p.issued)
 	if err != nil {
 		opened.close()
 		return false, err
@@ -211,6 +211,7 @@ func (p *Proxy) reload(f *config.File) (changed bool, err error) {
 				w.readmitClients(changed)
 				w.closeDown()
 			}
+			w.releaseSites(p.watchFailures)
 		})
 	}
 	return changed, nil

@@ -3,7 +3,6 @@ package proxy
 import (
 	"container/list"
 	"crypto/tls"
-	"log/slog"
 	"maps"
 	"net/netip"
 
@@ -30,7 +29,7 @@ type site struct {
 	certificates []*servedCertificates // by index of the listener; nil for listeners without TLS
 }
 
-func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *slog.Logger) (*site, error) {
+func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued) (*site, error) {
 	s := &site{file: f, routes: route.New(f), identity: identityFieldsOf(f)}
 	if old != nil {
 		s.files, s.limiters = old.files, old.limiters
@@ -48,7 +47,7 @@ func newSite(f *config.File, old *site, keys *ticketKeys, issued *issued, log *s
 		s.limiters = limitersOf(f, s.limiters)
 	}
 	s.certificates = s.files.tls.served
-	s.addPools(old, log)
+	s.addPools(old)
 	return s, nil
 }
 
@@ -59,7 +58,7 @@ type poolState struct {
 }
 
 // addPools creates the pools. They inherit the state of those with the same names in old, which may be nil.
-func (s *site) addPools(old *site, log *slog.Logger) {
+func (s *site) addPools(old *site) {
 	known := map[string]poolState{}
 	if old != nil {
 		maps.Copy(known, old.removed)
@@ -78,9 +77,15 @@ func (s *site) addPools(old *site, log *slog.Logger) {
 		s.poolIndex[c.Name] = i
 		s.pools, s.queues = append(s.pools, balance.New(c, before.balancer)), append(s.queues, before.queue)
 		s.sessions = append(s.sessions, sessionsOf(c))
-		logEjections(s.pools[i], c, log)
 	}
 	maps.DeleteFunc(known, func(_ string, p poolState) bool { return p.balancer.Idle() })
+	for name, p := range known {
+		if i, ok := old.poolIndex[name]; ok {
+			own := poolRef{old, i}.detach()
+			known[name] = poolState{own.balancer(), p.queue}
+			p.queue.use(own)
+		}
+	}
 	s.removed = known
 }
 

@@ -1,0 +1,165 @@
+package proxy
+
+import (
+	"net/netip"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// The kinds of memory that have a limit.
+const (
+	ofBuffers = iota
+	ofHeap
+	ofSockets
+	resourceKinds
+)
+
+// shortage describes a kind of memory that has exceeded its limit.
+type shortage struct {
+	of       int
+	usage    func(*worker) (used, limit int)
+	size     func(memoryHolder) int
+	overhead int // of each holder, in addition to its size
+	fair     int // a client may hold this much in any case
+}
+
+// relief is the reaction to one kind of shortage.
+type relief struct {
+	running atomic.Bool
+	barred  atomic.Pointer[barred] // nil: nobody
+}
+
+// barred are the clients whose new requests are refused.
+type barred struct {
+	all     bool
+	clients map[netip.AddrPort]bool // see eachHolder
+}
+
+// admits reports whether there is memory for another request or connection of a client.
+func (m *memory) admits(client netip.Addr) bool {
+	for i := range m.reliefs {
+		if b := m.reliefs[i].barred.Load(); b != nil && (b.all || b.clients[netip.AddrPortFrom(networkOf(client), 0)]) {
+			return false
+		}
+	}
+	return true
+}
+
+// relieve starts to close stalled connections and to refuse requests, until the shortage has ended.
+func (m *memory) relieve(s shortage) {
+	if m.reliefs[s.of].running.CompareAndSwap(false, true) {
+		go m.enforce(s)
+	}
+}
+
+func (m *memory) enforce(s shortage) {
+	r := &m.reliefs[s.of]
+	defer r.running.Store(false)
+	defer r.barred.Store(nil)
+	for {
+		all, used, limit := m.survey(&s)
+		if used <= limit {
+			return
+		}
+		victims, b := s.decide(all, used, limit)
+		r.barred.Store(&b)
+		if len(victims) == 0 {
+			time.Sleep(shedInterval)
+			continue
+		}
+		m.onEachLoop(func(w *worker) { w.evict(victims) })
+		if s.of == ofHeap {
+			runtime.GC() // renews the measurement
+		}
+	}
+}
+
+// holding is the memory of one holder.
+type holding struct {
+	holder memoryHolder
+	client netip.AddrPort // see eachHolder
+	size   int
+	moving bool // its transfer makes progress
+	rank   int  // what the client holds after its larger connections were closed
+}
+
+// survey returns the holders of all loops, and the usage. It must not run on a loop.
+func (m *memory) survey(s *shortage) (all []holding, used, limit int) {
+	m.onEachLoop(func(w *worker) {
+		if u, l := s.usage(w); u > used {
+			used, limit = u, l
+		}
+		w.eachHolder(s.size, func(holder memoryHolder, client netip.AddrPort, size int) {
+			if n := size + s.overhead; n > 0 {
+				all = append(all, holding{holder: holder, client: client, size: n, moving: movedSince(holder, max(w.Now()-m.patience, 0))})
+			}
+		})
+	})
+	return all, used, limit
+}
+
+// rankHoldings puts the largest connection of the client that holds the most first, and so on. It returns the total size.
+func rankHoldings(all []holding) (total int) {
+	slices.SortFunc(all, func(a, b holding) int { return a.size - b.size })
+	totals := map[netip.AddrPort]int{}
+	for i := range all {
+		totals[all[i].client] += all[i].size
+		all[i].rank = totals[all[i].client]
+		total += all[i].size
+	}
+	slices.SortFunc(all, func(a, b holding) int { return b.rank - a.rank })
+	return total
+}
+
+// decide attributes the usage above three quarters of the limit to the clients that hold the most. Their stalled connections are closed.
+// The others stay, and bar their client from new requests, unless the process would otherwise run out of memory.
+func (s *shortage) decide(all []holding, used, limit int) (victims map[memoryHolder]netip.AddrPort, b barred) {
+	total := rankHoldings(all)
+	if s.of == ofSockets { // the group's figure includes other processes and closed sockets
+		used = min(used, total)
+	}
+	victims, b.clients = map[memoryHolder]netip.AddrPort{}, map[netip.AddrPort]bool{}
+	// One client must not lock out the others, and neither must a heap that has other content.
+	full := func() bool {
+		return s.of != ofHeap && total > 0 && float64(used)*float64(total-all[0].rank)/float64(total) > float64(limit/8*9)
+	}
+	excess := used - limit/4*3
+	for _, h := range all {
+		if h.rank <= s.fair || excess <= 0 && !full() {
+			break
+		}
+		excess -= h.size
+		if h.moving && used <= limit/2*3 {
+			b.clients[h.client] = true
+			continue
+		}
+		victims[h.holder] = h.client
+		used -= h.size
+	}
+	b.all = full()
+	return victims, b
+}
+
+// movedSince reports whether a transfer of the holder has made progress after a time. Collecting a header or a body is none.
+func movedSince(holder memoryHolder, t time.Duration) (moved bool) {
+	c := holder.downstreamClient()
+	switch h := holder.(type) {
+	case *http1Downstream:
+		x := h.current
+		moved = (c.Pending() > 0 || x != nil && x.responding) && c.LastSent() > t || x != nil && x.trip.movedSince(t)
+	case *http2Session:
+		moved = h.lastData > t
+		h.eachStream(func(s *http2Downstream) { moved = moved || s.exchange.trip.movedSince(t) })
+	case *http2Downstream:
+		return h.backlog().last > t || h.exchange.trip.movedSince(t)
+	case *side:
+		moved = max(h.conn.LastSent(), h.peer.conn.LastSent()) > t || h.sides[1].conn.LastDelivery() > t
+	}
+	return moved || c.LastDelivery() > t
+}
+
+func (t *roundTrip) movedSince(since time.Duration) bool {
+	return t.up != nil && t.transmitted && (t.active > since || t.up.backlog().last > since || t.up.lastDelivery() > since)
+}
