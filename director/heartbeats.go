@@ -1,6 +1,7 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -43,6 +44,7 @@ type heartbeats struct {
 
 	mu        sync.Mutex            // guards what follows
 	agents    map[string]*heartbeat // by node
+	ended     map[string]*heartbeat // likewise: recent ones with Last
 	nextCheck time.Time             // when run checks next; zero if it does not run, or waits for an agent
 	stalled   time.Time             // when this process was last found to be starved of CPU, which makes heartbeats seem late
 }
@@ -80,7 +82,18 @@ func (x *heartbeat) inheritSlack(old *heartbeat, stalled time.Time) {
 }
 
 func newHeartbeats(h *health.Engine, join func(string, netip.AddrPort)) *heartbeats {
-	return &heartbeats{health: h, first: make(chan struct{}, 1), join: join, agents: make(map[string]*heartbeat)}
+	return &heartbeats{health: h, first: make(chan struct{}, 1), join: join, agents: map[string]*heartbeat{}, ended: map[string]*heartbeat{}}
+}
+
+// admit reports whether there is room for a heartbeat, and no newer one has just overtaken it: queued datagrams are delivered newest
+// first. The time limit keeps an agent whose clock is set back from falling silent. The caller must hold mu.
+func (b *heartbeats) admit(from string, x *heartbeat) bool {
+	recent := func(old *heartbeat) bool { return x.when.Sub(old.when) < old.Every()/2 }
+	maps.DeleteFunc(b.ended, func(_ string, old *heartbeat) bool { return !recent(old) })
+	if old := cmp.Or(b.agents[from], b.ended[from]); old != nil {
+		return x.Sent >= old.Sent || !recent(old)
+	}
+	return len(b.agents) < maxAgents
 }
 
 // receive processes a heartbeat.
@@ -91,13 +104,14 @@ func (b *heartbeats) receive(from string, message []byte) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if now.Last {
-		delete(b.agents, from)
-		b.passOn()
+	old := b.agents[from]
+	if !b.admit(from, now) {
 		return
 	}
-	old := b.agents[from]
-	if old == nil && len(b.agents) >= maxAgents {
+	if now.Last {
+		delete(b.agents, from)
+		b.ended[from] = now
+		b.passOn()
 		return
 	}
 	b.checkStall(now.when)

@@ -170,3 +170,21 @@ func TestLateHeartbeats(t *testing.T) {
 		t.Errorf("after this process was starved of CPU: silent after %v", x.silentAfter())
 	}
 }
+
+func TestOvertakenHeartbeatsAreIgnored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHeartbeats(health.New(health.Options{Prober: bad{}}), func(string, netip.AddrPort) {})
+		send := func(fields string) { b.receive("s1", []byte(`{"address": "10.0.0.11", `+fields+`}`)) }
+		send(`"sent": 9`)
+		send(`"sent": 8, "down": {"TCP 192.0.2.10:80": "no process listens"}`)
+		if b.agents["s1"].Down != nil {
+			t.Error("the earlier state applies")
+		}
+		time.Sleep(gossip.MinHeartbeatInterval)
+		send(`"sent": 2, "last": true`) // the clock was set back
+		send(`"sent": 1`)
+		if len(b.agents) > 0 {
+			t.Error("further heartbeats are expected after the last one")
+		}
+	})
+}

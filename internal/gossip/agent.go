@@ -86,6 +86,8 @@ type Heartbeat struct {
 	SecondAddress netip.Addr `json:"second_address,omitzero"`
 	// Gossip is the address of the agent's node, for a director that has restarted and does not know it yet. Older agents omit it.
 	Gossip netip.AddrPort `json:"gossip,omitzero"`
+	// Sent orders the heartbeats of an agent: microseconds since 1970. Older agents omit it.
+	Sent int64 `json:"sent,omitempty"`
 }
 
 // Every returns the interval of heartbeats, between MinHeartbeatInterval and ten seconds.

@@ -109,7 +109,7 @@ func (m *member) setDown(down map[local.Service]string) {
 // sendHeartbeat sends a heartbeat with the services that are down to each director. every is the time until the next one; 0 for the last.
 func (m *member) sendHeartbeat(c *realserver.Config, every time.Duration) {
 	b := gossip.Heartbeat{Address: c.Address, EveryMS: every.Milliseconds(), Last: every == 0, Load: m.load.Load(), SecondAddress: m.second()}
-	b.Gossip = m.node.Address()
+	b.Gossip, b.Sent = m.node.Address(), time.Now().UnixMicro()
 	if down := m.down.Load(); down != nil {
 		b.Down = *down
 	}
