@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/realserver"
 )
 
@@ -85,9 +86,15 @@ func disabledARP(f *Facts) (out []Finding) {
 	return out
 }
 
-// enabledLRO checks the interfaces of VIPs, the interfaces below them, and the ports of bonds.
+// enabledLRO checks the interfaces of VIPs or of a distributor with direct return, the interfaces below them, and the ports of bonds.
 func enabledLRO(f *Facts) (out []Finding) {
 	var todo, seen []int
+	direct := f.Distributor != nil && slices.ContainsFunc(f.Distributor.Pools, func(p config.Pool) bool { return p.DirectReturn })
+	for _, l := range f.Links {
+		if direct && l.Ethernet && len(l.Addrs) > 0 {
+			todo = append(todo, l.Index)
+		}
+	}
 	for _, v := range f.directorVIPs() {
 		if l := f.link(v.link); l != nil {
 			todo = append(todo, l.Index)

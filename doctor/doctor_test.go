@@ -153,6 +153,11 @@ func TestFaults(t *testing.T) {
 		{goodDistributor, func(f *Facts) {
 			_, f.Daemons[0].Invalid = config.Parse("/etc/drover/distributor.yaml", []byte("listeners: []\nroute: []\n"))
 		}, "configuration-file: /etc/drover/distributor.yaml:2:1: unknown field \"route\": did you mean routes?: drover-distributor does not start with this file, or ignores it while running, and the doctor does not check this role. Fix: ${EDITOR:-vi} /etc/drover/distributor.yaml; drover-distributor --check"},
+		{goodDistributor, func(f *Facts) {
+			f.Links, f.Distributor.Pools[0].DirectReturn = goodDirector().Links, true
+			eth0(f).LRO = true
+		}, "lro: large receive offload is enabled on interface eth0: it merges packets into ones that are too large to be forwarded, " +
+			"so uploads are slow or stall. Fix: ethtool -K eth0 lro off"},
 		{goodDistributor, func(f *Facts) { f.Daemons[0].NotAtBoot = true },
 			"at-boot: drover-distributor runs, but is not enabled at boot: it will not run after the next reboot. Fix: systemctl enable drover-distributor"},
 		{goodDirector, func(f *Facts) { eth0(f).Addrs[0], f.Links[2].Addrs[0] = f.Links[2].Addrs[0], eth0(f).Addrs[0] },
