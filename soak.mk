@@ -79,14 +79,21 @@ IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 3h --'
 soak-verdict: soak-tools
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 3h -tags kernel,soak $(IN_KERNEL_FOR_HOURS) -programs $(BUILD)
 
-soak-direct-return: soak-tools
-	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 1h -tags kernel,soak $(IN_KERNEL_FOR_HOURS) -programs $(BUILD)
-
-soak-upgrade: faulttest
+# Builds the director and the agent of a commit.
+define build-former
 	rm -rf $(BUILD)/former && mkdir -p $(BUILD)/former/source
-	$(GIT) archive $(FORMER) | tar -x -C $(BUILD)/former/source
+	$(GIT) archive $(1) | tar -x -C $(BUILD)/former/source
 	$(GO) build -C $(BUILD)/former/source -buildvcs=false -tags $(TAGS) -o $(BUILD)/former/ ./cmd/drover-director ./cmd/drover-realserver
 	rm -rf $(BUILD)/former/source
+endef
+
+soak-direct-return: soak-tools
+	$(call build-former,45847eaa)
+	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 1h -tags kernel,soak $(IN_KERNEL_FOR_HOURS) -programs $(BUILD) \
+	  -former $(BUILD)/former
+
+soak-upgrade: faulttest
+	$(call build-former,$(FORMER))
 	$(FAULT_SEEDS) 4 -rounds 0 -upgrade-from $(BUILD)/former
 
 soak-kernel: soak-tools

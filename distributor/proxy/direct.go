@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/loop"
+	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/directreturn"
 )
 
@@ -92,6 +93,10 @@ func (f *directFlow) receive(m *directreturn.Message) {
 	case m.Kind.IsReport():
 		a := &f.attempt
 		a.sent, a.received = max(a.sent, int64(m.Received)-f.preceding), max(a.received, int64(m.Sent))
+		if m.Kind != directreturn.Progress && m.Reason == directreturn.RepliesLost {
+			f.record.received = a.sent
+			f.w.refused(&f.record, stats.RepliesLost)
+		}
 		if m.Kind == directreturn.Closed {
 			a.sent = max(int64(m.Received)-f.preceding, 0) // earlier reports may have counted a FIN
 			a.received = int64(m.Sent)
@@ -139,6 +144,9 @@ func (f *directFlow) commit() {
 func (f *directFlow) decline(why directreturn.Reason) {
 	f.forget(true)
 	f.counts.relayed[why].Add(1)
+	if why == directreturn.RepliesLost {
+		f.counts.losingUntil.Store(int64(clock() + time.Minute))
+	}
 	f.direct = nil
 	f.server.Write(f.header)
 	f.relayTo(&tunnel{attempt: &f.attempt, owner: f.tcpDownstream}, f.server)
@@ -155,11 +163,14 @@ func (f *directFlow) forget(release bool) {
 
 // expired handles the timer of the attempt.
 func (f *directFlow) expired() {
-	if f.server.Connected() {
+	switch {
+	case f.spliced:
+		f.end(balance.Ended, true)
+	case f.server.Connected():
 		f.decline(directreturn.Timeout)
-		return
+	default:
+		f.retry(errUnreachable)
 	}
-	f.retry(errUnreachable)
 }
 
 // cancel closes the upstream connection of a flow that has not been spliced.
@@ -254,8 +265,9 @@ type directDownstream directFlow
 // End implements [loop.Handler].
 func (c *directDownstream) End() { c.server.CloseWrite() }
 
-// Lost implements [loop.Handler]: the client has sent a reset just before the splice.
-func (c *directDownstream) Lost(error) { (*directFlow)(c).end(balance.Ended, true) }
+// Lost implements [loop.Handler]: the client has sent a reset just before the splice, or uses its port again. In that
+// case, the last report is about to arrive.
+func (c *directDownstream) Lost(error) { c.attempt.startTimer(time.Second) }
 
 // Data implements [loop.Handler].
 func (c *directDownstream) Data([]byte) {}

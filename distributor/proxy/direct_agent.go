@@ -42,6 +42,8 @@ type directCounts struct {
 	open    atomic.Int64
 	spliced atomic.Uint64
 	relayed [directreturn.Reasons]atomic.Uint64
+
+	losingUntil atomic.Int64 // a minute after a connection was last relayed because of lost replies, by clock
 }
 
 func newAgentLink() *agentLink {
@@ -265,6 +267,8 @@ type DirectReturn struct {
 	Open    int64             // connections whose replies return directly
 	Direct  uint64            // that this process has spliced
 	Relayed map[string]uint64 // that it has relayed instead, by reason
+
+	RepliesLost bool // that was a reason within the last minute
 }
 
 // DirectReturns returns the counters of the pools with return: direct.
@@ -276,6 +280,7 @@ func (p *Proxy) DirectReturns() (out []DirectReturn) {
 		}
 		c := p.agent.countsOf(pools[i].Name)
 		x := DirectReturn{Pool: pools[i].Name, Open: c.open.Load(), Direct: c.spliced.Load(), Relayed: map[string]uint64{}}
+		x.RepliesLost = int64(clock()) < c.losingUntil.Load()
 		for why := range directreturn.Reasons {
 			if n := c.relayed[why].Load(); n > 0 {
 				x.Relayed[why.String()] = n

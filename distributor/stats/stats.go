@@ -50,6 +50,7 @@ const (
 	ConnectionLimit                         // 429, or the connection was closed
 	MemoryLimit                             // the connection or stream was closed, because the buffers of the event loop are full
 	RoutingBusy                             // 503: too many requests wait for slow regular expressions
+	RepliesLost                             // the client has not acknowledged the direct replies of its server
 	allReasons
 )
 
@@ -63,7 +64,7 @@ func (r Reason) String() string {
 	return [...]string{"bad_request", "too_large", "slow_client", "no_route", "bad_host", "host_mismatch", "bad_target", "ambiguous_path",
 		"no_server", "queue_full", "queue_timeout", "unreachable", "broken_off", "bad_response", "slow_server",
 		"slow_reader", "silent", "unauthorized", "auth_busy", "auth_failed", "rate_limit", "connection_limit",
-		"memory_limit", "routing_busy"}[r]
+		"memory_limit", "routing_busy", "replies_lost"}[r]
 }
 
 // Loop has the counters of one event loop. Only the loop increments them; any goroutine may read them.

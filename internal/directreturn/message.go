@@ -26,7 +26,8 @@ const (
 	// Adopt passes a connection of an earlier process to a distributor, with its note.
 	Adopt
 	// Progress, Closed and Broken report the bytes that the server has received and sent. After Closed, the client knows of the end.
-	// Between agents, they have the reason [RepliesLost] while the client has acknowledged none of the sent bytes.
+	// Between agents, they have the reason [RepliesLost] while the client has acknowledged none of the sent bytes. For a
+	// distributor, they have it once that has lasted for seconds.
 	Progress
 	Closed
 	Broken

@@ -26,6 +26,7 @@ const (
 	Full
 	Timeout
 	LocalClient
+	Unproven
 	Unknown
 	// Reasons is the number of reasons.
 	Reasons
@@ -45,7 +46,7 @@ var reasons = [Reasons]struct{ code, text string }{
 	NoServerAgent: {"no_server_agent", "the server has no agent that supports direct return, or it does not respond"},
 	ServerUnfit:   {"server_unfit", "the server's agent cannot run its filters: see its log"},
 	Rejected:      {"rejected", "the server's agent rejects the addresses: this host must get the VIP as a member of a director's pool"},
-	NoRoute:       {"no_route", "the server has no route to the client through an Ethernet interface"},
+	NoRoute:       {"no_route", "the server has no unambiguous Ethernet route from the VIP to the client: see its routes and rules"},
 	RepliesLost:   {"replies_lost", "clients have not acknowledged direct replies: check source address filters on the path from the server"},
 	Options:       {"tcp_options", "the two connections differ in SACK, ECN or timestamps"},
 	MTU:           {"mtu", "a link or route of the server has a smaller MTU than the client's connection"},
@@ -53,6 +54,7 @@ var reasons = [Reasons]struct{ code, text string }{
 	Full:          {"full", "a table or queue of an agent is full"},
 	Timeout:       {"timeout", "the agents have not confirmed in time"},
 	LocalClient:   {"local_client", "the client is on this host"},
+	Unproven:      {"unproven", "clients have not yet acknowledged the previous direct replies on this path"},
 	Unknown:       {"unknown", "an agent has a reason that this version does not know"},
 }
 

@@ -34,6 +34,8 @@ type DirectReturn struct {
 	Open    int64             `json:"open"`    // connections whose replies bypass the distributor
 	Direct  uint64            `json:"direct"`  // spliced since the process has started
 	Relayed map[string]uint64 `json:"relayed"` // relayed instead since then, by reason
+
+	RepliesLost bool `json:"replies_lost,omitempty"` // that was a reason within the last minute
 }
 
 // Certificate is a certificate of an https listener.

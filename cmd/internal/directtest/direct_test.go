@@ -77,6 +77,7 @@ func TestFeatures(t *testing.T) {
 		step{"idle timeout", (*site).testTimeout},
 		step{"close_when_down", (*site).testCloseWhenDown},
 		step{"restarts", (*site).testRestarts},
+		step{"drain and handover on the directors", (*site).testDirectorDrain},
 		step{"failover", (*site).testFailover},
 	)
 }
@@ -84,6 +85,7 @@ func TestFeatures(t *testing.T) {
 func TestPaths(t *testing.T) {
 	run(t,
 		step{"director on a server's host", (*site).testShortcut},
+		step{"reused ports", (*site).testPortReuse},
 		step{"MTUs", (*site).testMTUs},
 		step{"lost replies", (*site).testLostReplies},
 	)
@@ -142,14 +144,26 @@ func (s *site) testLostReplies() {
 	}
 	defer closeAll(list)
 	s.awaitOpen(0)
+	before, _ := s.counts()
+	s.until("the verdict of the directors has the problem", func() bool {
+		return strings.Contains(s.on("d1", "$drover status || true"), "do not reach clients behind 10.0.0.99")
+	})
 	for range 4 {
 		c, err := s.open("v4", patience)
 		s.must(err)
 		s.use("after the replies were lost", []*conn{c})
 		c.Close()
 	}
-	if sum, _ := s.counts(); sum.Relayed["replies_lost"] != 4 {
+	if sum, _ := s.counts(); sum.Relayed["replies_lost"]-before.Relayed["replies_lost"] != 4 {
 		s.t.Errorf("relayed: %v", sum.Relayed)
+	}
+	lost := func() int { return strings.Count(s.on("l1", "cat $dir/l?.log"), "replies_lost") }
+	s.until("the lost connections are logged", func() bool { return lost() > 0 })
+	if n := lost(); n > 3*len(servers) {
+		s.t.Errorf("%d connections are logged as lost", n)
+	}
+	if status := s.on("l1", "$drover status || true"); !strings.Contains(status, "direct replies are lost") {
+		s.t.Errorf("the verdict of the distributor lacks the problem:\n%s", status)
 	}
 }
 
@@ -460,6 +474,68 @@ func (s *site) testFailover() {
 	}
 	s.awaitOpen(len(list))
 	closeAll(list)
+}
+
+func (s *site) testDirectorDrain() {
+	s.awaitSplicing()
+	list := s.hold(8, "v4", "v4", "v6", "v6")
+	for _, director := range []string{"d2", "d1"} {
+		s.on(director, "$drover promote "+director)
+		s.use("after a handover to "+director, list)
+	}
+	if out := s.on("d1", "$drover drain --wait 5s l1 || echo unfinished"); !strings.Contains(out, "unfinished") {
+		s.t.Errorf("the drain has ended with open connections:\n%s", out)
+	}
+	s.use("during the drain", list)
+	closeAll(list)
+	s.on("d1", "$drover drain --wait 50s l1; $drover undrain l1")
+}
+
+// testPortReuse makes all connections from one port, without a pause.
+func (s *site) testPortReuse() {
+	s.on("client", "sysctl -qw net.ipv4.ip_local_port_range='20000 20000' net.ipv4.tcp_max_tw_buckets=0")
+	defer s.on("client", "sysctl -qw net.ipv4.ip_local_port_range='32768 60999' net.ipv4.tcp_max_tw_buckets=4096")
+	before, began := s.direct(), time.Now()
+	for i := range 40 {
+		c, err := s.open("v4", patience)
+		s.must(err)
+		s.use("on a reused port", []*conn{c})
+		if i%2 == 0 {
+			s.must(c.CloseWrite())
+			_, err = io.ReadAll(c.r)
+		}
+		s.must(errors.Join(err, c.SetLinger(0), c.Close()))
+	}
+	s.t.Logf("%d of 40 connections were spliced, in %s", s.direct()-before, time.Since(began))
+}
+
+// TestUpgrade replaces the agents one by one, which covers all combinations of versions.
+func TestUpgrade(t *testing.T) {
+	if *former == "" {
+		t.Skip("requires -former")
+	}
+	agents := []string{"s1/realserver", "l1/realserver", "l2/realserver", "s2/realserver"}
+	s := newSite(t, agents...)
+	list := s.hold(16, "v4", "v4", "v6", "v6")
+	for i, name := range agents {
+		s.restart(name, [...]syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[i/2])
+		for pool, address := range map[string]string{"v4": "10.0.0.11", "v6": "fd00::11"} {
+			s.until("l1 is in the pool, which an agent leaves when it stops", func() bool {
+				c, err := s.open(pool, 2*time.Second)
+				return err == nil && c.Close() == nil && strings.Contains(c.path, address)
+			})
+		}
+		for range 40 { // for several rounds of reports
+			s.must(s.visit())
+			s.use("after the upgrade of "+name, list)
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+	s.awaitSplicing()
+	s.awaitOpen(len(list))
+	s.use("after all upgrades", list)
+	closeAll(list)
+	s.awaitOpen(0)
 }
 
 // impair makes the links of the client and of the servers lose 2 % in each direction, and reorder packets.

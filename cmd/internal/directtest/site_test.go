@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,7 +26,10 @@ import (
 	"github.com/drover-lb/drover/lab/topology"
 )
 
-var programs = flag.String("programs", "../../../build", "the directory with the programs")
+var (
+	programs = flag.String("programs", "../../../build", "the directory with the programs")
+	former   = flag.String("former", "", "the directory with the agent of an earlier version")
+)
 
 var (
 	distributors = []string{"l1", "l2"}
@@ -75,6 +79,7 @@ type site struct {
 	t, top    *testing.T // of the current step, and of the site
 	world     *topology.World
 	dir       string
+	outdated  []string
 	processes map[string]*daemontest.Process // by host and program, such as "l1/distributor"
 
 	serverConnections atomic.Int64 // open ones
@@ -87,8 +92,9 @@ func (s *site) must(err error) {
 	}
 }
 
-func newSite(t *testing.T) *site {
-	s := &site{t: t, top: t, dir: t.TempDir(), processes: map[string]*daemontest.Process{}}
+// newSite starts a site. The daemons in outdated run in the former version until their restart.
+func newSite(t *testing.T, outdated ...string) *site {
+	s := &site{t: t, top: t, dir: t.TempDir(), processes: map[string]*daemontest.Process{}, outdated: outdated}
 	s.buildNetwork()
 	s.on("router", "$drover keys generate $dir/key")
 	for _, h := range append(servers, "router", "client") {
@@ -169,6 +175,9 @@ func (s *site) start(name string) {
 	file := fmt.Sprintf("cluster: {name: %s, address: 10.0.0.%d, key_file: $dir/key, lease: 3s, voters: [{name: d1, address: 10.0.0.5}, "+
 		"{name: d2, address: 10.0.0.6}, {name: witness, address: 10.0.0.7, director: false}]}\n", host, numbers[host])
 	command := []string{s.program("drover-" + program)}
+	if slices.Contains(s.outdated, name) && s.processes[name] == nil {
+		command[0] = filepath.Join(*former, "drover-"+program)
+	}
 	switch {
 	case program == "director":
 		file += "director: {interface: eth0}"

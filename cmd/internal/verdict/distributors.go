@@ -178,6 +178,12 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 	if len(d.Listeners) == 0 && len(d.Pools) == 0 && len(d.Routes) == 0 {
 		r.add(empty, api.Problem{Text: "the distributor has no listeners"})
 	}
+	for _, x := range d.DirectReturn {
+		if x.RepliesLost {
+			r.add(repliesLost, api.Problem{Pool: x.Pool, Text: "direct replies of pool " + x.Pool + " are lost, so its connections are relayed",
+				Fix: "allow the VIP as a source address on the path from the servers to the clients, without NAT, or set return: relay"})
+		}
+	}
 	for _, text := range d.Warnings {
 		r.add(warning, api.Problem{Text: text})
 	}

@@ -50,6 +50,7 @@ var (
 	oldPath                  = &kind{"old_path", api.Degraded, "service", "still on the old path"}
 	distributorDown          = &kind{"distributor_down", api.Degraded, "distributor", "down"}
 	poolImpaired             = &kind{"pool_impaired", api.Degraded, "pool", "impaired"}
+	repliesLost              = &kind{"replies_lost", api.Degraded, "", "direct replies are lost"}
 	rejected                 = &kind{"configuration_rejected", api.Degraded, "", "new configuration rejected"}
 	accessProblem            = &kind{"access", api.Degraded, "problem", "in the files of the API"}
 	directorsDiffer          = &kind{"directors_differ", api.Degraded, "", "directors differ"}

@@ -4,8 +4,9 @@
 // between the client's connection and the distributor's: addresses, ports, sequence numbers, SACK blocks, timestamps and windows. Package
 // [directreturn] describes how a connection is spliced. Filters and entries outlive the agents.
 //
-// The agents exchange datagrams, which may be lost. A lost offer or answer leaves the connection to the distributor. Afterwards, the
-// distributor's agent keeps asking about the connection, and the server's keeps reporting its end until that is confirmed.
+// The agents exchange datagrams, which may be lost, late, repeated or reordered. A lost offer or answer leaves the connection to the
+// distributor. Afterwards, the distributor's agent keeps asking about the connection, and the server's keeps reporting an unused entry or
+// an end until it is released.
 package splice
 
 import (
@@ -13,6 +14,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -31,7 +33,7 @@ import (
 const (
 	pinDirectory = "/sys/fs/bpf"
 	notesName    = "direct-return.notes"
-	// sweepInterval is how often ends of connections are looked for, unless that takes more than a tenth of the time.
+	// sweepInterval is how often ends of connections are looked for, unless that takes more than a tenth of a CPU.
 	sweepInterval = 200 * time.Millisecond
 	// reconcileInterval is how often interfaces, routes and filters are checked.
 	reconcileInterval = time.Second
@@ -115,15 +117,14 @@ func (a *Agent) Run(ctx context.Context, host func() Host) {
 	announced, stop := a.Node.WatchRecords(gossip.DirectReturnRecord)
 	defer stop()
 	for due, reconciled := true, (time.Time{}); ; {
-		began := time.Now()
-		if due || began.Sub(reconciled) >= reconcileInterval {
+		if due || time.Since(reconciled) >= reconcileInterval {
 			a.logFailure(a.reconcile(host))
-			began, reconciled = time.Now(), time.Now()
+			reconciled = time.Now()
 		}
-		a.sweep()
+		cost := cpuTimeOf(a.sweep)
 		var tick <-chan time.Time
 		if a.host != nil {
-			tick = time.After(max(sweepInterval, 10*time.Since(began)))
+			tick = time.After(max(sweepInterval, 10*cost))
 		}
 		due = true
 		select {
@@ -137,10 +138,21 @@ func (a *Agent) Run(ctx context.Context, host func() Host) {
 	}
 }
 
+// cpuTimeOf runs f. Unlike the elapsed time, the result does not grow on a busy host.
+func cpuTimeOf(f func()) time.Duration {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	began := readClock(unix.CLOCK_THREAD_CPUTIME_ID)
+	f()
+	return readClock(unix.CLOCK_THREAD_CPUTIME_ID) - began
+}
+
 // sinceBoot returns the time of the programs' clock.
-func sinceBoot() time.Duration {
+func sinceBoot() time.Duration { return readClock(unix.CLOCK_MONOTONIC) }
+
+func readClock(id int32) time.Duration {
 	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // every kernel has this clock
+	_ = unix.ClockGettime(id, &t) // every kernel has these clocks
 	return time.Duration(t.Nano())
 }
 

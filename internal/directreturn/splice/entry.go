@@ -28,7 +28,7 @@ func (t *tuple) to() netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16(t.Dest).Unmap(), binary.BigEndian.Uint16(t.DestPort[:]))
 }
 
-// States of an entry. The programs make it active or void, and the agent makes it ended.
+// States of an entry. The programs make it active or void, and the agent makes it ended. The values are stored in pinned maps.
 const (
 	prepared = iota // the distributor has not decided
 	active
@@ -109,6 +109,9 @@ const (
 	offLastTimestamp    = int16(unsafe.Offsetof(entry{}.LastTimestamp))
 	// The original timestamp of the distributor's last segment. The server's host has no notes, and pinned maps fix the size of an entry.
 	offDistributorClock = int16(unsafe.Offsetof(entry{}.Slot))
+
+	// On the distributor's host: how far the client's segments have come, and 1 after a FIN or RST near that position.
+	offClientPosition, offClientEnded = offReceived, offOwing
 
 	// In a tuple.
 	offSource, offDest, offSourcePort, offDestPort = 0, 16, 32, 34

@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
@@ -69,10 +70,11 @@ func (f *filters) close(h *tcfilter.Host, keep bool) error {
 
 // network is a snapshot of the interfaces.
 type network struct {
-	mtus      map[int]int  // of the Ethernet uplinks, by index
-	others    bool         // there are uplinks of other types
-	addresses []netip.Addr // on the Ethernet uplinks; sorted
-	routes    map[netip.Addr]route
+	mtus      map[int]int             // of the Ethernet uplinks, by index
+	others    bool                    // there are uplinks of other types
+	addresses []netip.Addr            // on the Ethernet uplinks; sorted
+	sources   []*net.IPNet            // that routing rules select
+	routes    map[[2]netip.Addr]route // by destination and source
 	kernel    *netlink.Handle
 }
 
@@ -88,7 +90,13 @@ func readNetwork(h *tcfilter.Host, kernel *netlink.Handle) (*network, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &network{mtus: map[int]int{}, routes: map[netip.Addr]route{}, kernel: kernel}
+	n := &network{mtus: map[int]int{}, routes: map[[2]netip.Addr]route{}, kernel: kernel}
+	rules, _ := dump.All(func() ([]netlink.Rule, error) { return h.RuleList(netlink.FAMILY_ALL) }) // a kernel may lack policy routing
+	for i := range rules {
+		if rules[i].Src != nil {
+			n.sources = append(n.sources, rules[i].Src)
+		}
+	}
 	for _, l := range links {
 		if a := l.Attrs(); a.EncapType == "ether" {
 			n.mtus[a.Index] = a.MTU
@@ -110,27 +118,47 @@ func readNetwork(h *tcfilter.Host, kernel *netlink.Handle) (*network, error) {
 type route struct {
 	link, mtu int
 	adjacent  bool
+	gateway   netip.Addr
+	ambiguous bool // the link has several gateways
 }
 
 // maxRoutes limits the cached routes of a snapshot.
 const maxRoutes = 4096
 
-func (n *network) routeTo(a netip.Addr) route {
-	r, ok := n.routes[a]
+func (n *network) routeTo(a netip.Addr) route { return n.routeFrom(netip.Addr{}, a) }
+
+func (n *network) routeFrom(source, to netip.Addr) route {
+	key := [2]netip.Addr{to, source}
+	r, ok := n.routes[key]
 	if ok {
 		return r
 	}
-	hop, err := hostaddr.NextHop(n.kernel, a, netip.Addr{})
+	hop, err := hostaddr.NextHop(n.kernel, to, source)
 	if err == nil && hop.Type == unix.RTN_UNICAST && n.mtus[hop.Link] > 0 {
-		r = route{link: hop.Link, mtu: n.mtus[hop.Link], adjacent: !hop.Gateway.IsValid()}
-		if hop.MTU != 0 {
-			// An MTU that was learned from ICMP does not count: on a server, the route to a distributor has the smallest one of all clients.
-			configured, _ := hostaddr.RouteTo(n.kernel, a)
-			r.mtu = min(r.mtu, cmp.Or(configured.Entry.MTU, r.mtu))
-		}
+		r = route{link: hop.Link, mtu: n.mtus[hop.Link], adjacent: !hop.Gateway.IsValid(), gateway: hop.Gateway}
+		// An MTU that was learned from ICMP does not count: on a server, the route to a distributor has the smallest one of all clients.
+		configured, _ := hostaddr.RouteFrom(n.kernel, to, source)
+		r.mtu = min(r.mtu, cmp.Or(configured.Entry.MTU, r.mtu))
+		r.ambiguous = len(slices.DeleteFunc(configured.Hops, func(h hostaddr.Hop) bool { return h.Link != hop.Link })) > 1
 	}
 	if len(n.routes) < maxRoutes {
-		n.routes[a] = r
+		n.routes[key] = r
 	}
 	return r
+}
+
+// replyRoute returns the route from the VIP to the client, if it is certain and the server's own packets take it too. The kernel looks up
+// no route for a foreign IPv4 source, so a source that the same rules select stands in for the VIP.
+func (n *network) replyRoute(s *splicing) route {
+	client, vip, server := s.Client.from().Addr(), s.Client.to().Addr(), s.Upstream.to().Addr()
+	source := vip
+	for _, a := range [...]netip.Addr{{}, server} {
+		if !slices.ContainsFunc(n.sources, func(p *net.IPNet) bool { return p.Contains(a.AsSlice()) != p.Contains(vip.AsSlice()) }) {
+			source = a
+		}
+	}
+	if r := n.routeFrom(source, client); !r.ambiguous && r == n.routeFrom(server, client) {
+		return r
+	}
+	return route{}
 }

@@ -45,7 +45,8 @@ func (all *flows[T]) index(e *entry, now time.Time) *flow[T] {
 	return f
 }
 
-// add adds an entry, and replaces those with one of its tuples unless they are active. It returns nil if that is impossible.
+// add adds an entry, and replaces those with one of its tuples if their connections have ended. It returns nil if that is
+// impossible. A prepared entry stays, because e may come from a late offer for an earlier connection.
 func (all *flows[T]) add(e *entry, now time.Time) *flow[T] {
 	if len(all.byID) >= maxFlows || all.byID[e.ID] != nil {
 		return nil
@@ -55,7 +56,7 @@ func (all *flows[T]) add(e *entry, now time.Time) *flow[T] {
 		if old == nil {
 			continue
 		}
-		if all.refresh(old); old.State == active {
+		if all.refresh(old); old.State == prepared || old.State == active && !old.closed() {
 			return nil
 		}
 		all.removeEntry(old)

@@ -14,17 +14,53 @@ func forwardPrograms(t *table) (ingress, egress *tcfilter.Program) {
 
 // forwardSegment sends a client's segment to its server.
 func (e *emitter) forwardSegment() {
-	forward := e.NewLabel()
+	forward, other, reused := e.NewLabel(), e.NewLabel(), e.NewLabel()
 	e.setKey(false)
 	e.findByClient(miss)
-	e.Add(field(asm.R1, offState), asm.JEq.Imm(asm.R1, active, forward), asm.JNE.Imm(asm.R1, ended, miss))
-	e.jumpUnless(flagSYN, forward)
+	e.followClient()
+	e.Add(field(asm.R4, offState), asm.JEq.Imm(asm.R4, prepared, miss), asm.JEq.Imm(asm.R4, void, miss))
+	e.Add(asm.LoadMem(asm.R5, rEntry, offLastPacket, asm.DWord))
+	e.jumpUnless(flagSYN, other)
+	e.Add(asm.JEq.Imm(asm.R4, ended, reused))
+	e.jumpIfOwnSYN(forward)
+	// Without earlier packets, the director is on the server's host, whose filter passes a SYN only after the end.
+	e.Add(asm.JEq.Imm(asm.R5, 0, reused), field(asm.R1, offClientEnded), asm.JEq.Imm(asm.R1, 0, forward))
+	e.Label(reused)
+	e.notePacket()
 	e.Add(setConstant(offState, void), asm.Ja.Label(miss))
 
-	e.Label(forward)
+	e.Label(other)
 	e.noteFlag(flagFIN, offClientFIN)
-	e.Add(asm.FnKtimeGetNs.Call(), asm.StoreMem(rEntry, offLastPacket, asm.R0, asm.DWord))
+	e.notePacket()
+	e.Label(forward)
 	e.sendToServer()
+}
+
+func (e *emitter) notePacket() {
+	e.Add(asm.FnKtimeGetNs.Call(), asm.StoreMem(rEntry, offLastPacket, asm.R0, asm.DWord))
+}
+
+// followClient notes the client's FIN or RST. It follows the sequence numbers, so that a stray or forged segment is unlikely to count.
+func (e *emitter) followClient() {
+	done, behind := e.NewLabel(), e.NewLabel()
+	e.jumpIf(flagSYN, done)
+	e.loadNumber(asm.R1, stackSeq)
+	e.Add(field(asm.R2, offSeqOffset), asm.Add.Reg32(asm.R1, asm.R2))
+	e.distance(offDistributorStart, offClientPosition)
+	e.Add(asm.Mov.Reg32(asm.R2, asm.R1), asm.Add.Imm32(asm.R2, resetWindow), asm.JGT.Imm(asm.R2, 2*resetWindow, done))
+	e.jumpIfNegative(asm.R1, behind)
+	e.Add(asm.Add.Reg(asm.R3, asm.R1), asm.StoreMem(rEntry, offClientPosition, asm.R3, asm.DWord))
+	e.Label(behind)
+	e.noteFlag(flagFIN|flagRST, offClientEnded)
+	e.Label(done)
+}
+
+// jumpIfOwnSYN jumps if a SYN is a late copy of the one that has opened the connection. It changes registers 1 and 3.
+func (e *emitter) jumpIfOwnSYN(label string) {
+	const maxProxyHeader = 256
+	e.loadNumber(asm.R1, stackSeq)
+	e.Add(field(asm.R3, offSeqOffset), asm.Add.Reg32(asm.R1, asm.R3), field(asm.R3, offDistributorStart), asm.Sub.Reg32(asm.R1, asm.R3))
+	e.Add(asm.Add.Imm32(asm.R1, 1), asm.JLE.Imm(asm.R1, maxProxyHeader, label))
 }
 
 // sendToServer sends the packet unchanged to the MAC address of the server.

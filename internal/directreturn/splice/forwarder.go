@@ -3,7 +3,6 @@ package splice
 import (
 	"encoding/binary"
 	"errors"
-	"log/slog"
 	"net/netip"
 	"slices"
 	"time"
@@ -16,7 +15,6 @@ type forwarder struct {
 	flows[forwarding]
 	notes     *notes
 	inspector *inspector
-	log       *slog.Logger
 	send      func(node string, list ...directreturn.Message)
 
 	network *network // nil while the filters do not run
@@ -35,7 +33,8 @@ type forwarding struct {
 	latest                      directreturn.Message // report
 	pending                     bool                 // the distributor has not received that
 	queried, reported, advanced time.Time
-	unacknowledged              time.Time // since when all reports have had [directreturn.RepliesLost]; otherwise zero
+	unacknowledged              time.Time // of the first report with [directreturn.RepliesLost]
+	acknowledged                bool      // a report has shown that the client gets the replies
 	resets                      int       // remaining rounds of [tcpsockets.Tickle]
 }
 
@@ -43,16 +42,10 @@ type forwarding struct {
 type serverState struct {
 	unanswered int // offers since the last message
 	heard      time.Time
-	lost       int       // consecutive connections whose client has not acknowledged the replies
-	nextTrial  time.Time // of one connection, while lost is at least [failureLimit]
 }
 
-const (
-	// failureLimit is the number of consecutive failures after which a server's connections are relayed at once.
-	failureLimit = 3
-	// lostPause is the time between trials of a server whose replies were lost.
-	lostPause = time.Minute
-)
+// failureLimit is the number of consecutive failures after which the connections of a server or a path are relayed at once.
+const failureLimit = 3
 
 // newForwarder adopts the entries of a table. path is the file with their notes.
 func newForwarder(t *table, path string, now time.Time) (_ *forwarder, err error) {
@@ -139,6 +132,11 @@ func (w *forwarder) offer(s *session, m *directreturn.Message, downstream, upstr
 	if why != directreturn.None {
 		return why
 	}
+	return w.propose(s, m, e, upstream, now)
+}
+
+// propose is the part of offer that follows the checks.
+func (w *forwarder) propose(s *session, m *directreturn.Message, e entry, upstream int, now time.Time) directreturn.Reason {
 	var f *flow[forwarding]
 	e.Slot = w.notes.take()
 	data, err := binary.Append(nil, binary.BigEndian, &e.splicing)
@@ -169,31 +167,15 @@ func (w *forwarder) checkPath(e *entry, now time.Time) directreturn.Reason {
 		return directreturn.NotAdjacent
 	case r.mtu < int(e.MTU):
 		return directreturn.MTU
-	case p == nil || !p.alive:
+	case p == nil || !p.alive || !p.Verifies:
 		return directreturn.NoServerAgent
 	case !p.Translates:
 		return directreturn.ServerUnfit
-	}
-	switch s := w.server(server); {
-	case s.silent(now):
+	case w.server(server).silent(now):
 		return directreturn.NoServerAgent
-	case !s.admit(now):
-		return directreturn.RepliesLost
 	}
 	e.Interface = uint32(r.link)
 	return directreturn.None
-}
-
-// admit reports whether a connection may be spliced. While replies are lost, that is one per [lostPause]: each of them may hang.
-func (s *serverState) admit(now time.Time) bool {
-	if s.lost < failureLimit {
-		return true
-	}
-	if now.Before(s.nextTrial) {
-		return false
-	}
-	s.nextTrial = now.Add(lostPause)
-	return true
 }
 
 func (s *serverState) silent(now time.Time) bool {
@@ -254,7 +236,7 @@ func (w *forwarder) handle(from string, list []directreturn.Message, now time.Ti
 			w.update(f, m, now)
 			changed = append(changed, f)
 		}
-		if m.Kind.IsReport() && (f == nil || !f.over.IsZero()) {
+		if f == nil || !f.over.IsZero() { // also after an answer: the first release may have overtaken the offer
 			releases = append(releases, directreturn.Message{Kind: directreturn.Release, ID: m.ID})
 		}
 	}

@@ -3,6 +3,7 @@
 package splice
 
 import (
+	"log/slog"
 	"net/netip"
 	"testing"
 	"time"
@@ -11,15 +12,43 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
-func TestOneConnectionTriesAServerWhoseRepliesWereLost(t *testing.T) {
-	now := time.Now()
-	s := serverState{lost: failureLimit, nextTrial: now.Add(lostPause)}
-	if s.admit(now) {
-		t.Error("a connection is spliced during the pause")
+func TestBadPathCostsFewConnections(t *testing.T) {
+	x, now := translator{paths: map[pathKey]*path{}, log: slog.New(slog.DiscardHandler)}, time.Now()
+	near, far := route{link: 2}, route{link: 2, gateway: netip.MustParseAddr("10.0.0.1")}
+	connect := func(r route, delivered uint64) int {
+		p, why := x.admit(new(splicing), r, now)
+		if why != directreturn.None {
+			return 0
+		}
+		p.waiting = append(p.waiting, &flow[translation]{entry: entry{State: active, Sent: 1, Delivered: delivered}, added: now})
+		return 1
 	}
-	now = now.Add(lostPause)
-	if !s.admit(now) || s.admit(now) {
-		t.Error("want exactly one connection after the pause")
+	for _, step := range []struct {
+		name                      string
+		seconds, perSecond, works int
+		want                      int // spliced connections
+	}{
+		{"bad from the start", 60, 100, 0, failureLimit},
+		{"one trial after the pause", 120, 100, 0, 1},
+		{"idle", 10, 0, 0, 0},
+		{"repaired", 10, 100, 1, 1000},
+		{"idle again", 10, 0, 0, 0},
+		{"bad after it has worked", 60, 100, 0, provenBurst},
+	} {
+		got := 0
+		for range step.seconds {
+			for range step.perSecond {
+				got += connect(far, uint64(step.works))
+			}
+			if connect(near, 1) == 0 {
+				t.Fatalf("%s: a neighbour is relayed", step.name)
+			}
+			now = now.Add(time.Second)
+			x.reviewPaths(now)
+		}
+		if got != step.want {
+			t.Errorf("%s: %d connections are spliced, want %d", step.name, got, step.want)
+		}
 	}
 }
 
@@ -28,8 +57,10 @@ func TestPathsThatTheFiltersCannotServe(t *testing.T) {
 	remote := netip.MustParseAddr("192.0.2.1")
 	w := forwarder{
 		host:    Host{VIPs: []netip.Addr{vip}},
-		network: &network{addresses: []netip.Addr{own}, routes: map[netip.Addr]route{server: {link: 2, mtu: 1500, adjacent: true}}},
-		peers:   &peers{byAddress: map[netip.Addr]*peer{server: {alive: true, DirectReturn: gossip.DirectReturn{Translates: true}}}},
+		network: &network{addresses: []netip.Addr{own}, routes: map[[2]netip.Addr]route{{server}: {link: 2, mtu: 1500, adjacent: true}}},
+		peers: &peers{byAddress: map[netip.Addr]*peer{
+			server: {alive: true, DirectReturn: gossip.DirectReturn{Translates: true, Verifies: true}},
+		}},
 		servers: map[netip.Addr]*serverState{},
 	}
 	for _, c := range []struct {

@@ -217,6 +217,30 @@ func TestForwarding(t *testing.T) {
 	})
 }
 
+func TestPortIsReusedWithoutTheAgent(t *testing.T) {
+	h := load(t, forwardPrograms)
+	for _, x := range []struct {
+		name     string
+		flags    byte
+		seq, syn uint32
+		action   int32
+	}{
+		{"after a FIN", flagFIN, 5000, 1 << 30, tcfilter.Continue},
+		{"after a reset", flagRST, 5000, 1 << 30, tcfilter.Continue},
+		{"while it is open", flagACK, 5000, 1 << 30, redirect},
+		{"after a stray reset", flagRST, 1 << 29, 1 << 30, redirect},
+		{"a copy of the first SYN after a FIN", flagFIN, 5000, clientStart - 1, redirect},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			c := h.connect(t, &filtertest.Forms[0], active)
+			last := segment{from: c.client, to: c.vip, seq: x.seq, flags: x.flags}
+			syn := segment{from: c.client, to: c.vip, seq: x.syn, flags: flagSYN}
+			c.expect(c.ingress, last, redirect, last)
+			c.expect(c.ingress, syn, x.action, syn)
+		})
+	}
+}
+
 func TestTranslation(t *testing.T) {
 	eachForm(t, load(t, translatePrograms), func(c *connection) {
 		hello := segment{c.distributor, c.server, distributorStart, serverStart, flagACK, 500, timestamps(100, 7), 300, directreturn.CommitTTL}
@@ -351,7 +375,10 @@ func TestStatesOnTheServer(t *testing.T) {
 		{"an unmarked ClientHello does not activate", prepared, prepared, h.ingress, up(flagACK, 10, 0), pass},
 		{"a marked one does", prepared, active, h.ingress, up(flagACK, 10, marked), pass},
 		{"a marked acknowledgement does not", prepared, prepared, h.ingress, up(flagACK, 0, marked), tcfilter.Drop},
-		{"the client cannot", prepared, prepared, h.ingress, segment{from: c.client, to: c.vip, flags: flagACK, ttl: marked}, tcfilter.Drop},
+		{"the client cannot", prepared, prepared, h.ingress,
+			segment{from: c.client, to: c.vip, ack: vipStart, flags: flagACK, ttl: marked}, tcfilter.Drop},
+		{"a relayed client passes", prepared, prepared, h.ingress, segment{from: c.client, to: c.vip, ack: vipStart + 1, flags: flagACK}, pass},
+		{"a SYN with data", active, active, h.ingress, segment{from: c.client, to: c.vip, flags: flagSYN, size: 10}, tcfilter.Drop},
 		{"a server that speaks first waits", prepared, prepared, h.egress, down(0, 10), tcfilter.Drop},
 		{"an entry that comes after the relay has begun", prepared, void, h.egress, down(10, 10), pass},
 		{"a void entry stays void", void, void, h.ingress, up(flagACK, 10, marked), pass},
@@ -392,9 +419,11 @@ func TestStatesOnTheServer(t *testing.T) {
 			t.Errorf("state %d", c.entry.State)
 		}
 	})
-	t.Run("a client's SYN becomes an ACK", func(t *testing.T) {
+	t.Run("a client's SYN becomes a keepalive probe", func(t *testing.T) {
 		c := h.connect(t, c.Form, active)
-		c.expect(h.ingress, segment{from: c.client, to: c.vip, seq: clientStart, flags: flagSYN}, pass, up(flagACK, 0, 0))
+		probe := up(flagACK, 0, 0)
+		probe.seq--
+		c.expect(h.ingress, segment{from: c.client, to: c.vip, seq: 1 << 30, flags: flagSYN}, pass, probe)
 	})
 }
 
@@ -415,8 +444,8 @@ func TestStraySegmentsDoNotChangeTheEntry(t *testing.T) {
 		{name: "an ACK before the first byte", flags: flagACK, ack: vipStart - 1},
 		{name: "a FIN with a wrong ACK", flags: flagACK | flagFIN, ack: vipStart + 1<<30},
 		{name: "no ACK flag", flags: flagFIN, ack: vipStart + sent},
-		{name: "a SYN", flags: flagSYN, wantFlags: flagACK, wantAck: serverStart},
-		{name: "a SYN with FIN", flags: flagSYN | flagFIN, wantFlags: flagACK, wantAck: serverStart},
+		{name: "a SYN", flags: flagSYN, wantFlags: flagACK, wantAck: serverStart + delivered - 1<<32},
+		{name: "a SYN with FIN", flags: flagSYN | flagFIN, wantFlags: flagACK, wantAck: serverStart + delivered - 1<<32},
 		{name: "a reset outside the window", flags: flagRST | flagFIN, ack: vipStart, wantFlags: flagRST | flagFIN, wantAck: serverStart},
 	} {
 		for name, known := range map[string]uint32{"as the client's first segment": 0, "later": 1} {
@@ -425,11 +454,15 @@ func TestStraySegmentsDoNotChangeTheEntry(t *testing.T) {
 				c.entry.Sent, c.entry.Delivered, c.entry.LastTimestamp, c.entry.ClientKnown = sent, delivered, lastTimestamp, known
 				must(t, h.table.add(&c.entry))
 				before, action := c.entry, int32(tcfilter.Continue)
+				seq := uint32(distributorStart + 3<<30)
+				if x.flags&flagSYN != 0 {
+					seq = distributorStart - 1
+				}
 				if x.wantFlags == 0 {
 					action = tcfilter.Drop
 				}
 				c.expect(c.ingress, segment{c.client, c.vip, clientStart - 1<<30, x.ack, x.flags, 0, timestamps(1<<30, 0), 0, 0}, action,
-					segment{c.distributor, c.server, distributorStart + 3<<30, x.wantAck, x.wantFlags, 0, timestamps(lastTimestamp, 0), 0, 0})
+					segment{c.distributor, c.server, seq, x.wantAck, x.wantFlags, 0, timestamps(lastTimestamp, 0), 0, 0})
 				if c.entry != before {
 					t.Errorf("the entry is\n%+v, want\n%+v", c.entry, before)
 				}

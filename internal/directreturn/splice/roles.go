@@ -60,7 +60,7 @@ func (a *Agent) start(forwards, translates bool, all *peers) error {
 		errs = append(errs, a.forward.start(func() (err error) {
 			a.forwarder, err = newForwarder(a.forward.table, filepath.Join(a.Dir, notesName), time.Now())
 			if err == nil {
-				a.forwarder.log, a.forwarder.send, a.forwarder.peers = a.Log, a.send, all
+				a.forwarder.send, a.forwarder.peers = a.send, all
 			}
 			return err
 		}))
@@ -69,7 +69,7 @@ func (a *Agent) start(forwards, translates bool, all *peers) error {
 		errs = append(errs, a.translate.start(func() error {
 			flows, err := loadFlows[translation](a.translate.table, time.Now())
 			if err == nil {
-				a.translator = &translator{flows: flows, peers: all, send: a.send}
+				a.translator = &translator{flows: flows, peers: all, send: a.send, log: a.Log, paths: map[pathKey]*path{}}
 			}
 			return err
 		}))
@@ -126,11 +126,13 @@ func (a *Agent) reconcile(host func() Host) error {
 		a.mu.Unlock()
 		errs = append(errs, err)
 	}
-	record := gossip.DirectReturn{Addresses: n.addresses, Servers: servers}
+	record := gossip.DirectReturn{Addresses: n.addresses, Servers: servers, Verifies: true}
+	var problems []gossip.Problem
 	if a.translator != nil {
 		running, err := a.translate.check(a.host, n)
 		a.mu.Lock()
 		a.translator.network, a.translator.peers = running, all
+		problems = a.translator.problems(a.Node.Name())
 		a.mu.Unlock()
 		errs, record.Translates = append(errs, err), err == nil
 	}
@@ -138,7 +140,7 @@ func (a *Agent) reconcile(host func() Host) error {
 		record = gossip.DirectReturn{}
 		a.disconnect()
 	}
-	return errors.Join(append(errs, a.publish(record))...)
+	return errors.Join(append(errs, a.publish(record), gossip.Report(a.Node, "direct-return", problems...))...)
 }
 
 // check returns n if the filters run on all of its uplinks.

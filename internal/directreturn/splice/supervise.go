@@ -27,17 +27,17 @@ func (w *forwarder) update(f *flow[forwarding], m *directreturn.Message, now tim
 	}
 	r.latest.Kind = directreturn.Progress
 	w.refresh(f)
-	s := w.server(f.Upstream.to().Addr())
 	// The client's packets on this host prove nothing: a client that gives up sends a FIN, and a director on the server's host takes a
 	// shortcut.
-	lost, young := m.Reason == directreturn.RepliesLost, now.Sub(f.added) < startLimit
-	if !lost {
-		r.unacknowledged = time.Time{}
-	} else if r.unacknowledged.IsZero() {
+	r.acknowledged = r.acknowledged || m.Reason != directreturn.RepliesLost && m.Sent > 0
+	lost := m.Reason == directreturn.RepliesLost && !r.acknowledged
+	switch {
+	case r.acknowledged:
+		r.latest.Reason = directreturn.None
+	case lost && r.unacknowledged.IsZero():
 		r.unacknowledged = now
-	}
-	if young && !lost && m.Sent > 0 {
-		s.lost = 0
+	case lost && now.Sub(r.unacknowledged) >= lossLimit:
+		r.latest.Reason = directreturn.RepliesLost
 	}
 	switch {
 	case m.Kind == directreturn.Closed:
@@ -45,9 +45,8 @@ func (w *forwarder) update(f *flow[forwarding], m *directreturn.Message, now tim
 	case m.Kind == directreturn.Broken:
 		w.abort(f, now)
 	case lost && now.Sub(r.unacknowledged) >= startLimit:
-		w.repliesLost(f, s, now)
 		w.abort(f, now)
-	case !young && f.lacks(m.Received):
+	case now.Sub(f.added) >= startLimit && f.lacks(r.latest.Received):
 		w.abort(f, now)
 	}
 }
@@ -56,15 +55,6 @@ func (w *forwarder) update(f *flow[forwarding], m *directreturn.Message, now tim
 // is killed at the wrong moment, and the client will not repeat those bytes.
 func (e *entry) lacks(received uint64) bool {
 	return received < uint64(e.Acknowledged+e.SeqOffset-e.DistributorStart)
-}
-
-func (w *forwarder) repliesLost(f *flow[forwarding], s *serverState, now time.Time) {
-	s.lost++
-	if s.lost == failureLimit {
-		s.nextTrial = now.Add(lostPause)
-		w.log.Warn("clients do not acknowledge the direct replies of a server; relaying its connections",
-			"server", f.Upstream.to().Addr(), "retry", lostPause)
-	}
 }
 
 // sweep does the periodic work, and returns the ends of aborted connections that must be prompted to send a segment. This host answers
@@ -122,7 +112,8 @@ func (w *forwarder) supervise(f *flow[forwarding], stale time.Duration, now time
 	if now.Sub(r.reported) > stale {
 		idle = min(now.Sub(r.advanced), sinceBoot()-time.Duration(f.LastPacket))
 	}
-	if f.State == void || f.State == prepared && now.Sub(f.added) > decisionLimit || idle >= r.timeout {
+	replaced := f.State == void && sinceBoot()-time.Duration(f.LastPacket) > queryInterval // until then, the last report may still arrive
+	if replaced || f.State == prepared && now.Sub(f.added) > decisionLimit || idle >= r.timeout {
 		counted := f.State == active || r.session != nil
 		w.abort(f, now)
 		r.pending = counted

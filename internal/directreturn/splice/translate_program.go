@@ -33,26 +33,23 @@ func (e *emitter) receiveSegment() {
 
 // translateRequest turns a segment of the client into one of the distributor.
 func (e *emitter) translateRequest() {
-	plain, probe, checked, noted := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
-	e.Add(field(asm.R2, offState), asm.JEq.Imm(asm.R2, void, miss), asm.JEq.Imm(asm.R2, prepared, drop))
-	e.jumpUnless(flagSYN, probe)
-	e.Add(asm.JNE.Imm(asm.R2, ended, probe), setConstant(offState, void), asm.Ja.Label(miss)) // this host may be the client's director
-	e.Label(probe)
+	plain, checked, noted := e.NewLabel(), e.NewLabel(), e.NewLabel()
+	e.admitClient()
 	e.Add(asm.LoadMem(asm.R1, asm.RFP, stackFlags, asm.Byte), save(slotFlags, asm.R1), asm.JSet.Imm(asm.R1, flagSYN|flagRST, checked))
 	e.acceptAck()
 	e.noteFlag(flagFIN, offClientFIN)
 	e.Label(checked)
 	e.rewriteHeader(func() {
-		// A SYN must not open a connection. As an ACK, it makes the server reply, and a client that has restarted then sends a reset.
-		e.jumpUnless(flagSYN, plain)
-		e.Add(asm.StoreImm(asm.RFP, stackFlags, flagACK, asm.Byte))
-		// A SYN has no acknowledgement number, and a server that still waits for the end of its handshake resets a wrong one.
-		e.Add(field(asm.R1, offServerStart), field(asm.R2, offAckOffset), asm.Sub.Reg32(asm.R1, asm.R2))
-		e.storeNumber(stackAck, asm.R1)
-		e.Label(plain)
 		e.setPorts(toServer)
 		e.shiftNumber(stackSeq, asm.Add, offSeqOffset)
 		e.shiftNumber(stackAck, asm.Add, offAckOffset)
+		// A SYN must not open a connection. As a keepalive probe, which connection tracking accepts, it makes the server reply, and a
+		// client that has lost the connection then sends a reset.
+		e.jumpUnless(flagSYN, plain)
+		e.Add(asm.StoreImm(asm.RFP, stackFlags, flagACK, asm.Byte))
+		e.setNumber(stackSeq, offDistributorStart, offReceived, -1)
+		e.setNumber(stackAck, offServerStart, offDelivered, 0)
+		e.Label(plain)
 		e.scaleWindow(offClientScale, offUpstreamScale)
 	})
 	e.jumpUnless(flagRST, noted)
@@ -66,6 +63,36 @@ func (e *emitter) translateRequest() {
 	e.unmark()
 	e.rewriteSegmentAddresses(toServer)
 	e.Return(tcfilter.Continue)
+}
+
+// admitClient continues only for segments of the spliced connection. Others pass unchanged, because this host may be their director.
+func (e *emitter) admitClient() {
+	spliced, reused, probe, done := e.NewLabel(), e.NewLabel(), e.NewLabel(), e.NewLabel()
+	e.Add(field(asm.R2, offState), asm.JEq.Imm(asm.R2, void, miss), asm.JNE.Imm(asm.R2, prepared, spliced))
+	// A segment that has overtaken the ClientHello must wait. If the client has received anything, it is being relayed.
+	e.loadNumber(asm.R1, stackAck)
+	e.Add(field(asm.R2, offAckOffset), asm.Add.Reg32(asm.R1, asm.R2), field(asm.R2, offServerStart), asm.JEq.Reg(asm.R1, asm.R2, drop))
+	e.jumpUnless(flagSYN, miss)
+	e.jumpIfOwnSYN(drop)
+	e.Add(asm.Ja.Label(miss))
+
+	e.Label(spliced)
+	e.jumpUnless(flagSYN, done)
+	e.Add(asm.JEq.Imm(asm.R2, ended, reused))
+	e.jumpIfOwnSYN(probe)
+	e.Add(field(asm.R1, offClientFIN), field(asm.R2, offServerFIN), asm.And.Reg(asm.R1, asm.R2))
+	e.Add(field(asm.R2, offReset), asm.Or.Reg(asm.R1, asm.R2), asm.JEq.Imm(asm.R1, 0, probe))
+	e.Add(setConstant(offState, void).WithSymbol(reused), asm.Ja.Label(miss))
+	e.Label(probe)
+	e.measureReceived()
+	e.Add(asm.JGT.Imm(asm.R2, 1, drop)) // as a probe, its data would be in the window
+	e.Label(done)
+}
+
+// setNumber sets a number on the stack to the sum of a start, a counter and a constant.
+func (e *emitter) setNumber(at, start, counter int16, plus int32) {
+	e.Add(asm.LoadMem(asm.R1, rEntry, counter, asm.DWord), field(asm.R2, start), asm.Add.Reg32(asm.R1, asm.R2), asm.Add.Imm32(asm.R1, plus))
+	e.storeNumber(at, asm.R1)
 }
 
 // acceptAck raises Delivered to the client's acknowledgement. It drops a segment that acknowledges nothing, or a number that the server has
@@ -118,6 +145,17 @@ func (e *emitter) measure() {
 	e.Add(asm.Add.Reg32(asm.R2, asm.R1), save(slotPayload, asm.R2))
 }
 
+// measureReceived is measure for an incoming segment. Register 2 also gets the result.
+func (e *emitter) measureReceived() {
+	length, uncounted := e.f.Header+2, int32(0) // a short frame has padding, so only the IP header has the length
+	if e.f == tcfilter.IPv6 {
+		length, uncounted = e.f.Header+4, 40
+	}
+	e.Add(asm.LoadMem(asm.R2, asm.RFP, length, asm.Half), asm.HostTo(asm.BE, asm.R2, asm.Half))
+	e.Add(asm.Add.Imm(asm.R2, uncounted), asm.Add.Reg(asm.R2, rIP))
+	e.measure()
+}
+
 // admitDistributor activates the entry at the distributor's first marked data. It passes only segments that carry what the distributor
 // has read from the client, so its socket cannot end the connection.
 func (e *emitter) admitDistributor() {
@@ -139,13 +177,7 @@ func (e *emitter) admitDistributor() {
 	e.jumpIf(flagRST, miss)
 	e.Label(committed)
 	e.jumpIf(flagRST, drop)
-	length, uncounted := e.f.Header+2, int32(0) // a short frame has padding, so only the IP header has the length
-	if e.f == tcfilter.IPv6 {
-		length, uncounted = e.f.Header+4, 40
-	}
-	e.Add(asm.LoadMem(asm.R2, asm.RFP, length, asm.Half), asm.HostTo(asm.BE, asm.R2, asm.Half))
-	e.Add(asm.Add.Imm(asm.R2, uncounted), asm.Add.Reg(asm.R2, rIP))
-	e.measure()
+	e.measureReceived()
 	// A bare acknowledgement that overtakes the ClientHello must not admit the client, whose clock would have no timestamp to continue.
 	e.Add(asm.JEq.Imm(asm.R2, 0, drop), asm.LoadMem(asm.R1, rEntry, offReceived, asm.DWord), asm.JGT.Imm(asm.R1, maxRelayed, drop))
 	e.loadNumber(asm.R1, stackSeq)
@@ -185,10 +217,7 @@ func (e *emitter) rewriteDistributorTimestamp() {
 func (e *emitter) refreshAck() {
 	done := e.NewLabel()
 	e.Add(asm.LoadMem(asm.R1, rEntry, offDelivered, asm.DWord), asm.JEq.Imm(asm.R1, 0, done))
-	e.rewriteHeader(func() {
-		e.Add(asm.LoadMem(asm.R1, rEntry, offDelivered, asm.DWord), field(asm.R2, offServerStart), asm.Add.Reg32(asm.R1, asm.R2))
-		e.storeNumber(stackAck, asm.R1)
-	})
+	e.rewriteHeader(func() { e.setNumber(stackAck, offServerStart, offDelivered, 0) })
 	e.Label(done)
 }
 

@@ -2,6 +2,7 @@ package splice
 
 import (
 	"encoding/binary"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ type translator struct {
 	flows[translation]
 	network *network // nil while the filters do not run
 	peers   *peers
+	paths   map[pathKey]*path
+	log     *slog.Logger
 	send    func(node string, list ...directreturn.Message)
 }
 
@@ -24,6 +27,7 @@ type translation struct {
 	abort    bool   // its owner wants it reset
 	released bool   // its owner knows of the end
 	reported time.Time
+	replied  time.Time // about when the server sent its first bytes
 }
 
 // reminderInterval is how often an open flow is reported although its owner does not ask. The owner may have released it while this host
@@ -47,6 +51,7 @@ func (t *translator) handle(from string, list []directreturn.Message, now time.T
 			f.role.owner = from
 		}
 		switch {
+		case m.Kind == directreturn.Offer && f != nil: // repeated; a second answer could contradict the first
 		case m.Kind == directreturn.Offer:
 			replies = append(replies, directreturn.Message{Kind: directreturn.Answer, ID: m.ID, Reason: t.prepare(from, m, now)})
 		case m.Kind == directreturn.Query && f == nil:
@@ -58,6 +63,10 @@ func (t *translator) handle(from string, list []directreturn.Message, now time.T
 			replies = append(replies, report(f))
 		case m.Kind == directreturn.Release:
 			f.role.released, f.role.abort = true, f.role.abort || f.over.IsZero()
+			t.refresh(f)
+			if f.State == prepared {
+				t.forget(f)
+			}
 		}
 	}
 	t.send(from, replies...)
@@ -75,19 +84,23 @@ func (t *translator) prepare(from string, m *directreturn.Message, now time.Time
 	if !t.permits(from, &e.splicing) {
 		return directreturn.Rejected
 	}
-	r, back := t.network.routeTo(e.Client.from().Addr()), t.network.routeTo(e.Upstream.from().Addr())
+	r, back := t.network.replyRoute(&e.splicing), t.network.routeFrom(e.Upstream.to().Addr(), e.Upstream.from().Addr())
 	switch {
 	case r.link == 0, !back.adjacent:
 		return directreturn.NoRoute
 	case min(r.mtu, back.mtu) < int(e.MTU):
 		return directreturn.MTU
 	}
+	p, why := t.admit(&e.splicing, r, now)
+	if why != directreturn.None {
+		return why
+	}
 	e.Interface, e.Owed = uint32(r.link), e.DistributorStart
 	f := t.add(&e, now)
 	if f == nil {
 		return directreturn.Full
 	}
-	f.role.owner = from
+	f.role.owner, p.waiting = from, append(p.waiting, f)
 	return directreturn.None
 }
 
@@ -136,6 +149,7 @@ func (t *translator) sweep(sockets []tcpsockets.Socket, listed, now time.Time) (
 			open[f] = &sockets[i]
 		}
 	}
+	t.reviewPaths(now)
 	reports := map[string][]directreturn.Message{}
 	for _, f := range t.byID {
 		if f.over.IsZero() && f.added.Before(listed) {
@@ -173,7 +187,8 @@ func (t *translator) reportDue(f *flow[translation], now time.Time) bool {
 		r.owner = p.name
 	}
 	if f.over.IsZero() {
-		return f.State == active && min(now.Sub(f.added), now.Sub(r.reported)) > reminderInterval
+		quiet := min(now.Sub(f.added), now.Sub(r.reported))
+		return f.State == active && quiet > reminderInterval || f.State == prepared && now.Sub(f.added) > directreturn.CommitLimit
 	}
 	return !r.released && (r.reported.Before(f.over) || now.Sub(r.reported) >= min(now.Sub(f.over)/2, linger))
 }
@@ -191,6 +206,9 @@ func (t *translator) check(f *flow[translation], listed bool, now time.Time) (re
 		r.listed, r.missing = true, 0
 	}
 	switch {
+	case f.State == void && f.Received > 0: // a new connection has one of its ports
+		r.abort = false
+		t.end(f, now)
 	case f.State == void, f.State == prepared && (r.abort || now.Sub(f.added) > 2*decisionLimit):
 		t.forget(f)
 	case f.State == prepared:

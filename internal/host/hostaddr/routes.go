@@ -36,14 +36,17 @@ type Route struct {
 }
 
 // RouteTo returns the route to an address, with all of its next hops. It has none after an error.
-func RouteTo(h *netlink.Handle, to netip.Addr) (Route, error) {
-	entry, err := lookUp(h, to, netlink.RouteGetOptions{FIBMatch: true})
+func RouteTo(h *netlink.Handle, to netip.Addr) (Route, error) { return RouteFrom(h, to, netip.Addr{}) }
+
+// RouteFrom is like [RouteTo]. If from is valid, the rules for that source apply.
+func RouteFrom(h *netlink.Handle, to, from netip.Addr) (Route, error) {
+	entry, err := lookUp(h, to, netlink.RouteGetOptions{FIBMatch: true, SrcAddr: from.AsSlice()})
 	if err != nil {
 		return Route{}, err
 	}
 	r := Route{to, entry, Hops(&entry)}
 	if r.Hops[0].Link == 0 { // a nexthop object, which the kernel does not expand with nexthop_compat_mode=0
-		r.Hops[0], _ = NextHop(h, to, netip.Addr{})
+		r.Hops[0], _ = NextHop(h, to, from)
 	}
 	return r, nil
 }
