@@ -83,7 +83,7 @@ func (k *Picker) Keep(now time.Duration, server int) Outcome {
 		u = p.refresh(now)
 	}
 	switch {
-	case !u.in[server]:
+	case !u.in[server] && !p.finishesSessions(server, now):
 		return Down
 	case !p.count(server):
 		return Full

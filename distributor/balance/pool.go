@@ -80,7 +80,7 @@ type server struct {
 	verified       atomic.Bool   // health checks have marked it up
 	elsewhere      atomic.Int64  // active requests of other processes
 	rampSince      atomic.Int64  // start of its last slow start, like downSince; 0: none
-	_              [8]byte
+	sessionsUntil  atomic.Int64  // see [Pool.SessionsUntil], in Unix nanoseconds
 }
 
 // New returns the state of a pool. Servers that old has with the same address keep their state; old may be nil. For requests that were
@@ -112,6 +112,7 @@ func New(c *config.Pool, old *Pool) *Pool {
 		if old != nil && !old.serves(c.Servers[i].Endpoint()) {
 			p.servers[i].startRamp()
 		}
+		p.limitSessions(i, old)
 	}
 	maps.DeleteFunc(known, func(e config.Endpoint, s *server) bool { return p.Index(e) >= 0 || s.active.Load() == 0 })
 	p.removed = known
@@ -208,6 +209,7 @@ func (p *Pool) SetUp(server int, up bool) {
 	}
 	s.changed.Store(time.Now().UnixNano())
 	if !up {
+		s.sessionsUntil.Store(0)
 		s.downSince.Store(int64(time.Since(started)))
 	}
 	if up {

@@ -24,12 +24,15 @@ type Health struct {
 	Ejections int           `json:"ejections,omitempty"` // consecutive; 0: it is neither ejected nor on trial
 	Left      time.Duration `json:"left,omitempty"`      // of the ejection
 	Ramped    time.Duration `json:"ramped,omitempty"`    // time since the beginning of its slow start; 0: it has its full share
+
+	SessionsUntil time.Time `json:"sessions_until,omitzero"` // see [Pool.SessionsUntil]
 }
 
 // Health returns the state of a server.
 func (p *Pool) Health(server int, now time.Duration) Health {
 	s := p.servers[server]
 	h := Health{Down: s.down.Load(), Ejections: int(s.ejections.Load()), Left: max(time.Duration(s.until.Load())-now, 0)}
+	h.SessionsUntil = p.SessionsUntil(server)
 	if p.config.SlowStart > 0 && p.share(server, now) < 1 {
 		h.Ramped = max(now-time.Duration(s.rampSince.Load()), 1)
 	}
@@ -40,6 +43,9 @@ func (p *Pool) Health(server int, now time.Duration) Health {
 func (p *Pool) RestoreHealth(server int, h Health, now time.Duration) {
 	if h.Down && len(p.config.Checks) > 0 {
 		p.SetUp(server, false)
+	}
+	if !h.SessionsUntil.IsZero() {
+		p.servers[server].sessionsUntil.Store(h.SessionsUntil.UnixNano())
 	}
 	if h.Ramped > 0 {
 		p.servers[server].rampSince.Store(int64(now - h.Ramped))

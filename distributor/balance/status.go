@@ -30,6 +30,8 @@ type ServerStatus struct {
 	Sent     uint64    `json:"sent_bytes"`     // to the server
 	Received uint64    `json:"received_bytes"`
 
+	SessionsUntil time.Time `json:"sessions_until,omitzero"` // see [Pool.SessionsUntil]
+
 	// The distributor adds the remaining fields.
 	OtherRole    bool      `json:"other_role,omitempty"` // it is only down because checks select a role, such as the primary
 	Drained      bool      `json:"drained,omitempty"`
@@ -56,7 +58,7 @@ func (p *Pool) Status(now time.Duration) Status {
 		out.Servers = append(out.Servers, ServerStatus{
 			Name: c.Name, Address: c.Endpoint().String(), State: p.State(i, now), Weight: c.Weight, Active: p.Active(i),
 			Failures: s.failures.Load(), Backup: c.Backup, Since: time.Unix(0, s.changed.Load()), Requests: s.requests.Load(),
-			Sent: s.sent.Load(), Received: s.received.Load(),
+			Sent: s.sent.Load(), Received: s.received.Load(), SessionsUntil: p.SessionsUntil(i),
 		})
 	}
 	return out

@@ -185,6 +185,9 @@ type Server struct {
 	// Fallback marks an IPv6 address of a name that also has IPv4 addresses. It is used only if none of those is available.
 	Fallback bool
 
+	ReportedDown bool      // its weight is 0 because its agent or a director has found a failure
+	DrainedSince time.Time // of a stored drain; otherwise zero
+
 	CheckAddress netip.Addr // address for health checks; invalid: Address
 	CheckPort    uint16     // port for all health checks; 0: the port of the check, or of Address
 }

@@ -43,7 +43,8 @@ func (f *File) WithMembers(members []Member) *File {
 			if slices.ContainsFunc(p.Servers, func(o Server) bool { return o.Name == s.Name }) {
 				s.Name = at.String()
 			}
-			if slices.Contains(m.Out, 0) || slices.Contains(m.Out, p.Port) || slices.Contains(f.Drained, m.Name) {
+			s.ReportedDown = slices.Contains(m.Out, p.Port)
+			if slices.Contains(m.Out, 0) || s.ReportedDown || slices.Contains(f.Drained, m.Name) {
 				s.Weight = 0
 			}
 			p.Servers = append(p.Servers, s)

@@ -133,6 +133,8 @@ type (
 		Path     conf.Value `yaml:"path"`
 		Domain   conf.Value `yaml:"domain"`
 		MaxAge   conf.Value `yaml:"max_age"`
+
+		DrainTimeout conf.Value `yaml:"drain_timeout"`
 	}
 
 	rawServer struct {

@@ -19,6 +19,8 @@ type Sticky struct {
 	Scripts                   bool          // omit HttpOnly
 	Path, Domain              string        // "": / and none
 	MaxAge                    time.Duration // 0: until the browser closes
+	// DrainTimeout is how long a server keeps its sessions after its weight has become 0.
+	DrainTimeout time.Duration
 }
 
 // AppendAttributes appends the attributes, each preceded by a semicolon. https is true if the client uses HTTPS.
@@ -56,6 +58,9 @@ func stickyAttributes(r *conf.Reader, w *rawSticky, cookie string) Sticky {
 		Path:     strings.Clone(w.Path.Text),
 		Domain:   strings.ToLower(strings.TrimPrefix(w.Domain.Text, ".")),
 		MaxAge:   r.WholeSeconds(w.MaxAge, "max_age", time.Second, maxCookieAge, 0),
+	}
+	if d := r.Duration(w.DrainTimeout, "drain_timeout", 0, 24*time.Hour, 0); cookie != "" {
+		s.DrainTimeout = min(d, cmp.Or(s.MaxAge, d)) // cookies are not renewed
 	}
 	s.AlwaysSecure = strings.HasPrefix(cookie, "__Secure-") || strings.HasPrefix(cookie, "__Host-") // browsers reject them otherwise
 	if w.Secure.Set {

@@ -1,5 +1,7 @@
 package gossip
 
+import "time"
+
 // Distribution is the response of a director to a distributor that requests its configuration.
 //
 // The content is text in the format of configuration files, as distributors of other versions read it, too.
@@ -18,6 +20,8 @@ type Distributing struct {
 	Routes   int    `json:"routes"`
 	// Busy has the number of active requests, by name, for each real server that gets no new ones. Servers without any are omitted.
 	Busy map[string]int `json:"busy,omitempty"`
+	// Sessions has, by name, until when such servers keep their sticky sessions.
+	Sessions map[string]time.Time `json:"sessions,omitempty"`
 	// Requests has the requests per second that the real servers answered in the last seconds, by pool. It has at most MaxRates entries.
 	Requests map[string]float64 `json:"requests,omitempty"`
 	Engine   string             `json:"engine,omitempty"` // event loop backend: epoll or io_uring

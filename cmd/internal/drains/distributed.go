@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
@@ -63,12 +64,14 @@ func isAt(server edit.ServerRef, address netip.Addr, port uint16) bool {
 // active requests to it, or have not received the drain yet. names are its [DistributorNames].
 func Progress(c *api.Cluster, names []string) (text string, open bool) {
 	running, late := distributorsOf(c)
-	busy := activeRequests(running, names)
+	busy, sessions := remainingWork(running, names)
 	switch {
 	case len(running) == 0:
 		return "", false
 	case len(late) > 0:
 		return "the drain has not reached " + strings.Join(late, ", ") + " yet", true
+	case !sessions.IsZero():
+		return SessionsText(sessions), true
 	case busy > 0:
 		return "the distributors have " + plaintext.Plural(busy, "active request"), true
 	}
@@ -88,18 +91,32 @@ func distributorsOf(c *api.Cluster) (running []api.Member, late []string) {
 	return running, late
 }
 
-// activeRequests returns the number of requests that distributors still have at the drained servers with names.
-func activeRequests(members []api.Member, names []string) (sum int) {
+// SessionsText describes a drain that waits for sticky sessions.
+func SessionsText(until time.Time) string {
+	return "sticky sessions can continue until " + until.UTC().Format(time.TimeOnly) + " UTC"
+}
+
+// remainingWork returns the number of requests that distributors still have at the drained servers with names, and until when those
+// keep their sticky sessions.
+func remainingWork(members []api.Member, names []string) (requests int, sessions time.Time) {
+	selected := func(name string) bool {
+		listed, _, _ := strings.Cut(name, "/") // a host name with several addresses is one server for each
+		return slices.Contains(names, name) || slices.Contains(names, listed)
+	}
 	for _, m := range members {
 		if m.Distributor == nil || m.State != "alive" {
 			continue
 		}
 		for name, n := range m.Distributor.Busy {
-			listed, _, _ := strings.Cut(name, "/") // a host name with several addresses is one server for each
-			if slices.Contains(names, name) || slices.Contains(names, listed) {
-				sum += n
+			if selected(name) {
+				requests += n
+			}
+		}
+		for name, until := range m.Distributor.Sessions {
+			if selected(name) && until.After(sessions) {
+				sessions = until
 			}
 		}
 	}
-	return sum
+	return requests, sessions
 }

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
@@ -67,6 +68,18 @@ func TestUnnamedServersAreDrained(t *testing.T) {
 		}
 		if got := strings.Join(f.Spec.Distribution.Drained, " "); got != want {
 			t.Errorf("%s: drained %q, want %q", server, got, want)
+		}
+	}
+}
+
+func TestDrainWaitsForStickySessions(t *testing.T) {
+	var c api.Cluster
+	c.Spec.Version, c.Members = "1.1", make([]api.Member, 1)
+	c.Members[0].State = "alive"
+	c.Members[0].Distributor = &api.Distributing{Version: "1.1", Sessions: map[string]time.Time{"web1/10.0.0.1": time.Now()}}
+	for name, want := range map[string]bool{"web1": true, "web2": false} {
+		if text, open := Progress(&c, []string{name}); open != want {
+			t.Errorf("%s: got %q", name, text)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func distributedState(drained []string, members []api.Member, pool, server strin
 	switch {
 	case slices.Contains(drained, server):
 		why := []api.Reason{{Source: "specification", Text: "it is drained", Change: "drover server undrain " + server}}
-		if activeRequests(members, []string{server}) > 0 {
+		if n, sessions := remainingWork(members, []string{server}); n > 0 || !sessions.IsZero() {
 			return api.Draining, why
 		}
 		return api.Drained, why

@@ -64,6 +64,7 @@ var keys = map[string]key{
 	"pools.close_when_down":            {},
 	"pools.min_servers":                {},
 	"pools.slow_start":                 {},
+	"pools.sticky.drain_timeout":       {},
 	"pools.max_ttl":                    {},
 	"pools.buffer_requests":            {},
 	"pools.real_servers.check_address": {},
@@ -87,7 +88,7 @@ var keys = map[string]key{
 var ofDistributors = []string{
 	"pools.checks.selects_role",
 	"listeners.max_connection_age", "listeners.client_auth.crl", "rate_limit.by", "pools.slow_start", "routes.timeout", "routes.timeouts",
-	"pools.return", "routes.access_log",
+	"pools.return", "routes.access_log", "pools.sticky.drain_timeout",
 }
 
 // NeedsDistributors reports whether a distributor that does not announce a key would reject a specification with it.

@@ -38,6 +38,7 @@ func (t *translator) backend(b *section, only string) backend {
 	t.balance(r, &p)
 	boundLoad(r, &p)
 	t.persistence(r, &p)
+	keepSessions(r, servers, &p)
 	t.poolOptions(r, &p)
 	out := backend{pages: t.errorPages(r)}
 	for _, page := range t.pages {
@@ -120,6 +121,24 @@ func boundLoad(r *reader, p *site.Pool) {
 	n, _ := strconv.Atoi(r.take("hash-balance-factor").word(1))
 	if n > 100 && p.Hash.By != "" && r.last("hash-type").word(1) == "consistent" {
 		p.Hash.Factor = min(n, site.MaxBalanceFactor)
+	}
+}
+
+// keepSessions lets the sessions of drained servers finish, as HAProxy does.
+func keepSessions(r *reader, servers []server, p *site.Pool) {
+	if p.Sticky == nil {
+		return
+	}
+	p.Sticky.DrainTimeout = site.SessionDrain
+	if l := r.last("cookie"); l != nil {
+		if d, err := time.ParseDuration(l.after("maxlife")); err == nil && d > 0 {
+			p.Sticky.DrainTimeout = min(d, 24*time.Hour)
+		}
+	}
+	for _, s := range servers {
+		if s.options["weight"] == "0" && !s.has("disabled") {
+			s.st.Approximate("a server keeps its sessions only for drain_timeout after its weight becomes 0, and none if it starts that way")
+		}
 	}
 }
 

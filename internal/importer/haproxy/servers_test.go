@@ -71,7 +71,7 @@ func TestSmallSettings(t *testing.T) {
 		"http-request use-service prometheus-exporter if { path /m }\n server s 10.0.0.1:80":  "rewrite: /metrics",
 		"server-template s 3 _http._tcp.app.internal check":                                   "SRV records are not supported",
 		"option tcp-check\n tcp-check expect string role:master\n server s 10.0.0.1:80 check": "expect: 'role:master'",
-		"cookie SESSION prefix\n server s 10.0.0.1:80 cookie s":                               "sticky: true",
+		"cookie SESSION prefix\n server s 10.0.0.1:80 cookie s":                               "sticky: {enabled: true, drain_timeout: 30m}",
 		"default-server slowstart 60s\n server s 10.0.0.1:80\n server t 10.0.0.2:80":          "slow_start: 1m",
 		"http-request return status 200 content-type text/plain string x if { path /a }\n server s 10.0.0.1:80": "{path: {exact: /a}, answer: " +
 			"{status: 200, body: x, content_type: text/plain}}",

@@ -140,7 +140,7 @@ func TestMixedProtocols(t *testing.T) {
 func TestStickTables(t *testing.T) {
 	for rules, want := range map[string]string{
 		"stick on src":               "hash: {by: client",
-		"stick on req.cook(SESSION)": "sticky: true", "cookie S insert\n stick on src": "sticky: {cookie: S}",
+		"stick on req.cook(SESSION)": "sticky: {enabled: true, drain_timeout: 30m}", "cookie S insert\n stick on src": "sticky: {cookie: S, drain_timeout: 30m}",
 		"stick on dst": "answer: 501",
 	} {
 		if _, text := imported(t, "listen www\n mode http\n bind :80\n balance roundrobin\n stick-table type ip size 1m\n "+rules+"\n server "+

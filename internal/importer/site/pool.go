@@ -64,7 +64,12 @@ type Sticky struct {
 	Cookie  string `yaml:"cookie"`
 	Secure  bool   `yaml:"secure"`
 	Domain  string `yaml:"domain"`
+
+	DrainTimeout time.Duration `yaml:"drain_timeout"`
 }
+
+// SessionDrain is the drain_timeout for sources that keep the sessions of a drained server without a limit.
+const SessionDrain = 30 * time.Minute
 
 // Server is a real server.
 type Server struct {

@@ -234,7 +234,7 @@ func (s *site) learn(ctx context.Context) {
 		}
 	}
 	d := api.Distributing{Version: s.distribution.Load().Version, Error: s.rejected, Rejected: s.rejectedVersion,
-		Engine: string(s.proxy.Engine())}
+		Engine: string(s.proxy.Engine()), Sessions: map[string]time.Time{}}
 	failures, notices := s.reporter.accessProblems()
 	d.Certificates = slices.Concat(s.expiry.warnings, failures, notices)
 	d.Requests = s.rates.at(time.Now(), func() []stats.Totals { return s.proxy.Stats().Read().Pools })
@@ -251,6 +251,9 @@ func (s *site) learn(ctx context.Context) {
 				if x.OtherRole {
 					d.Out[p.Name+"/"+x.Name] = verdict.OtherRoleInPool
 				}
+			}
+			if x.SessionsUntil.After(d.Sessions[x.Name]) {
+				d.Sessions[x.Name] = x.SessionsUntil
 			}
 			if x.Weight == 0 && x.Active > 0 {
 				if d.Busy == nil {

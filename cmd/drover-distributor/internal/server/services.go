@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/drains"
 	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
@@ -52,7 +53,7 @@ func (x *reporter) services() api.Services {
 			d := api.Server{Name: name, Server: "-", Listed: true, Forward: "proxy", State: api.Out}
 			d.Reasons = []api.Reason{{Source: "dns", Text: "its name has no address: " + p.Unresolved[name]}}
 			if drain := v.drains.of(p.Name, name); drain != nil {
-				d.Drain = progressOf(drain, 0)
+				d.Drain = progressOf(drain, new(balance.ServerStatus))
 			}
 			s.Servers = append(s.Servers, d)
 		}
@@ -85,7 +86,7 @@ func serverOf(x *balance.ServerStatus, drain *api.PoolDrain, results []check.Res
 	}
 	switch {
 	case drain != nil:
-		d.Drain, d.Since = progressOf(drain, x.Active), &drain.Since
+		d.Drain, d.Since = progressOf(drain, x), &drain.Since
 		d.Reasons = []api.Reason{{Source: "drain", Text: drain.Who + " has requested its drain", Since: d.Since,
 			Change: "drover server undrain " + x.Name}}
 	case x.State == "off":
@@ -97,7 +98,7 @@ func serverOf(x *balance.ServerStatus, drain *api.PoolDrain, results []check.Res
 		d.Reasons = append(d.Reasons, api.Reason{Source: "check", Text: x.Reason, Since: &x.Since})
 	}
 	switch {
-	case x.State == "off" && x.Active > 0:
+	case x.State == "off" && (x.Active > 0 || !x.SessionsUntil.IsZero()):
 		d.State = api.Draining
 	case x.State == "off":
 		d.State = api.Drained
@@ -111,7 +112,11 @@ func serverOf(x *balance.ServerStatus, drain *api.PoolDrain, results []check.Res
 }
 
 // progressOf returns the state of a drain by the rules of a director.
-func progressOf(d *api.PoolDrain, active int) *api.Drain {
+func progressOf(d *api.PoolDrain, x *balance.ServerStatus) *api.Drain {
+	active := x.Active
+	if !x.SessionsUntil.IsZero() {
+		active++
+	}
 	in := drain.Input{Wish: spec.Drain{On: true, Since: d.Since}, Counts: drain.Counts{Known: true, Active: uint64(active)}, Now: time.Now()}
 	out := &api.Drain{Since: d.Since, Then: admin.ThenKeep}
 	if !d.Until.IsZero() {
@@ -119,6 +124,9 @@ func progressOf(d *api.PoolDrain, active int) *api.Drain {
 	}
 	_, v := drain.Step(drain.Record{Asked: d.Since, Since: d.Since}, in)
 	out.State, out.Text = v.State.String(), v.Progress(in.Now)
+	if !x.SessionsUntil.IsZero() {
+		out.Text = drains.SessionsText(x.SessionsUntil)
+	}
 	return out
 }
 

@@ -54,7 +54,7 @@ pools:
   - {name: canary, balance: roundrobin, timeout: 50s, connect_timeout: 5s, real_servers: ['10.0.0.9:8080']}
   # testdata/site.cfg:74: backend web
   - name: web
-    sticky: {cookie: SERVERID, secure: true}
+    sticky: {cookie: SERVERID, secure: true, drain_timeout: 30m}
     timeout: 50s
     connect_timeout: 5s
     fail_closed: true
