@@ -27,8 +27,9 @@ func (t *table) summarize() conntable.Summary {
 	p := t.published.Load()
 	out := p.counts
 	out.Services, out.Longest = len(p.want.Services) > 0, longestTimeout(p.spec)
-	for i := range p.want.Services {
-		s := &p.want.Services[i]
+	services := t.desired().Services
+	for i := range services {
+		s := &services[i]
 		for j := 0; s.Flags&ipvs.Persistent != 0 && j < len(s.Servers); j++ {
 			if d := &s.Servers[j]; d.Weight > 0 {
 				out.Persistent += maphash.Comparable(summarySeed, owned.Server{Service: s.Key, Server: d.DestKey})

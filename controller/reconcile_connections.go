@@ -54,7 +54,7 @@ type comparison struct {
 }
 
 // hasServices is false if the kernel may not even have IPVS.
-func (t *table) hasServices() bool { return len(t.desired().Services) > 0 }
+func (t *table) hasServices() bool { return len(t.published.Load().want.Services) > 0 }
 
 func (c comparison) Add(ev *conntable.Evidence) (conntable.Result, error) {
 	if !c.table.hasServices() {

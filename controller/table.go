@@ -258,7 +258,7 @@ func (t *table) list(ctx context.Context) (st plan.State, err error) {
 // observe processes a listing, and returns its state without the private services.
 func (t *table) observe(entries []ipvs.ServiceEntry) (st plan.State) {
 	t.connections = count(entries, t.file.Director.CheckMark)
-	t.counts = summarizeCounts(entries, t.file.Director.CheckMark)
+	t.counts = summarizeCounts(t.asBalancing(entries), t.file.Director.CheckMark)
 	t.shape = t.shapeOf(entries)
 	t.drains.observe(t.paths.withOldPorts(entries))
 	st, t.private = plan.Split(sharedState(entries), t.file.Director.CheckMark)
@@ -728,7 +728,7 @@ func (t *table) serves(a netip.Addr) bool {
 }
 
 // desired implements [tableState].
-func (t *table) desired() plan.State { return t.published.Load().want }
+func (t *table) desired() plan.State { return t.localOnly.unrestricted(t.published.Load().want) }
 
 // connectionCount implements [tableState].
 func (t *table) connectionCount() uint64 { return t.published.Load().connections }

@@ -23,7 +23,7 @@ import (
 type tableState interface {
 	// serves reports whether traffic for an address has a destination.
 	serves(netip.Addr) bool
-	// desired returns the table that results from the specification and the health of the real servers.
+	// desired returns the table that results from the specification and the health of the real servers, as a holder has it.
 	desired() plan.State
 	// connectionCount returns the number of connections in the kernel, as of the last listing.
 	connectionCount() uint64

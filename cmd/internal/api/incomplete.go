@@ -15,11 +15,14 @@ type Incomplete struct {
 	AtRisk uint64 `json:"at_risk"`
 }
 
-// Text returns for example "20480 of 120000 entries fetched, complete within 15m0s".
+// Text returns for example "20480 of 120000 entries fetched, complete in 15m0s at the latest".
 func (i *Incomplete) Text() string {
 	text := fmt.Sprintf("%d of %d entries fetched", i.Received, max(i.Total, i.Received))
+	if i.Received >= i.Total && i.Total > 0 {
+		text += " and being verified"
+	}
 	if i.LeftSeconds > 0 {
-		text += fmt.Sprintf(", complete within %s", time.Duration(i.LeftSeconds)*time.Second)
+		text += fmt.Sprintf(", complete in %s at the latest", time.Duration(i.LeftSeconds)*time.Second)
 	}
 	return text
 }

@@ -188,6 +188,9 @@ func (c *cluster) checkCaughtUp(ctx context.Context) error {
 			if i < 0 || st.Members[i].State != "alive" || st.Members[i].Behind || node.director && st.Members[i].Conns == nil {
 				return fmt.Errorf("the status of %s shows %s as missing or behind", h, node)
 			}
+			if progress := st.Members[i].Incomplete; progress != nil {
+				return fmt.Errorf("the status of %s shows %s as incomplete: %s", h, node, progress.Text())
+			}
 		}
 		if slices.ContainsFunc(st.Groups, func(g api.Group) bool { return g.Active == "" || !g.Eligible }) {
 			return fmt.Errorf("%s is not eligible for a group, or knows no active director", h)

@@ -96,7 +96,7 @@ func (c *cluster) logTemplates() {
 		templates := map[netip.Addr]netip.Addr{}
 		err := h.withIPVS(c.ctx, func(conn *ipvs.Client) error {
 			return conn.Connections(c.ctx, func(x ipvs.Connection) error {
-				if x.Client.Port() == 0 && x.Virtual.Port() == persistentPort {
+				if x.Client.Port() == 0 && x.Destination.Port() == persistentPort {
 					templates[x.Client.Addr()] = x.Destination.Addr()
 				}
 				return nil

@@ -77,10 +77,11 @@ type completeList struct {
 }
 
 type reading struct {
-	number int
-	began  time.Time
-	done   chan struct{}
-	err    error // set before done is closed
+	number  int
+	began   time.Time
+	started bool // it has got entries
+	done    chan struct{}
+	err     error // set before done is closed
 }
 
 // NewComparison returns a Comparison that works until ctx ends. table returns the table for the current services and roles. receive must
@@ -160,6 +161,9 @@ func (c *Comparison) Settle(recount bool) (result Result, err error) {
 func (c *Comparison) awaitReading(urgent bool, patience time.Duration) (ok bool, err error) {
 	c.acquire()
 	want := c.readings + 1
+	if r := c.reading; r != nil && !r.started && time.Since(r.began) >= routinePatience { // it waits for the reader's rest
+		want--
+	}
 	for {
 		if c.reading == nil && c.took <= patience {
 			c.readings++
@@ -190,6 +194,7 @@ func (c *Comparison) read(r *reading, urgent bool) {
 	local := t.localAddresses(c.ctx)
 	inexact, err := t.Reader.Read(c.ctx, urgent, func(entries []Entry) error {
 		part, err := c.correct(func(b *batch) {
+			r.started = true
 			for i := range entries {
 				b.review(entries[i], local)
 			}

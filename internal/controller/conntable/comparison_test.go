@@ -167,3 +167,17 @@ func TestUrgentReadingBeginsAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestReplacedTemplatesAreIgnored(t *testing.T) {
+	valid := ipvs.Connection{Protocol: ipvs.TCP, Client: netip.AddrPortFrom(client.Addr(), 0), Virtual: vip, Destination: server}
+	replaced := valid
+	replaced.Destination = netip.AddrPortFrom(server.Addr().Next(), 0xffff)
+	var got []Entry
+	_, err := NewReader(listing{entries: []ipvs.Connection{valid, replaced}}).Read(t.Context(), true, func(list []Entry) error {
+		got = append(got, list...)
+		return nil
+	})
+	if err != nil || len(got) != 1 || got[0].Destination != server {
+		t.Errorf("%+v, %v", got, err)
+	}
+}

@@ -182,6 +182,10 @@ func (r *Reader) read(visitors []*visitor) {
 	}
 	add := func(x ipvs.Connection, synced bool) error {
 		soonest = min(soonest, x.Expires)
+		// A template that the kernel has replaced (ip_vs_check_template). On Linux 7, it has the same key as the new one.
+		if x.Client.Port() == 0 && x.Destination.Port() == 0xffff {
+			return nil
+		}
 		batch = append(batch, Entry{Protocol: x.Protocol, Client: x.Client, Virtual: x.Virtual, Destination: x.Destination, State: x.State,
 			Expires: x.Expires, scheduled: !synced})
 		if len(batch) < batchSize && (len(batch)%16 != 0 || time.Since(resumed) < batchTime) {

@@ -65,10 +65,9 @@ type Table struct {
 	Holds func(vip netip.Addr) bool
 }
 
-// route is like Route, but ok is also false for entries that no correction can describe or needs to.
+// route is like Route, but ok is also false for entries that no correction can describe.
 func (t *Table) route(e *Entry) (r Route, ok bool) {
-	// The kernel gives port 65535 to a template that it has replaced (ip_vs_check_template).
-	if e.Protocol == ipvs.SCTP || e.Client.Addr().Is4() != e.Destination.Addr().Is4() || e.template() && e.Virtual.Port() == 0xffff {
+	if e.Protocol == ipvs.SCTP || e.Client.Addr().Is4() != e.Destination.Addr().Is4() {
 		return r, false
 	}
 	r, ok = t.Route(*e)
