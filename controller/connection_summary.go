@@ -52,8 +52,13 @@ func longestTimeout(s *spec.Spec) time.Duration {
 // summarizeCounts returns the part of a summary that follows from the counts in a listing.
 func summarizeCounts(entries []ipvs.ServiceEntry, private uint32) conntable.Summary {
 	out := conntable.Summary{Active: make(map[netip.Addr]uint64)}
+	var all, unsynced uint64
 	for i := range entries {
 		s := &entries[i]
+		all += s.Stats.CPS
+		if s.Flags&ipvs.OnePacket != 0 {
+			unsynced += s.Stats.CPS
+		}
 		for j := range s.Destinations {
 			d := &s.Destinations[j]
 			out.Moving = out.Moving || d.Weight == 0 && d.Counts.Persistent > 0
@@ -66,8 +71,11 @@ func summarizeCounts(entries []ipvs.ServiceEntry, private uint32) conntable.Summ
 			}
 		}
 	}
+	out.Unsynced = float64(unsynced) / float64(max(all, 1))
 	return out
 }
+
+func (t *table) unsyncedShare() float64 { return t.published.Load().counts.Unsynced }
 
 // slowReading returns the reason why connections are not counted exactly yet, for the status; "" if the table can be read quickly.
 func (t *table) slowReading(limit time.Duration) string {

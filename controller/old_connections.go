@@ -85,7 +85,7 @@ type pathCount struct {
 	open    int
 }
 
-// add counts a connection of the real server. As in a drain, entries that clients have closed count until they have been silent for a while.
+// add counts a connection. As in a drain, entries that clients have closed count until they have been silent for a while.
 func (c *pathCount) add(e *conntable.Entry) {
 	known := c.before.flows.Has(e.Client, e.Virtual)
 	if !usesPath(e, c.service, c.port) || !known && c.before.flows != nil && !c.own {

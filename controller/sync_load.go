@@ -14,7 +14,7 @@ import (
 const (
 	// busySyncMaxLen is the length of sync messages on a busy site: 38 IPv4 or 19 IPv6 connections, which fill it within a second.
 	busySyncMaxLen = 1400
-	// A site becomes busy with busyRate new connections per second in two of three seconds, and quiet with less than quietRate in each of five.
+	// A site becomes busy with busyRate new connections per second in two of three seconds, and quiet below quietRate in each of five.
 	busyRate  = 45
 	quietRate = 25
 )
@@ -56,7 +56,7 @@ func (c *Controller) followSyncLoad(ctx context.Context) {
 		c.dropped.Add(uint64(uint32(now.Dropped - last.Dropped)))
 		wasBusy := load.busy
 		if !at.IsZero() && now.Scheduled >= last.Scheduled && c.opts.Sync.MaxLen == 0 {
-			load.step(float64(now.Scheduled-last.Scheduled) / time.Since(at).Seconds())
+			load.step((1 - c.table.unsyncedShare()) * float64(now.Scheduled-last.Scheduled) / time.Since(at).Seconds())
 		}
 		last, at = now, time.Now()
 		if load.busy != wasBusy {

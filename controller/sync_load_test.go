@@ -1,6 +1,10 @@
 package controller
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/drover-lb/drover/ipvs"
+)
 
 func TestSyncLoad(t *testing.T) {
 	for want, rates := range map[string][]float64{
@@ -19,5 +23,14 @@ func TestSyncLoad(t *testing.T) {
 		if got != want {
 			t.Errorf("%v: %s, want %s", rates, got, want)
 		}
+	}
+}
+
+// A busy DNS service with one_packet must not delay the messages of a quiet one.
+func TestUnsyncedShare(t *testing.T) {
+	services := make([]ipvs.ServiceEntry, 2)
+	services[0].Flags, services[0].Stats.CPS, services[1].Stats.CPS = ipvs.OnePacket, 990, 10
+	if got := summarizeCounts(services, 0).Unsynced; got != 0.99 {
+		t.Errorf("got %v", got)
 	}
 }

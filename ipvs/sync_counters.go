@@ -15,7 +15,7 @@ import (
 
 // SyncCounters describe the load of the sync daemons.
 type SyncCounters struct {
-	Scheduled uint64 // connections that this kernel has scheduled, each of which a master sends
+	Scheduled uint64 // connections that this kernel has scheduled
 	Socket    uint64 // identifies the socket of the backup daemon; 0 if none runs
 	Dropped   uint64 // messages for which that socket had no room
 }

@@ -62,8 +62,11 @@ func awaitStandby(c *cli.Context, d *api.Client, name string) error {
 				"Wait longer with --wait, or go ahead with --break-connections", name, progress.Text(),
 				plaintext.Plural(int(progress.AtRisk), "established connection"))
 		case waited >= wait:
-			fmt.Fprintf(c.App.ErrWriter, "drover: promote: going ahead with %s; UDP flows and persistent clients may change their server\n",
-				progress.Text())
+			risk := "UDP flows and persistent clients may change their server"
+			if progress.AtRisk > 0 {
+				risk = fmt.Sprintf("up to %s may break, and %s", plaintext.Plural(int(progress.AtRisk), "established connection"), risk)
+			}
+			fmt.Fprintf(c.App.ErrWriter, "drover: promote: %s is incomplete (%s): %s\n", name, progress.Text(), risk)
 			return nil
 		case waited >= report:
 			report = waited + reportInterval

@@ -159,14 +159,13 @@ func sockets(out []conntable.Socket, list []gossip.Connection) []conntable.Socke
 }
 
 // askDirector fetches the table of another director, and sets held and whole in x. With onlyStandby, the entries of the groups that this
-// director holds are omitted.
+// director holds are ignored.
 func (r *Recall) askDirector(ctx context.Context, n node, need conntable.Need, onlyStandby bool, x *source, receive receiver) error {
 	q := gossip.TableRequest{Urgent: need != conntable.Routine}
 	if !x.asked.IsZero() {
 		q.Received = slices.Collect(maps.Keys(r.held()))
 	}
 	var a gossip.TableResponse
-	var omitted map[netip.Addr]bool
 	var count uint64
 	l := conntable.DirectorList{Part: conntable.Part{Need: need}, Asked: time.Now(), Held: make(map[netip.Addr]time.Time)}
 	maps.Copy(l.Held, x.held)
@@ -181,14 +180,14 @@ func (r *Recall) askDirector(ctx context.Context, n node, need conntable.Need, o
 		if err := a.SetChunk(chunk); err != nil {
 			return err
 		}
-		l.Entries, l.Continued, l.More, l.Inexact = l.Entries[:0], omitted != nil, more, a.Inexact
+		l.Entries, l.Continued, l.More, l.Inexact = l.Entries[:0], l.Ignored != nil, more, a.Inexact
 		if !l.Continued {
-			omitted, x.held = r.addHeld(&l, a.HeldMS, onlyStandby), l.Held
+			l.Ignored, x.held = r.addHeld(&l, a.HeldMS, onlyStandby), l.Held
 			x.whole = !slices.ContainsFunc(n.director.Active, func(group string) bool { _, ok := a.HeldMS[group]; return !ok })
 		}
 		received := time.Now()
 		for _, e := range a.Entries {
-			if !omitted[e.Virtual.Addr()] && e.Client.IsValid() && e.Virtual.IsValid() && e.Destination.IsValid() {
+			if e.Client.IsValid() && e.Virtual.IsValid() && e.Destination.IsValid() {
 				l.Entries = append(l.Entries, conntable.Entry{Protocol: ipvs.Protocol(e.Protocol), Client: e.Client, Virtual: e.Virtual,
 					Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond)})
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -38,6 +39,7 @@ func (r *Recall) Handler(t Table) cluster.RequestFunc {
 			return r.tableAtOnce(ctx, t, &q)
 		}
 		return r.streams.Respond(ctx, q.Stream, func(ctx context.Context, emit func([]byte) error) ([]byte, error) {
+			go r.endWithPeer(ctx, from, q.Stream.ID)
 			emitted := time.Now()
 			rest, err := r.listTable(ctx, t, &q, func(a *gossip.TableResponse) error {
 				if len(a.Entries) < gossip.ChunkSize && time.Since(emitted) < chunkTime {
@@ -49,6 +51,15 @@ func (r *Recall) Handler(t Table) cluster.RequestFunc {
 			})
 			return rest.Chunk(), err
 		})
+	}
+}
+
+// endWithPeer cancels a transfer when its receiver fails. It would block the reader of the table, which a takeover may need now.
+func (r *Recall) endWithPeer(ctx context.Context, name string, id uint64) {
+	for wakeup.Sleep(ctx, vacancyInterval) {
+		if m, ok := r.o.Node.Member(name); !ok || m.State != cluster.Alive {
+			_, _ = r.streams.Respond(ctx, &stream.Cursor{ID: id, Cancel: true}, nil) // it fails if the transfer has just ended
+		}
 	}
 }
 

@@ -2,7 +2,6 @@ package recall
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -28,67 +27,6 @@ const (
 	minPause     = 20
 	longPause    = time.Minute
 )
-
-// completeness is what a director knows about its copy of the connections of the others.
-type completeness struct {
-	lost     time.Time // when it last may have missed sync messages; zero if it has caught up since
-	outdated time.Time // likewise for persistent clients that have moved
-	received uint64    // entries of the transfer in progress
-}
-
-func (c *completeness) complete() bool { return c.lost.IsZero() && c.outdated.IsZero() }
-
-// catchUp records that the table has everything that has happened until a time.
-func (c *completeness) catchUp(until time.Time) {
-	for _, at := range []*time.Time{&c.lost, &c.outdated} {
-		if !at.After(until) {
-			*at = time.Time{}
-		}
-	}
-}
-
-// updateCopy changes the completeness, and returns it.
-func (r *Recall) updateCopy(f func(*completeness)) completeness {
-	r.mu.Lock()
-	before := r.copy.complete()
-	f(&r.copy)
-	after := r.copy
-	r.mu.Unlock()
-	if after.complete() != before && r.o.Changed != nil {
-		r.o.Changed()
-	}
-	return after
-}
-
-func (r *Recall) ownCopy() *completeness { return new(r.updateCopy(func(*completeness) {})) }
-
-// Report returns the state of a table for the other directors; nil without synchronisation.
-func (r *Recall) Report(t Table) *gossip.TableReport {
-	if !r.o.Sync {
-		return nil
-	}
-	sum, c := t.SummarizeConnections(), r.ownCopy()
-	out := &gossip.TableReport{Complete: c.complete(), Received: c.received, Dropped: sum.Dropped}
-	if !c.lost.IsZero() {
-		out.Lacks, out.LeftSeconds = true, int64(max(sum.Longest-time.Since(c.lost), 0)/time.Minute+1)*60
-	}
-	for _, n := range sum.Active {
-		out.WithoutAgent += n
-	}
-	if out.WithoutAgent == 0 {
-		return out
-	}
-	seen := make(map[netip.Addr]bool)
-	for _, n := range r.agentNodes() {
-		for _, a := range n.agent.Addresses() {
-			if !seen[a] && a.IsValid() {
-				seen[a] = true
-				out.WithoutAgent -= sum.Active[a]
-			}
-		}
-	}
-	return out
-}
 
 // standby decides when to fetch the tables of the directors that get traffic.
 type standby struct {
@@ -121,7 +59,7 @@ func (s *standby) observe(c *completeness, sum conntable.Summary, own *gossip.Co
 		_, known := s.alive[n.name]
 		unheard = unheard || !known
 		if other := n.director.Conns; other != nil && own != nil {
-			differs = differs || other.Active != own.Active
+			differs = differs || other.Active != own.Active || own.Total() < other.Total() // UDP flows are never active
 			lacks = lacks || farFewer(own, other)
 		}
 		used = used || n.director.Conns.Total() > 0
@@ -235,29 +173,26 @@ func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgen
 		for s.settle() && !superseded() && s.await() {
 		}
 	}
-	anyHolder := func(f func(source) bool) bool {
-		return slices.ContainsFunc(holders, func(n node) bool { return f(s.of(n)) })
+	for !superseded() && !s.any(func(x source) bool { return !x.failed.IsZero() }) {
+		if r.stepFetch(s, holders, began, need) || !s.await() {
+			return
+		}
 	}
-	lacks := func(x source) bool { return !x.whole || x.waiting }
-	for {
-		if superseded() || anyHolder(func(x source) bool { return !x.failed.IsZero() }) {
-			return
-		}
-		busy := s.settle()
-		arrived := len(s.ask(holders, began, need)) == 0
-		if arrived && !busy && !s.settle() {
-			break
-		}
-		// If the reading takes long, the counts show that the kernel has accepted the entries.
-		if arrived && !anyHolder(func(x source) bool { return lacks(x) || x.again || time.Since(x.progress) < time.Second }) && r.countsMatch() {
-			r.updateCopy(func(c *completeness) { c.catchUp(began) })
-		}
-		if !s.await() {
-			return
-		}
+}
+
+// stepFetch asks the holders whose lists are due, and records if the table is complete. It reports whether the comparison has ended.
+func (r *Recall) stepFetch(s *survey, holders []node, began time.Time, need conntable.Need) (ended bool) {
+	busy := s.settle()
+	if len(s.ask(holders, began, need)) > 0 {
+		return false
+	}
+	busy = busy || s.settle()
+	whole, again := !s.any(func(x source) bool { return !x.whole || x.waiting }), s.any(func(x source) bool { return x.again })
+	// If the reading takes long, the counts show that the kernel has accepted the entries.
+	if busy && (again || s.any(func(x source) bool { return time.Since(x.progress) < time.Second }) || !r.countsMatch()) {
+		return false
 	}
 	_, err := s.take()
-	whole, again := !anyHolder(lacks), anyHolder(func(x source) bool { return x.again })
 	r.updateCopy(func(c *completeness) {
 		if err != nil {
 			c.lost = time.Now()
@@ -268,6 +203,7 @@ func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgen
 			c.outdated = time.Now()
 		}
 	})
+	return !busy
 }
 
 // countsMatch reports whether this director counts nearly all connections of the others.
@@ -280,5 +216,6 @@ func (r *Recall) countsMatch() bool {
 }
 
 func farFewer(own, other *gossip.Conns) bool {
-	return own.Active+lackTolerance < other.Active-other.Active/10
+	fewer := func(a, b uint64) bool { return a+lackTolerance < b-b/10 }
+	return fewer(own.Active, other.Active) || fewer(own.Total(), other.Total())
 }

@@ -28,7 +28,7 @@ func (s *site) holder(seconds int, withoutAgent uint64) *director {
 	d := s.director("d1")
 	d.listsSlowly(seconds)
 	d.SetRole("default", true, 1)
-	d.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 1e6},
+	d.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 5e5, Inactive: 5e5},
 		Sync: &gossip.SyncReport{Table: &gossip.TableReport{Complete: true, WithoutAgent: withoutAgent}}})
 	time.Sleep(time.Minute)
 	return d
@@ -66,8 +66,8 @@ func TestStandbyNoticesLoss(t *testing.T) {
 			time.Sleep(settles)
 			s.net.Cut(nil)
 		},
-		"far fewer connections": func(_ *site, d *director) {
-			d.announce(gossip.Director{Conns: &gossip.Conns{Active: 5}})
+		"far fewer UDP flows": func(_ *site, d *director) {
+			d.announce(gossip.Director{Conns: &gossip.Conns{Active: 5e5}})
 			time.Sleep(2 * countsLack)
 			d.announce(gossip.Director{})
 		},

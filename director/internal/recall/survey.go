@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -77,6 +79,13 @@ func (s *survey) of(n node) source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.sources[n.name]
+}
+
+// any reports whether f is true for any node that has been asked.
+func (s *survey) any(f func(source) bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(s.sources)), f)
 }
 
 func (s *survey) update(n node, f func(*source)) {

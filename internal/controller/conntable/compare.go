@@ -72,6 +72,9 @@ func (b *batch) mergeDirector(l *DirectorList) {
 	for i := range l.Entries {
 		other := &l.Entries[i]
 		r, ok := b.route(other)
+		if l.Ignored[r.VIP] {
+			continue
+		}
 		if !ok {
 			_, held := l.Held[other.Virtual.Addr()]
 			b.result.Waiting = b.result.Waiting || held && other.State == established
@@ -112,7 +115,8 @@ func (b *batch) mergeEntry(rec *record, other *Entry, r Route, l *DirectorList) 
 	until, held := l.Held[r.VIP]
 	differs := own.Destination != other.Destination
 	switch {
-	case other.template() && r.Drained:
+	// A template gets its full timeout, so two directors that routinely restored each other's would keep it forever.
+	case other.template() && (r.Drained || !held && l.Need == Routine):
 	case !exists:
 		b.recovered = b.recovered || !other.closed() && other.Last.Add(staleAfter).Before(l.Asked)
 		b.put(rec, *other, other.State)

@@ -181,3 +181,24 @@ func TestReplacedTemplatesAreIgnored(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
+
+// Routine comparisons must not keep a template alive that has expired at its holder.
+func TestTemplatesComeFromTheHolder(t *testing.T) {
+	held, ignored := map[netip.Addr]time.Time{vip.Addr(): time.Now()}, map[netip.Addr]bool{vip.Addr(): true}
+	for name, tc := range map[string]struct {
+		list DirectorList
+		sent int
+	}{
+		"the holder":                    {DirectorList{Held: held}, 1},
+		"another director":              {DirectorList{}, 0},
+		"the same, after a move":        {DirectorList{Part: Part{Need: Urgent}}, 1},
+		"a standby of this one's group": {DirectorList{Part: Part{Need: Urgent}, Ignored: ignored}, 0},
+	} {
+		k, mark := new(recorder), netip.MustParseAddrPort("0.0.0.7:0")
+		tc.list.Entries = []Entry{{Client: netip.AddrPortFrom(client.Addr(), 0), Virtual: mark, Destination: server, State: "ASSURED"}}
+		add(t, compare(t, tableOf(k, Route{VIP: vip.Addr(), Persistence: time.Minute})), &Evidence{Directors: []DirectorList{tc.list}})
+		if len(k.told) != tc.sent {
+			t.Errorf("%s: sent %+v", name, k.told)
+		}
+	}
+}

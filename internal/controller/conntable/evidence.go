@@ -96,6 +96,8 @@ type DirectorList struct {
 	// Held has, for VIPs that the director holds or has just held, the time until which it alone has seen their packets. The zero
 	// address stands for the services that have none.
 	Held map[netip.Addr]time.Time
+	// Ignored has the VIPs about which the director knows less than this one.
+	Ignored map[netip.Addr]bool
 }
 
 // Entry is a connection in the table of a director, or a persistence template.

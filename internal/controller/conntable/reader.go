@@ -28,12 +28,13 @@ const (
 // Reader lists the kernel's table for all parts of a director, one reading at a time. Any goroutine can use it.
 type Reader struct {
 	kernel Kernel
-	hurry  chan struct{} // capacity 1: rested or waiting has changed
+	hurry  chan struct{} // capacity 1: hurried or waiting has changed
 
 	mu      sync.Mutex // guards what follows
 	waiting []*visitor // for the next reading
 	running bool       // the goroutine of run exists
 	rested  time.Time
+	hurried bool
 	began   time.Time // of the reading in progress; zero if there is none
 	listed  uint64    // entries in it so far
 }
@@ -82,8 +83,8 @@ func (r *Reader) Read(ctx context.Context, urgent bool, visit func([]Entry) erro
 	}
 }
 
-// Hurry ends the rest after the last reading.
-func (r *Reader) Hurry() { r.update(func() { r.rested = time.Time{} }) }
+// Hurry lets the next reading begin without a rest. Unlike an urgent one, it interrupts no other, and can be interrupted.
+func (r *Reader) Hurry() { r.update(func() { r.hurried = true }) }
 
 // Progress returns the entries of the reading in progress. slow is false unless that has exceeded its time at full speed.
 func (r *Reader) Progress() (listed uint64, slow bool) {
@@ -125,10 +126,10 @@ func (r *Reader) next() (visitors []*visitor, rest time.Duration) {
 	if !r.running {
 		return nil, 0
 	}
-	if rest > 0 && !slices.ContainsFunc(r.waiting, isUrgent) {
+	if rest > 0 && !r.hurried && !slices.ContainsFunc(r.waiting, isUrgent) {
 		return nil, rest
 	}
-	visitors, r.waiting, r.began, r.listed = r.waiting, nil, time.Now(), 0
+	visitors, r.waiting, r.began, r.listed, r.hurried = r.waiting, nil, time.Now(), 0, false
 	return visitors, 0
 }
 

@@ -31,6 +31,7 @@ func (t *Table) rebind(ctx context.Context, selected func(*Entry, Route) bool, s
 // Broadcast sends the entries of this director's VIPs to the backup daemons of the others: those that have had a packet since a time, or
 // with the zero time those that can have more.
 func (t *Table) Broadcast(ctx context.Context, since time.Time) error {
+	until := time.Now().Add(staleAfter) // a later packet makes the kernel send the entry
 	return t.repeat(ctx, func(e *Entry, r Route) bool {
 		switch {
 		case !t.Holds(r.VIP) || WithItself(e.Client.Addr(), e.Virtual.Addr(), e.Destination.Addr()):
@@ -40,7 +41,7 @@ func (t *Table) Broadcast(ctx context.Context, since time.Time) error {
 		case since.IsZero(): // most connections that their clients have closed have ended, and the kernel sends the others
 			return !e.closed() || e.State == "CLOSE_WAIT" || e.State == halfClosed && time.Since(e.Last) < staleAfter
 		}
-		return e.State != opening && e.Last.After(since) // like the kernel, which sends no handshakes
+		return e.State != opening && e.Last.After(since) && e.Last.Before(until) // like the kernel, which sends no handshakes
 	}, func(list []Correction) error { return t.tell(ctx, list, false) })
 }
 
@@ -51,7 +52,8 @@ func (t *Table) repeat(ctx context.Context, selected func(*Entry, Route) bool, s
 		return err
 	}
 	var list []Correction
-	_, err = t.Reader.Read(ctx, true, func(entries []Entry) error {
+	t.Reader.Hurry()
+	_, err = t.Reader.Read(ctx, false, func(entries []Entry) error {
 		list = list[:0]
 		for i := range entries {
 			e := &entries[i]

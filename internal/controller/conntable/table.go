@@ -85,6 +85,7 @@ type Summary struct {
 	Moving     bool          // persistent clients are leaving a real server
 	Longest    time.Duration // the longest timeout of an entry
 	Dropped    uint64        // sync datagrams that this host has dropped
+	Unsynced   float64       // the share of new connections that get no entry, because their service has one_packet
 	// Active has the active connections by real server. The zero address has those that no agent can see.
 	Active map[netip.Addr]uint64
 }

@@ -73,7 +73,7 @@ func (s *Server) Respond(ctx context.Context, c *Cursor, produce Producer) ([]by
 		return nil, context.Cause(ctx)
 	}
 	t.next++
-	if t.latest[0] == last {
+	if t.latest[0] == last { // it frees its place, although the list must begin again if this response is lost
 		t.end()
 	}
 	return t.latest, nil

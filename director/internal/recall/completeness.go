@@ -1,0 +1,69 @@
+package recall
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// completeness is what a director knows about its copy of the connections of the others.
+type completeness struct {
+	lost     time.Time // when it last may have missed sync messages; zero if it has caught up since
+	outdated time.Time // likewise for persistent clients that have moved
+	received uint64    // entries of the transfer in progress
+}
+
+func (c *completeness) complete() bool { return c.lost.IsZero() && c.outdated.IsZero() }
+
+// catchUp records that the table has everything that has happened until a time.
+func (c *completeness) catchUp(until time.Time) {
+	for _, at := range []*time.Time{&c.lost, &c.outdated} {
+		if !at.After(until) {
+			*at = time.Time{}
+		}
+	}
+}
+
+// updateCopy changes the completeness, and returns it.
+func (r *Recall) updateCopy(f func(*completeness)) completeness {
+	r.mu.Lock()
+	before := r.copy.complete()
+	f(&r.copy)
+	after := r.copy
+	r.mu.Unlock()
+	if after.complete() != before && r.o.Changed != nil {
+		r.o.Changed()
+	}
+	return after
+}
+
+func (r *Recall) ownCopy() *completeness { return new(r.updateCopy(func(*completeness) {})) }
+
+// Report returns the state of a table for the other directors; nil without synchronisation.
+func (r *Recall) Report(t Table) *gossip.TableReport {
+	if !r.o.Sync {
+		return nil
+	}
+	sum, c := t.SummarizeConnections(), r.ownCopy()
+	out := &gossip.TableReport{Complete: c.complete(), Received: c.received, Dropped: sum.Dropped}
+	if !c.lost.IsZero() {
+		out.Lacks, out.LeftSeconds = true, int64(max(sum.Longest-time.Since(c.lost), 0)/time.Minute+1)*60
+	}
+	for _, n := range sum.Active {
+		out.WithoutAgent += n
+	}
+	if out.WithoutAgent == 0 {
+		return out
+	}
+	seen := make(map[netip.Addr]bool)
+	for _, n := range r.agentNodes() {
+		for _, a := range n.agent.Addresses() {
+			if !seen[a] && a.IsValid() {
+				seen[a] = true
+				out.WithoutAgent -= sum.Active[a]
+			}
+		}
+	}
+	return out
+}
