@@ -26,7 +26,7 @@ func (c *Controller) SummarizeConnections() conntable.Summary {
 func (t *table) summarize() conntable.Summary {
 	p := t.published.Load()
 	out := p.counts
-	out.Services, out.Longest = len(p.want.Services) > 0, longestTimeout(p.spec)
+	out.Services, out.Longest, out.Removals = len(p.want.Services) > 0, longestTimeout(p.spec), t.removals.Load()
 	services := t.desired().Services
 	for i := range services {
 		s := &services[i]

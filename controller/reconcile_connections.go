@@ -124,12 +124,16 @@ func (g *vipGroups) suppressResets(group string) {
 }
 
 // recallAdded asks the real servers that have entered the table for their connections. The kernel has dropped their entries when they left
-// it, and a director that takes over cannot add them before their first check.
+// it, and a director that takes over cannot add them before their first check. It also counts removals for the summary.
 func (t *table) recallAdded(ops []plan.Op, outcomes []outcome) {
 	var servers []netip.Addr
 	for i := range ops {
-		if o := &ops[i]; o.Kind == plan.AddServer && outcomes[i] == done && !t.isPrivate(o) {
+		switch o := &ops[i]; {
+		case outcomes[i] != done || t.isPrivate(o):
+		case o.Kind == plan.AddServer:
 			servers = append(servers, o.Server.Addr)
+		case o.Kind == plan.DeleteServer && o.Service.Protocol != ipvs.TCP:
+			t.removals.Add(1)
 		}
 	}
 	if len(servers) == 0 || t.opts.Sync == nil {

@@ -100,6 +100,7 @@ type table struct {
 
 	// published is the state of the table for other goroutines.
 	published atomic.Pointer[publishedTable]
+	removals  atomic.Uint64 // see [conntable.Summary]
 
 	shape       Shape             // the zero value without anycast VIPs, or before the table was listed
 	connections *ConnectionStatus // nil before the table was listed

@@ -1,3 +1,5 @@
+//test:soak-cluster-race
+
 package anycast
 
 import (

@@ -10,11 +10,25 @@ import (
 // completeness is what a director knows about its copy of the connections of the others.
 type completeness struct {
 	lost     time.Time // when it last may have missed sync messages; zero if it has caught up since
-	outdated time.Time // likewise for persistent clients that have moved
+	outdated time.Time // likewise for persistent clients and UDP flows that move; it can be in the future
 	received uint64    // entries of the transfer in progress
+	// handshakes is the number of those in the latest list of a holder. It counts them as active, but never synchronises them.
+	handshakes uint64
 }
 
 func (c *completeness) complete() bool { return c.lost.IsZero() && c.outdated.IsZero() }
+
+func (c *completeness) outdate(until time.Time) {
+	if until.After(c.outdated) {
+		c.outdated = until
+	}
+}
+
+// farFewer reports whether the counts of this director are too low for those of a holder.
+func (c *completeness) farFewer(own, holder *gossip.Conns) bool {
+	fewer := func(a, b uint64) bool { return a+lackTolerance+2*c.handshakes < b-b/10 }
+	return fewer(own.Active, holder.Active) || fewer(own.Total(), holder.Total())
+}
 
 // catchUp records that the table has everything that has happened until a time.
 func (c *completeness) catchUp(until time.Time) {

@@ -166,7 +166,7 @@ func (r *Recall) askDirector(ctx context.Context, n node, need conntable.Need, o
 		q.Received = slices.Collect(maps.Keys(r.held()))
 	}
 	var a gossip.TableResponse
-	var count uint64
+	var count, handshakes uint64
 	l := conntable.DirectorList{Part: conntable.Part{Need: need}, Asked: time.Now(), Held: make(map[netip.Addr]time.Time)}
 	maps.Copy(l.Held, x.held)
 	return stream.Fetch(ctx, func(ctx context.Context, c *stream.Cursor) ([]byte, error) {
@@ -187,12 +187,18 @@ func (r *Recall) askDirector(ctx context.Context, n node, need conntable.Need, o
 		}
 		received := time.Now()
 		for _, e := range a.Entries {
+			if e.State == "SYN_RECV" {
+				handshakes++
+			}
 			if e.Client.IsValid() && e.Virtual.IsValid() && e.Destination.IsValid() {
 				l.Entries = append(l.Entries, conntable.Entry{Protocol: ipvs.Protocol(e.Protocol), Client: e.Client, Virtual: e.Virtual,
 					Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond)})
 			}
 		}
 		count += uint64(len(a.Entries))
+		if onlyStandby && !more {
+			r.updateCopy(func(c *completeness) { c.handshakes = handshakes })
+		}
 		if onlyStandby && q.Urgent {
 			r.updateCopy(func(c *completeness) { c.received = max(c.received, count) })
 		}

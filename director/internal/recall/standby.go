@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -14,8 +15,7 @@ const (
 	countInterval = 2 * time.Second
 	// countsDiffer is how long the counts must differ for a comparison, so that a connection on its way is not taken for a lost one.
 	countsDiffer = 3 * countInterval
-	// A table is incomplete if it has lacked a tenth of the holder's connections and lackTolerance more for countsLack. Handshakes only count
-	// at the holder.
+	// A table is incomplete if it has lacked a tenth of the holder's connections and lackTolerance more for countsLack.
 	countsLack    = 10 * time.Second
 	lackTolerance = 10
 	// templateInterval is how often persistent clients are compared without a known cause.
@@ -60,7 +60,7 @@ func (s *standby) observe(c *completeness, sum conntable.Summary, own *gossip.Co
 		unheard = unheard || !known
 		if other := n.director.Conns; other != nil && own != nil {
 			differs = differs || other.Active != own.Active || own.Total() < other.Total() // UDP flows are never active
-			lacks = lacks || farFewer(own, other)
+			lacks = lacks || c.farFewer(own, other)
 		}
 		used = used || n.director.Conns.Total() > 0
 	}
@@ -69,7 +69,12 @@ func (s *standby) observe(c *completeness, sum conntable.Summary, own *gossip.Co
 		c.lost = time.Now()
 	}
 	if sum.Persistent != s.last.Persistent {
-		c.outdated, s.backoff = time.Now(), 0
+		c.outdate(time.Now())
+		s.backoff = 0
+	}
+	if sum.Removals != s.last.Removals && len(holders) > 0 { // their kernels still send messages about the removed server
+		c.outdate(time.Now().Add(handover.OverlapFor))
+		s.backoff = 0
 	}
 	// After the longest timeout, every entry has either expired or been synchronised with a packet.
 	c.catchUp(time.Now().Add(-sum.Longest))
@@ -200,7 +205,7 @@ func (r *Recall) stepFetch(s *survey, holders []node, began time.Time, need conn
 			c.catchUp(began)
 		}
 		if again {
-			c.outdated = time.Now()
+			c.outdate(time.Now())
 		}
 	})
 	return !busy
@@ -211,11 +216,6 @@ func (r *Recall) countsMatch() bool {
 	directors := r.o.Directors()
 	own := directors[r.o.Name].Conns
 	return own != nil && !slices.ContainsFunc(r.directorNodes(directors), func(n node) bool {
-		return !n.idle() && (n.director.Conns == nil || farFewer(own, n.director.Conns))
+		return !n.idle() && (n.director.Conns == nil || r.ownCopy().farFewer(own, n.director.Conns))
 	})
-}
-
-func farFewer(own, other *gossip.Conns) bool {
-	fewer := func(a, b uint64) bool { return a+lackTolerance < b-b/10 }
-	return fewer(own.Active, other.Active) || fewer(own.Total(), other.Total())
 }

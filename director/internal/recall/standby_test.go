@@ -3,6 +3,7 @@ package recall
 import (
 	"cmp"
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -61,6 +62,7 @@ func TestStandbyNoticesLoss(t *testing.T) {
 	for name, lose := range map[string]func(*site, *director){
 		"dropped datagrams":               func(_ *site, d *director) { d.set(func() { d.summary.Dropped++ }) },
 		"a drain of a persistent service": func(_ *site, d *director) { d.set(func() { d.summary.Persistent++ }) },
+		"a removed UDP server":            func(_ *site, d *director) { d.set(func() { d.summary.Removals++ }) },
 		"a partition": func(s *site, _ *director) {
 			s.net.Split("d2")
 			time.Sleep(settles)
@@ -81,7 +83,7 @@ func TestStandbyNoticesLoss(t *testing.T) {
 				lose(s, d)
 				time.Sleep(settles)
 				d.expectComplete(false, "after the loss")
-				time.Sleep(time.Minute)
+				time.Sleep(2 * time.Minute)
 				d.expectComplete(true, "at the end")
 			})
 		})
@@ -121,4 +123,21 @@ func TestLongTransferAfterMove(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Only the holder counts half-open connections, so they are no sign of loss.
+func TestHandshakesAreNoLoss(t *testing.T) {
+	simulate(t, func(s *site) {
+		d1 := s.holder(5, 30)
+		d1.entries[0].State = "SYN_RECV"
+		d1.set(func() { d1.entries = slices.Repeat(d1.entries, 20) }) // in each of the five seconds
+		d1.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 130}})
+		d := s.director("d2")
+		d.announce(gossip.Director{Conns: &gossip.Conns{Active: 30}})
+		time.Sleep(settles)
+		for range 60 {
+			time.Sleep(time.Second)
+			d.expectComplete(true, "with handshakes")
+		}
+	})
 }

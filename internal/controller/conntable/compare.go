@@ -75,15 +75,14 @@ func (b *batch) mergeDirector(l *DirectorList) {
 		if l.Ignored[r.VIP] {
 			continue
 		}
-		if !ok {
-			_, held := l.Held[other.Virtual.Addr()]
-			b.result.Waiting = b.result.Waiting || held && other.State == established
-			continue
-		}
 		rec := b.known.find(other.key(), true)
 		until, held := l.Held[r.VIP]
 		if held {
 			rec.flags |= atHolder
+		}
+		if !ok {
+			b.result.Waiting = b.result.Waiting || held && other.State == established
+			continue
 		}
 		// Without a reading, only the holder is trusted. What it has got since its time comes from this kernel, and may be outdated.
 		trusted := held && l.Need != Routine && (!b.Holds(r.VIP) || other.Last.Before(until.Add(syncDelay)) && !other.closed())

@@ -202,3 +202,18 @@ func TestTemplatesComeFromTheHolder(t *testing.T) {
 		}
 	}
 }
+
+// A UDP flow of a server that is not in the table only stays if the holder has it.
+func TestFlowsOfRemovedServerExpire(t *testing.T) {
+	for atHolder, want := range []int{1, 0} {
+		k := &recorder{listing: listing{entries: []ipvs.Connection{{Protocol: ipvs.UDP, Client: client, Virtual: vip, Destination: server,
+			State: "UDP", Expires: time.Minute}}}}
+		table := tableOf(k, Route{})
+		table.Route = func(Entry) (Route, bool) { return Route{NoServer: true}, false }
+		c, flows := compare(t, table), []Entry{{Protocol: ipvs.UDP, Client: client, Virtual: vip, Destination: server}}
+		add(t, c, &Evidence{Directors: []DirectorList{{Entries: flows[:atHolder], Held: map[netip.Addr]time.Time{vip.Addr(): time.Now()}}}})
+		if _, err := c.Settle(false); err != nil || len(k.told) != want || want > 0 && k.told[0].Expires != time.Second {
+			t.Errorf("with %d at the holder: sent %+v, %v", atHolder, k.told, err)
+		}
+	}
+}

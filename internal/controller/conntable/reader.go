@@ -55,9 +55,14 @@ func NewReader(k Kernel) *Reader { return &Reader{kernel: k, hurry: make(chan st
 // Read passes the entries of the next reading to visit, which must neither change nor keep a batch. An entry can appear twice, because
 // an urgent call restarts a routine reading. inexact is set if the kernel can have skipped some.
 func (r *Reader) Read(ctx context.Context, urgent bool, visit func([]Entry) error) (inexact bool, err error) {
+	return r.visit(ctx, urgent, false, visit)
+}
+
+// visit is Read. With hurry, it includes a call of Hurry that no other reading can use.
+func (r *Reader) visit(ctx context.Context, urgent, hurry bool, visit func([]Entry) error) (inexact bool, err error) {
 	v := &visitor{urgent: urgent, batches: make(chan []Entry), visited: make(chan struct{}), left: make(chan struct{})}
 	r.update(func() {
-		r.waiting = append(r.waiting, v)
+		r.waiting, r.hurried = append(r.waiting, v), r.hurried || hurry
 		if !r.running {
 			r.running = true
 			go r.run()

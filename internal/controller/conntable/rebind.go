@@ -52,8 +52,7 @@ func (t *Table) repeat(ctx context.Context, selected func(*Entry, Route) bool, s
 		return err
 	}
 	var list []Correction
-	t.Reader.Hurry()
-	_, err = t.Reader.Read(ctx, false, func(entries []Entry) error {
+	_, err = t.Reader.visit(ctx, false, true, func(entries []Entry) error {
 		list = list[:0]
 		for i := range entries {
 			e := &entries[i]

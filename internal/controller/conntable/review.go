@@ -20,10 +20,17 @@ func (b *batch) review(e Entry, local func(netip.Addr) bool) {
 	if e.scheduled {
 		rec.flags |= scheduled
 	}
-	r, ok := b.route(&e)
-	if !ok || b.reviewPersistent(&e, r) || !e.tcp() {
-		return
+	switch r, ok := b.route(&e); {
+	case r.NoServer && e.Protocol == ipvs.UDP && rec.flags&atHolder == 0 && e.Last.Before(b.held[r.VIP]):
+		// A late message has brought back a flow of a removed server. The kernel would ignore all messages about its next server.
+		e.Last = e.Last.Add(-b.timeouts.UDP)
+		b.out = append(b.out, Correction{Synced: e.message(r, b.timeouts, false)})
+	case ok && !b.reviewPersistent(&e, r) && e.tcp():
+		b.reviewTCP(rec, e, r, local)
 	}
+}
+
+func (b *batch) reviewTCP(rec *record, e Entry, r Route, local func(netip.Addr) bool) {
 	client, vip := e.Client.Addr(), e.Virtual.Addr()
 	switch {
 	case e.State == established && WithItself(client, vip, e.Destination.Addr()) && b.Holds(vip) && !local(client):

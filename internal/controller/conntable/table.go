@@ -86,6 +86,7 @@ type Summary struct {
 	Longest    time.Duration // the longest timeout of an entry
 	Dropped    uint64        // sync datagrams that this host has dropped
 	Unsynced   float64       // the share of new connections that get no entry, because their service has one_packet
+	Removals   uint64        // counts the real servers that have left services other than for TCP, whose flows then move
 	// Active has the active connections by real server. The zero address has those that no agent can see.
 	Active map[netip.Addr]uint64
 }
