@@ -114,7 +114,7 @@ type KernelReport struct {
 // Report returns the kernel state, as reported by the controller.
 func (d *Director) Report(ctx context.Context) KernelReport {
 	out := KernelReport{Sync: gossip.SyncReport{Enabled: d.Settings.Sync.Enabled, Table: d.recall.Report(d.Controller)}}
-	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Roles.timeout())
 	defer cancel()
 	applied := d.custody.Applied() // the controller completes its pass before it reports
 	st, err := d.Controller.BriefStatus(ctx)

@@ -1,12 +1,14 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -43,11 +45,25 @@ func (d *Director) makeWay(ctx context.Context, own *gossip.Conns) {
 	}
 }
 
-// preferredSuccessor returns the director to which this one should hand a group; "" if any will do.
+// preferredSuccessor returns the director to which this one should hand a group; "" if any will do. In mode priority, no majority would
+// keep two of them from taking it.
 func (d *Director) preferredSuccessor(group string) string {
-	m := d.peers.Membership()
-	if !slices.ContainsFunc(m.Directors, m.Leaving) {
-		return ""
+	m, others := d.peers.Membership(), d.peers.Others()
+	staying := ""
+	if slices.ContainsFunc(m.Directors, m.Leaving) {
+		staying = m.Successor(group, others, d.follower.CopiedTo)
 	}
-	return m.Successor(group, d.peers.Others(), d.follower.CopiedTo)
+	if staying != "" || d.Settings.Mode != settings.Priority {
+		return staying
+	}
+	var best standing
+	trackers := d.peers.Trackers()
+	for name, x := range others {
+		t := trackers[name]
+		s := standing{name: name, penalty: t.Penalty(group), priority: cmp.Or(t.Priority, settings.DefaultPriority)}
+		if _, unfit := x.Unfit[group]; !unfit && (best.name == "" || s.compare(best) < 0) {
+			best = s
+		}
+	}
+	return best.name
 }

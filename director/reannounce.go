@@ -27,6 +27,37 @@ func reclaiming(r *recall.Recall, t recall.Table, announce func(...netip.Addr)) 
 	}
 }
 
+// afterRenewal returns announce for mode lease. The clock of a paused virtual machine stands still, so its lease looks valid when it
+// resumes, and it would take the neighbours from its successor. renew returns those of some VIPs whose leases it has just renewed. The
+// result does not block, and calls that arrive during a renewal share the next one.
+func afterRenewal(renew func(map[netip.Addr]bool) []netip.Addr, announce func(...netip.Addr)) func(...netip.Addr) {
+	renewing := make(chan struct{}, 1)
+	var mu sync.Mutex
+	var pending map[netip.Addr]bool // guarded by mu; not nil while a goroutine waits for renewing
+	flush := func() {
+		renewing <- struct{}{}
+		defer func() { <-renewing }()
+		mu.Lock()
+		vips := pending
+		pending = nil
+		mu.Unlock()
+		if held := renew(vips); len(held) > 0 {
+			announce(held...)
+		}
+	}
+	return func(vips ...netip.Addr) {
+		mu.Lock()
+		defer mu.Unlock()
+		if pending == nil {
+			pending = make(map[netip.Addr]bool)
+			go flush()
+		}
+		for _, a := range vips {
+			pending[a] = true
+		}
+	}
+}
+
 // reannouncer announces VIPs again if neighbours may have learned another holder. That can be a host that claims a VIP, or one that claimed
 // it in a network partition without this director. Each conflict is followed by an announcement, immediately or after a short delay.
 type reannouncer struct {

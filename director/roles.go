@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// roleTimeout limits the duration of one role change in the kernel; failures are retried.
-	roleTimeout = 2 * time.Second
+	// minRoleTimeout is the result of [Roles.timeout] with short leases.
+	minRoleTimeout = 2 * time.Second
 	// roleRetryDelay is the delay before a role change that failed in the kernel is retried.
 	roleRetryDelay = 250 * time.Millisecond
 	// maxIncomplete is how long a director may hold a lease while the kernel state does not match it.
@@ -252,9 +252,12 @@ func (r *Roles) extendInherited() {
 	}
 }
 
+// timeout limits the duration of one role change in the kernel; failures are retried. A long lease declares that the host may be slow.
+func (r *Roles) timeout() time.Duration { return max(minRoleTimeout, r.o.Lease) }
+
 // program makes the controller apply a role to the kernel.
 func (r *Roles) program(ctx context.Context, now election.RoleChange) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, roleTimeout, fmt.Errorf("not done after %s", roleTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout(), fmt.Errorf("not done after %s", r.timeout()))
 	defer cancel()
 	return r.setRole(ctx, now.Group, roleOf(now, lease.Now()))
 }
@@ -372,7 +375,8 @@ func (r *Roles) await(ctx context.Context, group string, want election.Role) err
 
 // leave gives up all groups during a shutdown.
 func (r *Roles) leave() {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), handoverTimeout, errors.New("giving up the VIPs took too long"))
+	limit := handoverTimeout + r.timeout() - minRoleTimeout // Offer must not use all of it
+	ctx, cancel := context.WithTimeoutCause(context.Background(), limit, errors.New("giving up the VIPs took too long"))
 	defer cancel()
 	r.Offer(ctx)
 	for g := range r.groups {
@@ -390,7 +394,7 @@ func (r *Roles) leave() {
 // Offer hands over all groups to waiting directors while this one can still serve. If this director is no longer eligible, it gives the
 // groups up immediately instead, and the others have to detect that.
 func (r *Roles) Offer(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.timeout())
 	defer cancel()
 	for g := range r.groups {
 		if err := r.election.StepDown(ctx, g, r.successor(g)); err != nil {

@@ -229,8 +229,9 @@ func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Hos
 	w.must(os.MkdirAll(h.runDir(), 0o700))
 	o := Options{File: f, Path: filepath.Join(w.dir, h.name+".yaml"), DataDir: h.disk,
 		Controller: controller.Options{Kernel: h.kernel, StateDir: h.runDir()},
-		Health:     health.New(health.Options{}), Announce: func(...netip.Addr) {}, Registry: prometheus.NewRegistry(),
-		Log: log, transport: transport}
+		Health:     health.New(health.Options{}), Registry: prometheus.NewRegistry(),
+		Announce: func(vips ...netip.Addr) { w.logf("    %s announces %v again", h.name, vips) },
+		Log:      log, transport: transport}
 	o.Event = func(e Event) {
 		w.mu.Lock()
 		current := h.lives == life

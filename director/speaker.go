@@ -65,7 +65,7 @@ type holders struct {
 }
 
 func (d *Director) holders(ctx context.Context, group string) holders {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), roleTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), minRoleTimeout)
 	defer cancel()
 	h := holders{live: append(d.peers.Live(), d.Settings.Name)}
 	if st, err := d.Election.Status(ctx, group); err == nil {

@@ -2,9 +2,11 @@ package director
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -51,6 +53,22 @@ func (v *vips) leased(groups ...string) (out []netip.Addr) {
 	for _, x := range f.Spec.VIPs {
 		if !x.IsAnycast() && (len(groups) == 0 || slices.Contains(groups, x.Group)) && v.election.Leased(v.roles.GroupOf(x.Group)) {
 			out = append(out, x.Prefix.Addr())
+		}
+	}
+	return out
+}
+
+// renew renews the leases of some VIPs, and returns those for which that has succeeded.
+func (v *vips) renew(wanted map[netip.Addr]bool) (out []netip.Addr) {
+	if v.roles.inherited() { // it serves them without a lease
+		return slices.Collect(maps.Keys(wanted))
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), v.roles.timeout())
+	defer cancel()
+	for _, group := range v.roles.Active() {
+		held := slices.DeleteFunc(v.leased(group), func(a netip.Addr) bool { return !wanted[a] })
+		if len(held) > 0 && v.election.Renew(ctx, group) {
+			out = append(out, held...)
 		}
 	}
 	return out

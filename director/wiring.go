@@ -210,8 +210,12 @@ func (d *Director) buildSpecification(o *Options) {
 }
 
 func (d *Director) buildVIPs(announce func(...netip.Addr)) {
-	if d.Settings.Mode == settings.Priority && !d.Settings.Standalone {
+	switch {
+	case d.Settings.Standalone:
+	case d.Settings.Mode == settings.Priority:
 		announce = reclaiming(d.recall, d.Controller, announce)
+	default:
+		announce = afterRenewal(func(vips map[netip.Addr]bool) []netip.Addr { return d.vips.renew(vips) }, announce)
 	}
 	d.vips = &vips{events: d.events, node: d.Node, served: d.served, roles: d.Roles, election: d.Election,
 		watcher:     arp.NewWatcher(d.log.With("component", "watch"), func(c arp.Conflict) { d.vips.conflict(c) }),

@@ -651,6 +651,11 @@ func (c *Core) processRefusal(g, v int, m *Message, e Entry) {
 			return
 		}
 		c.countGrants(g)
+	case active:
+		replaced := func(v int) bool { return r.votes[v].reason == HeldByOther && r.votes[v].epoch > r.epoch }
+		if c.hasMajorities(g, c.votersThat(replaced)) { // the clock has stood still, as in a paused virtual machine
+			c.startYielding(g, "the voters have granted the lease to "+r.lastHolder, "", false)
+		}
 	}
 }
 
@@ -727,6 +732,20 @@ func (c *Core) handleFreed(g, v int, e Entry) {
 			r.probeAt = min(r.probeAt, max(c.now, r.probedAt+c.cfg.Lease/16))
 		}
 	}
+}
+
+// Renew requests the next renewal of all leases now.
+func (c *Core) Renew(now time.Duration) Output {
+	c.begin(now)
+	c.renewNow()
+	return c.finish()
+}
+
+// RenewedSince reports whether this node is active for a group, and a majority has granted a request that was sent at or after a time.
+func (c *Core) RenewedSince(group string, since time.Duration) bool {
+	g := c.group(group)
+	r := &c.candidacies[g]
+	return r.phase == active && c.hasMajorities(g, c.votersThat(func(v int) bool { return c.hasGrantOf(g, v) && r.votes[v].sent >= since }))
 }
 
 // renewNow makes the next renewal due immediately.

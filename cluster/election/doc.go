@@ -112,4 +112,6 @@
 //
 // This mode is for two hosts without a third voter: see [PriorityMode]. Two directors that cannot reach each other are
 // both active. If nodes are starved of CPU, a standby waits up to a second, instead of one lease, before it considers the active node failed.
+// When they reach each other again, the one with the higher priority stays active, unless it became active later and without having
+// received an advert.
 package election

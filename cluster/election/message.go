@@ -58,6 +58,8 @@ const (
 
 	// FlagSaved in an Answer means that the sender has saved its list of voters on disk.
 	FlagSaved = FlagInformed
+	// flagTentative in Alive has contest.tentative. It shares its bit, because earlier releases reject unknown ones.
+	flagTentative = FlagNext
 
 	flagsKnown = FlagActive | FlagHeld | FlagForce | FlagNext
 )
@@ -134,6 +136,7 @@ type Entry struct {
 	Epoch    uint64
 	// Left is in whole microseconds, 0..71m. Refused: the maximum time until the group is free. Request, Probe: the requested
 	// lease. Granted: the granted lease. 0 is the configured lease, the only one that older releases support.
+	// Alive: for how long the sender has served the group, divided by tenureScale; 0 from older releases.
 	Left time.Duration
 	// Name is a node, at most 63 bytes. In a Request or Probe for the first group, and in a refusal with OldVersion, it is the change
 	// that Message.Acked restates, as EPOCH.INDEX, or empty.

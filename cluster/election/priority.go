@@ -14,6 +14,23 @@ type contest struct {
 	takeOverAt    time.Duration // when to take over, unless an advert arrives first
 	advertAt      time.Duration // active: when to send the next advert
 	eligibleSince time.Duration
+
+	// tentative is set from when this node becomes eligible until it learns that it reaches the others. Their silence may mean that its own
+	// switch port does not forward yet.
+	tentative  bool
+	peerTenure time.Duration // for how long activePeer had served the group at lastSeen
+	inherited  time.Duration // tenure of the node that has handed the group to this one
+}
+
+// tenureScale lets [Entry.Left] express a tenure of up to maxTenure, in whole milliseconds.
+const (
+	tenureScale = 1000
+	maxTenure   = 49 * 24 * time.Hour
+)
+
+// tenure returns for how long this active node has served a group, including the nodes that have handed it over.
+func (c *Core) tenure(g int) time.Duration {
+	return c.now - c.candidacies[g].since + c.contests[g].inherited
 }
 
 // senderHistory contains the latest messages of a node that sends adverts and HandOver messages, so that replayed ones have no effect.
@@ -83,7 +100,7 @@ func (c *Core) contestEligible(g int) {
 	switch {
 	case r.eligible && r.phase == idle:
 		c.enterPhase(r, waiting)
-		t.eligibleSince = c.now
+		t.eligibleSince, t.tentative, t.inherited = c.now, true, 0
 		if t.takeOverAt = c.now; len(c.candidates) > 1 {
 			t.takeOverAt += c.cfg.Lease + c.skew()
 		}
@@ -116,7 +133,7 @@ func (c *Core) contestYielded(g int) {
 	r, t := &c.candidacies[g], &c.contests[g]
 	c.advert(g, Entry{Kind: Resigned, Name: r.successor})
 	c.reportRole(g, Standby, r.why)
-	r.deadline, r.successor = 0, ""
+	r.deadline, r.successor, t.inherited = 0, "", 0
 	if !r.eligible {
 		c.enterPhase(r, idle)
 		return
@@ -176,6 +193,7 @@ func (c *Core) handleAdvert(from string, m *Message) {
 				c.contestStepDown(g, "asked to hand over", from)
 			}
 		}
+		c.contests[g].tentative = false
 	}
 	c.tickContests()
 }
@@ -199,20 +217,35 @@ func (c *Core) overtakeEpochs(g int) {
 	}
 }
 
+// resolveContest decides whether this node yields to a peer that is active too. The node with the higher rank stays, unless it is tentative
+// and became active later.
+//
+// Both never yield: delays only make the peer's tenure look shorter, and the node with the lower rank waits while the other might yield.
+// That one ends the wait by resigning, or by no longer being tentative. With an older release, which sends neither value, the rank decides.
+func (c *Core) resolveContest(g int, peer string, priority uint8, e Entry) {
+	t := &c.contests[g]
+	later, outranked := e.Left*tenureScale > c.tenure(g), c.outranks(peer, priority)
+	switch {
+	case outranked && (later || e.Flags&flagTentative == 0):
+		c.contestYield(g, peer+" is active too and has a higher priority", peer, true)
+	case later && t.tentative:
+		c.contestYield(g, peer+" was already active while this director could not reach it", peer, true)
+	default:
+		t.advertAt = c.now // the peer does not know yet that this node is active
+		c.out.Events = append(c.out.Events, Event{Kind: Contested, Peer: peer, Group: c.groups[g]})
+	}
+}
+
 // handleAlive records that peer p is active for a group.
 func (c *Core) handleAlive(g, p int, m *Message, e Entry) {
-	r, t, from := &c.candidacies[g], &c.contests[g], c.peers[p].name
+	r, t := &c.candidacies[g], &c.contests[g]
 	if r.phase == active {
-		if c.outranks(from, m.Priority) {
-			c.contestYield(g, from+" is active too and has a higher priority", from, true)
-		} else {
-			t.advertAt = c.now // the peer does not know yet that this node is active
-			c.out.Events = append(c.out.Events, Event{Kind: Contested, Peer: from, Group: c.groups[g]})
-		}
+		c.resolveContest(g, c.peers[p].name, m.Priority, e)
 	}
 	if t.activePeer == p && t.peerEpoch == e.Epoch { // unless messages were lost, the advert was delayed
 		c.recordDelay(&c.delays, c.now-t.lastSeen-c.cfg.Lease/2)
 	}
+	t.peerTenure = e.Left * tenureScale
 	t.activePeer, t.lastSeen, t.peerEpoch, t.peerPriority = p, c.now, e.Epoch, m.Priority
 	c.askActivePeer(g)
 	if r.phase == waiting && (!c.wantsToPreempt(g) || c.preemptionWait(g).Code != "") {
@@ -226,6 +259,9 @@ func (c *Core) handleResigned(g, p int, e Entry) {
 	r, t := &c.candidacies[g], &c.contests[g]
 	if t.activePeer == p {
 		t.activePeer = -1
+		if r.phase == waiting && e.Name == c.cfg.Self {
+			t.inherited = t.peerTenure
+		}
 	}
 	if r.phase == active { // the peer received the advert of this node first
 		t.advertAt = c.now // or a third candidate would take the group for free
@@ -270,7 +306,11 @@ func (c *Core) tickContests() {
 			if len(c.candidates) == 1 { // nobody receives adverts
 				t.advertAt = Forever
 			}
-			c.advert(g, Entry{Kind: Alive})
+			alive := Entry{Kind: Alive, Left: min(c.tenure(g), maxTenure) / tenureScale}
+			if t.tentative {
+				alive.Flags = flagTentative
+			}
+			c.advert(g, alive)
 		}
 	}
 }

@@ -449,6 +449,9 @@ func TestPriorityModeHeals(t *testing.T) {
 			cfgs[i].PreemptDelay = time.Duration(r.IntN(3)-1) * time.Second
 		}
 		n := newNet(t, cfgs...)
+		n.run(time.Second)
+		n.do(n.core("d2"), n.core("d2").Promote(n.now, "g", false)) // priorities only decide once d1 has received a message
+		n.run(2 * time.Second)
 		for range 30 {
 			n.cut = r.IntN(2) == 0
 			name := []string{"d1", "d2"}[r.IntN(2)]

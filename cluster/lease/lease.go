@@ -67,13 +67,13 @@ type Keeper struct {
 	notesFailing atomic.Bool
 }
 
-// maxConfirming limits the number of versions that wait for a confirmation. Beyond that, the oldest are dropped.
+// maxConfirming limits the number of calls that wait for the voters. Beyond that, the oldest are dropped.
 const maxConfirming = 1024
 
 type confirming struct {
-	group string
-	v     election.Version
-	done  chan struct{}
+	v       election.Version // of Confirm
+	reached func(election.Version) bool
+	done    chan struct{}
 }
 
 type inbound struct {
@@ -424,12 +424,8 @@ func (k *Keeper) Promote(ctx context.Context, group string, force bool) error {
 func (k *Keeper) Confirm(ctx context.Context, group string, v election.Version) error {
 	done := make(chan struct{})
 	err := k.callGroup(ctx, group, func(now time.Duration, c *election.Core) election.Output {
-		out := c.SetAcknowledged(now, v)
-		if len(k.confirming) == maxConfirming {
-			k.confirming = k.confirming[1:]
-		}
-		k.confirming = append(k.confirming, confirming{group, v, done})
-		return out
+		k.enqueue(confirming{v, func(v election.Version) bool { return !c.Confirmed(group).Less(v) }, done})
+		return c.SetAcknowledged(now, v)
 	})
 	if err != nil {
 		return err
@@ -444,10 +440,41 @@ func (k *Keeper) Confirm(ctx context.Context, group string, v election.Version) 
 	}
 }
 
-// confirmed completes the calls of Confirm whose version is confirmed.
+// Renew renews the lease of a group now, and reports whether that has succeeded before the lease or ctx has ended. Unlike
+// [Keeper.Leased], the result is right even if the clock has stood still. It must not be called in PriorityMode.
+func (k *Keeper) Renew(ctx context.Context, group string) bool {
+	done, renewed := make(chan struct{}), false
+	err := k.callGroup(ctx, group, func(now time.Duration, c *election.Core) election.Output {
+		k.enqueue(confirming{done: done, reached: func(election.Version) bool {
+			renewed = c.RenewedSince(group, now)
+			return renewed || !k.Leased(group)
+		}})
+		return c.Renew(now)
+	})
+	if err != nil {
+		return false
+	}
+	select {
+	case <-done:
+		return renewed
+	case <-k.done:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// enqueue adds a call that waits for the voters. Only the goroutine of Run may call it.
+func (k *Keeper) enqueue(c confirming) {
+	if len(k.confirming) == maxConfirming {
+		k.confirming = k.confirming[1:]
+	}
+	k.confirming = append(k.confirming, c)
+}
+
+// confirmed completes the calls that the voters have responded to.
 func (k *Keeper) confirmed() {
 	k.confirming = slices.DeleteFunc(k.confirming, func(c confirming) bool {
-		done := !k.core.Confirmed(c.group).Less(c.v)
+		done := c.reached(c.v)
 		if done {
 			close(c.done)
 		}

@@ -40,7 +40,7 @@ func (p *Peers) All() []string {
 	return slices.DeleteFunc(p.Membership().Directors, func(name string) bool { return name == p.o.Name })
 }
 
-// Live implements [replica.Peers].
+// Live returns the other directors that are alive according to gossip.
 func (p *Peers) Live() []string {
 	var out []string
 	for _, name := range p.All() {
@@ -49,6 +49,32 @@ func (p *Peers) Live() []string {
 		}
 	}
 	return out
+}
+
+// Replicas are the peers that must store a change.
+type Replicas struct{ *Peers }
+
+// Live implements [replica.Peers]. It includes the directors that respond in the election, which can be seconds ahead of gossip: voters
+// would reject them after they have missed a change.
+func (p Replicas) Live() []string {
+	live, all := p.Peers.Live(), p.All()
+	if len(live) == len(all) || p.election == nil {
+		return live
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	st, err := p.election.Status(ctx, slices.Min(p.o.Groups))
+	if err != nil {
+		return all
+	}
+	for _, v := range st.Votes {
+		m, _ := p.node.Member(v.Voter)
+		responds := v.Heard && v.Silent < min(max(st.Lease, p.o.Lease), time.Since(m.Since)) // since gossip has lost it
+		if responds && slices.Contains(all, v.Voter) && !slices.Contains(live, v.Voter) {
+			live = append(live, v.Voter)
+		}
+	}
+	return live
 }
 
 // Request implements [replica.Peers].

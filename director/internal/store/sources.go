@@ -149,7 +149,8 @@ func (x *Sources) openLog(name string) (*SourceLog, error) {
 	for _, damage := range store.Damaged() {
 		x.o.Event(slog.LevelError, "a stored version of source %s is damaged and was set aside: %v", name, damage)
 	}
-	rep, err := replica.New(replica.Options{Node: x.o.Settings.Name, Store: store, Peers: sourcePeers{x.o.Peers, x.o.Node, name},
+	others := sourcePeers{peers.Replicas{Peers: x.o.Peers}, x.o.Node, name}
+	rep, err := replica.New(replica.Options{Node: x.o.Settings.Name, Store: store, Peers: others,
 		Confirm: x.o.ConfirmSource, Leaseless: leaseless(x.o.Settings)})
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
@@ -167,7 +168,7 @@ func (x *Sources) history(name string) replica.Log {
 
 // sourcePeers sends the requests of one log. They begin with the name of its source and a newline.
 type sourcePeers struct {
-	*peers.Peers
+	peers.Replicas
 	node *cluster.Node
 	name string
 }
