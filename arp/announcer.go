@@ -14,7 +14,7 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
-// MaxClaims limits the number of addresses that one Announcer announces. Announcing that many sends about 8,000 frames, which takes a few
+// MaxClaims limits the number of addresses that one Announcer announces. Announcing that many sends about 12,000 frames, which takes a few
 // milliseconds on a 1 Gbit/s link.
 const MaxClaims = 4096
 
@@ -46,7 +46,7 @@ type Options struct {
 
 // Stats has counters since the start.
 type Stats struct {
-	Announcements uint64 // one per claim and round, with two frames for IPv4
+	Announcements uint64 // one per claim and round, which has several frames
 	Failures      uint64
 }
 

@@ -195,6 +195,36 @@ func TestAnnouncementUpdatesNeighbourTable(t *testing.T) {
 	t.Logf("both entries moved within %s", time.Since(start))
 }
 
+func TestGatewaysThatIgnoreAnnouncementsLearnTheAddress(t *testing.T) {
+	for name, route := range map[string]string{
+		"default":   "ip $0 route add default via ${1}1",
+		"multipath": "ip $0 route add default nexthop via ${1}7 nexthop via ${1}1 nexthop via ${1}8",
+		"rule":      "ip $0 route add default via ${1}7 && ip $0 route add default via ${1}1 table 9 && ip $0 rule add from $2 table 9",
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "gateway", "first", "second")
+			gateway, first, second := w.Machine("gateway"), w.Machine("first"), w.Machine("second")
+			a := announcer(t, second, Options{})
+			for i, f := range []struct{ flag, subnet, ignore string }{
+				{"-4", "10.0.0.", "ipv4/conf/eth0/drop_gratuitous_arp"},
+				{"-6", "fd00::", "ipv6/conf/eth0/drop_unsolicited_na"},
+			} {
+				addr := bothFamilies[i]
+				do(t, gateway, func() error { return os.WriteFile("/proc/sys/net/"+f.ignore, []byte("1"), 0) })
+				do(t, second, exec.Command("sh", "-c", route, f.flag, f.subnet, addr.String()).Run)
+				give(t, first, addr)
+				speak(t, gateway, addr)
+				neighbour(t, gateway, addr, macOf(first), 5*time.Second)
+				give(t, second, addr)
+				if err := a.Set([]Claim{{"eth0", addr}}); err != nil {
+					t.Fatal(err)
+				}
+				neighbour(t, gateway, addr, macOf(second), 10*time.Second)
+			}
+		})
+	}
+}
+
 func TestProbe(t *testing.T) {
 	w := newWorld(t, "client", "first", "second", "third")
 	client := w.Machine("client")

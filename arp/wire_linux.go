@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/linkwatch"
 )
 
@@ -77,6 +78,21 @@ func openSocket(ifi *net.Interface, proto frame.EtherType, filter []bpf.RawInstr
 type packetPort struct {
 	conn *packet.Conn
 	link link
+
+	gateways map[netip.Prefix][]netip.Addr // by the subnet of announced addresses, because routing rules can depend on it
+	expires  time.Time                     // of gateways
+}
+
+// gatewaysOf returns the gateways for an address. They are cached briefly, so that a round with many addresses needs few lookups.
+func (p *packetPort) gatewaysOf(addr netip.Addr) []netip.Addr {
+	if now := time.Now(); now.After(p.expires) {
+		p.gateways, p.expires = make(map[netip.Prefix][]netip.Addr), now.Add(time.Second/2)
+	}
+	subnet := netip.PrefixFrom(addr, addr.BitLen()-8).Masked()
+	if _, known := p.gateways[subnet]; !known {
+		p.gateways[subnet] = hostaddr.DefaultGateways(p.link.index, addr)
+	}
+	return p.gateways[subnet]
 }
 
 func (p *packetPort) Announce(addr netip.Addr) error {
@@ -87,6 +103,12 @@ func (p *packetPort) Announce(addr netip.Addr) error {
 	for _, f := range announcement(p.link.mac, addr) {
 		if err := send(p.conn, f); err != nil {
 			return fmt.Errorf("failed to announce %s on %s: %w", addr, p.link.name, err)
+		}
+	}
+	// Some gateways ignore announcements, but learn the sender of an ordinary request (RFC 826; RFC 4861 section 7.2.3).
+	for _, gateway := range p.gatewaysOf(addr) {
+		if err := send(p.conn, frame.Question(p.link.mac, addr, gateway)); err != nil {
+			return fmt.Errorf("failed to announce %s to the gateway %s: %w", addr, gateway, err)
 		}
 	}
 	return nil

@@ -51,6 +51,29 @@ func RouteFrom(h *netlink.Handle, to, from netip.Addr) (Route, error) {
 	return r, nil
 }
 
+// DefaultGateways returns the gateways of an interface's default route for packets from an address, in the family of that address. It does
+// not list the routes, of which there can be millions.
+func DefaultGateways(link int, from netip.Addr) (out []netip.Addr) {
+	remote := netip.MustParseAddr("192.31.196.1") // of AS112 (RFC 7535), to which sites have no route of their own
+	if from.Is6() {
+		remote = netip.MustParseAddr("2001:4:112::1")
+	}
+	// Only the first form has all hops, only the second expands nexthop objects, and both fail unless this host has the address.
+	for _, options := range []netlink.RouteGetOptions{{SrcAddr: from.AsSlice(), FIBMatch: true}, {SrcAddr: from.AsSlice()}, {}} {
+		options.OifIndex = link
+		entry, _ := lookUp(nil, remote, options) // empty after an error
+		for _, hop := range Hops(&entry) {
+			if hop.Link == link && hop.Gateway.BitLen() == from.BitLen() {
+				out = append(out, hop.Gateway)
+			}
+		}
+		if len(out) > 0 {
+			break
+		}
+	}
+	return out
+}
+
 // Router returns the gateway of the first hop that is not direct. It is invalid if the destination is a neighbour.
 func (r *Route) Router() netip.Addr {
 	for _, hop := range r.Hops {
