@@ -35,8 +35,8 @@ func (f *Fence) reserve(n int) error {
 	_, _ = f.addrMap.Close(), f.addr4Map.Close() // attached programs keep them
 	f.addrMap, f.addr4Map = addrs, addrs4
 	t := tables{addrs, addrs4, f.groupMap, f.countMap}
-	f.arriving = tcfilter.NewProgram(func(w *tcfilter.Writer) asm.Instructions { return arriving(w, t, f.clock.helper()) })
-	f.leaving = tcfilter.NewProgram(func(w *tcfilter.Writer) asm.Instructions { return leaving(w, t, f.clock.helper()) })
+	f.arriving = tcfilter.NewProgram(func(w *tcfilter.Writer) asm.Instructions { return arriving(w, t, asm.FnKtimeGetBootNs) })
+	f.leaving = tcfilter.NewProgram(func(w *tcfilter.Writer) asm.Instructions { return leaving(w, t, asm.FnKtimeGetBootNs) })
 	return nil
 }
 

@@ -42,7 +42,7 @@ func (f *Fence) verify() error {
 // the addresses of that process may still be there.
 func (f *Fence) removeStale() {
 	f.groupMu.Lock()
-	due := f.hold > 0 && f.clock.now() >= f.opened+f.hold
+	due := f.hold > 0 && Now() >= f.opened+f.hold
 	f.groupMu.Unlock()
 	if !due {
 		return

@@ -26,8 +26,7 @@
 //
 // Deadlines are readings of CLOCK_BOOTTIME, which continues while the machine is suspended, like the lease
 // on the other nodes. The program can read it since Linux 5.8, and before that no clock at all, as it is not under the GPL
-// (gpl_only of bpf_ktime_get_ns in kernel/bpf/helpers.c). If a distribution's kernel only allows CLOCK_MONOTONIC, that is
-// used, and [Fence.Clock] returns it: a machine that resumes from suspension then holds a lease for as long as it slept.
+// (gpl_only of bpf_ktime_get_ns in kernel/bpf/helpers.c). [Open] fails in a time namespace that shifts this clock.
 //
 // # Persistence
 //

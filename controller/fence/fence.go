@@ -8,7 +8,9 @@ import (
 	"maps"
 	"math"
 	"net/netip"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +20,7 @@ import (
 	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/boottime"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
@@ -60,8 +63,7 @@ type Options struct {
 // Fence guards addresses in the network namespace in which it was opened. Its methods may be called from any goroutine; Extend, Drop and Lift do not
 // wait for the others.
 type Fence struct {
-	log   *slog.Logger
-	clock Clock
+	log *slog.Logger
 
 	groupMap, countMap *ebpf.Map
 	result             atomic.Pointer[error] // see Err
@@ -91,7 +93,7 @@ type Clock int
 
 const (
 	Boottime  Clock = iota // CLOCK_BOOTTIME
-	Monotonic              // CLOCK_MONOTONIC, which stops while the machine is suspended
+	Monotonic              // CLOCK_MONOTONIC, which no fence uses
 )
 
 // String returns the name of the clock in clock_gettime(2).
@@ -102,30 +104,8 @@ func (c Clock) String() string {
 	return "CLOCK_BOOTTIME"
 }
 
-func (c Clock) id() int32 {
-	if c == Monotonic {
-		return unix.CLOCK_MONOTONIC
-	}
-	return unix.CLOCK_BOOTTIME
-}
-
-func (c Clock) helper() asm.BuiltinFunc {
-	if c == Monotonic {
-		return asm.FnKtimeGetNs
-	}
-	return asm.FnKtimeGetBootNs
-}
-
-func (c Clock) now() time.Duration {
-	var ts unix.Timespec
-	if err := unix.ClockGettime(c.id(), &ts); err != nil {
-		panic("fence: no clock: " + err.Error()) // both exist since Linux 2.6.39
-	}
-	return time.Duration(ts.Nano())
-}
-
 // Now reads the clock that [Fence.Extend] uses.
-func Now() time.Duration { return Boottime.now() }
+func Now() time.Duration { return boottime.Now() }
 
 // Open loads a program and briefly attaches it to the loopback interface, to check whether the kernel supports that. The error names
 // the missing part. It needs root, or CAP_BPF and CAP_NET_ADMIN.
@@ -151,7 +131,21 @@ func Open(opts Options) (*Fence, error) {
 	return f, nil
 }
 
+// checkTimeOffsets returns an error if the content of /proc/self/timens_offsets shifts the clock of deadlines: BPF reads the host's.
+func checkTimeOffsets(offsets string) error {
+	for line := range strings.Lines(offsets) {
+		if f := strings.Fields(line); len(f) == 3 && f[0] == "boottime" && (f[1] != "0" || f[2] != "0") {
+			return fmt.Errorf("a time namespace shifts the clock of this process by %s s against the kernel's: run it without an offset", f[1])
+		}
+	}
+	return nil
+}
+
 func (f *Fence) open() (err error) {
+	offsets, _ := os.ReadFile("/proc/self/timens_offsets") // missing if the kernel has no time namespaces
+	if err := checkTimeOffsets(string(offsets)); err != nil {
+		return err
+	}
 	_ = rlimit.RemoveMemlock() // Linux before 5.11 counts maps as locked memory
 	for _, m := range []struct {
 		to   **ebpf.Map
@@ -164,15 +158,11 @@ func (f *Fence) open() (err error) {
 			return tcfilter.Explain("BPF maps (CONFIG_BPF_SYSCALL)", err)
 		}
 	}
-	err = tcfilter.Trial(f.clock.helper()).Check()
-	if err != nil && !errors.Is(err, unix.EPERM) && tcfilter.Trial(Monotonic.helper()).Check() == nil {
-		f.clock, err = Monotonic, nil
-		f.log.Warn("this kernel has no BPF helper for CLOCK_BOOTTIME (Linux 5.8): a lease does not end while the machine is suspended")
-	}
+	err = tcfilter.Trial(asm.FnKtimeGetBootNs).Check()
 	if err != nil {
 		return fmt.Errorf("failed to load a program that reads the clock (Linux 5.8): %w", err)
 	}
-	f.opened = f.clock.now()
+	f.opened = Now()
 	f.h, err = tcfilter.Connect()
 	if err != nil {
 		return err
@@ -192,7 +182,7 @@ func (f *Fence) open() (err error) {
 }
 
 // Clock returns the clock with which the kernel compares deadlines.
-func (f *Fence) Clock() Clock { return f.clock }
+func (f *Fence) Clock() Clock { return Boottime }
 
 // Set replaces the interfaces and the guarded addresses with their groups. A group that had no addresses is silent,
 // unless [Fence.Extend] or [Fence.Relay] is in effect for it. A missing interface is attached by a later Repair; the error
@@ -283,7 +273,7 @@ func (f *Fence) forget(guarded []string) {
 	}
 	f.groupMu.Lock()
 	defer f.groupMu.Unlock()
-	now := uint64(f.clock.now())
+	now := uint64(Now())
 	for g, i := range f.groups {
 		var st groupState
 		if used[g] || f.groupMap.Lookup(i, &st) != nil || st.running(now) {
@@ -317,9 +307,6 @@ func (f *Fence) putLocked(group string, st groupState) error {
 // Extend lets all packets for a group pass until the given time on CLOCK_BOOTTIME, which [Now] reads. Packets, but not ARP requests, pass for another
 // [Options.Relay]. It is a single map update.
 func (f *Fence) Extend(group string, until time.Duration) error {
-	if f.clock != Boottime {
-		until += f.clock.now() - Boottime.now()
-	}
 	f.groupMu.Lock()
 	defer f.groupMu.Unlock()
 	st := groupState{Deadline: uint64(max(until, 0)), Relay: uint64(max(until+f.relay, 0)), Hush: f.hushed[group]}
@@ -366,7 +353,7 @@ func (f *Fence) Drop(group string) error { return f.put(group, groupState{}) }
 // Relay silences a group as Drop does, but for d from now it only drops ARP and neighbour solicitations: packets to its
 // addresses, from neighbours that do not know the new holder yet, are accepted.
 func (f *Fence) Relay(group string, d time.Duration) error {
-	return f.put(group, groupState{Relay: uint64(f.clock.now() + max(d, 0))})
+	return f.put(group, groupState{Relay: uint64(Now() + max(d, 0))})
 }
 
 // Lift lets all packets for a group pass until it is extended or dropped.
@@ -386,7 +373,7 @@ func (f *Fence) Hush(group string, d time.Duration) error {
 	if err := f.groupMap.Lookup(i, &st); err != nil {
 		return fmt.Errorf("failed to read the state of group %q: %w", group, err)
 	}
-	st.Hush = uint64(f.clock.now() + max(d, 0))
+	st.Hush = uint64(Now() + max(d, 0))
 	f.hushed[group] = st.Hush
 	return f.putLocked(group, st)
 }
