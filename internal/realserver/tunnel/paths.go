@@ -2,14 +2,17 @@ package tunnel
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"maps"
 	"net/netip"
+	"os"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/host/pathmtu"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
@@ -23,10 +26,36 @@ const (
 // errors for IPv6, and passes those for IPv4 to clients that may never receive them.
 type paths struct {
 	changed chan struct{} // of assumed
+	file    string        // has measured, so that a restart does not raise the MSS until the next measurement
 
 	mu       sync.Mutex
 	assumed  map[netip.Addr]int // by director: the MTU without a measurement
 	measured map[netip.Addr]int
+}
+
+// readMTUs returns the measurements of the previous process, if there are any.
+func readMTUs(file string) map[netip.Addr]int {
+	var saved map[netip.Addr]int
+	if b, err := os.ReadFile(file); err != nil || json.Unmarshal(b, &saved) != nil || saved == nil {
+		return make(map[netip.Addr]int)
+	}
+	maps.DeleteFunc(saved, func(_ netip.Addr, mtu int) bool { return mtu < pathmtu.Smallest })
+	return saved
+}
+
+// save stores the measurements if they have changed.
+func (p *paths) save() error {
+	p.mu.Lock()
+	measured := maps.Clone(p.measured)
+	p.mu.Unlock()
+	if maps.Equal(measured, readMTUs(p.file)) {
+		return nil
+	}
+	b, err := json.Marshal(measured)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(p.file, b)
 }
 
 // narrow returns the MTU of each path, which is at most the assumed one, and has these paths measured from now on.
@@ -64,6 +93,9 @@ func (d *Decapsulator) MeasurePaths(ctx context.Context, log *slog.Logger) {
 			group.Go(func() error { p.measure(ctx, director, mtu, log); return nil })
 		}
 		_ = group.Wait() // there are no errors
+		if err := p.save(); err != nil {
+			log.Warn("cannot save the MTUs of the paths; large uploads may hang briefly after a restart", "error", err)
+		}
 	}
 }
 

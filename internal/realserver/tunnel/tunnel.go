@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"path/filepath"
 	"slices"
 
 	"github.com/vishvananda/netlink"
@@ -34,11 +35,12 @@ type Decapsulator struct {
 	idle         bool                 // nothing is set up
 }
 
-// New returns a Decapsulator that records its GUE ports in the file at state.
+// New returns a Decapsulator that records its GUE ports in the file at state, and the measured MTUs next to it.
 func New(state string) *Decapsulator {
+	mtus := filepath.Join(filepath.Dir(state), "path-mtus.json")
 	return &Decapsulator{
 		ports: guePorts{path: state},
-		paths: paths{changed: make(chan struct{}, 1), measured: make(map[netip.Addr]int)},
+		paths: paths{changed: make(chan struct{}, 1), file: mtus, measured: readMTUs(mtus)},
 		admit: tcfilter.Set{Filter: tcfilter.TunnelVIPs},
 		clamp: tcfilter.Set{Filter: tcfilter.TunnelMSS},
 	}
