@@ -3,20 +3,16 @@
 {{ (kindIs "string" . | ternary (splitList "," (toString .)) .) | default list | compact | toJson }}
 {{- end }}
 
-{{/* The nodes that are to be directors: those in the values, those of the previous revision, or ready ones in different zones. */}}
+{{/* The nodes that are to be directors: those in the values, those of the previous revision, or the first ready ones. */}}
 {{- define "drover.nodes" -}}
 {{- $nodes := include "drover.list" .Values.nodes | fromJsonArray }}
 {{- if not $nodes }}{{ $nodes = include "drover.previousNodes" . | fromJsonArray }}{{ end }}
 {{- if not $nodes }}
-  {{- $zones := dict }}{{ $others := list }}
   {{- range (lookup "v1" "Node" "" "").items }}
-    {{- $zone := dig "metadata" "labels" "topology.kubernetes.io/zone" "" . }}
-    {{- if or (not (include "drover.ready" .)) (eq (dig "metadata" "labels" "kubernetes.io/os" "" .) "windows") }}
-    {{- else if hasKey $zones $zone }}{{ $others = append $others .metadata.name }}
-    {{- else }}{{ $_ := set $zones $zone true }}{{ $nodes = append $nodes .metadata.name }}
+    {{- if and (include "drover.ready" .) (ne (dig "metadata" "labels" "kubernetes.io/os" "" .) "windows") }}
+      {{- $nodes = append $nodes .metadata.name }}
     {{- end }}
   {{- end }}
-  {{- $nodes = concat $nodes $others }}
   {{- if gt (len $nodes) 3 }}{{ $nodes = slice $nodes 0 3 }}{{ end }}
 {{- end }}
 {{- $nodes | toStrings | uniq | sortAlpha | toJson }}

@@ -105,10 +105,10 @@ func resolve(ctx context.Context, link string, a netip.Addr) (string, error) {
 }
 
 // enterNetwork moves the calling thread to a new namespace with some addresses on the network of the node.
-func enterNetwork(ctx context.Context, addresses []netip.Addr) error {
+func enterNetwork(ctx context.Context, addresses []netip.Addr) (*network, error) {
 	u, err := findUplink()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var own, node []netip.Prefix
 	for _, p := range u.addresses {
@@ -117,7 +117,8 @@ func enterNetwork(ctx context.Context, addresses []netip.Addr) error {
 		}
 	}
 	if len(own) == 0 {
-		return fmt.Errorf("the director's addresses %v are outside of this node's network, %v: all nodes must share one", addresses, u.addresses)
+		return nil, fmt.Errorf("the director's addresses %v are outside of this node's network, %v: all nodes must share one",
+			addresses, u.addresses)
 	}
 	gateway, gatewayMAC := u.gateway(own[0].Addr()), ""
 	if gateway.IsValid() {
@@ -125,22 +126,28 @@ func enterNetwork(ctx context.Context, addresses []netip.Addr) error {
 	}
 	inside, err := newNamespace()
 	if err != nil {
-		return fmt.Errorf("failed to create a network namespace (the container must be privileged): %w", err)
+		return nil, fmt.Errorf("failed to create a network namespace (the container must be privileged): %w", err)
 	}
 	defer func() { _ = inside.Close() }()
 	if err := createLinks(u, inside, own, node); err != nil {
-		return err
+		return nil, err
 	}
 	if err := netns.Set(inside); err != nil {
-		return fmt.Errorf("failed to enter the network namespace: %w", err)
+		return nil, fmt.Errorf("failed to enter the network namespace: %w", err)
 	}
 	if err := configureLinks(ctx, u, own, node); err != nil {
-		return err
+		return nil, err
 	}
 	if gatewayMAC != "" {
-		return checkGateway(ctx, u, gateway)
+		if err := checkGateway(ctx, u, gateway); err != nil {
+			return nil, err
+		}
 	}
-	return nil
+	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return nil, fmt.Errorf("failed to open a netlink socket: %w", err)
+	}
+	return &network{uplink: u, inside: h, own: own, node: node}, h.SetSocketTimeout(linkTimeout)
 }
 
 // newNamespace creates a namespace without leaving the thread in it.
@@ -171,15 +178,15 @@ func createLinks(u *uplink, inside netns.NsHandle, own, node []netip.Prefix) err
 		return fmt.Errorf("failed to create a macvlan on %s (it must be Ethernet, and the node needs the module macvlan): %w", u.name(), err)
 	}
 	attrs = netlink.NewLinkAttrs()
-	attrs.Name, attrs.MTU = fmt.Sprintf("drover%x", id[:3]), u.link.Attrs().MTU
+	attrs.Name, attrs.MTU = vethName(own), u.link.Attrs().MTU
 	if old, err := netlink.LinkByName(attrs.Name); err == nil {
 		_ = netlink.LinkDel(old) // the kernel may be removing it already
 	}
 	veth := netlink.NewVeth(attrs)
 	veth.PeerName, veth.PeerNamespace = nodeLinkName, netlink.NsFd(inside)
 	err := whileBusy(func() error { return netlink.LinkAdd(veth) })
-	if err == nil { // clients' packets arrive here, and their replies leave through the uplink
-		err = os.WriteFile("/proc/sys/net/ipv4/conf/"+attrs.Name+"/rp_filter", []byte("2"), 0)
+	if err == nil {
+		err = loosenReversePath(attrs.Name)
 	}
 	if err == nil {
 		err = configure(attrs.Name, node, own)
@@ -188,6 +195,17 @@ func createLinks(u *uplink, inside netns.NsHandle, own, node []netip.Prefix) err
 		return fmt.Errorf("failed to create the link between the director and its node: %w", err)
 	}
 	return nil
+}
+
+// vethName returns the name of the node's end of the veth. Calico skips the prefix when it detects the node's subnet.
+func vethName(own []netip.Prefix) string {
+	id := sha256.Sum256(own[0].Addr().AsSlice())
+	return fmt.Sprintf("vethdrv%x", id[:3])
+}
+
+// loosenReversePath lets clients' packets arrive on the veth, although their replies leave through the uplink.
+func loosenReversePath(veth string) error {
+	return os.WriteFile("/proc/sys/net/ipv4/conf/"+veth+"/rp_filter", []byte("2"), 0)
 }
 
 // whileBusy repeats a change while a link of the previous container prevents it.
@@ -228,18 +246,26 @@ func configureLinks(ctx context.Context, u *uplink, own, node []netip.Prefix) er
 		}
 		singles = append(singles, single(p.Addr()))
 	}
-	err := errors.Join(configure(linkName, own, nil), configure(nodeLinkName, singles, node))
-	link, linkErr := netlink.LinkByName(linkName)
-	for _, p := range own {
-		if g := u.gateway(p.Addr()); g.IsValid() && linkErr == nil {
-			route := &netlink.Route{LinkIndex: link.Attrs().Index, Gw: g.AsSlice(), Flags: int(netlink.FLAG_ONLINK)}
-			err = errors.Join(err, netlink.RouteReplace(route))
-		}
-	}
-	if err != nil || linkErr != nil {
-		return fmt.Errorf("failed to configure the director's interfaces: %w", errors.Join(err, linkErr))
+	err := errors.Join(configure(linkName, own, nil), configure(nodeLinkName, singles, node), setGateways(new(netlink.Handle), u, own))
+	if err != nil {
+		return fmt.Errorf("failed to configure the director's interfaces: %w", err)
 	}
 	return nil
+}
+
+// setGateways gives the director the default routes of its node.
+func setGateways(inside *netlink.Handle, u *uplink, own []netip.Prefix) error {
+	link, err := inside.LinkByName(linkName)
+	if err != nil {
+		return err
+	}
+	for _, p := range own {
+		if g := u.gateway(p.Addr()); g.IsValid() {
+			route := &netlink.Route{LinkIndex: link.Attrs().Index, Gw: g.AsSlice(), Flags: int(netlink.FLAG_ONLINK)}
+			err = errors.Join(err, inside.RouteReplace(route))
+		}
+	}
+	return err
 }
 
 // checkGateway returns an error if a gateway that replies to the node does not reply to the director.

@@ -40,13 +40,21 @@ type supervisor struct {
 	applied []byte // the values that the file and the record reflect
 }
 
-// RunDirector runs the director in a new network namespace until ctx ends or the director fails. The namespace has no name, so its links
-// disappear with the container.
+// RunDirector runs the director in a new network namespace until ctx ends, or the director or its network fails. The namespace has no
+// name, so its links disappear with the container.
 func RunDirector(ctx context.Context, c Cluster, d *Director, log *slog.Logger) error {
 	runtime.LockOSThread() // forever: only this thread and the processes that it starts are in the namespace
-	if err := enterNetwork(ctx, d.start.Addresses); err != nil {
+	n, err := enterNetwork(ctx, d.start.Addresses)
+	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	lost := make(chan error, 1)
+	go func() {
+		lost <- n.maintain(ctx, log)
+		cancel()
+	}()
 	stops, stopped := make(chan syscall.Signal), make(chan struct{}, 1)
 	s := &supervisor{cluster: c, director: d, node: os.Getenv("NODE_NAME"), log: log, path: directorPath}
 	s.restart = func(ctx context.Context, stop syscall.Signal) {
@@ -62,7 +70,7 @@ func RunDirector(ctx context.Context, c Cluster, d *Director, log *slog.Logger) 
 			return fmt.Errorf("%s: %w", directorProgram, err)
 		}
 	}
-	return nil
+	return <-lost
 }
 
 // runProcess runs the director, unless its file is empty, until ctx ends or a signal arrives on stops. It confirms the latter on stopped.
