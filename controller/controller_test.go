@@ -359,6 +359,11 @@ func TestInterfaceMissingRenamedReplaced(t *testing.T) {
 		if s := w.vipState("192.0.2.10"); s != VIPNoInterface {
 			t.Errorf("VIP is %s", s)
 		}
+		k.SetLink("eth0", kernel.Link{Index: 7, Name: "eth0", Up: true}) // a bond that NetworkManager has not configured yet
+		time.Sleep(time.Second)
+		if s := w.vipState("192.0.2.10"); s != VIPDown || k.IP() != "" {
+			t.Errorf("VIP is %s; addresses %q", s, k.IP())
+		}
 		k.SetLink("eth0", kernel.Link{Index: 7, Name: "eth0", Up: true, Carrier: true})
 		time.Sleep(time.Second)
 		if s := w.vipState("192.0.2.10"); s != VIPHeld {

@@ -55,7 +55,7 @@ const (
 	VIPHeld        VIPState = "held"           // on the interface, with a lifetime that is renewed
 	VIPStatic      VIPState = "static"         // permanently on the interface, added by another program; see [vips.adopts]
 	VIPNoInterface VIPState = "no interface"   // the interface does not exist
-	VIPDown        VIPState = "interface down" // the interface is switched off
+	VIPDown        VIPState = "interface down" // the interface is switched off, or not set up yet
 	VIPFailed      VIPState = "failed"         // the kernel rejects it
 	VIPLeaving     VIPState = "leaving"        // no longer wanted, but not removed from the interface yet
 	VIPStandby     VIPState = "standby"        // not on the interface, because another director is active
@@ -455,7 +455,7 @@ func (s *vips) mustAdd(ctx context.Context, v *vip, link kernel.Link, addrs []ke
 		v.epoch++
 	}
 	switch {
-	case entry == nil && !link.Up:
+	case entry == nil && !acceptsVIPs(link, addrs):
 		s.setState(v, VIPDown, nil)
 		return false
 	case entry == nil && !ready(v.key.Prefix.Addr()):
@@ -485,6 +485,12 @@ func (s *vips) mustAdd(ctx context.Context, v *vip, link kernel.Link, addrs []ke
 		s.setState(v, VIPHeld, nil)
 	}
 	return false
+}
+
+// acceptsVIPs reports whether VIPs may be added to an interface. A new bond or bridge is up before it has a carrier or addresses. If it got
+// one then, NetworkManager would regard it as configured by others, and never add the address of the host.
+func acceptsVIPs(link kernel.Link, addrs []kernel.Address) bool {
+	return link.Up && (link.Carrier || slices.ContainsFunc(addrs, func(a kernel.Address) bool { return a.Index == link.Index }))
 }
 
 // adopts reports whether this director adopts a permanent VIP of another program such as keepalived. It does so in a cluster, where a
