@@ -35,6 +35,8 @@ var openings = []fault{
 	{"cut-servers", (*cluster).cutServers},
 	{"lose-uplink", (*cluster).loseUplink},
 	{"isolate-standby", (*cluster).isolateStandby},
+	{"blocked-port", (*cluster).bootBehindBlockedPort},
+	{"preempt", (*cluster).preempt},
 	{"rolling-restart", (*cluster).rollingRestart},
 }
 

@@ -49,6 +49,7 @@ type host struct {
 	stopping  bool                // the daemon has received SIGTERM
 	outdated  bool                // the file has changed since the start of the daemon
 	joins     bool                // the host was added to an existing cluster
+	preempts  bool                // the director has a higher priority, and preempt
 	listeners []net.Listener
 	offSince  time.Time
 }
@@ -103,6 +104,9 @@ func (h *host) configure() {
 	text += fmt.Sprintf("  mode: %s\n  lease: %s\n  groups: [%s]\n", h.c.mode, h.c.lease, strings.Join(h.c.groups, ", "))
 	if h.director {
 		text += fmt.Sprintf("  longest_lease: %s\n", h.c.longestLease)
+	}
+	if h.preempts {
+		text += "  priority: 200\n  preempt: true\n"
 	}
 	if h.nodes[0].joins {
 		text += "  existing: true\n"
