@@ -50,6 +50,7 @@ type Facts struct {
 	Clock *Clock
 	// Missing lists programs and files that are named in the configuration but cannot be used.
 	Missing []Missing
+	denied  []Finding // of those programs that fail in the sandbox of their daemon
 
 	// Operator is the address of this host to which the operator is connected; invalid if unknown.
 	Operator netip.Addr

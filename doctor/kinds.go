@@ -41,7 +41,7 @@ func init() { // the checks refer to nothing here, but the compiler cannot know
 		{"vip-near", directors, "an anycast virtual IP is in a subnet of this director, whose hosts resolve it by ARP", false, anycastVIPInSubnet},
 		{"server-here", directors, "a real server of an anycast service is a director", false, directorsAsServers},
 		{"vip-elsewhere", addressed, "a virtual IP is on the wrong interface, and the host answers for it there", false, misplacedVIPs},
-		{"program", addressed, "a program or a password file that the configuration names is missing", false, missingPrograms},
+		{"program", addressed, "a configured program or password file is missing, or the sandbox makes it fail", false, missingPrograms},
 		{"vip-netmask", allRoles, "an address on `lo` has the netmask of a subnet, so the host cannot reach that subnet", false, wideNetmasks},
 		{"kube-proxy", directors, "the director is a Kubernetes node, and kube-proxy takes the packets of Services before IPVS sees them",
 			false, directorOnNode},

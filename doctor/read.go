@@ -105,6 +105,9 @@ func (f *Facts) run(ctx context.Context, list ...reader) {
 		case <-late:
 			got.err = fmt.Errorf("not done after %s", stepTimeout)
 			late = time.After(0)
+			if len(results[i]) > 0 { // only an earlier reader was late
+				got = <-results[i]
+			}
 		}
 		if got.enter != nil {
 			got.enter(f)

@@ -42,7 +42,14 @@ type setSysctl struct{ key, value string }
 func (m setSysctl) command() string { return "sysctl -w " + quote(m.key+"="+m.value) }
 
 func (m setSysctl) lasting() string {
-	return "echo " + quote(m.key+" = "+m.value) + " >> /etc/sysctl.d/90-drover.conf"
+	// The last file wins, and /etc/sysctl.conf counts as 99-sysctl.conf.
+	command := "echo " + quote(m.key+" = "+m.value) + " >> /etc/sysctl.d/99-zz-drover.conf"
+	for prefix, module := range map[string]string{"net.ipv4.vs.": "ip_vs", "net.netfilter.nf_conntrack": "nf_conntrack"} {
+		if strings.HasPrefix(m.key, prefix) { // otherwise, the setting does not exist yet at boot
+			command += " && " + loadModule{module}.lasting()
+		}
+	}
+	return command
 }
 
 func (m setSysctl) apply(context.Context) error {

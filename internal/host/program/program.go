@@ -30,13 +30,15 @@ const (
 // Command is a program that runs once.
 type Command struct {
 	*exec.Cmd
-	out firstLine
+	out     firstLine
+	sandbox *sandbox
+	denial  string // result of sandbox.explain
 }
 
 // New prepares argv to run in / until ctx ends, when its process group is killed. The program gets no input, and an environment
 // that only consists of PATH and env. With a nil cred, it runs as the user of this process.
 func New(ctx context.Context, cred *syscall.Credential, env []string, argv ...string) *Command {
-	c := &Command{Cmd: exec.CommandContext(ctx, argv[0], argv[1:]...)}
+	c := &Command{Cmd: exec.CommandContext(ctx, argv[0], argv[1:]...), sandbox: ownSandbox()}
 	c.Dir, c.Env = "/", append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, env...)
 	c.Stdout, c.Stderr = &c.out, &c.out
 	// A session instead of only a process group, because the scheduler may distribute CPU time among sessions (sched(7), autogroup).
@@ -51,7 +53,7 @@ func (c *Command) kill() error { return unix.Kill(-c.Process.Pid, unix.SIGKILL) 
 // Start starts the program. It does not inherit a daemon's raised priority or its protection from the out-of-memory killer.
 func (c *Command) Start() error {
 	if err := c.Cmd.Start(); err != nil {
-		return err
+		return fmt.Errorf("%w%s", err, c.sandbox.explain(c, err.Error()))
 	}
 	pid := c.Process.Pid
 	// The system call getpriority(2) returns 20 minus the niceness. The value is set for the group, because the program may have started others.
@@ -77,14 +79,16 @@ func (c *Command) Run() error {
 func (c *Command) Wait() error {
 	err := c.Cmd.Wait()
 	_ = c.kill()
-	if errors.Is(err, exec.ErrWaitDelay) {
+	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+		c.sandbox.explain(c, "")
 		return nil
 	}
+	c.denial = c.sandbox.explain(c, string(c.out.b)+"\n"+string(c.out.tail))
 	return err
 }
 
-// Words returns the first line of the program's output, in printable form.
-func (c *Command) Words() string { return c.out.String() }
+// Words returns the first line of the program's output, in printable form. If the sandbox has made it fail, the fix follows.
+func (c *Command) Words() string { return c.out.String() + c.denial }
 
 // Credential returns the credentials of a user, with or without its groups; nil if this process already runs as that user.
 func Credential(name string, groups bool) (*syscall.Credential, error) {
@@ -116,11 +120,13 @@ func Credential(name string, groups bool) (*syscall.Credential, error) {
 	return c, nil
 }
 
-// firstLine keeps the beginning of its input.
-type firstLine struct{ b []byte }
+// firstLine keeps the beginning of its input, and its end, where interpreters report their errors.
+type firstLine struct{ b, tail []byte }
 
 func (f *firstLine) Write(p []byte) (int, error) {
 	f.b = append(f.b, p[:min(len(p), MaxWords-len(f.b))]...)
+	f.tail = append(f.tail, p[max(0, len(p)-MaxWords):]...)
+	f.tail = f.tail[max(0, len(f.tail)-MaxWords):]
 	return len(p), nil
 }
 
