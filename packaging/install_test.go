@@ -83,6 +83,7 @@ func TestInstallAndUninstall(t *testing.T) {
 	for _, name := range append([]string{
 		prefix + "/sbin/drover-director", prefix + "/lib/systemd/system/drover-director.service", prefix + "/lib/sysusers.d/drover.conf",
 		prefix + "/lib/modprobe.d/+drover.conf",
+		prefix + "/lib/modules-load.d/drover-ipvs.conf",
 		prefix + "/share/man/man5/drover-director.yaml.5", prefix + "/share/doc/drover/docs/operations.md", "/etc/drover/realserver.yaml",
 		prefix + "/share/drover/schema/specification.schema.json", prefix + "/share/doc/drover/docs/reference/README.md",
 	}, own...) {

@@ -51,12 +51,9 @@ func quickStart(t *testing.T) string {
 	return b.String()
 }
 
-// TestPackageLifecycle follows the quick start on three fresh machines with systemd. It then upgrades the package on each machine under
-// traffic, and removes it. DEBIAN selects another Debian release than the one of this host, and BEFORE a directory with packages of an
-// earlier version.
-//
-//test:packages-test
-func TestPackageLifecycle(t *testing.T) {
+// prepareQuickStart returns a directory with a Debian root, two releases of the packages, and the quick start as a script.
+func prepareQuickStart(t *testing.T) string {
+	t.Helper()
 	share := debianRoot(t, "packages-test", "rpm,chrony")
 	run(t, "sh", "-c", `rm -rf "$1/1" "$1/2" && mkdir -p "$1/1" "$1/2"`, "sh", share)
 	for _, release := range []string{"1", "2"} {
@@ -69,6 +66,16 @@ func TestPackageLifecycle(t *testing.T) {
 		run(t, "sh", "-c", `cp "$1"/*.deb "$1"/*.rpm "$2/"`, "sh", from, filepath.Join(share, release))
 	}
 	write(t, share+"/quick_start.sh", quickStart(t))
+	return share
+}
+
+// TestPackageLifecycle follows the quick start on three fresh machines with systemd. It then upgrades the package on each machine under
+// traffic, and removes it. DEBIAN selects another Debian release than the one of this host, and BEFORE a directory with packages of an
+// earlier version.
+//
+//test:packages-test
+func TestPackageLifecycle(t *testing.T) {
+	share := prepareQuickStart(t)
 	runInLab(t, share, "lifecycle", "BEFORE="+os.Getenv("BEFORE"))
 	for name, want := range map[string]int{"connect.json": 200, "distributor.json": 5, "routed.json": 200} {
 		b := filetest.Read(t, filepath.Join(share, name))
@@ -77,4 +84,12 @@ func TestPackageLifecycle(t *testing.T) {
 			t.Errorf("%s: %d failed, %d answered", name, failed, ok)
 		}
 	}
+}
+
+// TestReboots follows the quick start, runs scripts and the doctor in the sandboxes, and reboots the active director's host under traffic.
+// With BEFORE, the machines are first upgraded from the packages in that directory.
+//
+//test:packages-test
+func TestReboots(t *testing.T) {
+	runInLab(t, prepareQuickStart(t), "reboots")
 }

@@ -27,6 +27,7 @@ for f in packaging/*.service packaging/*.socket; do own "$f" "$to/lib/systemd/sy
 own packaging/drover.sysusers "$to/lib/sysusers.d/drover.conf"
 own packaging/drover.tmpfiles "$to/lib/tmpfiles.d/drover.conf"
 own packaging/drover.modprobe "$to/lib/modprobe.d/+drover.conf"
+own packaging/drover.modules "$to/lib/modules-load.d/drover-ipvs.conf" # the doctor's drover.conf in /etc must not hide it
 for f in packaging/starter/*; do
   own "$f" "$dir/etc/drover/${f##*/}"
   own "$f" "$doc/$f"

@@ -15,8 +15,8 @@ if [ -z "$dest" ] && [ -d /run/systemd/system ]; then
       exit 1
     fi
   done
-  # The director's unit has started them, and no other unit needs them.
-  systemctl --quiet stop drover-speaker.socket drover-speaker.service 2>/dev/null || true
+  # The daemons' units have started them, and no other unit needs them.
+  systemctl --quiet stop drover-drain drover-speaker.socket drover-speaker.service 2>/dev/null || true
 fi
 
 # empty DIR: remove a directory and its parents if they are empty, except for directories of the system

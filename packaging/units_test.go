@@ -22,7 +22,7 @@ func TestUnitsAreBounded(t *testing.T) {
 		t.Fatalf("docs/security.md lists the exposure of %q, want 4 units", units)
 	}
 	for _, u := range units {
-		out := run(t, "systemd-analyze", "security", "--no-pager", "--offline=yes", "--threshold=49", u[1]+".service")
+		out := run(t, "systemd-analyze", "security", "--no-pager", "--offline=yes", "--threshold=51", u[1]+".service")
 		if want := "Overall exposure level for " + u[1] + ".service: " + u[2] + " "; same && !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}

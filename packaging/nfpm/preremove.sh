@@ -7,7 +7,7 @@ remove | 0) ;;
 esac
 command -v systemctl >/dev/null || exit 0
 units="drover-director drover-realserver drover-distributor"
-[ ! -d /run/systemd/system ] || systemctl --quiet stop $units drover-speaker.socket drover-speaker.service
+[ ! -d /run/systemd/system ] || systemctl --quiet stop $units drover-drain drover-speaker.socket drover-speaker.service
 # An agent leaves the filters of spliced connections to its next process.
 ! ls /sys/fs/bpf/drover_* >/dev/null 2>&1 || drover-realserver --remove-filters >/dev/null || true
 systemctl --quiet --no-reload disable $units

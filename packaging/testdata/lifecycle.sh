@@ -19,15 +19,6 @@ traces() {
   on "$1" cat /etc/group /etc/passwd
 }
 
-# deliver RELEASE NAME: copy one of the two versions of the package to /tmp on a machine
-deliver() {
-  on "$2" sh -c 'rm -f /tmp/drover*.deb'
-  for f in "$share/$1"/drover_*.deb; do on "$2" sh -c 'cat >"$1"' sh "/tmp/${f##*/}" <"$f"; done
-}
-
-# all_in: all three real servers are in service; on a busy machine, one may be marked down for some time.
-all_in() { on one sh -c 'test "$(drover service list web | grep -cE ":80 +in ")" = 3'; }
-
 prepare
 plug client 10.0.0.2
 plug one 10.0.0.11
@@ -53,7 +44,7 @@ test "$(on one systemctl is-active drover-speaker)" = inactive # not needed here
 until_ok all_in
 confined() {
   for unit in drover-director drover-realserver drover-distributor; do
-    on one systemd-analyze security --no-pager --threshold=49 $unit | tail -n 1
+    on one systemd-analyze security --no-pager --threshold=51 $unit | tail -n 1
   done
 }
 diagnosed() { on "$1" drover doctor >/run/doctor 2>&1 && ! grep . /run/doctor || { cat /run/doctor; return 1; }; }

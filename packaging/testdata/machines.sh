@@ -37,6 +37,14 @@ start() {
   mkdir "$dir/root/etc/systemd/journald.conf.d"
   printf '[Journal]\nStorage=volatile\n' >"$dir/root/etc/systemd/journald.conf.d/volatile.conf"
   cp "$share/init.sh" "$dir/init.sh"
+  boot "$1"
+}
+
+# boot NAME: run systemd on a machine, also after it has shut down
+boot() {
+  dir=/run/machines/$1
+  find "/sys/fs/cgroup/$1" -depth -type d -exec rmdir {} +
+  mkdir "/sys/fs/cgroup/$1"
   sh -c 'echo $$ >"/sys/fs/cgroup/$1/cgroup.procs"
     exec ip netns exec "$1" unshare --mount --pid --uts --ipc --cgroup --fork sh "$2/init.sh" "$1" "$2/root"' sh "$1" "$dir" >"$share/$1.log" 2>&1 &
   echo $! >"$dir/unshare"
@@ -68,3 +76,12 @@ on() {
   nsenter --target "$pid" --root --wd --mount --uts --ipc --net --pid --cgroup -- env -i HOME=/root LANG=C.UTF-8 \
     PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noninteractive "$@"
 }
+
+# deliver RELEASE NAME: copy one of the two versions of the package to /tmp on a machine
+deliver() {
+  on "$2" sh -c 'rm -f /tmp/drover*.deb'
+  for f in "$share/$1"/drover_*.deb; do on "$2" sh -c 'cat >"$1"' sh "/tmp/${f##*/}" <"$f"; done
+}
+
+# all_in: all three real servers are in service; on a busy machine, one may be marked down for some time.
+all_in() { on one sh -c 'test "$(drover service list web | grep -cE ":80 +in ")" = 3'; }

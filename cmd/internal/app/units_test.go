@@ -17,6 +17,9 @@ func TestUnitsRestart(t *testing.T) {
 		b, err := os.ReadFile(path)
 		must(t, err)
 		unit, service, _ := strings.Cut(string(b), "[Service]")
+		if strings.Contains(service, "\nType=oneshot\n") { // not a daemon
+			continue
+		}
 		if !strings.Contains(unit, "\nStartLimitIntervalSec=0\n") || !strings.Contains(service, "\nRestart=always\n") {
 			t.Errorf("%s: needs StartLimitIntervalSec=0 in [Unit], and Restart=always", path)
 		}

@@ -108,7 +108,9 @@ func Run(ctx context.Context, o Options) error {
 	current := atomic.Pointer[realserver.Config]{}
 	current.Store(cfg)
 	helpers.Go(app.ServeSocket(helpersCtx, filepath.Join(dir, filepath.Base(api.AgentSocket)), o.Log, handler(m, a, current.Load)))
+	drain := sync.OnceFunc(func() { m.drain(helpersCtx, current.Load(), a.VIPs()) })
 	if m != nil {
+		helpers.Go(func() { drainBeforeShutdown(helpersCtx, dir, drain, o.Log) })
 		if err := m.adoptVIPs(ctx, a, cfg); err != nil {
 			return err
 		}
@@ -149,7 +151,7 @@ func Run(ctx context.Context, o Options) error {
 		if m != nil {
 			draining, drained := context.WithCancel(helpersCtx)
 			helpers.Go(func() { o.Notifier.Extend(draining) })
-			m.drain(helpersCtx, current.Load(), a.VIPs())
+			drain()
 			drained()
 		}
 		stopHelpers()

@@ -81,7 +81,9 @@ func (m *member) drain(ctx context.Context, c *realserver.Config, vips []netip.A
 	m.drainStart.Store(&now)
 	wakeup.Signal(m.changed)
 	m.log.Info("draining", "pool", strings.Join(c.AllPools(), ","), "most", c.Drain)
-	confirmation, cancel := context.WithTimeout(ctx, min(confirmTimeout, c.Drain))
+	ctx, cancelAll := context.WithTimeout(ctx, c.Drain)
+	defer cancelAll()
+	confirmation, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	for !m.drained() {
 		select {
@@ -92,8 +94,6 @@ func (m *member) drain(ctx context.Context, c *realserver.Config, vips []netip.A
 		}
 		break
 	}
-	ctx, cancelAll := context.WithTimeout(ctx, c.Drain)
-	defer cancelAll()
 	m.awaitConnections(ctx, vips)
 }
 
