@@ -17,6 +17,7 @@
 #   make soak-direct-return  spliced connections with loss, reordering and killed daemons
 #   make soak-firewalls    the labs behind the rules of ufw and firewalld, and next to other BPF programs
 #   make soak-old-kernel   the kernel tests and the main labs on Linux 5.10, from Debian 11
+#   make soak-machines     the package on Debian's kernel in QEMU: a pause, a reboot, bonds and network managers; needs root
 #   make soak-repeat       every lab ten times
 #   make page-test  test the web pages in Chromium, and the metrics in Prometheus
 #   make app-test   test Ghost, JupyterLab and Gitea behind the distributor in Chromium; installs them from conda-forge and npm into build/applications
@@ -25,7 +26,7 @@
 #   make ansible-test   install a cluster with examples/ansible, and deploy to it under traffic
 
 SOAK := soak-race soak-election soak-cluster soak-faults soak-upgrade soak-kernel soak-distributor soak-import soak-kubernetes soak-chart soak-labs \
-  soak-scenarios soak-verdict soak-direct-return soak-firewalls soak-old-kernel soak-repeat soak-fuzz
+  soak-scenarios soak-verdict soak-direct-return soak-firewalls soak-old-kernel soak-machines soak-repeat soak-fuzz
 
 .PHONY: $(SOAK) soak-tools kubernetes-tools faulttest page-test app-test soak-list
 
@@ -132,6 +133,12 @@ soak-chart: kernel image $(KUBE)/helm
 	$(call need,ip=iproute2 iptables=iptables socat=socat jq=jq curl=curl openssl=openssl python3=python3 unshare=util-linux sysctl=procps)
 	for n in 1 2 3; do NODES=$$n IPV6=$$((n < 3)) B=$(BUILD) KUBE=$(KUBE) DROVER_UML=$(DROVER_UML) \
 	  IMAGE=$(BUILD)/image/drover_$(VERSION)_$$($(GO) env GOHOSTARCH).oci.tar kubernetes/chart-test/run.sh || exit 1; done
+
+soak-machines: build packages
+	$(call need,qemu-system-x86_64=qemu-system-x86 mmdebstrap=mmdebstrap mke2fs=e2fsprogs ssh=openssh-client)
+	$(call need,ip=iproute2 socat=socat tcpdump=tcpdump curl=curl sysctl=procps)
+	[ -e $(BUILD)/vm/disk.raw ] || unshare --mount packaging/machine-test/image.sh $(BUILD)/vm
+	B=$(BUILD) IMAGE=$(BUILD)/vm DEB=$$(echo $(BUILD)/packages/drover_*_amd64.deb) packaging/machine-test/run.sh
 
 soak-labs: soak-tools
 	$(call need,prometheus=prometheus pgrep=procps)
