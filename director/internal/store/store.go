@@ -97,7 +97,8 @@ func (s *Store) open(dir string) error {
 	for _, damage := range store.Damaged() {
 		s.o.Event(slog.LevelError, "a stored specification is damaged and was set aside: %v", damage)
 	}
-	s.rep, err = replica.New(replica.Options{Node: s.o.Settings.Name, Store: store, Peers: peers.Replicas{Peers: s.o.Peers}, Confirm: s.o.Confirm,
+	s.rep, err = replica.New(replica.Options{Node: s.o.Settings.Name, Store: store, Peers: peers.Replicas{Peers: s.o.Peers},
+		Confirm:   s.o.Confirm,
 		Leaseless: leaseless(s.o.Settings), Routine: history.IsDrain, Logger: s.o.Log.With("component", "replica")})
 	if err != nil {
 		return err

@@ -52,7 +52,7 @@ func RouteFrom(h *netlink.Handle, to, from netip.Addr) (Route, error) {
 }
 
 // DefaultGateways returns the gateways of an interface's default route for packets from an address, in the family of that address. It does
-// not list the routes, of which there can be millions.
+// not list the routes: a host can have millions.
 func DefaultGateways(link int, from netip.Addr) (out []netip.Addr) {
 	remote := netip.MustParseAddr("192.31.196.1") // of AS112 (RFC 7535), to which sites have no route of their own
 	if from.Is6() {
