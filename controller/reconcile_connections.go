@@ -33,8 +33,9 @@ func (noWitnesses) Fetched() bool                        { return false }
 // drains count the sockets of their servers, until ctx ends. Without [Options.Sync], the table cannot be changed. It does not delay changes
 // of roles or services. With urgent, the table is read without a rest.
 func (c *Controller) CompareConnections(ctx context.Context, urgent bool) conntable.Comparer {
+	receive := func() error { return c.receive(context.WithoutCancel(ctx)) }
 	return comparison{
-		Comparer: conntable.NewComparison(ctx, c.groups.connectionTable, func() error { return c.receive(ctx) }, urgent),
+		Comparer: conntable.NewComparison(ctx, c.groups.connectionTable, receive, urgent),
 		table:    c.table, synced: c.opts.Sync != nil,
 		timeouts: sync.OnceValue(func() ipvs.Timeouts {
 			if timeouts, err := c.groups.connectionTable().Timeouts(ctx); err == nil {

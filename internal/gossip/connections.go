@@ -45,6 +45,8 @@ type TableRequest struct {
 	Stream *stream.Cursor `json:"stream,omitempty"`
 	// Urgent is set if the requesting director may lack connections, rather than comparing them as a routine.
 	Urgent bool `json:"urgent,omitempty"`
+	// WithoutTCP requests only persistence templates and UDP flows.
+	WithoutTCP bool `json:"without_tcp,omitempty"`
 }
 
 // TableResponse is the response to a TableRequest.

@@ -145,6 +145,9 @@ func (c *cluster) movePersistent(rng *rand.Rand) (from *host) {
 	if slices.Contains(slices.Collect(maps.Values(c.pinned)), from) {
 		c.fail("persistent clients still reach the drained server %s: %v", from, c.pinned)
 	}
+	if c.fillers != nil { // the standbys learn of moved clients from listings, which then take longer than syncDelay
+		c.await("standbys with the new servers", c.checkCaughtUp)
+	}
 	run("undrain", true)
 	return from
 }

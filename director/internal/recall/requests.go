@@ -158,18 +158,19 @@ func sockets(out []conntable.Socket, list []gossip.Connection) []conntable.Socke
 	return out
 }
 
-// askDirector fetches the table of another director, and sets held and whole in x. With onlyStandby, the entries of the groups that this
-// director holds are ignored.
-func (r *Recall) askDirector(ctx context.Context, n node, need conntable.Need, onlyStandby bool, x *source, receive receiver) error {
-	q := gossip.TableRequest{Urgent: need != conntable.Routine}
+// askDirector fetches the table of another director, and sets held and whole in x.
+func (s *survey) askDirector(n node, need conntable.Need, x *source, receive receiver) error {
+	r := s.r
+	q := gossip.TableRequest{Urgent: need != conntable.Routine, WithoutTCP: s.withoutTCP}
 	if !x.asked.IsZero() {
 		q.Received = slices.Collect(maps.Keys(r.held()))
 	}
 	var a gossip.TableResponse
 	var count, handshakes uint64
-	l := conntable.DirectorList{Part: conntable.Part{Need: need}, Asked: time.Now(), Held: make(map[netip.Addr]time.Time)}
+	l := conntable.DirectorList{Part: conntable.Part{Need: need}, Asked: time.Now(), Held: make(map[netip.Addr]time.Time),
+		WithoutTCP: q.WithoutTCP}
 	maps.Copy(l.Held, x.held)
-	return stream.Fetch(ctx, func(ctx context.Context, c *stream.Cursor) ([]byte, error) {
+	return stream.Fetch(s.ctx, func(ctx context.Context, c *stream.Cursor) ([]byte, error) {
 		q := q
 		q.Stream = c
 		return r.request(ctx, n.name, gossip.KindConnections, q)
@@ -182,7 +183,7 @@ func (r *Recall) askDirector(ctx context.Context, n node, need conntable.Need, o
 		}
 		l.Entries, l.Continued, l.More, l.Inexact = l.Entries[:0], l.Ignored != nil, more, a.Inexact
 		if !l.Continued {
-			l.Ignored, x.held = r.addHeld(&l, a.HeldMS, onlyStandby), l.Held
+			l.Ignored, x.held = r.addHeld(&l, a.HeldMS, s.onlyStandby), l.Held
 			x.whole = !slices.ContainsFunc(n.director.Active, func(group string) bool { _, ok := a.HeldMS[group]; return !ok })
 		}
 		received := time.Now()
@@ -196,10 +197,10 @@ func (r *Recall) askDirector(ctx context.Context, n node, need conntable.Need, o
 			}
 		}
 		count += uint64(len(a.Entries))
-		if onlyStandby && !more {
+		if s.onlyStandby && !more && !q.WithoutTCP {
 			r.updateCopy(func(c *completeness) { c.handshakes = handshakes })
 		}
-		if onlyStandby && q.Urgent {
+		if s.onlyStandby && q.Urgent {
 			r.updateCopy(func(c *completeness) { c.received = max(c.received, count) })
 		}
 		return receive(&conntable.Evidence{Directors: []conntable.DirectorList{l}}, more)

@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/internal/wakeup"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 const (
@@ -71,6 +72,9 @@ func (r *Recall) listTable(ctx context.Context, t Table, q *gossip.TableRequest,
 		now := time.Now()
 		for i := range entries {
 			e := &entries[i]
+			if q.WithoutTCP && e.Protocol == ipvs.TCP && e.Client.Port() != 0 {
+				continue
+			}
 			out.Entries = append(out.Entries, gossip.TableEntry{Protocol: uint16(e.Protocol), Client: e.Client, Virtual: e.Virtual,
 				Destination: e.Destination, State: e.State, IdleMS: now.Sub(e.Last).Milliseconds()})
 		}

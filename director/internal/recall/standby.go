@@ -104,13 +104,16 @@ func (s *standby) wait(complete bool) time.Duration {
 }
 
 // finish records the end of a comparison. Those for an incomplete table back off while they follow each other closely.
-func (s *standby) finish(began time.Time, urgent bool) {
+func (s *standby) finish(began time.Time, urgent, withoutTCP bool) {
 	if urgent && began.Sub(s.fetched) < 2*minPause*max(s.took, 2*pollInterval) {
 		s.backoff = min(max(2*s.backoff, 1), minPause)
 	} else {
 		s.backoff = 0
 	}
-	s.fetched, s.took, s.differs = time.Now(), time.Since(began), time.Time{}
+	s.fetched, s.took = time.Now(), time.Since(began)
+	if !withoutTCP {
+		s.differs = time.Time{}
+	}
 }
 
 // followHolders keeps this director's copy of the others' connections complete, until ctx ends.
@@ -135,9 +138,10 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 		if wait <= 0 && !busy && len(holders) > 0 && !slices.ContainsFunc(holders, node.cannotSend) {
 			done, began := make(chan func(), 1), time.Now()
 			fetching = done
+			withoutTCP := c.lost.IsZero() && (!c.complete() || !lasted(s.differs, countsDiffer))
 			go func() {
-				r.fetchTables(ctx, t, holders, !c.complete())
-				done <- func() { s.finish(began, !c.complete()) }
+				r.fetchTables(ctx, t, holders, !c.complete(), withoutTCP)
+				done <- func() { s.finish(began, !c.complete(), withoutTCP) }
 			}()
 		}
 		if wait <= 0 {
@@ -166,12 +170,12 @@ func (n node) cannotSend() bool {
 }
 
 // fetchTables corrects the table with those of the holders, unless something more urgent happens meanwhile.
-func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgent bool) {
+func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgent, withoutTCP bool) {
 	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
 	defer cancel()
 	defer r.updateCopy(func(c *completeness) { c.received = 0 })
 	began, s, need := time.Now(), newSurvey(ctx, r, t, urgent), conntable.Urgent
-	s.onlyStandby = true
+	s.onlyStandby, s.withoutTCP = true, withoutTCP
 	superseded := func() bool { return r.lastMove().After(began) || !urgent && !r.ownCopy().complete() }
 	if !urgent { // nothing would be added before the table has been read
 		need, s.unsettled = conntable.Routine, true
@@ -194,7 +198,7 @@ func (r *Recall) stepFetch(s *survey, holders []node, began time.Time, need conn
 	busy = busy || s.settle()
 	whole, again := !s.any(func(x source) bool { return !x.whole || x.waiting }), s.any(func(x source) bool { return x.again })
 	// If the reading takes long, the counts show that the kernel has accepted the entries.
-	if busy && (again || s.any(func(x source) bool { return time.Since(x.progress) < time.Second }) || !r.countsMatch()) {
+	if busy && (again || s.withoutTCP || s.any(func(x source) bool { return time.Since(x.progress) < time.Second }) || !r.countsMatch()) {
 		return false
 	}
 	_, err := s.take()

@@ -54,6 +54,7 @@ type survey struct {
 	comparison conntable.Comparer
 	// onlyStandby makes it ignore what directors report about the groups that this one holds.
 	onlyStandby bool
+	withoutTCP  bool          // see [gossip.TableRequest]
 	news        chan struct{} // capacity 1: a list or a reading has ended
 
 	mu        sync.Mutex // guards what follows
@@ -158,7 +159,7 @@ func (s *survey) fetch(n node, last source, need conntable.Need) {
 	if n.agent != nil {
 		err = s.r.askAgent(s.ctx, n, need, add)
 	} else {
-		err = s.r.askDirector(s.ctx, n, need, s.onlyStandby, &last, add)
+		err = s.askDirector(n, need, &last, add)
 	}
 	s.update(n, func(x *source) {
 		x.pending = false

@@ -90,7 +90,7 @@ func (b *batch) mergeDirector(l *DirectorList) {
 			b.mergeEntry(rec, other, r, l)
 		}
 	}
-	b.result.Again = b.result.Again || b.listed.IsZero()
+	b.result.Again = b.result.Again || b.listed.IsZero() && !l.WithoutTCP // see reviewBlind
 	if !l.More {
 		b.endDirectorList(l)
 	}
@@ -106,7 +106,7 @@ func (b *batch) endDirectorList(l *DirectorList) {
 	} else {
 		maps.Copy(b.held, l.Held)
 	}
-	b.recovered = false
+	b.recovered, b.withoutTCP = false, b.withoutTCP || l.WithoutTCP
 }
 
 func (b *batch) mergeEntry(rec *record, other *Entry, r Route, l *DirectorList) {

@@ -55,11 +55,12 @@ type Comparison struct {
 	out      []Correction // a buffer
 	urgent   bool         // its readings are; see [Reader.Read]
 
-	servers   map[netip.Addr]completeList // the latest of each real server
-	held      map[netip.Addr]time.Time    // of the complete lists of directors; see [DirectorList]
-	inexact   int                         // number of inexact lists of directors
-	recovered bool                        // the lists of directors in progress have added an idle connection
-	templates templateSwaps
+	servers    map[netip.Addr]completeList // the latest of each real server
+	held       map[netip.Addr]time.Time    // of the complete lists of directors; see [DirectorList]
+	inexact    int                         // number of inexact lists of directors
+	recovered  bool                        // the lists of directors in progress have added an idle connection
+	withoutTCP bool                        // a list in held has no TCP connections
+	templates  templateSwaps
 
 	readings   int           // that have begun
 	reading    *reading      // the one in progress, or nil
@@ -85,11 +86,11 @@ type reading struct {
 }
 
 // NewComparison returns a Comparison that works until ctx ends. table returns the table for the current services and roles. receive must
-// keep the backup daemon running for a few seconds.
+// keep the backup daemon running for a few seconds, even just after that.
 func NewComparison(ctx context.Context, table func() *Table, receive func() error, urgent bool) *Comparison {
 	return &Comparison{ctx: ctx, table: table, lock: make(chan struct{}, 1), known: newIndex(), urgent: urgent,
 		servers: make(map[netip.Addr]completeList), held: make(map[netip.Addr]time.Time),
-		send: func(t *Table, list []Correction) error { return t.deliver(ctx, list, receive) }}
+		send: func(t *Table, list []Correction) error { return t.deliver(context.WithoutCancel(ctx), list, receive) }}
 }
 
 func (c *Comparison) acquire() { c.lock <- struct{}{} }
@@ -150,6 +151,7 @@ func (c *Comparison) Settle(recount bool) (result Result, err error) {
 		return result, c.recount()
 	}
 	_, err = c.awaitReading(false, endlessPatience)
+	err = cmp.Or(err, c.swapTemplates(true))
 	c.acquire()
 	defer c.release()
 	result, err = c.unreported, cmp.Or(err, c.rejected)
@@ -200,7 +202,7 @@ func (c *Comparison) read(r *reading, urgent bool) {
 			}
 		})
 		result.Merge(part)
-		return err
+		return cmp.Or(err, c.swapTemplates(false))
 	})
 	c.acquire()
 	defer c.release()

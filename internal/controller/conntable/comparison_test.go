@@ -217,3 +217,27 @@ func TestFlowsOfRemovedServerExpire(t *testing.T) {
 		}
 	}
 }
+
+// One list is enough to replace a template, even if it arrives before the reading. It says nothing about TCP connections.
+func TestTemplateArrivesBeforeReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		right := Entry{Protocol: ipvs.TCP, Client: netip.AddrPortFrom(client.Addr(), 0), Virtual: vip, State: "ASSURED",
+			Destination: netip.MustParseAddrPort("10.0.0.12:80")}
+		k := &recorder{listing: listing{entries: []ipvs.Connection{
+			{Protocol: ipvs.TCP, Client: right.Client, Virtual: vip, Destination: server, State: right.State},
+			{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: established},
+		}}}
+		table := tableOf(k, Route{VIP: vip.Addr(), Persistence: time.Minute})
+		table.Holds = func(netip.Addr) bool { return false }
+		c, got := compare(t, table), ""
+		add(t, c, &Evidence{Directors: []DirectorList{{Part: Part{Need: Urgent, Continued: true}, WithoutTCP: true, Entries: []Entry{right},
+			Held: map[netip.Addr]time.Time{vip.Addr(): time.Now()}}}})
+		result, err := c.Settle(false)
+		for _, x := range k.told {
+			got += fmt.Sprint(x.Destination == right.Destination, x.Expires.Truncate(time.Second), ";")
+		}
+		if got != "true 1m0s;true 1s;true 1m0s;" || !result.Again || err != nil {
+			t.Errorf("sent %s %+v, %v", got, result, err)
+		}
+	})
+}

@@ -95,7 +95,8 @@ type DirectorList struct {
 	Entries []Entry
 	// Held has, for VIPs that the director holds or has just held, the time until which it alone has seen their packets. The zero
 	// address stands for the services that have none.
-	Held map[netip.Addr]time.Time
+	Held       map[netip.Addr]time.Time
+	WithoutTCP bool // the list only has templates and UDP flows
 	// Ignored has the VIPs about which the director knows less than this one.
 	Ignored map[netip.Addr]bool
 }

@@ -12,6 +12,12 @@ func (b *batch) review(e Entry, local func(netip.Addr) bool) {
 	if rec.flags&unread != 0 && rec.reading == uint8(b.readings) && rec.server == b.known.serverOf(&e) {
 		return // the correction may be newer than e
 	}
+	if rec.flags&(unread|atHolder) == unread|atHolder && !e.tcp() {
+		if holders, _ := b.known.entry(rec, &e); holders.Destination != e.Destination {
+			b.reviewBlind(rec, e, holders)
+			return
+		}
+	}
 	if rec.flags&added != 0 {
 		b.result.Added++
 	}
@@ -30,13 +36,26 @@ func (b *batch) review(e Entry, local func(netip.Addr) bool) {
 	}
 }
 
+// reviewBlind replaces a template or UDP flow of a standby. The holder's entry was sent before own was read, which has had no effect.
+func (b *batch) reviewBlind(rec *record, own, holders Entry) {
+	b.known.set(rec, &own, b.readings)
+	rec.flags &^= unread | added
+	switch r, ok := b.route(&holders); {
+	case !ok || b.Holds(r.VIP):
+	case own.template():
+		b.swap(&own, &holders, r)
+	default:
+		b.put(rec, holders, holders.State)
+	}
+}
+
 func (b *batch) reviewTCP(rec *record, e Entry, r Route, local func(netip.Addr) bool) {
 	client, vip := e.Client.Addr(), e.Virtual.Addr()
 	switch {
 	case e.State == established && WithItself(client, vip, e.Destination.Addr()) && b.Holds(vip) && !local(client):
 		b.put(rec, e, reset) // a failed director may not have sent the end
 	case r.Forward != ipvs.Masq && b.reviewSocket(rec, e):
-	case e.State == established && rec.flags&atHolder == 0 && e.Last.Before(b.held[r.VIP]) && !b.socketOf(rec):
+	case e.State == established && !b.withoutTCP && rec.flags&atHolder == 0 && e.Last.Before(b.held[r.VIP]) && !b.socketOf(rec):
 		b.put(rec, e, ended) // the holder lacks it, although it has seen all its packets
 	}
 }

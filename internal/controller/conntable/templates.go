@@ -1,6 +1,7 @@
 package conntable
 
 import (
+	"context"
 	"net/netip"
 	"time"
 
@@ -35,6 +36,8 @@ func (b *batch) swap(own, other *Entry, r Route) {
 	s := &b.templates
 	if s.wrong == nil {
 		s.wrong = make(map[netip.Addr]bool)
+		// A takeover ends the comparison, and needs the right templates more than ever.
+		context.AfterFunc(b.ctx, func() { _ = b.swapTemplates(true) })
 	}
 	s.right, s.due = append(s.right, Correction{Synced: other.message(r, b.timeouts, false)}), time.Now().Add(templateExpiry)
 	s.wrong[own.Destination.Addr()], b.result.Again = true, true
@@ -50,9 +53,14 @@ func (c *Comparison) swapTemplates(all bool) error {
 		c.templates.right = nil
 	}
 	c.release()
-	if wait || !wakeup.Sleep(c.ctx, time.Until(due)) || len(right) == 0 {
+	if wait {
 		return nil
 	}
+	if len(right) == 0 {
+		wakeup.Sleep(c.ctx, time.Until(due))
+		return nil
+	}
+	time.Sleep(time.Until(due))
 	return c.send(c.table(), right)
 }
 

@@ -44,7 +44,7 @@ func compareTables(x, holder *api.Member, inForce *spec.Spec) {
 	if holder.State != cluster.Alive.String() {
 		return // nothing more will arrive
 	}
-	x.Incomplete = cmp.Or(x.Incomplete, &api.Incomplete{Received: own.Received, LeftSeconds: own.LeftSeconds})
+	x.Incomplete = cmp.Or(x.Incomplete, &api.Incomplete{Received: own.Received, LeftSeconds: own.LeftSeconds, Moving: !own.Lacks})
 	x.Incomplete.Total = max(x.Incomplete.Total, holder.Conns.Total())
 	switch {
 	case !own.Lacks:
