@@ -129,10 +129,13 @@ func TestMemoryCap(t *testing.T) {
 			}
 			for range row.n {
 				if row.request == "" {
-					r, _ := http.NewRequestWithContext(t.Context(), "GET", "https://"+x.tcp.String()+"/100000000", nil)
+					ctx, cancel := context.WithCancel(t.Context())
+					impatience := time.AfterFunc(200*time.Millisecond, cancel) // the transport repeats a refused stream for a minute
+					r, _ := http.NewRequestWithContext(ctx, "GET", "https://"+x.tcp.String()+"/100000000", nil)
 					if res, err := multiplexed.RoundTrip(r); err == nil {
 						t.Cleanup(func() { _ = res.Body.Close() })
 					}
+					impatience.Stop()
 					continue
 				}
 				c, err := dialerFrom(3).Dial("tcp", map[bool]string{false: x.web.String(), true: x.tcp.String()}[row.secure])

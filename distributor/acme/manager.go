@@ -31,7 +31,7 @@ type Peers interface {
 type Options struct {
 	Self string // name of this node; "" outside of a cluster
 	File string // stores the certificates and account keys
-	// Use replaces the certificates in use. The keys are their identifiers. Those of earlier settings are included, as stand-ins.
+	// Use replaces the certificates in use. The keys are their identifiers. Certificates of earlier settings are included.
 	Use func(map[string]*tls.Certificate)
 	// Covered reports whether a certificate file of the listener covers the name, so that no order is needed.
 	Covered func(l *config.Listener, name string) bool

@@ -33,6 +33,7 @@ const (
 	dialed    // this side has initiated the connection
 	discarded // data has arrived after Close, since the last check
 	urgent    // the peer has sent an urgent byte, which the kernel omits: reads stop before it, and splices do not get past it
+	oversized // its receive buffer is still to be limited
 	exported  // another process may have its socket
 )
 

@@ -45,7 +45,7 @@ func (l *Loop) ShrinkSockets() {
 		switch {
 		case c == nil:
 			continue
-		case c.shrunk < level && c.SocketBytes() > smallSocketBuffer>>(level-1):
+		case (c.shrunk < level || c.flags&oversized != 0 && level > 0) && c.SocketBytes() > smallSocketBuffer>>(level-1):
 			c.limitBuffers(level)
 		case c.shrunk > max(level, 1) && regrown < maxRegrown:
 			c.limitBuffers(max(level, 1))
@@ -66,6 +66,15 @@ func (c *Conn) limitBuffers(level uint8) {
 		size = smallSocketBuffer
 	} else {
 		size = max(size, min(4*int(info.Rcv_mss), smallSocketBuffer))
+	}
+	// The kernel would drop what the announced window still admits, and the sender would back off for up to two minutes. Linux before
+	// 6.2 does not report that window, so a pause must show that it is closed.
+	const pause = 20 // ms
+	c.flags &^= oversized
+	if err == nil && info.Bytes_received > 0 && size < int(c.socketMemory()[unix.SK_MEMINFO_RCVBUF]) &&
+		(info.Rcv_wnd > 0 || info.Last_data_recv < pause) {
+		c.flags |= oversized
+		return
 	}
 	setBuffer(int(c.fd), unix.SO_RCVBUF, size)
 }

@@ -138,7 +138,7 @@ func (x *exchange) checkLimits() verdict {
 		return x.refuseWith([]byte(retrySoon), http.StatusTooManyRequests, stats.ConnectionLimit, "the client has too many connections")
 	}
 	if x.route.Pool >= 0 && !x.client.w.memory.admits(x.address) {
-		return x.refuseWith([]byte(retrySoon), http.StatusServiceUnavailable, stats.MemoryLimit, "there is no memory for another request")
+		return x.refuseWith([]byte(retrySoon), http.StatusServiceUnavailable, stats.MemoryLimit, "the distributor is short of memory")
 	}
 	if size := setting(x, func(p *config.Policy) *int64 { return p.MaxBody }); size != nil && *size > 0 {
 		if max(x.request.Length, x.record.received) > *size {
@@ -158,7 +158,7 @@ func (x *exchange) checkLimits() verdict {
 }
 
 // countFailedLogin counts wrong credentials against the listener's limit, and returns how long the client must wait. The failures also have
-// a bucket of their own, which alone can block a route with a keyed limit: requests for other routes must not.
+// a bucket of their own, and only that one can block a route with a keyed limit: requests for other routes must not.
 func (x *exchange) countFailedLogin(when charge) time.Duration {
 	if x.logins == nil {
 		return 0

@@ -28,7 +28,7 @@ type shortage struct {
 // relief is the reaction to one kind of shortage.
 type relief struct {
 	running atomic.Bool
-	barred  atomic.Pointer[barred] // nil: nobody
+	barred  atomic.Pointer[barred] // nil: none
 }
 
 // barred are the clients whose new requests are refused.

@@ -21,7 +21,7 @@ func TestEveryRevocationTakesEffect(t *testing.T) {
 		b, _ := asn1.Marshal([]attributeSET{{{asn1.ObjectIdentifier{2, 5, 4, 3}, asn1.RawValue{Tag: tag, Bytes: []byte(text)}}}})
 		return b
 	}
-	now, ca, stranger := time.Now(), name(asn1.TagUTF8String, "é a"), name(asn1.TagUTF8String, "b")
+	now, ca, unknown := time.Now(), name(asn1.TagUTF8String, "é a"), name(asn1.TagUTF8String, "b")
 	list := func(issuer []byte, serial int64, extensions ...pkix.Extension) string {
 		entries := []x509.RevocationListEntry{{SerialNumber: big.NewInt(serial), RevocationTime: now, ExtraExtensions: extensions}}
 		b, err := x509.CreateRevocationList(rand.Reader,
@@ -46,8 +46,8 @@ func TestEveryRevocationTakesEffect(t *testing.T) {
 		{"BMPString", list(name(asn1.TagBMPString, "\x00\xe9\x00 \x00a"), 1), "revoked"},
 		{"UniversalString", list(name(28, "\x00\x00\x00\xe9\x00\x00\x00 \x00\x00\x00a"), 1), "revoked"},
 		{"case, spaces and composition", list(name(asn1.TagUTF8String, " E\u0301  A"), 1), "revoked"},
-		{"indirect", list(stranger, 1, pkix.Extension{Id: oidCertificateIssuer, Value: indirect}), "revoked, warning"},
-		{"other issuer", list(stranger, 1), "valid, warning"},
+		{"indirect", list(unknown, 1, pkix.Extension{Id: oidCertificateIssuer, Value: indirect}), "revoked, warning"},
+		{"other issuer", list(unknown, 1), "valid, warning"},
 		{"other serial number", other, "valid"},
 		{"no first line", text(der)[25:] + other, "error"},
 		{"no last line", text(der)[:90] + other, "error"},

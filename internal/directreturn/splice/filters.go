@@ -148,7 +148,7 @@ func (n *network) routeFrom(source, to netip.Addr) route {
 }
 
 // replyRoute returns the route from the VIP to the client, if it is certain and the server's own packets take it too. The kernel looks up
-// no route for a foreign IPv4 source, so a source that the same rules select stands in for the VIP.
+// no route for a foreign IPv4 source, so a source that the same rules select represents the VIP.
 func (n *network) replyRoute(s *splicing) route {
 	client, vip, server := s.Client.from().Addr(), s.Client.to().Addr(), s.Upstream.to().Addr()
 	source := vip

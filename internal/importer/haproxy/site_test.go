@@ -139,9 +139,10 @@ func TestMixedProtocols(t *testing.T) {
 
 func TestStickTables(t *testing.T) {
 	for rules, want := range map[string]string{
-		"stick on src":               "hash: {by: client",
-		"stick on req.cook(SESSION)": "sticky: {enabled: true, drain_timeout: 30m}", "cookie S insert\n stick on src": "sticky: {cookie: S, drain_timeout: 30m}",
-		"stick on dst": "answer: 501",
+		"stick on src":                   "hash: {by: client",
+		"stick on req.cook(SESSION)":     "sticky: {enabled: true, drain_timeout: 30m}",
+		"cookie S insert\n stick on src": "sticky: {cookie: S, drain_timeout: 30m}",
+		"stick on dst":                   "answer: 501",
 	} {
 		if _, text := imported(t, "listen www\n mode http\n bind :80\n balance roundrobin\n stick-table type ip size 1m\n "+rules+"\n server "+
 			"s 10.0.0.1:80\n"); !strings.Contains(text, want) {

@@ -99,8 +99,8 @@ func Check(path string, stdout, stderr io.Writer) error {
 	for _, text := range slices.Concat(badFiles(f, files...), unresolvedNames(f), socketWarnings(f), proxy.CertificateWarnings(f, time.Now())) {
 		fmt.Fprintln(stderr, "warning:", text)
 	}
-	fmt.Fprintf(stdout, "%s: valid: %s, %s, %s\n", path, plaintext.Plural(len(f.Listeners), "listener"), plaintext.Plural(len(f.Pools), "pool"),
-		plaintext.Plural(len(f.Routes), "route"))
+	fmt.Fprintf(stdout, "%s: valid: %s, %s, %s\n", path, plaintext.Plural(len(f.Listeners), "listener"),
+		plaintext.Plural(len(f.Pools), "pool"), plaintext.Plural(len(f.Routes), "route"))
 	return nil
 }
 
