@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -82,6 +83,11 @@ func largeResponses() http.Handler {
 //
 //test:soak-distributor
 func TestMemoryCap(t *testing.T) {
+	t.Run("HTTP1", func(t *testing.T) { testMemoryCap(t, false) })
+	t.Run("HTTP2", func(t *testing.T) { testMemoryCap(t, true) })
+}
+
+func testMemoryCap(t *testing.T, http2 bool) {
 	const download = "GET /100000000 HTTP/1.1\r\nHost: a\r\n"
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 1 << 15, Max: 1 << 15}); err != nil {
 		t.Fatal(err)
@@ -90,6 +96,8 @@ func TestMemoryCap(t *testing.T) {
 	if err := os.WriteFile("/proc/sys/net/ipv4/tcp_mem", []byte("400000 400000 400000"), 0); err != nil {
 		t.Fatal(err)
 	}
+	// User-mode Linux needs a mapping of the host for almost each page of this process, and vm.max_map_count limits them.
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(300 << 20))
 	insecure := &tls.Config{InsecureSkipVerify: true}
 	for _, row := range []struct {
 		name    string
@@ -108,6 +116,7 @@ func TestMemoryCap(t *testing.T) {
 		{"incomplete headers", 3000, true, "GET / HTTP/1.1\r\nCookie: " + strings.Repeat("x", 60_000)},
 	} {
 		t.Run(row.name, func(t *testing.T) {
+			debug.FreeOSMemory()
 			x, server := install(t), httptest.NewUnstartedServer(largeResponses())
 			server.Config.ConnState = func(c net.Conn, _ http.ConnState) { _ = c.(*net.TCPConn).SetWriteBuffer(64 << 10) }
 			server.Start()
@@ -121,7 +130,7 @@ func TestMemoryCap(t *testing.T) {
 				routes: [{path: /buffered, pool: b}, {compression: {min_size: 0}, pool: a}]}`,
 				x.socket, x.web.Port(), x.tcp.Port(), cert, key, server.Listener.Addr()))
 			group := x.startLimited()
-			complete := steadyDownloads(t, "https://"+x.tcp.String(), insecure)
+			complete := steadyDownloads(t, "https://"+x.tcp.String(), insecure, http2)
 			stop := ordinaryClient(t, "https://"+x.tcp.String(), insecure)
 			multiplexed := &http.Transport{
 				DialContext: dialerFrom(3).DialContext, TLSClientConfig: insecure.Clone(), ForceAttemptHTTP2: true, DisableCompression: true,
@@ -193,10 +202,10 @@ func ordinaryClient(t *testing.T, origin string, config *tls.Config) (stop func(
 	return func() { close(done); sender.Wait() }
 }
 
-// steadyDownloads starts 1,000 downloads over HTTP/1.1 and 1,000 over HTTP/2, each from its own address. They read slowly until the
-// returned function is called. All must complete.
-func steadyDownloads(t *testing.T, origin string, config *tls.Config) (complete func()) {
-	const downloads, step = 2000, 16 << 10
+// steadyDownloads starts 1,000 downloads, each from its own address. They read slowly until the returned function is called.
+// All must complete.
+func steadyDownloads(t *testing.T, origin string, config *tls.Config, http2 bool) (complete func()) {
+	const downloads, step = 1000, 16 << 10
 	var readers sync.WaitGroup
 	var failures atomic.Int32
 	fail := func(i int, why ...any) {
@@ -219,7 +228,7 @@ func steadyDownloads(t *testing.T, origin string, config *tls.Config) (complete 
 			c, err := dialer.Dial(network, address)
 			return &slowLink{Conn: c, step: step, left: 2 * step, hurry: hurry}, err
 		}
-		tr := &http.Transport{DialContext: dial, TLSClientConfig: config.Clone(), ForceAttemptHTTP2: i%2 == 0, DisableCompression: true}
+		tr := &http.Transport{DialContext: dial, TLSClientConfig: config.Clone(), ForceAttemptHTTP2: http2, DisableCompression: true}
 		res, err := (&http.Client{Transport: tr, Timeout: 10 * time.Minute}).Get(fmt.Sprint(origin, "/", size))
 		if err != nil {
 			fail(i, err)
