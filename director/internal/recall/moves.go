@@ -162,6 +162,9 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 			m.recount()
 			break
 		}
+		if round >= lastRound && len(r.held()) == 0 && !r.hasAnycast() { // a standby again, which only needs the table of the holder
+			break
+		}
 	}
 	r.setAnswered(movedAt)
 	restored := make(map[string]bool)
@@ -191,9 +194,14 @@ func (r *Recall) SuppressResets(t Table) {
 	for group := range r.held() {
 		t.SuppressResets(group)
 	}
-	if own := r.o.Directors()[r.o.Name].Routing; own != nil && len(own.VIPs) > 0 {
+	if r.hasAnycast() {
 		t.SuppressResets(controller.AnycastGroup)
 	}
+}
+
+func (r *Recall) hasAnycast() bool {
+	own := r.o.Directors()[r.o.Name].Routing
+	return own != nil && len(own.VIPs) > 0
 }
 
 // setAnswered records that the table has the connections from before a move.

@@ -141,3 +141,17 @@ func TestHandshakesAreNoLoss(t *testing.T) {
 		}
 	})
 }
+
+func TestRecoveryEndsWithTheRole(t *testing.T) {
+	simulate(t, func(s *site) {
+		s.holder(120, 50)
+		d := s.director("d2")
+		d.SetRole("default", true, 2)
+		time.Sleep(time.Second)
+		d.SetRole("default", false, 2)
+		time.Sleep(settles)
+		if d.Recovering() {
+			s.t.Error("a standby still waits for the lists of its takeover")
+		}
+	})
+}
