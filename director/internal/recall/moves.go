@@ -211,6 +211,7 @@ func (r *Recall) setAnswered(movedAt time.Time) {
 	r.answered = movedAt
 	for _, h := range r.groups {
 		h.complete = h.complete || movedAt.Equal(r.movedAt) && h.until.IsZero()
+		h.recovered = h.recovered || h.complete
 	}
 }
 

@@ -74,7 +74,8 @@ type Recall struct {
 type holding struct {
 	epoch        uint64
 	since, until time.Time // until is zero while it lasts
-	complete     bool      // the table has been reconciled since it began
+	complete     bool      // the table has been reconciled since it began, and since traffic last moved
+	recovered    bool      // it has been complete once
 	received     bool      // the next holder has the table
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -202,6 +203,8 @@ func after(delay time.Duration) func(context.Context) (gossip.Recalled, error) {
 }
 
 func simulate(t *testing.T, f func(*site)) {
+	// Go 1.26 runs all timers of a bubble in one context of the race detector, which crashes if two threads fire overdue timers at once.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) { f(&site{t: t}) })
 }
 

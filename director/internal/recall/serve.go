@@ -67,7 +67,7 @@ func (r *Recall) endWithPeer(ctx context.Context, name string, id uint64) {
 // listTable returns the response to a request. It calls grown after each batch of entries, which may remove them.
 func (r *Recall) listTable(ctx context.Context, t Table, q *gossip.TableRequest, grown func(*gossip.TableResponse) error,
 ) (out gossip.TableResponse, err error) {
-	out.HeldMS = r.completeGroups()
+	out.HeldMS = r.completeGroups(q.WithoutTCP)
 	out.Inexact, err = t.EachConnection(ctx, q.Urgent || q.Stream == nil, func(entries []conntable.Entry) error {
 		now := time.Now()
 		for i := range entries {
@@ -119,14 +119,15 @@ func encodeTable(t *gossip.TableResponse) ([]byte, error) {
 	return b, err
 }
 
-// completeGroups returns the value for [gossip.TableResponse].HeldMS.
-func (r *Recall) completeGroups() map[string]int64 {
+// completeGroups returns the value for [gossip.TableResponse].HeldMS. A list withoutTCP ends no connection, so it need not wait for those
+// of a VIP that has joined a group.
+func (r *Recall) completeGroups(withoutTCP bool) map[string]int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := make(map[string]int64)
 	for group, h := range r.groups {
 		switch {
-		case !h.complete:
+		case !h.complete && (!withoutTCP || !h.recovered):
 		case h.until.IsZero():
 			out[group] = 0
 		case time.Since(h.until) < completeFor:

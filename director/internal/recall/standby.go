@@ -36,7 +36,7 @@ type standby struct {
 	lacks   time.Time                  // likewise; see countsLack
 	fetched time.Time                  // end of the last comparison
 	took    time.Duration              // its duration
-	backoff time.Duration              // the pause after it for an incomplete table, as a multiple of took
+	backoff time.Duration              // the pause after it for an incomplete table, in halves of took
 }
 
 // since returns when a condition began to be true, given the last result; zero if it is false.
@@ -91,7 +91,7 @@ func (s *standby) wait(complete bool) time.Duration {
 	case !s.last.Services:
 		return countInterval
 	case !complete:
-		pause = s.backoff * max(s.took, 2*pollInterval)
+		pause = s.backoff / 2 * max(s.took, 4*pollInterval)
 	case s.last.Moving:
 		pause = max(minPause/2*(s.took-countInterval), countInterval) // a short comparison mostly waits for templates to expire
 	case lasted(s.differs, countsDiffer):
@@ -105,8 +105,8 @@ func (s *standby) wait(complete bool) time.Duration {
 
 // finish records the end of a comparison. Those for an incomplete table back off while they follow each other closely.
 func (s *standby) finish(began time.Time, urgent, withoutTCP bool) {
-	if urgent && began.Sub(s.fetched) < 2*minPause*max(s.took, 2*pollInterval) {
-		s.backoff = min(max(2*s.backoff, 1), minPause)
+	if urgent && began.Sub(s.fetched) < 2*minPause*max(s.took, 4*pollInterval) {
+		s.backoff = min(s.backoff+1, 2*minPause)
 	} else {
 		s.backoff = 0
 	}
@@ -134,7 +134,7 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 		})
 		s.alive = directors
 		wait := s.wait(c.complete())
-		busy := fetching != nil || recovering || c.complete() && r.moving.Load() // each comparison needs memory
+		busy := fetching != nil || recovering && !c.lost.IsZero() || c.complete() && r.moving.Load() // each comparison needs memory
 		if wait <= 0 && !busy && len(holders) > 0 && !slices.ContainsFunc(holders, node.cannotSend) {
 			done, began := make(chan func(), 1), time.Now()
 			fetching = done
@@ -176,7 +176,10 @@ func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgen
 	defer r.updateCopy(func(c *completeness) { c.received = 0 })
 	began, s, need := time.Now(), newSurvey(ctx, r, t, urgent), conntable.Urgent
 	s.onlyStandby, s.withoutTCP = true, withoutTCP
-	superseded := func() bool { return r.lastMove().After(began) || !urgent && !r.ownCopy().complete() }
+	groups := len(r.held())
+	superseded := func() bool {
+		return r.lastMove().After(began) && (!withoutTCP || len(r.held()) > groups) || !urgent && !r.ownCopy().complete()
+	}
 	if !urgent { // nothing would be added before the table has been read
 		need, s.unsettled = conntable.Routine, true
 		for s.settle() && !superseded() && s.await() {

@@ -155,3 +155,18 @@ func TestRecoveryEndsWithTheRole(t *testing.T) {
 		}
 	})
 }
+
+// The templates of a holder count while it is still fetching the connections of a VIP that has joined its group.
+func TestTemplatesDuringLaterMove(t *testing.T) {
+	simulate(t, func(s *site) {
+		d1, d := s.holder(1, 0), s.director("d2")
+		time.Sleep(settles)
+		d.listsSlowly(60)
+		d1.Interrupted()
+		d.set(func() { d.summary.Persistent++ })
+		time.Sleep(settles)
+		if d.expectComplete(true, "after a drain"); !d1.Recovering() {
+			s.t.Error("the holder has finished too early for this test")
+		}
+	})
+}

@@ -174,7 +174,7 @@ func (c *Comparison) awaitReading(urgent bool, patience time.Duration) (ok bool,
 		}
 		r := c.reading
 		c.release()
-		if r == nil {
+		if r == nil || time.Since(r.began) >= patience {
 			return false, nil
 		}
 		select {

@@ -18,7 +18,7 @@ const (
 	// A batch is passed on when it has batchSize entries, or after batchTime: the older an entry, the riskier is a correction.
 	batchSize = 1024
 	batchTime = 50 * time.Millisecond
-	// After fullSpeedFor, a reading only uses half of a CPU.
+	// After fullSpeedFor, readings only use half of a CPU.
 	fullSpeedFor = time.Second
 	// A reading that has cost more than cheapReading is followed by a rest of restFactor times its cost, unless the next one is urgent.
 	cheapReading = 100 * time.Millisecond
@@ -29,6 +29,8 @@ const (
 type Reader struct {
 	kernel Kernel
 	hurry  chan struct{} // capacity 1: hurried or waiting has changed
+	// paidUntil is when half of a CPU would have done all readings so far. Only the goroutine of run uses it.
+	paidUntil time.Time
 
 	mu      sync.Mutex // guards what follows
 	waiting []*visitor // for the next reading
@@ -180,6 +182,7 @@ func (r *Reader) read(visitors []*visitor) {
 	flush := func() {
 		now := time.Now()
 		cost += now.Sub(resumed)
+		r.paidUntil = resumed.Add(max(r.paidUntil.Sub(resumed), 0) + 2*now.Sub(resumed))
 		for i := range batch {
 			batch[i].Last = now.Add(time.Second - batch[i].idle(timeouts))
 		}
@@ -204,7 +207,7 @@ func (r *Reader) read(visitors []*visitor) {
 		if len(visitors) == 0 {
 			return errUnwanted
 		}
-		time.Sleep(2*cost - fullSpeedFor - time.Since(began))
+		time.Sleep(time.Until(r.paidUntil) - fullSpeedFor)
 		resumed = time.Now()
 		return nil
 	}

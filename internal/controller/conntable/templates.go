@@ -48,7 +48,7 @@ func (b *batch) swap(own, other *Entry, r Route) {
 func (c *Comparison) swapTemplates(all bool) error {
 	c.acquire()
 	right, due := c.templates.right, c.templates.due
-	wait := !all && len(right) < maxSwaps && time.Now().Before(due)
+	wait := due.IsZero() || !all && len(right) < maxSwaps && time.Now().Before(due)
 	if !wait {
 		c.templates.right = nil
 	}
