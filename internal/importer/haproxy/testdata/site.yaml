@@ -1,12 +1,16 @@
 # Imported from testdata/site.cfg.
 # As with any distributor, servers get its own X-Forwarded- fields and WebSocket upgrades, paths are compared decoded, ambiguous requests
 #     get 400, and its defaults apply to timeouts, retries and TLS parameters: see docs/reference/imports.md.
+#
+# testdata/site.cfg:12: defaults
+#   line 24, not translated: errorfile 503 /etc/haproxy/site-errors/503.http: /etc/haproxy/site-errors/503.http does not exist on this host,
+#     so clients get the distributor's own error response
 
 timeouts: {request: 10s, client: 50s}
 distributor: {access_log: '-'}
 listeners:
   # testdata/site.cfg:32: frontend http
-  - {address: 0.0.0.0, port: 80, header_limit: {size: 14848, fields: 100}, error_pages: {503: /etc/haproxy/errors/503.http}}
+  - {address: 0.0.0.0, port: 80, header_limit: {size: 14848, fields: 100}}
   # testdata/site.cfg:38: frontend https
   #   line 43, approximated: tcp-request connection reject if { src -f etc/blocked.txt }: the client gets 403, as a distributor closes no
   #     connection without a response
@@ -23,7 +27,6 @@ listeners:
     certificates: [{cert: /etc/haproxy/site.pem, key: /etc/haproxy/site.pem}]
     max_connections_per_client: 50
     header_limit: {size: 14848, fields: 100}
-    error_pages: {503: /etc/haproxy/errors/503.http}
     response_headers: {remove: Server}
   # testdata/site.cfg:90: listen stats
   #   line 92, approximated: stats enable: the distributor's read-only page replaces the statistics, at /stats/
@@ -89,13 +92,12 @@ routes:
   - listener: 8404
     path: {regexp: '^/stats/'}
     basic_auth: {users: ['admin:HASH'], realm: 'HAProxy Statistics'}
-    error_pages: {503: /etc/haproxy/errors/503.http}
     answer: 405
   - listener: 8404
     path: {regexp: '^/stats'}
     basic_auth: {users: ['admin:HASH'], realm: 'HAProxy Statistics'}
     redirect: /stats/
-  - {listener: 8404, error_pages: {503: /etc/haproxy/errors/503.http}, answer: 503}
+  - {listener: 8404, answer: 503}
   # Keeps a restriction below in force for paths with parameters or unusual encoding, which routes normalize.
   - path: [{regexp: '\.css$'}, {regexp: '\.js$'}]
     client: 192.0.2.66
