@@ -7,12 +7,9 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -169,47 +166,6 @@ func (k *Kernel) Changed() <-chan struct{} { return k.watch.wake }
 
 // Changes returns the changes since the last call.
 func (k *Kernel) Changes() Changes { return k.watch.take() }
-
-// quickListing is the number of connections that can be listed in a few tens of milliseconds.
-const quickListing = 10_000
-
-// Connections lists the connections in the kernel; see [ipvs.Client.Connections].
-func (k *Kernel) Connections(ctx context.Context, f func(ipvs.Connection) error) error {
-	return runListing(func(count func()) error {
-		return k.Client.Connections(ctx, func(c ipvs.Connection) error {
-			count()
-			return f(c)
-		})
-	})
-}
-
-// ConnectionOrigins lists the connections in the kernel; see [ipvs.Client.ConnectionOrigins].
-func (k *Kernel) ConnectionOrigins(ctx context.Context, f func(c ipvs.Connection, synced bool) error) error {
-	return runListing(func(count func()) error {
-		return k.Client.ConnectionOrigins(ctx, func(c ipvs.Connection, synced bool) error {
-			count()
-			return f(c, synced)
-		})
-	})
-}
-
-// runListing calls list, which calls count for each connection. A large table may use a CPU for a second, so the rest of
-// it is read with normal priority: a director has a higher one to keep its lease, and on a host that is also a real server, no other
-// process would run meanwhile. The first part keeps the priority, because the Go runtime can wait for any thread, and the election with it.
-func runListing(list func(count func()) error) error {
-	done := make(chan error, 1)
-	go func() {
-		listed := 0
-		done <- list(func() {
-			listed++
-			if listed == quickListing {
-				runtime.LockOSThread()                        // never unlocked: the thread ends with the goroutine
-				_ = unix.Setpriority(unix.PRIO_PROCESS, 0, 0) // of this thread
-			}
-		})
-	}()
-	return <-done // the listing ends with its context
-}
 
 // Tell sends connections to the backup daemons in the format of sync daemon d, including this host's own daemon if own is set.
 func (k *Kernel) Tell(ctx context.Context, d ipvs.Daemon, list []ipvs.Synced, own bool) error {

@@ -105,7 +105,8 @@ func (s *standby) wait(complete bool) time.Duration {
 
 // finish records the end of a comparison. Those for an incomplete table back off while they follow each other closely.
 func (s *standby) finish(began time.Time, urgent, withoutTCP bool) {
-	if urgent && began.Sub(s.fetched) < 2*minPause*max(s.took, 4*pollInterval) {
+	last := max(s.took, 4*pollInterval)
+	if urgent && began.Sub(s.fetched) < 2*minPause*last && time.Since(began) < 10*last { // quick failures must not multiply a long pause
 		s.backoff = min(s.backoff+1, 2*minPause)
 	} else {
 		s.backoff = 0

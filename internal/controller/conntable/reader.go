@@ -19,7 +19,7 @@ const (
 	batchSize = 1024
 	batchTime = 50 * time.Millisecond
 	// After fullSpeedFor, readings only use half of a CPU.
-	fullSpeedFor = time.Second
+	fullSpeedFor = 100 * time.Millisecond
 	// A reading that has cost more than cheapReading is followed by a rest of restFactor times its cost, unless the next one is urgent.
 	cheapReading = 100 * time.Millisecond
 	restFactor   = 10
@@ -93,11 +93,11 @@ func (r *Reader) visit(ctx context.Context, urgent, hurry bool, visit func([]Ent
 // Hurry lets the next reading begin without a rest. Unlike an urgent one, it interrupts no other, and can be interrupted.
 func (r *Reader) Hurry() { r.update(func() { r.hurried = true }) }
 
-// Progress returns the entries of the reading in progress. slow is false unless that has exceeded its time at full speed.
+// Progress returns the entries of the reading in progress. slow is false until that has taken seconds.
 func (r *Reader) Progress() (listed uint64, slow bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.listed, !r.began.IsZero() && time.Since(r.began) > fullSpeedFor
+	return r.listed, !r.began.IsZero() && time.Since(r.began) > routinePatience
 }
 
 func (r *Reader) update(f func()) {
@@ -207,7 +207,8 @@ func (r *Reader) read(visitors []*visitor) {
 		if len(visitors) == 0 {
 			return errUnwanted
 		}
-		time.Sleep(time.Until(r.paidUntil) - fullSpeedFor)
+		// On a single CPU, Go only polls the network promptly when it is idle, and the lease depends on that.
+		time.Sleep(max(time.Until(r.paidUntil)-fullSpeedFor, time.Millisecond))
 		resumed = time.Now()
 		return nil
 	}
