@@ -140,3 +140,16 @@ func TestPausedDirectorYieldsAtItsNextRenewal(t *testing.T) {
 		t.Errorf("after the pause: %+v", d1.Status(clock, "g"))
 	}
 }
+
+// A director that can send but not receive never yields, so the other one must.
+func TestOneWayLossLeavesOneHolder(t *testing.T) {
+	n := contestants(t, "d1", "d2")
+	n.run(time.Second)
+	n.do(n.core("d2"), n.core("d2").Promote(n.now, "g", false))
+	n.run(2 * time.Second)
+	n.restart("d1")
+	for ; n.now < 10*time.Second; n.run(n.now + ms/2) {
+		n.mail = slices.DeleteFunc(n.mail, func(l letter) bool { return l.to == "d1" })
+	}
+	n.want("g", "d1")
+}

@@ -20,6 +20,7 @@ type contest struct {
 	tentative  bool
 	peerTenure time.Duration // for how long activePeer had served the group at lastSeen
 	inherited  time.Duration // tenure of the node that has handed the group to this one
+	awaited    int           // adverts of the peer in the current contest
 }
 
 // tenureScale lets [Entry.Left] express a tenure of up to maxTenure, in whole milliseconds.
@@ -27,6 +28,9 @@ const (
 	tenureScale = 1000
 	maxTenure   = 49 * 24 * time.Hour
 )
+
+// maxAwaited is the number of adverts, two in each lease, after which a tentative peer evidently cannot receive those of this node.
+const maxAwaited = 10
 
 // tenure returns for how long this active node has served a group, including the nodes that have handed it over.
 func (c *Core) tenure(g int) time.Duration {
@@ -133,7 +137,7 @@ func (c *Core) contestYielded(g int) {
 	r, t := &c.candidacies[g], &c.contests[g]
 	c.advert(g, Entry{Kind: Resigned, Name: r.successor})
 	c.reportRole(g, Standby, r.why)
-	r.deadline, r.successor, t.inherited = 0, "", 0
+	r.deadline, r.successor, t.inherited, t.awaited = 0, "", 0, 0
 	if !r.eligible {
 		c.enterPhase(r, idle)
 		return
@@ -225,8 +229,14 @@ func (c *Core) overtakeEpochs(g int) {
 func (c *Core) resolveContest(g int, peer string, priority uint8, e Entry) {
 	t := &c.contests[g]
 	later, outranked := e.Left*tenureScale > c.tenure(g), c.outranks(peer, priority)
+	if c.now-t.lastSeen > maxAwaited*c.cfg.Lease {
+		t.awaited = 0
+	}
+	if c.now-t.lastSeen >= c.cfg.Lease/4 { // not for a burst of delayed ones
+		t.awaited++
+	}
 	switch {
-	case outranked && (later || e.Flags&flagTentative == 0):
+	case outranked && (later || e.Flags&flagTentative == 0 || t.awaited > maxAwaited):
 		c.contestYield(g, peer+" is active too and has a higher priority", peer, true)
 	case later && t.tentative:
 		c.contestYield(g, peer+" was already active while this director could not reach it", peer, true)
