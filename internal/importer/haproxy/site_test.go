@@ -1,6 +1,8 @@
 package haproxy
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -148,5 +150,16 @@ func TestStickTables(t *testing.T) {
 			"s 10.0.0.1:80\n"); !strings.Contains(text, want) {
 			t.Errorf("%s: want %s in\n%s", rules, want, text)
 		}
+	}
+}
+
+func TestErrorFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "503.http")
+	if err := os.WriteFile(path, []byte("HTTP/1.1 503 Service Unavailable\r\n\r\nLater.\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, text := imported(t, "listen www\n mode http\n bind :80\n errorfile 503 "+path+"\n server s 10.0.0.1:80\n")
+	if !strings.Contains(text, "error_pages: {503: "+path+"}") {
+		t.Errorf("the page is missing:\n%s", text)
 	}
 }
