@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/netip"
+	"slices"
 )
 
 // ChunkSize is the number of connections after which a chunk of a stream is sent.
@@ -20,6 +21,9 @@ const (
 	flagClosed = 1 << iota
 	flagTranslated
 )
+
+// minRecord is the size of the shortest record, in bytes.
+const minRecord = 14
 
 func appendString[T string | []byte](b []byte, s T) []byte {
 	return append(binary.AppendVarint(b, int64(len(s))), s...)
@@ -108,6 +112,7 @@ func (a *Recalled) SetChunk(b []byte) error {
 	*a = Recalled{}
 	r := readChunk(b, a)
 	a.Connections, a.Translated = append(direct, a.Connections...), append(translated, a.Translated...)
+	a.Connections = slices.Grow(a.Connections, min(len(r.rest)/minRecord, ChunkSize))
 	for len(r.rest) > 0 {
 		flags := r.number()
 		c := Connection{Client: r.endpoint(), Virtual: r.endpoint(), HeardMS: r.number(), Closed: flags&flagClosed != 0}
@@ -136,7 +141,7 @@ func (a *TableResponse) SetChunk(b []byte) error {
 	entries, state := a.Entries[:0], ""
 	*a = TableResponse{}
 	r := readChunk(b, a)
-	a.Entries = append(entries, a.Entries...)
+	a.Entries = slices.Grow(append(entries, a.Entries...), min(len(r.rest)/minRecord, ChunkSize))
 	for len(r.rest) > 0 {
 		e := TableEntry{Protocol: uint16(r.number()), Client: r.endpoint(), Virtual: r.endpoint(), Destination: r.endpoint()}
 		if s := r.bytes(); string(s) != state {

@@ -151,6 +151,7 @@ func (r *Recall) questionFor(a *gossip.Agent) (q gossip.Recall) {
 }
 
 func sockets(out []conntable.Socket, list []gossip.Connection) []conntable.Socket {
+	out = slices.Grow(out, len(list))
 	for _, c := range list {
 		idle := time.Duration(c.HeardMS) * time.Millisecond
 		out = append(out, conntable.Socket{Client: c.Client, Local: c.Virtual, Closed: c.Closed, Idle: idle})
@@ -181,7 +182,7 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 		if err := a.SetChunk(chunk); err != nil {
 			return err
 		}
-		l.Entries, l.Continued, l.More, l.Inexact = l.Entries[:0], l.Ignored != nil, more, a.Inexact
+		l.Entries, l.Continued, l.More, l.Inexact = slices.Grow(l.Entries[:0], len(a.Entries)), l.Ignored != nil, more, a.Inexact
 		if !l.Continued {
 			l.Ignored, x.held = r.addHeld(&l, a.HeldMS, s.onlyStandby), l.Held
 			x.whole = !slices.ContainsFunc(n.director.Active, func(group string) bool { _, ok := a.HeldMS[group]; return !ok })

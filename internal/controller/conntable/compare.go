@@ -3,6 +3,7 @@ package conntable
 import (
 	"maps"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/ipvs"
@@ -69,6 +70,7 @@ func (b *batch) put(rec *record, e Entry, state string) {
 
 // mergeDirector adds the entries of another director that are missing, and takes those that are newer.
 func (b *batch) mergeDirector(l *DirectorList) {
+	b.out = slices.Grow(b.out, len(l.Entries))
 	for i := range l.Entries {
 		other := &l.Entries[i]
 		r, ok := b.route(other)
@@ -151,6 +153,7 @@ func (b *batch) mergeState(rec *record, own, other Entry, until, asked time.Time
 
 // mergeServer records the sockets of a real server, adds those that are missing, and makes those count that are open.
 func (b *batch) mergeServer(l *ServerList) {
+	b.out = slices.Grow(b.out, len(l.Sockets))
 	number, listed := b.servers[l.Addresses[0]].number+1, l.Asked
 	if l.Continued {
 		listed = time.Now()

@@ -131,6 +131,7 @@ func (c *Comparison) Add(ev *Evidence) (Result, error) {
 	}
 	result, err := c.correct(func(b *batch) {
 		b.current = current
+		defer yieldSince(time.Now())
 		for i := range ev.Directors { // agents overrule directors
 			b.mergeDirector(&ev.Directors[i])
 		}
@@ -142,6 +143,13 @@ func (c *Comparison) Add(ev *Evidence) (Result, error) {
 		err = c.swapTemplates(!part.More)
 	}
 	return result, err
+}
+
+// yieldSince pauses for as long as a large chunk has taken. Several streams would otherwise keep the election from a single CPU.
+func yieldSince(began time.Time) {
+	if took := time.Since(began); took > time.Millisecond {
+		time.Sleep(min(took, batchTime))
+	}
 }
 
 // Settle reads the table, ends the entries that complete lists lack, and returns the results of all readings since its last call. With

@@ -149,7 +149,7 @@ func (e *Entry) idle(t ipvs.Timeouts) time.Duration {
 func (t *Table) Each(ctx context.Context, urgent bool, visit func([]Entry) error) (inexact bool, err error) {
 	var usable []Entry
 	return t.Reader.Read(ctx, urgent, func(entries []Entry) error {
-		usable = usable[:0]
+		usable = slices.Grow(usable[:0], len(entries))
 		for i := range entries {
 			if _, ok := t.route(&entries[i]); ok {
 				usable = append(usable, entries[i])
@@ -206,7 +206,7 @@ func (t *Table) tell(ctx context.Context, list []Correction, own bool) error {
 	defer cancel()
 	messages, _ := messageBuffers.Get().(*[]ipvs.Synced)
 	defer messageBuffers.Put(messages)
-	*messages = (*messages)[:0]
+	*messages = slices.Grow((*messages)[:0], len(list))
 	for i := range list {
 		*messages = append(*messages, list[i].Synced)
 	}
