@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/speaker"
 )
@@ -108,7 +109,8 @@ func (m *move) step(round time.Duration) (o outlook) {
 	for _, n := range append(m.r.agentNodes(), m.r.directorNodes(m.r.o.Directors())...) {
 		x := m.of(n)
 		if late && x.stalled() {
-			if x.asked.IsZero() && !slices.Contains(m.silent, n.name) {
+			returned := time.Since(x.failed) > 2*stream.RequestTimeout // such as the director whose failure has caused the move
+			if x.asked.IsZero() && !returned && !slices.Contains(m.silent, n.name) {
 				m.silent = append(m.silent, n.name)
 			}
 			continue

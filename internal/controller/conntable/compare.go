@@ -90,9 +90,12 @@ func (b *batch) mergeDirector(l *DirectorList) {
 		trusted := held && l.Need != Routine && (!b.Holds(r.VIP) || other.Last.Before(until.Add(syncDelay)) && !other.closed())
 		if trusted || b.covers(other) || other.template() {
 			b.mergeEntry(rec, other, r, l)
+		} else if b.listed.IsZero() {
+			b.result.Again = true
 		}
 	}
-	b.result.Again = b.result.Again || b.listed.IsZero() && !l.WithoutTCP // see reviewBlind
+	// On a standby, reviewBlind replaces templates and UDP flows without another list.
+	b.result.Again = b.result.Again || b.listed.IsZero() && !l.WithoutTCP && b.Holds(netip.Addr{})
 	if !l.More {
 		b.endDirectorList(l)
 	}
