@@ -6,11 +6,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"math/big"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -216,7 +218,14 @@ func TestTimeoutsOfARoute(t *testing.T) {
 		t.Errorf("the server is blamed for %d timeouts of a route", n)
 	}
 	_, at = oneLoop(t, ", protocol: tcp", localPool("a", port, ""), "{timeouts: {tunnel: 10ms}, pool: a}")
-	if got := outcomeOn(dialFrom(t, 1, at)); got != "closed" {
+	c, err := dial(at)
+	if errors.Is(err, syscall.ECONNRESET) { // the timeout has expired before this goroutine saw the connection
+		return
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if got := outcomeOn(c); got != "closed" {
 		t.Errorf("an idle tunnel: got %s", got)
 	}
 }
