@@ -139,6 +139,10 @@ func (t *table) countOldPaths(ctx context.Context) {
 	if len(t.oldPaths.all) == 0 || t.oldPaths.reading {
 		return
 	}
+	if w, ok := t.opts.Witnesses.(interface{ Lacks() bool }); ok && w.Lacks() { // a path would appear unused
+		t.oldPaths.timer.Reset(oldPathInterval)
+		return
+	}
 	began, counts, byServer := time.Now(), make(map[*oldPath]*pathCount), make(map[netip.Addr][]*pathCount)
 	for i := range t.file.Spec.Services {
 		s := &t.file.Spec.Services[i]

@@ -48,3 +48,17 @@ func TestEndOfOldPath(t *testing.T) {
 		})
 	}
 }
+
+type lackingWitnesses struct{ noWitnesses }
+
+func (lackingWitnesses) Lacks() bool { return true }
+
+// A director that has not got its connections yet would find a path unused, and remove it after a takeover.
+func TestOldPathsWaitForConnections(t *testing.T) {
+	table := newTable(&Options{Witnesses: lackingWitnesses{}}, nil, nil, nil)
+	table.oldPaths.all = map[oldPathKey]*oldPath{{}: {}}
+	table.countOldPaths(t.Context())
+	if retries := table.oldPaths.timer.Stop(); table.oldPaths.reading || !retries {
+		t.Errorf("reading: %t, tries again: %t", table.oldPaths.reading, retries)
+	}
+}

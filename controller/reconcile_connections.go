@@ -13,7 +13,7 @@ import (
 
 // Witnesses reach the nodes that know connections: the agents of real servers, and other directors. They pass what these report to
 // [Controller.CompareConnections]. No method may block. If they also have a method Restore with the argument of Ask, that is called instead
-// for real servers that have entered the table.
+// for real servers that have entered the table. An optional method Lacks reports that connections may still be missing here.
 type Witnesses interface {
 	// Ask requests the sockets of real servers, and returns the servers that have a live agent.
 	Ask(servers []netip.Addr) map[netip.Addr]bool

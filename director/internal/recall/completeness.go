@@ -54,6 +54,9 @@ func (r *Recall) updateCopy(f func(*completeness)) completeness {
 
 func (r *Recall) ownCopy() *completeness { return new(r.updateCopy(func(*completeness) {})) }
 
+// Lacks reports whether connections may still be missing in the table, of a standby or after a takeover.
+func (r *Recall) Lacks() bool { return r.o.Sync && (r.Recovering() || !r.ownCopy().lost.IsZero()) }
+
 // Report returns the state of a table for the other directors; nil without synchronisation.
 func (r *Recall) Report(t Table) *gossip.TableReport {
 	if !r.o.Sync {

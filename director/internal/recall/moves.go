@@ -164,7 +164,7 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 			m.recount()
 			break
 		}
-		if round >= lastRound && len(r.held()) == 0 && !r.hasAnycast() { // a standby again, which only needs the table of the holder
+		if round >= lastRound && !r.getsTraffic() { // a standby again, which only needs the table of the holder
 			break
 		}
 	}
@@ -200,6 +200,8 @@ func (r *Recall) SuppressResets(t Table) {
 		t.SuppressResets(controller.AnycastGroup)
 	}
 }
+
+func (r *Recall) getsTraffic() bool { return len(r.held()) > 0 || r.hasAnycast() }
 
 func (r *Recall) hasAnycast() bool {
 	own := r.o.Directors()[r.o.Name].Routing

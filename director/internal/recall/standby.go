@@ -126,7 +126,7 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 	for {
 		directors, sum := r.o.Directors(), t.SummarizeConnections()
 		holders := slices.DeleteFunc(r.directorNodes(directors), node.idle)
-		recovering, holds := r.Recovering(), len(r.held()) > 0
+		recovering, holds := r.Recovering(), r.getsTraffic()
 		c := r.updateCopy(func(c *completeness) {
 			s.observe(c, sum, directors[r.o.Name].Conns, holders)
 			if holds && len(holders) == 0 && !recovering {

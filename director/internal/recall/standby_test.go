@@ -37,7 +37,7 @@ func (s *site) holder(seconds int, withoutAgent uint64) *director {
 
 func (d *director) expectComplete(want bool, when string) {
 	d.t.Helper()
-	if got := d.Report(d); got.Complete != want {
+	if got := d.Report(d); got.Complete != want || d.Lacks() != got.Lacks {
 		d.t.Errorf("%s: %+v", when, got)
 	}
 }
