@@ -2,6 +2,7 @@ package recall
 
 import (
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/internal/gossip"
@@ -39,30 +40,38 @@ func (c *completeness) catchUp(until time.Time) {
 	}
 }
 
-// updateCopy changes the completeness, and returns it.
-func (r *Recall) updateCopy(f func(*completeness)) completeness {
-	r.mu.Lock()
-	before := r.copy.complete()
-	f(&r.copy)
-	after := r.copy
-	r.mu.Unlock()
-	if after.complete() != before && r.o.Changed != nil {
-		r.o.Changed()
+// tableCopy shares a completeness between goroutines.
+type tableCopy struct {
+	changed func() // see Options.Changed
+
+	mu    sync.Mutex
+	state completeness
+}
+
+// update changes the completeness, and returns it.
+func (t *tableCopy) update(f func(*completeness)) completeness {
+	t.mu.Lock()
+	before := t.state.complete()
+	f(&t.state)
+	after := t.state
+	t.mu.Unlock()
+	if after.complete() != before && t.changed != nil {
+		t.changed()
 	}
 	return after
 }
 
-func (r *Recall) ownCopy() *completeness { return new(r.updateCopy(func(*completeness) {})) }
+func (t *tableCopy) load() *completeness { return new(t.update(func(*completeness) {})) }
 
 // Lacks reports whether connections may still be missing in the table, of a standby or after a takeover.
-func (r *Recall) Lacks() bool { return r.o.Sync && (r.Recovering() || !r.ownCopy().lost.IsZero()) }
+func (r *Recall) Lacks() bool { return r.o.Sync && (r.Recovering() || !r.copy.load().lost.IsZero()) }
 
 // Report returns the state of a table for the other directors; nil without synchronisation.
 func (r *Recall) Report(t Table) *gossip.TableReport {
 	if !r.o.Sync {
 		return nil
 	}
-	sum, c := t.SummarizeConnections(), r.ownCopy()
+	sum, c := t.SummarizeConnections(), r.copy.load()
 	out := &gossip.TableReport{Complete: c.complete(), Received: c.received, Dropped: sum.Dropped}
 	if !c.lost.IsZero() {
 		out.Lacks, out.LeftSeconds = true, int64(max(sum.Longest-time.Since(c.lost), 0)/time.Minute+1)*60

@@ -140,7 +140,7 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 	// By then, all entries from before the move have expired.
 	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
 	defer cancel()
-	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !r.ownCopy().lost.IsZero()}
+	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !r.copy.load().lost.IsZero()}
 	m.unsettled = true
 	r.moving.Store(true)
 	defer r.moving.Store(false)

@@ -52,6 +52,7 @@ type Recall struct {
 	fetched atomic.Bool // see Fetched
 	moving  atomic.Bool // the reconciliation after a move is in progress
 	streams stream.Server
+	copy    tableCopy
 
 	moves     chan struct{} // capacity 1: movedAt has changed
 	requested chan struct{} // capacity 1: servers has entries
@@ -66,8 +67,7 @@ type Recall struct {
 	answered time.Time                     // the latest movedAt about which all nodes have reported
 	servers  map[netip.Addr]conntable.Need // whose agents must be asked
 	stopping bool                          // the table may be cleared at any time
-	copy     completeness
-	warned   time.Time // see mayWarn
+	warned   time.Time                     // see mayWarn
 }
 
 // holding is the current or last period in which this director has held a group.
@@ -82,7 +82,7 @@ type holding struct {
 // New returns a Recall for a director that holds no group.
 func New(o Options) *Recall {
 	return &Recall{o: o, started: time.Now(), groups: make(map[string]*holding), servers: make(map[netip.Addr]conntable.Need),
-		copy:  completeness{lost: time.Now()},
+		copy:  tableCopy{changed: o.Changed, state: completeness{lost: time.Now()}},
 		moves: make(chan struct{}, 1), requested: make(chan struct{}, 1), served: make(chan struct{}, 1), turns: make(chan struct{}, maxBurst)}
 }
 

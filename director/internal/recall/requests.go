@@ -199,10 +199,10 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 		}
 		count += uint64(len(a.Entries))
 		if s.onlyStandby && !more && !q.WithoutTCP {
-			r.updateCopy(func(c *completeness) { c.handshakes = handshakes })
+			r.copy.update(func(c *completeness) { c.handshakes = handshakes })
 		}
 		if s.onlyStandby && q.Urgent {
-			r.updateCopy(func(c *completeness) { c.received = max(c.received, count) })
+			r.copy.update(func(c *completeness) { c.received = max(c.received, count) })
 		}
 		return receive(&conntable.Evidence{Directors: []conntable.DirectorList{l}}, more)
 	})

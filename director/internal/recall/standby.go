@@ -127,7 +127,7 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 		directors, sum := r.o.Directors(), t.SummarizeConnections()
 		holders := slices.DeleteFunc(r.directorNodes(directors), node.idle)
 		recovering, holds := r.Recovering(), r.getsTraffic()
-		c := r.updateCopy(func(c *completeness) {
+		c := r.copy.update(func(c *completeness) {
 			s.observe(c, sum, directors[r.o.Name].Conns, holders)
 			if holds && len(holders) == 0 && !recovering {
 				c.catchUp(time.Now())
@@ -174,12 +174,12 @@ func (n node) cannotSend() bool {
 func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgent, withoutTCP bool) {
 	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
 	defer cancel()
-	defer r.updateCopy(func(c *completeness) { c.received = 0 })
+	defer r.copy.update(func(c *completeness) { c.received = 0 })
 	began, s, need := time.Now(), newSurvey(ctx, r, t, urgent), conntable.Urgent
 	s.onlyStandby, s.withoutTCP = true, withoutTCP
 	groups := len(r.held())
 	superseded := func() bool {
-		return r.lastMove().After(began) && (!withoutTCP || len(r.held()) > groups) || !urgent && !r.ownCopy().complete()
+		return r.lastMove().After(began) && (!withoutTCP || len(r.held()) > groups) || !urgent && !r.copy.load().complete()
 	}
 	if !urgent { // nothing would be added before the table has been read
 		need, s.unsettled = conntable.Routine, true
@@ -206,7 +206,7 @@ func (r *Recall) stepFetch(s *survey, holders []node, began time.Time, need conn
 		return false
 	}
 	_, err := s.take()
-	r.updateCopy(func(c *completeness) {
+	r.copy.update(func(c *completeness) {
 		if err != nil {
 			c.lost = time.Now()
 		} else if whole {
@@ -224,6 +224,6 @@ func (r *Recall) countsMatch() bool {
 	directors := r.o.Directors()
 	own := directors[r.o.Name].Conns
 	return own != nil && !slices.ContainsFunc(r.directorNodes(directors), func(n node) bool {
-		return !n.idle() && (n.director.Conns == nil || r.ownCopy().farFewer(own, n.director.Conns))
+		return !n.idle() && (n.director.Conns == nil || r.copy.load().farFewer(own, n.director.Conns))
 	})
 }
