@@ -90,7 +90,7 @@ func (p *Proxy) ReadChangedFiles() {
 
 // FileWarnings describes the changed files that are not in effect, and the problems of revocation lists. It must not run concurrently with
 // [Proxy.ReadChangedFiles].
-func (p *Proxy) FileWarnings(now time.Time) (out []string) {
+func (p *Proxy) FileWarnings(now time.Time) (out, lists []string) {
 	f := p.current().files
 	for _, x := range f.users {
 		out = x.appendFailure(out)
@@ -99,7 +99,7 @@ func (p *Proxy) FileWarnings(now time.Time) (out []string) {
 		out = x.appendFailure(out)
 	}
 	for _, x := range f.tls.clientCAs {
-		out = append(x.appendFailure(out), (*x.value.Load()).revocations.Warnings(now)...)
+		out, lists = x.appendFailure(out), append(lists, (*x.value.Load()).revocations.Warnings(now)...)
 	}
 	for _, s := range f.tls.served {
 		if s != nil {
@@ -114,5 +114,6 @@ func (p *Proxy) FileWarnings(now time.Time) (out []string) {
 		}
 	}
 	slices.Sort(out)
-	return slices.Compact(out)
+	slices.Sort(lists)
+	return slices.Compact(out), slices.Compact(lists)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
 const (
@@ -161,6 +162,7 @@ func (w *worker) evict(victims map[memoryHolder]netip.AddrPort) {
 	w.eachHolder(func(memoryHolder) int { return 0 }, func(holder memoryHolder, client netip.AddrPort, _ int) {
 		if victim, ok := victims[holder]; ok && victim == client {
 			w.logRarely("memory is short; closing connections of the clients that hold the most", "client", client.Addr())
+			w.counts.Shed.Add(requestwatch.ClientOf(client.Addr()), requestwatch.Failed, faults[stats.MemoryLimit])
 			holder.evict()
 		}
 	})

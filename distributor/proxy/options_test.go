@@ -111,7 +111,7 @@ func TestRevocationLists(t *testing.T) {
 			t.Errorf("%s: got %q, want %s", step.name, got, step.want)
 		}
 		invalid := step.name == "truncated" || step.name == "empty" || step.name == "a certificate"
-		if list := p.FileWarnings(time.Now()); strings.Contains(fmt.Sprint(list), "is rejected") != invalid {
+		if list, _ := p.FileWarnings(time.Now()); strings.Contains(fmt.Sprint(list), "is rejected") != invalid {
 			t.Errorf("%s: got the warnings %q", step.name, list)
 		}
 	}

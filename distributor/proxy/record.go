@@ -5,6 +5,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/accesslog"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
 // record has the data about a request or a TCP connection that is logged and counted when it ends.
@@ -19,6 +20,7 @@ type record struct {
 	targetSeen *stats.Site   // counters for target; may be nil
 	member     int32         // index of the server in the pool
 	tries      uint8
+	client     requestwatch.Client
 	status     int16 // of the response; 0: none has begun
 
 	received, sent int64  // bytes of the bodies, or of a connection
@@ -52,6 +54,7 @@ func (w *worker) logsAccess() bool { return w.lines != nil && w.site.file.Distri
 func (x *exchange) startRecord() {
 	w := x.client.w
 	x.record = w.newRecord(x.site)
+	x.record.client = requestwatch.ClientOf(x.address)
 	if !w.logsAccess() {
 		return
 	}
@@ -72,6 +75,7 @@ func (x *exchange) startRecord() {
 func (d *tcpDownstream) startRecord() {
 	w, l := d.w, d.listener.config()
 	d.record = w.newRecord(d.listener.site)
+	d.record.client = requestwatch.ClientOf(d.from.Addr())
 	if w.logsAccess() && accesslog.Format(w.site.file.Distributor.LogFormat) == accesslog.JSON { // the others support only requests
 		entry := accesslog.Request{Time: time.Now(), Client: d.from, Listener: l.Name, Protocol: string(l.Protocol)}
 		entry.ServerName = w.query.ServerName
@@ -102,7 +106,10 @@ func (rec *record) sentTo(w *worker, p poolRef, member int) {
 }
 
 // answered completes a record, if there is one.
-func (w *worker) answered(rec *record) { w.completeRecord(rec, "") }
+func (w *worker) answered(rec *record) {
+	rec.observeResponse()
+	w.completeRecord(rec, "")
+}
 
 // completeRecord logs and counts a request. refused is the reason if the distributor has rejected it.
 func (w *worker) completeRecord(rec *record, refused string) {
@@ -144,6 +151,11 @@ func (w *worker) completeRecord(rec *record, refused string) {
 // refused completes the record of a rejected request.
 func (w *worker) refused(rec *record, why stats.Reason) {
 	w.counts.Refuse(why)
+	if cause := faults[why]; cause != nil && rec.route >= 0 {
+		rec.observe(requestwatch.Failed, cause)
+	} else if cause != nil {
+		w.counts.Shed.Add(rec.client, requestwatch.Failed, cause)
+	}
 	w.completeRecord(rec, why.String())
 }
 

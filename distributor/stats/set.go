@@ -2,6 +2,8 @@ package stats
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
 // Set adds up the counters of a distributor's event loops. It is a [prometheus.Collector].
@@ -97,6 +99,31 @@ func (s *Set) Servers() map[string][]Totals {
 				add(&list, known[p.Name], p.Servers[j].Name, r)
 			}
 			out[p.Name] = list
+		}
+	}
+	return out
+}
+
+// TakeOutcomes returns the outcomes since the last call.
+func (s *Set) TakeOutcomes() requestwatch.Samples {
+	out := requestwatch.Samples{}
+	for _, l := range s.loops {
+		out.Take(requestwatch.Subject{}, &l.Shed)
+		site := l.site.Load()
+		if site == nil {
+			continue
+		}
+		for i, r := range site.Routes {
+			of := requestwatch.Subject{Route: site.file.Routes[i].Name}
+			if pool := site.file.Routes[i].Pool; pool >= 0 {
+				of.Pool = site.file.Pools[pool].Name
+			}
+			out.Take(of, &r.Outcomes)
+		}
+		for i, servers := range site.Servers {
+			for j, r := range servers {
+				out.Take(requestwatch.Subject{Pool: site.file.Pools[i].Name, Server: site.file.Pools[i].Servers[j].Name}, &r.Outcomes)
+			}
 		}
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/route"
+	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
 // Counter is a counter that only increases.
@@ -79,6 +80,8 @@ type Loop struct {
 
 	MirrorsDropped, Panics Counter
 
+	Shed requestwatch.Counter // connections that were closed for lack of memory, and requests that have failed without a route
+
 	ClientConnections, ServerConnections, Buffered Gauge // see [Usage]
 
 	laterReasons [allReasons - reasons]Counter // see [Loop.Refuse]
@@ -151,6 +154,7 @@ func keep[T, C any](list, before []T, counters []*C, name func(*T) string) []*C 
 
 // Requests counts responses by status and records their durations.
 type Requests struct {
+	Outcomes  requestwatch.Counter
 	classes   [6]Counter // 0: no response, as for connections
 	durations atomic.Pointer[histogram]
 }

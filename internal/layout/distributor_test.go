@@ -4,7 +4,8 @@ func init() {
 	rules = append(rules, []rule{
 		{"distributor/config", []string{"conf", "cluster/settings", "web/settings"}, "pure: the file of a distributor as values"},
 		{"distributor/route", []string{"distributor/config"}, "pure: which route a request takes"},
-		{"distributor/stats", []string{"distributor/config", "distributor/route"}, "a leaf: counters"},
+		{"distributor/stats", []string{"distributor/config", "distributor/route", "internal/observe/requestwatch"}, "a leaf: counters"},
+		{"internal/observe/requestwatch", []string{"internal/admin", "internal/plaintext"}, "pure: outcomes of requests in, problems out"},
 		{"distributor/accesslog", nil, "a leaf: records in, lines out"},
 		{"distributor/balance", []string{"distributor/config"}, "pure: which server of a pool a request gets"},
 		{"distributor/acme", []string{"distributor/config", "internal/host/atomicfile", "internal/certfile", "internal/plaintext",
@@ -26,7 +27,7 @@ func init() {
 		{"distributor/resolve", nil, "a leaf: host names in, addresses out"},
 		{"distributor/proxy", []string{"distributor", "internal/certfile", "internal/host/exhausted", "internal/plaintext",
 			"internal/host/unixsocket",
-			"internal/directreturn", "internal/wakeup"},
+			"internal/directreturn", "internal/observe/requestwatch", "internal/wakeup"},
 			"executes the decisions of its siblings"},
 	}...)
 }

@@ -22,6 +22,8 @@ type Distributor struct {
 	// Warnings are about rejected configurations, and certificates that expire soon or could not be obtained.
 	Warnings []string `json:"warnings,omitempty"`
 	Notices  []string `json:"notices,omitempty"` // problems that do not affect the verdict
+	// Failing has the routes and real servers whose requests fail.
+	Failing []Problem `json:"failing,omitempty"`
 	// Replaced are the IDs of earlier processes that still have connections after an upgrade.
 	Replaced []int `json:"replaced,omitempty"`
 	// DirectReturn has the pools with return: direct.

@@ -119,8 +119,9 @@ func (s *Site) hasService(vip string) bool {
 	return s.Services != nil && slices.ContainsFunc(s.Services.Services, func(x api.Service) bool { return at(x.Service) })
 }
 
-// failedServers returns the sorted names of the real servers of a pool that are down or ejected on any live distributor.
-func (s *Site) failedServers(pool string) (names []string) {
+// failedServers returns why real servers of a pool are down or ejected on any live distributor, by name.
+func (s *Site) failedServers(pool string) map[string]string {
+	out := make(map[string]string)
 	for i := range s.Cluster.Members {
 		m := &s.Cluster.Members[i]
 		if m.Distributor == nil || m.State != alive {
@@ -128,17 +129,23 @@ func (s *Site) failedServers(pool string) (names []string) {
 		}
 		for key, state := range m.Distributor.Out {
 			if name, ok := strings.CutPrefix(key, pool+"/"); ok && state != drainedInPool && state != OtherRoleInPool {
-				names = append(names, name)
+				out[name] = failureInPool(state) + " on distributor " + m.Name
 			}
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return out
+}
+
+func failureInPool(state string) string {
+	if state == "failed" {
+		return "it is ejected after failed requests"
+	}
+	return "its checks fail"
 }
 
 // checkPool evaluates a pool by its worst state on any distributor, because the clients of that distributor are affected.
-// down has the names of its failed real servers.
-func checkPool(r *report, name string, states map[string]gossip.PoolState, down []string) {
+// down has the reasons of its failed real servers, by name.
+func checkPool(r *report, name string, states map[string]gossip.PoolState, down map[string]string) {
 	nodes := slices.Sorted(maps.Keys(states))
 	node := slices.MinFunc(nodes, func(a, b string) int { return states[a].Serving - states[b].Serving })
 	worst, where := states[node], ""
@@ -146,22 +153,26 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 		where = " on distributor " + node
 	}
 	p := api.Problem{Pool: name, Node: node, Fix: "make the real servers pass their checks; drover explain " + name + " shows why they fail"}
-	if len(down) > maxNamed {
-		down = append(down[:maxNamed:maxNamed], "others")
-	}
+	names := slices.Sorted(maps.Keys(down))
 	if len(down) > 0 {
-		p.Cause = "checks or requests fail for " + strings.Join(down, ", ")
+		p.Cause = "checks or requests fail for " + plaintext.List(names, maxNamed)
 	}
 	switch {
 	case worst.Serving == 0:
 		p.Text = fmt.Sprintf("pool %s has no available real server%s", name, where)
 		r.add(poolDown, p)
-	case worst.Down > 0:
+	case len(down) > 0:
+	case worst.Down > 0: // an announcement names a limited number of servers
 		p.Text = fmt.Sprintf("pool %s has %d of %d real servers down%s", name, worst.Down, worst.Servers, where)
 		r.add(poolImpaired, p)
 	case lacksRedundancy(worst.Serving, worst.Servers, worst.MinServers):
 		p.Text = shortage("pool "+name, worst.Serving, worst.Servers, worst.MinServers) + where
 		r.add(noRedundancy, p)
+	}
+	for _, server := range names {
+		x := failureOf(&api.Service{Name: name}, &api.Server{Name: server, Failure: down[server]})
+		x.Service, x.Pool, x.Node = "", name, node
+		r.addOnce(poolImpaired, x)
 	}
 }
 
@@ -171,12 +182,33 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 	serving, servers := 0, 0
 	for i := range d.Pools {
 		state := PoolState(&d.Pools[i])
-		checkPool(&r, state.Name, map[string]gossip.PoolState{"": state}, nil)
+		checkPool(&r, state.Name, map[string]gossip.PoolState{"": state}, failuresOf(&d.Pools[i]))
 		serving += state.Serving
 		servers += len(d.Pools[i].Servers) + len(d.Pools[i].Unresolved) // including those with another role, as for services
 	}
 	if len(d.Listeners) == 0 && len(d.Pools) == 0 && len(d.Routes) == 0 {
 		r.add(empty, api.Problem{Text: "the distributor has no listeners"})
+	}
+	checkDistributor(&r, d)
+	return r.verdict(fmt.Sprintf("%s, %d of %s in", plaintext.Plural(len(d.Pools), "pool"), serving, plaintext.Plural(servers, "real server")))
+}
+
+// failuresOf is like [Site.failedServers], on the distributor itself.
+func failuresOf(p *balance.Status) map[string]string {
+	out := make(map[string]string)
+	maps.Copy(out, p.Unresolved)
+	for i := range p.Servers {
+		if s := &p.Servers[i]; s.State != "up" && s.State != drainedInPool && !s.OtherRole {
+			out[s.Name] = cmp.Or(s.Reason, failureInPool(s.State))
+		}
+	}
+	return out
+}
+
+// checkDistributor evaluates what only a distributor itself can see.
+func checkDistributor(r *report, d *api.Distributor) {
+	for _, p := range d.Failing {
+		r.addOnce(r.kindOf(p.Code, p.Severity, "clients fail"), p)
 	}
 	for _, x := range d.DirectReturn {
 		if x.RepliesLost {
@@ -190,7 +222,6 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 	for _, text := range d.Notices {
 		r.add(notice, api.Problem{Text: text})
 	}
-	return r.verdict(fmt.Sprintf("%s, %d of %s in", plaintext.Plural(len(d.Pools), "pool"), serving, plaintext.Plural(servers, "real server")))
 }
 
 // PoolState summarises a pool. It omits the real servers that only have another role.

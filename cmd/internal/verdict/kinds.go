@@ -49,7 +49,7 @@ var (
 	checkUnproven            = &kind{"check_unproven", api.Degraded, "", "a changed check has never passed"}
 	oldPath                  = &kind{"old_path", api.Degraded, "service", "still on the old path"}
 	distributorDown          = &kind{"distributor_down", api.Degraded, "distributor", "down"}
-	poolImpaired             = &kind{"pool_impaired", api.Degraded, "pool", "impaired"}
+	poolImpaired             = &kind{"pool_impaired", api.Degraded, "real server", "out"}
 	repliesLost              = &kind{"replies_lost", api.Degraded, "", "direct replies are lost"}
 	rejected                 = &kind{"configuration_rejected", api.Degraded, "", "new configuration rejected"}
 	accessProblem            = &kind{"access", api.Degraded, "problem", "in the files of the API"}

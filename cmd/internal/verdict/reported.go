@@ -14,11 +14,7 @@ const DirectorTopic = "director"
 
 // OfDirector returns the problems that only a director itself can see: in its file, its kernel and its role hooks.
 func OfDirector(node string, l *Local, hooks []api.Hook) (out []gossip.Problem) {
-	add := func(k *kind, p gossip.Problem) {
-		p.Code, p.Text, p.Summary = k.code, node+": "+p.Text, strings.TrimSpace(k.noun+" "+k.phrase)
-		p.Severity = cmp.Or(p.Severity, gossip.Severity(k.severity))
-		out = append(out, p)
-	}
+	add := func(k *kind, p gossip.Problem) { out = append(out, k.reportedBy(node, p)) }
 	var r report
 	checkLocal(&r, node, l, tableUnreachable)
 	checkHooks(&r, node, hooks)
@@ -39,6 +35,23 @@ func OfDirector(node string, l *Local, hooks []api.Hook) (out []gossip.Problem) 
 		add(notice, gossip.Problem{Text: "the state of the director cannot be saved", Cause: l.StateError})
 	}
 	return out
+}
+
+// ReportOfDistributor returns the problems of a distributor that directors cannot derive from its pools.
+func ReportOfDistributor(node string, d *api.Distributor) (out []gossip.Problem) {
+	var r report
+	checkDistributor(&r, d)
+	for i, p := range r.problems {
+		out = append(out, r.kinds[i].reportedBy(node, gossip.Problem{Text: p.Text, Cause: p.Cause, Fix: p.Fix, Pool: p.Pool, Server: p.Server}))
+	}
+	return out
+}
+
+// reportedBy completes a problem of this kind for other nodes.
+func (k *kind) reportedBy(node string, p gossip.Problem) gossip.Problem {
+	p.Code, p.Text, p.Summary = k.code, node+": "+p.Text, strings.TrimSpace(k.noun+" "+k.phrase)
+	p.Severity = cmp.Or(p.Severity, gossip.Severity(k.severity))
+	return p
 }
 
 // checkReported adds the problems that nodes have reported, except those that the verdict already has from another source.

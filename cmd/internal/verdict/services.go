@@ -3,6 +3,7 @@ package verdict
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -77,16 +78,16 @@ func (s *Site) checkReach(r *report) {
 func (s *Site) checkServices(r *report) {
 	s.checkReach(r)
 	r.problems, r.kinds = append(r.problems, s.Tally.report.problems...), append(r.kinds, s.Tally.report.kinds...)
+	r.servers = maps.Clone(s.Tally.report.servers)
 }
 
 // Tally is the part of a verdict that follows from the services. It keeps none of their real servers, so a large site can be evaluated
 // one service at a time. The zero value has no services.
 type Tally struct {
 	report    report
-	reported  map[string]bool // real servers: one that is down in several services counts once
-	endpoints []string        // of all services
-	up        int             // services that serve their clients
-	serving   int             // real servers that get new connections and are not down
+	endpoints []string // of all services
+	up        int      // services that serve their clients
+	serving   int      // real servers that get new connections and are not down
 	servers   int
 	unchecked bool // a service without checks serves its clients
 }
@@ -144,12 +145,8 @@ func (t *Tally) addFailures(svc *api.Service, serves bool) (down bool) {
 		}
 		if d.State == api.In && d.Health != health.Down.String() && serves { // it gets its share of the clients
 			t.report.add(blackHole, failureOf(svc, d))
-		} else if !t.reported[d.Name] {
-			if t.reported == nil {
-				t.reported = make(map[string]bool)
-			}
-			t.reported[d.Name] = true
-			t.report.add(serverDown, failureOf(svc, d))
+		} else {
+			t.report.addOnce(serverDown, failureOf(svc, d))
 		}
 	}
 	return down

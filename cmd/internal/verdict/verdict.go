@@ -144,12 +144,26 @@ func (s *Site) counts(vips []VIP) string {
 // report collects problems.
 type report struct {
 	problems []api.Problem
-	kinds    []*kind // of each problem
+	kinds    []*kind            // of each problem
+	servers  map[[2]string]bool // see addOnce
 }
 
 func (r *report) add(k *kind, p api.Problem) {
 	p.Code, p.Severity = k.code, k.severity
 	r.problems, r.kinds = append(r.problems, p), append(r.kinds, k)
+}
+
+// addOnce is like add, but a real server with the same problem in several services or pools counts once.
+func (r *report) addOnce(k *kind, p api.Problem) {
+	key := [2]string{k.severity + k.phrase, p.Server}
+	if p.Server != "" && r.servers[key] {
+		return
+	}
+	if r.servers == nil {
+		r.servers = make(map[[2]string]bool)
+	}
+	r.servers[key] = true
+	r.add(k, p)
 }
 
 // severities are in descending order.
@@ -165,9 +179,10 @@ func (r *report) verdict(counts string) api.Verdict {
 		return v
 	}
 	v.State = v.Problems[0].Severity
-	var order []*kind
-	number := make(map[*kind]int)
-	for _, k := range r.kinds {
+	var order []kind
+	number := make(map[kind]int)
+	for _, of := range r.kinds {
+		k := kind{severity: of.severity, noun: of.noun, phrase: of.phrase}
 		if number[k]++; number[k] == 1 && k.severity == v.State {
 			order = append(order, k)
 		}

@@ -212,7 +212,7 @@ func TestOfDistributor(t *testing.T) {
 		"up up off":   "healthy",
 		"up off":      "degraded no_redundancy",
 		"up failed":   "degraded pool_impaired",
-		"down failed": "critical pool_down",
+		"down failed": "critical pool_down pool_impaired",
 		"off":         "critical pool_down",
 	} {
 		var pool balance.Status
@@ -240,4 +240,23 @@ func TestGroupsWithDifferentVoters(t *testing.T) {
 func vacate(s *Site, age time.Duration) {
 	s.Now = time.Unix(1e9, 0)
 	s.Cluster.Groups[0].Active, s.Cluster.Groups[0].VacantSince, s.Local.VIPs[0].State = "", s.Now.Add(-age), controller.VIPStandby
+}
+
+func TestServerInManyPoolsIsOneProblem(t *testing.T) {
+	servers := []balance.ServerStatus{{Name: "a", State: "up"}, {Name: "b", State: "down", Reason: "refused"}}
+	v := OfDistributor(&api.Distributor{Pools: []balance.Status{{Name: "x", Servers: servers}, {Name: "y", Servers: servers}}})
+	if len(v.Problems) != 1 || v.Summary != "1 real server out" || Sentence(&v.Problems[0]) != "real server b of x is down: refused" {
+		t.Errorf("got %+v", v)
+	}
+}
+
+func TestDirectorsLearnWhatOnlyADistributorSees(t *testing.T) {
+	s := healthySite()
+	for _, p := range ReportOfDistributor("edge", &api.Distributor{DirectReturn: []api.DirectReturn{{RepliesLost: true}},
+		Failing: []api.Problem{{Code: "clients_failing", Severity: api.Critical}}, Warnings: []string{"crl.pem is rejected"}}) {
+		s.Cluster.Reported = append(s.Cluster.Reported, gossip.Reported{Node: "edge", Problem: p})
+	}
+	if got := codes(Of(s)); got != "critical clients_failing replies_lost warning" {
+		t.Errorf("got %q", got)
+	}
 }

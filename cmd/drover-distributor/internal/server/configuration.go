@@ -26,6 +26,7 @@ import (
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/observe/requestwatch"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/web"
 )
@@ -51,6 +52,7 @@ type site struct {
 	page            *web.Site
 	monitor         *access.Monitor
 	rates           rates
+	requests        requestwatch.Watcher
 	keys            app.Signature // of the file with session ticket keys
 
 	expiry   expiry
@@ -264,7 +266,7 @@ func (s *site) learn(ctx context.Context) {
 		}
 	}
 	d.Routes = len(s.reporter.view.Load().file.Routes)
-	s.reportProblems()
+	s.reportProblems(failures)
 	if err := s.member.announce(d); err != nil {
 		s.Log.Warn("failed to report the state of this distributor to the directors", "error", err)
 	}
@@ -285,7 +287,8 @@ func (s *site) problems() []string {
 	if s.drainsError != "" {
 		out = append(out, s.drainsError)
 	}
-	return append(out, s.expiry.warnings...)
+	notices := s.reporter.lastObserved().notices
+	return slices.DeleteFunc(append(out, s.expiry.warnings...), func(text string) bool { return slices.Contains(notices, text) })
 }
 
 func (s *site) logListeners() {

@@ -1,16 +1,50 @@
 package server
 
 import (
+	"cmp"
 	"errors"
+	"slices"
+	"time"
 
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
+// observed is the result of [site.observe].
+type observed struct {
+	failing  []api.Problem
+	rejected []string // changes of certificates, passwords and revocation lists that are not in force
+	notices  []string
+}
+
+func (x *reporter) lastObserved() *observed { return cmp.Or(x.observed.Load(), new(observed)) }
+
+// observe evaluates the recent requests, the certificates and the files that the configuration names.
+func (s *site) observe(now time.Time) {
+	serving := make(map[string][]string)
+	for _, p := range s.proxy.Pools() {
+		for i := range p.Servers {
+			if p.Servers[i].State == "up" {
+				serving[p.Name] = append(serving[p.Name], p.Servers[i].Name)
+			}
+		}
+	}
+	x := observed{failing: s.requests.Evaluate(s.proxy.Stats().TakeOutcomes(), serving, now)}
+	x.rejected, x.notices = s.proxy.FileWarnings(now)
+	s.expiry.log(s.Log, s.proxy.Certificates(), s.acme.Problems(), slices.Concat(x.rejected, x.notices))
+	if s.proxy.Stats().Usage().Panics > 0 {
+		x.notices = append(x.notices, "internal errors have closed connections; please report them with the log of the distributor")
+	}
+	s.reporter.observed.Store(&x)
+}
+
 // reportProblems reports what only this distributor knows to the directors. A rejected specification and certificates are part of its
-// announcement.
-func (s *site) reportProblems() {
-	name := s.member.node.Name()
-	var list []gossip.Problem
+// announcement. access has the failures in the files of the API.
+func (s *site) reportProblems(access []string) {
+	name, seen := s.member.node.Name(), s.reporter.lastObserved()
+	list := verdict.ReportOfDistributor(name, &api.Distributor{Failing: seen.failing, DirectReturn: s.reporter.directReturns(),
+		Warnings: slices.Concat(seen.rejected, access), Notices: seen.notices})
 	add := func(code, summary, text, cause string) {
 		if cause != "" {
 			list = append(list, gossip.Problem{Code: code, Severity: gossip.Degraded, Summary: summary, Text: text, Cause: cause})

@@ -254,7 +254,7 @@ func (s *site) follow(ctx context.Context) {
 			s.followTickets()
 			s.proxy.ReadChangedFiles()
 			s.acme.Serve(s.reporter.view.Load().file) // a certificate file may be about to expire
-			s.expiry.log(s.Log, s.proxy.Certificates(), s.acme.Problems(), s.proxy.FileWarnings(time.Now()))
+			s.observe(time.Now())
 			s.publishState()
 			if s.member != nil {
 				s.learn(ctx)

@@ -28,6 +28,7 @@ type reporter struct {
 	started  time.Time
 	view     atomic.Pointer[view]
 	warnings atomic.Pointer[[]string]        // see [site.problems]
+	observed atomic.Pointer[observed]        // nil before the first evaluation
 	reports  atomic.Pointer[upgrade.Reports] // nil unless this is the current process
 }
 
@@ -103,6 +104,8 @@ func (x *reporter) status() api.Distributor {
 	if w := x.warnings.Load(); w != nil {
 		out.Warnings = slices.Concat(*w, out.Warnings)
 	}
+	seen := x.lastObserved()
+	out.Failing, out.Notices = seen.failing, append(out.Notices, seen.notices...)
 	for _, old := range x.previous() {
 		out.Replaced = append(out.Replaced, old.PID)
 	}

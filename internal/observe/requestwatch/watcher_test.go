@@ -1,0 +1,77 @@
+package requestwatch
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+)
+
+// play sends 30 requests a second from each client to three servers in turn, and returns the problems after each second.
+func play(clients, seconds int, outcome func(second, client, n int) Outcome) (out []string) {
+	var w Watcher
+	servers := []string{"a", "b", "c"}
+	for second := range seconds {
+		samples := Samples{}
+		for client := range clients {
+			for n := range 30 {
+				for _, of := range []Subject{{Pool: "app", Route: "www"}, {Pool: "app", Server: servers[n%3]}} {
+					var c Counter
+					c.Add(ClientOf(netip.AddrFrom4([4]byte{192, 0, 2, byte(client)})), outcome(second, client, n), &Cause{})
+					samples.Take(of, &c)
+				}
+			}
+		}
+		text := ""
+		for _, p := range w.Evaluate(samples, map[string][]string{"app": servers}, time.Unix(int64(second), 0)) {
+			text += p.Severity + ": " + p.Text
+		}
+		out = append(out, text)
+	}
+	return out
+}
+
+func failIf(fails bool) Outcome {
+	if fails {
+		return Failed
+	}
+	return Served
+}
+
+func TestAlarms(t *testing.T) {
+	const route, server = "critical: clients of route www fail at a, b", "critical: real server b of app fails its clients"
+	for name, x := range map[string]struct {
+		clients int
+		outcome func(second, client, n int) Outcome
+		want    string
+	}{
+		"all fail":                 {5, func(s, _, _ int) Outcome { return failIf(s > 15) }, route},
+		"the only client fails":    {1, func(s, _, _ int) Outcome { return failIf(s > 15) }, route},
+		"a tenth fails":            {5, func(_, _, n int) Outcome { return failIf(n < 3) }, route},
+		"one server":               {5, func(_, _, n int) Outcome { return failIf(n%3 == 1) }, server},
+		"one server, one client":   {1, func(_, _, n int) Outcome { return failIf(n%3 == 1) }, server},
+		"one client of two":        {2, func(_, c, _ int) Outcome { return failIf(c == 0) }, ""},
+		"one client, and a little": {5, func(s, c, n int) Outcome { return failIf(c == 0 || c == 1 && n == s) }, ""},
+		"a burst":                  {5, func(s, _, _ int) Outcome { return failIf(s == 5 || s == 6) }, ""},
+		"scanners":                 {3, func(_, _, n int) Outcome { return max(Invalid, failIf(n < 10)) }, ""},
+	} {
+		got := play(x.clients, 20, x.outcome)
+		if !strings.HasPrefix(got[19], x.want) || x.want == "" && strings.Join(got, "") != "" {
+			t.Errorf("%s: got %q, want %q", name, got, x.want)
+		}
+	}
+}
+
+func TestAlarmEnds(t *testing.T) {
+	got := play(2, 13, func(s, _, _ int) Outcome { return failIf(s < 10) })
+	if got[2] == "" || got[10] == "" || got[12] != "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestClientsOfOneIPv6NetworkCountOnce(t *testing.T) {
+	of := func(a string) Client { return ClientOf(netip.MustParseAddr(a)) }
+	if of("2001:db8::1") != of("2001:db8::2") || of("2001:db8::1") == of("2001:db8:0:1::1") {
+		t.Error("buckets do not follow the /64")
+	}
+}
