@@ -9,7 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/director/internal/reroute"
+	"github.com/drover-lb/drover/internal/config/loss"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -65,8 +65,8 @@ func (x *Site) Outages(old, next *spec.Spec) (out []Outage) {
 	before, after := old.Expand(x.Members), next.Expand(x.Members)
 	x.dropUnmonitored(&before)
 	x.dropUnmonitored(&after)
-	impacts := serviceImpacts(&before, &after, x.Health)
-	impacts = append(impacts, vipImpacts(old, next)...)
+	losses := loss.Of(&before, &after)
+	impacts := append(serviceImpacts(&before, &after, losses, x.Health), addressImpacts(old, losses)...)
 	if !old.Distribution.Empty() {
 		impacts = append(impacts, poolImpacts(&old.Distribution, &next.Distribution, x.Members, x.Unavailable())...)
 	}
@@ -88,55 +88,26 @@ func (x *Site) dropUnmonitored(s *spec.Spec) {
 }
 
 // serviceImpacts returns the impact on each service of old that is affected. Both specifications include the members of their pools.
-func serviceImpacts(old, next *spec.Spec, view health.View) (out []impact) {
+func serviceImpacts(old, next *spec.Spec, losses []loss.Loss, view health.View) (out []impact) {
 	services := make(map[ipvs.Key]*spec.Service, len(next.Services))
 	for i := range next.Services {
 		services[next.Services[i].Key] = &next.Services[i]
 	}
-	removed := make(map[netip.Addr]bool)
-	for i := range old.VIPs {
-		removed[old.VIPs[i].Prefix.Addr()] = true
-	}
-	for i := range next.VIPs {
-		delete(removed, next.VIPs[i].Prefix.Addr())
+	lost := make(map[ipvs.Key]string)
+	for _, l := range losses {
+		if l.Kind == loss.Service || l.Kind == loss.Ports {
+			lost[l.Service.Key] = l.Text
+		}
 	}
 	for i := range old.Services {
 		was, now := &old.Services[i], services[old.Services[i].Key]
-		if now != nil && was.Equal(now) && !removed[was.VIP()] {
-			continue
+		if lost[was.Key] != "" || !was.Equal(now) {
+			x := serviceImpact(was, cmp.Or(now, &spec.Service{}), view[was.Key])
+			x.loss = lost[was.Key]
+			out = append(out, x)
 		}
-		x := serviceImpact(was, cmp.Or(now, &spec.Service{}), view[was.Key])
-		switch {
-		case now == nil:
-			x.loss = "is removed from " + was.Endpoint()
-		case removed[was.VIP()]:
-			x.loss = "loses its VIP " + was.VIP().String()
-		case losesPorts(was, now):
-			x.loss = fmt.Sprintf("loses some of its ports, from %s to %s", was.Ports.List, now.Ports.List)
-		}
-		out = append(out, x)
 	}
 	return out
-}
-
-// losesPorts reports whether a service with several ports no longer has all of them.
-func losesPorts(was, now *spec.Service) bool {
-	if !was.MultiPort() || !now.MultiPort() {
-		return false
-	}
-	kept := now.Ports.Ranges()
-	for _, r := range was.Ports.Ranges() {
-		next := int(r.First) // the lowest port of r that is not known to be kept
-		for _, k := range kept {
-			if int(k.First) <= next && next <= int(k.Last) {
-				next = int(k.Last) + 1
-			}
-		}
-		if next <= int(r.Last) {
-			return true
-		}
-	}
-	return false
 }
 
 // serviceImpact counts the serving real servers of a service before and after a change. In doubt, it assumes the worse: a server without
@@ -147,7 +118,7 @@ func serviceImpact(was, now *spec.Service, results *health.Service) impact {
 	for i := range was.RealServers {
 		states[was.RealServers[i].DestKey] = stateOf(was, was.RealServers[i].DestKey, results)
 	}
-	stays, former := make(map[ipvs.DestKey]bool, len(now.RealServers)), reroute.FormerPaths(was, now)
+	stays, former := make(map[ipvs.DestKey]bool, len(now.RealServers)), loss.FormerPaths(was, now)
 	for i := range now.RealServers {
 		r := &now.RealServers[i]
 		key := cmp.Or(former[r.DestKey], r).DestKey // it serves on its old port until the new one works
@@ -181,9 +152,9 @@ func stateOf(svc *spec.Service, server ipvs.DestKey, results *health.Service) he
 	return v.State
 }
 
-// vipImpacts returns the removed VIPs that no service uses. In a site without services, clients reach the pools of the distributors
-// at them.
-func vipImpacts(old, next *spec.Spec) (out []impact) {
+// addressImpacts returns the removed listeners, and the removed VIPs that no service uses. In a site without services, clients reach the
+// pools of the distributors at these VIPs.
+func addressImpacts(old *spec.Spec, losses []loss.Loss) (out []impact) {
 	least := 0
 	if len(old.Services) == 0 {
 		for _, p := range old.Distribution.PoolConfigs() {
@@ -194,16 +165,12 @@ func vipImpacts(old, next *spec.Spec) (out []impact) {
 	for i := range old.Services {
 		used[old.Services[i].VIP()] = true
 	}
-	for i := range next.VIPs {
-		used[next.VIPs[i].Prefix.Addr()] = true
-	}
-	for i := range old.VIPs {
-		if a := old.VIPs[i].Prefix.Addr(); !used[a] {
-			x := impact{subject: "VIP " + a.String(), loss: "is removed", before: 1, min: least}
-			if least > 0 {
-				x.subject, x.loss = "a pool of the distributors", "loses the VIP "+a.String()
-			}
-			out = append(out, x)
+	for _, l := range losses {
+		switch {
+		case l.Kind == loss.VIP && least > 0:
+			out = append(out, impact{subject: "a pool of the distributors", loss: "loses the " + l.Subject, min: least})
+		case l.Kind == loss.VIP && !used[l.Addr], l.Kind == loss.Listener:
+			out = append(out, impact{subject: l.Subject, loss: l.Text, before: 1})
 		}
 	}
 	return out

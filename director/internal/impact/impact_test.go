@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/config/loss"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -65,7 +66,7 @@ routes: [{pool: app}]
 		{"app", "other", `pool "app" is removed`, true},
 	} {
 		next := read(strings.ReplaceAll(site, tc.from, tc.to))
-		impacts := append(serviceImpacts(&old, &next, health.View{old.Services[0].Key: results}),
+		impacts := append(serviceImpacts(&old, &next, loss.Of(&old, &next), health.View{old.Services[0].Key: results}),
 			poolImpacts(&old.Distribution, &next.Distribution, members, map[string]bool{"app/b": true})...)
 		var got Outage
 		for i := range impacts {
@@ -86,10 +87,10 @@ func TestRemovedVIPWithoutServices(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if kept := vipImpacts(&f.Spec, &f.Spec); len(kept) > 0 {
+		if kept := addressImpacts(&f.Spec, loss.Of(&f.Spec, &f.Spec)); len(kept) > 0 {
 			t.Errorf("without a change: %+v", kept)
 		}
-		impacts := vipImpacts(&f.Spec, &spec.Spec{})
+		impacts := addressImpacts(&f.Spec, loss.Of(&f.Spec, &spec.Spec{Distribution: f.Spec.Distribution}))
 		if len(impacts) != 1 {
 			t.Fatalf("got %+v", impacts)
 		}

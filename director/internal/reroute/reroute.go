@@ -10,7 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/config/listdiff"
+	"github.com/drover-lb/drover/internal/config/loss"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -19,37 +19,6 @@ const (
 	switchTimeout = 4 * time.Second
 	switchPoll    = 50 * time.Millisecond
 )
-
-// FormerPaths returns the real servers of now whose forwarding method, tunnel or port differs from was, with their entries in was.
-func FormerPaths(was, now *spec.Service) map[ipvs.DestKey]*spec.RealServer {
-	before, after := listdiff.Trim(was.RealServers, now.RealServers)
-	byAddress := make(map[ipvs.DestKey][]*spec.RealServer, len(before)) // the keys have no port
-	for i := range before {
-		k := ipvs.DestKey{Addr: before[i].Addr}
-		byAddress[k] = append(byAddress[k], &before[i])
-	}
-	listed := make(map[ipvs.DestKey]bool, len(after))
-	for i := range after {
-		listed[after[i].DestKey] = true
-	}
-	out := make(map[ipvs.DestKey]*spec.RealServer)
-	for i := range after {
-		r := &after[i]
-		k := ipvs.DestKey{Addr: r.Addr}
-		j := slices.IndexFunc(byAddress[k], func(o *spec.RealServer) bool { return o.DestKey == r.DestKey })
-		if j < 0 {
-			j = slices.IndexFunc(byAddress[k], func(o *spec.RealServer) bool { return !listed[o.DestKey] })
-		}
-		if j < 0 {
-			continue
-		}
-		if old := byAddress[k][j]; spec.PathOf(&old.Destination) != spec.PathOf(&r.Destination) {
-			out[r.DestKey] = old
-		}
-		byAddress[k] = slices.Delete(byAddress[k], j, j+1)
-	}
-	return out
-}
 
 // change is a service in which the path to a real server changes.
 type change struct{ was, now *spec.Service }
@@ -65,7 +34,7 @@ func Compare(old, next *spec.Spec) (out Changes) {
 	}
 	for i := range next.Services {
 		now := &next.Services[i]
-		if was := before[now.Key]; was != nil && !was.Equal(now) && len(FormerPaths(was, now)) > 0 {
+		if was := before[now.Key]; was != nil && !was.Equal(now) && len(loss.FormerPaths(was, now)) > 0 {
 			out = append(out, change{was, now})
 		}
 	}
@@ -84,7 +53,7 @@ func (c Changes) Unverified() (out []string) {
 
 // unverifiedPath returns a warning if no probe shows that the new paths of a service work; otherwise "".
 func unverifiedPath(was, now *spec.Service) (warning string) {
-	former := FormerPaths(was, now)
+	former := loss.FormerPaths(was, now)
 	for i := range now.RealServers {
 		d := &now.RealServers[i].Destination
 		old := former[d.DestKey]
