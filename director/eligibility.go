@@ -206,13 +206,16 @@ func (e *Eligibility) respecified() {
 // setMaintenance excludes this director from the election, or includes it again.
 func (e *Eligibility) setMaintenance(on bool) {
 	e.mu.Lock()
+	changed := e.maintenance != on
 	e.maintenance = on
 	e.mu.Unlock()
 	word := "off"
 	if on {
 		word = "on"
 	}
-	e.events.add(slog.LevelInfo, "maintenance", "maintenance is %s", word)
+	if changed {
+		e.events.add(slog.LevelInfo, "maintenance", "maintenance is %s", word)
+	}
 	e.update()
 }
 

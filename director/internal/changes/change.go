@@ -197,7 +197,9 @@ func (s *Sequencer) commit(ctx context.Context, epoch uint64, q *request, d *dra
 	if err != nil {
 		return nil, err
 	}
-	s.o.Event(slog.LevelInfo, "%s", describeStored(res, meta))
+	if !res.Unchanged {
+		s.o.Event(slog.LevelInfo, "%s", describeStored(res, meta))
+	}
 	describeResult(&res, out)
 	if !s.store.Replicated() {
 		s.store.AwaitAdoption(ctx, res.Version)

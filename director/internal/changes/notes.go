@@ -59,9 +59,5 @@ func (q *request) meta(n history.Note) replica.Meta {
 
 // describeStored returns the text of the event for a change.
 func describeStored(res replica.Result, m replica.Meta) string {
-	text := res.String() + ", by " + cmp.Or(m.Who, "somebody")
-	if res.Unchanged {
-		return text + ": unchanged"
-	}
-	return text + ": " + history.ParseNote(m.What).String()
+	return res.String() + ", by " + cmp.Or(m.Who, "somebody") + ": " + history.ParseNote(m.What).String()
 }
