@@ -5,7 +5,7 @@
 #   make soak-election     model checks of the election, and stalled voters
 #   make soak-cluster      simulations of clusters, and floods of packets
 #   make soak-faults       random faults of real clusters with open connections: SEEDS seeds in each of MODES and ENTRIES
-#   make soak-verdict      the verdict against what clients get, and an hour of ordinary changes
+#   make soak-verdict      the verdict against what clients get, an hour of ordinary changes, and --verify with 200 random edits
 #   make soak-upgrade      a rolling upgrade from commit FORMER with open connections
 #   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
 #   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
@@ -75,10 +75,10 @@ faulttest: newest
 soak-faults: faulttest
 	for n in $(ENTRIES); do LABEL=$$n $(FAULT_SEEDS) $(SEEDS) -rounds 4 -persistence -entries $$n || failed=1; done; [ -z "$$failed" ]
 
-IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 3h --'
+IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 5h --'
 
 soak-verdict: soak-tools
-	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 3h -tags kernel,soak $(IN_KERNEL_FOR_HOURS) -programs $(BUILD)
+	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 5h -tags kernel,soak $(IN_KERNEL_FOR_HOURS) -programs $(BUILD)
 
 # Builds the director and the agent of a commit.
 define build-former

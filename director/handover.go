@@ -21,9 +21,11 @@ import (
 // handoverTimeout limits the duration of a handover.
 const handoverTimeout = 5 * time.Second
 
+var errHandoverLate = fmt.Errorf("not done after %s", handoverTimeout)
+
 // Handover makes another director or this one active, as requested by h, and returns once it is.
 func (r *Roles) Handover(ctx context.Context, h gossip.Handover) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, handoverTimeout, fmt.Errorf("not done after %s", handoverTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, handoverTimeout, errHandoverLate)
 	defer cancel()
 	groups := r.o.Groups
 	if h.Group != "" {
@@ -62,7 +64,7 @@ func (r *Roles) handOver(ctx context.Context, h gossip.Handover, st *election.St
 		if err := r.election.StepDown(ctx, group, r.successor(group)); err != nil {
 			return err
 		}
-		return r.await(ctx, group, election.Standby)
+		return stillPossible(r.await(ctx, group, election.Standby))
 	case askOther:
 		if err := r.forward(ctx, target, gossip.Handover{Group: group, To: h.To, Why: h.Why, Force: h.Force}); err != nil {
 			return err
@@ -85,10 +87,24 @@ func (r *Roles) promote(ctx context.Context, group string, force bool) error {
 		attempt, cancel := context.WithTimeout(ctx, max(r.o.Lease, time.Second))
 		err := r.await(attempt, group, election.Active)
 		cancel()
-		if err == nil || ctx.Err() != nil {
+		if err != nil && ctx.Err() == nil {
+			continue
+		}
+		st, _ := r.election.Status(context.WithoutCancel(ctx), group)
+		if !st.Eligible || st.Lacks != (election.Version{}) && !force {
 			return err
 		}
+		return stillPossible(err) // the election pursues the request for a few more leases
 	}
+}
+
+// stillPossible marks the error of a handover that has not been refused, but was not done in time. It returns nil for nil.
+func stillPossible(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &admin.Error{Status: http.StatusServiceUnavailable, Outcome: admin.Unknown,
+		Text: err.Error() + "; the handover can still happen, and drover status shows the active director"}
 }
 
 // holderTimeout limits the wait until the election reports the new active director, which can be later than that director's reply.
@@ -146,9 +162,19 @@ func nextStep(h *gossip.Handover, st *election.Status, self, group, noSuccessor 
 	return askOther, st.Holder, nil
 }
 
+// forwarded is a handover request for another director.
+type forwarded struct {
+	gossip.Handover
+	// Outcomes asks for an unknown outcome as a response with its text. Release 0.5 would take that for a success.
+	Outcomes bool `json:"outcomes,omitempty"`
+}
+
+// responseTime is left for the response to a forwarded handover.
+const responseTime = 250 * time.Millisecond
+
 // forward sends a handover request to another director.
 func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) error {
-	b, err := json.Marshal(h)
+	b, err := json.Marshal(forwarded{h, true})
 	if err != nil {
 		return err
 	}
@@ -159,16 +185,22 @@ func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) err
 		}
 		return fmt.Errorf("director %s %s", node, state)
 	}
-	_, err = r.node.Request(ctx, node, gossip.KindHandover, b)
+	b, err = r.node.Request(ctx, node, gossip.KindHandover, b)
 	if remote, ok := errors.AsType[*cluster.RemoteError](err); ok {
 		return errors.New(remote.Text) // the errors of serveHandover name the director that they are about
+	}
+	if len(b) > 0 {
+		return &admin.Error{Status: http.StatusServiceUnavailable, Outcome: admin.Unknown, Text: string(b)}
+	}
+	if ctx.Err() != nil {
+		return stillPossible(err)
 	}
 	return err
 }
 
 // serveHandover carries out a handover for another director.
 func (r *Roles) serveHandover(ctx context.Context, from string, request []byte) ([]byte, error) {
-	var h gossip.Handover
+	var h forwarded
 	if err := json.Unmarshal(request, &h); err != nil {
 		return nil, err
 	}
@@ -177,5 +209,14 @@ func (r *Roles) serveHandover(ctx context.Context, from string, request []byte) 
 	}
 	h.Forwarded = true
 	r.events.add(slog.LevelInfo, "handover", "forwarded by %s: %s", from, h.Why)
-	return nil, r.Handover(ctx, h)
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadlineCause(ctx, deadline.Add(-responseTime), errHandoverLate)
+		defer cancel()
+	}
+	err := r.Handover(ctx, h.Handover)
+	if e, ok := errors.AsType[*admin.Error](err); ok && e.Outcome == admin.Unknown && h.Outcomes {
+		return []byte(e.Text), nil
+	}
+	return nil, err
 }

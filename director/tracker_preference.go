@@ -33,6 +33,7 @@ type standing struct {
 	penalty  int // see [gossip.Trackers.Penalty]
 	priority uint8
 	active   bool
+	preempts bool
 }
 
 // compare orders directors from the most preferred to the least.

@@ -9,13 +9,14 @@ import (
 // newClientMonitor returns the monitor of handshakes and echoes, and adds it to the metrics and the status.
 func (d *wiring) newClientMonitor(k apiserver.Kernel) *clientwatch.Monitor {
 	m := clientwatch.New(clientwatch.Options{
-		Node:      d.director.Node,
-		Health:    d.health,
-		Status:    d.director.Controller.BriefStatus,
-		Timeouts:  k.Timeouts,
-		Settings:  func() *spec.Options { return &d.director.Specification.Own().Director },
-		Clustered: !d.director.Settings.Standalone,
-		Log:       d.Log.With("component", "clients"),
+		Node:        d.director.Node,
+		Health:      d.health,
+		Status:      d.director.Controller.BriefStatus,
+		Timeouts:    k.Timeouts,
+		Connections: d.director.Controller.EachConnection,
+		Settings:    func() *spec.Options { return &d.director.Specification.Own().Director },
+		Clustered:   !d.director.Settings.Standalone,
+		Log:         d.Log.With("component", "clients"),
 	})
 	f, _ := d.director.Specification.InForce()
 	m.SetSpec(new(d.director.Members.With(&f.Spec)))

@@ -70,6 +70,11 @@ func printChanged(w io.Writer, out *api.Changed, summary bool) error {
 		printTrouble(w, out, "# ", "would")
 		return nil
 	}
+	if out.AlreadyUndone {
+		fmt.Fprintln(w, "unchanged: a verification has already undone the latest change; drover rollback VERSION restores another version")
+		printRollback(w, out, "  ", "")
+		return nil
+	}
 	if out.Unchanged {
 		fmt.Fprintf(w, "unchanged: version %s is the same\n", out.Version)
 		printNodes(w, out)

@@ -101,7 +101,10 @@ var groupFlag = &cli.StringFlag{Name: "group", Aliases: []string{"g"}, Usage: "o
 // handover moves groups of VIPs to another director, and prints the result.
 func handover(ctx context.Context, c *cli.Context, d *api.Client, h api.Handover) error {
 	if !wantsJSON(c) {
-		_, err := requestHandover(ctx, c.App.Writer, d, h)
+		after, err := requestHandover(ctx, c.App.Writer, d, h)
+		if err == nil {
+			warnOfReversals(c, after)
+		}
 		return err
 	}
 	before, err := clusterBefore(ctx, c, d)
@@ -112,6 +115,7 @@ func handover(ctx context.Context, c *cli.Context, d *api.Client, h api.Handover
 	if err != nil {
 		return err
 	}
+	warnOfReversals(c, after)
 	report := newChangeReport(after.Spec.Version)
 	was, active := activeDirectors(before, h.Group), activeDirectors(after, h.Group)
 	for _, group := range output.SortedKeys(active) {
@@ -121,8 +125,15 @@ func handover(ctx context.Context, c *cli.Context, d *api.Client, h api.Handover
 	}
 	return output.PrintJSON(c.App.Writer, struct {
 		changeReport
-		Active map[string]string `json:"active"`
-	}{report, active})
+		Active    map[string]string `json:"active"`
+		Reversals []string          `json:"reversals,omitempty"`
+	}{report, active, after.Reversals})
+}
+
+func warnOfReversals(c *cli.Context, after *api.Cluster) {
+	for _, text := range after.Reversals {
+		fmt.Fprintln(c.App.ErrWriter, "warning:", text)
+	}
 }
 
 const noDirector = "no director"

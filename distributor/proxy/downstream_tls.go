@@ -2,7 +2,11 @@ package proxy
 
 import (
 	"crypto/tls"
+	"errors"
+	"io"
 	"net/netip"
+
+	"github.com/drover-lb/drover/internal/gossip/outcome"
 )
 
 // tlsDownstream is the handler of an HTTPS client until the end of the TLS handshake.
@@ -38,6 +42,9 @@ func (d *tlsDownstream) handshakeEnded(state tls.ConnectionState, err error) {
 	switch {
 	case err != nil:
 		w.counts.HandshakesFailed.Add(1)
+		if o := w.talliesOf(rules, false); o != nil && !errors.Is(err, io.EOF) { // a health check only connects
+			o.listener.failed[outcome.Rejected].Add(1)
+		}
 		w.log.Debug("a TLS handshake failed", "client", c.from, "error", err)
 		return
 	case state.DidResume:

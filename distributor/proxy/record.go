@@ -12,6 +12,7 @@ import (
 type record struct {
 	site       *site       // route is an index in this site; nil if there is no request
 	seen       *stats.Site // counters to update; nil if a reload has removed the listener
+	tallies    *tallies    // nil unless a change is being verified
 	began      time.Duration
 	first      time.Duration // when the response began
 	line       []byte        // beginning of the access log line, if any
@@ -35,7 +36,7 @@ func clock() time.Duration { return time.Since(started) }
 // accepted counts a connection.
 func (w *worker) accepted(ln *listener) {
 	if ln.site == w.site {
-		w.seen.Listeners[ln.index].Accepted.Add(1)
+		w.seen.Listeners[ln.index].Accept()
 	}
 }
 
@@ -54,6 +55,7 @@ func (w *worker) logsAccess() bool { return w.lines != nil && w.site.file.Distri
 func (x *exchange) startRecord() {
 	w := x.client.w
 	x.record = w.newRecord(x.site)
+	x.record.tallies = w.talliesOf(x.listener, x.request != nil)
 	x.record.client = requestwatch.ClientOf(x.address)
 	if !w.logsAccess() {
 		return
@@ -75,6 +77,7 @@ func (x *exchange) startRecord() {
 func (d *tcpDownstream) startRecord() {
 	w, l := d.w, d.listener.config()
 	d.record = w.newRecord(d.listener.site)
+	d.record.tallies = w.talliesOf(l, true)
 	d.record.client = requestwatch.ClientOf(d.from.Addr())
 	if w.logsAccess() && accesslog.Format(w.site.file.Distributor.LogFormat) == accesslog.JSON { // the others support only requests
 		entry := accesslog.Request{Time: time.Now(), Client: d.from, Listener: l.Name, Protocol: string(l.Protocol)}
@@ -124,6 +127,9 @@ func (w *worker) completeRecord(rec *record, refused string) {
 	if seen := rec.targetSeen; seen != nil && refused == "" {
 		seen.Pools[rec.target.pool].Answered(status, took)
 		seen.Servers[rec.target.pool][rec.member].Answered(status, took)
+	}
+	if rec.tallies != nil {
+		rec.tallies.count(rec, refused)
 	}
 	if rec.line != nil && (rec.route < 0 || !s.file.Routes[rec.route].Unlogged) {
 		o := accesslog.Outcome{Status: status, Refused: refused, Duration: took, Received: rec.received, Sent: rec.sent, User: rec.user}

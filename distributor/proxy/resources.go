@@ -18,6 +18,8 @@ type resources struct {
 	log    *slog.Logger
 	failed atomic.Int64 // time of the last failure because of missing resources; 0: no shortage
 
+	baseline atomic.Pointer[baseline] // nil unless a change is being verified
+
 	mirrors      mirrorUsage
 	startMatches sync.Once
 	matches      *fair.Queue

@@ -1,6 +1,8 @@
 package stats
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/internal/observe/requestwatch"
@@ -75,6 +77,19 @@ func (s *Set) Read() Reading {
 				out.Listeners = append(out.Listeners, Connections{Name: name})
 			}
 			out.Listeners[at].Accepted += c.Accepted.n.Load()
+		}
+	}
+	return out
+}
+
+// UsedWithin returns the names of the listeners that have accepted a connection within d.
+func (s *Set) UsedWithin(d time.Duration) map[string]bool {
+	out := make(map[string]bool)
+	for _, l := range s.loops {
+		for i, site := 0, l.site.Load(); site != nil && i < len(site.Listeners); i++ {
+			if last := time.Duration(site.Listeners[i].last.Load()); last != 0 && time.Since(started)-last < d {
+				out[site.file.Listeners[i].Name] = true
+			}
 		}
 	}
 	return out

@@ -110,7 +110,18 @@ type Site struct {
 }
 
 // Listener counts the connections of a listener.
-type Listener struct{ Accepted Counter }
+type Listener struct {
+	Accepted Counter
+	last     atomic.Int64 // the time of the last connection since started; 0 before the first
+}
+
+var started = time.Now()
+
+// Accept counts a connection.
+func (l *Listener) Accept() {
+	l.Accepted.Add(1)
+	l.last.Store(int64(time.Since(started)))
+}
 
 // Use returns the counters for f. Listeners, routes and pools keep their counts if their names are the same as before.
 func (l *Loop) Use(f *config.File) *Site {

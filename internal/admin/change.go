@@ -53,6 +53,8 @@ type Changed struct {
 	Restored string  `json:"restored,omitempty"`
 	Undone   *Origin `json:"undone,omitempty"`
 	Applied  *Origin `json:"applied,omitempty"`
+	// AlreadyUndone means that a verification has undone the latest change, so that a [Revert] without a version has changed nothing.
+	AlreadyUndone bool `json:"already_undone,omitempty"`
 }
 
 // NoVersion is the version of a specification that does not exist yet, as a condition of a change.

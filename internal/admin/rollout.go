@@ -67,4 +67,6 @@ type Verification struct {
 	Text     string    `json:"text"`               // the outcome, for people
 	Evidence []Problem `json:"evidence,omitempty"` // the problems that are new since the change
 	InForce  string    `json:"in_force,omitempty"` // the applied version in force at the end, if it is known
+	// NotObserved describes what a kept change concerns, but has no evidence for, such as "clients of service web".
+	NotObserved []string `json:"not_observed,omitempty"`
 }

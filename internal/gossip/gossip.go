@@ -37,8 +37,9 @@ const (
 	KindConnections byte = 13 // requests for the connections in the kernel of a director, JSON of TableRequest
 	KindReach       byte = 14 // requests that a director try real servers now, without a payload; the response is JSON of Reach
 
-	KindDrain  byte = 21 // like KindChange, for a drain without content: earlier releases would take it for an empty specification
-	KindDoctor byte = 22 // requests of directors for the findings of drover doctor on a host, without a payload
+	KindDrain   byte = 21 // like KindChange, for a drain without content: earlier releases would take it for an empty specification
+	KindDoctor  byte = 22 // requests of directors for the findings of drover doctor on a host, without a payload
+	KindClients byte = 23 // requests of directors that verify a change, JSON of outcome.Query
 )
 
 // Keys of records.

@@ -26,5 +26,6 @@ type Previewed struct {
 	Private        bool `json:"private,omitempty"`
 	RejectsPresent bool `json:"rejects_present,omitempty"`
 	// Accepted has the connections that the listeners of a distributor have accepted so far, by each of their addresses.
+	// Only directors of release 0.5 read it.
 	Accepted map[netip.AddrPort]uint64 `json:"accepted,omitempty"`
 }

@@ -8,6 +8,7 @@ const TrackersRecord = "trackers"
 // Trackers has the state of the trackers in a director's file.
 type Trackers struct {
 	Priority uint8     `json:"priority"` // of the director; breaks ties between directors that could take over
+	Preempts bool      `json:"preempts,omitempty"`
 	List     []Tracker `json:"list,omitempty"`
 }
 

@@ -50,6 +50,8 @@ type Cluster struct {
 	Unfenced bool `json:"unfenced,omitempty"`
 	// UsedPorts has the TCP ports at which clients were served, for the VIPs without services.
 	UsedPorts map[string][]uint16 `json:"used_ports,omitempty"`
+
+	Reversals []string `json:"reversals,omitempty" doc:"Only in the response to a handover: why it will not last."`
 }
 
 // Standalone is the mode of a director that is the only node of its cluster.

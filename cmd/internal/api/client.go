@@ -93,7 +93,9 @@ func (c *Client) Version(ctx context.Context, version string) (*Entry, error) {
 // is an [*Error] if the director rejected the request, and an [*ErrNoDirector] if none responded. If in is a [Change] that a director may
 // have received, the error is always an [*Error] with its outcome. Over HTTPS, that applies to every request that changes something.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
-	r := apiconn.Request{Method: method, Path: path, Change: isChange(in) || c.Remote() && method != http.MethodGet && !isDryRun(in)}
+	_, handover := in.(Handover)
+	r := apiconn.Request{Method: method, Path: path}
+	r.Change = handover || isChange(in) || c.Remote() && method != http.MethodGet && !isDryRun(in)
 	if in != nil {
 		var err error
 		if r.Body, err = json.Marshal(in); err != nil {

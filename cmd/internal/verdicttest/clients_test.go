@@ -94,11 +94,18 @@ func socketAddress(a netip.AddrPort) unix.Sockaddr {
 
 // request reports whether a client is served.
 func (s *site) request(from netip.Addr) bool {
+	c := s.dial(from, s.vip, s.udp)
+	defer c.Close()
+	return exchange(c, "GET / HTTP/1.0\r\nHost: site\r\n\r\n")
+}
+
+// dial starts a connection. It returns nil after an error.
+func (s *site) dial(from netip.Addr, to netip.AddrPort, udp bool) *os.File {
 	family, kind := unix.AF_INET, unix.SOCK_STREAM
 	if s.ipv6 {
 		family = unix.AF_INET6
 	}
-	if s.udp {
+	if udp {
 		kind = unix.SOCK_DGRAM
 	}
 	var fd int
@@ -107,17 +114,25 @@ func (s *site) request(from netip.Addr) bool {
 		return err
 	})
 	if err != nil {
-		return false
+		return nil
 	}
 	err = errors.Join(unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TRANSPARENT, 1),
 		unix.Bind(fd, socketAddress(netip.AddrPortFrom(from, 0))))
-	_ = unix.Connect(fd, socketAddress(s.vip)) // the first write waits for the result
+	_ = unix.Connect(fd, socketAddress(to)) // the first write waits for the result
 	f := os.NewFile(uintptr(fd), "client")
-	defer f.Close()
-	if err != nil || f.SetDeadline(time.Now().Add(clientTimeout)) != nil {
+	if err != nil {
+		_ = f.Close()
+		return nil
+	}
+	return f
+}
+
+// exchange reports whether a request gets status 200.
+func exchange(f *os.File, request string) bool {
+	if f.SetDeadline(time.Now().Add(clientTimeout)) != nil {
 		return false
 	}
-	if _, err := f.WriteString("GET / HTTP/1.0\r\nHost: site\r\n\r\n"); err != nil {
+	if _, err := f.WriteString(request); err != nil {
 		return false
 	}
 	b := make([]byte, 1000)

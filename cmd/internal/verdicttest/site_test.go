@@ -229,7 +229,7 @@ func (s *site) serve(host string) {
 	}
 	s.must(s.world.Machine(host).Do(func() error {
 		if s.udp {
-			return s.serveUDP()
+			return s.serveUDP(s.vip)
 		}
 		l, err := net.Listen("tcp", port)
 		if err != nil {
@@ -244,12 +244,12 @@ func (s *site) serve(host string) {
 
 func freeBind(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_FREEBIND, 1) }
 
-func (s *site) serveUDP() error {
+func (s *site) serveUDP(at netip.AddrPort) error {
 	config := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
 		_ = c.Control(func(fd uintptr) { err = freeBind(int(fd)) })
 		return err
 	}}
-	c, err := config.ListenPacket(context.Background(), "udp", s.vip.String())
+	c, err := config.ListenPacket(context.Background(), "udp", at.String())
 	if err != nil {
 		return err
 	}

@@ -106,10 +106,15 @@ func (s *site) awaitHealthy(what string) {
 	})
 }
 
+// applyFirst applies a specification as soon as the cluster has formed.
+func (s *site) applyFirst(text string) {
+	path := s.write("site.yaml", text)
+	s.on("d1", fmt.Sprintf("for i in $(seq 60); do $drover apply --director %s -f %s && exit; sleep 1; done; exit 1", s.socket("d1"), path))
+}
+
 func startSite(t *testing.T, k kind) *site {
 	s := newSite(t, k)
-	path := s.write("site.yaml", s.specification())
-	s.on("d1", fmt.Sprintf("for i in $(seq 60); do $drover apply --director %s -f %s && exit; sleep 1; done; exit 1", s.socket("d1"), path))
+	s.applyFirst(s.specification())
 	s.awaitHealthy("at the start")
 	return s
 }

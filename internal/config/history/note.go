@@ -71,6 +71,11 @@ func ParseNote(text string) (n Note) {
 // RollbackTo returns the message of a rollback without a reason.
 func RollbackTo(version string) string { return "rollback to " + version }
 
+// VerificationFailed starts the message with which a verification restores a version. It is part of the stored format.
+const VerificationFailed = "verification failed: "
+
+func (n Note) byVerification() bool { return strings.HasPrefix(n.Message, VerificationFailed) }
+
 // repeats reports whether the message adds nothing to the summary.
 func (n Note) repeats() bool {
 	return n.Message == "" || n.Message == n.Summary || strings.HasPrefix(n.Summary, n.Message+": ")

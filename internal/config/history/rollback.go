@@ -25,6 +25,8 @@ type Rollback struct {
 	Restored replica.Version // zero if it only ends a drain
 	Undone   replica.Entry   // the applied version that it replaces, or that stays in force if it only ends a drain
 	Ended    []string        // the real servers whose drains it ends
+	// AlreadyUndone means that there is nothing to do, because Undone is the restore of a verification.
+	AlreadyUndone bool
 }
 
 // Latest returns the rollback of the latest change, without regard to drains that have ended.
@@ -47,6 +49,9 @@ func (l *Lineage) Latest() (Rollback, error) {
 	if len(latest) > 0 {
 		next, err := without(head, latest, l.Before(l.entries[0].Change))
 		return Rollback{Content: next.Text, Exact: true, Undone: l.entries[applied], Ended: names(latest)}, err
+	}
+	if ParseNote(l.entries[applied].What).byVerification() {
+		return Rollback{AlreadyUndone: true, Undone: l.entries[applied]}, nil
 	}
 	if applied+1 == len(l.entries) {
 		return Rollback{}, ErrNoEarlier

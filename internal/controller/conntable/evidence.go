@@ -133,6 +133,11 @@ func (e *Entry) key() key { return key{e.Protocol, e.Client, e.Virtual} }
 // template reports whether the entry assigns a persistent client to a server.
 func (e *Entry) template() bool { return e.Client.Port() == 0 }
 
+// UsedWithin reports whether the entry is an established connection, or has served a client within d.
+func (e *Entry) UsedWithin(d time.Duration) bool {
+	return e.State == established || !e.template() && e.State != opening && time.Since(e.Last) < d
+}
+
 // tcp reports whether the entry is a TCP connection.
 func (e *Entry) tcp() bool { return e.Protocol == ipvs.TCP && !e.template() }
 

@@ -73,6 +73,7 @@ type endpoint struct {
 	known   map[voter]client
 	history []entry // ordered by decided
 	total   uint64  // completed handshakes
+	tally   tally
 	// lastSeen is when the last connection of a voter was decided, and lastRate the number of handshakes in the history when its silence
 	// was noticed.
 	lastSeen time.Time
@@ -117,13 +118,14 @@ func newLedger() *ledger {
 		datagrams: make(map[netip.Addr]time.Time), counts: make(counters)}
 }
 
-// setIndex applies a new specification. The evidence for a port is discarded if its service is added, removed or renamed.
+// setIndex applies a new specification. The evidence for a port is discarded if its service is removed. A service that takes
+// over a port, or is renamed, must serve its known clients.
 func (l *ledger) setIndex(x *index) {
 	l.index = x
 	for a, e := range l.endpoints {
 		old := e.name()
 		e.service, e.results = x.service(a), nil
-		if _, isVIP := x.anycast[a.Addr()]; e.name() != old || e.service == nil && !(isVIP && x.open(a.Addr())) {
+		if _, isVIP := x.anycast[a.Addr()]; e.service == nil && (old != "" || !isVIP || !x.open(a.Addr())) {
 			delete(l.endpoints, a)
 		} else if e.service != nil {
 			e.listed = slices.Contains(listedPorts(e.service), a.Port())
@@ -188,6 +190,7 @@ func (l *ledger) add(o *handshake.Outcome, local bool, now time.Time) (added boo
 	x.ignored = !o.OK && (!known || !e.canVote(c, o))
 	l.attempted = l.attempted || o.Repeated && !local
 	l.counts.add(e, "", &x)
+	e.tally.add(&x)
 	if o.OK {
 		l.remember(e, x.voter(), client{served: now, replied: c.replied || o.Stage == handshake.Reply})
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/observe/echo"
@@ -46,6 +47,8 @@ type Options struct {
 	Status func(context.Context) (*controller.Status, error)
 	// Timeouts returns the timeouts of IPVS.
 	Timeouts func(context.Context) (ipvs.Timeouts, error)
+	// Connections is [controller.Controller.EachConnection].
+	Connections func(ctx context.Context, urgent bool, visit func([]conntable.Entry) error) (inexact bool, err error)
 	// Settings returns the current options of this director.
 	Settings  func() *spec.Options
 	Clustered bool
@@ -92,6 +95,7 @@ type snapshot struct {
 	counts counters
 	echoes []echo.Result
 	silent []controller.Problem
+	usage  usage
 }
 
 // New returns a monitor that has no sockets before it runs.
@@ -150,7 +154,7 @@ func (m *Monitor) step(ctx context.Context) {
 	m.o.Health.SetEjected(m.ejections.reasons())
 	m.report(append(m.paths.evaluate(s, found.problems, now), m.limitations()...))
 	m.share(s, now)
-	m.snapshot.Store(&snapshot{counts: maps.Clone(m.ledger.counts), echoes: s.Results, silent: found.silent})
+	m.snapshot.Store(&snapshot{counts: maps.Clone(m.ledger.counts), echoes: s.Results, silent: found.silent, usage: m.ledger.usage(s)})
 	m.round++
 }
 

@@ -36,5 +36,5 @@ func addClients(s *api.Service, svc *spec.Service, e *clientwatch.Evidence) {
 	}
 }
 
-// WatchClients makes the status include the real servers whose replies a monitor misses. Call it before the server handles requests.
-func (s *Server) WatchClients(m *clientwatch.Monitor) { s.silent = m.Silent }
+// WatchClients adds the evidence of a monitor to the status and to verifications. Call it before the server handles requests.
+func (s *Server) WatchClients(m *clientwatch.Monitor) { s.clients = m }

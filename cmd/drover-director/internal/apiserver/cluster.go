@@ -78,6 +78,9 @@ func (s *Server) Handover(ctx context.Context, h api.Handover) error {
 	return s.director.Roles.Handover(ctx, h)
 }
 
+// Reversals returns warnings if a handover would not last.
+func (s *Server) Reversals(h api.Handover) []string { return s.director.Roles.Reversals(h) }
+
 func (s *Server) maintenance(ctx context.Context, x api.Maintenance) error {
 	if !x.On {
 		if err := s.director.PersistMaintenance(false); err != nil {

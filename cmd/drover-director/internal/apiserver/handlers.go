@@ -98,12 +98,14 @@ func (s *Server) serveHandover(ctx context.Context, h api.Handover) (*api.Cluste
 		h.Forwarded = false
 		s.AddEvent(slog.LevelInfo, sink.Handover, fmt.Sprintf("%s requests a handover over the API", u))
 	}
+	reversals := s.Reversals(h)
 	if err := s.Handover(ctx, h); err != nil {
 		return nil, err
 	}
 	out, err := s.clusterState(ctx)
 	if err == nil {
 		s.addChecks(ctx, out)
+		out.Reversals = reversals
 	}
 	return out, err
 }

@@ -2,7 +2,11 @@ package apiserver
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 
 	"github.com/drover-lb/drover/cmd/drover-director/internal/rollout"
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -10,11 +14,31 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/gossip/outcome"
 )
 
 func (s *Server) newRollout() *rollout.Rollout {
 	return rollout.New(rollout.Options{Node: s.director.Node, Specification: s.director.Specification, Verdict: s.Verdict,
-		Services: s.Services, Event: func(level slog.Level, text string) { s.AddEvent(level, "spec", text) }})
+		Services: s.Services, Expand: s.director.Members.With, Event: func(level slog.Level, text string) { s.AddEvent(level, "spec", text) }})
+}
+
+// serveClients responds to the [outcome.Query] of a director.
+func (s *Server) serveClients(ctx context.Context, from string, request []byte) ([]byte, error) {
+	if from != s.director.Settings.Name && !slices.Contains(s.director.Directors(), from) {
+		return nil, fmt.Errorf("%s is not a director of this cluster", from)
+	}
+	if s.clients == nil {
+		return nil, errors.New("this director does not watch its clients")
+	}
+	var q outcome.Query
+	if err := json.Unmarshal(request, &q); err != nil {
+		return nil, err
+	}
+	out, err := s.clients.Outcomes(ctx, &q)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(out)
 }
 
 // VerifyChanges lets the verifications of changes run until ctx ends.

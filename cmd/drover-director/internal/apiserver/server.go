@@ -26,6 +26,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/keyshare"
+	"github.com/drover-lb/drover/internal/observe/clientwatch"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -61,7 +62,7 @@ type Server struct {
 	submitted     chan struct{}            // has a token for each drain on its way to the active director
 	newObserver   func() ServiceObserver   // nil for none; see [Server.ShareSurveys]
 
-	silent func() []controller.Problem // nil for none; see [Server.WatchClients]
+	clients *clientwatch.Monitor // nil for none; see [Server.WatchClients]
 
 	// Set by Attach.
 	controller *controller.Controller
@@ -98,6 +99,7 @@ func (s *Server) Attach(d *director.Director, fencing string) {
 	s.tickets, s.rollout = newTickets(d, s.events, s.log), s.newRollout()
 	d.Node.HandleRequest(gossip.KindTable, s.serveTable)
 	examiner.Serve(d.Node, func(name string) bool { return name == d.Settings.Name || slices.Contains(d.Directors(), name) })
+	d.Node.HandleRequest(gossip.KindClients, s.serveClients)
 	d.Node.HandleRequest(gossip.KindEvents, s.serveEvents)
 }
 
@@ -121,8 +123,8 @@ func (s *Server) UserHandler() http.Handler { return s.table().ForUsers() }
 // Status returns the state of this director.
 func (s *Server) Status(ctx context.Context) (*controller.Status, error) {
 	st, err := awaitStatus(ctx, s.controller.Status)
-	if err == nil && s.silent != nil {
-		st.Problems = append(st.Problems, s.silent()...)
+	if err == nil && s.clients != nil {
+		st.Problems = append(st.Problems, s.clients.Silent()...)
 	}
 	return st, err
 }

@@ -47,6 +47,7 @@ type pageDirector interface {
 	RollBack(ctx context.Context, q admin.Revert) (*api.Changed, error)
 	LocalCluster(ctx context.Context) (*api.Cluster, error)
 	Handover(ctx context.Context, h api.Handover) error
+	Reversals(api.Handover) []string
 	AddEvent(level slog.Level, kind, text string)
 }
 
@@ -111,6 +112,9 @@ func (p *changer) promote(ctx context.Context, who string, w *changeRequest) (*r
 		return &routes.PageResult{Effects: []string{w.Node + " is active."}}, nil
 	}
 	out := &routes.PageResult{Title: fmt.Sprintf("Make %s the active director?", w.Node), Button: "Promote " + w.Node}
+	for _, text := range p.director.Reversals(api.Handover{To: w.Node}) {
+		out.Effects = append(out.Effects, "WARNING: "+text+".")
+	}
 	for _, g := range c.Groups {
 		if g.Active == w.Node {
 			continue
@@ -145,6 +149,9 @@ func (p *changer) rollback(ctx context.Context, who string, w *changeRequest) (*
 	done, err := p.director.RollBack(ctx, q)
 	if err != nil {
 		return nil, err
+	}
+	if done.AlreadyUndone {
+		return nil, admin.Refuse(http.StatusUnprocessableEntity, "a verification has already undone the last change")
 	}
 	if !w.DryRun {
 		return routes.PageResultOf(done), nil

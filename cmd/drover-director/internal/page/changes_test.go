@@ -74,6 +74,8 @@ func (d *recordingDirector) Handover(_ context.Context, h api.Handover) error {
 	return nil
 }
 
+func (d *recordingDirector) Reversals(api.Handover) []string { return nil }
+
 func (d *recordingDirector) AddEvent(slog.Level, string, string) {}
 
 func TestChanges(t *testing.T) {

@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/netip"
 	"slices"
@@ -139,13 +138,7 @@ func (r *Rollout) ask(ctx context.Context, targets []*target) []*target {
 
 func (r *Rollout) askOne(ctx context.Context, t *target) {
 	var out gossip.Previewed
-	b, err := json.Marshal(t.preview)
-	if err == nil {
-		b, err = r.o.Node.Request(ctx, t.Name, gossip.KindPreview, b)
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &out)
-	}
+	err := request(ctx, r.o.Node, t.Name, gossip.KindPreview, t.preview, &out)
 	_, responds := errors.AsType[*cluster.RemoteError](err)
 	switch {
 	case responds:

@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"cmp"
+	"reflect"
 	"slices"
 	"time"
 
@@ -39,12 +41,20 @@ type regressions struct {
 	allowRejection bool
 }
 
-func newRegressions(before *admin.Verdict, old, next *spec.Spec, allowRejection bool) *regressions {
+func newRegressions(before *admin.Verdict, old, next *spec.Spec, changed *difference, allowRejection bool) *regressions {
 	g := &regressions{before: make(map[subject]bool), old: old, next: next, present: make(map[subject]time.Duration),
 		oldRoutes: routesByPool(&old.Distribution), nextRoutes: routesByPool(&next.Distribution), allowRejection: allowRejection}
-	for i := range before.Problems {
-		if p := &before.Problems[i]; harmful(p) {
-			g.before[subjectOf(p)] = true
+	renamed := make(map[string]string)
+	for _, s := range changed.services {
+		if s.was != nil && s.now != nil {
+			renamed[s.was.Name] = s.now.Name
+		}
+	}
+	for _, p := range before.Problems {
+		if harmful(&p) {
+			g.before[subjectOf(&p)] = true
+			p.Service = cmp.Or(renamed[p.Service], p.Service)
+			g.before[subjectOf(&p)] = true
 		}
 	}
 	return g
@@ -52,7 +62,7 @@ func newRegressions(before *admin.Verdict, old, next *spec.Spec, allowRejection 
 
 // harmful reports whether a problem affects clients, or keeps the change from taking effect.
 func harmful(p *admin.Problem) bool {
-	return p.Severity == admin.Critical || p.Code == "old_path" || p.Code == rejectedCode
+	return p.Severity == admin.Critical || p.Code == "old_path" || p.Code == unprovenCode || p.Code == rejectedCode
 }
 
 // routesByPool returns the text of the routes and listeners whose clients depend on each pool; nil if that is unknown.
@@ -93,7 +103,7 @@ func (g *regressions) isRegression(p *admin.Problem) bool {
 	if p.Service == "" && g.nextRoutes != nil && slices.ContainsFunc(g.next.Distribution.PoolConfigs(), isPool) {
 		routes := g.nextRoutes[p.Pool]
 		if len(routes) == 0 {
-			return false
+			return g.changesChecks(isPool) && !g.before[subjectOf(p)]
 		}
 		if slices.ContainsFunc(routes, func(route string) bool { return !slices.Contains(g.oldRoutes[p.Pool], route) }) {
 			return true
@@ -104,6 +114,18 @@ func (g *regressions) isRegression(p *admin.Problem) bool {
 		}
 	}
 	return !g.before[subjectOf(p)]
+}
+
+// changesChecks reports whether a pool existed before with other checks.
+func (g *regressions) changesChecks(isPool func(config.Pool) bool) bool {
+	old, next := g.old.Distribution.PoolConfigs(), g.next.Distribution.PoolConfigs()
+	i := slices.IndexFunc(old, isPool)
+	return i >= 0 && !reflect.DeepEqual(old[i].Checks, next[slices.IndexFunc(next, isPool)].Checks)
+}
+
+// current returns the regressions in a verdict, even if they are not confirmed.
+func (g *regressions) current(v *admin.Verdict) []admin.Problem {
+	return slices.DeleteFunc(slices.Clone(v.Problems), func(p admin.Problem) bool { return !g.isRegression(&p) })
 }
 
 // isNew reports whether a problem concerns a service or a VIP that the change has added. It has no clients yet, so it may take the whole

@@ -30,7 +30,16 @@ func (r *Rollout) rollBack(ctx context.Context, q *admin.Revert) (*admin.Changed
 	if err := checkCondition(log, &plan, &ch, q.Version == ""); err != nil {
 		return nil, admin.WithNotMade(err)
 	}
+	if plan.AlreadyUndone {
+		head, _ := log.Head()
+		return &admin.Changed{Version: head.Change.String(), Unchanged: true, Stored: []string{}, AlreadyUndone: true,
+			Applied: originOf(plan.Undone)}, nil
+	}
 	return r.submit(ctx, &plan, ch)
+}
+
+func originOf(e replica.Entry) *admin.Origin {
+	return &admin.Origin{Version: e.Change.String(), Who: e.Who, When: e.Time(), What: history.ParseNote(e.What).String()}
 }
 
 // checkCondition makes a change conditional on the newest version of log if its plan depends on that. A condition of the user must then
@@ -103,7 +112,7 @@ func (r *Rollout) submit(ctx context.Context, plan *history.Rollback, ch admin.C
 		out.EndedDrains = plan.Ended
 	}
 	e := plan.Undone
-	applied := &admin.Origin{Version: e.Change.String(), Who: e.Who, When: e.Time(), What: history.ParseNote(e.What).String()}
+	applied := originOf(e)
 	out.Restored = ch.Restores
 	if plan.Restored.IsZero() || plan.Restored == e.Change {
 		out.Applied = applied

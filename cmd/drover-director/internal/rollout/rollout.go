@@ -38,6 +38,7 @@ type Options struct {
 	Specification Specification // must be editable
 	Verdict       func(context.Context) (*admin.Verdict, error)
 	Services      func(context.Context) (*api.Services, error) // with the counters of all directors
+	Expand        func(*spec.Spec) spec.Spec                   // adds the members of pools
 	Event         func(level slog.Level, text string)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/netip"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -69,7 +69,7 @@ func (m *memory) Submit(_ context.Context, _ string, c admin.Change, _ string) (
 	if e, ok := m.log.Head(); ok && string(e.Content) == c.Content {
 		return &admin.Changed{Version: e.Version.String(), Unchanged: true}, nil
 	}
-	log, e, err := m.log.Propose(1, replica.Version{}, []byte(c.Content), replica.Meta{When: time.Now()})
+	log, e, err := m.log.Propose(1, replica.Version{}, []byte(c.Content), replica.Meta{When: time.Now(), What: c.What})
 	m.log = log.Acknowledge(e.Version)
 	if m.stored != nil {
 		m.stored(e.Version.String())
@@ -85,8 +85,14 @@ func newRollout(t *testing.T, net *clustertest.Network, verdict func() []admin.P
 	}
 	d2, _ := gossiptest.Join(t, net, "d2", cluster.Director)
 	_, stopLeader = gossiptest.Join(t, net, "d1", cluster.Director, d2.Address().String())
-	return New(Options{Node: d2, Specification: m, Event: func(slog.Level, string) {},
-		Verdict: func(context.Context) (*admin.Verdict, error) { return &admin.Verdict{Problems: verdict()}, nil }}), m, stopLeader
+	return New(options(d2, m, verdict)), m, stopLeader
+}
+
+func options(n *cluster.Node, m *memory, verdict func() []admin.Problem) Options {
+	return Options{Node: n, Specification: m, Event: func(slog.Level, string) {},
+		Expand:   func(s *spec.Spec) spec.Spec { return *s },
+		Services: func(context.Context) (*api.Services, error) { return new(api.Services), nil },
+		Verdict:  func(context.Context) (*admin.Verdict, error) { return &admin.Verdict{Problems: verdict()}, nil }}
 }
 
 func TestNodes(t *testing.T) {
@@ -170,25 +176,6 @@ func TestNodes(t *testing.T) {
 	}
 }
 
-func TestClosedAddresses(t *testing.T) {
-	for name, c := range map[string]struct{ from, to, want string }{
-		"another pool":            {"pool: web", "pool: other", "[] []"},
-		"a renamed service":       {"name: web", "name: shop", "[] []"},
-		"more ports":              {"port: 80, pool", "port: [79, 80], pool", "[] []"},
-		"another port":            {"port: 80, pool", "port: 81, pool", "[TCP 192.0.2.10:80] []"},
-		"another protocol":        {"port: 80, pool", "port: 80, protocol: udp, pool", "[TCP 192.0.2.10:80] []"},
-		"another VIP":             {"vips: [192.0.2.10]", "vips: [192.0.2.11]", "[TCP 192.0.2.10:80] []"},
-		"only the listener stays": {"{name: web, address: 192.0.2.10, port: 80, pool: web}", "", "[] []"},
-		"another listener":        {"0.0.0.0, port: 80", "0.0.0.0, port: 81", "[] [0.0.0.0:80]"},
-	} {
-		r := new(Rollout)
-		got := closedBy(r.parse(present), r.parse(strings.Replace(present, c.from, c.to, 1)))
-		if text := fmt.Sprint(got.services, got.listeners); text != c.want {
-			t.Errorf("%s: got %s, want %s", name, text, c.want)
-		}
-	}
-}
-
 func TestVerification(t *testing.T) {
 	poolDown := func(name string) admin.Problem {
 		return admin.Problem{Code: "pool_down", Severity: admin.Critical, Pool: name}
@@ -210,7 +197,10 @@ func TestVerification(t *testing.T) {
 		"it recovers at once":         {next: otherPort, problem: poolDown("app"), until: second, want: admin.Kept},
 		"no route uses it":            {next: otherPort, problem: poolDown("unused"), until: forever, want: admin.Kept},
 		"clients are still served":    {next: otherPort, problem: admin.Problem{Severity: admin.Degraded}, until: forever, want: admin.Kept},
-		"a route to a dead pool":      {next: strings.Replace(present, "/old", "/new", 1), want: admin.Restored},
+		"a check never passes":        {next: otherPort, problem: admin.Problem{Code: unprovenCode}, until: forever, want: admin.Restored},
+		"nor one without clients": {next: strings.Replace(present, "unused,", "unused, checks: http,", 1), problem: poolDown("unused"),
+			until: forever, want: admin.Restored},
+		"a route to a dead pool": {next: strings.Replace(present, "/old", "/new", 1), want: admin.Restored},
 		"a route away from it": {next: strings.Replace(present, "[{path: /old", "[{path: /old/a, pool: app}, {path: /old", 1),
 			want: admin.Kept},
 		"a fallback to a dead pool": {next: strings.Replace(present, ", {pool: app}]", "]", 1), want: admin.Restored},
@@ -254,6 +244,15 @@ func TestVerification(t *testing.T) {
 				got := r.Verifications()[0]
 				if got.Outcome != c.want || (m.text() == present) != (c.want == admin.Restored) {
 					t.Errorf("got %+v, want %s; in force:\n%s", got, c.want, m.text())
+				}
+				if c.want == admin.Kept && (len(got.NotObserved) == 0 || !strings.Contains(got.Text, "not observed: ")) {
+					t.Errorf("there was no client, but the result is %+v", got)
+				}
+				if c.want == admin.Restored {
+					out, err := r.Rollback(t.Context(), admin.Revert{})
+					if err != nil || !out.AlreadyUndone || !out.Unchanged || m.text() != present {
+						t.Errorf("a rollback afterwards: %+v, %v", out, err)
+					}
 				}
 			})
 		})

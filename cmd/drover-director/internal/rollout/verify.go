@@ -13,17 +13,20 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/config/history"
+	"github.com/drover-lb/drover/internal/config/loss"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 const (
-	// evaluateInterval is the minimum pause between two evaluations of the verdict. In a large site, they take at most a fifth of the time.
+	// evaluateInterval is the minimum pause between two evaluations of the verdict. It is longer in a large site.
 	evaluateInterval = 250 * time.Millisecond
 	// maxOvertime limits how long a verification continues after its time, because a problem has just appeared.
-	maxOvertime = 2 * confirmTime
+	maxOvertime = 3 * confirmTime
 	// restoreTimeout limits the attempts to restore the previous version.
 	restoreTimeout = 30 * time.Second
 	// recoveryTimeout limits the wait for the checks to pass again afterwards.
@@ -41,6 +44,11 @@ type verification struct {
 	duration    time.Duration
 	leader      cluster.Member // the director that has ordered the change
 	regressions *regressions
+	clients     *comparison
+	datagrams   datagrams
+	checks      changedChecks
+	began       time.Time
+	closed      []closure
 	rejections  []admin.Problem
 }
 
@@ -61,7 +69,8 @@ func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline t
 	if next == nil { // the active director rejects it, unless it is of a later release
 		next = old
 	}
-	if err := r.rejectClosing(ctx, old, next); err != nil {
+	v := &verification{who: ch.Who, duration: time.Duration(ch.VerifySeconds * float64(time.Second))}
+	if err := r.observeBefore(ctx, v, new(r.o.Expand(old)), new(r.o.Expand(next))); err != nil {
 		return nil, admin.WithNotMade(err)
 	}
 	before, err := r.o.Verdict(ctx)
@@ -78,7 +87,7 @@ func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline t
 	if err != nil {
 		return nil, admin.WithNotMade(err)
 	}
-	v := &verification{who: ch.Who, duration: time.Duration(ch.VerifySeconds * float64(time.Second))}
+	v.began = time.Now()
 	v.leader, _ = r.o.Node.Member(leader)
 	out, err := r.apply(r.lifetime, ch, r.targets(next), deadline, false)
 	if err != nil {
@@ -91,7 +100,7 @@ func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline t
 		return out, nil
 	}
 	v.version, _ = replica.ParseVersion(out.Version)
-	v.regressions = newRegressions(before, old, next, ch.AllowRejection)
+	v.regressions = newRegressions(before, old, next, v.clients.changed, ch.AllowRejection)
 	for _, n := range out.Nodes {
 		if n.State == admin.NodeRejects && !n.RejectsPresent && !ch.AllowRejection {
 			v.rejections = append(v.rejections, admin.Problem{Code: rejectedCode, Severity: admin.Degraded, Node: n.Name,
@@ -100,6 +109,32 @@ func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline t
 	}
 	out.Verification = r.start(v)
 	return out, nil
+}
+
+// observeBefore records what clients get before a change, and returns an error if it would take away something that they use.
+func (r *Rollout) observeBefore(ctx context.Context, v *verification, old, next *spec.Spec) error {
+	earlier, err := r.readCounters(ctx)
+	if err != nil {
+		return err
+	}
+	changed, losses := newDifference(old, next), loss.Of(old, next)
+	v.clients, v.datagrams = newComparison(r.askWitnesses, changed), newDatagrams(changed, earlier)
+	v.checks = newChangedChecks(changed, earlier)
+	if !old.Equal(next) {
+		v.clients.observeBefore(ctx, len(losses) > 0)
+	}
+	if len(losses) == 0 {
+		return context.Cause(ctx)
+	}
+	now, err := r.readCounters(ctx)
+	if err != nil {
+		return err
+	}
+	v.closed = closures(losses, earlier, now)
+	if err := r.rejectClosing(ctx, v.closed); err != nil {
+		return err
+	}
+	return r.rejectEnding(ctx, losses)
 }
 
 // unchanged returns the outcome for a version that was in force already, or nil if clients have no problem. The request may repeat one
@@ -186,13 +221,21 @@ func (r *Rollout) conclude(v *verification) admin.Verification {
 	lineage := history.NewLineage(r.o.Specification.Log())
 	out := admin.Verification{Outcome: admin.Kept, InForce: lineage.Applied().String(),
 		Text: fmt.Sprintf("version %v is verified: no new problem affected clients for %v", v.version, v.duration)}
+	list := slices.Concat(v.clients.unobserved(), v.datagrams.unobserved(), v.checks.unobserved)
+	for _, c := range v.closed {
+		list = append(list, "clients of the removed "+c.name)
+	}
+	if len(list) > 0 {
+		out.NotObserved = slices.Compact(list)
+		out.Text += "; not observed: " + plaintext.List(out.NotObserved, maxEvidence)
+	}
 	if err := lineage.CheckInEffect(v.version); err != nil {
 		out.Outcome, out.Text = admin.Superseded, fmt.Sprintf("version %v is not verified, because it was replaced: %v", v.version, err)
 	}
 	return out
 }
 
-// watch evaluates the verdict until it confirms regressions, or the time is up.
+// watch evaluates the verdict and the clients until it confirms regressions, or the time is up.
 func (r *Rollout) watch(ctx context.Context, v *verification) ([]admin.Problem, error) {
 	end := time.Now().Add(v.duration)
 	for {
@@ -200,13 +243,15 @@ func (r *Rollout) watch(ctx context.Context, v *verification) ([]admin.Problem, 
 			return nil, err
 		}
 		began := time.Now()
-		now, err := r.o.Verdict(ctx)
-		if err == nil && now.State == admin.Undetermined {
-			err = errors.New("the verdict is unknown: " + now.Summary)
-		}
 		last, overtime := began.After(end), began.After(end.Add(maxOvertime))
+		now, err := r.observeAfter(ctx, v, last)
 		if err == nil {
-			if confirmed, open := v.regressions.evaluate(now, began, last); len(confirmed) > 0 || last && !open {
+			confirmed, open := v.regressions.evaluate(now, began, last)
+			failing, pending := v.clients.evaluate(last)
+			if len(failing) > 0 { // which the new problems probably explain
+				return append(v.regressions.current(now), failing...), nil
+			}
+			if len(confirmed) > 0 || last && !open && !pending {
 				return confirmed, nil
 			}
 			err = errors.New("new problems keep appearing and disappearing")
@@ -214,10 +259,28 @@ func (r *Rollout) watch(ctx context.Context, v *verification) ([]admin.Problem, 
 		if overtime {
 			return nil, err
 		}
-		if !wakeup.Sleep(ctx, max(evaluateInterval, 4*time.Since(began))) {
+		if !wakeup.Sleep(ctx, max(evaluateInterval, min(4*time.Since(began), confirmTime))) {
 			return nil, errors.New("the director is stopping")
 		}
 	}
+}
+
+// observeAfter samples the clients, and returns the verdict with the problems of new NAT paths, and at last of changed checks.
+func (r *Rollout) observeAfter(ctx context.Context, v *verification, last bool) (*admin.Verdict, error) {
+	v.clients.observeAfter(ctx)
+	now, err := r.o.Verdict(ctx)
+	if err == nil && now.State == admin.Undetermined {
+		err = errors.New("the verdict is unknown: " + now.Summary)
+	}
+	if err != nil || len(v.datagrams.paths) == 0 && (!last || len(v.checks.endpoints) == 0) {
+		return now, err
+	}
+	traffic, err := r.readCounters(ctx)
+	now.Problems = append(now.Problems, v.datagrams.evaluate(traffic)...)
+	if last {
+		now.Problems = append(now.Problems, v.checks.evaluate(traffic, v.began)...)
+	}
+	return now, err
 }
 
 // checkLeader returns an error if the director that has ordered the change has failed: the failure may be what harms clients. With
@@ -251,7 +314,7 @@ func (r *Rollout) restore(ctx context.Context, v *verification, evidence []admin
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	for {
-		done, err := r.undo(ctx, v, "verification failed: "+evidence[0].Text)
+		done, err := r.undo(ctx, v, history.VerificationFailed+evidence[0].Text)
 		refused, _ := errors.AsType[*admin.Error](err)
 		switch {
 		case err == nil:

@@ -19,15 +19,9 @@ import (
 // servePreview reports to a director whether this distributor would accept a specification. It changes nothing.
 func (s *site) servePreview(ctx context.Context, from string, payload []byte) ([]byte, error) {
 	var q gossip.Preview
-	if err := json.Unmarshal(payload, &q); err != nil {
+	own, running, err := s.readQuestion(ctx, from, payload, &q)
+	if err != nil {
 		return nil, err
-	}
-	var own, running *config.File
-	if err := s.do(ctx, func() { own, running = s.own, s.reporter.view.Load().file }); err != nil {
-		return nil, err
-	}
-	if !s.member.isDirector(own, from) {
-		return nil, errors.New("only directors may request a preview")
 	}
 	check := func(content string) error {
 		f, err := s.parseShared(own, content)
@@ -50,6 +44,18 @@ func (s *site) servePreview(ctx context.Context, from string, payload []byte) ([
 		out.RejectsPresent = check(q.Present.Distribution) != nil
 	}
 	return json.Marshal(out)
+}
+
+// readQuestion decodes the request of a director into q, and returns this distributor's own file and the configuration in force.
+func (s *site) readQuestion(ctx context.Context, from string, payload []byte, q any) (_, _ *config.File, _ error) {
+	var own, running *config.File
+	if err := s.do(ctx, func() { own, running = s.own, s.reporter.view.Load().file }); err != nil {
+		return nil, nil, err
+	}
+	if !s.member.isDirector(own, from) {
+		return nil, nil, errors.New("only directors may request a preview or the counts of clients")
+	}
+	return own, running, json.Unmarshal(payload, q)
 }
 
 // accepted returns the number of connections that each listener of f has accepted, by its addresses.

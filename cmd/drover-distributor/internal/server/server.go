@@ -121,6 +121,7 @@ func newSite(ctx context.Context, o *daemon.Process, u Upgrades) (*site, error) 
 			return nil, &app.ConfigError{Err: err}
 		}
 		s.member.node.HandleRequest(gossip.KindPreview, s.servePreview)
+		s.member.node.HandleRequest(gossip.KindClients, s.serveClients)
 	}
 	if u.Previous != nil {
 		s.reports, s.handovers = u.Previous.Reports, u.Previous.Handovers

@@ -1,0 +1,51 @@
+package rollout
+
+import (
+	"slices"
+	"time"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/admin"
+)
+
+// unprovenCode is the code of the problem that a changed check has passed on no real server.
+const unprovenCode = "check_unproven"
+
+// changedChecks watches the services whose checks change. A verification can end before a check has failed often enough for the verdict.
+type changedChecks struct {
+	endpoints  []string
+	unobserved []string // at the last evaluation
+}
+
+func newChangedChecks(changed *difference, before counters) (w changedChecks) {
+	passes := func(d api.Server) bool { return d.LastCheck == nil || d.LastCheck.Error == "" }
+	for _, p := range changed.services {
+		differ := p.was != nil && p.now != nil && len(p.now.Checks) > 0 && !slices.Equal(p.was.Checks, p.now.Checks)
+		if differ && slices.ContainsFunc(before.of(p.was.Endpoint()).Servers, passes) {
+			w.endpoints = append(w.endpoints, p.now.Endpoint())
+		}
+	}
+	return w
+}
+
+// evaluate returns the services whose last probes have all failed.
+func (w *changedChecks) evaluate(now counters, since time.Time) (out []admin.Problem) {
+	w.unobserved = nil
+	for _, endpoint := range w.endpoints {
+		s, failed, passed := now.of(endpoint), 0, false
+		for _, d := range s.Servers {
+			if c := d.LastCheck; c != nil && c.Error != "" {
+				failed++
+			} else if c != nil && c.When.After(since) {
+				passed = true
+			}
+		}
+		if failed > 0 && failed == len(s.Servers) {
+			out = append(out, admin.Problem{Code: unprovenCode, Severity: admin.Degraded, Service: s.Name,
+				Text: "the changed check of service " + s.Name + " fails on every real server", Cause: s.Servers[0].LastCheck.Error})
+		} else if !passed {
+			w.unobserved = append(w.unobserved, "the changed check of service "+s.Name)
+		}
+	}
+	return out
+}

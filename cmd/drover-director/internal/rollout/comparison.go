@@ -1,0 +1,207 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/gossip/outcome"
+	"github.com/drover-lb/drover/internal/wakeup"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+const (
+	// sampleInterval is a little more than the interval in which directors count handshakes.
+	sampleInterval = 1100 * time.Millisecond
+	// samplesBefore is the number of samples before a change. A subject with clients in each of them is steady.
+	samplesBefore = 3
+	// A steady subject has failed after maxSilence without any client, or after minSilence if the time is up.
+	minSilence, maxSilence = 4 * time.Second, 10 * time.Second
+)
+
+// failingCode is the code of the problem that clients are worse off.
+const failingCode = "clients_failing"
+
+// comparison compares what clients get before and after a change.
+type comparison struct {
+	ask      func(context.Context, map[string]outcome.Query) []*witness
+	changed  *difference
+	baseline uint64
+
+	readings map[string]map[outcome.Subject]outcome.Counts // the last ones of each witness
+	failures map[string]string                             // of the witnesses that have not responded last time
+	series   map[outcome.Subject]*series
+	sampled  time.Time
+	before   time.Duration // the time that the samples before the change cover
+	changeAt time.Time     // when all nodes ran the change
+	after    time.Duration // from then until the last sample
+}
+
+type series struct {
+	outcome.Series
+	concerned bool
+}
+
+func newComparison(ask func(context.Context, map[string]outcome.Query) []*witness, changed *difference) *comparison {
+	return &comparison{ask: ask, changed: changed, baseline: rand.Uint64() | 1, failures: make(map[string]string),
+		readings: make(map[string]map[outcome.Subject]outcome.Counts), series: make(map[outcome.Subject]*series)}
+}
+
+// sample returns the outcomes since the last call.
+func (c *comparison) sample(ctx context.Context) map[outcome.Subject]outcome.Counts {
+	first := c.sampled.IsZero()
+	queries := map[string]outcome.Query{admin.Director: {Baseline: c.baseline}}
+	if c.changed.distributed {
+		queries[admin.Distributor] = outcome.Query{Baseline: c.baseline, Start: first}
+	}
+	out := make(map[outcome.Subject]outcome.Counts)
+	c.sampled = time.Now()
+	for _, w := range c.ask(ctx, queries) {
+		last, known := c.readings[w.name]
+		if w.failure != "" {
+			c.failures[w.name] = w.failure
+			continue
+		}
+		delete(c.failures, w.name)
+		c.readings[w.name] = make(map[outcome.Subject]outcome.Counts, len(w.Readings))
+		for _, x := range w.Readings {
+			c.readings[w.name][x.Subject] = x.Counts
+			if c.series[x.Subject] == nil {
+				c.series[x.Subject] = &series{concerned: c.changed.concerns(x.Subject)}
+			}
+			if sum := out[x.Subject]; known || first {
+				sum.AddGrowth(last[x.Subject], x.Counts)
+				out[x.Subject] = sum
+			}
+		}
+	}
+	return out
+}
+
+// observeBefore takes the samples before the change. Unless wait is set, it returns at once if there has never been a client.
+func (c *comparison) observeBefore(ctx context.Context, wait bool) {
+	for s, counts := range c.sample(ctx) {
+		c.series[s].Earlier = counts
+	}
+	for began := c.sampled; (wait || len(c.series) > 0) && c.before < samplesBefore*sampleInterval; c.before = c.sampled.Sub(began) {
+		if !wakeup.Sleep(ctx, sampleInterval-time.Since(c.sampled)) {
+			return
+		}
+		for s, counts := range c.sample(ctx) {
+			c.series[s].Earlier.AddGrowth(outcome.Counts{}, counts)
+			c.series[s].Before.Add(counts)
+		}
+	}
+}
+
+// observeAfter takes a sample if one is due. The first one only marks the change. Directors count late, so their second one is discarded,
+// too.
+func (c *comparison) observeAfter(ctx context.Context) {
+	if c.changeAt.IsZero() {
+		c.sample(ctx)
+		c.changeAt = c.sampled
+	}
+	if time.Since(c.sampled) < sampleInterval {
+		return
+	}
+	for s, counts := range c.sample(ctx) {
+		if c.after > 0 || !s.Address.IsValid() {
+			c.series[s].After.Add(counts)
+		}
+	}
+	c.after = c.sampled.Sub(c.changeAt)
+}
+
+// evaluate returns the subjects whose clients are worse off, and whether others need more time. last means that the time is up.
+func (c *comparison) evaluate(last bool) (confirmed []admin.Problem, open bool) {
+	for subject, s := range c.series {
+		x := outcome.Situation{Concerned: s.concerned || s.After.Moved > 0, Final: last, After: c.after}
+		if !subject.Address.IsValid() { // directors only count known clients, so no scanner
+			x.Before = c.before
+		}
+		p := admin.Problem{Code: failingCode, Severity: admin.Critical}
+		if subject.Address.IsValid() {
+			p.VIP = subject.Address.Addr().String()
+		}
+		switch failure, worse := s.Worse(x); {
+		case worse:
+			p.Text = "clients of " + subject.String() + " fail"
+			p.Cause = fmt.Sprintf("%d of %d %s since the change", s.After.Failed[failure], s.After.Total(), describeFailure(subject, failure))
+		case !c.silent(subject, s):
+			continue
+		case c.after >= maxSilence || last && c.after >= minSilence:
+			p.Text, p.Cause = subject.String()+" serves no clients", "it had steady clients until the change"
+		default:
+			open = true
+			continue
+		}
+		confirmed = append(confirmed, p)
+	}
+	slices.SortFunc(confirmed, func(a, b admin.Problem) int { return strings.Compare(b.Text, a.Text) }) // routes before listeners
+	return confirmed, open || c.after == 0
+}
+
+// silent reports whether the steady clients of an address have disappeared with the change.
+func (c *comparison) silent(subject outcome.Subject, s *series) bool {
+	hasAddress := subject.Kind == outcome.Handshakes || subject.Kind == outcome.Listener
+	return hasAddress && s.concerned && s.Before.Serving == samplesBefore && s.After.Served == 0 && len(c.failures) == 0
+}
+
+func describeFailure(s outcome.Subject, f outcome.Failure) string {
+	switch {
+	case s.Kind == outcome.Handshakes:
+		return "handshakes have failed"
+	case s.Kind == outcome.Replies:
+		return "connections have got no reply"
+	case f == outcome.Unrouted:
+		return "requests have matched no route"
+	case f == outcome.Rejected:
+		return "requests were rejected, with status 4xx or in the TLS handshake,"
+	}
+	return "requests have got status 5xx or no response"
+}
+
+// unobserved describes what the change concerns, but has served no client since.
+func (c *comparison) unobserved() (out []string) {
+	served := func(match func(outcome.Subject) bool) bool {
+		for subject, s := range c.series {
+			if s.After.Served > 0 && match(subject) {
+				return true
+			}
+		}
+		return false
+	}
+	names := slices.Clone(c.changed.added)
+	for _, p := range c.changed.services {
+		tcp := p.now != nil && p.now.Transport() == ipvs.TCP
+		if tcp && !served(func(s outcome.Subject) bool { return servesTCP(p.now, s.Address) }) {
+			names = append(names, "service "+p.now.Name)
+		}
+	}
+	for vip := range c.changed.vips {
+		if !served(func(s outcome.Subject) bool { return s.Address.Addr() == vip }) {
+			names = append(names, "VIP "+vip.String())
+		}
+	}
+	for subject := range c.changed.subjects {
+		if s := c.series[subject]; s == nil || s.After.Served == 0 {
+			names = append(names, subject.String())
+		}
+	}
+	slices.Sort(names)
+	for _, why := range slices.Sorted(maps.Values(c.failures)) {
+		out = append(out, "some clients ("+why+")")
+	}
+	for _, name := range names {
+		out = append(out, "clients of "+name)
+	}
+	if c.changed.timeouts {
+		out = append(out, "the effect of the new timeouts on idle connections")
+	}
+	return out
+}

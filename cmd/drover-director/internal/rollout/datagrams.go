@@ -1,0 +1,83 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// datagrams watches the changed services that have no TCP handshakes. Their replies only pass a director with NAT.
+type datagrams struct {
+	services []*spec.Service
+	paths    []natPath
+}
+
+// natPath is a real server with masquerading.
+type natPath struct {
+	service *spec.Service
+	server  string
+	// required is set if the path is new, and a check or the former path shows that its clients get replies.
+	required       bool
+	first          *api.Traffic // since the kernel uses the path; nil before
+	flows, replies uint64       // since first
+}
+
+func newDatagrams(changed *difference, before counters) (w datagrams) {
+	for _, p := range changed.services {
+		if p.now == nil || p.now.Transport() == ipvs.TCP {
+			continue
+		}
+		w.services = append(w.services, p.now)
+		expects := before.of(p.now.Endpoint()).Traffic.OutPackets > 0 || slices.ContainsFunc(p.now.Checks, expectsDatagram)
+		for i := range p.now.RealServers {
+			d := &p.now.RealServers[i]
+			same := func(o spec.RealServer) bool { return o.DestKey == d.DestKey && o.Forward == d.Forward }
+			if d.Forward == ipvs.Masq {
+				w.paths = append(w.paths, natPath{service: p.now, server: d.Name,
+					required: expects && (p.was == nil || !slices.ContainsFunc(p.was.RealServers, same))})
+			}
+		}
+	}
+	return w
+}
+
+func expectsDatagram(c spec.Check) bool {
+	return c.Kind == spec.CheckDNS || c.Kind == spec.CheckUDP && !c.ReplyOptional
+}
+
+// evaluate returns the new paths that have had clients, but no reply.
+func (w *datagrams) evaluate(now counters) (out []admin.Problem) {
+	for i := range w.paths {
+		p := &w.paths[i]
+		servers := now.of(p.service.Endpoint()).Servers
+		j := slices.IndexFunc(servers, func(d api.Server) bool { return d.Name == p.server })
+		if j < 0 || slices.ContainsFunc(servers[j].Reasons, func(r api.Reason) bool { return r.Code == api.ReasonOldPath }) {
+			continue
+		}
+		t := servers[j].Traffic
+		if p.first == nil || t.Connections < p.first.Connections || t.OutPackets < p.first.OutPackets {
+			p.first = &t
+		}
+		p.flows, p.replies = t.Connections-p.first.Connections, t.OutPackets-p.first.OutPackets
+		if p.required && p.flows > 0 && p.replies == 0 {
+			out = append(out, admin.Problem{Code: "no_replies", Severity: admin.Critical, Service: p.service.Name, Server: p.server,
+				Text:  fmt.Sprintf("clients of %s get no reply from %s", p.service.Name, p.server),
+				Cause: "no reply has passed the director on the new NAT path", Fix: "make the director the gateway of that real server"})
+		}
+	}
+	return out
+}
+
+// unobserved describes the services for which no reply was seen.
+func (w *datagrams) unobserved() (out []string) {
+	for _, s := range w.services {
+		if !slices.ContainsFunc(w.paths, func(p natPath) bool { return p.service == s && p.replies > 0 }) {
+			out = append(out, "replies of service "+s.Name)
+		}
+	}
+	return out
+}

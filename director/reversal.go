@@ -1,0 +1,47 @@
+package director
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/internal/gossip"
+)
+
+// Reversals returns a warning for each director that would take a group back after a handover.
+func (r *Roles) Reversals(h gossip.Handover) (out []string) {
+	trackers, directors := r.peers.Trackers(), r.peers.Alive()
+	for _, group := range r.o.Groups {
+		var all []standing
+		for name, d := range directors {
+			t, known := trackers[name]
+			if _, unfit := d.Unfit[group]; known && !unfit && cmp.Or(h.Group, group) == group {
+				all = append(all, standing{name: name, penalty: t.Penalty(group), priority: t.Priority, preempts: t.Preempts,
+					active: slices.Contains(d.Active, group)})
+			}
+		}
+		if name, why := reverser(all, h.To, r.o.Mode == settings.Priority); name != "" {
+			out = append(out, fmt.Sprintf("%s will take group %s back, because %s; to prevent that, run on %[1]s: drover maintenance on",
+				name, group, why))
+		}
+	}
+	return out
+}
+
+// reverser returns the director that would take a group from to, or from the best standby if that is "". With byName, names break ties.
+func reverser(all []standing, to string, byName bool) (name, why string) {
+	slices.SortFunc(all, standing.compare)
+	next := slices.IndexFunc(all, func(s standing) bool { return s.name == to || to == "" && !s.active })
+	for _, s := range all[:max(next, 0)] {
+		switch {
+		case s.penalty < all[next].penalty:
+			return s.name, "the optional trackers give it priority"
+		case s.preempts && s.priority > all[next].priority:
+			return s.name, "it has preempt and a higher priority"
+		case s.preempts && byName:
+			return s.name, "it has preempt, the same priority and an earlier name"
+		}
+	}
+	return "", ""
+}

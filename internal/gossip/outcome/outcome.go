@@ -1,0 +1,115 @@
+// Package outcome counts what clients get, and decides whether they are worse off after a change.
+//
+// Counts belong to a subject that a change cannot rename: an address and port, or the route or listener that a request had before it.
+package outcome
+
+import (
+	"net/netip"
+	"time"
+)
+
+// Failure is a kind of failed connection or request. Each is compared separately, so that an ordinary one does not hide a new one.
+type Failure int
+
+const (
+	Error    Failure = iota // no reply, or status 5xx
+	Rejected                // status 4xx, or a failed TLS handshake
+	Unrouted                // no route matches
+	Failures                // the number of kinds
+)
+
+// Counts are the outcomes for a subject since any time.
+type Counts struct {
+	Served uint64           `json:"served"`
+	Failed [Failures]uint64 `json:"failed,omitzero"`
+	Moved  uint64           `json:"moved,omitempty"` // requests that another route has matched
+}
+
+// Total returns the number of all outcomes.
+func (c Counts) Total() uint64 {
+	return c.Served + c.Failed[Error] + c.Failed[Rejected] + c.Failed[Unrouted]
+}
+
+// AddGrowth adds the difference between two readings of counters, which may have started again.
+func (c *Counts) AddGrowth(from, to Counts) {
+	if to.Total() < from.Total() {
+		from = Counts{}
+	}
+	c.Served += to.Served - min(from.Served, to.Served)
+	c.Moved += to.Moved - min(from.Moved, to.Moved)
+	for i := range c.Failed {
+		c.Failed[i] += to.Failed[i] - min(from.Failed[i], to.Failed[i])
+	}
+}
+
+// Kind is a kind of [Subject].
+type Kind string
+
+const (
+	Handshakes Kind = "handshakes" // of known TCP clients at an address
+	Replies    Kind = "replies"    // to their first data
+	Listener   Kind = "listener"
+	Route      Kind = "route"
+)
+
+// Subject is something that has clients.
+type Subject struct {
+	Kind    Kind           `json:"kind"`
+	Name    string         `json:"name,omitempty"`
+	Address netip.AddrPort `json:"address,omitzero"`
+}
+
+func (s Subject) String() string {
+	if s.Address.IsValid() {
+		return "TCP " + s.Address.String()
+	}
+	return string(s.Kind) + " " + s.Name
+}
+
+// Reading has the counts of a subject.
+type Reading struct {
+	Subject
+	Counts
+}
+
+// Use is whether clients depend on something.
+type Use int
+
+const (
+	Unused Use = iota
+	Used       // it has a connection, or has had a client within [RecentTime]
+	Unknown
+)
+
+// RecentTime is how long an address counts as used after its last client.
+const RecentTime = time.Minute
+
+// Scope selects clients by the address that they use.
+type Scope struct {
+	Protocol uint16     `json:"protocol"`
+	Addr     netip.Addr `json:"address"` // unspecified: all
+	First    uint16     `json:"first"`
+	Last     uint16     `json:"last"`
+	Local    bool       `json:"local,omitempty"` // a program on the node serves them, not IPVS
+	Empty    bool       `json:"empty,omitempty"` // IPVS is known to have no entry for them
+}
+
+// Contains reports whether the scope has an address and port.
+func (s *Scope) Contains(at netip.AddrPort) bool {
+	all := s.Addr.IsUnspecified() && s.Addr.Is4() == at.Addr().Is4()
+	return (all || s.Addr == at.Addr()) && s.First <= at.Port() && at.Port() <= s.Last
+}
+
+// Query asks a director or a distributor about its clients.
+type Query struct {
+	Scopes []Scope `json:"scopes,omitempty"`
+	// Baseline identifies the routes by which a distributor counts; 0 if no readings are wanted. With Start, they are the present ones.
+	Baseline uint64 `json:"baseline,omitempty"`
+	Start    bool   `json:"start,omitempty"`
+}
+
+// Report is the response to a [Query].
+type Report struct {
+	Uses     []Use     `json:"uses,omitempty"` // of each scope
+	Readings []Reading `json:"readings,omitempty"`
+}
