@@ -71,7 +71,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		Reader:      in,
 		Writer:      out,
 		ErrWriter:   errs,
-		Metadata:    map[string]any{"typed": line},
+		Metadata:    map[string]any{"typed": line, cmdline.OverviewKey: helpOverview},
 	}
 	return cmdline.Run(ctx, app, args)
 }

@@ -65,6 +65,7 @@ func manPages(app *cli.App) map[string]string {
 	p.Text("\\fBdrover\\fR \\fICOMMAND\\fR [\\fIOPTIONS\\fR] [\\fIARGUMENTS\\fR]")
 	p.Section("DESCRIPTION")
 	p.Text(manpage.Escape("Options can follow other arguments, but not after --. Short options can be combined. Commands that query a director use the one on this host, unless --director or DROVER_DIRECTOR names another socket."))
+	p.Text(manpage.Escape("--help describes the usual commands and options, and --help-all describes all of them."))
 	p.Section("COMMANDS")
 	for _, c := range app.Commands {
 		if c.Hidden {

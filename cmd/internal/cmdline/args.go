@@ -43,7 +43,8 @@ var passThrough = []string{"lab on", "lab exec"}
 
 // Arrange moves options in front of the other arguments of their command, where the library expects them: users of
 // ipvsadm and most other programs write them anywhere. It splits combined short options. Arguments after
-// "--" are not options. --director and its credentials may also precede the command.
+// "--" are not options. --director and its credentials may also precede the command. [HelpAll] becomes the first
+// argument, and adds --help.
 func Arrange(app *cli.App, args []string) []string {
 	if len(args) == 0 {
 		return args
@@ -59,6 +60,8 @@ func Arrange(app *cli.App, args []string) []string {
 		case a == "--":
 			rest = append(rest, args[i+1:]...)
 			return finish(append(out, held...), rest)
+		case a == HelpAll:
+			out, held = slices.Insert(out, 1, a), append(held, "--help")
 		case len(a) < 2 || a[0] != '-':
 			if c := Find(commands, a); c != nil && len(rest) == 0 {
 				if path = strings.TrimPrefix(path+" "+c.Name, " "); c.SkipFlagParsing {

@@ -21,14 +21,17 @@ const (
 	unlimited    = 1 << 20
 )
 
-// UseHelp makes the library print help with [Help].
+// UseHelp makes the library print help with [ShortHelp], or with [Help] after [HelpAll].
 var UseHelp = sync.OnceFunc(func() {
 	cli.HelpPrinter = func(w io.Writer, _ string, data any) {
-		width := unlimited
+		width, format := unlimited, ShortHelp
+		if full, ok := w.(fullHelp); ok {
+			w, format = full.Writer, Help
+		}
 		if f, ok := w.(*os.File); ok {
 			width = terminalWidth(f)
 		}
-		_, _ = io.WriteString(w, Help(data, width))
+		_, _ = io.WriteString(w, format(data, width))
 	}
 })
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -54,6 +55,9 @@ func run(ctx context.Context, app *cli.App, args []string) error {
 		cli.HelpPrinter(c.App.Writer, "", c.Command)
 	}
 	args = Arrange(app, args)
+	if len(args) > 1 && args[1] == HelpAll {
+		args, app.Writer = slices.DeleteFunc(args, func(a string) bool { return a == HelpAll }), fullHelp{app.Writer}
+	}
 	if app.Metadata == nil {
 		app.Metadata = make(map[string]any)
 	}

@@ -122,7 +122,7 @@ func matching(list []candidate, prefix string) []candidate {
 }
 
 func optionNames(flags []cli.Flag) []candidate {
-	out := []candidate{{"--help", "show help"}}
+	out := []candidate{{"--help", "show help"}, {cmdline.HelpAll, "show help without omissions"}}
 	for _, f := range flags {
 		help := ""
 		if d, ok := f.(cli.DocGenerationFlag); ok {
