@@ -30,21 +30,25 @@ func (e labEdit) apply(t *testing.T, dir string) {
 //test:soak-scenarios
 func TestTakeoverWithTwoHosts(t *testing.T) {
 	t.Parallel()
-	const witness = `, \{name: web1, .*\]`
 	twoHosts := []labEdit{
-		{"d1.yaml", witness, "]\n  mode: priority"},
-		{"d2.yaml", witness, "]\n  mode: priority"},
-		{"web1.yaml", `(?s)cluster:.*`, ""},
-		{"lab.yaml", `.*\n.*\n.*voters, force.*\n`, ""},
+		{"init.sh", ` --servers all`, ""},
+		{"lab.yaml", `.*(web\d/drover|web\d, command: \[sh, init).*\n`, ""},
 	}
 	for _, tc := range []struct {
 		name  string
 		edits []labEdit
 	}{
 		{"promotion", nil},
-		{"preemption", []labEdit{
-			{"d2.yaml", `mode: priority`, "mode: priority\n  priority: 150\n  preempt: true"},
+		{"preemption", []labEdit{ // d2 starts last, and takes the VIP as soon as it has the connections
+			{"init.sh", `\z`, `sed -i 's/priority: 149/priority: 200\n  preempt: true/' etc/director.yaml`},
+			{"lab.yaml", `  - start: d2/drover\n`, ""},
+			{"lab.yaml", `etc/site.yaml\]\}\n`, "etc/site.yaml]}\n  - start: d2/drover\n"},
 			{"lab.yaml", `promote, d2\], output: ".*"`, `status], output: "default  d2 "`},
+		}},
+		{"tracker", []labEdit{
+			{"keepalived.conf", `nopreempt`, ""},
+			{"lab.yaml", `host: d2, command: \[drover, promote, d2\], output: ".*"`,
+				`host: d1, command: [sh, -c, "touch /run/disabled; drover status"], output: "default  d2 "`},
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

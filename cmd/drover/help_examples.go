@@ -61,7 +61,7 @@ var helpExamples = map[string][]string{
 	"plan":             {"plan -f /etc/drover/director.yaml", "plan -f site.yaml -o json"},
 	"arp":              {"arp 192.0.2.10", "arp --hosts 10.0.0.5 192.0.2.10"},
 	"init": {"init", "init --vip 10.0.0.100 --directors 10.0.0.11,10.0.0.12 --servers 10.0.0.11,10.0.0.12,10.0.0.13",
-		"init --add --servers 10.0.0.14"},
+		"init --from site.yaml --directors 10.0.0.5,10.0.0.6 --servers all", "init --add --servers 10.0.0.14"},
 	"import":             {"import keepalived /etc/keepalived/keepalived.conf", "import ipvsadm"},
 	"import keepalived":  {"import keepalived /etc/keepalived/keepalived.conf", "import keepalived --all keepalived.conf"},
 	"import ldirectord":  {"import ldirectord /etc/ha.d/ldirectord.cf", "import ldirectord --all ldirectord.cf"},

@@ -24,14 +24,18 @@ func initCommand() *cli.Command {
 		Name: "init", Usage: "write the files of a new cluster, or add hosts to them",
 		UsageText: "drover init [--vip LIST --directors LIST --servers LIST] [DIR]\n" +
 			"drover init --floating [--vip LIST --directors LIST --port PORT] [DIR]\n" +
+			"drover init --from FILE --directors LIST [--servers all|LIST] [--witness ADDRESS] [DIR]\n" +
 			"drover init --add [--servers LIST] [--pool LIST] [--distributors LIST] [DIR]",
 		Description: "Asks for missing addresses. The files go to DIR/ADDRESS for each host, with the key of the cluster, ready to\n" +
 			"copy to /etc/drover there. DIR must not exist; the default is drover-cluster. Nothing else is changed.\n\n" +
+			"With --from, list the director that is active now first. Only the real servers in --servers get an agent. Two directors without\n" +
+			"an agent or a witness on a third host get mode: priority.\n\n" +
 			"With --add, DIR must exist, and only the files of the named hosts change. An agent that such a host has joins the new pools.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "vip", Usage: "virtual IPs that clients connect to: `LIST` of unused addresses"},
 			&cli.StringFlag{Name: "directors", Usage: "hosts that share the virtual IPs: `LIST` of ADDRESS or NAME=ADDRESS"},
 			&cli.StringFlag{Name: "servers", Usage: "real servers: `LIST` of ADDRESS or NAME=ADDRESS; a director's host may be one, too"},
+			&cli.StringFlag{Name: "from", TakesFile: true, Usage: "use the output of drover import in `FILE`; - is standard input"},
 			&cli.BoolFlag{Name: "floating", Usage: "only keep the virtual IPs on one of the directors, without real servers and IPVS"},
 			&cli.StringFlag{Name: "mode", Value: "lease",
 				Usage: "`MODE` of the election: lease, or priority for two hosts without a witness, where a partition gives two owners"},
@@ -86,6 +90,11 @@ func initCommand() *cli.Command {
 			if warning != "" {
 				fmt.Fprintln(textWriter(c), "WARNING:", warning)
 			}
+			if cluster.Import != nil {
+				for _, text := range cluster.Import.Warnings(cluster) {
+					_, _ = fmt.Fprintln(c.App.ErrWriter, "WARNING:", text)
+				}
+			}
 			if wantsJSON(c) {
 				return reportHosts(c.App.Writer, dir, hosts)
 			}
@@ -125,7 +134,7 @@ func writeHosts(dir string, hosts []starter.Host) error {
 			return err
 		}
 		for name, text := range h.Files {
-			if err := os.WriteFile(filepath.Join(of, name), []byte(text), modeOf(name)); err != nil {
+			if err := os.WriteFile(filepath.Join(of, name), []byte(text), modeOf(h, name)); err != nil {
 				return err
 			}
 		}
@@ -133,8 +142,8 @@ func writeHosts(dir string, hosts []starter.Host) error {
 	return os.Rename(unfinished, dir)
 }
 
-func modeOf(file string) os.FileMode {
-	if file == starter.KeyFile {
+func modeOf(h starter.Host, file string) os.FileMode {
+	if file == starter.KeyFile || h.Private {
 		return 0o600
 	}
 	return 0o644
@@ -179,6 +188,10 @@ func reportHosts(w io.Writer, dir string, hosts []starter.Host) error {
 
 // explainHosts lists the files, and the commands that start the cluster.
 func explainHosts(w io.Writer, dir string, c *starter.Cluster, hosts []starter.Host) {
+	if c.Import != nil && c.Import.FromVRRP() {
+		explainTakeover(w, dir, c, hosts)
+		return
+	}
 	fmt.Fprintf(w, "Wrote the files of %d hosts to %s. Each director.yaml names the interface for the virtual IPs: %s.\n",
 		len(hosts), dir, c.Interface)
 	for _, vip := range c.VIPs {
@@ -195,6 +208,9 @@ func explainHosts(w io.Writer, dir string, c *starter.Cluster, hosts []starter.H
 	if c.Floating {
 		what = "virtual IPs"
 	}
+	if c.Import != nil {
+		_, _ = fmt.Fprintln(w, "\nStop the program that manages the IPVS table now, on each director.")
+	}
 	fmt.Fprintf(w, "\nThen apply the %s, and check their status:\n\n", what)
 	fmt.Fprintf(w, "%sdrover apply -f /etc/drover/site.yaml\n%sdrover status\n", first, first)
 }
@@ -207,16 +223,20 @@ func commandPrefix(a netip.Addr) string {
 	return fmt.Sprintf("ssh root@%s ", a)
 }
 
+// copyCommand returns the command that copies files to /etc/drover on a host.
+func copyCommand(h starter.Host, files string) string {
+	switch {
+	case commandPrefix(h.Address) == "":
+		return fmt.Sprintf("cp -p %s /etc/drover/", files)
+	case h.Address.Is6():
+		return fmt.Sprintf("scp -p %s root@[%s]:/etc/drover/", files, h.Address)
+	}
+	return fmt.Sprintf("scp -p %s root@%s:/etc/drover/", files, h.Address)
+}
+
 // explainHost lists the commands that copy files to a host, and start its daemons.
 func explainHost(w io.Writer, h starter.Host, files string) {
-	prefix, target := commandPrefix(h.Address), h.Address.String()
-	if h.Address.Is6() {
-		target = "[" + target + "]"
-	}
-	lines := []string{"# " + strings.Join(h.Roles, ", "), fmt.Sprintf("scp -p %s root@%s:/etc/drover/", files, target)}
-	if prefix == "" {
-		lines[1] = fmt.Sprintf("cp -p %s /etc/drover/", files)
-	}
+	prefix, lines := commandPrefix(h.Address), []string{"# " + strings.Join(h.Roles, ", "), copyCommand(h, files)}
 	if h.Restart {
 		lines = append(lines, prefix+"drover restart realserver")
 	}

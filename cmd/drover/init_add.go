@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
+	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/starter"
 	"github.com/drover-lb/drover/internal/plaintext"
@@ -27,7 +29,7 @@ type additions struct {
 }
 
 func readAdditions(c *cli.Context) (a additions, err error) {
-	for _, flag := range []string{"vip", "directors", "floating", "mode", "witness", "port", "interface"} {
+	for _, flag := range []string{"vip", "directors", "floating", "mode", "witness", "port", "interface", "from"} {
 		if c.IsSet(flag) {
 			return a, fmt.Errorf("--%s is only for a new cluster: --add takes --servers, --pool and --distributors", flag)
 		}
@@ -67,6 +69,7 @@ func addHosts(c *cli.Context, dir string) error {
 	}
 	set, err := starter.ReadSet(dir)
 	if err == nil {
+		set.CurrentKey = cmp.Or(runningKey(c, set), set.InstalledKey(installedDir))
 		err = a.addTo(set)
 	}
 	if err != nil {
@@ -85,6 +88,31 @@ func addHosts(c *cli.Context, dir string) error {
 	}
 	explainAdditions(c.App.Writer, dir, set.Changed(), len(a.distributors) > 0 && !set.UsesPool(starter.DistributorPool))
 	return nil
+}
+
+// installedDir has the files of this host's daemons. Tests replace it.
+var installedDir = "/etc/drover"
+
+// runningKey returns the fingerprint of the key that this host's director uses; "" if it does not respond, or is not part of the set.
+func runningKey(c *cli.Context, set *starter.Set) string {
+	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
+	defer cancel()
+	var cluster api.Cluster
+	d, err := api.NewClient(cmp.Or(os.Getenv(cmdline.DirectorFlag.EnvVars[0]), api.DefaultSocket))
+	if err != nil || d.Do(ctx, "GET", "/v1/cluster", nil, &cluster) != nil {
+		return ""
+	}
+	var nodes []api.KeyAnswer
+	inSet := slices.ContainsFunc(cluster.Members, func(m api.Member) bool { return set.HasNode(cluster.Label, m.Name, m.Address) })
+	if !inSet || d.Do(ctx, "POST", "/v1/keys", api.Key{Op: "list"}, &nodes) != nil {
+		return ""
+	}
+	for _, n := range nodes {
+		if n.Node == cluster.Node && len(n.Keys) > 0 {
+			return n.Keys[0]
+		}
+	}
+	return ""
 }
 
 func (a additions) addTo(set *starter.Set) error {
@@ -112,7 +140,7 @@ func updateHosts(dir string, hosts []starter.Host) error {
 				if strings.HasSuffix(name, ".yaml") != configuration {
 					continue
 				}
-				if err := renameio.WriteFile(filepath.Join(dir, h.Dir, name), []byte(h.Files[name]), modeOf(name)); err != nil {
+				if err := renameio.WriteFile(filepath.Join(dir, h.Dir, name), []byte(h.Files[name]), modeOf(h, name)); err != nil {
 					return err
 				}
 			}

@@ -8,11 +8,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/cluster/keyring"
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
 func initSet(t *testing.T) {
 	t.Chdir(t.TempDir())
+	t.Setenv("DROVER_DIRECTOR", filepath.Join(t.TempDir(), "none.sock"))
+	before := installedDir
+	installedDir = "etc"
+	t.Cleanup(func() { installedDir = before })
 	const line = "init --vip 10.0.0.100 --directors 10.0.0.11,10.0.0.12 --servers 10.0.0.11,10.0.0.13,10.0.0.14 s"
 	if status, _, errs := drover(t.Context(), "", strings.Fields(line)...); status != 0 {
 		t.Fatal(errs)
@@ -107,5 +112,46 @@ func TestInitAddRejects(t *testing.T) {
 		if status != 2 || !strings.Contains(errs, want) || !maps.Equal(filesOfSet(t), before) {
 			t.Errorf("%s: exit status %d, %s", args, status, errs)
 		}
+	}
+}
+
+func TestInitAddsNoRetiredKey(t *testing.T) {
+	current := []byte("0123456789abcdef")
+	writeCurrent := func(t *testing.T, path string) {
+		if err := keyring.WriteFile(path, [][]byte{current}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, install := range map[string]func(t *testing.T, address string){
+		"installed files": func(t *testing.T, address string) {
+			if err := os.MkdirAll("etc", 0o700); err != nil {
+				t.Fatal(err)
+			}
+			filetest.Write(t, "etc/director.yaml", strings.ReplaceAll(filetest.Read(t, "s/10.0.0.11/director.yaml"), "10.0.0.11", address))
+			writeCurrent(t, "etc/cluster.key")
+		},
+		"running director": func(t *testing.T, address string) {
+			cluster := `{"node": "director1", "label": "drover", "members": [{"name": "director1", "address": "` + address + `:7946"}]}`
+			keys := `[{"node": "director1", "keys": ["` + keyring.Fingerprint(current) + `"]}]`
+			t.Setenv("DROVER_DIRECTOR", newDirector(t, 200, cluster, keys, cluster, keys).url)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			initSet(t)
+			install(t, "10.9.9.9")
+			if status, _, errs := drover(t.Context(), "", "init", "--add", "--servers", "10.0.0.15", "s"); status != 0 {
+				t.Errorf("on a host of another cluster: %s", errs)
+			}
+			install(t, "10.0.0.11")
+			before := filesOfSet(t)
+			status, _, errs := drover(t.Context(), "", "init", "--add", "--servers", "10.0.0.16", "s")
+			if status != 2 || !strings.Contains(errs, "s/10.0.0.11/cluster.key has the retired key") || !maps.Equal(before, filesOfSet(t)) {
+				t.Errorf("after a rotation: %d, %s", status, errs)
+			}
+			writeCurrent(t, "s/10.0.0.11/cluster.key")
+			if status, _, errs := drover(t.Context(), "", "init", "--add", "--servers", "10.0.0.16", "s"); status != 0 {
+				t.Errorf("with the current key: %s", errs)
+			}
+		})
 	}
 }

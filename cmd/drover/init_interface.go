@@ -80,6 +80,12 @@ func (h *hostNetwork) chooseInterfaces(c *starter.Cluster) (warning string) {
 		return ""
 	case c.Interface != "":
 		return h.checkInterface(c)
+	case c.Import != nil && len(c.VIPs) == 0:
+		c.Interface = h.addresses[c.Directors[director].Address]
+		return ""
+	case c.Import != nil: // its specification is not rewritten, so one interface applies to all VIPs
+		c.Interface = cmp.Or(h.subnetInterface(c.VIPs[0]), h.addresses[c.Directors[director].Address])
+		return h.checkInterface(c)
 	}
 	c.VIPInterfaces = make(map[netip.Addr]string)
 	for _, vip := range c.VIPs {

@@ -25,7 +25,11 @@ type initForm struct {
 // askForCluster reads the options and asks for missing ones, again after an invalid answer.
 func askForCluster(c *cli.Context) (*starter.Cluster, error) {
 	f := initForm{c: c, in: bufio.NewReader(c.App.Reader), out: &starter.Cluster{Interface: c.String("interface")}}
-	for _, step := range []func() error{f.options, f.vips, f.directors, f.servers, f.thirdVote, f.trackedPort} {
+	steps := []func() error{f.options, f.vips, f.directors, f.servers, f.thirdVote, f.trackedPort}
+	if c.IsSet("from") {
+		steps = []func() error{f.options, f.imported, f.directors, f.importedServers, f.thirdVote}
+	}
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -55,7 +59,11 @@ func (f *initForm) vips() error {
 }
 
 func (f *initForm) directors() error {
-	return f.read("directors", "Addresses of the directors, two for failover", func(list []string) (err error) {
+	question := "Addresses of the directors, two for failover"
+	if f.out.Import != nil {
+		question = "Addresses of the directors, starting with the one that is active now"
+	}
+	return f.read("directors", question, func(list []string) (err error) {
 		f.out.Directors, err = starter.ParseNodes(list, "director")
 		return err
 	})

@@ -1,8 +1,8 @@
 title: From keepalived to Drover without losing a connection
 observe: |
-  keepalived has the VIP, and twenty streams pass through it. Its configuration is imported, and Drover replaces it:
-  keepalived first stops on the standby, and is then killed on the active host, where the VIP and the table stay until Drover
-  adopts them. Watch: no connection fails, all streams continue, and finally the VIP moves to the other director as usual.
+  keepalived has the VIP, and twenty streams pass through it. drover import and drover init write the files of all hosts, and the
+  lab follows the steps that they print: keepalived stops on the standby, and is then killed on the active host, where Drover
+  adopts the VIP and the table. Watch: no connection fails, all streams continue, and finally the VIP moves to the other director.
 timeout: 200s
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
@@ -20,30 +20,34 @@ hosts:
     addresses: [10.0.0.5]
     run:
       - {name: keepalived, command: [keepalived, -n, -D, -i, d1, -f, keepalived.conf, -p, /run/k.pid, -r, /run/v.pid, -c, /run/c.pid]}
-      - {name: drover, command: [drover-director, --config, d1.yaml, --data-dir, data], ready: {notify: true}, start: manual}
+      - {name: drover, command: [drover-director, --config, etc/director.yaml, --data-dir, data], ready: {notify: true}, start: manual}
   - <<: *director
     name: d2
     addresses: [10.0.0.6]
     run:
       - {name: keepalived, command: [keepalived, -n, -D, -i, d2, -f, keepalived.conf, -p, /run/k.pid, -r, /run/v.pid, -c, /run/c.pid], start: manual}
-      - {name: drover, command: [drover-director, --config, d2.yaml, --data-dir, data], ready: {notify: true}, start: manual}
+      - {name: drover, command: [drover-director, --config, etc/director.yaml, --data-dir, data], ready: {notify: true}, start: manual}
   - name: web1
     role: real-server
     addresses: [10.0.0.11]
+    sysctls: &no-arp {net.ipv4.conf.all.arp_ignore: 1, net.ipv4.conf.all.arp_announce: 2}
     run:
-      - {name: drover, command: [drover-realserver, --config, web1.yaml], ready: {notify: true}}
+      - {name: drover, command: [drover-realserver, --config, etc/realserver.yaml], ready: {notify: true}, start: manual}
       - {name: http, probe: http, listen: 0.0.0.0:80}
       - {name: echo, probe: echo, listen: "0.0.0.0:7"}
   - name: web2
     role: real-server
     addresses: [10.0.0.12]
+    sysctls: *no-arp
     run:
-      - {name: drover, command: [drover-realserver, --config, web2.yaml], ready: {notify: true}}
+      - {name: drover, command: [drover-realserver, --config, etc/realserver.yaml], ready: {notify: true}, start: manual}
       - {name: http, probe: http, listen: 0.0.0.0:80}
       - {name: echo, probe: echo, listen: "0.0.0.0:7"}
 
 scenario:
   # The initial setup.
+  - run: {host: web1, command: &loopback [ip, address, add, 10.0.0.100/32, dev, lo]}
+  - run: {host: web2, command: *loopback}
   - within: 40s
     until:
       - address: {host: d1, address: 10.0.0.100}
@@ -66,23 +70,27 @@ scenario:
       - connections: {probe: client/web, since: calm, min_ok: 20}
       - streams: {probe: client/chat, since: calm, min_survived: 20}
 
-  - run: {host: d1, command: [sh, -c, "drover import keepalived -i d1 keepalived.conf > /run/site.yaml && cat /run/site.yaml"]}
+  - run: {host: d1, command: [sh, init.sh, 10.0.0.5], output: "drover promote d1"}
+  - run: {host: d2, command: [sh, init.sh, 10.0.0.6]}
+  - run: {host: web1, command: [sh, init.sh, 10.0.0.11]}
+  - run: {host: web2, command: [sh, init.sh, 10.0.0.12]}
 
-  # The standby first, so that it does not take over the VIP during the migration.
+  # The steps that drover init prints.
+  - start: web1/drover
   - stop: d2/keepalived
+  - start: d1/drover
+  - start: d2/drover
+  - within: 60s
+    until:
+      - run: {host: d1, command: [drover, promote, d1], output: "default: d1 is active"}
   - name: killed
     kill: d1/keepalived
-  - start: d1/drover
-  - within: 30s
-    until: # without this, the cluster waits a minute for d2, which is not running yet
-      - run: {host: d1, command: [drover, voters, force]}
+  - run: {host: d1, command: [drover, apply, -f, etc/site.yaml]}
+  - start: web2/drover
   - within: 30s
     until:
-      - run: {host: d1, command: [drover, status], output: "default  d1 "}
-  - within: 30s
-    until:
-      - run: {host: d1, command: [drover, apply, -f, /run/site.yaml]}
-  - start: d2/drover
+      - run: {host: d1, command: [drover, status, --check]}
+
   - within: 60s
     until: # it has the connection table, too
       - run: {host: d2, command: [drover, promote, d2], output: "default: d2 is active"}
@@ -95,5 +103,6 @@ scenario:
       - streams: {probe: client/chat, min_survived: 20, max_broken: 0}
       - answers: {probe: client/arp, max_several: 0}
       - address: {host: d1, address: 10.0.0.100, present: false} # the address that keepalived had added
+      - run: {host: d2, command: [test, -e, /run/was-master]} # the imported notify_master
       - table: {host: d1, equals: *table}
       - table: {host: d2, equals: *table}

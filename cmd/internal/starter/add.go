@@ -2,6 +2,7 @@ package starter
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -130,20 +131,22 @@ func (s *Set) provideKey(h *Host, neighbour *existingNode) (string, error) {
 	if neighbour != nil && neighbour.options.KeyFile != "" {
 		return s.keyPath(neighbour), nil
 	}
-	if _, err := os.Stat(filepath.Join(s.root, h.Dir, KeyFile)); err == nil {
-		return KeyFile, nil
+	path := filepath.Join(s.root, h.Dir, KeyFile)
+	if key, err := plaintext.ReadFile(path, plaintext.MaxFile); !errors.Is(err, os.ErrNotExist) {
+		return KeyFile, cmp.Or(err, s.checkKey(path, key))
 	}
 	// An absolute path is one on the director, whose files are in its directory here.
 	name := s.keyPath(s.director)
 	if !filepath.IsLocal(name) {
 		name = filepath.Base(name)
 	}
-	key, err := plaintext.ReadFile(filepath.Join(s.root, s.director.dir, name), plaintext.MaxFile)
+	path = filepath.Join(s.root, s.director.dir, name)
+	key, err := plaintext.ReadFile(path, plaintext.MaxFile)
 	if err != nil {
 		return "", fmt.Errorf("a new host needs the key of the cluster: %w; copy it there from a director", err)
 	}
 	h.Files[KeyFile] = string(key)
-	return KeyFile, nil
+	return KeyFile, s.checkKey(path, key)
 }
 
 func formatPools(pools []string) string {

@@ -35,6 +35,9 @@ type existingNode struct {
 
 // Set is a directory that drover init has written, possibly with later edits.
 type Set struct {
+	// CurrentKey is the fingerprint of the key that the cluster uses; "" if unknown. No new host gets another key.
+	CurrentKey string
+
 	root     string
 	nodes    []*existingNode
 	director *existingNode // the source of the voters, the label and the key

@@ -37,6 +37,8 @@ type Cluster struct {
 	Priority bool               // mode: priority, for two directors without a third vote
 
 	VIPInterfaces map[netip.Addr]string // of the VIPs that are not on Interface
+
+	Import *Import // has the specification and the directors' settings; nil for a new site
 }
 
 // Host has the configuration files of one host, by their names below /etc/drover.
@@ -47,6 +49,7 @@ type Host struct {
 	Files   map[string]string
 	Dir     string // its directory in the set
 	Restart bool   // its agent is running, and its file has changed
+	Private bool   // its files may contain passwords
 }
 
 // ParseVIPs parses VIPs, each with an optional prefix length, and stores them in c.
@@ -141,7 +144,7 @@ func (c *Cluster) CheckConflicts() error {
 
 // NeedsWitness reports whether two directors have no third vote, because no real server runs on another host.
 func (c *Cluster) NeedsWitness() bool {
-	return !c.Priority && len(c.Directors) == 2 && len(c.voters()) == 2
+	return !c.Priority && len(c.Directors) == 2 && len(c.Voters()) == 2
 }
 
 // Validate returns an error if the cluster could not work.
@@ -150,27 +153,31 @@ func (c *Cluster) Validate() error {
 		return err
 	}
 	switch {
-	case len(c.VIPs) == 0:
+	case len(c.VIPs) == 0 && c.Import == nil:
 		return fmt.Errorf("a virtual IP is missing")
 	case c.Floating && len(c.Directors) < 2:
 		return fmt.Errorf("a floating address needs at least two directors")
 	case c.Priority && (len(c.Directors) != 2 || len(c.Witnesses) > 0):
 		return fmt.Errorf("mode priority is only for two directors without a witness: with a third vote, use the default mode, which is safe")
-	case len(c.Directors) == 0 || len(c.Servers) == 0 && !c.Floating:
+	case len(c.Directors) == 0 || len(c.Servers) == 0 && !c.Floating && c.Import == nil:
 		return fmt.Errorf("at least one director and one real server are needed")
 	case c.NeedsWitness():
 		return fmt.Errorf("two directors need a third vote: add a real server or a witness on a third host")
 	}
-	if _, err := spec.ParseSpec("site.yaml", []byte(c.site())); err != nil { // knows which addresses of a subnet are usable
+	site, err := spec.ParseSpec("site.yaml", []byte(c.site())) // knows which addresses of a subnet are usable
+	if err != nil {
 		return err
 	}
-	_, err := spec.Parse("director.yaml", []byte(c.Hosts("")[0].Files["director.yaml"])) // knows what an interface may be called
+	director, err := spec.Parse(directorFile, []byte(c.directorText(0))) // knows what an interface may be called
+	if err == nil {
+		_, err = director.With(site) // knows the groups, and which scripts may run
+	}
 	return err
 }
 
-// voters returns the directors and, if their number is even, the witness or a real server on a host of its own, so that a majority survives
+// Voters returns the directors and, if their number is even, the witness or a real server on a host of its own, so that a majority survives
 // the loss of any host.
-func (c *Cluster) voters() []Node {
+func (c *Cluster) Voters() []Node {
 	out := slices.Concat(c.Directors, c.Witnesses)
 	if len(out)%2 == 0 && !c.Priority {
 		for _, s := range c.Servers {
@@ -194,15 +201,14 @@ func (c *Cluster) Hosts(key string) []Host {
 		i := slices.IndexFunc(out, func(h Host) bool { return h.Address == a })
 		if i < 0 {
 			i = len(out)
-			out = append(out, Host{Address: a, Dir: a.String(), Files: map[string]string{KeyFile: key + "\n"}})
+			out = append(out, Host{Address: a, Dir: a.String(), Files: map[string]string{KeyFile: key + "\n"}, Private: c.Import != nil})
 		}
 		return &out[i]
 	}
 	voters := c.voterList()
-	for _, d := range c.Directors {
+	for i, d := range c.Directors {
 		h := host(d.Address)
-		h.add(d.Name, "drover-director", "director.yaml", fmt.Sprintf("director: {interface: %s}\ncluster:\n  name: %s\n  key_file: cluster.key\n%s", quote(c.Interface), d.Name, voters))
-		h.Files["director.yaml"] += c.trackers()
+		h.add(d.Name, "drover-director", directorFile, c.directorText(i))
 		h.put("site.yaml", "specification", c.site())
 	}
 	agent := func(n Node, serves string) {
@@ -211,19 +217,33 @@ func (c *Cluster) Hosts(key string) []Host {
 			own = netip.AddrPortFrom(n.Address, agentPort).String()
 		}
 		peers := voters
-		if !slices.Contains(c.voters(), n) {
+		if !slices.Contains(c.Voters(), n) {
 			peers = joinLine(c.directorAddresses())
 		}
 		text := fmt.Sprintf("%s\ncluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n%s", serves, n.Name, quote(own), peers)
 		host(n.Address).add(n.Name, "drover-realserver", agentFile, text)
 	}
 	for _, s := range c.Servers {
-		agent(s, "pool: web")
+		if c.Import != nil {
+			agent(s, c.Import.agentKeys(s.Address))
+		} else {
+			agent(s, "pool: web")
+		}
 	}
 	for _, w := range c.Witnesses {
 		agent(w, "vips: [] # a witness only votes")
 	}
 	return out
+}
+
+// directorText returns the file of director i.
+func (c *Cluster) directorText(i int) string {
+	director, election := fmt.Sprintf("director: {interface: %s}\n", quote(c.Interface)), c.trackers()
+	if c.Import != nil {
+		director = fmt.Sprintf("director:\n  interface: %s\n%s", quote(c.Interface), c.Import.director)
+		election = c.Import.election(i, len(c.Directors))
+	}
+	return fmt.Sprintf("%scluster:\n  name: %s\n  key_file: cluster.key\n%s%s", director, c.Directors[i].Name, c.voterList(), election)
 }
 
 func (h *Host) add(name, unit, file, text string) {
@@ -267,7 +287,7 @@ func (c *Cluster) voterList() string {
 		b.WriteString("  mode: priority # WARNING: if the two directors cannot reach each other, both hold the VIPs\n")
 	}
 	b.WriteString("  voters: # the same on all voters\n")
-	for _, v := range c.voters() {
+	for _, v := range c.Voters() {
 		role := ""
 		if !slices.Contains(c.Directors, v) {
 			role = ", director: false"
@@ -292,6 +312,9 @@ func (c *Cluster) trackers() string {
 
 // site returns the specification for "drover apply".
 func (c *Cluster) site() string {
+	if c.Import != nil {
+		return c.Import.site
+	}
 	var b strings.Builder
 	b.WriteString("# The specification of the cluster: \"drover apply -f site.yaml\" on one director applies it to all.\nvips: [")
 	for i, v := range c.VIPs {

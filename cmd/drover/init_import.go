@@ -1,0 +1,102 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/cmd/internal/starter"
+	"github.com/drover-lb/drover/conf"
+	"github.com/drover-lb/drover/internal/importer"
+	"github.com/drover-lb/drover/internal/plaintext"
+)
+
+// imported reads the result of an import, which replaces the questions about VIPs and services.
+func (f *initForm) imported() error {
+	for _, flag := range []string{"vip", "floating", "port"} {
+		if f.c.IsSet(flag) {
+			return fmt.Errorf("--from has the virtual IPs and services: remove --%s", flag)
+		}
+	}
+	name, content, err := readInput(f.c, f.c.String("from"), conf.MaxFileSize)
+	if err != nil {
+		return err
+	}
+	f.out.Import, err = starter.ParseImport(name, content)
+	if err != nil {
+		if kind := importer.Detect(strings.Split(string(content), "\n")); kind != "" {
+			return fmt.Errorf("%s is a file for %s: --from needs the output of drover import", name, kind)
+		}
+		return err
+	}
+	for _, v := range f.out.Import.Spec.VIPs {
+		f.out.VIPs = append(f.out.VIPs, v.Prefix.Addr())
+		f.out.Interface = cmp.Or(f.out.Interface, v.Interface)
+		if f.c.IsSet("interface") && v.Interface != "" && v.Interface != f.out.Interface {
+			return fmt.Errorf("%s puts %s on %s: change it there, and remove --interface", name, v.Prefix.Addr(), v.Interface)
+		}
+	}
+	return nil
+}
+
+// importedServers reads which of the imported real servers get an agent; by default, none.
+func (f *initForm) importedServers() (err error) {
+	list, known := splitList(f.c.String("servers")), f.out.Import.Servers()
+	switch {
+	case isNone(list):
+		list = nil
+	case slices.Equal(list, []string{"all"}):
+		list = known
+	}
+	f.out.Servers, err = starter.ParseNodes(list, "server")
+	if err != nil {
+		return fmt.Errorf("--servers: %w", err)
+	}
+	for _, n := range f.out.Servers {
+		if !slices.Contains(known, n.Address.String()) {
+			return fmt.Errorf("--servers: the import has no real server %s; for a host that only votes, use --witness", n.Address)
+		}
+	}
+	if !f.c.IsSet("mode") && !f.c.IsSet("witness") {
+		f.out.Priority = f.out.NeedsWitness()
+	}
+	return nil
+}
+
+// explainTakeover lists the commands that replace a running keepalived. The lab from-keepalived runs them.
+func explainTakeover(w io.Writer, dir string, c *starter.Cluster, hosts []starter.Host) {
+	var b strings.Builder
+	steps, active := 0, c.Directors[0]
+	step := func(text string, nodes []starter.Node, commands ...string) {
+		if len(nodes) > 0 {
+			steps++
+			fmt.Fprintf(&b, "\n# %d. %s\n", steps, text)
+		}
+		for _, n := range nodes {
+			for _, command := range commands {
+				b.WriteString(commandPrefix(n.Address) + command + "\n")
+			}
+		}
+	}
+	fmt.Fprintf(&b, "Wrote the files of %s to %s. All directors use the imported interfaces and scripts.\n"+
+		"These steps replace keepalived, which must be active on %s. Run them as root, and stop if one fails.\n",
+		plaintext.Plural(len(hosts), "host"), dir, active.Address)
+	step("Install the package on each host, and copy its files.", c.Directors)
+	for _, h := range hosts {
+		b.WriteString(copyCommand(h, filepath.Join(dir, h.Dir, "*")) + "\n")
+	}
+	voters := c.Voters()[len(c.Directors):]
+	others := slices.DeleteFunc(slices.Clone(c.Servers), func(n starter.Node) bool { return slices.Contains(voters, n) })
+	step("Start the agent that votes.", voters, "systemctl enable --now drover-realserver")
+	step("Stop keepalived on each standby. Until drover apply, the virtual IPs cannot fail over.", c.Directors[1:],
+		"systemctl disable --now keepalived")
+	step("Start the directors. They change no address and no service yet.", c.Directors, "systemctl enable --now drover-director")
+	step("Repeat this until it reports that "+active.Name+" is active.", c.Directors[:1], "drover promote "+active.Name)
+	step("Kill keepalived, so that it leaves its addresses and services for Drover to adopt.", c.Directors[:1],
+		"systemctl kill --signal=KILL keepalived", "systemctl disable --now keepalived", "drover apply -f /etc/drover/site.yaml", "drover status")
+	step("Start the remaining agents.", others, "systemctl enable --now drover-realserver")
+	_, _ = io.WriteString(w, b.String())
+}

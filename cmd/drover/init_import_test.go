@@ -1,0 +1,106 @@
+package main
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/drover-lb/drover/internal/filetest"
+)
+
+const keepalivedSite = `vrrp_script db {
+script "/usr/bin/mysqladmin -phunter2 ping"
+}
+vrrp_instance A {
+interface eth7
+priority 150
+unicast_src_ip 10.0.0.5
+unicast_peer {
+10.0.0.6
+}
+virtual_ipaddress {
+10.0.0.100/24
+}
+track_script {
+db
+}
+notify_master "/bin/up a#b"
+}
+vrrp_instance B {
+priority 150
+virtual_ipaddress {
+10.0.0.101
+}
+}
+virtual_server 10.0.0.100 80 {
+protocol TCP
+lb_kind DR
+real_server 10.0.0.11 80 { MISC_CHECK { misc_path /bin/check } }
+real_server 10.0.0.12 80 { lvs_method NAT }
+real_server 10.0.0.13 80 { lvs_method TUN type gue port 6080 csum }
+}
+`
+
+// initFrom imports a file, and passes the result to drover init. It returns the output and all files, each after its name.
+func initFrom(t *testing.T, path, options string) (status int, text string) {
+	t.Helper()
+	_, site, _ := drover(t.Context(), "", "import", "keepalived", "-i", "d1", path)
+	dir := filepath.Join(t.TempDir(), "s")
+	status, out, errs := drover(t.Context(), site, append(strings.Fields("init --from - "+options), dir)...)
+	files, _ := filepath.Glob(dir + "/*/*.yaml")
+	if invalid, out, errs := drover(t.Context(), "", append([]string{"validate"}, files...)...); status == 0 && invalid != 0 {
+		t.Errorf("%s %s: %s%s", path, options, out, errs)
+	}
+	for _, file := range files {
+		out += fmt.Sprintln(strings.TrimPrefix(file, dir), strings.Join(strings.Fields(filetest.Read(t, file)), " "))
+	}
+	return status, errs + out
+}
+
+func TestInitFromImport(t *testing.T) {
+	const two = "--directors 10.0.0.5,10.0.0.6 "
+	path := filetest.Temp(t, "keepalived.conf", keepalivedSite)
+	for _, tc := range []struct {
+		options string
+		status  int
+		lacks   string
+		want    []string
+	}{
+		{two, 0, "realserver", []string{"a partition gives two owners", "replace PASSWORD in each",
+			`5/director.yaml .*interface: eth7 scripts: true .*role_hooks:.*"a#b".*mode: priority.*priority: 150 groups: \[a, b\] preempt: true`,
+			`6/director.yaml .*role_hooks:.*name: director2 key_file.*priority: 149 .*trackers: - \{name: db`}},
+		{two + "--witness 10.0.0.7", 0, "mode: priority", []string{`7/realserver.yaml .*vips: \[\]`}},
+		{two + "--servers all", 0, "mode: priority", []string{`11/realserver.yaml .*vips: \[10.0.0.100\] cluster.*voters`,
+			`12/realserver.yaml .*vips: \[\].*join`, `13/realserver.yaml .*tunnel: type: gue port: 6080 checksum: true`,
+			`(?s)now drover-realserver.*now keepalived.*now drover-director.*promote director1.*KILL.*apply -f.*now drover-realserver`}},
+		{"--directors 10.0.0.5,10.0.0.7,10.0.0.8", 0, "mode: priority", []string{"keepalived also uses 10.0.0.6"}},
+		{two + "--mode lease", 2, "Wrote", []string{"--witness is missing"}},
+		{two + "--servers 10.0.0.99", 2, "Wrote", []string{"no real server 10.0.0.99"}},
+		{two + "--vip 10.0.0.9", 2, "Wrote", []string{"remove --vip"}},
+		{two + "--interface eth1", 2, "Wrote", []string{"puts 10.0.0.100 on eth7"}},
+		{two + "--from " + path, 2, "Wrote", []string{"needs the output of drover import"}},
+	} {
+		status, text := initFrom(t, path, tc.options)
+		missing := slices.DeleteFunc(tc.want, func(p string) bool { return regexp.MustCompile(p).MatchString(text) })
+		if status != tc.status || len(missing) > 0 || strings.Contains(text, tc.lacks) {
+			t.Errorf("%s: exit status %d; want %q and no %q in\n%s", tc.options, status, missing, tc.lacks, text)
+		}
+	}
+}
+
+func TestInitFromExamples(t *testing.T) {
+	labs, _ := filepath.Glob("../../examples/*/keepalived.conf")
+	faults, _ := filepath.Glob("../../examples/testdata/*faults/*/keepalived*.conf")
+	if len(labs) == 0 || len(faults) == 0 {
+		t.Fatal("no examples found")
+	}
+	withoutHooks := filetest.Temp(t, "keepalived.conf", strings.Replace(keepalivedSite, "notify_master", "#", 1))
+	for _, path := range slices.Concat(labs, faults, []string{withoutHooks}) {
+		if status, text := initFrom(t, path, "--directors 10.0.0.5,10.0.0.6 --servers all"); status != 0 {
+			t.Errorf("%s: %s", path, text)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package starter
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// Import is the result of drover import: a specification, with a comment that has the settings for each director's own file.
+type Import struct {
+	Spec spec.Spec
+
+	site              string       // the text without that comment
+	director, cluster string       // the lines of these mappings that all directors share
+	priority          int          // of the imported host; 0 without a VRRP instance
+	peers             []netip.Addr // the hosts of a VRRP instance that uses unicast
+}
+
+var (
+	settingsComment = regexp.MustCompile(`(?m)^#\n#.*/director\.yaml:\n#\n((?:#   .*\n)+)`)
+	settingsKey     = regexp.MustCompile(`^( {2})?(\w+): *([^#\n]*)`)
+	voterAddress    = regexp.MustCompile(`address: "?([^"},]+)`)
+)
+
+// ParseImport parses the output of drover import, which may have been edited.
+func ParseImport(name string, content []byte) (*Import, error) {
+	f, err := spec.ParseSpec(name, content)
+	if err != nil {
+		return nil, err
+	}
+	if len(f.Spec.VIPs)+len(f.Spec.Services) == 0 {
+		return nil, fmt.Errorf("%s has no virtual IPs and no services", name)
+	}
+	m := &Import{Spec: f.Spec, site: strings.ReplaceAll(string(content), "\r\n", "\n")}
+	if comment := settingsComment.FindStringSubmatch(m.site); comment != nil {
+		m.site = strings.Replace(m.site, comment[0], "", 1)
+		if err := m.readSettings(comment[1]); err != nil {
+			return nil, fmt.Errorf("%s: the comment with the directors' settings: %w", name, err)
+		}
+	}
+	return m, nil
+}
+
+// readSettings keeps the lines of the comment that do not depend on the hosts.
+func (m *Import) readSettings(comment string) (err error) {
+	var mapping, key, value string
+	for line := range strings.Lines(comment) {
+		line = strings.TrimPrefix(line, "#   ")
+		if k := settingsKey.FindStringSubmatch(line); k != nil {
+			key, value = k[2], strings.TrimSpace(k[3])
+			if k[1] == "" {
+				mapping = key
+			}
+		}
+		switch {
+		case key == "director" && value != "": // the flow mapping for checks that run programs
+			m.director += "  " + strings.Replace(strings.Trim(value, "{}"), ", ", "\n  ", 1) + "\n"
+		case slices.Contains([]string{"director", "cluster", "name", "key_file", "mode"}, key):
+		case mapping == "director":
+			m.director += line
+		case key == "priority":
+			m.priority, err = strconv.Atoi(value)
+			if err != nil {
+				return fmt.Errorf("priority (%s) must be a number", value)
+			}
+		case key == "voters":
+			for _, found := range voterAddress.FindAllStringSubmatch(line, -1) {
+				if a, err := netip.ParseAddr(found[1]); err == nil {
+					m.peers = append(m.peers, a)
+				}
+			}
+		default:
+			m.cluster += line
+		}
+	}
+	return nil
+}
+
+// FromVRRP reports whether keepalived manages the VIPs now.
+func (m *Import) FromVRRP() bool { return m.priority > 0 && len(m.Spec.VIPs) > 0 }
+
+// election returns the lines of the cluster mapping for director i of n. The priorities descend, so the first one keeps the VIPs.
+func (m *Import) election(i, n int) string {
+	if m.priority == 0 {
+		return m.cluster
+	}
+	return fmt.Sprintf("  priority: %d\n%s", max(m.priority, n)-i, m.cluster)
+}
+
+// destinations yields each real server and sorry server with its service, except for loopback addresses.
+func (m *Import) destinations(yield func(*spec.Service, ipvs.Destination) bool) {
+	for i := range m.Spec.Services {
+		s := &m.Spec.Services[i]
+		for _, d := range append(slices.Clone(s.RealServers), spec.RealServer{Destination: s.Health.Sorry}) {
+			if d.Addr.IsValid() && !d.Addr.IsLoopback() && !yield(s, d.Destination) {
+				return
+			}
+		}
+	}
+}
+
+// Servers returns the addresses of all real servers and sorry servers.
+func (m *Import) Servers() (out []string) {
+	for _, d := range m.destinations {
+		if a := d.Addr.String(); !slices.Contains(out, a) {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// agentKeys returns the VIPs and the tunnel of a real server. It joins no pool, because the services list it with its weight and port.
+func (m *Import) agentKeys(server netip.Addr) string {
+	var vips []string
+	tunnel := ""
+	for s, d := range m.destinations {
+		if d.Addr != server || d.Forward == ipvs.Masq || !s.VIP().IsValid() {
+			continue
+		}
+		vips = append(vips, quote(s.VIP().String()))
+		if d.Forward == ipvs.Tunnel {
+			tunnel = "\ntunnel:\n  type: " + d.TunnelType.String()
+			if d.TunnelType == ipvs.TunnelGUE {
+				tunnel += fmt.Sprint("\n  port: ", d.TunnelPort)
+			}
+			if d.TunnelFlags != ipvs.TunnelNoChecksum {
+				tunnel += "\n  checksum: " + strings.Replace(d.TunnelFlags.String(), "checksum", "true", 1)
+			}
+		}
+	}
+	slices.Sort(vips)
+	return "vips: [" + strings.Join(slices.Compact(vips), ", ") + "]" + tunnel
+}
+
+// Warnings returns what the operator must check before the files of c replace the imported setup.
+func (m *Import) Warnings(c *Cluster) (out []string) {
+	if len(m.Spec.VIPs) == 0 {
+		out = append(out, "the import has no virtual IPs, so the directors will move no address. To change that, add them to vips in site.yaml.")
+	}
+	if strings.Contains(m.director+m.cluster, "PASSWORD") {
+		out = append(out, "the import omits the passwords of scripts: replace PASSWORD in each director.yaml.")
+	}
+	for _, a := range m.peers {
+		if !c.hasDirector(a) {
+			out = append(out, fmt.Sprintf("keepalived also uses %s. Unless that is a director's host, stop keepalived there first.", a))
+		}
+	}
+	for s, d := range m.destinations {
+		if d.Forward != ipvs.Masq && !s.VIP().IsValid() && len(c.Servers) > 0 {
+			return append(out, "a firewall mark does not identify its virtual IPs: add them to vips in each realserver.yaml.")
+		}
+	}
+	return out
+}
