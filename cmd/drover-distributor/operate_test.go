@@ -83,3 +83,31 @@ routes: [{pool: db}]`, x.socket, x.web, x.tcp.Port(), x.echo, nettest.Free(t)))
 		t.Errorf("the browser has logged: %s", text)
 	}
 }
+
+//test:page-test
+func TestPageWithTwoHundredPools(t *testing.T) {
+	x, dead := install(t), nettest.Free(t)
+	var pools, routes strings.Builder
+	for i := range 200 {
+		fmt.Fprintf(&pools, "  - {name: app%d, checks: tcp, real_servers: [{name: a1, address: %q}, {name: a2, address: %q}]}\n", i, x.echo, dead)
+		fmt.Fprintf(&routes, "  - {host: app%d.example.com, pool: app%[1]d}\n", i)
+	}
+	filetest.Replace(t, x.file, fmt.Sprintf("distributor: {threads: 1, socket: %s, acme_storage: acme.json}\nhttp: {listen: %q}\n"+
+		"listeners: [{address: 127.0.0.1, port: %d}]\npools:\n%sroutes:\n%s", x.socket, x.web, x.tcp.Port(), &pools, &routes))
+	x.start().Ready()
+	b := webdriver.New(t)
+	for _, width := range []int{1280, 390} {
+		b.Resize(width, 800)
+		b.Open(fmt.Sprint("http://", x.web))
+		b.AwaitOnScreen("#verdict .cause", "connection refused")
+		b.Await("return document.querySelector('.figures > :last-child .chart').ariaLabel", "Servers down: now 1, highest 1 ")
+		b.Await("const e = document.documentElement; return e.scrollHeight < 5000 && e.scrollWidth <= e.clientWidth", "true")
+		b.Screenshot(os.Getenv("DROVER_PAGE_OUT"), fmt.Sprint("200-pools-", width))
+		b.Type("#find", "app173")
+		b.AwaitOnScreen(".rows summary", "app173")
+		b.AwaitOnScreen(".routes tbody th", "app173")
+	}
+	if text := b.Console(); text != "" {
+		t.Errorf("the browser has logged: %s", text)
+	}
+}

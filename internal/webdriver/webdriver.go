@@ -238,3 +238,12 @@ func (b *Browser) Console() string {
 	}
 	return out
 }
+
+// AwaitOnScreen waits until an element that contains a text is completely visible without scrolling.
+func (b *Browser) AwaitOnScreen(selector, text string) {
+	b.t.Helper()
+	b.Await(`return [...document.querySelectorAll(arguments[0])].some((e) => {
+		const r = e.getBoundingClientRect();
+		return e.innerText.includes(arguments[1]) && r.height > 0 && r.top >= 0 && r.bottom <= innerHeight && r.right <= innerWidth;
+	})`, "true", selector, text)
+}

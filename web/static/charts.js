@@ -7,10 +7,10 @@ const WIDE = 250, HIGH = 90, LEFT = 46, TOP = 8, BOTTOM = 72; // of the drawing,
 
 const SHOWN_MARKS = 3; // with their text
 
-// roundUp rounds the top of an axis up to 1, 2 or 5 times a power of ten, so that its label is short.
+// roundUp rounds the top of an axis up to a round multiple of a power of ten, so that its label is short.
 function roundUp(v) {
 	const unit = 10 ** Math.floor(Math.log10(v));
-	return [1, 2, 5, 10].find((n) => n * unit >= v * 0.999) * unit;
+	return [1, 2, 3, 4, 5, 6, 8, 10].find((n) => n * unit >= v * 0.999) * unit;
 }
 
 function short(v, unit) {
@@ -35,11 +35,11 @@ function incidents(marks) {
 	return out;
 }
 
-// chart draws one column.
-function chart(recorded, column, values) {
+// chart draws one column below its current value. The time axis spans the recorded values.
+function chart(recorded, column, values, current) {
 	const { name, unit } = column, until = Date.parse(recorded.until), step = recorded.step_seconds * 1000;
-	const span = recorded.step_seconds > 60 ? 24 * 3600e3 : 3600e3;
-	const known = values.filter((v) => v !== null), highest = Math.max(0, ...known), latest = known.at(-1);
+	const span = Math.max(1, values.length) * step;
+	const known = values.filter((v) => v !== null), highest = Math.max(0, ...known), now = Number.isFinite(current) ? short(current, unit) : "–";
 	const top = roundUp(Math.max(highest, unit === "s" ? 0.001 : 1));
 	const x = (at) => LEFT + ((WIDE - LEFT) * (at - until + span)) / span, y = (v) => BOTTOM - ((BOTTOM - TOP) * v) / top;
 	const at = (i) => until - (values.length - i - 0.5) * step;
@@ -60,12 +60,12 @@ function chart(recorded, column, values) {
 			area += `L${x(at(i)).toFixed(1)} ${BOTTOM}Z`;
 		}
 	});
-	const every = [2, 5, 15, 60, 180, 360].map((m) => m * 60e3).find((t) => span / t <= 5), zone = new Date(until).getTimezoneOffset() * 60e3;
+	const every = [1, 2, 5, 15, 30, 60, 180, 360].map((m) => m * 60e3).find((t) => span / t <= 5), zone = new Date(until).getTimezoneOffset() * 60e3;
 	const ticks = [];
 	for (let t = Math.floor((until - zone) / every) * every + zone; t > until - span; t -= every) ticks.push(t);
-	const label = known.length ? `${name}: now ${short(latest, unit)}, highest ${short(highest, unit)} in ${span > 3600e3 ? "24 hours" : "an hour"}` : `${name}: no values yet`;
+	const label = known.length ? `${name}: now ${now}, highest ${short(highest, unit)} since ${time(until - span)}` : `${name}: no values yet`;
 	return h("figure", { class: "card", "data-key": "chart " + name },
-		h("figcaption", null, name, " ", h("strong", { class: "num" }, known.length ? short(latest, unit) : "–")),
+		h("figcaption", null, name, " ", h("strong", { class: "num" }, now)),
 		h("svg", { class: "chart", viewBox: `0 0 ${WIDE} ${HIGH}`, role: "img", "aria-label": label },
 			[0, 0.5, 1].map((part) => [
 				h("path", { class: "grid", d: `M${LEFT} ${y(part * top)}H${WIDE}` }),
@@ -94,25 +94,33 @@ let recorded, shown, timer; // the values of the charts (null: there are none), 
 let version = 0; // of recorded
 
 // charts returns the section with the charts of a service, route, pool or real server, or of all for "". The name is undefined while it is unknown.
-export function charts(title, name) {
-	if (!hello.charts) return null;
+// current has the live value of each column; the recorded ones are older.
+export function charts(title, name, current) {
+	if (!hello.charts || view.filter) return null;
 	const path = name === undefined ? undefined : `charts?range=${view.range}&of=${encodeURIComponent(name)}${hello.kind === "director" ? "&recent=1" : ""}`;
 	if (path !== shown) {
 		shown = path;
 		recorded = undefined;
 		fetchCharts();
 	}
-	return keep("charts", [title, view.range, version, !recorded], () => section(title));
+	return keep("charts", [title, view.range, version, !recorded, current], () => section(title, current));
 }
 
-function section(title) {
+function section(title, current) {
 	const button = (value, text) => h("button", { type: "button", "data-range": value, "aria-pressed": String(view.range === value) }, text);
 	return h("section", { "aria-labelledby": "t-charts", class: "charts" },
 		h("div", { class: "tools" }, h("h2", { id: "t-charts" }, title || "Overview"), h("span", null, button("hour", "Last hour"), " ", button("day", "Last day"))),
-		recorded ? h("div", { class: "figures" }, recorded.columns.map((c, i) => (recorded.values[i].some((v) => v !== null) || i < 2) && chart(recorded, c, recorded.values[i])))
+		recorded ? h("div", { class: "figures" }, recorded.columns.map((c, i) => (recorded.values[i].some((v) => v !== null) || i < 2) && chart(recorded, c, recorded.values[i], current[i])))
 			: h("p", { class: "card note" }, recorded === null ? "Nothing is recorded for this yet." : "Loading."),
 		recorded?.marks.length > 0 && h("ul", { class: "soft legend", "aria-label": "Vertical lines in the charts" }, recorded.marks.slice(-SHOWN_MARKS).reverse().map((m) => h("li", { class: m.kind }, h("span", null, time(m.at)), " ", m.text)),
 			recorded.marks.length > SHOWN_MARKS && h("li", null, `and ${recorded.marks.length - SHOWN_MARKS} more: see the events below`)));
+}
+
+// trimmed removes the time before the first value, as a service can be newer than its daemon.
+function trimmed(r) {
+	const first = Math.max(0, r.values[0].findIndex((_, i) => r.values.some((column) => column[i] !== null)));
+	const values = r.values.map((column) => column.slice(first)), from = Date.parse(r.until) - values[0].length * r.step_seconds * 1000;
+	return { ...r, values, marks: incidents(r.marks).filter((m) => m.at >= from) };
 }
 
 async function fetchCharts() {
@@ -123,7 +131,7 @@ async function fetchCharts() {
 	const response = await fetch(path).then((r) => (r.ok ? r.json() : null), () => undefined);
 	if (path !== shown || response === undefined) return;
 	const first = !recorded;
-	recorded = response && { ...response, marks: incidents(response.marks) };
+	recorded = response && trimmed(response);
 	if (response?.recent) recent = response.recent;
 	version++;
 	view.render(first);

@@ -1,10 +1,10 @@
 // The page of a director.
 
 import { charts, latest, spark } from "./charts.js";
-import { clock, count, h, mark, plural, seconds, show, since, state } from "./elements.js";
-import { byName, data, foot, heading, hello, view } from "./model.js";
+import { clock, count, distinct, h, mark, plural, seconds, show, since, some, state } from "./elements.js";
+import { autoOpen, byName, data, firstRows, foot, heading, hello, matches, moreRows, openKeys, view } from "./model.js";
 import { perSecond, rate, rates, tick } from "./rates.js";
-import { addressOf, failing, hostOf, otherRole, serviceTrouble, showDistributors, showPaths, standbyState } from "./site.js";
+import { failing, hostOf, otherRole, serverBox, serviceTrouble, showDistributors, showPaths, standbyState } from "./site.js";
 import { fromDaemon, showVerdict } from "./verdict.js";
 
 const TROUBLE = { in: "good", draining: "soft", drained: "soft", out: "bad", standby: "bad" };
@@ -34,7 +34,7 @@ function common(list) {
 }
 
 function showRouters(c, now) {
-	const list = routing(c), table = common(list), vips = (r) => (r.vips?.length ? r.vips.join(", ") : "–");
+	const list = routing(c), table = common(list), vips = (r) => (r.vips?.length ? some(r.vips, 8) : "–");
 	const many = list.length > 1 || c;
 	if (!list.length) return null;
 	const head = [many && "Director", "Router", "Session", "BFD", "Advertised", many && "Table"].filter(Boolean);
@@ -62,7 +62,7 @@ function showLeases(c, now) {
 		h("ul", { class: "groups" },
 			c.groups.map((g) => h("li", { class: "card", "data-key": "g-" + g.name },
 				h("p", { class: "big" }, g.active ? [mark(gone(c, g) ? "bad" : "good"), " ", g.active] : [mark("bad"), " none"],
-					h("span", { class: "soft" }, decides(c, g) ? " decides for all directors, which all serve" : [" holds ", g.vips?.length ? g.vips.join(", ") : "no VIP"])),
+					h("span", { class: "soft" }, decides(c, g) ? " decides for all directors, which all serve" : [" holds ", g.vips?.length ? some(g.vips, 8) : "no VIP"])),
 				h("dl", { class: "facts" },
 					gone(c, g) && [h("dt", null, "Why"), h("dd", null, "it is unreachable, and its lease has not expired yet")],
 					g.active !== c.node && g.active ? null : [h("dt", null, "Why"), h("dd", null, g.why || "–", since(g.since, now, ", for "))],
@@ -91,7 +91,7 @@ const button = (text, what) => h("button", { type: "button", "data-change": JSON
 function showServers(s, now) {
 	const order = { out: 1, draining: 2, drained: 3, in: 4 }, place = (d) => (ill(d) ? 0 : order[d.state]), total = (d) => d.counts.active + d.counts.inactive, fresh = (d) => rate(`${s.service} ${d.server}`) ?? 0;
 	const by = { connections: (a, b) => total(b) - total(a), new: (a, b) => fresh(b) - fresh(a), name: byName }[view.sorting] ?? ((a, b) => place(a) - place(b));
-	const list = [...s.servers].sort(by);
+	const list = [...s.servers].sort(by).sort((a, b) => matches(b.name, b.server) - matches(a.name, a.server));
 	const can = hello.operator && (data.cluster?.spec?.source === "replicated" || data.cluster?.mode === "standalone"); // otherwise the services are defined in a file
 	const columns = can ? 6 : 5, most = 100;
 	return h("div", { class: "scroll" }, h("table", { class: can ? "servers changes" : "servers" },
@@ -116,44 +116,46 @@ function checked(d) {
 }
 
 function showServices(list, now) {
-	const wanted = view.filter.toLowerCase();
 	const all = list.services.filter((s) => !view.chosen || s.name === view.chosen).map((s, i) => ({ s, i, how: serviceTrouble(data.verdict, s) }));
-	const found = all.filter(({ s }) => !wanted || [s.name, s.service, s.pool, s.state, ...s.servers.flatMap((d) => [d.name, d.server, d.state])].join(" ").toLowerCase().includes(wanted));
-	const order = { bad: 0, warn: 1, good: 2 }, most = 150;
+	const found = all.filter(({ s }) => !view.filter || matches(s.name, s.service, s.pool, s.state, s.servers.map((d) => [d.name, d.server, d.state, d.health])));
+	const order = { bad: 0, warn: 1, good: 2 };
 	const by = { connections: (s) => s.counts.active + s.counts.inactive, new: (s) => rate(s.service) ?? 0, name: null, "": null }[view.sorting];
 	found.sort((a, b) => (by ? by(b.s) - by(a.s) : view.sorting === "name" ? byName(a.s, b.s) : order[a.how] - order[b.how]) || a.i - b.i);
-	const vips = Map.groupBy ? Map.groupBy(found.slice(0, most), ({ s }) => addressOf(s)) : found.slice(0, most).reduce((m, x) => m.set(addressOf(x.s), [...(m.get(addressOf(x.s)) ?? []), x]), new Map());
-	const few = all.length <= 8, link = (s) => !view.chosen && all.length > 1 && h("a", { href: "#" + encodeURIComponent(s.name), "aria-label": `${s.name}: details` }, "details");
-	const shown = new Set([...document.querySelectorAll("details[open]")].map((e) => e.dataset.key));
+	const opens = autoOpen(found), open = openKeys();
 	return h("section", { "aria-labelledby": "t-services", "data-key": "services" },
 		h("div", { class: "tools" }, h("h2", { id: "t-services" }, view.chosen ? ["Service ", view.chosen] : "Services"), view.chosen && h("a", { href: "#" }, "All services"),
-			all.length > 8 && h("label", null, "Sort by ", h("select", { id: "sort" }, [["", "problems"], ["name", "name"], ["connections", "connections"], ["new", "new connections"]].map(([value, text]) => h("option", { value, selected: view.sorting === value }, text)))),
-			all.length > 3 && h("label", null, "Find ", h("input", { type: "search", id: "find", placeholder: "name, address or state", "aria-keyshortcuts": "/" }))),
+			all.length > 8 && h("label", null, "Sort by ", h("select", { id: "sort" }, [["", "problems"], ["name", "name"], ["connections", "connections"], ["new", "new connections"]].map(([value, text]) => h("option", { value, selected: view.sorting === value }, text))))),
 		!all.length && view.chosen && h("p", { class: "card note" }, "This service does not exist."),
 		!all.length && !view.chosen && h("p", { class: "card note" }, "No services are defined yet. ", h("code", null, "drover apply -f FILE"), " or the director's own file defines them."),
 		all.length > 0 && !found.length && h("p", { class: "card note" }, `No match for “${view.filter}”.`),
-		[...vips].map(([vip, of]) => h("div", { class: "vip", "data-key": "vip " + vip },
-			h("h3", null, "VIP ", vip, h("span", { class: "soft" }, of[0].s.announce ? of[0].s.directors && ` on ${of[0].s.directors.join(", ")}` : of[0].s.active ? ` on ${of[0].s.active}` : of[0].s.group && data.cluster?.groups ? " on no director" : "")),
-			of.map(({ s, how }) => {
-				const up = s.servers.filter((d) => d.state === "in" && !ill(d)).length;
-				return h("div", { class: "entry", "data-key": "entry " + s.service }, h("details", { class: "card is-" + how, "data-key": s.service, "data-trouble": how, open: few || how !== "good" },
-					h("summary", null, state(how, how === "bad" && s.state === "in" ? "down" : s.state),
-						h("span", null, h("span", { class: "name" }, s.name), " ", h("code", { class: "soft" }, s.service.replace(vip, "").replace(/^(\S+) \[?\]?/, "$1 "))),
-						h("span", { class: "num" + (up < s.servers.length ? " " + (how === "good" ? "soft" : how) : "") }, `${up} of ${s.servers.length} in`),
-						h("span", { class: "num wide end" }, plural(s.counts.active + s.counts.inactive, "conn.", "conn.")),
-						h("span", { class: "end num" }, spark(s.service), perSecond(s.service, latest(s.service))),
-						h("span", { class: "num wide end soft" }, rate(s.service + " bytes") === undefined ? "" : count(rate(s.service + " bytes")).replace(/\d$/, "$& ") + "B/s")),
-					s.reasons?.length > 0 && h("p", { class: "note " + how }, s.reasons.map((r) => r.text).join("; ")),
-					s.servers.length > 0 && (few || how !== "good" || shown.has(s.service)) && showServers(s, now)), link(s));
-			}))),
-		found.length > most && h("p", { class: "soft" }, `and ${found.length - most} more, without problems: use the search field`));
+		found.length > 0 && h("div", { class: "card rows", "data-key": "rows" }, firstRows("services", found).map(({ s, how }) => showService(s, how, opens(how), open.has(s.service), now))),
+		moreRows("services", found));
+}
+
+// showService is one line, and the real servers if it opens automatically or the reader has opened it.
+function showService(s, how, automatic, opened, now) {
+	const up = s.servers.filter((d) => d.state === "in" && !ill(d)).length, out = s.servers.filter((d) => serverBox(d).how === "bad").map((d) => d.name);
+	const word = s.state === "standby" ? "unserved" : how === "bad" && s.state === "in" ? "down" : s.state;
+	const directors = s.announce ? s.directors?.join(", ") : s.active, bytes = rate(s.service + " bytes");
+	return h("details", { class: "is-" + how, "data-key": s.service, "data-trouble": automatic && how, open: automatic },
+		h("summary", null, state(how, word),
+			h("span", null, h("span", { class: "name" }, s.name), " ", s.name !== s.service && h("code", { class: "soft wide" }, s.service)),
+			h("span", { class: "num" }, `${up} of ${s.servers.length} in`, out.length > 0 && h("span", { class: "wide " + how }, ` · ${some(out, 2)} out`)),
+			h("span", { class: "num wide end" }, plural(s.counts.active + s.counts.inactive, "conn.", "conn.")),
+			h("span", { class: "end num" }, spark(s.service), perSecond(s.service, latest(s.service))),
+			h("span", { class: "num wide end soft" }, bytes === undefined ? "" : count(bytes).replace(/\d$/, "$& ") + "B/s")),
+		(automatic || opened) && [
+			s.reasons?.length > 0 && h("p", { class: "note " + how }, s.reasons.map((r) => r.text).join("; ")),
+			s.servers.length > 0 && showServers(s, now),
+			h("p", { class: "note soft small" }, s.service, directors && ` on ${directors}`,
+				!view.chosen && [" · ", h("a", { href: "#" + encodeURIComponent(s.name), "aria-label": `Path and charts of ${s.name}` }, "Path and charts")])]);
 }
 
 function showDrains(list, now) {
 	const all = list.services.flatMap((s) => s.servers.filter((d) => d.drain).map((d) => ({ s, d })));
 	if (!all.length) return null;
 	return h("section", { "aria-labelledby": "t-drains", "data-key": "drains" }, h("h2", { id: "t-drains" }, "Drains"),
-		h("ul", { class: "card log" }, all.map(({ s, d }) => {
+		h("ul", { class: "card log" }, firstRows("drains", all).map(({ s, d }) => {
 			const left = d.counts.active + d.counts.inactive, key = `drain ${s.service} ${d.server}`;
 			const most = Math.max(left, rates.get(key)?.most ?? 0);
 			rates.set(key, { most, seen: +now });
@@ -161,7 +163,7 @@ function showDrains(list, now) {
 			return h("li", { "data-key": key }, h("span", { class: "soft" }, since(d.drain.since, now)), mark(d.drain.state === "expired" ? "warn" : d.drain.state === "drained" ? "good" : "soft"),
 				h("span", null, h("strong", null, d.name), ` of ${s.name} ${d.drain.state === "expired" ? "was not drained in time" : `is ${d.drain.state}`} (${d.drain.text})`, d.drain.until && d.drain.state === "draining" && h("span", { class: "soft" }, `; at ${clock(d.drain.until)}, it will be ${d.drain.then === "remove" ? "removed" : "kept with weight 0"}`)),
 				h("progress", { max: 1, value: done.toFixed(2), "aria-label": `drain of ${d.name} of ${s.name}` }));
-		})));
+		})), moreRows("drains", all));
 }
 
 function showEvents(list) {
@@ -200,15 +202,24 @@ export function measure(list) {
 	for (const [k, r] of rates) if (at - (r.seen ?? at) > 60_000) rates.delete(k);
 }
 
+// currentValues returns the live values for the columns of the charts.
+function currentValues(services) {
+	if (!services) return [];
+	const servers = services.flatMap((s) => s.servers), sum = (of) => services.reduce((n, s) => n + of(s), 0);
+	return [sum((s) => rate(s.service)), sum((s) => s.counts.active + s.counts.inactive),
+		distinct(servers.filter((d) => d.state === "out" && !d.drain), "name"), servers.reduce((most, d) => Math.max(most, d.last_check?.took_seconds ?? 0), 0)];
+}
+
 export function director() {
 	const { cluster: c, status: st, services: list, events, history } = data;
 	const now = new Date(list?.when ?? Date.now());
 	const cluster = c && !c.no_answer ? c : null;
-	showVerdict(fromDaemon(data.verdict), now);
+	const servers = (list?.services ?? []).flatMap((s) => s.servers);
+	showVerdict(fromDaemon(data.verdict, servers, servers.filter((d) => d.state === "in"), "name"), now);
 	const floating = !list?.services?.length && cluster?.groups?.some((g) => g.vips?.length); // VIPs without services
 	const grouped = cluster && cluster.mode !== "standalone";
 	const one = view.chosen && list?.services?.find((s) => s.name === view.chosen);
-	show("main", showPaths(cluster, list?.services ?? [], data.verdict, view.chosen), !floating && charts(view.chosen, view.chosen ? one?.service : ""),
+	show("main", !view.filter && showPaths(cluster, list?.services ?? [], data.verdict, view.chosen), !floating && charts(view.chosen, view.chosen ? one?.service : "", currentValues(one ? [one] : list?.services)),
 		list?.services && !floating && showServices(list, now), list?.services && showDrains(list, now), showDistributors(cluster, data.verdict, now),
 		showRouters(cluster, now), grouped && showDirectors(cluster, now), c && (!cluster || cluster.mode === "standalone") && st?.vips && showStandalone(st),
 		Array.isArray(events) && showEvents(events), Array.isArray(history) && showHistory(history), grouped && showLeases(cluster, now), foot(cluster));
@@ -218,6 +229,6 @@ export function director() {
 function showStandalone(st) {
 	return h("section", { "aria-labelledby": "t-active", "data-key": "active" }, h("h2", { id: "t-active" }, "Standalone director"),
 		h("ul", { class: "groups" }, h("li", { class: "card" }, st.vips.length ? h("table", null, h("thead", null, h("tr", null, h("th", { scope: "col" }, "VIP"), h("th", { scope: "col" }, "State"), h("th", { scope: "col" }, "Interface"))),
-			h("tbody", null, st.vips.map((v) => h("tr", { "data-key": v.address + v.interface }, h("th", { scope: "row" }, v.address), h("td", null, state(v.error ? "bad" : v.state === "held" || v.state === "static" ? "good" : "warn", v.state)), h("td", null, v.interface)))))
-			: h("p", null, "It has no VIPs."))));
+			h("tbody", null, firstRows("VIPs", st.vips).map((v) => h("tr", { "data-key": v.address + v.interface }, h("th", { scope: "row" }, v.address), h("td", null, state(v.error ? "bad" : v.state === "held" || v.state === "static" ? "good" : "warn", v.state)), h("td", null, v.interface)))))
+			: h("p", null, "It has no VIPs."))), moreRows("VIPs", st.vips));
 }

@@ -1,8 +1,8 @@
 // The page of a distributor: requests, errors and latency by route, pool and real server.
 
 import { charts } from "./charts.js";
-import { ago, clock, count, h, keep, plural, seconds, show, since, state } from "./elements.js";
-import { byName, data, foot, heading, hello, view } from "./model.js";
+import { ago, clock, count, distinct, h, keep, plural, seconds, show, since, some, state } from "./elements.js";
+import { autoOpen, byName, data, firstRows, foot, heading, hello, matches, moreRows, openKeys, view } from "./model.js";
 import { perSecond, tick } from "./rates.js";
 import { fromDaemon, problem, showVerdict, verdict } from "./verdict.js";
 
@@ -11,6 +11,7 @@ const NONE = [0, 0, null, null]; // traffic of a route, pool or real server with
 
 const percent = (part) => (part >= 0.0995 ? `${Math.round(part * 100)} %` : part >= 0.0005 ? `${(part * 100).toFixed(1)} %` : part ? "under 0.1 %" : "0");
 const serverKey = (s, p) => `server ${s.name} of ${p.name}`;
+const isChosen = (s, p) => !view.chosen || view.chosen === "pool " + p.name || view.chosen === serverKey(s, p);
 const latency = (s) => (s === null ? "–" : seconds(s));
 
 // sorted returns the items in the selected order. traffic returns the traffic of an item, and trouble is lower for items with problems.
@@ -30,8 +31,10 @@ export function distributor() {
 	const measured = data.recent?.seconds > 0, traffic = (key) => data.recent?.rows?.[key] ?? NONE;
 	const pools = st.pools.map((p) => poolState(p, traffic));
 	const warnings = (st.warnings ?? []).map((text) => problem("warn", text));
-	showVerdict(data.verdict ? fromDaemon(data.verdict) : verdict([...pools.flatMap((x) => x.problems), ...warnings], `All is well: ${plural(st.routes.length, "route")}, ${plural(st.pools.length, "pool")}, ${plural(st.pools.reduce((n, p) => n + p.servers.length, 0), "real server")}`), new Date());
-	show("main", charts(view.chosen.replace(/^\w/, (c) => c.toUpperCase()), view.chosen), view.chosen && h("p", { "data-key": "all" }, h("a", { href: "#" }, "All routes and pools")),
+	const servers = st.pools.flatMap((p) => p.servers), [requests, errors, , p99] = measured ? traffic(view.chosen) : [];
+	const down = st.pools.flatMap((p) => p.servers.filter((s) => isChosen(s, p) && (s.state === "down" || s.state === "failed")));
+	showVerdict(data.verdict ? fromDaemon(data.verdict, servers, servers.filter((s) => s.state === "up"), "address") : verdict([...pools.flatMap((x) => x.problems), ...warnings], `All is well: ${plural(st.routes.length, "route")}, ${plural(st.pools.length, "pool")}, ${plural(distinct(servers, "address"), "real server")}`), new Date());
+	show("main", charts(view.chosen.replace(/^\w/, (c) => c.toUpperCase()), view.chosen, [requests, errors, p99, distinct(down, "address")]), view.chosen && h("p", { "data-key": "all" }, h("a", { href: "#" }, "All routes and pools")),
 		showPools(pools, traffic, measured), showRoutes(st.routes, traffic, measured), !view.chosen && showListeners(st.listeners ?? []), !view.chosen && showRefused(Object.entries(st.refused ?? {})),
 		!view.chosen && data.events?.length > 0 && showEvents(data.events), foot());
 }
@@ -55,10 +58,10 @@ function poolState(p, traffic) {
 	const bad = p.servers.filter((s) => s.state === "up" && failing(traffic(serverKey(s, p))));
 	if (bad.length) {
 		const sum = bad.map((s) => traffic(serverKey(s, p))).reduce(([a, b], [c, d]) => [a + c, b + d], [0, 0]);
-		const names = bad.slice(0, 3).map((s) => s.name).join(", ") + (bad.length > 3 ? ` and ${bad.length - 3} more` : "");
+		const names = some(bad.map((s) => s.name));
 		problems.push(problem("warn", `${names}: ${percent(sum[1] / sum[0])} of requests for ${p.name} fail`, "responses with status 5xx, and connections that break", `see the log of the real server${bad.length > 1 ? "s" : ""}`));
 	}
-	return { p, up, problems, name: p.name, how: !up ? "bad" : problems.length ? "warn" : "good" };
+	return { p, up, out: out.map((s) => s.name), problems, name: p.name, how: !up ? "bad" : problems.length ? "warn" : "good" };
 }
 
 const heads = (...names) => h("thead", null, h("tr", null, names.map(([name, key, more = ""], i) => heading(name, `${i ? "end" : ""} ${more}`.trim() || null, key))));
@@ -93,27 +96,25 @@ function cells([requests, errors, median, within], measured) {
 const TRAFFIC = [["Requests", "requests"], ["Errors", "errors"], ["p50", undefined, "wide"], ["p99", "latency"]];
 
 function showPools(pools, traffic, measured) {
-	const wanted = view.filter.toLowerCase(), has = (...names) => !wanted || names.some((x) => x.toLowerCase().includes(wanted));
 	const total = pools.reduce((n, x) => n + x.p.servers.length, 0);
-	const chosen = (x, s) => !view.chosen || view.chosen === "pool " + x.name || view.chosen === serverKey(s, x.p);
-	const found = pools.map((x) => ({ ...x, servers: x.p.servers.filter((s) => chosen(x, s) && has(x.name, s.name, s.address, s.state)) })).filter((x) => x.servers.length || !x.p.servers.length && !view.chosen && has(x.name));
+	const found = pools.map((x) => ({ ...x, servers: x.p.servers.filter((s) => isChosen(s, x.p) && matches(x.name, s.name, s.address, s.state)) })).filter((x) => x.servers.length || !x.p.servers.length && !view.chosen && matches(x.name));
 	if (view.chosen && !found.length) return null;
-	const open = new Set([...document.querySelectorAll("details[open]")].map((e) => e.dataset.key));
-	const few = found.reduce((n, x) => n + x.servers.length, 0) <= 20, order = { bad: 0, warn: 1, good: 2 };
+	const open = openKeys(), opens = autoOpen(found), order = { bad: 0, warn: 1, good: 2 };
+	const list = sorted(found, (x) => traffic("pool " + x.name), (x) => order[x.how]);
 	return h("section", { "aria-labelledby": "t-pools", "data-key": "pools" },
 		h("div", { class: "tools" }, h("h2", { id: "t-pools" }, "Pools"),
-			total > 8 && h("label", null, "Sort by ", h("select", { id: "sort" }, [["", "problems"], ["name", "name"], ["requests", "requests"], ["errors", "errors"], ["latency", "latency"]].map(([value, text]) => h("option", { value, selected: view.sorting === value }, text)))),
-			total > 8 && h("label", null, "Find ", h("input", { type: "search", id: "find", placeholder: "name, address or state", "aria-keyshortcuts": "/" }))),
+			total > 8 && h("label", null, "Sort by ", h("select", { id: "sort" }, [["", "problems"], ["name", "name"], ["requests", "requests"], ["errors", "errors"], ["latency", "latency"]].map(([value, text]) => h("option", { value, selected: view.sorting === value }, text))))),
 		!found.length && h("p", { class: "card note" }, pools.length ? `No match for “${view.filter}”.` : "No pools are configured."),
-		sorted(found, (x) => traffic("pool " + x.name), (x) => order[x.how]).map((x) => {
-			const [requests, errors, , within] = traffic("pool " + x.name), expand = few || x.how !== "good" || Boolean(wanted);
-			const visible = expand || open.has("details " + x.name);
-			const from = [x.how, expand, wanted, view.chosen, view.sorting, hello.operator, measured, x.up, x.p.waiting, requests, errors, within, visible && x.servers.map((s) => [s, traffic(serverKey(s, x.p))])];
-			return keep("pool " + x.name, from, () => h("div", { class: "entry" }, h("details", { class: "card pool is-" + x.how, "data-key": "details " + x.name, "data-trouble": x.how + wanted, open: expand },
-				h("summary", null, state(x.how, x.up ? "in" : "out"), h("span", null, h("span", { class: "name" }, x.name)), h("span", { class: "num" }, `${x.up} of ${x.p.servers.length} up`),
-					!visible && [h("span", { class: "num end" }, measured ? `${count(requests)} /s` : "–"), h("span", { class: "num end wide" }, errors ? `${percent(errors / requests)} errors` : ""), h("span", { class: "num end wide" }, within !== null && `p99 ${seconds(within)}`)]),
-				visible && showServers(x, traffic, measured))));
-		}));
+		found.length > 0 && h("div", { class: "card rows", "data-key": "rows" }, firstRows("pools", list).map((x) => {
+			const key = "pool " + x.name, [requests, errors, , within] = traffic(key), automatic = opens(x.how), visible = automatic || open.has(key);
+			const from = [x.how, automatic, view.chosen, view.sorting, hello.operator, measured, x.up, x.out, x.p.servers.length, x.p.waiting, requests, errors, within, visible && x.servers.map((s) => [s, traffic(serverKey(s, x.p))])];
+			return keep(key, from, () => h("details", { class: "pool is-" + x.how, "data-trouble": automatic && x.how, open: automatic },
+				h("summary", null, state(x.how, x.up ? "in" : "out"), h("span", { class: "name" }, x.name),
+					h("span", { class: "num" }, `${x.up} of ${x.p.servers.length} in`, x.out.length > 0 && h("span", { class: "wide " + x.how }, ` · ${some(x.out, 2)} out`)),
+					h("span", { class: "num end wide warn" }, errors ? `${percent(errors / requests)} errors` : ""), h("span", { class: "num end wide soft" }, within !== null && `p99 ${seconds(within)}`),
+					h("span", { class: "num end" }, measured ? `${count(requests)} /s` : "–")),
+				visible && showServers(x, traffic, measured)));
+		})), moreRows("pools", list));
 }
 
 function showServers({ p, servers }, traffic, measured) {
@@ -131,17 +132,17 @@ function showServers({ p, servers }, traffic, measured) {
 }
 
 function showRoutes(routes, traffic, measured) {
-	const list = sorted(routes.filter((r) => !view.chosen || view.chosen === "route " + r.name), (r) => traffic("route " + r.name), () => 0);
+	const list = sorted(routes.filter((r) => (view.chosen ? view.chosen === "route " + r.name : matches(r.name, r.pool))), (r) => traffic("route " + r.name), (r) => -failing(traffic("route " + r.name)));
 	if (!list.length) return null;
 	return h("section", { "aria-labelledby": "t-routes", "data-key": "routes" }, h("h2", { id: "t-routes" }, "Routes"), h("div", { class: "card scroll" }, h("table", { class: "traffic routes" }, heads(["Route", "name"], ...TRAFFIC, ["Responses since the start", undefined, "wide"]),
-		h("tbody", null, list.slice(0, MOST).map((r) => keep("route " + r.name, [r.codes, r.pool, traffic("route " + r.name), measured, view.chosen], () => h("tr", null, h("th", { scope: "row" }, link("route " + r.name, r.name), r.pool && h("span", { class: "soft" }, ` → ${r.pool}`)), cells(traffic("route " + r.name), measured),
+		h("tbody", null, firstRows("routes", list).map((r) => keep("route " + r.name, [r.codes, r.pool, traffic("route " + r.name), measured, view.chosen], () => h("tr", null, h("th", { scope: "row" }, link("route " + r.name, r.name), r.pool && h("span", { class: "soft" }, ` → ${r.pool}`)), cells(traffic("route " + r.name), measured),
 			h("td", { class: "end num wide" }, Object.entries(r.codes ?? {}).map(([c, n]) => `${c} ${count(n)}`).join(", ") || "–"))))))),
-		list.length > MOST && h("p", { class: "note soft" }, `and ${list.length - MOST} more`));
+		moreRows("routes", list));
 }
 
 function showListeners(list) {
 	return h("section", { "aria-labelledby": "t-listeners", "data-key": "listeners" }, h("h2", { id: "t-listeners" }, "Listeners"), h("div", { class: "card scroll" }, h("table", null, heads(["Listener"], ["Connections since the start"], ["New"]),
-		h("tbody", null, list.map((l) => h("tr", { "data-key": l.name }, h("th", { scope: "row" }, l.name, " ", l.protocol && h("code", { class: "soft" }, `${l.protocol} ${l.addresses.join(", ")}`)), h("td", { class: "end num" }, count(l.connections)), h("td", { class: "end num" }, perSecond("listener " + l.name))))))));
+		h("tbody", null, firstRows("listeners", list).map((l) => h("tr", { "data-key": l.name }, h("th", { scope: "row" }, l.name, " ", l.protocol && h("code", { class: "soft" }, `${l.protocol} ${l.addresses.join(", ")}`)), h("td", { class: "end num" }, count(l.connections)), h("td", { class: "end num" }, perSecond("listener " + l.name))))))), moreRows("listeners", list));
 }
 
 function showRefused(list) {
@@ -151,5 +152,5 @@ function showRefused(list) {
 
 function showEvents(list) {
 	return h("section", { "aria-labelledby": "t-events", "data-key": "events" }, h("h2", { id: "t-events" }, "Events"),
-		h("ul", { class: "card note" }, [...list].reverse().map((e) => h("li", { "data-key": e.seq, class: { error: "bad", warn: "warn" }[e.level] }, h("time", { datetime: e.when, class: "soft" }, clock(e.when)), " ", e.text))));
+		h("ul", { class: "card note" }, firstRows("events", [...list].reverse()).map((e) => h("li", { "data-key": e.seq, class: { error: "bad", warn: "warn" }[e.level] }, h("time", { datetime: e.when, class: "soft" }, clock(e.when)), " ", e.text))), moreRows("events", list));
 }

@@ -74,6 +74,9 @@ export const mark = (how) => h("span", { class: "mark " + how, "aria-hidden": "t
 export const state = (how, word) => h("span", { class: "state " + how }, mark(how), " ", word);
 export const plural = (n, one, many = one + "s") => `${count(n)} ${n === 1 ? one : many}`;
 
+export const some = (names, most = 3) => names.slice(0, most).join(", ") + (names.length > most ? ` and ${names.length - most} more` : "");
+export const distinct = (list, key) => new Set(list.map((x) => x[key])).size;
+
 export function count(n) {
 	if (n === undefined || n === null) return "–";
 	for (const [unit, size] of [["G", 1e9], ["M", 1e6], ["k", 1e4]]) {

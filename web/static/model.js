@@ -8,6 +8,7 @@ export const hello = { kind: "", operator: false };
 export const view = {
 	chosen: "", // the service, route, pool or real server in the page's address; "" for all
 	filter: "", sorting: "", more: false, range: "hour",
+	complete: new Set(), // the lists that show all their rows
 	render(asked) {}, // draws the page again, at once if the reader has asked for it
 };
 
@@ -16,6 +17,21 @@ export const heading = (text, classes, key) => h("th", { scope: "col", class: cl
 	key === undefined ? text : h("button", { type: "button", class: "sort", "data-sort": key }, text));
 
 export const byName = (a, b) => a.name.localeCompare(b.name, undefined, { numeric: true });
+
+// matches reports whether one of the texts contains the reader's search.
+export const matches = (...texts) => !view.filter || texts.join(" ").toLowerCase().includes(view.filter.toLowerCase());
+
+const ROWS = 20; // of a list, until the reader asks for all
+export const firstRows = (name, list) => (view.complete.has(name) ? list : list.slice(0, ROWS));
+export const moreRows = (name, list) => list.length > ROWS && h("p", { class: "more", "data-key": "more " + name },
+	h("button", { type: "button", "data-complete": name, "aria-expanded": String(view.complete.has(name)) }, view.complete.has(name) ? "Show fewer" : `Show all ${list.length} ${name}`));
+
+// autoOpen returns a function that reports whether a row opens without a click: in a short list, or as one of a few with problems.
+export function autoOpen(rows) {
+	const few = 3, troubled = rows.filter((x) => x.how !== "good").length;
+	return (how) => rows.length <= few || (how !== "good" && troubled <= few);
+}
+export const openKeys = () => new Set([...document.querySelectorAll("details[open]")].map((e) => e.dataset.key));
 
 // foot is the last section. c is the state of the cluster, if there is one.
 export function foot(c) {

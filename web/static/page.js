@@ -19,6 +19,8 @@ const readAddress = () => {
 readAddress();
 addEventListener("hashchange", () => {
 	readAddress();
+	if (view.chosen && view.filter) view.filter = document.getElementById("find").value = "";
+	if (view.chosen) scrollTo(0, 0);
 	if (view.chosen.startsWith(LOGIN)) logIn(); // the link was opened in the tab of the page
 	else render(true);
 });
@@ -110,8 +112,11 @@ ask.addEventListener("click", (e) => { if (e.target.value === "close") ask.close
 
 document.addEventListener("input", (e) => {
 	if (e.target.id === "sort") view.sorting = e.target.value;
-	else if (e.target.id === "find") view.filter = e.target.value.trim();
-	else return;
+	else if (e.target.id === "find") {
+		view.filter = e.target.value.trim();
+		if (view.chosen) location.hash = "";
+		scrollTo(0, 0);
+	} else return;
 	render(true);
 });
 document.addEventListener("click", (e) => {
@@ -124,7 +129,9 @@ document.addEventListener("click", (e) => {
 		const select = document.getElementById("sort");
 		if (select) select.value = view.sorting;
 	}
-	else if (b?.id === "more") view.more = !view.more;
+	else if (b?.dataset.complete) {
+		if (!view.complete.delete(b.dataset.complete)) view.complete.add(b.dataset.complete);
+	} else if (b?.id === "more") view.more = !view.more;
 	else return;
 	render(true);
 });
@@ -144,13 +151,15 @@ let node; // name of the director
 
 // SECTIONS are the labels of the navigation, by the id of the heading.
 const SECTIONS = { "t-services": "Services", "t-distributors": "Distributors", "t-pools": "Pools", "t-routes": "Routes", "t-routers": "Routers", "t-directors": "Directors", "t-events": "Events", "t-history": "History" };
+const SEARCHED = ["t-services", "t-distributors", "t-pools", "t-routes"];
 
 function head() {
 	const at = received ? clock(received) : "", name = node || hello.host;
 	const sections = [...document.querySelectorAll("main h2[id]")].filter((e) => SECTIONS[e.id]);
-	show("head", h("h1", null, h("img", { src: "icon.svg", alt: "", width: 26, height: 26 }), "Drover"), h("span", null, hello.kind, " ", name && h("strong", null, name)),
+	show("head", h("h1", null, h("img", { src: "icon.svg", alt: "", width: 26, height: 26 }), "Drover"), h("span", { class: "node" }, hello.kind, " ", name && h("strong", null, name)),
 		sections.length > 1 && h("nav", { "aria-label": "Sections" }, sections.map((e) => h("button", { type: "button", "data-jump": e.id }, SECTIONS[e.id]))),
-		h("span", { class: "end num" }, late ? state("bad", `no response since ${at || "the page was opened"}`) : [state("good", "live"), " ", h("span", { class: "soft" }, at)]));
+		(view.filter || view.chosen || sections.some((e) => SEARCHED.includes(e.id))) && h("input", { type: "search", id: "find", "data-key": "find", placeholder: "Find a name, address or state", "aria-label": "Find", "aria-keyshortcuts": "/" }),
+		h("span", { class: "end num" }, late ? state("bad", `no response since ${at || "the page was opened"}`) : [state("good", "live"), " ", h("span", { class: "soft wide" }, at)]));
 	document.body.classList.toggle("stale", late);
 }
 

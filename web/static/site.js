@@ -1,8 +1,9 @@
 // The site as a whole: the path from each VIP to the real servers, and the distributors with their pools.
 
 import { count, h, mark, plural, seconds, since, state } from "./elements.js";
+import { firstRows, matches, moreRows } from "./model.js";
 
-const MOST_PATHS = 6, MOST_BOXES = 5;
+const MOST_PATHS = 3, MOST_BOXES = 3;
 const RANK = { bad: 0, warn: 1, soft: 3, good: 2 };
 const SEVERITY = { critical: "bad", degraded: "warn" };
 
@@ -17,7 +18,7 @@ export const otherRole = (d) => because(d, "other_role");
 export const failing = (d) => (d.health === "down" && !because(d, "unproven") && !otherRole(d)) || because(d, "unreachable") || because(d, "unmonitored");
 
 // troubleOf returns the severity of the worst problem of the verdict that matches.
-export const troubleOf = (v, matches) => SEVERITY[v?.problems?.find(matches)?.severity] ?? "good";
+export const troubleOf = (v, test) => SEVERITY[v?.problems?.find(test)?.severity] ?? "good";
 
 // serviceTrouble also considers the real servers, because the verdict reports one that is down in several services only once.
 export function serviceTrouble(v, s) {
@@ -27,7 +28,7 @@ export function serviceTrouble(v, s) {
 
 const box = (how, name, detail) => ({ how, name, detail });
 
-function serverBox(d) {
+export function serverBox(d) {
 	if (d.drain || d.state === "drained" || d.state === "draining") return box("soft", d.name, d.drain?.state ?? d.state);
 	if (because(d, "left") && !d.listed) return box("soft", d.name, "left");
 	if (otherRole(d)) return box("soft", d.name, "other role");
@@ -75,13 +76,17 @@ function stage(title, boxes) {
 		rest > 0 && h("li", { class: "soft" }, `and ${rest} more`)));
 }
 
-// merged combines the paths that differ only in their services, which are the third stage.
+// merged combines the paths that differ only in their services, which are the third stage, or if there are many, also in their VIPs.
 function merged(paths) {
+	const varying = paths.length > MOST_PATHS ? [0, 2] : [2];
 	const byRoute = new Map();
 	for (const p of paths) {
-		const route = JSON.stringify(p.stages.filter((_, i) => i !== 2));
-		if (byRoute.has(route)) byRoute.get(route).stages[2][1].push(...p.stages[2][1]);
-		else byRoute.set(route, p);
+		const route = JSON.stringify(p.stages.filter((_, i) => !varying.includes(i)));
+		if (!byRoute.has(route)) byRoute.set(route, p);
+		for (const i of varying) {
+			const boxes = byRoute.get(route).stages[i][1], [own] = p.stages[i][1];
+			if (!boxes.some((b) => b.name === own.name)) boxes.push(own);
+		}
 	}
 	return [...byRoute.values()];
 }
@@ -114,9 +119,10 @@ export function showPaths(c, services, v, chosen) {
 	const worst = (p) => Math.min(RANK.good, ...p.stages.flatMap(([, boxes]) => boxes.map((b) => RANK[b.how])));
 	const shown = paths.map((p) => ({ p, rank: worst(p) })).sort((a, b) => Boolean(a.p.last) - Boolean(b.p.last) || a.rank - b.rank);
 	if (!shown.length) return null;
+	const most = services.length > 8 ? 1 : 2 * MOST_PATHS; // a large site needs the room for its list
 	return h("section", { "aria-labelledby": "t-paths", "data-key": "paths" }, h("h2", { id: "t-paths" }, "Path of the traffic"),
-		h("div", { class: "card" }, shown.slice(0, MOST_PATHS).map(({ p }) => h("ol", { class: "path", "data-key": "path " + p.key }, p.stages.map(([title, boxes]) => stage(title, boxes))))),
-		shown.length > MOST_PATHS && h("p", { class: "soft" }, `and ${plural(shown.length - MOST_PATHS, "more path")}; the services below list them`));
+		h("div", { class: "card" }, shown.slice(0, most).map(({ p }) => h("ol", { class: "path", "data-key": "path " + p.key }, p.stages.map(([title, boxes]) => stage(title, boxes))))),
+		shown.length > most && h("p", { class: "soft" }, `and ${plural(shown.length - most, "more path")}; the services below list them`));
 }
 
 // showDistributors lists the pools as the distributors report them, and the distributors themselves.
@@ -128,7 +134,9 @@ export function showDistributors(c, v, now) {
 		const most = Math.max(...states.map((p) => p[key] ?? 0));
 		return most ? seconds(most) : "–";
 	};
-	const rows = poolsOf(distributors).map(({ name, states, worst }) => {
+	const missing = ({ worst }) => 1 - worst.serving / (worst.servers || 1);
+	const pools = poolsOf(distributors).filter((p) => matches(p.name)).sort((a, b) => missing(b) - missing(a));
+	const rows = firstRows("pools", pools).map(({ name, states, worst }) => {
 		const out = new Map(states.flatMap((p) => Object.entries(p.on.distributor.out ?? {}).filter(([key]) => key.startsWith(name + "/"))));
 		const words = { off: "drained", failed: "ejected", other_role: "in another role" };
 		return [h("tr", { "data-key": "pool " + name }, h("th", { scope: "row" }, name),
@@ -139,7 +147,7 @@ export function showDistributors(c, v, now) {
 	});
 	return h("section", { "aria-labelledby": "t-distributors", "data-key": "distributors" }, h("h2", { id: "t-distributors" }, "Distributors"),
 		rows.length > 0 && h("div", { class: "card scroll stacked" }, h("table", null,
-			head(["Pool"], ["Real servers"], ["Requests/s", "end"], ["p50", "end wide"], ["p99", "end"]), h("tbody", null, rows))),
+			head(["Pool"], ["Real servers"], ["Requests/s", "end"], ["p50", "end wide"], ["p99", "end"]), h("tbody", null, rows))), moreRows("pools", pools),
 		h("div", { class: "card scroll" }, h("table", null, head(["Distributor"], ["State"], ["Routes", "end"], ["Specification", "end wide"]),
 			h("tbody", null, distributors.map((m) => h("tr", { "data-key": m.name }, h("th", { scope: "row" }, m.name),
 				h("td", null, state(m.state === "alive" ? (m.distributor.error ? "warn" : "good") : m.state === "left" ? "soft" : "bad", m.state), " ", h("span", { class: "soft wide" }, since(m.since, now))),

@@ -87,6 +87,7 @@ func (t *traffic) read() reading {
 		out.rows["pool "+p.Name] = &counters{times: p.Times, errors: p.Classes[serverErrors]}
 	}
 	servers := t.proxy.Stats().Servers()
+	down := make(map[string]bool) // by address: a server that is down in several pools counts once
 	for _, p := range t.proxy.Pools() {
 		pool := out.rows["pool "+p.Name]
 		if pool == nil {
@@ -102,14 +103,14 @@ func (t *traffic) read() reading {
 				c.times, c.errors = r.Times, r.Classes[serverErrors]
 			}
 			if s.State == "down" || s.State == "failed" {
-				c.down = 1
+				c.down, down[s.Address] = 1, true
 			}
 			pool.failures += c.failures
 			pool.down += c.down
-			all.down += c.down
 			out.rows["server "+s.Name+" of "+p.Name] = c
 		}
 	}
+	all.down = float64(len(down))
 	return out
 }
 
