@@ -128,7 +128,7 @@ function showServices(list, now) {
 		!all.length && view.chosen && h("p", { class: "card note" }, "This service does not exist."),
 		!all.length && !view.chosen && h("p", { class: "card note" }, "No services are defined yet. ", h("code", null, "drover apply -f FILE"), " or the director's own file defines them."),
 		all.length > 0 && !found.length && h("p", { class: "card note" }, `No match for “${view.filter}”.`),
-		found.length > 0 && h("div", { class: "card rows", "data-key": "rows" }, firstRows("services", found).map(({ s, how }) => showService(s, how, opens(how), open.has(s.service), now))),
+		found.length > 0 && h("div", { class: "card rows", "data-key": "rows" }, firstRows("services", found, (x) => opens(x.how) || open.has(x.s.service)).map(({ s, how }) => showService(s, how, opens(how), open.has(s.service), now))),
 		moreRows("services", found));
 }
 

@@ -105,7 +105,7 @@ function showPools(pools, traffic, measured) {
 		h("div", { class: "tools" }, h("h2", { id: "t-pools" }, "Pools"),
 			total > 8 && h("label", null, "Sort by ", h("select", { id: "sort" }, [["", "problems"], ["name", "name"], ["requests", "requests"], ["errors", "errors"], ["latency", "latency"]].map(([value, text]) => h("option", { value, selected: view.sorting === value }, text))))),
 		!found.length && h("p", { class: "card note" }, pools.length ? `No match for “${view.filter}”.` : "No pools are configured."),
-		found.length > 0 && h("div", { class: "card rows", "data-key": "rows" }, firstRows("pools", list).map((x) => {
+		found.length > 0 && h("div", { class: "card rows", "data-key": "rows" }, firstRows("pools", list, (x) => opens(x.how) || open.has("pool " + x.name)).map((x) => {
 			const key = "pool " + x.name, [requests, errors, , within] = traffic(key), automatic = opens(x.how), visible = automatic || open.has(key);
 			const from = [x.how, automatic, view.chosen, view.sorting, hello.operator, measured, x.up, x.out, x.p.servers.length, x.p.waiting, requests, errors, within, visible && x.servers.map((s) => [s, traffic(serverKey(s, x.p))])];
 			return keep(key, from, () => h("details", { class: "pool is-" + x.how, "data-trouble": automatic && x.how, open: automatic },

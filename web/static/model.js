@@ -21,8 +21,8 @@ export const byName = (a, b) => a.name.localeCompare(b.name, undefined, { numeri
 // matches reports whether one of the texts contains the reader's search.
 export const matches = (...texts) => !view.filter || texts.join(" ").toLowerCase().includes(view.filter.toLowerCase());
 
-const ROWS = 20; // of a list, until the reader asks for all
-export const firstRows = (name, list) => (view.complete.has(name) ? list : list.slice(0, ROWS));
+const ROWS = 20; // of a list, until the reader asks for all; pinned rows are shown in addition
+export const firstRows = (name, list, pinned) => list.filter((row, i) => i < ROWS || view.complete.has(name) || pinned?.(row));
 export const moreRows = (name, list) => list.length > ROWS && h("p", { class: "more", "data-key": "more " + name },
 	h("button", { type: "button", "data-complete": name, "aria-expanded": String(view.complete.has(name)) }, view.complete.has(name) ? "Show fewer" : `Show all ${list.length} ${name}`));
 
