@@ -44,7 +44,8 @@ func largeSite(dead int) (list, verdict object) {
 			"text": fmt.Sprintf("real server web%d is down", j), "cause": "the tcp check failed (connection refused)"})
 	}
 	return object{"when": time.Now(), "services": services}, object{"state": []string{"healthy", "degraded", "degraded", "critical"}[dead],
-		"counts": "200 of 200 services in, 600 of 600 real servers in", "problems": problems}
+		"summary": []string{"", "1 real server out", "2 real servers out", "200 services out"}[dead],
+		"counts":  "200 of 200 services in, 600 of 600 real servers in", "problems": problems}
 }
 
 //test:page-test
