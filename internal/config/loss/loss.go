@@ -169,8 +169,10 @@ func subtract(from []spec.PortRange, ranges ...spec.PortRange) []spec.PortRange 
 	return from
 }
 
+// overlap reports whether two addresses of listeners share clients. "::" also accepts IPv4.
 func overlap(a, b netip.Addr) bool {
-	return a == b || a.Is4() == b.Is4() && (a.IsUnspecified() || b.IsUnspecified())
+	covers := func(a, b netip.Addr) bool { return a.IsUnspecified() && (a.Is6() || b.Is4()) }
+	return a == b || covers(a, b) || covers(b, a)
 }
 
 func listenersOf(d *spec.Distribution) (out []netip.AddrPort) {

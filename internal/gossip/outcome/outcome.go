@@ -96,7 +96,7 @@ type Scope struct {
 
 // Contains reports whether the scope has an address and port.
 func (s *Scope) Contains(at netip.AddrPort) bool {
-	all := s.Addr.IsUnspecified() && s.Addr.Is4() == at.Addr().Is4()
+	all := s.Addr.IsUnspecified() && (s.Addr.Is6() || at.Addr().Is4())
 	return (all || s.Addr == at.Addr()) && s.First <= at.Port() && at.Port() <= s.Last
 }
 

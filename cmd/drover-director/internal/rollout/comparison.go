@@ -176,7 +176,7 @@ func (c *comparison) unobserved() (out []string) {
 		}
 		return false
 	}
-	names := slices.Clone(c.changed.added)
+	var names []string
 	for _, p := range c.changed.services {
 		tcp := p.now != nil && p.now.Transport() == ipvs.TCP
 		if tcp && !served(func(s outcome.Subject) bool { return servesTCP(p.now, s.Address) }) {
@@ -199,6 +199,9 @@ func (c *comparison) unobserved() (out []string) {
 	}
 	for _, name := range names {
 		out = append(out, "clients of "+name)
+	}
+	for _, name := range slices.Sorted(slices.Values(c.changed.added)) {
+		out = append(out, "new clients of "+name)
 	}
 	if c.changed.timeouts {
 		out = append(out, "the effect of the new timeouts on idle connections")
