@@ -53,10 +53,18 @@ func awaitStandby(c *cli.Context, d *api.Client, name string) error {
 		return nil
 	}
 	for began, report := time.Now(), time.Second; ; {
-		progress, err := progressOf(c, d, name)
-		switch waited := time.Since(began); {
-		case progress == nil:
+		st, err := briefCluster(c, d)
+		if err != nil {
 			return err
+		}
+		progress, unknown := progressOf(st, c.String("group"), name, time.Since(began) < min(wait, joinTime))
+		switch waited := time.Since(began); {
+		case unknown && waited < wait:
+		case unknown && !anyway:
+			return fmt.Errorf("%s was not promoted: it is unknown whether it has the connections of the active director, because one of "+
+				"them has not joined the cluster. Wait longer with --wait, or go ahead with --break-connections", name)
+		case progress == nil:
+			return nil
 		case waited >= wait && progress.AtRisk > 0 && !anyway:
 			return fmt.Errorf("%s was not promoted: it is incomplete (%s), so up to %s that no agent restores would break. "+
 				"Wait longer with --wait, or go ahead with --break-connections", name, progress.Text(),
@@ -79,21 +87,38 @@ func awaitStandby(c *cli.Context, d *api.Client, name string) error {
 	}
 }
 
-// progressOf returns nil if a director is complete, or if no other one serves the groups that it is to get.
-func progressOf(c *cli.Context, d *api.Client, name string) (*api.Incomplete, error) {
+func briefCluster(c *cli.Context, d *api.Client) (*api.Cluster, error) {
 	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
 	defer cancel()
-	var st api.Cluster
-	if err := d.Do(ctx, "GET", "/v1/cluster?tables=false", nil, &st); err != nil {
-		return nil, err
+	st := new(api.Cluster)
+	return st, d.Do(ctx, "GET", "/v1/cluster?tables=false", nil, st)
+}
+
+// joinTime is how long a director that has just started may need to learn of the active one.
+const joinTime = 3 * time.Second
+
+// progressOf returns nil if a director is complete, or if no other one serves the groups that it is to get. unknown means that the two have
+// not exchanged their state yet. With early, a director that lacks connections may not even know the active one.
+func progressOf(st *api.Cluster, group, name string, early bool) (_ *api.Incomplete, unknown bool) {
+	member := func(name string) *api.Member {
+		if i := slices.IndexFunc(st.Members, func(m api.Member) bool { return m.Name == name }); i >= 0 {
+			return &st.Members[i]
+		}
+		return new(api.Member)
 	}
-	i := slices.IndexFunc(st.Members, func(m api.Member) bool { return m.Name == name })
-	for _, holder := range activeDirectors(&st, c.String("group")) {
-		if i >= 0 && holder != "" && holder != name {
-			return st.Members[i].Incomplete, nil
+	next := member(name)
+	lacks := next.Sync != nil && next.Sync.Table != nil && next.Sync.Table.Lacks
+	unannounced := next.Role == "director" && next.State == "alive" && next.Spec == nil
+	for _, holder := range activeDirectors(st, group) {
+		switch {
+		case holder == name:
+		case holder != "" && next.Incomplete != nil:
+			return next.Incomplete, false
+		default:
+			unknown = unknown || (lacks || unannounced) && (early || holder != "" && len(member(holder).Active) == 0)
 		}
 	}
-	return nil, nil
+	return nil, unknown
 }
 
 var groupFlag = &cli.StringFlag{Name: "group", Aliases: []string{"g"}, Usage: "only this `GROUP` of VIPs (default: all)"}

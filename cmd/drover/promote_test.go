@@ -13,6 +13,7 @@ func TestPromoteWaitsForStandby(t *testing.T) {
 	}
 	const atRisk = `{"received":5,"total":9,"at_risk":3}`
 	lacks := []string{state("d1", atRisk)}
+	started := func(holder string) string { return state(holder, `null,"sync":{"table":{"lacks_connections":true}}`) }
 	for name, tc := range map[string]struct {
 		options  string
 		states   []string
@@ -22,6 +23,9 @@ func TestPromoteWaitsForStandby(t *testing.T) {
 	}{
 		"it becomes complete":     {"", []string{lacks[0], state("d1", "null")}, 3, true, ""},
 		"the holder fails":        {"", []string{lacks[0], state("", atRisk)}, 3, true, ""},
+		"it has just started":     {"", []string{started(""), started("d1"), lacks[0], state("d1", "null")}, 5, true, ""},
+		"it has not joined":       {"--wait 0s", []string{started("d1")}, 1, false, "has not joined"},
+		"no other one runs":       {"--wait 0s", []string{started("")}, 2, true, ""},
 		"it stays incomplete":     {"--wait 0s", lacks, 1, false, "--break-connections"},
 		"force does not go ahead": {"--wait 0s --force", lacks, 1, false, "5 of 9 entries"},
 		"the option does":         {"--break-connections", lacks, 1, true, ""},
