@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 // The reply to a probe that was sent by IPVS has a VIP of this host as its source, and belongs to no connection that the firewall knows. So
@@ -138,23 +139,8 @@ func (e *ear) why(dev string) error {
 		fix = "accept it earlier: ip6tables -I INPUT -s " + vip.String() + " -j ACCEPT, and with firewalld IPv6_rpfilter=no"
 	case set("accept_local") == "0":
 		return fmt.Errorf("a reply arrived on %s and was dropped: set net.ipv4.conf.%s.accept_local=1", dev, dev)
-	case set("rp_filter") == "1" && !has(dev, vip):
+	case set("rp_filter") == "1" && !hostaddr.Has(hostaddr.On(dev), vip):
 		return fmt.Errorf("a reply arrived on %s and was dropped: set net.ipv4.conf.%s.rp_filter=2", dev, dev)
 	}
 	return fmt.Errorf("a reply arrived on %s and was dropped by this host's firewall as INVALID; %s", dev, fix)
-}
-
-// has reports whether an interface has an address.
-func has(dev string, a netip.Addr) bool {
-	i, err := net.InterfaceByName(dev)
-	if err != nil {
-		return false
-	}
-	list, _ := i.Addrs()
-	for _, x := range list {
-		if p, err := netip.ParsePrefix(x.String()); err == nil && p.Addr() == a {
-			return true
-		}
-	}
-	return false
 }
