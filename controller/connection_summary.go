@@ -26,7 +26,7 @@ func (c *Controller) SummarizeConnections() conntable.Summary {
 func (t *table) summarize() conntable.Summary {
 	p := t.published.Load()
 	out := p.counts
-	out.Services, out.Longest, out.Removals = len(p.want.Services) > 0, longestTimeout(p.spec), t.removals.Load()
+	out.Services, out.Longest, out.Removals = len(p.want.Services) > 0, t.longestTimeout(p.spec), t.removals.Load()
 	services := t.desired().Services
 	for i := range services {
 		s := &services[i]
@@ -40,9 +40,10 @@ func (t *table) summarize() conntable.Summary {
 }
 
 // longestTimeout returns how long the kernel keeps any entry without a packet.
-func longestTimeout(s *spec.Spec) time.Duration {
-	t, standard := s.Timeouts, conntable.DefaultTimeouts
-	longest := max(cmp.Or(t.TCP, standard.TCP), cmp.Or(t.TCPFin, standard.TCPFin), cmp.Or(t.UDP, standard.UDP))
+func (t *table) longestTimeout(s *spec.Spec) time.Duration {
+	own, standard := s.Timeouts, conntable.DefaultTimeouts
+	longest := max(cmp.Or(own.TCP, standard.TCP), cmp.Or(own.TCPFin, standard.TCPFin), cmp.Or(own.UDP, standard.UDP),
+		t.reader.LongestTimeout())
 	for i := range s.Services {
 		longest = max(longest, time.Duration(s.Services[i].Timeout)*time.Second)
 	}

@@ -240,10 +240,11 @@ func (t *table) countAgain() { t.drains.timer.Reset(0) }
 func (t *table) drainText(k owned.Server, now time.Time) string {
 	v := t.drains.verdicts[k]
 	text := v.Progress(now)
-	switch slow := t.slowReading(longestTimeout(&t.file.Spec)); {
+	switch slow := t.slowReading(t.longestTimeout(&t.file.Spec)); {
 	case v.State != drain.Draining || !v.Counts.Known:
 	case now.Sub(v.Since) > drainIntervalLarge && t.opts.Witnesses.Recovering():
-		text += fmt.Sprintf("; other nodes are still reporting their connections after a takeover, for at most %s", longestTimeout(&t.file.Spec))
+		text += fmt.Sprintf("; other nodes are still reporting their connections after a takeover, for at most %s",
+			t.longestTimeout(&t.file.Spec))
 	case slow != "" && v.Counts.Active > 0 && t.drains.listed[k].counts.Active >= v.Counts.Active:
 		text += "; " + slow
 	}

@@ -241,3 +241,17 @@ func TestTemplateArrivesBeforeReading(t *testing.T) {
 		}
 	})
 }
+
+// patientKernel has a timeout that was raised by hand.
+type patientKernel struct{ listing }
+
+func (patientKernel) Timeouts(context.Context) (ipvs.Timeouts, error) {
+	return ipvs.Timeouts{TCP: 2 * time.Hour, TCPFin: time.Minute, UDP: time.Minute}, nil
+}
+
+func TestLongestTimeout(t *testing.T) {
+	r := NewReader(patientKernel{})
+	if _, err := r.Read(t.Context(), true, func([]Entry) error { return nil }); err != nil || r.LongestTimeout() != 2*time.Hour {
+		t.Errorf("got %v, %v", r.LongestTimeout(), err)
+	}
+}

@@ -37,8 +37,9 @@ type Reader struct {
 	running bool       // the goroutine of run exists
 	rested  time.Time
 	hurried bool
-	began   time.Time // of the reading in progress; zero if there is none
-	listed  uint64    // entries in it so far
+	began   time.Time     // of the reading in progress; zero if there is none
+	listed  uint64        // entries in it so far
+	longest time.Duration // of the kernel's timeouts at the last reading
 }
 
 // visitor is a call of Read.
@@ -98,6 +99,13 @@ func (r *Reader) Progress() (listed uint64, slow bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.listed, !r.began.IsZero() && time.Since(r.began) > routinePatience
+}
+
+// LongestTimeout returns the longest of the kernel's timeouts at the last reading, which an administrator may have set by hand.
+func (r *Reader) LongestTimeout() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.longest
 }
 
 func (r *Reader) update(f func()) {
@@ -179,6 +187,7 @@ func (r *Reader) read(visitors []*visitor) {
 		resumed = began
 	)
 	timeouts, err := timeoutsOf(context.Background(), r.kernel)
+	r.update(func() { r.longest = max(timeouts.TCP, timeouts.TCPFin, timeouts.UDP) })
 	flush := func() {
 		now := time.Now()
 		cost += now.Sub(resumed)
