@@ -13,6 +13,7 @@ func (d *wiring) newClientMonitor(k apiserver.Kernel) *clientwatch.Monitor {
 		Health:      d.health,
 		Status:      d.director.Controller.BriefStatus,
 		Timeouts:    k.Timeouts,
+		Table:       k.Services,
 		Connections: d.director.Controller.EachConnection,
 		Settings:    func() *spec.Options { return &d.director.Specification.Own().Director },
 		Clustered:   !d.director.Settings.Standalone,

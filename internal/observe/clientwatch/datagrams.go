@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/observe/handshake"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -18,7 +19,11 @@ import (
 func (l *ledger) addDatagram(c *ipvs.Connection, local bool, timeout time.Duration, now time.Time) {
 	vip := c.Virtual.Addr()
 	l.remote[vip] = l.remote[vip] || !local
-	if !local && c.Expires <= timeout { // otherwise the timeout was shortened since
+	if c.Expires > timeout { // the timeout was shortened since
+		return
+	}
+	l.markServed(vip, local, now.Add(c.Expires-timeout-lossLead)) // a handover can renew an entry
+	if !local {
 		l.datagrams[vip] = later(l.datagrams[vip], now.Add(c.Expires-timeout))
 	}
 }
@@ -28,10 +33,11 @@ func (x *index) servesUDP(vip netip.Addr) bool {
 	return slices.ContainsFunc(x.byVIP[vip], func(s *spec.Service) bool { return s.Transport() == ipvs.UDP })
 }
 
-// readDatagrams reads the entries of UDP clients while they could overrule an echo, and otherwise until one is behind a gateway.
+// readDatagrams reads the entries of UDP clients while they could overrule or replace an echo, and otherwise until one is behind a gateway.
 func (m *Monitor) readDatagrams(ctx context.Context, s *site, now time.Time) {
+	paths := s.paths()
 	vips := slices.DeleteFunc(s.heldVIPs(), func(a netip.Addr) bool {
-		return !s.index.servesUDP(a) || m.ledger.remote[a] && !m.paths.needsDatagrams
+		return !s.index.servesUDP(a) || m.ledger.remote[a] && !m.paths.needsDatagrams && (paths[a] == echo.OK || !m.o.Clustered)
 	})
 	if len(vips) == 0 || !m.datagramReads.due(m.paths.needsDatagrams, now) {
 		return

@@ -22,6 +22,8 @@ const Topic = "clients"
 // Codes of problems. They appear in JSON and in metrics, and must not change.
 const (
 	codeClientsFail    = "clients_failing"
+	codeClientsMissing = "clients_missing"
+	codeClientsRefused = "clients_refused"
 	codeServerFails    = "server_unreachable"
 	codePortClosed     = "port_closed"
 	codeNeverServed    = "never_served"
@@ -166,10 +168,13 @@ func (s *site) explain(e *endpoint, f *failures, stage handshake.Stage, evidence
 	case f.refused(stage) && (e.service == nil || names != ""):
 		where := cmp.Or(names, s.name)
 		return fmt.Sprintf("%s at %s; they did not repeat their SYN, so it was probably rejected", evidence, where),
-			"check that the program listens on " + where + ", and that no firewall there rejects clients"
+			"check that the program listens on " + where + ", and that no firewall there rejects clients; " +
+				"if clients give up within a second, also check the gateway there"
 	case e.service == nil:
 		return fmt.Sprintf("%s, although their SYNs arrive at %s", evidence, s.name),
 			"check the program, the firewall and the route to clients on " + s.name + "; run drover doctor there"
+	case 2*f.missing > len(f.connections) && isLimited(e.service):
+		return evidence + "; IPVS has not forwarded their SYNs, as happens at upper_threshold", fixThreshold + "; run drover doctor on " + s.name
 	case f.missing > 0 && 2*f.missing > len(f.connections):
 		return fmt.Sprintf("%s; their SYNs arrive at %s, but IPVS has not forwarded them", evidence, s.name),
 			"check the firewall, the routes and rp_filter on " + s.name + "; run drover doctor there"

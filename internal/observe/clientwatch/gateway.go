@@ -1,6 +1,8 @@
 package clientwatch
 
 import (
+	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -99,4 +101,36 @@ func (r *pathRules) markConclusions(self *peer) {
 func (s *site) neverReturned(r *echo.Result) bool {
 	own := s.result(echo.GatewayOf(r.VIP.Addr()))
 	return own != nil && !r.Rerouted() && own.Gateway == r.Gateway && (own.State == echo.Pending || own.State == echo.Unverified)
+}
+
+// checkUnwatched adds a notice for the paths of this director's VIPs whose echoes have never returned, or are lost without an effect.
+func (c *pathCheck) checkUnwatched() {
+	var paths []string
+	states := c.paths()
+	add := func(node string, r *echo.Result) {
+		vip := r.VIP.Addr()
+		blind := r.State == echo.Unverified || c.suspicions[suspicionKey{vip.String(), r.Target}].overruled
+		if !blind || !c.held[vip] || r.Mirrored || !c.confirmed(suspicionKey{codeNotWatched + node, r.Target}, standbyGrace, never) {
+			return
+		}
+		switch {
+		case r.Kind == echo.ToVIP && r.Gateway.IsValid() && states[vip] != echo.OK:
+			paths = append(paths, fmt.Sprintf("from gateway %s to %s", r.Gateway, vip))
+		case r.Kind == echo.FromVIP && r.Gateway.IsValid():
+			paths = append(paths, fmt.Sprintf("from %s to gateway %s", vip, r.Gateway))
+		case r.Kind == echo.ToServer && c.servingAt(vip, r.Server) != nil:
+			paths = append(paths, "from standbys to "+r.Server.String())
+		}
+	}
+	for _, p := range append(slices.Collect(maps.Values(c.agents)), &c.peer) {
+		for i := range p.Results {
+			add(p.name, &p.Results[i])
+		}
+	}
+	if len(paths) > 0 {
+		slices.Sort(paths)
+		c.problems = append(c.problems, gossip.Problem{Code: codeNotWatched, Severity: gossip.Notice,
+			Text:  "the path " + joinNames(slices.Compact(paths)) + " is not watched",
+			Cause: "its echoes do not return, as is usual with a stateful firewall", Fix: "monitor the service from outside"})
+	}
 }

@@ -38,13 +38,14 @@ func (r lastRead) due(urgent bool, now time.Time) bool {
 }
 
 // findServers sets the real servers of flows from the kernel's table. It returns the number of entries that it has read, and whether a flow
-// without a server is certain to have no entry.
-func findServers(flows map[flow]ipvs.DestKey) (listed int, complete bool) {
+// without a server is certain to have no entry. It adds those in the state SYN_RECV to halfOpen.
+func findServers(flows map[flow]ipvs.DestKey, halfOpen map[flow]bool) (listed int, complete bool) {
 	left := len(flows)
 	return readConnections(func(c *ipvs.Connection) bool {
 		k := flow{c.Client, c.Virtual}
 		if old, wanted := flows[k]; wanted && c.Protocol == ipvs.TCP && !old.Addr.IsValid() {
 			flows[k] = ipvs.DestKey{Addr: c.Destination.Addr(), Port: c.Destination.Port()}
+			halfOpen[k] = c.State == "SYN_RECV"
 			left--
 		}
 		return left > 0

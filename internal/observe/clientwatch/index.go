@@ -22,10 +22,13 @@ type index struct {
 	masquerades bool
 	// withSorry has the services with a sorry server.
 	withSorry []*spec.Service
+	limited   map[ipvs.Key]*spec.Service // see isLimited
+	servers   int                        // of all services
 }
 
 func newIndex(s *spec.Spec) *index {
-	x := &index{spec: s, byVIP: make(map[netip.Addr][]*spec.Service), anycast: make(map[netip.Addr]bool)}
+	x := &index{spec: s, byVIP: make(map[netip.Addr][]*spec.Service), anycast: make(map[netip.Addr]bool),
+		limited: make(map[ipvs.Key]*spec.Service)}
 	for i := range s.VIPs {
 		x.anycast[s.VIPs[i].Prefix.Addr()] = s.VIPs[i].IsAnycast()
 	}
@@ -39,6 +42,10 @@ func newIndex(s *spec.Spec) *index {
 		if svc.Health.Sorry.Addr.IsValid() {
 			x.withSorry = append(x.withSorry, svc)
 		}
+		if isLimited(svc) {
+			x.limited[svc.Key] = svc
+		}
+		x.servers += len(svc.RealServers)
 		x.hashes = x.hashes || svc.Transport() != ipvs.UDP && (svc.Scheduler == "sh" || svc.Scheduler == "mh")
 		x.masquerades = x.masquerades || masquerades(svc)
 	}

@@ -57,7 +57,7 @@ type entry struct {
 	start, decided time.Time
 	stage          handshake.Stage
 	ok             bool
-	repeated       bool // the client has retransmitted its SYN
+	repeated       bool // the SYN was not reset: the client has retransmitted it, or a director with NAT has seen no reset
 	local          bool // the client is in a subnet of this director, so its packets pass no gateway
 	ignored        bool // a failure of a client that cannot vote
 	placement      placement
@@ -111,11 +111,16 @@ type ledger struct {
 	// datagrams has the time of the last UDP datagram that IPVS has forwarded from behind a gateway, by VIP.
 	datagrams map[netip.Addr]time.Time
 	counts    counters
+	activity  map[audience]activity
+	// acknowledged has the last time at which a client behind a gateway made progress on an established connection, by VIP.
+	acknowledged map[netip.Addr]time.Time
+	expected     map[netip.Addr]expectation
 }
 
 func newLedger() *ledger {
 	return &ledger{index: newIndex(&spec.Spec{}), endpoints: make(map[netip.AddrPort]*endpoint), remote: make(map[netip.Addr]bool),
-		datagrams: make(map[netip.Addr]time.Time), counts: make(counters)}
+		datagrams: make(map[netip.Addr]time.Time), counts: make(counters),
+		activity: make(map[audience]activity), expected: make(map[netip.Addr]expectation), acknowledged: make(map[netip.Addr]time.Time)}
 }
 
 // setIndex applies a new specification. The evidence for a port is discarded if its service is removed. A service that takes
@@ -135,8 +140,10 @@ func (l *ledger) setIndex(x *index) {
 		if _, listed := x.anycast[a]; !listed {
 			delete(l.remote, a)
 			delete(l.datagrams, a)
+			delete(l.acknowledged, a)
 		}
 	}
+	maps.DeleteFunc(l.expected, func(a netip.Addr, _ expectation) bool { _, listed := x.anycast[a]; return !listed })
 	l.counts.prune(x.spec)
 }
 
@@ -196,6 +203,7 @@ func (l *ledger) add(o *handshake.Outcome, local bool, now time.Time) (added boo
 	}
 	if o.OK && o.Stage == handshake.Connect {
 		e.total++
+		l.markServed(o.VIP.Addr(), local, now)
 		l.remote[o.VIP.Addr()] = l.remote[o.VIP.Addr()] || !local
 		if !local {
 			e.lastRemote = later(e.lastRemote, o.Start)
@@ -270,6 +278,7 @@ func (e *endpoint) followServers(view health.View, now time.Time) {
 
 // forget removes the clients that were not served for a long time. A service keeps them during an alarm, which must not end that way.
 func (l *ledger) forget(now time.Time) {
+	maps.DeleteFunc(l.activity, func(_ audience, x activity) bool { return now.Sub(x.last) > servedAge })
 	l.allKnown = 0
 	for a, e := range l.endpoints {
 		if !e.listed || e.alarms == [handshake.Stages]time.Time{} {

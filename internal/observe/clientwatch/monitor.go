@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/observe/handshake"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -49,6 +50,8 @@ type Options struct {
 	Timeouts func(context.Context) (ipvs.Timeouts, error)
 	// Connections is [controller.Controller.EachConnection].
 	Connections func(ctx context.Context, urgent bool, visit func([]conntable.Entry) error) (inexact bool, err error)
+	// Table returns the IPVS table.
+	Table func(context.Context) ([]ipvs.ServiceEntry, error)
 	// Settings returns the current options of this director.
 	Settings  func() *spec.Options
 	Clustered bool
@@ -60,6 +63,7 @@ type Monitor struct {
 	o        Options
 	spec     atomic.Pointer[spec.Spec]
 	snapshot atomic.Pointer[snapshot]
+	changed  chan struct{} // signals a new specification
 
 	// Only the goroutine of Run uses the following fields.
 
@@ -75,7 +79,12 @@ type Monitor struct {
 	held      map[netip.Addr]bool
 	link      string // on which clients arrive
 
-	serverReads, datagramReads lastRead
+	heldSince map[netip.Addr]time.Time
+	transfers handshake.Transfers
+	saturated saturation
+	refusing  []gossip.Problem
+
+	serverReads, datagramReads, tableReads lastRead
 
 	prober       echo.Prober
 	unsent       error
@@ -100,7 +109,8 @@ type snapshot struct {
 
 // New returns a monitor that has no sockets before it runs.
 func New(o Options) *Monitor {
-	m := &Monitor{o: o, ledger: newLedger(), ejections: make(ejections), adopted: make(map[string]cluster.Version)}
+	m := &Monitor{o: o, ledger: newLedger(), ejections: make(ejections), adopted: make(map[string]cluster.Version),
+		changed: make(chan struct{}, 1)}
 	m.paths.ledger = m.ledger
 	m.spec.Store(m.ledger.index.spec)
 	m.snapshot.Store(new(snapshot))
@@ -108,7 +118,10 @@ func New(o Options) *Monitor {
 }
 
 // SetSpec sets the specification, including the members of pools. It does not block.
-func (m *Monitor) SetSpec(s *spec.Spec) { m.spec.Store(s) }
+func (m *Monitor) SetSpec(s *spec.Spec) {
+	m.spec.Store(s)
+	wakeup.Signal(m.changed)
+}
 
 // Silent returns the real servers with masquerading whose replies do not reach clients.
 func (m *Monitor) Silent() []controller.Problem { return m.snapshot.Load().silent }
@@ -117,18 +130,22 @@ func (m *Monitor) Silent() []controller.Problem { return m.snapshot.Load().silen
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.close()
 	m.watch()
-	for {
-		m.step(ctx)
+	for next := time.After(0); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(max(handshake.Interval, echo.Interval)): // not a ticker: after a delay, rounds must not follow each other faster
+		case <-m.changed:
+			m.watch()
+		case <-next:
+			m.step(ctx)
+			next = time.After(max(handshake.Interval, echo.Interval)) // not a ticker: after a delay, rounds must not follow each other faster
 		}
 	}
 }
 
 func (m *Monitor) close() {
 	m.prober.Close()
+	_ = m.transfers.Scan(nil, func(_, _ netip.Addr) {}) // only opening can fail
 	if m.watcher != nil {
 		m.watcher.Close()
 	}
@@ -138,44 +155,54 @@ func (m *Monitor) close() {
 }
 
 func (m *Monitor) step(ctx context.Context) {
-	m.updateVIPs(ctx)
+	now := time.Now()
+	m.watch()
+	if m.watcher != nil { // before the VIPs are read, which then include those of all new clients
+		m.outcomes = m.watcher.Scan(now, m.outcomes[:0])
+	}
+	current := m.updateVIPs(ctx, now)
 	if s := m.spec.Load(); s != m.ledger.index.spec {
 		m.ledger.setIndex(newIndex(s))
 	}
-	now, s := time.Now(), m.site()
+	s := m.site()
 	m.sendEchoes(s)
 	m.adoptClients(now)
-	m.scan(s, now)
+	m.scan(s, current, now)
 	m.ledger.update(s.held, s.view, now)
 	m.lookUp(now)
 	m.readDatagrams(ctx, s, now)
 	found := m.ledger.evaluate(s, now)
 	m.ejections.update(s, found.convicted, now)
 	m.o.Health.SetEjected(m.ejections.reasons())
-	m.report(append(m.paths.evaluate(s, found.problems, now), m.limitations()...))
+	m.readThresholds(ctx, s, now)
+	m.report(slices.Concat(m.refusing, m.paths.evaluate(s, found.problems, now), m.limitations()))
+	m.scanTransfers(s, now)
 	m.share(s, now)
 	m.snapshot.Store(&snapshot{counts: maps.Clone(m.ledger.counts), echoes: s.Results, silent: found.silent, usage: m.ledger.usage(s)})
 	m.round++
 }
 
-// updateVIPs reads which VIPs this director serves. While the reconcile loop is busy, the last result applies.
-func (m *Monitor) updateVIPs(ctx context.Context) {
+// updateVIPs reads which VIPs this director serves. While the reconcile loop is busy, it returns false, and the last result applies.
+func (m *Monitor) updateVIPs(ctx context.Context, now time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, handshake.Interval)
 	defer cancel()
 	st, err := m.o.Status(ctx)
 	if err != nil {
-		return
+		return false
 	}
-	m.held, m.link = make(map[netip.Addr]bool), m.o.Settings().Interface
+	since := m.heldSince
+	m.held, m.heldSince, m.link = make(map[netip.Addr]bool), make(map[netip.Addr]time.Time), m.o.Settings().Interface
 	for i := range st.VIPs {
 		v := &st.VIPs[i]
 		if v.State == controller.VIPHeld || v.State == controller.VIPStatic || v.State == controller.VIPHidden {
-			m.held[v.Address.Addr()] = true
+			a := v.Address.Addr()
+			m.held[a], m.heldSince[a] = true, cmp.Or(since[a], now)
 		}
 		if m.link == "" && v.Interface != spec.Loopback {
 			m.link = v.Interface
 		}
 	}
+	return true
 }
 
 func (m *Monitor) site() *site {
@@ -249,20 +276,25 @@ func (m *Monitor) sendEchoes(s *site) {
 		m.mirrored = slices.DeleteFunc(m.mirrored, func(p echo.Probe) bool { return s.held[p.VIP.Addr()] || s.scheduled(&p.Target) })
 		probes = slices.Concat(s.ownProbes(m.ledger), m.mirrored, s.sorryProbes(), s.portProbes())
 	}
+	for i := range s.directors {
+		for _, r := range s.directors[i].Results {
+			if r.Kind == echo.Gateway && r.State == echo.OK {
+				m.prober.Trust(r.Gateway)
+			}
+		}
+	}
+	s.Steady = m.paths.steadyVIPs(time.Now())
 	s.Results, m.unsent = m.prober.Round(probes)
 	m.paths.markConclusions(&s.peer)
 	m.publish(echo.Record, s.Report)
 }
 
-// watch samples the connections to the VIPs that this director serves. A standalone director starts before it has them: no other director
-// shares its clients, so the first one may be the only one that can vote.
+// watch samples the connections to all VIPs. It starts before this director has them, because its first clients may be the only ones that
+// can vote.
 func (m *Monitor) watch() {
-	vips := m.held
-	if !m.o.Clustered && len(vips) == 0 {
-		vips = make(map[netip.Addr]bool)
-		for _, v := range m.spec.Load().VIPs {
-			vips[v.Prefix.Addr()] = true
-		}
+	vips := make(map[netip.Addr]bool)
+	for _, v := range m.spec.Load().VIPs {
+		vips[v.Prefix.Addr()] = true
 	}
 	if m.watcher == nil && len(vips) > 0 && (m.unwatched == nil || m.round%knownRounds == 0) {
 		m.watcher, m.unwatched = handshake.Open()
@@ -273,24 +305,39 @@ func (m *Monitor) watch() {
 	}
 }
 
-// scan records the outcomes of clients. It skips connections from directors, which are checks.
-func (m *Monitor) scan(s *site, now time.Time) {
-	m.watch()
-	if m.watcher == nil {
-		return
-	}
-	m.outcomes = m.watcher.Scan(now, m.outcomes[:0])
-	if len(m.outcomes) > 0 && (m.subnets == nil || m.round%countsRounds == 0) {
+// scan records the outcomes of clients. It skips connections from directors, which are checks. Unless current is set, this director
+// may serve more VIPs than it knows.
+func (m *Monitor) scan(s *site, current bool, now time.Time) {
+	if len(m.outcomes)+len(m.paths.doubted) > 0 && (m.subnets == nil || m.round%countsRounds == 0) {
 		m.subnets = ownSubnets()
 	}
 	room := maxPreferences
 	for i := range m.outcomes {
 		o := &m.outcomes[i]
+		since, held := m.heldSince[o.VIP.Addr()]
+		if o.OK && !held && current || !o.OK && (!held || !o.Start.After(since)) {
+			continue // its other packets may have arrived at another director
+		}
 		if client := o.Client.Addr(); !s.hosts[client] && m.ledger.add(o, m.subnets.contains(client), now) && room > 0 {
 			m.watcher.Prefer(client)
 			room--
 		}
 	}
+}
+
+// scanTransfers records the progress of established connections to the VIPs that are in doubt. After an error, the doubt remains.
+func (m *Monitor) scanTransfers(s *site, now time.Time) {
+	vips := slices.DeleteFunc(s.heldVIPs(), func(a netip.Addr) bool { return !m.paths.doubted[a] })
+	_ = m.transfers.Scan(vips, func(client, vip netip.Addr) {
+		if s.hosts[client] {
+			return
+		}
+		local := m.subnets.contains(client)
+		m.ledger.markServed(vip, local, now)
+		if !local {
+			m.ledger.acknowledged[vip] = now
+		}
+	})
 }
 
 func (m *Monitor) preferKnown() {
@@ -312,8 +359,9 @@ func (m *Monitor) lookUp(now time.Time) {
 	if len(flows) == 0 || !m.serverReads.due(failed || m.paths.needsServers, now) {
 		return
 	}
-	listed, complete := findServers(flows)
-	m.ledger.place(flows, complete)
+	halfOpen := make(map[flow]bool)
+	listed, complete := findServers(flows, halfOpen)
+	m.ledger.place(flows, halfOpen, complete)
 	m.serverReads = lastRead{now, listed}
 }
 

@@ -50,6 +50,8 @@ type pathRules struct {
 	needsServers bool
 	// needsDatagrams is the same for the entries of UDP clients.
 	needsDatagrams bool
+	// doubted has the VIPs whose established connections must be sampled.
+	doubted map[netip.Addr]bool
 }
 
 // pathCheck is one evaluation.
@@ -70,6 +72,8 @@ func (r *pathRules) evaluate(s *site, problems []gossip.Problem, now time.Time) 
 	c := pathCheck{site: s, pathRules: r, previous: r.suspicions, now: now, unreturned: make(map[bool]bool),
 		routing: make(map[netip.Addr]bool), problems: problems}
 	r.suspicions, r.needsServers, r.needsDatagrams = make(map[suspicionKey]suspicion), false, false
+	r.doubted = make(map[netip.Addr]bool)
+	c.expectClients()
 	for _, x := range s.Results {
 		if x.Kind == echo.Gateway && x.State == echo.Lost && !x.Rerouted() {
 			c.checkGateway(&x)
@@ -82,8 +86,10 @@ func (r *pathRules) evaluate(s *site, problems []gossip.Problem, now time.Time) 
 			c.checkAgents(vip)
 		}
 		c.checkPorts(vip)
+		c.checkTakeover(vip)
 	}
 	c.checkSorryServers()
+	c.checkUnwatched()
 	for i := range s.directors {
 		c.checkStandbyGateway(&s.directors[i])
 		c.checkStandbyServers(&s.directors[i])
@@ -115,6 +121,9 @@ func (c *pathCheck) add(vip netip.Addr, p gossip.Problem) {
 	p.VIP = vip.String()
 	if c.ledger.onlyLocal(vip) {
 		p.Severity = gossip.Notice
+	} else if p.Severity == gossip.Critical && c.now.Sub(c.ledger.acknowledged[vip]) < servedAge {
+		p.Severity, p.Total, p.Summary = gossip.Degraded, false, "echoes are lost"
+		p.Text = fmt.Sprintf("new connections to %s may fail, although established ones work", vip)
 	}
 	c.problems = append(c.problems, p)
 }
@@ -203,6 +212,7 @@ func (c *pathCheck) confirmedAt(vip netip.Addr, r *echo.Result) bool {
 		return c.explained(r) || byDatagrams && c.ledger.datagrams[vip].After(t) ||
 			c.ledger.servedSince(t, func(a netip.AddrPort) bool { return a.Addr() == vip && (anyPort || port == a.Port()) })
 	})
+	c.doubted[vip] = c.doubted[vip] || !c.suspicions[key].overruled
 	c.needsDatagrams = c.needsDatagrams || byDatagrams && !c.suspicions[key].overruled
 	return lasts
 }
@@ -291,6 +301,7 @@ func (c *pathCheck) checkAgents(vip netip.Addr) {
 	for _, svc := range c.index.byVIP[vip] {
 		serving := servingOf(svc, c.view)
 		var found []gossip.Problem
+		suspects := 0
 		for _, k := range slices.SortedFunc(maps.Keys(serving), ipvs.DestKey.Compare) {
 			d, r := serving[k], c.agentResult(k.Addr, vip)
 			if r == nil || r.State != echo.Lost || d.Forward == ipvs.Masq || c.neverReturned(r) || c.inconclusive(r) {
@@ -302,8 +313,11 @@ func (c *pathCheck) checkAgents(vip netip.Addr) {
 					Service: svc.Name, Server: d.Name, Cause: describeLoss(d.Name, r), Fix: fixLoss(d.Name, r),
 					Text: fmt.Sprintf("replies of real server %s of %s do not pass the gateway", d.Name, svc.Name)})
 			}
-			c.needsServers = c.needsServers || !c.suspicions[key].overruled
+			if !c.suspicions[key].overruled {
+				c.needsServers, suspects = true, suspects+1
+			}
 		}
+		c.doubted[vip] = c.doubted[vip] || suspects > 0 && suspects == len(serving)
 		if len(found) > 0 && len(found) == len(serving) {
 			found = found[:1]
 			p := &found[0]

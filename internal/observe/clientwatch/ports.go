@@ -38,13 +38,17 @@ func (s *site) portProbes() (out []echo.Probe) {
 	for _, vip := range s.heldVIPs() {
 		for _, svc := range s.index.byVIP[vip] {
 			ports := probedPorts(svc)
-			for i := 0; len(ports) > 0 && i < len(svc.RealServers) && len(out)+len(ports) <= maxPortEchoes; i++ {
+			if len(ports) == 0 {
+				continue
+			}
+			serving := servingOf(svc, s.view)
+			for i := 0; i < len(svc.RealServers) && len(out)+len(ports) <= maxPortEchoes; i++ {
 				d := &svc.RealServers[i]
 				if s.hosts[d.Addr] || svc.Pool != "" && s.watchesPorts[d.Addr] || d.Forward != ipvs.Masq && s.schedulesOwnSYN(vip) {
 					continue
 				}
 				for _, port := range ports {
-					out = append(out, echo.Probe{Target: toPort(vip, port, d.Addr), Via: d.Destination})
+					out = append(out, echo.Probe{Target: toPort(vip, port, d.Addr), Via: d.Destination, InService: serving[d.DestKey] != nil})
 				}
 			}
 		}

@@ -169,11 +169,15 @@ func (s *site) serverProbes(vip netip.Addr) (out []echo.Probe) {
 		if ports := listedPorts(svc); len(ports) > 0 && svc.Transport() == ipvs.TCP && (vip.Is4() || !s.sloppy) {
 			t.VIP = netip.AddrPortFrom(vip, ports[0])
 		}
+		if len(out) == maxServerEchoes {
+			break
+		}
+		serving := servingOf(svc, s.view)
 		for i := range svc.RealServers {
 			d := &svc.RealServers[i]
 			if !seen[d.Addr] && !s.hosts[d.Addr] && !s.scheduled(&t) && len(out) < maxServerEchoes {
 				seen[d.Addr], t.Server = true, d.Addr
-				out = append(out, echo.Probe{Target: t, Via: d.Destination})
+				out = append(out, echo.Probe{Target: t, Via: d.Destination, InService: serving[d.DestKey] != nil})
 			}
 		}
 	}
@@ -199,7 +203,9 @@ func (s *site) mirroredProbes() (out []echo.Probe) {
 				}
 			}
 			if via, ok := servers[r.Target]; ok || r.Kind == echo.ToVIP {
-				out = append(out, echo.Probe{Target: r.Target, Via: via, Responder: d.process()})
+				works := r.State == echo.OK
+				out = append(out, echo.Probe{Target: r.Target, Via: via, Responder: d.process(), InService: works,
+					Required: ok && works && via.Forward != ipvs.Masq})
 			}
 		}
 	}

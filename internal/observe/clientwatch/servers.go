@@ -75,7 +75,7 @@ func (l *ledger) unplaced() (flows map[flow]ipvs.DestKey, failed bool) {
 }
 
 // place records the real servers of the connections from unplaced. complete is set if the whole table was read.
-func (l *ledger) place(flows map[flow]ipvs.DestKey, complete bool) {
+func (l *ledger) place(flows map[flow]ipvs.DestKey, halfOpen map[flow]bool, complete bool) {
 	for _, e := range l.endpoints {
 		for i := range e.history {
 			x := &e.history[i]
@@ -85,7 +85,7 @@ func (l *ledger) place(flows map[flow]ipvs.DestKey, complete bool) {
 			switch x.server = flows[flow{x.client, e.addr}]; {
 			case x.server.Addr.IsValid():
 				x.placement = forwarded
-				l.attribute(e, x)
+				l.attribute(e, x, halfOpen[flow{x.client, e.addr}])
 			case complete:
 				x.placement = missing
 			default:
@@ -95,7 +95,7 @@ func (l *ledger) place(flows map[flow]ipvs.DestKey, complete bool) {
 	}
 }
 
-func (l *ledger) attribute(e *endpoint, x *entry) {
+func (l *ledger) attribute(e *endpoint, x *entry, halfOpen bool) {
 	if e.serving[x.server] == nil && e.service.Port == 0 { // the real servers of a service with several ports have none
 		x.server.Port = 0
 	}
@@ -103,6 +103,7 @@ func (l *ledger) attribute(e *endpoint, x *entry) {
 	if d == nil || x.ignored {
 		return
 	}
+	x.repeated = x.repeated || halfOpen && d.Forward == ipvs.Masq
 	l.counts.add(e, d.Name, x)
 	if e.servers[x.server] == nil {
 		e.servers[x.server] = new(server)

@@ -35,8 +35,9 @@ const (
 	noHandshake
 	noReply
 	notForwarded
-	rejected // by a reset
-	oneWay   // the client expects no reply
+	rejected  // by a reset
+	impatient // the client gives up before it would repeat its SYN
+	oneWay    // the client expects no reply
 )
 
 // simulation feeds the rules with the outcomes of connections, one round per second.
@@ -52,6 +53,7 @@ type simulation struct {
 	next      int // server
 	pending   map[time.Time][]handshake.Outcome
 	table     map[flow]ipvs.DestKey
+	halfOpen  map[flow]bool
 	down      map[int]bool // by checks
 	problems  []gossip.Problem
 }
@@ -60,7 +62,7 @@ func newSimulation(t *testing.T, services string) *simulation {
 	t.Helper()
 	m := &simulation{t: t, ledger: newLedger(), ejections: make(ejections), now: time.Unix(1e9, 0), random: rand.New(rand.NewPCG(1, 2)),
 		pending: make(map[time.Time][]handshake.Outcome), table: make(map[flow]ipvs.DestKey), down: make(map[int]bool)}
-	m.paths.ledger = m.ledger
+	m.paths.ledger, m.halfOpen = m.ledger, make(map[flow]bool)
 	m.site = &site{peer: peer{name: "d1"}, held: map[netip.Addr]bool{vip: true}, agents: make(map[netip.Addr]*peer)}
 	m.setServices(services)
 	return m
@@ -103,7 +105,7 @@ func (m *simulation) connect(from netip.Addr, decide func(server int) fate) {
 	after := func(seconds time.Duration, stage handshake.Stage, ok bool) {
 		at := m.now.Add(seconds * time.Second)
 		m.pending[at] = append(m.pending[at], handshake.Outcome{Client: client, VIP: web, Start: m.now, Stage: stage, OK: ok,
-			Repeated: !ok && f != rejected})
+			Repeated: !ok && f != rejected && f != impatient})
 	}
 	switch f {
 	case served:
@@ -115,10 +117,10 @@ func (m *simulation) connect(from netip.Addr, decide func(server int) fate) {
 	case notForwarded:
 		server = ipvs.DestKey{}
 		fallthrough
-	case noHandshake, rejected:
+	case noHandshake, rejected, impatient:
 		after(3, handshake.Connect, false)
 	}
-	m.table[flow{client, web}] = server
+	m.table[flow{client, web}], m.halfOpen[flow{client, web}] = server, f == impatient
 }
 
 // round evaluates one second.
@@ -144,7 +146,7 @@ func (m *simulation) round() {
 	for f := range flows {
 		flows[f] = m.table[f]
 	}
-	m.ledger.place(flows, true)
+	m.ledger.place(flows, m.halfOpen, true)
 	found := m.ledger.evaluate(m.site, m.now)
 	m.ejections.update(m.site, found.convicted, m.now)
 	m.problems = m.paths.evaluate(m.site, found.problems, m.now)

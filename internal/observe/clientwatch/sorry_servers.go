@@ -39,7 +39,7 @@ func (s *site) sorryProbes() (out []echo.Probe) {
 	for _, svc := range s.index.withSorry {
 		t, ok := s.sorryTarget(svc)
 		if ok && len(out) < maxSorryEchoes && !slices.ContainsFunc(out, func(p echo.Probe) bool { return p.Target == t }) {
-			out = append(out, echo.Probe{Target: t, Via: svc.Health.Sorry})
+			out = append(out, echo.Probe{Target: t, Via: svc.Health.Sorry, Required: t.Kind == echo.ToPort})
 		}
 	}
 	return out

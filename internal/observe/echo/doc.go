@@ -8,4 +8,6 @@
 //
 // Many gateways never send packets back, so an echo only counts as lost after it has worked. One that stops doing so differs from a failed
 // one in that it still reports a packet whose hop limit has expired.
+//
+// Firewalls log the echoes that they drop, so one that has never returned is rarely repeated.
 package echo

@@ -144,6 +144,8 @@ func TestFirstHop(t *testing.T) {
 			// The rounds of this test follow each other without a pause.
 			n.on("router", "sysctl -qw net.ipv4.icmp_ratemask=0 net.ipv6.icmp.ratelimit=0; ip link add up0 up type dummy; "+tt.uplink)
 			probes := []Probe{{Target: FirstHopOf(n.addr(1))}, {Target: GatewayOf(n.addr(1))}}
+			n.await(probes, "ok unverified")
+			n.prober.Trust(n.addr(1))
 			n.await(probes, "ok ok")
 			if tt.uplink == "" { // the rate of these errors has a limit that a namespace cannot lift
 				return
@@ -207,4 +209,23 @@ func (n *network) openAndClose(probes []Probe) {
 	polltest.Until(n.t, "the echoes leave no connection", func() bool { return n.on("holder", "ss -Htn state connected") == "" })
 	_ = l.Close()
 	n.await(probes, "closed")
+}
+
+func TestEchoesThatNeverReturnAreRare(t *testing.T) {
+	n := newNetwork(t, "10.0.0.", 24)
+	probes := []Probe{{Target: GatewayOf(n.addr(1))}, {Target: Target{Kind: ToVIP, VIP: netip.AddrPortFrom(n.addr(100), 80)}, Responder: "d"}}
+	n.on("router", "ip route add blackhole @100")
+	for range trialRounds {
+		n.await(probes, "unverified unverified") // the router would return the first
+	}
+	n.on("holder", "ip address add @100 dev eth0")
+	n.on("router", "ip route del blackhole @100")
+	for range trialRounds {
+		n.await(probes, "unverified unverified")
+	}
+	n.on("sender", "ip link set eth0 down; ip link set eth0 up; ip route add default via @1")
+	n.await(probes, "ok ok")
+	if n.prober.round >= retryRounds {
+		t.Error("the change of the link has started no trial")
+	}
 }

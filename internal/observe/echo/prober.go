@@ -2,6 +2,7 @@ package echo
 
 import (
 	"math/rand/v2"
+	"net/netip"
 	"sync"
 	"time"
 )
@@ -33,6 +34,16 @@ type Prober struct {
 	serial uint32
 	// replies has what has arrived since the start of the last round, by token.
 	replies map[uint32]arrival
+	// returning has the gateways through which an echo has returned.
+	returning map[netip.Addr]bool
+}
+
+// Trust allows echoes with equal source and destination through a gateway, because it has returned another one.
+func (p *Prober) Trust(gateway netip.Addr) {
+	if p.returning == nil || len(p.returning) > MaxProbes {
+		p.returning = make(map[netip.Addr]bool)
+	}
+	p.returning[gateway] = true
 }
 
 // Round evaluates the echoes of the previous round, sends those that are due, and returns the results in the order of probes. It waits
@@ -54,7 +65,7 @@ func (p *Prober) Round(probes []Probe) ([]Result, error) {
 	p.round++
 	p.wire.receive(p.replies)
 	routes, neighbours := make(routeCache), sync.OnceValue(p.wire.neighbours)
-	pause := uint64(Pause(len(probes)) / Interval)
+	pause, changed := uint64(Pause(len(probes))/Interval), p.wire.changedLinks()
 	tracks, results := make(map[Target]*track, len(probes)), make([]Result, 0, len(probes))
 	for i := range probes {
 		if tracks[probes[i].Target] != nil {
@@ -69,14 +80,33 @@ func (p *Prober) Round(probes []Probe) ([]Result, error) {
 			t.answeredBy = addressesOf(neighbours(), got.sender, t.VIP.Addr())
 		}
 		t.settle(got.reply, p.round, pause)
-		if p.round >= t.due {
-			t.gateway, t.awaited = p.wire.send(&t.Probe, t.token, routes)
+		if t.verified && t.Kind != FirstHop {
+			p.Trust(t.before)
 		}
+		p.send(t, routes, changed)
 		tracks[t.Target], results = t, append(results, t.result())
 	}
 	p.tracks, p.replies = tracks, make(map[uint32]arrival)
 	p.collect()
 	return results, nil
+}
+
+// send sends an echo if it is due. changed has the indexes of the interfaces that have changed since the last round.
+func (p *Prober) send(t *track, routes routeCache, changed map[int]bool) {
+	now := path{route: p.wire.routeOf(&t.Probe, routes)}
+	now.withheld = t.Kind == Gateway && !p.returning[now.gateway]
+	if now != t.path || changed[now.link] {
+		t.path = now
+		t.startTrial()
+	}
+	switch {
+	case !t.isDue(p.round):
+	case now.withheld: // it counts as lost, like the others
+		t.gateway, t.awaited = now.gateway, true
+	default:
+		t.gateway, t.awaited = p.wire.send(&t.Probe, t.token, routes)
+	}
+	t.age++
 }
 
 // collect waits for the echoes of this round. The socket then stops listening, unless an echo is late whose loss would be evidence.
@@ -86,7 +116,7 @@ func (p *Prober) collect() {
 		late, important := false, false
 		for _, t := range p.tracks {
 			if t.awaited && p.replies[t.token].reply == missing {
-				late, important = true, important || t.verified || t.losses < maxLosses || t.Kind == ToServer
+				late, important = true, important || t.verified || t.losses < maxLosses || t.age%retryRounds == 1 || t.Kind == ToServer
 			}
 		}
 		if !late || !p.wire.await(deadline) {

@@ -18,6 +18,8 @@ type Report struct {
 	// Routed is set by a director that has seen clients outside its subnets.
 	Routed  bool     `json:"routed,omitempty"`
 	Results []Result `json:"results,omitempty"`
+	// Steady has the VIPs at which a director serves steady clients, and whether these are behind a gateway.
+	Steady map[netip.Addr]bool `json:"steady,omitempty"`
 }
 
 // Kind is the path that an echo tests.
@@ -66,6 +68,10 @@ type Probe struct {
 	// Exclusive is set if only this host may serve the VIP. A reply from another host, or from a firewall that rejects, is then a loss.
 	Exclusive bool
 	Via       ipvs.Destination // for ToServer and ToPort
+	// InService is set while the real server gets clients. Like every change of a probe, that starts a new trial.
+	InService bool
+	// Required is set if it is a fault that the echo does not return. Its trial has no end, so that a repair is noticed.
+	Required bool
 }
 
 // State is the state of an echo.
@@ -108,6 +114,8 @@ const (
 	maxLosses = 4
 	// takeoverLosses is the number of losses that the failure of the previous director can explain.
 	takeoverLosses = 20
+	// An echo that has never returned is sent for trialRounds after a change, and then once in retryRounds. A round can last 1.05 s.
+	trialRounds, retryRounds = 28, 20 * 60
 )
 
 // reply is what has arrived for an echo.
@@ -132,6 +140,25 @@ type track struct {
 	refusals   int    // among the last losses, in a row
 	awaited    bool   // it was sent in the last round
 	due        uint64 // the round in which it is sent next
+	path       path
+	age        uint64 // rounds since the last change of the probe or its path
+}
+
+// path is the way by which an echo leaves this host.
+type path struct {
+	route
+	withheld bool // a firewall might report the echo as a LAND attack
+}
+
+// startTrial makes the echo due, even if it has never returned.
+func (t *track) startTrial() { t.age, t.due = 0, 0 }
+
+// isDue reports whether the echo must be sent in a round.
+func (t *track) isDue(round uint64) bool {
+	if t.age < trialRounds || t.verified || t.refusals > 0 || t.Required {
+		return round >= t.due
+	}
+	return t.age%retryRounds == 0
 }
 
 // update applies a new version of the probe.
@@ -139,6 +166,9 @@ func (t *track) update(p *Probe) {
 	if p.Responder != t.Responder || p.Sharers != t.Sharers {
 		t.verified = t.verified && t.losses < takeoverLosses && p.Responder == "" && p.Sharers == t.Sharers
 		t.losses, t.awaited, t.due = 0, false, 0
+	}
+	if t.Probe != *p {
+		t.startTrial()
 	}
 	t.Probe = *p
 }

@@ -2,6 +2,7 @@ package echo
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/linkwatch"
 	"github.com/drover-lb/drover/internal/host/tap"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -36,6 +38,8 @@ type wire struct {
 	listens bool
 	raw     map[int]int // by address family
 	routes  *netlink.Handle
+	links   <-chan int // indexes of changed interfaces; nil without a subscription
+	closed  chan struct{}
 }
 
 func openWire(port uint16, prefix uint32) (*wire, error) {
@@ -44,7 +48,7 @@ func openWire(port uint16, prefix uint32) (*wire, error) {
 		return nil, fmt.Errorf("failed to open a netlink socket: %w", err)
 	}
 	_ = routes.SetSocketTimeout(Interval) // fails only for an invalid duration
-	w := &wire{port: port, listens: true, prefix: prefix, raw: make(map[int]int), routes: routes}
+	w := &wire{port: port, listens: true, prefix: prefix, raw: make(map[int]int), routes: routes, closed: make(chan struct{})}
 	w.tap, err = tap.Open(func(fd int) error { return attachFilter(fd, prefix) })
 	if err != nil {
 		routes.Close()
@@ -157,6 +161,7 @@ func (w *wire) receive(replies map[uint32]arrival) {
 type route struct {
 	gateway netip.Addr
 	source  netip.Addr
+	link    int
 }
 
 // routeCache has the routes of one round, by destination and source.
@@ -168,18 +173,47 @@ func (w *wire) lookUp(to, from netip.Addr, cache routeCache) route {
 		return r
 	}
 	if hop, err := hostaddr.NextHop(w.routes, to, from); err == nil && hop.Type == unix.RTN_UNICAST {
-		r = route{hop.Gateway, hop.Source}
+		r = route{hop.Gateway, hop.Source, hop.Link}
 	}
 	cache[[2]netip.Addr{to, from}] = r
 	return r
 }
 
+// changedLinks returns the indexes of the interfaces that have changed since the last call.
+func (w *wire) changedLinks() map[int]bool {
+	if w.links == nil { // after an error, the next round tries again
+		_, w.links, _ = linkwatch.Subscribe(w.closed, func(l netlink.Link, _ bool) int { return l.Attrs().Index })
+	}
+	for out := make(map[int]bool); ; {
+		select {
+		case index, ok := <-w.links:
+			out[index] = ok
+			if !ok {
+				w.links = nil
+			}
+		default:
+			return out
+		}
+	}
+}
+
+func (p *Probe) client() netip.Addr {
+	if p.VIP.Addr().Is6() {
+		return client6
+	}
+	return client4
+}
+
+func (w *wire) routeOf(p *Probe, cache routeCache) route {
+	if p.Kind == FromVIP {
+		return w.lookUp(p.client(), p.VIP.Addr(), cache)
+	}
+	return w.lookUp(cmp.Or(p.Server, p.client()), netip.Addr{}, cache)
+}
+
 // send sends an echo if there is a route for it, and returns the gateway. counts is false if the attempt proves nothing about the path.
 func (w *wire) send(p *Probe, token uint32, cache routeCache) (gateway netip.Addr, counts bool) {
-	vip, client := p.VIP.Addr(), client4
-	if vip.Is6() {
-		client = client6
-	}
+	vip, client := p.VIP.Addr(), p.client()
 	if p.Kind == ToServer || p.Kind == ToPort {
 		return netip.Addr{}, w.sendToServer(p, token, client, cache)
 	}
@@ -273,4 +307,5 @@ func (w *wire) close() {
 		_ = unix.Close(fd)
 	}
 	w.routes.Close()
+	close(w.closed)
 }
