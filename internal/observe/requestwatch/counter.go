@@ -59,7 +59,7 @@ func (c *Counter) Add(client Client, o Outcome, cause *Cause) {
 // Subject is a route or a real server, with its pool. The zero value stands for connections that were closed without a route.
 type Subject struct{ Pool, Route, Server string }
 
-// Samples has the outcomes of one interval.
+// Samples has the outcomes of one interval; nil for a subject that is still configured, but idle.
 type Samples map[Subject]*sample
 
 // Take moves the outcomes of a counter to the samples.
@@ -76,7 +76,6 @@ func (all Samples) Take(of Subject, c *Counter) {
 			}
 			if s == nil {
 				s = new(sample)
-				all[of] = s
 			}
 			s.counts[client][o] += counts[client][o].Swap(0)
 			if o == Failed {
@@ -84,4 +83,5 @@ func (all Samples) Take(of Subject, c *Counter) {
 			}
 		}
 	}
+	all[of] = s
 }

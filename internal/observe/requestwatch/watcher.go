@@ -25,7 +25,7 @@ func (w *Watcher) Evaluate(samples Samples, serving map[string][]string, now tim
 	alarms := make(map[string][]Subject) // by pool
 	for of, x := range w.windows {
 		explained := of.Pool != "" && len(serving[of.Pool]) == 0 || of.Server != "" && !slices.Contains(serving[of.Pool], of.Server)
-		if explained || !x.evaluate(w.served[of.Pool], now) {
+		if _, configured := samples[of]; explained || !configured || !x.evaluate(w.served[of.Pool], now) {
 			delete(w.windows, of)
 		} else if x.alarm {
 			alarms[of.Pool] = append(alarms[of.Pool], of)
@@ -43,6 +43,9 @@ func (w *Watcher) add(samples Samples, now time.Time) {
 		w.windows, w.served = make(map[Subject]*window), map[string]*lastServed{"": {}}
 	}
 	for of, s := range samples {
+		if s == nil {
+			continue
+		}
 		if w.served[of.Pool] == nil {
 			w.served[of.Pool] = new(lastServed)
 		}

@@ -75,3 +75,19 @@ func TestClientsOfOneIPv6NetworkCountOnce(t *testing.T) {
 		t.Error("buckets do not follow the /64")
 	}
 }
+
+func TestAlarmEndsWithItsRoute(t *testing.T) {
+	var w Watcher
+	var c Counter
+	for second, pool := range []string{"bad", "bad", "bad", "bad", "good"} {
+		for i := 0; i < 10 && second < 3; i++ {
+			c.Add(0, Failed, &Cause{})
+		}
+		samples := Samples{}
+		samples.Take(Subject{Pool: pool, Route: "www"}, &c)
+		got := w.Evaluate(samples, map[string][]string{"bad": {"a"}, "good": {"b"}}, time.Unix(int64(second), 0))
+		if (len(got) > 0) != (second == 2 || second == 3) {
+			t.Errorf("second %d: got %+v", second, got)
+		}
+	}
+}
