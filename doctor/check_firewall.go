@@ -142,7 +142,8 @@ func droppedConnections(f *Facts) (out []Finding) {
 	}
 	from := make(map[place][]string)
 	where := make(map[place]int)
-	for _, d := range f.expectedPackets() {
+	specified := f.expectedPackets()
+	for n, d := range append(specified, f.expectedAtFloatingVIPs()...) {
 		d.state = "new"
 		c := droppingChain(f.Firewall, d.packet)
 		if c == nil || f.lostToKubeProxy(d.packet) {
@@ -153,7 +154,12 @@ func droppedConnections(f *Facts) (out []Finding) {
 			from[at] = append(from[at], d.from.String())
 		}
 		x := Finding{What: fmt.Sprintf("the firewall drops packets to %s port %d of %s", strings.ToUpper(d.protocol), d.port, d.to),
-			Breaks: d.harm, Command: f.acceptCommand(c, d, from[at])}
+			Breaks: d.harm, Command: f.acceptCommand(c, d, from[at]), betweenNodes: d.from.IsValid(), vip: d.to}
+		if d.port == 0 {
+			x.What, x.Command = fmt.Sprintf("the firewall drops packets to %s", d.to), exempt(c, &d.packet)
+		}
+		d.link = "" // clients may arrive on another interface
+		x.certain = n < len(specified) && droppingChain(f.Firewall, d.packet) != nil
 		if i, known := where[at]; known {
 			out[i] = x
 			continue
@@ -237,7 +243,7 @@ func droppedInvalid(f *Facts) (out []Finding) {
 			command = fmt.Sprintf("nft 'table inet drover { chain prerouting { type filter hook prerouting priority raw; %s daddr %s notrack; }; }'", p.family(), d.to)
 		}
 		out = append(out, Finding{What: fmt.Sprintf("the firewall drops packets to %s as INVALID, among them the end of each connection", d.to),
-			Breaks: "real servers keep connections that clients have closed until they time out", Command: command})
+			Breaks: "real servers keep connections that clients have closed until they time out", Command: command, vip: d.to})
 	}
 	return out
 }

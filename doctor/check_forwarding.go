@@ -61,7 +61,7 @@ func divertedPackets(f *Facts) (out []Finding) {
 		if p == nil || p.diverted != nil && ofKubeProxy(*p.diverted) {
 			continue
 		}
-		x := Finding{Breaks: fmt.Sprintf("they do not reach service %q, although its checks pass", s.Name)}
+		x := Finding{Breaks: fmt.Sprintf("they do not reach service %q, although its checks pass", s.Name), certain: true}
 		c := cmp.Or(p.diverted, p.remarked)
 		x.What = fmt.Sprintf("a rule in chain %s of table %s ", c.Name, c.Table)
 		x.Command = exempt(c, p)

@@ -85,7 +85,7 @@ func rejectedKey(f *Facts) []Finding {
 	c := f.cluster()
 	var deaf []string
 	for _, n := range f.Nodes {
-		if n.Deaf {
+		if n.Deaf && !f.misdirected(&n) {
 			deaf = append(deaf, n.Name)
 		}
 	}

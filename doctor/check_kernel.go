@@ -224,7 +224,7 @@ func rpFilter(f *Facts) (out []Finding) {
 			reported[l.Name] = true
 			out = append(out, Finding{What: fmt.Sprintf("%s is 1 and should be 0 or 2, as the default route uses %s", key, way),
 				Breaks: fmt.Sprintf("packets from clients behind a router to %s arrive on %s, and are dropped", v.prefix.Addr(), l.Name),
-				repair: setSysctl{sysctl.Interface("ipv4", "conf", l.Name, "rp_filter"), "2"}})
+				repair: setSysctl{sysctl.Interface("ipv4", "conf", l.Name, "rp_filter"), "2"}, routed: true})
 		}
 	}
 	return out

@@ -48,6 +48,7 @@ func unreachableVoters(f *Facts) (out []Finding) {
 	for _, n := range f.Nodes {
 		host := n.Address.Addr().String()
 		switch {
+		case f.misdirected(&n):
 		case n.Refused:
 			out = append(out, Finding{What: fmt.Sprintf("no program listens on the cluster port of voter %s, %s", n.Name, n.Address), Breaks: "the cluster lacks its vote, and without a majority no director serves the virtual IPs",
 				Host: host, Command: "systemctl enable --now " + n.program()})
@@ -103,10 +104,18 @@ func lostLargePackets(f *Facts) (out []Finding) {
 		if f.Director == nil && slices.ContainsFunc(f.TunnelPaths, func(t TunnelPath) bool { return t.To == n.Address.Addr() }) {
 			continue // see narrowTunnels
 		}
-		reported[p.Link] = true
+		// If large packets reach another node, this host's interface and switch port are not the cause.
+		host, command := n.Address.Addr().String(), fmt.Sprintf("ip link  # its interface and switch port need MTU %d", p.Sent)
+		if !slices.ContainsFunc(f.Nodes, func(o Node) bool { return o.Ping != nil && o.Ping.Link == p.Link && o.Ping.Largest >= p.Sent }) {
+			reported[p.Link] = true
+			host, command = "", fmt.Sprintf("ip link set dev %s mtu %d", quote(p.Link), p.Largest)
+			if p.Largest < 1500 { // less than Ethernet carries
+				command += "  # only if the whole network has that MTU; otherwise raise that of the switch port"
+			}
+		}
 		out = append(out, Finding{What: fmt.Sprintf("%s has MTU %d, but packets of that size do not reach %s; the largest that do have %d bytes", p.Link, p.Sent, n.Name, p.Largest),
-			Breaks:  "large packets are lost, for example those that synchronize connections between directors",
-			Command: fmt.Sprintf("ip link set dev %s mtu %d", quote(p.Link), p.Largest)})
+			Breaks: "large packets are lost, for example those that synchronize connections between directors",
+			Host:   host, Command: command})
 	}
 	return out
 }

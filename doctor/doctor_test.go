@@ -285,6 +285,15 @@ func TestFaults(t *testing.T) {
 			"firewall-invalid: the firewall drops packets to 10.0.0.100 as INVALID, among them the end of each connection: real servers keep connections that clients have closed until they time out. Fix: iptables -t raw -I PREROUTING -d 10.0.0.100 -j CT --notrack"},
 		{goodDirector, func(f *Facts) { f.Director.Director.Scripts = true },
 			"script-users: /etc/drover/director.yaml has scripts: true without script_users: anyone with permission to change the specification can run programs as root on this director: list the users as which checks may run, such as script_users: [nobody]. Fix: ${EDITOR:-vi} /etc/drover/director.yaml  # director: script_users: [nobody]"},
+		{goodDirector, func(f *Facts) {
+			web1(f).Refused, web1(f).Deaf = true, true
+			f.duplicates = []Answers{{VIP: web1(f).Address.Addr(), Others: []Host{{MAC: [6]byte{2}}, {MAC: [6]byte{4}}}}}
+		}, `address-duplicate: several hosts have the address 10.0.0.11: 02:00:00:00:00:00, 04:00:00:00:00:00: its packets reach any of ` +
+			`them. Fix: ip address del 10.0.0.11 dev INTERFACE  # on the host that must not have it`},
+		{goodDirector, func(f *Facts) { web1(f).Ping.Largest = 1400 },
+			`mtu: eth0 has MTU 1500, but packets of that size do not reach web1; the largest that do have 1400 bytes: large packets are lost, ` +
+				`for example those that synchronize connections between directors. ` +
+				`Fix on 10.0.0.11: ip link  # its interface and switch port need MTU 1500`},
 		{goodDirector, func(f *Facts) { *web1(f) = Node{Voter: web1(f).Voter, Refused: true} },
 			"voter: no program listens on the cluster port of voter web1, 10.0.0.11:7946: the cluster lacks its vote, and without a majority no director serves the virtual IPs. Fix on 10.0.0.11: systemctl enable --now drover-realserver"},
 		{goodDirector, func(f *Facts) { web1(f).Silent = true },

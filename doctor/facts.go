@@ -65,6 +65,7 @@ type Facts struct {
 	reported []Role // limits the findings to these roles; empty: no limit
 
 	sorryServers []verdictProblem
+	duplicates   []Answers // addresses of hosts for which several answer
 }
 
 // page returns the path of a page of the manual.

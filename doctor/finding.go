@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -28,8 +29,13 @@ type Finding struct {
 	Command string `json:"command"`           // fixes it
 	Safe    bool   `json:"safe"`              // Apply can execute the fix
 	Lasting string `json:"lasting,omitempty"` // a command that preserves the fix across reboots
+	// HurtsClients is set if clients fail or are slowed down while this host serves them.
+	HurtsClients bool `json:"hurts_clients"`
 
 	repair repair
+	// The check can narrow the effect of its kind; see [Outage].
+	vip                           netip.Addr
+	certain, routed, betweenNodes bool
 }
 
 // String returns the finding as one line.
@@ -43,12 +49,22 @@ func (f Finding) String() string {
 
 // Kind is a type of finding.
 type Kind struct {
-	ID   string
-	On   []Role // roles to which it applies
-	What string // description for the manual
-	Safe bool   // Apply can fix it
-	look func(*Facts) []Finding
+	ID     string
+	On     []Role // roles to which it applies
+	What   string // description for the manual
+	Safe   bool   // Apply can fix it
+	look   func(*Facts) []Finding
+	effect effect
 }
+
+// effect is what a kind of finding means for clients.
+type effect uint8
+
+const (
+	indirect effect = iota // it concerns redundancy, security or operation
+	hurts                  // daemons have other evidence for it, or would have to send packets
+	watched                // it hurts, and daemons check it regularly
+)
 
 // Kinds returns all kinds of findings in the order of the output, in which causes precede their consequences.
 func Kinds() []Kind { return slices.Clone(kinds) }
@@ -73,18 +89,22 @@ func examine(f *Facts, roles []Role) []Finding {
 		if !slices.ContainsFunc(k.On, func(r Role) bool { return slices.Contains(roles, r) }) {
 			continue
 		}
-		found := k.look(f)
-		for i := range found {
-			found[i].ID = k.ID
-			if found[i].repair != nil {
-				found[i].Safe = true
-				found[i].Command = cmp.Or(found[i].Command, found[i].repair.command())
-				found[i].Lasting = found[i].repair.lasting()
-			}
-		}
-		out = append(out, found...)
+		out = append(out, k.find(f)...)
 	}
 	return out
+}
+
+func (k *Kind) find(f *Facts) []Finding {
+	found := k.look(f)
+	for i := range found {
+		found[i].ID, found[i].HurtsClients = k.ID, k.effect != indirect && !found[i].betweenNodes
+		if found[i].repair != nil {
+			found[i].Safe = true
+			found[i].Command = cmp.Or(found[i].Command, found[i].repair.command())
+			found[i].Lasting = found[i].repair.lasting()
+		}
+	}
+	return found
 }
 
 // quote quotes s for a shell.

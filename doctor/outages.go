@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -19,7 +18,7 @@ type Outage struct {
 	Routed bool
 }
 
-// Outages examines the interfaces of VIPs, the firewall and the reverse path filter of this host, for a daemon that runs it regularly. It
+// Outages examines the interfaces, the firewall and the kernel settings of this host, for a daemon that runs it regularly. It
 // sends no packets. f must only have Director, or RealServer and Tunnels.
 func Outages(ctx context.Context, f *Facts) []Outage {
 	f.run(ctx, reader{"the interfaces", readLinks})
@@ -32,51 +31,19 @@ func Outages(ctx context.Context, f *Facts) []Outage {
 }
 
 func (f *Facts) outages() (out []Outage) {
-	add := func(id string, list []Finding) {
-		for _, x := range list {
-			x.ID = id
-			if x.repair != nil {
-				x.Command = x.repair.command()
+	if f.FirewallUnknown {
+		f.Firewall = nil
+	}
+	for _, k := range kinds {
+		if k.effect != watched {
+			continue
+		}
+		for _, x := range k.find(f) {
+			repeated := x.vip.IsValid() && slices.ContainsFunc(out, func(o Outage) bool { return o.VIP == x.vip })
+			if x.HurtsClients && !repeated {
+				out = append(out, Outage{Finding: x, VIP: x.vip, Certain: x.certain, Routed: x.routed})
 			}
-			out = append(out, Outage{Finding: x, Certain: id == "firewall-divert", Routed: id == "rp-filter"})
 		}
-	}
-	add(VIPSubnet, vipsOutsideSubnets(f))
-	add("rp-filter", rpFilter(f))
-	if len(f.Firewall) == 0 || f.FirewallUnknown {
-		return out
-	}
-	out = append(out, f.droppedVIPs()...)
-	add("firewall-divert", divertedPackets(f))
-	add("firewall-forward", droppedForwarding(f))
-	add("firewall-tunnel", droppedTunnels(f))
-	return out
-}
-
-// droppedVIPs returns the first expected packet of clients that the firewall drops, for each VIP.
-func (f *Facts) droppedVIPs() (out []Outage) {
-	vips := make(map[netip.Addr]bool) // without a finding so far
-	for _, v := range f.directorVIPs() {
-		vips[v.prefix.Addr()] = true
-	}
-	ofServices := f.expectedPackets()
-	for i, x := range append(ofServices, f.expectedAtFloatingVIPs()...) {
-		if !vips[x.to] || x.from.IsValid() {
-			continue
-		}
-		x.state = "new"
-		c := droppingChain(f.Firewall, x.packet)
-		if c == nil || f.lostToKubeProxy(x.packet) {
-			continue
-		}
-		delete(vips, x.to)
-		found := Finding{ID: "firewall-port", Breaks: x.harm, Command: f.acceptCommand(c, x, nil),
-			What: fmt.Sprintf("chain %s of the firewall drops packets to %s port %d of %s", c.Name, x.protocol, x.port, x.to)}
-		if x.port == 0 {
-			found.What, found.Command = fmt.Sprintf("chain %s of the firewall drops packets to %s", c.Name, x.to), exempt(c, &x.packet)
-		}
-		x.link = "" // clients may arrive on another interface
-		out = append(out, Outage{Finding: found, VIP: x.to, Certain: i < len(ofServices) && droppingChain(f.Firewall, x.packet) != nil})
 	}
 	return out
 }

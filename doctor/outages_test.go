@@ -11,6 +11,7 @@ func TestOutages(t *testing.T) {
 	for _, c := range []struct{ name, service, input, want string }{
 		{"an open firewall", web, ":INPUT ACCEPT [0:0]", ""},
 		{"the VIP is dropped", web, ":INPUT ACCEPT [0:0]\n-A INPUT ! -i lo -d 10.0.0.100/32 -j DROP", "firewall-port true"},
+		{"INVALID is dropped", web, ":INPUT ACCEPT [0:0]\n-A INPUT -m conntrack --ctstate INVALID -j DROP", "firewall-invalid false"},
 		{"only some clients are admitted", web, ":INPUT DROP [0:0]\n-A INPUT -s 192.0.2.0/24 -j ACCEPT", ""},
 		{"only another interface is admitted", web, ":INPUT DROP [0:0]\n-A INPUT -i wg0 -j ACCEPT", "firewall-port false"},
 		{"a floating address is dropped", "", ":INPUT ACCEPT [0:0]\n-A INPUT -d 10.0.0.100/32 -j DROP", "firewall-port false"},

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // Options of [Read].
@@ -65,6 +67,7 @@ func Read(ctx context.Context, o Options) (*Facts, error) {
 	f.run(ctx, reader{"other voters", readNodes(f)}, reader{"the hosts that answer for virtual IPs", readAnswers(f)},
 		reader{"the tunnels", readTunnels(f, o.Ask)})
 	f.run(ctx, reader{"the key of the cluster", readKeys(f)}, reader{"features of the kernel", readFeatures(f)})
+	f.run(ctx, reader{"duplicate addresses", readDuplicates(f)})
 	return f, nil
 }
 
@@ -113,7 +116,7 @@ func (f *Facts) run(ctx context.Context, list ...reader) {
 			got.enter(f)
 		}
 		if got.err != nil {
-			f.miss("%s: %v", r.what, got.err)
+			f.miss("%s: %v", r.what, plaintext.Cause(got.err))
 		}
 	}
 }

@@ -20,6 +20,8 @@ type Finding struct {
 	Command string `json:"command"`
 	Safe    bool   `json:"safe"` // drover doctor --fix can fix it
 	Lasting string `json:"lasting,omitempty"`
+
+	HurtsClients bool `json:"hurts_clients"`
 }
 
 // Examine has a director examine the host of a node.

@@ -40,7 +40,7 @@ func Run(ctx context.Context, node *cluster.Node, log *slog.Logger, subject func
 		pause = min(max(interval, share*time.Since(began)), maxInterval)
 		var problems []gossip.Problem
 		for i := range now {
-			if slices.ContainsFunc(before, func(o doctor.Outage) bool { return o.What == now[i].What }) {
+			if slices.ContainsFunc(before, func(o doctor.Outage) bool { return o.ID == now[i].ID && o.Command == now[i].Command }) {
 				problems = append(problems, problemOf(node.Name(), &now[i], hasRoutedClients(node)))
 			} else {
 				pause = confirmation
