@@ -51,6 +51,8 @@ routes: [{pool: db}]`, x.socket, x.web, x.tcp.Port(), x.echo, nettest.Free(t)))
 		{"checks", "connection refused"},
 		{"show stat", "connection refused"},
 		{"top -n 1", "listener"},
+		{"top -n 1", "connection refused"},
+		{"status", "real server a2 of db is down: the tcp check failed"},
 		{"certificates --socket " + x.socket, "no listener has certificates"},
 		{"server drain a3", "did you mean"},
 		{"server drain a1", "min_servers is 1: wait for other servers, or use --allow-outage\nstatus 1"},

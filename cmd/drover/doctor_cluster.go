@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/doctor"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 const (
@@ -69,7 +70,7 @@ func (h *examinedHost) examine(c *cli.Context, d *api.Client) {
 	defer cancel()
 	out, err := d.Examine(ctx, h.Node)
 	if err != nil {
-		h.Error = err.Error()
+		h.Error = plaintext.Cause(err)
 		return
 	}
 	h.Examination = *out

@@ -30,7 +30,7 @@ func statusCommand() *cli.Command {
 	return &cli.Command{
 		Name: "status", Usage: "show whether clients are served, with the VIPs, services and all problems",
 		UsageText: "drover status [--check | --watch] [-o FORMAT] [--director ADDRESS]",
-		Description: "The first line ends with the verdict: healthy, degraded or critical. The VIPs, all problems and the services follow. " +
+		Description: "The first line ends with the verdict: healthy, degraded or critical. All problems, the VIPs and the services follow. " +
 			"-o wide adds all services and real servers with their traffic, and the nodes, leases and votes of a cluster. On a host " +
 			"without a director, it shows the real server's agent and the distributor.\n\n" +
 			"Exit status with --check: 0 healthy, 1 degraded, 2 critical, 3 unknown. Without it, the verdict does not affect the exit status.",
@@ -222,7 +222,7 @@ func (r *statusReport) print(ctx context.Context, c *cli.Context, d *api.Client)
 		_, err := output.PrintAs(c.App.Writer, format, r.fields)
 		return err
 	case r.host != nil:
-		return r.host.Print(c.App.Writer, output.PaintFor(c), time.Now())
+		return r.host.Print(c.App.Writer, output.PaintFor(c), format == output.AsWide, time.Now())
 	default:
 		r.director.Paint, r.director.Wide = output.PaintFor(c), format == output.AsWide
 		return r.director.Print(c.App.Writer)

@@ -40,16 +40,16 @@ func TestStatusWithoutDirector(t *testing.T) {
 	}
 	legacyHostVerdicts(st)
 	var b strings.Builder
-	if err := st.Print(&b, output.Paint{}, time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)); err != nil {
+	if err := st.Print(&b, output.Paint{}, false, time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)); err != nil {
 		t.Fatal(err)
 	}
 	const want = `real server web1, pool web: 1 of 2 VIPs ready; VERDICT
 
+CRITICAL: TCP 192.0.2.10:80 is down: nothing listens
+
 VIP         STATE     REMARK
 192.0.2.10  ready     -
 192.0.2.11  answered  this host answers ARP requests for it
-
-WARNING: TCP 192.0.2.10:80 is down: nothing listens
 
 directors: d1 (alive), d2 (failed); drover status there shows the services
 
@@ -57,11 +57,12 @@ drover-realserver 0.3.0, started 1h00m ago
 
 distributor: 1 pool, 1 of 3 real servers in, 1200 requests (10 failed); VERDICT
 
-POOL         ADDRESS       STATE         WEIGHT  ACTIVE
-app          -             -             -       -
-  a          10.0.0.21:80  up            1       3
-  b          10.0.0.22:80  off           0       0
-  c.example  -             no such host  -       -
+WARNING: real server c.example of app is down: no such host
+
+NAME  ADDRESS       SCHED  STATE    SINCE  WEIGHT  ACTIVE  INACTIVE  REMARK
+app   pool app             in       -      -       3       0         -
+  a   10.0.0.21:80         in       -      1       3       0         -
+  b   10.0.0.22:80         drained  -      0       0       0         -
 
 drover-distributor 0.3.0, started 10m0s ago; drover top shows the traffic
 `

@@ -35,9 +35,9 @@ func TestTopAsksADistributor(t *testing.T) {
 		t.Fatalf("%d, %q\n%s", status, errs, out)
 	}
 	for _, want := range []string{
-		`^drover top  \S+  distributor on io_uring  refused so far: slow client 3\n\*NAME +ADDRESS +STATE +REQ/S +CONN/S +ACTIVE +REMARK\n`,
+		`^drover top  \S+  distributor on io_uring  refused so far: slow client 3\n\*NAME +ADDRESS +STATE +REQ/S +CONN/S +BYTE/S +OUTBYTE/S +ACTIVE +REMARK\n`,
 		`\npath=/static +route +\d+\w +half within 1.2ms, 99% within 250ms\n`,
-		`\napp +pool +2\n  a +10.0.0.9:80 +down +2$`,
+		`\napp +pool app +out +0 +2\n  a +10.0.0.9:80 +out +0 +2$`,
 	} {
 		if !regexp.MustCompile(want).MatchString(looks[1]) {
 			t.Errorf("no %s in\n%s", want, looks[1])

@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/drover-lb/drover/internal/gossip"
+)
 
 // RealServer is the response of a real server's agent to GET /v1/status.
 type RealServer struct {
@@ -11,6 +15,8 @@ type RealServer struct {
 	Agent
 	// Directors are the directors of the cluster, as seen by this host.
 	Directors []NodeState `json:"directors,omitempty"`
+	// Reported has the problems that the agent reports to them.
+	Reported []gossip.Reported `json:"reported,omitempty"`
 }
 
 // NodeState is the state of a node of the cluster: alive, failed or left.

@@ -63,7 +63,7 @@ func Request(ctx context.Context, node *cluster.Node, name string) (*api.Examina
 	}
 	out := new(api.Examination)
 	if err := cmp.Or(err, json.Unmarshal(b, out)); err != nil {
-		return nil, admin.Refuse(http.StatusServiceUnavailable, "%v", err)
+		return nil, admin.Refuse(http.StatusServiceUnavailable, "%s", plaintext.Cause(err))
 	}
 	return out, nil
 }
@@ -97,10 +97,14 @@ func runDoctor(ctx context.Context, path string) ([]byte, error) {
 		return nil, err
 	}
 	out, err := plaintext.ReadAll(pipe, "the output", maxOutput)
+	late := ctx.Err() != nil
 	if err != nil {
 		cancel()
 	}
 	ended := command.Wait()
+	if late {
+		return nil, errors.New("drover doctor has not ended in time: the host may be overloaded")
+	}
 	if err != nil || !json.Valid(out) {
 		return nil, fmt.Errorf("drover doctor failed (%w): %s", cmp.Or(err, ended, errors.New("invalid output")), command.Words())
 	}

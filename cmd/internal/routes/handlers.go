@@ -55,7 +55,7 @@ func respond(f func(context.Context, *http.Request) (any, error)) http.HandlerFu
 		if errors.As(err, &refused) && refused.Status/100 >= 4 && refused.Status/100 <= 5 {
 			body = *refused
 		}
-		body.Text = err.Error()
+		body.Text = plaintext.Cause(err)
 		app.WriteJSON(w, body.Status, body)
 	}
 }

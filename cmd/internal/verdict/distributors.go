@@ -242,3 +242,17 @@ func PoolState(p *balance.Status) gossip.PoolState {
 	}
 	return out
 }
+
+// Annotate adds a problem to the reasons of the pool or real server that it names.
+func Annotate(pools []api.Service, p *api.Problem) {
+	why := api.Reason{Source: api.SourceClients, Code: api.ReasonImpaired, Text: Sentence(p), Change: p.Fix}
+	i := slices.IndexFunc(pools, func(s api.Service) bool { return s.Name == p.Pool })
+	if i < 0 {
+		return
+	}
+	reasons := &pools[i].Reasons
+	if j := slices.IndexFunc(pools[i].Servers, func(d api.Server) bool { return d.Name == p.Server }); j >= 0 {
+		reasons, why.Text = &pools[i].Servers[j].Reasons, p.Cause
+	}
+	*reasons = append(*reasons, why)
+}

@@ -1,6 +1,8 @@
 package verdict
 
 import (
+	"slices"
+
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
@@ -64,5 +66,14 @@ var (
 
 // InTables reports whether a problem only repeats the state of a VIP or a real server.
 func InTables(p *api.Problem) bool {
-	return p.Code == vipDown.code || p.Code == serverDown.code || p.Code == oldPath.code || p.Code == notice.code && p.Server != ""
+	return hasKind(p, vipDown, vipNotReady, serverDown, oldPath) || p.Code == notice.code && p.Server != ""
+}
+
+// ConcernsElection reports whether epochs, leases and votes can explain a problem.
+func ConcernsElection(p api.Problem) bool {
+	return hasKind(&p, vipDown, twoActive, noActive, handover, standbyUnavailable, quorumAtRisk)
+}
+
+func hasKind(p *api.Problem, kinds ...*kind) bool {
+	return slices.ContainsFunc(kinds, func(k *kind) bool { return k.code == p.Code })
 }

@@ -6,8 +6,12 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
+
+// PoolUnused is the code for an agent whose pool nothing uses. That only degrades its own verdict, because a site may have spare pools.
+const PoolUnused = "pool_unused"
 
 // OfRealServer returns the verdict on one real server, according to its agent.
 func OfRealServer(s *api.RealServer) api.Verdict {
@@ -24,7 +28,14 @@ func OfRealServer(s *api.RealServer) api.Verdict {
 	for _, service := range slices.Sorted(maps.Keys(s.Down)) {
 		r.add(serviceDown, api.Problem{Service: service, Text: service + " is down", Cause: s.Down[service]})
 	}
-	if s.SettingsError != "" {
+	own := Site{Cluster: &api.Cluster{Reported: slices.Clone(s.Reported)}}
+	for i := range s.Reported {
+		if s.Reported[i].Code == PoolUnused {
+			own.Cluster.Reported[i].Severity = gossip.Degraded
+		}
+	}
+	own.checkReported(&r)
+	if s.SettingsError != "" && len(s.Reported) == 0 { // otherwise it is among them
 		r.add(hostProblem, api.Problem{Text: "kernel settings cannot be applied", Cause: s.SettingsError})
 	}
 	if s.Draining {

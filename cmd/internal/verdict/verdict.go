@@ -93,7 +93,7 @@ func Of(s *Site) api.Verdict {
 
 // Unavailable returns the verdict on a daemon whose state cannot be determined.
 func Unavailable(err error) api.Verdict {
-	return api.Verdict{State: api.Undetermined, Summary: err.Error(), Problems: []api.Problem{}}
+	return api.Verdict{State: api.Undetermined, Summary: plaintext.Cause(err), Problems: []api.Problem{}}
 }
 
 // Text returns the state of a verdict with its summary, such as "degraded: 1 real server out".

@@ -24,6 +24,7 @@ import (
 	"github.com/drover-lb/drover/internal/config/history"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/clientwatch"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // Cluster returns the state of the cluster. During drains it queries all directors for them.
@@ -214,7 +215,7 @@ func (s *Server) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 		}
 	}
 	if err := s.director.Specification.Known(ctx); err != nil {
-		c.SpecUnknown = err.Error()
+		c.SpecUnknown = plaintext.Cause(err)
 	}
 	for vip, why := range s.director.Withheld() {
 		if c.Withheld == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 func (s *Server) clusterEventsRoute() routes.Route {
@@ -53,7 +54,7 @@ func (s *Server) clusterEvents(ctx context.Context, after map[string]uint64) *ap
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				out.Missing[name] = err.Error()
+				out.Missing[name] = plaintext.Cause(err)
 			}
 			next[name] = after[name]
 			for i := range list {

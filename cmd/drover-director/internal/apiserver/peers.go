@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // peerTimeout limits the wait for the kernel state of another director.
@@ -60,7 +61,7 @@ func askTables[T any](ctx context.Context, node *cluster.Node, peers []string,
 				if missing == nil {
 					missing = make(map[string]string)
 				}
-				missing[peer] = err.Error()
+				missing[peer] = plaintext.Cause(err)
 				return
 			}
 			got[peer] = t

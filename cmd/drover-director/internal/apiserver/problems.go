@@ -44,7 +44,11 @@ func (s *Server) ownProblems(ctx context.Context) []gossip.Problem {
 		return []gossip.Problem{{Code: "host", Severity: gossip.Degraded, Summary: "a director does not respond",
 			Text: name + " cannot apply changes to its kernel", Cause: err.Error(), Fix: "run drover restart on " + name}}
 	}
-	return verdict.OfDirector(name, verdict.LocalOf(st), s.hooks())
+	out := verdict.OfDirector(name, verdict.LocalOf(st), s.hooks())
+	if s.unfenced {
+		out = append(out, gossip.Problem{Code: "notice", Severity: gossip.Notice, Text: name + ": the lease is enforced by " + s.guard})
+	}
+	return out
 }
 
 // doctorSubject returns the specification for the doctor; nil if it has no VIPs.

@@ -53,6 +53,7 @@ type Server struct {
 	notifications *events.Notifications
 	log           *slog.Logger
 	stateTimes    stateTimes
+	knownTimeouts knownTimeouts
 	sourceReports sourcereport.Tracker
 	rivals        rivalTimes
 	monitor       *access.Monitor
@@ -135,7 +136,7 @@ func awaitStatus(ctx context.Context, get func(context.Context) (*controller.Sta
 	defer cancel()
 	st, err := get(ctx)
 	if err != nil {
-		return nil, admin.Refuse(http.StatusServiceUnavailable, "the reconcile loop does not respond: %v", err)
+		return nil, admin.Refuse(http.StatusServiceUnavailable, "the reconcile loop does not respond: this host is overloaded, or its kernel hangs")
 	}
 	return st, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/drains"
 	"github.com/drover-lb/drover/cmd/internal/routes"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
@@ -112,6 +113,9 @@ func (s *Server) StreamServices(ctx context.Context, q api.ServiceQuery) (head *
 		return nil, nil, err
 	}
 	head.Pools = drains.Pools(d.PoolConfigs(), d.Drained, cluster.Members)
+	for _, p := range s.reported() {
+		verdict.Annotate(head.Pools, &api.Problem{Pool: p.Pool, Server: p.Server, Text: p.Text, Cause: p.Cause, Fix: p.Fix})
+	}
 	return head, each, nil
 }
 
@@ -250,9 +254,13 @@ func (s *Server) diff(ctx context.Context) (*api.Diff, error) {
 func (s *Server) localTimeouts(ctx context.Context, t api.Timeouts) (*api.Timeouts, error) {
 	const second = time.Second
 	if t != (api.Timeouts{}) {
-		if err := s.kernel.SetTimeouts(ctx, ipvs.Timeouts{TCP: time.Duration(t.TCP) * second, TCPFin: time.Duration(t.TCPFin) * second, UDP: time.Duration(t.UDP) * second}); err != nil {
+		s.knownTimeouts.Lock()
+		defer s.knownTimeouts.Unlock()
+		set := ipvs.Timeouts{TCP: time.Duration(t.TCP) * second, TCPFin: time.Duration(t.TCPFin) * second, UDP: time.Duration(t.UDP) * second}
+		if err := s.kernel.SetTimeouts(ctx, set); err != nil {
 			return nil, admin.Refuse(http.StatusBadRequest, "%v", err)
 		}
+		s.knownTimeouts.Timeouts = override(s.knownTimeouts.Timeouts, set)
 	}
 	got, err := s.kernel.Timeouts(ctx)
 	if err != nil {

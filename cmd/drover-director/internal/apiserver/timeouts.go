@@ -1,13 +1,16 @@
 package apiserver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/notify/sink"
 )
@@ -38,14 +41,19 @@ func (s *Server) KeepTimeouts(ctx context.Context) {
 
 func (s *Server) applyTimeouts(ctx context.Context) error {
 	wanted, _ := s.specifications()
-	if wanted.Timeouts == (ipvs.Timeouts{}) {
-		return nil
-	}
+	s.knownTimeouts.Lock()
+	defer s.knownTimeouts.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, timeoutsInterval)
 	defer cancel()
 	have, err := s.kernel.Timeouts(ctx)
-	if err != nil {
+	if err != nil && wanted.Timeouts == (ipvs.Timeouts{}) {
+		return nil // a floating address needs no IPVS
+	} else if err != nil {
 		return err
+	}
+	problems := s.knownTimeouts.compare(s.director.Settings.Name, wanted.Timeouts, have)
+	if err := gossip.Report(s.director.Node, "timeouts", problems...); err != nil {
+		s.log.Warn("failed to report changed timeouts", "error", err)
 	}
 	want := missingTimeouts(wanted.Timeouts, have)
 	if want == (ipvs.Timeouts{}) {
@@ -56,6 +64,34 @@ func (s *Server) applyTimeouts(ctx context.Context) error {
 	}
 	s.events.Add(slog.LevelInfo, sink.Timeouts, "timeouts of connections set as specified: %s", spec.FormatTimeouts(wanted.Timeouts))
 	return nil
+}
+
+// knownTimeouts are the timeouts that this director has found at its start, or has set since. Hold the lock while using the kernel's.
+type knownTimeouts struct {
+	sync.Mutex
+	ipvs.Timeouts
+}
+
+// override returns base with the timeouts of t other than 0.
+func override(base, t ipvs.Timeouts) ipvs.Timeouts {
+	return ipvs.Timeouts{TCP: cmp.Or(t.TCP, base.TCP), TCPFin: cmp.Or(t.TCPFin, base.TCPFin), UDP: cmp.Or(t.UDP, base.UDP)}
+}
+
+// compare returns a problem if another program has changed timeouts that are not specified, and so are not restored.
+func (k *knownTimeouts) compare(node string, specified, have ipvs.Timeouts) []gossip.Problem {
+	k.Timeouts, have = override(override(have, k.Timeouts), specified), override(have, specified)
+	if have == k.Timeouts {
+		return nil
+	}
+	p := gossip.Problem{Code: "timeouts_changed", Severity: gossip.Notice, Summary: "timeouts of connections were shortened",
+		Text: "another program has changed the timeouts of connections on " + node,
+		Cause: fmt.Sprintf("they are %s instead of %s", spec.FormatTimeouts(missingTimeouts(have, k.Timeouts)),
+			spec.FormatTimeouts(missingTimeouts(k.Timeouts, have))),
+		Fix: "add the intended timeouts to the specification, or set them with drover timeouts"}
+	if have.TCP < k.TCP || have.TCPFin < k.TCPFin || have.UDP < k.UDP {
+		p.Severity = gossip.Degraded
+	}
+	return []gossip.Problem{p}
 }
 
 // missingTimeouts returns the timeouts to set; 0 for those that match.

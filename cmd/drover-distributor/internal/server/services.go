@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/drains"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
@@ -60,6 +61,9 @@ func (x *reporter) services() api.Services {
 		s.Reasons = poolReasons(&p, s.State, v.file.Pools[i].FailClosed)
 		out.Services = append(out.Services, s)
 	}
+	for _, p := range x.lastObserved().failing {
+		verdict.Annotate(out.Services, &p)
+	}
 	return out
 }
 
@@ -96,6 +100,9 @@ func serverOf(x *balance.ServerStatus, drain *api.PoolDrain, results []check.Res
 	}
 	if x.Reason != "" {
 		d.Reasons = append(d.Reasons, api.Reason{Source: "check", Text: x.Reason, Since: &x.Since})
+		if x.OtherRole {
+			d.Reasons[len(d.Reasons)-1].Code = api.ReasonOtherRole
+		}
 	}
 	switch {
 	case x.State == "off" && (x.Active > 0 || !x.SessionsUntil.IsZero()):

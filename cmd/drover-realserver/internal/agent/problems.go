@@ -2,7 +2,14 @@ package agent
 
 import (
 	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
 
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/doctor"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/hostwatch"
@@ -47,8 +54,55 @@ func (m *member) reportSettings(why string) {
 		Text: "the agent of " + m.node.Name() + " cannot apply kernel settings", Cause: why})
 }
 
-// watchHost reports the findings of the doctor for the VIPs of this host, until ctx ends.
+// reported returns the problems of this node.
+func (m *member) reported() (out []gossip.Reported) {
+	for _, r := range m.node.Records() {
+		if r.Node == m.node.Name() {
+			out = append(out, gossip.ProblemsIn(&r)...)
+		}
+	}
+	return out
+}
+
+// joinTime is how long an agent may take to join its cluster, and to learn the VIPs of its pools.
+const joinTime = time.Minute
+
+// watchMembership reports an agent that has no effect, until ctx ends.
+func (m *member) watchMembership(ctx context.Context, record func() api.Agent) {
+	for pause := joinTime; ; pause = time.Second {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+			m.report("membership", membershipProblems(m.node.Name(), record(), m.node.Records)...)
+		}
+	}
+}
+
+func membershipProblems(name string, a api.Agent, records func(keys ...string) []cluster.Record) []gossip.Problem {
+	usesPool := func(r cluster.Record) bool {
+		var d gossip.Distributing
+		return json.Unmarshal(r.Value, &d) != nil || d.Pools > len(d.PoolStates) ||
+			slices.ContainsFunc(d.PoolStates, func(p gossip.PoolState) bool { return slices.Contains(a.AllPools(), p.Name) })
+	}
+	switch err := lacksVIP(a); {
+	case len(records(gossip.DirectorRecord, gossip.DistributorRecord)) == 0:
+		return []gossip.Problem{{Code: "not_joined", Severity: gossip.Degraded, Summary: "not in the cluster",
+			Text: "the agent of " + name + " has not joined its cluster", Cause: "it has reached no director",
+			Fix: "run drover doctor, which checks the cluster key, the addresses and the firewall"}}
+	case err != nil && !a.Draining && !slices.ContainsFunc(records(gossip.DistributorRecord), usesPool):
+		return []gossip.Problem{{Code: verdict.PoolUnused, Severity: gossip.Notice, Summary: "its pool is not used",
+			Text: "real server " + name + " gets no clients", Cause: err.Error() + ", and no distributor has it",
+			Fix: "correct the pool in the agent's file, or name it in a service"}}
+	}
+	return nil
+}
+
+// watchHost reports the findings of the doctor for the VIPs of this host, and the problems of its membership, until ctx ends.
 func (m *member) watchHost(ctx context.Context, a *realserver.Agent, cfg func() *realserver.Config) {
+	var membership sync.WaitGroup
+	defer membership.Wait()
+	membership.Go(func() { m.watchMembership(ctx, func() api.Agent { return agentRecord(m, cfg(), a.Status()) }) })
 	hostwatch.Run(ctx, m.node, m.log, func() *doctor.Facts {
 		c := *cfg()
 		c.VIPs, c.Learn = a.VIPs(), false

@@ -25,6 +25,7 @@ func handler(m *member, a *realserver.Agent, cfg func() *realserver.Config) http
 			out.Name = c.Cluster.Name
 		}
 		if m != nil {
+			out.Reported = m.reported()
 			for r := range m.directors() {
 				out.Directors = append(out.Directors, api.NodeState{Name: r.Node, State: r.State.String()})
 			}

@@ -38,13 +38,18 @@ func readiness(a api.Agent) error {
 	if a.Draining {
 		return errors.New("the host is draining")
 	}
-	if a.Pool != "" && len(a.VIPs) == 0 {
-		return fmt.Errorf("no director has announced a VIP for the pool %s", strings.Join(a.AllPools(), " or "))
-	}
 	for _, v := range a.VIPs {
 		if !v.Ready {
 			return errors.New(v.Problem("this host"))
 		}
+	}
+	return lacksVIP(a)
+}
+
+// lacksVIP returns an error for a member of a pool without a VIP.
+func lacksVIP(a api.Agent) error {
+	if a.Pool != "" && len(a.VIPs) == 0 {
+		return fmt.Errorf("no director has announced a VIP for the pool %s", strings.Join(a.AllPools(), " or "))
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,28 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/drains"
 	"github.com/drover-lb/drover/distributor/config"
 )
+
+// FetchPools returns the pools of a distributor as services. Early releases only have them in their status.
+func FetchPools(ctx context.Context, d *api.Client, status *api.Distributor) (*api.Services, error) {
+	out := new(api.Services)
+	if err := d.Do(ctx, "GET", "/v1/services", nil, out); len(out.Services) > 0 || err != nil && !api.IsMissingRoute(err) {
+		return out, err
+	}
+	for _, p := range status.Pools {
+		s := api.Service{Name: p.Name, Service: "pool " + p.Name, State: api.Out}
+		for _, x := range p.Servers {
+			state := cmp.Or(map[string]string{"up": api.In, "off": api.Drained}[x.State], api.Out)
+			if state == api.In {
+				s.State = state
+			}
+			counts := api.Counts{Active: uint64(x.Active)}
+			s.Counts.Add(counts)
+			s.Servers = append(s.Servers, api.Server{Name: x.Name, Server: x.Address, State: state, Weight: uint32(x.Weight), Counts: counts})
+		}
+		out.Services = append(out.Services, s)
+	}
+	return out, nil
+}
 
 // FetchDistributed returns the pools and real servers of the distributors, or nothing if there are none.
 func FetchDistributed(ctx context.Context, d *api.Client) (*config.File, []api.Member) {
@@ -51,6 +74,11 @@ func ExplainDistributed(pools []api.Service) string {
 	var b strings.Builder
 	for _, p := range pools {
 		fmt.Fprintf(&b, "pool %s of the distributors\n", p.Name)
+		for _, r := range p.Reasons {
+			if r.Source == api.SourceClients {
+				fmt.Fprintf(&b, "  - %s\n", r.Text)
+			}
+		}
 		for _, s := range p.Servers {
 			from, state, why := "it announces itself as a member", "gets no new requests", []string(nil)
 			if s.Listed {
@@ -66,6 +94,8 @@ func ExplainDistributed(pools []api.Service) string {
 			switch {
 			case len(why) == 0:
 				state, why = "gets requests", []string{"and no distributor reports a problem"}
+			case s.Reasons[0].Source == api.SourceClients:
+				state = "fails its clients"
 			case s.State == api.In:
 				state = "gets requests from some distributors only"
 			}

@@ -37,15 +37,15 @@ func (v *Director) site() *verdict.Site {
 	return &verdict.Site{Cluster: v.Cluster, Local: v.Local, Services: v.Services, Now: v.Now}
 }
 
-// Print prints the verdict, the VIPs, all problems and the services. The details of the cluster follow unless it is healthy.
+// Print prints the verdict, all problems, the VIPs and the services. The details of the cluster follow if its election has a problem.
 func (v *Director) Print(w io.Writer) error {
 	st, result := v.Cluster, v.Result
 	brief := result.State == api.Healthy && !v.Wide
 	fmt.Fprintln(w, v.Headline())
+	printProblems(w, &result)
 	if err := v.printVIPs(w); err != nil {
 		return err
 	}
-	printProblems(w, &result)
 	if len(v.Services.Services) > 0 {
 		fmt.Fprintln(w)
 		if err := v.printServices(w, brief); err != nil {
@@ -67,13 +67,16 @@ func (v *Director) Print(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "\nspec %s, read %s ago%s; drover-director %s\n", v.Local.File.Path, output.Ago(v.Now.Sub(v.Local.File.Loaded)), edited(st), v.Local.Version)
 		return err
 	}
-	if brief {
+	if !brief {
+		printDistributors(t, st, v.Now)
+		printServers(t, st, v.Now)
+	}
+	election := result.State == api.Undetermined || st.Spec.Hash == "" || slices.ContainsFunc(result.Problems, verdict.ConcernsElection)
+	if brief || !v.Wide && !election {
 		v.printOverview(t)
 		printPreemption(t, st, v.Now)
 		return t.Flush()
 	}
-	printDistributors(t, st, v.Now)
-	printServers(t, st, v.Now)
 	if err := t.Flush(); err != nil {
 		return err
 	}
@@ -85,7 +88,7 @@ func (v *Director) Print(w io.Writer) error {
 	return t.Flush()
 }
 
-// printOverview prints the state of a healthy cluster, without the details of the election.
+// printOverview prints the state of a cluster, without the details of the election.
 func (v *Director) printOverview(t io.Writer) {
 	st := v.Cluster
 	fmt.Fprintf(t, "\n%s", nodeCounts(st))

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
+	"github.com/drover-lb/drover/cmd/drover/internal/services"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
@@ -31,6 +31,8 @@ type Host struct {
 
 	// The verdicts of these daemons. Daemons of earlier releases have none.
 	RealServerVerdict, DistributorVerdict *api.Verdict `json:"-"`
+
+	pools *api.Services // of the distributor
 }
 
 // FetchAgent adds the state of an agent.
@@ -47,6 +49,9 @@ func (st *Host) FetchDistributor(ctx context.Context, d *api.Client) (err error)
 	st.Distributor, err = d.DistributorStatus(ctx)
 	if err == nil {
 		st.DistributorVerdict, err = d.Verdict(ctx)
+	}
+	if err == nil {
+		st.pools, err = services.FetchPools(ctx, d, st.Distributor)
 	}
 	return err
 }
@@ -134,7 +139,7 @@ func socketOf(name, path string) string {
 	return api.AgentSocket
 }
 
-func (st *Host) Print(w io.Writer, p output.Paint, now time.Time) error {
+func (st *Host) Print(w io.Writer, p output.Paint, wide bool, now time.Time) error {
 	if st.RealServer != nil {
 		if err := printRealServer(w, st.RealServer, st.RealServerVerdict, p, now); err != nil {
 			return err
@@ -144,7 +149,7 @@ func (st *Host) Print(w io.Writer, p output.Paint, now time.Time) error {
 		if st.RealServer != nil {
 			fmt.Fprintln(w)
 		}
-		return printDistributor(w, st.Distributor, st.DistributorVerdict, p, now)
+		return printDistributor(w, st.Distributor, &Director{Services: st.pools, Result: *st.DistributorVerdict, Paint: p, Wide: wide, Now: now})
 	}
 	return nil
 }
@@ -169,6 +174,7 @@ func printRealServer(w io.Writer, s *api.RealServer, result *api.Verdict, p outp
 		name += ", pool " + strings.Join(s.AllPools(), ",")
 	}
 	fmt.Fprintf(w, "%s: %d of %s ready; %s\n", name, ready, plaintext.Plural(len(s.VIPs), "VIP"), paintVerdict(p, result))
+	printProblems(w, result)
 	if len(s.VIPs) > 0 {
 		t := output.Table{}
 		t.Row("VIP", "STATE", "REMARK")
@@ -185,12 +191,6 @@ func printRealServer(w io.Writer, s *api.RealServer, result *api.Verdict, p outp
 		}
 	}
 	var warnings []string
-	if s.SettingsError != "" {
-		warnings = append(warnings, "kernel settings cannot be applied: "+s.SettingsError)
-	}
-	for _, service := range output.SortedKeys(s.Down) {
-		warnings = append(warnings, service+" is down: "+s.Down[service])
-	}
 	for _, x := range s.Repairs {
 		warnings = append(warnings, fmt.Sprintf("corrected %s ago: %s", output.Ago(now.Sub(x.When)), x.What))
 	}
@@ -208,70 +208,30 @@ func printRealServer(w io.Writer, s *api.RealServer, result *api.Verdict, p outp
 	return err
 }
 
-// printDistributor prints the pools of a distributor with their real servers.
-func printDistributor(w io.Writer, d *api.Distributor, result *api.Verdict, p output.Paint, now time.Time) error {
-	up, servers, requests, failed := 0, 0, uint64(0), uint64(0)
-	t := output.Table{}
-	t.Row("POOL", "ADDRESS", "STATE", "WEIGHT", "ACTIVE")
-	for _, pool := range d.Pools {
-		t.Row(pool.Name, "-", "-", "-", "-")
-		for _, s := range pool.Servers {
-			servers++
-			state := p.With("31", s.State)
-			switch s.State {
-			case "up":
-				up++
-				state = p.With("32", s.State)
-			case "off": // drained
-				state = p.With("33", s.State)
-			}
-			t.Row("  "+s.Name, s.Address, state, fmt.Sprint(s.Weight), fmt.Sprint(s.Active))
-		}
-		for _, name := range output.SortedKeys(pool.Unresolved) {
-			servers++
-			t.Row("  "+name, "-", p.With("31", pool.Unresolved[name]), "-", "-")
-		}
-	}
+// printDistributor prints the problems of a distributor, and its pools like the services of a director.
+func printDistributor(w io.Writer, d *api.Distributor, v *Director) error {
+	var requests, failed uint64
 	for _, r := range d.Routes {
 		requests += r.Requests
 		failed += r.Codes["5xx"]
 	}
-	fmt.Fprintf(w, "distributor: %s, %d of %s in, %s (%d failed); %s\n\n", plaintext.Plural(len(d.Pools), "pool"), up,
-		plaintext.Plural(servers, "real server"),
-		plaintext.Plural(int(requests), "request"), failed, paintVerdict(p, result))
-	if err := t.Write(w); err != nil {
-		return err
+	fmt.Fprintf(w, "distributor: %s, %s (%d failed); %s\n", v.Result.Counts, plaintext.Plural(int(requests), "request"), failed,
+		paintVerdict(v.Paint, &v.Result))
+	printProblems(w, &v.Result)
+	if len(v.Services.Services) > 0 {
+		fmt.Fprintln(w)
+		if err := v.printServices(w, v.Result.State == api.Healthy && !v.Wide); err != nil {
+			return err
+		}
 	}
-	notes := serverNotes(d.Pools)
-	for _, text := range slices.Concat(d.Warnings, d.Notices) {
-		notes = append(notes, "WARNING: "+text)
-	}
-	notes = append(notes, directReturnNotes(d.DirectReturn)...)
+	notes := directReturnNotes(d.DirectReturn)
 	for _, pid := range d.Replaced {
 		notes = append(notes, fmt.Sprintf("process %d was replaced, and ends with its last connection", pid))
 	}
 	if len(notes) > 0 {
 		_, _ = fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
 	}
-	_, err := fmt.Fprintf(w, "\ndrover-distributor %s, started %s ago; drover top shows the traffic\n", d.Version, output.Ago(now.Sub(d.Started)))
+	_, err := fmt.Fprintf(w, "\ndrover-distributor %s, started %s ago; drover top shows the traffic\n", d.Version,
+		output.Ago(v.Now.Sub(d.Started)))
 	return err
-}
-
-// serverNotes returns why real servers get no requests.
-func serverNotes(pools []balance.Status) (notes []string) {
-	for _, pool := range pools {
-		for i := range pool.Servers {
-			s := &pool.Servers[i]
-			switch {
-			case s.OtherRole:
-				notes = append(notes, fmt.Sprintf("%s/%s is not used: %s", pool.Name, s.Name, s.Reason))
-			case s.Reason != "":
-				notes = append(notes, fmt.Sprintf("WARNING: %s/%s is down: %s", pool.Name, s.Name, s.Reason))
-			}
-			if s.Drained {
-				notes = append(notes, fmt.Sprintf("%s/%s gets no new requests until drover undrain ends its drain", pool.Name, s.Name))
-			}
-		}
-	}
-	return notes
 }

@@ -1,33 +1,13 @@
 package status
 
 import (
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/distributor/balance"
 )
-
-func TestOnlyFailedServersCauseWarnings(t *testing.T) {
-	got := serverNotes([]balance.Status{{Name: "db", Servers: []balance.ServerStatus{
-		{Name: "a", State: "up"},
-		{Name: "b", State: "down", Reason: "the tcp check reports another role", OtherRole: true},
-		{Name: "c", State: "down", Reason: "the tcp check failed"},
-		{Name: "d", State: "off", Drained: true},
-	}}})
-	want := []string{
-		"db/b is not used: the tcp check reports another role",
-		"WARNING: db/c is down: the tcp check failed",
-		"db/d gets no new requests until drover undrain ends its drain",
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
 
 // drover status --check prints the counts of the verdict.
 func TestHeadlineAndVerdictCountReplicasAlike(t *testing.T) {
@@ -39,8 +19,7 @@ func TestHeadlineAndVerdictCountReplicasAlike(t *testing.T) {
 		t.Errorf("got %s with %q, want healthy with %q", v.State, v.Counts, want)
 	}
 	var b strings.Builder
-	var plain output.Paint
-	if err := printDistributor(&b, d, &v, plain, time.Now()); err != nil || !strings.Contains(b.String(), want) {
+	if err := printDistributor(&b, d, &Director{Result: v, Services: new(api.Services)}); err != nil || !strings.Contains(b.String(), want) {
 		t.Errorf("%v, want %q in:\n%s", err, want, &b)
 	}
 }

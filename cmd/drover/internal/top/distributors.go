@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
+	"github.com/drover-lb/drover/cmd/drover/internal/services"
 	"github.com/drover-lb/drover/cmd/internal/api"
 )
 
@@ -18,15 +19,15 @@ var uncounted = rates{requests: -1}
 func lookDistributor(ctx context.Context, d *api.Client) (*sample, error) {
 	s := &sample{services: new(api.Services), distributor: new(api.Distributor)}
 	err := d.Do(ctx, "GET", "/v1/status", nil, s.distributor)
+	if err == nil && s.distributor.Engine != "" {
+		s.services, err = services.FetchPools(ctx, d, s.distributor)
+	}
 	s.services.When = time.Now()
 	return s, err
 }
 
-// requestGroups returns the rows for distributors: the one that was queried, or all of the cluster.
-func requestGroups(before, after *sample) []rowGroup {
-	if after.distributor != nil {
-		return distributorGroups(before, after)
-	}
+// requestGroups returns the rows for the distributors of a cluster.
+func requestGroups(after *sample) []rowGroup {
 	if after.cluster == nil {
 		return nil
 	}
@@ -47,8 +48,11 @@ func requestGroups(before, after *sample) []rowGroup {
 	return out
 }
 
-// distributorGroups returns the rows for one distributor: its listeners, routes, and pools with their servers.
+// distributorGroups returns the rows for one distributor: its listeners and routes. Its pools are services.
 func distributorGroups(before, after *sample) []rowGroup {
+	if after.distributor == nil {
+		return nil
+	}
 	var old api.Distributor
 	seconds := 0.0
 	if before != nil && before.distributor != nil && before.distributor.Started.Equal(after.distributor.Started) {
@@ -80,19 +84,6 @@ func distributorGroups(before, after *sample) []rowGroup {
 			r.remark += fmt.Sprintf("half within %s, 99%% within %s", brief(x.P50), brief(x.P99))
 		}
 		out = append(out, rowGroup{service: r})
-	}
-	for _, p := range after.distributor.Pools {
-		g := rowGroup{service: tableRow{name: p.Name, address: "pool", rates: uncounted, routed: true}}
-		if p.Waiting > 0 {
-			g.service.remark = fmt.Sprintf("%d requests wait for a server", p.Waiting)
-		}
-		for _, x := range p.Servers {
-			r := tableRow{name: x.Name, address: x.Address, state: x.State, rates: uncounted, server: true, routed: true}
-			r.counts.Active = uint64(max(x.Active, 0))
-			g.service.counts.Active += r.counts.Active
-			g.servers = append(g.servers, r)
-		}
-		out = append(out, g)
 	}
 	return out
 }

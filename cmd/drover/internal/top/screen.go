@@ -73,6 +73,10 @@ func compareSamples(before, after *sample, order sortKey, servers bool) []tableR
 			return rates{}
 		}
 		per := func(now, was uint64) float64 { return float64(max(now, was)-was) / seconds }
+		if after.distributor != nil {
+			return rates{requests: per(now.Connections, was.Connections), bytes: per(now.InBytes, was.InBytes),
+				outBytes: per(now.OutBytes, was.OutBytes)}
+		}
 		return rates{per(now.Connections, was.Connections), per(now.InPackets, was.InPackets), per(now.InBytes, was.InBytes),
 			per(now.OutPackets, was.OutPackets), per(now.OutBytes, was.OutBytes), 0}
 	}
@@ -81,19 +85,21 @@ func compareSamples(before, after *sample, order sortKey, servers bool) []tableR
 		s := &after.services.Services[i]
 		g := &groups[i]
 		g.service = tableRow{name: s.Name, address: s.Service, state: s.State, remark: services.ServedBy(s), counts: s.Counts, rates: rate(s.Service, s.Traffic)}
+		g.service.routed = after.distributor != nil
 		if len(s.Reasons) > 0 {
 			g.service.remark = s.Reasons[0].Text
 		}
 		for j := range s.Servers {
 			d := &s.Servers[j]
 			r := tableRow{name: d.Name, address: d.Server, state: d.State, counts: d.Counts, rates: rate(s.Service+" "+d.Server, d.Traffic), server: true}
+			r.routed = g.service.routed
 			if len(d.Reasons) > 0 {
 				r.remark = d.Reasons[0].Text
 			}
 			g.servers = append(g.servers, r)
 		}
 	}
-	groups = append(groups, requestGroups(before, after)...)
+	groups = slices.Concat(distributorGroups(before, after), groups, requestGroups(after))
 	for i := range groups {
 		slices.SortStableFunc(groups[i].servers, order.compare)
 	}
@@ -207,7 +213,7 @@ var allColumns = []struct {
 }
 
 // ofPackets lists the columns that do not apply to distributors.
-var ofPackets = []string{"PKT/S", "BYTE/S", "OUTPKT/S", "OUTBYTE/S", "INACTIVE"}
+var ofPackets = []string{"PKT/S", "OUTPKT/S", "INACTIVE"}
 
 // decimal formats a rate, with one decimal place if it is small.
 func decimal(f float64) string {
