@@ -17,7 +17,7 @@ import (
 
 type object = map[string]any
 
-// largeSite returns the services and the verdict of a director with 200 services on three real servers, of which some are dead.
+// largeSite returns the services and the verdict of a director with 200 services on three real servers. Some servers are dead.
 func largeSite(dead int) (list, verdict object) {
 	services, problems := []object{}, []object{}
 	counts, traffic := object{"active": 3, "inactive": 9}, object{"connections": 0, "in_bytes": 0, "out_bytes": 0}

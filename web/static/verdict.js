@@ -17,7 +17,7 @@ export function verdict(list, well, served = "Clients are served", fails = "") {
 	return { how, title, list };
 }
 
-// grouped returns the problems by kind. Those of real servers follow the most severe kind, as they often cause the others.
+// grouped returns the problems by kind. Problems of real servers follow the most severe kind, as they often cause the others.
 function grouped(list) {
 	const kinds = new Map();
 	for (const p of list) {
@@ -49,7 +49,7 @@ const STATES = { healthy: ["good", "Healthy"], degraded: ["warn", "Degraded"], c
 const SEVERITIES = { critical: "bad", degraded: "warn", notice: "soft" };
 
 // fromDaemon converts the verdict of a daemon, which drover status and the metrics also show, for showVerdict. The daemon counts a
-// real server once for each service; the page counts the distinct values of key in servers, and in those of them that are serving.
+// real server once for each service; the page counts the distinct values of key in the lists servers and serving.
 export function fromDaemon(v, servers, serving, key) {
 	if (v.no_answer) return { how: "bad", title: "Unknown: the daemon does not respond", list: [problem("bad", v.no_answer)] };
 	const [how, word] = STATES[v.state] ?? STATES.unknown;
