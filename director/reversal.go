@@ -10,18 +10,19 @@ import (
 )
 
 // Reversals returns a warning for each director that would take a group back after a handover.
-func (r *Roles) Reversals(h gossip.Handover) (out []string) {
-	trackers, directors := r.peers.Trackers(), r.peers.Alive()
-	for _, group := range r.o.Groups {
+func (d *Director) Reversals(h gossip.Handover) (out []string) {
+	trackers, directors := d.peers.Trackers(), d.peers.Alive()
+	trackers[d.Settings.Name] = d.ownTrackers()
+	for _, group := range d.Settings.Groups {
 		var all []standing
-		for name, d := range directors {
+		for name, x := range directors {
 			t, known := trackers[name]
-			if _, unfit := d.Unfit[group]; known && !unfit && cmp.Or(h.Group, group) == group {
+			if _, unfit := x.Unfit[group]; known && !unfit && cmp.Or(h.Group, group) == group {
 				all = append(all, standing{name: name, penalty: t.Penalty(group), priority: t.Priority, preempts: t.Preempts,
-					active: slices.Contains(d.Active, group)})
+					active: slices.Contains(x.Active, group)})
 			}
 		}
-		if name, why := reverser(all, h.To, r.o.Mode == settings.Priority); name != "" {
+		if name, why := reverser(all, h.To, d.Settings.Mode == settings.Priority); name != "" {
 			out = append(out, fmt.Sprintf("%s will take group %s back, because %s; to prevent that, run on %[1]s: drover maintenance on",
 				name, group, why))
 		}

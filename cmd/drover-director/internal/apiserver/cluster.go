@@ -80,7 +80,7 @@ func (s *Server) Handover(ctx context.Context, h api.Handover) error {
 }
 
 // Reversals returns warnings if a handover would not last.
-func (s *Server) Reversals(h api.Handover) []string { return s.director.Roles.Reversals(h) }
+func (s *Server) Reversals(h api.Handover) []string { return s.director.Reversals(h) }
 
 func (s *Server) maintenance(ctx context.Context, x api.Maintenance) error {
 	if !x.On {
