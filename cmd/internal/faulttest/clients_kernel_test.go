@@ -63,11 +63,11 @@ func (cl *clients) start(rng *rand.Rand) (stop func()) {
 	for range 4 {
 		rng := rand.New(rand.NewPCG(rng.Uint64(), 0))
 		cl.running.Go(func() {
-			for {
+			for began := time.Now(); ; {
 				select {
 				case <-ctx.Done():
 					return
-				case <-time.After(time.Duration(rng.IntN(600)) * time.Millisecond):
+				case <-time.After(time.Duration(rng.IntN(600))*time.Millisecond + slowdown(began)):
 					cl.step(rng)
 				}
 			}
@@ -79,6 +79,15 @@ func (cl *clients) start(rng *rand.Rand) (stop func()) {
 		cancel()
 		cl.running.Wait()
 	}
+}
+
+// slowdown is added to the pauses of a writer. With a large table, a round can take minutes. Hundreds of changes would then saturate the CPU
+// that all hosts share, and each takeover that follows would restart the transfer that the round waits for.
+func slowdown(began time.Time) time.Duration {
+	if *tableSize == 0 {
+		return 0
+	}
+	return max(time.Since(began)-5*time.Second, 0) / 2
 }
 
 // newServer returns an operation that adds a real server to the ledger.

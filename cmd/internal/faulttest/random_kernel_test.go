@@ -38,6 +38,7 @@ func TestRandomFaults(t *testing.T) {
 	for _, name := range slices.Concat(splitNames(*only), splitNames(*without)) {
 		faultNamed(t, name)
 	}
+	*patience += time.Duration(*tableSize) * 500 * time.Microsecond // each listing also passes the entries of the other directors
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, seed) })
 	}

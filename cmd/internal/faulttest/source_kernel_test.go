@@ -68,11 +68,12 @@ func (w *sourceWriter) write(h *host) error {
 
 // run writes through random directors until ctx ends.
 func (w *sourceWriter) run(ctx context.Context, rng *rand.Rand) {
+	began := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(time.Duration(rng.IntN(1000)) * time.Millisecond):
+		case <-time.After(time.Duration(rng.IntN(1000))*time.Millisecond + slowdown(began)):
 			_ = w.write(pick(rng, *w.c.targets.Load())) // it records the outcome
 		}
 	}
