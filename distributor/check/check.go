@@ -59,6 +59,8 @@ type state struct {
 	// faults counts a failure as a success if the program has replied, as one with another role does.
 	faults risefall.Track
 	known  chan struct{} // closed when the state is no longer unknown
+	// added is set if a reload has added the server. It gets requests while its state is unknown, so its first failure decides.
+	added bool
 }
 
 // use is a configuration, and the callback that receives the state of its servers.
@@ -69,6 +71,17 @@ type use struct {
 }
 
 type server struct{ pool, server int }
+
+// endpoints returns the real servers of all pools. u may be nil.
+func (u *use) endpoints() map[config.Endpoint]bool {
+	out := make(map[config.Endpoint]bool)
+	for i := 0; u != nil && i < len(u.pools); i++ {
+		for j := range u.pools[i].Servers {
+			out[u.pools[i].Servers[j].Endpoint()] = true
+		}
+	}
+	return out
+}
 
 // New returns a Checker whose probes end with ctx. It probes nothing before Use.
 func New(ctx context.Context, probe Prober, log *slog.Logger) *Checker {
@@ -88,6 +101,7 @@ func (c *Checker) Use(f *config.File, set func(pool, server int, up bool)) {
 			}
 		}
 	}
+	former := c.use.endpoints()
 	for t, s := range c.targets {
 		if u.servers[t] == nil {
 			s.stop()
@@ -104,7 +118,10 @@ func (c *Checker) Use(f *config.File, set func(pool, server int, up bool)) {
 	for t := range u.servers {
 		if c.targets[t] == nil {
 			ctx, stop := context.WithCancel(c.ctx)
-			s := &state{stop: stop, known: make(chan struct{})}
+			s := &state{stop: stop, known: make(chan struct{}), added: len(former) > 0}
+			for _, x := range u.servers[t] {
+				s.added = s.added && !former[f.Pools[x.pool].Servers[x.server].Endpoint()]
+			}
 			c.targets[t] = s
 			c.running.Go(func() { c.run(ctx, t, s) })
 		}
@@ -290,9 +307,12 @@ func (c *Checker) result(t target, s *state, began time.Time, err error) time.Du
 	if _, ok := errors.AsType[declinedError](err); ok {
 		fault = ""
 	}
-	s.faults.Add(fault, time.Now(), t.check.Rise, t.check.Fall)
-	first := s.track.State == risefall.Unknown
-	if s.track.Add(reason, time.Now(), t.check.Rise, t.check.Fall) && c.targets[t] == s {
+	first, fall := s.track.State == risefall.Unknown, t.check.Fall
+	if first && s.added {
+		fall = 1
+	}
+	s.faults.Add(fault, time.Now(), t.check.Rise, fall)
+	if s.track.Add(reason, time.Now(), t.check.Rise, fall) && c.targets[t] == s {
 		if first {
 			defer close(s.known)
 		}

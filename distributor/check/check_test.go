@@ -120,3 +120,24 @@ func TestUnixSocketsAreProbed(t *testing.T) {
 	stop()
 	c.Wait()
 }
+
+// Requests to a mistyped address hang until it is down, whereas one lost probe must not affect a server that has served.
+func TestFirstFailureOfAddedServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(t.Context(), func(context.Context, netip.AddrPort, *config.Check) error { return errors.New("no reply") },
+			slog.New(slog.DiscardHandler))
+		var down []int
+		for _, pool := range []string{"real_servers: [10.0.0.1]", "checks: tcp, real_servers: [10.0.0.1, 10.0.0.2]"} {
+			f, err := config.Parse("", []byte("{listeners: [{address: 0.0.0.0, port: 80}], routes: [{pool: a}], pools: [{name: a, port: 80, "+
+				pool+"}]}"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.Use(f, func(_, server int, _ bool) { down = append(down, server) })
+			synctest.Wait()
+		}
+		if !slices.Equal(down, []int{1}) {
+			t.Errorf("after one probe, the servers %v are down", down)
+		}
+	})
+}

@@ -60,6 +60,7 @@ var rewrites = [][]string{
 	{"api, port: 81", "api, port: 81, send_proxy: v2"},
 	{"api, port: 81", "api, port: 81, protocol: h2c"},
 	{"10.0.0.13]}", "10.0.0.13, '10.0.0.11:500']}"},
+	{"[10.0.0.12, 10.0.0.13]", "[10.0.0.12, 10.0.0.133]"},
 	{"routes:", "routes:\n  - {path: /old, answer: 410}"},
 	{"routes:", "routes:\n  - {host: alias, pool: api}"},
 	{"routes:", "routes:\n  - {path: /api, answer: 403}"},
