@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -110,7 +111,7 @@ func lostLargePackets(f *Facts) (out []Finding) {
 			reported[p.Link] = true
 			host, command = "", fmt.Sprintf("ip link set dev %s mtu %d", quote(p.Link), p.Largest)
 			if p.Largest < 1500 { // less than Ethernet carries
-				command += "  # only if the whole network has that MTU; otherwise raise that of the switch port"
+				command += "  # only if the whole network has that MTU; otherwise raise the MTU of the switch port"
 			}
 		}
 		out = append(out, Finding{What: fmt.Sprintf("%s has MTU %d, but packets of that size do not reach %s; the largest that do have %d bytes", p.Link, p.Sent, n.Name, p.Largest),
@@ -132,10 +133,24 @@ func (f *Facts) aDirector() string {
 	return ""
 }
 
+// readMembership asks the agent of a pool member without VIPs whether it serves distributors. It reports otherwise after a minute.
+func readMembership(f *Facts, ask askFunc) func(context.Context) (func(*Facts), error) {
+	return func(ctx context.Context) (func(*Facts), error) {
+		var agent struct {
+			Started  time.Time
+			Reported []struct{ Topic string }
+		}
+		used := ask != nil && memberWithoutVIP(f) != nil && ask(ctx, agentSocket, "/v1/status", &agent) == nil &&
+			time.Since(agent.Started) > time.Minute && !slices.Contains(agent.Reported, struct{ Topic string }{"membership"})
+		return func(f *Facts) { f.needsNoVIP = used }, nil
+	}
+}
+
 // memberWithoutVIP reports a member of a pool that has no VIP.
 func memberWithoutVIP(f *Facts) []Finding {
 	d := f.daemon(RealServer)
-	if f.RealServer == nil || f.RealServer.Pool == "" || d == nil || d.PID == 0 || f.Links == nil || len(f.realServerVIPs()) > 0 {
+	if f.RealServer == nil || f.RealServer.Pool == "" || d == nil || d.PID == 0 || f.Links == nil || len(f.realServerVIPs()) > 0 ||
+		f.needsNoVIP {
 		return nil
 	}
 	return []Finding{{What: fmt.Sprintf("this member of pool %s has no virtual IP", f.RealServer.Pool), Breaks: "directors send it no connections", Host: f.aDirector(),

@@ -10,7 +10,7 @@ import (
 	"github.com/drover-lb/drover/arp"
 )
 
-// readDuplicates finds the addresses for which several neighbours answer. It tries those of nodes only if they cannot communicate: unless
+// readDuplicates finds the addresses for which several neighbours answer. It tests nodes only if they cannot communicate: unless
 // a host suppresses ARP, as real servers do, each of its interfaces in the network answers.
 func readDuplicates(f *Facts) func(context.Context) (func(*Facts), error) {
 	return func(ctx context.Context) (func(*Facts), error) {

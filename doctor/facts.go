@@ -65,6 +65,7 @@ type Facts struct {
 	reported []Role // limits the findings to these roles; empty: no limit
 
 	sorryServers []verdictProblem
+	needsNoVIP   bool      // its pool belongs to distributors
 	duplicates   []Answers // addresses of hosts for which several answer
 }
 

@@ -67,7 +67,7 @@ func Read(ctx context.Context, o Options) (*Facts, error) {
 	f.run(ctx, reader{"other voters", readNodes(f)}, reader{"the hosts that answer for virtual IPs", readAnswers(f)},
 		reader{"the tunnels", readTunnels(f, o.Ask)})
 	f.run(ctx, reader{"the key of the cluster", readKeys(f)}, reader{"features of the kernel", readFeatures(f)})
-	f.run(ctx, reader{"duplicate addresses", readDuplicates(f)})
+	f.run(ctx, reader{"duplicate addresses", readDuplicates(f)}, reader{"the status of the agent", readMembership(f, o.Ask)})
 	return f, nil
 }
 
