@@ -35,7 +35,8 @@ func TestTopAsksADistributor(t *testing.T) {
 		t.Fatalf("%d, %q\n%s", status, errs, out)
 	}
 	for _, want := range []string{
-		`^drover top  \S+  distributor on io_uring  refused so far: slow client 3\n\*NAME +ADDRESS +STATE +REQ/S +CONN/S +BYTE/S +OUTBYTE/S +ACTIVE +REMARK\n`,
+		`^drover top  \S+  distributor on io_uring  refused so far: slow client 3\n` +
+			`\*NAME +ADDRESS +STATE +REQ/S +CONN/S +BYTE/S +OUTBYTE/S +ACTIVE +REMARK\n`,
 		`\npath=/static +route +\d+\w +half within 1.2ms, 99% within 250ms\n`,
 		`\napp +pool app +out +0 +2\n  a +10.0.0.9:80 +out +0 +2$`,
 	} {

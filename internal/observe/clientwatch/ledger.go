@@ -112,7 +112,7 @@ type ledger struct {
 	datagrams map[netip.Addr]time.Time
 	counts    counters
 	activity  map[audience]activity
-	// acknowledged has the last time at which a client behind a gateway made progress on an established connection, by VIP.
+	// acknowledged has the last time at which a client behind a gateway made progress on an established connection, by VIP in doubt.
 	acknowledged map[netip.Addr]time.Time
 	expected     map[netip.Addr]expectation
 }
@@ -140,7 +140,6 @@ func (l *ledger) setIndex(x *index) {
 		if _, listed := x.anycast[a]; !listed {
 			delete(l.remote, a)
 			delete(l.datagrams, a)
-			delete(l.acknowledged, a)
 		}
 	}
 	maps.DeleteFunc(l.expected, func(a netip.Addr, _ expectation) bool { _, listed := x.anycast[a]; return !listed })

@@ -157,7 +157,7 @@ func (m *Monitor) close() {
 func (m *Monitor) step(ctx context.Context) {
 	now := time.Now()
 	m.watch()
-	if m.watcher != nil { // before the VIPs are read, which then include those of all new clients
+	if m.watcher != nil { // first, so that the VIPs are at least as recent as the outcomes
 		m.outcomes = m.watcher.Scan(now, m.outcomes[:0])
 	}
 	current := m.updateVIPs(ctx, now)
@@ -276,6 +276,15 @@ func (m *Monitor) sendEchoes(s *site) {
 		m.mirrored = slices.DeleteFunc(m.mirrored, func(p echo.Probe) bool { return s.held[p.VIP.Addr()] || s.scheduled(&p.Target) })
 		probes = slices.Concat(s.ownProbes(m.ledger), m.mirrored, s.sorryProbes(), s.portProbes())
 	}
+	m.trustGateways(s)
+	s.Steady = m.paths.steadyVIPs(time.Now())
+	s.Results, m.unsent = m.prober.Round(probes)
+	m.paths.markConclusions(&s.peer)
+	m.publish(echo.Record, s.Report)
+}
+
+// trustGateways passes the gateways that have returned echoes of other nodes to the prober. Agents only report lost ones.
+func (m *Monitor) trustGateways(s *site) {
 	for i := range s.directors {
 		for _, r := range s.directors[i].Results {
 			if r.Kind == echo.Gateway && r.State == echo.OK {
@@ -283,10 +292,11 @@ func (m *Monitor) sendEchoes(s *site) {
 			}
 		}
 	}
-	s.Steady = m.paths.steadyVIPs(time.Now())
-	s.Results, m.unsent = m.prober.Round(probes)
-	m.paths.markConclusions(&s.peer)
-	m.publish(echo.Record, s.Report)
+	for _, a := range s.agents {
+		for _, r := range a.Results {
+			m.prober.Trust(r.Before)
+		}
+	}
 }
 
 // watch samples the connections to all VIPs. It starts before this director has them, because its first clients may be the only ones that

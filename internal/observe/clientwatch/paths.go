@@ -88,6 +88,7 @@ func (r *pathRules) evaluate(s *site, problems []gossip.Problem, now time.Time) 
 		c.checkPorts(vip)
 		c.checkTakeover(vip)
 	}
+	maps.DeleteFunc(r.ledger.acknowledged, func(vip netip.Addr, _ time.Time) bool { return !r.doubted[vip] })
 	c.checkSorryServers()
 	c.checkUnwatched()
 	for i := range s.directors {

@@ -66,7 +66,7 @@ func (r *pathRules) steadyVIPs(now time.Time) map[netip.Addr]bool {
 	return out
 }
 
-// expectClients follows the steady clients of the VIPs that this director could take over. Those of a failed director stay.
+// expectClients follows the steady clients of the VIPs that this director could take over. They outlast a failed director.
 func (c *pathCheck) expectClients() {
 	maps.DeleteFunc(c.ledger.expected, func(vip netip.Addr, x expectation) bool {
 		return !c.held[vip] && (!x.since.IsZero() || slices.ContainsFunc(c.directors, func(d peer) bool { return d.name == x.from }))

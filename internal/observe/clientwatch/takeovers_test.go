@@ -66,6 +66,12 @@ func TestLostEchoWithEstablishedConnections(t *testing.T) {
 		}
 	})
 	m.expect("critical vip_unreachable", 30)
+
+	m.ledger.acknowledged[vip] = m.now // at the end of that outage, which does not excuse the next
+	m.setEchoes("gateway=ok to=ok", "")
+	m.run(1)
+	m.setEchoes("gateway=ok to=lost", "")
+	m.expect("critical vip_unreachable", 3)
 }
 
 func TestImpatientClientsWithNAT(t *testing.T) {

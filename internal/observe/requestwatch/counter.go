@@ -56,7 +56,7 @@ func (c *Counter) Add(client Client, o Outcome, cause *Cause) {
 	c.counts.Load()[client][o].Add(1)
 }
 
-// Subject is a route or a real server, with its pool. The zero value stands for connections that were closed without a route.
+// Subject is a route or a real server, with its pool. The zero value represents connections that were closed without a route.
 type Subject struct{ Pool, Route, Server string }
 
 // Samples has the outcomes of one interval; nil for a subject that is still configured, but idle.

@@ -136,7 +136,7 @@ func awaitStatus(ctx context.Context, get func(context.Context) (*controller.Sta
 	defer cancel()
 	st, err := get(ctx)
 	if err != nil {
-		return nil, admin.Refuse(http.StatusServiceUnavailable, "the reconcile loop does not respond: this host is overloaded, or its kernel hangs")
+		return nil, admin.Refuse(http.StatusServiceUnavailable, "the reconcile loop does not respond: this host may be overloaded")
 	}
 	return st, nil
 }
