@@ -34,6 +34,7 @@ const (
 	discarded // data has arrived after Close, since the last check
 	urgent    // the peer has sent an urgent byte, which the kernel omits: reads stop before it, and splices do not get past it
 	oversized // its receive buffer is still to be limited
+	bulk      // its last read was large, or left data in the socket
 	exported  // another process may have its socket
 )
 

@@ -69,9 +69,10 @@ func (l *Loop) useRing() {
 	l.gotOne, l.putOne = l.got, l.put
 }
 
-// gather schedules a connection to be read together with others.
+// gather schedules a connection to be read together with others. A bulk transfer is read at once: it would need a second read, and its
+// [Throttle] could not account for the other reads of the batch.
 func (l *Loop) gather(c *Conn) {
-	if l.ring == nil || c.passes != nil || c.flags&(readable|paused|ended|queued) != readable {
+	if l.ring == nil || c.passes != nil || c.flags&(readable|paused|ended|queued|bulk) != readable {
 		c.read()
 		return
 	}

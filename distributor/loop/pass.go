@@ -190,6 +190,10 @@ func (c *Conn) received(n int, errno unix.Errno, size int) int {
 		c.over()
 	default:
 		c.loop.spent += n
+		c.flags &^= bulk
+		if n >= min(size, slot/2) {
+			c.flags |= bulk
+		}
 		if n < size && c.flags&(ending|urgent) == 0 {
 			c.flags &^= readable // further data causes another event
 		}
