@@ -173,6 +173,70 @@ func testMemoryCap(t *testing.T, http2 bool) {
 	}
 }
 
+// A few clients that fill the budget with slow downloads are refused further ones. Those that have begun complete, and others are served.
+//
+//test:soak-distributor
+func TestFewReadersFillTheBudget(t *testing.T) {
+	const size = 2 << 20
+	if err := os.WriteFile("/proc/sys/net/ipv4/tcp_mem", []byte("400000 400000 400000"), 0); err != nil {
+		t.Fatal(err)
+	}
+	x, server, begin := install(t), httptest.NewUnstartedServer(nil), make(chan struct{})
+	body := make([]byte, size)
+	server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/large" { // all are admitted before any needs memory
+			_ = http.NewResponseController(w).Flush()
+			<-begin
+			_, _ = w.Write(body)
+		}
+	})
+	server.Config.ConnState = func(c net.Conn, _ http.ConnState) { _ = c.(*net.TCPConn).SetWriteBuffer(64 << 10) }
+	server.Start()
+	defer server.CloseClientConnections()
+	filetest.Replace(t, x.file, fmt.Sprintf(`{distributor: {threads: 4, socket: %s}, http: {listen: ''}, routes: [{pool: a}],
+		listeners: [{address: 127.0.0.1, port: %d}], pools: [{name: a, timeout: 10m, real_servers: ['%s']}]}`,
+		x.socket, x.web.Port(), server.Listener.Addr()))
+	group := x.startLimited()
+	get := func(host int, path string) *http.Response {
+		client := http.Client{Transport: &http.Transport{DialContext: dialerFrom(byte(host)).DialContext, DisableKeepAlives: true}}
+		res, err := client.Get("http://" + x.web.String() + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = res.Body.Close() })
+		return res
+	}
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	hurry, stop := context.WithCancel(t.Context())
+	defer stop()
+	for i := range 400 {
+		res := get(10+i%5, "/large")
+		readers.Go(func() {
+			for range 32 {
+				if _, err := io.CopyN(io.Discard, res.Body, size/32); err != nil {
+					t.Errorf("download %d: %v", i, err)
+					return
+				}
+				select {
+				case <-hurry.Done():
+				case <-time.After(10 * time.Second):
+				}
+			}
+		})
+	}
+	close(begin)
+	for refused, deadline := 0, time.Now().Add(2*time.Minute); refused < 50; time.Sleep(200 * time.Millisecond) {
+		if get(10, "/").StatusCode == http.StatusServiceUnavailable {
+			refused++
+		}
+		if res := get(2, "/"); res.StatusCode != http.StatusOK || time.Now().After(deadline) {
+			t.Fatalf("another client got %s, after %d refusals of a reader", res.Status, refused)
+		}
+	}
+	t.Log(regexp.MustCompile(`(?m)^(anon|sock|kernel) .*`).FindAllString(filetest.Read(t, group+"/memory.stat"), -1))
+}
+
 // ordinaryClient sends requests with large headers and bodies until the returned function is called, and 50 more. All must succeed.
 func ordinaryClient(t *testing.T, origin string, config *tls.Config) (stop func()) {
 	tr := &http.Transport{DialContext: dialerFrom(2).DialContext, TLSClientConfig: config, DisableCompression: true}

@@ -52,7 +52,8 @@ type memory struct {
 	encoders   int        // for each loop and level of compression
 	sockets    func() int // measures the kernel's buffers; nil: they need no budget
 	maxSockets int
-	yields     atomic.Bool // see yieldToSockets
+	maxTotal   int          // live heap and sockets
+	yielded    atomic.Int64 // see yieldToSockets
 	workers    []*worker
 	patience   time.Duration // without progress, after which a connection counts as stalled
 	reliefs    [resourceKinds]relief
@@ -62,7 +63,7 @@ func newMemory(available, loops int) *memory {
 	buffers := min(available/4, maxBufferedPerLoop*loops)
 	return &memory{
 		buffers: loop.NewMemory(buffers, loops), maxHeap: available / 2, encoders: max(available/16/loops/encoderSize, 1),
-		sockets: socketUsage(), maxSockets: available / 4, patience: readerPatience,
+		sockets: socketUsage(), maxSockets: available / 4, maxTotal: available / 4 * 3, patience: readerPatience,
 	}
 }
 
@@ -105,10 +106,13 @@ func (w *worker) checkHeap() {
 	}
 }
 
-func (w *worker) heapUsage() (used, limit int) {
-	w.heap[0].Name = "/gc/heap/live:bytes"
-	metrics.Read(w.heap[:])
-	return int(w.heap[0].Value.Uint64()), w.memory.maxHeap
+func (w *worker) heapUsage() (used, limit int) { return liveHeap(&w.heap), w.memory.maxHeap }
+
+// liveHeap returns the bytes that the last garbage collection has kept.
+func liveHeap(sample *[1]metrics.Sample) int {
+	sample[0].Name = "/gc/heap/live:bytes"
+	metrics.Read(sample[:])
+	return int(sample[0].Value.Uint64())
 }
 
 // eachHolder calls f for the holders of the loop, with the network of their client and their size. The requests of a trusted proxy belong

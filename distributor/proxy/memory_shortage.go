@@ -3,6 +3,7 @@ package proxy
 import (
 	"net/netip"
 	"runtime"
+	"runtime/metrics"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -59,11 +60,14 @@ func (m *memory) enforce(s shortage) {
 	defer r.running.Store(false)
 	defer r.barred.Store(nil)
 	for {
-		all, used, limit := m.survey(&s)
+		all, buffered, used, limit := m.survey(&s)
 		if used <= limit {
 			return
 		}
-		victims, b := s.decide(all, used, limit)
+		if s.of == ofBuffers { // memory that a loop has taken or freed since its visit must not be attributed to the other holders
+			used = buffered
+		}
+		victims, b := s.decide(all, used, limit, m.ceiling(s.of, used, limit))
 		r.barred.Store(&b)
 		if len(victims) == 0 {
 			time.Sleep(shedInterval)
@@ -76,6 +80,21 @@ func (m *memory) enforce(s shortage) {
 	}
 }
 
+// ceiling returns the usage of one kind at which the process is about to run out of memory. A kind may borrow what the others leave free.
+func (m *memory) ceiling(of, used, limit int) int {
+	others := 0
+	switch of {
+	case ofSockets:
+		others = liveHeap(new([1]metrics.Sample))
+	case ofBuffers:
+		others = max(liveHeap(new([1]metrics.Sample))-used, 0)
+		if m.sockets != nil {
+			others += m.sockets()
+		}
+	}
+	return max(limit/2*3, m.maxTotal-others)
+}
+
 // holding is the memory of one holder.
 type holding struct {
 	holder memoryHolder
@@ -85,9 +104,10 @@ type holding struct {
 	rank   int  // what the client holds after its larger connections were closed
 }
 
-// survey returns the holders of all loops, and the usage. It must not run on a loop.
-func (m *memory) survey(s *shortage) (all []holding, used, limit int) {
+// survey returns the holders of all loops, the sum of the loops' buffers, and the highest usage. It must not run on a loop.
+func (m *memory) survey(s *shortage) (all []holding, buffered, used, limit int) {
 	m.onEachLoop(func(w *worker) {
+		buffered += w.Buffered()
 		if u, l := s.usage(w); u > used {
 			used, limit = u, l
 		}
@@ -97,7 +117,7 @@ func (m *memory) survey(s *shortage) (all []holding, used, limit int) {
 			}
 		})
 	})
-	return all, used, limit
+	return all, buffered, used, limit
 }
 
 // rankHoldings puts the largest connection of the client that holds the most first, and so on. It returns the total size.
@@ -113,33 +133,44 @@ func rankHoldings(all []holding) (total int) {
 	return total
 }
 
+// shares is the number of equal parts of a budget. A client with at most one part is only refused if many clients fill the budget.
+const shares = 64
+
 // decide attributes the usage above three quarters of the limit to the clients that hold the most. Their stalled connections are closed.
-// The others stay, and bar their client from new requests, unless the process would otherwise run out of memory.
-func (s *shortage) decide(all []holding, used, limit int) (victims map[memoryHolder]netip.AddrPort, b barred) {
+// The others stay up to the ceiling, and bar their client from new requests.
+func (s *shortage) decide(all []holding, used, limit, ceiling int) (victims map[memoryHolder]netip.AddrPort, b barred) {
 	total := rankHoldings(all)
 	if s.of == ofSockets { // the group's figure includes other processes and closed sockets
 		used = min(used, total)
 	}
 	victims, b.clients = map[memoryHolder]netip.AddrPort{}, map[netip.AddrPort]bool{}
-	// One client must not lock out the others, and neither must a heap that has other content.
-	full := func() bool {
-		return s.of != ofHeap && total > 0 && float64(used)*float64(total-all[0].rank)/float64(total) > float64(limit/8*9)
-	}
-	excess := used - limit/4*3
+	usageOf := func(size int) int { return int(float64(used) * float64(size) / float64(total)) }
+	// One client must not affect the others, and neither must a heap that has other content.
+	full := func() bool { return s.of != ofHeap && total > 0 && usageOf(total-all[0].rank) > limit/8*9 }
+	excess, share := used-limit/4*3, limit/shares
 	for _, h := range all {
 		if h.rank <= s.fair || excess <= 0 && !full() {
 			break
 		}
-		excess -= h.size
-		if h.moving && used <= limit/2*3 {
+		switch {
+		case !h.moving || used > ceiling:
+			victims[h.holder] = h.client
+			used -= h.size
+		case excess > 0 || h.rank > share:
 			b.clients[h.client] = true
-			continue
 		}
-		victims[h.holder] = h.client
-		used -= h.size
+		excess -= h.size
 	}
-	b.all = full()
+	b.all = full() && usageOf(sizeWithin(share, all)) > limit/4*3
 	return victims, b
+}
+
+// sizeWithin returns the total size of ranked holdings, without what each client holds above a share.
+func sizeWithin(share int, all []holding) (total int) {
+	for _, h := range all {
+		total += min(h.rank, share) - min(h.rank-h.size, share)
+	}
+	return total
 }
 
 // movedSince reports whether a transfer of the holder has made progress after a time. Collecting a header or a body is none.

@@ -39,14 +39,16 @@ func (w *worker) checkSockets() {
 	}
 }
 
-// yieldToSockets lowers Go's limit by a sixteenth of the available memory while the sockets use most of their budget. Garbage would
-// otherwise leave them no room to exceed it.
+// yieldToSockets lowers Go's limit by a sixteenth of the available memory while the sockets use most of their budget, and by what they
+// use above five quarters of it. Garbage would otherwise leave them no room to exceed it.
 func (m *memory) yieldToSockets(used int) {
-	switch {
-	case used > m.maxSockets/4*3 && m.yields.CompareAndSwap(false, true):
-		debug.SetMemoryLimit(int64(availableMemory() / 16 * 9))
-	case used < m.maxSockets/2 && m.yields.CompareAndSwap(true, false):
-		debug.SetMemoryLimit(int64(availableMemory() / 8 * 5))
+	before := m.yielded.Load()
+	var sixteenths int64
+	if quarters := int64(used / (m.maxSockets / 4)); quarters >= 3 || quarters == 2 && before > 0 {
+		sixteenths = min(max(quarters-4, 1), 8)
+	}
+	if sixteenths != before && m.yielded.CompareAndSwap(before, sixteenths) {
+		debug.SetMemoryLimit(int64(availableMemory()/16) * (10 - sixteenths))
 	}
 }
 

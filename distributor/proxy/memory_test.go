@@ -162,7 +162,7 @@ func TestSocketBuffersHaveABudget(t *testing.T) {
 }
 
 func TestShortageSparesTransfersThatMove(t *testing.T) {
-	const limit = 80
+	const limit, ceiling = 80, 160
 	for _, row := range []struct {
 		name  string
 		sizes []int // of one connection per client; negative if it has stalled
@@ -171,9 +171,11 @@ func TestShortageSparesTransfersThatMove(t *testing.T) {
 		{"the largest has stalled", []int{-50, 20, 15}, "reset ok ok"},
 		{"the largest reads", []int{50, 20, -15}, "barred ok ok"},
 		{"one client fills the budget", []int{110, 5}, "barred ok"},
-		{"many clients do", []int{21, 20, 20, 20, 20, 15, 1}, "barred barred barred barred barred barred barred"},
+		{"a few clients do", []int{21, 20, 20, 20, 20, 15, 1}, "barred barred barred barred barred barred ok"},
+		{"many clients do", slices.Repeat([]int{1}, 100), strings.Repeat("barred ", 99) + "barred"},
 		{"a stalled one makes room", []int{23, 22, 21, 20, 19, -14}, "barred barred barred barred barred reset"},
-		{"the process would be killed", []int{100, 30}, "reset ok"},
+		{"other memory is free", []int{100, 30}, "barred ok"},
+		{"the process would be killed", []int{140, 30}, "reset ok"},
 	} {
 		var all []holding
 		used, m := 0, new(memory)
@@ -181,7 +183,7 @@ func TestShortageSparesTransfersThatMove(t *testing.T) {
 			client := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 0)
 			all, used = append(all, holding{holder: new(side), client: client, size: max(n, -n), moving: n > 0}), used+max(n, -n)
 		}
-		victims, b := (&shortage{fair: 2}).decide(slices.Clone(all), used, limit)
+		victims, b := (&shortage{fair: 2}).decide(slices.Clone(all), used, limit, ceiling)
 		m.reliefs[ofBuffers].barred.Store(&b)
 		var got []string
 		for _, h := range all {
@@ -203,7 +205,7 @@ func TestFullBudgetRefusesRequestsInsteadOfResetting(t *testing.T) {
 	for protocol, refused := range map[string]string{"http": "HTTP/1.1 503", "tcp": ""} {
 		var measured atomic.Int64
 		file := strings.Replace(fmt.Sprintf(fourLoops, localPool("a", backend(t, endless), "")), "PORT", "PORT, protocol: "+protocol, 1)
-		_, at := withMemory(t, 1<<30, file, func(m *memory) {
+		_, at := withMemory(t, math.MaxInt/2, file, func(m *memory) {
 			m.patience, m.maxSockets, m.sockets = time.Hour, 64<<10, func() int { return int(measured.Load()) }
 		})
 		try := func(host byte) string {
@@ -215,7 +217,7 @@ func TestFullBudgetRefusesRequestsInsteadOfResetting(t *testing.T) {
 		}
 		download := sendRaw(t, at, request)
 		_, _ = io.CopyN(io.Discard, download, 1<<20)
-		measured.Store(70 << 10)
+		measured.Store(200 << 10)
 		polltest.Until(t, "the largest client is refused", func() bool { return try(1) == refused })
 		if got := try(2); got != "HTTP/1.1 200" {
 			t.Errorf("%s: another client got %q", protocol, got)
