@@ -37,11 +37,12 @@ type exchange struct {
 
 	id       []byte // see requestID; nil until it is needed
 	idSpace  [32]byte
-	user     string    // authenticated user
-	logins   *limiter  // counts wrong credentials; nil unless the request has a keyed limit
-	bodyWait *bodyWait // non-nil while the body is being collected
-	maxBody  int64     // 0: no limit
-	stripped bool      // the rewrite step has removed the route's prefix
+	user     string     // authenticated user
+	key      netip.Addr // the bucket of its keyed limit; invalid if it has no key
+	logins   *limiter   // counts wrong credentials; nil unless the request has a keyed limit
+	bodyWait *bodyWait  // non-nil while the body is being collected
+	maxBody  int64      // 0: no limit
+	stripped bool       // the rewrite step has removed the route's prefix
 
 	trip   roundTrip // to the route's pool. Before the action step, it only collects the body
 	mirror *mirror   // may be nil

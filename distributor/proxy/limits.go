@@ -120,14 +120,28 @@ func (l *limiter) count(who netip.Addr, now time.Duration, when charge) time.Dur
 	if when == never || when == ifAllowed && wait > 0 {
 		return wait
 	}
+	s.set(who, empty+l.limit.Interval, now)
+	return wait
+}
+
+// remember adds an empty bucket, which stays until the table is full, and reports whether it is new.
+func (l *limiter) remember(who netip.Addr, now time.Duration) bool {
+	s := &l.shards[shardOf(who)]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, known := s.empty[who]
+	s.set(who, now, now)
+	return !known
+}
+
+func (s *buckets) set(who netip.Addr, empty, now time.Duration) {
 	if s.empty == nil {
 		s.empty = map[netip.Addr]time.Duration{}
 	}
 	if len(s.empty) >= maxLimited {
 		s.forget(now)
 	}
-	s.empty[who] = empty + l.limit.Interval
-	return wait
+	s.empty[who] = empty
 }
 
 const retrySoon = "Retry-After: 1\r\n"
@@ -171,6 +185,18 @@ func (x *exchange) countFailedLogin(when charge) time.Duration {
 	return x.logins.count(bucketOf(1, address[:]), now, when)
 }
 
+// rejectsKey reports whether a server's status counts as a failed login. Servers send 403 both for a wrong key and for a valid one that
+// lacks a permission. Guessing needs new keys, so only the first 403 of each key counts.
+func (x *exchange) rejectsKey(status int) bool {
+	if x.user != "" {
+		return false
+	}
+	if status == http.StatusForbidden && x.key.IsValid() {
+		return x.logins.remember(bucketOf(2, x.key.AsSlice()), clock())
+	}
+	return status == http.StatusUnauthorized
+}
+
 // bucketOf lets keys of any length share the table with clients, as multicast addresses. Different salts separate kinds of keys.
 func bucketOf(salt byte, key []byte) netip.Addr {
 	digest := sha256.Sum256(key) // the same in all processes
@@ -203,7 +229,8 @@ func (x *exchange) checkKeyedRate() verdict {
 	if len(key) == 0 {
 		return x.takeRate(rate, networkOf(x.address))
 	}
-	return x.takeRate(rate, bucketOf(0, key))
+	x.key = bucketOf(0, key)
+	return x.takeRate(rate, x.key)
 }
 
 func (x *exchange) takeRate(rate *config.RateLimit, who netip.Addr) verdict {

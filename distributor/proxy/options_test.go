@@ -195,6 +195,21 @@ func TestWrongCredentialsCountAgainstTheListener(t *testing.T) {
 	}
 }
 
+func TestForbiddenCountsOncePerKey(t *testing.T) {
+	t.Parallel()
+	pool := localPool("a", backend(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }), "")
+	for keys, want := range map[string]string{"a,a,a,a": "403 403 403 403 ", ",,,": "403 403 403 403 ", "a,b,c,d": "403 403 429 429 "} {
+		_, at := oneLoop(t, ", rate_limit: 2/h", pool, "{pool: a, rate_limit: {rate: 9/h, by: header, name: Key}}")
+		got := ""
+		for key := range strings.SplitSeq(keys, ",") {
+			got += outcomeOn(sendRaw(t, at, "GET / HTTP/1.1\r\nHost: a\r\nKey: "+key+"\r\n\r\n"))[:3] + " "
+		}
+		if got != want {
+			t.Errorf("keys %s: got %s, want %s", keys, got, want)
+		}
+	}
+}
+
 func TestTimeoutsOfARoute(t *testing.T) {
 	t.Parallel()
 	port := backend(t, func(w http.ResponseWriter, r *http.Request) {

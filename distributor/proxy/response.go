@@ -18,8 +18,8 @@ func (x *exchange) responseHeader(r *message.Response) {
 		x.record.first = clock()
 	}
 	x.trip.streams = isStream(r.Get("Content-Type"))
-	if x.user == "" && (r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden) {
-		x.countFailedLogin(always) // the server verifies the key
+	if x.logins != nil && x.rejectsKey(r.Status) {
+		x.countFailedLogin(always)
 	}
 	if r.Status >= 400 && x.intercept(r) {
 		return
