@@ -297,6 +297,8 @@ func (s *Server) addAnnouncement(x *api.Member, r *cluster.Record) {
 		}
 		named := s.named(d.Spec)
 		x.Spec, x.Sync, x.Conns = &named, d.Sync, d.Conns
+		m, _ := s.director.Node.Member(r.Node)
+		discardStaleTable(x.Sync, r, &m)
 		if r.State == cluster.Alive {
 			x.Active, x.Routing, x.Unfit, x.Ineligible, x.Reach = d.Active, d.Routing, d.Unfit, d.Ineligible, d.Reach
 			x.PreemptionWaits = d.PreemptionWaits

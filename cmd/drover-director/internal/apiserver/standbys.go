@@ -12,6 +12,14 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
+// discardStaleTable marks a table as incomplete if its report is from an earlier process. A restarted director is alive before
+// its first report arrives.
+func discardStaleTable(sync *api.SyncReport, r *cluster.Record, m *cluster.Member) {
+	if sync != nil && sync.Enabled && r.Version.Epoch < m.Start {
+		sync.Table = &gossip.TableReport{Lacks: true}
+	}
+}
+
 // markBehind marks the directors that lack connections of an active one.
 func markBehind(members []api.Member, inForce *spec.Spec) {
 	for i := range members {

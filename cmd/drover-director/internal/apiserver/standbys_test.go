@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -40,6 +41,16 @@ func TestIncompleteStandbys(t *testing.T) {
 		}
 		if got != tc.want || members[1].Incomplete != nil {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestRestartedStandbyIsIncomplete(t *testing.T) {
+	for epoch, want := range map[uint64]bool{1: false, 2: true, 3: true} {
+		sync := &api.SyncReport{Enabled: true, Table: &gossip.TableReport{Complete: true}}
+		discardStaleTable(sync, &cluster.Record{Version: cluster.Version{Epoch: epoch}}, &cluster.Member{Start: 2})
+		if sync.Table.Complete != want {
+			t.Errorf("a report of epoch %d, after start 2: %+v", epoch, sync.Table)
 		}
 	}
 }
