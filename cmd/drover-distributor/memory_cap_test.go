@@ -210,7 +210,7 @@ func TestFewReadersFillTheBudget(t *testing.T) {
 	defer readers.Wait()
 	hurry, stop := context.WithCancel(t.Context())
 	defer stop()
-	for i := range 400 {
+	for i := range 800 {
 		res := get(10+i%5, "/large")
 		readers.Go(func() {
 			for range 32 {
@@ -225,6 +225,7 @@ func TestFewReadersFillTheBudget(t *testing.T) {
 			}
 		})
 	}
+	t.Cleanup(func() { t.Log(filetest.Read(t, group+"/memory.peak"), filetest.Read(t, group+"/memory.events")) })
 	close(begin)
 	for refused, deadline := 0, time.Now().Add(2*time.Minute); refused < 50; time.Sleep(200 * time.Millisecond) {
 		if get(10, "/").StatusCode == http.StatusServiceUnavailable {

@@ -25,6 +25,7 @@ type buffers struct {
 // Memory is a budget for the buffers of several loops. They read less at once as it fills up; their user must enforce it.
 type Memory struct {
 	limit, keepFree int
+	maxGrowing      int // per loop; see [Conn.limitNearby]; 0: no limit
 	used            atomic.Int64
 	socketShortage  atomic.Uint32
 }

@@ -258,6 +258,12 @@ func (c *Conn) took(n int, errno unix.Errno, more int) int {
 			c.passed.from.later() // it has waited for the connection
 		}
 	}
+	if c.lastSent == 0 && c.flags&dialed != 0 {
+		c.limitNearby()
+	}
+	if n >= smallestRead {
+		c.limitBeforeBulk()
+	}
 	c.taken += uint32(n)
 	c.lastSent = c.loop.now
 	c.loop.Copied(n)

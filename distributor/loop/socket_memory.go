@@ -6,6 +6,7 @@ import "golang.org/x/sys/unix"
 const smallSocketBuffer = 128 << 10
 
 const (
+	grownSocketBuffer = 4 << 20
 	maxSocketShortage = 5
 	// maxRegrown is the number of sockets whose buffers one search enlarges. All at once would cause the next shortage.
 	maxRegrown = 8
@@ -52,6 +53,28 @@ func (l *Loop) ShrinkSockets() {
 			regrown++
 		}
 		l.cramped = l.cramped || c.shrunk > 1
+	}
+}
+
+// BudgetSockets sets how many bytes of socket buffers each loop may use. Call it before the loops run.
+func (m *Memory) BudgetSockets(bytes int) { m.maxGrowing = max(bytes/grownSocketBuffer, 1) }
+
+// limitNearby keeps the receive buffer for a nearby server small, if the budget has no room for another grown one. A single read can
+// make the kernel announce a window of megabytes, which cannot be taken back. Only a distant server needs that.
+func (c *Conn) limitNearby() {
+	const nearby = 1000 // round-trip time in µs
+	if m := c.loop.pool.shared; m == nil || m.maxGrowing == 0 || c.loop.dialed <= m.maxGrowing || c.shrunk > 0 {
+		return
+	}
+	if info, err := unix.GetsockoptTCPInfo(int(c.fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && info.Min_rtt < nearby {
+		setBuffer(int(c.fd), unix.SO_RCVBUF, smallSocketBuffer)
+	}
+}
+
+// limitBeforeBulk limits a socket that was idle when a shortage began. Many of them can fill up before the next [Loop.ShrinkSockets].
+func (c *Conn) limitBeforeBulk() {
+	if level := c.loop.socketShortage(); level > 1 && c.shrunk < level {
+		c.limitBuffers(level)
 	}
 }
 

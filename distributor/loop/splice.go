@@ -63,6 +63,7 @@ func splice(from, to, n int) (int, unix.Errno) {
 // splice moves about as much as the receiver takes through the pipe, and returns the number of bytes.
 func (p *passage) splice() int {
 	from, l := p.from, p.from.loop
+	p.to.limitBeforeBulk()
 	if from.flags&urgent != 0 || p.to.shrunk > 1 || !l.pipe.prepare(l.now) {
 		p.setSplices(false)
 		return 0

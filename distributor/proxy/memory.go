@@ -61,10 +61,14 @@ type memory struct {
 
 func newMemory(available, loops int) *memory {
 	buffers := min(available/4, maxBufferedPerLoop*loops)
-	return &memory{
+	m := &memory{
 		buffers: loop.NewMemory(buffers, loops), maxHeap: available / 2, encoders: max(available/16/loops/encoderSize, 1),
 		sockets: socketUsage(), maxSockets: available / 4, maxTotal: available / 4 * 3, patience: readerPatience,
 	}
+	if m.sockets != nil {
+		m.buffers.BudgetSockets(m.maxSockets / loops)
+	}
+	return m
 }
 
 // memoryHolder is the handler of a client connection, or an HTTP/2 stream of a trusted proxy.
