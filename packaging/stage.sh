@@ -24,6 +24,9 @@ own() {
 put 755 "$to/bin" "$programs/drover" "$programs/drover-lab"
 put 755 "$to/sbin" "$programs/drover-director" "$programs/drover-speaker" "$programs/drover-realserver" "$programs/drover-distributor" "$programs/drover-ipvsadm"
 for f in packaging/*.service packaging/*.socket; do own "$f" "$to/lib/systemd/system/${f##*/}"; done
+own packaging/drover-drain.conf "$to/lib/systemd/system/service.d/drover-drain.conf"
+echo '# Overrides the drop-in for all services: a unit cannot precede itself.' |
+  own - "$to/lib/systemd/system/drover-drain.service.d/drover-drain.conf"
 own packaging/drover.sysusers "$to/lib/sysusers.d/drover.conf"
 own packaging/drover.tmpfiles "$to/lib/tmpfiles.d/drover.conf"
 own packaging/drover.modprobe "$to/lib/modprobe.d/+drover.conf"

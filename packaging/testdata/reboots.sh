@@ -31,11 +31,11 @@ for m in one two three; do
       "${service%:*}" "${service#*:}" >"$(root $m)/etc/systemd/system/${service%:*}.service"
   done
   on $m systemctl --quiet --no-reload mask getty.target # the console is that of the lab
-  on $m systemctl --quiet enable http echo
+  on $m systemctl --quiet enable http
   [ $m = one ] || on $m systemctl --quiet disable chrony
 done
 synchronise one client 10.0.0.2
-for m in one two three; do on $m systemctl start multi-user.target; done
+for m in one two three; do on $m systemctl start multi-user.target echo; done # echo is not enabled
 say "commands of docs/quick-start.md"
 . "$share/quick_start.sh"
 echo '  - {name: echo, address: 10.0.0.100, port: 7, scheduler: rr, checks: tcp, pool: web}' >>"$(root one)/etc/drover/site.yaml"
@@ -101,7 +101,7 @@ until_ok ended
 says one 'director2 +director .* left' drover members
 boot two
 started two
-on two systemctl start multi-user.target
+on two systemctl start multi-user.target echo
 until_ok settled
 until_ok on two systemctl is-active drover-drain
 kill -INT $connect $stream
