@@ -17,7 +17,7 @@
 #   make soak-direct-return  spliced connections with loss, reordering and killed daemons
 #   make soak-firewalls    the labs behind the rules of ufw and firewalld, and next to other BPF programs
 #   make soak-old-kernel   the kernel tests and the main labs on Linux 5.10, from Debian 11
-#   make soak-machines     the package on Debian's kernel in QEMU: a pause, a reboot, bonds and network managers; needs root
+#   make soak-machines     the package on Debian's kernel in QEMU: an upgrade, failovers, reboots, direct return, bonds and VLANs; needs root
 #   make soak-repeat       every lab ten times
 #   make page-test  test the web pages in Chromium, and the metrics in Prometheus
 #   make app-test   test Ghost, JupyterLab and Gitea behind the distributor in Chromium; installs them from conda-forge and npm into build/applications
@@ -134,11 +134,20 @@ soak-chart: kernel image $(KUBE)/helm
 	for n in 1 2 3; do NODES=$$n IPV6=$$((n < 3)) B=$(BUILD) KUBE=$(KUBE) DROVER_UML=$(DROVER_UML) \
 	  IMAGE=$(BUILD)/image/drover_$(VERSION)_$$($(GO) env GOHOSTARCH).oci.tar kubernetes/chart-test/run.sh || exit 1; done
 
-soak-machines: build packages
+FORMER_PACKAGES = $(BUILD)/packages-$(FORMER)
+
+$(FORMER_PACKAGES):
+	rm -rf $@.source && mkdir -p $@.source
+	$(GIT) archive $(FORMER) | tar -x -C $@.source
+	GIT_CEILING_DIRECTORIES=$(BUILD) $(MAKE) -C $@.source packages
+	mv $@.source/build/packages $@ && rm -rf $@.source
+
+soak-machines: newest packages $(FORMER_PACKAGES)
 	$(call need,qemu-system-x86_64=qemu-system-x86 mmdebstrap=mmdebstrap mke2fs=e2fsprogs ssh=openssh-client)
-	$(call need,ip=iproute2 socat=socat tcpdump=tcpdump curl=curl sysctl=procps)
+	$(call need,ip=iproute2 socat=socat tcpdump=tcpdump curl=curl openssl=openssl sysctl=procps)
 	[ -e $(BUILD)/vm/disk.raw ] || unshare --mount packaging/machine-test/image.sh $(BUILD)/vm
-	B=$(BUILD) IMAGE=$(BUILD)/vm DEB=$$(echo $(BUILD)/packages/drover_*_amd64.deb) packaging/machine-test/run.sh
+	B=$(BUILD) IMAGE=$(BUILD)/vm DEB=$$(echo $(BUILD)/packages/drover_*_amd64.deb) DROVER_UML=$(FAST) \
+	  FORMER_DEB=$$(echo $(FORMER_PACKAGES)/drover_*_amd64.deb) packaging/machine-test/run.sh
 
 soak-labs: soak-tools
 	$(call need,prometheus=prometheus pgrep=procps)

@@ -1,6 +1,6 @@
 # Functions for one virtual machine, and hosts in network namespaces. Nothing has a route to the outside. Source this file in bash, as root.
 #
-#   client 192.0.2.2 -- router 10.0.0.1 -- bridge lan -- the machine 10.0.0.11 (eth0 and eth2), and other hosts
+#   this script 192.0.2.2 -- router 10.0.0.1 -- bridge lan -- the machine 10.0.0.11 (eth0 and eth2), a lab kernel 10.0.0.12, and other hosts
 if [ -z "${RIG:-}" ]; then # run the script again in namespaces of its own; all processes end with it
   RIG=$(mktemp -d)
   trap 'rm -rf "$RIG"' EXIT
@@ -28,7 +28,9 @@ host() {
 }
 
 # at NAME COMMAND...: run a command on a host
-at() { ip netns exec "$1" sh -c 'mount --bind "$0/lib" /var/lib && mount --bind "$0/run" /run && exec "$@"' "$RIG/$1" "${@:2}"; }
+at() {
+  ip netns exec "$1" sh -ec 'mount --bind "$0/lib" /var/lib; mount --bind "$0/run" /run; mount -t bpf bpf /sys/fs/bpf; exec "$@"' "$RIG/$1" "${@:2}"
+}
 
 network() {
   mount -t tmpfs tmpfs /run
@@ -37,7 +39,9 @@ network() {
   host router lan 10.0.0.1
   ip link add uplink up master wan type veth peer name eth1 netns router
   at router sh -ec 'ip link set eth1 up; ip address add 192.0.2.1/24 dev eth1; sysctl -q net.ipv4.ip_forward=1'
-  host client wan 192.0.2.2 192.0.2.1
+  ip address add 192.0.2.2/24 dev wan
+  ip route add 10.0.0.0/16 via 192.0.2.1
+  sysctl -q net.ipv4.conf.all.arp_ignore=1
 }
 
 boot() {
@@ -51,7 +55,7 @@ boot() {
   done
   local options=(root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 no_timer_check tsc=reliable mitigations=off cryptomgr.notests
     systemd.{ssh_auto=no,getty_auto=no,default_timeout_start_sec=600,hostname=m1}
-    systemd.mask={apparmor,ldconfig,systemd-journal-catalog-update,e2scrub_reap,nginx}.service) # these only cost time
+    systemd.mask={apparmor,ldconfig,systemd-journal-catalog-update,e2scrub_reap}.service) # these only cost time
   qemu-system-x86_64 -accel $accel -m 1536 -nodefaults -display none "${nics[@]}" -device virtio-rng-pci -daemonize \
     -drive "file=$IMAGE/disk.raw,format=raw,if=virtio,snapshot=on" -kernel "$IMAGE/vmlinuz" -initrd "$IMAGE/initrd.img" \
     -append "${options[*]}" -serial "file:$RIG/console" -monitor "unix:$RIG/monitor,server,nowait"
@@ -66,3 +70,28 @@ vm() {
 }
 
 monitor() { echo "$*" | socat - "unix-connect:$RIG/monitor" >/dev/null; }
+
+# install_package DEB: emulation is slow at decompressing and at SSH, so this avoids both
+install_package() {
+  dpkg-deb -R "$1" "$RIG/package"
+  dpkg-deb -Znone -b "$RIG/package" "$RIG/drover.deb" >/dev/null
+  rm -r "$RIG/package"
+  socat -u "OPEN:$RIG/drover.deb" TCP-LISTEN:9000,bind=10.9.0.1,reuseaddr &
+  await 60 vm 'cat </dev/tcp/10.9.0.1/9000 >/tmp/drover.deb'
+  vm 'dpkg -i /tmp/drover.deb'
+}
+
+# lab_director FILE: run a director on a lab kernel, because this host may lack IPVS and VLANs. "at router drover" reaches its socket.
+# That kernel is also the gateway 10.0.5.1 of VLAN 5.
+lab_director() {
+  ip tuntap add lab mode tap
+  ip link set lab master lan up
+  drover lab exec --memory 512 --timeout 2h --tap lab --module 8021q --share "$RIG" -- sh -ec '
+    ip link set vec0 name eth0 up; ip address add 10.0.0.12/24 dev eth0; ip route add default via 10.0.0.1
+    ip link add link eth0 name eth0.5 up type vlan id 5; ip address add 10.0.5.1/24 dev eth0.5
+    sysctl -q net.ipv4.ip_forward=1 net.ipv4.neigh.eth0/5.base_reachable_time_ms=3600000
+    socat TCP-LISTEN:9001,fork UNIX:/run/drover/director.sock &
+    exec "$0" --config "$1"' "$B/drover-director" "$1" </dev/null >"$RIG/director2.log" 2>&1 &
+  at router sh -ec 'ip route add 10.0.5.0/24 via 10.0.0.12; mkdir /run/drover'
+  at router socat UNIX-LISTEN:/run/drover/director.sock,fork TCP:10.0.0.12:9001 2>/dev/null &
+}
