@@ -56,7 +56,8 @@ boot() {
   local options=(root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 no_timer_check tsc=reliable mitigations=off cryptomgr.notests
     systemd.{ssh_auto=no,getty_auto=no,default_timeout_start_sec=600,hostname=m1}
     systemd.mask={apparmor,ldconfig,systemd-journal-catalog-update,e2scrub_reap}.service) # these only cost time
-  qemu-system-x86_64 -accel $accel -m 1536 -nodefaults -display none "${nics[@]}" -device virtio-rng-pci -daemonize \
+  # With less than half a core, an emulated director cannot keep its lease.
+  nice -n -5 qemu-system-x86_64 -accel $accel -m 1536 -nodefaults -display none "${nics[@]}" -device virtio-rng-pci -daemonize \
     -drive "file=$IMAGE/disk.raw,format=raw,if=virtio,snapshot=on" -kernel "$IMAGE/vmlinuz" -initrd "$IMAGE/initrd.img" \
     -append "${options[*]}" -serial "file:$RIG/console" -monitor "unix:$RIG/monitor,server,nowait"
   await 1200 vm true

@@ -61,16 +61,17 @@ step() {
 
 # The lease and the timeouts are long, because emulation stalls.
 quick_start() {
+  vm 'install -Dm644 /dev/stdin /etc/systemd/system/drover-.service.d/emulation.conf' <<<$'[Service]\nWatchdogSec=120\nEnvironment=GOGC=800'
   install_package "$FORMER_DEB"
   dpkg-deb -x "$FORMER_DEB" former
   host web lan 10.0.0.13 10.0.0.1
   at web drover lab probe http --listen 0.0.0.0:80 >/dev/null &
   at web drover lab probe echo --listen 0.0.0.0:7 >/dev/null &
   at web former/usr/bin/drover init --vip 10.0.0.100 --directors 10.0.0.11,10.0.0.12 --servers 10.0.0.11,10.0.0.13 >/dev/null
-  sed -i 's/^  voters:/  lease: 20s\n&/; s/interface: eth0/&, vip_lifetime: 30s/' "$files"/*/*.yaml
+  sed -i 's/^  voters:/  lease: 30s\n&/; s/interface: eth0/&, vip_lifetime: 60s/' "$files"/*/*.yaml
   sed -i 's/checks: http/checks: {type: http, interval: 10s, timeout: 9s}/' "$site"
   sed -i 's/^pool: web/pool: [web, echo]/' "$files/10.0.0.13/realserver.yaml"
-  sed -i 's/^pool: web/pool: [web, machine]\ndrain: 5m/' "$files/10.0.0.11/realserver.yaml"
+  sed -i 's/^pool: web/pool: [web, machine]\ndrain: 5m\ncheck_interval: 30s/' "$files/10.0.0.11/realserver.yaml"
   add_service echo 7 echo
   lab_director "$files/10.0.0.12/director.yaml"
   at web drover-realserver --config "$files/10.0.0.13/realserver.yaml" >web2.log 2>&1 &
