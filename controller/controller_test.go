@@ -395,6 +395,31 @@ func TestInterfaceMissingRenamedReplaced(t *testing.T) {
 	})
 }
 
+func TestRecreatedInterfaceGetsItsOwnAddressFirst(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		k := kerneltest.New("lo", "eth0")
+		configure := func() { k.HandSetAddress("eth0", netip.MustParsePrefix("192.0.2.2/24"), kernel.Forever) }
+		configure()
+		w := fakeWorld(t, k, dir)
+		w.start(config("reconcile_interval: 1h"))
+		for i, end := range []func(){configure, func() { time.Sleep(10 * time.Second) }} {
+			k.SetLink("eth0", kernel.Link{})
+			k.SetLink("eth0", kernel.Link{Index: 7 + i, Name: "eth0", Up: true, Carrier: true})
+			time.Sleep(3 * time.Second)
+			if got := k.IP(); got != "" {
+				t.Errorf("round %d: addresses %q before that of the host", i, got)
+			}
+			end()
+			time.Sleep(time.Second)
+			if s := w.vipState("192.0.2.10"); s != VIPHeld {
+				t.Errorf("round %d: VIP is %s", i, s)
+			}
+		}
+		w.stop()
+	})
+}
+
 // An address that cannot be added is retried at each tick. One that cannot be removed is no longer renewed, and its services stay until it
 // is removed.
 func TestAddressFailures(t *testing.T) {

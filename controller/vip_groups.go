@@ -156,6 +156,7 @@ func (g *vipGroups) start(ctx context.Context, left *owned.State) {
 	go g.serve(ctx)
 
 	g.vips.owned = left.VIPs
+	g.vips.recheck = func() { g.requestPass(250 * time.Millisecond) }
 	g.handover.Inherit(left.Sync)
 	g.stopAccepting(ctx)
 	g.adoptAnycast(ctx)

@@ -80,6 +80,9 @@ type vip struct {
 	hidden    bool // on no interface, but still served; see [vips.hide]
 	mayAccept bool // the host may accept packets for it without the address, for example because of a predecessor
 
+	configured int       // index of the last interface of its name that had an address of the host; 0: none
+	setupEnds  time.Time // until when it waits for such an address; see [vips.followSetup]
+
 	expires time.Time // the earliest time at which the kernel can end its lifetime
 	overdue time.Time // when it was last renewed after that time
 }
@@ -127,6 +130,7 @@ type vips struct {
 	known          map[vipKey]*vip
 	owned          map[vipKey]struct{} // as in the state file: added by this director or its predecessor
 	save           func()              // writes owned to the state file
+	recheck        func()              // requests another pass soon
 	renewed        func(error)         // counts renewals
 	onHost         map[netip.Addr]bool // all addresses of this host, as last listed; never modified
 
@@ -155,6 +159,7 @@ func newVIPs(k Addresses, log *slog.Logger) *vips {
 		known:           make(map[vipKey]*vip),
 		owned:           make(map[vipKey]struct{}),
 		save:            func() {},
+		recheck:         func() {},
 		renewed:         func(error) {},
 		active:          func(string) bool { return true },
 		leased:          func(string) bool { return true },
@@ -383,6 +388,7 @@ func (s *vips) settle(ctx context.Context, want []vipKey, ready func(netip.Addr)
 			s.recordMissingLink(v, why)
 			continue
 		}
+		s.followSetup(v, link, addrs)
 		v.index = link.Index
 		if v.standby || v.hidden || !leased(k) {
 			s.keepOff(ctx, v, link, addrs)
@@ -455,7 +461,7 @@ func (s *vips) mustAdd(ctx context.Context, v *vip, link kernel.Link, addrs []ke
 		v.epoch++
 	}
 	switch {
-	case entry == nil && !acceptsVIPs(link, addrs):
+	case entry == nil && (!acceptsVIPs(link, addrs) || !v.setupEnds.IsZero()):
 		s.setState(v, VIPDown, nil)
 		return false
 	case entry == nil && !ready(v.key.Prefix.Addr()):
@@ -491,6 +497,28 @@ func (s *vips) mustAdd(ctx context.Context, v *vip, link kernel.Link, addrs []ke
 // one then, NetworkManager would regard it as configured by others, and never add the address of the host.
 func acceptsVIPs(link kernel.Link, addrs []kernel.Address) bool {
 	return link.Up && (link.Carrier || slices.ContainsFunc(addrs, func(a kernel.Address) bool { return a.Index == link.Index }))
+}
+
+// followSetup makes a VIP wait until a recreated interface has an address of the host again, for the reason given at acceptsVIPs: a new
+// VLAN has a carrier at once.
+func (s *vips) followSetup(v *vip, link kernel.Link, addrs []kernel.Address) {
+	const maxSetup = 10 * time.Second
+	ofHost := func(a kernel.Address) bool {
+		return a.Index == link.Index && a.Prefix.Addr().IsGlobalUnicast() && s.known[vipKey{Prefix: a.Prefix, Interface: v.key.Interface}] == nil
+	}
+	switch {
+	case v.configured == link.Index || slices.ContainsFunc(addrs, ofHost):
+		v.configured, v.setupEnds = link.Index, time.Time{}
+	case v.configured == 0 || !link.Carrier:
+		v.setupEnds = time.Time{}
+	case v.setupEnds.IsZero():
+		v.setupEnds = time.Now().Add(maxSetup)
+	case time.Now().After(v.setupEnds):
+		v.configured, v.setupEnds = 0, time.Time{}
+	}
+	if !v.setupEnds.IsZero() {
+		s.recheck() // new addresses cause no notification
+	}
 }
 
 // adopts reports whether this director adopts a permanent VIP of another program such as keepalived. It does so in a cluster, where a

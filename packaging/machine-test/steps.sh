@@ -249,4 +249,5 @@ network_manager() {
     nmcli connection add type bond ifname bond0 mode active-backup ipv4.method disabled ipv6.method disabled
     nmcli connection add type ethernet ifname eth2 master bond0
     nmcli connection add type vlan con-name vlan ifname bond0.5 dev bond0 id 5 ip4 10.0.5.11/24 gw4 10.0.5.1 ipv6.method disabled'
+  await 60 prints 10.0.5.11/24 vm ip address show bond0.5
 }
