@@ -76,7 +76,7 @@ var rules = []struct {
 	{"internal/config", []string{"internal/config", "internal/host", "internal/plaintext", "conf", "cluster/replica", "controller/spec",
 		"distributor/config", "ipvs", "realserver"}, "what files and versions of the specification mean"},
 	{"internal/observe", []string{"internal/observe", "internal/host", "internal/admin", "internal/gossip", "internal/plaintext", "cluster",
-		"controller", "internal/controller/conntable", "doctor", "ipvs", "sysctl"}, "what clients get; no component depends on it"},
+		"controller", "internal/controller/conntable", "doctor", "ipvs", "sysctl"}, "what clients get; components only depend on requestwatch"},
 	{"internal/controller", []string{"internal/controller", "internal/host", "controller/kernel", "controller/owned", "controller/spec",
 		"ipvs"},
 		"parts of the controller, independent of clusters"},

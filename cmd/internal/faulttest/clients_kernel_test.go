@@ -81,7 +81,7 @@ func (cl *clients) start(rng *rand.Rand) (stop func()) {
 	}
 }
 
-// slowdown is added to the pauses of a writer. With a large table, a round can take minutes. Hundreds of changes would then saturate the CPU
+// slowdown is added to the pauses of a writer. With a large table, a round can take minutes. Hundreds of changes would saturate the CPU
 // that all hosts share, and each takeover that follows would restart the transfer that the round waits for.
 func slowdown(began time.Time) time.Duration {
 	if *tableSize == 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 )
 
-// edited has TCP, UDP, a port list, the floating address 10.0.0.101, and distributors. Nobody uses port 82, and the service spare.
+// edited has TCP, UDP, a port list, the floating address 10.0.0.101, and distributors. Port 82 and the service spare are unused.
 const edited = `vips: [10.0.0.100, 10.0.0.101]
 services:
   - {name: web, address: 10.0.0.100, port: 80, scheduler: wrr, pool: web, checks: {type: http, uri: /health, status: 200, timeout: 2s}}

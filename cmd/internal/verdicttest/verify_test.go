@@ -175,7 +175,7 @@ func (s *site) tryEdit(director, text string) (what, why string, right bool) {
 	began := time.Now()
 	printed, err := s.try(director, apply+" --verify 8s -o json")
 	var out admin.Changed
-	_ = json.NewDecoder(strings.NewReader(printed[max(strings.Index(printed, "{\n"), 0):])).Decode(&out) // a refusal is no JSON
+	_ = json.NewDecoder(strings.NewReader(printed[max(strings.Index(printed, "{\n"), 0):])).Decode(&out) // a refusal is not JSON
 	switch v := out.Verification; {
 	case err == nil:
 		failed, lost := s.failedSince(time.Now().Add(-3*time.Second)), broken()

@@ -31,7 +31,7 @@ func (p *Period) Add(c Counts) {
 
 // Series has the outcomes for a subject around a change.
 type Series struct {
-	// Earlier has all outcomes before the change, and Before those of its last seconds. The former shows what rare clients usually get,
+	// Earlier has all outcomes before the change, and Before only the last seconds. The former shows what rare clients usually get,
 	// and the latter whether they failed anyway.
 	Earlier       Counts
 	Before, After Period
@@ -41,7 +41,7 @@ type Series struct {
 type Situation struct {
 	Concerned bool // the change alters how the subject is served
 	Final     bool // no further samples follow
-	// Before and After are the lengths of the periods. Before is 0 if all failures are those of ordinary clients.
+	// Before and After are the lengths of the periods. Before is 0 if all failures come from ordinary clients.
 	Before, After time.Duration
 }
 
@@ -75,7 +75,7 @@ func (s *Series) worse(f Failure, x Situation) bool {
 	return s.After.Failing > 1 && (g >= minSurprise || x.Concerned && outage && g >= minOutage)
 }
 
-// onlyAdditional reports whether new failures have come on top of the served clients, as those of a scanner do. The former rate is then
+// onlyAdditional reports whether new failures have come on top of the served clients, as with a scanner. The former rate is then
 // closer to the rate without them than to the rate with them.
 func (s *Series) onlyAdditional(growth float64, x Situation) bool {
 	former, served := float64(s.Before.Served)/x.Before.Seconds(), float64(s.After.Served)/x.After.Seconds()
