@@ -81,12 +81,29 @@ func TestInitFromImport(t *testing.T) {
 		{two + "--servers 10.0.0.99", 2, "Wrote", []string{"no real server 10.0.0.99"}},
 		{two + "--vip 10.0.0.9", 2, "Wrote", []string{"remove --vip"}},
 		{two + "--interface eth1", 2, "Wrote", []string{"puts 10.0.0.100 on eth7"}},
+		{two + "--from /dev/null", 2, "Wrote", []string{"whether drover import has failed"}},
 		{two + "--from " + path, 2, "Wrote", []string{"needs the output of drover import"}},
 	} {
 		status, text := initFrom(t, path, tc.options)
 		missing := slices.DeleteFunc(tc.want, func(p string) bool { return regexp.MustCompile(p).MatchString(text) })
 		if status != tc.status || len(missing) > 0 || strings.Contains(text, tc.lacks) {
 			t.Errorf("%s: exit status %d; want %q and no %q in\n%s", tc.options, status, missing, tc.lacks, text)
+		}
+	}
+}
+
+func TestInitFromWarnings(t *testing.T) {
+	const two = "--directors 10.0.0.5,10.0.0.6"
+	_, plain := initFrom(t, filetest.Temp(t, "keepalived.conf", strings.Replace(keepalivedSite, "a#b", "10.0.0.50", 1)), two)
+	for _, tc := range []struct{ from, to, want string }{
+		{"a#b", "http://10.0.0.5:80/", "all directors use the address 10.0.0.5"},
+		{"MISC_CHECK { misc_path /bin/check }", "TCP_CHECK { bindto 10.0.0.5 }", "remove bind"},
+		{"eth7", "eth7\nuse_vmac", "ip link delete"},
+		{"eth7", "eth7\nvirtual_routes {\n10.1.0.0/16 via 10.0.0.1\n}", "will no longer apply"},
+	} {
+		_, text := initFrom(t, filetest.Temp(t, "keepalived.conf", strings.Replace(keepalivedSite, tc.from, tc.to, 1)), two)
+		if !strings.Contains(text, tc.want) || strings.Contains(plain, tc.want) {
+			t.Errorf("want %q only with %q:\n%s", tc.want, tc.to, text)
 		}
 	}
 }

@@ -26,10 +26,15 @@ var (
 	settingsComment = regexp.MustCompile(`(?m)^#\n#.*/director\.yaml:\n#\n((?:#   .*\n)+)`)
 	settingsKey     = regexp.MustCompile(`^( {2})?(\w+): *([^#\n]*)`)
 	voterAddress    = regexp.MustCompile(`address: "?([^"},]+)`)
+	addressLike     = regexp.MustCompile(`\d+(\.\d+){3}|[\da-f]*:[\da-f:]+`)
+	virtualMAC      = regexp.MustCompile(`approximated: use_(vmac|ipvlan)`)
 )
 
 // ParseImport parses the output of drover import, which may have been edited.
 func ParseImport(name string, content []byte) (*Import, error) {
+	if len(content) == 0 {
+		return nil, fmt.Errorf("%s is empty: check whether drover import has failed", name)
+	}
 	f, err := spec.ParseSpec(name, content)
 	if err != nil {
 		return nil, err
@@ -138,6 +143,27 @@ func (m *Import) agentKeys(server netip.Addr) string {
 	return "vips: [" + strings.Join(slices.Compact(vips), ", ") + "]" + tunnel
 }
 
+// hostSpecific returns warnings about settings that all directors get, although they have the address of one.
+func (m *Import) hostSpecific(c *Cluster) (out []string) {
+	if len(c.Directors) == 1 {
+		return nil
+	}
+	inScripts := addressLike.FindAllString(m.director+m.cluster, -1)
+	for _, d := range c.Directors {
+		if slices.Contains(inScripts, d.Address.String()) {
+			out = append(out, fmt.Sprintf("the scripts of all directors use the address %s: check that in each director.yaml.", d.Address))
+		}
+	}
+	for i := range m.Spec.Services {
+		for _, check := range m.Spec.Services[i].Checks {
+			if check.Bind.IsValid() && !slices.Contains(c.VIPs, check.Bind) {
+				return append(out, fmt.Sprintf("checks cannot run on a director without the address %s: remove bind from site.yaml.", check.Bind))
+			}
+		}
+	}
+	return out
+}
+
 // Warnings returns what the operator must check before the files of c replace the imported setup.
 func (m *Import) Warnings(c *Cluster) (out []string) {
 	if len(m.Spec.VIPs) == 0 {
@@ -146,6 +172,14 @@ func (m *Import) Warnings(c *Cluster) (out []string) {
 	if strings.Contains(m.director+m.cluster, "PASSWORD") {
 		out = append(out, "the import omits the passwords of scripts: replace PASSWORD in each director.yaml.")
 	}
+	if strings.Contains(m.site, ", not translated: ") {
+		out = append(out, `some directives will no longer apply: search site.yaml for "not translated".`)
+	}
+	if virtualMAC.MatchString(m.site) {
+		out = append(out, "a killed keepalived leaves the virtual IPs on its own interfaces, such as vrrp.51. "+
+			"Remove these with ip link delete just before drover apply, or two hosts will have the addresses after a failover.")
+	}
+	out = append(out, m.hostSpecific(c)...)
 	for _, a := range m.peers {
 		if !c.hasDirector(a) {
 			out = append(out, fmt.Sprintf("keepalived also uses %s. Unless that is a director's host, stop keepalived there first.", a))
