@@ -53,7 +53,7 @@ func (t *table) change(words []string, at importer.Place, what string) (importer
 		t.services = nil
 		clear(t.index)
 	case dropin.SetTimeouts:
-		return importer.Approximated, errors.New("not part of the specification: drover timeouts TCP TCPFIN UDP sets them")
+		return importer.Approximated, errors.New("add timeouts to the specification, with the keys tcp, tcp_fin and udp")
 	case dropin.StartDaemon, dropin.StopDaemon:
 		return importer.Translated, errors.New("directors of a cluster synchronise connections automatically")
 	default:

@@ -74,7 +74,7 @@ var globals = merged(map[string]handling{
 	"no_checker_emails":            similar("notify: in the director's file selects the events of a mail"),
 	"router_id":                    exact("the name of a director is its host name, or cluster: name"),
 	"lvs_sync_daemon":              exact("nothing to set: directors of a cluster synchronise connections (cluster: sync)"),
-	"lvs_timeouts":                 similar("not part of the specification: drover timeouts TCP TCPFIN UDP sets them"),
+	"lvs_timeouts":                 similar("add timeouts to the specification, with the keys tcp, tcp_fin and udp"),
 	"lvs_flush":                    similar("director: {ownership: all} deletes services of other programs"),
 	"nftables_ipvs":                similar("each address and port is a service of its own"),
 	"process_names":                exact("the processes are called drover-director"),
