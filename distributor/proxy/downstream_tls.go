@@ -42,7 +42,7 @@ func (d *tlsDownstream) handshakeEnded(state tls.ConnectionState, err error) {
 	switch {
 	case err != nil:
 		w.counts.HandshakesFailed.Add(1)
-		if o := w.talliesOf(rules, false); o != nil && !errors.Is(err, io.EOF) { // a health check only connects
+		for o := w.talliesOf(rules, false); o != nil && !errors.Is(err, io.EOF); o = o.next { // a health check only connects
 			o.listener.failed[outcome.Rejected].Add(1)
 		}
 		w.log.Debug("a TLS handshake failed", "client", c.from, "error", err)

@@ -18,7 +18,7 @@ type resources struct {
 	log    *slog.Logger
 	failed atomic.Int64 // time of the last failure because of missing resources; 0: no shortage
 
-	baseline atomic.Pointer[baseline] // nil unless a change is being verified
+	baselines [maxBaselines]atomic.Pointer[baseline] // nil unless changes are being verified
 
 	mirrors      mirrorUsage
 	startMatches sync.Once

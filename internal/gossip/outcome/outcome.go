@@ -23,6 +23,7 @@ type Counts struct {
 	Served uint64           `json:"served"`
 	Failed [Failures]uint64 `json:"failed,omitzero"`
 	Moved  uint64           `json:"moved,omitempty"` // requests that another route has matched
+	Begun  uint64           `json:"begun,omitempty"` // attempts, including unfinished ones and those of unknown clients
 }
 
 // Total returns the number of all outcomes.
@@ -37,6 +38,7 @@ func (c *Counts) AddGrowth(from, to Counts) {
 	}
 	c.Served += to.Served - min(from.Served, to.Served)
 	c.Moved += to.Moved - min(from.Moved, to.Moved)
+	c.Begun += to.Begun - min(from.Begun, to.Begun)
 	for i := range c.Failed {
 		c.Failed[i] += to.Failed[i] - min(from.Failed[i], to.Failed[i])
 	}
@@ -47,7 +49,7 @@ type Kind string
 
 const (
 	Handshakes Kind = "handshakes" // of known TCP clients at an address
-	Replies    Kind = "replies"    // to their first data
+	Replies    Kind = "replies"    // to their first data, or on the connections of a route
 	Listener   Kind = "listener"
 	Route      Kind = "route"
 )
@@ -62,6 +64,9 @@ type Subject struct {
 func (s Subject) String() string {
 	if s.Address.IsValid() {
 		return "TCP " + s.Address.String()
+	}
+	if s.Kind == Replies {
+		s.Kind = Route
 	}
 	return string(s.Kind) + " " + s.Name
 }

@@ -23,6 +23,7 @@ type tally struct {
 }
 
 func (t *tally) add(x *entry) {
+	t.stages[x.stage].Begun++
 	if x.ok {
 		t.stages[x.stage].Served++
 		t.served = x.decided
