@@ -366,3 +366,8 @@ func (d *Director) roleChanged() {
 	d.announceSoon()
 	wakeup.Signal(d.sharing.changed)
 }
+
+// AbsentServers returns the addresses in a network of this director that no host has. It takes up to a second.
+func (d *Director) AbsentServers(ctx context.Context, servers []netip.Addr) []netip.Addr {
+	return d.reach.Absent(ctx, servers)
+}

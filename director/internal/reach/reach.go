@@ -262,6 +262,21 @@ func (r *Checker) responders(ctx context.Context, list []netip.Addr, checked map
 	return reached
 }
 
+// Absent returns the servers that are in a network of this host, but respond neither to ARP nor to neighbour discovery.
+func (r *Checker) Absent(ctx context.Context, servers []netip.Addr) []netip.Addr {
+	if r.o.Offline {
+		return nil
+	}
+	var neighbours []netip.Addr
+	for link, list := range groupByLink(servers) {
+		if link.name != "" {
+			neighbours = append(neighbours, list...)
+		}
+	}
+	found := r.responders(ctx, neighbours, nil, 0, reachTimeout)
+	return slices.DeleteFunc(neighbours, func(a netip.Addr) bool { return slices.Contains(found, a) })
+}
+
 func respondsToPing(ctx context.Context, server netip.Addr) bool {
 	ping := health.Target{Check: spec.Check{Kind: spec.CheckICMP}, Place: spec.Place{To: netip.AddrPortFrom(server, 0)}}
 	_, err := new(probe.Prober).Probe(ctx, ping, 0)

@@ -19,7 +19,8 @@ import (
 
 func (s *Server) newRollout() *rollout.Rollout {
 	return rollout.New(rollout.Options{Node: s.director.Node, Specification: s.director.Specification, Verdict: s.Verdict,
-		Services: s.Services, Expand: s.director.Members.With, Event: func(level slog.Level, text string) { s.AddEvent(level, "spec", text) }})
+		Services: s.Services, Expand: s.director.Members.With, Absent: s.director.AbsentServers,
+		Event: func(level slog.Level, text string) { s.AddEvent(level, "spec", text) }})
 }
 
 // serveClients responds to the [outcome.Query] of a director.

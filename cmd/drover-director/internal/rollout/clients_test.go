@@ -35,6 +35,7 @@ type clientCase struct {
 	use            outcome.Use
 	server         api.Server // in both services
 	served, failed uint64     // handshakes in each sample after the change; one is served before
+	unknown        uint64     // further failed handshakes, of clients that were never served
 	replies        uint64     // to each UDP flow
 	mute           bool
 	want           string
@@ -53,7 +54,9 @@ func (c *clientCase) rollout(t *testing.T) *Rollout {
 		}
 		if m.text() == withClients {
 			reading.Served++
+			reading.Begun++
 		} else {
+			reading.Begun += c.served + c.failed + c.unknown
 			reading.Served += c.served
 			reading.Failed[outcome.Error] += c.failed
 		}
@@ -80,6 +83,7 @@ func (c *clientCase) rollout(t *testing.T) *Rollout {
 func TestClientsBeforeAndAfter(t *testing.T) {
 	idle, nat := api.Server{Counts: api.Counts{Active: 2}}, "udp, forwarding: masquerade"
 	drained := api.Server{Counts: idle.Counts, Drain: &api.Drain{State: "drained"}}
+	const checked, unchecked = "checks: dns, real_servers: [{name: a, address: 10.0.0.1", "real_servers: [{name: a, address: 10.0.0."
 	failing := api.Server{LastCheck: &health.LastCheck{Error: "refused"}}
 	for name, c := range map[string]clientCase{
 		"a used port closes":     {from: "80", to: "88", use: outcome.Used, want: "not made: clients are using TCP 192.0.2.10:80"},
@@ -91,9 +95,13 @@ func TestClientsBeforeAndAfter(t *testing.T) {
 		"another server":         {from: "10.0.0.1", to: "10.0.0.2", server: idle, want: "not made: it would end 2 .* drain"},
 		"after its drain":        {from: "10.0.0.1", to: "10.0.0.2", server: drained, served: 1, want: "^kept"},
 		"a single client fails":  {from: "web", to: "shop", failed: 1, want: "^restored.*clients of TCP 192.0.2.10:80 fail"},
-		"clients disappear":      {from: "web", to: "shop", want: "^restored.*serves no clients"},
+		"clients disappear":      {from: "[192.0.2.10]", to: "[{address: 192.0.2.10, interface: x}]", want: "^restored.*serves no clients"},
+		"only new clients fail":  {from: "web", to: "shop", unknown: 1, want: "^restored.*serves no clients"},
+		"clients stop":           {from: "web", to: "shop", want: "^kept.*not observed: clients of service shop"},
 		"a director is mute":     {from: "web", to: "shop", mute: true, want: "^kept.*not observed:.*director d1.*service shop"},
 		"NAT without replies":    {from: "udp", to: nat, want: "^restored.*clients of dns get no reply from a"},
+		"a mistyped UDP server":  {from: checked, to: unchecked + "99", want: "^restored.*no host has the address 10.0.0.99"},
+		"another UDP server":     {from: checked, to: unchecked + "9", want: "^kept.*not observed: replies of service dns"},
 		"NAT with replies":       {from: "udp", to: nat, replies: 1, want: "^kept.*not observed: the changed check of service dns$"},
 		"no reply is expected":   {from: "udp, checks: dns", to: nat, want: "^kept.*not observed: replies of service dns"},
 		"a check begins to fail": {from: "tcp", to: "http", server: failing, served: 1, want: "^restored.*fails on every real server"},

@@ -45,6 +45,8 @@ type comparison struct {
 type series struct {
 	outcome.Series
 	concerned bool
+	all       outcome.Counts // of all samples after the first, even discarded ones
+	resumed   bool           // a client was served later than in the first sample after the change, which may have earlier requests
 }
 
 func newComparison(ask func(context.Context, map[string]outcome.Query) []*witness, changed *difference) *comparison {
@@ -77,6 +79,9 @@ func (c *comparison) sample(ctx context.Context) map[outcome.Subject]outcome.Cou
 			if sum := out[x.Subject]; known || first {
 				sum.AddGrowth(last[x.Subject], x.Counts)
 				out[x.Subject] = sum
+			}
+			if known {
+				c.series[x.Subject].all.AddGrowth(last[x.Subject], x.Counts)
 			}
 		}
 	}
@@ -113,6 +118,7 @@ func (c *comparison) observeAfter(ctx context.Context) {
 		if c.after > 0 || !s.Address.IsValid() {
 			c.series[s].After.Add(counts)
 		}
+		c.series[s].resumed = c.series[s].resumed || c.after > 0 && counts.Served > 0
 	}
 	c.after = c.sampled.Sub(c.changeAt)
 }
@@ -135,6 +141,9 @@ func (c *comparison) evaluate(last bool) (confirmed []admin.Problem, open bool) 
 		case !c.silent(subject, s):
 			continue
 		case c.after >= maxSilence || last && c.after >= minSilence:
+			if !c.lockedOut(subject, s) {
+				continue
+			}
 			p.Text, p.Cause = subject.String()+" serves no clients", "it had steady clients until the change"
 		default:
 			open = true
@@ -146,10 +155,17 @@ func (c *comparison) evaluate(last bool) (confirmed []admin.Problem, open bool) 
 	return confirmed, open || c.after == 0
 }
 
-// silent reports whether the steady clients of an address have disappeared with the change.
+// silent reports whether a changed subject had repeated clients, and serves none any longer.
 func (c *comparison) silent(subject outcome.Subject, s *series) bool {
-	hasAddress := subject.Kind == outcome.Handshakes || subject.Kind == outcome.Listener
-	return hasAddress && s.concerned && s.Before.Serving == samplesBefore && s.After.Served == 0 && len(c.failures) == 0
+	return subject.Kind != outcome.Replies && s.concerned && s.Before.Serving > 1 && !s.resumed && len(c.failures) == 0
+}
+
+// lockedOut reports whether the change explains the silence of a subject: its clients may no longer arrive, or they try in vain. Otherwise
+// they have just stopped.
+func (c *comparison) lockedOut(subject outcome.Subject, s *series) bool {
+	unserved := s.all.Begun+s.Before.Served > s.all.Served+s.Before.Total()
+	moved := c.changed.moved[subject] || c.changed.vips[subject.Address.Addr()]
+	return moved && s.After.Served == 0 || unserved && s.Before.Serving == samplesBefore
 }
 
 func describeFailure(s outcome.Subject, f outcome.Failure) string {

@@ -1,7 +1,10 @@
 package rollout
 
 import (
+	"context"
 	"fmt"
+	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -13,13 +16,14 @@ import (
 // datagrams watches the changed services that have no TCP handshakes. Their replies only pass a director with NAT.
 type datagrams struct {
 	services []*spec.Service
-	paths    []natPath
+	paths    []path
 }
 
-// natPath is a real server with masquerading.
-type natPath struct {
-	service *spec.Service
-	server  string
+// path is a real server with masquerading, or a new one without checks.
+type path struct {
+	service   *spec.Service
+	server    string
+	unchecked netip.Addr // its address if it is new and has no checks
 	// required is set if the path is new, and a check or the former path shows that its clients get replies.
 	required       bool
 	first          *api.Traffic // since the kernel uses the path; nil before
@@ -36,9 +40,13 @@ func newDatagrams(changed *difference, before counters) (w datagrams) {
 		for i := range p.now.RealServers {
 			d := &p.now.RealServers[i]
 			same := func(o spec.RealServer) bool { return o.DestKey == d.DestKey && o.Forward == d.Forward }
-			if d.Forward == ipvs.Masq {
-				w.paths = append(w.paths, natPath{service: p.now, server: d.Name,
-					required: expects && (p.was == nil || !slices.ContainsFunc(p.was.RealServers, same))})
+			added, nat := p.was == nil || !slices.ContainsFunc(p.was.RealServers, same), d.Forward == ipvs.Masq
+			x := path{service: p.now, server: d.Name, required: nat && expects && added}
+			if added && len(p.now.Checks) == 0 {
+				x.unchecked = d.Addr
+			}
+			if nat || x.unchecked.IsValid() {
+				w.paths = append(w.paths, x)
 			}
 		}
 	}
@@ -72,10 +80,26 @@ func (w *datagrams) evaluate(now counters) (out []admin.Problem) {
 	return out
 }
 
+// findAbsent returns the new, unchecked servers that have had clients, although no host has their address.
+func (w *datagrams) findAbsent(ctx context.Context, absent func(context.Context, []netip.Addr) []netip.Addr) (out []admin.Problem) {
+	used := make(map[netip.Addr]path)
+	for _, p := range w.paths {
+		if p.unchecked.IsValid() && p.first != nil && p.first.Connections+p.flows > 0 {
+			used[p.unchecked] = p
+		}
+	}
+	for _, a := range absent(ctx, slices.Collect(maps.Keys(used))) {
+		p := used[a]
+		out = append(out, admin.Problem{Code: failingCode, Severity: admin.Critical, Service: p.service.Name, Server: p.server,
+			Text: fmt.Sprintf("clients of %s do not reach %s", p.service.Name, p.server), Cause: "no host has the address " + a.String()})
+	}
+	return out
+}
+
 // unobserved describes the services for which no reply was seen.
 func (w *datagrams) unobserved() (out []string) {
 	for _, s := range w.services {
-		if !slices.ContainsFunc(w.paths, func(p natPath) bool { return p.service == s && p.replies > 0 }) {
+		if !slices.ContainsFunc(w.paths, func(p path) bool { return p.service == s && p.replies > 0 }) {
 			out = append(out, "replies of service "+s.Name)
 		}
 	}

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -17,6 +18,7 @@ type difference struct {
 	vips     map[netip.Addr]bool // with other settings
 	// subjects has the former routes and listeners, and added the names of the new ones.
 	subjects    map[outcome.Subject]bool
+	moved       map[outcome.Subject]bool // listeners that accept other connections
 	added       []string
 	distributed bool // the distributors have a configuration, and get another one
 	timeouts    bool
@@ -48,10 +50,11 @@ func newDifference(old, next *spec.Spec) *difference {
 	}
 	if a, b := &old.Distribution, &next.Distribution; !a.Equal(b) {
 		d.distributed = !a.Empty()
+		d.moved = make(map[outcome.Subject]bool)
 		before, after := definitions(a), definitions(b)
-		for s, text := range before {
-			if after[s] != text {
-				d.subjects[s] = true
+		for s, was := range before {
+			if after[s] != was {
+				d.subjects[s], d.moved[s] = true, after[s].accepts != was.accepts
 			}
 		}
 		for s := range after {
@@ -63,27 +66,37 @@ func newDifference(old, next *spec.Spec) *difference {
 	return d
 }
 
-// definitions returns the text of each listener, and of each route with its pool.
-func definitions(d *spec.Distribution) map[outcome.Subject]string {
+// definition describes a listener, or a route with its pool.
+type definition struct {
+	text    string
+	accepts string // the settings of a listener that can reject a client before it is counted
+}
+
+func definitions(d *spec.Distribution) map[outcome.Subject]definition {
 	f, err := config.ParseShared("", d.Format())
 	if err != nil || len(f.Routes) != len(d.Routes) || len(f.Listeners) != len(d.Listeners) || len(f.Pools) != len(d.Pools) {
 		return nil
 	}
-	out := make(map[outcome.Subject]string)
+	out := make(map[outcome.Subject]definition)
 	for i, text := range d.Listeners {
-		out[outcome.Subject{Kind: outcome.Listener, Name: f.Listeners[i].Name}] = text
+		l := &f.Listeners[i]
+		accepts := fmt.Sprint(l.Addresses(), l.Protocol, l.ProxyFrom, l.MaxOfClient, l.HeaderLimit, l.Certificates)
+		out[outcome.Subject{Kind: outcome.Listener, Name: l.Name}] = definition{text, accepts}
 	}
 	for i, text := range d.Routes {
 		if pool := f.Routes[i].Pool; pool >= 0 {
 			text += d.Pools[pool]
 		}
-		out[outcome.Subject{Kind: outcome.Route, Name: f.Routes[i].Name}] = text
+		out[outcome.Subject{Kind: outcome.Route, Name: f.Routes[i].Name}] = definition{text: text}
 	}
 	return out
 }
 
 // concerns reports whether the change alters how the clients of a subject are served.
 func (d *difference) concerns(s outcome.Subject) bool {
+	if s.Kind == outcome.Replies {
+		s.Kind = outcome.Route
+	}
 	return d.subjects[s] || d.vips[s.Address.Addr()] ||
 		slices.ContainsFunc(d.services, func(p servicePair) bool { return servesTCP(p.was, s.Address) || servesTCP(p.now, s.Address) })
 }

@@ -65,6 +65,9 @@ func harmful(p *admin.Problem) bool {
 	return p.Severity == admin.Critical || p.Code == "old_path" || p.Code == unprovenCode || p.Code == rejectedCode
 }
 
+// lingers reports whether a problem describes the recent requests of a pool, and thus outlasts its repair.
+func lingers(p *admin.Problem) bool { return p.Code == failingCode && p.Pool != "" }
+
 // routesByPool returns the text of the routes and listeners whose clients depend on each pool; nil if that is unknown.
 func routesByPool(d *spec.Distribution) map[string][]string {
 	out := make(map[string][]string)
@@ -100,7 +103,7 @@ func (g *regressions) isRegression(p *admin.Problem) bool {
 		return false
 	}
 	isPool := func(c config.Pool) bool { return c.Name == p.Pool }
-	if p.Service == "" && g.nextRoutes != nil && slices.ContainsFunc(g.next.Distribution.PoolConfigs(), isPool) {
+	if p.Service == "" && !lingers(p) && g.nextRoutes != nil && slices.ContainsFunc(g.next.Distribution.PoolConfigs(), isPool) {
 		routes := g.nextRoutes[p.Pool]
 		if len(routes) == 0 {
 			return g.changesChecks(isPool) && !g.before[subjectOf(p)]
@@ -143,7 +146,8 @@ func (g *regressions) isNew(p *admin.Problem) bool {
 func (g *regressions) persist(v *admin.Verdict, problems []admin.Problem) bool {
 	return slices.ContainsFunc(v.Problems, func(p admin.Problem) bool {
 		s := subjectOf(&p)
-		return harmful(&p) && !g.before[s] && slices.ContainsFunc(problems, func(o admin.Problem) bool { return subjectOf(&o) == s })
+		return harmful(&p) && !lingers(&p) && !g.before[s] &&
+			slices.ContainsFunc(problems, func(o admin.Problem) bool { return subjectOf(&o) == s })
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -37,8 +38,9 @@ type Options struct {
 	Node          *cluster.Node
 	Specification Specification // must be editable
 	Verdict       func(context.Context) (*admin.Verdict, error)
-	Services      func(context.Context) (*api.Services, error) // with the counters of all directors
-	Expand        func(*spec.Spec) spec.Spec                   // adds the members of pools
+	Services      func(context.Context) (*api.Services, error)     // with the counters of all directors
+	Expand        func(*spec.Spec) spec.Spec                       // adds the members of pools
+	Absent        func(context.Context, []netip.Addr) []netip.Addr // returns the addresses that no host has
 	Event         func(level slog.Level, text string)
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -90,6 +91,9 @@ func newRollout(t *testing.T, net *clustertest.Network, verdict func() []admin.P
 
 func options(n *cluster.Node, m *memory, verdict func() []admin.Problem) Options {
 	return Options{Node: n, Specification: m, Event: func(slog.Level, string) {},
+		Absent: func(_ context.Context, list []netip.Addr) []netip.Addr {
+			return slices.DeleteFunc(list, func(a netip.Addr) bool { return a.String() != "10.0.0.99" })
+		},
 		Expand:   func(s *spec.Spec) spec.Spec { return *s },
 		Services: func(context.Context) (*api.Services, error) { return new(api.Services), nil },
 		Verdict:  func(context.Context) (*admin.Verdict, error) { return &admin.Verdict{Problems: verdict()}, nil }}
@@ -201,6 +205,8 @@ func TestVerification(t *testing.T) {
 		"nor one without clients": {next: strings.Replace(present, "unused,", "unused, checks: http,", 1), problem: poolDown("unused"),
 			until: forever, want: admin.Restored},
 		"a route to a dead pool": {next: strings.Replace(present, "/old", "/new", 1), want: admin.Restored},
+		"an alarm outlasts the repair of a route": {next: strings.Replace(present, "{pool: app", "{add_prefix: /a, pool: app", 1),
+			problem: admin.Problem{Code: failingCode, Severity: admin.Critical, Pool: "app"}, from: -forever, until: 8 * second, want: admin.Kept},
 		"a route away from it": {next: strings.Replace(present, "[{path: /old", "[{path: /old/a, pool: app}, {path: /old", 1),
 			want: admin.Kept},
 		"a fallback to a dead pool": {next: strings.Replace(present, ", {pool: app}]", "]", 1), want: admin.Restored},

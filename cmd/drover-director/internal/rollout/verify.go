@@ -265,7 +265,7 @@ func (r *Rollout) watch(ctx context.Context, v *verification) ([]admin.Problem, 
 	}
 }
 
-// observeAfter samples the clients, and returns the verdict with the problems of new NAT paths, and at last of changed checks.
+// observeAfter samples the clients, and returns the verdict with the problems of new NAT paths, and at last of checks and servers.
 func (r *Rollout) observeAfter(ctx context.Context, v *verification, last bool) (*admin.Verdict, error) {
 	v.clients.observeAfter(ctx)
 	now, err := r.o.Verdict(ctx)
@@ -278,7 +278,7 @@ func (r *Rollout) observeAfter(ctx context.Context, v *verification, last bool) 
 	traffic, err := r.readCounters(ctx)
 	now.Problems = append(now.Problems, v.datagrams.evaluate(traffic)...)
 	if last {
-		now.Problems = append(now.Problems, v.checks.evaluate(traffic, v.began)...)
+		now.Problems = slices.Concat(now.Problems, v.checks.evaluate(traffic, v.began), v.datagrams.findAbsent(ctx, r.o.Absent))
 	}
 	return now, err
 }
