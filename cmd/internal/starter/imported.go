@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/importer"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -27,7 +28,7 @@ var (
 	settingsKey     = regexp.MustCompile(`^( {2})?(\w+): *([^#\n]*)`)
 	voterAddress    = regexp.MustCompile(`address: "?([^"},]+)`)
 	addressLike     = regexp.MustCompile(`\d+(\.\d+){3}|[\da-f]*:[\da-f:]+`)
-	virtualMAC      = regexp.MustCompile(`approximated: use_(vmac|ipvlan)`)
+	virtualMAC      = regexp.MustCompile(`\buse_(vmac|ipvlan)\b`)
 )
 
 // ParseImport parses the output of drover import, which may have been edited.
@@ -172,8 +173,8 @@ func (m *Import) Warnings(c *Cluster) (out []string) {
 	if strings.Contains(m.director+m.cluster, "PASSWORD") {
 		out = append(out, "the import omits the passwords of scripts: replace PASSWORD in each director.yaml.")
 	}
-	if strings.Contains(m.site, ", not translated: ") {
-		out = append(out, `some directives will no longer apply: search site.yaml for "not translated".`)
+	if strings.Contains(m.site, importer.NotTranslated.String()) {
+		out = append(out, fmt.Sprintf("some directives will no longer apply: search site.yaml for %q.", importer.NotTranslated))
 	}
 	if virtualMAC.MatchString(m.site) {
 		out = append(out, "a killed keepalived leaves the virtual IPs on its own interfaces, such as vrrp.51. "+
