@@ -16,6 +16,7 @@ import (
 	"weak"
 
 	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/observe/requestwatch"
 	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/internal/runtest"
 )
@@ -205,7 +206,7 @@ func TestFullBudgetRefusesRequestsInsteadOfResetting(t *testing.T) {
 	for protocol, refused := range map[string]string{"http": "HTTP/1.1 503", "tcp": ""} {
 		var measured atomic.Int64
 		file := strings.Replace(fmt.Sprintf(fourLoops, localPool("a", backend(t, endless), "")), "PORT", "PORT, protocol: "+protocol, 1)
-		_, at := withMemory(t, math.MaxInt/2, file, func(m *memory) {
+		p, at := withMemory(t, math.MaxInt/2, file, func(m *memory) {
 			m.patience, m.maxSockets, m.sockets = time.Hour, 64<<10, func() int { return int(measured.Load()) }
 		})
 		try := func(host byte) string {
@@ -219,6 +220,12 @@ func TestFullBudgetRefusesRequestsInsteadOfResetting(t *testing.T) {
 		_, _ = io.CopyN(io.Discard, download, 1<<20)
 		measured.Store(200 << 10)
 		polltest.Until(t, "the largest client is refused", func() bool { return try(1) == refused })
+		var watcher requestwatch.Watcher
+		polltest.Until(t, "the refusals of the only client are a problem", func() bool {
+			try(1)
+			problems := watcher.Evaluate(p.Stats().TakeOutcomes(), map[string][]string{"a": {"server"}}, time.Now())
+			return len(problems) == 1 && strings.Contains(problems[0].Cause, "short of memory")
+		})
 		if got := try(2); got != "HTTP/1.1 200" {
 			t.Errorf("%s: another client got %q", protocol, got)
 		}
