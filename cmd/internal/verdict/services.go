@@ -79,6 +79,10 @@ func (s *Site) checkServices(r *report) {
 	s.checkReach(r)
 	r.problems, r.kinds = append(r.problems, s.Tally.report.problems...), append(r.kinds, s.Tally.report.kinds...)
 	r.servers = maps.Clone(s.Tally.report.servers)
+	for key, x := range r.servers {
+		x.index += len(r.problems) - len(s.Tally.report.problems)
+		r.servers[key] = x
+	}
 }
 
 // Tally is the part of a verdict that follows from the services. It keeps none of their real servers, so a large site can be evaluated

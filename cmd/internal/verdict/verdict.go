@@ -144,8 +144,15 @@ func (s *Site) counts(vips []VIP) string {
 // report collects problems.
 type report struct {
 	problems []api.Problem
-	kinds    []*kind            // of each problem
-	servers  map[[2]string]bool // see addOnce
+	kinds    []*kind                // of each problem
+	servers  map[[2]string]repeated // see addOnce
+}
+
+// repeated is a problem that a real server can have in several services or pools.
+type repeated struct {
+	index int    // in report.problems
+	text  string // for the first one
+	more  int
 }
 
 func (r *report) add(k *kind, p api.Problem) {
@@ -156,13 +163,18 @@ func (r *report) add(k *kind, p api.Problem) {
 // addOnce is like add, but a real server with the same problem in several services or pools counts once.
 func (r *report) addOnce(k *kind, p api.Problem) {
 	key := [2]string{k.severity + k.phrase, p.Server}
-	if p.Server != "" && r.servers[key] {
+	if x, known := r.servers[key]; known && p.Server != "" {
+		if first := &r.problems[x.index]; first.Service != p.Service || first.Pool != p.Pool {
+			x.more++
+			owner := " of " + cmp.Or(first.Service, first.Pool) + " "
+			first.Text, r.servers[key] = strings.Replace(x.text, owner, fmt.Sprintf("%sand %d more ", owner, x.more), 1), x
+		}
 		return
 	}
 	if r.servers == nil {
-		r.servers = make(map[[2]string]bool)
+		r.servers = make(map[[2]string]repeated)
 	}
-	r.servers[key] = true
+	r.servers[key] = repeated{index: len(r.problems), text: p.Text}
 	r.add(k, p)
 }
 
