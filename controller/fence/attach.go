@@ -103,7 +103,7 @@ func (f *Fence) link(n string) (netlink.Link, error) {
 	var none netlink.LinkNotFoundError
 	switch {
 	case errors.As(err, &none), errors.Is(err, unix.ENODEV):
-		return nil, fmt.Errorf("interface %q: %w", n, fs.ErrNotExist)
+		return nil, fmt.Errorf("interface %q does not exist%.0w", n, fs.ErrNotExist) // without its text about a file
 	case err != nil:
 		return nil, fmt.Errorf("failed to look up interface %q: %w", n, err)
 	}

@@ -84,7 +84,7 @@ func (r *rtnetlink) link(ctx context.Context, name string) (link Link, err error
 		var none netlink.LinkNotFoundError
 		switch {
 		case errors.As(err, &none), errors.Is(err, unix.ENODEV):
-			return fmt.Errorf("interface %q: %w", name, fs.ErrNotExist)
+			return fmt.Errorf("interface %q does not exist%.0w", name, fs.ErrNotExist) // without its text about a file
 		case err != nil:
 			return fmt.Errorf("failed to look up interface %q: %w", name, err)
 		}

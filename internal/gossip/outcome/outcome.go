@@ -23,7 +23,7 @@ type Counts struct {
 	Served uint64           `json:"served"`
 	Failed [Failures]uint64 `json:"failed,omitzero"`
 	Moved  uint64           `json:"moved,omitempty"` // requests that another route has matched
-	Begun  uint64           `json:"begun,omitempty"` // attempts, including unfinished ones and those of unknown clients
+	Begun  uint64           `json:"begun,omitempty"` // attempts, even if unfinished or by unknown clients
 }
 
 // Total returns the number of all outcomes.
