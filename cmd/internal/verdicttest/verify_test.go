@@ -190,12 +190,21 @@ func (s *site) tryEdit(director, text string) (what, why string, right bool) {
 		return "undone", fmt.Sprintf("%d requests failed, %d connections broke: %s", failed, lost, v.Text),
 			v.Outcome == admin.Restored && failed+lost > 0
 	}
-	defer s.keepBusy(&flows[0])() // agents can restore the idle ones in time
-	if _, err := s.try(director, apply); err != nil {
-		return "also refused without --verify", printed, broken() == 0
+	for range 3 { // if agents restore the connections, it is a race whether a packet arrives first
+		stop := s.keepBusy(&flows[0])
+		if _, err := s.try(director, apply); err != nil {
+			stop()
+			return "also refused without --verify", printed, broken() == 0
+		}
+		time.Sleep(2 * time.Second) // each client sends a request
+		stop()
+		if s.failedSince(began)+broken() > 0 {
+			return "refused", printed, true
+		}
+		broken, began = s.reset(), time.Now()
 	}
-	time.Sleep(2 * time.Second) // each client sends a request
-	return "refused", printed, s.failedSince(began)+broken() > 0
+	broken()
+	return "refused", printed, false
 }
 
 // Clients decide whether an edit is harmful. A refused one is therefore also applied without --verify.
