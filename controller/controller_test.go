@@ -408,7 +408,7 @@ func TestRecreatedInterfaceGetsItsOwnAddressFirst(t *testing.T) {
 			k.SetLink("eth0", kernel.Link{Index: 7 + i, Name: "eth0", Up: true, Carrier: true})
 			time.Sleep(3 * time.Second)
 			if got := k.IP(); got != "" {
-				t.Errorf("round %d: addresses %q before that of the host", i, got)
+				t.Errorf("round %d: addresses %q before the host has one", i, got)
 			}
 			end()
 			time.Sleep(time.Second)
