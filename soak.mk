@@ -136,10 +136,11 @@ soak-chart: kernel image $(KUBE)/helm
 
 FORMER_PACKAGES = $(BUILD)/packages-$(FORMER)
 
+# Does not name $(MAKE), which make -n would run without the directory.
 $(FORMER_PACKAGES):
 	rm -rf $@.source && mkdir -p $@.source
 	$(GIT) archive $(FORMER) | tar -x -C $@.source
-	GIT_CEILING_DIRECTORIES=$(BUILD) $(MAKE) -C $@.source packages
+	GIT_CEILING_DIRECTORIES=$(BUILD) make -C $@.source packages
 	mv $@.source/build/packages $@ && rm -rf $@.source
 
 soak-machines: newest packages $(FORMER_PACKAGES)
