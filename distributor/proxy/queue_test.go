@@ -20,8 +20,8 @@ func TestRequestsWaitForBusyServers(t *testing.T) {
 	var now, most atomic.Int32
 	release := make(chan struct{})
 	port := backend(t, func(w http.ResponseWriter, r *http.Request) {
-		if n := now.Add(1); n > most.Load() {
-			most.Store(n)
+		for n, old := now.Add(1), most.Load(); n > old && !most.CompareAndSwap(old, n); {
+			old = most.Load()
 		}
 		defer now.Add(-1)
 		body, _ := io.ReadAll(r.Body)
@@ -60,6 +60,7 @@ routes: [{pool: a}]
 			t.Fatalf("got %d, want 503 for all requests beyond the queue", s)
 		}
 	}
+	polltest.Until(t, "both active requests have reached the server", func() bool { return now.Load() >= 2 })
 	close(release)
 	all.Wait()
 	close(statuses)
