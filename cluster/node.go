@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"log"
 	"log/slog"
 	"math/rand/v2"
@@ -198,6 +199,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	t := newMeter(inner, n.metrics, n.opt.Timing.StreamTimeout)
 	cfg := n.config(t)
+	defer cfg.Logger.SetOutput(io.Discard) // memberlist does not wait for its goroutines, which would log after Run has returned
 	ip, port, err := t.FinalAdvertiseAddr(cfg.AdvertiseAddr, cfg.AdvertisePort)
 	if err != nil {
 		_ = t.Shutdown()
