@@ -18,6 +18,8 @@ const (
 	// fenceAttempts is how often opening the fence is retried after a temporary error, and fencePause the delay before each attempt.
 	fenceAttempts = 5
 	fencePause    = time.Second
+	// maxStall covers a director that hangs until systemd's watchdog has restarted it.
+	maxStall = 30 * time.Second
 )
 
 // openFence sets up lease fencing in the kernel, and describes how leases are enforced. Without fencing, only the lifetime of the addresses enforces them.
@@ -25,6 +27,7 @@ func openFence(f *spec.File, log *slog.Logger) (*fence.Fence, string) {
 	o := fence.Options{
 		Hold:  f.Director.VIPLifetime + time.Second,
 		Relay: min(election.DefaultDrift(f.Cluster.Lease), f.Director.VIPLifetime),
+		Stall: maxStall,
 		Log:   log.With("component", "fence"),
 	}
 	g, err := fence.Open(o)

@@ -57,6 +57,8 @@ type Options struct {
 	// Relay is how long after its deadline packets for a group are still accepted, although ARP and neighbour solicitations are
 	// not answered: the time in which no other host has its addresses, as long as clocks are right. Less than Hold.
 	Relay time.Duration
+	// Stall is how much longer [Fence.Hush] lasts at most if this process does not run, and so cannot renew it.
+	Stall time.Duration
 	Log   *slog.Logger // nil: no logging
 }
 
@@ -86,6 +88,7 @@ type Fence struct {
 	free    []uint32          // indices that are no longer used
 	hold    time.Duration     // 0: forever
 	relay   time.Duration
+	stall   time.Duration
 }
 
 // Clock identifies the clock of the deadlines.
@@ -117,7 +120,7 @@ func Open(opts Options) (*Fence, error) {
 		return nil, fmt.Errorf("relay (%s) must be between 0 and hold (%s)", opts.Relay, opts.Hold)
 	}
 	f := &Fence{
-		log: opts.Log, hold: opts.Hold, relay: opts.Relay,
+		log: opts.Log, hold: opts.Hold, relay: opts.Relay, stall: max(opts.Stall, 0),
 		addrs: make(map[netip.Addr]uint32), half: make(map[int]error), groups: make(map[string]uint32), hushed: make(map[string]uint64),
 		ingress: tcfilter.Set{Filter: tcfilter.FenceIngress}, egress: tcfilter.Set{Filter: tcfilter.FenceEgress},
 	}
@@ -365,6 +368,22 @@ func (f *Fence) Lift(group string) error { return f.put(group, groupState{Deadli
 func (f *Fence) Hush(group string, d time.Duration) error {
 	f.groupMu.Lock()
 	defer f.groupMu.Unlock()
+	if d <= 0 || f.stall == 0 {
+		return f.hushLocked(group, Now()+max(d, 0))
+	}
+	// The second half only begins when this process runs, which leaves it that long for a renewal.
+	latest := Now() + d + f.stall
+	time.AfterFunc(d/2, func() {
+		f.groupMu.Lock()
+		defer f.groupMu.Unlock()
+		if f.hushed[group] == uint64(latest) {
+			_ = f.hushLocked(group, Now()+d/2) // otherwise, it ends at latest
+		}
+	})
+	return f.hushLocked(group, latest)
+}
+
+func (f *Fence) hushLocked(group string, until time.Duration) error {
 	i, err := f.indexLocked(group)
 	if err != nil {
 		return err
@@ -373,7 +392,7 @@ func (f *Fence) Hush(group string, d time.Duration) error {
 	if err := f.groupMap.Lookup(i, &st); err != nil {
 		return fmt.Errorf("failed to read the state of group %q: %w", group, err)
 	}
-	st.Hush = uint64(Now() + max(d, 0))
+	st.Hush = uint64(until)
 	f.hushed[group] = st.Hush
 	return f.putLocked(group, st)
 }
@@ -395,6 +414,9 @@ func (f *Fence) Silenced(group string) (uint64, error) {
 
 // release closes all resources, like the end of the process.
 func (f *Fence) release() {
+	f.groupMu.Lock()
+	defer f.groupMu.Unlock()
+	clear(f.hushed) // for the timers of Hush
 	f.closed = true
 	f.result.Store(new(fs.ErrClosed))
 	if f.h != nil {

@@ -63,6 +63,13 @@ func TestHolderReturnsWithoutSpecification(t *testing.T) {
 	c.finish()
 }
 
+// The same holds while its director gets no CPU time.
+func TestLastHolderStalls(t *testing.T) {
+	c := newCluster(t, shapeOf(leaseMode, 12))
+	c.runRound([]fault{{"release-and-stall", (*cluster).releaseAndStall}}, rand.New(rand.NewPCG(1, 0)))
+	c.finish()
+}
+
 func splitNames(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 }

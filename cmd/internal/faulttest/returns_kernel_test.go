@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/lab/topology"
 )
 
@@ -54,4 +55,17 @@ func (c *cluster) preempt(rng *rand.Rand) string {
 		h.kill()
 	})
 	return h.name
+}
+
+// releaseAndStall leaves the VIP without a holder, and pauses the last one for longer than a handover takes.
+func (c *cluster) releaseAndStall(rng *rand.Rand) string {
+	holder, standby := c.roles(rng)
+	c.operate(standby, "maintenance", "on")
+	c.commands.Wait()
+	c.operate(holder, "maintenance", "on", "--force")
+	c.commands.Wait()
+	time.Sleep(handover.RelayFor + time.Second) // until it no longer forwards
+	holder.pause()
+	time.Sleep(2 * handover.OverlapFor)
+	return holder.name
 }
