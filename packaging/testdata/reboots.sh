@@ -43,7 +43,7 @@ on one drover apply -f /etc/drover/site.yaml
 echo 'drain: 5m' >>"$(root two)/etc/drover/realserver.yaml"
 until_ok settled
 until_ok on one sh -c 'test "$(drover service list echo | grep -cE ":7 +in ")" = 3'
-ip netns exec client "$drover" lab probe stream --target 10.0.0.100:7 --count 9 --every 500ms >"$share/stream.json" &
+ip netns exec client "$drover" lab probe stream --target 10.0.0.100:7 --count 9 --every 500ms --timeout 10s >"$share/stream.json" &
 stream=$!
 until_ok says two '10.0.0.100]?:7' ss -Htn state established
 
@@ -94,7 +94,7 @@ on two systemctl is-active echo
 says two '10.0.0.100]?:7' ss -Htn state established
 kill -INT $stream
 wait $stream || true
-ip netns exec client "$drover" lab probe stream --target 10.0.0.100:7 --count 4 --every 500ms >>"$share/stream.json" &
+ip netns exec client "$drover" lab probe stream --target 10.0.0.100:7 --count 4 --every 500ms --timeout 10s >>"$share/stream.json" &
 stream=$!
 ended() { ! pgrep -P "$(cat /run/machines/two/unshare)"; }
 until_ok ended
