@@ -11,7 +11,7 @@ trap 'say "failed in ${FUNCNAME[*]:-}: $BASH_COMMAND"' ERR
 trap '[ $? = 0 ] || keep_logs' EXIT
 
 network
-tcpdump -Z root -leni router 'tcp port 7 and host 192.0.2.2 and tcp[tcpflags] & tcp-rst != 0' >resets.log 2>&1 &
+tcpdump -Z root -leni router 'host 192.0.2.2 and tcp[tcpflags] & (tcp-rst|tcp-fin) != 0' >ends.log 2>&1 &
 boot
 say "the quick start with the former package, on Linux $(vm uname -r)"
 quick_start

@@ -151,7 +151,7 @@ reboot_machine() {
   id=$(vm cat /proc/sys/kernel/random/boot_id)
   vm systemctl --no-block reboot
   await 120 prints draining vm journalctl -b -u drover-realserver
-  sleep 15 # in which systemd must not stop the unit
+  sleep 50 # in which systemd must not stop the unit; longer than the intervals of keepalives and checks
   vm systemctl is-active "$1"
   release
   await 1200 vm "! grep -q $id /proc/sys/kernel/random/boot_id && systemctl is-active drover-director drover-realserver drover-drain"
