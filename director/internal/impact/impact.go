@@ -89,20 +89,15 @@ func (x *Site) dropUnmonitored(s *spec.Spec) {
 
 // serviceImpacts returns the impact on each service of old that is affected. Both specifications include the members of their pools.
 func serviceImpacts(old, next *spec.Spec, losses []loss.Loss, view health.View) (out []impact) {
-	services := make(map[ipvs.Key]*spec.Service, len(next.Services))
-	for i := range next.Services {
-		services[next.Services[i].Key] = &next.Services[i]
-	}
 	lost := make(map[ipvs.Key]string)
 	for _, l := range losses {
 		if l.Kind == loss.Service || l.Kind == loss.Ports {
 			lost[l.Service.Key] = l.Text
 		}
 	}
-	for i := range old.Services {
-		was, now := &old.Services[i], services[old.Services[i].Key]
-		if lost[was.Key] != "" || !was.Equal(now) {
-			x := serviceImpact(was, cmp.Or(now, &spec.Service{}), view[was.Key])
+	for _, p := range loss.Pairs(old, next) {
+		if was := p.Was; was != nil && (lost[was.Key] != "" || p.Changed()) {
+			x := serviceImpact(was, cmp.Or(p.Now, &spec.Service{}), view[was.Key])
 			x.loss = lost[was.Key]
 			out = append(out, x)
 		}

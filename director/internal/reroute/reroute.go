@@ -20,22 +20,14 @@ const (
 	switchPoll    = 50 * time.Millisecond
 )
 
-// change is a service in which the path to a real server changes.
-type change struct{ was, now *spec.Service }
-
 // Changes are the services in which the path to a real server changes.
-type Changes []change
+type Changes []loss.Pair
 
 // Compare returns the changes from old to next. Both include the members of their pools.
 func Compare(old, next *spec.Spec) (out Changes) {
-	before := make(map[ipvs.Key]*spec.Service, len(old.Services))
-	for i := range old.Services {
-		before[old.Services[i].Key] = &old.Services[i]
-	}
-	for i := range next.Services {
-		now := &next.Services[i]
-		if was := before[now.Key]; was != nil && !was.Equal(now) && len(loss.FormerPaths(was, now)) > 0 {
-			out = append(out, change{was, now})
+	for _, p := range loss.Pairs(old, next) {
+		if p.Was != nil && p.Now != nil && p.Changed() && len(loss.FormerPaths(p.Was, p.Now)) > 0 {
+			out = append(out, p)
 		}
 	}
 	return out
@@ -44,7 +36,7 @@ func Compare(old, next *spec.Spec) (out Changes) {
 // Unverified returns a warning for each service whose new paths cannot be verified.
 func (c Changes) Unverified() (out []string) {
 	for _, x := range c {
-		if text := unverifiedPath(x.was, x.now); text != "" {
+		if text := unverifiedPath(x.Was, x.Now); text != "" {
 			out = append(out, text)
 		}
 	}
@@ -79,7 +71,7 @@ func (c Changes) Await(ctx context.Context, paths func() (*spec.Spec, []controll
 	defer cancel()
 	next, ours := &spec.Spec{}, make(map[ipvs.Key]bool, len(c))
 	for _, x := range c {
-		next.Services, ours[x.now.Key] = append(next.Services, *x.now), true
+		next.Services, ours[x.Now.Key] = append(next.Services, *x.Now), true
 	}
 	for {
 		applied, open := paths()
@@ -98,7 +90,7 @@ func (c Changes) Await(ctx context.Context, paths func() (*spec.Spec, []controll
 // pathWarnings describes the services whose change has not reached the controller, and the real servers that have not switched.
 func pathWarnings(waiting Changes, open []controller.PathStatus) (out []string) {
 	for _, x := range waiting {
-		out = append(out, fmt.Sprintf("service %q has not switched to its new path yet; see drover status", x.now.Name))
+		out = append(out, fmt.Sprintf("service %q has not switched to its new path yet; see drover status", x.Now.Name))
 	}
 	for len(open) > 0 {
 		first, n := &open[0], 1

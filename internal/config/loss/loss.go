@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
@@ -40,20 +41,19 @@ var allPorts = []spec.PortRange{{Last: math.MaxUint16}}
 
 // remainder indexes the specification after a change.
 type remainder struct {
-	services  map[ipvs.Key]*spec.Service
 	byVIP     map[netip.Addr][]*spec.Service
 	names     map[string]bool
 	removed   map[netip.Addr]bool // VIPs
-	listeners []netip.AddrPort
+	listeners func() []netip.AddrPort
 }
 
 // Of returns what replacing old by next takes away. Both include the members of their pools.
 func Of(old, next *spec.Spec) (out []Loss) {
-	r := remainder{services: make(map[ipvs.Key]*spec.Service), byVIP: make(map[netip.Addr][]*spec.Service), names: make(map[string]bool),
-		removed: make(map[netip.Addr]bool), listeners: listenersOf(&next.Distribution)}
+	r := remainder{byVIP: make(map[netip.Addr][]*spec.Service), names: make(map[string]bool), removed: make(map[netip.Addr]bool),
+		listeners: sync.OnceValue(func() []netip.AddrPort { return listenersOf(&next.Distribution) })}
 	for i := range next.Services {
 		s := &next.Services[i]
-		r.services[s.Key], r.byVIP[s.VIP()], r.names[s.Name] = s, append(r.byVIP[s.VIP()], s), true
+		r.byVIP[s.VIP()], r.names[s.Name] = append(r.byVIP[s.VIP()], s), true
 	}
 	for i := range old.VIPs {
 		r.removed[old.VIPs[i].Prefix.Addr()] = true
@@ -61,8 +61,10 @@ func Of(old, next *spec.Spec) (out []Loss) {
 	for i := range next.VIPs {
 		delete(r.removed, next.VIPs[i].Prefix.Addr())
 	}
-	for i := range old.Services {
-		out = append(out, r.ofService(&old.Services[i])...)
+	for _, p := range Pairs(old, next) {
+		if p.Was != nil && (r.removed[p.Was.VIP()] || p.Changed()) {
+			out = append(out, r.ofService(p.Was, p.Now)...)
+		}
 	}
 	for i := range old.VIPs {
 		if a := old.VIPs[i].Prefix.Addr(); r.removed[a] {
@@ -73,7 +75,7 @@ func Of(old, next *spec.Spec) (out []Loss) {
 		return out
 	}
 	for _, at := range listenersOf(&old.Distribution) {
-		if !slices.ContainsFunc(r.listeners, func(l netip.AddrPort) bool { return l.Port() == at.Port() && overlap(l.Addr(), at.Addr()) }) {
+		if !slices.ContainsFunc(r.listeners(), func(l netip.AddrPort) bool { return l.Port() == at.Port() && overlap(l.Addr(), at.Addr()) }) {
 			out = append(out, Loss{Kind: Listener, Subject: "the listener on " + at.String(), Text: "is removed", Addr: at.Addr(),
 				Closed: []spec.PortRange{{First: at.Port(), Last: at.Port()}}})
 		}
@@ -81,11 +83,7 @@ func Of(old, next *spec.Spec) (out []Loss) {
 	return out
 }
 
-func (r *remainder) ofService(was *spec.Service) (out []Loss) {
-	now := r.services[was.Key]
-	if now != nil && !r.removed[was.VIP()] && was.Equal(now) {
-		return nil
-	}
+func (r *remainder) ofService(was, now *spec.Service) (out []Loss) {
 	l := Loss{Subject: fmt.Sprintf("service %q", was.Name), Service: was, Addr: was.VIP(), Closed: r.closed(was)}
 	switch {
 	case now == nil:
@@ -134,8 +132,11 @@ func (r *remainder) closed(was *spec.Service) []spec.PortRange {
 			left = subtract(left, PortsOf(s)...)
 		}
 	}
-	for _, l := range r.listeners { // distributors on the directors' hosts serve a VIP without services
-		if was.Transport() == ipvs.TCP && len(r.byVIP[vip]) == 0 && !r.names[was.Name] && overlap(l.Addr(), vip) {
+	if was.Transport() != ipvs.TCP || len(r.byVIP[vip]) > 0 || r.names[was.Name] {
+		return left
+	}
+	for _, l := range r.listeners() { // distributors on the directors' hosts serve a VIP without services
+		if overlap(l.Addr(), vip) {
 			left = subtract(left, spec.PortRange{First: l.Port(), Last: l.Port()})
 		}
 	}

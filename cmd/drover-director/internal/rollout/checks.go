@@ -20,9 +20,9 @@ type changedChecks struct {
 func newChangedChecks(changed *difference, before counters) (w changedChecks) {
 	passes := func(d api.Server) bool { return d.LastCheck == nil || d.LastCheck.Error == "" }
 	for _, p := range changed.services {
-		differ := p.was != nil && p.now != nil && len(p.now.Checks) > 0 && !slices.Equal(p.was.Checks, p.now.Checks)
-		if differ && slices.ContainsFunc(before.of(p.was.Endpoint()).Servers, passes) {
-			w.endpoints = append(w.endpoints, p.now.Endpoint())
+		differ := p.Was != nil && p.Now != nil && len(p.Now.Checks) > 0 && !slices.Equal(p.Was.Checks, p.Now.Checks)
+		if differ && slices.ContainsFunc(before.of(p.Was.Endpoint()).Servers, passes) {
+			w.endpoints = append(w.endpoints, p.Now.Endpoint())
 		}
 	}
 	return w

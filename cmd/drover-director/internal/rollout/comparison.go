@@ -194,9 +194,9 @@ func (c *comparison) unobserved() (out []string) {
 	}
 	var names []string
 	for _, p := range c.changed.services {
-		tcp := p.now != nil && p.now.Transport() == ipvs.TCP
-		if tcp && !served(func(s outcome.Subject) bool { return servesTCP(p.now, s.Address) }) {
-			names = append(names, "service "+p.now.Name)
+		tcp := p.Now != nil && p.Now.Transport() == ipvs.TCP
+		if tcp && !served(func(s outcome.Subject) bool { return servesTCP(p.Now, s.Address) }) {
+			names = append(names, "service "+p.Now.Name)
 		}
 	}
 	for vip := range c.changed.vips {

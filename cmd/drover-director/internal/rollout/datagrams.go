@@ -32,17 +32,17 @@ type path struct {
 
 func newDatagrams(changed *difference, before counters) (w datagrams) {
 	for _, p := range changed.services {
-		if p.now == nil || p.now.Transport() == ipvs.TCP {
+		if p.Now == nil || p.Now.Transport() == ipvs.TCP {
 			continue
 		}
-		w.services = append(w.services, p.now)
-		expects := before.of(p.now.Endpoint()).Traffic.OutPackets > 0 || slices.ContainsFunc(p.now.Checks, expectsDatagram)
-		for i := range p.now.RealServers {
-			d := &p.now.RealServers[i]
+		w.services = append(w.services, p.Now)
+		expects := before.of(p.Now.Endpoint()).Traffic.OutPackets > 0 || slices.ContainsFunc(p.Now.Checks, expectsDatagram)
+		for i := range p.Now.RealServers {
+			d := &p.Now.RealServers[i]
 			same := func(o spec.RealServer) bool { return o.DestKey == d.DestKey && o.Forward == d.Forward }
-			added, nat := p.was == nil || !slices.ContainsFunc(p.was.RealServers, same), d.Forward == ipvs.Masq
-			x := path{service: p.now, server: d.Name, required: nat && expects && added}
-			if added && len(p.now.Checks) == 0 {
+			added, nat := p.Was == nil || !slices.ContainsFunc(p.Was.RealServers, same), d.Forward == ipvs.Masq
+			x := path{service: p.Now, server: d.Name, required: nat && expects && added}
+			if added && len(p.Now.Checks) == 0 {
 				x.unchecked = d.Addr
 			}
 			if nat || x.unchecked.IsValid() {

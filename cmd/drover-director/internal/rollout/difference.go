@@ -14,7 +14,7 @@ import (
 
 // difference has the parts of a site that a change concerns.
 type difference struct {
-	services []servicePair       // with the removed and the added ones
+	services []loss.Pair         // with the removed and the added ones
 	vips     map[netip.Addr]bool // with other settings
 	// subjects has the former routes and listeners, and added the names of the new ones.
 	subjects    map[outcome.Subject]bool
@@ -24,27 +24,15 @@ type difference struct {
 	timeouts    bool
 }
 
-// servicePair is a service of the kernel before and after a change. Either may be nil.
-type servicePair struct{ was, now *spec.Service }
-
 func newDifference(old, next *spec.Spec) *difference {
 	d := &difference{vips: make(map[netip.Addr]bool), subjects: make(map[outcome.Subject]bool), timeouts: old.Timeouts != next.Timeouts}
-	left := make(map[ipvs.Key]*spec.Service, len(old.Services))
-	for i := range old.Services {
-		left[old.Services[i].Key] = &old.Services[i]
-	}
-	for i := range next.Services {
-		now := &next.Services[i]
-		if was := left[now.Key]; was == nil || !was.Equal(now) {
-			d.services = append(d.services, servicePair{was, now})
-		}
-		delete(left, now.Key)
-	}
-	for _, was := range left {
-		d.services = append(d.services, servicePair{was: was})
+	d.services = slices.DeleteFunc(loss.Pairs(old, next), func(p loss.Pair) bool { return !p.Changed() })
+	vips := make(map[spec.VIP]bool, len(old.VIPs))
+	for _, v := range old.VIPs {
+		vips[v] = true
 	}
 	for _, v := range next.VIPs {
-		if !slices.Contains(old.VIPs, v) {
+		if !vips[v] {
 			d.vips[v.Prefix.Addr()] = true
 		}
 	}
@@ -98,7 +86,7 @@ func (d *difference) concerns(s outcome.Subject) bool {
 		s.Kind = outcome.Route
 	}
 	return d.subjects[s] || d.vips[s.Address.Addr()] ||
-		slices.ContainsFunc(d.services, func(p servicePair) bool { return servesTCP(p.was, s.Address) || servesTCP(p.now, s.Address) })
+		slices.ContainsFunc(d.services, func(p loss.Pair) bool { return servesTCP(p.Was, s.Address) || servesTCP(p.Now, s.Address) })
 }
 
 func servesTCP(s *spec.Service, at netip.AddrPort) bool {

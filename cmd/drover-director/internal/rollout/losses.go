@@ -93,7 +93,7 @@ type closure struct {
 	outcome.Scope
 	name string
 	role string // of the nodes that know its clients
-	use  outcome.Use
+	used bool   // by the counters
 }
 
 // closures returns the ranges that losses close, with the use that two readings of the counters show.
@@ -132,7 +132,7 @@ func (c *closure) ofService(l *loss.Loss, earlier, now *api.Service) {
 	}
 	unlisted := !l.Addr.IsValid() || l.Service.Transport() == ipvs.SCTP || l.Service.Flags&ipvs.OnePacket != 0
 	if (whole || unlisted) && now.Traffic.Connections > earlier.Traffic.Connections || unlisted && !c.Empty {
-		c.use = outcome.Used
+		c.used = true
 	}
 }
 
@@ -150,7 +150,7 @@ func (r *Rollout) rejectClosing(ctx context.Context, list []closure) error {
 	for _, w := range r.askWitnesses(ctx, queries) {
 		for i, c := range slices.DeleteFunc(slices.Clone(list), func(c closure) bool { return c.role != w.role }) {
 			switch {
-			case c.use != outcome.Unused, i < len(w.Uses) && w.Uses[i] == outcome.Used:
+			case c.used, i < len(w.Uses) && w.Uses[i] == outcome.Used:
 				used[c.name] = true
 			case w.failure != "" && !c.Empty:
 				doubt = refuseLoss("it is unknown whether clients use %s, because %s", c.name, w.failure)

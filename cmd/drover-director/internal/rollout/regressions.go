@@ -46,8 +46,8 @@ func newRegressions(before *admin.Verdict, old, next *spec.Spec, changed *differ
 		oldRoutes: routesByPool(&old.Distribution), nextRoutes: routesByPool(&next.Distribution), allowRejection: allowRejection}
 	renamed := make(map[string]string)
 	for _, s := range changed.services {
-		if s.was != nil && s.now != nil {
-			renamed[s.was.Name] = s.now.Name
+		if s.Was != nil && s.Now != nil {
+			renamed[s.Was.Name] = s.Now.Name
 		}
 	}
 	for _, p := range before.Problems {
