@@ -56,8 +56,11 @@ func lasted(since time.Time, d time.Duration) bool { return !since.IsZero() && t
 func (s *standby) observe(c *completeness, sum conntable.Summary, own *gossip.Conns, holders []node) {
 	var differs, lacks, unheard, used bool
 	for _, n := range holders {
-		_, known := s.alive[n.name]
+		was, known := s.alive[n.name]
 		unheard = unheard || !known
+		if (node{director: &was}).idle() { // a takeover has interrupted the last transfers, which says nothing about the next
+			s.backoff = 0
+		}
 		if other := n.director.Conns; other != nil && own != nil {
 			differs = differs || other.Active != own.Active || own.Total() < other.Total() // UDP flows are never active
 			lacks = lacks || c.farFewer(own, other)

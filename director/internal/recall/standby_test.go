@@ -170,3 +170,17 @@ func TestTemplatesDuringLaterMove(t *testing.T) {
 		}
 	})
 }
+
+func TestNewHolderEndsTheBackoff(t *testing.T) {
+	holder, sum := gossip.Director{Active: []string{"default"}}, conntable.Summary{Services: true, Longest: time.Hour}
+	for name, waits := range map[string]bool{"old": true, "new": false} {
+		s := standby{last: sum, alive: map[string]gossip.Director{"old": holder, "new": {}}}
+		for range 10 {
+			s.finish(time.Now().Add(-20*time.Second), true, false)
+		}
+		s.observe(&completeness{lost: time.Now()}, sum, nil, []node{{name: name, director: &holder}})
+		if wait := s.wait(false); wait > 0 != waits {
+			t.Errorf("with the %s holder, the next transfer begins in %v", name, wait)
+		}
+	}
+}
