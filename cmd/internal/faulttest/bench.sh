@@ -7,6 +7,7 @@
 # "served" is the time from the event until the real connections have responded or broken, and "complete" until the holder also has all
 # entries. A reboot counts from the start of the host, and a drain from the end of its real connections. CPU time is that of the daemons on
 # both directors until -aftermath later, without the kernel's sync threads. It includes time in which this machine ran other work.
+# With agents before Linux 6.14, most of it is the background reader's, and no event waits for a complete standby.
 set -eu
 
 log() { echo "$build/logs/connections-$1-$2${LABEL:+-$LABEL}.log"; }

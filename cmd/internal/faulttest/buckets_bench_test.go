@@ -32,7 +32,7 @@ func TestBuckets(t *testing.T) {
 		c.must(errors.Join(f.send(h, flagSYN, flagACK), f.checkComplete(h)))
 		time.Sleep(3 * time.Second) // newer kernels resize the table in the background
 		packet, listing := c.fastest(func() error { return f.send(h, flagACK) })/time.Duration(n), "too slow"
-		if n <= 100_000 || !c.listsSlowly() {
+		if n <= 100_000 || !listsSlowly() {
 			listing = c.fastest(func() error { return h.machine.Do(readConnections) }).Round(time.Millisecond).String()
 		}
 		fmt.Printf("| %d bits | %d entries | packet: %s | listing: %s |\n", c.readNumber("/sys/module/ip_vs/parameters/conn_tab_bits", ""), n,

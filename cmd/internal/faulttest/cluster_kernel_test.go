@@ -137,8 +137,8 @@ func newNetwork(t *testing.T, s shape) *cluster {
 		c.clients.running.Wait()
 		c.commands.Wait()
 		c.traffic.close()
-		if *printAll || t.Failed() {
-			fmt.Println(strings.Join(c.log.recent(*printAll), "\n"))
+		if !*printAll && t.Failed() {
+			fmt.Println(strings.Join(c.log.recent(), "\n"))
 		}
 	})
 	return c

@@ -93,10 +93,15 @@ func newBenchmark(t *testing.T) *benchmark {
 	}
 	b.awaitServers(b.fillers)
 	c.fillTables(b.pair)
-	c.await("a complete standby", c.checkCaughtUp)
+	if !reliesOnAgents() {
+		c.await("a complete standby", c.checkCaughtUp)
+	}
 	t.Logf("%7.2f filled; meanwhile, the VIP has moved %d times", c.log.now().Seconds(), c.watches[vip].state().moves-1)
 	return b
 }
+
+// reliesOnAgents reports whether the events do not wait for listings, which can take hours.
+func reliesOnAgents() bool { return *system == "agents" && listsSlowly() }
 
 // startDrover adds the services of the fillers last, so that no director fetches their sockets while those are created.
 func (b *benchmark) startDrover() {

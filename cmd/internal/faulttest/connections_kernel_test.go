@@ -60,7 +60,7 @@ func (c *cluster) awaitAccepted(list []*connection) error {
 }
 
 func (c *cluster) markReplicated() {
-	if c.listsSlowly() {
+	if listsSlowly() {
 		return
 	}
 	list := c.traffic.matching(isOpen)

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -203,11 +204,4 @@ func (f filler) checkComplete(h *host) error {
 }
 
 // listsSlowly reports whether the tables are large, and the kernel needs quadratic time to list them.
-func (c *cluster) listsSlowly() bool {
-	release, err := os.ReadFile("/proc/sys/kernel/osrelease")
-	c.must(err)
-	var major, minor int
-	_, err = fmt.Sscanf(string(release), "%d.%d", &major, &minor)
-	c.must(err)
-	return c.fillers != nil && slices.Compare([]int{major, minor}, []int{6, 14}) < 0
-}
+func listsSlowly() bool { return *tableSize > 0 && conntable.ResumesByCounting() }

@@ -55,7 +55,7 @@ func (c *cluster) promoteUnsynced(rng *rand.Rand) string {
 		for _, s := range services {
 			list = append(list, c.traffic.open(s, idle))
 		}
-		if err := c.awaitAccepted(list); err != nil || c.listsSlowly() {
+		if err := c.awaitAccepted(list); err != nil || listsSlowly() {
 			return err
 		}
 		entries, err := standby.entries(c.ctx)

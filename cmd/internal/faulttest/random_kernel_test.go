@@ -28,7 +28,7 @@ var (
 	patience    = flag.Duration("patience", 90*time.Second, "the limit of every wait; the kernel counts a failed handshake for 60 s")
 	persistence = flag.Bool("persistence", false, "begin with two rounds in which drains move persistent clients")
 	tableSize   = flag.Int("entries", 0, "the number of other established connections in the table of each director")
-	printAll    = flag.Bool("timeline", false, "print the whole timeline, instead of the last two rounds after a failure")
+	printAll    = flag.Bool("timeline", false, "print the timeline as it grows, instead of the last two rounds after a failure")
 )
 
 func TestRandomFaults(t *testing.T) {
@@ -39,6 +39,9 @@ func TestRandomFaults(t *testing.T) {
 		faultNamed(t, name)
 	}
 	*patience += time.Duration(*tableSize) * 500 * time.Microsecond // each listing also passes the entries of the other directors
+	if listsSlowly() {                                              // 95,000 entries take a minute, and a standby can need seven listings in a row
+		*patience *= 4
+	}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, seed) })
 	}

@@ -10,8 +10,8 @@ if [ "$1" = --one ]; then
   build=$2 mode=$3 seed=$4
   shift 4
   log=$build/logs/faults-$mode-$seed${LABEL:+-$LABEL}.log result=ok begin=$(date +%s)
-  "$build/drover" lab exec --memory 2048 --timeout 21m --module "ip_vs conn_tab_bits=${BITS:-18}" -- \
-    "$build/faulttest" -test.v -test.timeout 20m -test.run TestRandomFaults \
+  "$build/drover" lab exec --memory 2048 --timeout 61m --module "ip_vs conn_tab_bits=${BITS:-18}" -- \
+    "$build/faulttest" -test.v -test.timeout 60m -test.run TestRandomFaults \
     -programs "$build" -mode "$mode" -seed "$seed" "$@" >"$log" 2>&1 </dev/null || result=FAIL
   echo "$result: -mode $mode -seed $seed $*: $(($(date +%s) - begin)) s, $(grep -c 'SETUP REPEATED' "$log") setups repeated; $log"
   [ $result = ok ]

@@ -28,6 +28,9 @@ func (l *timeline) logf(source, format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lines = append(l.lines, fmt.Sprintf("%7.2f %-6s %s", l.now().Seconds(), source, fmt.Sprintf(format, args...)))
+	if *printAll {
+		fmt.Println(l.lines[len(l.lines)-1])
+	}
 }
 
 // mark returns the current position, for since.
@@ -49,11 +52,11 @@ func (l *timeline) beginRound() {
 	l.rounds = append(l.rounds, len(l.lines))
 }
 
-// recent returns the lines of the last two rounds, or all.
-func (l *timeline) recent(all bool) []string {
+// recent returns the lines of the last two rounds.
+func (l *timeline) recent() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if all || len(l.rounds) <= 2 {
+	if len(l.rounds) <= 2 {
 		return slices.Clone(l.lines)
 	}
 	return slices.Clone(l.lines[l.rounds[len(l.rounds)-2]:])

@@ -234,14 +234,14 @@ func (r *Reader) read(visitors []*visitor) {
 		}
 	})
 	for _, v := range visitors {
-		v.inexact, v.err = cost > cheapReading && soonest <= time.Since(began) && resumesByCounting(), err
+		v.inexact, v.err = cost > cheapReading && soonest <= time.Since(began) && ResumesByCounting(), err
 		close(v.batches)
 	}
 }
 
-// resumesByCounting reports whether the kernel counts the entries from the start of the table for each page of a listing, as before Linux
+// ResumesByCounting reports whether the kernel counts the entries from the start of the table for each page of a listing, as before Linux
 // 6.14 (commit 178883fd039d). That takes quadratic time, and skips an entry for each earlier one that has expired meanwhile.
-var resumesByCounting = sync.OnceValue(func() bool {
+var ResumesByCounting = sync.OnceValue(func() bool {
 	var system unix.Utsname
 	var major, minor int
 	if unix.Uname(&system) == nil {
