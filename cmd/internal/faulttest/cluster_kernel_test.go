@@ -117,7 +117,7 @@ func shapeOf(mode string, seed uint64) shape {
 	if seed%5 == 0 {
 		s.lease = "1s"
 	}
-	if *tableSize > 100_000 { // each director may list it with half a CPU, but all hosts share one
+	if *tableSize > 100_000 || listsSlowly() { // each director may list it with half a CPU, but all hosts share one
 		s.lease = "2s"
 	}
 	return s
