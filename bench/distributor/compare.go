@@ -30,13 +30,19 @@ func roundOrder(proxies []*proxy) []*proxy {
 
 // printComparisons prints the CPU time of the first version of Drover relative to each other one.
 func (t *table) printComparisons(w io.Writer, proxies []*proxy) {
+	printComparisons(w, proxies, len(t.Samples[proxies[len(proxies)-1].name]), func(name string, round int) float64 {
+		return t.Samples[name][round].CPU
+	})
+}
+
+func printComparisons(w io.Writer, proxies []*proxy, rounds int, cpu func(name string, round int) float64) {
 	for _, p := range proxies {
 		if p.comparedWith == nil {
 			continue
 		}
 		var ratios []float64
-		for round, s := range t.Samples[p.name] {
-			ratios = append(ratios, t.Samples[p.comparedWith.name][round].CPU/s.CPU)
+		for round := range rounds {
+			ratios = append(ratios, cpu(p.comparedWith.name, round)/cpu(p.name, round))
 		}
 		low, high := medianInterval(ratios)
 		fmt.Fprintf(w, "CPU time of %q / %q: %.3f (median of the rounds; 95 %% confidence: %s to %s)\n",

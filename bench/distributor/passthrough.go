@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -23,6 +22,7 @@ import (
 // passthrough is one way to pass TLS connections to the server.
 type passthrough struct {
 	proxy
+	hosts             *hosts
 	direct            bool
 	onProxy, onServer []int // the processes and kernel threads that work for it
 }
@@ -61,16 +61,26 @@ func (r *rig) measurePassthrough(ctx context.Context, o options, stdout io.Write
 		_, err := fmt.Fprintln(stdout, "\npassthrough: not measured, because the agents for direct return need root")
 		return nil, err
 	}
-	h, err := r.newHosts()
-	if err != nil {
-		return nil, err
-	}
-	defer h.close()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	ways, err := h.startPassthrough(ctx, o)
-	if err != nil {
-		return nil, err
+	var ways []*passthrough
+	for i, programs := range o.programs { // a host has only one agent
+		h, err := r.newHosts()
+		if err != nil {
+			return nil, err
+		}
+		defer h.close()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		own, err := h.startPassthrough(ctx, o, programs)
+		if err != nil {
+			return nil, err
+		}
+		if i > 0 {
+			own = own[1:]
+			for k, p := range own {
+				p.name, p.comparedWith = p.name+", "+programs, &ways[1+k].proxy
+			}
+		}
+		ways = append(ways, own...)
 	}
 	var rows []*proxy
 	for _, p := range ways {
@@ -79,22 +89,26 @@ func (r *rig) measurePassthrough(ctx context.Context, o options, stdout io.Write
 	for _, l := range loads {
 		l.Samples = map[string][][2]float64{}
 		for range o.rounds {
-			for _, i := range rand.Perm(len(ways)) {
-				v, err := h.measure(ctx, l, ways[i], time.Duration(o.seconds)*time.Second)
+			for _, row := range roundOrder(rows) {
+				p := ways[slices.Index(rows, row)]
+				v, err := p.hosts.measure(ctx, l, p, time.Duration(o.seconds)*time.Second)
 				if err != nil {
-					return nil, fmt.Errorf("%s: %s: %w", l.Name, ways[i].name, err)
+					return nil, fmt.Errorf("%s: %s: %w", l.Name, p.name, err)
 				}
-				l.Samples[ways[i].name] = append(l.Samples[ways[i].name], v)
+				l.Samples[p.name] = append(l.Samples[p.name], v)
 			}
 		}
 		l.print(stdout, rows)
+		printComparisons(stdout, rows, o.rounds, func(name string, round int) float64 {
+			return l.Samples[name][round][0] + l.Samples[name][round][1]
+		})
 		done = append(done, &l.figures)
 	}
 	return done, nil
 }
 
-func (h *hosts) startPassthrough(ctx context.Context, o options) ([]*passthrough, error) {
-	key := filepath.Join(h.dir, "cluster.key")
+func (h *hosts) startPassthrough(ctx context.Context, o options, programs string) ([]*passthrough, error) {
+	key := filepath.Join(h.home, "cluster.key")
 	errs := []error{h.announceVIP(ctx, key)}
 	start := func(host, config string, command ...string) []int {
 		pid, err := h.start(host, config, command...)
@@ -102,7 +116,7 @@ func (h *hosts) startPassthrough(ctx context.Context, o options) ([]*passthrough
 		return []int{pid}
 	}
 	drover := func(host, program, config string) []int {
-		return start(host, config, filepath.Join(o.programs[0], program), "--log-level", "error", "--config")
+		return start(host, config, filepath.Join(programs, program), "--log-level", "error", "--config")
 	}
 	agent := func(host, pool, address string) []int {
 		return drover(host, "drover-realserver", fmt.Sprintf("{pool: %s, drain: 0s, cluster: {name: %s, label: bench, address: %s, "+
@@ -114,14 +128,15 @@ func (h *hosts) startPassthrough(ctx context.Context, o options) ([]*passthrough
 			"pools: [{name: app, port: 443, real_servers: [10.2.0.2], return: %[2]s}]}", o.threads, how, port))
 	}
 	name, err := named("haproxy", o.haproxy[0])
-	server := slices.Concat(h.receivers["server"], start("server", nginxConf(h.dir, "passthrough", 1, fmt.Sprintf(
+	server := slices.Concat(h.receivers["server"], start("server", nginxConf(h.dir, filepath.Base(h.home), 1, fmt.Sprintf(
 		"server { listen 443 ssl; ssl_protocols TLSv1.3; ssl_certificate %[1]s/site.crt; ssl_certificate_key %[1]s/site.key; "+
 			"location / { return 200 %q; } location /large { root %[1]s; } }", h.dir, small)), o.nginx[0], "-p", h.dir, "-e", "stderr", "-c"))
 	haproxy := start("proxy", fmt.Sprintf(haproxyPassthrough, o.threads), o.haproxy[0], "-db", "-f")
 	ways := []*passthrough{
-		{proxy{name: name, port: 4431}, false, haproxy, server},
-		{proxy{name: "drover", port: 4432}, false, distributor(4432, "relay"), server},
-		{proxy{name: "drover, return: direct", port: 4433}, true, slices.Concat(distributor(4433, "direct"), agent("proxy", "front", "10.2.0.1")),
+		{proxy{name: name, port: 4431}, h, false, haproxy, server},
+		{proxy{name: "drover", port: 4432}, h, false, distributor(4432, "relay"), server},
+		{proxy{name: "drover, return: direct", port: 4433}, h, true,
+			slices.Concat(distributor(4433, "direct"), agent("proxy", "front", "10.2.0.1")),
 			slices.Concat(server, agent("server", "back", "10.2.0.2"))},
 	}
 	if err := errors.Join(append(errs, err)...); err != nil {

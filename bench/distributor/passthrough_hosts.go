@@ -26,6 +26,7 @@ import (
 // threads of its own, so that the kernel's work can be attributed to it.
 type hosts struct {
 	*rig
+	home      string // their own directory
 	world     *topology.World
 	receivers map[string][]int // IDs of those threads, by host
 	processes []*os.Process
@@ -48,7 +49,11 @@ var setup = [][2]string{
 
 func (r *rig) newHosts() (_ *hosts, err error) {
 	h := &hosts{rig: r, receivers: map[string][]int{}}
-	h.world, err = topology.New(nil, []topology.Host{{Name: "client"}, {Name: "proxy"}, {Name: "server"}}, r.dir)
+	h.home, err = os.MkdirTemp(r.dir, "passthrough")
+	if err != nil {
+		return nil, err
+	}
+	h.world, err = topology.New(nil, []topology.Host{{Name: "client"}, {Name: "proxy"}, {Name: "server"}}, h.home)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +147,7 @@ func receiveThreads() (ids []int) {
 
 // start starts a program on a host. Its last argument is a file with the configuration.
 func (h *hosts) start(host, config string, command ...string) (pid int, err error) {
-	file := filepath.Join(h.dir, fmt.Sprint("passthrough-", len(h.processes)), "conf")
+	file := filepath.Join(h.home, fmt.Sprint(len(h.processes)), "conf")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(config), 0o644)); err != nil {
 		return 0, err
 	}
