@@ -154,11 +154,13 @@ reboot_machine() {
   sleep 50 # in which systemd must not stop the unit; longer than the intervals of keepalives and checks
   vm systemctl is-active "$1"
   release
-  await 1200 vm "! grep -q $id /proc/sys/kernel/random/boot_id && systemctl is-active drover-director drover-realserver drover-drain"
+  await 1200 vm "! grep -q $id /proc/sys/kernel/random/boot_id && systemctl is-active drover-drain"
   vm '! journalctl | grep -E "ordering cycle|drover-drain.* dropped"'
 }
 
 reboot_director() {
+  vm 'cat >/etc/systemd/system/endless.service; systemctl add-wants multi-user.target endless' \
+    <<<$'[Service]\nType=oneshot\nExecStart=sleep infinity' # the next boot never finishes
   vm 'echo "net.ipv4.vs.conntrack = 1" >/etc/sysctl.d/90-site.conf; rm /etc/systemd/system/*.wants/nginx.service; systemctl daemon-reload'
   promote_machine
   await 120 hold 80 nginx # which now runs as if it had been started by hand

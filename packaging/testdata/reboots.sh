@@ -36,6 +36,7 @@ for m in one two three; do
 done
 synchronise one client 10.0.0.2
 for m in one two three; do on $m systemctl start multi-user.target echo; done # echo is not enabled
+on two systemd-run --quiet --no-block --service-type=oneshot sleep infinity # a start that never ends
 say "commands of docs/quick-start.md"
 . "$share/quick_start.sh"
 echo '  - {name: echo, address: 10.0.0.100, port: 7, scheduler: rr, checks: tcp, pool: web}' >>"$(root one)/etc/drover/site.yaml"
@@ -54,7 +55,7 @@ for m in three two one; do
   until_ok settled
 done
 on two systemctl is-active drover-drain
-on two systemctl restart drover-drain
+on two systemctl stop drover-drain # the next start of the agent starts it again
 on two systemctl kill --signal=KILL drover-realserver
 until_ok says two '^NRestarts=[1-9]' systemctl show drover-realserver
 until_ok on two systemctl is-active drover-realserver
