@@ -55,6 +55,9 @@ func (c *cluster) poll(limit time.Duration, condition func(context.Context) erro
 		if err == nil || time.Since(begin) > limit {
 			return err
 		}
+		if time.Since(begin) > slowWait && err.Error() != fmt.Sprint(previous) {
+			c.log.logf("test", "still waiting: %v", err)
+		}
 		previous = err
 	}
 }

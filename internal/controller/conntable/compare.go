@@ -1,6 +1,7 @@
 package conntable
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -70,7 +71,7 @@ func (b *batch) put(rec *record, e Entry, state string) {
 
 // mergeDirector adds the entries of another director that are missing, and takes those that are newer.
 func (b *batch) mergeDirector(l *DirectorList) {
-	b.out = slices.Grow(b.out, len(l.Entries))
+	b.out, b.firstAsked = slices.Grow(b.out, len(l.Entries)), cmp.Or(b.firstAsked, l.Asked)
 	for i := range l.Entries {
 		other := &l.Entries[i]
 		r, ok := b.route(other)
@@ -122,7 +123,7 @@ func (b *batch) mergeEntry(rec *record, other *Entry, r Route, l *DirectorList) 
 	// A template gets its full timeout, so two directors that routinely restored each other's would keep it forever.
 	case other.template() && (r.Drained || !held && l.Need == Routine):
 	case !exists:
-		b.recovered = b.recovered || !other.closed() && other.Last.Add(staleAfter).Before(l.Asked)
+		b.recovered = b.recovered || !other.closed() && other.Last.Add(staleAfter).Before(b.firstAsked)
 		b.put(rec, *other, other.State)
 	case own.template():
 		if differs && held && (!own.scheduled || !b.Holds(r.VIP)) {

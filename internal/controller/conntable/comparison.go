@@ -58,7 +58,8 @@ type Comparison struct {
 	servers    map[netip.Addr]completeList // the latest of each real server
 	held       map[netip.Addr]time.Time    // of the complete lists of directors; see [DirectorList]
 	inexact    int                         // number of inexact lists of directors
-	recovered  bool                        // the lists of directors in progress have added an idle connection
+	firstAsked time.Time                   // of the first list of a director; the kernels synchronise what has had packets since
+	recovered  bool                        // the lists of directors in progress have added a connection that was idle by then
 	withoutTCP bool                        // a list in held has no TCP connections
 	templates  templateSwaps
 

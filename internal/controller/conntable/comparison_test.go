@@ -255,3 +255,25 @@ func TestLongestTimeout(t *testing.T) {
 		t.Errorf("got %v, %v", r.LongestTimeout(), err)
 	}
 }
+
+// On a busy site, each slow list has new flows that are already idle. Only older ones show that the last list has skipped entries.
+func TestInexactListsEndDespiteNewFlows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := tableOf(new(slowKernel), Route{})
+		table.Holds = func(netip.Addr) bool { return false }
+		c := compare(t, table)
+		for i, step := range []struct {
+			idle  time.Duration
+			again bool
+		}{{time.Minute, true}, {2 * time.Minute, true}, {30 * time.Second, false}} {
+			flow := Entry{Protocol: ipvs.UDP, Client: nthClient(i), Virtual: vip, Destination: server, State: "UDP"}
+			flow.Last = time.Now().Add(-step.idle)
+			result, err := c.Add(&Evidence{Directors: []DirectorList{{Part: Part{Need: Urgent}, Asked: time.Now(), Inexact: true,
+				Held: map[netip.Addr]time.Time{vip.Addr(): time.Now()}, Entries: []Entry{flow}}}})
+			if err != nil || result.Again != step.again {
+				t.Errorf("list %d, with a flow that is idle for %v: %+v, %v", i+1, step.idle, result, err)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}
