@@ -107,18 +107,30 @@ func (m *move) step(round time.Duration) (o outlook) {
 	o.missing = !late && m.r.mayLackAgents() // before the list of agents, which can grow meanwhile
 	o.uncertain = round < afterRelay
 	for _, n := range append(m.r.agentNodes(), m.r.directorNodes(m.r.o.Directors())...) {
-		x := m.of(n)
+		x, since, need := m.of(n), m.at.Add(round), conntable.Urgent
+		// Sockets that were added without a reading only count with the next list, and the audit may be minutes away.
+		if late && n.agent != nil && x.need == conntable.Urgent && !x.asked.Before(since) {
+			since, need = x.asked.Add(1), conntable.Routine
+		}
 		if late && x.stalled() {
-			returned := time.Since(x.failed) > 2*stream.RequestTimeout // such as the director whose failure has caused the move
-			if x.asked.IsZero() && !returned && !slices.Contains(m.silent, n.name) {
-				m.silent = append(m.silent, n.name)
+			m.giveUp(n, &x)
+			if n.agent != nil && time.Since(x.failed) > firstAuditDelay {
+				m.ask([]node{n}, since, need)
 			}
 			continue
 		}
-		o.lists = len(m.ask([]node{n}, m.at.Add(round), conntable.Urgent)) > 0 || o.lists
+		o.lists = len(m.ask([]node{n}, since, need)) > 0 || o.lists
 		m.expect(&o, n, &x, late)
 	}
 	return o
+}
+
+// giveUp records that nothing waits for a node any longer.
+func (m *move) giveUp(n node, x *source) {
+	returned := time.Since(x.failed) > 2*stream.RequestTimeout // such as the director whose failure has caused the move
+	if x.asked.IsZero() && !returned && !slices.Contains(m.silent, n.name) {
+		m.silent = append(m.silent, n.name)
+	}
 }
 
 // expect adds what depends on a node. The list of a director can take minutes, so it then only counts if agents cannot replace it.

@@ -3,6 +3,7 @@ package recall
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -183,4 +184,29 @@ func TestNewHolderEndsTheBackoff(t *testing.T) {
 			t.Errorf("with the %s holder, the next transfer begins in %v", name, wait)
 		}
 	}
+}
+
+// Audits only follow the last reading, which can take minutes. Sockets must count before, which needs a second list, and an agent that was
+// silent must still save its connections.
+func TestAgentsAreAskedDuringALongReading(t *testing.T) {
+	simulate(t, func(s *site) {
+		d, returns := s.director("d1"), time.Now().Add(settles+2*moveLimit)
+		d.takes = time.Hour
+		s.agent("good", "10.0.0.11", after(0))
+		s.agent("paused", "10.0.0.12", func(ctx context.Context) (gossip.Recalled, error) { return after(time.Until(returns))(ctx) })
+		time.Sleep(settles)
+		d.SetRole("default", true, 1)
+		time.Sleep(moveLimit)
+		d.take()
+		time.Sleep(5 * time.Minute)
+		got := make(map[string][]conntable.Need)
+		for _, ev := range d.take() {
+			name := ev.Servers[0].Addresses[0].String()
+			got[name] = append(got[name], ev.Servers[0].Need)
+		}
+		want := map[string][]conntable.Need{"10.0.0.11": {conntable.Routine}, "10.0.0.12": {conntable.Urgent, conntable.Routine}}
+		if !reflect.DeepEqual(got, want) {
+			s.t.Errorf("the lists after the rounds: got %v, want %v", got, want)
+		}
+	})
 }

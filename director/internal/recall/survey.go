@@ -36,6 +36,7 @@ type source struct {
 
 	// These describe the latest complete list.
 	asked          time.Time
+	need           conntable.Need
 	waiting, again bool // see [conntable.Result]
 	whole          bool // the director has had all connections of its groups
 	// held is [conntable.DirectorList].Held. It is kept for later lists, which can begin long after the director has given up a group.
@@ -168,7 +169,7 @@ func (s *survey) fetch(n node, last source, need conntable.Need) {
 			s.r.o.Log.Debug("failed to get the connections of a node", "node", n.name, "error", err)
 			return
 		}
-		x.asked, x.waiting, x.again, x.whole, x.held = asked, all.Waiting, all.Again, last.whole, last.held
+		x.asked, x.need, x.waiting, x.again, x.whole, x.held = asked, need, all.Waiting, all.Again, last.whole, last.held
 		s.unsettled = true
 	})
 	wakeup.Signal(s.news)
