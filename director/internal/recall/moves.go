@@ -173,7 +173,7 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 				len(m.silent), slices.Min(m.silent))
 		}
 		if o == (outlook{}) && !busy && m.mayEnd(round) {
-			m.recount()
+			m.recount(round)
 			break
 		}
 		if round >= lastRound && !r.getsTraffic() { // a standby again, which only needs the table of the holder
@@ -194,12 +194,13 @@ func (m *move) mayEnd(round time.Duration) bool {
 }
 
 // recount has the connections of the agents counted anew, unless traffic moves again. The first audit ends what this revives.
-func (m *move) recount() {
+func (m *move) recount(round time.Duration) {
 	m.mu.Lock()
 	m.settling = true
 	m.mu.Unlock()
 	go m.read(true)
 	for m.settle() && len(m.r.moves) == 0 && m.await() {
+		m.step(round) // for agents that return meanwhile
 	}
 }
 

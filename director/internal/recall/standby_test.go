@@ -189,16 +189,21 @@ func TestNewHolderEndsTheBackoff(t *testing.T) {
 // Audits only follow the last reading, which can take minutes. Sockets must count before, which needs a second list, and an agent that was
 // silent must still save its connections.
 func TestAgentsAreAskedDuringALongReading(t *testing.T) {
+	t.Run("the first reading", func(t *testing.T) { testLateAgent(t, 30*time.Second) })
+	t.Run("the recount", func(t *testing.T) { testLateAgent(t, 125*time.Second) })
+}
+
+func testLateAgent(t *testing.T, silence time.Duration) {
 	simulate(t, func(s *site) {
-		d, returns := s.director("d1"), time.Now().Add(settles+2*moveLimit)
-		d.takes = time.Hour
+		d, returns := s.director("d1"), time.Now().Add(settles+silence)
+		d.takes = time.Minute
 		s.agent("good", "10.0.0.11", after(0))
 		s.agent("paused", "10.0.0.12", func(ctx context.Context) (gossip.Recalled, error) { return after(time.Until(returns))(ctx) })
 		time.Sleep(settles)
 		d.SetRole("default", true, 1)
 		time.Sleep(moveLimit)
 		d.take()
-		time.Sleep(5 * time.Minute)
+		time.Sleep(silence)
 		got := make(map[string][]conntable.Need)
 		for _, ev := range d.take() {
 			name := ev.Servers[0].Addresses[0].String()

@@ -123,7 +123,7 @@ func (b *batch) mergeEntry(rec *record, other *Entry, r Route, l *DirectorList) 
 	// A template gets its full timeout, so two directors that routinely restored each other's would keep it forever.
 	case other.template() && (r.Drained || !held && l.Need == Routine):
 	case !exists:
-		b.recovered = b.recovered || !other.closed() && other.Last.Add(staleAfter).Before(b.firstAsked)
+		b.recovered = b.recovered || !other.closed() && other.Last.Before(b.firstAsked) && other.Last.Add(staleAfter).Before(l.Asked)
 		b.put(rec, *other, other.State)
 	case own.template():
 		if differs && held && (!own.scheduled || !b.Holds(r.VIP)) {

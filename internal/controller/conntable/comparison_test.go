@@ -265,7 +265,7 @@ func TestInexactListsEndDespiteNewFlows(t *testing.T) {
 		for i, step := range []struct {
 			idle  time.Duration
 			again bool
-		}{{time.Minute, true}, {2 * time.Minute, true}, {30 * time.Second, false}} {
+		}{{time.Minute, true}, {65 * time.Second, true}, {30 * time.Second, false}} {
 			flow := Entry{Protocol: ipvs.UDP, Client: nthClient(i), Virtual: vip, Destination: server, State: "UDP"}
 			flow.Last = time.Now().Add(-step.idle)
 			result, err := c.Add(&Evidence{Directors: []DirectorList{{Part: Part{Need: Urgent}, Asked: time.Now(), Inexact: true,
