@@ -740,3 +740,22 @@ func TestRelay(t *testing.T) {
 		}
 	}
 }
+
+func TestHushEndsBeforeTheStallIfTheProcessRuns(t *testing.T) {
+	p := newPair(t)
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{Port: port})
+	must(t, err)
+	defer func() { _ = l.Close() }()
+	f := p.open(Options{Stall: time.Hour})
+	set(t, f)
+	must(t, f.Lift("web"))
+	c, began := p.vanish(l, vip4), time.Now()
+	must(t, f.Hush("web", quiet/4))
+	must(t, f.Hush("web", quiet)) // the end of the first must not affect it
+	must(t, c.SetDeadline(time.Now().Add(3*patience)))
+	_, err = c.Write([]byte("x"))
+	must(t, err)
+	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, unix.ECONNRESET) || time.Since(began) < quiet {
+		t.Errorf("got %v after %v, want a reset after at least %v", err, time.Since(began), quiet)
+	}
+}
