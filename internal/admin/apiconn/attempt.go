@@ -13,6 +13,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // maxListing replaces [MaxBody] for the responses that have up to a kilobyte for each real server of each service.
@@ -145,7 +147,7 @@ func (c *Conn) exchange(req *http.Request, e *endpoint, out any) error {
 		return nil
 	}
 	if err := json.Unmarshal(b, out); err != nil {
-		return fmt.Errorf("invalid response of %s: %w", e.where, err)
+		return fmt.Errorf("invalid response of %s: %w", e.where, plaintext.RequestError(err))
 	}
 	return nil
 }
@@ -160,7 +162,7 @@ func (c *Conn) noResponse(ctx context.Context, e *endpoint, what string, err err
 			err = call.Err
 		}
 	}
-	return &NoResponseError{Err: fmt.Errorf("%s %s at %s: %w", what, c.daemon, e.where, err), Where: e.where}
+	return &NoResponseError{Err: fmt.Errorf("%s %s at %s: %w", what, c.daemon, e.where, plaintext.RequestError(err)), Where: e.where}
 }
 
 func (c *Conn) responseError(e *endpoint, resp *http.Response, body []byte) *ResponseError {

@@ -6,16 +6,16 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // Options configures a comparison.
@@ -154,10 +154,7 @@ func (o *Options) fetch(ctx context.Context, c *http.Client, q Request) response
 	}
 	res, err := c.Do(r)
 	if err != nil {
-		if u := (*url.Error)(nil); errors.As(err, &u) {
-			err = u.Err
-		}
-		return response{err: err.Error()}
+		return response{err: plaintext.RequestError(err).Error()}
 	}
 	defer res.Body.Close() //nolint:errcheck // read only
 	out := response{status: res.StatusCode, header: res.Header}
@@ -167,7 +164,7 @@ func (o *Options) fetch(ctx context.Context, c *http.Client, q Request) response
 	sum, begin := sha256.New(), &bytes.Buffer{}
 	out.size, err = io.Copy(io.MultiWriter(sum, &limited{begin, 64 << 10}), io.LimitReader(res.Body, maxBody))
 	if err != nil {
-		out.err = "the body is truncated: " + err.Error()
+		out.err = "the body is truncated: " + plaintext.RequestError(err).Error()
 	}
 	out.begin = begin.Bytes()
 	sum.Sum(out.sum[:0])
