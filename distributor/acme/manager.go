@@ -124,13 +124,16 @@ func (m *Manager) Serve(f *config.File) {
 	}
 	m.wants = wants
 	m.store(false)
+	if m.markResumed() {
+		m.store(true)
+	}
 	m.signalChange()
 }
 
 // apply puts the certificates of the state into use and announces them.
 func (m *Manager) apply() {
 	use := map[string]*tls.Certificate{}
-	for id := range m.state {
+	for _, id := range slices.AppendSeq(m.ids(), maps.Values(m.formerCertificates())) {
 		if pair := m.pair(id, nameOf(id)); pair != nil {
 			use[id] = pair
 		}

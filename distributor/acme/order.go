@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -65,6 +66,13 @@ func (o *order) place(ctx context.Context) (acme.Order, error) {
 
 // begin logs in and requests a new order.
 func (o *order) begin(ctx context.Context) (x acme.Order, err error) {
+	if _, err := o.client.GetDirectory(ctx); err != nil {
+		_, unanswered := errors.AsType[*url.Error](err)
+		if _, status := o.transport.demanded(); !unanswered && status < http.StatusBadRequest && ctx.Err() == nil {
+			err = errors.New("the response is something else; check the address")
+		}
+		return x, fmt.Errorf("failed to read the ACME directory %s: %w", o.from.Directory, plaintext.RequestError(err))
+	}
 	for _, verify := range []bool{false, true} { // some servers report a deactivated account only here
 		o.account, err = o.login(ctx, verify)
 		if err != nil {

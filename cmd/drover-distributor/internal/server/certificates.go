@@ -40,7 +40,11 @@ func (e *expiry) log(log *slog.Logger, list []proxy.CertificateStatus, problems 
 		add(list[i].Warning(time.Now()))
 	}
 	for _, p := range problems {
-		add(fmt.Sprintf("failed to obtain a certificate for %s: %s; next attempt at %s", p.Name, p.Error, p.Retry.UTC().Format(time.DateTime)))
+		next := "retrying"
+		if !p.Retry.IsZero() {
+			next = "next attempt at " + p.Retry.UTC().Format(time.DateTime+" MST")
+		}
+		add(fmt.Sprintf("failed to obtain a certificate for %s: %s; %s", p.Name, p.Error, next))
 	}
 	e.warnings = now
 }
