@@ -155,6 +155,7 @@ reboot_machine() {
   vm systemctl is-active "$1"
   release
   await 1200 vm "! grep -q $id /proc/sys/kernel/random/boot_id && systemctl is-active drover-drain"
+  await 120 vm 'systemctl is-active drover-director; systemctl is-active drover-realserver'
   vm '! journalctl | grep -E "ordering cycle|drover-drain.* dropped"'
 }
 
@@ -188,6 +189,9 @@ bypasses() {
 }
 
 direct_server() {
+  # The defaults of firewalld, until the next reboot. The interface only sees a part of each spliced connection.
+  vm 'sysctl -q net.ipv4.conf.{all,eth0}.rp_filter=1
+    nft "table inet strict { chain in { type filter hook input priority 0; ct state invalid drop; }; }"'
   truncate -s 4M large
   host proxy lan 10.0.0.14 10.0.0.1
   echo "{pool: proxy, cluster: {name: proxy, address: 10.0.0.14, key_file: $files/10.0.0.13/cluster.key, join: [10.0.0.12]}}" >proxy.yaml
@@ -209,6 +213,7 @@ direct_distributor() {
 }
 
 reboot_distributor() {
+  vm 'rm /etc/systemd/system/*.wants/endless.service'
   await 120 hold 8000 '200 OK'
   reboot_machine drover-distributor
   await 300 bypasses 444 tap0
