@@ -39,8 +39,8 @@ func TestRandomFaults(t *testing.T) {
 		faultNamed(t, name)
 	}
 	*patience += time.Duration(*tableSize) * 500 * time.Microsecond // each listing also passes the entries of the other directors
-	if listsSlowly() {                                              // 95,000 entries take a minute, and a standby can need seven listings in a row
-		*patience *= 4
+	if listsSlowly() {
+		*patience *= 4 // 95,000 entries take a minute, and a standby can need seven listings in a row
 	}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, seed) })
