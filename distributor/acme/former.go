@@ -1,12 +1,15 @@
 package acme
 
-// formerCertificates returns for each name the identifier of the certificate of earlier settings that was in use last. Others may come from
-// a server that was only tried, such as one for staging. mu is held.
+import "time"
+
+// formerCertificates returns for each name the identifier of the unexpired certificate of earlier settings that was in use last. Others
+// may come from a server that was only tried, such as one for staging. mu is held.
 func (m *Manager) formerCertificates() map[string]string {
 	out := map[string]string{}
 	for id, e := range m.state {
+		name := nameOf(id)
 		_, wanted := m.wants[id]
-		if name := nameOf(id); !wanted && m.pair(id, name) != nil && e.Updated >= m.state[out[name]].Updated {
+		if leaf := m.leaf(id, name); !wanted && leaf != nil && time.Now().Before(leaf.NotAfter) && e.Updated >= m.state[out[name]].Updated {
 			out[name] = id
 		}
 	}
