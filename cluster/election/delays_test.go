@@ -58,6 +58,23 @@ func TestHandoverWithLongLeases(t *testing.T) {
 	n.want("g", "d1")
 }
 
+// A takeover is the busiest moment of a director, so its first lease must already be as long as its delays require.
+func TestFirstLeaseOfDelayedStandby(t *testing.T) {
+	n := newNet(t, durable(three()...)...)
+	n.run(time.Second)
+	n.stop("d2", 450*ms) // a standby is only due twice in each lease
+	n.run(n.now + time.Second)
+	n.do(n.core("d2"), n.core("d2").Promote(n.now, "g", false))
+	n.run(n.now + 6*ms)
+	n.want("g", "d2")
+	changes := len(n.log)
+	n.stop("d2", 500*ms)
+	n.run(n.now + time.Second)
+	if len(n.log) != changes {
+		t.Errorf("roles changed:\n%s", strings.Join(n.log, "\n"))
+	}
+}
+
 // A voter that may have granted longer leases before its restart waits until they have expired. The group is free once the holder releases
 // it.
 func TestGrantsOutliveVoterRestart(t *testing.T) {
