@@ -118,16 +118,22 @@ func dial(t *testing.T) *ipvs.Client {
 // two outputs of this package, before and after that of ipvsadm, are equal.
 func same(t *testing.T, args string, ours func(*bytes.Buffer) error) {
 	t.Helper()
+	list := func() string { return ipvstest.Ipvsadm(t, append([]string{"-L", "-n"}, strings.Fields(args)...)...) }
 	for try := 0; ; try++ {
 		var before, after bytes.Buffer
 		if err := ours(&before); err != nil {
 			t.Fatal(err)
 		}
-		theirs := ipvstest.Ipvsadm(t, append([]string{"-L", "-n"}, strings.Fields(args)...)...)
+		theirs := list()
 		if err := ours(&after); err != nil {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(before.Bytes(), after.Bytes()) && try < 50 {
+			continue
+		}
+		// ipvsadm can skip services while Linux 7 resizes their hash table, which it does in the background.
+		if theirs != after.String() && try < 50 && theirs != list() {
+			t.Logf("the output of ipvsadm -Ln %s has changed by itself", args)
 			continue
 		}
 		if theirs != after.String() {
