@@ -58,7 +58,7 @@ func (s *standby) observe(c *completeness, sum conntable.Summary, own *gossip.Co
 	for _, n := range holders {
 		was, known := s.alive[n.name]
 		unheard = unheard || !known
-		if (node{director: &was}).idle() { // a takeover has interrupted the last transfers, which says nothing about the next
+		if (node{director: &was}).idle() { // a takeover has interrupted the last transfers, so the next one need not wait
 			s.backoff = 0
 		}
 		if other := n.director.Conns; other != nil && own != nil {
