@@ -217,20 +217,22 @@ func (c *Core) moreDelayed() bool {
 	})
 }
 
+// prepareLease requests the record that this voter needs to grant a lease of the given length.
+func (c *Core) prepareLease(requested time.Duration) {
+	most := min(requested, LongestLease)
+	if most > c.cfg.Lease && !c.broken.noNote && (c.recorded.Lease < most || c.recorded.Until < c.now+recordFor/2) {
+		c.neededLease = max(c.neededLease, most)
+	}
+}
+
 // grantable returns the lease that this voter can grant if a candidate requests the given one; 0 is the configured lease.
 func (c *Core) grantable(requested time.Duration) time.Duration {
 	most := min(requested, LongestLease)
-	if c.broken.old {
-		return c.cfg.Lease
-	}
-	if most <= c.cfg.Lease {
+	if most <= c.cfg.Lease || c.broken.old {
 		return c.cfg.Lease
 	}
 	if c.broken.noNote {
 		return most
-	}
-	if c.recorded.Lease < most || c.recorded.Until < c.now+recordFor/2 {
-		c.neededLease = max(c.neededLease, most)
 	}
 	return max(c.cfg.Lease, min(most, c.recorded.Lease, c.recorded.Until-c.now).Truncate(time.Microsecond))
 }

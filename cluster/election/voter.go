@@ -119,7 +119,7 @@ func (c *Core) readRequest(candidate *peer, m *Message, e *Entry) {
 	}
 	c.inferList(m, e)
 	candidate.wantedLease = e.Left
-	c.grantable(e.Left) // requests the record now, or the first lease of a standby would be short
+	c.prepareLease(e.Left) // also for a probe, or the first lease of a standby would be short
 }
 
 // offerSession sends a session number to a candidate whose session this voter does not know.
