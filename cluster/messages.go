@@ -92,6 +92,8 @@ func (n *Node) fresh(e *envelope) bool {
 	known := uint64(0)
 	if m := n.members[e.from]; m != nil && m.State == Alive {
 		known = m.Start
+	} else if m != nil { // no running process has that name, and gossip takes a few rounds to admit the next one
+		known = e.epoch
 	}
 	return s.take(e, known, now)
 }

@@ -215,7 +215,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	})
 	also = append(also, func(ctx context.Context) { d.recall.Run(ctx, d.Controller) }, d.custody.Run, d.follower.PlantSeed)
 	for _, f := range append([]func(context.Context){d.Eligibility.run, d.reach.Run, d.follow, d.heartbeats.run, d.sharing.run, d.announce,
-		d.follower.Run, d.anycast.Run}, also...) {
+		d.follower.Run, d.anycast.Run, d.contactRestartedVoters}, also...) {
 		group.Go(func() { f(ctx) })
 	}
 	select {

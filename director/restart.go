@@ -28,3 +28,17 @@ func (d *Director) AwaitRestart(ctx context.Context) (gossip.RestartTurn, error)
 func (d *Director) restartLeft() time.Duration {
 	return max(time.Duration(d.restarting.Load())-lease.Now(), 0)
 }
+
+// contactRestartedVoters refreshes the election whenever a member changes, until ctx ends. The election cannot detect a restart by itself
+// before its next request, and gossip may drop the messages of a new process until it is a member.
+func (d *Director) contactRestartedVoters(ctx context.Context) {
+	members, stop := d.Node.WatchMembers()
+	defer stop()
+	for d.Election.Refresh(ctx) == nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-members:
+		}
+	}
+}

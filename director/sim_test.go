@@ -39,7 +39,8 @@ func (w *world) found(voters []string, keys, group string) {
 		w.configure(name, voters, keys)
 	}
 	w.boot(voters...)
-	w.until(5*time.Second, "the first change", func() bool { return w.edit(voters[0], func(string) string { return site(group) }) == nil })
+	limit := 5*time.Second + w.director(voters[0]).Settings.Lease // for which new voters grant nothing
+	w.until(limit, "the first change", func() bool { return w.edit(voters[0], func(string) string { return site(group) }) == nil })
 	w.until(5*time.Second, "the VIP is served", func() bool { return w.holder() != "" })
 	time.Sleep(3 * time.Second)
 }

@@ -57,6 +57,7 @@ type simHost struct {
 
 	// While a process runs:
 	director *Director
+	node     *cluster.Node
 	stop     func() // returns when it has ended
 }
 
@@ -206,11 +207,13 @@ func (w *world) boot(names ...string) {
 		w.reconnect()
 		ctx, cancel := context.WithCancel(context.Background())
 		var d *Director
+		var node *cluster.Node
 		var run func(context.Context)
 		if name[0] == 'd' {
 			d, run = w.newDirector(h, f, transport)
+			node = d.Node
 		} else {
-			run = w.newWitness(f.Cluster, transport)
+			node, run = w.newWitness(f.Cluster, transport)
 		}
 		ended := make(chan struct{})
 		w.all.Go(func() {
@@ -218,7 +221,7 @@ func (w *world) boot(names ...string) {
 			run(ctx)
 		})
 		w.mu.Lock()
-		h.director, h.stop = d, func() { cancel(); <-ended }
+		h.director, h.node, h.stop = d, node, func() { cancel(); <-ended }
 		w.mu.Unlock()
 		synctest.Wait()
 	}
@@ -256,7 +259,7 @@ func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Hos
 	}
 }
 
-func (w *world) newWitness(o *settings.Options, transport *clustertest.Host) func(context.Context) {
+func (w *world) newWitness(o *settings.Options, transport *clustertest.Host) (*cluster.Node, func(context.Context)) {
 	log := slog.New(slog.DiscardHandler)
 	options := gossip.Options(o, cluster.Witness, log, nil)
 	options.Transport = transport
@@ -268,7 +271,7 @@ func (w *world) newWitness(o *settings.Options, transport *clustertest.Host) fun
 		w.must(err)
 		parts = append(parts, keeper.Run)
 	}
-	return func(ctx context.Context) {
+	return node, func(ctx context.Context) {
 		var group sync.WaitGroup
 		for _, run := range append(parts, node.Run) {
 			group.Go(func() { _ = run(ctx) })

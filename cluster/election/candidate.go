@@ -580,7 +580,11 @@ func (c *Core) processEntry(g, v int, m *Message, e Entry) {
 			c.scheduleCampaign(g)
 		}
 	case Released:
+		handedOver := w.releasing && w.releaseName != ""
 		w.releasing = false
+		if handedOver && r.phase == waiting { // the successor can only hand the group back to a candidate that is known to wait
+			c.sendProbe(g, v)
+		}
 	case Refused:
 		c.processRefusal(g, v, m, e)
 	}
@@ -737,6 +741,19 @@ func (c *Core) handleFreed(g, v int, e Entry) {
 // Renew requests the next renewal of all leases now.
 func (c *Core) Renew(now time.Duration) Output {
 	c.begin(now)
+	c.renewNow()
+	return c.finish()
+}
+
+// Refresh repeats the renewals and probes of this candidate now. Call it when a voter may have been restarted: that voter grants nothing until
+// the holder of its earlier grant has contacted it, and does not know which candidates are waiting.
+func (c *Core) Refresh(now time.Duration) Output {
+	c.begin(now)
+	for g := range c.candidacies {
+		if r := &c.candidacies[g]; r.phase == waiting && !r.nextRequested { // a probe would cancel that request
+			r.probeAt = c.now
+		}
+	}
 	c.renewNow()
 	return c.finish()
 }

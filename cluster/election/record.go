@@ -1,6 +1,9 @@
 package election
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Record is the state that a voter must find on its disk after a restart. The zero value means that the voter has granted no leases, or
 // none longer than [Config.Lease].
@@ -35,6 +38,12 @@ func (c *Core) resumeRecord() {
 	if !r.SelfOnly {
 		c.silentUntil = max(c.now+c.cfg.Lease, min(r.Until, c.now+r.Lease))
 	}
+}
+
+// Silent reports whether this voter refuses a group because of leases that it may have granted before its start.
+func (c *Core) Silent() bool {
+	return c.self >= 0 && c.cfg.Mode == LeaseMode && c.now < c.silentUntil &&
+		slices.ContainsFunc(c.grants, func(t grant) bool { return !t.settled })
 }
 
 // requestRecord asks the caller to store a new record if this voter needs one. Only one request is pending at a time.

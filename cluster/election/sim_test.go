@@ -660,6 +660,7 @@ func (s *sim) breakSomething() {
 		}
 	case 11:
 		s.mood()
+		s.refresh(n)
 	case 12, 13: // recorded packets are replayed
 		for range 1 + s.r.IntN(20) {
 			if len(s.past) > 0 {
@@ -691,6 +692,12 @@ func (s *sim) breakSomething() {
 }
 
 func up(n *simNode) bool { return !n.down && !n.paused }
+
+func (s *sim) refresh(n *simNode) {
+	if up(n) {
+		s.act(n, n.core.Refresh(n.local(s.now)))
+	}
+}
 
 func (s *sim) heal() {
 	for i := range s.cut {

@@ -32,6 +32,8 @@ type Options struct {
 	// Late is called if Run's goroutine was scheduled more than a quarter of the lease too late, because the process was stopped or the CPU
 	// is overloaded. It must not block.
 	Late func(by time.Duration)
+	// Silent is called when [election.Core.Silent] changes; by New if it is true at first. It must not block.
+	Silent func(bool)
 	// Notes stores the state that a voter needs after a restart. If it is nil, the voter grants no leases longer than the configured one,
 	// and may forget which version is acknowledged.
 	Notes *Notes
@@ -62,6 +64,7 @@ type Keeper struct {
 
 	core       *election.Core
 	confirming []confirming
+	silent     bool // as last reported
 
 	notesMu      sync.Mutex // held while the notes are written
 	notesFailing atomic.Bool
@@ -134,7 +137,15 @@ func New(opts Options) (*Keeper, error) {
 	for _, g := range opts.Config.Groups {
 		k.groups[g] = new(atomic.Int64)
 	}
+	k.reportSilence()
 	return k, nil
+}
+
+func (k *Keeper) reportSilence() {
+	if k.opts.Silent != nil && k.silent != k.core.Silent() {
+		k.silent = !k.silent
+		k.opts.Silent(k.silent)
+	}
 }
 
 // String identifies the task in logs.
@@ -191,6 +202,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 			k.opts.Late(late)
 		}
 		k.confirmed()
+		k.reportSilence()
 		due = k.core.Next()
 		timer.Reset(max(due-k.opts.Now(), 0))
 	}
@@ -461,6 +473,11 @@ func (k *Keeper) Renew(ctx context.Context, group string) bool {
 	case <-ctx.Done():
 	}
 	return false
+}
+
+// Refresh implements [election.Core.Refresh].
+func (k *Keeper) Refresh(ctx context.Context) error {
+	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.Refresh(now) })
 }
 
 // enqueue adds a call that waits for the voters. Only the goroutine of Run may call it.

@@ -54,6 +54,7 @@ const (
 	KeysRecord         = "spec-keys"    // of distributors, JSON of the list of keys that they support, as in Director
 	CertificatesRecord = "certificates" // of distributors, JSON of Certificates
 	RestartRecord      = "restart"      // of voters, JSON of Restart
+	SilentRecord       = "silent"       // of voters, true while they grant nothing after a start
 	VotersRecord       = "voters"       // of directors and voters, JSON of Voters
 )
 
@@ -115,8 +116,8 @@ var firstEpoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // start. If it is empty, leases have the configured length, and the voters in the files must not change.
 var NotesDir string
 
-// NewKeeper creates the keeper of a node's leases. epoch is the largest epoch known to have been used. Config
-// and Send of opts are set by NewKeeper, except Config.Identity. If opts has Listed, the caller must call [PublishVoters] there.
+// NewKeeper creates the keeper of a node's leases. epoch is the largest epoch known to have been used. Config,
+// Send and Silent of opts are set by NewKeeper, except Config.Identity. If opts has Listed, the caller must call [PublishVoters] there.
 func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch uint64, log *slog.Logger, opts lease.Options) (*lease.Keeper, error) {
 	var seed [16]byte
 	if _, err := rand.Read(seed[:]); err != nil {
@@ -152,6 +153,11 @@ func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch ui
 		addr, _ := o.Voter(to)
 		if err := node.Send(to, addr, KindLease, message); err != nil {
 			log.Debug("failed to send a message of the election", "to", to, "error", err)
+		}
+	}
+	opts.Silent = func(silent bool) {
+		if err := Publish(node, SilentRecord, silent); err != nil {
+			log.Warn("failed to announce whether this node votes", "error", err)
 		}
 	}
 	if NotesDir != "" && mode == election.LeaseMode {

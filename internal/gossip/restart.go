@@ -57,12 +57,17 @@ func AwaitRestart(ctx context.Context, n *cluster.Node, voters []string) (Restar
 	}
 }
 
-// restartsBefore returns the voters that are restarting, or will restart before this one.
+// restartsBefore returns the voters that are restarting, do not vote again yet, or will restart before this one.
 func restartsBefore(n *cluster.Node, voters []string) (out []string) {
+	for _, r := range n.Records(SilentRecord) {
+		if r.State == cluster.Alive && string(r.Value) == "true" {
+			out = append(out, r.Node)
+		}
+	}
 	for _, r := range n.Records(RestartRecord) {
 		var x Restart
 		m, ok := n.Member(r.Node)
-		if !ok || r.Node == n.Name() || !slices.Contains(voters, r.Node) || json.Unmarshal(r.Value, &x) != nil || x.Start != m.Start {
+		if !ok || json.Unmarshal(r.Value, &x) != nil || x.Start != m.Start {
 			continue // no restart pending, or already restarted
 		}
 		waits := !x.Begun && m.State == cluster.Alive && r.Node < n.Name()
@@ -71,5 +76,6 @@ func restartsBefore(n *cluster.Node, voters []string) (out []string) {
 			out = append(out, r.Node)
 		}
 	}
-	return out
+	slices.Sort(out)
+	return slices.DeleteFunc(slices.Compact(out), func(name string) bool { return name == n.Name() || !slices.Contains(voters, name) })
 }
