@@ -43,8 +43,8 @@ type file struct {
 	lost         int
 }
 
-func read(path string) (*file, error) {
-	b, err := plaintext.ReadPEM(path)
+func read(readPEM func(string) ([]byte, error), path string) (*file, error) {
+	b, err := readPEM(path)
 	if err != nil {
 		return nil, err
 	}
@@ -126,11 +126,16 @@ func (f *file) key() ([]byte, error) {
 
 // KeyPair reads a certificate with its chain, and its private key.
 func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	chain, err := read(certFile)
-	if err != nil {
-		return tls.Certificate{}, err
+	return KeyPairFrom(plaintext.ReadPEM, certFile, keyFile)
+}
+
+// KeyPairFrom is like [KeyPair], and calls readPEM once for each file.
+func KeyPairFrom(readPEM func(string) ([]byte, error), certFile, keyFile string) (tls.Certificate, error) {
+	chain, err := read(readPEM, certFile)
+	keys := chain
+	if err == nil && keyFile != certFile {
+		keys, err = read(readPEM, keyFile)
 	}
-	keys, err := read(keyFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -149,7 +154,7 @@ func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 		if i := slices.IndexFunc(chain.certificates, func(der []byte) bool { _, err := match(der); return err == nil }); i > 0 {
 			return pair, fmt.Errorf("%s: the chain is in the wrong order: the certificate of the key is number %d, but must be first", certFile, i+1)
 		}
-		return pair, errors.Join(err, noDamageType(chain.damage()))
+		return pair, errors.Join(explainPair(chain, keyFile, key), noDamageType(chain.damage()))
 	}
 	pair.Certificate = chain.certificates
 	if chain.lost > 0 {
@@ -157,6 +162,21 @@ func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 		return pair, &DamageError{Path: certFile, Lost: chain.lost, NoIssuer: alone}
 	}
 	return pair, nil
+}
+
+// explainPair returns why a key in PEM format cannot be used with the first certificate of a chain.
+func explainPair(chain *file, keyFile string, key []byte) error {
+	block, _ := pem.Decode(key)
+	_, pkcs1 := x509.ParsePKCS1PrivateKey(block.Bytes)
+	_, pkcs8 := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if _, sec1 := x509.ParseECPrivateKey(block.Bytes); pkcs1 != nil && pkcs8 != nil && sec1 != nil {
+		return fmt.Errorf("%s: the key is damaged, or is not RSA, Ed25519, or ECDSA with P-256, P-384 or P-521: "+
+			"check it with openssl pkey -check -noout -text_pub -in FILE", keyFile)
+	}
+	if _, err := x509.ParseCertificate(chain.certificates[0]); err != nil {
+		return fmt.Errorf("%s: the certificate is damaged or not supported: %w", chain.path, err)
+	}
+	return fmt.Errorf("%s: the private key does not match the certificate in %s", keyFile, chain.path)
 }
 
 // noDamageType keeps the text of an error, but not its type, which indicates a usable result.
@@ -169,7 +189,7 @@ func noDamageType(err error) error {
 
 // Authorities reads CA certificates. If exclusive is true, the file must contain nothing else.
 func Authorities(path string, exclusive bool) ([]*x509.Certificate, error) {
-	f, err := read(path)
+	f, err := read(plaintext.ReadPEM, path)
 	if err != nil {
 		return nil, err
 	}

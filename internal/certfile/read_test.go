@@ -52,6 +52,8 @@ func TestKeyPair(t *testing.T) {
 		"PKCS#12":         {"\x30\x05\x02\x01\x03\x30\x00", key, 0, "PKCS#12"},
 		"encrypted":       {site, strings.ReplaceAll(key, "PRIVATE", "ENCRYPTED PRIVATE"), 0, "passphrase"},
 		"swapped":         {key, site, 0, "contains no certificate, but a block of type PRIVATE KEY"},
+		"invalid key":     {site, strings.ReplaceAll(site, "CERTIFICATE", "PRIVATE KEY"), 0, "key: the key is damaged, or is not RSA"},
+		"invalid leaf":    {strings.ReplaceAll(key, "PRIVATE KEY", "CERTIFICATE"), key, 0, "cert: the certificate is damaged"},
 		"another key":     {site + lines[0], otherKey, 0, "does not match"},
 	} {
 		pair, err := KeyPair(filetest.Temp(t, "cert", x.cert), filetest.Temp(t, "key", x.key))

@@ -33,16 +33,8 @@ func (w *wire) tlsConfig(protocols ...string) (*tls.Config, error) {
 		}
 	}
 	if t.Cert != "" {
-		cert, err := plaintext.ReadPEM(t.Cert)
-		if err != nil {
-			return nil, err
-		}
-		key, err := plaintext.ReadPEM(t.Key)
-		if err != nil {
-			return nil, err
-		}
-		pair, err := tls.X509KeyPair(cert, key)
-		if err != nil {
+		pair, err := certfile.KeyPair(t.Cert, t.Key)
+		if certfile.IgnoreDamage(err) != nil {
 			return nil, err
 		}
 		c.Certificates = []tls.Certificate{pair}

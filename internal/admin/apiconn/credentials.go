@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/drover-lb/drover/internal/certfile"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
@@ -86,17 +87,9 @@ func (c *Credentials) token() (string, error) {
 }
 
 func (c *Credentials) certificate() (*tls.Certificate, error) {
-	cert, err := readPEM(c.CertFile)
-	key := cert
-	if err == nil && c.KeyFile != "" {
-		key, err = readPEM(c.KeyFile)
-	}
-	if err != nil {
+	pair, err := certfile.KeyPairFrom(readPEM, c.CertFile, cmp.Or(c.KeyFile, c.CertFile))
+	if certfile.IgnoreDamage(err) != nil {
 		return nil, fmt.Errorf("failed to read the client certificate: %w", err)
-	}
-	pair, err := tls.X509KeyPair(cert, key)
-	if err != nil {
-		return nil, fmt.Errorf("the client certificate %s with the key in %s: %w", c.CertFile, cmp.Or(c.KeyFile, c.CertFile), err)
 	}
 	return &pair, nil
 }
