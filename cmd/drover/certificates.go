@@ -35,7 +35,7 @@ func certificatesCommand() *cli.Command {
 }
 
 func certificatesAction(ctx context.Context, c *cli.Context, _ *api.Client) error {
-	d, err := api.NewClient(c.String("socket"))
+	d, err := api.NewDistributorClient(c.String("socket"))
 	switch {
 	case err != nil:
 		return cli.Exit(err, 2)

@@ -263,6 +263,10 @@ func TestExitStatus(t *testing.T) {
 			t.Errorf("no director: %s: %d, %q, %q", args, status, out, errs)
 		}
 	}
+	if _, _, errs := drover(t.Context(), "", "certificates", "--socket", missing); !strings.Contains(errs, "to drover-distributor at ") ||
+		!strings.Contains(errs, "systemctl status drover-distributor") {
+		t.Errorf("no distributor: %q", errs)
+	}
 	for answer, want := range map[int]int{http.StatusConflict: cmdline.ExitConflict, http.StatusBadRequest: 1, http.StatusServiceUnavailable: 1} {
 		d := newDirector(t, answer, `{"error":"it is not so"}`)
 		t.Setenv("DROVER_DIRECTOR", d.url)

@@ -46,7 +46,7 @@ func replaceDistributor(ctx context.Context) (string, error) {
 	if socket == "" {
 		return replaceBySignal(ctx)
 	}
-	d, err := api.NewClient(socket)
+	d, err := api.NewDistributorClient(socket)
 	if err != nil {
 		return "", err
 	}

@@ -60,7 +60,7 @@ func inForce(ctx context.Context, own *config.File) (*config.File, error) {
 	if socket == "" {
 		return nil, errors.New(where + ", and the distributor has no socket to ask at; --config can name the specification instead")
 	}
-	d, err := api.NewClient(socket)
+	d, err := api.NewDistributorClient(socket)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -52,7 +53,16 @@ func Connect(where string, credentials apiconn.Credentials) (*Client, error) {
 	if where == "" {
 		where = DefaultSocket
 	}
-	conn, err := apiconn.New(apiconn.Split(where), Daemon(where), credentials)
+	return connect(where, Daemon(where), credentials)
+}
+
+// NewDistributorClient is like [NewClient] for the socket of a distributor.
+func NewDistributorClient(socket string) (*Client, error) {
+	return connect(cmp.Or(socket, config.DefaultSocket), Daemon(config.DefaultSocket), apiconn.Credentials{})
+}
+
+func connect(where, daemon string, credentials apiconn.Credentials) (*Client, error) {
+	conn, err := apiconn.New(apiconn.Split(where), daemon, credentials)
 	if err != nil {
 		return nil, err
 	}

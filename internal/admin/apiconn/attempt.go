@@ -162,7 +162,8 @@ func (c *Conn) noResponse(ctx context.Context, e *endpoint, what string, err err
 			err = call.Err
 		}
 	}
-	return &NoResponseError{Err: fmt.Errorf("%s %s at %s: %w", what, c.daemon, e.where, plaintext.RequestError(err)), Where: e.where}
+	err = fmt.Errorf("%s %s at %s: %w", what, c.daemon, e.where, plaintext.RequestError(err))
+	return &NoResponseError{Err: err, Where: e.where, Daemon: c.daemon}
 }
 
 func (c *Conn) responseError(e *endpoint, resp *http.Response, body []byte) *ResponseError {

@@ -4,8 +4,9 @@ import "fmt"
 
 // NoResponseError is returned if no daemon responded. A change has not been made.
 type NoResponseError struct {
-	Err   error
-	Where string // path or URL
+	Err    error
+	Where  string // path or URL
+	Daemon string // that was expected there
 }
 
 func (e *NoResponseError) Error() string { return e.Err.Error() }

@@ -78,7 +78,7 @@ func ExitError(err error) error {
 
 // adviceFor returns what to do if a daemon does not respond.
 func adviceFor(err *api.ErrNoDirector) string {
-	daemon, group := api.Daemon(err.Where), SocketGroup(err.Where)
+	daemon, group := err.Daemon, SocketGroup(err.Where)
 	switch {
 	case apiconn.IsRemote(err.Where):
 		return remoteAdvice(err)
