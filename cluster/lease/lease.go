@@ -223,29 +223,23 @@ func newest(all []inbound) []inbound {
 	if len(all) == 1 {
 		return all
 	}
-	type sender struct {
-		name string
-		inc  uint64
+	type subject struct {
+		from  string
+		inc   uint64
+		group uint8
 	}
-	repeated := make(map[sender]uint64) // bit g: a later message has a request for group g
-	var out []inbound
-	for _, in := range slices.Backward(all) {
-		if in.m.Class == election.Ask {
-			var about uint64
-			for _, e := range in.m.Entries {
-				about |= 1 << e.Group
+	highest := make(map[subject]uint64) // Seq; messages may arrive in any order
+	for _, in := range all {
+		for _, e := range in.m.Entries {
+			if s := (subject{in.from, in.m.Inc, e.Group}); in.m.Class == election.Ask {
+				highest[s] = max(highest[s], in.m.Seq)
 			}
-			from := sender{in.from, in.m.Inc}
-			later, seen := repeated[from]
-			if seen && about&^later == 0 {
-				continue
-			}
-			repeated[from] = later | about
 		}
-		out = append(out, in)
 	}
-	slices.Reverse(out)
-	return out
+	return slices.DeleteFunc(all, func(in inbound) bool {
+		isNewest := func(e election.Entry) bool { return in.m.Seq == highest[subject{in.from, in.m.Inc, e.Group}] }
+		return in.m.Class == election.Ask && !slices.ContainsFunc(in.m.Entries, isNewest)
+	})
 }
 
 func (k *Keeper) apply(out election.Output) {

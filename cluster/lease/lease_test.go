@@ -599,3 +599,12 @@ func TestNewest(t *testing.T) {
 		}
 	}
 }
+
+// memberlist delivers the newest of its queued packets first.
+func TestReleaseThatOvertakesRenewalIsKept(t *testing.T) {
+	release := inbound{"d1", election.Message{Class: election.Ask, Seq: 2, Entries: []election.Entry{{Kind: election.Release}}}}
+	renewal := inbound{"d1", election.Message{Class: election.Ask, Seq: 1, Entries: []election.Entry{{Kind: election.Request}}}}
+	if got := newest([]inbound{release, renewal}); got[0].m.Seq != 2 {
+		t.Errorf("the release was dropped: %+v", got)
+	}
+}
