@@ -13,7 +13,6 @@ import (
 type link struct {
 	inc, session  uint64        // incarnation and session to send in an Ask; 0: not known yet
 	answered      uint64        // largest Seq of an Ask that was answered
-	noted         uint64        // largest Seq of a Note of this incarnation
 	lastSeen      time.Duration // when the last current answer arrived
 	answeredOnce  bool          // it has answered
 	delays        Delays        // of round trips to it
@@ -47,6 +46,7 @@ type vote struct {
 	until    time.Duration // granted: end of the lease, counted from when the request was sent, minus the drift allowance
 	length   time.Duration // granted: length of the lease as the voter counts it
 	floor    uint64        // answers to an Ask with a lower Seq are ignored
+	noted    uint64        // largest Seq of a Note of the voter's current incarnation
 	sent     time.Duration // when the newest answered request was sent
 	acked    Version       // granted: the newest acknowledged version that the voter knew at the time
 	saved    VoterList     // granted: the list of voters on the voter's disk
@@ -234,6 +234,9 @@ func (c *Core) Promote(now time.Duration, group string, force bool) Output {
 	}
 	if r.phase == active || r.phase == idle {
 		return c.finish()
+	}
+	if c.now < r.pauseUntil {
+		r.campaignAt = Forever // the answers to the probe schedule it again
 	}
 	r.pauseUntil, r.forceEnd, r.promoteEnd, r.askedEpoch = 0, 0, c.now+2*c.patience(), 0
 	if force {
@@ -515,7 +518,10 @@ func (c *Core) handleAnswer(from string, m *Message) {
 	if m.Seq > l.answered {
 		l.answered, l.lastSeen, l.answeredOnce = m.Seq, c.now, true
 		if l.inc != m.Inc {
-			l.inc, l.noted, c.lastStart = m.Inc, 0, c.now
+			l.inc, c.lastStart = m.Inc, c.now
+			for g := range c.candidacies {
+				c.candidacies[g].votes[v].noted = 0
+			}
 			c.probeUninformed()
 		}
 		l.session, l.hash, l.identity = m.Session, m.Hash, m.Identity
@@ -580,9 +586,10 @@ func (c *Core) processEntry(g, v int, m *Message, e Entry) {
 			c.scheduleCampaign(g)
 		}
 	case Released:
-		handedOver := w.releasing && w.releaseName != ""
+		// A successor can only hand the group back to a candidate that is known to wait. The release may also have replaced a probe.
+		probe := w.releasing && (w.releaseName != "" || r.probedAt >= r.since)
 		w.releasing = false
-		if handedOver && r.phase == waiting { // the successor can only hand the group back to a candidate that is known to wait
+		if probe && r.phase == waiting {
 			c.sendProbe(g, v)
 		}
 	case Refused:
@@ -679,26 +686,17 @@ func (c *Core) handleNote(from string, m *Message) {
 	if !c.cfg.Candidate {
 		return
 	}
-	v, voter := slices.BinarySearch(c.voters, from)
-	if voter && m.To == c.cfg.Incarnation {
-		l := &c.links[v]
-		voter = m.Inc == l.inc && m.Seq > l.noted
-		if voter {
-			l.noted = m.Seq
-		}
-	} else {
-		voter = false
-	}
-	asked := slices.ContainsFunc(m.Entries, func(e Entry) bool { return e.Kind == HandOver || e.Kind == Offer })
-	if p := c.findPeer(from); asked && p >= 0 {
-		asked = c.peers[p].history.fresh(m.Inc, m.Seq)
+	v, noted := c.freshNotes(from, m)
+	fresh := ^uint64(0)
+	if p := c.findPeer(from); p >= 0 && slices.ContainsFunc(m.Entries, func(e Entry) bool { return e.Kind == HandOver || e.Kind == Offer }) {
+		fresh = c.peers[p].freshGroups(m)
 	}
 	for _, e := range m.Entries {
 		g := int(e.Group)
 		if g >= len(c.groups) {
 			continue
 		}
-		r := &c.candidacies[g]
+		r, asked := &c.candidacies[g], fresh&(1<<g) != 0
 		switch {
 		case e.Kind == HandOver && asked && r.phase == active && e.Epoch == r.epoch &&
 			(e.Flags&FlagForce != 0 || m.Priority > c.cfg.Priority):
@@ -706,15 +704,35 @@ func (c *Core) handleNote(from string, m *Message) {
 			c.out.Events = append(c.out.Events, Event{Kind: HandOverAsked, Peer: from, Group: c.groups[g]})
 			c.stepDown(g, "asked to hand over", from)
 		case e.Kind == Offer && asked && m.To == c.cfg.Incarnation && r.phase == waiting:
-			if name, epoch := c.holder(g); name == from && epoch == e.Epoch {
-				r.pauseUntil = 0
-				c.requestHandover(g, from, epoch)
-			}
-		case e.Kind == Freed && voter:
+			c.handleOffer(g, from, e.Epoch)
+		case e.Kind == Freed && noted&(1<<g) != 0:
 			c.knownEpochs[g] = max(c.knownEpochs[g], e.Epoch)
 			c.handleFreed(g, v, e)
 		}
 	}
+}
+
+// handleOffer requests a group from the known holder, or from a newer one that the voters have not reported yet.
+func (c *Core) handleOffer(g int, from string, epoch uint64) {
+	if name, known := c.holder(g); name == from && known == epoch || epoch > known && epoch >= c.knownEpochs[g] {
+		c.candidacies[g].pauseUntil = 0
+		c.requestHandover(g, from, epoch)
+	}
+}
+
+// freshNotes returns the voter that has sent a note, and a bit for each group for which the note is its newest.
+func (c *Core) freshNotes(from string, m *Message) (v int, groups uint64) {
+	v, ok := slices.BinarySearch(c.voters, from)
+	if !ok || m.To != c.cfg.Incarnation || m.Inc != c.links[v].inc {
+		return v, 0
+	}
+	for _, e := range m.Entries {
+		if g := int(e.Group); g < len(c.groups) && m.Seq > c.candidacies[g].votes[v].noted {
+			c.candidacies[g].votes[v].noted = m.Seq
+			groups |= 1 << g
+		}
+	}
+	return v, groups
 }
 
 // handleFreed records that a voter can grant the group again.

@@ -169,11 +169,11 @@ func (h *fingerprint) collectSeqs() {
 		for p := range c.peers {
 			q := &c.peers[p]
 			h.use(nodeIndex(q.name), 2*q.seqs[0])
-			h.use(nodeIndex(q.name), 2*q.history.seq)
+			h.use(nodeIndex(q.name), 2*q.history[0].seq)
 		}
 		for v := range c.links {
 			h.use(i, 2*c.links[v].answered)
-			h.use(nodeIndex(c.voters[v]), 2*c.links[v].noted)
+			h.use(nodeIndex(c.voters[v]), 2*c.candidacies[0].votes[v].noted)
 			if f := c.candidacies[0].votes[v].floor; f > 0 {
 				h.use(i, 2*f-1)
 			}
@@ -269,8 +269,8 @@ func (h *fingerprint) voter(c *Core, now time.Duration) {
 		o := nodeIndex(q.name)
 		h.incarnation(q.inc)
 		h.rank(o, 2*q.seqs[0])
-		h.incarnation(q.history.inc)
-		h.rank(o, 2*q.history.seq)
+		h.incarnation(q.history[0].inc)
+		h.rank(o, 2*q.history[0].seq)
 		h.age(now, q.lastSeen, exploredLease)
 		h.add(uint64(q.wantedLease))
 	}
@@ -325,7 +325,7 @@ func (h *fingerprint) link(i int, c *Core, v int, now time.Duration) {
 	h.incarnation(l.inc)
 	h.session(o, i, l.session)
 	h.rank(i, 2*l.answered)
-	h.rank(o, 2*l.noted)
+	h.rank(o, 2*c.candidacies[0].votes[v].noted)
 	h.age(now, l.lastSeen, 2*exploredLease)
 	h.flags(l.answeredOnce, l.hash == c.hash)
 	h.add(uint64(l.reportedSteps), uint64(l.delays.Steps))

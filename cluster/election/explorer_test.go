@@ -158,11 +158,11 @@ func (c *Core) copyTo(d *Core) {
 	d.electorates = append(old.electorates[:0], c.electorates...)
 	d.peers = old.peers[:0]
 	for i, p := range c.peers {
-		var seqs []uint64
+		var reused peer
 		if i < len(old.peers) {
-			seqs = old.peers[i].seqs
+			reused = old.peers[i]
 		}
-		p.seqs = append(seqs[:0], p.seqs...)
+		p.seqs, p.history = append(reused.seqs[:0], p.seqs...), append(reused.history[:0], p.history...)
 		d.peers = append(d.peers, p)
 	}
 	d.candidacies = old.candidacies[:0]

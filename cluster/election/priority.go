@@ -176,12 +176,13 @@ func (c *Core) contestRequestHandover(g int) {
 // handleAdvert processes an advert.
 func (c *Core) handleAdvert(from string, m *Message) {
 	p := c.findPeer(from)
-	if p < 0 || !c.cfg.Candidate || !c.peers[p].history.fresh(m.Inc, m.Seq) {
+	if p < 0 || !c.cfg.Candidate {
 		return
 	}
+	fresh := c.peers[p].freshGroups(m)
 	for _, e := range m.Entries {
 		g := int(e.Group)
-		if g >= len(c.groups) {
+		if fresh&(1<<g) == 0 {
 			continue
 		}
 		r := &c.candidacies[g]
@@ -284,7 +285,10 @@ func (c *Core) handleResigned(g, p int, e Entry) {
 	case c.cfg.Self:
 		r.pauseUntil, t.takeOverAt = 0, c.now
 	case "":
-		t.takeOverAt = max(c.now, r.pauseUntil) + c.skew()
+		t.takeOverAt = max(c.now, r.pauseUntil)
+		if len(c.candidates) > 2 { // otherwise there is no better candidate to wait for
+			t.takeOverAt += c.skew()
+		}
 	default:
 		t.takeOverAt = max(c.now+c.cfg.Lease/4, r.pauseUntil) + c.skew()
 	}

@@ -9,10 +9,10 @@ import (
 // peer is what a voter knows about a candidate.
 type peer struct {
 	name        string
-	inc         uint64        // incarnation in the session; 0: none yet
-	session     uint64        // session number, increases with every new incarnation
-	seqs        []uint64      // by group: highest Seq of the session
-	history     senderHistory // of its adverts and HandOver messages
+	inc         uint64          // incarnation in the session; 0: none yet
+	session     uint64          // session number, increases with every new incarnation
+	seqs        []uint64        // by group: highest Seq of the session
+	history     []senderHistory // by group: of its adverts and HandOver messages
 	lastSeen    time.Duration
 	wantedLease time.Duration // the lease that it requested; 0: the configured one
 }
@@ -43,6 +43,21 @@ type queuedRequest struct {
 	e    Entry
 }
 
+func (c *Core) addPeer(name string) {
+	c.peers = append(c.peers, peer{name: name, seqs: make([]uint64, len(c.groups)), history: make([]senderHistory, len(c.groups))})
+}
+
+// freshGroups returns a bit for each group for which m is the newest message of this peer. Messages about different groups are sent in
+// bursts, and must not invalidate each other if they are reordered.
+func (p *peer) freshGroups(m *Message) (groups uint64) {
+	for _, e := range m.Entries {
+		if int(e.Group) < len(p.history) && p.history[e.Group].fresh(m.Inc, m.Seq) {
+			groups |= 1 << e.Group
+		}
+	}
+	return groups
+}
+
 func (c *Core) findPeer(name string) int {
 	for i := range c.peers {
 		if c.peers[i].name == name {
@@ -67,7 +82,7 @@ func (c *Core) handleAsk(from string, m *Message) {
 			return
 		}
 		p = len(c.peers)
-		c.peers = append(c.peers, peer{name: from, seqs: make([]uint64, len(c.groups))})
+		c.addPeer(from)
 	}
 	candidate := &c.peers[p]
 	switch {
@@ -334,6 +349,9 @@ func (c *Core) SetStored(now time.Duration, v Version) Output {
 		for g := range c.candidacies { // the voters may have rejected it because of its version
 			if r := &c.candidacies[g]; r.phase == waiting && slices.ContainsFunc(r.votes, func(w vote) bool { return w.reason == OldVersion }) {
 				r.probeAt = min(r.probeAt, c.now)
+			}
+			if c.candidacies[g].phase == waiting {
+				c.pursuePromotion(g)
 			}
 		}
 		c.tickCandidate()
