@@ -24,6 +24,7 @@ func (d *Director) announce(ctx context.Context) {
 	tick := time.NewTicker(announceInterval)
 	defer tick.Stop()
 	for {
+		eligibility := d.Eligibility.watch() // the active director must not hand over to one that has just become ineligible
 		now := d.Report(ctx)
 		d.evaluate(ctx, &now)
 		d.publish(ctx, &now)
@@ -32,6 +33,7 @@ func (d *Director) announce(ctx context.Context) {
 			return
 		case <-tick.C:
 		case <-d.unannounced:
+		case <-eligibility:
 		}
 	}
 }

@@ -46,22 +46,23 @@ func (d *Director) makeWay(ctx context.Context, own *gossip.Conns) {
 }
 
 // preferredSuccessor returns the director to which this one should hand a group; "" if any will do. In mode priority, no majority would
-// keep two of them from taking it.
+// keep two of them from taking it. With leases, the election could offer it to a director that is no longer waiting.
 func (d *Director) preferredSuccessor(group string) string {
 	m, others := d.peers.Membership(), d.peers.Others()
 	staying := ""
 	if slices.ContainsFunc(m.Directors, m.Leaving) {
 		staying = m.Successor(group, others, d.follower.CopiedTo)
 	}
-	if staying != "" || d.Settings.Mode != settings.Priority {
+	maps.DeleteFunc(others, func(_ string, x gossip.Director) bool { _, unfit := x.Unfit[group]; return unfit })
+	if staying != "" || d.Settings.Mode != settings.Priority && len(others) >= len(m.Directors)-1 {
 		return staying
 	}
 	var best standing
 	trackers := d.peers.Trackers()
-	for name, x := range others {
+	for name := range others {
 		t := trackers[name]
 		s := standing{name: name, penalty: t.Penalty(group), priority: cmp.Or(t.Priority, settings.DefaultPriority)}
-		if _, unfit := x.Unfit[group]; !unfit && (best.name == "" || s.compare(best) < 0) {
+		if best.name == "" || s.compare(best) < 0 {
 			best = s
 		}
 	}

@@ -97,10 +97,20 @@ func (d *Director) EnterMaintenance(ctx context.Context) error {
 	for _, g := range served {
 		if err := d.Roles.awaitOther(ctx, g); err != nil {
 			d.SetMaintenance(false)
+			d.Roles.reclaim(context.WithoutCancel(ctx), needed)
 			return lastDirector(err.Error())
 		}
 	}
 	return nil
+}
+
+// reclaim ends the pause after a step-down for those groups that no other director can take.
+func (r *Roles) reclaim(ctx context.Context, groups []string) {
+	for _, g := range groups {
+		if r.peers.NoSuccessor(g) != "" {
+			_ = r.election.Promote(ctx, g, false) // it only fails when the election has ended
+		}
+	}
 }
 
 func lastDirector(why string) error {
@@ -138,7 +148,7 @@ func (r *Roles) served(ctx context.Context, groups map[string]bool) (served, nee
 	return served, needed, nil
 }
 
-// awaitOther waits until another director is active for a group.
+// awaitOther waits until another director is active for a group, or none can become active.
 func (r *Roles) awaitOther(ctx context.Context, group string) error {
 	wait := max(minSuccessorWait, 4*r.o.Lease)
 	ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("no other director has taken group %s within %s", group, wait))
@@ -147,6 +157,9 @@ func (r *Roles) awaitOther(ctx context.Context, group string) error {
 		st, err := r.election.Status(ctx, group)
 		if err == nil && st.Role == election.Standby && st.Holder != "" && st.Holder != r.o.Name {
 			return nil
+		}
+		if reason := r.peers.NoSuccessor(group); reason != "" {
+			return errors.New(reason)
 		}
 		select {
 		case <-ctx.Done():
