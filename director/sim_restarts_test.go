@@ -8,8 +8,8 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
-// eachRestartOrder runs f with long leases for each order in which voters can be restarted while d1 is active at first, and expects that the
-// VIP is served throughout.
+// eachRestartOrder runs f with long leases for each order in which voters can be restarted while d1 is active at first, and expects that
+// the VIP is served throughout.
 func eachRestartOrder(t *testing.T, f func(w *world, name string, lease time.Duration)) {
 	for _, lease := range []time.Duration{3 * time.Second, 10 * time.Second} {
 		for _, order := range [][]string{{"d2", "d1", "d2"}, {"w1", "d2", "d1"}, {"d2", "w1", "d1"}, {"d1", "w1", "d2"}} {

@@ -763,8 +763,8 @@ func (c *Core) Renew(now time.Duration) Output {
 	return c.finish()
 }
 
-// Refresh repeats the renewals and probes of this candidate now. Call it when a voter may have been restarted: that voter grants nothing until
-// the holder of its earlier grant has contacted it, and does not know which candidates are waiting.
+// Refresh repeats the renewals and probes of this candidate now. Call it when a voter may have been restarted: that voter grants nothing
+// until the holder of its earlier grant has contacted it, and does not know which candidates are waiting.
 func (c *Core) Refresh(now time.Duration) Output {
 	c.begin(now)
 	for g := range c.candidacies {

@@ -286,7 +286,7 @@ func (c *Core) handleResigned(g, p int, e Entry) {
 		r.pauseUntil, t.takeOverAt = 0, c.now
 	case "":
 		t.takeOverAt = max(c.now, r.pauseUntil)
-		if len(c.candidates) > 2 { // otherwise there is no better candidate to wait for
+		if len(c.candidates) > 2 { // a better candidate may be waiting
 			t.takeOverAt += c.skew()
 		}
 	default:
