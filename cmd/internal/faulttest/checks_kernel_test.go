@@ -43,7 +43,7 @@ func (c *cluster) awaitSetup(what string, condition func(context.Context) error)
 
 // poll returns the last error of a condition that is not met within a time.
 func (c *cluster) poll(limit time.Duration, condition func(context.Context) error) error {
-	var previous error
+	var previous, logged error
 	for begin := time.Now(); ; time.Sleep(100*time.Millisecond + time.Since(begin)/20) {
 		for _, h := range c.members {
 			h.checkAlive()
@@ -55,7 +55,8 @@ func (c *cluster) poll(limit time.Duration, condition func(context.Context) erro
 		if err == nil || time.Since(begin) > limit {
 			return err
 		}
-		if time.Since(begin) > slowWait && err.Error() != fmt.Sprint(previous) {
+		if time.Since(begin) > slowWait && err.Error() != fmt.Sprint(logged) {
+			logged = err
 			c.log.logf("test", "still waiting: %v", err)
 		}
 		previous = err

@@ -66,6 +66,9 @@ func (c *cluster) initialSpec() string {
 	for _, f := range c.fillers {
 		text += f.spec()
 	}
+	if listsSlowly() { // idle connections and fillers would expire during the run
+		text = "timeouts: {tcp: 2h}\n" + text
+	}
 	return text + fmt.Sprintf(`  - name: ledger
     address: %s
     port: %d
