@@ -343,7 +343,7 @@ func (c *Core) releaseGrants(g int, successor string) {
 	for v := range r.votes {
 		w := &r.votes[v]
 		w.floor, w.until = c.seq+1, 0
-		if w.state == refused {
+		if w.state == refused && r.phase != yielding { // a holder keeps asking, so a grant may be on its way
 			continue
 		}
 		if w.state == granted {

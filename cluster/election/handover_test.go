@@ -80,3 +80,18 @@ func TestProbeFollowsRelease(t *testing.T) {
 	n.run(n.now + 30*ms)
 	n.want("a", "d1")
 }
+
+// A voter that has refused the holder may grant its next request while it yields. That grant must not block the successor.
+func TestReleaseReachesVoterThatHasRefused(t *testing.T) {
+	n := withTwoGroups(t, LeaseMode)
+	n.down["w"] = true
+	n.run(n.now + time.Second)
+	n.down["w"] = false
+	w, d1 := n.restart("w"), n.core("d1")
+	n.run(n.now + w.cfg.Lease + ms) // d1 has just learned that w votes again
+	n.do(d1, d1.SetEligible(n.now, "a", false, "test"))
+	n.run(n.now + 10*ms)
+	if holder := w.Status(n.now, "a").Holder; holder == "d1" {
+		t.Error("w still reserves the group for d1")
+	}
+}
