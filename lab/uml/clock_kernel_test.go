@@ -13,7 +13,7 @@ import (
 
 // Programs in the guest read a clock that matches the kernel's and never goes backwards.
 func TestClockOfGuest(t *testing.T) {
-	if seq, ok := lineInForce(t); !ok {
+	if seq, ok := awaitLine(t); !ok {
 		t.Skip("the time stamp counter of this host cannot serve as a clock")
 	} else if seq&1 != 0 {
 		t.Fatal("programs are sent to the kernel for the time")
@@ -37,8 +37,19 @@ func TestClockOfGuest(t *testing.T) {
 		}
 		last = now
 	}
-	if seq, _ := lineInForce(t); seq&1 != 0 {
+	if seq, _ := awaitLine(t); seq&1 != 0 {
 		t.Fatal("the clock was given up")
+	}
+}
+
+// awaitLine is like lineInForce, but waits for the first line, and for the end of an update. The number is odd until then.
+func awaitLine(t *testing.T) (seq uint32, ok bool) {
+	t.Helper()
+	for end := time.Now().Add(5 * clockEvery); ; time.Sleep(time.Millisecond) {
+		seq, ok = lineInForce(t)
+		if !ok || seq&1 == 0 || time.Now().After(end) {
+			return seq, ok
+		}
 	}
 }
 
