@@ -127,7 +127,8 @@ func (d *Director) setEligible(ctx context.Context, group string, ok bool, why s
 	return d.Election.SetEligible(ctx, group, ok, why)
 }
 
-// Ready is closed when the controller has completed its first pass and gossip is listening, or has waited too long for its address.
+// Ready is closed when the controller has completed its first pass, gossip is listening or has waited too long for its address, and a
+// restarted director votes again.
 func (d *Director) Ready() <-chan struct{} { return d.ready }
 
 // Viewed signals new check results, which an active director shares with the others. It does not block.
@@ -211,7 +212,11 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 		case <-ctx.Done():
 			return
 		}
-		close(d.ready)
+		select {
+		case <-d.Election.Ready():
+			close(d.ready)
+		case <-ctx.Done():
+		}
 	})
 	also = append(also, func(ctx context.Context) { d.recall.Run(ctx, d.Controller) }, d.custody.Run, d.follower.PlantSeed)
 	for _, f := range append([]func(context.Context){d.Eligibility.run, d.reach.Run, d.follow, d.heartbeats.run, d.sharing.run, d.announce,

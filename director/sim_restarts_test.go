@@ -8,10 +8,10 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
-// eachRestartOrder runs f with long leases for each order in which voters can be restarted while d1 is active at first, and expects that
+// eachRestartOrder runs f with several leases for each order in which voters can be restarted while d1 is active at first, and expects that
 // the VIP is served throughout.
 func eachRestartOrder(t *testing.T, f func(w *world, name string, lease time.Duration)) {
-	for _, lease := range []time.Duration{3 * time.Second, 10 * time.Second} {
+	for _, lease := range []time.Duration{400 * time.Millisecond, 3 * time.Second, 10 * time.Second} {
 		for _, order := range [][]string{{"d2", "d1", "d2"}, {"w1", "d2", "d1"}, {"d2", "w1", "d1"}, {"d1", "w1", "d2"}} {
 			t.Run(fmt.Sprint(lease, order), func(t *testing.T) {
 				simulate(t, func(w *world) {
@@ -39,6 +39,24 @@ func TestQuickRestartsInTurn(t *testing.T) {
 		w.boot(name)
 		time.Sleep(300 * time.Millisecond)
 	})
+}
+
+// As with systemctl restart on one host after the other: the next voter stops as soon as the previous one is ready.
+func TestRestartsInTurnWhenReady(t *testing.T) {
+	for _, tenths := range []time.Duration{0, 7, 20} {
+		t.Run(fmt.Sprintf("away for %d tenths of a lease", tenths), func(t *testing.T) {
+			eachRestartOrder(t, func(w *world, name string, lease time.Duration) {
+				w.shutDown(name)
+				time.Sleep(lease * tenths / 10)
+				w.boot(name)
+				select {
+				case <-w.host(name).ready:
+				case <-time.After(lease + sampleInterval):
+					w.t.Fatalf("%s is not ready after a lease", name)
+				}
+			})
+		})
+	}
 }
 
 // A voter that was away for longer grants nothing for a lease, so drover restart must not give the next one its turn before.

@@ -58,6 +58,7 @@ type simHost struct {
 	// While a process runs:
 	director *Director
 	node     *cluster.Node
+	ready    <-chan struct{}
 	stop     func() // returns when it has ended
 }
 
@@ -211,9 +212,9 @@ func (w *world) boot(names ...string) {
 		var run func(context.Context)
 		if name[0] == 'd' {
 			d, run = w.newDirector(h, f, transport)
-			node = d.Node
+			node, h.ready = d.Node, d.Ready()
 		} else {
-			node, run = w.newWitness(f.Cluster, transport)
+			node, run = w.newWitness(h, f.Cluster, transport)
 		}
 		ended := make(chan struct{})
 		w.all.Go(func() {
@@ -259,7 +260,7 @@ func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Hos
 	}
 }
 
-func (w *world) newWitness(o *settings.Options, transport *clustertest.Host) (*cluster.Node, func(context.Context)) {
+func (w *world) newWitness(h *simHost, o *settings.Options, transport *clustertest.Host) (*cluster.Node, func(context.Context)) {
 	log := slog.New(slog.DiscardHandler)
 	options := gossip.Options(o, cluster.Witness, log, nil)
 	options.Transport = transport
@@ -269,7 +270,7 @@ func (w *world) newWitness(o *settings.Options, transport *clustertest.Host) (*c
 	if gossip.IsVoter(o) {
 		keeper, err := gossip.NewKeeper(o, node, false, 0, log, lease.Options{})
 		w.must(err)
-		parts = append(parts, keeper.Run)
+		parts, h.ready = append(parts, keeper.Run), keeper.Ready()
 	}
 	return node, func(ctx context.Context) {
 		var group sync.WaitGroup

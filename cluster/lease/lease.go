@@ -53,6 +53,7 @@ type Keeper struct {
 	calls   chan func(now time.Duration, c *election.Core) election.Output
 	inbox   chan inbound
 	done    chan struct{}
+	ready   chan struct{}
 	groups  map[string]*atomic.Int64 // deadline by group; 0: not active
 	dropped atomic.Uint64
 	refused atomic.Uint64
@@ -65,6 +66,7 @@ type Keeper struct {
 	core       *election.Core
 	confirming []confirming
 	silent     bool // as last reported
+	setReady   func()
 
 	notesMu      sync.Mutex // held while the notes are written
 	notesFailing atomic.Bool
@@ -130,21 +132,33 @@ func New(opts Options) (*Keeper, error) {
 	k := &Keeper{
 		opts: opts, log: opts.Log, core: core,
 		calls: make(chan func(time.Duration, *election.Core) election.Output), inbox: make(chan inbound, maxQueue),
-		unsaved: make(chan Membership, 1),
-		done:    make(chan struct{}), groups: make(map[string]*atomic.Int64, len(opts.Config.Groups)),
+		unsaved: make(chan Membership, 1), ready: make(chan struct{}),
+		done: make(chan struct{}), groups: make(map[string]*atomic.Int64, len(opts.Config.Groups)),
 	}
 	k.membership.Store(&Membership{core.Identity(), core.Lists()})
 	for _, g := range opts.Config.Groups {
 		k.groups[g] = new(atomic.Int64)
 	}
+	k.setReady = sync.OnceFunc(func() { close(k.ready) })
+	if len(opts.Config.Lists) == 0 {
+		k.setReady()
+	}
 	k.reportSilence()
 	return k, nil
 }
 
+// Ready is closed when a restarted voter votes again, so that another one can be stopped. That takes at most a lease, whatever other nodes
+// do. A node without a stored list of voters is new, and ready at once.
+func (k *Keeper) Ready() <-chan struct{} { return k.ready }
+
 func (k *Keeper) reportSilence() {
-	if k.opts.Silent != nil && k.silent != k.core.Silent() {
-		k.silent = !k.silent
-		k.opts.Silent(k.silent)
+	silent := k.core.Silent()
+	if k.opts.Silent != nil && k.silent != silent {
+		k.silent = silent
+		k.opts.Silent(silent)
+	}
+	if !silent {
+		k.setReady()
 	}
 }
 

@@ -132,8 +132,10 @@ func Run(ctx context.Context, o Options) error {
 			return nil
 		}
 	}
+	ready := make(chan struct{})
+	helpers.Go(func() { closeWhenReady(helpersCtx, ready, a, m) })
 	helpers.Go(func() {
-		o.Follow(helpersCtx, a.Ready(), func(why string) {
+		o.Follow(helpersCtx, ready, func(why string) {
 			err := reload(a, &current, changed, o, why)
 			if err != nil {
 				o.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
@@ -157,6 +159,22 @@ func Run(ctx context.Context, o Options) error {
 		stopHelpers()
 	})
 	return a.Run(helpersCtx)
+}
+
+// closeWhenReady closes ready once the host is set up and, if it is a voter, votes again. m is nil without a cluster.
+func closeWhenReady(ctx context.Context, ready chan<- struct{}, a *realserver.Agent, m *member) {
+	parts := []<-chan struct{}{a.Ready()}
+	if m != nil && m.keeper != nil {
+		parts = append(parts, m.keeper.Ready())
+	}
+	for _, part := range parts {
+		select {
+		case <-part:
+		case <-ctx.Done():
+			return
+		}
+	}
+	close(ready)
 }
 
 // reload applies the file after a change. If it is invalid, the old configuration stays in force.
