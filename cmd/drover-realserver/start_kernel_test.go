@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
@@ -53,6 +54,22 @@ func TestStartBeforeAddress(t *testing.T) {
 	w.address("eth0", netip.MustParseAddr("10.0.0.12"), true)
 	w.eventually("it joins the cluster", func() bool { return logged(p, "node is listening") })
 	w.eventually("its status is updated", func() bool { return p.LastStatus() == "STATUS=1 of 1 VIPs silent" })
+	p.Stop(syscall.SIGTERM)
+}
+
+// A restarted voter refuses grants for a lease, and whoever waits for its start may stop another voter next.
+func TestVoterIsReadyWhenItVotes(t *testing.T) {
+	w, data := newWorld(t), t.TempDir()
+	clusterKey(t, w)
+	filetest.Write(t, filepath.Join(data, "voters-web1"), `{"default": {"epoch": 1, "step": 1, "voters": ["d1", "web1"]}}`)
+	filetest.Write(t, w.config, `vips: [10.0.0.100]
+cluster: {name: web1, key_file: key, lease: 2s, voters: [{name: d1, address: 10.0.0.2}, {name: web1, address: 10.0.0.11, director: false}]}
+`)
+	start := time.Now()
+	p := w.start("--data-dir", data).Ready() // although d1 is down
+	if took := time.Since(start); took < 2*time.Second {
+		t.Errorf("ready after %v, within the first lease", took)
+	}
 	p.Stop(syscall.SIGTERM)
 }
 
