@@ -57,7 +57,7 @@ func TestStartBeforeAddress(t *testing.T) {
 	p.Stop(syscall.SIGTERM)
 }
 
-// A restarted voter refuses grants for a lease, and whoever waits for its start may stop another voter next.
+// A restarted voter refuses grants for a lease, and a script that waits for its start may stop another voter next.
 func TestVoterIsReadyWhenItVotes(t *testing.T) {
 	w, data := newWorld(t), t.TempDir()
 	clusterKey(t, w)
