@@ -84,7 +84,7 @@ func restartDaemons(c *cli.Context, names []string) (units []string, err error) 
 	}
 	for _, n := range names {
 		unit := "drover-" + n
-		if err := systemctl(c.Context, "is-active", "--quiet", unit); err != nil {
+		if err := awaitActive(c, n); err != nil {
 			var exit *exec.ExitError
 			if !errors.As(err, &exit) {
 				return units, err
@@ -102,14 +102,38 @@ func restartDaemons(c *cli.Context, names []string) (units []string, err error) 
 	return units, nil
 }
 
+// awaitActive returns an error unless the unit of a daemon is active. It waits for a voter that is running, but does not vote yet.
+func awaitActive(c *cli.Context, daemon string) error {
+	unit := "drover-" + daemon
+	socket, mayVote := map[string]string{"director": c.String("director"), "realserver": agentSocket}[daemon]
+	err := systemctl(c.Context, "is-active", "--quiet", unit)
+	if err == nil || !mayVote || !isListening(socket) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.Context, restartWait)
+	defer cancel()
+	state, err := exec.CommandContext(ctx, "systemctl", "is-active", unit).Output()
+	if string(state) == "activating\n" {
+		return systemctl(c.Context, "start", unit) // waits for the start in progress
+	}
+	return err
+}
+
+func isListening(socket string) bool {
+	conn, err := net.DialTimeout("unix", strings.TrimPrefix(socket, "unix://"), time.Second)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
+}
+
 // The default sockets of the other daemons. Tests replace them, so that daemons on their host are not affected.
 var agentSocket, distributorSocket = api.AgentSocket, config.DefaultSocket
 
 // checkUnmanagedDaemons returns an error if a daemon listens on its socket although systemd reports none as active.
 func checkUnmanagedDaemons(c *cli.Context) error {
 	for _, socket := range []string{strings.TrimPrefix(c.String("director"), "unix://"), agentSocket, distributorSocket} {
-		if conn, err := net.DialTimeout("unix", socket, time.Second); err == nil {
-			_ = conn.Close()
+		if isListening(socket) {
 			return fmt.Errorf("nothing was restarted: %s is running (%s), but not under systemd; restart it with its own supervisor",
 				api.Daemon(socket), socket)
 		}

@@ -2,13 +2,17 @@ package main
 
 import (
 	"encoding/json"
+	"flag"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/filetest"
@@ -21,7 +25,7 @@ func units(t *testing.T, running string) string {
 	script := `#!/bin/sh
 echo "$*" >>"` + dir + `/log"
 case "$1" in
-is-active) case " ` + running + ` " in *" $3 "*) ;; *) exit 3 ;; esac ;;
+is-active) case " ` + running + ` " in *" ${3:-$2} "*) ;; *" $2:activating "*) echo activating; exit 3 ;; *) exit 3 ;; esac ;;
 restart) [ ! -e "` + dir + `/broken" ] || { echo "Job for $2 failed." >&2; exit 1; } ;;
 esac
 `
@@ -165,5 +169,22 @@ func TestRestartRefused(t *testing.T) {
 		if status, out, errs := drover(t.Context(), "", strings.Fields(x.args)...); status != x.status || out != "" || !strings.Contains(errs, x.want) {
 			t.Errorf("%s: %d, %q, %q", x.args, status, out, errs)
 		}
+	}
+}
+
+// The unit of a voter is activating for up to a lease. An upgrade in that time must not leave the old program running.
+func TestRestartWaitsForStartingVoter(t *testing.T) {
+	log := units(t, "drover-realserver:activating")
+	if status, _, errs := drover(t.Context(), "", "restart", "realserver"); status != 1 || !strings.Contains(errs, "is not running") {
+		t.Errorf("between two failed starts: %d, %q", status, errs)
+	}
+	l, err := net.Listen("unix", agentSocket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	err = awaitActive(cli.NewContext(nil, new(flag.FlagSet), nil), "realserver")
+	if calls := filetest.Read(t, log); err != nil || !strings.HasSuffix(calls, "\nstart drover-realserver\n") {
+		t.Errorf("%v after the calls\n%s", err, calls)
 	}
 }
