@@ -108,6 +108,27 @@ func TestInitFromWarnings(t *testing.T) {
 	}
 }
 
+func TestInitFromWarnsOfVoterBehindGateway(t *testing.T) {
+	const front = "--directors 192.0.2.5,192.0.2.6"
+	for _, tc := range []struct {
+		remove, options string
+		want            bool
+	}{
+		{"", front + " --servers 10.0.0.12", true},
+		{"/24", front + " --servers 10.0.0.12", true},
+		{"", front + " --witness 10.0.0.7", true},
+		{"", front + " --witness 192.0.2.7", false},
+		{"", front + ",192.0.2.7 --servers all", false},
+		{"", "--directors 10.0.0.5,10.0.0.6 --servers all", false},
+		{"lvs_method NAT", front + " --servers all", false},
+	} {
+		status, text := initFrom(t, filetest.Temp(t, "keepalived.conf", strings.Replace(keepalivedSite, tc.remove, "", 1)), tc.options)
+		if status != 0 || strings.Contains(text, "through the virtual IP 10.0.0.100") != tc.want {
+			t.Errorf("%+v: exit status %d\n%s", tc, status, text)
+		}
+	}
+}
+
 func TestInitFromExamples(t *testing.T) {
 	labs, _ := filepath.Glob("../../examples/*/keepalived.conf")
 	faults, _ := filepath.Glob("../../examples/testdata/*faults/*/keepalived*.conf")

@@ -110,11 +110,14 @@ func (h *hostNetwork) chooseInterfaces(c *starter.Cluster) (warning string) {
 
 // checkInterface returns a warning if the subnet of a VIP is not on the interface that the user has named.
 func (h *hostNetwork) checkInterface(c *starter.Cluster) string {
-	for _, vip := range c.VIPs {
-		subnet := h.routeTo(vip)
-		if link := h.subnetInterface(vip); link != "" && !slices.Contains(h.routes, hostRoute{to: subnet.to, link: c.Interface}) {
+	for i, vip := range c.VIPs {
+		subnet, named := h.routeTo(vip), c.Interface
+		if c.Import != nil {
+			named = cmp.Or(c.Import.Spec.VIPs[i].Interface, named)
+		}
+		if link := h.subnetInterface(vip); link != "" && !slices.Contains(h.routes, hostRoute{to: subnet.to, link: named}) {
 			return fmt.Sprintf("this host has the subnet of %s on %s, not on %s. Clients on %[2]s would not notice a failover.",
-				vip, link, c.Interface)
+				vip, link, named)
 		}
 	}
 	return ""

@@ -61,3 +61,17 @@ func TestInitChoosesInterfaces(t *testing.T) {
 		})
 	}
 }
+
+func TestInitChecksImportedInterfaces(t *testing.T) {
+	host := hostNetwork{routes: []hostRoute{{to: netip.MustParsePrefix("10.0.1.0/24"), link: "eth1"}}}
+	for link, want := range map[string]string{"eth1": "", "eth2": "on eth1, not on eth2"} {
+		imported, err := starter.ParseImport("site.yaml", []byte("services: []\nvips: [{address: 10.0.1.1, interface: "+link+"}]"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := host.checkInterface(&starter.Cluster{Interface: "eth0", Import: imported, VIPs: []netip.Addr{netip.MustParseAddr("10.0.1.1")}})
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", link, got, want)
+		}
+	}
+}

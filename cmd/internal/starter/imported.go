@@ -165,6 +165,29 @@ func (m *Import) hostSpecific(c *Cluster) (out []string) {
 	return out
 }
 
+// voterBehindGateway returns a warning if a voter seems to reach a director through the VIP that is the gateway of NAT servers. Its vote
+// would be lost together with the active director.
+func (m *Import) voterBehindGateway(c *Cluster) []string {
+	for _, vip := range m.Spec.VIPs {
+		network := vip.Prefix
+		if network.IsSingleIP() { // assume the usual size
+			network = netip.PrefixFrom(network.Addr(), max(24, network.Bits()/2))
+		}
+		inside := func(n Node) bool { return network.Contains(n.Address) }
+		voter := slices.IndexFunc(c.Voters(), inside)
+		if voter < 0 || slices.ContainsFunc(c.Directors, inside) {
+			continue
+		}
+		for _, d := range m.destinations {
+			if d.Forward == ipvs.Masq && network.Contains(d.Addr) {
+				return []string{fmt.Sprintf("the cluster cannot fail over if the voter %s reaches the directors through the virtual IP %s. "+
+					"Run drover init again, with the directors' addresses in that network.", c.Voters()[voter].Address, network.Addr())}
+			}
+		}
+	}
+	return nil
+}
+
 // Warnings returns what the operator must check before the files of c replace the imported setup.
 func (m *Import) Warnings(c *Cluster) (out []string) {
 	if len(m.Spec.VIPs) == 0 {
@@ -180,7 +203,7 @@ func (m *Import) Warnings(c *Cluster) (out []string) {
 		out = append(out, "a killed keepalived leaves the virtual IPs on its own interfaces, such as vrrp.51. "+
 			"Remove these with ip link delete just before drover apply, or two hosts will have the addresses after a failover.")
 	}
-	out = append(out, m.hostSpecific(c)...)
+	out = slices.Concat(out, m.hostSpecific(c), m.voterBehindGateway(c))
 	for _, a := range m.peers {
 		if !c.hasDirector(a) {
 			out = append(out, fmt.Sprintf("keepalived also uses %s. Unless that is a director's host, stop keepalived there first.", a))
