@@ -3,6 +3,8 @@ package certfile
 
 import (
 	"bytes"
+	"crypto/ecdsa"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
@@ -156,6 +158,9 @@ func KeyPairFrom(readPEM func(string) ([]byte, error), certFile, keyFile string)
 		}
 		return pair, errors.Join(explainPair(chain, keyFile, key), noDamageType(chain.damage()))
 	}
+	if isTooShort(pair.PrivateKey) {
+		return tls.Certificate{}, fmt.Errorf("%s: the key is too short for TLS: RSA needs at least 1024 bits, and ECDSA 256", keyFile)
+	}
 	pair.Certificate = chain.certificates
 	if chain.lost > 0 {
 		alone := len(chain.certificates) == 1 && !bytes.Equal(pair.Leaf.RawIssuer, pair.Leaf.RawSubject)
@@ -164,13 +169,24 @@ func KeyPairFrom(readPEM func(string) ([]byte, error), certFile, keyFile string)
 	return pair, nil
 }
 
+// isTooShort reports whether crypto/tls loads a key, but fails handshakes with it.
+func isTooShort(key any) bool {
+	switch key := key.(type) {
+	case *rsa.PrivateKey:
+		return key.N.BitLen() < 1024
+	case *ecdsa.PrivateKey:
+		return key.Params().BitSize < 256
+	}
+	return false
+}
+
 // explainPair returns why a key in PEM format cannot be used with the first certificate of a chain.
 func explainPair(chain *file, keyFile string, key []byte) error {
 	block, _ := pem.Decode(key)
 	_, pkcs1 := x509.ParsePKCS1PrivateKey(block.Bytes)
 	_, pkcs8 := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if _, sec1 := x509.ParseECPrivateKey(block.Bytes); pkcs1 != nil && pkcs8 != nil && sec1 != nil {
-		return fmt.Errorf("%s: the key is damaged, or is not RSA, Ed25519, or ECDSA with P-256, P-384 or P-521: "+
+		return fmt.Errorf("%s: the key is damaged, or is not RSA, Ed25519, or ECDSA with the named curve P-256, P-384 or P-521: "+
 			"check it with openssl pkey -check -noout -text_pub -in FILE", keyFile)
 	}
 	if _, err := x509.ParseCertificate(chain.certificates[0]); err != nil {

@@ -1,6 +1,11 @@
 package certfile
 
 import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -62,6 +67,26 @@ func TestKeyPair(t *testing.T) {
 		}
 		if d, damaged := errors.AsType[*DamageError](err); damaged != (x.length > 0 && x.err != "") || damaged && d.NoIssuer != (x.length == 1) {
 			t.Errorf("%s: got %#v", name, err)
+		}
+	}
+}
+
+func TestShortKeys(t *testing.T) {
+	t.Setenv("GODEBUG", "rsa1024min=0")
+	rsa512, rsaErr := rsa.GenerateKey(rand.Reader, 512)
+	p224, ecErr := ecdsa.GenerateKey(elliptic.P224(), rand.Reader)
+	if err := errors.Join(rsaErr, ecErr); err != nil {
+		t.Fatal(err)
+	}
+	for _, short := range []crypto.Signer{rsa512, p224} {
+		der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, short.Public(), short)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cert, key := certtest.PEM(&tls.Certificate{Certificate: [][]byte{der}, PrivateKey: short})
+		path := filetest.Temp(t, "key", string(cert)+string(key))
+		if _, err := KeyPair(path, path); err == nil || !strings.Contains(err.Error(), "key: the key is too short") {
+			t.Errorf("%T: %v", short, err)
 		}
 	}
 }
