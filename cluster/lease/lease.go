@@ -151,16 +151,6 @@ func New(opts Options) (*Keeper, error) {
 // do. A node without a stored list of voters is new, and ready at once.
 func (k *Keeper) Ready() <-chan struct{} { return k.ready }
 
-// Readiness returns an error until [Keeper.Ready] is closed.
-func (k *Keeper) Readiness() error {
-	select {
-	case <-k.ready:
-		return nil
-	default:
-		return errors.New("this node has restarted, and does not vote until its earlier grants have expired")
-	}
-}
-
 func (k *Keeper) reportSilence() {
 	silent := k.core.Silent()
 	if k.opts.Silent != nil && k.silent != silent {

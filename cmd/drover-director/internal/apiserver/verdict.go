@@ -70,9 +70,6 @@ func (s *Server) alive(ctx context.Context) error {
 
 // ready returns why this director could not serve its VIPs. A standby that could take over is ready.
 func (s *Server) ready(ctx context.Context) error {
-	if err := s.director.Election.Readiness(); err != nil {
-		return err
-	}
 	st, err := awaitStatus(ctx, s.controller.StatusWithoutChecks)
 	switch {
 	case err != nil:

@@ -3,7 +3,6 @@ package apiserver
 import (
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,8 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/internal/filetest"
-	"github.com/drover-lb/drover/internal/gossip"
 )
 
 const guardedFile = `vips: [192.0.2.10]
@@ -43,19 +40,6 @@ func TestProbesAndServerMetrics(t *testing.T) {
 		if status, text := request(h, "GET", "/healthz", ""); status != http.StatusServiceUnavailable {
 			t.Errorf("/healthz without the reconcile loop: %d %s", status, text)
 		}
-	}
-}
-
-// A rolling upgrade stops the next voter as soon as /readyz succeeds.
-func TestRestartedVoterIsNotReady(t *testing.T) {
-	gossip.NotesDir = t.TempDir()
-	t.Cleanup(func() { gossip.NotesDir = "" })
-	filetest.Write(t, filepath.Join(gossip.NotesDir, "voters-d1"), `{"default": {"epoch": 1, "step": 1, "voters": ["d1", "d2", "d3"]}}`)
-	d := joined(t, t.TempDir(), `cluster: {name: d1, key_file: key,
-  voters: [{name: d1, address: 10.0.0.1}, {name: d2, address: 10.0.0.2}, {name: d3, address: 10.0.0.3}]}`)
-	status, text := request(d.Handler(prometheus.NewRegistry()), "GET", "/readyz", "")
-	if status != http.StatusServiceUnavailable || !strings.Contains(text, "does not vote") {
-		t.Errorf("/readyz: %d %s", status, text)
 	}
 }
 

@@ -51,11 +51,5 @@ func handler(m *member, a *realserver.Agent, cfg func() *realserver.Config) http
 		{Pattern: "GET /v1/tunnels", ID: "getTunnels", Roles: routes.SocketOnly, Handler: routes.WithoutBody(tunnels),
 			Doc: "Get the state of the tunnel devices"},
 	}.WithDocument(routes.Info{Kind: admin.Agent, Daemon: "real-server agent", Socket: api.AgentSocket, SocketOnly: true})
-	return table.ForSocket(routes.Socket{Ready: func(context.Context) error {
-		err := readiness(agentRecord(m, cfg(), a.Status()))
-		if m != nil && m.keeper != nil {
-			return cmp.Or(m.keeper.Readiness(), err)
-		}
-		return err
-	}})
+	return table.ForSocket(routes.Socket{Ready: func(context.Context) error { return readiness(agentRecord(m, cfg(), a.Status())) }})
 }

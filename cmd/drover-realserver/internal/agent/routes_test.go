@@ -3,7 +3,6 @@ package agent
 import (
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"net/netip"
 	"path/filepath"
 	"strings"
@@ -33,8 +32,7 @@ func testOpenAPI(t *testing.T) {
 	}
 	node, _ := gossiptest.Join(t, new(clustertest.Network), "r1", cluster.RealServer)
 	m := &member{log: slog.New(slog.DiscardHandler), node: node}
-	socket := handler(m, a, func() *realserver.Config { return c })
-	api := routestest.New(t, socket, "../../../../docs/openapi/realserver.json")
+	api := routestest.New(t, handler(m, a, func() *realserver.Config { return c }), "../../../../docs/openapi/realserver.json")
 	if got := api.Send("GET /v1/status", "", http.StatusOK); !strings.Contains(got, "10.0.0.11") {
 		t.Errorf("the status lacks the address: %s", got)
 	}
@@ -45,10 +43,4 @@ func testOpenAPI(t *testing.T) {
 	m.keeper = new(lease.Keeper)
 	api.Send("POST /v1/restart", "", http.StatusOK)
 	api.Complete()
-
-	probe := httptest.NewRecorder()
-	socket.ServeHTTP(probe, httptest.NewRequest("GET", "/readyz", nil))
-	if probe.Code != http.StatusServiceUnavailable || !strings.Contains(probe.Body.String(), "does not vote") {
-		t.Errorf("/readyz of a voter that does not vote yet: %d %s", probe.Code, probe.Body)
-	}
 }
