@@ -52,16 +52,19 @@ scenario:
 
   - stop: d2/drover
   - start: d2/drover
+    within: 30s
   - within: 20s
     until:
       - run: {host: d1, command: [drover, status, -o, wide], output: 'd2 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
   - stop: d1/drover
   - start: d1/drover
+    within: 30s
   - within: 20s
     until:
       - run: {host: d2, command: [drover, status, -o, wide], output: 'd1 +alive .* backup +[1-9]\d* active, \d+ inactive  '}
   - stop: d2/drover
   - start: d2/drover
+    within: 30s
   - name: done
     within: 20s
     until:
