@@ -55,6 +55,8 @@ type director struct {
 	evidence []conntable.Evidence
 	added    int // by the next reconciliation
 	waiting  bool
+	inexact  bool // the first list of each comparison must be repeated
+	repeats  int  // of such lists
 	events   []string
 	hushed   map[string]time.Time // the last call of SuppressResets for each group
 }
@@ -62,11 +64,12 @@ type director struct {
 // comparison records the evidence of a director.
 type comparison struct {
 	*director
-	ctx context.Context
+	ctx   context.Context
+	lists *int // of directors, that have ended
 }
 
 func (d *director) CompareConnections(ctx context.Context, _ bool) conntable.Comparer {
-	return comparison{d, ctx}
+	return comparison{d, ctx, new(0)}
 }
 
 func (d comparison) Add(ev *conntable.Evidence) (conntable.Result, error) {
@@ -74,7 +77,13 @@ func (d comparison) Add(ev *conntable.Evidence) (conntable.Result, error) {
 	defer wakeup.Sleep(d.ctx, d.adds)
 	defer d.mu.Unlock()
 	d.evidence = append(d.evidence, *ev)
-	return conntable.Result{Waiting: d.waiting}, nil
+	result := conntable.Result{Waiting: d.waiting}
+	if d.inexact && len(ev.Directors) > 0 && !ev.Directors[0].More {
+		result.Again = *d.lists == 0
+		d.repeats += min(*d.lists, 1)
+		*d.lists++
+	}
+	return result, nil
 }
 
 func (d comparison) Settle(bool) (r conntable.Result, _ error) {

@@ -37,6 +37,15 @@ type standby struct {
 	fetched time.Time                  // end of the last comparison
 	took    time.Duration              // its duration
 	backoff time.Duration              // the pause after it for an incomplete table, in halves of took
+	// abandoned is set if the last comparison ended after its lists. The next one must not, or constant loss would prevent all readings.
+	abandoned bool
+}
+
+// fetchPlan describes a comparison of a standby.
+type fetchPlan struct {
+	urgent     bool // the table is incomplete
+	withoutTCP bool // see [gossip.TableRequest]
+	mayAbandon bool
 }
 
 // since returns when a condition began to be true, given the last result; zero if it is false.
@@ -142,10 +151,14 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 		if wait <= 0 && !busy && len(holders) > 0 && !slices.ContainsFunc(holders, node.cannotSend) {
 			done, began := make(chan func(), 1), time.Now()
 			fetching = done
-			withoutTCP := c.lost.IsZero() && (!c.complete() || !lasted(s.differs, countsDiffer))
+			p := fetchPlan{urgent: !c.complete(), mayAbandon: !s.abandoned,
+				withoutTCP: c.lost.IsZero() && (!c.complete() || !lasted(s.differs, countsDiffer))}
 			go func() {
-				r.fetchTables(ctx, t, holders, !c.complete(), withoutTCP)
-				done <- func() { s.finish(began, !c.complete(), withoutTCP) }
+				abandoned := r.fetchTables(ctx, t, holders, p)
+				done <- func() {
+					s.abandoned = abandoned
+					s.finish(began, p.urgent, p.withoutTCP)
+				}
 			}()
 		}
 		if wait <= 0 {
@@ -174,26 +187,36 @@ func (n node) cannotSend() bool {
 }
 
 // fetchTables corrects the table with those of the holders, unless something more urgent happens meanwhile.
-func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, urgent, withoutTCP bool) {
+func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, p fetchPlan) (abandoned bool) {
 	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
 	defer cancel()
 	defer r.copy.update(func(c *completeness) { c.received = 0 })
-	began, s, need := time.Now(), newSurvey(ctx, r, t, urgent), conntable.Urgent
-	s.onlyStandby, s.withoutTCP = true, withoutTCP
+	began, s, need := time.Now(), newSurvey(ctx, r, t, p.urgent), conntable.Urgent
+	s.onlyStandby, s.withoutTCP = true, p.withoutTCP
 	groups := len(r.held())
 	superseded := func() bool {
-		return r.lastMove().After(began) && (!withoutTCP || len(r.held()) > groups) || !urgent && !r.copy.load().complete()
+		return r.lastMove().After(began) && (!p.withoutTCP || len(r.held()) > groups) || !p.urgent && !r.copy.load().complete()
 	}
-	if !urgent { // nothing would be added before the table has been read
+	if !p.urgent { // nothing would be added before the table has been read
 		need, s.unsettled = conntable.Routine, true
 		for s.settle() && !superseded() && s.await() {
 		}
 	}
 	for !superseded() && !s.any(func(x source) bool { return !x.failed.IsZero() }) {
+		if p.mayAbandon && r.repeatsInVain(s, began) {
+			return true
+		}
 		if r.stepFetch(s, holders, began, need) || !s.await() {
-			return
+			break
 		}
 	}
+	return false
+}
+
+// repeatsInVain reports whether the lists have arrived and would be repeated, although a later loss requires another comparison anyway.
+// Losses come in bursts, so that is common, and before Linux 6.14, a repeat can take minutes.
+func (r *Recall) repeatsInVain(s *survey, began time.Time) bool {
+	return r.copy.load().lost.After(began) && s.any(func(x source) bool { return x.again }) && !s.any(func(x source) bool { return x.pending })
 }
 
 // stepFetch asks the holders whose lists are due, and records if the table is complete. It reports whether the comparison has ended.

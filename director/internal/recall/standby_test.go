@@ -91,6 +91,35 @@ func TestStandbyNoticesLoss(t *testing.T) {
 	}
 }
 
+// A loss during the first list costs one more list, and not its repeat as well. Under constant loss, lists are still repeated.
+func TestLossDuringInexactList(t *testing.T) {
+	simulate(t, func(s *site) {
+		s.holder(60, 0)
+		d := s.director("d2")
+		d.set(func() { d.inexact = true })
+		lose := func() {
+			time.Sleep(settles)
+			d.set(func() { d.summary.Dropped++ })
+		}
+		lose()
+		time.Sleep(2 * time.Minute)
+		d.expectComplete(false, "with one list since the loss")
+		time.Sleep(time.Minute)
+		d.expectComplete(true, "with two")
+
+		d.set(func() { d.repeats = 0 })
+		for range 60 {
+			lose()
+		}
+		d.expectComplete(false, "under constant loss")
+		d.set(func() {
+			if d.repeats == 0 {
+				s.t.Error("every comparison was abandoned")
+			}
+		})
+	})
+}
+
 // Connections to a server that is not in the table yet cannot be added.
 func TestStandbyWaitsForServers(t *testing.T) {
 	simulate(t, func(s *site) {
