@@ -55,8 +55,8 @@ type director struct {
 	evidence []conntable.Evidence
 	added    int // by the next reconciliation
 	waiting  bool
-	inexact  bool // the first list of each comparison must be repeated
-	repeats  int  // of such lists
+	inexact  bool // its slow listings are
+	repeats  int  // of the inexact lists of others
 	events   []string
 	hushed   map[string]time.Time // the last call of SuppressResets for each group
 }
@@ -78,7 +78,7 @@ func (d comparison) Add(ev *conntable.Evidence) (conntable.Result, error) {
 	defer d.mu.Unlock()
 	d.evidence = append(d.evidence, *ev)
 	result := conntable.Result{Waiting: d.waiting}
-	if d.inexact && len(ev.Directors) > 0 && !ev.Directors[0].More {
+	if len(ev.Directors) > 0 && ev.Directors[0].Inexact {
 		result.Again = *d.lists == 0
 		d.repeats += min(*d.lists, 1)
 		*d.lists++
@@ -96,10 +96,10 @@ func (d comparison) Settle(bool) (r conntable.Result, _ error) {
 
 func (d *director) EachConnection(ctx context.Context, _ bool, visit func([]conntable.Entry) error) (bool, error) {
 	d.mu.Lock()
-	listing := d.listing
+	listing, inexact := d.listing, d.inexact
 	d.mu.Unlock()
 	if listing != nil {
-		return false, listing(ctx, visit)
+		return inexact, listing(ctx, visit)
 	}
 	return false, visit(d.entries)
 }

@@ -159,7 +159,7 @@ func sockets(out []conntable.Socket, list []gossip.Connection) []conntable.Socke
 	return out
 }
 
-// askDirector fetches the table of another director, and sets held and whole in x.
+// askDirector fetches the table of another director, and sets held, whole and inexact in x.
 func (s *survey) askDirector(n node, need conntable.Need, x *source, receive receiver) error {
 	r := s.r
 	q := gossip.TableRequest{Urgent: need != conntable.Routine, WithoutTCP: s.withoutTCP}
@@ -183,6 +183,7 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 			return err
 		}
 		l.Entries, l.Continued, l.More, l.Inexact = slices.Grow(l.Entries[:0], len(a.Entries)), l.Ignored != nil, more, a.Inexact
+		x.inexact = a.Inexact
 		if !l.Continued {
 			l.Ignored, x.held = r.addHeld(&l, a.HeldMS, s.onlyStandby), l.Held
 			x.whole = !slices.ContainsFunc(n.director.Active, func(group string) bool { _, ok := a.HeldMS[group]; return !ok })

@@ -37,15 +37,13 @@ type standby struct {
 	fetched time.Time                  // end of the last comparison
 	took    time.Duration              // its duration
 	backoff time.Duration              // the pause after it for an incomplete table, in halves of took
-	// abandoned is set if the last comparison ended after its lists. The next one must not, or constant loss would prevent all readings.
-	abandoned bool
 }
 
 // fetchPlan describes a comparison of a standby.
 type fetchPlan struct {
 	urgent     bool // the table is incomplete
 	withoutTCP bool // see [gossip.TableRequest]
-	mayAbandon bool
+	restarted  bool // it replaces one that a loss has outdated, and runs to its end even under constant loss
 }
 
 // since returns when a condition began to be true, given the last result; zero if it is false.
@@ -151,14 +149,12 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 		if wait <= 0 && !busy && len(holders) > 0 && !slices.ContainsFunc(holders, node.cannotSend) {
 			done, began := make(chan func(), 1), time.Now()
 			fetching = done
-			p := fetchPlan{urgent: !c.complete(), mayAbandon: !s.abandoned,
-				withoutTCP: c.lost.IsZero() && (!c.complete() || !lasted(s.differs, countsDiffer))}
+			p := fetchPlan{urgent: !c.complete(), withoutTCP: c.lost.IsZero() && (!c.complete() || !lasted(s.differs, countsDiffer))}
 			go func() {
-				abandoned := r.fetchTables(ctx, t, holders, p)
-				done <- func() {
-					s.abandoned = abandoned
-					s.finish(began, p.urgent, p.withoutTCP)
+				if restart := r.fetchTables(ctx, t, holders, p); restart {
+					r.fetchTables(ctx, t, holders, fetchPlan{urgent: true, restarted: true})
 				}
+				done <- func() { s.finish(began, p.urgent, p.withoutTCP) }
 			}()
 		}
 		if wait <= 0 {
@@ -187,7 +183,7 @@ func (n node) cannotSend() bool {
 }
 
 // fetchTables corrects the table with those of the holders, unless something more urgent happens meanwhile.
-func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, p fetchPlan) (abandoned bool) {
+func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, p fetchPlan) (restart bool) {
 	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
 	defer cancel()
 	defer r.copy.update(func(c *completeness) { c.received = 0 })
@@ -203,7 +199,7 @@ func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, p fet
 		}
 	}
 	for !superseded() && !s.any(func(x source) bool { return !x.failed.IsZero() }) {
-		if p.mayAbandon && r.repeatsInVain(s, began) {
+		if !p.restarted && !p.withoutTCP && r.repeatsInVain(s, began) {
 			return true
 		}
 		if r.stepFetch(s, holders, began, need) || !s.await() {
@@ -213,10 +209,11 @@ func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, p fet
 	return false
 }
 
-// repeatsInVain reports whether the lists have arrived and would be repeated, although a later loss requires another comparison anyway.
+// repeatsInVain reports whether the first lists have arrived and are inexact, but a later loss requires another comparison anyway.
 // Losses come in bursts, so that is common, and before Linux 6.14, a repeat can take minutes.
 func (r *Recall) repeatsInVain(s *survey, began time.Time) bool {
-	return r.copy.load().lost.After(began) && s.any(func(x source) bool { return x.again }) && !s.any(func(x source) bool { return x.pending })
+	return r.copy.load().lost.After(began) && s.any(func(x source) bool { return x.inexact }) &&
+		!s.any(func(x source) bool { return x.pending || x.repeats > 0 })
 }
 
 // stepFetch asks the holders whose lists are due, and records if the table is complete. It reports whether the comparison has ended.

@@ -94,9 +94,9 @@ func TestStandbyNoticesLoss(t *testing.T) {
 // A loss during the first list costs one more list, and not its repeat as well. Under constant loss, lists are still repeated.
 func TestLossDuringInexactList(t *testing.T) {
 	simulate(t, func(s *site) {
-		s.holder(60, 0)
+		d1 := s.holder(60, 0)
+		d1.set(func() { d1.inexact = true })
 		d := s.director("d2")
-		d.set(func() { d.inexact = true })
 		lose := func() {
 			time.Sleep(settles)
 			d.set(func() { d.summary.Dropped++ })

@@ -39,6 +39,7 @@ type source struct {
 	need           conntable.Need
 	waiting, again bool // see [conntable.Result]
 	whole          bool // the director has had all connections of its groups
+	inexact        bool // see [conntable.DirectorList]
 	// held is [conntable.DirectorList].Held. It is kept for later lists, which can begin long after the director has given up a group.
 	held map[netip.Addr]time.Time
 }
@@ -170,7 +171,7 @@ func (s *survey) fetch(n node, last source, need conntable.Need) {
 			return
 		}
 		x.asked, x.need, x.waiting, x.again, x.whole, x.held = asked, need, all.Waiting, all.Again, last.whole, last.held
-		s.unsettled = true
+		x.inexact, s.unsettled = last.inexact, true
 	})
 	wakeup.Signal(s.news)
 }
