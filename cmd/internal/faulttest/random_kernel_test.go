@@ -40,7 +40,7 @@ func TestRandomFaults(t *testing.T) {
 	}
 	*patience += time.Duration(*tableSize) * 500 * time.Microsecond // each listing also passes the entries of the other directors
 	if listsSlowly() {
-		*patience *= 4 // 95,000 entries take a minute, and a standby can need seven listings in a row
+		*patience *= 8 // on a busy machine, 95,000 entries take 100 s, and a standby can need nine listings in a row
 	}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, seed) })
