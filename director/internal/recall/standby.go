@@ -113,6 +113,11 @@ func (s *standby) wait(complete bool) time.Duration {
 	return min(pause-time.Since(s.fetched), countInterval)
 }
 
+// plan returns the comparison that a table needs.
+func (s *standby) plan(c *completeness) fetchPlan {
+	return fetchPlan{urgent: !c.complete(), withoutTCP: c.lost.IsZero() && (!c.complete() || !lasted(s.differs, countsDiffer))}
+}
+
 // finish records the end of a comparison. Those for an incomplete table back off while they follow each other closely.
 func (s *standby) finish(began time.Time, urgent, withoutTCP bool) {
 	last := max(s.took, 4*pollInterval)
@@ -147,9 +152,8 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 		wait := s.wait(c.complete())
 		busy := fetching != nil || recovering && !c.lost.IsZero() || c.complete() && r.moving.Load() // each comparison needs memory
 		if wait <= 0 && !busy && len(holders) > 0 && !slices.ContainsFunc(holders, node.cannotSend) {
-			done, began := make(chan func(), 1), time.Now()
+			done, began, p := make(chan func(), 1), time.Now(), s.plan(&c)
 			fetching = done
-			p := fetchPlan{urgent: !c.complete(), withoutTCP: c.lost.IsZero() && (!c.complete() || !lasted(s.differs, countsDiffer))}
 			go func() {
 				if restart := r.fetchTables(ctx, t, holders, p); restart {
 					r.fetchTables(ctx, t, holders, fetchPlan{urgent: true, restarted: true})
