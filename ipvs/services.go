@@ -70,12 +70,13 @@ func (c *Client) collectServices(list *[]ServiceEntry) func(cmd uint8, data []by
 	}
 }
 
-// ListServices lists the services once, in the kernel's order, without their destinations.
+// ListServices lists the services in the kernel's order, without their destinations. Like [Client.Services], it reads them until they
+// stay the same: a reading can skip some even without a change, while Linux 7 resizes their hash table.
 func (c *Client) ListServices(ctx context.Context) ([]ServiceEntry, error) {
 	type result struct{ services []ServiceEntry }
 	out := new(result)
 	err := c.request(ctx, func(op *operation) (err error) {
-		out.services, err = c.dumpServices(op)
+		out.services, err = c.readServices(op, maxPasses, func([]ServiceEntry) error { return nil })
 		return err
 	})
 	if err != nil {
@@ -133,45 +134,53 @@ func (c *Client) listAll(ctx context.Context, passes int) ([]ServiceEntry, error
 
 // list reads the table, and repeats each list in it up to passes times until it has not changed.
 func (c *Client) list(op *operation, passes int) ([]ServiceEntry, error) {
-	services, err := c.dumpServices(op)
-	if err != nil {
-		return nil, err
-	}
-	dests := make(map[Key][]DestinationEntry, len(services))
-	all := services // union of all readings, if they differ
-	for pass := 0; ; pass++ {
+	dests := make(map[Key][]DestinationEntry, c.services)
+	services, err := c.readServices(op, passes, func(services []ServiceEntry) (err error) {
 		for i := range services {
 			k := services[i].Key
 			if _, ok := dests[k]; ok {
 				continue
 			}
-			var err error
-			if c.dests, err = c.dumpDests(op, c.dests[:0], k, passes); err != nil {
-				return nil, err
+			c.dests, err = c.dumpDests(op, c.dests[:0], k, passes)
+			if err != nil {
+				return err
 			}
 			dests[k] = slices.Clone(c.dests)
 		}
+		return nil
+	})
+	for i := range services {
+		services[i].Destinations = dests[services[i].Key]
+	}
+	return services, err
+}
+
+// readServices repeats the list of services up to passes times until it has not changed, and passes each new one to visit.
+func (c *Client) readServices(op *operation, passes int, visit func([]ServiceEntry) error) ([]ServiceEntry, error) {
+	services, err := c.dumpServices(op)
+	if err != nil {
+		return nil, err
+	}
+	all := services // union of all readings, if they differ
+	for pass := 0; ; pass++ {
+		if err := visit(services); err != nil {
+			return nil, err
+		}
 		if pass == passes {
-			break
+			return services, nil
 		}
 		// A service that was deleted before its destinations were read appears to have none, so the services are compared even if they fit
 		// into one chunk.
 		before := services
-		if services, err = c.dumpServices(op); err != nil {
-			return nil, err
-		}
-		if slices.EqualFunc(before, services, func(a, b ServiceEntry) bool { return a.Key == b.Key }) {
-			break
+		services, err = c.dumpServices(op)
+		if err != nil || slices.EqualFunc(before, services, func(a, b ServiceEntry) bool { return a.Key == b.Key }) {
+			return services, err
 		}
 		all = unique(slices.Concat(all, services), serviceKey, Key.Compare)
 		if pass+1 == passes {
 			services = all
 		}
 	}
-	for i := range services {
-		services[i].Destinations = dests[services[i].Key]
-	}
-	return services, nil
 }
 
 // dumpServices lists the services without destinations, in the kernel's order, without duplicates.

@@ -73,8 +73,19 @@ type result struct {
 	stdout, stderr string
 }
 
-// original runs Debian's ipvsadm in the namespace of the thread, under its normal name.
+// original runs Debian's ipvsadm in the namespace of the thread, under its normal name. It repeats a long listing until that is stable,
+// because ipvsadm can skip services while Linux 7 resizes their hash table.
 func original(t *testing.T, stdin string, args ...string) result {
+	t.Helper()
+	var before result
+	r := originalOnce(t, stdin, args...)
+	for try := 0; stdin == "" && strings.Count(r.stdout, "\n") > 10 && r != before && try < 10; try++ {
+		before, r = r, originalOnce(t, stdin, args...)
+	}
+	return r
+}
+
+func originalOnce(t *testing.T, stdin string, args ...string) result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -429,6 +440,31 @@ func TestKernelRestoreOfMany(t *testing.T) {
 	d.run("", "-Ln", "--nosort")
 	d.look()
 	d.compare(t)
+}
+
+// Linux 7 resizes the hash table of services in the background, which must not hide any from a backup.
+func TestKernelListDuringResize(t *testing.T) {
+	const services, loadFactor = 500, "/proc/sys/net/ipv4/vs/svc_lfactor"
+	c := newTable(t)
+	if _, err := os.Stat(loadFactor); err != nil {
+		t.Skip("this kernel does not resize the table")
+	}
+	var input strings.Builder
+	for i := range services {
+		fmt.Fprintf(&input, "-A -f %d\n", 1+i)
+	}
+	if r := dropIn(input.String(), "-R"); r.status != 0 {
+		t.Fatal(r.stderr)
+	}
+	defer dropIn("", "-C")
+	for i := range 40 {
+		filetest.Write(t, loadFactor, []string{"2", "-8"}[i%2])
+		for range 5 {
+			if list, err := c.ListServices(t.Context()); err != nil || len(list) != services {
+				t.Fatalf("%d of %d services are listed: %v", len(list), services, err)
+			}
+		}
+	}
 }
 
 // generated is the number of generated command lines.
