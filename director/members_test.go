@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/director/internal/store"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/gossiptest"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // A real server gets traffic for the VIPs for which it is proven ready. A failed one keeps its last state, and
@@ -100,7 +101,7 @@ func TestEmptyPools(t *testing.T) {
 		d := &Director{Settings: new(settings.Options)}
 		useFile(t, d, f)
 		s := store.NewFollower(d.store, store.FollowerOptions{EmptyPools: m.Lacking})
-		if got := s.Warnings(); !slices.Equal(got, tc.want) {
+		if got := problem.Texts(s.Problems()); !slices.Equal(got, tc.want) {
 			t.Errorf("%q: %q, want %q", tc.pools, got, tc.want)
 		}
 	}

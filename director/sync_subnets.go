@@ -6,7 +6,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // subnetsOf returns the subnets of an interface, without link-local ones and single addresses.
@@ -20,9 +22,9 @@ func subnetsOf(name string) (out []netip.Prefix) {
 	return slices.Compact(out)
 }
 
-// syncWarnings reports the directors to which this one cannot send connections, because the kernel's multicast does not cross routers. A
+// syncProblems reports the directors to which this one cannot send connections, because the kernel's multicast does not cross routers. A
 // TTL above 1 implies multicast routing.
-func (d *Director) syncWarnings() []string {
+func (d *Director) syncProblems() []problem.Problem {
 	if s := d.Settings.Sync; !s.Enabled || s.TTL > 1 {
 		return nil
 	}
@@ -33,7 +35,12 @@ func (d *Director) syncWarnings() []string {
 			subnets[r.Node] = x.Sync.Subnets
 		}
 	}
-	return separateSubnets(d.Settings.Name, subnets)
+	kind := problem.Remark
+	f, _ := d.store.InForce()
+	if slices.ContainsFunc(f.Spec.Services, func(s spec.Service) bool { return !s.Everywhere && s.Scheduler != "mh" }) {
+		kind = problem.SyncUnreachable
+	}
+	return kind.Each(separateSubnets(d.Settings.Name, subnets)...)
 }
 
 // separateSubnets returns a warning for each director that shares no subnet with self.

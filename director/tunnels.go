@@ -8,6 +8,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director/internal/reroute"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // tunnels returns what agents need to accept the tunnels of s, and those that are still in use; nil if there are none.
@@ -34,12 +35,12 @@ func (d *Director) tunnels(s *spec.Spec) *gossip.Tunnels {
 
 // reportOmittedSources reports source addresses of tunnels that agents do not learn.
 func (d *Director) reportOmittedSources(omitted []netip.Addr) {
-	var problems []gossip.Problem
+	var problems []problem.Problem
 	if len(omitted) > 0 {
-		problems = append(problems, gossip.Problem{Code: "tunnel_sources", Severity: gossip.Degraded, Summary: "too many tunnel sources",
+		problems = append(problems, problem.TunnelSources.New(problem.Details{
 			Text:  fmt.Sprintf("real servers reject the tunnels of %s from %v", d.Settings.Name, omitted),
 			Cause: fmt.Sprintf("a director announces at most %d source addresses of each family", reroute.MaxTunnelSources),
-			Fix:   "give its IPv4 routes to the servers one src, and remove unused IPv6 addresses from their interfaces"})
+			Fix:   "give its IPv4 routes to the servers one src, and remove unused IPv6 addresses from their interfaces"}))
 	}
 	if err := gossip.Report(d.Node, "tunnel-sources", problems...); err != nil {
 		d.log.Warn("failed to report the source addresses of tunnels that exceed the limit", "error", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // vips ensures that neighbours send packets for leased VIPs to this director and not to another host.
@@ -99,10 +100,10 @@ func (v *vips) owner(mac string) string {
 	return "an unknown host (" + mac + ")"
 }
 
-// warnings returns the other hosts that claim VIPs.
-func (v *vips) warnings() (out []string) {
+// problems returns the other hosts that claim VIPs.
+func (v *vips) problems() (out []problem.Problem) {
 	for _, x := range v.watcher.Conflicts() {
-		out = append(out, fmt.Sprintf("%s claims %s on %s, which this director has leased: %d times, last %s ago",
+		out = append(out, problem.Remark.Newf("%s claims %s on %s, which this director has leased: %d times, last %s ago",
 			v.owner(x.MAC.String()), x.Addr, x.Interface, x.Count, time.Since(x.Last).Round(time.Second)))
 	}
 	return out

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller/health/dnat"
 	"github.com/drover-lb/drover/internal/controller/portmark"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // filterInterval is how often the director reads the programs of its interfaces. The kernel does not report changes of tcx programs.
@@ -34,20 +35,19 @@ func (f *filters) keepRunning(ctx context.Context, node *cluster.Node, log *slog
 			return
 		case <-tick.C:
 		}
-		var problems []gossip.Problem
-		add := func(code, effect string, err error) {
+		var problems []problem.Problem
+		add := func(kind *problem.Kind, effect string, err error) {
 			if err != nil {
-				problems = append(problems, gossip.Problem{Code: code, Severity: gossip.Degraded, Summary: "a BPF filter does not run",
-					Text: node.Name() + " " + effect, Cause: err.Error()})
+				problems = append(problems, kind.New(problem.Details{Text: node.Name() + " " + effect, Cause: err.Error()}))
 			}
 		}
 		if f.fence != nil {
 			_ = f.fence.Repair()
-			add("reset_filter", "may reset connections during a handover", f.fence.HushError())
+			add(problem.ResetFilter, "may reset connections during a handover", f.fence.HushError())
 		}
 		f.ports.Repair()
 		if nat := f.nat.Load(); nat != nil {
-			add("check_filter", "may miss the replies to its health checks", nat.Repair())
+			add(problem.CheckFilter, "may miss the replies to its health checks", nat.Repair())
 		}
 		if err := gossip.Report(node, "filters", problems...); err != nil {
 			log.Warn("failed to report filters that do not run", "error", err)

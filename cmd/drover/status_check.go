@@ -52,7 +52,7 @@ func checkLine(v *api.Verdict) string {
 		state = v.Summary // the word already names the state
 	}
 	text := word + " - " + state
-	if len(v.Problems) > 0 && v.Problems[0].Severity == v.State {
+	if len(v.Problems) > 0 && string(v.Problems[0].Severity) == v.State {
 		text += " (" + verdict.Sentence(&v.Problems[0]) + ")"
 	}
 	if v.Counts != "" {

@@ -1,6 +1,6 @@
 package admin
 
-import "time"
+import "github.com/drover-lb/drover/internal/problem"
 
 // States of a verdict, and severities of problems.
 const (
@@ -37,17 +37,4 @@ func (v *Verdict) Code() int {
 }
 
 // Problem is one reason for a verdict.
-type Problem struct {
-	Code     string     `json:"code"`     // for programs, such as "service_down"
-	Severity string     `json:"severity"` // Critical, Degraded or Notice
-	Text     string     `json:"text"`
-	Cause    string     `json:"cause,omitempty"`
-	Fix      string     `json:"fix,omitempty"`
-	Since    *time.Time `json:"since,omitempty"`
-	// The affected objects.
-	VIP     string `json:"vip,omitempty"`
-	Node    string `json:"node,omitempty"`
-	Service string `json:"service,omitempty"`
-	Pool    string `json:"pool,omitempty"`
-	Server  string `json:"server,omitempty"`
-}
+type Problem = problem.Problem

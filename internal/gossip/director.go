@@ -118,6 +118,8 @@ type Spec struct {
 	Acked   string `json:"acknowledged,omitempty"`
 	Hash    string `json:"hash"`            // SHA-256 of its values
 	Error   string `json:"error,omitempty"` // why a newer one is not in force
+	// SharedHash is like Hash, without the values that may differ between hosts; "" in releases up to 0.6.
+	SharedHash string `json:"shared_hash,omitempty"`
 }
 
 // SyncReport has the running daemons of the kernel's connection synchronization.

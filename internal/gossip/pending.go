@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // PendingKeys returns the keys in which a reloaded cluster mapping differs from the running one, and that only a restart applies.
@@ -38,6 +39,6 @@ func ReportPending(n *cluster.Node, keys []string, fix string) error {
 	if len(keys) == 0 {
 		return Report(n, topic)
 	}
-	return Report(n, topic, Problem{Code: "restart_pending", Severity: Notice, Fix: fix,
-		Text: "the file of " + n.Name() + " has changes that take effect at its next start", Cause: strings.Join(keys, ", ")})
+	return Report(n, topic, problem.RestartPending.New(problem.Details{Fix: fix,
+		Text: "the file of " + n.Name() + " has changes that take effect at its next start", Cause: strings.Join(keys, ", ")}))
 }

@@ -1,13 +1,13 @@
 package gossip
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const (
@@ -17,50 +17,18 @@ const (
 	maxProblems, maxProblemText = 16, 800
 )
 
-// Severity is the effect of a [Problem] on the verdict. A director treats one that it does not know as Degraded.
-type Severity string
+// Problem is a fault that one node has observed, and that belongs in the verdict of every director.
+type Problem = problem.Problem
+
+// Severity is the effect of a [Problem] on the verdict.
+type Severity = problem.Severity
 
 // Severities, in descending order.
-const (
-	Critical Severity = "critical" // clients are not served
-	// CriticalIfActive is Critical while the reporting director serves the problem's VIP, or any VIP if it has none; otherwise Degraded.
-	CriticalIfActive Severity = "critical_if_active"
-	Degraded         Severity = "degraded"
-	Notice           Severity = "notice" // does not affect the verdict
-)
-
-func (s Severity) rank() int {
-	return slices.Index([]Severity{Critical, CriticalIfActive, Degraded, Notice}, s)
-}
-
-// Problem is a fault that one node has observed, and that belongs in the verdict of every director. It describes itself completely, so
-// directors also show codes of later versions.
-type Problem struct {
-	Code     string   `json:"code"` // for programs, and a label of metrics
-	Severity Severity `json:"severity"`
-	Summary  string   `json:"summary,omitempty"` // a few words for the headline, the same for all problems with the code
-	Text     string   `json:"text"`              // the effect, including the name of the node
-	Cause    string   `json:"cause,omitempty"`   // the evidence
-	Fix      string   `json:"fix,omitempty"`
-	// Since is when the problem began, on the clock of its node. [Report] sets it if it is zero.
-	Since time.Time `json:"since,omitzero"`
-	// The affected objects.
-	VIP     string `json:"vip,omitempty"`
-	Service string `json:"service,omitempty"`
-	Pool    string `json:"pool,omitempty"`
-	Server  string `json:"server,omitempty"`
-	// Total is set if no client of VIP is served while the problem is critical.
-	Total bool `json:"total,omitempty"`
-}
-
-// continues reports whether p is a later state of old.
-func (p *Problem) continues(old *Problem) bool {
-	return p.Code == old.Code && p.VIP == old.VIP && p.Service == old.Service && p.Pool == old.Pool && p.Server == old.Server
-}
+const Critical, CriticalIfActive, Degraded, Notice = problem.Critical, problem.CriticalIfActive, problem.Degraded, problem.Notice
 
 // Reported is a problem with its origin.
 type Reported struct {
-	Node  string `json:"node"`
+	Node  string `json:"node"` // the reporter; it replaces the node in Problem
 	Topic string `json:"topic"`
 	Problem
 }
@@ -69,7 +37,7 @@ type Reported struct {
 func ProblemsRecord(topic string) string { return problemsPrefix + topic }
 
 // Report replaces the problems that a node reports under a topic; none ends them. Each topic must have one caller. Report does not block,
-// and sends nothing if the problems are unchanged. It keeps the [maxProblems] most severe ones.
+// and sends nothing if the problems are unchanged. It keeps the [maxProblems] most severe ones, and sets Since where it is zero.
 func Report(n *cluster.Node, topic string, problems ...Problem) error {
 	key := ProblemsRecord(topic)
 	if len(problems) == 0 {
@@ -83,7 +51,7 @@ func Report(n *cluster.Node, topic string, problems ...Problem) error {
 		}
 	}
 	list := slices.Clone(problems)
-	slices.SortStableFunc(list, func(a, b Problem) int { return cmp.Compare(a.Severity.rank(), b.Severity.rank()) })
+	problem.Sort(list)
 	list = list[:min(len(list), maxProblems)]
 	now := time.Now().UTC().Truncate(time.Second)
 	for i := range list {
@@ -93,7 +61,7 @@ func Report(n *cluster.Node, topic string, problems ...Problem) error {
 			continue
 		}
 		p.Since = now
-		if j := slices.IndexFunc(before, func(old Problem) bool { return p.continues(&old) }); j >= 0 {
+		if j := slices.IndexFunc(before, func(old Problem) bool { return p.Key() == old.Key() }); j >= 0 {
 			p.Since = before[j].Since
 		}
 	}

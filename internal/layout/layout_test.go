@@ -85,6 +85,7 @@ var rules = []struct {
 		"parts of the agent, independent of clusters"},
 	{"internal/directreturn/splice", []string{"internal/directreturn", "internal/host", "internal/gossip", "cluster", "realserver/local"},
 		"the agents' side; the protocol above it is a leaf, because the distributor imports it"},
+	{"internal/problem", []string{"internal/plaintext"}, "a leaf: the catalogue of problems"},
 	{"internal/admin", nil, "a leaf: the contract between daemons and their operators"},
 	{"internal/access", []string{"internal/certfile", "internal/plaintext"}, "users, their files and the audit trail; independent of daemons"},
 	{"internal/webdriver", []string{"internal/nettest"}, "controls a browser in tests"},
@@ -159,7 +160,7 @@ func TestImportsFollowTheLayout(t *testing.T) {
 			}
 			ok := strings.HasPrefix(to, "internal/") && below(folder, "cmd") ||
 				to == "internal/wakeup" || to == "internal/config/secrets" || to == "internal/config/prefixtree" || to == "internal/config/listdiff" ||
-				to == "internal/host/checksum"
+				to == "internal/host/checksum" || to == "internal/problem"
 			for _, may := range rules[best].may {
 				ok = ok || below(to, may) && (may != "ipvs" || to == "ipvs" || below(folder, "cmd"))
 			}

@@ -24,6 +24,7 @@ var mechanisms = []struct {
 	{`\.LinkSubscribe`, "internal/host/linkwatch", nil},
 	{`\.Sync\(\)|\.Fsync\(`, "internal/host/atomicfile", []string{"cmd/drover/token.go", "lab/uml"}},
 	{`%s,? and %d more|"%d more"`, "internal/plaintext", nil},
+	{`\b(gossip|admin|api|problem)\.Problem\{[{\s]*\w+:|return Problem\(d\)`, "internal/problem", nil},
 }
 
 func TestMechanismsExistOnce(t *testing.T) {

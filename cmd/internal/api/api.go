@@ -26,7 +26,8 @@ type Cluster struct {
 	Checks      []health.Report `json:"checks"`
 	Drains      []DrainedServer `json:"drains,omitempty"`
 	Notify      []notify.Status `json:"notify,omitempty"`
-	Warnings    []string        `json:"warnings,omitempty"` // for operators
+	Warnings    []string        `json:"warnings,omitempty"` // the texts of Problems
+	Problems    []Problem       `json:"problems,omitempty"` // that the reporting director has found in its cluster
 
 	Directors []string  `json:"directors,omitempty"` // the configured ones
 	BGPVIPs   []string  `json:"bgp_vips,omitempty"`  // VIPs with announce: bgp

@@ -119,7 +119,8 @@ func (s *schemas) component(t reflect.Type, suffix string, build func() object) 
 		return build()
 	}
 	name := strings.TrimSuffix(t.Name(), suffix) + suffix
-	if pkg := path.Base(t.PkgPath()); pkg != "api" && pkg != "admin" && pkg != "gossip" { // package api has aliases for their types
+	// Package api has aliases for the types of these packages.
+	if pkg := path.Base(t.PkgPath()); !slices.Contains([]string{"api", "admin", "gossip", "problem"}, pkg) {
 		name = strings.ToUpper(pkg[:1]) + pkg[1:] + name
 	}
 	switch other, known := s.types[name]; {

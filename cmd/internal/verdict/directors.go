@@ -10,14 +10,11 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // alive is the state of a node that takes part in the gossip.
 const alive = "alive"
-
-// handoverTime is how long the announcement of a former active director may be outdated, in seconds. Gossip needs several seconds to
-// declare a frozen director failed, whose VIPs the kernel has fenced long before.
-const handoverTime = 15
 
 // member returns a node of the cluster; nil if there is none with that name.
 func (s *Site) member(name string) *api.Member {
@@ -31,19 +28,20 @@ func (s *Site) member(name string) *api.Member {
 func (s *Site) checkElection(r *report) {
 	for i := range s.Cluster.Groups {
 		g := &s.Cluster.Groups[i]
-		if g.Active == "" && !slices.Contains(r.kinds, vipDown) {
-			r.add(noActive, api.Problem{Text: "no director is active for group " + g.Name, Cause: g.WhyStandby(s.Cluster.Node),
-				Since: timeOf(vacantSince(g)), Fix: "restore a director that is eligible, and a majority of the voters"})
+		if g.Active == "" && !slices.Contains(r.kinds, problem.VIPDown) {
+			r.add(problem.NoActive, problem.Details{Text: "no director is active for group " + g.Name, Cause: g.WhyStandby(s.Cluster.Node),
+				Since: vacantSince(g), Fix: "restore a director that is eligible, and a majority of the voters"})
 		}
 		for _, rival := range g.Rivals {
-			p := api.Problem{Node: rival.Name, Text: fmt.Sprintf("both %s and %s report that they are active for group %s", g.Active, rival.Name,
+			p := problem.Details{Node: rival.Name, Text: fmt.Sprintf("both %s and %s report that they are active for group %s", g.Active, rival.Name,
 				g.Name)}
-			if rival.Seconds < handoverTime {
-				r.add(handover, p)
+			// Gossip needs several seconds to declare a frozen director failed, whose VIPs the kernel has fenced long before.
+			if rival.Seconds < problem.TwoActive.Grace.Seconds() {
+				r.add(problem.Handover, p)
 				continue
 			}
 			p.Fix = "check that their files agree in voters, groups and mode, or stop one of them"
-			r.add(twoActive, p)
+			r.add(problem.TwoActive, p)
 		}
 	}
 	for i := range s.Cluster.Members {
@@ -56,11 +54,11 @@ func (s *Site) checkElection(r *report) {
 
 // checkStandby evaluates whether a director could take over the groups of the others.
 func (s *Site) checkStandby(r *report, m *api.Member) {
-	p := api.Problem{Node: m.Name, Text: m.Name + " could not take over"}
+	p := problem.Details{Node: m.Name, Text: m.Name + " could not take over"}
 	if m.State != alive {
 		if m.Voter || slices.Contains(s.Cluster.Directors, m.Name) { // otherwise it was removed from the cluster
-			p.Cause, p.Since, p.Fix = m.Absence(), timeOf(m.Since), "start drover-director on "+m.Name+", or restore its network"
-			r.add(standbyUnavailable, p)
+			p.Cause, p.Since, p.Fix = m.Absence(), m.Since, "start drover-director on "+m.Name+", or restore its network"
+			r.add(problem.StandbyUnavailable, p)
 		}
 		return
 	}
@@ -75,20 +73,20 @@ func (s *Site) checkStandby(r *report, m *api.Member) {
 			if why.Code == gossip.InMaintenance {
 				p.Cause, p.Fix = "it is in maintenance", "run drover maintenance off on "+m.Name
 			}
-			r.add(standbyUnavailable, p)
+			r.add(problem.StandbyUnavailable, p)
 			return
 		}
 	}
 	if i := m.Incomplete; i != nil {
-		p := api.Problem{Node: m.Name, Text: m.Name + " is fetching the connections of the active director", Cause: i.Text()}
+		p := problem.Details{Node: m.Name, Text: m.Name + " is fetching the connections of the active director", Cause: i.Text()}
 		if i.AtRisk > 0 {
 			p.Text, p.Fix = "some connections would break if "+m.Name+" took over now", "if this lasts, run drover doctor on "+m.Name
 		}
 		if i.Total > 0 {
-			r.add(notice, p)
+			r.add(problem.Remark, p)
 		}
 	} else if m.Behind {
-		r.add(notice, api.Problem{Node: m.Name, Text: "some connections would break if " + m.Name + " took over now",
+		r.add(problem.Remark, problem.Details{Node: m.Name, Text: "some connections would break if " + m.Name + " took over now",
 			Cause: "it knows fewer of them than the active director", Fix: "if this lasts, run drover doctor on " + m.Name})
 	}
 }
@@ -123,7 +121,7 @@ func (s *Site) checkVoters(r *report) {
 	for _, list := range lists {
 		s.checkMajority(r, list)
 		if key := strings.Join(list, ", "); len(lists) > 1 {
-			r.add(notice, api.Problem{Text: fmt.Sprintf("group %s needs a majority of %s", strings.Join(groups[key], ", "), key),
+			r.add(problem.Remark, problem.Details{Text: fmt.Sprintf("group %s needs a majority of %s", strings.Join(groups[key], ", "), key),
 				Cause: "the voters are being changed", Fix: "keep the former voters running until all groups have the new ones"})
 		}
 	}
@@ -138,7 +136,7 @@ func (s *Site) checkMajority(r *report, voters []string) {
 		}
 	}
 	left := len(voters) - len(missing)
-	p := api.Problem{Text: fmt.Sprintf("%d of %d voters are alive", left, len(voters)), Fix: "add a third voter, such as a real server"}
+	p := problem.Details{Text: fmt.Sprintf("%d of %d voters are alive", left, len(voters)), Fix: "add a third voter, such as a real server"}
 	if len(missing) > 0 {
 		p.Fix = "restore " + strings.Join(missing, ", ")
 	}
@@ -152,13 +150,13 @@ func (s *Site) checkMajority(r *report, voters []string) {
 	switch majority := len(voters)/2 + 1; {
 	case len(voters) > 1 && left < majority:
 		p.Cause = fmt.Sprintf("an active director needs %d", majority)
-		r.add(quorumAtRisk, p)
+		r.add(problem.QuorumAtRisk, p)
 	case len(voters) > 1 && left == majority:
 		p.Cause = fmt.Sprintf("an active director needs %d, so none may fail", majority)
-		r.add(quorumAtRisk, p)
+		r.add(problem.QuorumAtRisk, p)
 	case len(missing) > 0:
 		p.Cause = "missing: " + strings.Join(missing, ", ")
-		r.add(notice, p)
+		r.add(problem.Remark, p)
 	}
 }
 
@@ -182,7 +180,7 @@ func (s *Site) ignoresVotes(voter string) bool {
 func checkHooks(r *report, node string, hooks []api.Hook) {
 	for _, h := range hooks {
 		if h.Error != "" {
-			r.add(hookFailed, api.Problem{Node: node,
+			r.add(problem.HookFailed, problem.Details{Node: node,
 				Text: fmt.Sprintf("role hook %s failed for %s in group %s", h.Name, h.Role, h.Group), Cause: h.Error})
 		}
 	}
@@ -193,31 +191,35 @@ func (s *Site) checkDirector(r *report) {
 	l, c := s.Local, s.Cluster
 	before := len(r.problems)
 	checkLocal(r, c.Node, l, s.tableKind())
-	if l.Ready && !l.Healthy && len(r.problems) == before && len(l.Problems) == 0 && !slices.Contains(r.kinds, vipDown) {
-		r.add(hostProblem, api.Problem{Node: c.Node, Text: "the kernel is not in the desired state", Cause: l.Summary})
+	if l.Ready && !l.Healthy && len(r.problems) == before && len(l.Problems) == 0 && !slices.Contains(r.kinds, problem.VIPDown) {
+		r.add(problem.Host, problem.Details{Node: c.Node, Text: "the kernel is not in the desired state", Cause: l.Summary})
 	}
+	for _, text := range l.File.Warnings {
+		r.add(problem.Remark, problem.Details{Text: text})
+	}
+	s.checkDetected(r)
 	for _, text := range s.notices() {
-		r.add(notice, api.Problem{Text: text})
+		r.add(problem.Remark, problem.Details{Text: text})
 	}
 }
 
 // checkLocal evaluates the file and the kernel of a director. table is the kind of problem if the IPVS table cannot be reconciled.
-func checkLocal(r *report, node string, l *Local, table *kind) {
+func checkLocal(r *report, node string, l *Local, table *problem.Kind) {
 	for _, x := range []struct {
-		kind        *kind
+		kind        *problem.Kind
 		text, cause string
 	}{
-		{rejected, "the new configuration is rejected", l.File.Rejected},
+		{problem.Rejected, "the new configuration is rejected", l.File.Rejected},
 		{table, "the IPVS table cannot be reconciled", l.Reconcile.Error},
-		{hostProblem, "kernel settings cannot be applied", l.SysctlError},
-		{hostProblem, "the kernel does not enforce the lease", l.FenceError},
+		{problem.Host, "kernel settings cannot be applied", l.SysctlError},
+		{problem.Host, "the kernel does not enforce the lease", l.FenceError},
 	} {
 		if x.cause != "" {
-			r.add(x.kind, api.Problem{Node: node, Text: x.text, Cause: x.cause})
+			r.add(x.kind, problem.Details{Node: node, Text: x.text, Cause: x.cause})
 		}
 	}
 	for _, e := range l.Errors {
-		r.add(hostProblem, api.Problem{Node: node, Service: e.Name, Text: fmt.Sprintf("the kernel rejects %q", e.Change), Cause: e.Error})
+		r.add(problem.Host, problem.Details{Node: node, Service: e.Name, Text: fmt.Sprintf("the kernel rejects %q", e.Change), Cause: e.Error})
 	}
 	for _, p := range l.Problems {
 		if p.Outage || p.Server != "" { // these are reasons of services and real servers
@@ -227,24 +229,21 @@ func checkLocal(r *report, node string, l *Local, table *kind) {
 		if p.Service != "" {
 			text = "service " + p.Service + ": " + text
 		}
-		r.add(networkProblem, api.Problem{Node: node, Service: p.Service, Text: text, Fix: p.Fix})
+		r.add(problem.Network, problem.Details{Node: node, Service: p.Service, Text: text, Fix: p.Fix})
 	}
 }
 
 // tableKind returns the kind of problem for an IPVS table that cannot be reconciled, which only affects clients on an active director.
-func (s *Site) tableKind() *kind {
+func (s *Site) tableKind() *problem.Kind {
 	if len(s.Cluster.Groups) == 0 || slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool { return g.Active == s.Cluster.Node }) {
-		return tableUnreachable
+		return problem.TableUnreachable
 	}
-	return hostProblem
+	return problem.Host
 }
 
 // notices returns the problems that affect neither clients nor a failover.
-func (s *Site) notices() []string {
+func (s *Site) notices() (out []string) {
 	l, c := s.Local, s.Cluster
-	out := slices.DeleteFunc(slices.Concat(l.File.Warnings, c.Warnings), func(text string) bool {
-		return slices.ContainsFunc(c.Reported, func(p gossip.Reported) bool { return p.Text == text })
-	})
 	if l.StateError != "" {
 		out = append(out, "the state of this director cannot be saved: "+l.StateError)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // drainedInPool is the state of a real server with weight 0 in a pool.
@@ -59,16 +60,18 @@ func (s *Site) checkDistributors(r *report) {
 			running[hostOf(m)] = true
 			configured = configured || m.Distributor.Version != "" || m.Distributor.Error == ""
 			if m.Distributor.Error != "" {
-				r.add(rejected, api.Problem{Node: m.Name, Text: "distributor " + m.Name + " rejects the new configuration",
+				r.add(problem.Rejected, problem.Details{Node: m.Name, Text: "distributor " + m.Name + " rejects the new configuration",
 					Cause: m.Distributor.Error})
 			}
 		}
 	}
 	if len(running) == 0 && s.Cluster.Distributed {
-		r.add(noDistributor, api.Problem{Text: "no distributor serves the listeners of the specification", Fix: "start drover-distributor"})
+		r.add(problem.NoDistributor, problem.Details{Text: "no distributor serves the listeners of the specification",
+			Fix: "start drover-distributor"})
 	} else if !configured && s.Cluster.Distributed {
-		r.add(noListeners, api.Problem{Text: "no distributor serves the listeners of the specification", Cause: "all have rejected it",
-			Fix: "correct the specification, or the files that it names on the distributors"})
+		r.add(problem.NoListeners, problem.Details{Text: "no distributor serves the listeners of the specification",
+			Cause: "all have rejected it",
+			Fix:   "correct the specification, or the files that it names on the distributors"})
 	}
 	for i := range s.Cluster.Members {
 		if m := &s.Cluster.Members[i]; m.Distributor != nil && m.State != alive && !running[hostOf(m)] {
@@ -89,7 +92,7 @@ func hostOf(m *api.Member) string {
 
 // checkLostDistributor evaluates a distributor that is not alive. On the host of a director, it serves the VIPs that have no services.
 func (s *Site) checkLostDistributor(r *report, m *api.Member) {
-	p := api.Problem{Node: m.Name, Text: "distributor " + m.Name + " is down", Cause: m.Absence(), Since: timeOf(m.Since),
+	p := problem.Details{Node: m.Name, Text: "distributor " + m.Name + " is down", Cause: m.Absence(), Since: m.Since,
 		Fix: "start drover-distributor on " + hostOf(m)}
 	needed := false
 	for i := range s.Cluster.Groups {
@@ -100,13 +103,13 @@ func (s *Site) checkLostDistributor(r *report, m *api.Member) {
 		}
 		if active := s.member(g.Active); active != nil && hostOf(active) == hostOf(m) {
 			p.Text += ", on the host that has VIP " + g.VIPs[j]
-			r.add(holderWithoutDistributor, p)
+			r.add(problem.HolderWithoutDistributor, p)
 			return
 		}
 		needed = slices.ContainsFunc(s.Cluster.Members, func(d api.Member) bool { return d.Role == "director" && hostOf(&d) == hostOf(m) })
 	}
 	if needed || m.State == "failed" {
-		r.add(distributorDown, p)
+		r.add(problem.DistributorDown, p)
 	}
 }
 
@@ -152,7 +155,8 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	if slices.ContainsFunc(nodes, func(n string) bool { return states[n].Serving != worst.Serving }) {
 		where = " on distributor " + node
 	}
-	p := api.Problem{Pool: name, Node: node, Fix: "make the real servers pass their checks; drover explain " + name + " shows why they fail"}
+	p := problem.Details{Pool: name, Node: node,
+		Fix: "make the real servers pass their checks; drover explain " + name + " shows why they fail"}
 	names := slices.Sorted(maps.Keys(down))
 	if len(down) > 0 {
 		p.Cause = "checks or requests fail for " + plaintext.List(names, maxNamed)
@@ -160,19 +164,19 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	switch {
 	case worst.Serving == 0:
 		p.Text = fmt.Sprintf("pool %s has no available real server%s", name, where)
-		r.add(poolDown, p)
+		r.add(problem.PoolDown, p)
 	case len(down) > 0:
 	case worst.Down > 0: // an announcement names a limited number of servers
 		p.Text = fmt.Sprintf("pool %s has %d of %d real servers down%s", name, worst.Down, worst.Servers, where)
-		r.add(poolImpaired, p)
+		r.add(problem.PoolImpaired, p)
 	case lacksRedundancy(worst.Serving, worst.Servers, worst.MinServers):
 		p.Text = shortage("pool "+name, worst.Serving, worst.Servers, worst.MinServers) + where
-		r.add(noRedundancy, p)
+		r.add(problem.NoRedundancy, p)
 	}
 	for _, server := range names {
 		x := failureOf(&api.Service{Name: name}, &api.Server{Name: server, Failure: down[server]})
 		x.Service, x.Pool, x.Node = "", name, node
-		r.addOnce(poolImpaired, x)
+		r.addOnce(problem.PoolImpaired, x)
 	}
 }
 
@@ -187,7 +191,7 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 		servers += len(d.Pools[i].Servers) + len(d.Pools[i].Unresolved) // including those with another role, as for services
 	}
 	if len(d.Listeners) == 0 && len(d.Pools) == 0 && len(d.Routes) == 0 {
-		r.add(empty, api.Problem{Text: "the distributor has no listeners"})
+		r.add(problem.Empty, problem.Details{Text: "the distributor has no listeners"})
 	}
 	checkDistributor(&r, d)
 	return r.verdict(fmt.Sprintf("%s, %d of %s in", plaintext.Plural(len(d.Pools), "pool"), serving, plaintext.Plural(servers, "real server")))
@@ -208,19 +212,20 @@ func failuresOf(p *balance.Status) map[string]string {
 // checkDistributor evaluates what only a distributor itself can see.
 func checkDistributor(r *report, d *api.Distributor) {
 	for _, p := range d.Failing {
-		r.addOnce(r.kindOf(p.Code, p.Severity, "clients fail"), p)
+		r.addOnce(r.kindOf(&p), problem.Details(p))
 	}
 	for _, x := range d.DirectReturn {
 		if x.RepliesLost {
-			r.add(repliesLost, api.Problem{Pool: x.Pool, Text: "direct replies of pool " + x.Pool + " are lost, so its connections are relayed",
-				Fix: "allow the VIP as a source address on the path from the servers to the clients, without NAT, or set return: relay"})
+			r.add(problem.RepliesLost, problem.Details{Pool: x.Pool,
+				Text: "direct replies of pool " + x.Pool + " are lost, so its connections are relayed",
+				Fix:  "allow the VIP as a source address on the path from the servers to the clients, without NAT, or set return: relay"})
 		}
 	}
 	for _, text := range d.Warnings {
-		r.add(warning, api.Problem{Text: text})
+		r.add(problem.Warning, problem.Details{Text: text})
 	}
 	for _, text := range d.Notices {
-		r.add(notice, api.Problem{Text: text})
+		r.add(problem.Remark, problem.Details{Text: text})
 	}
 }
 

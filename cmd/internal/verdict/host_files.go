@@ -3,20 +3,17 @@ package verdict
 import (
 	"strings"
 
-	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/problem"
 )
-
-// copyTime is how long directors may differ before that affects the verdict, in seconds. Files are copied to one after the other.
-const copyTime = 10
 
 // checkHostFiles evaluates the files that each director keeps itself.
 func (s *Site) checkHostFiles(r *report) {
 	for _, x := range s.Cluster.Access {
-		k := accessProblem
+		k := problem.Access
 		if x.Notice {
-			k = notice
+			k = problem.Remark
 		}
-		r.add(k, api.Problem{Node: x.Node, Text: x.Node + ": " + x.Text})
+		r.add(k, problem.Details{Node: x.Node, Text: x.Node + ": " + x.Text})
 	}
 	for _, d := range s.Cluster.Differences {
 		variants := make([]string, len(d.Variants))
@@ -27,15 +24,15 @@ func (s *Site) checkHostFiles(r *report) {
 			}
 			variants[i] = strings.Join(names, ", ")
 		}
-		p := api.Problem{Text: "the directors differ in " + d.Subject, Cause: strings.Join(variants, " versus "),
+		p := problem.Details{Text: "the directors differ in " + d.Subject, Cause: strings.Join(variants, " versus "),
 			Fix: "make it the same on every director"}
 		if len(d.Variants) == 2 && len(d.Variants[0]) > 1 && len(d.Variants[1]) == 1 {
 			p.Node = d.Variants[1][0].Node
 		}
-		if d.Optional || d.Seconds < copyTime {
-			r.add(notice, p)
+		if d.Optional || d.Seconds < problem.DirectorsDiffer.Grace.Seconds() { // files are copied to one director after the other
+			r.add(problem.Remark, p)
 		} else {
-			r.add(directorsDiffer, p)
+			r.add(problem.DirectorsDiffer, p)
 		}
 	}
 }

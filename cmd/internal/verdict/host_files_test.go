@@ -16,9 +16,9 @@ func TestHostFiles(t *testing.T) {
 		cluster     api.Cluster
 		state, text string
 	}{
-		"files are being copied": {differ(copyTime-1, false), api.Healthy, different},
-		"lasting difference":     {differ(copyTime, false), api.Degraded, different},
-		"optional difference":    {differ(copyTime, true), api.Healthy, different},
+		"files are being copied": {differ(10-1, false), api.Healthy, different},
+		"lasting difference":     {differ(10, false), api.Degraded, different},
+		"optional difference":    {differ(10, true), api.Healthy, different},
 		"invalid line":           {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Text: "users:2"}}}, api.Degraded, "d3: users:2"},
 		"expiry":                 {api.Cluster{Access: []api.AccessProblem{{Node: "d3", Text: "soon", Notice: true}}}, api.Healthy, "d3: soon"},
 	} {

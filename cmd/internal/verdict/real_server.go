@@ -8,10 +8,8 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 )
-
-// PoolUnused is the code for an agent whose pool nothing uses. That only degrades its own verdict, because a site may have spare pools.
-const PoolUnused = "pool_unused"
 
 // OfRealServer returns the verdict on one real server, according to its agent.
 func OfRealServer(s *api.RealServer) api.Verdict {
@@ -22,24 +20,24 @@ func OfRealServer(s *api.RealServer) api.Verdict {
 			ready++
 			continue
 		}
-		r.add(vipNotReady, api.Problem{VIP: v.Address.String(), Text: fmt.Sprintf("VIP %s is not ready", v.Address),
+		r.add(problem.VIPNotReady, problem.Details{VIP: v.Address.String(), Text: fmt.Sprintf("VIP %s is not ready", v.Address),
 			Cause: v.Problem("this host")})
 	}
 	for _, service := range slices.Sorted(maps.Keys(s.Down)) {
-		r.add(serviceDown, api.Problem{Service: service, Text: service + " is down", Cause: s.Down[service]})
+		r.add(problem.ServiceDown, problem.Details{Service: service, Text: service + " is down", Cause: s.Down[service]})
 	}
 	own := Site{Cluster: &api.Cluster{Reported: slices.Clone(s.Reported)}}
 	for i := range s.Reported {
-		if s.Reported[i].Code == PoolUnused {
+		if s.Reported[i].Is(problem.PoolUnused) { // only here, because a site may have spare pools
 			own.Cluster.Reported[i].Severity = gossip.Degraded
 		}
 	}
 	own.checkReported(&r)
 	if s.SettingsError != "" && len(s.Reported) == 0 { // otherwise it is among them
-		r.add(hostProblem, api.Problem{Text: "kernel settings cannot be applied", Cause: s.SettingsError})
+		r.add(problem.Host, problem.Details{Text: "kernel settings cannot be applied", Cause: s.SettingsError})
 	}
 	if s.Draining {
-		r.add(draining, api.Problem{Text: "the server is draining"})
+		r.add(problem.Draining, problem.Details{Text: "the server is draining"})
 	}
 	return r.verdict(fmt.Sprintf("%d of %s ready", ready, plaintext.Plural(len(s.VIPs), "VIP")))
 }

@@ -4,91 +4,110 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // DirectorTopic is the topic under which a director reports the result of [OfDirector] to the others.
 const DirectorTopic = "director"
 
 // OfDirector returns the problems that only a director itself can see: in its file, its kernel and its role hooks.
-func OfDirector(node string, l *Local, hooks []api.Hook) (out []gossip.Problem) {
-	add := func(k *kind, p gossip.Problem) { out = append(out, k.reportedBy(node, p)) }
+func OfDirector(node string, l *Local, hooks []api.Hook) []problem.Problem {
 	var r report
-	checkLocal(&r, node, l, tableUnreachable)
+	checkLocal(&r, node, l, problem.TableUnreachable)
 	checkHooks(&r, node, hooks)
-	for i, p := range r.problems {
-		x := gossip.Problem{Text: p.Text, Cause: p.Cause, Fix: p.Fix, Service: p.Service}
-		if p.Severity == api.Critical {
-			x.Severity = gossip.CriticalIfActive
+	for i := range r.problems {
+		if p := &r.problems[i]; p.Severity == problem.Critical {
+			p.Severity = problem.CriticalIfActive
 		}
-		add(r.kinds[i], x)
 	}
 	for _, p := range l.Problems { // on the director itself, these are reasons of services and real servers
 		if p.Outage || p.Server != "" {
-			add(clientsDropped, gossip.Problem{Severity: gossip.CriticalIfActive, Service: p.Service, Server: p.Server,
+			r.add(problem.ClientsDropped, problem.Details{Service: p.Service, Server: p.Server,
 				Text: "clients of service " + p.Service + " cannot be served", Cause: p.Text, Fix: p.Fix})
 		}
 	}
 	if l.StateError != "" {
-		add(notice, gossip.Problem{Text: "the state of the director cannot be saved", Cause: l.StateError})
+		r.add(problem.Remark, problem.Details{Text: "the state of the director cannot be saved", Cause: l.StateError})
 	}
-	return out
+	return r.reportedBy(node)
 }
 
 // ReportOfDistributor returns the problems of a distributor that directors cannot derive from its pools.
-func ReportOfDistributor(node string, d *api.Distributor) (out []gossip.Problem) {
+func ReportOfDistributor(node string, d *api.Distributor) []problem.Problem {
 	var r report
 	checkDistributor(&r, d)
-	for i, p := range r.problems {
-		out = append(out, r.kinds[i].reportedBy(node, gossip.Problem{Text: p.Text, Cause: p.Cause, Fix: p.Fix, Pool: p.Pool, Server: p.Server}))
+	return r.reportedBy(node)
+}
+
+// reportedBy returns the problems with the name of their node in the text, for other nodes.
+func (r *report) reportedBy(node string) []problem.Problem {
+	for i := range r.problems {
+		r.problems[i].Text = node + ": " + r.problems[i].Text
 	}
-	return out
+	return r.problems
 }
 
-// reportedBy completes a problem of this kind for other nodes.
-func (k *kind) reportedBy(node string, p gossip.Problem) gossip.Problem {
-	p.Code, p.Text, p.Summary = k.code, node+": "+p.Text, strings.TrimSpace(k.noun+" "+k.phrase)
-	p.Severity = cmp.Or(p.Severity, gossip.Severity(k.severity))
-	return p
+// checkDetected adds the problems that the reporting director has found in its cluster.
+func (s *Site) checkDetected(r *report) {
+	list := s.Cluster.Problems
+	if list == nil { // releases up to 0.6 only have texts
+		list = problem.Remark.Each(s.Cluster.Warnings...)
+	}
+	for _, p := range list {
+		if grace := p.Kind().Grace; grace > 0 && s.Now.Sub(p.Since) < grace {
+			p.Severity = problem.Notice
+		}
+		r.add(r.kindOf(&p), problem.Details(p))
+	}
 }
 
-// checkReported adds the problems that nodes have reported, except those that the verdict already has from another source.
+// checkReported adds the problems that nodes have reported, except those that the verdict already has from another source. Identical
+// reports of several nodes count once.
 func (s *Site) checkReported(r *report) {
+	known := make(map[problem.Key]problem.Severity)
+	for i := range r.problems {
+		if p := &r.problems[i]; !p.Is(problem.Remark) {
+			known[p.Key()] = p.Severity
+		}
+	}
+	seen := make(map[problem.Problem]bool)
 	for i := range s.Cluster.Reported {
 		x := &s.Cluster.Reported[i]
 		if x.Topic == DirectorTopic && x.Node == s.Cluster.Node {
 			continue // Local is more recent
 		}
-		k := r.kindOf(x.Code, s.severityOf(x), cmp.Or(x.Summary, strings.ReplaceAll(x.Code, "_", " ")))
-		if slices.ContainsFunc(r.problems, func(p api.Problem) bool {
-			return p.Code == x.Code && p.Severity == k.severity && p.Cause == x.Cause && p.Text == strings.TrimPrefix(x.Text, x.Node+": ")
-		}) {
-			continue
+		p := x.Problem
+		p.Node, p.Severity = x.Node, s.severityOf(x)
+		content := p
+		content.Node, content.Since = "", time.Time{}
+		if known[p.Key()] != p.Severity && !seen[content] {
+			r.add(r.kindOf(&p), problem.Details(p))
 		}
-		r.add(k, api.Problem{Node: x.Node, Text: x.Text, Cause: x.Cause, Fix: x.Fix, Since: timeOf(x.Since),
-			VIP: x.VIP, Service: x.Service, Pool: x.Pool, Server: x.Server})
+		seen[content] = true
 	}
 }
 
-// kindOf returns the kind for a reported problem. It reuses one that the report has, so that the summary lists it once.
-func (r *report) kindOf(code, severity, summary string) *kind {
-	if i := slices.IndexFunc(r.kinds, func(k *kind) bool { return k.code == code && k.severity == severity }); i >= 0 {
+// kindOf returns the kind for a problem from elsewhere. It reuses one that the report has, so that the summary lists it once.
+func (r *report) kindOf(p *problem.Problem) *problem.Kind {
+	if i := slices.IndexFunc(r.kinds, func(k *problem.Kind) bool { return p.Is(k) && k.Severity == p.Severity }); i >= 0 {
 		return r.kinds[i]
 	}
-	return &kind{code: code, severity: severity, phrase: summary}
+	return &problem.Kind{Code: p.Code, Severity: p.Severity, Phrase: cmp.Or(p.Summary, p.Kind().Phrase, strings.ReplaceAll(p.Code, "_", " "))}
 }
 
 // severityOf returns the effect of a reported problem with the current roles.
-func (s *Site) severityOf(x *gossip.Reported) string {
+func (s *Site) severityOf(x *gossip.Reported) problem.Severity {
 	switch {
-	case x.Severity == gossip.Critical, x.Severity == gossip.CriticalIfActive && s.serves(x.Node, x.VIP):
-		return api.Critical
-	case x.Severity == gossip.Notice:
-		return api.Notice
+	case x.Severity == problem.Critical, x.Severity == problem.CriticalIfActive && s.serves(x.Node, x.VIP):
+		return problem.Critical
+	case x.Severity == problem.Notice:
+		return problem.Notice
 	}
-	return api.Degraded
+	return problem.Degraded
 }
 
 // serves reports whether clients of a VIP arrive at a director. If vip is "", any VIP counts.

@@ -3,10 +3,12 @@ package verdict
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 func reportFrom(s *Site, node, topic string, problems ...gossip.Problem) {
@@ -77,5 +79,15 @@ func TestCommonProblemIsListedOnce(t *testing.T) {
 	}
 	if got := Of(s).Problems; len(got) != 1 {
 		t.Errorf("got %+v, want one problem", got)
+	}
+}
+
+func TestDetectedProblemCountsAfterItsGrace(t *testing.T) {
+	for age, want := range map[time.Duration]string{9 * time.Second: "healthy", 10 * time.Second: "degraded directors_differ"} {
+		s := healthySite()
+		s.Cluster.Problems = []api.Problem{problem.DirectorsDiffer.New(problem.Details{Node: "d2", Since: s.Now.Add(-age)})}
+		if got := codes(Of(s)); got != want {
+			t.Errorf("after %s: got %q, want %q", age, got, want)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // reasonWith returns the reason with a code; nil if there is none.
@@ -69,8 +70,9 @@ func failsClients(s *api.Service) bool {
 func (s *Site) checkReach(r *report) {
 	for i := range s.Cluster.Members {
 		if m := &s.Cluster.Members[i]; s.Tally.unchecked && len(m.Active) > 0 && m.Reach != nil && m.Reach.Reached == 0 {
-			r.add(serversUnreachable, api.Problem{Node: m.Name, Text: fmt.Sprintf("%s reaches none of %d real servers", m.Name, m.Reach.Asked),
-				Fix: "correct their addresses or the network, and add checks to the services"})
+			r.add(problem.ServersUnreachable, problem.Details{Node: m.Name,
+				Text: fmt.Sprintf("%s reaches none of %d real servers", m.Name, m.Reach.Asked),
+				Fix:  "correct their addresses or the network, and add checks to the services"})
 		}
 	}
 }
@@ -105,30 +107,32 @@ func (t *Tally) Add(svc *api.Service) {
 		t.up++
 		t.unchecked = t.unchecked || !slices.ContainsFunc(svc.Servers, func(d api.Server) bool { return d.LastCheck != nil })
 	} else if svc.State != api.Standby && !failsClients(svc) { // without an active director, the VIP is reported
-		r.add(serviceDown, outageOf(svc))
+		r.add(problem.ServiceDown, outageOf(svc))
 	}
 	if why := reasonWith(svc.Reasons, api.ReasonUnproven); why != nil {
-		r.add(checkUnproven, api.Problem{Service: svc.Name, Text: "service " + svc.Name + " is not monitored", Cause: why.Text, Fix: why.Change})
+		r.add(problem.CheckUnproven, problem.Details{Service: svc.Name, Text: "service " + svc.Name + " is not monitored", Cause: why.Text,
+			Fix: why.Change})
 	}
 	t.addPaths(svc)
 	if down := t.addFailures(svc, serves); !down && lacksRedundancy(serving, notIdle(svc), svc.MinServers) {
-		r.add(noRedundancy, api.Problem{Service: svc.Name, Text: shortage("service "+svc.Name, serving, len(svc.Servers), svc.MinServers),
-			Fix: undrainOf(svc)})
+		r.add(problem.NoRedundancy, problem.Details{Service: svc.Name,
+			Text: shortage("service "+svc.Name, serving, len(svc.Servers), svc.MinServers),
+			Fix:  undrainOf(svc)})
 	}
 }
 
 // addPaths adds the first real server of a service that stays on its old path, or otherwise the first whose path is changing.
 func (t *Tally) addPaths(svc *api.Service) {
 	for _, x := range []struct {
-		kind       *kind
+		kind       *problem.Kind
 		code, text string
 	}{
-		{oldPath, api.ReasonOldPath, "service %s has not switched to its new path"},
-		{notice, api.ReasonChangesPath, "service %s is changing its path"},
+		{problem.OldPath, api.ReasonOldPath, "service %s has not switched to its new path"},
+		{problem.Remark, api.ReasonChangesPath, "service %s is changing its path"},
 	} {
 		for j := range svc.Servers {
 			if d, why := &svc.Servers[j], reasonWith(svc.Servers[j].Reasons, x.code); why != nil {
-				t.report.add(x.kind, api.Problem{Service: svc.Name, Server: d.Name, Text: fmt.Sprintf(x.text, svc.Name),
+				t.report.add(x.kind, problem.Details{Service: svc.Name, Server: d.Name, Text: fmt.Sprintf(x.text, svc.Name),
 					Cause: d.Name + " " + why.Text, Fix: why.Change})
 				return
 			}
@@ -148,9 +152,9 @@ func (t *Tally) addFailures(svc *api.Service, serves bool) (down bool) {
 			continue
 		}
 		if d.State == api.In && d.Health != health.Down.String() && serves { // it gets its share of the clients
-			t.report.add(blackHole, failureOf(svc, d))
+			t.report.add(problem.ServerUnreachable, failureOf(svc, d))
 		} else {
-			t.report.addOnce(serverDown, failureOf(svc, d))
+			t.report.addOnce(problem.ServerDown, failureOf(svc, d))
 		}
 	}
 	return down
@@ -195,8 +199,8 @@ func shortage(subject string, serving, all, least int) string {
 	return fmt.Sprintf("%s has only 1 of %d real servers in service", subject, all)
 }
 
-func outageOf(s *api.Service) api.Problem {
-	p := api.Problem{Service: s.Name, Text: "service " + s.Name + " serves no clients"}
+func outageOf(s *api.Service) problem.Details {
+	p := problem.Details{Service: s.Name, Text: "service " + s.Name + " serves no clients"}
 	why := blocker(s)
 	switch {
 	case why == nil && slices.ContainsFunc(s.Servers, func(d api.Server) bool { return HasOtherRole(&d) }):
@@ -234,8 +238,11 @@ func undrainOf(s *api.Service) string {
 	return strings.Join(commands, "; ")
 }
 
-func failureOf(s *api.Service, d *api.Server) api.Problem {
-	p := api.Problem{Service: s.Name, Server: d.Name, Text: fmt.Sprintf("real server %s of %s is out", d.Name, s.Name), Since: d.Since}
+func failureOf(s *api.Service, d *api.Server) problem.Details {
+	p := problem.Details{Service: s.Name, Server: d.Name, Text: fmt.Sprintf("real server %s of %s is out", d.Name, s.Name)}
+	if d.Since != nil {
+		p.Since = *d.Since
+	}
 	if len(d.Reasons) > 0 {
 		p.Cause, p.Fix = d.Reasons[0].Text, d.Reasons[0].Change
 	}

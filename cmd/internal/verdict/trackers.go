@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // checkTrackers evaluates the trackers. A preference that fails on a standby matters if no other standby passes all trackers. checkStandby
@@ -17,19 +18,21 @@ func (s *Site) checkTrackers(r *report) {
 	}
 	for i := range s.Cluster.Trackers {
 		t := &s.Cluster.Trackers[i]
-		switch p := (api.Problem{Node: t.Director, Text: t.String()}); {
+		switch p := (problem.Details{Node: t.Director, Text: t.String()}); {
 		case t.State == string(gossip.TrackerStarting):
-			r.add(trackerStarting, api.Problem{Node: t.Director, Text: fmt.Sprintf("tracker %s has not passed on %s yet", t.Name, t.Director)})
+			r.add(problem.TrackerStarting, problem.Details{Node: t.Director,
+				Text: fmt.Sprintf("tracker %s has not passed on %s yet", t.Name, t.Director)})
 		case t.State == string(gossip.TrackerIdle) && t.Reason != "":
-			r.add(notice, api.Problem{Node: t.Director, Text: fmt.Sprintf("tracker %s failed when %s was last active", t.Name, t.Director),
+			r.add(problem.Remark, problem.Details{Node: t.Director,
+				Text:  fmt.Sprintf("tracker %s failed when %s was last active", t.Name, t.Director),
 				Cause: t.Reason, Fix: "repair the program, and test it with drover promote " + t.Director})
 		case anyGroup(func(g *api.Group) bool { return g.Active == t.Director && t.Fails(g.Name) }):
-			r.add(trackerFails, p)
+			r.add(problem.TrackerFails, p)
 		case t.Required, t.OtherRole:
 		case anyGroup(func(g *api.Group) bool { return t.Fails(g.Name) && !s.hasFitStandby(g) }):
-			r.add(standbyTrackerFails, p)
+			r.add(problem.StandbyTrackerFails, p)
 		case anyGroup(func(g *api.Group) bool { return t.Fails(g.Name) }):
-			r.add(notice, p)
+			r.add(problem.Remark, p)
 		}
 	}
 }
@@ -48,7 +51,7 @@ func (s *Site) checkPorts(r *report) {
 		g := &s.Cluster.Groups[i]
 		for _, vip := range g.VIPs {
 			if t := s.deadPort(vip); t != nil {
-				r.add(portDown, api.Problem{VIP: vip, Node: g.Active, Text: fmt.Sprintf("port %d of VIP %s serves no clients", t.Port, vip),
+				r.add(problem.PortDown, problem.Details{VIP: vip, Node: g.Active, Text: fmt.Sprintf("port %d of VIP %s serves no clients", t.Port, vip),
 					Cause: fmt.Sprintf("tracker %s fails on %s (%s), and no other director is better", t.Name, t.Director, t.Reason),
 					Fix:   fmt.Sprintf("start or restart the program that serves port %d, on any director", t.Port)})
 			}

@@ -8,13 +8,13 @@ package verdict
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // Local is the part of a [controller.Status] that the verdict needs. Other parts cannot be decoded.
@@ -78,7 +78,7 @@ func Of(s *Site) api.Verdict {
 	s.checkHostFiles(&r)
 	s.checkReported(&r)
 	if len(vips) == 0 && len(s.Tally.endpoints) == 0 && len(s.Pools()) == 0 && s.Cluster.SpecUnknown == "" {
-		r.add(empty, api.Problem{Text: "there are no VIPs and no services",
+		r.add(problem.Empty, problem.Details{Text: "there are no VIPs and no services",
 			Fix: "define them with drover apply -f FILE, or in the director's file"})
 	}
 	v := r.verdict(s.counts(vips))
@@ -123,6 +123,16 @@ func Sentence(p *api.Problem) string {
 	return p.Text + ": " + p.Cause
 }
 
+// InTables reports whether a problem only repeats the state of a VIP or a real server.
+func InTables(p *api.Problem) bool {
+	return p.Is(problem.VIPDown, problem.VIPNotReady, problem.ServerDown, problem.OldPath) || p.Is(problem.Remark) && p.Server != ""
+}
+
+// ConcernsElection reports whether epochs, leases and votes can explain a problem.
+func ConcernsElection(p api.Problem) bool {
+	return p.Is(problem.VIPDown, problem.TwoActive, problem.NoActive, problem.Handover, problem.StandbyUnavailable, problem.QuorumAtRisk)
+}
+
 // counts describes how much of the site works.
 func (s *Site) counts(vips []VIP) string {
 	held, up, serving, servers := 0, s.Tally.up, s.Tally.serving, s.Tally.servers
@@ -144,7 +154,7 @@ func (s *Site) counts(vips []VIP) string {
 // report collects problems.
 type report struct {
 	problems []api.Problem
-	kinds    []*kind                // of each problem
+	kinds    []*problem.Kind        // of each problem
 	servers  map[[2]string]repeated // see addOnce
 }
 
@@ -155,14 +165,13 @@ type repeated struct {
 	more  int
 }
 
-func (r *report) add(k *kind, p api.Problem) {
-	p.Code, p.Severity = k.code, k.severity
-	r.problems, r.kinds = append(r.problems, p), append(r.kinds, k)
+func (r *report) add(k *problem.Kind, p problem.Details) {
+	r.problems, r.kinds = append(r.problems, k.New(p)), append(r.kinds, k)
 }
 
 // addOnce is like add, but a real server with the same problem in several services or pools counts once.
-func (r *report) addOnce(k *kind, p api.Problem) {
-	key := [2]string{k.severity + k.phrase, p.Server}
+func (r *report) addOnce(k *problem.Kind, p problem.Details) {
+	key := [2]string{string(k.Severity) + k.Phrase, p.Server}
 	if x, known := r.servers[key]; known && p.Server != "" {
 		if first := &r.problems[x.index]; first.Service != p.Service || first.Pool != p.Pool {
 			x.more++
@@ -178,30 +187,28 @@ func (r *report) addOnce(k *kind, p api.Problem) {
 	r.add(k, p)
 }
 
-// severities are in descending order.
-var severities = []string{api.Critical, api.Degraded, api.Notice}
-
 // verdict returns the state that follows from the most severe problems, and summarises them.
 func (r *report) verdict(counts string) api.Verdict {
 	v := api.Verdict{State: api.Healthy, Counts: counts, Problems: append([]api.Problem{}, r.problems...)}
-	slices.SortStableFunc(v.Problems, func(a, b api.Problem) int {
-		return cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity))
-	})
+	problem.Sort(v.Problems)
+	for i := range v.Problems {
+		v.Problems[i].Summary = "" // the verdict has one for all
+	}
 	if len(v.Problems) == 0 || v.Problems[0].Severity == api.Notice {
 		return v
 	}
-	v.State = v.Problems[0].Severity
-	var order []kind
-	number := make(map[kind]int)
-	for _, of := range r.kinds {
-		k := kind{severity: of.severity, noun: of.noun, phrase: of.phrase}
-		if number[k]++; number[k] == 1 && k.severity == v.State {
+	v.State = string(v.Problems[0].Severity)
+	var order []problem.Kind
+	number := make(map[problem.Kind]int)
+	for i, of := range r.kinds {
+		k := problem.Kind{Severity: r.problems[i].Severity, Noun: of.Noun, Phrase: of.Phrase}
+		if number[k]++; number[k] == 1 && string(k.Severity) == v.State {
 			order = append(order, k)
 		}
 	}
 	parts := make([]string, len(order))
 	for i, k := range order {
-		parts[i] = k.summarize(number[k])
+		parts[i] = k.Summarize(number[k])
 	}
 	v.Summary = strings.Join(parts, ", ")
 	return v

@@ -9,6 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/speaker"
 )
 
@@ -157,18 +158,19 @@ func (s *Site) checkVIPs(r *report, vips []VIP) {
 			continue
 		}
 		if s.moving(v) {
-			r.add(handover, api.Problem{VIP: v.Address, Text: "VIP " + v.Address + " is moving to another director"})
+			r.add(problem.Handover, problem.Details{VIP: v.Address, Text: "VIP " + v.Address + " is moving to another director"})
 			continue
 		}
-		p := api.Problem{VIP: v.Address, Text: "VIP " + v.Address + " is not served", Cause: cmp.Or(v.Remark, v.State), Since: timeOf(v.Since)}
+		p := problem.Details{VIP: v.Address, Text: "VIP " + v.Address + " is not served", Cause: cmp.Or(v.Remark, v.State), Since: v.Since}
 		if v.Director == "none" {
 			p.Text, p.Fix = "no director is active for VIP "+v.Address, "restore a director that is eligible, and a majority of the voters"
 		}
-		r.add(vipDown, p)
+		r.add(problem.VIPDown, p)
 	}
 	for _, c := range s.Cluster.Claims {
 		if c.Seconds < claimTTL {
-			r.add(vipClaimed, api.Problem{VIP: c.VIP, Text: fmt.Sprintf("%s claims VIP %s", c.By, c.VIP), Fix: "remove the address from that host"})
+			r.add(problem.VIPClaimed, problem.Details{VIP: c.VIP, Text: fmt.Sprintf("%s claims VIP %s", c.By, c.VIP),
+				Fix: "remove the address from that host"})
 		}
 	}
 }
@@ -188,32 +190,25 @@ func (s *Site) checkRouters(r *report) {
 			continue
 		}
 		if x.Error != "" {
-			r.add(routing, api.Problem{Node: name, Text: name + " does not advertise its VIPs", Cause: x.Error})
+			r.add(problem.Routing, problem.Details{Node: name, Text: name + " does not advertise its VIPs", Cause: x.Error})
 		}
 		if x.Behind != "" {
-			r.add(routing, api.Problem{Node: name, Text: "routers prefer other directors to " + name, Cause: x.Behind})
+			r.add(problem.Routing, problem.Details{Node: name, Text: "routers prefer other directors to " + name, Cause: x.Behind})
 		}
 		if x.Table != common {
-			r.add(routing, api.Problem{Node: name, Text: "the IPVS table of " + name + " differs from the others",
+			r.add(problem.Routing, problem.Details{Node: name, Text: "the IPVS table of " + name + " differs from the others",
 				Cause: "connections break if routers move them there", Fix: "run drover diff on " + name})
 		}
 		for _, router := range x.Routers {
 			switch {
 			case !established(router):
-				r.add(routerDown, api.Problem{Node: name, Text: fmt.Sprintf("%s has no session with router %s", name, router.Address),
-					Cause: cmp.Or(router.Why, router.State), Since: timeOf(router.Since)})
+				r.add(problem.RouterDown, problem.Details{Node: name, Text: fmt.Sprintf("%s has no session with router %s", name, router.Address),
+					Cause: cmp.Or(router.Why, router.State), Since: router.Since})
 			case router.Unstable:
-				r.add(routing, api.Problem{Node: name, Text: fmt.Sprintf("the session of %s with router %s is unstable", name, router.Address),
+				r.add(problem.Routing, problem.Details{Node: name,
+					Text:  fmt.Sprintf("the session of %s with router %s is unstable", name, router.Address),
 					Cause: router.Why})
 			}
 		}
 	}
-}
-
-// timeOf returns nil for the zero time.
-func timeOf(t time.Time) *time.Time {
-	if t.IsZero() {
-		return nil
-	}
-	return &t
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/director/internal/store"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -353,17 +354,17 @@ func (c *Custody) Withheld() map[netip.Addr]string {
 	return out
 }
 
-// Warnings returns the VIPs that are withheld, and those that two directors have held recently.
-func (c *Custody) Warnings() (out []string) {
+// Problems returns the VIPs that are withheld, and those that two directors have held recently.
+func (c *Custody) Problems() (out []problem.Problem) {
 	for a, why := range c.Withheld() {
-		out = append(out, fmt.Sprintf("%s does not serve %s: %s", c.o.Settings.Name, a, why))
+		out = append(out, problem.Remark.Newf("%s does not serve %s: %s", c.o.Settings.Name, a, why))
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.disputes, func(_ string, last time.Time) bool { return time.Since(last) > disputeShown })
 	for text, last := range c.disputes {
-		out = append(out, fmt.Sprintf("%s (%s ago)", text, time.Since(last).Round(time.Second)))
+		out = append(out, problem.Remark.Newf("%s (%s ago)", text, time.Since(last).Round(time.Second)))
 	}
-	slices.Sort(out)
+	slices.SortFunc(out, problem.ByText)
 	return out
 }

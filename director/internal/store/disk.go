@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const (
@@ -47,8 +48,8 @@ func (f *Follower) watchDisk(ctx context.Context) {
 	}
 }
 
-func (f *Follower) diskProblems(stalled bool) []gossip.Problem {
-	p := gossip.Problem{Code: "storage", Severity: gossip.Degraded, Summary: "changes cannot be stored"}
+func (f *Follower) diskProblems(stalled bool) []problem.Problem {
+	p := problem.Storage.New(problem.Details{})
 	switch why := f.store.StorageError(); {
 	case stalled:
 		p.Text = "no change of the specification is acknowledged while the disk of " + f.o.Settings.Name + " is stalled"
@@ -59,7 +60,7 @@ func (f *Follower) diskProblems(stalled bool) []gossip.Problem {
 	default:
 		return nil
 	}
-	return []gossip.Problem{p}
+	return []problem.Problem{p}
 }
 
 // recheck reports when the disk can no longer store changes, and when it can again.

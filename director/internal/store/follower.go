@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -72,35 +72,35 @@ func (f *Follower) Restated(e election.Event) {
 	}
 }
 
-// Warnings returns the problems of the specification on this director.
-func (f *Follower) Warnings() (out []string) {
-	out = f.store.sources.warnings(f.store.Written())
+// Problems returns the problems of the specification on this director.
+func (f *Follower) Problems() (out []problem.Problem) {
+	out = f.store.sources.problemsOf(f.store.Written())
 	if f.store.Replicated() {
-		out = append(out, f.store.sources.missingCopies()...)
+		out = append(out, problem.Remark.Each(f.store.sources.missingCopies()...)...)
 		if lost := f.store.rep.Lost(); lost != nil {
-			out = append(out, fmt.Sprintf("%s: %v; its IPVS table stays as it is", f.o.Settings.Name, lost))
+			out = append(out, problem.Remark.Newf("%s: %v; its IPVS table stays as it is", f.o.Settings.Name, lost))
 		}
 	}
 	f.store.mu.Lock()
 	defer f.store.mu.Unlock()
 	if f.store.unfit != "" {
-		out = append(out, f.store.unfit)
+		out = append(out, problem.Remark.New(problem.Details{Text: f.store.unfit}))
 	}
 	if f.store.seed.serving() {
-		out = append(out, f.o.Settings.Name+" serves its VIPs without a lease: "+WhyInherited)
+		out = append(out, problem.Remark.New(problem.Details{Text: f.o.Settings.Name + " serves its VIPs without a lease: " + WhyInherited}))
 	}
 	if f.store.replacedSeed != "" && f.store.replacedSeedBy == f.store.adopted.Change {
-		out = append(out, f.store.replacedSeed)
+		out = append(out, problem.Remark.New(problem.Details{Text: f.store.replacedSeed}))
 	}
 	if f.store.outdated != "" {
-		out = append(out, f.store.outdated)
+		out = append(out, problem.Remark.New(problem.Details{Text: f.store.outdated}))
 	}
 	if f.store.unstored != "" {
-		out = append(out, CannotStore(f.o.Settings.Name, f.store.unstored))
+		out = append(out, problem.Storage.New(problem.Details{Node: f.o.Settings.Name, Text: CannotStore(f.o.Settings.Name, f.store.unstored)}))
 	}
 	lacking := f.o.EmptyPools(&f.store.inForce.Spec)
 	for _, pool := range slices.Sorted(maps.Keys(lacking)) {
-		out = append(out, lacking[pool])
+		out = append(out, problem.Remark.New(problem.Details{Text: lacking[pool]}))
 	}
 	return out
 }

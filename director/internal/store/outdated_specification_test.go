@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/replica"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // d1 lacks an acknowledged change, and its voter rejects it for that reason.
@@ -64,7 +65,8 @@ func TestResumeOlder(t *testing.T) {
 				if (now.Role == election.Active) != test.active || got.Index != test.index || (got.Epoch > 3) != test.active {
 					t.Errorf("d1 is %v with version %v", now.Role, got)
 				}
-				if got := fmt.Sprint(s.Warnings()); !strings.Contains(got, test.warns) || test.warns == "" && strings.Contains(got, "promote") {
+				if got := fmt.Sprint(problem.Texts(s.Problems())); !strings.Contains(got, test.warns) ||
+					test.warns == "" && strings.Contains(got, "promote") {
 					t.Errorf("warnings: %q", got)
 				}
 			})

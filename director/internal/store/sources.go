@@ -23,6 +23,7 @@ import (
 	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -318,18 +319,18 @@ func (x *Sources) merge(f *spec.File) (*spec.File, []spec.Skipped) {
 	return x.merged, x.skipped
 }
 
-// warnings returns the problems of the sources of a file.
-func (x *Sources) warnings(f *spec.File) (out []string) {
+// problemsOf returns the problems of the sources of a file.
+func (x *Sources) problemsOf(f *spec.File) (out []problem.Problem) {
 	_, skipped := x.merge(f)
-	out = DescribeSkipped(skipped)
+	out = problem.Remark.Each(DescribeSkipped(skipped)...)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, source := range f.Spec.Sources {
 		if why := x.problems[source.Name]; why != "" {
-			out = append(out, why)
+			out = append(out, problem.SourceNotServed.New(problem.Details{Text: why}))
 		}
 		if l := x.logs[source.Name]; l != nil && l.Lost() != nil {
-			out = append(out, fmt.Sprintf("source %s is not served: %v", source.Name, l.Lost()))
+			out = append(out, problem.SourceNotServed.Newf("source %s is not served: %v", source.Name, l.Lost()))
 		}
 	}
 	return out

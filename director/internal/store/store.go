@@ -53,6 +53,7 @@ type Store struct {
 	own        *spec.File // this director's own settings
 	inForce    *spec.File // with VIPs and services, but without the members of pools
 	source     gossip.Spec
+	sharedHash sharedHash
 	unfit      string        // why the replicated specification is not in force here
 	unstored   string        // why the disk cannot store changes of it
 	outdated   string        // why no director can become active without an operator
@@ -182,7 +183,9 @@ func (s *Store) Own() *spec.File {
 func (s *Store) Source() gossip.Spec {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.source
+	source := s.source
+	source.SharedHash = s.sharedHash.of(&s.inForce.Spec, source.Hash)
+	return source
 }
 
 // StorageError returns why the disk of this director cannot store changes; "" if it can.

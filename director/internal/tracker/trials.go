@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -109,14 +110,14 @@ func (s *Set) reportAdmitted(names []string) {
 }
 
 // TrialProblems returns a problem for each tracker of this director, which is called self, that does not count yet.
-func (s *Set) TrialProblems(self string) (out []gossip.Problem) {
+func (s *Set) TrialProblems(self string) (out []problem.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, t := range s.trials {
-		p := gossip.Problem{Code: "notice", Severity: gossip.Notice, Cause: t.state.Reason,
-			Text: fmt.Sprintf("the new version of tracker %s on %s does not count until it has passed on a director", t.settings.Name, self)}
+		p := problem.Remark.New(problem.Details{Cause: t.state.Reason,
+			Text: fmt.Sprintf("the new version of tracker %s on %s does not count until it has passed on a director", t.settings.Name, self)})
 		if t.state.State == gossip.TrackerFailing {
-			p.Code, p.Severity, p.Summary = "check_unproven", gossip.Degraded, "a changed tracker has never passed"
+			p = problem.TrackerUnproven.New(problem.Details{Text: p.Text, Cause: p.Cause})
 			p.Fix = "correct it, or make the same change on a director where it passes; the previous trackers apply until then"
 		}
 		out = append(out, p)

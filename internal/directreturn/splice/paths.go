@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/directreturn"
-	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const (
@@ -114,7 +114,7 @@ func (t *translator) reviewPaths(now time.Time) {
 }
 
 // problems describes the paths that lose replies, as long as the routes lead there.
-func (t *translator) problems(node string) (out []gossip.Problem) {
+func (t *translator) problems(node string) (out []problem.Problem) {
 	for key, p := range t.paths {
 		if p.lost < failureLimit || t.network == nil || pathOf(&p.example, t.network.replyRoute(&p.example)) != key {
 			continue
@@ -123,12 +123,12 @@ func (t *translator) problems(node string) (out []gossip.Problem) {
 		if key.gateway.IsValid() {
 			via = "behind " + key.gateway.String()
 		}
-		out = append(out, gossip.Problem{
-			Code: directreturn.RepliesLost.String(), Severity: gossip.Degraded, Summary: "direct replies are lost", VIP: key.vip.String(),
+		out = append(out, problem.RepliesLost.New(problem.Details{
+			VIP:  key.vip.String(),
 			Text: fmt.Sprintf("the replies of %s from VIP %s do not reach clients %s, so their connections are relayed", node, key.vip, via),
 			Fix:  "allow the VIP as a source address on that path, without NAT, or set return: relay",
-		})
+		}))
 	}
-	slices.SortFunc(out, func(a, b gossip.Problem) int { return strings.Compare(a.Text, b.Text) })
+	slices.SortFunc(out, func(a, b problem.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return slices.Compact(out)
 }

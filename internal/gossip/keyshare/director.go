@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/tickets"
 )
@@ -272,11 +273,11 @@ func (m *member) problem() string {
 	return fmt.Sprintf("%s: session tickets: the web server does not have the keys of its pool: %s", m.node, why)
 }
 
-// Trouble returns the problems of live members whose servers do not get their keys.
-func (d *Director) Trouble() (out []string) {
+// Problems returns the problems of live members whose servers do not get their keys.
+func (d *Director) Problems() (out []problem.Problem) {
 	for _, m := range d.members() {
 		if why := m.problem(); why != "" && m.state == cluster.Alive {
-			out = append(out, why)
+			out = append(out, problem.Remark.New(problem.Details{Text: why}))
 		}
 	}
 	return out

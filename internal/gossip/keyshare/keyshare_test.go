@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/gossiptest"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/tickets"
 )
 
@@ -419,12 +420,13 @@ func TestSitesDoNotShareKeys(t *testing.T) {
 		if accepts(w.servers["w3"].keys(), shared.Current) || accepts(w.servers["w3"].keys(), shared.Next) {
 			t.Error("a server that requests client certificates has the keys of the others")
 		}
-		if got := w.directors["d1"].Trouble(); len(got) != 1 || !strings.HasSuffix(got[0], "w3: session tickets: the web server does not have the keys of its pool: it asks") {
+		if got := problem.Texts(w.directors["d1"].Problems()); len(got) != 1 ||
+			!strings.HasSuffix(got[0], "w3: session tickets: the web server does not have the keys of its pool: it asks") {
 			t.Errorf("%q", got)
 		}
 		set("w3", "b.example", nil)
 		time.Sleep(2 * time.Minute)
-		if got := w.directors["d2"].Trouble(); len(got) != 1 ||
+		if got := problem.Texts(w.directors["d2"].Problems()); len(got) != 1 ||
 			!strings.Contains(got[0], "its certificate is for b.example, but the certificate of w") {
 			t.Errorf("%q", got)
 		}
@@ -439,7 +441,7 @@ func TestSitesDoNotShareKeys(t *testing.T) {
 		set("w2", "a.example", nil)
 		time.Sleep(2 * time.Minute)
 		w.common("the same site again")
-		if got := w.directors["d1"].Trouble(); got != nil {
+		if got := problem.Texts(w.directors["d1"].Problems()); got != nil {
 			t.Errorf("%q", got)
 		}
 	})

@@ -9,39 +9,22 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/observe/handshake"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
 // Topic is the topic of the problems that a [Monitor] reports.
 const Topic = "clients"
 
-// Codes of problems. They appear in JSON and in metrics, and must not change.
-const (
-	codeClientsFail    = "clients_failing"
-	codeClientsMissing = "clients_missing"
-	codeClientsRefused = "clients_refused"
-	codeServerFails    = "server_unreachable"
-	codePortClosed     = "port_closed"
-	codeNeverServed    = "never_served"
-	codeVIPUnreachable = "vip_unreachable"
-	codeVIPClaimed     = "vip_claimed"
-	codeReturnPath     = "return_path"
-	codeStandbyPath    = "standby_path"
-	codeSorryServer    = "sorry_server"
-	codeSilent         = "traffic_ended"
-	codeNotWatched     = "not_watched"
-)
-
 // maxNames limits the real servers that a message lists.
 const maxNames = 4
 
 // findings are the results of the rules for handshakes.
 type findings struct {
-	problems []gossip.Problem
+	problems []problem.Problem
 	// silent has the real servers with masquerading whose replies do not return, for drover doctor.
 	silent    []controller.Problem
 	convicted map[*endpoint][]conviction
@@ -69,10 +52,10 @@ func (l *ledger) evaluate(s *site, now time.Time) findings {
 			}
 		}
 		if e.silent(now) {
-			out.add(e, new(failures), handshake.Connect, gossip.Problem{Code: codeSilent, Severity: gossip.Notice, Since: e.lastSeen.UTC(),
+			out.add(e, new(failures), handshake.Connect, problem.TrafficEnded.New(problem.Details{Since: e.lastSeen.UTC(),
 				Text:  e.subject() + " gets no new connections",
 				Cause: fmt.Sprintf("they ended abruptly, after at least %d a second", e.lastRate/busyRate),
-				Fix:   "if clients are expected, test the service from outside"})
+				Fix:   "if clients are expected, test the service from outside"}))
 		}
 		if f := e.unserved(now); len(f.connections) >= minConnections {
 			out.add(e, &f, handshake.Connect, s.unservedProblem(e, &f))
@@ -81,13 +64,13 @@ func (l *ledger) evaluate(s *site, now time.Time) findings {
 	return out
 }
 
-func (out *findings) add(e *endpoint, f *failures, stage handshake.Stage, p gossip.Problem) {
+func (out *findings) add(e *endpoint, f *failures, stage handshake.Stage, p problem.Problem) {
 	p.VIP, p.Service = e.addr.Addr().String(), e.name()
 	out.problems = append(out.problems, p)
 	for _, k := range slices.SortedFunc(maps.Keys(f.servers), ipvs.DestKey.Compare) {
 		if d := e.serving[k]; d != nil && d.Forward == ipvs.Masq && stage == handshake.Connect && !f.refused(stage) {
 			out.silent = append(out.silent, controller.Problem{Code: controller.NoReplies, Service: p.Service, Server: d.Name,
-				Text: p.Cause, Fix: p.Fix, Outage: p.Severity == gossip.Critical && p.Server == ""})
+				Text: p.Cause, Fix: p.Fix, Outage: p.Severity == problem.Critical && p.Server == ""})
 		}
 	}
 }
@@ -110,9 +93,8 @@ func symptom(stage handshake.Stage) string {
 	return "sent a request and closed without receiving a reply"
 }
 
-func (s *site) endpointProblem(e *endpoint, v *votes) gossip.Problem {
-	p := gossip.Problem{Code: codeClientsFail, Severity: gossip.Critical, Summary: "clients fail",
-		Text: "some clients of " + e.subject() + " fail"}
+func (s *site) endpointProblem(e *endpoint, v *votes) problem.Problem {
+	p := problem.ClientsFailing.New(problem.Details{Text: "some clients of " + e.subject() + " fail"})
 	if v.total {
 		p.Text, p.Total = "all clients of "+e.subject()+" fail", len(s.index.byVIP[e.addr.Addr()]) <= 1
 	}
@@ -121,15 +103,15 @@ func (s *site) endpointProblem(e *endpoint, v *votes) gossip.Problem {
 	return p
 }
 
-func (s *site) serverProblem(e *endpoint, c *conviction) gossip.Problem {
+func (s *site) serverProblem(e *endpoint, c *conviction) problem.Problem {
 	name := e.serving[c.server].Name
-	p := gossip.Problem{Code: codeServerFails, Severity: gossip.Critical, Summary: "a real server fails its clients", Server: name,
-		Text: fmt.Sprintf("real server %s of %s fails its clients", name, e.subject())}
+	p := problem.ServerFails.New(problem.Details{Server: name,
+		Text: fmt.Sprintf("real server %s of %s fails its clients", name, e.subject())})
 	switch {
 	case e.service.MultiPort() && c.refused(c.stage):
-		p.Code, p.Severity, p.Summary = codePortClosed, gossip.Degraded, "a port is closed on a real server"
+		p = problem.PortClosed.New(problem.Details{Server: name, Text: p.Text})
 	case c.avoided:
-		p.Severity = gossip.Degraded
+		p.Severity = problem.Degraded
 		p.Text = fmt.Sprintf("real server %s of %s has failed its clients, and currently gets none", name, e.subject())
 	}
 	p.Cause, p.Fix = s.explain(e, &c.failures, c.stage,
@@ -140,9 +122,8 @@ func (s *site) serverProblem(e *endpoint, c *conviction) gossip.Problem {
 
 // unservedProblem describes an endpoint without known clients. Unknown clients may be blocked on purpose, so they only raise an alarm if no
 // real server has a route to them.
-func (s *site) unservedProblem(e *endpoint, f *failures) gossip.Problem {
-	p := gossip.Problem{Code: codeNeverServed, Severity: gossip.Notice, Summary: "no client was served",
-		Text: e.subject() + " has not served any client recently"}
+func (s *site) unservedProblem(e *endpoint, f *failures) problem.Problem {
+	p := problem.NeverServed.New(problem.Details{Text: e.subject() + " has not served any client recently"})
 	p.Cause, p.Fix = s.explain(e, f, handshake.Connect, plaintext.Plural(len(f.voters), "client")+" "+symptom(handshake.Connect))
 	unrouted := 0
 	for k := range e.serving {
@@ -151,7 +132,7 @@ func (s *site) unservedProblem(e *endpoint, f *failures) gossip.Problem {
 		}
 	}
 	if f.remote && unrouted > 0 && unrouted == len(e.serving) {
-		p.Severity = gossip.Critical
+		p.Severity = problem.Critical
 	}
 	return p
 }

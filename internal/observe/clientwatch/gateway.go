@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/observe/handshake"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // Traffic has ended together with the echoes if there were busyConnections in the busyWindow before their loss was noticed, and one of them
@@ -63,10 +63,9 @@ func (c *pathCheck) checkFirstHop(own *echo.Result, key suspicionKey) {
 	}
 	c.routing[own.Gateway] = true
 	if len(vips) > 0 && c.now.Sub(x.since) >= pathGrace {
-		c.problems = append(c.problems, gossip.Problem{Code: codeNotWatched, Severity: gossip.Notice,
-			Text:  c.name + " cannot verify the path of clients",
+		c.problems = append(c.problems, problem.NotWatched.New(problem.Details{Text: c.name + " cannot verify the path of clients",
 			Cause: describeLoss(c.name, own) + ", although it still routes packets",
-			Fix:   "if the filters of the gateway have changed, test the service from outside"})
+			Fix:   "if the filters of the gateway have changed, test the service from outside"}))
 	}
 }
 
@@ -110,7 +109,7 @@ func (c *pathCheck) checkUnwatched() {
 	add := func(node string, r *echo.Result) {
 		vip := r.VIP.Addr()
 		blind := r.State == echo.Unverified || c.suspicions[suspicionKey{vip.String(), r.Target}].overruled
-		if !blind || !c.held[vip] || r.Mirrored || !c.confirmed(suspicionKey{codeNotWatched + node, r.Target}, standbyGrace, never) {
+		if !blind || !c.held[vip] || r.Mirrored || !c.confirmed(suspicionKey{problem.NotWatched.Code + node, r.Target}, standbyGrace, never) {
 			return
 		}
 		switch {
@@ -129,8 +128,8 @@ func (c *pathCheck) checkUnwatched() {
 	}
 	if len(paths) > 0 {
 		slices.Sort(paths)
-		c.problems = append(c.problems, gossip.Problem{Code: codeNotWatched, Severity: gossip.Notice,
+		c.problems = append(c.problems, problem.NotWatched.New(problem.Details{
 			Text:  "the path " + joinNames(slices.Compact(paths)) + " is not watched",
-			Cause: "its echoes do not return, as is usual with a stateful firewall", Fix: "monitor the service from outside"})
+			Cause: "its echoes do not return, as is usual with a stateful firewall", Fix: "monitor the service from outside"}))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/observe/handshake"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const (
@@ -180,7 +181,7 @@ func TestAvoidedServerIsDegraded(t *testing.T) {
 func TestUnknownClientsOfANewService(t *testing.T) {
 	m := newSimulation(t, threeServers)
 	m.expect("", 0, visits(0, 9, 4, all(noHandshake)))
-	if len(m.problems) != 1 || m.problems[0].Code != codeNeverServed || m.problems[0].Severity != gossip.Notice {
+	if len(m.problems) != 1 || m.problems[0].Code != problem.NeverServed.Code || m.problems[0].Severity != gossip.Notice {
 		t.Errorf("got %+v, want a notice", m.problems)
 	}
 	for _, d := range m.index.spec.Services[0].RealServers {
@@ -203,7 +204,7 @@ func TestEndOfTrafficIsANotice(t *testing.T) {
 	m := newSimulation(t, threeServers)
 	m.expect("", 0, visits(0, 59, 8, all(served)))
 	m.expect("", 0)
-	if len(m.problems) != 1 || m.problems[0].Code != codeSilent || !strings.Contains(m.problems[0].Cause, "8 a second") {
+	if len(m.problems) != 1 || m.problems[0].Code != problem.TrafficEnded.Code || !strings.Contains(m.problems[0].Cause, "8 a second") {
 		t.Errorf("got %+v", m.problems)
 	}
 	m.run(1, visits(0, 0, 1, all(served)))

@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/observe/handshake"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -82,7 +83,7 @@ type Monitor struct {
 	heldSince map[netip.Addr]time.Time
 	transfers handshake.Transfers
 	saturated saturation
-	refusing  []gossip.Problem
+	refusing  []problem.Problem
 
 	serverReads, datagramReads, tableReads lastRead
 
@@ -96,7 +97,7 @@ type Monitor struct {
 	adopted  map[string]cluster.Version // of the records with known clients
 	exported int                        // clients in this director's record
 	ports    map[netip.Addr][]uint16    // in this director's record
-	reported []gossip.Problem
+	reported []problem.Problem
 }
 
 // snapshot is the state after a round, for other goroutines.
@@ -376,21 +377,21 @@ func (m *Monitor) lookUp(now time.Time) {
 }
 
 // limitations returns a notice for each kind of evidence that this host cannot collect.
-func (m *Monitor) limitations() (out []gossip.Problem) {
+func (m *Monitor) limitations() (out []problem.Problem) {
 	if name := m.o.Node.Name(); m.unwatched != nil {
-		out = append(out, gossip.Problem{Code: codeNotWatched, Severity: gossip.Notice, Text: name + " cannot watch the handshakes of clients",
-			Cause: m.unwatched.Error()})
+		out = append(out, problem.NotWatched.New(problem.Details{Text: name + " cannot watch the handshakes of clients",
+			Cause: m.unwatched.Error()}))
 	}
 	if name := m.o.Node.Name(); m.unsent != nil {
-		out = append(out, gossip.Problem{Code: codeNotWatched, Severity: gossip.Notice, Text: name + " cannot send echoes",
-			Cause: m.unsent.Error()})
+		out = append(out, problem.NotWatched.New(problem.Details{Text: name + " cannot send echoes",
+			Cause: m.unsent.Error()}))
 	}
 	return out
 }
 
 // report publishes the problems. Those that differ only in their evidence are sent every few rounds.
-func (m *Monitor) report(problems []gossip.Problem) {
-	same := slices.EqualFunc(problems, m.reported, func(a, b gossip.Problem) bool { return a.Text == b.Text && a.Severity == b.Severity })
+func (m *Monitor) report(problems []problem.Problem) {
+	same := slices.EqualFunc(problems, m.reported, func(a, b problem.Problem) bool { return a.Text == b.Text && a.Severity == b.Severity })
 	if same && (len(problems) == 0 || m.round%textRounds != 0) {
 		return
 	}

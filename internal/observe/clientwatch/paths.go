@@ -1,7 +1,6 @@
 package clientwatch
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -10,8 +9,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -64,11 +63,11 @@ type pathCheck struct {
 	unreturned map[bool]bool
 	// routing has the gateways that no longer return echoes although they still route, while no client shows whether that matters.
 	routing  map[netip.Addr]bool
-	problems []gossip.Problem
+	problems []problem.Problem
 }
 
 // evaluate appends to the problems that follow from handshakes.
-func (r *pathRules) evaluate(s *site, problems []gossip.Problem, now time.Time) []gossip.Problem {
+func (r *pathRules) evaluate(s *site, problems []problem.Problem, now time.Time) []problem.Problem {
 	c := pathCheck{site: s, pathRules: r, previous: r.suspicions, now: now, unreturned: make(map[bool]bool),
 		routing: make(map[netip.Addr]bool), problems: problems}
 	r.suspicions, r.needsServers, r.needsDatagrams = make(map[suspicionKey]suspicion), false, false
@@ -118,12 +117,12 @@ func (c *pathCheck) explained(r *echo.Result) bool {
 }
 
 // add adds a problem of a VIP. It does not affect clients that need no gateway.
-func (c *pathCheck) add(vip netip.Addr, p gossip.Problem) {
+func (c *pathCheck) add(vip netip.Addr, p problem.Problem) {
 	p.VIP = vip.String()
 	if c.ledger.onlyLocal(vip) {
-		p.Severity = gossip.Notice
-	} else if p.Severity == gossip.Critical && c.now.Sub(c.ledger.acknowledged[vip]) < servedAge {
-		p.Severity, p.Total, p.Summary = gossip.Degraded, false, "echoes are lost"
+		p.Severity = problem.Notice
+	} else if p.Severity == problem.Critical && c.now.Sub(c.ledger.acknowledged[vip]) < servedAge {
+		p.Severity, p.Total, p.Summary = problem.Degraded, false, "echoes are lost"
 		p.Text = fmt.Sprintf("new connections to %s may fail, although established ones work", vip)
 	}
 	c.problems = append(c.problems, p)
@@ -154,16 +153,16 @@ func fixLoss(node string, r *echo.Result) string {
 
 // checkVIP evaluates the echoes to and from a VIP. It reports only the first problem.
 func (c *pathCheck) checkVIP(vip netip.Addr) {
-	var found []gossip.Problem
-	suspect := func(r *echo.Result, p gossip.Problem) {
+	var found []problem.Problem
+	suspect := func(r *echo.Result, p problem.Problem) {
 		if !c.inconclusive(r) && c.confirmedAt(vip, r) {
 			found = append(found, p)
 		}
 	}
 	if r := c.lost(echo.GatewayOf(vip)); r != nil && !r.Gateway.IsValid() && c.Filters && vip.Is4() {
-		suspect(r, gossip.Problem{Code: codeVIPUnreachable, Summary: "a VIP is unreachable", Total: true,
+		suspect(r, problem.VIPUnreachable.New(problem.Details{Total: true,
 			Text:  fmt.Sprintf("%s drops the clients of %s", c.name, vip),
-			Cause: describeLoss(c.name, r) + ", and its rp_filter drops packets from sources without a route", Fix: fixLoss(c.name, r)})
+			Cause: describeLoss(c.name, r) + ", and its rp_filter drops packets from sources without a route", Fix: fixLoss(c.name, r)}))
 	}
 	ports := 0
 	for i := range c.Results {
@@ -173,22 +172,23 @@ func (c *pathCheck) checkVIP(vip netip.Addr) {
 		}
 		ports++
 		if name := c.bypassedBy(r); name != "" {
-			suspect(r, gossip.Problem{Code: codeVIPClaimed, Severity: gossip.Degraded, Summary: "a real server receives all clients", Server: name,
+			suspect(r, problem.VIPBypassed.New(problem.Details{Server: name,
 				Text:  fmt.Sprintf("clients of %s bypass %s", vip, c.name),
 				Cause: fmt.Sprintf("real server %s answers the echoes that %s sends to the VIP through gateway %s", name, c.name, r.Gateway),
-				Fix:   fmt.Sprintf("run drover doctor on %s, which must not answer ARP for the VIP, and check the gateway's ARP entry or route", name)})
+				Fix: fmt.Sprintf("run drover doctor on %s, which must not answer ARP for the VIP, and check the gateway's ARP entry or route",
+					name)}))
 		} else if cause, fix := c.whyUnreachable(r); cause != "" {
-			suspect(r, gossip.Problem{Code: codeVIPUnreachable, Summary: "a VIP is unreachable", Cause: cause, Fix: fix,
-				Text: fmt.Sprintf("%s cannot be reached through the gateway", echoSubject(r.VIP))})
+			suspect(r, problem.VIPUnreachable.New(problem.Details{Cause: cause, Fix: fix,
+				Text: fmt.Sprintf("%s cannot be reached through the gateway", echoSubject(r.VIP))}))
 		}
 	}
 	total := len(found) >= ports
 	if r := c.lost(fromVIP(vip)); r != nil {
-		suspect(r, gossip.Problem{Code: codeReturnPath, Summary: "replies do not reach clients", Total: true,
-			Text: fmt.Sprintf("replies from %s do not pass the gateway", vip), Cause: describeLoss(c.name, r), Fix: fixLoss(c.name, r)})
+		suspect(r, problem.ReturnPath.New(problem.Details{Total: true,
+			Text: fmt.Sprintf("replies from %s do not pass the gateway", vip), Cause: describeLoss(c.name, r), Fix: fixLoss(c.name, r)}))
 	}
 	if len(found) > 0 {
-		found[0].Severity, found[0].Total = cmp.Or(found[0].Severity, gossip.Critical), found[0].Total || total
+		found[0].Total = found[0].Total || total
 		c.add(vip, found[0])
 	}
 }
@@ -301,7 +301,7 @@ func (s *site) lostByAgents() map[netip.Addr]bool {
 func (c *pathCheck) checkAgents(vip netip.Addr) {
 	for _, svc := range c.index.byVIP[vip] {
 		serving := servingOf(svc, c.view)
-		var found []gossip.Problem
+		var found []problem.Problem
 		suspects := 0
 		for _, k := range slices.SortedFunc(maps.Keys(serving), ipvs.DestKey.Compare) {
 			d, r := serving[k], c.agentResult(k.Addr, vip)
@@ -310,9 +310,9 @@ func (c *pathCheck) checkAgents(vip netip.Addr) {
 			}
 			key := suspicionKey{k.Addr.String(), r.Target}
 			if c.confirmed(key, pathGrace, func(t time.Time) bool { return c.explained(r) || c.ledger.serverServedSince(t, vip, k.Addr) }) {
-				found = append(found, gossip.Problem{Code: codeReturnPath, Severity: gossip.Degraded, Summary: "replies do not reach clients",
-					Service: svc.Name, Server: d.Name, Cause: describeLoss(d.Name, r), Fix: fixLoss(d.Name, r),
-					Text: fmt.Sprintf("replies of real server %s of %s do not pass the gateway", d.Name, svc.Name)})
+				found = append(found, problem.ReturnPath.New(problem.Details{
+					Severity: problem.Degraded, Service: svc.Name, Server: d.Name, Cause: describeLoss(d.Name, r), Fix: fixLoss(d.Name, r),
+					Text: fmt.Sprintf("replies of real server %s of %s do not pass the gateway", d.Name, svc.Name)}))
 			}
 			if !c.suspicions[key].overruled {
 				c.needsServers, suspects = true, suspects+1
@@ -322,7 +322,7 @@ func (c *pathCheck) checkAgents(vip netip.Addr) {
 		if len(found) > 0 && len(found) == len(serving) {
 			found = found[:1]
 			p := &found[0]
-			p.Severity, p.Server, p.Total = gossip.Critical, "", len(c.index.byVIP[vip]) == 1
+			p.Severity, p.Server, p.Total = problem.Critical, "", len(c.index.byVIP[vip]) == 1
 			p.Text = fmt.Sprintf("no real server of %s can reply through the gateway", svc.Name)
 		}
 		for _, p := range found {
@@ -343,11 +343,11 @@ func (c *pathCheck) checkStandbyGateway(d *peer) {
 		if len(vips) == 0 || !c.confirmed(suspicionKey{d.name, r.Target}, standbyGrace, never) {
 			continue
 		}
-		p := gossip.Problem{Code: codeStandbyPath, Severity: gossip.Degraded, Summary: "a standby could not serve",
-			Text: d.name + " could not serve clients behind the gateway", Cause: describeLoss(d.name, r), Fix: fixLoss(d.name, r)}
+		p := problem.StandbyPath.New(problem.Details{
+			Text: d.name + " could not serve clients behind the gateway", Cause: describeLoss(d.name, r), Fix: fixLoss(d.name, r)})
 		filtered := d.Filters && !r.Gateway.IsValid() && r.VIP.Addr().Is4()
 		if (unrouted || r.Rerouted()) && !filtered && !slices.ContainsFunc(vips, c.repliesHere) { // it would only forward
-			p.Severity, p.Text = gossip.Notice, d.name+" cannot reach the gateway"
+			p.Severity, p.Text = problem.Notice, d.name+" cannot reach the gateway"
 		}
 		c.add(vips[0], p)
 	}
@@ -375,10 +375,10 @@ func (c *pathCheck) checkStandbyServers(d *peer) {
 		}
 	}
 	if len(names) > 0 {
-		c.problems = append(c.problems, gossip.Problem{Code: codeStandbyPath, Severity: gossip.Degraded, Summary: "a standby could not serve",
+		c.problems = append(c.problems, problem.StandbyPath.New(problem.Details{
 			Text:  fmt.Sprintf("%s cannot forward clients to %s", d.name, joinNames(names)),
 			Cause: fmt.Sprintf("packets for the VIP are answered there if %s sends them, but not if %s does", c.name, d.name),
-			Fix:   fmt.Sprintf("check the firewalls, routes and ARP entries between them; with a tunnel, the agent must accept %s", d.name)})
+			Fix:   fmt.Sprintf("check the firewalls, routes and ARP entries between them; with a tunnel, the agent must accept %s", d.name)}))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/observe/echo"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -148,7 +149,7 @@ func TestGatewayThatStillRoutes(t *testing.T) {
 			m.setEchoes(nothing, nothing, agent, agent, agent)
 			m.expect(tt.want, 3)
 			m.expect(tt.want, 0) // also once the history has expired
-			if last := m.problems[len(m.problems)-1]; (last.Code == codeNotWatched) != (tt.want == "") {
+			if last := m.problems[len(m.problems)-1]; (last.Code == problem.NotWatched.Code) != (tt.want == "") {
 				t.Errorf("got %+v", m.problems)
 			}
 

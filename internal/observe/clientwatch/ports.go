@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/observe/handshake"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -74,17 +74,16 @@ func (c *pathCheck) checkPorts(vip netip.Addr) {
 		for _, k := range slices.SortedFunc(maps.Keys(serving), ipvs.DestKey.Compare) {
 			name := serving[k].Name
 			closed, evidence := c.closedPorts(vip, ports, k.Addr)
-			known := slices.ContainsFunc(c.problems, func(p gossip.Problem) bool {
-				return p.Code == codePortClosed && p.Service == svc.Name && p.Server == name
+			known := slices.ContainsFunc(c.problems, func(p problem.Problem) bool {
+				return p.Code == problem.PortClosed.Code && p.Service == svc.Name && p.Server == name
 			})
 			if len(closed) == 0 || known {
 				continue
 			}
-			c.problems = append(c.problems, gossip.Problem{Code: codePortClosed, Severity: gossip.Degraded,
-				Summary: "a port is closed on a real server", VIP: vip.String(), Service: svc.Name, Server: name,
+			c.problems = append(c.problems, problem.PortClosed.New(problem.Details{VIP: vip.String(), Service: svc.Name, Server: name,
 				Text:  fmt.Sprintf("real server %s of %s does not serve port %s", name, svc.Name, joinNames(closed)),
 				Cause: fmt.Sprintf("it resets the SYNs of %s there, although %s", c.name, evidence),
-				Fix:   fmt.Sprintf("start the program that serves port %s on %s, and add a check for that port", closed[0], name)})
+				Fix:   fmt.Sprintf("start the program that serves port %s on %s, and add a check for that port", closed[0], name)}))
 		}
 	}
 }

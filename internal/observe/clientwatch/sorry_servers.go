@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -61,11 +61,11 @@ func (c *pathCheck) checkSorryServers() {
 }
 
 // sorryProblem describes a failed echo of a director to the sorry server of a service.
-func sorryProblem(director string, svc *spec.Service, r *echo.Result) gossip.Problem {
+func sorryProblem(director string, svc *spec.Service, r *echo.Result) problem.Problem {
 	d, vip, to := &svc.Health.Sorry, svc.VIP(), r.VIP
-	p := gossip.Problem{Code: codeSorryServer, Severity: gossip.Degraded, Summary: "a sorry server could not serve", VIP: vip.String(),
+	p := problem.SorryServer.New(problem.Details{VIP: vip.String(),
 		Service: svc.Name, Server: d.Addr.String(), Text: fmt.Sprintf("sorry server %s of %s could not serve clients", d.Addr, svc.Name),
-		Fix: fmt.Sprintf("run drover-realserver on %s with vips: [%s], and check its firewall", d.Addr, vip)}
+		Fix: fmt.Sprintf("run drover-realserver on %s with vips: [%s], and check its firewall", d.Addr, vip)})
 	if d.Forward == ipvs.Masq {
 		p.Fix = fmt.Sprintf("check that %s is running, and its firewall", d.Addr)
 		if d.Port != 0 {
@@ -79,7 +79,7 @@ func sorryProblem(director string, svc *spec.Service, r *echo.Result) gossip.Pro
 		p.Fix = fmt.Sprintf("start a program on %s that listens on %s", d.Addr, to)
 	case r.State == echo.Unverified && r.Kind != echo.ToPort:
 		// Its firewall may admit only what clients send, which is not a segment without SYN.
-		p.Severity, p.Text = gossip.Notice, fmt.Sprintf("sorry server %s of %s cannot be verified", d.Addr, svc.Name)
+		p.Severity, p.Text = problem.Notice, fmt.Sprintf("sorry server %s of %s cannot be verified", d.Addr, svc.Name)
 	}
 	return p
 }

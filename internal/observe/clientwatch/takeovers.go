@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const (
@@ -97,9 +97,9 @@ func (c *pathCheck) checkTakeover(vip netip.Addr) {
 	}
 	c.doubted[vip] = true
 	if overdue {
-		c.problems = append(c.problems, gossip.Problem{Code: codeClientsMissing, Severity: gossip.Degraded, VIP: vip.String(),
-			Summary: "no clients since a takeover", Text: fmt.Sprintf("%s has served no client since %s took it over", vip, c.name),
+		c.problems = append(c.problems, problem.ClientsMissing.New(problem.Details{VIP: vip.String(),
+			Text:  fmt.Sprintf("%s has served no client since %s took it over", vip, c.name),
 			Cause: "it had steady clients on " + x.from + ", and no echo shows that it is reachable",
-			Fix:   "check the gateway's ARP entry or route for the VIP, and test the service from outside"})
+			Fix:   "check the gateway's ARP entry or route for the VIP, and test the service from outside"}))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -52,7 +53,7 @@ func TestUnwatchedPathIsANotice(t *testing.T) {
 	m := newSimulation(t, threeServers)
 	m.setEchoes(blind, blind)
 	m.expect("", 0)
-	if !slices.ContainsFunc(m.problems, func(p gossip.Problem) bool { return p.Code == codeNotWatched }) {
+	if !slices.ContainsFunc(m.problems, func(p gossip.Problem) bool { return p.Code == problem.NotWatched.Code }) {
 		t.Errorf("got %+v", m.problems)
 	}
 }

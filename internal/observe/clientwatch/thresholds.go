@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/handshake"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -39,7 +39,7 @@ func (m *Monitor) readThresholds(ctx context.Context, s *site, now time.Time) {
 }
 
 // update returns the next state, and a problem for each service whose real servers are all saturated.
-func (old saturation) update(s *site, table []ipvs.ServiceEntry) (next saturation, problems []gossip.Problem) {
+func (old saturation) update(s *site, table []ipvs.ServiceEntry) (next saturation, problems []problem.Problem) {
 	next = make(saturation)
 	for i := range table {
 		svc := s.index.limited[table[i].Key]
@@ -59,9 +59,9 @@ func (old saturation) update(s *site, table []ipvs.ServiceEntry) (next saturatio
 		}
 		if len(names) > 0 && len(names) == len(serving) {
 			slices.Sort(names)
-			problems = append(problems, gossip.Problem{Code: codeClientsRefused, Severity: gossip.Critical, Summary: "new clients are refused",
+			problems = append(problems, problem.ClientsRefused.New(problem.Details{
 				Service: svc.Name, Text: "service " + svc.Name + " refuses new clients", Fix: fixThreshold,
-				Cause: "all of its real servers have reached their upper_threshold: " + joinNames(names)})
+				Cause: "all of its real servers have reached their upper_threshold: " + joinNames(names)}))
 		}
 	}
 	return next, problems

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/doctor"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const (
@@ -38,7 +39,7 @@ func Run(ctx context.Context, node *cluster.Node, log *slog.Logger, subject func
 			now = doctor.Outages(ctx, f)
 		}
 		pause = min(max(interval, share*time.Since(began)), maxInterval)
-		var problems []gossip.Problem
+		var problems []problem.Problem
 		for i := range now {
 			if slices.ContainsFunc(before, func(o doctor.Outage) bool { return o.ID == now[i].ID && o.Command == now[i].Command }) {
 				problems = append(problems, problemOf(node.Name(), &now[i], hasRoutedClients(node)))
@@ -62,16 +63,16 @@ func hasRoutedClients(node *cluster.Node) bool {
 }
 
 // problemOf returns the problem for a finding on a node. routed is set if the site has clients behind a router.
-func problemOf(node string, x *doctor.Outage, routed bool) gossip.Problem {
-	p := gossip.Problem{Code: "packets_dropped", Severity: gossip.Degraded, Summary: "a host drops packets of clients",
-		Text: node + " does not accept all packets of clients", Cause: x.What + "; " + x.Breaks, Fix: "run on " + node + ": " + x.Command}
+func problemOf(node string, x *doctor.Outage, routed bool) problem.Problem {
+	p := problem.PacketsDropped.New(problem.Details{
+		Text: node + " does not accept all packets of clients", Cause: x.What + "; " + x.Breaks, Fix: "run on " + node + ": " + x.Command})
 	switch {
 	case x.ID == doctor.VIPSubnet:
-		p.Code, p.Summary, p.Text = "network", "a VIP is on the wrong interface", node+" has the wrong interface for a VIP"
+		p = problem.WrongInterface.New(problem.Details{Text: node + " has the wrong interface for a VIP", Cause: p.Cause, Fix: p.Fix})
 	case x.Certain:
-		p.Severity = gossip.CriticalIfActive
+		p.Severity = problem.CriticalIfActive
 	case x.Routed && !routed:
-		p.Severity, p.Text = gossip.Notice, node+" would drop clients behind a router; no director has seen any"
+		p.Severity, p.Text = problem.Notice, node+" would drop clients behind a router; no director has seen any"
 	}
 	if x.VIP.IsValid() {
 		p.VIP = x.VIP.String()

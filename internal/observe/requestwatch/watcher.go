@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // maxNames limits the routes and real servers that a message lists.
@@ -20,7 +20,7 @@ type Watcher struct {
 }
 
 // Evaluate adds samples, and returns the problems. serving has the real servers in service, by pool: checks explain the others.
-func (w *Watcher) Evaluate(samples Samples, serving map[string][]string, now time.Time) (out []admin.Problem) {
+func (w *Watcher) Evaluate(samples Samples, serving map[string][]string, now time.Time) (out []problem.Problem) {
 	w.add(samples, now)
 	alarms := make(map[string][]Subject) // by pool
 	for of, x := range w.windows {
@@ -64,22 +64,22 @@ func (w *Watcher) add(samples Samples, now time.Time) {
 }
 
 // problemsOf names the real servers with an alarm if others of the pool work, and otherwise the routes.
-func (w *Watcher) problemsOf(pool string, alarms []Subject, serving []string) (out []admin.Problem) {
-	add := func(of Subject, severity string, text string) {
+func (w *Watcher) problemsOf(pool string, alarms []Subject, serving []string) (out []problem.Problem) {
+	add := func(of Subject, severity problem.Severity, text string) {
 		x := w.windows[of]
-		out = append(out, admin.Problem{Code: "clients_failing", Severity: severity, Pool: pool, Server: of.Server,
-			Text: text, Cause: fmt.Sprintf("%d of %d recent requests failed because %s", x.failed, x.all, x.cause.Text), Fix: x.cause.Fix})
+		out = append(out, problem.ClientsFailing.New(problem.Details{Severity: severity, Pool: pool, Server: of.Server,
+			Text: text, Cause: fmt.Sprintf("%d of %d recent requests failed because %s", x.failed, x.all, x.cause.Text), Fix: x.cause.Fix}))
 	}
 	var routes, servers []string
-	severity := admin.Degraded
+	severity := problem.Degraded
 	for _, of := range alarms {
 		switch {
 		case of.Route != "":
-			routes, severity = append(routes, of.Route), admin.Critical
+			routes, severity = append(routes, of.Route), problem.Critical
 		case of.Server != "":
 			servers = append(servers, of.Server)
 		default:
-			add(of, admin.Degraded, "connections of clients are closed")
+			add(of, problem.Degraded, "connections of clients are closed")
 			out[0].Cause = w.windows[of].cause.Text // their share is unknown
 		}
 	}

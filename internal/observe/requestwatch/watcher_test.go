@@ -24,7 +24,7 @@ func play(clients, seconds int, outcome func(second, client, n int) Outcome) (ou
 		}
 		text := ""
 		for _, p := range w.Evaluate(samples, map[string][]string{"app": servers}, time.Unix(int64(second), 0)) {
-			text += p.Severity + ": " + p.Text
+			text += string(p.Severity) + ": " + p.Text
 		}
 		out = append(out, text)
 	}

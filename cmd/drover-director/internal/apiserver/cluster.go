@@ -25,6 +25,7 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/clientwatch"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // Cluster returns the state of the cluster. During drains it queries all directors for them.
@@ -130,7 +131,7 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 	out := &api.Cluster{
 		Node: o.Name, Label: o.Label, Mode: string(o.Mode), Lease: o.Lease.Seconds(), Fingerprint: o.Fingerprint(), Started: s.start,
 		Maintenance: d.Eligibility.Maintenance(), Fence: s.fencing(), Spec: s.named(d.Specification.Source()), Sync: now.Sync,
-		Warnings: append(d.Warnings(), d.VoterWarnings(ctx)...),
+		Problems: d.Problems(ctx),
 	}
 	out.Members = membersOf(d.Node.Members(), o, s.start)
 	out.ID = d.Election.Membership().Identity.Cluster().String()
@@ -156,7 +157,7 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 		if x.Name == o.Name && r.Key == gossip.DirectorRecord {
 			x.Sync, x.Conns = &now.Sync, now.Connections
 		}
-		out.Warnings = append(out.Warnings, warningsOf(x, &r)...)
+		out.Problems = append(out.Problems, problemsOf(x, &r)...)
 	}
 	if o.Sync.Enabled {
 		f, _ := d.Specification.InForce()
@@ -182,7 +183,9 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 		if some, why := d.Successors(name, g.Active); !some {
 			g.Cost = 0
 			if g.Active != "" && len(g.VIPs) > 0 && len(why) > 0 && !awaitsPromotion(out.Members, name) {
-				out.Warnings = append(out.Warnings, fmt.Sprintf("if %s failed now, %s would be down, because no other director could take over: %s", g.Active, strings.Join(g.VIPs, ", "), strings.Join(why, ", ")))
+				out.Problems = append(out.Problems, problem.Remark.Newf(
+					"if %s failed now, %s would be down, because no other director could take over: %s",
+					g.Active, strings.Join(g.VIPs, ", "), strings.Join(why, ", ")))
 			}
 		}
 		out.Groups = append(out.Groups, g)
@@ -191,13 +194,15 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 	s.addVerdictInputs(ctx, out, &f.Spec)
 	s.addHostFiles(out)
 	removeFormerHolders(out.Members, out.Groups)
-	out.Warnings = append(out.Warnings, s.tickets.Trouble()...)
+	out.Problems = append(out.Problems, s.tickets.Problems()...)
 	switch {
 	case o.Standalone:
 		out.Mode = api.Standalone
 	case o.Mode == settings.Priority:
-		out.Warnings = append(out.Warnings, "mode priority: a partition would leave two active directors (split brain)")
+		out.Problems = append(out.Problems, problem.Remark.Newf("mode priority: a partition would leave two active directors (split brain)"))
 	}
+	s.onsets.Mark(out.Problems, time.Now())
+	out.Warnings = problem.Texts(out.Problems)
 	return out, nil
 }
 
@@ -239,16 +244,16 @@ func (s *Server) named(v api.Spec) api.Spec {
 	return v
 }
 
-// warningsOf returns what a distributor reports about itself.
-func warningsOf(x *api.Member, r *cluster.Record) (out []string) {
+// problemsOf returns what a distributor reports about itself.
+func problemsOf(x *api.Member, r *cluster.Record) (out []problem.Problem) {
 	if r.Key != gossip.DistributorRecord || r.State != cluster.Alive || x.Distributor == nil {
 		return nil
 	}
 	if x.Distributor.Error != "" {
-		out = append(out, r.Node+": "+x.Distributor.Error)
+		out = append(out, problem.Remark.New(problem.Details{Text: r.Node + ": " + x.Distributor.Error}))
 	}
 	for _, text := range x.Distributor.Certificates {
-		out = append(out, r.Node+": "+text)
+		out = append(out, problem.Remark.New(problem.Details{Text: r.Node + ": " + text}))
 	}
 	return out
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/doctor"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const (
@@ -37,16 +38,16 @@ func (s *Server) shareProblems(ctx context.Context) {
 	}
 }
 
-func (s *Server) ownProblems(ctx context.Context) []gossip.Problem {
+func (s *Server) ownProblems(ctx context.Context) []problem.Problem {
 	name := s.director.Settings.Name
 	st, err := awaitStatus(ctx, s.controller.StatusWithoutChecks)
 	if err != nil {
-		return []gossip.Problem{{Code: "host", Severity: gossip.Degraded, Summary: "a director does not respond",
-			Text: name + " cannot apply changes to its kernel", Cause: err.Error(), Fix: "run drover restart on " + name}}
+		return []problem.Problem{problem.DirectorHangs.New(problem.Details{
+			Text: name + " cannot apply changes to its kernel", Cause: err.Error(), Fix: "run drover restart on " + name})}
 	}
 	out := verdict.OfDirector(name, verdict.LocalOf(st), s.hooks())
 	if s.unfenced {
-		out = append(out, gossip.Problem{Code: "notice", Severity: gossip.Notice, Text: name + ": the lease is enforced by " + s.guard})
+		out = append(out, problem.Remark.New(problem.Details{Text: name + ": the lease is enforced by " + s.guard}))
 	}
 	return out
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/keyshare"
 	"github.com/drover-lb/drover/internal/observe/clientwatch"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -56,6 +57,7 @@ type Server struct {
 	knownTimeouts knownTimeouts
 	sourceReports sourcereport.Tracker
 	rivals        rivalTimes
+	onsets        problem.Onsets
 	monitor       *access.Monitor
 	comparer      digests.Comparer
 	decodedAgents gossip.Decoded[api.Agent]

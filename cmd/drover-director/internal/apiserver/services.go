@@ -114,7 +114,7 @@ func (s *Server) StreamServices(ctx context.Context, q api.ServiceQuery) (head *
 	}
 	head.Pools = drains.Pools(d.PoolConfigs(), d.Drained, cluster.Members)
 	for _, p := range s.reported() {
-		verdict.Annotate(head.Pools, &api.Problem{Pool: p.Pool, Server: p.Server, Text: p.Text, Cause: p.Cause, Fix: p.Fix})
+		verdict.Annotate(head.Pools, &p.Problem)
 	}
 	return head, each, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // serveSourceReport records a report of the program that writes a source.
@@ -116,11 +117,11 @@ func (s *Server) shareSources(ctx context.Context) error {
 	node := s.director.Node
 	summary, problems := s.sourceReports.Evaluate(s.director.Settings.Name, schedules, s.sourceSummaries(), time.Now())
 	if load := s.health.ProbeLoad(); load.Limit > 0 {
-		problems = append(problems, gossip.Problem{Code: "probe_limit", Severity: gossip.Notice,
+		problems = append(problems, problem.ProbeLimit.New(problem.Details{
 			Text: fmt.Sprintf("the checks of sources need %d probes per second, and the limit is %d", load.Needed, load.Limit),
 			Cause: fmt.Sprintf("%s checks idle real servers at %d times their interval, and the others at %d times", s.director.Settings.Name,
 				load.IdleFactor, load.Factor),
-			Fix: "use fewer real servers, such as with node_selector for Kubernetes"})
+			Fix: "use fewer real servers, such as with node_selector for Kubernetes"}))
 	}
 	return errors.Join(gossip.Publish(node, sourcereport.RecordKey, summary), gossip.Report(node, "sources", problems...))
 }

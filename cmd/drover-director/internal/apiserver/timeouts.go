@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/notify/sink"
 )
@@ -78,20 +79,20 @@ func override(base, t ipvs.Timeouts) ipvs.Timeouts {
 }
 
 // compare returns a problem if another program has changed timeouts that are not specified, and so are not restored.
-func (k *knownTimeouts) compare(node string, specified, have ipvs.Timeouts) []gossip.Problem {
+func (k *knownTimeouts) compare(node string, specified, have ipvs.Timeouts) []problem.Problem {
 	k.Timeouts, have = override(override(have, k.Timeouts), specified), override(have, specified)
 	if have == k.Timeouts {
 		return nil
 	}
-	p := gossip.Problem{Code: "timeouts_changed", Severity: gossip.Notice, Summary: "timeouts of connections were shortened",
-		Text: "another program has changed the timeouts of connections on " + node,
+	p := problem.TimeoutsChanged.New(problem.Details{
+		Severity: problem.Notice, Text: "another program has changed the timeouts of connections on " + node,
 		Cause: fmt.Sprintf("they are %s instead of %s", spec.FormatTimeouts(missingTimeouts(have, k.Timeouts)),
 			spec.FormatTimeouts(missingTimeouts(k.Timeouts, have))),
-		Fix: "add the intended timeouts to the specification, or set them with drover timeouts"}
+		Fix: "add the intended timeouts to the specification, or set them with drover timeouts"})
 	if have.TCP < k.TCP || have.TCPFin < k.TCPFin || have.UDP < k.UDP {
-		p.Severity = gossip.Degraded
+		p.Severity = problem.Degraded
 	}
-	return []gossip.Problem{p}
+	return []problem.Problem{p}
 }
 
 // missingTimeouts returns the timeouts to set; 0 for those that match.

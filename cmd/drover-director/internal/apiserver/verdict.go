@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/internal/observe/hostwatch"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/notify"
 	"github.com/drover-lb/drover/notify/sink"
 )
@@ -122,7 +123,7 @@ type verdictWatch struct {
 
 // pause returns the time until the next evaluation. It is short if that must confirm a change, or find out whether a VIP has arrived.
 func (w *verdictWatch) pause(v *api.Verdict, servers int) time.Duration {
-	if v.State != w.reported || slices.ContainsFunc(v.Problems, func(p api.Problem) bool { return p.Code == "handover" && p.VIP != "" }) {
+	if v.State != w.reported || slices.ContainsFunc(v.Problems, func(p api.Problem) bool { return p.Is(problem.Handover) && p.VIP != "" }) {
 		return verdictInterval
 	}
 	return min(verdictInterval+verdictPerServer*time.Duration(servers), maxVerdictInterval)

@@ -58,7 +58,7 @@ func (m verdictMetrics) Collect(out chan<- prometheus.Metric) {
 	problems := make(map[[2]string]float64)
 	for _, p := range v.Problems {
 		if p.Severity != api.Notice {
-			problems[[2]string{p.Code, p.Severity}]++
+			problems[[2]string{p.Code, string(p.Severity)}]++
 		}
 	}
 	for labels, n := range problems {

@@ -6,10 +6,8 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
 )
-
-// unprovenCode is the code of the problem that a changed check has passed on no real server.
-const unprovenCode = "check_unproven"
 
 // changedChecks watches the services whose checks change. A verification can end before a check has failed often enough for the verdict.
 type changedChecks struct {
@@ -41,8 +39,8 @@ func (w *changedChecks) evaluate(now counters, since time.Time) (out []admin.Pro
 			}
 		}
 		if failed > 0 && failed == len(s.Servers) {
-			out = append(out, admin.Problem{Code: unprovenCode, Severity: admin.Degraded, Service: s.Name,
-				Text: "the changed check of service " + s.Name + " fails on every real server", Cause: s.Servers[0].LastCheck.Error})
+			out = append(out, problem.CheckUnproven.New(problem.Details{Service: s.Name,
+				Text: "the changed check of service " + s.Name + " fails on every real server", Cause: s.Servers[0].LastCheck.Error}))
 		} else if !passed {
 			w.unobserved = append(w.unobserved, "the changed check of service "+s.Name)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip/outcome"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -23,9 +24,6 @@ const (
 	// A steady subject has failed after maxSilence without any client, or after minSilence if the time is up.
 	minSilence, maxSilence = 4 * time.Second, 10 * time.Second
 )
-
-// failingCode is the code of the problem that clients are worse off.
-const failingCode = "clients_failing"
 
 // comparison compares what clients get before and after a change.
 type comparison struct {
@@ -130,7 +128,7 @@ func (c *comparison) evaluate(last bool) (confirmed []admin.Problem, open bool) 
 		if !subject.Address.IsValid() { // directors only count known clients, so no scanner
 			x.Before = c.before
 		}
-		p := admin.Problem{Code: failingCode, Severity: admin.Critical}
+		p := problem.ClientsFailing.New(problem.Details{})
 		if subject.Address.IsValid() {
 			p.VIP = subject.Address.Addr().String()
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -72,9 +73,9 @@ func (w *datagrams) evaluate(now counters) (out []admin.Problem) {
 		}
 		p.flows, p.replies = t.Connections-p.first.Connections, t.OutPackets-p.first.OutPackets
 		if p.required && p.flows > 0 && p.replies == 0 {
-			out = append(out, admin.Problem{Code: "no_replies", Severity: admin.Critical, Service: p.service.Name, Server: p.server,
+			out = append(out, problem.NoReplies.New(problem.Details{Service: p.service.Name, Server: p.server,
 				Text:  fmt.Sprintf("clients of %s get no reply from %s", p.service.Name, p.server),
-				Cause: "no reply has passed the director on the new NAT path", Fix: "make the director the gateway of that real server"})
+				Cause: "no reply has passed the director on the new NAT path", Fix: "make the director the gateway of that real server"}))
 		}
 	}
 	return out
@@ -90,8 +91,8 @@ func (w *datagrams) findAbsent(ctx context.Context, absent func(context.Context,
 	}
 	for _, a := range absent(ctx, slices.Collect(maps.Keys(used))) {
 		p := used[a]
-		out = append(out, admin.Problem{Code: failingCode, Severity: admin.Critical, Service: p.service.Name, Server: p.server,
-			Text: fmt.Sprintf("clients of %s do not reach %s", p.service.Name, p.server), Cause: "no host has the address " + a.String()})
+		out = append(out, problem.ClientsFailing.New(problem.Details{Service: p.service.Name, Server: p.server,
+			Text: fmt.Sprintf("clients of %s do not reach %s", p.service.Name, p.server), Cause: "no host has the address " + a.String()}))
 	}
 	return out
 }

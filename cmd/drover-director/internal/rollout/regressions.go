@@ -9,40 +9,27 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // confirmTime is how long a problem must be present in total, so that the transition to the new version does not count.
 const confirmTime = 2 * time.Second
 
-// rejectedCode is the code of the problem that a node rejects its new configuration.
-const rejectedCode = "configuration_rejected"
-
-// subject identifies a problem across evaluations.
-type subject struct{ code, vip, node, service, pool, server string }
-
-func subjectOf(p *admin.Problem) subject {
-	s := subject{p.Code, p.VIP, p.Node, p.Service, p.Pool, p.Server}
-	if s.vip != "" || s.service != "" || s.pool != "" {
-		s.node = "" // whichever reports it, or is affected most
-	}
-	return s
-}
-
 // regressions finds the problems that make clients worse off than before a change.
 type regressions struct {
-	before     map[subject]bool // harmful problems
+	before     map[problem.Key]bool // harmful problems
 	old, next  *spec.Spec
 	oldRoutes  map[string][]string // by pool: the routes that use it
 	nextRoutes map[string][]string
-	present    map[subject]time.Duration // for how long each regression has been present
-	previous   map[subject]bool          // the regressions at the previous evaluation
+	present    map[problem.Key]time.Duration // for how long each regression has been present
+	previous   map[problem.Key]bool          // the regressions at the previous evaluation
 	evaluated  time.Time
 
 	allowRejection bool
 }
 
 func newRegressions(before *admin.Verdict, old, next *spec.Spec, changed *difference, allowRejection bool) *regressions {
-	g := &regressions{before: make(map[subject]bool), old: old, next: next, present: make(map[subject]time.Duration),
+	g := &regressions{before: make(map[problem.Key]bool), old: old, next: next, present: make(map[problem.Key]time.Duration),
 		oldRoutes: routesByPool(&old.Distribution), nextRoutes: routesByPool(&next.Distribution), allowRejection: allowRejection}
 	renamed := make(map[string]string)
 	for _, s := range changed.services {
@@ -52,9 +39,9 @@ func newRegressions(before *admin.Verdict, old, next *spec.Spec, changed *differ
 	}
 	for _, p := range before.Problems {
 		if harmful(&p) {
-			g.before[subjectOf(&p)] = true
+			g.before[p.Key()] = true
 			p.Service = cmp.Or(renamed[p.Service], p.Service)
-			g.before[subjectOf(&p)] = true
+			g.before[p.Key()] = true
 		}
 	}
 	return g
@@ -62,11 +49,11 @@ func newRegressions(before *admin.Verdict, old, next *spec.Spec, changed *differ
 
 // harmful reports whether a problem affects clients, or keeps the change from taking effect.
 func harmful(p *admin.Problem) bool {
-	return p.Severity == admin.Critical || p.Code == "old_path" || p.Code == unprovenCode || p.Code == rejectedCode
+	return p.Severity == admin.Critical || p.Kind().Undoes
 }
 
 // lingers reports whether a problem describes the recent requests of a pool, and thus outlasts its repair.
-func lingers(p *admin.Problem) bool { return p.Code == failingCode && p.Pool != "" }
+func lingers(p *admin.Problem) bool { return p.Is(problem.ClientsFailing) && p.Pool != "" }
 
 // routesByPool returns the text of the routes and listeners whose clients depend on each pool; nil if that is unknown.
 func routesByPool(d *spec.Distribution) map[string][]string {
@@ -99,14 +86,14 @@ func routesByPool(d *spec.Distribution) map[string][]string {
 
 // isRegression reports whether the change can have caused a problem, or has exposed more clients to it.
 func (g *regressions) isRegression(p *admin.Problem) bool {
-	if !harmful(p) || p.Code == rejectedCode && g.allowRejection {
+	if !harmful(p) || p.Is(problem.Rejected) && g.allowRejection {
 		return false
 	}
 	isPool := func(c config.Pool) bool { return c.Name == p.Pool }
 	if p.Service == "" && !lingers(p) && g.nextRoutes != nil && slices.ContainsFunc(g.next.Distribution.PoolConfigs(), isPool) {
 		routes := g.nextRoutes[p.Pool]
 		if len(routes) == 0 {
-			return g.changesChecks(isPool) && !g.before[subjectOf(p)]
+			return g.changesChecks(isPool) && !g.before[p.Key()]
 		}
 		if slices.ContainsFunc(routes, func(route string) bool { return !slices.Contains(g.oldRoutes[p.Pool], route) }) {
 			return true
@@ -116,7 +103,7 @@ func (g *regressions) isRegression(p *admin.Problem) bool {
 			return true
 		}
 	}
-	return !g.before[subjectOf(p)]
+	return !g.before[p.Key()]
 }
 
 // changesChecks reports whether a pool existed before with other checks.
@@ -145,18 +132,18 @@ func (g *regressions) isNew(p *admin.Problem) bool {
 // persist reports whether a verdict has one of the problems, apart from those that existed before the change.
 func (g *regressions) persist(v *admin.Verdict, problems []admin.Problem) bool {
 	return slices.ContainsFunc(v.Problems, func(p admin.Problem) bool {
-		s := subjectOf(&p)
+		s := p.Key()
 		return harmful(&p) && !lingers(&p) && !g.before[s] &&
-			slices.ContainsFunc(problems, func(o admin.Problem) bool { return subjectOf(&o) == s })
+			slices.ContainsFunc(problems, func(o admin.Problem) bool { return o.Key() == s })
 	})
 }
 
 // evaluate returns the regressions in a verdict that are confirmed, and whether there are others. last means that the time is up.
 func (g *regressions) evaluate(v *admin.Verdict, now time.Time, last bool) (confirmed []admin.Problem, open bool) {
-	current := make(map[subject]bool)
+	current := make(map[problem.Key]bool)
 	for i := range v.Problems {
 		p := &v.Problems[i]
-		s := subjectOf(p)
+		s := p.Key()
 		if current[s] || !g.isRegression(p) {
 			continue
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/gossiptest"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const present = `vips: [192.0.2.10]
@@ -185,7 +186,7 @@ func TestVerification(t *testing.T) {
 		return admin.Problem{Code: "pool_down", Severity: admin.Critical, Pool: name}
 	}
 	serviceDown := admin.Problem{Code: "service_down", Severity: admin.Critical, Service: "new"}
-	rejects := admin.Problem{Code: rejectedCode, Severity: admin.Degraded, Node: "l1"}
+	rejects := admin.Problem{Code: problem.Rejected.Code, Severity: admin.Degraded, Node: "l1"}
 	newService := strings.Replace(present, "services: [", "services: [{name: new, address: 192.0.2.10, port: 81, pool: web}, ", 1)
 	const second, forever = time.Second, time.Hour
 	for name, c := range map[string]struct {
@@ -201,12 +202,14 @@ func TestVerification(t *testing.T) {
 		"it recovers at once":         {next: otherPort, problem: poolDown("app"), until: second, want: admin.Kept},
 		"no route uses it":            {next: otherPort, problem: poolDown("unused"), until: forever, want: admin.Kept},
 		"clients are still served":    {next: otherPort, problem: admin.Problem{Severity: admin.Degraded}, until: forever, want: admin.Kept},
-		"a check never passes":        {next: otherPort, problem: admin.Problem{Code: unprovenCode}, until: forever, want: admin.Restored},
+		"a check never passes": {next: otherPort, problem: admin.Problem{Code: problem.CheckUnproven.Code},
+			until: forever, want: admin.Restored},
 		"nor one without clients": {next: strings.Replace(present, "unused,", "unused, checks: http,", 1), problem: poolDown("unused"),
 			until: forever, want: admin.Restored},
 		"a route to a dead pool": {next: strings.Replace(present, "/old", "/new", 1), want: admin.Restored},
 		"an alarm outlasts the repair of a route": {next: strings.Replace(present, "{pool: app", "{add_prefix: /a, pool: app", 1),
-			problem: admin.Problem{Code: failingCode, Severity: admin.Critical, Pool: "app"}, from: -forever, until: 8 * second, want: admin.Kept},
+			problem: admin.Problem{Code: problem.ClientsFailing.Code, Severity: admin.Critical, Pool: "app"},
+			from:    -forever, until: 8 * second, want: admin.Kept},
 		"a route away from it": {next: strings.Replace(present, "[{path: /old", "[{path: /old/a, pool: app}, {path: /old", 1),
 			want: admin.Kept},
 		"a fallback to a dead pool": {next: strings.Replace(present, ", {pool: app}]", "]", 1), want: admin.Restored},

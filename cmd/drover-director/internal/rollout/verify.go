@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/internal/config/loss"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -103,8 +104,8 @@ func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline t
 	v.regressions = newRegressions(before, old, next, v.clients.changed, ch.AllowRejection)
 	for _, n := range out.Nodes {
 		if n.State == admin.NodeRejects && !n.RejectsPresent && !ch.AllowRejection {
-			v.rejections = append(v.rejections, admin.Problem{Code: rejectedCode, Severity: admin.Degraded, Node: n.Name,
-				Text: fmt.Sprintf("%s %s rejects the new version", n.Kind, n.Name), Cause: n.Reason})
+			v.rejections = append(v.rejections, problem.Rejected.New(problem.Details{Node: n.Name,
+				Text: fmt.Sprintf("%s %s rejects the new version", n.Kind, n.Name), Cause: n.Reason}))
 		}
 	}
 	out.Verification = r.start(v)

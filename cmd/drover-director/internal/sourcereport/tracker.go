@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // RecordKey is the key of the gossip record with the [Summary] of a director.
@@ -127,12 +128,12 @@ func (t *Tracker) Digests(now time.Time) gossip.Digests {
 
 // Evaluate returns the summary and the problems of a director. schedules has all declared sources, and others is as for [Tracker.Agreed].
 func (t *Tracker) Evaluate(director string, schedules map[string]Schedule, others map[string]Summary, now time.Time) (Summary,
-	[]gossip.Problem) {
+	[]problem.Problem) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.sources, func(name string, _ *source) bool { _, declared := schedules[name]; return !declared })
 	summary := make(Summary)
-	var problems []gossip.Problem
+	var problems []problem.Problem
 	for _, name := range slices.Sorted(maps.Keys(schedules)) {
 		s, schedule := t.source(name), schedules[name]
 		elsewhere := slices.ContainsFunc(slices.Collect(maps.Values(others)), func(o Summary) bool { _, ok := o[name]; return ok })
@@ -146,7 +147,6 @@ func (t *Tracker) Evaluate(director string, schedules map[string]Schedule, other
 			}
 		}
 		if p := s.evaluate(director, name, now); p.Code != "" {
-			p.Severity = gossip.Degraded
 			problems = append(problems, p)
 		}
 	}
@@ -154,25 +154,25 @@ func (t *Tracker) Evaluate(director string, schedules map[string]Schedule, other
 }
 
 // evaluate returns the problem of a source; the zero value if it has none.
-func (s *source) evaluate(director, name string, now time.Time) gossip.Problem {
+func (s *source) evaluate(director, name string, now time.Time) problem.Problem {
 	program := cmp.Or(s.program, "its program")
 	switch {
 	case s.schedule.Within > 0 && now.Sub(s.expected) > s.schedule.Within:
-		p := gossip.Problem{Code: "source_stale", Summary: "a source is not maintained", Text: "nothing maintains source " + name,
+		p := problem.SourceStale.New(problem.Details{Text: "nothing maintains source " + name,
 			Cause: fmt.Sprintf("its program has not reported within %s", s.schedule.Within),
-			Fix:   "start the program, or replace the content with drover apply --source " + name}
+			Fix:   "start the program, or replace the content with drover apply --source " + name})
 		if s.schedule.EachDirector {
 			p.Text, p.Fix = p.Text+" on "+director, "start "+program+" on "+director
 		}
 		return p
 	case !s.fresh(now):
 	case s.rivals():
-		return gossip.Problem{Code: "source_contested", Summary: "two programs write one source",
+		return problem.SourceContested.New(problem.Details{
 			Text: fmt.Sprintf("programs with different settings report for source %s on %s", name, director),
-			Fix:  "stop one of them, or give it a source of its own"}
+			Fix:  "stop one of them, or give it a source of its own"})
 	case s.problem != "":
-		return gossip.Problem{Code: "source_failing", Summary: "the program of a source fails",
-			Text: fmt.Sprintf("%s on %s cannot maintain source %s", program, director, name), Cause: s.problem}
+		return problem.SourceFailing.New(problem.Details{
+			Text: fmt.Sprintf("%s on %s cannot maintain source %s", program, director, name), Cause: s.problem})
 	}
-	return gossip.Problem{}
+	return problem.Problem{}
 }

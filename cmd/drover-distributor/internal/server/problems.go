@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // observed is the result of [site.observe].
@@ -45,15 +46,15 @@ func (s *site) reportProblems(access []string) {
 	name, seen := s.member.node.Name(), s.reporter.lastObserved()
 	list := verdict.ReportOfDistributor(name, &api.Distributor{Failing: seen.failing, DirectReturn: s.reporter.directReturns(),
 		Warnings: slices.Concat(seen.rejected, access), Notices: seen.notices})
-	add := func(code, summary, text, cause string) {
+	add := func(kind *problem.Kind, text, cause string) {
 		if cause != "" {
-			list = append(list, gossip.Problem{Code: code, Severity: gossip.Degraded, Summary: summary, Text: text, Cause: cause})
+			list = append(list, kind.New(problem.Details{Text: text, Cause: cause}))
 		}
 	}
-	add("configuration_rejected", "new configuration rejected", "distributor "+name+" rejects its new file", s.invalid)
-	add("storage", "changes cannot be stored", "distributor "+name+" cannot use its file of drains", s.drainsError)
+	add(problem.Rejected, "distributor "+name+" rejects its new file", s.invalid)
+	add(problem.Storage, "distributor "+name+" cannot use its file of drains", s.drainsError)
 	if err := s.acme.StorageError(); err != nil {
-		add("storage", "changes cannot be stored", "distributor "+name+" cannot read or store its certificates", err.Error())
+		add(problem.Storage, "distributor "+name+" cannot read or store its certificates", err.Error())
 	}
 	var pending []string
 	if s.own.Cluster != nil {

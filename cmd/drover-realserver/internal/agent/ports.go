@@ -10,6 +10,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/local"
 )
@@ -100,7 +101,7 @@ type portWatch struct {
 // step returns the open ports of the host self, and the problems. A closed port is one if the host has listened on it, or another server
 // does. It is not while all ports of its list are closed: then checks fail, or the host forwards the ports to a container.
 func (w *portWatch) step(self string, lists [][]local.Service, listeners []local.Listener,
-	other func(local.Service) string) (open []string, problems []gossip.Problem) {
+	other func(local.Service) string) (open []string, problems []problem.Problem) {
 	opened, closed := make(map[local.Service]bool), make(map[local.Service]int)
 	listens := func(s local.Service) bool { return s.Served(listeners) }
 	for _, list := range lists {
@@ -119,10 +120,10 @@ func (w *portWatch) step(self string, lists [][]local.Service, listeners []local
 		if closed[s] < closedRuns {
 			continue
 		}
-		p := gossip.Problem{Code: "port_closed", Severity: gossip.Degraded, Summary: "a port is closed on a real server", Server: self,
+		p := problem.PortClosed.New(problem.Details{Server: self,
 			Text:  fmt.Sprintf("real server %s does not serve %s", self, s),
 			Cause: "no process listens there any longer, but one does on other ports of the service",
-			Fix:   fmt.Sprintf("start the program that serves port %d on %s, and add a check for that port", s.At.Port(), self)}
+			Fix:   fmt.Sprintf("start the program that serves port %d on %s, and add a check for that port", s.At.Port(), self)})
 		if name := other(s); name != "" {
 			p.Cause = "no process listens there, but one does on " + name
 		} else if !opened[s] {

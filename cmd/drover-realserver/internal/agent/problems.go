@@ -9,15 +9,15 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/doctor"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/hostwatch"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/realserver"
 )
 
 // report replaces the problems of a topic in the verdict of the directors. m is nil outside a cluster.
-func (m *member) report(topic string, problems ...gossip.Problem) {
+func (m *member) report(topic string, problems ...problem.Problem) {
 	if m == nil {
 		return
 	}
@@ -34,8 +34,7 @@ func (m *member) reportReload(initial, now *realserver.Config, rejected error) {
 	}
 	name := m.node.Name()
 	if rejected != nil {
-		m.report("file", gossip.Problem{Code: "configuration_rejected", Severity: gossip.Degraded, Summary: "new configuration rejected",
-			Text: "the agent of " + name + " rejects its new file", Cause: rejected.Error()})
+		m.report("file", problem.Rejected.New(problem.Details{Text: "the agent of " + name + " rejects its new file", Cause: rejected.Error()}))
 		return
 	}
 	m.report("file")
@@ -50,8 +49,8 @@ func (m *member) reportSettings(why string) {
 		m.report("settings")
 		return
 	}
-	m.report("settings", gossip.Problem{Code: "host", Severity: gossip.Degraded, Summary: "kernel not in the desired state",
-		Text: "the agent of " + m.node.Name() + " cannot apply kernel settings", Cause: why})
+	m.report("settings", problem.Host.New(problem.Details{
+		Text: "the agent of " + m.node.Name() + " cannot apply kernel settings", Cause: why}))
 }
 
 // reported returns the problems of this node.
@@ -79,7 +78,7 @@ func (m *member) watchMembership(ctx context.Context, record func() api.Agent) {
 	}
 }
 
-func membershipProblems(name string, a api.Agent, records func(keys ...string) []cluster.Record) []gossip.Problem {
+func membershipProblems(name string, a api.Agent, records func(keys ...string) []cluster.Record) []problem.Problem {
 	usesPool := func(r cluster.Record) bool {
 		var d gossip.Distributing
 		return json.Unmarshal(r.Value, &d) != nil || d.Pools > len(d.PoolStates) ||
@@ -87,13 +86,13 @@ func membershipProblems(name string, a api.Agent, records func(keys ...string) [
 	}
 	switch err := lacksVIP(a); {
 	case len(records(gossip.DirectorRecord, gossip.DistributorRecord)) == 0:
-		return []gossip.Problem{{Code: "not_joined", Severity: gossip.Degraded, Summary: "not in the cluster",
+		return []problem.Problem{problem.NotJoined.New(problem.Details{
 			Text: "the agent of " + name + " has not joined its cluster", Cause: "it has reached no director",
-			Fix: "run drover doctor, which checks the cluster key, the addresses and the firewall"}}
+			Fix: "run drover doctor, which checks the cluster key, the addresses and the firewall"})}
 	case err != nil && !a.Draining && !slices.ContainsFunc(records(gossip.DistributorRecord), usesPool):
-		return []gossip.Problem{{Code: verdict.PoolUnused, Severity: gossip.Notice, Summary: "its pool is not used",
+		return []problem.Problem{problem.PoolUnused.New(problem.Details{
 			Text: "real server " + name + " gets no clients", Cause: err.Error() + ", and no distributor has it",
-			Fix: "correct the pool in the agent's file, or name it in a service"}}
+			Fix: "correct the pool in the agent's file, or name it in a service"})}
 	}
 	return nil
 }

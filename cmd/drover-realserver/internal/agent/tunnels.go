@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/realserver/tunnel"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
@@ -45,11 +46,11 @@ func (m *member) tunnels(c *realserver.Config) (_ *realserver.Tunnels, pending [
 	}
 	slices.SortFunc(pending, netip.Addr.Compare)
 	out := tunnelsOf(c, m.second(), announced)
-	var problems []gossip.Problem
+	var problems []problem.Problem
 	if slices.ContainsFunc(out.List, func(t realserver.Tunnel) bool { return len(t.Directors) == realserver.MaxDirectors }) {
-		problems = append(problems, gossip.Problem{Code: "tunnel_sources", Severity: gossip.Degraded, Summary: "too many tunnel sources",
+		problems = append(problems, problem.TunnelSources.New(problem.Details{
 			Text: fmt.Sprintf("agents have reached their limit of %d tunnel sources, and reject further ones", realserver.MaxDirectors),
-			Fix:  "give the routes of each director to the servers one src"})
+			Fix:  "give the routes of each director to the servers one src"}))
 	}
 	m.report("tunnel-sources", problems...)
 	return out, slices.Compact(pending)

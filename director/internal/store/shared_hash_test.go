@@ -1,0 +1,27 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/drover-lb/drover/controller/spec"
+)
+
+func TestSharedHashIgnoresHosts(t *testing.T) {
+	var cache sharedHash
+	hash := func(vips string) string {
+		f, err := spec.Parse("", []byte("director: {interface: eth0}\nservices: []\nvips: ["+vips+"]\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return cache.of(&f.Spec, f.Spec.Hash())
+	}
+	for vips, equal := range map[string]bool{
+		"192.0.2.2, {address: 192.0.2.1/24, interface: ens3}": true,
+		"192.0.2.1":            false,
+		"192.0.2.1, 192.0.2.3": false,
+	} {
+		if got := hash(vips) == hash("192.0.2.1, 192.0.2.2"); got != equal {
+			t.Errorf("%s: equal is %t, want %t", vips, got, equal)
+		}
+	}
+}
