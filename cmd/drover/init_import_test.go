@@ -70,9 +70,9 @@ func TestInitFromImport(t *testing.T) {
 		want    []string
 	}{
 		{two, 0, "realserver", []string{"a partition gives two owners", "replace PASSWORD in each",
-			`5/director.yaml .*interface: eth7 scripts: true .*role_hooks:.*"a#b".*mode: priority.*priority: 150 groups: \[a, b\] preempt: true`,
+			`5/director.yaml .*interface: eth7 scripts: true .*role_hooks:.*"a#b".*mode: priority.*groups: \[a, b\] priority: 150 preempt: true`,
 			`6/director.yaml .*role_hooks:.*name: director2 key_file.*priority: 149 .*trackers: - \{name: db`}},
-		{two + "--witness 10.0.0.7", 0, "mode: priority", []string{`7/realserver.yaml .*vips: \[\]`}},
+		{two + "--witness 10.0.0.7", 0, "mode: priority", []string{`7/realserver.yaml .*vips: \[\].*groups: \[a, b\]`}},
 		{two + "--servers all", 0, "mode: priority", []string{`11/realserver.yaml .*vips: \[10.0.0.100\] cluster.*voters`,
 			`12/realserver.yaml .*vips: \[\].*join`, `13/realserver.yaml .*tunnel: type: gue port: 6080 checksum: true`,
 			`(?s)now drover-realserver.*now keepalived.*now drover-director.*promote director1.*KILL.*apply -f.*now drover-realserver`}},
@@ -139,6 +139,21 @@ func TestInitFromExamples(t *testing.T) {
 	for _, path := range slices.Concat(labs, faults, []string{withoutHooks}) {
 		if status, text := initFrom(t, path, "--directors 10.0.0.5,10.0.0.6 --servers all"); status != 0 {
 			t.Errorf("%s: %s", path, text)
+		}
+	}
+}
+
+func TestValidateComparesSettingsOfVoters(t *testing.T) {
+	agent := func(name, keys string) string {
+		return filetest.Temp(t, "realserver.yaml", "vips: []\ncluster: {key_file: k, name: "+name+", "+keys+", voters: ["+
+			"{name: d, address: 10.0.0.1}, {name: a, address: 10.0.0.2, director: false}, {name: b, address: 10.0.0.3, director: false}]}")
+	}
+	withoutVote, first := agent("c", "address: 10.0.0.4"), agent("a", "groups: [x, y]")
+	for keys, want := range map[string]string{"groups: [y, x]": "", "groups: [x]": "groups: [x] differs from [x, y]",
+		"groups: [x, y], lease: 2s": "lease: 2s differs"} {
+		status, out, errs := drover(t.Context(), "", "validate", withoutVote, first, agent("b", keys))
+		if (status == 0) != (want == "") || !strings.Contains(out+errs, want) {
+			t.Errorf("%s: exit status %d, want %q in\n%s%s", keys, status, want, out, errs)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func validateCommand() *cli.Command {
 		Description: "It needs no root, no daemon and no IPVS, and reads only the given files; - is standard input. The kind of a file " +
 			"follows from its comment for editors, a standard name such as site.yaml or director.yaml, or else its keys. To check a file " +
 			"together with its host, such as its interfaces and certificates, run the daemon there with --check.\n\n" +
-			"Files of one cluster must list the same voters.\n\n" +
+			"Files of one cluster must list the same voters, and these must agree in groups, mode and lease.\n\n" +
 			"Exit status: 0 if all files are valid, otherwise 2.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "as", Usage: "treat the files as `KIND`: " + strings.Join(allKinds, ", ")},

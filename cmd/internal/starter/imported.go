@@ -19,6 +19,8 @@ type Import struct {
 
 	site              string       // the text without that comment
 	director, cluster string       // the lines of these mappings that all directors share
+	voting            string       // the lines of the cluster mapping that all voters share
+	label             string       // the line with the label, which all nodes share
 	priority          int          // of the imported host; 0 without a VRRP instance
 	peers             []netip.Addr // the hosts of a VRRP instance that uses unicast
 }
@@ -70,6 +72,10 @@ func (m *Import) readSettings(comment string) (err error) {
 		case slices.Contains([]string{"director", "cluster", "name", "key_file", "mode"}, key):
 		case mapping == "director":
 			m.director += line
+		case key == "groups", key == "lease":
+			m.voting += line
+		case key == "label":
+			m.label += line
 		case key == "priority":
 			m.priority, err = strconv.Atoi(value)
 			if err != nil {

@@ -205,7 +205,7 @@ func (c *Cluster) Hosts(key string) []Host {
 		}
 		return &out[i]
 	}
-	voters := c.voterList()
+	voters := c.votingSettings()
 	for i, d := range c.Directors {
 		h := host(d.Address)
 		h.add(d.Name, "drover-director", directorFile, c.directorText(i))
@@ -218,7 +218,7 @@ func (c *Cluster) Hosts(key string) []Host {
 		}
 		peers := voters
 		if !slices.Contains(c.Voters(), n) {
-			peers = joinLine(c.directorAddresses())
+			peers = c.label() + joinLine(c.directorAddresses())
 		}
 		text := fmt.Sprintf("%s\ncluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n%s", serves, n.Name, quote(own), peers)
 		host(n.Address).add(n.Name, "drover-realserver", agentFile, text)
@@ -243,7 +243,7 @@ func (c *Cluster) directorText(i int) string {
 		director = fmt.Sprintf("director:\n  interface: %s\n%s", quote(c.Interface), c.Import.director)
 		election = c.Import.election(i, len(c.Directors))
 	}
-	return fmt.Sprintf("%scluster:\n  name: %s\n  key_file: cluster.key\n%s%s", director, c.Directors[i].Name, c.voterList(), election)
+	return fmt.Sprintf("%scluster:\n  name: %s\n  key_file: cluster.key\n%s%s", director, c.Directors[i].Name, c.votingSettings(), election)
 }
 
 func (h *Host) add(name, unit, file, text string) {
@@ -281,7 +281,16 @@ func formatAddress(at netip.AddrPort) string {
 	return quote(at.String())
 }
 
-func (c *Cluster) voterList() string {
+// label returns the line with the label of the cluster; "" for the default.
+func (c *Cluster) label() string {
+	if c.Import == nil {
+		return ""
+	}
+	return c.Import.label
+}
+
+// votingSettings returns the lines that must be equal on all voters, because they ignore each other otherwise.
+func (c *Cluster) votingSettings() string {
 	var b strings.Builder
 	if c.Priority {
 		b.WriteString("  mode: priority # WARNING: if the two directors cannot reach each other, both hold the VIPs\n")
@@ -294,7 +303,10 @@ func (c *Cluster) voterList() string {
 		}
 		fmt.Fprintf(&b, "    - {name: %s, address: %s%s}\n", v.Name, quote(v.Address.String()), role)
 	}
-	return b.String()
+	if c.Import != nil {
+		b.WriteString(c.Import.voting)
+	}
+	return c.label() + b.String()
 }
 
 // trackers returns the lines that make floating addresses follow a program on the directors.
