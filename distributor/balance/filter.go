@@ -11,7 +11,7 @@ import (
 type filter uint8
 
 const (
-	healthy      filter = iota // up and not ejected
+	healthy      filter = iota // up, and not ejected unless the floor protects them
 	notDown                    // not marked down by health checks
 	weighted                   // with a weight above 0
 	recentlyDown               // those that went down together with the last one
@@ -36,11 +36,12 @@ func (p *Pool) search(now time.Duration, of filter, backup bool, failed []int) *
 	if of == recentlyDown {
 		since = p.lastDown() - int64(failureWindow(p.config.Checks))
 	}
+	short := of == healthy && p.belowFloor(-1, now)
 	for i, s := range p.servers {
 		excluded := s.down.Load() && of < weighted || of == recentlyDown && s.downSince.Load() < since
 		u.in[i] = u.in[i] && p.config.Servers[i].Backup == backup && !excluded && !slices.Contains(failed, i)
 		if u.in[i] && of == healthy && p.ejected(s, now) {
-			u.in[i], u.until = false, min(u.until, time.Duration(s.until.Load()))
+			u.in[i], u.until = short && !s.silent.Load(), min(u.until, time.Duration(s.until.Load()))
 		}
 	}
 	p.dropFallbacks(u.in)

@@ -21,6 +21,8 @@ const (
 type Picker struct {
 	pool *Pool
 	turn turns
+	// Queued is true if the requests have already found their first choice busy.
+	Queued bool
 }
 
 // Picker returns a Picker for an event loop.
@@ -62,11 +64,15 @@ func (k *Picker) choose(u *usable, now time.Duration, random, key uint64, avoid 
 	p, i := k.pool, 0
 	switch p.config.Balance {
 	case config.RoundRobin:
-		i = k.turn.next(p, u, now, avoid)
+		i = k.turn.next(p, u, now, random, avoid)
 	case config.Hashed:
 		i = p.hashed(u, now, key, avoid)
 	default:
 		i = p.least(u, now, random, avoid)
+	}
+	if i >= 0 && k.Queued && p.errorProne(u, i) {
+		p.Cancel(i)
+		i = -1
 	}
 	if i < 0 {
 		i = p.any(u, now, random, avoid)
@@ -76,16 +82,21 @@ func (k *Picker) choose(u *usable, now time.Duration, random, key uint64, avoid 
 
 // Keep selects the server of a request's session, regardless of the load. It returns Full if the request must wait for this server, and
 // Down if the server is not available, so that the session must move.
-func (k *Picker) Keep(now time.Duration, server int) Outcome {
+func (k *Picker) Keep(now time.Duration, server int) Outcome { return k.KeepFor(now, server, Origin{}) }
+
+// KeepFor is like Keep. An ejected server keeps the session unless its failures concern requests of this origin.
+func (k *Picker) KeepFor(now time.Duration, server int, o Origin) Outcome {
 	p := k.pool
 	u := p.usable.Load()
 	if now >= u.until || u.changes != p.changes.Load() {
 		u = p.refresh(now)
 	}
 	switch {
-	case !u.in[server] && !p.finishesSessions(server, now):
+	case u.in[server]:
+	case !u.up[server] && !p.finishesSessions(server), p.losesSession(p.servers[server], o, now):
 		return Down
-	case !p.count(server):
+	}
+	if !p.count(server) {
 		return Full
 	}
 	return Picked
@@ -109,6 +120,9 @@ func (p *Pool) replace(now time.Duration, random uint64, failed []int) (int, Out
 				continue
 			}
 			u := p.search(now, of, backup, failed)
+			if i := u.first(random, -1, p.countIfAccepting); i >= 0 {
+				return i, Picked
+			}
 			if i := u.first(random, -1, p.count); i >= 0 {
 				return i, Picked
 			}
@@ -120,6 +134,8 @@ func (p *Pool) replace(now time.Duration, random uint64, failed []int) (int, Out
 	return -1, Down
 }
 
+func (p *Pool) countIfAccepting(i int) bool { return p.servers[i].refusals.Load() == 0 && p.count(i) }
+
 // least selects the less loaded of two random servers, in proportion to their weights.
 func (p *Pool) least(u *usable, now time.Duration, random uint64, avoid int) int {
 	a, b := u.at(uint32(random)), u.at(uint32(random>>32))
@@ -127,13 +143,13 @@ func (p *Pool) least(u *usable, now time.Duration, random uint64, avoid int) int
 		b = p.rival(u, random, a)
 	}
 	wa, wb := int64(p.config.Servers[a].Weight), int64(p.config.Servers[b].Weight)
-	if a == avoid || b != avoid && p.servers[b].load()*wa < p.servers[a].load()*wb {
+	if a == avoid || b != avoid && p.servers[b].load()*wa < p.servers[a].load()*wb && !p.errorProne(u, b) {
 		a, b = b, a
 	}
 	switch {
 	case a != avoid && p.take(a, now):
 		return a
-	case b != a && b != avoid && p.take(b, now):
+	case b != a && b != avoid && p.takeOver(u, b, now):
 		return b
 	}
 	return -1
@@ -168,8 +184,13 @@ func (p *Pool) any(u *usable, now time.Duration, random uint64, avoid int) int {
 			return -1
 		}
 	}
-	if i := u.first(random, avoid, func(i int) bool { return p.take(i, now) }); i >= 0 {
+	if i := u.first(random, avoid, func(i int) bool { return p.takeOver(u, i, now) }); i >= 0 {
 		return i
+	}
+	if p.config.Queue == 0 { // a server with many errors is better than none
+		if i := u.first(random, avoid, func(i int) bool { return p.take(i, now) }); i >= 0 {
+			return i
+		}
 	}
 	if slices.ContainsFunc(u.servers, func(i int) bool { return !p.servers[i].trial.Load() }) {
 		return -1 // a healthy server will soon have a free connection
@@ -194,8 +215,9 @@ func (u *usable) first(random uint64, avoid int, take func(int) bool) int {
 // turns implements weighted round robin. Each server is due at regular intervals that are inversely proportional to its weight, and the
 // server that is due first is next.
 type turns struct {
-	of  *usable
-	due []due // a heap
+	of   *usable
+	due  []due // a heap
+	from due   // no server is due before this
 }
 
 type due struct {
@@ -207,28 +229,50 @@ func (a due) before(b due) bool { return a.at < b.at || a.at == b.at && a.server
 
 const turnInterval = 1 << 40 // interval of a server with weight 1
 
-func (t *turns) next(p *Pool, u *usable, now time.Duration, avoid int) int {
-	if t.of != u {
-		t.of, t.due = u, t.due[:0]
-		for _, i := range u.servers {
-			t.due = append(t.due, due{turnInterval / uint64(p.config.Servers[i].Weight) / 2, i})
-		}
-		for i := len(t.due) / 2; i >= 0; i-- {
-			t.down(i)
-		}
+func (p *Pool) interval(server int) uint64 {
+	return turnInterval / uint64(p.config.Servers[server].Weight)
+}
+
+// schedule continues the cycle with other servers. A new cycle begins at a random turn, or all loops would prefer the same server after
+// each reload.
+func (t *turns) schedule(p *Pool, u *usable, random uint64) {
+	if t.of == nil {
+		i := u.at(uint32(random))
+		turn := scale(uint32(random>>32), uint64(p.config.Servers[i].Weight))
+		t.from = due{p.interval(i)/2 + turn*p.interval(i), i}
 	}
-	for range u.servers {
-		d := &t.due[0]
-		if d.at > 1<<62 {
-			for i, first := 0, d.at; i < len(t.due); i++ {
-				t.due[i].at -= first
-			}
+	t.of, t.due = u, t.due[:0]
+	for _, i := range u.servers {
+		step := p.interval(i)
+		d := due{t.from.at/step*step + step/2, i}
+		if d.before(t.from) {
+			d.at += step
 		}
+		t.due = append(t.due, d)
+	}
+	for i := len(t.due) / 2; i >= 0; i-- {
+		t.down(i)
+	}
+}
+
+func (t *turns) next(p *Pool, u *usable, now time.Duration, random uint64, avoid int) int {
+	if t.from.at > 1<<62 {
+		t.of = nil
+	}
+	if t.of != u {
+		t.schedule(p, u, random)
+	}
+	for n := range u.servers {
+		d := &t.due[0]
 		i := d.server
-		d.at += turnInterval / uint64(p.config.Servers[i].Weight)
+		t.from = due{d.at, i + 1}
+		d.at += p.interval(i)
 		t.down(0)
 		if i != avoid && p.take(i, now) {
 			return i
+		}
+		if n == 0 && slices.ContainsFunc(u.servers, func(i int) bool { return p.errorProne(u, i) }) {
+			break // skipping the turns of busy servers would increase its share
 		}
 	}
 	return -1

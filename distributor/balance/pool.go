@@ -3,14 +3,12 @@ package balance
 import (
 	"maps"
 	"math/bits"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
 )
-
-// maxEjection limits how long a server that fails repeatedly is ejected.
-const maxEjection = 10 * time.Minute
 
 // Pool is the state of a pool, shared by all event loops. Its methods are safe for concurrent use.
 type Pool struct {
@@ -45,6 +43,9 @@ type common struct {
 	changes atomic.Int64 // number of changes in which servers may get requests
 
 	suspected atomic.Bool // see [Pool.Suspected]
+
+	bridgedUntil atomic.Int64 // see [Pool.Outage]; 0: a server has accepted a connection since
+	nextRetry    atomic.Int64 // see [Pool.RetryDue]
 }
 
 // started is the reference time of [server.downSince].
@@ -63,24 +64,33 @@ func failureWindow(checks []config.Check) time.Duration {
 
 // server is the state of a real server. It survives a reload, because requests are in progress.
 type server struct {
-	// 128 bytes: two full cache lines
-	active    atomic.Int64  // active requests
-	fails     atomic.Int64  // consecutive failures
-	ejections atomic.Int64  // consecutive ejections
-	until     atomic.Int64  // end of the ejection; 0: not ejected
-	tried     atomic.Int64  // start of the request on trial; 0: none
-	downSince atomic.Int64  // when it last went down, see down
-	failures  atomic.Uint64 // all failures since the start
-	trial     atomic.Bool   // it returned after an ejection, and no request has succeeded since
-	down      atomic.Bool   // marked down by health checks
-
+	// Each request writes these.
+	active         atomic.Int64  // active requests
 	requests       atomic.Uint64 // completed since the start
 	sent, received atomic.Uint64 // bytes to and from the server
-	changed        atomic.Int64  // when checks or ejections last changed its state, in Unix nanoseconds
-	verified       atomic.Bool   // health checks have marked it up
-	elsewhere      atomic.Int64  // active requests of other processes
-	rampSince      atomic.Int64  // start of its last slow start, like downSince; 0: none
-	sessionsUntil  atomic.Int64  // see [Pool.SessionsUntil], in Unix nanoseconds
+	responses      responses
+	errorRate      atomic.Uint32 // see [Pool.Rate]
+
+	mu        sync.Mutex // guards streak, and orders the beginnings and ends of ejections
+	streak    streak
+	failing   atomic.Bool   // it has a streak or refusals, or is on trial
+	refusals  atomic.Int64  // consecutive failures to connect
+	refused   atomic.Int64  // time of the last one
+	ejections atomic.Int64  // consecutive ejections
+	until     atomic.Int64  // end of the ejection; 0: not ejected
+	silent    atomic.Bool   // at its last ejection it answered no requests, so the floor does not apply
+	trial     atomic.Bool   // it was ejected, and no request has succeeded since
+	tried     atomic.Int64  // start of the request on trial; 0: none
+	failures  atomic.Uint64 // all failures since the start
+
+	down          atomic.Bool  // marked down by health checks
+	verified      atomic.Bool  // health checks have marked it up
+	downSince     atomic.Int64 // when it last went down, see down
+	reportedSince atomic.Int64 // since when it has ReportedDown, like downSince; 0: it does not
+	changed       atomic.Int64 // when checks or ejections last changed its state, in Unix nanoseconds
+	elsewhere     atomic.Int64 // active requests of other processes
+	rampSince     atomic.Int64 // start of its last slow start, like downSince; 0: none
+	sessionsUntil atomic.Int64 // see [Pool.SessionsUntil], in Unix nanoseconds
 }
 
 // New returns the state of a pool. Servers that old has with the same address keep their state; old may be nil. For requests that were
@@ -113,6 +123,11 @@ func New(c *config.Pool, old *Pool) *Pool {
 			p.servers[i].startRamp()
 		}
 		p.limitSessions(i, old)
+		if since := &p.servers[i].reportedSince; c.Servers[i].ReportedDown {
+			since.CompareAndSwap(0, int64(time.Since(started)))
+		} else if since.Swap(0) != 0 {
+			p.endOutage()
+		}
 	}
 	maps.DeleteFunc(known, func(e config.Endpoint, s *server) bool { return p.Index(e) >= 0 || s.active.Load() == 0 })
 	p.removed = known
@@ -132,9 +147,9 @@ func (p *Pool) Excerpt(c *config.Pool, member int) *Pool {
 func (s *server) forgetHealth() {
 	s.down.Store(false)
 	s.verified.Store(false)
-	s.trial.Store(false)
-	s.fails.Store(0)
-	s.ejections.Store(0)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.forgetFailures()
 	s.until.Store(0)
 	s.changed.Store(time.Now().UnixNano())
 }
@@ -162,6 +177,7 @@ type usable struct {
 	sums    []uint64      // running totals of the weights; nil if all weights are equal
 	weight  uint64        // total weight
 	in      []bool        // by index
+	up      []bool        // like in, but with the ejected servers
 	until   time.Duration // when the next ejection ends, so that the list must be renewed
 	changes int64         // value of common.changes for which the list is valid
 }
@@ -170,12 +186,11 @@ type usable struct {
 func (p *Pool) refresh(now time.Duration) *usable {
 	for {
 		old, changes := p.usable.Load(), p.changes.Load()
-		u := p.find(now, healthy)
+		u, up := p.find(now, healthy), p.find(now, notDown)
 		if len(u.servers) == 0 {
 			// All servers that are up are ejected. Use them anyway.
-			until := u.until
-			u = p.find(now, notDown)
-			u.until = until
+			up.until = u.until
+			u = up
 		}
 		suspected := len(u.servers) == 0 && !p.config.FailClosed
 		if suspected {
@@ -183,7 +198,7 @@ func (p *Pool) refresh(now time.Duration) *usable {
 			u = p.find(now, recentlyDown)
 			suspected = len(u.servers) > 0
 		}
-		u.changes = changes
+		u.changes, u.up = changes, up.in
 		if p.usable.CompareAndSwap(old, u) {
 			if p.suspected.Swap(suspected) != suspected && p.Suspected != nil {
 				p.Suspected(suspected)
@@ -191,11 +206,6 @@ func (p *Pool) refresh(now time.Duration) *usable {
 			return u
 		}
 	}
-}
-
-// ejected reports whether a server is ejected at this time.
-func (p *Pool) ejected(s *server, now time.Duration) bool {
-	return p.config.MaxFails > 0 && time.Duration(s.until.Load()) > now
 }
 
 // SetUp sets the result of a server's health checks. It takes effect with the next Pick.
@@ -214,8 +224,9 @@ func (p *Pool) SetUp(server int, up bool) {
 	}
 	if up {
 		s.startRamp()
-		s.fails.Store(0)
+		p.restore(server, time.Since(started))
 		s.until.Store(0)
+		p.endOutage()
 	}
 	p.changes.Add(1)
 }
@@ -243,7 +254,7 @@ func (p *Pool) State(server int, now time.Duration) string {
 		return "off"
 	case s.down.Load(), p.config.FailClosed && !s.verified.Load():
 		return "down"
-	case p.ejected(s, now):
+	case p.reportedEjected(s, now):
 		return "failed"
 	}
 	return "up"
@@ -289,36 +300,6 @@ func (p *Pool) count(i int) bool {
 	return true
 }
 
-// try reports whether a server on trial may get a request. Such servers get one request at a time until one succeeds. A request that lasts
-// longer than the timeouts counts as a success, because it would have failed otherwise.
-func (p *Pool) try(i int, now time.Duration) bool {
-	s := p.servers[i]
-	switch tried := time.Duration(s.tried.Load()); {
-	case p.config.MaxFails == 0:
-	case tried == 0:
-		return s.tried.CompareAndSwap(0, int64(max(now, 1)))
-	case now-tried <= max(p.config.Timeout, p.config.ConnectTimeout):
-		return false
-	}
-	p.succeeded(i)
-	return true
-}
-
-// succeeded resets the failures of a server and ends its trial.
-func (p *Pool) succeeded(i int) {
-	s := p.servers[i]
-	s.fails.Store(0)
-	s.ejections.Store(0)
-	if !s.trial.Swap(false) {
-		return
-	}
-	s.changed.Store(time.Now().UnixNano())
-	s.startRamp()
-	if p.Restored != nil {
-		p.Restored(i)
-	}
-}
-
 // Result is the result of a request to a server.
 type Result uint8
 
@@ -336,52 +317,23 @@ func (p *Pool) Cancel(server int) {
 	s.tried.Store(0)
 }
 
-// Done ends a request for which Pick selected a server.
+// Done ends a request for which Pick selected a server. Callers that report to [Pool.Answered] and [Pool.Fail] pass Ended.
 func (p *Pool) Done(server int, how Result, now time.Duration) {
+	switch how {
+	case Good:
+		p.Accepted(server, now)
+		p.Answered(server, Attempt{Began: now}, now)
+	case Failed:
+		p.Fail(server, Refused, Attempt{Began: now}, now)
+	case Ended:
+	}
 	s := p.servers[server]
 	s.active.Add(-1)
 	p.total.Add(-1)
-	trial := s.trial.Load()
-	if trial {
+	if s.trial.Load() {
 		s.tried.Store(0)
 	}
 	s.requests.Add(1)
-	if how == Failed {
-		s.failures.Add(1)
-		if p.Failing != nil {
-			p.Failing(server)
-		}
-	}
-	switch {
-	case how == Good && trial:
-		p.succeeded(server)
-	case how == Good && s.fails.Load() != 0:
-		s.fails.Store(0)
-	case how == Failed && p.config.MaxFails > 0:
-		if n := s.fails.Add(1); n >= int64(p.config.MaxFails) || trial {
-			p.eject(server, now)
-		}
-	}
-}
-
-// eject removes a server from service for a time, which doubles with each consecutive ejection.
-func (p *Pool) eject(i int, now time.Duration) {
-	s := p.servers[i]
-	before := s.until.Load()
-	if time.Duration(before) > now {
-		return
-	}
-	d := min(p.config.FailTimeout<<min(s.ejections.Load(), 16), max(maxEjection, p.config.FailTimeout))
-	if !s.until.CompareAndSwap(before, int64(now+d)) {
-		return // another event loop has ejected it
-	}
-	s.ejections.Add(1)
-	s.changed.Store(time.Now().UnixNano())
-	s.trial.Store(true)
-	p.changes.Add(1)
-	if p.Ejected != nil {
-		p.Ejected(i, d)
-	}
 }
 
 // scale maps a random 32-bit number to the range from 0 to n-1.

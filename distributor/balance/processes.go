@@ -25,6 +25,9 @@ type Health struct {
 	Left      time.Duration `json:"left,omitempty"`      // of the ejection
 	Ramped    time.Duration `json:"ramped,omitempty"`    // time since the beginning of its slow start; 0: it has its full share
 
+	// KeepsSessions is true if the failures that led to the ejection do not concern all requests.
+	KeepsSessions bool `json:"keeps_sessions,omitempty"`
+
 	SessionsUntil time.Time `json:"sessions_until,omitzero"` // see [Pool.SessionsUntil]
 }
 
@@ -32,6 +35,7 @@ type Health struct {
 func (p *Pool) Health(server int, now time.Duration) Health {
 	s := p.servers[server]
 	h := Health{Down: s.down.Load(), Ejections: int(s.ejections.Load()), Left: max(time.Duration(s.until.Load())-now, 0)}
+	h.KeepsSessions = p.ejected(s, now) && !p.losesSession(s, Origin{}, now)
 	h.SessionsUntil = p.SessionsUntil(server)
 	if p.config.SlowStart > 0 && p.share(server, now) < 1 {
 		h.Ramped = max(now-time.Duration(s.rampSince.Load()), 1)
@@ -51,6 +55,14 @@ func (p *Pool) RestoreHealth(server int, h Health, now time.Duration) {
 		p.servers[server].rampSince.Store(int64(now - h.Ramped))
 	}
 	if s := p.servers[server]; h.Ejections > 0 {
+		if p.config.AdaptiveEjection {
+			h.Left = min(h.Left, p.config.FailTimeout)
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.streak = streak{certain: !h.KeepsSessions}
+		s.silent.Store(true)
+		s.failing.Store(true)
 		s.ejections.Store(int64(h.Ejections))
 		s.until.Store(int64(now + h.Left))
 		s.trial.Store(true)

@@ -65,9 +65,20 @@ func (p *Pool) hashed(u *usable, now time.Duration, key uint64, avoid int) int {
 	r := p.ring
 	first := sort.Search(len(r), func(i int) bool { return r[i].at >= key })
 	total := uint64(max(p.total.Load(), 0)) + 1
+	home, skipped := -1, false
 	for i := range r {
 		s := int(r[(first+i)%len(r)].server)
 		if !u.in[s] || s == avoid {
+			continue
+		}
+		if home < 0 {
+			home = s
+		}
+		if s != home && p.errorProne(u, s) { // its small load also lowers the bound, which the others cannot meet then
+			if !skipped && p.take(home, now) {
+				return home
+			}
+			skipped = true
 			continue
 		}
 		share := uint64(p.config.Hash.Factor) * total * uint64(p.config.Servers[s].Weight)

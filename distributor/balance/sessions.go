@@ -29,8 +29,8 @@ func (p *Pool) SessionsUntil(member int) time.Time {
 	return until
 }
 
-// finishesSessions reports whether a server with weight 0 can serve a request of one of its sessions.
-func (p *Pool) finishesSessions(member int, now time.Duration) bool {
+// finishesSessions reports whether a server with weight 0 still has its sessions, unless it is ejected.
+func (p *Pool) finishesSessions(member int) bool {
 	s := p.servers[member]
-	return !p.SessionsUntil(member).IsZero() && !p.ejected(s, now) && (!p.config.FailClosed || s.verified.Load())
+	return !p.SessionsUntil(member).IsZero() && (!p.config.FailClosed || s.verified.Load())
 }

@@ -134,7 +134,10 @@ type Pool struct {
 	// After MaxFails consecutive failures, a server is ejected for FailTimeout, and for longer after each consecutive ejection. 0: never.
 	MaxFails    int
 	FailTimeout time.Duration
-	Checks      []Check
+	// AdaptiveEjection is true unless fail_timeout is configured. Any success then ends an ejection, and FailTimeout is the longest
+	// interval between two trials.
+	AdaptiveEjection bool
+	Checks           []Check
 
 	// ForwardedFor and Forwarded select the fields that report the client to the servers: X-Forwarded-For, -Proto, -Host and -Port, and the
 	// field of RFC 7239. If both are false, the fields of the client are forwarded unchanged.

@@ -51,7 +51,7 @@ func TestExample(t *testing.T) {
 	}
 	app := Pool{
 		Name: "app", Balance: LeastConn, Timeout: time.Minute, ConnectTimeout: 5 * time.Second, Queue: 1024, QueueTimeout: 5 * time.Second,
-		MaxFails: 3, FailTimeout: 10 * time.Second, ForwardedFor: true,
+		MaxFails: 3, FailTimeout: 10 * time.Second, AdaptiveEjection: true, ForwardedFor: true,
 		Servers: []Server{{Name: "127.0.0.1:9001", Address: at("127.0.0.1:9001"), Weight: 1}, {Name: "127.0.0.1:9002", Address: at("127.0.0.1:9002"), Weight: 2}},
 	}
 	if !reflect.DeepEqual(f.Pools[0], app) {

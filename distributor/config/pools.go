@@ -30,6 +30,7 @@ func (rd *reader) readPools(list conf.At[[]conf.At[rawPool]]) {
 			MaxFails:       int(r.Int(w.MaxFails, "max_fails", 0, 1000, DefaultMaxFails)),
 			FailTimeout:    r.Duration(w.FailTimeout, "fail_timeout", 100*time.Millisecond, time.Hour, DefaultFailTimeout),
 		}
+		p.AdaptiveEjection = !w.FailTimeout.Set
 		if r.Required(w.Name, "name", raw.Pos) {
 			p.Name = name(r, w.Name)
 		}

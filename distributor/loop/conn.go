@@ -94,6 +94,17 @@ func (l *Loop) adopt(c *Conn, fd int, h Handler, flags state) error {
 // [Handler.Lost].
 func (l *Loop) Dial(c *Conn, to netip.AddrPort, h Handler) error { return l.dial(c, to, h, nil) }
 
+// Dialer is a [Handler] that is notified when [Conn.Connected] becomes true. That can happen during a write, so it must not use the
+// connection.
+type Dialer interface{ Established() }
+
+func (c *Conn) establish() {
+	c.flags &^= connecting
+	if d, ok := c.handler.(Dialer); ok && c.Connected() {
+		d.Established()
+	}
+}
+
 // dial calls prepare, unless that is nil, before a socket connects.
 func (l *Loop) dial(c *Conn, to netip.AddrPort, h Handler, prepare func(fd int)) error {
 	family, sa := sockaddr(to)
@@ -253,7 +264,7 @@ func (c *Conn) took(n int, errno unix.Errno, more int) int {
 		return 0
 	}
 	if c.flags&connecting != 0 {
-		c.flags &^= connecting
+		c.establish()
 		if c.passed != nil {
 			c.passed.from.later() // it has waited for the connection
 		}
@@ -354,7 +365,9 @@ func (c *Conn) writable(failed bool) {
 		c.lose(err)
 		return
 	}
-	c.flags &^= connecting
+	if c.flags&connecting != 0 {
+		c.establish()
+	}
 	was := c.flags & blocked
 	c.flags &^= blocked
 	c.flush()

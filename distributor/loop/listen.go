@@ -32,6 +32,7 @@ func Listen(at netip.AddrPort) (*Listener, error) {
 	if err != nil {
 		return nil, err
 	}
+	keepAlive(ln.fd)
 	if err := unix.Listen(ln.fd, backlog); err != nil {
 		ln.Close()
 		return nil, fmt.Errorf("failed to listen on %s: %w", at, err)
@@ -129,16 +130,26 @@ func (l *Loop) Leave(ln *Listener) {
 	for _, x := range ln.extra {
 		l.Leave(x)
 	}
-	for n := 0; n <= backlog && l.accept(ln); n += perAccept {
+	for n := 0; n <= backlog && l.acceptSome(ln, 1); n++ {
 	}
 	delete(l.listeners, int32(ln.fd))
 	_ = l.control(unix.EPOLL_CTL_DEL, ln.fd, 0, 0) // closing is not enough if another process has the socket
 	unix.Close(ln.fd)
 }
 
-// accept accepts connections, and reports whether there may be more.
-func (l *Loop) accept(ln *Listener) bool {
-	for range perAccept {
+// accept handles the event of a listener. During a shortage it accepts one client in each turn, so that this client can connect to a server
+// before the next one takes a file descriptor.
+func (l *Loop) accept(ln *Listener) {
+	n := perAccept
+	if l.starved != 0 {
+		n = 1
+	}
+	l.acceptSome(ln, n)
+}
+
+// acceptSome accepts up to n connections, and reports whether there may be more.
+func (l *Loop) acceptSome(ln *Listener, n int) bool {
+	for range n {
 		l.fromLen = uint32(unsafe.Sizeof(l.from))
 		fd, _, errno := unix.RawSyscall6(unix.SYS_ACCEPT4, uintptr(ln.fd), uintptr(unsafe.Pointer(&l.from)), uintptr(unsafe.Pointer(&l.fromLen)), unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0, 0)
 		switch errno {

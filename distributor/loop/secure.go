@@ -284,6 +284,9 @@ func (s *security) shake() bool {
 	state := s.tls.ConnectionState()
 	s.idle = idleRecords{limited: !s.client && state.Version == tls.VersionTLS13}
 	s.done(state, nil)
+	if s.client {
+		s.c.establish()
+	}
 	s.sendEarly()
 	return true
 }

@@ -48,6 +48,9 @@ func (l *Loop) starve(errno unix.Errno) {
 	l.after(tick, l.acceptAgain)
 }
 
+// Starved reports whether the loop has recently lacked the resources to accept a connection.
+func (l *Loop) Starved() bool { return l.starved != 0 && l.now-l.starved <= 2*tick }
+
 // after runs f on the goroutine of the loop in ms milliseconds.
 func (l *Loop) after(ms int64, f func()) {
 	time.AfterFunc(time.Duration(ms)*time.Millisecond, func() { l.Do(f) })

@@ -18,6 +18,9 @@ import (
 // attempts is the maximum number of servers that one request or connection is sent to.
 const attempts = 3
 
+// maxTrials is how many servers on trial may refuse a request in addition to its attempts.
+const maxTrials = 16
+
 // attempt gets a server of a pool for a request, a mirrored request, a request to an authentication service, or a TCP connection. It
 // chooses the server, waits in the queue if all are busy, has its owner connect, and tries another server after a failure.
 type attempt struct {
@@ -28,7 +31,8 @@ type attempt struct {
 	preference
 	overrides config.RouteTimeouts
 
-	key      uint64     // for a pool that balances by hash
+	key      uint64 // for a pool that balances by hash
+	origin   balance.Origin
 	source   netip.Addr // of the client, as trusted proxies report it
 	session  int        // server that the request's session cookie names, or -1
 	optional bool       // the work is dropped instead of waiting, or of using an ejected server
@@ -39,12 +43,18 @@ type attempt struct {
 	dialed         time.Duration // when the server was chosen
 	sent, received int64         // bytes to and from the server
 
-	tries uint8
+	onTrial  bool // the server was on trial when it was chosen
+	answered bool // the server has shown a sign of success
+
+	tries  uint8
+	trials uint8 // tries that servers on trial have refused
 
 	timer loop.Timer // belongs to the queue while the attempt waits, and otherwise to the owner
 
 	waiter     *waiter       // non-nil while the attempt is in the queue
 	waitsUntil time.Duration // 0: it has not waited since its last connection
+	queued     time.Duration // when it first entered the queue; 0: never
+	bridge     *bridge       // nil unless it has met an outage
 }
 
 // attemptOwner is the protocol-specific part of an attempt.
@@ -61,6 +71,7 @@ type attemptOwner interface {
 func (a *attempt) aim(c *client, s *site, pool int, q *route.Request) {
 	a.client, a.site, a.pool, a.source = c, s, pool, q.Client
 	a.keep, a.avoid, a.session = -1, -1, -1
+	a.origin = originOf(q)
 	if p := a.config(); p.Balance == config.Hashed {
 		a.key = q.Key(&p.Hash)
 	}
@@ -91,7 +102,7 @@ func (a *attempt) try() {
 	for {
 		switch outcome := a.choose(); {
 		case outcome == balance.Down:
-			a.giveUp(failure{cause: causeNoServer})
+			a.bridgeOrGiveUp(failure{cause: causeNoServer})
 			return
 		case outcome == balance.Full:
 			a.wait(false)
@@ -105,11 +116,11 @@ func (a *attempt) try() {
 // choose selects a server.
 func (a *attempt) choose() balance.Outcome {
 	w := a.client.w
-	member, outcome := a.pick(w.picker(a.site, a.pool), w.Now(), a.key)
+	member, outcome := a.pick(w.picker(a.site, a.pool), w.Now(), a.key, a.origin)
 	if outcome != balance.Picked {
 		return outcome
 	}
-	if a.optional && a.balancer().State(member, w.Now()) != "up" {
+	if a.optional && a.balancer().State(member, w.Now()) != "up" && !a.balancer().OnTrial(member, w.Now()) {
 		a.balancer().Cancel(member)
 		return balance.Down
 	}
@@ -122,6 +133,7 @@ func (a *attempt) assign(member int) {
 	w := a.client.w
 	a.member, a.server, a.dialed = member, w.serverOf(a.site, a.pool, member), w.Now()
 	a.tries++
+	a.onTrial, a.answered = a.balancer().OnTrial(member, w.Now()), false
 	a.record.sentTo(w, a.poolRef, member)
 }
 
@@ -156,14 +168,17 @@ func (a *attempt) postpone(err error) bool {
 		a.server.logFailure(w, failure{cause: causeUnreachable, err: err}, a.config().Name)
 	case exhausted.Is(err):
 		w.host.missing(w.Now(), err)
+		if errors.Is(err, unix.EMFILE) {
+			w.closeUnused(0)
+		}
 	default:
 		return false
 	}
-	a.returnServer(balance.Ended) // this frees nothing for the queue
+	a.returnServer() // this frees nothing for the queue
 	a.record.tries--
 	a.avoid = a.member
-	if a.tries >= attempts || a.keep == a.member {
-		a.tries, a.failures, a.avoid = 0, 0, -1
+	if a.triesLeft() <= 0 || a.keep == a.member {
+		a.tries, a.trials, a.failures, a.avoid = 0, 0, 0, -1
 	}
 	return true
 }
@@ -176,23 +191,27 @@ func (a *attempt) fail(f failure, repeatable bool) {
 	}
 }
 
-// recordFailure releases the server, and reports whether to try again. If not, it gives up.
+// recordFailure releases the server, and reports whether to try again. If not, it waits for a restart or gives up.
 func (a *attempt) recordFailure(f failure, repeatable bool) (retry bool) {
-	retry = repeatable && a.tries < attempts
 	shortage := exhausted.Is(f.err)
 	f.excused = f.excused || shortage
-	result := f.blame(retry)
-	if result == balance.Failed {
-		a.server.logFailure(a.client.w, f, a.config().Name)
+	trial := a.onTrial && a.refusedBy(f) && a.trials < maxTrials
+	if trial {
+		a.trials++
 	}
-	a.returnServer(result)
+	retry = repeatable && a.triesLeft() > 0
+	a.blame(f, retry)
+	a.returnServer()
 	if w, p := a.client.w, a.poolRef; p.balancer().Waiting() > 0 {
 		w.Do(func() { w.serveQueue(p) }) // the retry comes first
 	}
 	a.avoid = -1
 	switch {
-	case !retry:
+	case !repeatable, !retry && shortage:
 		a.giveUp(f)
+	case !retry:
+		a.bridgeOrGiveUp(f)
+	case trial: // the server is ejected again
 	case f.cause == causeUnreachable && !shortage:
 		a.avoid, a.failed[a.failures] = a.member, a.member
 		a.failures++
@@ -202,30 +221,32 @@ func (a *attempt) recordFailure(f failure, repeatable bool) (retry bool) {
 	return retry
 }
 
+func (a *attempt) triesLeft() int { return attempts + int(a.trials) - int(a.tries) }
+
 func (a *attempt) giveUp(f failure) {
-	a.stop(balance.Ended)
+	a.stop()
 	a.owner.giveUp(f)
 }
 
 // stop ends the attempt in any state.
-func (a *attempt) stop(how balance.Result) {
+func (a *attempt) stop() {
 	a.client.w.StopTimer(&a.timer)
 	a.stopWaiting()
-	a.release(how)
+	a.release()
 }
 
 // release returns the server, if any, and offers it to the queue.
-func (a *attempt) release(how balance.Result) {
+func (a *attempt) release() {
 	if a.server != nil {
-		a.returnServer(how)
+		a.returnServer()
 		a.client.w.serveQueue(a.poolRef)
 	}
 }
 
-func (a *attempt) returnServer(how balance.Result) {
+func (a *attempt) returnServer() {
 	p := a.balancer()
 	p.Transferred(a.member, a.sent, max(a.received, a.record.sent)) // only the record has the bytes of an unfinished splice
-	p.Done(a.member, how, a.client.w.Now())
+	p.Done(a.member, balance.Ended, a.client.w.Now())
 	a.server, a.sent, a.received = nil, 0, 0
 }
 

@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/directreturn"
@@ -100,9 +99,9 @@ func (f *directFlow) receive(m *directreturn.Message) {
 		if m.Kind == directreturn.Closed {
 			a.sent = max(int64(m.Received)-f.preceding, 0) // earlier reports may have counted a FIN
 			a.received = int64(m.Sent)
-			f.end(balance.Good, false)
-		} else if m.Kind == directreturn.Broken {
-			f.end(balance.Ended, false)
+		}
+		if m.Kind == directreturn.Closed || m.Kind == directreturn.Broken {
+			f.end(false)
 		}
 	}
 }
@@ -125,6 +124,7 @@ func (f *directFlow) commit() {
 	f.counts.open.Add(1)
 	f.w.StopTimer(&f.attempt.timer)
 	f.countTunnel()
+	f.SetKeepAlive(false) // the socket would get no replies; the probes of the server reach the client
 	f.ResetOnClose()
 	f.server.ResetOnClose()
 	f.server.Write(f.header)
@@ -165,7 +165,7 @@ func (f *directFlow) forget(release bool) {
 func (f *directFlow) expired() {
 	switch {
 	case f.spliced:
-		f.end(balance.Ended, true)
+		f.end(true)
 	case f.server.Connected():
 		f.decline(directreturn.Timeout)
 	default:
@@ -187,7 +187,7 @@ func (f *directFlow) retry(err error) {
 }
 
 // end logs and counts a spliced connection. With reset, the agents reset it.
-func (f *directFlow) end(how balance.Result, reset bool) {
+func (f *directFlow) end(reset bool) {
 	if f.id == 0 {
 		return
 	}
@@ -199,7 +199,7 @@ func (f *directFlow) end(how balance.Result, reset bool) {
 	f.forget(reset)
 	f.counts.open.Add(-1)
 	f.finish()
-	f.attempt.stop(how)
+	f.attempt.stop()
 }
 
 // leave leaves a spliced connection to the agents. The next process adopts and logs it.
@@ -212,7 +212,7 @@ func (f *directFlow) leave() {
 	f.forget(false)
 	f.counts.open.Add(-1)
 	f.w.Free(f.record.line)
-	f.attempt.stop(balance.Ended)
+	f.attempt.stop()
 }
 
 // eachSpliced calls do for the spliced connections of the worker.
@@ -226,7 +226,7 @@ func (w *worker) eachSpliced(do func(*directFlow)) {
 
 func (f *directFlow) closeIfDown() {
 	if f.attempt.mustClose() {
-		f.end(balance.Ended, true)
+		f.end(true)
 	}
 }
 
@@ -236,15 +236,17 @@ type directUpstream directFlow
 // Drained implements [loop.Handler]. The first call reports that the connection is established.
 func (u *directUpstream) Drained() {
 	if u.offered == 0 {
+		u.attempt.accepted()
+		u.attempt.succeeded(false)
 		(*directFlow)(u).offer()
 	}
 }
 
 // Data implements [loop.Handler]. It is only called after the splice, if the server's host does not translate: the client lacks this data.
-func (u *directUpstream) Data([]byte) { (*directFlow)(u).end(balance.Ended, true) }
+func (u *directUpstream) Data([]byte) { (*directFlow)(u).end(true) }
 
 // End implements [loop.Handler], like Data.
-func (u *directUpstream) End() { (*directFlow)(u).end(balance.Ended, true) }
+func (u *directUpstream) End() { (*directFlow)(u).end(true) }
 
 // Lost implements [loop.Handler]. After the splice, the agents decide: a firewall may have kept acknowledgements from this socket.
 func (u *directUpstream) Lost(err error) {

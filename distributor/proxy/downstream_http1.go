@@ -370,7 +370,7 @@ func (d *http1Downstream) awaitRequest() {
 func (d *http1Downstream) End() {
 	d.halfClosed = true
 	if d.current != nil {
-		d.current.trip.halfClosed = true
+		d.current.clientLeft()
 		d.Expire(probeInterval)
 	}
 	d.resume()

@@ -3,7 +3,6 @@ package proxy
 import (
 	"net/netip"
 
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
@@ -136,6 +135,10 @@ func (d *tcpDownstream) routeWithoutTLS(early []byte) bool {
 
 func (d *tcpDownstream) forward(route int, early []byte) {
 	w, site := d.w, d.listener.site
+	if !w.memory.admitsTo(d.from.Addr(), site.queues[site.file.Routes[route].Pool]) {
+		d.refuse(stats.MemoryLimit)
+		return
+	}
 	d.routed = true
 	d.headerEnded()
 	d.Pause() // further data is for the server
@@ -166,6 +169,7 @@ func (d *tcpDownstream) connect() (opened bool, err error) {
 		d.declined = true
 	}
 	t, server := &tunnel{attempt: a, owner: d}, new(loop.Conn)
+	t.sides[1].tunnel = t // a write can establish the connection before the tunnel starts
 	if err := a.dialTCP(server, &t.sides[1], a.proxyHeader()); err != nil {
 		return false, err
 	}
@@ -179,6 +183,9 @@ func (d *tcpDownstream) relayTo(t *tunnel, server *loop.Conn) {
 	server.Write(d.early)
 	a.sent, d.tunnel = int64(len(d.early)), t
 	t.join(&d.Conn, server)
+	if server.Connected() {
+		t.sides[1].Established()
+	}
 	a.startTimer(a.config().ConnectTimeout)
 	if d.ended {
 		t.sides[0].End()
@@ -246,7 +253,7 @@ func (d *tcpDownstream) Lost(error) {
 	}
 	if d.routed {
 		d.finish()
-		d.attempt.stop(balance.Ended)
+		d.attempt.stop()
 	}
 }
 

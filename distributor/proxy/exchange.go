@@ -44,6 +44,8 @@ type exchange struct {
 	maxBody  int64      // 0: no limit
 	stripped bool       // the rewrite step has removed the route's prefix
 
+	credentials netip.Addr // see hashCredentials; invalid unless it has logins
+
 	trip   roundTrip // to the route's pool. Before the action step, it only collects the body
 	mirror *mirror   // may be nil
 
@@ -184,7 +186,18 @@ func (x *exchange) finish(c conclusion) {
 }
 
 // cancel ends the exchange of a client that has left, or has reset its stream with this code.
-func (x *exchange) cancel(code message.ResetCode) { x.finish(conclusion{kind: cancelled, code: code}) }
+func (x *exchange) cancel(code message.ResetCode) {
+	x.clientLeft()
+	x.finish(conclusion{kind: cancelled, code: code})
+}
+
+// clientLeft notifies the round trip that the client is waiting for.
+func (x *exchange) clientLeft() {
+	if s := x.suspension; s != nil && s.trip != nil {
+		s.trip.clientLeft()
+	}
+	x.trip.clientLeft()
+}
 
 // buffered returns the number of bytes that the exchange holds outside of its downstream.
 func (x *exchange) buffered() int {

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/host/unixsocket"
@@ -81,8 +80,10 @@ type failure struct {
 	cause cause
 	err   error             // for the log
 	code  message.ResetCode // of causeReset
-	// excused is true if a client may have provoked the failure, or if another request has already reported the same event.
+	// excused is true if the distributor has caused the failure, or if another request has already reported the same event.
 	excused bool
+	// doubtful is true if the client may have provoked the failure.
+	doubtful bool
 }
 
 func (f failure) refusal() *refusal { return &refusals[f.cause] }
@@ -98,8 +99,8 @@ func (f failure) resetCode() message.ResetCode {
 	return message.InternalError
 }
 
-// blame returns what a failure means for the health of the server. retried is true if the request is sent again.
-func (f failure) blame(retried bool) balance.Result {
+// concernsServer reports whether the server may be at fault. retried is true if the request is sent again.
+func (f failure) concernsServer(retried bool) bool {
 	failed := false
 	switch f.cause {
 	case causeUnreachable, causeInvalid, causeSlowServer:
@@ -110,10 +111,7 @@ func (f failure) blame(retried bool) balance.Result {
 		failed = f.code == message.InternalError
 	default:
 	}
-	if failed && !f.excused {
-		return balance.Failed
-	}
-	return balance.Ended
+	return failed && !f.excused
 }
 
 // logInterval is the minimum time between two log messages of a loop about the same server and cause.

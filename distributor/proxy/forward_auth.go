@@ -40,7 +40,7 @@ func (x *exchange) askAuthService() verdict {
 		return x.refuse(result.status, result.why, result.text)
 	}
 	w, q := x.client.w, &authRequest{suspension: x.newSuspension(), record: x.client.w.newRecord(x.site)}
-	q.trip.endsAtLength = true
+	q.trip.endsAtLength, q.suspension.trip = true, &q.trip
 	q.trip.prepare(x, f.Pool, q, &q.record)
 	q.trip.start(x.requestForAuthService(f))
 	return x.wait(q.suspension, func() { q.trip.close(w, message.Cancel) })
@@ -137,7 +137,7 @@ func (x *exchange) applyAuthResponse(f *config.ForwardAuth, q *authRequest) verd
 		x.adoptIdentity(f, &h)
 		return proceed
 	}
-	if q.status < 500 && x.refuseFor(x.countFailedLogin(ifAllowed)) == stop {
+	if q.status < 500 && x.refuseFor(x.countDenial()) == stop {
 		return stop
 	}
 	x.client.w.counts.Refuse(stats.Unauthorized)

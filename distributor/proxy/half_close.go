@@ -17,7 +17,6 @@ const (
 func (d *http1Downstream) probe() {
 	x := d.current
 	d.Expire(probeInterval)
-	x.trip.halfClosed = true
 	switch {
 	case !x.responding && int(x.probed) < len(statusLineStart):
 		d.Write([]byte{statusLineStart[x.probed]})

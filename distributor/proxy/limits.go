@@ -151,7 +151,7 @@ func (x *exchange) checkLimits() verdict {
 	if x.client.overLimit {
 		return x.refuseWith([]byte(retrySoon), http.StatusTooManyRequests, stats.ConnectionLimit, "the client has too many connections")
 	}
-	if x.route.Pool >= 0 && !x.client.w.memory.admits(x.address) {
+	if x.route.Pool >= 0 && !x.client.w.memory.admitsTo(x.address, x.site.queues[x.route.Pool]) {
 		return x.refuseWith([]byte(retrySoon), http.StatusServiceUnavailable, stats.MemoryLimit, "the distributor is short of memory")
 	}
 	if size := setting(x, func(p *config.Policy) *int64 { return p.MaxBody }); size != nil && *size > 0 {
@@ -169,32 +169,6 @@ func (x *exchange) checkLimits() verdict {
 		x.logins = x.site.limiters[x.listener.Policy.RateLimit]
 	}
 	return x.refuseFor(x.countFailedLogin(never))
-}
-
-// countFailedLogin counts wrong credentials against the listener's limit, and returns how long the client must wait. The failures also have
-// a bucket of their own, and only that one can block a route with a keyed limit: requests for other routes must not.
-func (x *exchange) countFailedLogin(when charge) time.Duration {
-	if x.logins == nil {
-		return 0
-	}
-	who, now := networkOf(x.address), clock()
-	if when != never {
-		x.logins.take(who, now)
-	}
-	address := who.As16()
-	return x.logins.count(bucketOf(1, address[:]), now, when)
-}
-
-// rejectsKey reports whether a server's status counts as a failed login. Servers send 403 both for a wrong key and for a valid one that
-// lacks a permission. Guessing needs new keys, so only the first 403 of each key counts.
-func (x *exchange) rejectsKey(status int) bool {
-	if x.user != "" {
-		return false
-	}
-	if status == http.StatusForbidden && x.key.IsValid() {
-		return x.logins.remember(bucketOf(2, x.key.AsSlice()), clock())
-	}
-	return status == http.StatusUnauthorized
 }
 
 // bucketOf lets keys of any length share the table with clients, as multicast addresses. Different salts separate kinds of keys.
@@ -225,6 +199,9 @@ func (x *exchange) checkKeyedRate() verdict {
 		key = message.Bytes(x.user)
 	default:
 		key = x.request.Get(rate.Header)
+	}
+	if x.logins != nil {
+		x.credentials = x.hashCredentials(false)
 	}
 	if len(key) == 0 {
 		return x.takeRate(rate, networkOf(x.address))

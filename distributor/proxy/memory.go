@@ -90,6 +90,9 @@ func (w *worker) turnEnded() {
 	}
 	if w.Now() >= w.nextHeapCheck {
 		w.checkHeap()
+		if w.Starved() {
+			w.closeUnused(shedInterval)
+		}
 	}
 	if w.memory.sockets != nil {
 		w.checkSockets()
@@ -168,7 +171,7 @@ func (m *memory) onEachLoop(f func(*worker)) {
 // evict closes the victims that still serve the same client.
 func (w *worker) evict(victims map[memoryHolder]netip.AddrPort) {
 	w.eachHolder(func(memoryHolder) int { return 0 }, func(holder memoryHolder, client netip.AddrPort, _ int) {
-		if victim, ok := victims[holder]; ok && victim == client {
+		if victim, ok := victims[holder]; ok && victim == client && !streamBodies(holder) {
 			w.logRarely("memory is short; closing connections of the clients that hold the most", "client", client.Addr())
 			w.counts.Shed.Add(requestwatch.ClientOf(client.Addr()), requestwatch.Failed, faults[stats.MemoryLimit])
 			holder.evict()

@@ -35,13 +35,23 @@ type relief struct {
 // barred are the clients whose new requests are refused.
 type barred struct {
 	all     bool
-	clients map[netip.AddrPort]bool // see eachHolder
+	clients map[netip.AddrPort]bool // see eachHolder; true: for all pools
+	// pools are the pools to which this applies, identified by their queues. nil stands for all.
+	pools map[*queue]bool
 }
 
-// admits reports whether there is memory for another request or connection of a client.
-func (m *memory) admits(client netip.Addr) bool {
+// admits reports whether there is memory for another request or connection of a client, whose pool is not known yet.
+func (m *memory) admits(client netip.Addr) bool { return m.admitsTo(client, nil) }
+
+// admitsTo is like admits, for the pool with this queue.
+func (m *memory) admitsTo(client netip.Addr, pool *queue) bool {
 	for i := range m.reliefs {
-		if b := m.reliefs[i].barred.Load(); b != nil && (b.all || b.clients[netip.AddrPortFrom(networkOf(client), 0)]) {
+		b := m.reliefs[i].barred.Load()
+		if b == nil {
+			continue
+		}
+		always, listed := b.clients[netip.AddrPortFrom(networkOf(client), 0)]
+		if always || (b.all || listed) && (b.pools[pool] || b.pools[nil]) {
 			return false
 		}
 	}
@@ -99,6 +109,7 @@ func (m *memory) ceiling(of, used, limit int) int {
 type holding struct {
 	holder memoryHolder
 	client netip.AddrPort // see eachHolder
+	pool   *queue         // see poolOf
 	size   int
 	moving bool // its transfer makes progress
 	rank   int  // what the client holds after its larger connections were closed
@@ -113,7 +124,8 @@ func (m *memory) survey(s *shortage) (all []holding, buffered, used, limit int) 
 		}
 		w.eachHolder(s.size, func(holder memoryHolder, client netip.AddrPort, size int) {
 			if n := size + s.overhead; n > 0 {
-				all = append(all, holding{holder: holder, client: client, size: n, moving: movedSince(holder, max(w.Now()-m.patience, 0))})
+				moving := movedSince(holder, max(w.Now()-m.patience, 0))
+				all = append(all, holding{holder: holder, client: client, pool: poolOf(holder, s.size), size: n, moving: moving})
 			}
 		})
 	})
@@ -157,12 +169,57 @@ func (s *shortage) decide(all []holding, used, limit, ceiling int) (victims map[
 			victims[h.holder] = h.client
 			used -= h.size
 		case excess > 0 || h.rank > share:
-			b.clients[h.client] = true
+			b.clients[h.client] = b.clients[h.client] || h.rank > share && h.rank > total/poolShares
 		}
 		excess -= h.size
 	}
 	b.all = full() && usageOf(sizeWithin(share, all)) > limit/4*3
+	b.pools = largePools(all, total)
 	return victims, b
+}
+
+// poolShares is the number of equal parts of the usage. A pool with less than one part is not to blame for a shortage, unless many pools
+// are that small. Only a client with more than one part is barred from such a pool.
+const poolShares = 4
+
+// largePools returns the pools that hold a share of the total size, or the average if that is less.
+func largePools(all []holding, total int) map[*queue]bool {
+	sizes, large := map[*queue]int{}, map[*queue]bool{}
+	for _, h := range all {
+		sizes[h.pool] += h.size
+	}
+	for pool, size := range sizes {
+		large[pool] = size >= total/max(poolShares, len(sizes))
+	}
+	return large
+}
+
+// poolOf returns the queue of the pool for which a holder has most of its memory, or nil.
+func poolOf(holder memoryHolder, sizeOf func(memoryHolder) int) *queue {
+	var a *attempt
+	switch h := holder.(type) {
+	case *http1Downstream:
+		if h.current != nil {
+			a = &h.current.trip.attempt
+		}
+	case *http2Session:
+		most := -1
+		h.eachStream(func(s *http2Downstream) {
+			if n := sizeOf(s); n > most {
+				a, most = &s.exchange.trip.attempt, n
+			}
+		})
+	case *http2Downstream:
+		a = &h.exchange.trip.attempt
+	case *tcpDownstream:
+		a = &h.attempt
+	case *side:
+		a = h.attempt
+	}
+	if a == nil || a.site == nil {
+		return nil
+	}
+	return a.queue()
 }
 
 // sizeWithin returns the total size of ranked holdings, without what each client holds above a share.

@@ -57,17 +57,17 @@ func TestResetCodesPass(t *testing.T) {
 	if got := <-seen; got != "ENHANCE_YOUR_CALM" {
 		t.Errorf("the server got %s", got)
 	}
-	for i, row := range []struct{ code, contentType, want, state string }{
-		{"8", "application/grpc", "CANCEL", "up"},
-		{"11", "application/grpc", "ENHANCE_YOUR_CALM", "up"},
-		{"1", "text/plain", "PROTOCOL_ERROR", "up"},
-		{"2", "application/grpc", "INTERNAL_ERROR", "failed"},
-		{"2", "text/plain", "502", "failed"},
+	for i, row := range []struct{ code, contentType, want, failures string }{
+		{"8", "application/grpc", "CANCEL", "0"},
+		{"11", "application/grpc", "ENHANCE_YOUR_CALM", "0"},
+		{"1", "text/plain", "PROTOCOL_ERROR", "0"},
+		{"2", "application/grpc", "INTERNAL_ERROR", "1"},
+		{"2", "text/plain", "502", "2"},
 	} {
 		id := uint32(2*i + 3)
 		_ = c.request(id, "POST", "/"+row.code, true, "content-type", row.contentType)
-		if got, state := c.await(t, id), p.Pools()[0].Servers[0].State; got != row.want || state != row.state {
-			t.Errorf("%+v: got %s, and the server is %s", row, got, state)
+		if got, n := c.await(t, id), p.Pools()[0].Servers[0].Failures; got != row.want || strconv.Itoa(int(n)) != row.failures {
+			t.Errorf("%+v: got %s, and the server has %d failures", row, got, n)
 		}
 	}
 	res, _ := fetch(t, plainClient(t), "http://"+at+"/8", "Content-Type: application/grpc")

@@ -186,7 +186,7 @@ func TestWrongCredentialsCountAgainstTheListener(t *testing.T) {
 	} {
 		_, at := oneLoop(t, ", rate_limit: 2/h", pool, "{pool: a, "+keys+"}")
 		got := ""
-		for _, credentials := range []string{right, right, right, wrong, wrong, wrong, right} {
+		for _, credentials := range []string{right, right, right, wrong, "dXNlcjph", "dXNlcjpi", right} {
 			got += outcomeOn(sendRaw(t, at, "GET / HTTP/1.1\r\nHost: a\r\nAuthorization: Basic "+credentials+"\r\n\r\n"))[:3] + " "
 		}
 		if got != want {

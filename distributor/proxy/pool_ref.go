@@ -51,9 +51,9 @@ func (p preference) translate(from, to poolRef) preference {
 }
 
 // pick selects a server: the one that has the client's session, unless a server has failed the request.
-func (p *preference) pick(picker *balance.Picker, now time.Duration, key uint64) (int, balance.Outcome) {
+func (p *preference) pick(picker *balance.Picker, now time.Duration, key uint64, o balance.Origin) (int, balance.Outcome) {
 	if p.keep >= 0 && p.avoid < 0 && p.failures == 0 {
-		if outcome := picker.Keep(now, p.keep); outcome != balance.Down {
+		if outcome := picker.KeepFor(now, p.keep, o); outcome != balance.Down {
 			return p.keep, outcome
 		}
 	}

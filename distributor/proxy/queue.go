@@ -5,12 +5,15 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/drover-lb/drover/distributor/balance"
 )
 
 // queue has the attempts that wait for a server of a pool. All loops share it, and it survives reloads. Clients take turns, each with its
 // oldest attempt. The loop that releases a server chooses it for the next attempt, and notifies the loop of that attempt.
+//
+// While clients give up, the oldest requests would be abandoned before their response, so the newest are served first.
 type queue struct {
 	mu      sync.Mutex // guards everything below, the lanes, and the waiters
 	target  poolRef    // the latest version of the pool
@@ -19,19 +22,33 @@ type queue struct {
 	clients map[netip.Addr]*list.List // the waiters of each client, oldest first
 	most    int                       // no client has more waiters
 	tickets uint64
+
+	departed    time.Duration // when a client last gave up after waiting; 0: never
+	newestUntil time.Duration // the newest requests are served first until then
 }
+
+const (
+	// The newest requests are served first while two clients have given up within departureWindow.
+	departureWindow = 2 * time.Second
+	// A client with several requests then lets up to fairTurns others go first, if they are among the newest maxSkipped requests.
+	fairTurns, maxSkipped = 8, 64
+)
 
 // lane has the waiters that accept the same servers. If the first one gets no server, neither do the others.
 type lane struct {
 	laneKey
 	turns   list.List // of *turn; the first one is next
 	clients map[netip.Addr]*turn
+	waiters list.List // of all clients, oldest first
+	served  int       // number of waiters that got a server
 }
 
 type laneKey struct {
 	preference // for queue.target
 	// starved is the loop that has failed to open a connection for these waiters, or nil. Only that loop serves the lane.
-	starved *worker
+	starved  *worker
+	ordered  bool // the waiters are connections, which always keep their order
+	bridging bool // the waiters try again by themselves: see [bridge]
 }
 
 // turn has the waiters of one client in a lane.
@@ -39,18 +56,21 @@ type turn struct {
 	waiters list.List // oldest first
 	ticket  uint64    // orders the turns of different lanes
 	inLane  *list.Element
+	served  int // value of lane.served after the last of its waiters got a server; 0: none has
 }
 
 // waiter is the place of an attempt in a queue. It counts against the length of the queue until it is displaced or leaves.
 type waiter struct {
-	attempt *attempt // only for its own loop
-	w       *worker
-	queue   *queue
-	client  netip.Addr
-	key     uint64
+	attempt  *attempt // only for its own loop
+	w        *worker
+	queue    *queue
+	client   netip.Addr
+	key      uint64
+	origin   balance.Origin
+	bridging bool // as in its laneKey
 
-	lane             *lane // nil after it has got a server or lost its place
-	inTurn, inClient *list.Element
+	lane                     *lane // nil after it has got a server or lost its place
+	inTurn, inClient, inLane *list.Element
 
 	displaced bool
 	granted   poolRef // the pool that counts member as active; zero unless a server was chosen
@@ -65,6 +85,17 @@ func (q *queue) use(target poolRef) {
 		l.preference = l.translate(q.target, target)
 	}
 	q.target, q.picker = target, target.balancer().Picker()
+	q.picker.Queued = true
+}
+
+// countDeparture records that a client has given up a request that had to wait.
+func (q *queue) countDeparture(now time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.departed != 0 {
+		q.newestUntil = q.departed + departureWindow
+	}
+	q.departed = now
 }
 
 // add gives x a place, and reports whether there was one. key refers to the pool from. If first is true, x is ahead of the other waiters of
@@ -93,6 +124,7 @@ func (q *queue) add(x *waiter, key laneKey, from poolRef, first bool) bool {
 	} else {
 		x.inTurn, x.inClient = t.waiters.PushBack(x), all.PushBack(x)
 	}
+	x.inLane = x.lane.waiters.PushBack(x)
 	q.most = max(q.most, all.Len())
 	return true
 }
@@ -138,6 +170,7 @@ func (q *queue) unlink(x *waiter) {
 	l, all := x.lane, q.clients[x.client]
 	t := l.clients[x.client]
 	x.lane = nil
+	l.waiters.Remove(x.inLane)
 	all.Remove(x.inClient)
 	t.waiters.Remove(x.inTurn)
 	if all.Len() == 0 {
@@ -171,7 +204,7 @@ func (q *queue) dispatch(w *worker) {
 	var space [8]*lane
 	open := space[:0]
 	for _, l := range q.lanes {
-		if l.starved == nil || l.starved == w && w.retrying != q {
+		if !l.bridging && (l.starved == nil || l.starved == w && w.retrying != q) {
 			open = append(open, l)
 		}
 	}
@@ -191,11 +224,25 @@ func (q *queue) dispatch(w *worker) {
 
 func (l *lane) next() *turn { return l.turns.Front().Value.(*turn) }
 
+// newest returns the newest waiter whose client has not just been served.
+func (l *lane) newest() *waiter {
+	pause := min(l.turns.Len()-1, fairTurns)
+	for e, n := l.waiters.Back(), 0; e != nil && n < maxSkipped; e, n = e.Prev(), n+1 {
+		x := e.Value.(*waiter)
+		if t := l.clients[x.client]; t.served == 0 || l.served-t.served >= pause {
+			return x
+		}
+	}
+	return l.next().waiters.Back().Value.(*waiter)
+}
+
 // serve ends the wait of the next waiter of a lane, and reports whether it has. If the pool has no servers left, the waiter gets none.
 func (q *queue) serve(l *lane, w *worker) bool {
-	t := l.next()
-	x := t.waiters.Front().Value.(*waiter)
-	member, outcome := l.pick(q.picker, w.Now(), x.key)
+	x := l.next().waiters.Front().Value.(*waiter)
+	if !l.ordered && w.Now() < q.newestUntil {
+		x = l.newest()
+	}
+	member, outcome := l.pick(q.picker, w.Now(), x.key, x.origin)
 	if outcome == balance.Full {
 		return false
 	}
@@ -203,7 +250,9 @@ func (q *queue) serve(l *lane, w *worker) bool {
 		x.granted, x.member = q.target, member
 	}
 	q.tickets++
-	t.ticket = q.tickets
+	l.served++
+	t := l.clients[x.client]
+	t.ticket, t.served = q.tickets, l.served
 	l.turns.MoveToBack(t.inLane)
 	q.unlink(x)
 	if l.starved != nil {

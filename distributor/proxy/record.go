@@ -105,7 +105,7 @@ func (rec *record) sentTo(w *worker, p poolRef, member int) {
 	case rec.site:
 		rec.targetSeen = rec.seen
 	}
-	rec.tries++
+	rec.tries = min(rec.tries, 254) + 1
 }
 
 // answered completes a record, if there is one.

@@ -23,17 +23,21 @@ type bodyWait struct {
 	timer      loop.Timer
 	active     time.Duration // when the client last sent a part
 	optional   bool          // the request continues after smallBodyWait
+	hasLength  bool          // the body can be streamed instead
 }
 
-// bufferBody is the step that collects a body without a length, for servers that cannot read chunks.
+// bufferBody is the step that collects a body, for servers that cannot read chunks, or whose workers would wait for slow clients.
 func (x *exchange) bufferBody() verdict {
 	r, w := x.request, x.client.w
 	switch {
 	case x.route.Pool < 0 || !r.Body || x.grpc:
 		return proceed
-	case r.Length >= 0:
-		return x.awaitTrailers()
 	case !x.site.file.Pools[x.route.Pool].BufferRequests:
+		return x.awaitTrailers()
+	case r.Length >= 0 && x.result != nil:
+		r.Remove("expect")
+		return proceed
+	case r.Length >= 0 && (r.Length > maxBufferedBody || x.upgrade || x.trip.ended):
 		return proceed
 	}
 	if body := &x.trip.body; body.end {
@@ -47,14 +51,14 @@ func (x *exchange) bufferBody() verdict {
 	if r.Lists("Expect", "100-continue") {
 		x.inform(&message.Response{Status: http.StatusContinue})
 	}
-	return x.collectBody(&bodyWait{}, x.clientTimeout())
+	return x.collectBody(&bodyWait{hasLength: r.Length >= 0}, x.clientTimeout())
 }
 
 // awaitTrailers briefly collects a small body for an HTTP/2 server. HTTP/2 clients can send trailers without notice even after a body with
 // a length, so the request may only share a connection if it is complete: see [roundTrip.needsOwnConnection].
 func (x *exchange) awaitTrailers() verdict {
 	r := x.request
-	if x.version != versionHTTP2 || !x.site.file.Pools[x.route.Pool].H2C {
+	if r.Length < 0 || x.version != versionHTTP2 || !x.site.file.Pools[x.route.Pool].H2C {
 		return proceed
 	}
 	x.trip.mayGetTrailers = true
@@ -84,6 +88,8 @@ func (b *bodyWait) collected() {
 	w, body := x.client.w, &x.trip.body
 	b.active = w.Now()
 	switch used, limit := w.Usage(); {
+	case b.hasLength && used+len(body.data) > limit/4*3 && len(body.data) > fairBuffer: // sending the body needs a copy
+		b.resume()
 	case len(body.data) > maxBufferedBody:
 		x.reject(errLargeBody)
 	case used > limit/4*5 && len(body.data) > fairHeap: // bodies can grow faster than connections are closed
@@ -91,6 +97,27 @@ func (b *bodyWait) collected() {
 	case body.end:
 		b.resume()
 	}
+}
+
+// streamBodies stops collecting the holder's bodies that have a length, and reports whether there were any.
+func streamBodies(holder memoryHolder) (found bool) {
+	stream := func(x *exchange) {
+		if b := x.bodyWait; b != nil && b.hasLength && !x.done {
+			b.resume()
+			found = true
+		}
+	}
+	switch h := holder.(type) {
+	case *http1Downstream:
+		if h.current != nil {
+			stream(&h.current.exchange)
+		}
+	case *http2Session:
+		h.eachStream(func(s *http2Downstream) { stream(&s.exchange) })
+	case *http2Downstream:
+		stream(&h.exchange)
+	}
+	return found
 }
 
 // resume continues the steps of the request.

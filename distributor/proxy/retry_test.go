@@ -146,7 +146,7 @@ func TestAllServersUnreachable(t *testing.T) {
 distributor: {threads: 1, socket: ""}
 timeouts: {drain: 1s}
 listeners: [{address: 127.0.0.1, port: PORT, protocol: tcp}]
-pools: [{name: a, port: %s, max_fails: 0, real_servers: [127.0.0.1, 127.0.0.2, 127.0.0.3, 127.0.0.4]}]
+pools: [{name: a, port: %s, max_fails: 0, queue: 0, real_servers: [127.0.0.1, 127.0.0.2, 127.0.0.3, 127.0.0.4]}]
 routes: [{pool: a}]
 `, port))
 	c, err := dial(at)

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/internal/message"
 )
 
@@ -41,8 +40,8 @@ type roundTrip struct {
 	throttled        bool // the response has had to wait for the client
 	lastOnConnection bool // the server has announced that it closes its connection
 	responded        bool // the response is complete, but the upload continues
-	halfClosed       bool // the client has closed its side, and may have left
-	abandoned        bool // the server was notified of that
+	left             bool // the client has cancelled, or has closed its side before the response
+	abandoned        bool // the server was notified that the client has closed its side
 	done             bool
 }
 
@@ -218,6 +217,9 @@ func (t *roundTrip) upstreamDrained() {
 		t.endUpload()
 		return
 	}
+	if t.transmitted && !t.worthKeeping(0) {
+		t.forgetRequest()
+	}
 	t.touch()
 	t.requester.requestDrained()
 }
@@ -226,6 +228,9 @@ func (t *roundTrip) upstreamDrained() {
 func (t *roundTrip) receiveHeader(r *message.Response) {
 	t.touch()
 	t.forgetRequest()
+	if r.Status >= 200 {
+		t.succeeded(t.isError(r))
+	}
 	t.finishesUpload = t.finishesUpload && r.Status < http.StatusBadRequest
 	if r.Status >= 200 && !r.Body {
 		t.endResponse()
@@ -240,6 +245,9 @@ func (t *roundTrip) receiveBody(p message.Part) {
 	}
 	t.touch()
 	t.received += int64(len(p.Data)) + p.Spliced
+	if t.claimsStream && p.Trailers != nil && hasGRPCError(p.Trailers) {
+		t.balancer().Rate(t.member, true)
+	}
 	if p.End {
 		t.endResponse()
 	}
@@ -295,7 +303,7 @@ func (t *roundTrip) resume() {
 
 // complete ends the round trip after the server has responded. The rest of the response, if any, is discarded.
 func (t *roundTrip) complete() {
-	if up := t.end(balance.Good); up != nil {
+	if up := t.end(); up != nil {
 		up.release()
 	}
 }
@@ -307,23 +315,19 @@ func (t *roundTrip) close(w *worker, code message.ResetCode) {
 		t.body.free(w)
 		return
 	}
-	how := balance.Ended
-	if t.responded {
-		how = balance.Good
-	}
-	if up := t.end(how); up != nil {
+	if up := t.end(); up != nil {
 		up.abort(code)
 	}
 }
 
 // end releases everything but the upstream, which it returns.
-func (t *roundTrip) end(how balance.Result) upstream {
+func (t *roundTrip) end() upstream {
 	if t.done {
 		return nil
 	}
 	up := t.up
 	t.detach()
-	t.stop(how)
+	t.stop()
 	return up
 }
 
@@ -347,20 +351,20 @@ func (t *roundTrip) connectionLost(err error, excused bool) {
 // upstreamFailed aborts the upstream, and repeats the request or gives up.
 func (t *roundTrip) upstreamFailed(f failure) {
 	if t.responded { // the outcome is known
-		t.end(balance.Good).abort(message.Cancel)
+		t.end().abort(message.Cancel)
 		t.requester.requestDrained()
 		return
 	}
 	switch f.cause {
 	case causeBrokenOff, causeReset, causeInvalid:
-		f.excused = f.excused || t.provoked()
+		f.doubtful = t.provoked()
 	case causeUnprocessed:
 		if !t.repeatable {
 			f.cause = causeNotKept
 		}
-		f.excused = f.excused || t.large
+		f.doubtful = t.large
 		// A server that limits the requests per connection still serves the first one.
-		t.exclusive = t.exclusive || t.tries == attempts-1
+		t.exclusive = t.exclusive || t.triesLeft() == 1
 	default:
 	}
 	up := t.up
@@ -451,9 +455,9 @@ func (t *roundTrip) timerExpired() {
 	if waitingFor != causeUnreachable {
 		f.err = fmt.Errorf("no progress for %s", limit)
 		s, multiplexed := t.up.(*http2Upstream)
-		// A stream may be idle because its client asks for nothing. The short timeout of one route must not eject the server for all.
+		// A stream may be idle because its client asks for nothing.
 		impatient := t.overrides.Server > 0 && t.overrides.Server < t.config().Timeout
-		f.excused = t.streams || t.halfClosed || impatient || multiplexed && s.starved()
+		f.doubtful = t.streams || t.left || impatient || multiplexed && s.starved()
 	}
 	t.upstreamFailed(f)
 }

@@ -3,8 +3,9 @@ package proxy
 // suspension is a step that waits, for example for an authentication service.
 type suspension struct {
 	x       *exchange
-	request []byte // packed copy of the request, in memory of the loop
-	cancel  func() // stops the work if the exchange ends first; may be nil
+	request []byte     // packed copy of the request, in memory of the loop
+	cancel  func()     // stops the work if the exchange ends first; may be nil
+	trip    *roundTrip // that the step waits for; may be nil
 	result  any
 }
 

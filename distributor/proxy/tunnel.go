@@ -3,7 +3,6 @@ package proxy
 import (
 	"time"
 
-	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/loop"
 )
 
@@ -35,6 +34,7 @@ func (t *tunnel) join(down, up *loop.Conn) {
 	down.Handle(&t.sides[0])
 	up.Handle(&t.sides[1])
 	up.Throttle(nil)
+	up.SetKeepAlive(true)
 	down.Pass(up, loop.Endless)
 	up.Pass(down, loop.Endless)
 	down.CountPassed(&t.attempt.sent)
@@ -42,17 +42,17 @@ func (t *tunnel) join(down, up *loop.Conn) {
 	down.Expire(t.limit)
 }
 
-func (t *tunnel) finish(how balance.Result) {
+func (t *tunnel) finish() {
 	if t.owner != nil {
 		t.owner.finish()
 	}
-	t.attempt.stop(how)
+	t.attempt.stop()
 }
 
 func (t *tunnel) abort() {
 	t.sides[0].conn.Abort()
 	t.sides[1].conn.Abort()
-	t.finish(balance.Ended)
+	t.finish()
 }
 
 // Data implements [loop.Handler]. It discards data that arrives while the other side is being closed.
@@ -66,6 +66,7 @@ func (s *side) Passed() { s.conn.Pass(s.peer.conn, loop.Endless) }
 
 // End implements [loop.Handler].
 func (s *side) End() {
+	s.rateEnd()
 	s.ended = true
 	if s.single && s == &s.sides[1] {
 		s.limit = s.attempt.client.timeouts().Client // only the rest of an upload can follow
@@ -77,7 +78,15 @@ func (s *side) End() {
 	}
 	s.conn.Close()
 	s.peer.conn.Close()
-	s.finish(balance.Good)
+	s.finish()
+}
+
+// rateEnd counts an error if the server ends a connection before its client, and without having sent anything.
+func (s *side) rateEnd() {
+	first := s == &s.sides[1] && !s.ended && !s.peer.ended
+	if a := s.attempt; first && a.server != nil && a.received == 0 {
+		a.balancer().Rate(a.member, true)
+	}
 }
 
 // Lost implements [loop.Handler].
@@ -86,8 +95,9 @@ func (s *side) Lost(err error) {
 		s.owner.unreachable(err)
 		return
 	}
+	s.rateEnd()
 	s.peer.conn.Break()
-	s.finish(balance.Ended)
+	s.finish()
 }
 
 // Expired implements [loop.Handler].

@@ -106,6 +106,15 @@ func (srv *server) closeIdle() {
 	}
 }
 
+// closeUnused frees the file descriptors of the HTTP/1.1 connections that have been idle for a time.
+func (w *worker) closeUnused(idle time.Duration) {
+	for _, srv := range w.known {
+		for len(srv.idle) > 0 && w.Now()-srv.idle[0].since >= idle {
+			srv.idle[0].discard()
+		}
+	}
+}
+
 // proxyHeader returns the PROXY protocol header that reports the client to the server, or nil if the pool sends none.
 func (a *attempt) proxyHeader() []byte {
 	version := int(a.config().SendProxy)

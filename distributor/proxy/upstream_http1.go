@@ -45,7 +45,7 @@ const (
 func (srv *server) openConnection(t *roundTrip) (_ upstream, opened bool, err error) {
 	w, proxyHeader := t.client.w, t.proxyHeader()
 	var u *http1Upstream
-	if t.tries == 1 && proxyHeader == nil {
+	if t.tries-t.trials == 1 && proxyHeader == nil {
 		u = srv.reuse(t.safe, w.Now())
 	}
 	if opened = u == nil; opened {
@@ -58,6 +58,9 @@ func (srv *server) openConnection(t *roundTrip) (_ upstream, opened bool, err er
 	u.Expire(0)
 	u.http1RoundTrip = http1RoundTrip{trip: t, state: awaitingHeader, last: proxyHeader != nil}
 	t.reused = !opened
+	if opened && u.Connected() { // a Unix socket
+		u.Established()
+	}
 	return u, opened, nil
 }
 
@@ -189,6 +192,9 @@ func (u *http1Upstream) readHeader(b []byte) int {
 		}
 	}
 	t.receiveHeader(r)
+	if u.trip != nil && t.streams {
+		u.SetKeepAlive(true)
+	}
 	return parsed.Size
 }
 
@@ -221,6 +227,7 @@ func (u *http1Upstream) switchProtocols(r *message.Response, b []byte, size int)
 		u.state = awaitingRequest
 		return 0
 	default:
+		t.succeeded(false)
 		u.http1RoundTrip = http1RoundTrip{}
 		t.requester.(*exchange).switchProtocols(r, u, b[size:]) // no other requester asks for upgrades
 	}

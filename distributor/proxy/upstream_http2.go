@@ -213,6 +213,9 @@ func (h *http2Link) openWaiting() {
 		return
 	}
 	h.server.streams = min(allowed, assumedStreams)
+	if len(h.opening) > 0 {
+		h.opening[0].trip.accepted()
+	}
 	for len(h.opening) > 0 {
 		s := h.opening[0]
 		s.leaveOpening()

@@ -1,0 +1,154 @@
+package balance
+
+import (
+	"time"
+
+	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/floor"
+)
+
+const (
+	// maxEjection limits the doubling of a configured fail_timeout.
+	maxEjection = 10 * time.Minute
+	// Without one, a server that refuses connections is tried every refusedInterval. Other trials can fail a request, so their interval
+	// grows fourfold from firstEjection to the default of fail_timeout.
+	refusedInterval, firstEjection = 500 * time.Millisecond, time.Second
+)
+
+// ejected reports whether a server is ejected at this time.
+func (p *Pool) ejected(s *server, now time.Duration) bool {
+	return p.config.MaxFails > 0 && time.Duration(s.until.Load()) > now
+}
+
+// OnTrial reports whether the ejection of a server has expired, but no request has succeeded since.
+func (p *Pool) OnTrial(server int, now time.Duration) bool {
+	s := p.servers[server]
+	return s.trial.Load() && p.config.MaxFails > 0 && !p.ejected(s, now) && !s.down.Load()
+}
+
+// reportedEjected reports whether the state of a server is "failed". It stays so between frequent trials, but not forever without requests.
+func (p *Pool) reportedEjected(s *server, now time.Duration) bool {
+	if p.config.AdaptiveEjection && s.trial.Load() {
+		now -= p.config.FailTimeout
+	}
+	return p.ejected(s, now)
+}
+
+// eject removes a server from service until its next trial. silent is true if it answers no requests. The server's mu is held.
+func (p *Pool) eject(i int, f Fault, silent bool, now time.Duration) {
+	s, c := p.servers[i], p.config
+	if s.silent.Swap(silent) != silent {
+		p.changes.Add(1)
+	}
+	n := min(s.ejections.Load(), 16)
+	d := min(c.FailTimeout<<n, max(maxEjection, c.FailTimeout))
+	switch {
+	case c.AdaptiveEjection && f == Refused:
+		d, n = refusedInterval, 0
+	case c.AdaptiveEjection:
+		d = min(firstEjection<<(2*n), c.FailTimeout)
+	}
+	if until := time.Duration(s.until.Load()); until > now && (until <= now+d || !c.AdaptiveEjection) {
+		return
+	}
+	s.until.Store(int64(now + d))
+	s.ejections.Store(n + 1)
+	repeated := s.trial.Swap(true)
+	p.changes.Add(1)
+	if repeated && c.AdaptiveEjection {
+		return
+	}
+	s.changed.Store(time.Now().UnixNano())
+	if p.Ejected != nil {
+		p.Ejected(i, d)
+	}
+}
+
+// forgetFailures reports whether the server was ejected or on trial.
+func (s *server) forgetFailures() bool {
+	s.streak = streak{}
+	s.failing.Store(false)
+	s.refusals.Store(0)
+	s.ejections.Store(0)
+	s.tried.Store(0)
+	return s.trial.Swap(false)
+}
+
+// restore resets the failures of a server, and ends its trial. An ejection for a configured fail_timeout lasts nevertheless.
+func (p *Pool) restore(i int, now time.Duration) {
+	s := p.servers[i]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.forgetFailures() {
+		return
+	}
+	if p.config.AdaptiveEjection {
+		s.until.Store(0)
+		if s.silent.Load() && p.belowFloor(-1, now) {
+			p.advanceTrials(now)
+		}
+	}
+	p.changes.Add(1)
+	s.changed.Store(time.Now().UnixNano())
+	s.startRamp()
+	if p.Restored != nil {
+		p.Restored(i)
+	}
+}
+
+// advanceTrials puts all ejected servers on trial. Servers that fail together tend to return together, and the first one must not get the
+// load of all.
+func (p *Pool) advanceTrials(now time.Duration) {
+	for _, s := range p.servers {
+		if until := s.until.Load(); until > int64(now) && s.until.CompareAndSwap(until, int64(now)) {
+			s.ejections.Store(0)
+		}
+	}
+}
+
+// belowFloor reports whether too few servers are in service without one, which may be -1.
+func (p *Pool) belowFloor(without int, now time.Duration) bool {
+	count := floor.Pool{MinServers: p.config.MinServers}
+	for i, s := range p.servers {
+		switch c := &p.config.Servers[i]; {
+		case c.Backup || c.Fallback || c.Weight == 0 && !c.ReportedDown:
+		case c.ReportedDown || s.down.Load():
+			count.Failed++
+		case i == without || s.trial.Load() || p.ejected(s, now):
+			count.Held++
+		default:
+			count.Serving++
+		}
+	}
+	return floor.Decide(count).Held
+}
+
+// canSpare reports whether a server may be ejected although it answers some requests. With hashing, that would move sessions.
+func (p *Pool) canSpare(i int, now time.Duration) bool {
+	return p.config.Balance != config.Hashed && !p.belowFloor(i, now)
+}
+
+// losesSession reports whether a server is ejected for failures that predict the failure of a session's request.
+func (p *Pool) losesSession(s *server, o Origin, now time.Duration) bool {
+	if !p.ejected(s, now) || !s.silent.Load() {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.streak.predicts(o)
+}
+
+// try reports whether a server on trial may get a request. Such servers get one request at a time until one succeeds. A request that lasts
+// longer than the timeouts counts as a success, because it would have failed otherwise.
+func (p *Pool) try(i int, now time.Duration) bool {
+	s := p.servers[i]
+	switch tried := time.Duration(s.tried.Load()); {
+	case p.config.MaxFails == 0:
+	case tried == 0:
+		return s.tried.CompareAndSwap(0, int64(max(now, 1)))
+	case now-tried <= max(p.config.Timeout, p.config.ConnectTimeout)+time.Second/2: // timers fire late
+		return false
+	}
+	p.restore(i, now)
+	return true
+}

@@ -1,0 +1,112 @@
+package proxy
+
+import (
+	"bytes"
+	"hash/maphash"
+	"net/http"
+	"time"
+
+	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/distributor/internal/message"
+	"github.com/drover-lb/drover/distributor/route"
+)
+
+// This file reports to the pool what an attempt has learned about its server.
+
+// minPatience is how long a client must have waited before its departure suggests that the server is too slow.
+const minPatience = 500 * time.Millisecond
+
+var originSeed = maphash.MakeSeed()
+
+func originOf(q *route.Request) balance.Origin {
+	client := networkOf(q.Client).As16()
+	path, query, _ := bytes.Cut(q.Target, []byte{'?'})
+	hash := func(b []byte) uint32 { return uint32(maphash.Bytes(originSeed, b)) }
+	ofPath := hash(path)
+	return balance.Origin{hash(client[:]), ofPath, ofPath + 3*hash(query) + 5*hash(q.Host) + 7*hash(q.Method)}
+}
+
+func (a *attempt) evidence() balance.Attempt {
+	return balance.Attempt{Origin: a.origin, Began: a.dialed}
+}
+
+// accepted is called when a new connection to the server is ready for a request.
+func (a *attempt) accepted() { a.balancer().Accepted(a.member, a.client.w.Now()) }
+
+// succeeded is called at the first sign of success.
+func (a *attempt) succeeded(withError bool) {
+	a.answered = true
+	p := a.balancer()
+	p.Answered(a.member, a.evidence(), a.client.w.Now())
+	p.Rate(a.member, withError)
+}
+
+// Established implements [loop.Dialer].
+func (u *http1Upstream) Established() {
+	if u.trip != nil {
+		u.trip.accepted()
+	}
+}
+
+// Established implements [loop.Dialer]. The server of a tunnel need not send anything.
+func (s *side) Established() {
+	if a := s.attempt; a.server != nil && !a.answered {
+		a.accepted()
+		a.succeeded(false)
+	}
+}
+
+// isError reports whether a response is an error. Client errors count too, because only differences between servers matter.
+func (t *roundTrip) isError(r *message.Response) bool {
+	return r.Status >= http.StatusBadRequest || t.claimsStream && hasGRPCError(&r.Header)
+}
+
+func hasGRPCError(h *message.Header) bool {
+	status := h.Get("grpc-status")
+	return len(status) > 0 && string(status) != "0"
+}
+
+// blame counts a failure against the server, and logs it. retried is true if the request is sent again.
+func (a *attempt) blame(f failure, retried bool) {
+	if !f.concernsServer(retried) || a.answered && f.doubtful {
+		return
+	}
+	w, fault := a.client.w, balance.Unanswered
+	switch {
+	case a.answered:
+		fault = balance.Truncated
+	case a.refusedBy(f):
+		fault = balance.Refused
+	case f.cause == causeUnreachable:
+		fault = balance.Unreachable
+	case f.doubtful:
+		fault = balance.Doubtful
+	}
+	if fault != balance.Doubtful {
+		a.server.logFailure(w, f, a.config().Name)
+	}
+	a.balancer().Fail(a.member, fault, a.evidence(), w.Now())
+}
+
+// refusedBy reports whether connecting has failed without a delay for the client.
+func (a *attempt) refusedBy(f failure) bool {
+	return f.cause == causeUnreachable && f.err != errUnreachable && a.client.w.Now()-a.dialed < minPatience
+}
+
+// clientLeft is called when the client has cancelled the request, or has closed its side of the connection.
+func (t *roundTrip) clientLeft() {
+	if t.client == nil || t.done || t.answered || t.left {
+		return
+	}
+	t.left = true
+	now := t.client.w.Now()
+	if t.queued != 0 && now-t.queued >= queueInterval {
+		t.queue().countDeparture(now)
+	}
+	if t.up == nil {
+		return
+	}
+	if waitingFor, since, _ := t.deadline(); waitingFor != causeSlowClient && now-since >= minPatience {
+		t.balancer().Fail(t.member, balance.Doubtful, t.evidence(), now)
+	}
+}
