@@ -132,7 +132,8 @@ func requested(c *cli.Context, file *config.File) (*route.Request, error) {
 		return nil, err
 	}
 	l := &file.Listeners[r.Listener]
-	if l.Protocol == config.TLS || l.Protocol == config.HTTPS {
+	r.Decrypted = l.TerminatesTLS()
+	if l.Protocol == config.TLS || r.Decrypted {
 		name := authority
 		if i := strings.LastIndexByte(name, ':'); i >= 0 && !strings.HasSuffix(name, "]") {
 			name = name[:i]

@@ -40,6 +40,7 @@ func (p *Pool) eject(i int, f Fault, silent bool, now time.Duration) {
 	if s.silent.Swap(silent) != silent {
 		p.changes.Add(1)
 	}
+	s.refusing.Store(f == Refused)
 	n := min(s.ejections.Load(), 16)
 	d := min(c.FailTimeout<<n, max(maxEjection, c.FailTimeout))
 	switch {
@@ -99,6 +100,7 @@ func (p *Pool) restore(i int, now time.Duration) {
 // advanceTrials puts all ejected servers on trial. Servers that fail together tend to return together, and the first one must not get the
 // load of all.
 func (p *Pool) advanceTrials(now time.Duration) {
+	p.returningUntil.Store(int64(now + refusedInterval))
 	for _, s := range p.servers {
 		if until := s.until.Load(); until > int64(now) && s.until.CompareAndSwap(until, int64(now)) {
 			s.ejections.Store(0)
@@ -144,6 +146,8 @@ func (p *Pool) try(i int, now time.Duration) bool {
 	s := p.servers[i]
 	switch tried := time.Duration(s.tried.Load()); {
 	case p.config.MaxFails == 0:
+	case s.refusing.Load() && int64(now) < p.returningUntil.Load():
+		return true
 	case tried == 0:
 		return s.tried.CompareAndSwap(0, int64(max(now, 1)))
 	case now-tried <= max(p.config.Timeout, p.config.ConnectTimeout)+time.Second/2: // timers fire late

@@ -114,6 +114,7 @@ func (p *Pool) Accepted(server int, now time.Duration) {
 func (p *Pool) Answered(server int, a Attempt, now time.Duration) {
 	s := p.servers[server]
 	s.responses.add(a.Origin, now)
+	s.activeThen.Store(s.active.Load())
 	if s.refusals.Load() > 0 && int64(a.Began) <= s.refused.Load() {
 		return // a server that shuts down still completes its requests
 	}

@@ -46,3 +46,15 @@ func (c *common) endOutage() {
 		c.bridgedUntil.Store(0)
 	}
 }
+
+// Hoards reports whether no server has responded for a second, and the requests since then hold more than a number of file descriptors.
+func (p *Pool) Hoards(descriptors int64, now time.Duration) bool {
+	held := p.waiting.Load()
+	if held+2*p.total.Load() <= descriptors || p.answeredAfter(now-time.Second) {
+		return false
+	}
+	for _, s := range p.servers {
+		held += 2 * max(s.active.Load()-s.activeThen.Load(), 0) // not the tunnels of a quiet pool
+	}
+	return held > descriptors
+}

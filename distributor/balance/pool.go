@@ -44,8 +44,9 @@ type common struct {
 
 	suspected atomic.Bool // see [Pool.Suspected]
 
-	bridgedUntil atomic.Int64 // see [Pool.Outage]; 0: a server has accepted a connection since
-	nextRetry    atomic.Int64 // see [Pool.RetryDue]
+	bridgedUntil   atomic.Int64 // see [Pool.Outage]; 0: a server has accepted a connection since
+	nextRetry      atomic.Int64 // see [Pool.RetryDue]
+	returningUntil atomic.Int64 // until then, servers that have refused connections get any number of trials; see advanceTrials
 }
 
 // started is the reference time of [server.downSince].
@@ -69,6 +70,7 @@ type server struct {
 	requests       atomic.Uint64 // completed since the start
 	sent, received atomic.Uint64 // bytes to and from the server
 	responses      responses
+	activeThen     atomic.Int64  // value of active at the last response
 	errorRate      atomic.Uint32 // see [Pool.Rate]
 
 	mu        sync.Mutex // guards streak, and orders the beginnings and ends of ejections
@@ -79,6 +81,7 @@ type server struct {
 	ejections atomic.Int64  // consecutive ejections
 	until     atomic.Int64  // end of the ejection; 0: not ejected
 	silent    atomic.Bool   // at its last ejection it answered no requests, so the floor does not apply
+	refusing  atomic.Bool   // its last ejection was for refused connections
 	trial     atomic.Bool   // it was ejected, and no request has succeeded since
 	tried     atomic.Int64  // start of the request on trial; 0: none
 	failures  atomic.Uint64 // all failures since the start

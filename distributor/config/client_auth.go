@@ -69,8 +69,8 @@ func (rd *reader) clientAuth(r *conf.Reader, list oneOrMore[rawClientAuth], l *L
 	seen := map[Host]bool{}
 	for i := range list {
 		w := &list[i]
-		if l.Protocol != HTTPS {
-			r.Errorf(w.Pos, "", "requires protocol https, not %s", l.Protocol)
+		if !l.TerminatesTLS() {
+			r.Errorf(w.Pos, "", needsTLS, l.Protocol)
 			return
 		}
 		if !r.Required(w.V.CA, "ca", w.Pos) {

@@ -71,6 +71,11 @@ const (
 // Requests reports whether the listener routes requests instead of connections.
 func (p Protocol) Requests() bool { return p == HTTP || p == HTTPS }
 
+// TerminatesTLS reports whether the listener decrypts its connections.
+func (l *Listener) TerminatesTLS() bool {
+	return l.Protocol == HTTPS || l.Protocol == TCP && (len(l.Certificates) > 0 || l.ACME != nil)
+}
+
 // Listener is an address where clients connect.
 type Listener struct {
 	Name         string // unique; default: the port, or address and port
@@ -313,9 +318,13 @@ type Route struct {
 }
 
 // OfRequests reports whether the route can match only requests, and no spliced connections.
-func (r *Route) OfRequests() bool {
-	return len(r.Hosts)+len(r.Paths)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Queries) > 0 || r.Certificate != nil ||
-		slices.ContainsFunc(r.Not, (*Route).OfRequests) || r.Pool < 0 || r.Policy != nil
+func (r *Route) OfRequests() bool { return !r.FitsConnections(false) }
+
+// FitsConnections reports whether the route can match a connection. decrypted is true if the listener has terminated its TLS.
+func (r *Route) FitsConnections(decrypted bool) bool {
+	ofHTTP := len(r.Hosts)+len(r.Paths)+len(r.Methods)+len(r.Headers)+len(r.Cookies)+len(r.Queries) > 0 || r.Pool < 0 || r.Policy != nil
+	return !ofHTTP && (decrypted || r.Certificate == nil) &&
+		!slices.ContainsFunc(r.Not, func(not *Route) bool { return !not.FitsConnections(decrypted) })
 }
 
 // Host is a host name or a wildcard.

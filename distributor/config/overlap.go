@@ -63,9 +63,9 @@ func (rd *reader) overlaps(list []conf.At[rawRoute], listeners []conf.At[rawList
 
 // Fits reports whether the route can match requests or connections of the listener.
 func (f *File) Fits(r *Route, listener int) bool {
-	p := f.Listeners[listener].Protocol
-	return (len(r.Listeners) == 0 || slices.Contains(r.Listeners, listener)) && (!r.OfRequests() || p.Requests()) &&
-		(!r.ofTLS() || p == HTTPS || p == TLS) && (!r.WithoutTLS || p == TLS)
+	p, decrypts := f.Listeners[listener].Protocol, f.Listeners[listener].TerminatesTLS()
+	return (len(r.Listeners) == 0 || slices.Contains(r.Listeners, listener)) && (p.Requests() || r.FitsConnections(decrypts)) &&
+		(!r.ofTLS() || decrypts || p == TLS) && (!r.WithoutTLS || p == TLS)
 }
 
 func (r *Route) ofTLS() bool { return len(r.ServerNames)+len(r.ALPN) > 0 || r.ServerNameRegexp != nil }

@@ -213,7 +213,7 @@ func (rd *reader) readListeners(list conf.At[[]conf.At[rawListener]]) {
 		}
 		rd.certificates(r, &raw, &l)
 		rd.clientAuth(r.In("client_auth"), w.ClientAuth, &l)
-		l.MinTLSVersion = minTLSVersion(r, w.MinTLSVersion, l.Protocol)
+		l.MinTLSVersion = minTLSVersion(r, w.MinTLSVersion, &l)
 		l.HeaderLimit = headerLimit(r.In("header_limit"), &w.HeaderLimit, l.Protocol)
 		port := w.Port.Text
 		l.Name = name(r, w.Name)
@@ -257,10 +257,12 @@ func listenerAddresses(r *conf.Reader, raw *conf.At[rawListener], used map[netip
 	return out
 }
 
+const needsTLS = "requires protocol https, not %s; a tcp listener with certificates or acme also terminates TLS"
+
 // minTLSVersion returns 0 if v is not set.
-func minTLSVersion(r *conf.Reader, v conf.Value, p Protocol) uint16 {
-	if v.Set && p != HTTPS {
-		r.Errorf(v.Pos, "min_tls_version", "requires protocol https, not %s", p)
+func minTLSVersion(r *conf.Reader, v conf.Value, l *Listener) uint16 {
+	if v.Set && !l.TerminatesTLS() {
+		r.Errorf(v.Pos, "min_tls_version", needsTLS, l.Protocol)
 	}
 	versions := map[string]uint16{"1.0": tls.VersionTLS10, "1.1": tls.VersionTLS11, "1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13}
 	return versions[conf.OneOf(r, v, "min_tls_version", "", "1.0", "1.1", "1.2", "1.3")]
@@ -288,12 +290,14 @@ func (rd *reader) addListener(r *conf.Reader, w *rawListener, l Listener, i int)
 func (rd *reader) certificates(r *conf.Reader, raw *conf.At[rawListener], l *Listener) {
 	list := raw.V.Certificates
 	l.ACME = rd.acme(r.In("acme"), &raw.V.ACME)
-	switch {
-	case l.Protocol != HTTPS && l.ACME != nil:
-		r.Errorf(raw.V.ACME.Pos, "acme", "requires protocol https, not %s", l.Protocol)
-	case l.Protocol != HTTPS && list.Set:
-		r.Errorf(list.Pos, "certificates", "require protocol https, not %s", l.Protocol)
+	switch able := l.Protocol == HTTPS || l.Protocol == TCP; {
+	case !able && l.ACME != nil:
+		r.Errorf(raw.V.ACME.Pos, "acme", needsTLS, l.Protocol)
+	case !able && list.Set:
+		r.Errorf(list.Pos, "certificates", "require protocol https, not %s; a tcp listener can also have them", l.Protocol)
 		return
+	case l.Protocol == TCP && list.Set && len(list.V) == 0 && l.ACME == nil:
+		r.Errorf(list.Pos, "certificates", "is empty: add a certificate, or remove the key to accept connections without TLS")
 	case l.Protocol == HTTPS && len(list.V) == 0 && l.ACME == nil:
 		r.Errorf(cmp.Or(list.Pos, raw.Pos), "certificates", "is required with protocol https, such as [{cert: site.pem, key: site.key}], or acme: EMAIL to obtain them from Let's Encrypt")
 	}

@@ -95,3 +95,15 @@ func (l *Loop) closeParked() {
 		starving.Add(-1)
 	}
 }
+
+// MaxFiles returns the limit of file descriptors of the process.
+func (l *Loop) MaxFiles() int { return l.maxFiles }
+
+// Unanswered returns how long nothing has been sent to the peer, including its time in the backlog of the listener.
+func (c *Conn) Unanswered() time.Duration {
+	info, err := unix.GetsockoptTCPInfo(int(c.fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(info.Last_data_sent) * time.Millisecond
+}

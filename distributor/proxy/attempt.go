@@ -85,6 +85,10 @@ func (a *attempt) moveTo(to poolRef) {
 
 // begin makes the first try. It does not take a connection that has just become free from those that wait for one.
 func (a *attempt) begin() {
+	if w := a.client.w; len(a.site.pools) > 1 && a.balancer().Hoards(int64(w.MaxFiles()/3*2), w.Now()) {
+		a.giveUp(failure{cause: causeNoResources}) // the rest is for the other pools
+		return
+	}
 	if q := a.client.w.retrying; q != nil && q == a.queue() {
 		a.wait(true)
 		return

@@ -47,7 +47,7 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued, previous []*tl
 	}
 	for i := range f.Listeners {
 		l := &f.Listeners[i]
-		if l.Protocol != config.HTTPS {
+		if !l.TerminatesTLS() {
 			continue
 		}
 		t.served[i], err = readCertificates(l, issued, previous)
@@ -55,7 +55,7 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued, previous []*tl
 			return nil, err
 		}
 		c := &tls.Config{
-			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetCertificate: weakly(t, t.served[i].of),
+			MinVersion: tls.VersionTLS12, NextProtos: applicationProtocols(f, i), GetCertificate: weakly(t, t.served[i].of),
 			// Without this, the first 128 KiB of a connection are sent in records of about 1 KiB.
 			DynamicRecordSizingDisabled: true,
 		}
@@ -70,6 +70,19 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued, previous []*tl
 		t.listeners[i] = c
 	}
 	return t, keys.from(f) // last, because it changes the keys in use
+}
+
+// applicationProtocols returns the protocols that a listener negotiates. Those of a tcp listener are the ones that its routes name.
+func applicationProtocols(f *config.File, listener int) (names []string) {
+	if f.Listeners[listener].Protocol == config.HTTPS {
+		return []string{"h2", "http/1.1"}
+	}
+	for i := range f.Routes {
+		if r := &f.Routes[i]; f.Fits(r, listener) {
+			names = append(names, r.ALPN...)
+		}
+	}
+	return names
 }
 
 // weakly returns a callback for handshakes that does not keep the data of f in memory longer than t. crypto/tls keeps the configuration of

@@ -20,6 +20,7 @@ type client struct {
 	from      netip.AddrPort
 	opened    time.Duration
 	protocol  config.Protocol // of the listener when the client connected
+	decrypts  bool            // likewise: the listener terminates TLS
 	proxied   bool            // a PROXY protocol header must come first
 	relayedTo *netip.AddrPort // local address of a connection that a replaced process relays; otherwise nil
 	relay     *relay          // non-nil after that header
@@ -39,8 +40,9 @@ type client struct {
 }
 
 func (w *worker) newClient(ln *listener, from netip.AddrPort) *client {
-	proxied := within(ln.config().ProxyFrom, from.Addr())
-	return &client{w: w, listener: ln, from: from, opened: w.Now(), protocol: ln.protocol(), proxied: proxied}
+	l := ln.config()
+	proxied := within(l.ProxyFrom, from.Addr())
+	return &client{w: w, listener: ln, from: from, opened: w.Now(), protocol: l.Protocol, decrypts: l.TerminatesTLS(), proxied: proxied}
 }
 
 // adopt starts to serve the socket, and reports whether that has succeeded.

@@ -372,6 +372,7 @@ func (d *http1Downstream) End() {
 	if d.current != nil {
 		d.current.clientLeft()
 		d.Expire(probeInterval)
+		d.dropInShortage()
 	}
 	d.resume()
 }

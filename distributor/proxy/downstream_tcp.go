@@ -39,6 +39,30 @@ func (w *worker) acceptStream(ln *listener, fd int, from netip.AddrPort) {
 	}
 }
 
+// relayDecrypted continues with a connection after its TLS handshake. It is routed after the current event, which may decrypt further
+// data: that must be kept for retries.
+func (c *client) relayDecrypted() {
+	d := &tcpDownstream{client: c}
+	c.Handle(d)
+	c.Pause()
+	c.w.FlushLater(d)
+}
+
+// Flush implements [loop.Flusher].
+func (d *tcpDownstream) Flush() {
+	defer d.Rescue()
+	switch {
+	case d.Closed():
+	case d.overLimit:
+		d.refuse(stats.ConnectionLimit)
+	default:
+		d.route(d.secure, nil)
+	}
+	if !d.routed {
+		d.forgetEarly()
+	}
+}
+
 // withinLimit closes the connection if its client has too many, or memory is short.
 func (d *tcpDownstream) withinLimit() bool {
 	if !d.w.memory.admits(d.from.Addr()) {
@@ -54,7 +78,7 @@ func (d *tcpDownstream) withinLimit() bool {
 
 // Data implements [loop.Handler].
 func (d *tcpDownstream) Data(b []byte) {
-	if d.routed { // it was read together with the data of other connections, before the pause
+	if d.routed || d.decrypts { // it was read before the pause
 		d.early = d.w.Hold(d.early, b)
 		return
 	}
@@ -106,12 +130,16 @@ func (d *tcpDownstream) describe(h *hello, withoutTLS bool) {
 	if h != nil {
 		q.ServerName, q.ALPN = h.name, h
 	}
+	q.Decrypted = d.decrypts
+	if d.decrypts {
+		q.Certificate = d.certificate
+	}
 }
 
 // route selects the pool of the connection, and connects to one of its servers. early is the data so far.
 func (d *tcpDownstream) route(h *hello, early []byte) {
 	d.describe(h, false)
-	d.passthrough = h != nil
+	d.passthrough = h != nil && !d.decrypts
 	index, why := d.listener.site.routes.Match(&d.w.query)
 	if index >= 0 {
 		d.forward(index, early)
@@ -237,7 +265,7 @@ func (d *tcpDownstream) forgetEarly() {
 
 // End implements [loop.Handler].
 func (d *tcpDownstream) End() {
-	if d.routed {
+	if d.routed || d.decrypts {
 		d.ended = true // forwarded to the server later
 		return
 	}

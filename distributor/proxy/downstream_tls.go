@@ -9,7 +9,7 @@ import (
 	"github.com/drover-lb/drover/internal/gossip/outcome"
 )
 
-// tlsDownstream is the handler of an HTTPS client until the end of the TLS handshake.
+// tlsDownstream is the handler of a client until the end of the TLS handshake.
 type tlsDownstream struct {
 	*client
 	input input    // the PROXY protocol header
@@ -62,6 +62,10 @@ func (d *tlsDownstream) handshakeEnded(state tls.ConnectionState, err error) {
 	c.secure.requested = rules.ClientAuthFor(c.secure.name) != nil
 	if !c.admissible() { // the configuration has changed during the handshake
 		c.Close()
+		return
+	}
+	if !c.protocol.Requests() {
+		c.relayDecrypted()
 		return
 	}
 	if state.NegotiatedProtocol == "h2" {

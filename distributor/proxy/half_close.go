@@ -25,3 +25,19 @@ func (d *http1Downstream) probe() {
 		x.trip.abandon()
 	}
 }
+
+// dropInShortage ends the request of a client that has closed its side after waiting, if others wait for its file descriptors. The backlog
+// of the listener is then a queue like that of a pool.
+func (d *http1Downstream) dropInShortage() {
+	x := d.current
+	if !d.w.Starved() || x.trip.up == nil || x.responding {
+		return
+	}
+	waited := d.w.Now() - x.trip.dialed
+	if x.trip.dialed-d.opened < queueInterval { // the request has arrived with its connection
+		waited = d.Unanswered()
+	}
+	if waited >= halfClosedWait {
+		x.roundTripFailed(failure{cause: causeNoResources})
+	}
+}

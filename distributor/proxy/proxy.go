@@ -137,12 +137,12 @@ func (w *worker) open(fresh []*loop.Listener) error {
 		ln := &listener{Listener: opened}
 		w.listeners[ln.Address] = ln
 		if err := w.Serve(opened, func(_ *loop.Loop, fd int, from netip.AddrPort) {
-			switch ln.protocol() {
-			case config.HTTP:
-				w.accept(ln, fd, from)
-			case config.HTTPS:
+			switch l := ln.config(); {
+			case l.TerminatesTLS():
 				w.acceptTLS(ln, fd, from)
-			case config.TLS, config.TCP:
+			case l.Protocol == config.HTTP:
+				w.accept(ln, fd, from)
+			default:
 				w.acceptStream(ln, fd, from)
 			}
 		}); err != nil {

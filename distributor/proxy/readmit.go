@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/http2"
 	"github.com/drover-lb/drover/distributor/internal/clientcert"
 	"github.com/drover-lb/drover/distributor/loop"
@@ -70,6 +71,9 @@ func (c *client) admissible() bool {
 		peer = c.relay.peer
 	}
 	if c.listener.site != c.w.site || l.Protocol != c.protocol || within(l.ProxyFrom, peer) != (c.proxied || c.relay != nil) {
+		return false
+	}
+	if l.Protocol == config.TCP && l.TerminatesTLS() != c.decrypts {
 		return false
 	}
 	return c.secure == nil || c.secure.version >= l.MinTLSVersion && c.verifyCertificate()
@@ -144,7 +148,8 @@ func (d *tlsDownstream) dismiss() { d.End() }
 // dismiss implements [downstreamHandler].
 func (d *tcpDownstream) dismiss() {
 	if !d.routed {
-		d.End()
+		d.input.forget(d.w.Loop)
+		d.Close()
 	}
 }
 

@@ -38,7 +38,7 @@ func (e *entry) listens(l int) bool {
 // request's path.
 func (e *entry) mismatch(r *Request, path []byte) Condition {
 	switch {
-	case len(r.Method) == 0 && e.OfRequests():
+	case len(r.Method) == 0 && !e.FitsConnections(r.Decrypted):
 		return OnRequests
 	case len(e.Hosts) > 0 && !anyHost(e.Hosts, r.host):
 		return Host

@@ -17,6 +17,8 @@ type Request struct {
 	Certificate ClientCertificate
 	// WithoutTLS marks a connection to a tls listener that does not begin with a ClientHello.
 	WithoutTLS bool
+	// Decrypted marks a connection to a tcp listener that terminates TLS.
+	Decrypted bool
 
 	Method []byte
 	Target []byte // as received: origin, absolute or asterisk form

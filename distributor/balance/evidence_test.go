@@ -1,0 +1,194 @@
+package balance
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/distributor/config"
+)
+
+// traffic sends 100 requests per second at random times to a pool of four servers with default settings.
+type traffic struct {
+	*Pool
+	picker    *Picker
+	rng       *rand.Rand
+	now       time.Duration
+	ejections int
+}
+
+func newTraffic(kind config.Balance) *traffic {
+	c := pool(kind, 1, 1, 1, 1)
+	c.AdaptiveEjection, c.Timeout = true, time.Minute
+	x := &traffic{Pool: New(c, nil), rng: rand.New(rand.NewPCG(1, 2))}
+	x.picker, x.Ejected = x.Picker(), func(int, time.Duration) { x.ejections++ }
+	x.run(time.Second, Refused, nothing)
+	return x
+}
+
+func nothing(int, Origin) bool { return false }
+
+// run returns the number of requests of each server. There are three clients and three URLs.
+func (x *traffic) run(d time.Duration, f Fault, fails func(server int, o Origin) bool) (got [4]int) {
+	for end := x.now + d; x.now < end; {
+		x.now += 1 + time.Duration(x.rng.ExpFloat64()*float64(10*time.Millisecond))
+		url := x.rng.Uint32N(3)
+		a := Attempt{Origin{x.rng.Uint32N(3), url, url}, x.now}
+		i, _ := x.picker.Pick(x.now, x.rng.Uint64(), x.rng.Uint64(), -1)
+		got[i]++
+		if fails(i, a.Origin) {
+			x.Fail(i, f, a, x.now)
+		} else {
+			x.Answered(i, a, x.now)
+		}
+		x.Done(i, Ended, x.now)
+	}
+	return got
+}
+
+func TestOneClientOrURLEjectsNothing(t *testing.T) {
+	for _, kind := range kinds {
+		for part := range len(Origin{}) {
+			x := newTraffic(kind)
+			x.run(time.Minute, Unanswered, func(_ int, o Origin) bool { return o[part] == 0 })
+			if x.ejections > 0 {
+				t.Errorf("%s, part %d of the origin: %d ejections", kind, part, x.ejections)
+			}
+		}
+	}
+}
+
+func TestEjectionEndsWithItsCause(t *testing.T) {
+	const slow = 11 * time.Second
+	for _, kind := range kinds {
+		for f, within := range map[Fault]time.Duration{Refused: time.Second, Unreachable: slow, Unanswered: slow, Doubtful: slow} {
+			x := newTraffic(kind)
+			got := x.run(5*time.Minute, f, func(i int, _ Origin) bool { return i > 0 })
+			if most := slices.Max(got[1:]); most > 700 || f != Refused && most > 100 {
+				t.Errorf("%s, fault %d: three servers that answer nothing got %v", kind, f, got)
+			}
+			x.run(within, f, nothing)
+			if got := x.run(time.Second, f, nothing); slices.Min(got[:]) < 10 {
+				t.Errorf("%s, fault %d: %s after their recovery, the servers got %v", kind, f, within, got)
+			}
+		}
+	}
+}
+
+func TestFloorProtectsServersThatAnswer(t *testing.T) {
+	for minServers, want := range map[int]int{0: 2, 3: 3} {
+		x := newTraffic(config.RoundRobin)
+		x.config.MinServers = minServers
+		x.run(time.Minute, Unanswered, func(int, Origin) bool {
+			if n := len(x.usable.Load().servers); n < want {
+				t.Fatalf("min_servers %d: %d servers are left after %s", minServers, n, x.now)
+			}
+			return x.rng.IntN(2) == 0
+		})
+		if x.ejections == 0 {
+			t.Errorf("min_servers %d: no server was ejected above the floor", minServers)
+		}
+	}
+}
+
+func TestClientsThatGiveUpOnAllServersEjectNone(t *testing.T) {
+	x := newTraffic(config.LeastConn)
+	x.run(time.Minute, Doubtful, func(int, Origin) bool { return true })
+	if x.ejections > 0 {
+		t.Errorf("%d ejections", x.ejections)
+	}
+}
+
+func TestQuietServerKeepsTheSessionsOfOthers(t *testing.T) {
+	x, now := newTraffic(config.LeastConn), time.Hour
+	failing, other, third := Origin{7, 7, 7}, Origin{8, 8, 8}, Origin{9, 9, 9}
+	for range 6 {
+		x.Fail(0, Unanswered, Attempt{failing, now}, now)
+	}
+	if x.picker.KeepFor(now, 0, failing) != Down || x.picker.KeepFor(now, 0, other) != Picked {
+		t.Error("only the session of the failing client must move")
+	}
+	x.Fail(0, Unanswered, Attempt{other, now}, now)
+	if x.picker.KeepFor(now, 0, third) != Down {
+		t.Error("the server keeps its sessions although it fails everybody")
+	}
+}
+
+func TestServerThatFailsFastGetsOnlyItsShare(t *testing.T) {
+	for _, kind := range kinds {
+		for _, limit := range []int{0, 4} {
+			c := pool(kind, 1, 1)
+			c.Servers[1].MaxConnections = limit
+			p, rng, failed := New(c, nil), rand.New(rand.NewPCG(1, 2)), 0
+			k, queue := p.Picker(), p.Picker()
+			queue.Queued = true
+			for range 1000 {
+				i, outcome := k.Pick(0, rng.Uint64(), rng.Uint64(), -1)
+				if outcome == Full {
+					i, _ = queue.Pick(0, rng.Uint64(), rng.Uint64(), -1)
+				}
+				if i == 0 {
+					failed++
+					p.Rate(0, true)
+					p.Done(0, Ended, 0)
+				}
+			}
+			if failed < 440 || failed > 560 {
+				t.Errorf("%s, max_connections %d: it got %d of 1,000 requests", kind, limit, failed)
+			}
+		}
+	}
+}
+
+func TestRoundRobinStartsAnywhere(t *testing.T) {
+	p, rng := New(pool(config.RoundRobin, 1, 1, 2), nil), rand.New(rand.NewPCG(1, 2))
+	var got [3]int
+	for range 1000 {
+		got[pick(t, p.Picker(), 0, rng.Uint64(), 0)]++
+	}
+	if min(got[0], got[1], got[2]/2) < 210 {
+		t.Errorf("the first requests after reloads went to %v", got)
+	}
+}
+
+func TestOnlyTheBeginningOfAnOutageIsBridged(t *testing.T) {
+	const began = 1000 * time.Hour
+	p := New(pool(config.LeastConn, 1), nil)
+	if first, later := p.Outage(began), p.Outage(began+time.Minute); first != began+BridgeTime || later != first {
+		t.Errorf("requests wait until %s and %s", first, later)
+	}
+	p.Accepted(0, 2*began)
+	if until := p.Outage(3 * began); until != 3*began+BridgeTime {
+		t.Errorf("in the next outage, they wait until %s", until)
+	}
+	p.Accepted(0, 4*began)
+	p.SetUp(0, false)
+	if until := p.Outage(5 * began); until > began {
+		t.Errorf("long after the checks have failed, they wait until %s", until)
+	}
+	p.config.FailClosed = true
+	if until := p.Outage(0); until != 0 {
+		t.Errorf("with fail_closed, they wait until %s", until)
+	}
+}
+
+func TestOnlyUnansweredRequestsHoardDescriptors(t *testing.T) {
+	p := New(pool(config.LeastConn, 1), nil)
+	picked(p.Picker(), 0, 100)
+	p.Answered(0, Attempt{}, time.Second)
+	quiet := p.Hoards(100, time.Hour)
+	picked(p.Picker(), 0, 51)
+	if busy, hung := p.Hoards(100, time.Second), p.Hoards(100, time.Hour); quiet || busy || !hung {
+		t.Errorf("with idle tunnels: %t; busy: %t; hung: %t", quiet, busy, hung)
+	}
+}
+
+func TestWaitingRequestsSpreadAfterAJointRestart(t *testing.T) {
+	x := newTraffic(config.RoundRobin)
+	x.run(time.Second, Refused, func(int, Origin) bool { return true })
+	x.Accepted(0, x.now)
+	if got := picked(x.picker, x.now, 100); got[0] != 25 {
+		t.Errorf("got %v", got)
+	}
+}
