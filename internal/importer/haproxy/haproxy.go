@@ -43,6 +43,7 @@ func Read(path string) (*site.Site, error) {
 	}
 	t.settings()
 	t.site.Resolve()
+	noteDefaults(t.site)
 	t.noteRest()
 	return t.site, nil
 }
@@ -92,9 +93,6 @@ func (t *translator) listener(b *bind) {
 		limits: map[*line]bool{}}
 	l := &site.Listener{Addresses: []string{b.address}, Port: b.port, Protocol: site.TCP, From: []*site.Section{s.notes}, By: b.st}
 	causes := slices.Concat(t.closedAll, b.causes, t.frontendSettings(l))
-	if b.ssl && !t.http {
-		causes = append(causes, site.Cause{By: b.st, Err: errors.New("a distributor decrypts only HTTP; let the servers terminate TLS")})
-	}
 	if causes != nil {
 		t.site.CloseListener(l, causes...)
 		return
@@ -103,6 +101,10 @@ func (t *translator) listener(b *bind) {
 		l.Rules = t.byHostSpelling()
 	} else if l.Rules = t.helloRules(); t.readsHello {
 		l.Protocol, l.Plain = site.TLS, t.frontendRules(state{})
+	}
+	if b.ssl && l.Protocol == site.TLS {
+		t.site.CloseListener(l, site.Cause{By: b.st, Err: errors.New("decrypted data is not inspected; use ssl_fc_sni")})
+		return
 	}
 	l.Ambiguities = t.ambiguities
 	if b.strictSNI {
@@ -142,7 +144,12 @@ func (t *translator) frontendSettings(l *site.Listener) []site.Cause {
 		t.idleTimeout(t.front, "client")
 	}
 	if b.ssl {
-		l.Protocol, l.Certificates, l.MinTLSVersion, l.ClientAuth = site.HTTPS, b.certificates, b.minVersion, b.clientAuth()
+		l.Certificates, l.MinTLSVersion, l.ClientAuth = b.certificates, b.minVersion, b.clientAuth()
+		if t.http {
+			l.Protocol = site.HTTPS
+		} else if slices.Contains(b.words, "alpn") {
+			b.st.Approximate("no protocol is negotiated; add alpn to the routes if all clients offer one")
+		}
 	}
 	return r.finish(backendOnly)
 }

@@ -29,13 +29,14 @@ var harmless = site.NewKeywords(map[string]string{
 		"http-reuse max-keep-alive-queue noevports nokqueue noktls limited-quic harden.reject-privileged-ports.quic hash-preserve-affinity " +
 		"max-session-srv-conns pp2-never-send-local h2-workaround-bogus-websocket-clients profiling.* httpclient.* " +
 		"timeout:client-fin timeout:server-fin timeout:tarpit " +
-		"timeout:client-hs clitcpka-* srvtcpka-* option:tcpka option:clitcpka option:srvtcpka option:splice-* option:tcp-smart-* " +
+		"timeout:client-hs option:splice-* option:tcp-smart-* " +
 		"option:nolinger option:abortonclose option:prefer-last-server option:http-no-delay option:http-buffer-request " +
 		"option:http-use-htx option:idle-close-on-response option:independent-streams option:independant-streams " +
 		"option:http-ignore-probes": "tunes HAProxy",
 	"log log-* error-log-format capture declare unique-id-format option:httplog option:httpslog option:tcplog option:dontlog* " +
 		"option:logasap option:log-* option:socket-stats option:contstats": "requests are logged to the journal, in the distributor's format",
 	"option:http-server-close option:http-keep-alive option:httpclose option:forceclose option:http-pretend-keepalive": "connections are kept",
+	"clitcpka-* srvtcpka-* option:tcpka option:clitcpka option:srvtcpka":                                               "TCP keepalive is always on",
 	"option:redispatch": "a request is sent to another server if one cannot be reached",
 	"timeout:client timeout:http-request timeout:http-keep-alive timeout:tunnel": "",
 	"server-state-* load-server-state-from-file":                                 "a reload keeps the state of servers",

@@ -40,6 +40,9 @@ func (t *translator) backend(b *section, only string) backend {
 	t.persistence(r, &p)
 	keepSessions(r, servers, &p)
 	t.poolOptions(r, &p)
+	if !slices.ContainsFunc(servers, func(s server) bool { return s.has("observe") }) {
+		p.MaxFails = new(0) // only checks take a server out of service
+	}
 	out := backend{pages: t.errorPages(r)}
 	for _, page := range t.pages {
 		if !slices.ContainsFunc(out.pages, func(f site.Field) bool { return f.Name == page.Name }) {
@@ -68,6 +71,12 @@ func (t *translator) poolOptions(r *reader, p *site.Pool) {
 	r.takeAll("tcp-response", "inspect-delay")
 	p.ConnectTimeout = r.take("timeout", "connect").timeoutUpTo(site.MaxConnectTimeout)
 	p.QueueTimeout = r.take("timeout", "queue").timeout()
+	if p.QueueTimeout == 0 && slices.ContainsFunc(p.Servers, func(s site.Server) bool { return s.MaxConnections > 0 }) {
+		p.QueueTimeout = p.ConnectTimeout // HAProxy's default
+	}
+	if t.http && cmp.Or(r.option("http-buffer-request"), t.front.option("http-buffer-request")) != nil {
+		t.site.AddCaveat("request bodies are streamed despite option http-buffer-request; buffer_requests of a pool collects up to 16 MiB")
+	}
 	if server := r.take("timeout", "server"); t.http {
 		p.Timeout = server.timeout()
 		t.idle = append(t.idle, r.last("timeout", "tunnel"))

@@ -191,7 +191,7 @@ func (t *translator) matchVariable(name string, s state, fold bool, values []sit
 	case "remote_addr":
 		return anyOf(exact, t.testAddress)
 	case "ssl_preread_server_name", "ssl_server_name":
-		if s.plain {
+		if s.plain && (name != "ssl_server_name" || !t.socket.ssl) {
 			return matchText("", values)
 		}
 		return testServerName(exact, fold).Or(site.HasServerName.Not().And(matchText("", values)))

@@ -25,7 +25,7 @@ var harmless = site.NewKeywords(map[string]string{
 		"limit_req_log_level limit_conn_log_level limit_conn_status keepalive_min_timeout proxy_send_lowat ssl_certificate_cache " +
 		"ssl_object_cache_inheritable google_perftools_profiles": "tunes nginx",
 	"client_body_buffer_size client_body_temp_path client_body_in_* proxy_buffering proxy_buffers proxy_busy_buffers_size " +
-		"proxy_temp_* proxy_max_temp_file_size proxy_request_buffering chunked_transfer_encoding": "bodies are streamed",
+		"proxy_temp_* proxy_max_temp_file_size proxy_request_buffering chunked_transfer_encoding": "only requests are buffered, in memory",
 	"proxy_buffer_size": "headers can have 64 KiB",
 	"client_header_timeout client_body_timeout send_timeout keepalive_timeout": "",
 	"server_tokens":      "a distributor does not send its version",

@@ -24,6 +24,7 @@ func Read(path string) (*site.Site, error) {
 	t.translate(stream, true)
 	t.timeouts(http)
 	t.site.Resolve()
+	noteDefaults(t.site)
 	t.noteRest(list)
 	return t.site, nil
 }

@@ -17,6 +17,7 @@ type target struct {
 	*directive
 	prefix            string // of the related directives: "proxy_" or "grpc_"
 	scheme, host, uri string
+	stream            bool // it gets connections instead of requests
 }
 
 var defaultPorts = map[string]string{"http": "80", "https": "443", "grpc": "80", "grpcs": "443"}

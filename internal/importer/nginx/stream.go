@@ -14,12 +14,16 @@ func (t *translator) streamListener(l *site.Listener) []site.Cause {
 	switch {
 	case len(x.servers) > 1:
 		return []site.Cause{{By: x.servers[1].st, Err: errors.New("several servers listen on this address")}}
-	case x.ssl:
-		return []site.Cause{{By: x.by, Err: errors.New("a distributor decrypts only HTTP; let the servers terminate TLS")}}
+	case x.ssl && s.scope.on("ssl_preread"):
+		return []site.Cause{{By: x.by, Err: errors.New("a listener either terminates TLS or passes it through; remove ssl or ssl_preread")}}
 	case pass == nil:
 		return []site.Cause{{By: s.st, Err: errors.New("the server has no proxy_pass")}}
 	}
-	t.server, t.budget, l.Protocol = s, maxSteps, site.TCP
+	t.server, t.budget = s, maxSteps
+	if x.ssl {
+		t.tls(l)
+	}
+	l.Protocol = site.TCP
 	t.clients(l)
 	t.connectionLimit(l)
 	if s.causes != nil {
@@ -43,7 +47,7 @@ func (t *translator) connections(pass *directive, s state) site.Rules {
 	}
 	return t.bind(pass.arg(0), s, func(s state) site.Rules {
 		l := t.newLeaf(s)
-		to := target{directive: l.take("proxy_pass"), prefix: "proxy_", scheme: "http", host: t.expand(pass.arg(0), s)}
+		to := target{directive: l.take("proxy_pass"), prefix: "proxy_", scheme: "http", host: t.expand(pass.arg(0), s), stream: true}
 		if to.host == "" { // nginx closes the connection
 			return site.Do(site.Action{Settings: site.Settings{Answer: &site.Answer{Status: 502}}})
 		}

@@ -1,6 +1,11 @@
 package site
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/drover-lb/drover/distributor/config"
+)
 
 // AddCaveat records a difference that no directive causes.
 func (s *Site) AddCaveat(text string) {
@@ -12,9 +17,23 @@ func (s *Site) AddCaveat(text string) {
 // MappedAddresses is the caveat for an IPv6 socket that also accepts IPv4 connections.
 const MappedAddresses = "the addresses of IPv4 clients no longer have the prefix ::ffff: in header fields and logs"
 
+// KeepAliveCaveat is the caveat for TCP keepalive, which is optional in the old proxies.
+const KeepAliveCaveat = "clients and tunnels always have TCP keepalive, which detects a vanished peer within 2m"
+
+// DefaultTimeouts describes the timeouts of a distributor whose file sets none.
+func DefaultTimeouts() string {
+	t := &config.DefaultTimeouts
+	return fmt.Sprintf("connect %s, server %s, request %s, client %s, keep_alive %s, tunnel %s",
+		FormatDuration(config.DefaultConnectTimeout), FormatDuration(config.DefaultTimeout), FormatDuration(t.Request),
+		FormatDuration(t.Client), FormatDuration(t.KeepAlive), FormatDuration(t.Tunnel))
+}
+
+// ServesRequests reports whether the site has an HTTP or HTTPS listener.
+func (s *Site) ServesRequests() bool { return slices.ContainsFunc(s.Listeners, (*Listener).requests) }
+
 // Caveats returns the differences between the programs that affect this site. Unlike notes, they leave the translation exact.
 func (s *Site) Caveats() (out []string) {
-	if slices.ContainsFunc(s.Listeners, (*Listener).requests) {
+	if s.ServesRequests() {
 		out = append(out, "a header that is too large gets 431; the limit can be 1 KiB lower than before, and is at most 64 KiB and 256 fields",
 			"paths that begin with // and other ambiguous requests get 400")
 	}

@@ -31,6 +31,7 @@ type PoolSettings struct {
 	MaxTTL           time.Duration `yaml:"max_ttl"`
 	SendProxy        string        `yaml:"send_proxy"`
 	LenientResponses bool          `yaml:"lenient_responses"`
+	BufferRequests   bool          `yaml:"buffer_requests"`
 	FailClosed       bool          `yaml:"fail_closed"`
 	CloseWhenDown    bool          `yaml:"close_when_down"`
 	Backups          string        `yaml:"backups"`

@@ -36,12 +36,13 @@ listeners:
     request_headers: {set: {Host: '127.0.0.1:9181'}, remove: Authorization}
 pools:
   # testdata/site.cfg:57: backend letsencrypt
-  - {name: letsencrypt, balance: roundrobin, timeout: 50s, connect_timeout: 5s, real_servers: ['127.0.0.1:8888']}
+  - {name: letsencrypt, balance: roundrobin, timeout: 50s, connect_timeout: 5s, max_fails: 0, real_servers: ['127.0.0.1:8888']}
   # testdata/site.cfg:60: backend admin
   - name: admin
     balance: roundrobin
     timeout: 50s
     connect_timeout: 5s
+    max_fails: 0
     fail_closed: true
     checks: [{type: tcp, interval: 2s, fast_interval: 2s, timeout: 2s}]
     real_servers: ['10.0.0.5:8080']
@@ -50,16 +51,19 @@ pools:
     balance: roundrobin
     timeout: 50s
     connect_timeout: 5s
+    max_fails: 0
     fail_closed: true
     checks: [{type: http, method: HEAD, status: 200-399, interval: 2s, fast_interval: 2s, timeout: 2s, fall: 5}]
     real_servers: ['10.0.0.21:80']
   # testdata/site.cfg:71: backend canary
-  - {name: canary, balance: roundrobin, timeout: 50s, connect_timeout: 5s, real_servers: ['10.0.0.9:8080']}
+  - {name: canary, balance: roundrobin, timeout: 50s, connect_timeout: 5s, max_fails: 0, real_servers: ['10.0.0.9:8080']}
   # testdata/site.cfg:74: backend web
   - name: web
     sticky: {cookie: SERVERID, secure: true, drain_timeout: 30m}
     timeout: 50s
     connect_timeout: 5s
+    queue_timeout: 5s
+    max_fails: 0
     fail_closed: true
     checks: [{type: http, uri: /health, host: www.example.com, status: 200, interval: 3s, fast_interval: 3s, timeout: 3s}]
     real_servers: [{address: '10.0.0.11:8080', max_connections: 200}, {address: '10.0.0.12:8080', max_connections: 200, backup: true}]
@@ -68,6 +72,7 @@ pools:
     balance: roundrobin
     timeout: 50s
     connect_timeout: 5s
+    max_fails: 0
     fail_closed: true
     checks: [{type: http, uri: /ready, status: 100-499, interval: 2s, fast_interval: 2s, timeout: 2s}]
     real_servers: ['10.0.0.31:3000']

@@ -1,0 +1,27 @@
+package nginx
+
+import (
+	"slices"
+
+	"github.com/drover-lb/drover/internal/importer/site"
+)
+
+// noteDefaults reports the defaults of nginx that the translation does not reproduce.
+func noteDefaults(s *site.Site) {
+	if len(s.Pools) == 0 {
+		return
+	}
+	if slices.ContainsFunc(s.Pools, func(p *site.Pool) bool { return p.BufferRequests }) {
+		s.AddCaveat("request bodies are buffered in memory, up to 16 MiB: a larger one is streamed, or gets 413 if it has no Content-Length")
+	}
+	if s.ServesRequests() {
+		s.AddCaveat("responses are not buffered, so a slow client occupies its server during a large download")
+		s.AddCaveat("connections to servers are reused even without keepalive, and closed after 30s without a request")
+	}
+	s.AddCaveat("retries: up to three servers are tried, for up to 2s if all refuse; nginx also repeats requests that a server has received")
+	if slices.ContainsFunc(s.Pools, func(p *site.Pool) bool { return len(p.Servers) > 1 && (p.MaxFails == nil || *p.MaxFails > 0) }) {
+		s.AddCaveat("by default, a server is ejected after 3 consecutive failures until it works again; nginx ejects it after 1, for 10s")
+	}
+	s.AddCaveat("default timeouts: " + site.DefaultTimeouts() + "; nginx has 60s, but 75s between requests and 10m in stream")
+	s.AddCaveat(site.KeepAliveCaveat)
+}
