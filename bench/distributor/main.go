@@ -140,6 +140,11 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) error {
 		return fmt.Errorf("passthrough: %w", err)
 	}
 	done = append(done, more...)
+	more, err = r.measureRecovery(ctx, o, stdout)
+	if err != nil {
+		return err
+	}
+	done = append(done, more...)
 	if len(done) == 0 {
 		return errors.New("no table matches --only")
 	}

@@ -34,6 +34,7 @@ type proxy struct {
 	own     bool
 	log     string // path of the access log, which is also its standard output
 	command []string
+	files   int // limit of file descriptors; 0: that of this process
 	process *os.Process
 
 	comparedWith *proxy // for another version of Drover: the first one, with the same engine
@@ -133,7 +134,7 @@ func (r *rig) startServers(ctx context.Context, o options) ([]string, error) {
 	if err := os.WriteFile(file, []byte(back), 0o644); err != nil {
 		return nil, err
 	}
-	if r.back, err = r.start([]string{o.nginx[0], "-p", r.dir, "-e", filepath.Join(r.dir, "back.log"), "-c", file}, nil); err != nil {
+	if r.back, err = r.start([]string{o.nginx[0], "-p", r.dir, "-e", filepath.Join(r.dir, "back.log"), "-c", file}, nil, 0); err != nil {
 		return nil, err
 	}
 	g, app := r.generator, strconv.Itoa(ports[0])
@@ -196,8 +197,8 @@ func freePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
-// start starts a command without privileges that ends with this program.
-func (r *rig) start(command []string, stdout io.Writer) (*os.Process, error) {
+// start starts a command without privileges that ends with this program. files is as in [proxy].
+func (r *rig) start(command []string, stdout io.Writer, files int) (*os.Process, error) {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stdout, cmd.Stderr = stdout, r.stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
@@ -207,6 +208,10 @@ func (r *rig) start(command []string, stdout io.Writer) (*os.Process, error) {
 	}
 	defer program.Close()
 	cmd.Path, cmd.ExtraFiles = "/proc/self/fd/3", []*os.File{program}
+	if files > 0 {
+		cmd.Args = append([]string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, files), cmd.Path}, command[1:]...)
+		cmd.Path = "/bin/sh"
+	}
 	if err := dropPrivileges(cmd, r.dir); err != nil {
 		return nil, err
 	}
@@ -225,7 +230,7 @@ func (r *rig) restart(ctx context.Context, p *proxy) (err error) {
 	}
 	defer log.Close()
 	err = r.cpus.onProxyCPUs(func() (err error) {
-		p.process, err = r.start(p.command, log)
+		p.process, err = r.start(p.command, log, p.files)
 		return err
 	})
 	if err != nil {

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+const (
+	poolSize      = 4
+	usualPatience = 3 * time.Second
+)
+
+// event is a disturbance of a pool, with the load during it.
+type event struct {
+	name     string
+	rate     float64 // clients per second
+	length   time.Duration
+	patience time.Duration // of clients
+	work     time.Duration // for one request
+	hold     time.Duration // how long a WebSocket stays open
+	workers  int           // of each server
+	limit    int           // of connections to each server; 0: none
+	files    int           // limit of the proxy's file descriptors; 0: none
+	bad      float64       // share of the requests for badPath, which are not counted
+	disturb  func([]*application) error
+}
+
+func events() []event {
+	usual := func(name string, disturb func([]*application) error) event {
+		return event{name: "recovery-" + name, rate: 40, length: 15 * time.Second, patience: usualPatience, work: 100 * time.Millisecond,
+			hold: time.Second, workers: 3, disturb: disturb}
+	}
+	one := func(c condition) func([]*application) error {
+		return func(all []*application) error {
+			all[0].suffer(c, 10*time.Second)
+			return nil
+		}
+	}
+	overload := func(name string, patience time.Duration) event {
+		e := usual(name, nil)
+		e.rate, e.length, e.patience, e.work, e.hold, e.workers, e.limit = 32, 25*time.Second, patience, time.Second/2, 0, 2, 2
+		return e
+	}
+	badURL, descriptors := usual("bad-url", nil), usual("descriptors", nil)
+	badURL.bad = 0.2
+	unlimited := overload("overload-unlimited", usualPatience)
+	unlimited.limit = 0
+	descriptors.files, descriptors.work, descriptors.hold, descriptors.workers = 256, time.Second/2, 0, 1000
+	descriptors.rate = 60
+	descriptors.disturb = func(all []*application) error { // the waiting clients need more descriptors than there are
+		for _, a := range all {
+			go a.suffer(hanging, 5*time.Second)
+		}
+		return nil
+	}
+	return []event{
+		usual("rolling", restartInTurn),
+		usual("joint", func(all []*application) error { return restartTogether(all, 1500*time.Millisecond) }),
+		usual("hung", one(hanging)),
+		usual("slow", one(slowed)),
+		usual("failing", one(failing)),
+		usual("dropping", one(dropping)),
+		badURL,
+		overload("overload", usualPatience),
+		overload("overload-patient", 10*time.Second),
+		unlimited,
+		descriptors,
+	}
+}
+
+func restartInTurn(all []*application) error {
+	for i := range all {
+		if err := restartTogether(all[i:i+1], 2*time.Second); err != nil {
+			return err
+		}
+		time.Sleep(time.Second)
+	}
+	return nil
+}
+
+func restartTogether(all []*application, pause time.Duration) error {
+	for _, a := range all {
+		a.stop()
+	}
+	time.Sleep(pause)
+	for _, a := range all {
+		if err := a.start(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// capacity returns how many requests the pool can serve during the event.
+func (e *event) capacity() float64 {
+	return float64(poolSize*e.workers) * float64(e.length) / float64(e.work)
+}
+
+// configurations returns the configurations for the event. The servers of a proxy listen on the number of its unused HTTPS port. HAProxy
+// has leastconn and nginx round robin, so that each event meets the method that suits it. nginx has no checks and no queue.
+func (e *event) configurations(checks bool, host func(server int) string) configurations {
+	each := func(format string) string {
+		var b strings.Builder
+		for i := range poolSize {
+			fmt.Fprintf(&b, format, host(i)+":${https}", e.limit)
+		}
+		return b.String()
+	}
+	var haproxyChecks, droverChecks string
+	if checks {
+		haproxyChecks = "  option httpchk GET /health\n  default-server check inter 1s fall 2 rise 2\n"
+		droverChecks = "checks: {type: http, uri: /health, interval: 1s, fast_interval: 1s, timeout: 1s, fall: 2, rise: 2}, "
+	}
+	global := "global\n  nbthread ${threads}\n"
+	if e.files == 0 { // otherwise HAProxy derives it from the limit
+		global += "  maxconn 1000\n"
+	}
+	return configurations{
+		haproxy: global + strings.Replace(haproxyDefaults, "  option splice-response\n", "  option redispatch\n", 1) +
+			"listen web\n  bind 127.0.0.1:${http} backlog 4096\n  balance leastconn\n" + haproxyChecks + each("  server %[1]s %[1]s maxconn %d\n"),
+		nginx: `
+  upstream app { zone app 1m; ` + each("server %s max_conns=%d; ") + `keepalive 16; }
+  map $http_upgrade $hop { default upgrade; "" ""; }
+  proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $hop; proxy_next_upstream error;
+  server { listen 127.0.0.1:${http} backlog=4096; location / { proxy_pass http://app; } }`,
+		drover: `distributor: {threads: ${threads}, socket: "", engine: ${engine}}
+http: {listen: ""}
+timeouts: {drain: 0s}
+listeners: [{address: 127.0.0.1, port: ${http}}]
+routes: [{pool: app}]
+pools: [{name: app, ` + droverChecks + "real_servers: [" + each(`{address: "%s", max_connections: %d}, `) + "]}]\n",
+	}
+}
