@@ -7,7 +7,7 @@ func init() {
 		{"distributor/stats", []string{"distributor/config", "distributor/route", "internal/observe/requestwatch"}, "a leaf: counters"},
 		{"internal/observe/requestwatch", []string{"internal/admin", "internal/plaintext"}, "pure: outcomes of requests in, problems out"},
 		{"distributor/accesslog", nil, "a leaf: records in, lines out"},
-		{"distributor/balance", []string{"distributor/config"}, "pure: which server of a pool a request gets"},
+		{"distributor/balance", []string{"distributor/config", "internal/floor"}, "pure: which server of a pool a request gets"},
 		{"distributor/acme", []string{"distributor/config", "internal/host/atomicfile", "internal/certfile", "internal/plaintext",
 			"internal/host/program"}, "orders certificates; its caller provides access to listeners and other distributors"},
 		{"distributor/internal/clientcert", []string{"distributor/config", "internal/plaintext"},
