@@ -31,7 +31,7 @@ func (d *announcement) due() time.Time { return d.set.Add(announceAt[d.step]) }
 
 // gossipsLocked reports whether a record is gossiped.
 func (n *Node) gossipsLocked(id recordID) bool {
-	if n.alive.Load() <= manyMembers || n.directors == 0 || id.key == leavingKey {
+	if n.alive.Load() <= manyMembers || n.directors == 0 || id.key == leavingKey || id.key == forgottenKey {
 		return true
 	}
 	if id.node == n.opt.Name {

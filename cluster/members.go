@@ -262,6 +262,8 @@ func (g gossip) NotifyConflict(existing, other *memberlist.Node) {
 		if meta.start < n.start || meta.start == n.start && second.Compare(first) < 0 {
 			first, second, secondStart, muted = second, first, n.start, true
 			n.mutedUntil = now.Add(4 * n.opt.Timing.ReconnectInterval) // join repeats the exchange before that
+			clear(n.announcements)                                     // nodes that have not seen the conflict would accept these records
+			n.gossiped.Reset()
 		}
 	} else if m := n.members[existing.Name]; m == nil || m.State != Alive {
 		n.mu.Unlock()
@@ -283,6 +285,17 @@ func (g gossip) NotifyConflict(existing, other *memberlist.Node) {
 		n.log.Error("two nodes have the same name", "name", existing.Name, "first", first, "second", second, "this_is_the_second", muted)
 		n.onMembers.notify()
 	}
+}
+
+// fromCloneLocked reports whether a record comes from a later node with the name of a live member. Such a node sends its records with its
+// first exchange, before it learns of the conflict.
+func (n *Node) fromCloneLocked(name string, v Version) bool {
+	for _, c := range n.conflicts {
+		if m := n.members[name]; c.Name == name && c.secondStart == v.Epoch && m != nil && m.State == Alive && m.Start < v.Epoch {
+			return true
+		}
+	}
+	return false
 }
 
 // Conflicts returns the recent name conflicts, newest first.
@@ -323,8 +336,11 @@ func (n *Node) forget() {
 	names := slices.SortedFunc(maps.Keys(n.gone), func(a, b string) int { return n.gone[a].Compare(n.gone[b]) })
 	changed := false
 	for i, name := range names {
-		if now.Sub(n.gone[name]) < n.opt.RememberFor && len(names)-i <= n.opt.Remember {
-			break
+		if n.members[name] != nil && n.applyForgottenLocked(name) { // it was still alive here when it was forgotten
+			changed = true
+		}
+		if now.Sub(n.gone[name]) < n.opt.RememberFor && len(names)-i <= n.opt.Remember && !n.onlyDepartureLocked(name) {
+			continue
 		}
 		// Other nodes, whose clocks differ, may still send its records for a while.
 		n.forgotten[name] = forgotten{n.records.forget(name), now.Add(forgottenFor)}

@@ -277,6 +277,8 @@ func (n *Node) Records(keys ...string) []Record {
 			r.State = m.State
 		} else if id.node == n.opt.Name {
 			r.State = Alive // before Run
+		} else if left, ok := n.records.m[recordID{id.node, leavingKey}]; ok && !left.removed && left.version.Epoch >= e.version.Epoch {
+			r.State = Left // before this node started
 		}
 		out = append(out, r)
 	}

@@ -353,6 +353,11 @@ func (n *Node) targets(ctx context.Context) (out []netip.AddrPort, err error) {
 	known := map[netip.AddrPort]bool{n.address: true}
 	var gone, live []netip.AddrPort
 	muted := n.mutedLocked() != nil
+	for _, c := range n.conflicts {
+		if muted && c.Muted { // the first node confirms the conflict even if the others have restarted
+			out = append(out, c.First)
+		}
+	}
 	for _, m := range n.members {
 		if m.State == Alive {
 			known[m.Address] = true

@@ -371,7 +371,7 @@ func TestMembersAreForgotten(t *testing.T) {
 		opt := options("d")
 		opt.Transport, opt.Seeds = net.Host("d"), []string{c["a"].Address().String()}
 		d := start(t, opt)
-		until(t, 5*time.Second, "d has the record", func() bool { return records(d) == "c/k=v(failed)" })
+		until(t, 5*time.Second, "d has the record", func() bool { return records(d) == "c/k=v(left)" })
 		time.Sleep(20 * time.Second)
 		for _, n := range []*node{c["a"], c["b"], d} {
 			if got := members(n) + records(n); got != "a alive, b alive, d alive" {

@@ -122,6 +122,9 @@ func (n *Node) mergeState(b []byte, gossiped bool) {
 			n.mergeNodeLocked(it.node, now)
 			continue
 		}
+		if n.fromCloneLocked(it.id.node, it.entry.version) {
+			continue
+		}
 		if it.id.node == n.opt.Name {
 			if n.reclaimLocked(it.id, it.entry, now) {
 				changed = append(changed, it.id.key)
@@ -174,11 +177,12 @@ func (n *Node) recordSeenLocked(id recordID, now time.Time) bool {
 	if _, ok := n.gone[id.node]; !ok {
 		n.gone[id.node] = now
 	}
-	if m == nil || id.key != leavingKey {
-		return false
+	if id.key == forgottenKey {
+		n.applyForgottenLocked(id.node)
+	} else if id.key == leavingKey && m != nil {
+		n.classifyLocked(m)
 	}
-	n.classifyLocked(m)
-	return true
+	return id.key == forgottenKey || id.key == leavingKey
 }
 
 func (n *Node) mergeNodeLocked(i *nodeInfo, now time.Time) {

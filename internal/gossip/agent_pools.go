@@ -14,3 +14,6 @@ func (a *Agent) AllPools() []string {
 func (a *Agent) InPool(pool string) bool {
 	return pool != "" && (pool == a.Pool || slices.Contains(a.Pools, pool))
 }
+
+// IsMember reports whether the agent announces a valid membership of a pool.
+func (a *Agent) IsMember() bool { return a.Pool != "" && a.Address.IsValid() && a.Weight <= 65535 }

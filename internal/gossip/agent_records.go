@@ -23,8 +23,7 @@ func AgentRecords(n *cluster.Node, decoded *Decoded[Agent]) []cluster.Record {
 		if !ok || !a.Address.IsValid() {
 			continue
 		}
-		m, _ := n.Member(r.Node)
-		x := owner{r.Node, r.State == cluster.Alive, m.Start}
+		x := owner{r.Node, r.State == cluster.Alive, r.Version.Epoch}
 		if old, taken := owners[a.Address]; !taken || x.alive && !old.alive || x.alive == old.alive && x.start > old.start {
 			owners[a.Address] = x
 		}

@@ -3,6 +3,7 @@ package gossip
 import (
 	"encoding/json"
 	"sync"
+	"time"
 
 	"github.com/drover-lb/drover/cluster"
 )
@@ -10,9 +11,13 @@ import (
 // Decoded caches decoded records of one key, so that each record is decoded only when it
 // changes. The zero value is ready to use. Returned values are shared and must not be modified.
 type Decoded[T any] struct {
-	mu sync.Mutex // guards by
-	by map[string]decoded[T]
+	mu     sync.Mutex // guards what follows
+	by     map[string]decoded[T]
+	pruned time.Time
 }
+
+// pruneInterval is the age at which a [Decoded] discards its entries when it adds a node, so that forgotten nodes do not accumulate.
+const pruneInterval = 10 * time.Minute
 
 type decoded[T any] struct {
 	version cluster.Version
@@ -30,8 +35,8 @@ func (d *Decoded[T]) Get(r *cluster.Record) (value T, ok bool) {
 	}
 	x = decoded[T]{version: r.Version}
 	x.ok = json.Unmarshal(r.Value, &x.value) == nil
-	if d.by == nil {
-		d.by = make(map[string]decoded[T])
+	if !known && time.Since(d.pruned) >= pruneInterval {
+		d.by, d.pruned = make(map[string]decoded[T]), time.Now()
 	}
 	d.by[r.Node] = x
 	return x.value, x.ok

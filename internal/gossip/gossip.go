@@ -56,6 +56,7 @@ const (
 	RestartRecord      = "restart"      // of voters, JSON of Restart
 	SilentRecord       = "silent"       // of voters, true while they grant nothing after a start
 	VotersRecord       = "voters"       // of directors and voters, JSON of Voters
+	RememberedRecord   = "remembered"   // of directors, JSON of the names of the members that they only know from their disks
 )
 
 // Publish publishes v as JSON in the record with that key.
@@ -97,6 +98,7 @@ func Options(o *settings.Options, role cluster.Role, log *slog.Logger, reg prome
 		KeyFile:  o.KeyFile,
 		Seeds:    seeds,
 		Version:  built[:min(len(built), cluster.MaxVersion)],
+		Meta:     []byte{memberLifeCycle},
 		Log:      log.With("component", "gossip"),
 		Registry: reg,
 	}

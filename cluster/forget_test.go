@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/drover-lb/drover/cluster/clustertest"
+)
+
+// A node that has left stays so for nodes that start later. Once it is forgotten, nothing remains of it.
+func TestForgetLeavesNothing(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var net clustertest.Network
+		join := func(name string, seeds ...string) *node {
+			o := options(name)
+			o.Transport, o.Seeds, o.Timing, o.RememberFor = net.Host(name), seeds, QuietTiming(), 0
+			return start(t, o)
+		}
+		a := join("a")
+		gone := join("gone", a.Address().String())
+		if err := gone.Publish("k", []byte("v")); err != nil {
+			t.Fatal(err)
+		}
+		until(t, time.Minute, "a has the record", func() bool { return len(a.Records("k")) == 1 })
+		if err := a.Forget("gone"); err != ErrAlive {
+			t.Fatalf("forgetting a live node: %v", err)
+		}
+		gone.stop()
+		time.Sleep(time.Minute)
+		b := join("b", a.Address().String())
+		until(t, time.Minute, "b knows that it has left", func() bool { r := b.Records("k"); return len(r) == 1 && r[0].State == Left })
+		if err := b.Forget("gone"); err != nil {
+			t.Fatal(err)
+		}
+		until(t, time.Minute, "a forgets it", func() bool { return members(a) == "a alive, b alive" && a.Removed("gone", "k") })
+		time.Sleep(forgottenFor + time.Minute)
+		for _, n := range []*Node{a.Node, b.Node} {
+			n.mu.Lock()
+			if len(n.records.m)+len(n.gone) > 0 {
+				t.Errorf("%s still has %v and %v", n.Name(), n.records.m, n.gone)
+			}
+			n.mu.Unlock()
+		}
+	})
+}
