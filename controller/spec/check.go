@@ -168,12 +168,18 @@ const (
 // Checked reports whether the state of the real servers is monitored, by checks or by the agents of a pool.
 func (s *Service) Checked() bool { return len(s.Checks) > 0 || s.Pool != "" }
 
+// anycastHopLimit lets a server forward a probe twice, as to a container. A server that lacks an anycast VIP needs three hops to have
+// another one reply: itself, a router, and a director, which only recognises its own probes.
+const anycastHopLimit = 3
+
 // Place is the destination of a probe. It is comparable.
 type Place struct {
 	To netip.AddrPort
 	// Via is the real server through which the probe is sent, without port, weight and thresholds. Its Addr is invalid if the probe uses
 	// normal routing.
 	Via ipvs.Destination
+	// HopLimit is the time to live of the probe's packets; 0 for the default.
+	HopLimit uint8
 	// For is the VIP that is passed to a script. It is invalid for all other checks, which do not depend on the VIP.
 	For netip.Addr
 }
@@ -200,7 +206,11 @@ func (s *Service) Place(c *Check, path CheckPath, d *ipvs.Destination) Place {
 	if path == PathVIP {
 		via := *d
 		via.Port, via.Weight, via.Upper, via.Lower = 0, 1, 0, 0
-		return Place{To: netip.AddrPortFrom(s.VIP(), port), Via: via}
+		p := Place{To: netip.AddrPortFrom(s.VIP(), port), Via: via}
+		if s.Everywhere && d.Forward == ipvs.DirectRoute {
+			p.HopLimit = anycastHopLimit
+		}
+		return p
 	}
 	p := Place{To: netip.AddrPortFrom(d.Addr, port)}
 	if c.Kind == CheckScript {

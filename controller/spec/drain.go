@@ -44,6 +44,8 @@ func (p DrainPolicy) Then() string {
 // Drain is the request to drain a real server. The configured weight is kept for later.
 type Drain struct {
 	On bool
+	// ByAgent is set if only the agent of the server has requested the drain. Files cannot contain it.
+	ByAgent bool
 	// Since is when the drain was requested, in whole seconds of UTC; if zero, it starts when a director first sees it. With this time, a
 	// director that learns of the drain late uses the same deadline.
 	Since time.Time

@@ -30,7 +30,7 @@ func equalServices(a, b []Service) bool {
 func (s *Service) Equal(o *Service) bool {
 	return s.Ports == o.Ports && s.Tunnel == o.Tunnel &&
 		s.Name == o.Name && s.Service == o.Service && s.Pool == o.Pool && s.Health == o.Health && s.Drain == o.Drain &&
-		s.Adaptive == o.Adaptive && s.Everywhere == o.Everywhere &&
+		s.Adaptive == o.Adaptive && s.Everywhere == o.Everywhere && slices.Equal(s.DrainedMembers, o.DrainedMembers) &&
 		s.MinServers == o.MinServers && listdiff.Equal(s.Checks, o.Checks) && listdiff.Equal(s.RealServers, o.RealServers)
 }
 
@@ -41,6 +41,7 @@ func (s *Spec) Clone() Spec {
 	for i := range c.Services {
 		c.Services[i].Checks = slices.Clone(c.Services[i].Checks)
 		c.Services[i].RealServers = slices.Clone(c.Services[i].RealServers)
+		c.Services[i].DrainedMembers = slices.Clone(c.Services[i].DrainedMembers)
 	}
 	return c
 }

@@ -194,6 +194,9 @@ func (w *writer) service(s *Service) {
 	if f := s.Drain.fields(DrainPolicy{}); f != nil {
 		field("drain: {%s}", strings.Join(f, ", "))
 	}
+	if len(s.DrainedMembers) > 0 {
+		field("drained_members: %s", s.formatDrainedMembers())
+	}
 	if s.Adaptive.On {
 		field("adaptive: %s", s.Adaptive.text())
 	}

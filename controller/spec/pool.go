@@ -15,6 +15,9 @@ type Member struct {
 	Drain   Drain // as requested by the member; the service defines how it ends
 	// VIPs are the VIPs that the member has and for which it is proven not to answer ARP requests.
 	VIPs []netip.Addr
+	// Remembered is set if the director only knows the member from before its restart. It then only joins services with a check through
+	// the VIP, which it must pass first.
+	Remembered bool
 }
 
 // Pools returns the sorted VIPs that the members of each pool must have.
@@ -43,8 +46,8 @@ func (s *Spec) PoolServices() map[string][]string {
 }
 
 // WithMembers returns s with the members of pools added to the real servers of their services. A member that lacks the VIP of a service is
-// not added, because its packets would be lost. A real server in the specification with the same address takes precedence. The order of
-// members is irrelevant.
+// not added, because its packets would be lost. A real server in the specification with the same address takes precedence, but follows
+// the drains of the member. The order of members is irrelevant.
 func (s *Spec) WithMembers(members []Member) Spec {
 	out := s.Expand(members)
 	return out.Clone()
@@ -59,37 +62,60 @@ func (s *Spec) Expand(members []Member) Spec {
 	out.Services = slices.Clone(s.Services)
 	members = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	for i := range out.Services {
-		svc := &out.Services[i]
-		if svc.Pool == "" {
-			continue
-		}
-		svc.Checks, svc.RealServers = slices.Clone(svc.Checks), slices.Clone(svc.RealServers)
-		svc.addTunnelCheck()
-		names := make(map[string]bool, len(svc.RealServers))
-		addrs := make(map[netip.Addr]bool, len(svc.RealServers))
-		for j := range svc.RealServers {
-			names[svc.RealServers[j].Name] = true
-			addrs[svc.RealServers[j].Addr] = true
-		}
-		for _, m := range members {
-			to, usable := svc.memberDestination(&m, members)
-			if m.Pool != svc.Pool || !usable || addrs[to.Addr] || !slices.Contains(m.VIPs, svc.VIP()) {
-				continue
-			}
-			addrs[to.Addr] = true
-			d := RealServer{Name: m.Name, Destination: to}
-			if names[d.Name] {
-				d.Name = to.Addr.String()
-			}
-			names[d.Name] = true
-			d.Weight = m.Weight
-			if d.Drain = m.Drain; d.Drain.On {
-				d.Drain.Remove, d.Drain.Settle = svc.Drain.Remove, svc.Drain.Settle
-			}
-			svc.RealServers = append(svc.RealServers, d)
+		if svc := &out.Services[i]; svc.Pool != "" {
+			svc.addMembers(members)
 		}
 	}
 	return out
+}
+
+// addMembers adds the members of its pool to s, without modifying the lists that it shares.
+func (s *Service) addMembers(members []Member) {
+	s.Checks, s.RealServers = slices.Clone(s.Checks), slices.Clone(s.RealServers)
+	s.addTunnelCheck()
+	listed, verifies := len(s.RealServers), s.checksVIP()
+	names := make(map[string]bool, listed)
+	indexes := make(map[netip.Addr]int, listed)
+	for j := range s.RealServers {
+		names[s.RealServers[j].Name] = true
+		indexes[s.RealServers[j].Addr] = j
+	}
+	for _, m := range members {
+		to, usable := s.memberDestination(&m, members)
+		if m.Pool != s.Pool || !usable {
+			continue
+		}
+		j, taken := indexes[to.Addr]
+		if taken && j < listed && !s.RealServers[j].Drain.On {
+			s.RealServers[j].Drain = s.drainOf(&m)
+		}
+		if taken || !slices.Contains(m.VIPs, s.VIP()) || m.Remembered && !verifies {
+			continue
+		}
+		indexes[to.Addr] = len(s.RealServers)
+		d := RealServer{Name: m.Name, Destination: to, Drain: s.drainOf(&m), Remembered: m.Remembered}
+		if names[d.Name] {
+			d.Name = to.Addr.String()
+		}
+		names[d.Name] = true
+		d.Weight = m.Weight
+		s.RealServers = append(s.RealServers, d)
+	}
+}
+
+// drainOf returns the drain of a member in s. An operator's drain takes precedence over the agent's.
+func (s *Service) drainOf(m *Member) Drain {
+	d := s.MemberDrain(m.Name)
+	if !d.On && m.Drain.On {
+		d = m.Drain
+		d.ByAgent, d.Remove, d.Settle = true, s.Drain.Remove, s.Drain.Settle
+	}
+	return d
+}
+
+// checksVIP reports whether a check of s only passes if the server has the VIP.
+func (s *Service) checksVIP() bool {
+	return slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Path == PathVIP && !c.ReplyOptional })
 }
 
 func (s *Spec) hasPools() bool {

@@ -19,11 +19,22 @@ type PoolCapacity struct {
 	Idle []string
 }
 
+// Lists reports whether a pool lists a real server with a name.
+func (d *Distribution) Lists(name string) bool {
+	return slices.ContainsFunc(d.pools, func(p config.Pool) bool {
+		return slices.ContainsFunc(p.Servers, func(s config.Server) bool { return s.Name == name }) ||
+			slices.ContainsFunc(p.Names, func(n config.NamedServer) bool { return n.Name == name })
+	})
+}
+
 // Capacities returns the pools of a specification that was read from a document, including their members.
 func (d *Distribution) Capacities(members []Member) []PoolCapacity {
 	var list []config.Member
 	for i, m := range members {
 		if i > 0 && members[i-1].Name == m.Name && members[i-1].Pool == m.Pool { // its address in the other family
+			continue
+		}
+		if m.Remembered { // distributors do not know it
 			continue
 		}
 		x := config.Member{Name: m.Name, Pool: m.Pool, Address: m.Address, Weight: int(m.Weight)}

@@ -25,13 +25,13 @@ func TestMembersOfAPool(t *testing.T) {
 	}
 	both := []netip.Addr{vip1, vip2}
 	members := []Member{
-		{"b", "web", netip.MustParseAddr("10.0.0.2"), 3, Drain{}, both},
-		{"a", "web", netip.MustParseAddr("10.0.0.3"), 1, Drain{}, both},
-		{"c", "web", netip.MustParseAddr("10.0.0.4"), 1, Drain{}, both[:1]}, // only has one of the VIPs
-		{"d", "other", netip.MustParseAddr("10.0.0.5"), 1, Drain{}, both},   // of another pool
-		{"e", "web", netip.MustParseAddr("10.0.0.1"), 1, Drain{}, both},     // listed in the spec
-		{"f", "web", netip.MustParseAddr("fd00::1"), 1, Drain{}, both},      // of another family
-		{"g", "web", netip.MustParseAddr("10.0.0.2"), 1, Drain{}, both},     // the address of b
+		{"b", "web", netip.MustParseAddr("10.0.0.2"), 3, Drain{}, both, false},
+		{"a", "web", netip.MustParseAddr("10.0.0.3"), 1, Drain{}, both, false},
+		{"c", "web", netip.MustParseAddr("10.0.0.4"), 1, Drain{}, both[:1], false}, // only has one of the VIPs
+		{"d", "other", netip.MustParseAddr("10.0.0.5"), 1, Drain{}, both, false},   // of another pool
+		{"e", "web", netip.MustParseAddr("10.0.0.1"), 1, Drain{}, both, false},     // listed in the spec
+		{"f", "web", netip.MustParseAddr("fd00::1"), 1, Drain{}, both, false},      // of another family
+		{"g", "web", netip.MustParseAddr("10.0.0.2"), 1, Drain{}, both, false},     // the address of b
 	}
 	before := f.Spec.Clone()
 	got := f.Spec.WithMembers(members)
@@ -60,14 +60,14 @@ func TestMembersOfAPool(t *testing.T) {
 	// A member that requests a drain keeps its configured weight, and the service defines how the drain ends.
 	f.Spec.Services[1].Drain.Remove = true
 	asked := Drain{On: true, Since: time.Unix(1, 0).UTC(), DrainPolicy: DrainPolicy{Deadline: time.Second}}
-	got = f.Spec.WithMembers([]Member{{"b", "web", netip.MustParseAddr("10.0.0.2"), 3, asked, both}})
+	got = f.Spec.WithMembers([]Member{{"b", "web", netip.MustParseAddr("10.0.0.2"), 3, asked, both, false}})
 	f.Spec.Services[1].Drain.Remove = false
 	first, second := got.Services[0].RealServers[1], got.Services[1].RealServers[0]
 	if first.Weight != 3 || first.InForce() != 0 || first.Drain != asked || !second.Drain.Remove || second.Drain.Deadline != time.Second {
 		t.Errorf("got %+v and %+v", first, second)
 	}
 	// A member that has not added its VIPs yet gets no traffic.
-	if got := f.Spec.WithMembers([]Member{{"b", "web", netip.MustParseAddr("10.0.0.2"), 3, Drain{}, nil}}); !got.Equal(&before) {
+	if got := f.Spec.WithMembers([]Member{{"b", "web", netip.MustParseAddr("10.0.0.2"), 3, Drain{}, nil, false}}); !got.Equal(&before) {
 		t.Errorf("got %v", got)
 	}
 }

@@ -78,6 +78,8 @@ type (
 		Drain          conf.At[rawDrain]             `yaml:"drain"`
 		Adaptive       conf.At[rawAdaptive]          `yaml:"adaptive"`
 		RealServers    conf.At[[]conf.At[rawServer]] `yaml:"real_servers"`
+
+		DrainedMembers []conf.At[rawMemberDrain] `yaml:"drained_members"`
 	}
 
 	rawPersistence struct {

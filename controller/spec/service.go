@@ -139,6 +139,7 @@ func (s *serviceReader) read() {
 	s.svc.MinServers = int(s.r.Int(s.raw.MinServers, "min_servers", 0, math.MaxUint16, 0))
 	s.checks()
 	s.drain()
+	s.drainedMembers()
 	s.adaptive()
 	s.servers()
 }

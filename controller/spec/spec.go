@@ -91,13 +91,16 @@ type Service struct {
 	Everywhere bool
 	// MinServers is the number of serving real servers below which no change may take the service; 0 for no limit.
 	MinServers int
+	// DrainedMembers has the members of Pool that an operator has drained, whether or not they are running.
+	DrainedMembers []MemberDrain
 }
 
 // RealServer is a destination of a service.
 type RealServer struct {
 	Name string // for users, unique in its service; by default the address, with the port if it differs
 	ipvs.Destination
-	Drain Drain
+	Remembered bool // see [Member]; files cannot contain it
+	Drain      Drain
 }
 
 // Ownership defines which services in the kernel's table a director may delete.

@@ -52,7 +52,7 @@ func (s *Service) memberDestination(m *Member, all []Member) (d ipvs.Destination
 // addTunnelCheck adds a [CheckTunnel] if s needs one. Without TCP, a firewall may drop its SYN, so it then fails only if the server
 // responds to the same packet at its own address.
 func (s *Service) addTunnelCheck() {
-	if s.Tunnel.On && !slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Path == PathVIP && !c.ReplyOptional }) {
+	if s.Tunnel.On && !s.checksVIP() {
 		s.Checks = append(s.Checks, s.tunnelCheck())
 	}
 }

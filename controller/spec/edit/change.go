@@ -238,3 +238,16 @@ func DeleteServer(r Ref, server ServerRef) Change {
 		return nil
 	})
 }
+
+// EndMemberDrains ends the drains of a node in all pools. The drain of a server that a pool of distributors lists under that name stays.
+func EndMemberDrains(name string) Change {
+	return func(s *spec.Spec) error {
+		for i := range s.Services {
+			s.Services[i].SetMemberDrain(name, spec.Drain{})
+		}
+		if d := &s.Distribution; !d.Lists(name) {
+			d.Drained = slices.DeleteFunc(d.Drained, func(x string) bool { return x == name })
+		}
+		return nil
+	}
+}

@@ -2,6 +2,7 @@ package edit
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -18,13 +19,30 @@ const fileDrainMark = "# drover: this drain follows the applied file: "
 type Document struct {
 	Text []byte
 	Spec *spec.Spec
+	// Members lets [KeepDrains] find the drained members that the next document lists by address; may be nil.
+	Members []spec.Member
 }
 
 // CommandDrain is a drain that a command has started.
 type CommandDrain struct {
 	Name    string           // of the real server
 	Service *spec.Service    // nil: the drain is in the pools of distributors
-	Server  *spec.RealServer // likewise
+	Server  *spec.RealServer // likewise; for a member of a pool, it only has Name and Drain
+}
+
+// OfMember reports whether the drain is one of [spec.Service].DrainedMembers.
+func (d CommandDrain) OfMember() bool { return d.Server != nil && !d.Server.Addr.IsValid() }
+
+// id identifies the drain in a mark.
+func (d CommandDrain) id() string {
+	if d.Service == nil {
+		return poolDrainID(d.Name)
+	}
+	server := d.Name
+	if !d.OfMember() {
+		server = d.Server.DestKey.String()
+	}
+	return fmt.Sprintf("%s of %s since %s", server, d.Service.Key, d.Server.Drain.Since.Format(time.RFC3339))
 }
 
 // CommandDrains returns the drains of d that commands have started.
@@ -32,17 +50,20 @@ func (d Document) CommandDrains() (out []CommandDrain) {
 	for i := range d.Spec.Services {
 		svc := &d.Spec.Services[i]
 		for j := range svc.RealServers {
-			if r := &svc.RealServers[j]; r.Drain.On && !r.Drain.Since.IsZero() && !d.marks(serverDrainID(svc, r)) {
+			if r := &svc.RealServers[j]; r.Drain.On && !r.Drain.Since.IsZero() {
 				out = append(out, CommandDrain{r.Name, svc, r})
+			}
+		}
+		for _, m := range svc.DrainedMembers {
+			if !m.Drain.Since.IsZero() {
+				out = append(out, CommandDrain{m.Name, svc, &spec.RealServer{Name: m.Name, Drain: m.Drain}})
 			}
 		}
 	}
 	for _, name := range d.Spec.Distribution.Drained {
-		if !d.marks(poolDrainID(name)) {
-			out = append(out, CommandDrain{Name: name})
-		}
+		out = append(out, CommandDrain{Name: name})
 	}
-	return out
+	return slices.DeleteFunc(out, func(x CommandDrain) bool { return d.marks(x.id()) })
 }
 
 // Pooled reports whether a drained real server is a member of the pool of its service, and is only listed to record the drain.
@@ -69,7 +90,9 @@ func KeepDrains(current, next Document, pooled Pooled) (text []byte, kept []stri
 
 func carryDrains(current Document, next *spec.Spec, pooled Pooled) (kept []string) {
 	for _, d := range current.CommandDrains() {
-		if d.Service != nil {
+		if d.OfMember() {
+			kept = append(kept, carryMemberDrain(current, d, next)...)
+		} else if d.Service != nil {
 			if svc := successor(d.Service, next); svc != nil && carryDrain(d.Service, d.Server, svc, pooled) {
 				kept = append(kept, svc.Name+"/"+d.Name)
 			}
@@ -118,8 +141,43 @@ func carryDrain(old *spec.Service, r *spec.RealServer, svc *spec.Service, pooled
 	return true
 }
 
-func serverDrainID(svc *spec.Service, r *spec.RealServer) string {
-	return fmt.Sprintf("%s of %s since %s", r.DestKey, svc.Key, r.Drain.Since.Format(time.RFC3339))
+// carryMemberDrain copies the drain of a member to the successor of its service, and returns the names of the copies. A member that is
+// drained in its whole pool is also drained in the services that next adds to the pool.
+func carryMemberDrain(current Document, d CommandDrain, next *spec.Spec) (kept []string) {
+	wholePool := !slices.ContainsFunc(current.Spec.Services, func(s spec.Service) bool {
+		return s.Pool == d.Service.Pool && !s.MemberDrain(d.Name).On
+	})
+	isNew := func(svc *spec.Service) bool {
+		old := successor(svc, current.Spec)
+		return old == nil || old.Pool != svc.Pool
+	}
+	same := successor(d.Service, next)
+	for i := range next.Services {
+		svc := &next.Services[i]
+		if (svc == same || wholePool && svc.Pool == d.Service.Pool && isNew(svc)) && drainMember(svc, d, current.Members) {
+			kept = append(kept, svc.Name+"/"+d.Name)
+		}
+	}
+	return kept
+}
+
+// drainMember applies the drain of a member to svc, which may list its host instead of using a pool. It reports whether svc needed it.
+func drainMember(svc *spec.Service, d CommandDrain, members []spec.Member) bool {
+	for j := range svc.RealServers {
+		r := &svc.RealServers[j]
+		if r.Name == d.Name || slices.ContainsFunc(members, func(m spec.Member) bool { return m.Name == d.Name && m.Address == r.Addr }) {
+			needed := !r.Drain.On
+			r.Drain = cmp.Or(r.Drain, d.Server.Drain)
+			return needed
+		}
+	}
+	inPool := svc.Pool == d.Service.Pool ||
+		slices.ContainsFunc(members, func(m spec.Member) bool { return m.Name == d.Name && m.Pool == svc.Pool })
+	if !inPool || svc.MemberDrain(d.Name).On {
+		return false
+	}
+	svc.SetMemberDrain(d.Name, d.Server.Drain)
+	return true
 }
 
 func poolDrainID(name string) string { return name + " in pools" }
@@ -153,25 +211,13 @@ func withoutEndedMarks(text []byte, old, next *spec.Spec) []byte {
 
 // withMarks appends a comment for each drain of file that could be mistaken for the drain of a command.
 func withMarks(text []byte, file *spec.Spec) []byte {
-	var ids []string
-	for i := range file.Services {
-		svc := &file.Services[i]
-		for j := range svc.RealServers {
-			if r := &svc.RealServers[j]; r.Drain.On && !r.Drain.Since.IsZero() {
-				ids = append(ids, serverDrainID(svc, r))
-			}
-		}
-	}
-	for _, name := range file.Distribution.Drained {
-		ids = append(ids, poolDrainID(name))
-	}
 	end := lineEnd(text)
 	text = slices.Clip(text)
-	for _, id := range ids {
+	for _, d := range (Document{Spec: file}).CommandDrains() {
 		if !bytes.HasSuffix(text, []byte("\n")) {
 			text = append(text, end...)
 		}
-		text = append(text, fileDrainMark+id+end...)
+		text = append(text, fileDrainMark+d.id()+end...)
 	}
 	return text
 }

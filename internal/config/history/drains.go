@@ -16,6 +16,9 @@ func sameServer(a, b edit.CommandDrain) bool {
 	if a.Service == nil || b.Service == nil {
 		return a.Service == b.Service && a.Name == b.Name
 	}
+	if a.OfMember() || b.OfMember() {
+		return a.Name == b.Name && (a.Service.Key == b.Service.Key || a.Service.Name == b.Service.Name)
+	}
 	return a.Server.Addr == b.Server.Addr && (a.Service.Key == b.Service.Key && a.Server.Port == b.Server.Port ||
 		a.Service.Name == b.Service.Name && a.Name == b.Name)
 }
@@ -51,7 +54,7 @@ func find(s *spec.Spec, d edit.CommandDrain) (*spec.Service, int) {
 	if err != nil {
 		return nil, -1
 	}
-	ref := edit.ServerRef{Addr: d.Server.Addr, Port: d.Server.Port}
+	ref := edit.ServerRef{Addr: d.Server.Addr, Port: d.Server.Port, Name: d.Name}
 	if ref.Port == d.Service.Port {
 		ref.Port = svc.Port
 	}
@@ -78,7 +81,9 @@ func endDrains(list []edit.CommandDrain, past Past) edit.Change {
 		for _, d := range list {
 			if d.Service == nil {
 				s.Distribution.Drained = slices.DeleteFunc(s.Distribution.Drained, func(name string) bool { return name == d.Name })
-			} else if svc, i := find(s, d); i >= 0 && listedForDrain(d, past) {
+			} else if svc, i := find(s, d); svc != nil && d.OfMember() {
+				svc.SetMemberDrain(d.Name, spec.Drain{})
+			} else if i >= 0 && listedForDrain(d, past) {
 				svc.RealServers = slices.Delete(svc.RealServers, i, i+1)
 			} else if i >= 0 {
 				svc.RealServers[i].Drain = spec.Drain{}
@@ -112,6 +117,6 @@ func EndedDrains(old, next edit.Document) []string {
 			return slices.Contains(next.Spec.Distribution.Drained, d.Name)
 		}
 		svc, i := find(next.Spec, d)
-		return i >= 0 && svc.RealServers[i].Drain.On
+		return i >= 0 && svc.RealServers[i].Drain.On || svc != nil && svc.MemberDrain(d.Name).On
 	}))
 }

@@ -166,7 +166,12 @@ func (l *Lineage) carryEnded(i int, out *Rollback) error {
 			continue
 		}
 		only := *d.Service
-		only.RealServers = []spec.RealServer{*d.Server}
+		only.RealServers, only.DrainedMembers = nil, nil
+		if d.OfMember() {
+			only.SetMemberDrain(d.Name, d.Server.Drain)
+		} else {
+			only.RealServers = []spec.RealServer{*d.Server}
+		}
 		all.Services = append(all.Services, only)
 	}
 	next, err := spec.ParseSpec("", out.Content)

@@ -13,6 +13,9 @@ type key struct {
 	form  func(v, parent *value) bool // nil: every form is new
 }
 
+// DrainedMembers is the key that stores the drains of pool members by node.
+const DrainedMembers = "services.drained_members"
+
 // keys has all keys by name.
 var keys = map[string]key{
 	"services.min_servers":             {},
@@ -38,6 +41,7 @@ var keys = map[string]key{
 	"sources": {},
 
 	"services.health.eject": {},
+	DrainedMembers:          {},
 	"sources.addresses as FIRST-LAST, or more than 64": {"sources.addresses", func(v, _ *value) bool {
 		return strings.Contains(v.text, "-") || len(v.items) > 64
 	}},
