@@ -12,8 +12,8 @@ import (
 // awaitMembers is how long a director waits after its start for the agents of the pool members that it finds in the kernel.
 const awaitMembers = 30 * time.Second
 
-// absentMembers has the members of pools that a previous process left in the kernel, and whose agents have not reported since. A director
-// only learns its members through gossip, and removing them in the meantime would reset their connections.
+// absentMembers has the members of pools that a previous process left in the kernel, and whose agents have not reported since. A service
+// without a check through the VIP has no remembered members, and removing them in the meantime would reset their connections.
 type absentMembers struct {
 	servers map[ipvs.Key][]ipvs.Destination // with weight 0
 	until   time.Time

@@ -99,20 +99,22 @@ func (r *round) evaluate(svc *service) []Event {
 	if r.agentReports {
 		listener = svc.spec.ListenerKey()
 	}
-	for j, targets := range svc.targets {
+	for j := range svc.targets {
 		d := &svc.spec.RealServers[j]
-		x := e.withAgent(listener, d.Addr, e.sharedState(svc.spec, d.DestKey, worst(targets)), r.now)
+		x := e.withAgent(listener, d.Addr, e.sharedState(svc.spec, d.DestKey, svc.ownFinding(j)), r.now)
 		x = e.withEjection(k, d.DestKey, x, r.now)
 		weight, given := e.weight(svc, j)
 		svc.inputs[j] = Input{Key: d.DestKey, Name: d.Name, Weight: weight, Given: given, State: x.State, Since: x.Since, Reason: x.Reason,
 			Cause: x.cause, Factor: svc.factor(d.DestKey)}
 		if x.State == Down {
 			svc.inputs[j].Replied, svc.inputs[j].Spared = e.cause(svc, j)
+			svc.inputs[j].Unconfirmed = !svc.inputs[j].Replied || e.known[d.Addr].Silent
 		}
 	}
 	rules := svc.spec.Reaction()
 	r.members = slices.Grow(r.members, n)
 	svc.pool.fine, svc.pool.coarse, svc.pool.members = svc.fine(), svc.spec.Everywhere, r.members
+	svc.pool.minServers = svc.spec.MinServers
 	out, next, news := svc.pool.step(&rules, svc.inputs, r.now, svc.within)
 	svc.next = next
 	e.markProvisional(svc, r.old[k], out, r.now)
@@ -120,6 +122,17 @@ func (r *round) evaluate(svc *service) []Event {
 	out.Paths = e.stepPaths(svc, out)
 	r.changesTable = r.changesTable || !out.same(r.old[k])
 	return svc.events(r.old[k], out, news)
+}
+
+// ownFinding returns the state of server j according to the probes of this director. A remembered member may have lost its VIP, so probes
+// of its own address, as a standby sends them, do not bring it up.
+func (svc *service) ownFinding(j int) finding {
+	x, d := worst(svc.targets[j]), &svc.spec.RealServers[j]
+	proves := func(t *target) bool { return t.passed && t.Place.Via.Addr.IsValid() && !t.Check.ReplyOptional }
+	if d.Remembered && x.State == Up && svc.pool.member(d.DestKey).Checks != Up && !slices.ContainsFunc(svc.targets[j], proves) {
+		return finding{}
+	}
+	return x
 }
 
 // events returns the changes of a service, without its name.

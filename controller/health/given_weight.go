@@ -23,6 +23,10 @@ func (t *target) assignsWeight() bool {
 // shared, because it probes less often, and because directors of an anycast service need equal tables.
 func (e *Engine) weight(svc *service, j int) (weight uint32, given bool) {
 	d := &svc.spec.RealServers[j]
+	if d.Drain.ByAgent { // it may serve as the last resort, unless it is idle
+		weight, given = weigh(svc.targets[j], d.Weight)
+		return 0, given && weight == 0
+	}
 	if remote := e.others.of(svc.spec.Key, d.DestKey).Portion; remote.Given && d.InForce() > 0 {
 		return remote.Weight, true
 	}

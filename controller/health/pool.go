@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/floor"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -23,6 +24,8 @@ type Input struct {
 	Factor float64 // load-based factor of the weight; 0 if the weights are not load-based
 	// Replied and Spared are valid if State is Down; see [Memory].
 	Replied, Spared bool
+	// Unconfirmed is set if State is Down, but the failure only counts as a flap once it is no longer provisional.
+	Unconfirmed bool
 }
 
 // pool has the state of a service's servers. It is only changed by its step function, which receives the current time.
@@ -40,6 +43,8 @@ type pool struct {
 	fine fineness
 	// coarse is set if a weight grows in two steps instead of ten; see [coarseStep].
 	coarse bool
+	// minServers is the value of min_servers.
+	minServers int
 }
 
 // modes is the state of a pool as a whole.
@@ -192,25 +197,36 @@ func (m *member) verdict(h *spec.Health, in *Input, scale uint32, coarse bool, n
 		if next = m.Ramp.Add(h.SlowStart * time.Duration(k) / rampSteps); coarse {
 			next = m.Ramp.Add(h.SlowStart)
 		}
+	case m.state == Up && now.Before(m.Hold) && in.Reason == "":
+		v.Reason = fmt.Sprintf("it is not held down after %d failures, because the service was below its floor", m.Flaps)
 	}
 	v.Weight = v.Portion.Of(in.Weight)
 	return v, next
 }
 
-// release ends all hold times if no other server is available: an unstable server is better than none.
+// release returns the held-down servers to a service that is below its floor.
 func (p *pool) release(h *spec.Health, inputs []Input, now time.Time) {
-	if h.Sorry.Addr.IsValid() {
+	counts := floor.Pool{MinServers: p.minServers}
+	for i := range inputs {
+		switch m := &p.members[i]; {
+		case inputs[i].Weight == 0:
+		case m.state == Up, m.Spared:
+			counts.Serving++
+		case m.Checks == Up:
+			counts.Held++
+		default:
+			counts.Failed++
+		}
+	}
+	if counts.Held == 0 || !floor.Decide(counts).Held {
 		return
 	}
 	for i := range inputs {
-		if inputs[i].Weight > 0 && p.members[i].state == Up {
-			return
-		}
-	}
-	for i := range inputs {
 		if m := &p.members[i]; inputs[i].Weight > 0 && m.Checks == Up {
+			hold := m.Hold
 			m.Hold = now
 			m.enter(h, &inputs[i], now, true)
+			m.Hold = hold // for the reason; it has no effect on a server that is up
 		}
 	}
 }
@@ -227,10 +243,13 @@ func (m *member) damp(h *spec.Health, in *Input, now time.Time, late bool) {
 		if age := now.Sub(m.Fell); h.FlapHold > 0 {
 			m.Flaps -= min(m.Flaps, int(age/(h.FlapHold*flapMemory)))
 		}
-		if in.Weight > 0 { // weight 0 means that it is drained, for example for a restart
-			m.Flaps++
-		}
+		m.uncounted = in.Weight > 0 // weight 0 means that it is drained, for example for a restart
 		m.Fell = now
+	}
+	if in.State != Down {
+		m.uncounted = false
+	} else if !in.Unconfirmed {
+		m.countFlap()
 	}
 	if before != Up && in.State == Up {
 		m.Hold = time.Time{} // and not now, which would differ between twins
@@ -239,6 +258,13 @@ func (m *member) damp(h *spec.Health, in *Input, now time.Time, late bool) {
 		}
 	}
 	m.enter(h, in, now, late)
+}
+
+// countFlap counts the current failure, unless that was done before.
+func (m *Memory) countFlap() {
+	if m.uncounted {
+		m.Flaps, m.uncounted = m.Flaps+1, false
+	}
 }
 
 // enter changes a server to the state of its checks, unless it is held down.

@@ -131,7 +131,7 @@ func TestPool(t *testing.T) {
 			1 d - sorry
 			2 u 10
 			3 d - sorry
-			4 u - sorry
+			4 u 10
 			14 u 10`},
 		{"quorum", with(func(h *spec.Health) { h.Quorum, h.Sorry = 20, sorry }), `
 			0 ??? ? ? ?

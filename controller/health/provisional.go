@@ -86,6 +86,8 @@ func (e *Engine) markProvisional(svc *service, before, out *Service, now time.Ti
 			v.Provisional = !c.confirms(j, &s)
 			if v.Provisional {
 				svc.suspicions[k] = s
+			} else {
+				v.Memory.countFlap()
 			}
 		}
 		out.Servers[k] = v

@@ -27,6 +27,8 @@ type Memory struct {
 	Unfit bool
 	// Spared is set if it stays in use because it only fails changed checks that have never passed on any server.
 	Spared bool
+
+	uncounted bool // its current failure is not in Flaps yet
 }
 
 // Shared is the state of real servers that an active director sends to the others, as JSON. Clocks may differ, so times are sent as ages in

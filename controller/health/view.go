@@ -49,7 +49,8 @@ func (s *Service) same(o *Service) bool {
 		return false
 	}
 	return s.Panics == o.Panics && s.Sorry == o.Sorry && maps.EqualFunc(s.Servers, o.Servers, func(a, b Verdict) bool {
-		return a.State == b.State && a.Weight == b.Weight && a.Kept == b.Kept && a.Provisional == b.Provisional
+		return a.State == b.State && a.Weight == b.Weight && a.Kept == b.Kept && a.Provisional == b.Provisional &&
+			a.passes() == b.passes()
 	})
 }
 

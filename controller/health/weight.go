@@ -50,6 +50,8 @@ type Facts struct {
 	// counts as up.
 	Listed   bool
 	InKernel *ipvs.Destination
+	// LastResort is set if the service has no servers other than those that their agents drain.
+	LastResort bool
 }
 
 // Weight returns the weight of a real server in the kernel's table; in is false if the server must not be in the table. Both the reconcile
@@ -59,6 +61,8 @@ type Facts struct {
 //     weight 0 if on_fail is set to that and the protocol is not UDP. While its failure is provisional, it stays in the kernel with
 //     weight 0. A server with an unknown state remains as it is in the kernel; see [spec.Service].Everywhere.
 //   - A drained server has weight 0. It is removed at the end of the drain, unless it must be kept.
+//   - As the last resort, a server that only its agent drains keeps its weight while it passes its checks.
+//   - A remembered member has no weight until it has been up.
 //   - While the sorry server is in use, all others have weight 0, or are removed if the scheduler would still select them.
 func (f *Facts) Weight() (weight uint32, in bool) {
 	weight, in = f.Server.Weight, true
@@ -67,6 +71,9 @@ func (f *Facts) Weight() (weight uint32, in bool) {
 	}
 	if f.Server.Drain.On || f.Sorry {
 		weight = 0
+	}
+	if f.LastResort && f.Server.Drain.ByAgent && (!f.Checked || f.Verdict.passes()) {
+		weight, in = f.Server.Weight, true
 	}
 	if f.Sorry && needsFallback(&f.Service.Service) {
 		in = false
@@ -80,6 +87,8 @@ func (f *Facts) evaluated() (weight uint32, in bool) {
 	switch {
 	case v.Idle() && f.Service.Protocol == ipvs.UDP && weighsByHeader(f.Service): // like a server that is down
 		return 0, false
+	case f.Server.Remembered && (v.State == Unknown || v.Kept && v.Memory.Unfit):
+		return 0, f.InKernel != nil || f.Service.Everywhere
 	case v.State == Up, v.Kept:
 		return v.Weight, true
 	case v.Provisional && (f.InKernel != nil || f.Service.Everywhere):
@@ -158,6 +167,7 @@ func (t *Table) Wanted() plan.State {
 				f.Service.Flags |= ipvs.Sched1
 			}
 		}
+		f.LastResort = needsLastResort(f, results, listed)
 		for j := range svc.RealServers {
 			d := svc.RealServers[j].Destination
 			f.Server, f.Verdict, f.InKernel = &svc.RealServers[j], results.Servers[d.DestKey], nil

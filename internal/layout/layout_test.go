@@ -49,7 +49,7 @@ var rules = []struct {
 		"matches requests in the result of an import"},
 	{"controller/owned", []string{"ipvs", "sysctl"}, "a leaf: what is a director's own, on disk"},
 	{"controller", []string{"controller", "conf", "ipvs", "sysctl", "internal/host", "internal/plaintext",
-		"internal/risefall", "internal/controller"}, "declares interfaces for what it needs from its siblings"},
+		"internal/risefall", "internal/floor", "internal/controller"}, "declares interfaces for what it needs from its siblings"},
 	{"notify/sink", []string{"conf"}, "a leaf: the recipients in a configuration file"},
 	{"notify", []string{"notify/sink", "internal/host/program", "internal/plaintext"}, "sends notifications; independent of directors"},
 	{"web/settings", []string{"conf"}, "a leaf: the listeners for pages and metrics in a configuration file"},
