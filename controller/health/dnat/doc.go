@@ -13,6 +13,7 @@
 //
 // The sockets of probes have a firewall mark (SO_MARK) that identifies a VIP; other packets are not changed. Replies are identified by
 // addresses and ports, so each running probe needs its own source port. These ports start at 32768.
+// A request that returns to this host is dropped, so that no other server replies to it.
 //
 // # Configuration of interfaces
 //

@@ -237,8 +237,9 @@ func arriving(w writer, flows, answered *ebpf.Map) asm.Instructions {
 		Transport: 4,
 		IP: func(f *tcfilter.Family) {
 			failure, connected, whole := w.NewLabel(), w.NewLabel(), w.NewLabel()
+			w.Add(asm.JEq.Imm(asm.R8, f.ICMP, failure))
+			w.dropReturned(f, flows)
 			w.Add(
-				asm.JEq.Imm(asm.R8, f.ICMP, failure),
 				asm.LoadMem(asm.R1, asm.RFP, destPort, asm.Byte), // packets from clients have lower ports than probes
 				asm.JLT.Imm(asm.R1, firstPort>>8, tcfilter.Miss),
 			)
@@ -269,6 +270,17 @@ func arriving(w writer, flows, answered *ebpf.Map) asm.Instructions {
 		},
 	})
 	return w.End(tcfilter.Continue)
+}
+
+// dropReturned drops the request of a probe. A server that lacks the VIP but forwards packets routes it back to this host, where IPVS
+// would let another server reply.
+func (w writer) dropReturned(f *tcfilter.Family, flows *ebpf.Map) {
+	other := w.NewLabel()
+	w.Add(asm.LoadMem(asm.R1, asm.RFP, sourcePort, asm.Byte), asm.JLT.Imm(asm.R1, firstPort>>8, other))
+	w.flowKey(f, false)
+	w.Lookup(flows.FD(), stackKey, other)
+	w.Return(tcfilter.Drop)
+	w.Label(other)
 }
 
 // restoreSource replaces the VIP in the source address, and ends the program.

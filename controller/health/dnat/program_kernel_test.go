@@ -63,6 +63,11 @@ func TestPackets(t *testing.T) {
 			{"another connection from the port", leaving, 0, request(vip), request(vip), false},
 			{"its reply", arriving, 0, reply(vip), reply(vip), true},
 		} {
+			if running := tc.name == "reply"; !f.Later && (running || tc.name == "its reply") {
+				if got := ft.Run(t, arriving.Program, request(vip), 0); (got.Action == tcfilter.Drop) != running {
+					t.Errorf("%s: a request that returns before the %s has the action %d", f.Name, tc.name, got.Action)
+				}
+			}
 			got := ft.Run(t, tc.program.Program, tc.frame, tc.mark)
 			if got.Action != tcfilter.Continue || !(tc.whole && f.Later) && !bytes.Equal(got.Frame, tc.want) {
 				t.Errorf("%s, %s: action %d\ngot  %x\nwant %x", f.Name, tc.name, got.Action, got.Frame, tc.want)

@@ -82,6 +82,9 @@ func (a *attempt) configure(to netip.Addr, mark uint32) bool {
 	if mark != 0 && a.socket.setOption(unix.SOL_SOCKET, unix.SO_MARK, mark) != 0 {
 		return false
 	}
+	if a.socket.limitHops(&a.Target.Place) != 0 {
+		return false
+	}
 	from := a.Target.Check.Bind
 	if a.nat == nil {
 		if !from.IsValid() {

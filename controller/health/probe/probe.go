@@ -238,6 +238,10 @@ func (w *wire) control(_, _ string, c syscall.RawConn) error {
 				return
 			}
 		}
+		if errno := socket(fd).limitHops(&w.target.Place); errno != 0 {
+			serr = os.NewSyscallError("setsockopt of the hop limit", errno)
+			return
+		}
 		if w.reuse {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
 		}

@@ -6,6 +6,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 // socket is a non-blocking TCP socket. Its system calls never block, so they bypass the scheduler of the runtime, which would wake its
@@ -49,6 +51,17 @@ func openSocket(to netip.Addr) (socket, unix.Errno) {
 func (s socket) setOption(level, name uintptr, value uint32) unix.Errno {
 	_, _, errno := unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(s), level, name, uintptr(unsafe.Pointer(&value)), 4, 0)
 	return errno
+}
+
+// limitHops applies the hop limit of a place, if it has one.
+func (s socket) limitHops(p *spec.Place) unix.Errno {
+	switch {
+	case p.HopLimit == 0:
+		return 0
+	case p.To.Addr().Is4():
+		return s.setOption(unix.SOL_IP, unix.IP_TTL, uint32(p.HopLimit))
+	}
+	return s.setOption(unix.SOL_IPV6, unix.IPV6_UNICAST_HOPS, uint32(p.HopLimit))
 }
 
 func (s socket) bind(from netip.AddrPort) unix.Errno {
