@@ -195,6 +195,7 @@ type Server struct {
 
 	ReportedDown bool      // its weight is 0 because its agent or a director has found a failure
 	DrainedSince time.Time // of a stored drain; otherwise zero
+	Reserve      Reserve
 
 	CheckAddress netip.Addr // address for health checks; invalid: Address
 	CheckPort    uint16     // port for all health checks; 0: the port of the check, or of Address

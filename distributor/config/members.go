@@ -14,6 +14,16 @@ type Member struct {
 	Weight  int
 	// Out are the ports on which it gets no new requests; 0: all ports.
 	Out []uint16
+	// Held are the ports on which a director holds it down although it passes its checks.
+	Held []uint16
+	// Stopping is set if its agent has requested a drain.
+	Stopping bool
+}
+
+// Reserve describes a member that only serves if its pool has too few servers. It is zero for other servers.
+type Reserve struct {
+	Weight   int  // while it serves
+	Stopping bool // its agent has requested a drain; otherwise it is held down
 }
 
 // WithMembers returns f with the members added to the real servers of their pools. If the file lists a real server with the same address,
@@ -46,6 +56,9 @@ func (f *File) WithMembers(members []Member) *File {
 			s.ReportedDown = slices.Contains(m.Out, p.Port)
 			if slices.Contains(m.Out, 0) || s.ReportedDown || slices.Contains(f.Drained, m.Name) {
 				s.Weight = 0
+			}
+			if held := slices.Contains(m.Held, p.Port); s.Weight > 0 && (held || m.Stopping) {
+				s.Reserve, s.Weight, s.ReportedDown = Reserve{Weight: s.Weight, Stopping: m.Stopping}, 0, held
 			}
 			p.Servers = append(p.Servers, s)
 		}

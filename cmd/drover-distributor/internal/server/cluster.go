@@ -95,23 +95,22 @@ func (m *member) watch(ctx context.Context, changed func()) {
 
 // learn applies the announcements of the nodes, and reports whether the members of the pools have changed.
 func (m *member) learn() (changed bool) {
-	out := m.down()
+	out, held := m.down()
 	var list []config.Member
 	for _, r := range gossip.AgentRecords(m.node, &m.agents) {
 		a, ok := m.agents.Get(&r)
 		// Members of failed nodes are kept: this distributor may be the one that is cut off, and health checks detect real failures.
-		if r.State == cluster.Left || !ok || a.Pool == "" || !a.Address.IsValid() || a.Weight > 65535 {
+		if r.State == cluster.Left || !ok || !a.IsMember() {
 			continue
 		}
-		x := config.Member{Name: r.Node, Address: a.Address, Weight: int(a.Weight), Out: out[a.Address]}
+		x := config.Member{Name: r.Node, Address: a.Address, Weight: int(a.Weight), Out: out[a.Address], Held: held[a.Address],
+			Stopping: a.Draining}
 		for service := range a.Down {
 			if at, err := netip.ParseAddrPort(service[strings.LastIndexByte(service, ' ')+1:]); err == nil {
 				x.Out = append(x.Out, at.Port())
 			}
 		}
-		if a.Draining {
-			x.Out = []uint16{0}
-		}
+		slices.Sort(x.Held)
 		slices.Sort(x.Out)
 		x.Out = slices.Compact(x.Out)
 		for _, x.Pool = range a.AllPools() {
@@ -144,15 +143,15 @@ func (m *member) unreported() []config.Member {
 	return m.inherited
 }
 
-// down returns the ports of real servers that the health checks of an active director have marked down.
-func (m *member) down() map[netip.Addr][]uint16 {
+// down returns the ports of real servers that the health checks of an active director have marked down, and those that it holds down.
+func (m *member) down() (out, held map[netip.Addr][]uint16) {
 	active := map[string]bool{}
 	for _, r := range m.node.Records(gossip.DirectorRecord) {
 		if d, ok := m.director.Get(&r); ok && r.State == cluster.Alive && len(d.Active) > 0 {
 			active[r.Node] = true
 		}
 	}
-	out := map[netip.Addr][]uint16{}
+	out, held = map[netip.Addr][]uint16{}, map[netip.Addr][]uint16{}
 	for _, r := range m.node.Records(gossip.HealthRecord) {
 		s, ok := m.shared.Get(&r)
 		if !ok || !active[r.Node] {
@@ -160,13 +159,17 @@ func (m *member) down() map[netip.Addr][]uint16 {
 		}
 		for _, servers := range s.Services {
 			for server, x := range servers {
-				if at, err := netip.ParseAddrPort(server); err == nil && x.State == health.Down.String() && !x.Spared {
+				switch at, err := netip.ParseAddrPort(server); {
+				case err != nil || x.State != health.Down.String() || x.Spared:
+				case x.Checks == health.Up.String():
+					held[at.Addr()] = append(held[at.Addr()], at.Port())
+				default:
 					out[at.Addr()] = append(out[at.Addr()], at.Port())
 				}
 			}
 		}
 	}
-	return out
+	return out, held
 }
 
 // fetch requests the distributors' part of the specification from a director, if one has a newer version than have.

@@ -115,7 +115,9 @@ func (s *site) merged() *config.File {
 	if s.member != nil {
 		f = f.WithMembers(s.member.known)
 	}
-	return s.drains.apply(f)
+	f = s.drains.apply(f)
+	s.neededReserves(f).apply(f)
+	return f
 }
 
 // apply puts the merged configuration into effect for new requests.
@@ -235,6 +237,7 @@ func (s *site) learn(ctx context.Context) {
 			s.Log.Info("members of pools changed", "members", len(s.member.known))
 		}
 	}
+	s.updateReserves()
 	d := api.Distributing{Version: s.distribution.Load().Version, Error: s.rejected, Rejected: s.rejectedVersion,
 		Engine: string(s.proxy.Engine()), Sessions: map[string]time.Time{}}
 	failures, notices := s.reporter.accessProblems()

@@ -58,8 +58,8 @@ func (l drainList) apply(f *config.File) *config.File {
 		p := &out.Pools[i]
 		p.Servers = slices.Clone(p.Servers)
 		for j := range p.Servers {
-			if d := l.of(p.Name, p.Servers[j].Name); d != nil && p.Servers[j].Weight > 0 {
-				p.Servers[j].Weight, p.Servers[j].DrainedSince = 0, d.Since
+			if d := l.of(p.Name, p.Servers[j].Name); d != nil && p.Servers[j].Weight+p.Servers[j].Reserve.Weight > 0 {
+				p.Servers[j].Weight, p.Servers[j].Reserve, p.Servers[j].DrainedSince = 0, config.Reserve{}, d.Since
 			}
 		}
 	}

@@ -250,6 +250,7 @@ func (s *site) follow(ctx context.Context) {
 		case <-s.learned:
 			s.learn(ctx)
 		case <-s.checked:
+			s.updateReserves()
 			s.publishState()
 		case <-tick.C:
 			s.followTickets()

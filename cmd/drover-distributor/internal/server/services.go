@@ -41,8 +41,12 @@ func (x *reporter) services() api.Services {
 		}
 		s := api.Service{Name: p.Name, Service: "pool " + p.Name, Pool: p.Name, Scheduler: string(v.file.Pools[i].Balance), State: api.Out}
 		s.Servers = make([]api.Server, 0, len(p.Servers))
+		reserved := hasReserves(v.file.Pools[i])
 		for j := range p.Servers {
 			d := serverOf(&p.Servers[j], v.drains.of(p.Name, p.Servers[j].Name), results[[2]string{p.Name, p.Servers[j].Name}])
+			if reserved {
+				explainReserve(&v.file.Pools[i], &d)
+			}
 			if d.State == api.In {
 				s.State = api.In
 			}
