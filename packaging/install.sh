@@ -6,9 +6,9 @@ doc=$dest$prefix/share/doc/drover
 list=$doc/installed
 
 cd "$stage"
-mkdir -p "$dest/etc/drover"
+mkdir -p "$dest/etc/drover" "$dest/etc/needrestart/conf.d"
 # Replace only unedited configuration files. This needs the starter files of the previous version, which are replaced below.
-for f in etc/drover/*; do
+for f in etc/drover/* etc/needrestart/conf.d/*; do
   if [ ! -e "$dest/$f" ] || cmp -s "$dest/$f" "$doc/packaging/starter/${f##*/}"; then cp "$f" "$dest/$f"; fi
 done
 # tar replaces running programs, which cannot be overwritten. Existing directories keep their owner and mode.

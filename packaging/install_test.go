@@ -85,6 +85,7 @@ func TestInstallAndUninstall(t *testing.T) {
 		prefix + "/lib/modprobe.d/+drover.conf",
 		prefix + "/lib/modules-load.d/drover-ipvs.conf",
 		prefix + "/share/man/man5/drover-director.yaml.5", prefix + "/share/doc/drover/docs/operations.md", "/etc/drover/realserver.yaml",
+		"/etc/needrestart/conf.d/drover.conf", prefix + "/lib/systemd/system/mount.d/drover-drain.conf",
 		prefix + "/share/drover/schema/specification.schema.json", prefix + "/share/doc/drover/docs/reference/README.md",
 	}, own...) {
 		if !slices.Contains(installed, name) {

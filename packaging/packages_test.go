@@ -46,8 +46,9 @@ func TestReproducible(t *testing.T) {
 	}
 	deb := run(t, "sh", "-c", `dpkg-deb -c ../build/packages/drover_*_arm64.deb | awk '!/^d/ && !/changelog.Debian|lintian/ {print $1, substr($6, 2)}' | sed 's/^l[^ ]*/l/' | sort`)
 	rpm := run(t, "sh", "-c", `rpm -qp --qf '[%{FILEMODES:perms} %{FILENAMES}\n]' ../build/packages/drover-[0-9]*.aarch64.rpm | grep -v ^d | sed 's/^l[^ ]*/l/; s| /etc/drover/| /usr/share/drover/|' | sort`)
-	if strings.Contains(deb, " /etc/") {
-		t.Errorf("the deb has files below /etc, about which dpkg asks users at upgrades:\n%s", deb)
+	// Users do not edit the file for needrestart, which reads no other directory.
+	if strings.Count(deb, " /etc/") != 1 || !strings.Contains(deb, " /etc/needrestart/conf.d/drover.conf\n") {
+		t.Errorf("the deb must have no other file below /etc, about which dpkg asks users at upgrades:\n%s", deb)
 	}
 	if deb != rpm || !strings.Contains(deb, "\n-rwxr-xr-x /usr/sbin/drover-director\n") {
 		t.Errorf("deb:\n%s\nrpm:\n%s", deb, rpm)

@@ -24,13 +24,15 @@ own() {
 put 755 "$to/bin" "$programs/drover" "$programs/drover-lab"
 put 755 "$to/sbin" "$programs/drover-director" "$programs/drover-speaker" "$programs/drover-realserver" "$programs/drover-distributor" "$programs/drover-ipvsadm"
 for f in packaging/*.service packaging/*.socket; do own "$f" "$to/lib/systemd/system/${f##*/}"; done
-own packaging/drover-drain.conf "$to/lib/systemd/system/service.d/drover-drain.conf"
+for type in service mount; do own packaging/drover-drain.conf "$to/lib/systemd/system/$type.d/drover-drain.conf"; done
 echo '# Overrides the drop-in for all services: a unit cannot precede itself.' |
   own - "$to/lib/systemd/system/drover-drain.service.d/drover-drain.conf"
 own packaging/drover.sysusers "$to/lib/sysusers.d/drover.conf"
 own packaging/drover.tmpfiles "$to/lib/tmpfiles.d/drover.conf"
 own packaging/drover.modprobe "$to/lib/modprobe.d/+drover.conf"
 own packaging/drover.modules "$to/lib/modules-load.d/drover-ipvs.conf" # the doctor's drover.conf in /etc must not hide it
+own packaging/drover.needrestart "$dir/etc/needrestart/conf.d/drover.conf"
+own packaging/drover.needrestart "$doc/packaging/starter/drover.conf" # install.sh and uninstall.sh detect edits with it
 for f in packaging/starter/*; do
   own "$f" "$dir/etc/drover/${f##*/}"
   own "$f" "$doc/$f"

@@ -10,7 +10,7 @@ own=$root/usr/share/doc/drover
 # contents deb|rpm PACKAGE: print nfpm's list of the files in a package
 contents() {
   echo "contents:"
-  [ "$2" != drover ] || find "$root/etc/drover" "$root/usr/share/drover" "$root"/usr/lib/systemd/system/drover-*.d "$own" -type d |
+  [ "$2" != drover ] || find "$root"/etc/* "$root/usr/share/drover" "$root"/usr/lib/systemd/system/drover-*.d "$own" -type d |
     while read -r d; do echo "  - {type: dir, dst: \"${d#"$root"}\"}"; done
   find "$root" ! -type d | LC_ALL=C sort | while read -r f; do
     src=$f dst=${f#"$root"} type=file
