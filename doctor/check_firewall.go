@@ -230,17 +230,15 @@ func droppedInvalid(f *Facts) (out []Finding) {
 		}
 		reported = append(reported, d.to)
 		command := fmt.Sprintf("%s -t raw -I PREROUTING -d %s -j CT --notrack", c.Tool, d.to)
+		table := fmt.Sprintf("nft 'table inet drover { chain prerouting { type filter hook prerouting priority raw; %s daddr %s notrack; }; }'",
+			p.family(), d.to)
 		switch {
-		case f.firewalld():
-			version := "ipv4"
-			if d.to.Is6() {
-				version = "ipv6"
-			}
-			command = fmt.Sprintf("firewall-cmd --permanent --direct --add-rule %s raw PREROUTING 0 -d %s -j CT --notrack && firewall-cmd --reload", version, d.to)
+		case f.firewalld(): // its direct rules need the modules of iptables, which RHEL 10 may lack
+			command = table + "  # and at each boot: " + f.page("networks.md#firewalld")
 		case f.managed("ufw-"):
 			command += "  # and in /etc/ufw/before.rules: " + f.page("networks.md#ufw")
 		case c.Tool == "nft":
-			command = fmt.Sprintf("nft 'table inet drover { chain prerouting { type filter hook prerouting priority raw; %s daddr %s notrack; }; }'", p.family(), d.to)
+			command = table
 		}
 		out = append(out, Finding{What: fmt.Sprintf("the firewall drops packets to %s as INVALID, among them the end of each connection", d.to),
 			Breaks: "real servers keep connections that clients have closed until they time out", Command: command, vip: d.to})

@@ -135,7 +135,7 @@ func (p *pass) openPort(at port) error {
 		open, err = isOpen(at)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return errors.New("the kernel module fou is not loaded: run modprobe -a fou fou6")
+		return errors.New("the kernel module fou is not loaded: run modprobe -a fou fou6, or use ipip if the kernel lacks it, as on RHEL")
 	}
 	if open || err != nil {
 		return err
