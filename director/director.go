@@ -202,6 +202,9 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 		deep.Go(func() error { return d.floating.Watch(rest) })
 		also = append(also, d.floating.Run)
 	}
+	if m := d.Members; m.memory != nil {
+		also = append(also, m.memory.Run, m.reaper.Run)
+	}
 	deep.Go(func() error { d.Roles.run(rest); return nil })
 	deep.Go(func() error { d.anycast.UpdateSpeaker(rest); return nil })
 	var group sync.WaitGroup

@@ -26,6 +26,9 @@ func (d *Drains) Change(ctx context.Context, c admin.Change, order json.RawMessa
 	return d.changes.Drain(ctx, c, order)
 }
 
+// ByNode reports whether all nodes support [spec.Service].DrainedMembers.
+func (d *Drains) ByNode() bool { return d.changes.SupportsDrainedMembers() }
+
 // drainAges returns how long the drains that this director counts have lasted, in seconds, by the Unix times at which they were requested.
 func drainAges(list []controller.DrainStatus) map[int64]float64 {
 	out := make(map[int64]float64)

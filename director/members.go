@@ -11,6 +11,8 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/controller/spec/edit"
+	"github.com/drover-lb/drover/director/internal/roster"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/notify/sink"
 )
@@ -19,6 +21,8 @@ import (
 type Members struct {
 	node     *cluster.Node
 	events   events
+	memory   *roster.Memory // nil on a standalone director
+	reaper   *roster.Reaper
 	decoded  gossip.Decoded[gossip.Agent]
 	repaired repairs // used only by the goroutine that calls update
 
@@ -85,7 +89,8 @@ func (m *Members) update() (changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	same := slices.EqualFunc(ready, m.ready, func(a, b spec.Member) bool {
-		return a.Name == b.Name && a.Pool == b.Pool && a.Address == b.Address && a.Weight == b.Weight && a.Drain == b.Drain && slices.Equal(a.VIPs, b.VIPs)
+		return a.Name == b.Name && a.Pool == b.Pool && a.Address == b.Address && a.Weight == b.Weight && a.Drain == b.Drain &&
+			a.Remembered == b.Remembered && slices.Equal(a.VIPs, b.VIPs)
 	}) && slices.Equal(draining, m.draining)
 	m.ready, m.draining = ready, draining
 	return !same
@@ -108,44 +113,55 @@ func (m *Members) released() []string {
 // readyServers returns the members of pools with the VIPs for which they have been proven ready. A failed node keeps its last state,
 // because nothing newer is known. Nodes that have left are omitted, and so are failed nodes whose address another node has taken over.
 func (m *Members) readyServers() (out []spec.Member, draining []string) {
-	seen := make(map[string]bool)
 	if m.repaired == nil {
 		m.repaired = make(repairs)
 	}
-	defer func() {
-		known := func(node string) bool { return seen[node] }
-		m.decoded.Keep(known)
-		m.repaired.keep(known)
-	}()
+	records := m.node.Records(gossip.AgentRecord) // first, so that a member is never neither remembered nor current
+	seen, current := make(map[string]bool), make(map[string]gossip.Agent)
 	for _, r := range gossip.AgentRecords(m.node, &m.decoded) {
 		seen[r.Node] = true
-		if r.State == cluster.Left {
-			continue
-		}
 		a, ok := m.decoded.Get(&r)
-		if !ok || a.Pool == "" || !a.Address.IsValid() || a.Weight > 65535 {
+		if r.State == cluster.Left || !ok || !a.IsMember() {
 			continue
 		}
 		for _, x := range m.repaired.unreported(r.Node, a.Repairs) {
 			m.events(Event{Level: slog.LevelWarn, Kind: sink.Health, Server: r.Node, Text: fmt.Sprintf("%s: %s", r.Node, x.What)})
 		}
-		s := spec.Member{Name: r.Node, Weight: a.Weight}
 		if a.Draining {
-			s.Drain = drainOf(&a)
 			draining = append(draining, r.Node)
 		}
-		for _, v := range a.VIPs {
-			if v.Ready {
-				s.VIPs = append(s.VIPs, v.Address)
-			}
-		}
-		out = appendMemberships(out, s, &a)
+		current[r.Node], out = a, appendMemberships(out, spec.Member{Name: r.Node}, &a)
+	}
+	m.repaired.keep(func(node string) bool { return seen[node] })
+	if m.memory != nil {
+		m.memory.Update(current, records)
+	}
+	remembered := m.Remembered()
+	for _, name := range slices.Sorted(maps.Keys(remembered)) {
+		out = appendMemberships(out, spec.Member{Name: name, Remembered: true}, new(remembered[name]))
 	}
 	return out, draining
 }
 
-// appendMemberships appends a copy of m for each pool and address family of its agent.
+// Remembered returns the last announcements of the members that this director only knows from before its restart, by name.
+func (m *Members) Remembered() map[string]gossip.Agent { return m.memory.Remembered() }
+
+// Forget makes all nodes forget a member that has left, or whose agent and checks fail. name is "" if there is no such member.
+func (m *Members) Forget(server edit.ServerRef, dryRun bool) (name string, pools []string, err error) {
+	return m.reaper.Forget(server, dryRun)
+}
+
+// appendMemberships completes m from the announcement of its agent, and appends a copy for each pool and address family.
 func appendMemberships(list []spec.Member, m spec.Member, a *gossip.Agent) []spec.Member {
+	m.Weight = a.Weight
+	if a.Draining {
+		m.Drain = drainOf(a)
+	}
+	for _, v := range a.VIPs {
+		if v.Ready {
+			m.VIPs = append(m.VIPs, v.Address)
+		}
+	}
 	for _, pool := range a.AllPools() {
 		m.Pool, m.Address = pool, a.Address
 		list = append(list, m)

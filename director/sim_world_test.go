@@ -44,6 +44,8 @@ type world struct {
 	overlap  int // samples in which several hosts have answered for the VIP
 	gaps     int // samples in which none has
 	tolerant bool
+
+	prober health.Prober // nil: the directors run no checks
 }
 
 // simHost is a director if its name starts with d, and a witness otherwise.
@@ -236,6 +238,13 @@ func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Hos
 		Health:     health.New(health.Options{}), Registry: prometheus.NewRegistry(),
 		Announce: func(vips ...netip.Addr) { w.logf("    %s announces %v again", h.name, vips) },
 		Log:      log, transport: transport}
+	var d *Director
+	var checks []func(context.Context)
+	if w.prober != nil {
+		o.Health = health.New(health.Options{Prober: w.prober, Marks: spec.DefaultCheckMark, Direct: func() bool { return true },
+			Viewed: func() { d.Viewed() }})
+		checks = append(checks, func(ctx context.Context) { _ = o.Health.Run(ctx) })
+	}
 	o.Event = func(e Event) {
 		w.mu.Lock()
 		current := h.lives == life
@@ -254,7 +263,7 @@ func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Hos
 	w.must(err)
 	d.simulated = true
 	return d, func(ctx context.Context) {
-		if err := d.Run(ctx); err != nil {
+		if err := d.Run(ctx, checks...); err != nil {
 			w.logf("    %s has ended: %v", h.name, err)
 		}
 	}

@@ -1,9 +1,11 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
+	"path/filepath"
 	"time"
 
 	"github.com/drover-lb/drover/arp"
@@ -21,6 +23,7 @@ import (
 	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/director/internal/reach"
 	"github.com/drover-lb/drover/director/internal/recall"
+	"github.com/drover-lb/drover/director/internal/roster"
 	"github.com/drover-lb/drover/director/internal/store"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -49,7 +52,7 @@ func New(o Options) (*Director, error) {
 	}
 	// A part that calls a later one gets a closure, which it must not call in its constructor.
 	d.peers = peers.New(d.Node, c)
-	d.Members = &Members{node: d.Node, events: d.events}
+	d.buildMembers(&o)
 	if err := d.buildStore(&o); err != nil {
 		return nil, err
 	}
@@ -89,6 +92,19 @@ func New(o Options) (*Director, error) {
 	d.Node.HandleRequest(gossip.KindReach, d.reach.Serve)
 	d.Node.Handle(gossip.KindHeartbeat, d.heartbeats.receive)
 	return d, nil
+}
+
+func (d *Director) buildMembers(o *Options) {
+	m := &Members{node: d.Node, events: d.events}
+	if !d.Settings.Standalone && o.DataDir != "" {
+		m.memory = roster.Open(filepath.Join(o.DataDir, "members.json"), d.Node, o.Log)
+	}
+	m.reaper = roster.NewReaper(roster.Options{Node: d.Node, Memory: m.memory, Spec: d.spec, Health: o.Health.View, Voters: d.Voters,
+		Others: d.peers.Others, Event: d.events.of("gossip"), Active: func() bool { return len(d.Roles.Active()) > 0 },
+		Written:     func() *spec.Spec { return &d.store.Written().Spec },
+		ForgetAfter: func() time.Duration { return cmp.Or(d.store.Own().Cluster, d.Settings).ForgetAfter }})
+	m.update()
+	d.Members = m
 }
 
 func (d *Director) buildStore(o *Options) (err error) {

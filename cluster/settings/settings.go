@@ -28,6 +28,8 @@ const (
 	WANLease     = 3 * time.Second        // directors at different sites
 	LongestLease = 10 * time.Second       // limit for the leases that a director requests while nodes are starved of CPU
 
+	MaxForgetAfter = 72 * time.Hour // after this time, the gossip forgets every failed node
+
 	MaxVoters       = 15
 	MaxGroups       = 64
 	DefaultGroup    = "default" // of VIPs
@@ -82,7 +84,9 @@ type Options struct {
 	Lease  time.Duration
 	// LongestLease limits the leases that this director requests while nodes are starved of CPU; at least Lease.
 	LongestLease time.Duration
-	Priority     uint8
+	// ForgetAfter is how long the agent and the checks of a pool's member must fail until this director forgets it.
+	ForgetAfter time.Duration
+	Priority    uint8
 	// PreemptDelay is how long a director of higher priority must be eligible before it asks the active one to
 	// hand over; negative: never.
 	PreemptDelay time.Duration
@@ -107,6 +111,7 @@ type Raw struct {
 	Mode     conf.Value                `yaml:"mode"`
 	Lease    conf.Value                `yaml:"lease"`
 	Longest  conf.Value                `yaml:"longest_lease"`
+	Forget   conf.Value                `yaml:"forget_after"`
 	Priority conf.Value                `yaml:"priority"`
 	Preempt  conf.Value                `yaml:"preempt"`
 	Sync     conf.At[rawSync]          `yaml:"sync"`
@@ -171,6 +176,7 @@ func Read(r *conf.Reader, raw conf.At[Raw], kind Kind, path string) *Options {
 	o.preempt(in, w.Preempt)
 	longest := max(o.Lease, LongestLease)
 	o.LongestLease = in.Duration(w.Longest, "longest_lease", o.Lease, longest, longest)
+	o.ForgetAfter = in.Duration(w.Forget, "forget_after", 10*time.Second, MaxForgetAfter, MaxForgetAfter)
 	for i, v := range w.Join {
 		if a := address(in.In("join[%d]", i), v, ""); a.IsValid() {
 			o.Join = append(o.Join, a)
@@ -183,7 +189,9 @@ func Read(r *conf.Reader, raw conf.At[Raw], kind Kind, path string) *Options {
 			set   bool
 			pos   conf.Pos
 			field string
-		}{{w.Longest.Set, w.Longest.Pos, "longest_lease"}, {w.Priority.Set, w.Priority.Pos, "priority"}, {w.Preempt.Set, w.Preempt.Pos, "preempt"}, {w.Sync.Set, w.Sync.Pos, "sync"}, {w.Trackers.Set, w.Trackers.Pos, "trackers"}} {
+		}{{w.Longest.Set, w.Longest.Pos, "longest_lease"}, {w.Priority.Set, w.Priority.Pos, "priority"},
+			{w.Forget.Set, w.Forget.Pos, "forget_after"}, {w.Preempt.Set, w.Preempt.Pos, "preempt"},
+			{w.Sync.Set, w.Sync.Pos, "sync"}, {w.Trackers.Set, w.Trackers.Pos, "trackers"}} {
 			if x.set {
 				in.Errorf(x.pos, x.field, "is for directors only")
 			}

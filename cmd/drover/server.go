@@ -40,11 +40,12 @@ func serverCommand() *cli.Command {
 				Action:      connect.Action(0, 2, editServer),
 			},
 			{
-				Name: "delete", Aliases: []string{"rm"}, Usage: "delete a real server from a service",
-				UsageText:   "drover server delete [options] " + args,
-				Description: help + every + editHelp,
-				Flags:       cmdline.Join(keyFlags, serverFlags[:1], editFlags),
-				Action:      connect.Action(0, 2, deleteServer),
+				Name: "delete", Aliases: []string{"rm"}, Usage: "delete a real server from a service, or forget a member of a pool",
+				UsageText: "drover server delete [options] " + args,
+				Description: "A member of a pool must have left, or its agent and its checks must fail. All nodes then forget it in all " +
+					"services, and its drains end. It joins again if its agent returns. The voters do not change.\n\n" + help + every + editHelp,
+				Flags:  cmdline.Join(keyFlags, serverFlags[:1], editFlags),
+				Action: connect.Action(0, 2, deleteServer),
 			},
 			{
 				Name: "drain", Usage: "stop new connections to a real server, and let established ones finish",
@@ -254,13 +255,4 @@ func editServer(ctx context.Context, c *cli.Context, d *api.Client) error {
 	}
 	return changeService(ctx, c, d, ref, unlessMember(ctx, d, ref, one, server),
 		inServices(ref, one, server, func(r edit.Ref) edit.Change { return edit.EditServer(r, server, options) }))
-}
-
-func deleteServer(ctx context.Context, c *cli.Context, d *api.Client) error {
-	ref, one, server, err := serverOf(c)
-	if err != nil {
-		return err
-	}
-	return changeService(ctx, c, d, ref, unlessMember(ctx, d, ref, one, server),
-		inServices(ref, one, server, func(r edit.Ref) edit.Change { return edit.DeleteServer(r, server) }))
 }

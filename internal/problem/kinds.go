@@ -154,6 +154,10 @@ var (
 		Manual: "this kernel cannot watch clients, or the echoes of a path do not return"})
 	RestartPending = define(Kind{Code: "restart_pending", Severity: Notice,
 		Manual: "a file has changes that wait for a restart"})
+	BlockingDrain = define(Kind{Code: "blocking_drain", Severity: Notice,
+		Manual: "the drain of a listed server keeps out a pool member with its address and another name"})
+	MemberLost = define(Kind{Code: "member_lost", Severity: Notice,
+		Manual: "the agent and the checks of a pool member fail, so `drover server delete` can forget it"})
 	ProbeLimit = define(Kind{Code: "probe_limit", Severity: Notice,
 		Manual: "the checks of sources exceed their limit"})
 )

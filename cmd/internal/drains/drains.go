@@ -26,11 +26,17 @@ const maxVersions = 100
 
 // Members returns the pool members that server refers to, by the endpoint of the service.
 func Members(ctx context.Context, d Director, server edit.ServerRef) (map[string]spec.RealServer, error) {
+	out, _, err := membersWithNodes(ctx, d, server)
+	return out, err
+}
+
+// membersWithNodes is like [Members], and also returns the names of their nodes.
+func membersWithNodes(ctx context.Context, d Director, server edit.ServerRef) (map[string]spec.RealServer, map[string]string, error) {
 	list, err := d.Services(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	out := make(map[string]spec.RealServer)
+	out, nodes := make(map[string]spec.RealServer), make(map[string]string)
 	for _, s := range list.Services {
 		for _, m := range s.Servers {
 			r := edit.ParseServer(m.Server)
@@ -38,9 +44,10 @@ func Members(ctx context.Context, d Director, server edit.ServerRef) (map[string
 				continue
 			}
 			out[s.Service] = spec.RealServer{Name: m.Name, Destination: ipvs.Destination{DestKey: ipvs.DestKey{Addr: r.Addr, Port: r.Port}, Weight: max(m.Weight, 1), Forward: ipvs.DirectRoute}}
+			nodes[s.Service] = m.Node
 		}
 	}
-	return out, nil
+	return out, nodes, nil
 }
 
 // Start returns a change that drains a real server, in one service or in all that have it. pooled are the pool members that

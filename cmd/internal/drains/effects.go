@@ -40,7 +40,7 @@ func (e Effect) AddTo(out *admin.Changed) {
 
 // Effects returns the effects of the request, whose edit has changed before into after.
 func (q Request) Effects(before, after *spec.Spec, members []api.Member) (out []Effect) {
-	listed := after // a pool's member is only listed while it is drained
+	listed := after // without ByNode, a pool's member is listed while it is drained
 	if q.End {
 		listed = before
 	}
@@ -51,6 +51,7 @@ func (q Request) Effects(before, after *spec.Spec, members []api.Member) (out []
 		if q.One && svc != only {
 			continue
 		}
+		out = append(out, q.memberEffects(&before.Services[i], &after.Services[i], members)...)
 		endpoint := svc.Endpoint()
 		for j := range svc.RealServers {
 			r := &svc.RealServers[j]

@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/distributor/config"
+	"github.com/drover-lb/drover/internal/gossip"
 )
 
 // Pools returns the pools of a cluster's distributors in the form of services, without counters. drained has the names of the drained
@@ -47,6 +48,8 @@ func distributedState(drained []string, members []api.Member, pool, server strin
 			return api.Draining, why
 		}
 		return api.Drained, why
+	case m >= 0 && members[m].Agent.Draining && !weightless && servesAt(members, pool, server):
+		return api.In, []api.Reason{{Source: "agent", Text: LastResortText}}
 	case m >= 0 && members[m].Agent.Draining:
 		return api.Drained, []api.Reason{{Source: "agent", Text: "its agent is being stopped"}}
 	case weightless:
@@ -57,6 +60,17 @@ func distributedState(drained []string, members []api.Member, pool, server strin
 		return api.Out, against
 	}
 	return api.In, against
+}
+
+// LastResortText is the reason why a member serves although its agent has requested a drain.
+const LastResortText = "its agent is being stopped, but it serves because no other server is available"
+
+// servesAt reports whether a live distributor sends requests to a real server of a pool.
+func servesAt(members []api.Member, pool, server string) bool {
+	return slices.ContainsFunc(members, func(m api.Member) bool {
+		return m.Distributor != nil && m.State == "alive" && stateAt(m.Distributor, pool+"/"+server) == "up" &&
+			slices.ContainsFunc(m.Distributor.PoolStates, func(p gossip.PoolState) bool { return p.Name == pool })
+	})
 }
 
 // outAt returns the distributors at which a real server of a pool gets no new requests, with the reasons, and whether that applies to all

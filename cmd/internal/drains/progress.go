@@ -88,6 +88,9 @@ func (q Request) Progress(s *spec.Spec, list *api.Services, cluster *api.Cluster
 		if q.One && (only == nil || only.Endpoint() != svc.Service) {
 			continue
 		}
+		if svc.Pool != "" {
+			out.addForgotten(s, svc, q.Server.Name)
+		}
 		for j := range svc.Servers {
 			x := &svc.Servers[j]
 			if at := edit.ParseServer(x.Server); q.selects(aliases, svc.Service, x.Name, at.Addr, at.Port) {
@@ -164,6 +167,7 @@ func requestedDrain(s *spec.Spec, endpoint, name string) spec.Drain {
 		if i := (edit.ServerRef{Name: name}).Index(svc); i >= 0 {
 			return svc.RealServers[i].Drain
 		}
+		return svc.MemberDrain(name)
 	}
 	return spec.Drain{}
 }

@@ -26,6 +26,8 @@ type Request struct {
 	End     bool
 	Policy  func(*spec.DrainPolicy) // changes the policy of the service; may be nil
 	Weight  uint32                  // with End: the new weight; 0 for the previous one
+	// ByNode stores the drain of a pool's member in drained_members. Otherwise it lists the member, which all releases understand.
+	ByNode bool
 }
 
 // NewRequest converts a valid request of the API.
@@ -80,7 +82,7 @@ func (q Request) hasServer(svc *spec.Service, members []api.Member, aliases Alia
 	pooled := func(m api.Member) bool {
 		return svc.Pool != "" && m.Agent != nil && m.Agent.InPool(svc.Pool) && q.selects(aliases, endpoint, m.Name, m.Agent.Address, svc.Port)
 	}
-	return slices.ContainsFunc(svc.RealServers, listed) || slices.ContainsFunc(members, pooled)
+	return slices.ContainsFunc(svc.RealServers, listed) || slices.ContainsFunc(members, pooled) || svc.MemberDrain(q.Server.Name).On
 }
 
 // distributed returns the names of the request's servers in the pools of distributors.
@@ -123,24 +125,22 @@ func (q Request) editPool(s *spec.Spec, members []api.Member, names []string) er
 // Edit returns the change for a request. It includes the [Aliases] of the server. members are the nodes of the cluster, and doc is the
 // specification in force, which only End needs.
 func (q Request) Edit(ctx context.Context, d Director, members []api.Member, doc *api.Document) (edit.Change, error) {
-	pooled, err := Members(ctx, d, q.Server)
+	pooled, nodes, err := membersWithNodes(ctx, d, q.Server)
 	if err != nil {
 		return nil, err
 	}
 	if q.Policy == nil {
 		q.Policy = func(*spec.DrainPolicy) {}
 	}
-	now := time.Now()
-	direct := Start(q.Service, q.One, q.Server, pooled, q.Policy, now)
-	if q.End {
-		var before map[string]spec.RealServer
-		if q.Weight == 0 && doc.Replicated {
-			if before, err = Formerly(ctx, d, doc, q.Server); err != nil {
-				return nil, err
-			}
-		}
-		direct = End(q.Service, q.One, q.Server, pooled, q.Weight, before)
+	var before map[string]spec.RealServer
+	if q.End && q.Weight == 0 && doc.Replicated {
+		before, err = Formerly(ctx, d, doc, q.Server)
 	}
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	direct := q.editServices(pooled, nodes, before, now)
 	return func(s *spec.Spec) error {
 		aliases := FindAliases(s, members, q.Server)
 		if q.Pool(s, members) != "" {
@@ -164,6 +164,27 @@ func (q Request) Edit(ctx context.Context, d Director, members []api.Member, doc
 		}
 		return err
 	}, nil
+}
+
+// editServices returns the change for the listed servers and the members that the request names itself.
+func (q Request) editServices(pooled map[string]spec.RealServer, nodes map[string]string, before map[string]spec.RealServer,
+	now time.Time) edit.Change {
+	editListed := Start(q.Service, q.One, q.Server, pooled, q.Policy, now)
+	if q.End {
+		editListed = End(q.Service, q.One, q.Server, pooled, q.Weight, before)
+	} else if q.ByNode {
+		editListed = Start(q.Service, q.One, q.Server, nil, q.Policy, now)
+	}
+	return func(s *spec.Spec) error {
+		found, err := q.editMembers(s, nodes, now)
+		if err == nil {
+			err = editListed(s)
+		}
+		if found && errors.Is(err, ErrNoServer) {
+			return nil
+		}
+		return err
+	}
 }
 
 // editAliases starts or ends the drains of the aliases in services, and reports whether there are any. Their weights stay unchanged.

@@ -9,6 +9,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/config/speckeys"
+	"github.com/drover-lb/drover/internal/gossip"
 )
 
 // rejectNewKeys rejects a change that introduces a key which another director or a live distributor does not support: that
@@ -59,6 +60,17 @@ func (s *Sequencer) rejectNewKeys(q *request, d *draft) error {
 		}
 	}
 	return nil
+}
+
+// SupportsDrainedMembers reports whether all directors, even those that are down, and all live nodes support that key.
+func (s *Sequencer) SupportsDrainedMembers() bool {
+	lacking := s.o.Peers.All()
+	for r, x := range s.o.Peers.Announcements {
+		if slices.Contains(x.Keys, speckeys.DrainedMembers) {
+			lacking = slices.DeleteFunc(lacking, func(name string) bool { return name == r.Node })
+		}
+	}
+	return len(lacking)+len(gossip.WithoutLifeCycle(s.o.Node)) == 0
 }
 
 // usedKeys returns the new keys of a specification with their lines; none if it is invalid.

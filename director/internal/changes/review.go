@@ -101,8 +101,9 @@ func limitChanges(list []string) []string {
 // keepDrains adds the drains that commands have started to a draft.
 func (s *Sequencer) keepDrains(current edit.Document, d *draft, out *admin.Changed) error {
 	pooled := func(svc *spec.Service, server *spec.RealServer) bool {
-		return s.listedForDrain(s.o.Members(), svc, server)
+		return s.listedForDrain(current.Members, svc, server)
 	}
+	current.Members = s.o.Members()
 	text, kept, err := edit.KeepDrains(current, edit.Document{Text: d.content, Spec: &d.shared.Spec}, pooled)
 	if err != nil || bytes.Equal(text, d.content) {
 		return err

@@ -144,6 +144,7 @@ func (s *Server) editDrain(ctx context.Context, order json.RawMessage, ch *admin
 		return nil, err
 	}
 	q := drains.NewRequest(&o.Drain)
+	q.ByNode = s.director.Drains.ByNode()
 	how, err := q.Edit(ctx, localState{s}, cluster.Members, doc)
 	if err != nil {
 		return nil, err

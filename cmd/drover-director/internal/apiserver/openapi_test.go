@@ -56,6 +56,8 @@ func TestOpenAPI(t *testing.T) {
 	c.Send("PUT /v1/sources/k8s", `{"content": "# drover-report-within: soon\nvips: []\nservices: []"}`, 400)
 	c.Send("PUT /v1/timeouts", `{"tcp": 900}`, 200)
 	c.Send("POST /v1/zero", "{}", 200)
+	c.Send("POST /v1/members/forget", `{"server": "web9"}`, 200)
+	c.Send("POST /v1/members/forget", "{}", 400)
 	c.Send("POST /v1/page", "", 200)
 	c.Send("POST /v1/maintenance", `{"on": false}`, 200)
 	c.Send("POST /v1/restart", "", 200)

@@ -75,7 +75,7 @@ func askTables[T any](ctx context.Context, node *cluster.Node, peers []string,
 func (s *Server) agents() []agentView {
 	var out []agentView
 	for _, r := range gossip.AgentRecords(s.director.Node, &s.decodedAgents) {
-		a := agentView{name: r.Node, state: r.State.String()}
+		a := agentView{name: r.Node, state: r.State.String(), since: time.Now().Add(-s.director.Node.Absence(r.Node))}
 		if agent, ok := s.decodedAgents.Get(&r); ok {
 			a.agent = &agent
 		}
@@ -84,8 +84,10 @@ func (s *Server) agents() []agentView {
 		}
 		out = append(out, a)
 	}
+	for name, agent := range s.director.Members.Remembered() {
+		out = append(out, agentView{name: name, state: rememberedState, since: s.start, agent: &agent})
+	}
 	slices.SortFunc(out, func(a, b agentView) int { return strings.Compare(a.name, b.name) })
-	s.decodedAgents.Keep(func(node string) bool { _, known := s.director.Node.Member(node); return known })
 	return out
 }
 

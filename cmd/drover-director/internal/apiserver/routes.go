@@ -135,6 +135,10 @@ func (s *Server) clusterRoutes() routes.Table {
 		Handler: routes.WithBody(func(ctx context.Context, x api.Maintenance) (api.Maintenance, error) { return x, s.maintenance(ctx, x) }),
 		Doc:     "Keep this director from becoming active, or allow it again",
 	}, {
+		Pattern: "POST /v1/members/forget", ID: "forgetMember", Roles: routes.Admins, Handler: routes.WithBody(s.forgetMember),
+		Doc: "Forget a member of a pool that has left, or whose agent and checks fail\nIts drains stay in the specification until " +
+			"they are ended. The voters do not change.",
+	}, {
 		Pattern: "POST /v1/voters/force", ID: "forceVoters", Roles: routes.SocketOnly, Handler: routes.WithoutBody(s.forceVoters),
 		Doc: "Use the voters in this director's file without the consent of the former majority",
 	}, {

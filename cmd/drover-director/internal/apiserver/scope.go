@@ -56,7 +56,7 @@ func editInScope(u *access.User, q *drains.Request, how edit.Change, before, s *
 	allowed := before.Clone() // receives the changes that u may make
 	for i := range min(len(before.Services), len(s.Services)) {
 		old, next := &before.Services[i], &s.Services[i]
-		if slices.Equal(old.RealServers, next.RealServers) {
+		if slices.Equal(old.RealServers, next.RealServers) && slices.Equal(old.DrainedMembers, next.DrainedMembers) {
 			continue
 		}
 		if !u.CoversService(old.Name, old.Pool) {
@@ -65,7 +65,7 @@ func editInScope(u *access.User, q *drains.Request, how edit.Change, before, s *
 		if name := changedWeight(old, next); name != "" {
 			return routes.Forbid(u, "change weights: %s has weight 0 in the service %s", name, old.Name)
 		}
-		allowed.Services[i].RealServers = next.RealServers
+		allowed.Services[i].RealServers, allowed.Services[i].DrainedMembers = next.RealServers, next.DrainedMembers
 	}
 	for _, name := range slices.Concat(before.Distribution.Drained, s.Distribution.Drained) {
 		if slices.Contains(before.Distribution.Drained, name) == slices.Contains(s.Distribution.Drained, name) {

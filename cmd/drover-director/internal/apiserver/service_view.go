@@ -12,6 +12,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/drains"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/health"
@@ -304,6 +305,9 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 		d.Reasons = append(d.Reasons, api.Reason{Source: "kernel", Text: "is not in the table of " + cmp.Or(from, "this director"), Change: "the next reconciliation adds it"})
 	}
 	d.Reasons = append(d.Reasons, pathReasons(v.paths[[2]string{key, d.Server}])...)
+	if member && (verdict.State == health.Down || len(svc.Checks) == 0) {
+		a.adviseDeletion(d.Reasons)
+	}
 	d.Since = v.stateSince(svc, r, &d, &verdict, len(reasons) > 0)
 	return d
 }
@@ -374,7 +378,9 @@ func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agen
 		how = d.Drain.Predicate()
 	}
 	switch {
-	case r.Drain.On && member && a.agent.Draining:
+	case r.Drain.ByAgent && a != nil && d.State == api.In:
+		return []api.Reason{{Source: "agent", Text: drains.LastResortText, Change: "start drover-realserver on " + a.name}}
+	case r.Drain.ByAgent && a != nil:
 		return []api.Reason{{Source: "agent", Text: "its agent is being stopped, and it " + cmp.Or(how, "is drained"),
 			Change: "start drover-realserver on " + a.name}}
 	case r.Drain.On:
@@ -474,6 +480,9 @@ func (a *agentView) problems(vip netip.Addr, now time.Time) (out []api.Reason) {
 	case "left":
 		out = append(out, api.Reason{Source: "gossip", Code: api.ReasonLeft, Text: a.name + " has left the cluster", Since: &since,
 			Change: "start drover-realserver on " + a.name})
+	case rememberedState:
+		out = append(out, api.Reason{Source: "gossip", Since: &since, Change: "restore the agent on " + a.name + ", or its network",
+			Text: a.name + " is remembered from before this director started, and serves once a check through the VIP has passed"})
 	default:
 		out = append(out, api.Reason{Source: "gossip", Text: a.name + " is unreachable, so its last known state stays in effect", Since: &since,
 			Change: "restore " + a.name + " or its network, or run drover server drain " + shellWord(a.name)})
@@ -501,7 +510,7 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	}
 	for i := range v.agents {
 		a := &v.agents[i]
-		if a.agent == nil || !a.agent.InPool(svc.Pool) || !a.agent.Address.IsValid() ||
+		if a.agent == nil || a.state == rememberedState || !a.agent.InPool(svc.Pool) || !a.agent.Address.IsValid() ||
 			slices.ContainsFunc(svc.RealServers, func(d spec.RealServer) bool {
 				return d.Addr == a.agent.Address ||
 					d.Addr == a.agent.SecondAddress
@@ -521,6 +530,7 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 			d.Reasons = append(d.Reasons, api.Reason{Source: "agent", Text: fmt.Sprintf("%s does not have %s yet", a.name, svc.VIP()),
 				Change: "it is added as soon as its agent reports that the VIP is bound and ARP is suppressed"})
 		}
+		a.completeAbsent(svc, &d)
 		if t, ok := v.since.of(serverState{svc.Key, ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}, api.Out}); ok {
 			d.Since = &t
 		}

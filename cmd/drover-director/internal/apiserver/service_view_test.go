@@ -129,9 +129,11 @@ func TestServices(t *testing.T) {
 			"(1 connection left at the deadline 1 s ago) -> start drover-realserver on draining",
 		"  good in 4+4 4 | agent: 192.0.2.10 was taken off -> find out what changes it on good",
 		"  mute in 0+0 0 | gossip: mute is unreachable, so its last known state stays in effect -> restore mute or its network, " +
-			"or run drover server drain mute" +
+			"or run drover server drain mute; " +
+			"if it is gone for good, run drover server delete mute" +
 			" | gossip: it still gets connections although its agent is unreachable, because the service has no checks" +
-			" -> add checks to the service, or take it out: drover server drain mute",
+			" -> add checks to the service, or take it out: drover server drain mute; " +
+			"if it is gone for good, run drover server delete mute",
 		"  gone out 0+0 0 | gossip: gone has left the cluster -> start drover-realserver on gone",
 		"  loud out 0+0 0 | agent: loud would answer ARP requests for 192.0.2.10 (proxy) -> " +
 			"run drover doctor on loud; the server is added as soon as it has the VIP and ARP is suppressed",

@@ -1,0 +1,159 @@
+// Package roster remembers the members of pools across restarts of a director, and forgets those that are gone.
+package roster
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/host/atomicfile"
+	"github.com/drover-lb/drover/internal/wakeup"
+)
+
+const (
+	// writeInterval is the minimum time between two attempts to write the file.
+	writeInterval = time.Second
+	// writeGrace is how long a director that stops lets a running write continue.
+	writeGrace = 200 * time.Millisecond
+)
+
+// Memory stores the members of pools in a file. A stored member is remembered until the gossip has news of it or of its address. Other
+// nodes never receive it, because they could not verify it.
+type Memory struct {
+	path    string
+	node    *cluster.Node
+	log     *slog.Logger
+	changed chan struct{} // capacity 1
+
+	mu         sync.Mutex // guards what follows
+	remembered map[string]gossip.Agent
+	current    map[string]gossip.Agent // known by gossip
+}
+
+// Open reads the file at path. Without a valid file, no member is remembered.
+func Open(path string, node *cluster.Node, log *slog.Logger) *Memory {
+	m := &Memory{path: path, node: node, log: log, changed: make(chan struct{}, 1)}
+	content, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(content, &m.remembered)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("cannot read the stored members of pools; waiting for their agents", "path", path, "error", err)
+		m.remembered = nil
+	}
+	maps.DeleteFunc(m.remembered, func(name string, a gossip.Agent) bool { return !cluster.ValidName(name) || !a.IsMember() })
+	return m
+}
+
+// Update sets the members that the gossip knows, by name. records are those of all agents. It does not wait for the disk.
+func (m *Memory) Update(current map[string]gossip.Agent, records []cluster.Record) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.current = current
+	if len(m.remembered) > 0 {
+		m.dropOutdated(records)
+	}
+	wakeup.Signal(m.changed)
+	if len(m.remembered)+len(current) == 0 { // a new director must not make the others drop their members
+		m.node.Unpublish(gossip.RememberedRecord)
+	} else if err := gossip.Publish(m.node, gossip.RememberedRecord, slices.Sorted(maps.Keys(m.remembered))); err != nil {
+		m.log.Debug("failed to announce the remembered members", "error", err)
+	}
+}
+
+// dropOutdated removes the remembered members of which the gossip has news. The caller must hold mu.
+func (m *Memory) dropOutdated(records []cluster.Record) {
+	taken := make(map[netip.Addr]bool)
+	for _, r := range records {
+		delete(m.remembered, r.Node)
+		if a, ok := m.current[r.Node]; ok && r.State == cluster.Alive {
+			for _, address := range a.Addresses() {
+				taken[address] = true
+			}
+		}
+	}
+	maps.DeleteFunc(m.remembered, func(name string, a gossip.Agent) bool {
+		return taken[a.Address] || taken[a.SecondAddress] || m.node.Removed(name, gossip.AgentRecord)
+	})
+}
+
+// Remembered returns the members that are only known from the file, by name. m may be nil.
+func (m *Memory) Remembered() map[string]gossip.Agent {
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return maps.Clone(m.remembered)
+}
+
+// encode returns the content of the file, without the reports of agents that would be outdated after a restart.
+func (m *Memory) encode() []byte {
+	all := make(map[string]gossip.Agent)
+	m.mu.Lock()
+	maps.Copy(all, m.remembered)
+	maps.Copy(all, m.current)
+	m.mu.Unlock()
+	for name, a := range all {
+		a.Down, a.Repairs, a.Foreign = nil, nil, nil
+		all[name] = a
+	}
+	content, _ := json.Marshal(all) // all of it was decoded from JSON
+	return content
+}
+
+// Run writes the file whenever the members change, until ctx ends. It returns even if the disk stalls.
+func (m *Memory) Run(ctx context.Context) {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		m.write(ctx)
+	}()
+	<-ctx.Done()
+	select {
+	case <-ended:
+	case <-time.After(writeGrace):
+	}
+}
+
+func (m *Memory) write(ctx context.Context) {
+	atomicfile.RemoveLeftovers(m.path)
+	written, err := os.ReadFile(m.path)
+	if err != nil {
+		written = []byte("{}") // a site without pools needs no file
+	}
+	for failing, last := false, false; !last; {
+		select {
+		case <-ctx.Done():
+		case <-m.changed:
+		}
+		last = ctx.Err() != nil
+		if content := m.encode(); !bytes.Equal(content, written) {
+			err := atomicfile.Write(m.path, content)
+			if err == nil {
+				written = content
+			} else if !failing {
+				m.log.Warn("cannot store the members of pools; retrying", "path", m.path, "error", err)
+			}
+			failing = err != nil
+		}
+		if failing {
+			wakeup.Signal(m.changed)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(writeInterval):
+		}
+	}
+}
