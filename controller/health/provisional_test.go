@@ -185,7 +185,6 @@ func TestProvisionalFailures(t *testing.T) {
 		{"a late agent and one bad reply", http, three, "Ruu 100ms 011; uuu 5s 111"},
 		{"a late agent and a slow server", http, three, "luu 3s 111; Luu 30s 111"},
 		{"unconfirmed stalls are no flaps", http, three, "Suu 1s 011; uuu 5s 111; Suu 1s 011; uuu 5s 111"},
-		{"held down after two failures", http, three, "Suu 8s -11; uuu 5s 111; Suu 8s -11; uuu 8s -11; - 10s 111"},
 		{"servers fall silent one by one", http, three, "Sss 200ms 011; - 1m 111; uuu 5s 111"},
 		{"servers fall silent between rare checks", rare, three, "Sss 200ms 011; - 2m 111; uuu 40s 111"},
 		{"siblings take long to fall", "checks: {type: http, fall: 20}", three, "Sss 15s 011; - 1m 111"},

@@ -36,6 +36,8 @@ func TestDiffSettings(t *testing.T) {
 			"- web: check: {type: http, path: vip, interval: 1s, fast_interval: 200ms, timeout: 1s, rise: 2, fall: 3, uri: \"/health\"}"}},
 		{"rr, real", "rr, health: {slow_start: 30s, sorry_server: 10.0.0.99}, real", []string{"+ web: health: {slow_start: 30s, sorry_server: 10.0.0.99, panic_threshold: 100}"}},
 		{"rr, real", "rr, drain: {deadline: 5m}, pool: x, real", []string{"+ web: pool: x", "+ web: drain: {deadline: 5m}"}},
+		{"rr, real", "rr, pool: x, drained_members: [{name: a}], real",
+			[]string{"+ web: pool: x", "+ web: drained_members: [{name: a, drain: true}]"}},
 		{"name: dns", "name: names", []string{"- names: name: dns", "+ names: name: names"}},
 		{"[192.0.2.10]", "[192.0.2.10, 192.0.2.11]", []string{"+ vip: 192.0.2.11"}},
 		{"[192.0.2.10]", "[192.0.2.10/24]", []string{"- vip: 192.0.2.10", "+ vip: 192.0.2.10/24"}},
@@ -53,7 +55,7 @@ func TestDiffSettings(t *testing.T) {
 func TestDiffSettingsIsComplete(t *testing.T) {
 	// Everywhere follows from the VIP, which is shown.
 	known := []string{"Name", "Service", "Pool", "Checks", "Health", "Drain", "Adaptive", "RealServers", "Everywhere"}
-	known = append(known, "Ports", "Tunnel", "MinServers")
+	known = append(known, "Ports", "Tunnel", "MinServers", "DrainedMembers")
 	for i, typ := 0, reflect.TypeFor[Service](); i < typ.NumField(); i++ {
 		if name := typ.Field(i).Name; !slices.Contains(known, name) {
 			t.Errorf("%s: does DiffSettings include it?", name)

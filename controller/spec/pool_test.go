@@ -62,6 +62,7 @@ func TestMembersOfAPool(t *testing.T) {
 	asked := Drain{On: true, Since: time.Unix(1, 0).UTC(), DrainPolicy: DrainPolicy{Deadline: time.Second}}
 	got = f.Spec.WithMembers([]Member{{"b", "web", netip.MustParseAddr("10.0.0.2"), 3, asked, both, false}})
 	f.Spec.Services[1].Drain.Remove = false
+	asked.ByAgent = true
 	first, second := got.Services[0].RealServers[1], got.Services[1].RealServers[0]
 	if first.Weight != 3 || first.InForce() != 0 || first.Drain != asked || !second.Drain.Remove || second.Drain.Deadline != time.Second {
 		t.Errorf("got %+v and %+v", first, second)

@@ -204,6 +204,7 @@ func TestEqualAndCloneCoverEveryField(t *testing.T) {
 		full = randomFile(rand.New(rand.NewPCG(rand.Uint64(), 1))).Spec
 	}
 	full.Services[0].Addr = netip.MustParseAddr("192.0.2.1")
+	full.Services[0].SetMemberDrain("a", Drain{On: true})
 	full.Sources = []Source{{Name: "s", Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.128/26")}}}
 	full.Distribution = Distribution{Listeners: []string{"a"}, Pools: []string{"b"}, Routes: []string{"c"}, Drained: []string{"d"}}
 	original := full.Clone()
