@@ -34,7 +34,7 @@ type proxy struct {
 	own     bool
 	log     string // path of the access log, which is also its standard output
 	command []string
-	files   int // limit of file descriptors; 0: that of this process
+	files   int // limit of file descriptors; 0: inherited
 	process *os.Process
 
 	comparedWith *proxy // for another version of Drover: the first one, with the same engine

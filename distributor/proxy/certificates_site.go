@@ -72,7 +72,7 @@ func newSiteTLS(f *config.File, keys *ticketKeys, issued *issued, previous []*tl
 	return t, keys.from(f) // last, because it changes the keys in use
 }
 
-// applicationProtocols returns the protocols that a listener negotiates. Those of a tcp listener are the ones that its routes name.
+// applicationProtocols returns the protocols that a listener negotiates. A tcp listener takes them from its routes.
 func applicationProtocols(f *config.File, listener int) (names []string) {
 	if f.Listeners[listener].Protocol == config.HTTPS {
 		return []string{"h2", "http/1.1"}

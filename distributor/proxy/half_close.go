@@ -27,7 +27,7 @@ func (d *http1Downstream) probe() {
 }
 
 // dropInShortage ends the request of a client that has closed its side after waiting, if others wait for its file descriptors. The backlog
-// of the listener is then a queue like that of a pool.
+// of the listener is then a queue too.
 func (d *http1Downstream) dropInShortage() {
 	x := d.current
 	if !d.w.Starved() || x.trip.up == nil || x.responding {

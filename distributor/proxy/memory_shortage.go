@@ -36,7 +36,7 @@ type relief struct {
 type barred struct {
 	all     bool
 	clients map[netip.AddrPort]bool // see eachHolder; true: for all pools
-	// pools are the pools to which this applies, identified by their queues. nil stands for all.
+	// pools are the pools to which this applies, identified by their queues. The key nil means all.
 	pools map[*queue]bool
 }
 

@@ -62,6 +62,10 @@ var keys = map[string]key{
 	"listeners.acme.dns":              {},
 	"compression.level":               {paths: "listeners.compression.level routes.compression.level"},
 
+	"listeners with protocol: tcp and TLS": {"listeners.certificates listeners.acme", func(v, listener *value) bool {
+		return listener.field("protocol") == "tcp" && v.text != "false" && v.text != "null"
+	}},
+
 	"pools.fail_closed":                {},
 	"pools.return":                     {},
 	"pools.backups":                    {},
@@ -90,7 +94,7 @@ var keys = map[string]key{
 
 // ofDistributors has the keys that distributors read, and that are newer than the last release in which they did not announce their keys.
 var ofDistributors = []string{
-	"pools.checks.selects_role",
+	"pools.checks.selects_role", "listeners with protocol: tcp and TLS",
 	"listeners.max_connection_age", "listeners.client_auth.crl", "rate_limit.by", "pools.slow_start", "routes.timeout", "routes.timeouts",
 	"pools.return", "routes.access_log", "pools.sticky.drain_timeout",
 }

@@ -29,7 +29,10 @@ func TestUsed(t *testing.T) {
 		"services:\n  - port: 80\n  - {port: [80, 443], min_servers: 1}": {"services.port with several ports": 3, "services.min_servers": 3},
 		"services: [{checks: {type: tcp, expect: a}}]":                   {"checks.send and expect for tcp and tls": 1},
 		"services: [{real_servers: ['10.0.0.1:80']}]":                    {"services.real_servers as ADDRESS:PORT": 1},
-		"vips: &a {fail_closed: true}\npools: [{<<: *a}]":                {"pools.fail_closed": 1},
+
+		"listeners:\n- {protocol: https, acme: true}\n- {protocol: tcp, acme: true}": {"listeners with protocol: tcp and TLS": 3},
+
+		"vips: &a {fail_closed: true}\npools: [{<<: *a}]": {"pools.fail_closed": 1},
 	} {
 		if got := Used(parse(t, text)); !maps.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", text, got, want)
