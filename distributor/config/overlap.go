@@ -15,8 +15,7 @@ const maxComparisons = 20_000_000
 func (rd *reader) overlaps(list []conf.At[rawRoute], listeners []conf.At[rawListener], pools []conf.At[rawPool]) {
 	f := rd.file
 	open := make([][]int, len(f.Routes)) // listeners where each route can match
-	used, served := make([]bool, len(f.Pools)), make([]bool, len(f.Listeners))
-	f.policyPools(func(pool int) { used[pool] = true })
+	used, served := f.usedPools(), make([]bool, len(f.Listeners))
 	var earlier routeIndex
 	left := maxComparisons
 	for i := range f.Routes {
@@ -25,12 +24,6 @@ func (rd *reader) overlaps(list []conf.At[rawRoute], listeners []conf.At[rawList
 		open[i] = f.matchingListeners(r)
 		for _, l := range open[i] {
 			served[l] = true
-		}
-		if r.Pool >= 0 {
-			used[r.Pool] = true
-		}
-		if r.Mirror != nil {
-			used[r.Mirror.Pool] = true
 		}
 		if len(open[i]) == 0 {
 			rd.warn(list[i].Pos, place, "can never match: %s", f.unmatchedReason(r))

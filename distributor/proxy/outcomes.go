@@ -7,10 +7,9 @@ import (
 	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
-const fixServer = "read the log of the program on the real server; drover server drain takes a server out"
+const fixServer = requestwatch.FixServer
 
 var (
-	serverError = &requestwatch.Cause{Text: "a real server responded with status 5xx", Fix: fixServer}
 	serversBusy = &requestwatch.Cause{Text: "no further connection to a real server was possible",
 		Fix: "add real servers, or raise their connection limits or the distributor's limit of file descriptors"}
 	overloaded = &requestwatch.Cause{Text: "the distributor lacks CPU time for passwords or routes", Fix: "add CPUs or distributors"}
@@ -38,7 +37,7 @@ func (rec *record) observeResponse() {
 	case status/100 == 4, status == http.StatusNotImplemented, status == http.StatusHTTPVersionNotSupported:
 		rec.observe(requestwatch.Invalid, nil)
 	case status/100 == 5 && rec.site.file.Routes[rec.route].Answer == nil:
-		rec.observe(requestwatch.Failed, serverError)
+		rec.observe(requestwatch.ServerError, nil)
 	default:
 		rec.observe(requestwatch.Served, nil)
 	}

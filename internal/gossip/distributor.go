@@ -40,6 +40,7 @@ type PoolState struct {
 	Serving    int    `json:"serving"`        // with a weight above 0, up and not ejected
 	Down       int    `json:"down,omitempty"` // down or ejected, not merely drained
 	MinServers int    `json:"min_servers,omitempty"`
+	Unused     bool   `json:"unused,omitempty"` // nothing sends requests to it
 	// P50 and P99 are quantiles of the duration of recent requests, with two significant digits; 0 without requests.
 	P50 float64 `json:"p50_seconds,omitempty"`
 	P99 float64 `json:"p99_seconds,omitempty"`

@@ -17,7 +17,7 @@ type Kind struct {
 	Noun, Phrase string
 	// Grace is how long the problem must last before it has its severity.
 	Grace time.Duration
-	// Undoes is set if the problem fails a verification even if it is not critical, because the change has not taken effect.
+	// Undoes is set if the problem can fail a verification even if it is not critical.
 	Undoes bool
 	// Manual describes the cause in docs/reference/problems.md.
 	Manual string

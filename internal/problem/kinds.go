@@ -16,8 +16,8 @@ var (
 	NoListeners = define(Kind{Code: "no_distributor", Severity: Critical, Phrase: "no distributor has a valid configuration",
 		Manual: "the specification has listeners, but no distributor runs. Or a host has a VIP without services, and its distributor is " +
 			"down"})
-	PoolDown = define(Kind{Code: "pool_down", Severity: Critical, Noun: "pool", Phrase: "out",
-		Manual: "a distributor has no available server in a pool"})
+	PoolDown = define(Kind{Code: "pool_down", Severity: Critical, Noun: "pool", Phrase: "out", Undoes: true,
+		Manual: "a distributor has no available server in a pool. If nothing uses the pool, all of its problems are notices"})
 	TableUnreachable = define(Kind{Code: "table_unreachable", Severity: Critical, Phrase: "IPVS table unreachable",
 		Manual: "the active director cannot read or change its IPVS table"})
 	VIPNotReady = define(Kind{Code: "vip_not_ready", Severity: Critical, Noun: "VIP", Phrase: "not ready",

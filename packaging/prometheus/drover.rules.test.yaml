@@ -139,3 +139,28 @@ tests:
             exp_annotations:
               summary: The BGP session of d1 with router 10.0.0.2 keeps breaking
               description: "`drover status` and `drover doctor` on this director show the reason."
+  - interval: 1m
+    input_series:
+      # The active director gets a second problem, and a standby is isolated. The state of another site is unknown.
+      - {series: 'drover_director_group_active{job="a", instance="d1", group="default"}', values: 1x9}
+      - {series: 'drover_director_verdict{job="a", instance="d1"}', values: 2x9}
+      - {series: 'drover_director_problems{job="a", instance="d1", severity="critical", code="pool_down"}', values: 1x9}
+      - {series: 'drover_director_problems{job="a", instance="d1", severity="critical", code="service_down"}', values: _x3 1x5}
+      - {series: 'drover_director_problems{job="a", instance="d2", severity="critical", code="vip_not_served"}', values: 1x9}
+      - {series: 'drover_director_verdict{job="b", instance="d3"}', values: 3x9}
+      # Nothing uses the pool blue.
+      - {series: 'drover_distributor_pool_servers{job="a", pool="blue", state="up"}', values: 0x9}
+      - {series: 'drover_distributor_pool_failing{job="a", pool="blue"}', values: 0x9}
+      - {series: 'drover_distributor_pool_servers{job="a", pool="green", state="up"}', values: 0x9}
+      - {series: 'drover_distributor_pool_failing{job="a", pool="green"}', values: 1x9}
+      - {series: 'drover_distributor_route_failing{job="a", route="www"}', values: 1x9}
+      - {series: 'drover_distributor_route_failing{job="a", route="api"}', values: 0x9}
+    promql_expr_test:
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing", severity="critical"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="DroverCritical", job="a", code="pool_down"}', value: 1}
+          - {labels: '{alertname="DroverCritical", job="a", code="service_down"}', value: 1}
+          - {labels: '{alertname="DroverCritical", job="b"}', value: 1}
+          - {labels: '{alertname="DroverPoolFails", job="a", pool="green", state="up"}', value: 1}
+          - {labels: '{alertname="DroverRequestsFail", job="a", route="www"}', value: 1}

@@ -24,6 +24,8 @@ type Distributor struct {
 	Notices  []string `json:"notices,omitempty"` // problems that do not affect the verdict
 	// Failing has the routes and real servers whose requests fail.
 	Failing []Problem `json:"failing,omitempty"`
+	// UnusedPools has the pools to which nothing sends requests.
+	UnusedPools []string `json:"unused_pools,omitempty"`
 	// Replaced are the IDs of earlier processes that still have connections after an upgrade.
 	Replaced []int `json:"replaced,omitempty"`
 	// DirectReturn has the pools with return: direct.

@@ -150,6 +150,9 @@ func failureInPool(state string) string {
 // down has the reasons of its failed real servers, by name.
 func checkPool(r *report, name string, states map[string]gossip.PoolState, down map[string]string) {
 	nodes := slices.Sorted(maps.Keys(states))
+	if users := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return states[n].Unused }); len(users) > 0 {
+		nodes = users
+	}
 	node := slices.MinFunc(nodes, func(a, b string) int { return states[a].Serving - states[b].Serving })
 	worst, where := states[node], ""
 	if slices.ContainsFunc(nodes, func(n string) bool { return states[n].Serving != worst.Serving }) {
@@ -160,6 +163,9 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	names := slices.Sorted(maps.Keys(down))
 	if len(down) > 0 {
 		p.Cause = "checks or requests fail for " + plaintext.List(names, maxNamed)
+	}
+	if worst.Unused {
+		p.Severity, where = problem.Notice, where+"; nothing uses it"
 	}
 	switch {
 	case worst.Serving == 0:
@@ -175,7 +181,7 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	}
 	for _, server := range names {
 		x := failureOf(&api.Service{Name: name}, &api.Server{Name: server, Failure: down[server]})
-		x.Service, x.Pool, x.Node = "", name, node
+		x.Service, x.Pool, x.Node, x.Severity = "", name, node, p.Severity
 		r.addOnce(problem.PoolImpaired, x)
 	}
 }
@@ -186,6 +192,7 @@ func OfDistributor(d *api.Distributor) api.Verdict {
 	serving, servers := 0, 0
 	for i := range d.Pools {
 		state := PoolState(&d.Pools[i])
+		state.Unused = slices.Contains(d.UnusedPools, state.Name)
 		checkPool(&r, state.Name, map[string]gossip.PoolState{"": state}, failuresOf(&d.Pools[i]))
 		serving += state.Serving
 		servers += len(d.Pools[i].Servers) + len(d.Pools[i].Unresolved) // including those with another role, as for services

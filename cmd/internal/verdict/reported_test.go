@@ -7,6 +7,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -89,5 +90,17 @@ func TestDetectedProblemCountsAfterItsGrace(t *testing.T) {
 		if got := codes(Of(s)); got != want {
 			t.Errorf("after %s: got %q, want %q", age, got, want)
 		}
+	}
+}
+
+func TestUnusedPoolIsANotice(t *testing.T) {
+	dead := []balance.ServerStatus{{Name: "a", State: "down"}}
+	d := api.Distributor{Pools: []balance.Status{{Name: "blue", Servers: dead}}, UnusedPools: []string{"blue"}}
+	if v := OfDistributor(&d); v.State != api.Healthy || len(v.Problems) == 0 {
+		t.Errorf("got %+v, want only notices", v)
+	}
+	d.Pools = append(d.Pools, balance.Status{Name: "green", Servers: append(dead, balance.ServerStatus{Name: "b", State: "up"})})
+	if got := codes(OfDistributor(&d)); got != "degraded pool_impaired" {
+		t.Errorf("with the same server in a used pool: got %q", got)
 	}
 }

@@ -171,7 +171,7 @@ func (r *report) add(k *problem.Kind, p problem.Details) {
 
 // addOnce is like add, but a real server with the same problem in several services or pools counts once.
 func (r *report) addOnce(k *problem.Kind, p problem.Details) {
-	key := [2]string{string(k.Severity) + k.Phrase, p.Server}
+	key := [2]string{string(cmp.Or(p.Severity, k.Severity)) + k.Phrase, p.Server}
 	if x, known := r.servers[key]; known && p.Server != "" {
 		if first := &r.problems[x.index]; first.Service != p.Service || first.Pool != p.Pool {
 			x.more++

@@ -11,9 +11,10 @@ type Outcome uint8
 
 // Outcomes.
 const (
-	Served  Outcome = iota
-	Invalid         // the client is the cause, as with status 4xx
-	Failed
+	Served      Outcome = iota
+	Invalid             // the client is the cause, as with status 4xx
+	Failed              // no response of a real server has arrived completely
+	ServerError         // a real server has responded with status 5xx
 	outcomes
 )
 
@@ -44,6 +45,11 @@ type Counter struct {
 
 // Cause explains a failure to the operator.
 type Cause struct{ Text, Fix string }
+
+// FixServer is the advice if a real server fails requests.
+const FixServer = "read the log of the program on the real server; drover server drain takes a server out"
+
+var serverError = &Cause{Text: "a real server responded with status 5xx", Fix: FixServer}
 
 // Add counts an outcome. cause must be non-nil for Failed.
 func (c *Counter) Add(client Client, o Outcome, cause *Cause) {
@@ -77,7 +83,9 @@ func (all Samples) Take(of Subject, c *Counter) {
 			if s == nil {
 				s = new(sample)
 			}
-			s.counts[client][o] += counts[client][o].Swap(0)
+			n := counts[client][o].Swap(0)
+			s.counts[client][o] += n
+			s.total[o] += n
 			if o == Failed {
 				s.cause = c.cause.Load()
 			}

@@ -1,6 +1,7 @@
 package requestwatch
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"strings"
 	"testing"
@@ -88,6 +89,55 @@ func TestAlarmEndsWithItsRoute(t *testing.T) {
 		got := w.Evaluate(samples, map[string][]string{"bad": {"a"}, "good": {"b"}}, time.Unix(int64(second), 0))
 		if (len(got) > 0) != (second == 2 || second == 3) {
 			t.Errorf("second %d: got %+v", second, got)
+		}
+	}
+}
+
+// Requests arrive at random, from many clients, for an hour. The severity must be reached within five minutes, and never change again.
+func TestSeverityIsSteady(t *testing.T) {
+	for name, x := range map[string]struct {
+		rate        float64
+		failure     Outcome
+		all, server float64 // the share of failures at all servers, and at b
+		want        string
+	}{
+		"a few errors":              {40, ServerError, 0.05, 0.05, "notice "},
+		"a tenth at a low rate":     {6, ServerError, 0.1, 0.1, "notice "},
+		"a third":                   {20, ServerError, 0.33, 0.33, "degraded "},
+		"most":                      {20, ServerError, 0.6, 0.6, "critical "},
+		"all at night":              {0.2, ServerError, 1, 1, "critical "},
+		"one server among errors":   {20, ServerError, 0.08, 1, "critical b"},
+		"one server at a low rate":  {3, ServerError, 0, 1, "critical b"},
+		"timeouts at the threshold": {20, Failed, 0.06, 0.06, "critical"},
+	} {
+		var w Watcher
+		r, servers := rand.New(rand.NewPCG(1, 2)), []string{"a", "b", "c"}
+		var counters [4]Counter
+		for second := range 3600 {
+			for at := r.ExpFloat64(); at < x.rate; at += r.ExpFloat64() {
+				server, client, o := r.IntN(3), Client(r.IntN(buckets)), Served
+				if r.Float64() < []float64{x.all, x.server, x.all}[server] {
+					o = x.failure
+				}
+				counters[server].Add(client, o, &Cause{})
+				counters[3].Add(client, o, &Cause{})
+			}
+			samples := Samples{}
+			samples.Take(Subject{Pool: "app", Route: "www"}, &counters[3])
+			for i, name := range servers {
+				samples.Take(Subject{Pool: "app", Server: name}, &counters[i])
+			}
+			got := ""
+			for _, p := range w.Evaluate(samples, map[string][]string{"app": servers}, time.Unix(int64(second), 0)) {
+				got += string(p.Severity) + " " + p.Server
+			}
+			if x.failure == Failed {
+				got, _, _ = strings.Cut(got, " ")
+			}
+			if second > 300 && (got != x.want || strings.HasPrefix(got, "critical") != (len(w.CriticalRoutes()) > 0)) {
+				t.Errorf("%s: second %d: got %q and the routes %q, want %q", name, second, got, w.CriticalRoutes(), x.want)
+				break
+			}
 		}
 	}
 }

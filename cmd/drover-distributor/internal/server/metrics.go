@@ -7,6 +7,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/distributor/accesslog"
 	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // register registers all metrics. logDropped may be nil.
@@ -41,6 +42,9 @@ var (
 	descQueued  = describe("pool_queued", "Requests and connections that wait for a real server of a pool.", "pool")
 	descVerdict = describe("verdict", "State of the distributor, as in drover status: 0 healthy, 1 degraded, 2 critical.")
 	descCheck   = describe("server_check_duration_seconds", "Duration of the last health check of a real server.", "pool", "server")
+
+	descRouteFails = describe("route_failing", "1 while the requests of a route fail because of a critical problem, else 0.", "route")
+	descPoolFails  = describe("pool_failing", "1 while a pool that is in use has no available real server, else 0.", "pool")
 )
 
 // serverMetric is a metric that each real server has.
@@ -79,7 +83,7 @@ var serverMetrics = []serverMetric{
 
 // Describe implements [prometheus.Collector].
 func (p pools) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descServers, descActive, descQueued, descVerdict, descCheck} {
+	for _, d := range []*prometheus.Desc{descServers, descActive, descQueued, descVerdict, descCheck, descRouteFails, descPoolFails} {
 		ch <- d
 	}
 	for _, m := range serverMetrics {
@@ -95,7 +99,22 @@ func (p pools) Collect(ch chan<- prometheus.Metric) {
 	status, perServer := p.status(), !p.view.Load().file.HTTP.NoServerMetrics
 	v := verdict.OfDistributor(&status)
 	gauge(descVerdict, float64(v.Code()))
+	routes, down := make(map[string]float64), make(map[string]float64)
+	for _, name := range p.lastObserved().routes {
+		routes[name] = 1
+	}
+	for i := range status.Routes {
+		if r := &status.Routes[i]; r.Requests > 0 {
+			gauge(descRouteFails, routes[r.Name], r.Name)
+		}
+	}
+	for _, x := range v.Problems {
+		if x.Is(problem.PoolDown) && x.Severity == problem.Critical {
+			down[x.Pool] = 1
+		}
+	}
 	for _, pool := range status.Pools {
+		gauge(descPoolFails, down[pool.Name], pool.Name)
 		states, active := map[string]int{"up": 0, "down": 0, "failed": 0, "off": 0}, 0
 		for i := range pool.Servers {
 			s := &pool.Servers[i]

@@ -15,6 +15,7 @@ import (
 // observed is the result of [site.observe].
 type observed struct {
 	failing  []api.Problem
+	routes   []string // whose requests fail because of a critical problem
 	rejected []string // changes of certificates, passwords and revocation lists that are not in force
 	notices  []string
 }
@@ -32,6 +33,7 @@ func (s *site) observe(now time.Time) {
 		}
 	}
 	x := observed{failing: s.requests.Evaluate(s.proxy.Stats().TakeOutcomes(), serving, now)}
+	x.routes = s.requests.CriticalRoutes()
 	x.rejected, x.notices = s.proxy.FileWarnings(now)
 	s.expiry.log(s.Log, s.proxy.Certificates(), s.acme.Problems(), slices.Concat(x.rejected, x.notices))
 	if s.proxy.Stats().Usage().Panics > 0 {

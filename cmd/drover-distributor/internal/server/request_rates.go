@@ -64,9 +64,10 @@ func twoDigits(f float64) float64 {
 }
 
 // poolStates summarises the pools for the directors.
-func poolStates(pools []balance.Status, latency map[string][2]float64) (out []gossip.PoolState) {
+func poolStates(pools []balance.Status, latency map[string][2]float64, unused []string) (out []gossip.PoolState) {
 	for _, p := range pools {
 		x := verdict.PoolState(&p)
+		x.Unused = slices.Contains(unused, p.Name)
 		x.P50, x.P99 = latency[p.Name][0], latency[p.Name][1]
 		out = append(out, x)
 	}

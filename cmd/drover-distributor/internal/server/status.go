@@ -98,7 +98,7 @@ func (x *reporter) status() api.Distributor {
 	r := p.Stats().Read()
 	out := api.Distributor{
 		Version: app.Version(), PID: os.Getpid(), Started: x.started, Engine: string(p.Engine()), Routes: []api.RouteTraffic{},
-		Pools: x.pools(), Refused: map[string]uint64{}, DirectReturn: x.directReturns(),
+		Pools: x.pools(), Refused: map[string]uint64{}, DirectReturn: x.directReturns(), UnusedPools: f.UnusedPools(),
 	}
 	out.Warnings, out.Notices = x.accessProblems()
 	if w := x.warnings.Load(); w != nil {
