@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	outageFlag    = &cli.BoolFlag{Name: "allow-outage", Usage: "make the change even if it violates min_servers"}
+	outageFlag    = &cli.BoolFlag{Name: "allow-outage", Usage: "make the change even if it violates min_servers, or removes what clients use"}
 	rejectionFlag = &cli.BoolFlag{Name: "allow-rejection", Usage: "store it even if distributors or agents would reject it"}
 	dryRunFlag    = &cli.BoolFlag{Name: "dry-run", Usage: "print what would change, and change nothing"}
 	// resultFlag is the format of the result of a change. longResultFlag is the same for commands in which -o means --ops.

@@ -18,7 +18,7 @@ import (
 const verificationInterval = 200 * time.Millisecond
 
 var verifyFlag = &cli.DurationFlag{Name: "verify", DefaultText: "no verification",
-	Usage: "watch the verdict for `DURATION`, and undo the change if clients are worse off"}
+	Usage: "watch clients for `DURATION`, and undo the change if they are worse off"}
 
 // prepareVerification returns the seconds of --verify. It makes sure that the director verifies changes, because one of an earlier release
 // would ignore the option, and that the command stays with that director.
@@ -31,8 +31,6 @@ func prepareVerification(ctx context.Context, c *cli.Context, d *api.Client) (fl
 		return 0, cmdline.UsageErrorf(c, "--verify (%v) must be between 1s and %v", duration, admin.MaxVerify)
 	case c.String("source") != "":
 		return 0, cmdline.UsageErrorf(c, "--verify does not apply to a source")
-	case c.Bool("dry-run"):
-		return 0, nil
 	}
 	d.Pin()
 	supported, err := d.Supports(ctx, api.VerificationsOperation)

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"net/http"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/distributor/route"
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/gossip/outcome"
+	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
 // baselineLifetime is how long a baseline lasts after it was last read.
@@ -24,9 +26,10 @@ type baseline struct {
 	id                uint64
 	file              *config.File
 	table             *route.Table
-	listeners, routes []*tally     // by their indexes in file
-	replies           []*tally     // of the routes' connections on which the client has sent data
-	read              atomic.Int64 // when it was last read; see clock
+	listeners, routes []*tally                          // by their indexes in file
+	replies           []*tally                          // of the routes' connections on which the client has sent data
+	read              atomic.Int64                      // when it was last read; see clock
+	newcomers         atomic.Pointer[outcome.Newcomers] // nil before the change, and for directors up to release 0.6
 }
 
 // tally is an [outcome.Reading] in progress.
@@ -34,13 +37,14 @@ type tally struct {
 	subject              outcome.Subject
 	begun, served, moved atomic.Uint64
 	failed               [outcome.Failures]atomic.Uint64
+	removed              atomic.Bool // the clients of this route do not count
 }
 
 // tallies are where a request counts.
 type tallies struct {
 	listener *tally
-	route    *tally   // nil if it had none
-	request  bool     // otherwise it is a connection, which has no status
+	route    *tally // nil if it had none
+	baseline *baseline
 	replies  *tally   // nil if route is
 	next     *tallies // of another baseline; may be nil
 }
@@ -62,10 +66,27 @@ func (p *Proxy) Outcomes(q *outcome.Query) (out []outcome.Reading, ok bool) {
 	}
 	for i := range all {
 		if b := all[i].Load(); b != nil && b.id == q.Baseline {
+			if q.Change != nil {
+				b.prepare(q.Change, &p.workers[0].host.visitors)
+			}
 			return b.readings(), true
 		}
 	}
 	return nil, false
+}
+
+// RecordOutcomes adds the outcomes since its last call to h. One goroutine must call it about once a second.
+func (p *Proxy) RecordOutcomes(h *outcome.History, now time.Time) {
+	p.Stats().MoveRecent(h, now)
+	p.workers[0].host.visitors.Expire(now)
+}
+
+// prepare selects the clients that count after a change.
+func (b *baseline) prepare(c *outcome.Change, v *outcome.Visitors) {
+	b.newcomers.Store(v.Newcomers())
+	for _, t := range b.routes {
+		t.removed.Store(slices.Contains(c.Removed, t.subject.Name))
+	}
 }
 
 func (b *baseline) lastRead() time.Duration {
@@ -77,13 +98,17 @@ func (b *baseline) lastRead() time.Duration {
 
 func (b *baseline) readings() (out []outcome.Reading) {
 	b.read.Store(int64(clock()))
+	var deferred map[outcome.Subject]outcome.Deferred
+	if n := b.newcomers.Load(); n != nil {
+		deferred = n.Deferred()
+	}
 	for _, t := range slices.Concat(b.listeners, b.routes, b.replies) {
 		c := outcome.Counts{Served: t.served.Load(), Moved: t.moved.Load(), Begun: t.begun.Load()}
 		for i := range c.Failed {
 			c.Failed[i] = t.failed[i].Load()
 		}
-		if c.Total() > 0 {
-			out = append(out, outcome.Reading{Subject: t.subject, Counts: c})
+		if d, visited := deferred[t.subject]; visited || c.Total() > 0 {
+			out = append(out, outcome.Reading{Subject: t.subject, Counts: c, Deferred: d})
 		}
 	}
 	return out
@@ -145,17 +170,20 @@ func (b *baseline) begin(l *config.Listener, q *route.Request, described bool, n
 	if index < 0 {
 		return next
 	}
-	o := &tallies{listener: b.listeners[index], next: next}
+	o := &tallies{baseline: b, listener: b.listeners[index], next: next}
 	if described {
 		former := &route.Request{Listener: index, Client: q.Client, ServerName: q.ServerName, ALPN: q.ALPN, Certificate: q.Certificate,
 			WithoutTLS: q.WithoutTLS, Method: q.Method, Target: q.Target, Host: q.Host, Fields: q.Fields}
 		former.LimitTime(matchOnLoop)
-		if i, _ := b.table.Match(former); i >= 0 && !former.Overrun() {
+		switch i, _ := b.table.Match(former); {
+		case former.Overrun():
+		case i < 0, b.routes[i].removed.Load(): // it cannot be worse off, or that is intended
+			return next
+		default:
 			o.route, o.replies = b.routes[i], b.replies[i]
 			o.route.begun.Add(1)
 			o.listener.begun.Add(1)
 		}
-		o.request = len(q.Method) > 0
 	}
 	return o
 }
@@ -171,32 +199,77 @@ func (b *baseline) formerListener(l *config.Listener) int {
 	return index
 }
 
-// count adds the outcome of a request. refused is as for [worker.completeRecord].
-func (o *tallies) count(rec *record, refused string) {
-	for _, t := range [...]*tally{o.listener, o.route} {
-		switch {
-		case t == nil, o.route == nil && refused == stats.NoRoute.String(): // it had no route before either
-		case t == o.route && refused == stats.NoRoute.String():
-			t.failed[outcome.Unrouted].Add(1)
-		case rec.status/100 == 4, rec.route < 0 && refused != "":
-			t.failed[outcome.Rejected].Add(1)
-		case rec.status >= http.StatusInternalServerError, refused != "", rec.status == 0 && o.request:
-			t.failed[outcome.Error].Add(1)
-		default:
-			t.served.Add(1)
+// setOrigin records the client, and the index of its listener.
+func (rec *record) setOrigin(listener int, client netip.Addr, request bool) {
+	rec.client, rec.visitor, rec.request = requestwatch.ClientOf(client), outcome.AddressOf(client), request
+	if rec.seen != nil {
+		rec.listener = rec.seen.Listeners[listener]
+	}
+}
+
+// failure returns the outcome of a request. refused is as for [worker.completeRecord].
+func (rec *record) failure(refused string) outcome.Failure {
+	switch {
+	case refused != "" && refused == stats.NoRoute.String():
+		return outcome.Unrouted
+	case rec.status/100 == 4, rec.route < 0 && refused != "":
+		return outcome.Rejected
+	case rec.status >= http.StatusInternalServerError, refused != "", rec.status == 0 && rec.request:
+		return outcome.Error
+	}
+	return outcome.Success
+}
+
+// countForVerification counts a request for the baseline of later verifications, and for those in progress.
+func (w *worker) countForVerification(rec *record, refused string) {
+	f, awaitsReply := rec.failure(refused), !rec.request && rec.received > 0
+	reply := outcome.Rejected // unlike an error, this only counts after earlier replies: some protocols have none
+	if rec.sent > 0 {
+		reply = outcome.Success
+	}
+	if rec.listener != nil && f != outcome.Unrouted && w.host.visitors.Add(rec.visitor, f) {
+		rec.listener.Recent.Add(f)
+		if rec.seen != nil && rec.route >= 0 {
+			rec.seen.Routes[rec.route].Recent.Add(f)
+			if awaitsReply {
+				rec.seen.Routes[rec.route].RecentReplies.Add(reply)
+			}
 		}
 	}
-	if o.route != nil && rec.route >= 0 && rec.site.file.Routes[rec.route].Name != o.route.subject.Name {
-		o.route.moved.Add(1)
+	for o := rec.tallies; o != nil; o = o.next {
+		if f != outcome.Unrouted {
+			o.baseline.count(o.listener, rec.visitor, f)
+		}
+		if o.route == nil {
+			continue
+		}
+		o.baseline.count(o.route, rec.visitor, f)
+		if rec.route >= 0 && rec.site.file.Routes[rec.route].Name != o.route.subject.Name {
+			o.route.moved.Add(1)
+		}
+		if awaitsReply {
+			o.baseline.count(o.replies, rec.visitor, reply)
+		}
 	}
-	switch {
-	case o.route == nil, o.request, rec.received == 0:
-	case rec.sent > 0:
-		o.replies.served.Add(1)
-	default: // unlike an error, this only counts after earlier replies: some protocols have none
-		o.replies.failed[outcome.Rejected].Add(1)
+}
+
+// countFailedHandshake is like [worker.countForVerification], for a TLS handshake.
+func (w *worker) countFailedHandshake(l *config.Listener, client netip.Addr) {
+	rec := record{route: -1, status: http.StatusBadRequest, visitor: outcome.AddressOf(client), tallies: w.talliesOf(l, false)}
+	for i := range w.site.file.Listeners {
+		if w.site.file.Listeners[i].Name == l.Name {
+			rec.listener = w.seen.Listeners[i]
+		}
 	}
-	if o.next != nil {
-		o.next.count(rec, refused)
+	w.countForVerification(&rec, "")
+}
+
+func (b *baseline) count(t *tally, client outcome.Address, f outcome.Failure) {
+	switch n := b.newcomers.Load(); {
+	case n != nil && n.Defer(&t.subject, client, f):
+	case f == outcome.Success:
+		t.served.Add(1)
+	default:
+		t.failed[f].Add(1)
 	}
 }

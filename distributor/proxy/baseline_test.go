@@ -43,7 +43,7 @@ routes: [{name: a, path: /a, answer: 200}, {name: b, path: /b, answer: 200}, {na
 	for _, r := range readings {
 		got += fmt.Sprintln(r.Subject, r.Served, r.Failed, r.Moved)
 	}
-	if want := "listener front 4 [1 1 0] 0\nroute a 2 [0 0 0] 1\nroute b 1 [0 0 1] 0\nroute c 1 [1 0 0] 1\n"; got != want {
+	if want := "listener front 4 [1 0 0] 0\nroute a 2 [0 0 0] 1\nroute b 1 [0 0 1] 0\nroute c 1 [1 0 0] 1\n"; got != want {
 		t.Errorf("got:\n%swant:\n%s", got, want)
 	}
 	if _, ok := p.Outcomes(&outcome.Query{Baseline: 2}); ok {

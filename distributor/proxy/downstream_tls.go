@@ -5,8 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/netip"
-
-	"github.com/drover-lb/drover/internal/gossip/outcome"
 )
 
 // tlsDownstream is the handler of a client until the end of the TLS handshake.
@@ -42,8 +40,8 @@ func (d *tlsDownstream) handshakeEnded(state tls.ConnectionState, err error) {
 	switch {
 	case err != nil:
 		w.counts.HandshakesFailed.Add(1)
-		for o := w.talliesOf(rules, false); o != nil && !errors.Is(err, io.EOF); o = o.next { // a health check only connects
-			o.listener.failed[outcome.Rejected].Add(1)
+		if !errors.Is(err, io.EOF) { // a health check only connects
+			w.countFailedHandshake(rules, c.from.Addr())
 		}
 		w.log.Debug("a TLS handshake failed", "client", c.from, "error", err)
 		return

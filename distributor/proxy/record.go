@@ -5,14 +5,16 @@ import (
 
 	"github.com/drover-lb/drover/distributor/accesslog"
 	"github.com/drover-lb/drover/distributor/stats"
+	"github.com/drover-lb/drover/internal/gossip/outcome"
 	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
 // record has the data about a request or a TCP connection that is logged and counted when it ends.
 type record struct {
-	site       *site       // route is an index in this site; nil if there is no request
-	seen       *stats.Site // counters to update; nil if a reload has removed the listener
-	tallies    *tallies    // nil unless a change is being verified
+	site       *site           // route is an index in this site; nil if there is no request
+	seen       *stats.Site     // counters to update; nil if a reload has removed the listener
+	tallies    *tallies        // nil unless a change is being verified
+	listener   *stats.Listener // nil if seen is
 	began      time.Duration
 	first      time.Duration // when the response began
 	line       []byte        // beginning of the access log line, if any
@@ -20,6 +22,8 @@ type record struct {
 	target     poolRef       // zero: not sent to a pool. After a reload, it can belong to a later site
 	targetSeen *stats.Site   // counters for target; may be nil
 	member     int32         // index of the server in the pool
+	visitor    outcome.Address
+	request    bool // otherwise it is a connection, which has no status
 	tries      uint8
 	client     requestwatch.Client
 	status     int16 // of the response; 0: none has begun
@@ -56,7 +60,7 @@ func (x *exchange) startRecord() {
 	w := x.client.w
 	x.record = w.newRecord(x.site)
 	x.record.tallies = w.talliesOf(x.listener, x.request != nil)
-	x.record.client = requestwatch.ClientOf(x.address)
+	x.record.setOrigin(x.listenerIndex, x.address, x.request != nil)
 	if !w.logsAccess() {
 		return
 	}
@@ -78,7 +82,7 @@ func (d *tcpDownstream) startRecord() {
 	w, l := d.w, d.listener.config()
 	d.record = w.newRecord(d.listener.site)
 	d.record.tallies = w.talliesOf(l, true)
-	d.record.client = requestwatch.ClientOf(d.from.Addr())
+	d.record.setOrigin(d.listener.index, d.from.Addr(), false)
 	if w.logsAccess() && accesslog.Format(w.site.file.Distributor.LogFormat) == accesslog.JSON { // the others support only requests
 		entry := accesslog.Request{Time: time.Now(), Client: d.from, Listener: l.Name, Protocol: string(l.Protocol)}
 		entry.ServerName = w.query.ServerName
@@ -128,9 +132,7 @@ func (w *worker) completeRecord(rec *record, refused string) {
 		seen.Pools[rec.target.pool].Answered(status, took)
 		seen.Servers[rec.target.pool][rec.member].Answered(status, took)
 	}
-	if rec.tallies != nil {
-		rec.tallies.count(rec, refused)
-	}
+	w.countForVerification(rec, refused)
 	if rec.line != nil && (rec.route < 0 || !s.file.Routes[rec.route].Unlogged) {
 		o := accesslog.Outcome{Status: status, Refused: refused, Duration: took, Received: rec.received, Sent: rec.sent, User: rec.user}
 		if rec.first > 0 {

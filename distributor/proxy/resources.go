@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/distributor/internal/fair"
+	"github.com/drover-lb/drover/internal/gossip/outcome"
 )
 
 // resources is what all event loops share of this host. It logs when local ports, file descriptors or memory for connections to servers
@@ -19,6 +20,7 @@ type resources struct {
 	failed atomic.Int64 // time of the last failure because of missing resources; 0: no shortage
 
 	baselines [maxBaselines]atomic.Pointer[baseline] // nil unless changes are being verified
+	visitors  outcome.Visitors
 
 	mirrors      mirrorUsage
 	startMatches sync.Once

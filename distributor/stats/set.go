@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/drover-lb/drover/internal/gossip/outcome"
 	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
@@ -142,6 +143,23 @@ func (s *Set) TakeOutcomes() requestwatch.Samples {
 		}
 	}
 	return out
+}
+
+// MoveRecent moves the outcomes with which a verification compares a change to h.
+func (s *Set) MoveRecent(h *outcome.History, now time.Time) {
+	for _, l := range s.loops {
+		site := l.site.Load()
+		if site == nil {
+			continue
+		}
+		for i, x := range site.Listeners {
+			h.Add(outcome.Subject{Kind: outcome.Listener, Name: site.file.Listeners[i].Name}, x.Recent.Take(), now)
+		}
+		for i, x := range site.Routes {
+			h.Add(outcome.Subject{Kind: outcome.Route, Name: site.file.Routes[i].Name}, x.Recent.Take(), now)
+			h.Add(outcome.Subject{Kind: outcome.Replies, Name: site.file.Routes[i].Name}, x.RecentReplies.Take(), now)
+		}
+	}
 }
 
 func add(list *[]Totals, known map[string]int, name string, r *Requests) {

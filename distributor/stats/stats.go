@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/route"
+	"github.com/drover-lb/drover/internal/gossip/outcome"
 	"github.com/drover-lb/drover/internal/observe/requestwatch"
 )
 
@@ -112,7 +113,8 @@ type Site struct {
 // Listener counts the connections of a listener.
 type Listener struct {
 	Accepted Counter
-	last     atomic.Int64 // the time of the last connection since started; 0 before the first
+	Recent   outcome.Counter // see [Set.MoveRecent]
+	last     atomic.Int64    // the time of the last connection since started; 0 before the first
 }
 
 var started = time.Now()
@@ -165,6 +167,9 @@ func keep[T, C any](list, before []T, counters []*C, name func(*T) string) []*C 
 
 // Requests counts responses by status and records their durations.
 type Requests struct {
+	// Recent and RecentReplies are only used for routes; see [Set.MoveRecent].
+	Recent, RecentReplies outcome.Counter
+
 	Outcomes  requestwatch.Counter
 	classes   [6]Counter // 0: no response, as for connections
 	durations atomic.Pointer[histogram]

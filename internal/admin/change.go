@@ -14,7 +14,7 @@ type Change struct {
 	AllowOutage bool   `json:"allow_outage,omitempty" doc:"Override min_servers."`
 	// The following fields only apply to PUT /v1/spec.
 	AllowRejection bool    `json:"allow_rejection,omitempty" doc:"Store the specification even if distributors or agents would reject it."`
-	VerifySeconds  float64 `json:"verify_seconds,omitempty" doc:"How long to watch the verdict; a change that harms clients is undone."`
+	VerifySeconds  float64 `json:"verify_seconds,omitempty" doc:"How long to watch clients; a change that harms them is undone."`
 	Restores       string  `json:"restores,omitempty" doc:"Only for requests between directors."`
 }
 

@@ -25,12 +25,12 @@ import (
 
 var edits = flag.Int("edits", 200, "the number of random edits in TestVerifiedEdits; 0: each fixed edit once")
 
-// flow is a single client that repeats a request.
+// flow is a request that clients send at random times.
 type flow struct {
 	to, host, path string
 	udp            bool
-	every          time.Duration
-	idle           int // connections that it also keeps open
+	every          time.Duration // on average
+	idle           int           // connections that it also keeps open
 }
 
 var flows = []flow{
@@ -44,8 +44,8 @@ var flows = []flow{
 	{to: "10.0.0.100:8000", host: "site", path: "/api/users", every: time.Second},
 }
 
-// scanner always gets 404.
-var scanner = flow{to: "10.0.0.100:8000", host: "other", path: "/admin", every: time.Second / 2}
+// scanner always gets 404. It comes and goes, each time with a new address.
+var scanner = flow{to: "10.0.0.100:8000", host: "site", path: "/admin", every: time.Second / 5}
 
 func (s *site) connect(f *flow, client int) *os.File {
 	return s.dial(s.clientAddress(client), netip.MustParseAddrPort(f.to), f.udp)
@@ -58,7 +58,7 @@ func (f *flow) served(c *os.File) bool {
 // serveApplication responds to three paths. On port 500, only the health check succeeds.
 func (s *site) serveApplication(host string, port int) {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if path := r.URL.Path; port == 500 && path != "/health" {
+		if path := r.URL.Path; port == 500 && path != "/health" || r.URL.RawQuery == "error" {
 			w.WriteHeader(http.StatusInternalServerError)
 		} else if !slices.Contains([]string{"/", "/users", "/health"}, path) {
 			w.WriteHeader(http.StatusNotFound)
@@ -96,16 +96,37 @@ func startEditedSite(t *testing.T) *site {
 	t.Cleanup(all.Wait)
 	for i, f := range append(slices.Clone(flows), scanner) {
 		all.Go(func() {
-			for tick := time.Tick(f.every); t.Context().Err() == nil; <-tick {
-				all.Go(func() {
-					start, c := time.Now(), s.connect(&f, i)
-					defer c.Close()
-					s.add(result{start, f.served(c) || f == scanner})
-				})
+			r := rand.New(rand.NewPCG(*seed, uint64(i+1)))
+			for began := time.Now(); t.Context().Err() == nil; time.Sleep(time.Duration(r.ExpFloat64() * float64(f.every))) {
+				client, fate := r.IntN(20), r.Float64()
+				if period := int(time.Since(began) / (17 * time.Second)); f == scanner && period%2 == 0 {
+					continue
+				} else if f == scanner {
+					client = 256 + period/2%256
+				}
+				all.Go(func() { s.visit(f, client, fate) })
 			}
 		})
 	}
 	return s
+}
+
+// visit sends a request. Depending on fate, from 0 to 1, its client gives up or the application fails, which no edit is blamed for.
+func (s *site) visit(f flow, client int, fate float64) {
+	start, c := time.Now(), s.connect(&f, client)
+	defer c.Close()
+	switch {
+	case f == scanner:
+		f.served(c)
+	case fate < 0.03:
+		_ = c.SetDeadline(start.Add(clientTimeout))
+		_, _ = c.WriteString("GET " + f.path)
+	case fate < 0.09:
+		f.path += "?error"
+		f.served(c)
+	default:
+		s.add(result{start, f.served(c)})
+	}
 }
 
 // reset restores the specification, and waits until clients are served. It returns a function that counts broken idle connections.
@@ -211,6 +232,7 @@ func (s *site) tryEdit(director, text string) (what, why string, right bool) {
 func TestVerifiedEdits(t *testing.T) {
 	t.Logf("seed %d", *seed)
 	s, r, counts := startEditedSite(t), rand.New(rand.NewPCG(*seed, 0)), make(map[string]int)
+	wrong, all := 0, 0
 	for i := 0; i < *edits || *edits == 0 && i < len(rewrites); i++ {
 		text, description := randomEdit(r)
 		if *edits == 0 {
@@ -222,10 +244,14 @@ func TestVerifiedEdits(t *testing.T) {
 		what, why, right := s.tryEdit(directors[i%2], text)
 		if !right {
 			what = "WRONGLY " + what
-			t.Fail()
+			wrong++
 		}
+		all++
 		counts[what]++
 		t.Logf("%d: %s: %s: %s", i, description, what, strings.TrimSpace(why))
 	}
 	t.Log(counts)
+	if 50*wrong > 2*all {
+		t.Errorf("%d of %d decisions are wrong; chance only explains two in 50", wrong, all)
+	}
 }

@@ -18,12 +18,31 @@ const (
 	Failures                // the number of kinds
 )
 
+// Success is the absence of a failure.
+const Success = -1
+
 // Counts are the outcomes for a subject since any time.
 type Counts struct {
 	Served uint64           `json:"served"`
 	Failed [Failures]uint64 `json:"failed,omitzero"`
 	Moved  uint64           `json:"moved,omitempty"` // requests that another route has matched
 	Begun  uint64           `json:"begun,omitempty"` // attempts, even if unfinished or by unknown clients
+	// Unknown is the part of Served whose failure a director would not have counted, because it did not know the client.
+	Unknown uint64 `json:"unknown,omitempty"`
+}
+
+// Add counts a failure, or [Success].
+func (c *Counts) Add(f Failure) {
+	if f == Success {
+		c.Served++
+	} else {
+		c.Failed[f]++
+	}
+}
+
+// Share returns the share of a kind of failure.
+func (c Counts) Share(f Failure) Share {
+	return Share{int(c.Failed[f]), int(c.Total() - min(c.Unknown, c.Served))}
 }
 
 // Total returns the number of all outcomes.
@@ -37,6 +56,7 @@ func (c *Counts) AddGrowth(from, to Counts) {
 		from = Counts{}
 	}
 	c.Served += to.Served - min(from.Served, to.Served)
+	c.Unknown += to.Unknown - min(from.Unknown, to.Unknown)
 	c.Moved += to.Moved - min(from.Moved, to.Moved)
 	c.Begun += to.Begun - min(from.Begun, to.Begun)
 	for i := range c.Failed {
@@ -75,6 +95,7 @@ func (s Subject) String() string {
 type Reading struct {
 	Subject
 	Counts
+	Deferred Deferred `json:"deferred,omitzero"`
 }
 
 // Use is whether clients depend on something.
@@ -111,10 +132,20 @@ type Query struct {
 	// Baseline identifies the routes by which a distributor counts; 0 if no readings are wanted. With Start, they are the present ones.
 	Baseline uint64 `json:"baseline,omitempty"`
 	Start    bool   `json:"start,omitempty"`
+	// Change is set in the last query before the change.
+	Change *Change `json:"change,omitempty"`
+}
+
+// Change asks for baselines. From then on, a distributor defers the failures of addresses that it has not served.
+type Change struct {
+	Omit    []Span   `json:"omit,omitempty"`    // the times of undone changes
+	Removed []string `json:"removed,omitempty"` // routes whose clients do not count
 }
 
 // Report is the response to a [Query].
 type Report struct {
 	Uses     []Use     `json:"uses,omitempty"` // of each scope
 	Readings []Reading `json:"readings,omitempty"`
+	// Baselines is the response to [Query.Change]. It is nil in releases up to 0.6.
+	Baselines []Reading `json:"baselines,omitzero"`
 }

@@ -1,18 +1,16 @@
 package outcome
 
-import (
-	"math"
-	"time"
-)
-
 const (
-	// minSurprise is the value of the G-test above which chance explains a jump in about one of 50,000 evaluations. Above minOutage, it
-	// does in one of 500, which is enough if no client is served.
-	minSurprise, minOutage = 17, 8.3
+	// minSurprise is the value of [Share.Above] from which a share has grown beyond chance.
+	minSurprise = 17
 	// A share of failures must grow by minJump, or by minUnrelatedJump if the change does not concern the subject.
 	minJump, minUnrelatedJump = 0.03, 0.5
-	// minRate is the number of served clients from which their rate is compared.
-	minRate = 4
+	// minFailures is the number of failures that the test needs.
+	minFailures = 3
+	// minOutage replaces minSurprise at the end if no client is served. It tolerates one failure if more than 3 % usually fail.
+	minOutage = 7
+	// A subject is not observed with fewer than minServed served clients, or if chance may explain a growth by doubtfulJump.
+	minServed, doubtfulJump = 5, 0.15
 )
 
 // Period has the outcomes of consecutive samples.
@@ -31,72 +29,73 @@ func (p *Period) Add(c Counts) {
 
 // Series has the outcomes for a subject around a change.
 type Series struct {
-	// Earlier has all outcomes before the change, and Before only the last seconds. The former shows what rare clients usually get,
-	// and the latter whether they failed anyway.
-	Earlier       Counts
+	Earlier  Counts // since the daemons have started; it only shows whether the subject has ever worked
+	Baseline Counts // see [History.Baselines]
+	// Before has the last seconds before the change.
 	Before, After Period
+	// Deferred has the failures since the change that are not in After.
+	Deferred Deferred
 }
 
 // Situation is what a [Series] is evaluated in.
 type Situation struct {
 	Concerned bool // the change alters how the subject is served
+	Settled   bool // scanners have had the time to show themselves
 	Final     bool // no further samples follow
-	// Before and After are the lengths of the periods. Before is 0 if all failures come from ordinary clients.
-	Before, After time.Duration
 }
 
-// Worse returns a kind of failure that has become more frequent.
-func (s *Series) Worse(x Situation) (_ Failure, found bool) {
-	for _, f := range []Failure{Unrouted, Error, Rejected} {
-		if s.After.Failed[f] > 0 && s.worse(f, x) {
-			return f, true
-		}
+// Since returns the outcomes since the change that count.
+func (s *Series) Since(x Situation) Counts {
+	c := s.After.Counts
+	if x.Settled {
+		c.AddGrowth(Counts{}, Counts{Failed: s.Deferred.Clients})
 	}
-	return 0, false
+	if x.Settled && c.Served == 0 {
+		c.AddGrowth(Counts{}, Counts{Failed: s.Deferred.Suspects})
+	}
+	return c
 }
 
-func (s *Series) worse(f Failure, x Situation) bool {
-	after, outage := s.After.Counts, s.After.Served == 0
-	growth := after.share(f) - s.Before.share(f)
+// Worse reports whether a kind of failure has become more frequent.
+func (s *Series) Worse(f Failure, x Situation) bool {
+	before, after := s.Baseline.Share(f), s.Since(x).Share(f)
+	growth := after.Ratio() - before.Ratio()
 	switch {
+	case after.Failed == 0:
+		return false
 	case f == Unrouted: // the same request had a route before
 		return s.Earlier.Served > 0 || s.Earlier.Total() == 0
-	case s.Before.Total() >= minRate && s.Before.Served == 0: // it fails in another way
+	case s.failedAlready(), growth < minJump, !x.Concerned && growth < minUnrelatedJump:
 		return false
-	case growth < minJump, !x.Concerned && growth < minUnrelatedJump, s.onlyAdditional(growth, x):
-		return false
-	case x.Final && x.Concerned && outage && s.Earlier.share(f) < 0.5 && (f == Error || s.Earlier.Served > 0):
-		return f == Error || after.Failed[f] > 1 || s.Earlier.Failed[f] == 0 // a single client counts
+	case x.Final && x.Concerned && s.isOutage(f, after):
+		return true
 	}
-	g := surprise(s.Before.Counts, after, f)
-	if surprise(s.Earlier, s.Before.Counts, f) < minOutage { // otherwise the failures began before the change
-		g = max(g, surprise(s.Earlier, after, f))
-	}
-	return s.After.Failing > 1 && (g >= minSurprise || x.Concerned && outage && g >= minOutage)
+	lasts := s.After.Failing > 1 || x.Settled && uint64(after.Failed) > 2*s.After.Failed[f] // unlike the moment of the change
+	return lasts && after.Failed >= minFailures && after.Above(before) >= minSurprise
 }
 
-// onlyAdditional reports whether new failures have come on top of the served clients, as with a scanner. The former rate is then
-// closer to the rate without them than to the rate with them.
-func (s *Series) onlyAdditional(growth float64, x Situation) bool {
-	former, served := float64(s.Before.Served)/x.Before.Seconds(), float64(s.After.Served)/x.After.Seconds()
-	failed := growth * float64(s.After.Total()) / x.After.Seconds()
-	return x.Before > 0 && s.Before.Served >= minRate && former*former < served*min(served+failed, 2*served)
+// failedAlready reports whether no client was served when the change was made, so that they can only fail in another way.
+func (s *Series) failedAlready() bool {
+	return s.Before.Served == 0 && s.Before.Total() > minFailures && 2*s.Baseline.Served < s.Baseline.Total()
 }
 
-func (c Counts) share(f Failure) float64 { return float64(c.Failed[f]) / float64(max(c.Total(), 1)) }
-
-// surprise returns the statistic of the G-test for a higher share of a failure in b than in a.
-func surprise(a, b Counts, f Failure) float64 {
-	if b.share(f)-a.share(f) < minJump {
-		return 0
+// isOutage reports whether clients were served before, and all fail now. A 4xx for a new address is too common to prove that.
+func (s *Series) isOutage(f Failure, after Share) bool {
+	usual := s.Baseline
+	if usual.Total() < minServed {
+		usual = s.Earlier
 	}
-	likelihood := func(failed, total uint64) float64 {
-		if failed == 0 || failed == total {
-			return 0
+	worked := s.Earlier.Served > 0 || f == Error && after.Failed >= minFailures
+	return s.After.Served == 0 && worked && (f == Error || s.After.Failed[f] > 0) && after.Surprise(usual.Share(f).Ratio()) >= minOutage
+}
+
+// Observed reports whether there was enough traffic to call the subject verified.
+func (s *Series) Observed() bool {
+	after := s.Since(Situation{Settled: true})
+	for f := range Failures {
+		if after.Share(f).Ratio()-s.Baseline.Share(f).Ratio() >= doubtfulJump {
+			return false
 		}
-		p := float64(failed) / float64(total)
-		return float64(total) * (p*math.Log(p) + (1-p)*math.Log(1-p))
 	}
-	return 2 * (likelihood(a.Failed[f], a.Total()) + likelihood(b.Failed[f], b.Total()) -
-		likelihood(a.Failed[f]+b.Failed[f], a.Total()+b.Total()))
+	return after.Served >= minServed
 }

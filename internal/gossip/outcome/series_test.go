@@ -4,6 +4,7 @@ package outcome
 
 import (
 	"math/rand/v2"
+	"net/netip"
 	"testing"
 	"time"
 )
@@ -39,22 +40,28 @@ func TestWorse(t *testing.T) {
 		"rare ones at a low rate":    {earlier: traffic{1, 0.03}, before: traffic{1, 0.03}, after: traffic{1, 0.03}},
 		"it has just begun to fail":  {earlier: traffic{10, 0}, before: traffic{10, 1}, after: traffic{10, 1}},
 		"a scanner has just started": {earlier: traffic{20, 0}, before: traffic{40, 0.5}, after: traffic{40, 0.5}},
-		"a scanner starts":           {earlier: traffic{50, 0}, before: traffic{50, 0}, after: traffic{100, 0.5}},
 		"trouble elsewhere":          {earlier: traffic{50, 0}, before: traffic{50, 0}, after: traffic{50, 0.2}, unrelated: true},
 		"no clients":                 {earlier: traffic{10, 0}},
 	} {
 		const runs, seconds = 1000, 30
 		r, wrong := rand.New(rand.NewPCG(1, 2)), 0
 		for range runs {
-			s := Series{Earlier: traffic{60 * c.earlier.rate, c.earlier.rejected}.second(r)}
-			for range 3 {
-				s.Before.Add(c.before.second(r))
+			var s Series
+			var h History
+			for i := range 63 {
+				counts := c.earlier.second(r)
+				if i >= 60 {
+					counts = c.before.second(r)
+					s.Before.Add(counts)
+				}
+				s.Earlier.AddGrowth(Counts{}, counts)
+				h.Add(Subject{}, counts, time.Unix(int64(i), 0))
 			}
-			s.Earlier.AddGrowth(Counts{}, s.Before.Counts)
+			s.Baseline = h.Baselines(nil, time.Unix(63, 0))[0].Counts
 			worse := false
 			for i := 1; i <= seconds && !worse; i++ {
 				s.After.Add(c.after.second(r))
-				_, worse = s.Worse(Situation{!c.unrelated, i == seconds, 3 * time.Second, time.Duration(i) * time.Second})
+				worse = s.Worse(Rejected, Situation{Concerned: !c.unrelated, Final: i == seconds})
 			}
 			if worse != c.want {
 				wrong++
@@ -63,5 +70,42 @@ func TestWorse(t *testing.T) {
 		if wrong > runs/200 {
 			t.Errorf("%s: %d of %d decisions are wrong", name, wrong, runs)
 		}
+	}
+}
+
+func TestBaselineOmitsUndoneChangesAndOldOutcomes(t *testing.T) {
+	var h History
+	for second := range int64(600) {
+		c := Counts{Served: 10}
+		if second >= 560 {
+			c.Failed[Error] = 10
+		}
+		h.Add(Subject{}, c, time.Unix(second, 0))
+	}
+	if got := h.Baselines([]Span{{Began: 40 * time.Second}}, time.Unix(600, 0))[0].Counts; got != (Counts{Served: 1400}) {
+		t.Errorf("got %+v, want the 140 s before the change", got)
+	}
+}
+
+func TestScannersAreRecognisedByAddress(t *testing.T) {
+	address := func(n byte) Address { return AddressOf(netip.AddrFrom4([4]byte{192, 0, 2, n})) }
+	client, scanner, visitor := address(1), address(2), address(3)
+	var v Visitors
+	v.Add(client, Success)
+	v.Expire(time.Unix(0, 0))
+	v.Expire(time.Unix(0, 0).Add(servedAge))
+	n, of := v.Newcomers(), &Subject{Kind: Listener}
+	n.Defer(of, scanner, Success) // such as /robots.txt
+	n.Defer(of, visitor, Rejected)
+	for i := 1; i < 100; i++ {
+		if n.Defer(of, client, Rejected) || !v.Add(client, Rejected) {
+			t.Fatalf("failure %d of a former client does not count", i)
+		}
+		if !n.Defer(of, scanner, Rejected) || v.Add(scanner, Rejected) != (i < scannerFailures) {
+			t.Fatalf("failure %d of a scanner counts", i)
+		}
+	}
+	if got := n.Deferred()[*of]; got != (Deferred{Clients: [Failures]uint64{Rejected: 1}}) {
+		t.Errorf("got %+v, want only the failure of the visitor", got)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/gossip/outcome"
 	"github.com/drover-lb/drover/internal/observe/handshake"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -104,6 +105,7 @@ type ledger struct {
 	index     *index
 	endpoints map[netip.AddrPort]*endpoint
 	allKnown  int
+	recent    outcome.History
 	// remote has the VIPs that have ever had clients, and whether any of them was behind a gateway.
 	remote map[netip.Addr]bool
 	// attempted is set once a client behind a gateway has retransmitted a SYN.
@@ -196,7 +198,8 @@ func (l *ledger) add(o *handshake.Outcome, local bool, now time.Time) (added boo
 	x.ignored = !o.OK && (!known || !e.canVote(c, o))
 	l.attempted = l.attempted || o.Repeated && !local
 	l.counts.add(e, "", &x)
-	e.tally.add(&x)
+	counted := e.tally.add(&x, known && (o.Stage == handshake.Connect || c.replied))
+	l.recent.Add(outcome.Subject{Kind: stageKinds[o.Stage], Address: e.addr}, counted, now)
 	if o.OK {
 		l.remember(e, x.voter(), client{served: now, replied: c.replied || o.Stage == handshake.Reply})
 	}

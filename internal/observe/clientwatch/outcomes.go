@@ -22,14 +22,22 @@ type tally struct {
 	served time.Time // the last time
 }
 
-func (t *tally) add(x *entry) {
-	t.stages[x.stage].Begun++
-	if x.ok {
-		t.stages[x.stage].Served++
-		t.served = x.decided
-	} else if !x.ignored {
-		t.stages[x.stage].Failed[outcome.Error]++
+// stageKinds has the kind of subject for each stage.
+var stageKinds = [handshake.Stages]outcome.Kind{handshake.Connect: outcome.Handshakes, handshake.Reply: outcome.Replies}
+
+// add counts an entry, and returns what it has added. known is set if a failure of its client would count.
+func (t *tally) add(x *entry, known bool) outcome.Counts {
+	c := outcome.Counts{Begun: 1}
+	switch {
+	case x.ok && known:
+		c.Served, t.served = 1, x.decided
+	case x.ok:
+		c.Served, c.Unknown, t.served = 1, 1, x.decided
+	case !x.ignored:
+		c.Add(outcome.Error)
 	}
+	t.stages[x.stage].AddGrowth(outcome.Counts{}, c)
+	return c
 }
 
 // usage is the part of a [snapshot] for [Monitor.Outcomes].
@@ -37,10 +45,12 @@ type usage struct {
 	tallies   map[netip.AddrPort]tally
 	elsewhere map[netip.Addr]bool // has the VIPs of other directors as keys
 	hosts     map[netip.Addr]bool // see [site]
+	recent    *outcome.History
 }
 
 func (l *ledger) usage(s *site) usage {
-	u := usage{tallies: make(map[netip.AddrPort]tally, len(l.endpoints)), elsewhere: maps.Clone(l.index.anycast), hosts: s.hosts}
+	u := usage{tallies: make(map[netip.AddrPort]tally, len(l.endpoints)), elsewhere: maps.Clone(l.index.anycast), hosts: s.hosts,
+		recent: &l.recent}
 	maps.DeleteFunc(u.elsewhere, func(vip netip.Addr, _ bool) bool { return s.held[vip] })
 	for a, e := range l.endpoints {
 		u.tallies[a] = e.tally
@@ -63,11 +73,14 @@ func (m *Monitor) Outcomes(ctx context.Context, q *outcome.Query) (out outcome.R
 				out.Uses[i] = outcome.Used
 			}
 		}
-		for stage, kind := range []outcome.Kind{handshake.Connect: outcome.Handshakes, handshake.Reply: outcome.Replies} {
+		for stage, kind := range stageKinds {
 			if c := t.stages[stage]; q.Baseline != 0 && c.Total() > 0 {
 				out.Readings = append(out.Readings, outcome.Reading{Subject: outcome.Subject{Kind: kind, Address: a}, Counts: c})
 			}
 		}
+	}
+	if q.Change != nil && u.recent != nil {
+		out.Baselines = u.recent.Baselines(q.Change.Omit, time.Now())
 	}
 	m.findEntries(ctx, u, q.Scopes, out.Uses)
 	return out, err

@@ -38,6 +38,7 @@ type clientCase struct {
 	unknown        uint64     // further failed handshakes, of clients that were never served
 	replies        uint64     // to each UDP flow
 	mute           bool
+	allowOutage    bool
 	want           string
 }
 
@@ -87,6 +88,8 @@ func TestClientsBeforeAndAfter(t *testing.T) {
 	failing := api.Server{LastCheck: &health.LastCheck{Error: "refused"}}
 	for name, c := range map[string]clientCase{
 		"a used port closes":     {from: "80", to: "88", use: outcome.Used, want: "not made: clients are using TCP 192.0.2.10:80"},
+		"it may close":           {from: "80", to: "88", use: outcome.Used, allowOutage: true, failed: 5, want: "^clients are using.*kept"},
+		"the rest is verified":   {from: "10.0.0.1", to: "10.0.0.2", server: idle, allowOutage: true, failed: 5, want: "^it would end.*restored"},
 		"a slow listing":         {from: "80", to: "88", use: outcome.Unknown, want: "not made: it is unknown whether clients use"},
 		"an earlier release":     {from: "80", to: "88", mute: true, want: "not made: it is unknown whether clients use"},
 		"an unused port closes":  {from: "53", to: "54", want: "^kept.*not observed:.*removed UDP 192.0.2.10:53"},
@@ -111,11 +114,17 @@ func TestClientsBeforeAndAfter(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := c.rollout(t)
 				time.Sleep(time.Second) // the node starts
-				_, err := r.Apply(t.Context(), admin.Change{Content: strings.Replace(withClients, c.from, c.to, 1), VerifySeconds: 10}, false)
+				ch := admin.Change{Content: strings.Replace(withClients, c.from, c.to, 1), VerifySeconds: 10, AllowOutage: c.allowOutage, DryRun: true}
+				_, preview := r.Apply(t.Context(), ch, false)
+				ch.DryRun = false
+				out, err := r.Apply(t.Context(), ch, false)
 				r.watchers.Wait()
 				got := fmt.Sprint(err)
+				if fmt.Sprint(preview) != got {
+					t.Errorf("the dry run returns %v, and the change %v", preview, err)
+				}
 				for _, v := range r.Verifications() {
-					got = v.Outcome + ": " + v.Text
+					got = strings.Join(out.Outages, "; ") + v.Outcome + ": " + v.Text
 				}
 				if !regexp.MustCompile(c.want).MatchString(got) {
 					t.Errorf("got %q, want %q", got, c.want)

@@ -21,8 +21,13 @@ const (
 	sampleInterval = 1100 * time.Millisecond
 	// samplesBefore is the number of samples before a change. A subject with clients in each of them is steady.
 	samplesBefore = 3
-	// A steady subject has failed after maxSilence without any client, or after minSilence if the time is up.
-	minSilence, maxSilence = 4 * time.Second, 10 * time.Second
+	// A steady subject has failed after maxSilence without any client, or after minSilence if the time is up. With fewer than
+	// busyClients before the change, such a pause may be chance, and it has settleTime instead of maxSilence.
+	minSilence, maxSilence, busyClients = 4 * time.Second, 10 * time.Second, 6
+	// settleTime is when the failures of new addresses begin to count, unless the time is up earlier.
+	settleTime = 30 * time.Second
+	// directorsLag is how long after its start a director may count a failed connection.
+	directorsLag = 5 * time.Second
 )
 
 // comparison compares what clients get before and after a change.
@@ -30,12 +35,13 @@ type comparison struct {
 	ask      func(context.Context, map[string]outcome.Query) []*witness
 	changed  *difference
 	baseline uint64
+	exempt   *exemptions // nil without AllowOutage
 
-	readings map[string]map[outcome.Subject]outcome.Counts // the last ones of each witness
-	failures map[string]string                             // of the witnesses that have not responded last time
+	readings map[string]map[outcome.Subject]outcome.Reading // the last ones of each witness
+	failures map[string]string                              // of the witnesses that have not responded last time
 	series   map[outcome.Subject]*series
+	marks    map[string]map[outcome.Subject]outcome.Reading // the readings at changeAt
 	sampled  time.Time
-	before   time.Duration // the time that the samples before the change cover
 	changeAt time.Time     // when all nodes ran the change
 	after    time.Duration // from then until the last sample
 }
@@ -49,15 +55,15 @@ type series struct {
 
 func newComparison(ask func(context.Context, map[string]outcome.Query) []*witness, changed *difference) *comparison {
 	return &comparison{ask: ask, changed: changed, baseline: rand.Uint64() | 1, failures: make(map[string]string),
-		readings: make(map[string]map[outcome.Subject]outcome.Counts), series: make(map[outcome.Subject]*series)}
+		readings: make(map[string]map[outcome.Subject]outcome.Reading), series: make(map[outcome.Subject]*series)}
 }
 
-// sample returns the outcomes since the last call.
-func (c *comparison) sample(ctx context.Context) map[outcome.Subject]outcome.Counts {
+// sample returns the outcomes since the last call. changes has [outcome.Query.Change] by role, and may be nil.
+func (c *comparison) sample(ctx context.Context, changes map[string]*outcome.Change) map[outcome.Subject]outcome.Counts {
 	first := c.sampled.IsZero()
-	queries := map[string]outcome.Query{admin.Director: {Baseline: c.baseline}}
+	queries := map[string]outcome.Query{admin.Director: {Baseline: c.baseline, Change: changes[admin.Director]}}
 	if c.changed.distributed {
-		queries[admin.Distributor] = outcome.Query{Baseline: c.baseline, Start: first}
+		queries[admin.Distributor] = outcome.Query{Baseline: c.baseline, Start: first, Change: changes[admin.Distributor]}
 	}
 	out := make(map[outcome.Subject]outcome.Counts)
 	c.sampled = time.Now()
@@ -68,77 +74,111 @@ func (c *comparison) sample(ctx context.Context) map[outcome.Subject]outcome.Cou
 			continue
 		}
 		delete(c.failures, w.name)
-		c.readings[w.name] = make(map[outcome.Subject]outcome.Counts, len(w.Readings))
+		c.readings[w.name] = make(map[outcome.Subject]outcome.Reading, len(w.Readings))
 		for _, x := range w.Readings {
-			c.readings[w.name][x.Subject] = x.Counts
+			c.readings[w.name][x.Subject] = x
 			if c.series[x.Subject] == nil {
 				c.series[x.Subject] = &series{concerned: c.changed.concerns(x.Subject)}
 			}
 			if sum := out[x.Subject]; known || first {
-				sum.AddGrowth(last[x.Subject], x.Counts)
+				sum.AddGrowth(last[x.Subject].Counts, x.Counts)
 				out[x.Subject] = sum
 			}
 			if known {
-				c.series[x.Subject].all.AddGrowth(last[x.Subject], x.Counts)
+				c.series[x.Subject].all.AddGrowth(last[x.Subject].Counts, x.Counts)
+			}
+		}
+		for _, x := range w.Baselines {
+			if s := c.series[x.Subject]; s != nil {
+				s.Baseline.AddGrowth(outcome.Counts{}, x.Counts)
 			}
 		}
 	}
 	return out
 }
 
-// observeBefore takes the samples before the change. Unless wait is set, it returns at once if there has never been a client.
-func (c *comparison) observeBefore(ctx context.Context, wait bool) {
-	for s, counts := range c.sample(ctx) {
+// observeBefore takes the samples before the change, and fetches the baselines, without the undone periods. Unless wait is set, it
+// returns at once if there has never been a client.
+func (c *comparison) observeBefore(ctx context.Context, wait bool, undone [][2]time.Time) {
+	for s, counts := range c.sample(ctx, nil) {
 		c.series[s].Earlier = counts
 	}
-	for began := c.sampled; (wait || len(c.series) > 0) && c.before < samplesBefore*sampleInterval; c.before = c.sampled.Sub(began) {
-		if !wakeup.Sleep(ctx, sampleInterval-time.Since(c.sampled)) {
-			return
+	if !wait && len(c.series) == 0 {
+		c.sample(ctx, c.describeChange(undone))
+		return
+	}
+	for n := 1; n <= samplesBefore && wakeup.Sleep(ctx, sampleInterval-time.Since(c.sampled)); n++ {
+		var changes map[string]*outcome.Change
+		if n == samplesBefore || len(c.failures) > 0 && time.Since(c.sampled) >= witnessTimeout { // further timeouts would delay the change
+			changes, n = c.describeChange(undone), samplesBefore
 		}
-		for s, counts := range c.sample(ctx) {
+		for s, counts := range c.sample(ctx, changes) {
 			c.series[s].Earlier.AddGrowth(outcome.Counts{}, counts)
 			c.series[s].Before.Add(counts)
 		}
 	}
+	for _, s := range c.series {
+		if s.Baseline.Total() == 0 { // as with nodes up to release 0.6
+			s.Baseline = s.Before.Counts
+		}
+	}
+}
+
+// describeChange returns [outcome.Query.Change] by role. The omitted periods have a margin for the nodes' intervals.
+func (c *comparison) describeChange(undone [][2]time.Time) map[string]*outcome.Change {
+	directors, distributors := new(outcome.Change), new(outcome.Change)
+	for _, p := range undone {
+		if began, ended := time.Since(p[0])+sampleInterval, time.Since(p[1])-2*sampleInterval; ended < outcome.BaselineAge {
+			directors.Omit = append(directors.Omit, outcome.Span{Began: began, Ended: ended - directorsLag})
+			distributors.Omit = append(distributors.Omit, outcome.Span{Began: began, Ended: ended})
+		}
+	}
+	if c.exempt != nil {
+		distributors.Removed = c.exempt.routes
+	}
+	return map[string]*outcome.Change{admin.Director: directors, admin.Distributor: distributors}
 }
 
 // observeAfter takes a sample if one is due. The first one only marks the change. Directors count late, so their second one is discarded,
 // too.
 func (c *comparison) observeAfter(ctx context.Context) {
 	if c.changeAt.IsZero() {
-		c.sample(ctx)
-		c.changeAt = c.sampled
+		c.sample(ctx, nil)
+		c.changeAt, c.marks = c.sampled, maps.Clone(c.readings)
 	}
 	if time.Since(c.sampled) < sampleInterval {
 		return
 	}
-	for s, counts := range c.sample(ctx) {
-		if c.after > 0 || !s.Address.IsValid() {
-			c.series[s].After.Add(counts)
+	for subject, counts := range c.sample(ctx, nil) {
+		s := c.series[subject]
+		if c.after > 0 || !subject.Address.IsValid() {
+			s.After.Add(counts)
 		}
-		c.series[s].resumed = c.series[s].resumed || c.after > 0 && counts.Served > 0
+		s.resumed, s.Deferred = s.resumed || c.after > 0 && counts.Served > 0, outcome.Deferred{}
+		for name, mark := range c.marks {
+			s.Deferred.AddGrowth(mark[subject].Deferred, c.readings[name][subject].Deferred)
+		}
 	}
 	c.after = c.sampled.Sub(c.changeAt)
+}
+
+// replaces reports whether a problem of the verdict is a threshold on failures that the comparison evaluates itself.
+func (c *comparison) replaces(p admin.Problem) bool {
+	return p.Is(problem.ClientsFailing) && c.failures[p.Node] == ""
 }
 
 // evaluate returns the subjects whose clients are worse off, and whether others need more time. last means that the time is up.
 func (c *comparison) evaluate(last bool) (confirmed []admin.Problem, open bool) {
 	for subject, s := range c.series {
-		x := outcome.Situation{Concerned: s.concerned || s.After.Moved > 0, Final: last, After: c.after}
-		if !subject.Address.IsValid() { // directors only count known clients, so no scanner
-			x.Before = c.before
-		}
-		p := problem.ClientsFailing.New(problem.Details{})
+		p := problem.ClientsFailing.New(problem.Details{Text: "clients of " + subject.String() + " fail", Cause: c.worse(subject, s, last)})
 		if subject.Address.IsValid() {
 			p.VIP = subject.Address.Addr().String()
 		}
-		switch failure, worse := s.Worse(x); {
-		case worse:
-			p.Text = "clients of " + subject.String() + " fail"
-			p.Cause = fmt.Sprintf("%d of %d %s since the change", s.After.Failed[failure], s.After.Total(), describeFailure(subject, failure))
-		case !c.silent(subject, s):
+		switch {
+		case c.exempt.covers(subject), p.Cause == "" && !c.silent(subject, s):
 			continue
-		case c.after >= maxSilence || last && c.after >= minSilence:
+		case p.Cause != "":
+		case c.after >= settleTime, c.after >= maxSilence && s.Before.Served >= busyClients, last && c.after >= minSilence:
 			if !c.lockedOut(subject, s) {
 				continue
 			}
@@ -151,6 +191,22 @@ func (c *comparison) evaluate(last bool) (confirmed []admin.Problem, open bool) 
 	}
 	slices.SortFunc(confirmed, func(a, b admin.Problem) int { return strings.Compare(b.Text, a.Text) }) // routes before listeners
 	return confirmed, open || c.after == 0
+}
+
+// worse describes a kind of failure that has become more frequent; "" if there is none.
+func (c *comparison) worse(subject outcome.Subject, s *series, last bool) string {
+	for _, f := range []outcome.Failure{outcome.Unrouted, outcome.Error, outcome.Rejected} {
+		x := outcome.Situation{Concerned: s.concerned || s.After.Moved > 0, Settled: last || c.after >= settleTime, Final: last}
+		if subject.Kind == outcome.Listener && f == outcome.Error { // this share follows the mix of its routes, which are compared themselves
+			x.Concerned = false
+		}
+		narrowed := f == outcome.Unrouted && c.exempt != nil && (s.After.Served > 0 || !x.Settled) // it has lost some hosts or paths
+		if after, before := s.Since(x).Share(f), s.Baseline.Share(f); !narrowed && s.Worse(f, x) {
+			return fmt.Sprintf("%d of %d %s since the change, and %d of %d before", after.Failed, after.All, describeFailure(subject, f),
+				before.Failed, before.All)
+		}
+	}
+	return ""
 }
 
 // silent reports whether a changed subject had repeated clients, and serves none any longer.
@@ -180,11 +236,11 @@ func describeFailure(s outcome.Subject, f outcome.Failure) string {
 	return "requests have got status 5xx or no response"
 }
 
-// unobserved describes what the change concerns, but has served no client since.
+// unobserved describes what the change concerns, but has had too little traffic since.
 func (c *comparison) unobserved() (out []string) {
 	served := func(match func(outcome.Subject) bool) bool {
 		for subject, s := range c.series {
-			if s.After.Served > 0 && match(subject) {
+			if s.Observed() && match(subject) {
 				return true
 			}
 		}
@@ -203,7 +259,12 @@ func (c *comparison) unobserved() (out []string) {
 		}
 	}
 	for subject := range c.changed.subjects {
-		if s := c.series[subject]; s == nil || s.After.Served == 0 {
+		if s := c.series[subject]; s == nil || !s.Observed() {
+			names = append(names, subject.String())
+		}
+	}
+	for subject, s := range c.series {
+		if s.After.Moved > 0 && !c.changed.subjects[subject] && !s.Observed() {
 			names = append(names, subject.String())
 		}
 	}

@@ -3,6 +3,7 @@ package rollout
 import (
 	"fmt"
 	"net/netip"
+	"reflect"
 	"slices"
 
 	"github.com/drover-lb/drover/controller/spec"
@@ -22,6 +23,9 @@ type difference struct {
 	added       []string
 	distributed bool // the distributors have a configuration, and get another one
 	timeouts    bool
+
+	before, after map[outcome.Subject]definition
+	listeners     bool // a listener has changed, whose rules apply to its routes
 }
 
 func newDifference(old, next *spec.Spec) *difference {
@@ -40,9 +44,11 @@ func newDifference(old, next *spec.Spec) *difference {
 		d.distributed = !a.Empty()
 		d.moved = make(map[outcome.Subject]bool)
 		before, after := definitions(a), definitions(b)
+		d.before, d.after = before, after
 		for s, was := range before {
-			if after[s] != was {
+			if after[s].text != was.text {
 				d.subjects[s], d.moved[s] = true, after[s].accepts != was.accepts
+				d.listeners = d.listeners || s.Kind == outcome.Listener
 			}
 		}
 		for s := range after {
@@ -58,6 +64,9 @@ func newDifference(old, next *spec.Spec) *difference {
 type definition struct {
 	text    string
 	accepts string // the settings of a listener that can reject a client before it is counted
+
+	addresses []netip.AddrPort // of a listener
+	matches   []any            // the conditions of a route on hosts and paths
 }
 
 func definitions(d *spec.Distribution) map[outcome.Subject]definition {
@@ -66,18 +75,44 @@ func definitions(d *spec.Distribution) map[outcome.Subject]definition {
 		return nil
 	}
 	out := make(map[outcome.Subject]definition)
+	authPool := func(p *config.Policy) string {
+		if p == nil || p.ForwardAuth == nil || p.ForwardAuth.Pool < 0 {
+			return ""
+		}
+		return d.Pools[p.ForwardAuth.Pool]
+	}
 	for i, text := range d.Listeners {
 		l := &f.Listeners[i]
 		accepts := fmt.Sprint(l.Addresses(), l.Protocol, l.ProxyFrom, l.MaxOfClient, l.HeaderLimit, l.Certificates)
-		out[outcome.Subject{Kind: outcome.Listener, Name: l.Name}] = definition{text, accepts}
+		out[outcome.Subject{Kind: outcome.Listener, Name: l.Name}] = definition{text: text + authPool(l.Policy), accepts: accepts,
+			addresses: l.Addresses()}
 	}
 	for i, text := range d.Routes {
 		if pool := f.Routes[i].Pool; pool >= 0 {
 			text += d.Pools[pool]
 		}
-		out[outcome.Subject{Kind: outcome.Route, Name: f.Routes[i].Name}] = definition{text: text}
+		r := &f.Routes[i]
+		out[outcome.Subject{Kind: outcome.Route, Name: r.Name}] = definition{text: text + authPool(r.Policy),
+			matches: []any{r.Hosts, r.ServerNames, r.Paths}}
 	}
 	return out
+}
+
+// removedRoutes returns the routes whose name disappears, unless a new one has the same hosts and paths.
+func (d *difference) removedRoutes() (names []string) {
+	var added [][]any
+	for s, x := range d.after {
+		if _, known := d.before[s]; !known {
+			added = append(added, x.matches)
+		}
+	}
+	for s, was := range d.before {
+		_, kept := d.after[s]
+		if s.Kind == outcome.Route && !kept && !slices.ContainsFunc(added, func(x []any) bool { return reflect.DeepEqual(x, was.matches) }) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // concerns reports whether the change alters how the clients of a subject are served.
@@ -85,7 +120,7 @@ func (d *difference) concerns(s outcome.Subject) bool {
 	if s.Kind == outcome.Replies {
 		s.Kind = outcome.Route
 	}
-	return d.subjects[s] || d.vips[s.Address.Addr()] ||
+	return d.subjects[s] || d.listeners && s.Kind == outcome.Route || d.vips[s.Address.Addr()] ||
 		slices.ContainsFunc(d.services, func(p loss.Pair) bool { return servesTCP(p.Was, s.Address) || servesTCP(p.Now, s.Address) })
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/netip"
 	"slices"
 	"time"
@@ -64,26 +63,39 @@ func (c counters) ended(l *loss.Loss) (n uint64) {
 	return n
 }
 
-func refuseLoss(format string, args ...any) error {
-	return admin.Refuse(http.StatusPreconditionFailed, "the change was not made: %s; apply it without --verify if that is intended",
-		fmt.Sprintf(format, args...))
+// objections returns what a change would take away from clients, as sentences.
+func (r *Rollout) objections(ctx context.Context, v *verification, targets []*target) ([]string, error) {
+	var hosts []string
+	for _, t := range targets {
+		hosts = append(hosts, slices.Concat(slices.Collect(maps.Values(t.uncovered))...)...)
+	}
+	ending, err := r.checkEnding(ctx, v.losses)
+	out := []string{r.checkClosing(ctx, v.closed), ending}
+	if len(hosts) > 0 {
+		slices.Sort(hosts)
+		out = append(out, "clients of "+plaintext.List(slices.Compact(hosts), maxNamed)+" would no longer get a certificate for that name")
+	}
+	return slices.DeleteFunc(out, func(text string) bool { return text == "" }), err
 }
 
-// rejectEnding returns an error if losses would end established connections.
-func (r *Rollout) rejectEnding(ctx context.Context, losses []loss.Loss) error {
+// checkEnding returns an objection if losses would end established connections; otherwise "".
+func (r *Rollout) checkEnding(ctx context.Context, losses []loss.Loss) (string, error) {
+	if len(losses) == 0 {
+		return "", nil
+	}
 	for end := time.Now().Add(endTime); ; {
 		now, err := r.readCounters(ctx)
 		i := slices.IndexFunc(losses, func(l loss.Loss) bool { return now.ended(&l) > 0 })
 		if i < 0 {
-			return err
+			return "", err
 		}
 		if l := &losses[i]; time.Now().After(end) || !wakeup.Sleep(ctx, endTime/5) {
 			fix := "drain that server first"
 			if l.Kind == loss.Service {
 				fix = "keep the ports of that service, and add another service for further ones"
 			}
-			return refuseLoss("it would end %s, because %s %s; %s", plaintext.Plural(int(now.ended(l)), "established connection"), l.Subject,
-				l.Text, fix)
+			return fmt.Sprintf("it would end %s, because %s %s; %s", plaintext.Plural(int(now.ended(l)), "established connection"), l.Subject,
+				l.Text, fix), nil
 		}
 	}
 }
@@ -136,31 +148,31 @@ func (c *closure) ofService(l *loss.Loss, earlier, now *api.Service) {
 	}
 }
 
-// rejectClosing returns an error unless all closures are known to have no clients.
-func (r *Rollout) rejectClosing(ctx context.Context, list []closure) error {
+// checkClosing returns an objection unless all closures are known to have no clients.
+func (r *Rollout) checkClosing(ctx context.Context, list []closure) string {
 	if len(list) == 0 {
-		return nil
+		return ""
 	}
 	queries := make(map[string]outcome.Query)
 	for _, c := range list {
 		queries[c.role] = outcome.Query{Scopes: append(queries[c.role].Scopes, c.Scope)}
 	}
 	used := make(map[string]bool)
-	var doubt error
+	doubt := ""
 	for _, w := range r.askWitnesses(ctx, queries) {
 		for i, c := range slices.DeleteFunc(slices.Clone(list), func(c closure) bool { return c.role != w.role }) {
 			switch {
 			case c.used, i < len(w.Uses) && w.Uses[i] == outcome.Used:
 				used[c.name] = true
 			case w.failure != "" && !c.Empty:
-				doubt = refuseLoss("it is unknown whether clients use %s, because %s", c.name, w.failure)
+				doubt = fmt.Sprintf("it is unknown whether clients use %s, because %s", c.name, w.failure)
 			case i < len(w.Uses) && w.Uses[i] == outcome.Unknown:
-				doubt = refuseLoss("it is unknown whether clients use %s, because %s cannot list its connections in time", c.name, w.name)
+				doubt = fmt.Sprintf("it is unknown whether clients use %s, because %s cannot list its connections in time", c.name, w.name)
 			}
 		}
 	}
 	if len(used) > 0 {
-		return refuseLoss("clients are using %s, or did within the last minute, and would no longer be served",
+		return fmt.Sprintf("clients are using %s, or did within the last minute, and would no longer be served",
 			plaintext.List(slices.Sorted(maps.Keys(used)), maxNamed))
 	}
 	return doubt

@@ -35,7 +35,8 @@ const (
 type target struct {
 	admin.Node
 	preview        gossip.Preview
-	added          []netip.Addr // the new VIPs of an agent
+	added          []netip.Addr        // the new VIPs of an agent
+	uncovered      map[string][]string // see [gossip.Previewed]
 	rejectingSince time.Time
 }
 
@@ -148,7 +149,7 @@ func (r *Rollout) askOne(ctx context.Context, t *target) {
 	case out.Error != "":
 		t.State, t.Reason, t.Private, t.RejectsPresent = admin.NodeRejects, plaintext.Line(out.Error, maxReason), out.Private, out.RejectsPresent
 	case out.Follows:
-		t.State = admin.NodeAccepts
+		t.State, t.uncovered = admin.NodeAccepts, out.Uncovered
 	}
 }
 

@@ -84,18 +84,18 @@ func (r *Rollout) Apply(ctx context.Context, ch admin.Change, private bool) (*ad
 			admin.MaxVerify.Seconds()))
 	}
 	deadline := time.Now().Add(applyTimeout)
-	if ch.VerifySeconds != 0 && !ch.DryRun {
-		return r.applyVerified(ctx, ch, deadline)
+	if ch.VerifySeconds != 0 {
+		return r.applyVerified(ctx, ch, deadline, private)
 	}
 	var next *spec.Spec
 	if len(r.o.Node.Records(gossip.DistributorRecord, gossip.AgentRecord)) > 0 { // otherwise there are no targets
 		next = r.parse(ch.Content)
 	}
-	return r.apply(ctx, ch, r.targets(next), deadline, private)
+	return r.apply(ctx, ch, r.ask(ctx, r.targets(next)), deadline, private)
 }
 
+// apply makes a change whose targets have been asked.
 func (r *Rollout) apply(ctx context.Context, ch admin.Change, targets []*target, deadline time.Time, private bool) (*admin.Changed, error) {
-	targets = r.ask(ctx, targets)
 	if private {
 		hidePrivate(targets)
 	}

@@ -206,6 +206,8 @@ func TestVerification(t *testing.T) {
 			until: forever, want: admin.Restored},
 		"nor one without clients": {next: strings.Replace(present, "unused,", "unused, checks: http,", 1), problem: poolDown("unused"),
 			until: forever, want: admin.Restored},
+		"errors cross a threshold of the verdict": {next: otherPort, problem: problem.ClientsFailing.New(problem.Details{Pool: "app"}),
+			until: forever, want: admin.Kept},
 		"a route to a dead pool": {next: strings.Replace(present, "/old", "/new", 1), want: admin.Restored},
 		"an alarm outlasts the repair of a route": {next: strings.Replace(present, "{pool: app", "{add_prefix: /a, pool: app", 1),
 			problem: admin.Problem{Code: problem.ClientsFailing.Code, Severity: admin.Critical, Pool: "app"},

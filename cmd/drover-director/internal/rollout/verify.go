@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,6 +50,7 @@ type verification struct {
 	datagrams   datagrams
 	checks      changedChecks
 	began       time.Time
+	losses      []loss.Loss
 	closed      []closure
 	rejections  []admin.Problem
 }
@@ -64,22 +66,21 @@ func (r *Rollout) Verifications() []admin.Verification {
 	return out
 }
 
-// applyVerified makes a change and starts its verification, which continues if the client disappears.
-func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline time.Time) (*admin.Changed, error) {
+// applyVerified makes a change and starts its verification, which continues if the client disappears. A dry run has the same refusals.
+func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline time.Time, private bool) (*admin.Changed, error) {
 	old, next := &r.o.Specification.Written().Spec, r.parse(ch.Content)
 	if next == nil { // the active director rejects it, unless it is of a later release
 		next = old
 	}
 	v := &verification{who: ch.Who, duration: time.Duration(ch.VerifySeconds * float64(time.Second))}
-	if err := r.observeBefore(ctx, v, new(r.o.Expand(old)), new(r.o.Expand(next))); err != nil {
+	targets := r.ask(ctx, r.targets(next))
+	warnings, err := r.observeBefore(ctx, v, &ch, new(r.o.Expand(old)), new(r.o.Expand(next)), targets)
+	if err != nil {
 		return nil, admin.WithNotMade(err)
 	}
-	before, err := r.o.Verdict(ctx)
-	if err == nil && before.State == admin.Undetermined {
-		err = errors.New(before.Summary)
-	}
+	before, err := r.knownVerdict(ctx)
 	if err != nil {
-		return nil, admin.WithNotMade(fmt.Errorf("the change cannot be verified, because the verdict is unknown: %w", err))
+		return nil, admin.WithNotMade(fmt.Errorf("the change cannot be verified, because %w", err))
 	}
 	leader, _, err := r.o.Specification.Leader(ctx, true)
 	if err == nil {
@@ -90,10 +91,15 @@ func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline t
 	}
 	v.began = time.Now()
 	v.leader, _ = r.o.Node.Member(leader)
-	out, err := r.apply(r.lifetime, ch, r.targets(next), deadline, false)
+	out, err := r.apply(r.lifetime, ch, targets, deadline, private)
 	if err != nil {
 		r.release()
 		return out, err
+	}
+	out.Outages = append(out.Outages, warnings...)
+	if ch.DryRun {
+		r.release()
+		return out, nil
 	}
 	if out.Unchanged {
 		r.release()
@@ -112,36 +118,56 @@ func (r *Rollout) applyVerified(ctx context.Context, ch admin.Change, deadline t
 	return out, nil
 }
 
-// observeBefore records what clients get before a change, and returns an error if it would take away something that they use.
-func (r *Rollout) observeBefore(ctx context.Context, v *verification, old, next *spec.Spec) error {
+func (r *Rollout) knownVerdict(ctx context.Context) (*admin.Verdict, error) {
+	now, err := r.o.Verdict(ctx)
+	if err == nil && now.State == admin.Undetermined {
+		err = errors.New(now.Summary)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the verdict is unknown: %w", err)
+	}
+	return now, nil
+}
+
+// observeBefore records what clients get before a change. If that would take away something that they use, it returns an error, or with
+// AllowOutage warnings.
+func (r *Rollout) observeBefore(ctx context.Context, v *verification, ch *admin.Change, old, next *spec.Spec, targets []*target) (
+	warnings []string, err error) {
 	earlier, err := r.readCounters(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	changed, losses := newDifference(old, next), loss.Of(old, next)
+	changed := newDifference(old, next)
 	v.clients, v.datagrams = newComparison(r.askWitnesses, changed), newDatagrams(changed, earlier)
-	v.checks = newChangedChecks(changed, earlier)
-	if !old.Equal(next) {
-		v.clients.observeBefore(ctx, len(losses) > 0)
+	v.checks, v.losses = newChangedChecks(changed, earlier), loss.Of(old, next)
+	if ch.AllowOutage {
+		v.clients.exempt = newExemptions(changed, v.losses, targets)
 	}
-	if len(losses) == 0 {
-		return context.Cause(ctx)
+	switch {
+	case !ch.DryRun && !old.Equal(next):
+		v.clients.observeBefore(ctx, len(v.losses) > 0, history.NewLineage(r.o.Specification.Log()).UndonePeriods())
+	case len(v.losses) > 0: // the counters get the same time to show clients
+		wakeup.Sleep(ctx, samplesBefore*sampleInterval)
 	}
-	now, err := r.readCounters(ctx)
-	if err != nil {
-		return err
+	if len(v.losses) > 0 {
+		now, err := r.readCounters(ctx)
+		if err != nil {
+			return nil, err
+		}
+		v.closed = closures(v.losses, earlier, now)
 	}
-	v.closed = closures(losses, earlier, now)
-	if err := r.rejectClosing(ctx, v.closed); err != nil {
-		return err
+	warnings, err = r.objections(ctx, v, targets)
+	if len(warnings) > 0 && !ch.AllowOutage {
+		return nil, admin.Refuse(http.StatusPreconditionFailed, "the change was not made: %s; add --allow-outage if that is intended",
+			strings.Join(warnings, "; "))
 	}
-	return r.rejectEnding(ctx, losses)
+	return warnings, cmp.Or(err, context.Cause(ctx))
 }
 
 // unchanged returns the outcome for a version that was in force already, or nil if clients have no problem. The request may repeat one
 // whose outcome was unknown, so that version may be the cause.
 func unchanged(version string, now *admin.Verdict) *admin.Verification {
-	i := slices.IndexFunc(now.Problems, func(p admin.Problem) bool { return harmful(&p) })
+	i := slices.IndexFunc(now.Problems, func(p admin.Problem) bool { return harmful(&p) && p.Severity != problem.Notice })
 	if i < 0 {
 		return nil
 	}
@@ -269,12 +295,13 @@ func (r *Rollout) watch(ctx context.Context, v *verification) ([]admin.Problem, 
 // observeAfter samples the clients, and returns the verdict with the problems of new NAT paths, and at last of checks and servers.
 func (r *Rollout) observeAfter(ctx context.Context, v *verification, last bool) (*admin.Verdict, error) {
 	v.clients.observeAfter(ctx)
-	now, err := r.o.Verdict(ctx)
-	if err == nil && now.State == admin.Undetermined {
-		err = errors.New("the verdict is unknown: " + now.Summary)
+	now, err := r.knownVerdict(ctx)
+	if err != nil {
+		return nil, err
 	}
-	if err != nil || len(v.datagrams.paths) == 0 && (!last || len(v.checks.endpoints) == 0) {
-		return now, err
+	now.Problems = slices.DeleteFunc(now.Problems, v.clients.replaces)
+	if len(v.datagrams.paths) == 0 && (!last || len(v.checks.endpoints) == 0) {
+		return now, nil
 	}
 	traffic, err := r.readCounters(ctx)
 	now.Problems = append(now.Problems, v.datagrams.evaluate(traffic)...)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/gossip/outcome"
@@ -41,6 +42,9 @@ func (s *site) serveClients(ctx context.Context, from string, payload []byte) ([
 			return nil, errors.New("it has restarted, or verifies another change")
 		}
 		out.Readings = readings
+	}
+	if q.Change != nil {
+		out.Baselines = s.reporter.recent.Baselines(q.Change.Omit, time.Now())
 	}
 	return json.Marshal(out)
 }

@@ -7,12 +7,15 @@ import (
 	"io/fs"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/configcheck"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
+	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/config/loss"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -23,7 +26,7 @@ func (s *site) servePreview(ctx context.Context, from string, payload []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	check := func(content string) error {
+	check := func(content string) (*config.File, error) {
 		f, err := s.parseShared(own, content)
 		if err == nil {
 			err = configcheck.Damage(own.With(f))
@@ -31,19 +34,52 @@ func (s *site) servePreview(ctx context.Context, from string, payload []byte) ([
 		if err == nil {
 			err = configcheck.NewAddresses(running, own.With(f))
 		}
-		return err
+		return f, err
 	}
 	out := gossip.Previewed{Follows: own.Replicated}
 	if !out.Follows {
 		return json.Marshal(out)
 	}
 	out.Accepted = s.accepted(running)
-	if err := check(q.Next.Distribution); err != nil {
+	if next, err := check(q.Next.Distribution); err != nil {
 		public := []error{fs.ErrNotExist, fs.ErrPermission, unix.EADDRINUSE, unix.EADDRNOTAVAIL}
 		out.Error, out.Private = err.Error(), !slices.ContainsFunc(public, func(e error) bool { return errors.Is(err, e) })
-		out.RejectsPresent = check(q.Present.Distribution) != nil
+		_, err = check(q.Present.Distribution)
+		out.RejectsPresent = err != nil
+	} else {
+		out.Uncovered = s.uncovered(running, own.With(next))
 	}
 	return json.Marshal(out)
+}
+
+// uncovered returns [gossip.Previewed.Uncovered]. A name for which next orders a certificate counts as covered.
+func (s *site) uncovered(running, next *config.File) map[string][]string {
+	names := make(map[*config.Listener][]string)
+	served := s.proxy.Certificates() // their files may have been deleted already
+	for i := range running.Listeners {
+		for _, c := range served {
+			if l := &running.Listeners[i]; c.Listener == l.Name {
+				names[l] = append(names[l], c.Names...)
+			}
+		}
+	}
+	for i := range next.Listeners {
+		l := &next.Listeners[i]
+		for _, files := range l.Certificates {
+			if pair, err := certfile.KeyPair(files.Cert, files.Key); certfile.IgnoreDamage(err) == nil {
+				names[l] = append(names[l], certfile.Names(pair.Leaf)...)
+			}
+		}
+		if l.ACME != nil {
+			names[l] = append(names[l], l.ACME.Names...)
+		}
+	}
+	return loss.Certificates(running, next, func(l *config.Listener) (out []string) {
+		for _, name := range names[l] {
+			out = append(out, strings.ToLower(name))
+		}
+		return out
+	})
 }
 
 // readQuestion decodes the request of a director into q, and returns this distributor's own file and the configuration in force.

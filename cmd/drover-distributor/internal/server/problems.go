@@ -33,6 +33,9 @@ func (s *site) observe(now time.Time) {
 		}
 	}
 	x := observed{failing: s.requests.Evaluate(s.proxy.Stats().TakeOutcomes(), serving, now)}
+	if s.member != nil {
+		s.proxy.RecordOutcomes(&s.reporter.recent, now)
+	}
 	x.routes = s.requests.CriticalRoutes()
 	x.rejected, x.notices = s.proxy.FileWarnings(now)
 	s.expiry.log(s.Log, s.proxy.Certificates(), s.acme.Problems(), slices.Concat(x.rejected, x.notices))

@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/distributor/stats"
 	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/gossip/outcome"
 	"github.com/drover-lb/drover/internal/risefall"
 )
 
@@ -26,6 +27,7 @@ type reporter struct {
 	checks   *check.Checker
 	monitor  *access.Monitor // may be nil
 	started  time.Time
+	recent   outcome.History // empty without a cluster
 	view     atomic.Pointer[view]
 	warnings atomic.Pointer[[]string]        // see [site.problems]
 	observed atomic.Pointer[observed]        // nil before the first evaluation
