@@ -1,0 +1,26 @@
+package main
+
+import (
+	"time"
+
+	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/fence"
+	"github.com/drover-lb/drover/controller/handover"
+	"github.com/drover-lb/drover/controller/kernel"
+	"github.com/drover-lb/drover/internal/controller/conntable"
+)
+
+// Released interfaces cannot grow, so safeguards find these methods by type assertions. A changed signature would silently disable them.
+var (
+	_ interface {
+		controller.Acceptor
+		handover.Timer
+		conntable.SyncMeter
+		conntable.OriginLister
+		OrdinaryWrites() uint64
+	} = (*kernel.Kernel)(nil)
+	_ interface {
+		Err() error
+		SetHold(time.Duration) error
+	} = (*fence.Fence)(nil)
+)
