@@ -305,3 +305,23 @@ func TestOneVotePerIPv6Network(t *testing.T) {
 		t.Errorf("voters: %v, %v, %v", voterOf(a), voterOf(b), voterOf(c))
 	}
 }
+
+func TestClientsThatGiveUp(t *testing.T) {
+	seconds := 3600
+	if testing.Short() {
+		seconds = 120
+	}
+	impatience := func(m *simulation, _, _ int) fate {
+		if m.random.IntN(10) == 0 {
+			return noReply
+		}
+		return served
+	}
+	for _, clients := range []int{1, 3, 20, 200} {
+		for _, rate := range []float64{0.3, 1, 6} {
+			if got := slices.Max(newSimulation(t, threeServers).run(seconds, visits(0, clients-1, rate, impatience))); got != "" {
+				t.Errorf("%d clients, %v connections a second: %s", clients, rate, got)
+			}
+		}
+	}
+}

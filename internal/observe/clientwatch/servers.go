@@ -128,7 +128,7 @@ func (e *endpoint) convictions(stage handshake.Stage, now time.Time) (out []conv
 	for k, s := range e.servers {
 		t := &s[stage]
 		t.streak = slices.DeleteFunc(t.streak, func(x entry) bool { return s.superseded(&x) || now.Sub(x.decided) > streakAge })
-		if len(t.streak) < minConnections {
+		if len(t.streak) < minConnections || !beyondChance(stage, len(t.streak), len(t.streak)) {
 			continue
 		}
 		if blocked == nil {

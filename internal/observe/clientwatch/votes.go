@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/drover-lb/drover/internal/gossip/outcome"
 	"github.com/drover-lb/drover/internal/observe/handshake"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -15,6 +16,9 @@ const (
 	minPercent     = 15
 	minConnections = 3
 	minSpan        = 1500 * time.Millisecond // three scans
+	// A client that gives up looks like a missing reply. These therefore only count if they exceed impatientShare beyond chance, which
+	// takes seven in a row.
+	impatientShare, minSurprise = 0.1, 32
 	// voteWindow is the time in which votes count. It extends back to the last success, so that slow sites reach the quorum, too.
 	voteWindow = 10 * time.Second
 	// An outage has ended after recoveredAfter and recoveredSuccesses without a failure.
@@ -93,6 +97,7 @@ type votes struct {
 	stage         handshake.Stage
 	tried         int  // voters
 	total         bool // a quorum has failed since the last success
+	streak        int  // failed connections since the last success
 	recovered     bool
 	quorumReached bool
 }
@@ -131,6 +136,7 @@ func (e *endpoint) vote(stage handshake.Stage, convicted map[ipvs.DestKey]bool, 
 		}
 		if x.start.After(lastServed) {
 			sinceServed[x.voter()] = true
+			v.streak++
 		}
 	}
 	v.tried = len(v.voters)
@@ -166,9 +172,15 @@ func (e *endpoint) recoveredSince(failure time.Time, stage handshake.Stage, succ
 	return successes == 0 && now.Sub(failure) >= recoveredAfter
 }
 
+// beyondChance reports whether clients that give up cannot explain the failures at a stage.
+func beyondChance(stage handshake.Stage, failed, all int) bool {
+	return stage == handshake.Connect || outcome.Share{Failed: failed, All: all}.Surprise(impatientShare) >= minSurprise
+}
+
 func (v *votes) alarming() bool {
 	enough := v.quorumReached && len(v.connections) >= minConnections && 100*len(v.voters) >= minPercent*v.tried
-	return enough && v.last.Sub(v.first) >= minSpan && !v.recovered
+	certain := beyondChance(v.stage, len(v.voters), v.tried) || beyondChance(v.stage, v.streak, v.streak)
+	return enough && certain && v.last.Sub(v.first) >= minSpan && !v.recovered
 }
 
 // alarm updates the alarm of a stage, and reports whether it is raised. It outlasts its condition by up to voteWindow while clients still
