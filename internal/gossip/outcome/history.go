@@ -14,6 +14,8 @@ const (
 	slotSeconds = 2
 	// minShift is the surprise from which the older part of a history describes another state of the site.
 	minShift = 22
+	// minRise is the number of failures from which a rise counts, unless most fail. Fewer may be the first ones of scanners.
+	minRise = 16
 )
 
 // Span is a period in the past. It is relative to the present, because the clocks of nodes differ.
@@ -112,8 +114,10 @@ func sinceLastShift(list []slot) Counts {
 	for i := 1; i < len(list) && all.Served < all.Total(); i++ {
 		older.AddGrowth(Counts{}, list[i-1].counts())
 		for f := range Failures {
-			if g := math.Abs(all.Share(f).Minus(older.Share(f)).Above(older.Share(f))); g > greatest {
-				shift, greatest = i, g
+			newer := all.Share(f).Minus(older.Share(f))
+			g := newer.Above(older.Share(f))
+			if -g > greatest || g > greatest && (newer.Failed >= minRise || newer.Ratio() > 0.5) {
+				shift, greatest = i, math.Abs(g)
 			}
 		}
 	}

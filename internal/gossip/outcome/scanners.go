@@ -14,9 +14,9 @@ const (
 	// scannerFailures is the number of failures from which an address that was not served is a scanner.
 	scannerFailures = 3
 	// servedAge is how long an address is remembered at least after it was served.
-	servedAge = 30 * time.Minute
-	// filterWords is the size of a Bloom filter, 64 KiB. With 10,000 addresses, it mistakes about one scanner in 500 for a client.
-	filterWords = 1 << 13
+	servedAge = 15 * time.Minute
+	// filterWords is the size of a Bloom filter, 256 KiB. With 100,000 addresses, it mistakes about one scanner in 200 for a client.
+	filterWords = 1 << 15
 	// maxNewcomers limits the pairs of address and subject in a verification. The failures of further ones count at once.
 	maxNewcomers = 1 << 14
 )
@@ -38,7 +38,7 @@ func AddressOf(a netip.Addr) Address {
 
 // position returns the bits of the address in a Bloom filter.
 func (a Address) position() (word int, bits uint64) {
-	return int(a % filterWords), 1<<(a>>26) | 1<<(a>>20%64)
+	return int(a % filterWords), 1<<(a>>26) | 1<<(a>>20%64) | 1<<(a>>14%64)
 }
 
 // Visitors remembers the addresses that a distributor has served. It may mistake a scanner for a client, but not the reverse. The zero
@@ -79,7 +79,9 @@ func (v *Visitors) Expire(now time.Time) {
 	}
 	v.rotated = now
 	for i := range v.served {
-		v.former[i].Store(v.served[i].Swap(0))
+		if v.former[i].Load()|v.served[i].Load() != 0 { // pages that are never written need no memory
+			v.former[i].Store(v.served[i].Swap(0))
+		}
 	}
 }
 

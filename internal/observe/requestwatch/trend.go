@@ -1,6 +1,7 @@
 package requestwatch
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -55,16 +56,24 @@ func (t *trend) add(p point) {
 			} else {
 				low++
 			}
-			if high >= minSamples && sum.Ratio() > level.share && sum.Surprise(level.share) >= decisive {
+			if high >= minSamples && sum.Ratio() > level.share && isDecisive(sum, level.share) {
 				t.above[i] = sum
 				break
 			}
-			if end := hysteresis * level.share; low >= minSamples && sum.Ratio() < end && sum.Surprise(end) <= -decisive {
+			if end := hysteresis * level.share; low >= minSamples && sum.Ratio() < end && isDecisive(sum, end) {
 				t.above[i] = outcome.Share{}
 				break
 			}
 		}
 	}
+}
+
+// isDecisive reports whether chance cannot explain the difference between n and a share.
+func isDecisive(n outcome.Share, share float64) bool {
+	// The surprise is at most twice the chi-squared statistic, which needs no logarithms.
+	expected := share * float64(n.All)
+	excess := float64(n.Failed) - expected
+	return 2*excess*excess >= decisive*expected*(1-share) && math.Abs(n.Surprise(share)) >= decisive
 }
 
 // severity returns the highest level that is reached, with its evidence; "" if there is none.
