@@ -29,7 +29,7 @@ func (p *Period) Add(c Counts) {
 
 // Series has the outcomes for a subject around a change.
 type Series struct {
-	Earlier  Counts // since the daemons have started; it only shows whether the subject has ever worked
+	Earlier  Counts // since the daemons have started
 	Baseline Counts // see [History.Baselines]
 	// Before has the last seconds before the change.
 	Before, After Period
@@ -42,6 +42,14 @@ type Situation struct {
 	Concerned bool // the change alters how the subject is served
 	Settled   bool // scanners have had the time to show themselves
 	Final     bool // no further samples follow
+}
+
+// Usual returns the baseline, or all earlier outcomes if the subject has been almost idle and has not failed.
+func (s *Series) Usual() Counts {
+	if n := s.Baseline.Total(); n < minServed && n == s.Baseline.Served {
+		return s.Earlier
+	}
+	return s.Baseline
 }
 
 // Since returns the outcomes since the change that count.
@@ -58,7 +66,7 @@ func (s *Series) Since(x Situation) Counts {
 
 // Worse reports whether a kind of failure has become more frequent.
 func (s *Series) Worse(f Failure, x Situation) bool {
-	before, after := s.Baseline.Share(f), s.Since(x).Share(f)
+	before, after := s.Usual().Share(f), s.Since(x).Share(f)
 	growth := after.Ratio() - before.Ratio()
 	switch {
 	case after.Failed == 0:
@@ -81,19 +89,15 @@ func (s *Series) failedAlready() bool {
 
 // isOutage reports whether clients were served before, and all fail now. A 4xx for a new address is too common to prove that.
 func (s *Series) isOutage(f Failure, after Share) bool {
-	usual := s.Baseline
-	if usual.Total() < minServed {
-		usual = s.Earlier
-	}
 	worked := s.Earlier.Served > 0 || f == Error && after.Failed >= minFailures
-	return s.After.Served == 0 && worked && (f == Error || s.After.Failed[f] > 0) && after.Surprise(usual.Share(f).Ratio()) >= minOutage
+	return s.After.Served == 0 && worked && (f == Error || s.After.Failed[f] > 0) && after.Surprise(s.Usual().Share(f).Ratio()) >= minOutage
 }
 
 // Observed reports whether there was enough traffic to call the subject verified.
 func (s *Series) Observed() bool {
 	after := s.Since(Situation{Settled: true})
 	for f := range Failures {
-		if after.Share(f).Ratio()-s.Baseline.Share(f).Ratio() >= doubtfulJump {
+		if after.Share(f).Ratio()-s.Usual().Share(f).Ratio() >= doubtfulJump {
 			return false
 		}
 	}

@@ -201,7 +201,7 @@ func (c *comparison) worse(subject outcome.Subject, s *series, last bool) string
 			x.Concerned = false
 		}
 		narrowed := f == outcome.Unrouted && c.exempt != nil && (s.After.Served > 0 || !x.Settled) // it has lost some hosts or paths
-		if after, before := s.Since(x).Share(f), s.Baseline.Share(f); !narrowed && s.Worse(f, x) {
+		if after, before := s.Since(x).Share(f), s.Usual().Share(f); !narrowed && s.Worse(f, x) {
 			return fmt.Sprintf("%d of %d %s since the change, and %d of %d before", after.Failed, after.All, describeFailure(subject, f),
 				before.Failed, before.All)
 		}
