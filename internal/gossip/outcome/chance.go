@@ -26,7 +26,7 @@ func (s Share) Surprise(p float64) float64 {
 	return math.Copysign(term(s.Failed, p)+term(s.All-s.Failed, 1-p), s.Ratio()-p)
 }
 
-// Above is like [Share.Surprise], if requests fail as often as those of o.
+// Above is like [Share.Surprise], if requests fail as often as in o.
 func (s Share) Above(o Share) float64 {
 	p := s.Plus(o).Ratio()
 	return s.Surprise(p) - o.Surprise(p)

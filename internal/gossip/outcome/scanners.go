@@ -88,7 +88,7 @@ func (v *Visitors) Expire(now time.Time) {
 // Deferred has the failures of addresses that were not served before a change. They decrease when one turns out to be a scanner.
 type Deferred struct {
 	Clients [Failures]uint64 `json:"clients,omitzero"`
-	// Suspects are scanners that get no 4xx. They are probably clients if nobody else is served.
+	// Suspects are scanners that get no 4xx. They are probably clients if no other address is served.
 	Suspects [Failures]uint64 `json:"suspects,omitzero"`
 }
 
