@@ -4,8 +4,10 @@ func init() {
 	rules = append(rules, []rule{
 		{"distributor/config", []string{"conf", "cluster/settings", "web/settings"}, "pure: the file of a distributor as values"},
 		{"distributor/route", []string{"distributor/config"}, "pure: which route a request takes"},
-		{"distributor/stats", []string{"distributor/config", "distributor/route", "internal/observe/requestwatch"}, "a leaf: counters"},
-		{"internal/observe/requestwatch", []string{"internal/admin", "internal/plaintext"}, "pure: outcomes of requests in, problems out"},
+		{"distributor/stats", []string{"internal/gossip/outcome", "distributor/config", "distributor/route", "internal/observe/requestwatch"},
+			"a leaf: counters"},
+		{"internal/observe/requestwatch", []string{"internal/gossip/outcome", "internal/plaintext"},
+			"pure: outcomes of requests in, problems out"},
 		{"distributor/accesslog", nil, "a leaf: records in, lines out"},
 		{"distributor/balance", []string{"distributor/config", "internal/floor"}, "pure: which server of a pool a request gets"},
 		{"distributor/acme", []string{"distributor/config", "internal/host/atomicfile", "internal/certfile", "internal/plaintext",
