@@ -246,7 +246,7 @@ func (c *comparison) unobserved() (out []string) {
 		}
 		return false
 	}
-	var names []string
+	names := c.unobservedAtDistributors()
 	for _, p := range c.changed.services {
 		tcp := p.Now != nil && p.Now.Transport() == ipvs.TCP
 		if tcp && !served(func(s outcome.Subject) bool { return servesTCP(p.Now, s.Address) }) {
@@ -256,16 +256,6 @@ func (c *comparison) unobserved() (out []string) {
 	for vip := range c.changed.vips {
 		if !served(func(s outcome.Subject) bool { return s.Address.Addr() == vip }) {
 			names = append(names, "VIP "+vip.String())
-		}
-	}
-	for subject := range c.changed.subjects {
-		if s := c.series[subject]; s == nil || !s.Observed() {
-			names = append(names, subject.String())
-		}
-	}
-	for subject, s := range c.series {
-		if s.After.Moved > 0 && !c.changed.subjects[subject] && !s.Observed() {
-			names = append(names, subject.String())
 		}
 	}
 	slices.Sort(names)
@@ -282,4 +272,19 @@ func (c *comparison) unobserved() (out []string) {
 		out = append(out, "the effect of the new timeouts on idle connections")
 	}
 	return out
+}
+
+// unobservedAtDistributors returns the routes and listeners with too little traffic that have changed, or have lost requests to others.
+func (c *comparison) unobservedAtDistributors() (names []string) {
+	for subject := range c.changed.subjects {
+		if s := c.series[subject]; s == nil || !s.Observed() {
+			names = append(names, subject.String())
+		}
+	}
+	for subject, s := range c.series {
+		if s.After.Moved > 0 && !c.changed.subjects[subject] && !s.Observed() {
+			names = append(names, subject.String())
+		}
+	}
+	return names
 }
