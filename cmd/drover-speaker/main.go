@@ -45,6 +45,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 }
 
 func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
+	app.LockProgram(p.Log)
 	if err := app.RaisePriority(); err != nil {
 		p.Log.Warn("failed to raise the priority of this process: on a busy CPU, BGP sessions may time out", "error", err)
 	}

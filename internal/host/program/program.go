@@ -52,6 +52,7 @@ func (c *Command) kill() error { return unix.Kill(-c.Process.Pid, unix.SIGKILL) 
 
 // Start starts the program. It does not inherit a daemon's raised priority or its protection from the out-of-memory killer.
 func (c *Command) Start() error {
+	preload(c.Path)
 	if err := c.Cmd.Start(); err != nil {
 		return fmt.Errorf("%w%s", err, c.sandbox.explain(c, err.Error()))
 	}

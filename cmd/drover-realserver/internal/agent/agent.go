@@ -56,6 +56,7 @@ func Run(ctx context.Context, o Options) error {
 	var addressTimeout <-chan struct{}
 	if cfg.Cluster != nil {
 		if _, votes := cfg.Cluster.Voter(cfg.Cluster.Name); votes { // otherwise the services of this host take precedence
+			app.LockProgram(o.Log)
 			if err := app.RaisePriority(); err != nil {
 				o.Log.Warn("failed to raise the priority of this process: on a busy CPU it may vote late", "error", err)
 			}
