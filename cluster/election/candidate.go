@@ -94,6 +94,11 @@ type candidacy struct {
 	offerEnd      time.Duration // active: the successor may request the group until then; 0: the group is not offered
 	reserved      bool          // the last holder has named this node as its successor
 
+	alone          aloneState
+	incumbent      bool          // this node was the last holder, and has lost its lease without a fault of its own
+	incumbentUntil time.Duration // until then, this node leaves the group to the last holder
+	linkLost       bool          // see [Core.SetLinkLost]
+
 	census             census
 	lastHolder         string
 	successor          string
@@ -128,7 +133,7 @@ func (c *Core) reportRole(g int, role Role, why string) {
 	r := &c.candidacies[g]
 	change := RoleChange{Group: c.groups[g], Role: role, Epoch: r.epoch, Why: why, Planned: r.planned && role != Standby}
 	if role != Standby {
-		change.Until = r.deadline
+		change.Until, change.Continued = r.deadline, r.alone.serving
 	}
 	c.out.Roles = append(c.out.Roles, change)
 }
@@ -139,8 +144,22 @@ func (c *Core) SetEligible(now time.Duration, group string, ok bool, reason stri
 	c.begin(now)
 	g := c.group(group)
 	r := &c.candidacies[g]
+	switch {
+	case !ok:
+		c.endAlone(g, reason)
+		r.incumbent = false
+	case !r.eligible && !r.linkLost:
+		c.contactAt, r.incumbentUntil = c.now, 0 // it has sent no probes, so silence shows no fault of the network
+	}
+	r.linkLost = false
+	c.setEligible(g, ok, reason)
+	return c.finish()
+}
+
+func (c *Core) setEligible(g int, ok bool, reason string) {
+	r := &c.candidacies[g]
 	if !c.cfg.Candidate {
-		return c.finish()
+		return
 	}
 	changed := r.eligible != ok
 	r.eligible = ok
@@ -151,7 +170,7 @@ func (c *Core) SetEligible(now time.Duration, group string, ok bool, reason stri
 		if changed {
 			c.contestEligible(g)
 		}
-		return c.finish()
+		return
 	}
 	switch {
 	case !changed:
@@ -172,7 +191,6 @@ func (c *Core) SetEligible(now time.Duration, group string, ok bool, reason stri
 		c.startYielding(g, reason, "", false)
 	}
 	c.tickCandidate()
-	return c.finish()
 }
 
 // StepDown makes an active node give up a group. The node does not campaign again for one Lease. For a quarter of a Lease, voters prefer
@@ -190,6 +208,7 @@ func (c *Core) StepDown(now time.Duration, group, successor string) Output {
 			return c.finish()
 		}
 	}
+	c.endAlone(g, "step-down")
 	c.stepDown(g, "step-down", successor)
 	return c.finish()
 }
@@ -318,7 +337,7 @@ func (c *Core) Yielded(now time.Duration, group string) Output {
 
 func (c *Core) becomeStandby(g int) {
 	r := &c.candidacies[g]
-	c.releaseGrants(g, r.successor)
+	c.releaseGrants(g, cmp.Or(r.successor, c.incumbentName(g)))
 	c.reportRole(g, Standby, r.why)
 	r.deadline, r.reportedDeadline = 0, 0
 	if r.eligible {
@@ -333,6 +352,10 @@ func (c *Core) becomeStandby(g int) {
 func (c *Core) startYielding(g int, why, successor string, planned bool) {
 	r := &c.candidacies[g]
 	r.why, r.successor, r.planned = why, successor, planned
+	r.alone.served, r.alone.serving = r.alone.serving, false
+	if !r.alone.suspended {
+		r.alone.permitEnd = 0
+	}
 	c.enterPhase(r, yielding)
 	c.reportRole(g, Yielding, why)
 }
@@ -343,7 +366,7 @@ func (c *Core) releaseGrants(g int, successor string) {
 	for v := range r.votes {
 		w := &r.votes[v]
 		w.floor, w.until = c.seq+1, 0
-		if w.state == refused && r.phase != yielding { // a holder keeps asking, so a grant may be on its way
+		if w.state == refused && r.phase == campaigning { // a holder keeps asking, so a grant may be on its way
 			continue
 		}
 		if w.state == granted {
@@ -351,6 +374,9 @@ func (c *Core) releaseGrants(g int, successor string) {
 		}
 		w.releasing, w.releaseName = true, successor
 		w.releaseAt, w.releaseEnd = c.now, c.now+c.cfg.Lease+c.wantedLease
+		if r.alone.served { // a partition may just have ended
+			w.releaseEnd += 2 * neighbourRetry
+		}
 		c.sendRelease(g, v)
 	}
 }
@@ -358,7 +384,11 @@ func (c *Core) releaseGrants(g int, successor string) {
 func (c *Core) sendRelease(g, v int) {
 	w := &c.candidacies[g].votes[v]
 	w.releaseAt = c.now + c.cfg.Lease/8
-	c.queueRequest(v, Entry{Kind: Release, Group: uint8(g), Epoch: c.candidacies[g].epoch, Name: w.releaseName})
+	e := Entry{Kind: Release, Group: uint8(g), Epoch: c.candidacies[g].epoch, Name: w.releaseName}
+	if c.candidacies[g].alone.served {
+		e.Flags = FlagActive
+	}
+	c.queueRequest(v, e)
 }
 
 func (c *Core) sendRequest(g, v int) {
@@ -399,7 +429,7 @@ func (c *Core) sendProbe(g, v int) {
 func (c *Core) campaign(g int) {
 	r := &c.candidacies[g]
 	c.enterPhase(r, campaigning)
-	r.planned = false
+	r.planned, r.alone.served = false, false
 	r.attempts++
 	r.endAt, r.retryAt = c.now+c.patience()/4, c.now+c.patience()/16
 	c.newEpoch(g)
@@ -440,8 +470,8 @@ func (c *Core) scheduleCampaign(g int) {
 }
 
 // stagger returns how long a candidate waits before a campaign, so that better candidates go first: (254-priority)/254 of a twentieth of
-// the lease, plus a jitter that grows with each failed attempt. The designated successor does not wait, and neither does the only candidate
-// left apart from the last holder. A node that is starved of CPU waits longer if another candidate is available.
+// the lease, plus a jitter that grows with each failed attempt. The designated successor and the incumbent do not wait, and neither does
+// the only candidate left apart from the last holder. A node that is starved of CPU waits longer if another one is available.
 func (c *Core) stagger(g int) time.Duration {
 	r := &c.candidacies[g]
 	if c.now-r.since >= c.cfg.Lease/2 { // the last failed attempt was long ago
@@ -452,7 +482,7 @@ func (c *Core) stagger(g int) time.Duration {
 		others--
 	}
 	switch {
-	case r.attempts == 0 && r.reserved:
+	case r.attempts == 0 && (r.reserved || r.incumbent):
 		return 0
 	case c.moreDelayed():
 		return c.patience()
@@ -498,6 +528,7 @@ func (c *Core) countGrants(g int) {
 			why += fmt.Sprintf(" at attempt %d", attempts)
 		}
 		c.reportRole(g, Active, why)
+		r.alone, r.incumbent, r.incumbentUntil = aloneState{permitEnd: r.alone.permitEnd}, false, 0
 		if c.renewAt == Forever {
 			c.renewAt = c.now + c.cfg.Lease/4
 		}
@@ -559,6 +590,8 @@ func (c *Core) repeatRequest(g, v int) {
 	r := &c.candidacies[g]
 	w := &r.votes[v]
 	switch {
+	case w.releasing && r.alone.served: // it may be the new holder, which must announce the addresses again
+		c.sendRelease(g, v)
 	case w.releasing: // the voter or this node has restarted since the grant
 		w.releasing = false
 		if r.phase == waiting {
@@ -583,6 +616,9 @@ func (c *Core) processEntry(g, v int, m *Message, e Entry) {
 		if r.phase == waiting {
 			w.sent = m.Sent
 			w.state, w.reason, w.name = free, NoReason, ""
+			if e.Name != "" && r.campaignAt == Forever { // which limits the wait once a majority is free
+				c.awaitIncumbent(g, 0)
+			}
 			c.scheduleCampaign(g)
 		}
 	case Released:
@@ -644,7 +680,7 @@ func (c *Core) processRefusal(g, v int, m *Message, e Entry) {
 	w.state, w.until, w.reason, w.name, w.priority, w.epoch = refused, 0, e.Reason, e.Name, e.Priority, e.Epoch
 	w.left = c.now + e.Left
 	if e.Reason == HeldByOther {
-		r.lastHolder, r.pauseUntil = e.Name, 0
+		r.lastHolder, r.pauseUntil, r.incumbent = e.Name, 0, r.incumbent && e.Name == c.cfg.Self
 	}
 	switch r.phase {
 	case waiting:
@@ -653,7 +689,7 @@ func (c *Core) processRefusal(g, v int, m *Message, e Entry) {
 		}
 		c.scheduleCampaign(g)
 		c.pursuePromotion(g)
-		if e.Reason == OldVersion {
+		if e.Reason == OldVersion && !c.hasAckedChange() {
 			c.reportOldVersion(g, v, m.Acked)
 		}
 	case campaigning:
@@ -799,6 +835,7 @@ func (c *Core) tickCandidate() {
 	anyActive := false
 	for g := range c.candidacies {
 		c.tickActive(g)
+		c.tickAlone(g)
 		anyActive = anyActive || c.candidacies[g].phase == active
 	}
 	if !anyActive {
@@ -823,7 +860,7 @@ func (c *Core) tickActive(g int) {
 			c.recordDelay(&c.delays, missed)
 			why = fmt.Sprintf("this node was not scheduled for %v", missed.Round(time.Millisecond))
 		}
-		c.startYielding(g, "lease not renewed: "+why, "", false)
+		c.endLease(g, "lease not renewed: "+why)
 	}
 	if r.phase == active && r.offerEnd != 0 && c.now >= r.offerEnd {
 		c.stepDown(g, "step-down", r.successor)
@@ -868,7 +905,7 @@ func (c *Core) tickStandby(g int) {
 	switch r.phase {
 	case waiting:
 		r.campaignAt = max(r.campaignAt, c.rivalUntil)
-		if c.now >= r.campaignAt {
+		if c.now >= c.campaignTime(g) {
 			c.campaign(g)
 		} else if c.now >= min(r.probeAt, r.probeEarlyAt) {
 			c.probe(g)
@@ -976,9 +1013,12 @@ func (c *Core) nextCandidate() time.Duration {
 	next := min(c.renewAt, c.retryAt)
 	for g := range c.candidacies {
 		r := &c.candidacies[g]
+		if r.alone.serving {
+			next = min(next, r.alone.extendAt)
+		}
 		switch r.phase {
 		case waiting:
-			next = min(next, r.campaignAt, r.probeAt)
+			next = min(next, c.campaignTime(g), r.probeAt)
 		case campaigning:
 			next = min(next, r.endAt, r.retryAt)
 		case active:

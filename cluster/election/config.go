@@ -68,6 +68,10 @@ type Config struct {
 	// Guarded means that the kernel blocks the addresses of a group as soon as its lease expires. The group is then released at that
 	// moment, even if the addresses are still configured.
 	Guarded bool
+	// Keep is the initial value of [Core.SetKeep].
+	Keep bool
+	// GrantsEnd is the result of [Core.GrantsEnd] if this voter has not run since, on the clock of New; otherwise 0.
+	GrantsEnd time.Duration
 	// Longest limits the leases that this candidate requests while nodes are starved of CPU; 0: LongestLease. If it does not exceed Lease,
 	// the candidate always requests Lease.
 	Longest time.Duration

@@ -151,7 +151,7 @@ func (n *net) run(until time.Duration) {
 			}
 		}
 		for _, l := range n.mail {
-			next = min(next, l.at)
+			next = min(next, max(l.at, n.now))
 		}
 		if next > until {
 			n.now = until

@@ -19,6 +19,7 @@
 //
 // After a start, a voter grants nothing until every lease that it may have granted earlier has expired. That takes one [Config.Lease], or
 // the longest lease that its [Record] allows. A sole voter does not wait if its record shows that no other node can hold one of its leases.
+// After a graceful shutdown, it only waits for the grants that it did make ([Config.GrantsEnd]).
 // There is one exception: a candidate that holds an unexpired grant from before the voter's restart states this in its request and is
 // granted the group again, because the voter cannot have granted it to another node in the meantime. Restarting a witness therefore does
 // not interrupt an active director.
@@ -74,7 +75,8 @@
 // all changes.
 //
 // Each active director restates the newest change under a new version. Voters also store which change that is ([Core.SetRestated]). A
-// candidate that has the change, but missed the takeover, rebuilds the restated version from it ([Restated]) and is then accepted.
+// candidate whose newest change it is counts as having that version ([Core.SetStoredChange]). One that has a later, unacknowledged change
+// must first rebuild the restated version ([Restated]).
 //
 // Before it campaigns, a candidate sends a probe, which acquires nothing. A voter remembers the candidates that it rejected and
 // notifies them when the group becomes free; the probe is repeated every half [Config.Lease] in case that message is lost.
@@ -107,6 +109,12 @@
 // ([FlagNext]), and then asks the holder to release it. The voters respond when it does, so the group has no holder only for the duration
 // of one message. Such a request is like any other: the candidate counts its lease from the time it was sent. A node that steps
 // down on its own stays active briefly and offers the group to a waiting candidate ([Offer]), which then does the same.
+//
+// # Without a majority
+//
+// With [Config.Keep] or [Core.PermitAlone], a holder stays active when its lease runs out, so two nodes can be active. It releases its
+// grants, campaigns like any other candidate, and confirms no version. It extends its own deadline, which therefore still passes if it
+// hangs. It yields as soon as any voter names another holder, and reports to that one that both were active ([Contested]).
 //
 // # Priority mode
 //

@@ -212,8 +212,8 @@ func (h *fingerprint) replacement() {
 
 func (h *fingerprint) node(i int) {
 	n, now := &h.w.nodes[i], h.w.local(i)
-	h.flags(n.down, n.deaf, n.mute, n.paused, n.yielding, n.on, n.writing)
-	h.until(h.w.now, n.ghost)
+	h.flags(n.down, n.deaf, n.mute, n.paused, n.yielding, n.on, n.writing, n.alone, n.ghostAlone, n.grantsEnd != 0)
+	h.until(h.w.now, n.ghost, n.grantsEnd)
 	h.record(now, n.record)
 	h.record(now, n.toWrite)
 	h.versions(n.stored, n.content)
@@ -272,6 +272,7 @@ func (h *fingerprint) voter(c *Core, now time.Duration) {
 		h.incarnation(q.history[0].inc)
 		h.rank(o, 2*q.history[0].seq)
 		h.age(now, q.lastSeen, exploredLease)
+		h.age(now, q.resumedAt, exploredLease/4)
 		h.add(uint64(q.wantedLease))
 	}
 	g := &c.grants[0]
@@ -303,10 +304,14 @@ func (h *fingerprint) candidate(i int, c *Core, now time.Duration) {
 	h.add(uint64(c.wantedLease), uint64(c.renewInterval))
 	h.until(now, c.renewAt, c.retryAt)
 	r := &c.candidacies[0]
+	h.age(now, c.contactAt, neighbourRetry+exploredLease)
+	h.age(now, c.resumedAt, exploredLease/4)
+	h.flags(r.incumbent, r.linkLost, r.alone.serving, r.alone.suspended, r.alone.served)
+	h.until(now, r.incumbentUntil, r.alone.extendAt, r.alone.permitEnd)
 	h.flags(r.eligible, r.nextRequested, r.reserved, r.planned)
 	h.add(uint64(r.phase), uint64(min(r.attempts, 5)))
 	h.epochs(r.epoch)
-	if r.phase == active || r.phase == yielding {
+	if r.phase == active || r.phase == yielding || r.alone.serving {
 		h.until(now, r.deadline, r.reportedDeadline)
 	}
 	h.age(now, r.since, exploredLease/2)
@@ -350,6 +355,9 @@ func (h *fingerprint) vote(i int, c *Core, v int, now time.Duration) {
 	switch w.state {
 	case refused:
 		h.epochs(w.epoch)
+		if h.w.keep {
+			h.until(now, w.left)
+		}
 	case granted:
 		h.versions(w.acked)
 	case unknown, free:

@@ -22,10 +22,13 @@ type exploration struct {
 	quiet   bool          // inject faults only while no message is in flight
 	change  bool          // the active director changes the specification once, at any moment
 	restate bool          // both directors have a change at the start, and the active one restates it at any moment of its epoch
+	full    bool          // directors cannot write a restatement that they have missed
+	keep    bool          // Config.Keep
 	cold    bool          // all nodes start at the beginning; otherwise d0 has been active for a while
 	longest time.Duration // Config.Longest; 0: the lease
 	broken  broken
-	rebuilt int // result: how often a director has rebuilt a restated version
+	rebuilt int // result: how often a director has rebuilt a restated version, or with full was elected without it
+	kept    int // result: how often a director has become active without a lease
 
 	// replace uses four nodes, which keep lists of voters. After its next restart, the file of each node names another list, in which x replaces w.
 	// Restarting a node with the new file is not counted as a fault. It can happen in the first quiet moment of each editEvery.
@@ -65,6 +68,9 @@ type node struct {
 	down, paused bool
 	deaf, mute   bool          // receives nothing; sends nothing
 	on           bool          // has the address
+	alone        bool          // without a lease
+	ghostAlone   bool          // the same for ghost
+	grantsEnd    time.Duration // real time: Config.GrantsEnd for the next start
 	yielding     bool          // is about to remove it
 	until        time.Duration // on its clock: when the kernel removes the address
 	ghost        time.Duration // real time: how long the address may remain after a crash
@@ -96,6 +102,7 @@ type world struct {
 	ackedVersion Version // acknowledged to a client
 	ackedContent Version // the change that ackedVersion is, or restates
 	changes      int
+	probed       bool   // a director may start without a lease in this step
 	edits        bool   // the first moment of an editEvery
 	split        int    // d0 and this node are separated from the others; 0: no partition
 	failure      string // the guarantee that was violated
@@ -188,6 +195,11 @@ func (w *world) start(i int, disk bool) {
 	n.unused, n.unsaved = false, VoterList{}
 	cfg := Config{Self: nodeNames[i], Candidate: i < 2, Voters: nodeNames[:3], Candidates: nodeNames[:2], Groups: []string{"g"}, Lease: exploredLease,
 		PreemptDelay: -1, Incarnation: uint64(i+1)*1_000_000 + 2*n.life + 1, Epoch: w.epoch, Longest: max(w.longest, exploredLease), Record: n.record, Durable: true, Guarded: true}
+	cfg.Keep = w.keep
+	if disk && n.grantsEnd != 0 {
+		cfg.GrantsEnd = w.local(i) + max(n.grantsEnd-w.now, 0)*clockRates[i]/10
+	}
+	n.grantsEnd = 0
 	if w.replace {
 		cfg.Voters = splitNames(n.file)
 	}
@@ -205,10 +217,50 @@ func (w *world) start(i int, disk bool) {
 	c.broken.fixedDelays = true
 	c.jitter, c.phase = exploredLease/200/2, exploredLease/2/2
 	n.core = c
-	w.act(i, c.SetStored(w.local(i), n.stored))
+	w.reportStored(i)
 	if i < 2 {
 		w.act(i, c.SetEligible(w.local(i), "g", true, ""))
 	}
+}
+
+// reportStored passes the version on the disk of node i to its core.
+func (w *world) reportStored(i int) {
+	if n := &w.nodes[i]; w.full {
+		w.act(i, n.core.SetStoredChange(w.local(i), n.stored, n.content))
+	} else {
+		w.act(i, n.core.SetStored(w.local(i), n.stored))
+	}
+}
+
+// leases reports whether node i may have the address now under a lease.
+func (w *world) leases(i int) bool {
+	n := &w.nodes[i]
+	return n.on && !n.alone && n.until > w.local(i) || n.ghost > w.now && !n.ghostAlone
+}
+
+// activate checks and applies the role Active of node i.
+func (w *world) activate(i int, r RoleChange) {
+	n := &w.nodes[i]
+	switch {
+	case r.Alone && !w.keep:
+		w.fail("%s is active without a lease", nodeNames[i])
+	case r.Alone && !w.probed && (!n.on || n.until <= w.local(i)):
+		w.fail("%s takes over without a majority by itself", nodeNames[i])
+	case r.Alone:
+		w.kept++
+	case r.Epoch <= w.epoch:
+		w.fail("epoch %d after %d", r.Epoch, w.epoch)
+	case n.content.Less(w.ackedContent):
+		w.fail("%s is active with change %v, but %v is acknowledged", nodeNames[i], n.content, w.ackedContent)
+	case n.stored.Less(w.ackedVersion) && !w.full:
+		w.fail("%s is active with version %v, but %v is acknowledged", nodeNames[i], n.stored, w.ackedVersion)
+	default:
+		w.epoch = r.Epoch
+		if n.stored.Less(w.ackedVersion) {
+			w.rebuilt++
+		}
+	}
+	n.on, n.alone, n.until = true, r.Alone, r.Until
 }
 
 // serves reports whether node i may have the address now.
@@ -230,7 +282,7 @@ func (w *world) log(format string, args ...any) {
 }
 
 func (w *world) check() {
-	if w.serves(0) && w.serves(1) {
+	if w.leases(0) && w.leases(1) {
 		w.fail("two active directors")
 	}
 }
@@ -248,17 +300,7 @@ func (w *world) act(i int, out Output) {
 		w.log("      %s is %v, epoch %d, until %v (%s)", nodeNames[i], r.Role, r.Epoch, realTime(i, r.Until), r.Why)
 		switch r.Role {
 		case Active:
-			if r.Epoch <= w.epoch {
-				w.fail("epoch %d after %d", r.Epoch, w.epoch)
-			}
-			w.epoch = max(w.epoch, r.Epoch)
-			if n.stored.Less(w.ackedVersion) {
-				w.fail("%s is active with version %v, but %v is acknowledged", nodeNames[i], n.stored, w.ackedVersion)
-			}
-			if n.content.Less(w.ackedContent) {
-				w.fail("%s is active with change %v, but %v is acknowledged", nodeNames[i], n.content, w.ackedContent)
-			}
-			n.on, n.until = true, r.Until
+			w.activate(i, r)
 		case Yielding:
 			n.yielding = true
 		case Standby:
@@ -290,7 +332,7 @@ func (w *world) act(i int, out Output) {
 func (w *world) rebuild(i int, events []Event) {
 	n := &w.nodes[i]
 	for _, e := range events {
-		if e.Kind == Restated && e.Change == n.content && n.stored.Less(e.Version) {
+		if e.Kind == Restated && !w.full && e.Change == n.content && n.stored.Less(e.Version) {
 			w.log("      %s rebuilds %v from %v", nodeNames[i], e.Version, e.Change)
 			n.stored = e.Version
 			w.rebuilt++
@@ -391,13 +433,18 @@ const (
 	heal
 	stallDisk // the list that is being written is not saved yet
 	save
+	shutDown     // gracefully, but without a handover
+	loseLink     // until qualify
+	resumeAlone  // whatever the probes would find
+	promoteAlone // likewise
 )
 
 var actionNames = [...]string{"arrives", "is delayed", "arrives and is duplicated", "arrives late", "time passes", "pauses", "resumes", "crashes", "restarts",
 	"restarts with an empty disk", "is isolated", "receives nothing", "sends nothing", "is connected again", "steps down", "asks for the group", "is not eligible",
 	"is eligible", "removes the address", "fails to remove the address", "changes the specification", "restates its change",
 	"has written its record", "starts", "restarts with its other file", "hands over for a restart",
-	"and d0 are separated from the others", "is connected with all again", "has a slow disk", "has saved its list"}
+	"and d0 are separated from the others", "is connected with all again", "has a slow disk", "has saved its list",
+	"shuts down", "loses its link", "resumes alone", "is promoted alone"}
 
 // step is one action, on a node or a delayed packet.
 type step struct {
@@ -461,6 +508,7 @@ func (w *world) steps(out []step) []step {
 	}
 	for i := range w.all() {
 		w.nodeSteps(i, free, fault)
+		w.availabilitySteps(i, free, fault)
 	}
 	return out
 }
@@ -529,6 +577,42 @@ func (w *world) nodeSteps(i int, free func(action, int), fault func(int, ...acti
 	}
 }
 
+// availabilitySteps lists the actions on node i that only occur if the exploration names them.
+func (w *world) availabilitySteps(i int, free func(action, int), fault func(int, ...action)) {
+	n := &w.nodes[i]
+	if w.only == nil || n.down || n.paused {
+		return
+	}
+	fault(i, shutDown)
+	if r := &n.core.candidacies[0]; r.eligible {
+		fault(i, loseLink, promoteAlone)
+		if r.alone.suspended {
+			free(resumeAlone, i)
+		}
+	}
+}
+
+// doAvailability performs an action of availabilitySteps.
+func (w *world) doAvailability(i int, a action) {
+	n, now := &w.nodes[i], w.local(i)
+	var out Output
+	switch a {
+	case shutDown:
+		n.grantsEnd = realTime(i, n.core.GrantsEnd())
+		w.crash(i)
+		return
+	case loseLink:
+		out = n.core.SetLinkLost(now, "g", "explored")
+	case resumeAlone:
+		out, _ = n.core.ResumeAlone(now, "g", Forever)
+	default:
+		out, _ = n.core.PermitAlone(now, "g", Forever, Forever)
+	}
+	w.probed = a != loseLink
+	w.act(i, out)
+	w.probed = false
+}
+
 // do performs a step.
 func (w *world) do(s step) {
 	if s.fault {
@@ -551,6 +635,8 @@ func (w *world) do(s step) {
 		w.deliver(p)
 	case advance:
 		w.advance()
+	case shutDown, loseLink, resumeAlone, promoteAlone:
+		w.doAvailability(i, s.action)
 	default:
 		w.doTo(i, s.action)
 	}
@@ -634,7 +720,7 @@ func (w *world) doTo(i int, a action) {
 func (w *world) crash(i int) {
 	n := &w.nodes[i]
 	if n.on {
-		n.ghost = max(n.ghost, realTime(i, n.until))
+		n.ghost, n.ghostAlone = max(n.ghost, realTime(i, n.until)), n.alone
 	}
 	n.on, n.yielding, n.down, n.paused, n.slow, n.mail, n.writing, n.toWrite = false, false, true, false, false, n.mail[:0], false, Record{}
 	w.queue = slices.DeleteFunc(w.queue, func(p packet) bool { return p.to == i })
@@ -652,7 +738,7 @@ func (w *world) order(i int, a action) {
 	for j := range 2 {
 		if o := &w.nodes[j]; j == i || !o.down && !o.paused && !o.deaf && !o.mute && !n.deaf && !n.mute {
 			o.stored, o.content = v, content
-			w.act(j, o.core.SetStored(w.local(j), v))
+			w.reportStored(j)
 		}
 	}
 	w.act(i, n.core.SetRestated(w.local(i), v, content))

@@ -44,8 +44,8 @@ func (c *Core) recordSighting(g, v int, m *Message, e Entry) {
 	if r.census.version == (Version{}) || e.Kind == Released {
 		return
 	}
-	// A voter that has just started does not know what it has granted.
-	r.votes[v].seen = sighting{valid: e.Reason != Silent && e.Reason != OldList, acked: m.Acked, sent: m.Sent}
+	// A voter that has just started does not know what it has granted. A rejection may name a version that is not on its disk.
+	r.votes[v].seen = sighting{valid: e.Reason != Silent && e.Reason != OldList && e.Reason != OldVersion, acked: m.Acked, sent: m.Sent}
 	if e.Reason == HeldByOther && e.Name != c.cfg.Self {
 		r.votes[v].seen.holder = e.Name
 	}

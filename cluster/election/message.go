@@ -36,9 +36,9 @@ type Kind uint8
 const (
 	Request  Kind = 1 + iota // Ask: requests a grant of the group
 	Probe                    // Ask: asks whether a Request would be granted
-	Release                  // Ask: releases the grant; Name is the preferred successor or empty
+	Release                  // Ask: releases the grant; Name is the preferred successor, which may be the sender, or empty
 	Granted                  // Answer to Request
-	Free                     // Answer to Probe
+	Free                     // Answer to Probe; Name is the sender if it asks to go first, as the last holder
 	Refused                  // Answer to Request and Probe
 	Released                 // Answer to Release
 	Freed                    // Note: the group is free again; Name is the preferred successor or empty
@@ -50,7 +50,7 @@ const (
 
 // Flags of an entry.
 const (
-	FlagActive   uint8 = 1 << iota // Request: the sender is active in this epoch
+	FlagActive   uint8 = 1 << iota // Request: the sender is active in this epoch; Release: it has served without a lease
 	FlagHeld                       // Request: the sender holds an unexpired grant of this voter, possibly from before its restart
 	FlagForce                      // Request: ignore the version; HandOver: ignore the priority
 	FlagNext                       // Request: grant when the holder releases the group in favour of the sender

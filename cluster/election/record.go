@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -36,8 +37,17 @@ func (c *Core) resumeRecord() {
 	c.learnAcked(r.Acked, r.Change)
 	c.recorded, c.selfOnly = r, r.SelfOnly
 	if !r.SelfOnly {
-		c.silentUntil = max(c.now+c.cfg.Lease, min(r.Until, c.now+r.Lease))
+		c.silentUntil = max(cmp.Or(c.cfg.GrantsEnd, c.now+c.cfg.Lease), min(r.Until, c.now+r.Lease))
 	}
+}
+
+// GrantsEnd returns the time from which the next process of this voter may grant every group, if this one makes no further calls. It is 0
+// while the settings of some nodes differ: the next process then needs a lease to notice a director that is active with others.
+func (c *Core) GrantsEnd() time.Duration {
+	if len(c.mismatched) > 0 {
+		return 0
+	}
+	return max(c.now, c.Promised())
 }
 
 // Silent reports whether this voter refuses a group because of leases that it may have granted before its start.

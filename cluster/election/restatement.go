@@ -16,6 +16,18 @@ func (c *Core) SetRestated(now time.Duration, v, change Version) Output {
 	return c.finish()
 }
 
+// SetStoredChange is like [Core.SetStored] for a version that is or restates change. The node then counts as having every acknowledged
+// restatement of that change, so it can be elected without writing to its disk.
+func (c *Core) SetStoredChange(now time.Duration, v, change Version) Output {
+	c.begin(now)
+	c.storedChange = change
+	c.setStored(v)
+	return c.finish()
+}
+
+// hasAckedChange reports whether the acknowledged version restates the newest change that this node has stored.
+func (c *Core) hasAckedChange() bool { return c.change != (Version{}) && c.change == c.storedChange }
+
 // SetUsedEpoch sets the largest epoch of the changes that this node has stored. It can come from a director that this election has not
 // seen, because of a partition in PriorityMode or a change of the mode. An active node of the first group cannot order changes in an
 // earlier epoch, so it starts a new one in PriorityMode, and steps down in LeaseMode.

@@ -26,11 +26,22 @@ type Status struct {
 	Votes      []Vote         // candidates in LeaseMode: by voter, sorted by name
 	Lacks      Version        // newest acknowledged version, if voters reject this node because it lacks that version and no node is active
 	Acked      Version        // newest acknowledged version that this node knows
-	Waiting    string         // why this node is not active; "" if it is
+	Waiting    string         // why this node is not active, or only Alone; otherwise ""
 	Ineligible string         // the reason that was set with the eligibility, unless Eligible
 	Preemption PreemptionWait // why this node does not preempt the holder yet
 	Voters     VoterList      // voters in force; not in PriorityMode
+
+	Change     Version       // the earlier version that Acked restates; zero if there is none, or it is unknown
+	Outdated   bool          // voters would reject this node, because it lacks Acked
+	Alone      bool          // this node is Active without a lease
+	AloneUntil time.Duration // until when it may be; 0: it may not, Forever: see [Config.Keep]
+	Suspended  bool          // see [Core.ResumeAlone]
+	// Missing has the voters, in force or in the file, that could not vote for this node, with reasons. It is empty unless Eligible.
+	Missing map[string]string
 }
+
+// NoResponse is the reason in [Status.Missing] for a silent voter.
+const NoResponse = "does not respond"
 
 // Vote is the latest answer of a voter.
 type Vote struct {
@@ -53,10 +64,10 @@ func (c *Core) Status(now time.Duration, group string) Status {
 	if !r.eligible {
 		s.Ineligible = r.why
 	}
-	switch r.phase {
-	case active:
+	switch {
+	case r.phase == active || r.alone.serving:
 		s.Role, s.Holder = Active, c.cfg.Self
-	case yielding:
+	case r.phase == yielding:
 		s.Role, s.Holder = Yielding, c.cfg.Self
 	default:
 		s.Epoch = max(c.grantedEpochs[g], c.knownEpochs[g])
@@ -90,10 +101,44 @@ func (c *Core) Status(now time.Duration, group string) Status {
 		return s
 	}
 	c.addVotes(g, &s, now)
-	s.Lacks = c.missingVersion(g, s.Holder)
-	s.Waiting = c.waitingReason(g, s, now)
-	s.Lease, s.Cost = c.leaseOf(g, s.Holder, now)
+	c.addLease(g, &s, now)
 	return s
+}
+
+// addLease adds the state of the lease, or why this node has none.
+func (c *Core) addLease(g int, s *Status, now time.Duration) {
+	r := &c.candidacies[g]
+	s.Change, s.Outdated, s.Alone, s.Suspended = c.change, c.stored.Less(c.acked), r.alone.serving, r.alone.suspended
+	if until := c.aloneUntil(g); until > now {
+		s.AloneUntil = until
+	}
+	if r.eligible {
+		s.Missing = c.missingVoters(g, now)
+	}
+	leased := *s
+	if s.Alone {
+		leased.Holder = ""
+	}
+	s.Lacks, s.Waiting = c.missingVersion(g, leased.Holder), c.waitingReason(g, leased, now)
+	s.Lease, s.Cost = c.leaseOf(g, leased.Holder, now)
+}
+
+// missingVoters returns [Status.Missing].
+func (c *Core) missingVoters(g int, now time.Duration) map[string]string {
+	out := make(map[string]string)
+	for v, name := range c.voters {
+		w := &c.candidacies[g].votes[v]
+		switch {
+		case v == c.self:
+		case w.reason == OtherCluster:
+			out[name] = OtherCluster.String()
+		case slices.Contains(c.mismatched, name):
+			out[name] = OtherConfig.String()
+		case !c.links[v].answeredOnce || now-c.links[v].lastSeen > max(c.wantedLease, maxPatience):
+			out[name] = NoResponse
+		}
+	}
+	return out
 }
 
 // addVotes adds the last answer of each voter, and the holder that voters report.

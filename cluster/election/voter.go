@@ -14,6 +14,7 @@ type peer struct {
 	seqs        []uint64        // by group: highest Seq of the session
 	history     []senderHistory // by group: of its adverts and HandOver messages
 	lastSeen    time.Duration
+	resumedAt   time.Duration // when a request last arrived after a pause
 	wantedLease time.Duration // the lease that it requested; 0: the configured one
 }
 
@@ -102,6 +103,9 @@ func (c *Core) handleAsk(from string, m *Message) {
 	c.learnAckedFrom(m)
 	c.addVotersOf(m)
 	c.learnIdentity(m)
+	if c.now-candidate.lastSeen > c.cfg.Lease/3 {
+		candidate.resumedAt = c.now
+	}
 	candidate.lastSeen = c.now
 	answers := make([]Entry, 0, len(m.Entries))
 	for _, e := range m.Entries {
@@ -118,6 +122,7 @@ func (c *Core) handleAsk(from string, m *Message) {
 			}
 			answers = append(answers, c.decide(p, m, e))
 		case Release:
+			c.readRelease(candidate, e)
 			c.release(p, m.Inc, e)
 			answers = append(answers, Entry{Kind: Released, Group: e.Group, Epoch: c.grantedEpochs[e.Group]})
 		}
@@ -135,6 +140,16 @@ func (c *Core) readRequest(candidate *peer, m *Message, e *Entry) {
 	c.inferList(m, e)
 	candidate.wantedLease = e.Left
 	c.prepareLease(e.Left) // also for a probe, or the first lease of a standby would be short
+}
+
+// readRelease processes what the release of another node means for this one as a candidate.
+func (c *Core) readRelease(from *peer, e Entry) {
+	if e.Name == from.name && c.now-from.resumedAt < c.cfg.Lease/4 { // if all its renewals have arrived, it cannot receive, and has failed
+		c.awaitIncumbent(int(e.Group), 0)
+	}
+	if e.Flags&FlagActive != 0 && c.candidacies[e.Group].phase == active {
+		c.out.Events = append(c.out.Events, Event{Kind: Contested, Peer: from.name, Group: c.groups[e.Group]})
+	}
 }
 
 // offerSession sends a session number to a candidate whose session this voter does not know.
@@ -157,7 +172,9 @@ func (c *Core) answer(candidate *peer, m *Message, entries []Entry) {
 	}
 	c.addLists(entries, m.Inc)
 	acked := c.acked
-	if c.cfg.Durable && !c.broken.old && !c.broken.confirmEarly {
+	// A rejection confirms nothing, and the candidate must learn which version it lacks even if this disk is full.
+	confirms := slices.ContainsFunc(entries, func(e Entry) bool { return e.Reason != OldVersion })
+	if confirms && c.cfg.Durable && !c.broken.old && !c.broken.confirmEarly {
 		acked = c.recorded.Acked
 	}
 	c.addChange(entries, acked)
@@ -222,7 +239,7 @@ func (c *Core) decide(p int, m *Message, e Entry) Entry {
 		return a
 	}
 	if e.Kind == Probe {
-		a.Kind = Free
+		a.Kind, a.Name = Free, c.incumbentName(g)
 		return a
 	}
 	c.grantedEpochs[g] = max(c.grantedEpochs[g], e.Epoch)
@@ -239,6 +256,7 @@ func (c *Core) decide(p int, m *Message, e Entry) Entry {
 	}
 	t.holder, t.inc, t.epoch, t.priority = p, m.Inc, e.Epoch, m.Priority
 	t.held, t.until, t.length = true, until, length
+	c.candidacies[g].incumbentUntil = min(c.candidacies[g].incumbentUntil, until) // the holder may fail next
 	t.waiting &^= 1 << p
 	t.successor, t.reservedUntil = -1, 0
 	a.Kind, a.Epoch = Granted, e.Epoch
@@ -343,7 +361,10 @@ func (c *Core) SetAcknowledged(now time.Duration, v Version) Output {
 
 // SetStored sets the newest version that this node has stored.
 func (c *Core) SetStored(now time.Duration, v Version) Output {
-	c.begin(now)
+	return c.SetStoredChange(now, v, Version{})
+}
+
+func (c *Core) setStored(v Version) {
 	if c.stored != v {
 		c.stored = v
 		for g := range c.candidacies { // the voters may have rejected it because of its version
@@ -356,7 +377,6 @@ func (c *Core) SetStored(now time.Duration, v Version) Output {
 		}
 		c.tickCandidate()
 	}
-	return c.finish()
 }
 
 // Confirmed returns the newest acknowledged version that a majority of the voters knew when they granted the group to this node, or the

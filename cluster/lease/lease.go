@@ -118,6 +118,7 @@ func New(opts Options) (*Keeper, error) {
 			opts.Log.Warn("cannot read the voter's state; granting no leases until earlier ones have expired", "error", err)
 		}
 		opts.Config.Record, opts.Config.Durable, opts.Config.Strain = r, true, opts.Notes.readDelays()
+		opts.Config.GrantsEnd = opts.Notes.grantsEnd(opts.Now())
 	}
 	if opts.Voters != nil {
 		opts.Config.Lists = opts.Voters.Lists()
@@ -324,6 +325,7 @@ func (k *Keeper) saveFinalState() {
 	if err := k.opts.Notes.writeDelays(k.core.Strain()); err != nil {
 		k.log.Warn("cannot save the load of this machine; leases have the configured length after the next start", "error", err)
 	}
+	_ = k.opts.Notes.writeStop(k.opts.Now(), k.core.GrantsEnd()) // without it, the next start waits for a lease
 	until := k.core.Promised()
 	r, _ := k.opts.Notes.read(k.opts.Now()) // an unreadable record is treated as one for the longest lease, and is replaced
 	if r.Until <= until {
@@ -340,7 +342,7 @@ func (k *Keeper) extend(group string, until time.Duration) {
 	k.opts.Extended(group, until)
 }
 
-// Leased reports whether this node holds an unexpired lease of a group.
+// Leased reports whether this node holds an unexpired lease of a group, or may serve it now without a majority.
 func (k *Keeper) Leased(group string) bool {
 	until, ok := k.Until(group)
 	return ok && k.opts.Now() < until
@@ -399,6 +401,13 @@ func (k *Keeper) SetVersions(ctx context.Context, stored, acked election.Version
 		return err
 	}
 	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output { return c.SetAcknowledged(now, acked) })
+}
+
+// SetStoredChange implements [election.Core.SetStoredChange].
+func (k *Keeper) SetStoredChange(ctx context.Context, stored, change election.Version) error {
+	return k.call(ctx, func(now time.Duration, c *election.Core) election.Output {
+		return c.SetStoredChange(now, stored, change)
+	})
 }
 
 // SetRestated implements [election.Core.SetRestated].
@@ -467,7 +476,7 @@ func (k *Keeper) Renew(ctx context.Context, group string) bool {
 	err := k.callGroup(ctx, group, func(now time.Duration, c *election.Core) election.Output {
 		k.enqueue(confirming{done: done, reached: func(election.Version) bool {
 			renewed = c.RenewedSince(group, now)
-			return renewed || !k.Leased(group)
+			return renewed || !k.Leased(group) || c.Status(now, group).Alone
 		}})
 		return c.Renew(now)
 	})

@@ -26,7 +26,20 @@ type Notes struct {
 	path    string // for releases that support only Record.Until
 	delays  string
 	boot    string
+
+	stopped  string   // JSON of stopNote
+	lastStop stopNote // which OpenNotes has removed from the disk
 }
+
+// stopNote is left by a graceful shutdown, for the next start only. It need not be durable, as it ends with the boot.
+type stopNote struct {
+	Boot      string        `json:"boot"`
+	At        time.Duration `json:"at"`         // nanoseconds
+	GrantsEnd time.Duration `json:"grants_end"` // nanoseconds
+}
+
+// stopValidity limits the age of a stopNote, because a backup can restore it, and earlier releases grant leases without removing it.
+const stopValidity = 30 * time.Second
 
 // recordNote is the file format of an [election.Record].
 type recordNote struct {
@@ -53,7 +66,32 @@ func OpenNotes(dir, voter string) (*Notes, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to identify the current boot: %w", err)
 	}
-	return &Notes{granted: filepath.Join(dir, "granted-"+voter), path: filepath.Join(dir, "promised-"+voter), delays: filepath.Join(dir, "strained-"+voter), boot: strings.TrimSpace(string(b))}, nil
+	path := func(kind string) string { return filepath.Join(dir, kind+"-"+voter) }
+	n := &Notes{granted: path("granted"), path: path("promised"), delays: path("strained"), stopped: path("stopped"),
+		boot: strings.TrimSpace(string(b))}
+	if b, err := os.ReadFile(n.stopped); err != nil || os.Remove(n.stopped) != nil || json.Unmarshal(b, &n.lastStop) != nil {
+		n.lastStop = stopNote{}
+	}
+	return n, nil
+}
+
+// grantsEnd returns [election.Config.GrantsEnd], once.
+func (n *Notes) grantsEnd(now time.Duration) time.Duration {
+	s := n.lastStop
+	n.lastStop = stopNote{}
+	if s.Boot != n.boot || now < s.At || now > s.At+stopValidity {
+		return 0
+	}
+	return s.GrantsEnd
+}
+
+// writeStop records a graceful shutdown. An incomplete file is invalid, and therefore ignored.
+func (n *Notes) writeStop(now, grantsEnd time.Duration) error {
+	b, err := json.Marshal(stopNote{n.boot, now, grantsEnd})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(n.stopped, b, 0o600)
 }
 
 // readDelays returns the stored delays, or the zero value if they are unknown or from before a reboot.
@@ -153,6 +191,8 @@ func (n *Notes) write(r election.Record) error {
 		if err := renameio.WriteFile(n.path, fmt.Appendf(nil, "%s %d\n", n.boot, r.Until), 0o600); err != nil {
 			return err
 		}
+	} else if err := os.Remove(n.path); err != nil && !errors.Is(err, fs.ErrNotExist) { // read would prefer its later time
+		return err
 	}
 	x := recordNote{Boot: n.boot, Until: r.Until, Lease: r.Lease, Acked: r.Acked.String(), SelfOnly: r.SelfOnly}
 	if r.Change != (election.Version{}) {

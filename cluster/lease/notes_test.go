@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -119,8 +120,8 @@ func TestNotesAfterShutdown(t *testing.T) {
 		}
 	}
 	run()
-	if files, err := os.ReadDir(dir); len(files) != 0 || err != nil {
-		t.Errorf("without long leases there is a note: %v, %v", files, err)
+	if files, err := os.ReadDir(dir); len(files) != 1 || files[0].Name() != "stopped-w" || err != nil {
+		t.Errorf("without long leases, want only the note of the shutdown: %v, %v", files, err)
 	}
 	now := Now()
 	long := election.Record{Until: now + time.Minute, Lease: 5 * time.Second, Acked: election.Version{Epoch: 7, Index: 3}}
@@ -151,7 +152,9 @@ func TestAcknowledgedVersionIsStored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go k.Run(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = k.Run(t.Context()) })
+	t.Cleanup(running.Wait)
 	v := election.Version{Epoch: 7, Index: 3}
 	if err := k.SetVersions(t.Context(), election.Version{}, v); err != nil {
 		t.Fatal(err)
@@ -163,4 +166,34 @@ func TestAcknowledgedVersionIsStored(t *testing.T) {
 			break
 		}
 	}
+}
+
+// A voter without grants votes at once after a graceful restart, also if leases were longer. It waits if it may have run since.
+func TestCleanRestartDoesNotWait(t *testing.T) {
+	dir, now := t.TempDir(), time.Hour
+	start := func(what string, silent bool) *Keeper {
+		t.Helper()
+		notes, err := OpenNotes(dir, "w")
+		if err != nil {
+			t.Fatal(err)
+		}
+		k, err := New(Options{Config: config("w"), Notes: notes, Send: func(string, []byte) {}, Now: func() time.Duration { return now }})
+		if err != nil || k.core.Silent() != silent {
+			t.Fatalf("%s: error %v, or silent is not %t", what, err, silent)
+		}
+		return k
+	}
+	shutDown := func(k *Keeper) {
+		now += 10 * time.Second
+		k.core.Tick(now)
+		if err := k.opts.Notes.write(election.Record{Until: now + time.Minute, Lease: time.Second}); err != nil {
+			t.Fatal(err)
+		}
+		k.saveFinalState()
+	}
+	shutDown(start("at first", true))
+	start("after a shutdown", false)
+	shutDown(start("after a crash", true))
+	now += 2 * stopValidity
+	start("with an old note", true)
 }
