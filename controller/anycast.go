@@ -122,9 +122,14 @@ func arrivalInterface(v *spec.VIP, f *spec.File) string {
 	return cmp.Or(v.Interface, f.Director.Interface)
 }
 
+// standaloneLifetime outlasts any hang or crash. It is finite, because a permanent address counts as that of another program.
+const standaloneLifetime = 10 * 365 * 24 * time.Hour
+
 // lifetime returns the lifetime of a VIP on its interface.
 func (s *vips) lifetime(k vipKey) time.Duration {
 	switch {
+	case s.groups[k] != AnycastGroup && s.unrivalled:
+		return standaloneLifetime
 	case s.groups[k] != AnycastGroup:
 		return s.lifetimeInFile
 	case s.byOthers[k]:

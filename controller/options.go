@@ -93,6 +93,8 @@ type Options struct {
 	// Verified is called with each listing of the whole table that showed the desired state, so that others need not list it again. It
 	// must not block, and may keep the listing. It may be nil.
 	Verified func(listing []ipvs.ServiceEntry)
+	// Unrivalled means that no other host takes the VIPs over. They then outlive this process, unless the file sets their lifetime.
+	Unrivalled bool
 }
 
 // clustered reports whether the director is a member of a cluster.

@@ -145,6 +145,7 @@ func (g *vipGroups) setFile(f *spec.File) {
 		g.renewal.Reset(f.Director.VIPLifetime / renewals)
 	}
 	g.vips.lifetimeInFile = f.Director.VIPLifetime
+	g.vips.unrivalled = g.opts.Unrivalled && !f.Director.SetsLifetime()
 }
 
 // start adopts or removes the VIPs of a predecessor before anything slow happens, and starts serve.

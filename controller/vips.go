@@ -127,6 +127,7 @@ type vips struct {
 	kernel         Addresses
 	log            *slog.Logger
 	lifetimeInFile time.Duration
+	unrivalled     bool // no other host takes the VIPs over, so lifetimeInFile only applies to anycast
 	known          map[vipKey]*vip
 	owned          map[vipKey]struct{} // as in the state file: added by this director or its predecessor
 	save           func()              // writes owned to the state file

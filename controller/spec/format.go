@@ -28,7 +28,9 @@ func (w *writer) file(f *File) {
 	w.line(1, "ownership: %s", d.Ownership)
 	w.line(1, "on_stop: %s", d.OnStop)
 	w.line(1, "reconcile_interval: %s", duration(d.ReconcileInterval))
-	w.line(1, "vip_lifetime: %s", duration(d.VIPLifetime))
+	if d.SetsLifetime() {
+		w.line(1, "vip_lifetime: %s", duration(d.VIPLifetime))
+	}
 	w.line(1, "sysctls: %t", d.Sysctls)
 	if d.Scripts {
 		w.line(1, "scripts: true")

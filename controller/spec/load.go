@@ -283,6 +283,7 @@ func (rd *reader) director(raw *rawFile) {
 	o.OnStop = conf.OneOf(r, d.OnStop, "on_stop", Release, Release, Keep)
 	o.ReconcileInterval = r.Duration(d.ReconcileInterval, "reconcile_interval", minReconcile, maxReconcile, DefaultReconcileInterval)
 	o.VIPLifetime = r.WholeSeconds(d.VIPLifetime, "vip_lifetime", minLifetime, maxLifetime, DefaultVIPLifetime)
+	o.DefaultLifetimeSet = d.VIPLifetime.Set && o.VIPLifetime == DefaultVIPLifetime
 	o.Sysctls = r.Bool(d.Sysctls, "sysctls", true)
 	o.CheckMark = uint32(r.Int(d.CheckMark, "check_mark", 1, math.MaxUint32-CheckMarks+1, DefaultCheckMark))
 	o.KeepPersistent = r.Bool(d.KeepPersistent, "drain_keeps_persistent", false)

@@ -135,8 +135,15 @@ type Options struct {
 	ScriptUsers Users
 	// KeepPersistent lets persistent clients open new connections to their real server while it is draining.
 	KeepPersistent bool
+	// DefaultLifetimeSet means that the file sets VIPLifetime, although to its default.
+	DefaultLifetimeSet bool
 	// NoEchoes keeps this director and the agents of its cluster from testing paths with echoes.
 	NoEchoes bool
+}
+
+// SetsLifetime reports whether VIPLifetime is explicit. Otherwise it does not apply to a standalone director.
+func (o *Options) SetsLifetime() bool {
+	return o.VIPLifetime != DefaultVIPLifetime || o.DefaultLifetimeSet
 }
 
 // File is the configuration file of a director.
