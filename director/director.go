@@ -20,13 +20,17 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/alone"
 	"github.com/drover-lb/drover/director/internal/anycast"
 	"github.com/drover-lb/drover/director/internal/custody"
 	"github.com/drover-lb/drover/director/internal/floating"
 	"github.com/drover-lb/drover/director/internal/peers"
+	"github.com/drover-lb/drover/director/internal/quorum"
 	"github.com/drover-lb/drover/director/internal/reach"
 	"github.com/drover-lb/drover/director/internal/recall"
 	"github.com/drover-lb/drover/director/internal/store"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -62,6 +66,7 @@ type Options struct {
 	Registry prometheus.Registerer
 
 	transport memberlist.Transport // of a simulation, which has no sockets
+	probe     alone.Prober         // likewise
 }
 
 // Director is one of the directors of a cluster. Its parts do not change after [New].
@@ -90,6 +95,8 @@ type Director struct {
 	heartbeats  *heartbeats
 	anycast     *anycast.Anycast
 	custody     *custody.Custody
+	alone       *alone.Starter
+	quorum      *quorum.Watcher
 	simulated   bool
 	fence       Fence
 	replaced    func(*spec.Spec)
@@ -123,6 +130,9 @@ func (d *Director) served() *spec.File { return d.custody.Applied().File }
 func (d *Director) setEligible(ctx context.Context, group string, ok bool, why string) error {
 	if d.Settings.Standalone {
 		ok, why = true, ""
+	}
+	if !ok && d.lostLink(ctx, group) {
+		return d.Election.SetLinkLost(ctx, group, why)
 	}
 	return d.Election.SetEligible(ctx, group, ok, why)
 }
@@ -194,13 +204,16 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	deep, deepCtx := errgroup.WithContext(rest) // parts that are needed to give up the groups
 	deep.Go(func() error { return d.Node.Run(rest) })
 	deep.Go(func() error { return d.Election.Run(rest) })
+	d.follower.ReportVersions(ctx) // before this director is eligible, or voters would reject it
 	if !d.simulated {
 		deep.Go(func() error { return d.vips.watcher.Run(rest) })
 	}
 	floats := !d.simulated && !d.Settings.Standalone
 	if floats {
 		deep.Go(func() error { return d.floating.Watch(rest) })
-		also = append(also, d.floating.Run)
+		also = append(also, d.floating.Run, func(ctx context.Context) {
+			gossip.AnnounceGateways(ctx, d.Node, d.Settings, d.log, hostaddr.OnlyGateway)
+		})
 	}
 	if m := d.Members; m.memory != nil {
 		also = append(also, m.memory.Run, m.reaper.Run)
@@ -222,8 +235,11 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 		}
 	})
 	also = append(also, func(ctx context.Context) { d.recall.Run(ctx, d.Controller) }, d.custody.Run, d.follower.PlantSeed)
+	for _, g := range d.Settings.Groups {
+		group.Go(func() { d.alone.Run(ctx, g) })
+	}
 	for _, f := range append([]func(context.Context){d.Eligibility.run, d.reach.Run, d.follow, d.heartbeats.run, d.sharing.run, d.announce,
-		d.follower.Run, d.anycast.Run, d.contactRestartedVoters}, also...) {
+		d.follower.Run, d.anycast.Run, d.contactRestartedVoters, d.quorum.Run}, also...) {
 		group.Go(func() { f(ctx) })
 	}
 	select {
@@ -348,6 +364,7 @@ func (d *Director) SetFile(ctx context.Context, f *spec.File) error {
 	}
 	if f.Cluster != nil {
 		d.Eligibility.configured.Replace(f.Cluster.Trackers)
+		_ = d.Election.SetKeep(ctx, f.Cluster.KeepWithoutMajority) // it only fails when the director stops
 	}
 	d.reportPending(f)
 	if now, _ := d.Roles.Leading(); now.Role == election.Active {

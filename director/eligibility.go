@@ -68,6 +68,11 @@ func (f *facts) fault(group string) string {
 	if why, pending := tracker.RequiredProblem(f.configured, group); why != "" && !pending {
 		return why
 	}
+	return f.linkFault(group)
+}
+
+// linkFault returns the problem of an interface with VIPs of a group; "" if there is none.
+func (f *facts) linkFault(group string) string {
 	for _, p := range f.vips {
 		if why := f.interfaces[p.iface]; p.group == group && why != "" {
 			return why

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net/netip"
 	"time"
 
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel"
+	"github.com/drover-lb/drover/controller/owned"
 	"github.com/drover-lb/drover/controller/spec"
 )
 
@@ -58,4 +60,37 @@ func retryTimeouts(ctx context.Context, ask func() error) error {
 			return err
 		}
 	}
+}
+
+// startLifetime is the least lifetime that limitLifetimes sets. It must last until the first pass of the controller.
+const startLifetime = 15 * time.Second
+
+// limitLifetimes gives a lifetime to the VIPs that a standalone director has left on this host. Otherwise they would stay if this
+// process failed before its first pass, although another director may take them.
+func limitLifetimes(o *controller.Options, f *spec.File) error {
+	ctx, cancel := context.WithTimeout(context.Background(), adoptTimeout)
+	defer cancel()
+	left := make(map[netip.Prefix]string)
+	for v := range owned.Peek(o.StateDir).VIPs {
+		if v.Interface != spec.Loopback {
+			left[v.Prefix] = v.Interface
+		}
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	limit := max(f.Director.VIPLifetime, startLifetime)
+	return retryTimeouts(ctx, func() error {
+		list, err := o.Kernel.Addresses(ctx)
+		var lasting []kernel.Held
+		for _, a := range list {
+			if left[a.Prefix] == "" || a.Lifetime != kernel.Forever && a.Lifetime <= limit {
+				continue
+			}
+			if link, _ := o.Kernel.Link(ctx, left[a.Prefix]); link.Index == a.Index {
+				lasting = append(lasting, kernel.Held{Index: a.Index, Prefix: a.Prefix})
+			}
+		}
+		return errors.Join(append(o.Kernel.Renew(ctx, lasting, limit), err)...)
+	})
 }

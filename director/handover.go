@@ -27,12 +27,9 @@ var errHandoverLate = fmt.Errorf("not done after %s", handoverTimeout)
 func (r *Roles) Handover(ctx context.Context, h gossip.Handover) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, handoverTimeout, errHandoverLate)
 	defer cancel()
-	groups := r.o.Groups
-	if h.Group != "" {
-		if !slices.Contains(groups, h.Group) {
-			return admin.Refuse(http.StatusNotFound, "there is no group %q: the groups are %s", h.Group, strings.Join(groups, ", "))
-		}
-		groups = []string{h.Group}
+	groups, err := r.selectGroups(h.Group)
+	if err != nil {
+		return err
 	}
 	if directors := r.peers.Membership().Directors; h.To != "" && !slices.Contains(directors, h.To) {
 		return admin.Refuse(http.StatusNotFound, "%q is not a director of this cluster: the directors are %s", h.To,
@@ -47,6 +44,17 @@ func (r *Roles) Handover(ctx context.Context, h gossip.Handover) error {
 		errs = append(errs, r.handOver(ctx, h, &st, g))
 	}
 	return errors.Join(errs...)
+}
+
+// selectGroups returns the group that a request names, or all if it names none.
+func (r *Roles) selectGroups(name string) ([]string, error) {
+	switch {
+	case name == "":
+		return r.o.Groups, nil
+	case r.groups[name] == nil:
+		return nil, admin.Refuse(http.StatusNotFound, "there is no group %q: the groups are %s", name, strings.Join(r.o.Groups, ", "))
+	}
+	return []string{name}, nil
 }
 
 // handOver carries out a handover for one group.
@@ -142,7 +150,7 @@ const (
 func nextStep(h *gossip.Handover, st *election.Status, self, group, noSuccessor string) (step handoverStep, target string, err error) {
 	active := st.Role == election.Active
 	switch {
-	case h.To == self && active:
+	case h.To == self && active && !st.Alone:
 		return noStep, "", nil
 	case h.To == self && !st.Eligible:
 		return noStep, "", fmt.Errorf("%s is not eligible for group %s (%s)", self, group, st.Ineligible)

@@ -156,10 +156,10 @@ func (r *Roles) isActive(group string) bool {
 	return now.Role == election.Active
 }
 
-// activeEpoch returns the epoch in which this director is active for a group; 0 if it is not.
+// activeEpoch returns the epoch in which this director has won the election of a group; 0 if it is not active, or has no majority.
 func (r *Roles) activeEpoch(group string) uint64 {
 	if g := r.groups[r.GroupOf(group)]; g != nil {
-		if now, _, _ := g.get(); now.Role == election.Active {
+		if now, _, _ := g.get(); now.Role == election.Active && !now.Alone {
 			return now.Epoch
 		}
 	}
@@ -344,7 +344,7 @@ func (r *Roles) report(ctx context.Context, now election.RoleChange, err error) 
 		return // the role of a standalone director never changes
 	}
 	level := slog.LevelInfo
-	if now.Role == election.Yielding {
+	if now.Role == election.Yielding || now.Alone {
 		level = slog.LevelWarn
 	}
 	text := fmt.Sprintf("group %s: %s%s: %s (epoch %d)", now.Group, now.Role, r.describeVIPs(now.Group), now.Why, now.Epoch)
@@ -354,18 +354,18 @@ func (r *Roles) report(ctx context.Context, now election.RoleChange, err error) 
 	}
 }
 
-// await waits until this director has a role.
+// await waits until this director has a role, and for Active also a majority.
 func (r *Roles) await(ctx context.Context, group string, want election.Role) error {
 	for {
 		now, _, changed := r.Of(group)
-		if now.Role == want {
+		if now.Role == want && !now.Alone {
 			return nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			why := ""
-			if st, err := r.election.Status(context.WithoutCancel(ctx), group); err == nil && st.Role != election.Active {
+			if st, err := r.election.Status(context.WithoutCancel(ctx), group); err == nil && st.Waiting != "" {
 				why = " (" + r.whyStandby(&st) + ")"
 			}
 			return fmt.Errorf("%s is not %s for group %s: %w%s", r.o.Name, want, group, context.Cause(ctx), why)

@@ -127,7 +127,7 @@ func runChaos(w *world, seed int) {
 		w.boot(c.voters...)
 		c.recover()
 	}
-	for _, fault := range []func(){c.missTakeover, c.missChange} {
+	for _, fault := range []func(){c.pauseNetwork, c.loseMajority, c.takeOverWithBrokenDisk, c.missTakeover, c.missChange} {
 		fault()
 		c.recover()
 	}

@@ -245,6 +245,7 @@ func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Hos
 			Viewed: func() { d.Viewed() }})
 		checks = append(checks, func(ctx context.Context) { _ = o.Health.Run(ctx) })
 	}
+	o.probe = w.proberOf(h.name)
 	o.Event = func(e Event) {
 		w.mu.Lock()
 		current := h.lives == life

@@ -34,18 +34,17 @@ type vips struct {
 // update passes the VIPs that this director holds to the watcher.
 func (v *vips) update() {
 	f := v.served()
-	var held, all []arp.Claim
+	v.watcher.Set(claimsOf(f, v.roles.isActive), claimsOf(f, func(string) bool { return true }))
+}
+
+// claimsOf returns the VIPs in the selected groups, except for anycast VIPs, which routers do not resolve by ARP.
+func claimsOf(f *spec.File, selected func(group string) bool) (out []arp.Claim) {
 	for _, x := range f.Spec.VIPs {
-		if x.IsAnycast() {
-			continue // routers do not resolve anycast VIPs by ARP
-		}
-		c := arp.Claim{Interface: cmp.Or(x.Interface, f.Director.Interface), Addr: x.Prefix.Addr()}
-		all = append(all, c)
-		if v.roles.isActive(x.Group) {
-			held = append(held, c)
+		if !x.IsAnycast() && selected(x.Group) {
+			out = append(out, arp.Claim{Interface: cmp.Or(x.Interface, f.Director.Interface), Addr: x.Prefix.Addr()})
 		}
 	}
-	v.watcher.Set(held, all)
+	return out
 }
 
 // leased returns the VIPs that this director has leased, either all or only those in the given groups.
@@ -78,13 +77,24 @@ func (v *vips) renew(wanted map[netip.Addr]bool) (out []netip.Addr) {
 // conflict processes the claim of another host to a VIP that this director has leased, and announces the VIP again.
 func (v *vips) conflict(c arp.Conflict) {
 	// Claims that were queued while this process was suspended may date from a time at which it had no lease.
-	if !slices.Contains(v.leased(), c.Addr) {
+	if v.concede(c) || !slices.Contains(v.leased(), c.Addr) {
 		return
 	}
 	if c.Count == 1 {
 		v.events.add(slog.LevelError, "conflict", "%s claims %s on %s, which this director has leased", v.owner(c.MAC.String()), c.Addr, c.Interface)
 	}
 	v.reannouncer.reannounce(c.Addr)
+}
+
+// concede gives up the group of a claimed VIP if this director serves it without a majority, and reports whether it did.
+func (v *vips) concede(c arp.Conflict) bool {
+	for _, group := range v.roles.Active() {
+		if now, _, _ := v.roles.Of(group); now.Alone && slices.Contains(v.leased(group), c.Addr) {
+			why := fmt.Sprintf("%s claims %s on %s", v.owner(c.MAC.String()), c.Addr, c.Interface)
+			return !slices.Contains(gossip.HardwareAddresses(), c.MAC.String()) && v.election.EndAlone(context.Background(), group, why) == nil
+		}
+	}
+	return false
 }
 
 // owner returns the name of the node with a hardware address, if it belongs to the cluster.
@@ -112,7 +122,8 @@ func (v *vips) problems() (out []problem.Problem) {
 // contested processes the discovery that another director was also active for a group for which this one stays active.
 func (v *vips) contested(e election.Event) {
 	if v.reannouncer.reannounce(v.leased(e.Group)...) {
-		v.events.add(slog.LevelWarn, "election", "split brain is over: %s was active for group %s, too; this director has priority and announces the VIPs again", e.Peer, e.Group)
+		v.events.add(slog.LevelWarn, "election",
+			"split brain is over: %s was active for group %s, too; this director has priority and announces the VIPs again", e.Peer, e.Group)
 	}
 }
 

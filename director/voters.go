@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/director/internal/quorum"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -99,7 +100,7 @@ func voterChange(l election.VoterList, wanted map[string]string, holder string) 
 		switch agreed := func(node string) bool { return wanted[node] == list }; {
 		case holder == "":
 			text += ": a director must be active to change them; if most voters in force are lost for good, run drover voters force"
-		case !majority(l.New, agreed) || !majority(list, agreed):
+		case !quorum.HasMajority(election.VoterList{Old: l.New, New: list}, agreed):
 			text += ": they change when the files of most voters, old and new, agree"
 		case !slices.Contains(strings.Split(list, ","), holder):
 			text += fmt.Sprintf(": the change waits for %s, which is being removed, to hand over to a director with that file", holder)
@@ -114,29 +115,19 @@ func voterChange(l election.VoterList, wanted map[string]string, holder string) 
 
 func spaced(names string) string { return strings.ReplaceAll(names, ",", ", ") }
 
-func majority(list string, f func(node string) bool) bool {
-	names := strings.Split(list, ",")
-	n := 0
-	for _, name := range names {
-		if f(name) {
-			n++
-		}
-	}
-	return 2*n > len(names)
-}
-
 // ForceVoters puts the voters in this director's file into force although a majority of the previous ones is lost. It returns an error
-// while that majority responds, because the list then changes automatically.
+// while that majority responds, because the list then changes automatically, and if the new voters have no majority either.
 func (d *Director) ForceVoters(ctx context.Context) (voters []string, err error) {
 	if d.Settings.Mode == settings.Priority {
 		return nil, admin.Refuse(http.StatusConflict, "mode priority has no voters")
 	}
+	voters = slices.Sorted(slices.Values(d.Settings.Names()))
 	for _, group := range d.Settings.Groups {
 		st, err := d.Election.Status(ctx, group)
 		if err != nil {
 			return nil, err
 		}
-		if st.Holder != "" {
+		if st.Holder != "" && !st.Alone {
 			return nil, admin.Refuse(http.StatusConflict, "%s is active for group %s: the voters change without force, see drover status",
 				st.Holder, group)
 		}
@@ -144,7 +135,13 @@ func (d *Director) ForceVoters(ctx context.Context) (voters []string, err error)
 			m, ok := d.Node.Member(name)
 			return name == d.Settings.Name || ok && m.State == cluster.Alive
 		}
-		if l := st.Voters; l.New != "" && majority(l.Old, alive) && majority(l.New, alive) {
+		missing := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return alive(name) && st.Missing[name] == "" })
+		if 2*len(missing) >= len(voters) {
+			return nil, admin.Refuse(http.StatusConflict, "the voters in this director's file (%s) have no majority without %s: "+
+				"remove lost voters from the files and restart, or serve for now with: drover promote --alone --for 1h",
+				strings.Join(voters, ", "), strings.Join(missing, ", "))
+		}
+		if l := st.Voters; l.New != "" && quorum.HasMajority(l, alive) {
 			return nil, admin.Refuse(http.StatusConflict,
 				"a majority of the voters in force (%s) is up: the voters change without force, see drover status", l)
 		}
@@ -152,7 +149,6 @@ func (d *Director) ForceVoters(ctx context.Context) (voters []string, err error)
 	if err := d.Election.ForceVoters(ctx); err != nil {
 		return nil, err
 	}
-	voters = slices.Sorted(slices.Values(d.Settings.Names()))
 	d.events.add(slog.LevelWarn, "election", "voters are now %s, by force", strings.Join(voters, ", "))
 	return voters, nil
 }

@@ -38,7 +38,7 @@ func (d *Director) problems() []problem.Problem {
 		out = append(out, problem.Remark.New(problem.Details{Text: peers.ForeignWarning(name)}))
 	}
 	slices.SortFunc(out, problem.ByText)
-	out = append(out, d.custody.Problems()...)
+	out = slices.Concat(out, d.custody.Problems(), d.quorum.Problems())
 	here := d.store.Source()
 	for r, x := range d.peers.Announcements {
 		if r.State != cluster.Alive || r.Node == d.Settings.Name {

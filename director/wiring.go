@@ -16,11 +16,13 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/alone"
 	"github.com/drover-lb/drover/director/internal/anycast"
 	"github.com/drover-lb/drover/director/internal/changes"
 	"github.com/drover-lb/drover/director/internal/custody"
 	"github.com/drover-lb/drover/director/internal/floating"
 	"github.com/drover-lb/drover/director/internal/peers"
+	"github.com/drover-lb/drover/director/internal/quorum"
 	"github.com/drover-lb/drover/director/internal/reach"
 	"github.com/drover-lb/drover/director/internal/recall"
 	"github.com/drover-lb/drover/director/internal/roster"
@@ -40,6 +42,11 @@ func New(o Options) (*Director, error) {
 		ready: make(chan struct{}), unannounced: make(chan struct{}, 1)}
 	if d.replaced == nil {
 		d.replaced = func(*spec.Spec) {}
+	}
+	if !c.Standalone {
+		if err := limitLifetimes(&o.Controller, o.File); err != nil {
+			return nil, fmt.Errorf("failed to give the VIPs of the previous process a lifetime: %w", err)
+		}
 	}
 	var err error
 	node := gossip.Options(c, cluster.Director, o.Log, o.Registry)
@@ -74,6 +81,13 @@ func New(o Options) (*Director, error) {
 	}
 	d.buildSpecification(&o)
 	d.buildVIPs(o.Announce)
+	d.alone = alone.New(alone.Options{Election: d.Election, Probe: o.probe, Event: d.events.of("election"), Role: d.Roles.Of,
+		Claims: func(group string) []arp.Claim {
+			f, _ := d.store.InForce()
+			return claimsOf(f, func(g string) bool { return g == group })
+		}})
+	d.quorum = quorum.New(quorum.Options{Settings: c, Node: d.Node, Election: d.Election, Directors: d.Directors, VIPs: d.Roles.vipsOf,
+		Log: o.Log})
 	d.floating = floating.New(floating.Options{Log: o.Log.With("component", "watch"), Served: d.served, Leased: d.leased,
 		Holder: d.peers.OtherHolder, Event: d.events.of("role")})
 	d.reach = reach.New(reach.Options{Spec: d.writtenSpec, Checks: o.Health, Standalone: c.Standalone,
@@ -200,7 +214,7 @@ func (d *Director) buildController(o *Options) (left []spec.VIP, err error) {
 	if !d.Settings.Standalone { // a standalone director holds its VIPs without a lease
 		d.lease(&co, o.Fence)
 	} else {
-		co.Kernel = leasedKernel{co.Kernel, d.restartLeft}
+		co.Kernel, co.Unrivalled = leasedKernel{co.Kernel, d.restartLeft}, true
 	}
 	f := d.served()
 	left, err = existingVIPs(co.Kernel, f)

@@ -92,6 +92,8 @@ type Options struct {
 	PreemptDelay time.Duration
 	Sync         Sync
 	Trackers     []Tracker // in addition to the built-in ones
+	// KeepWithoutMajority lets this director keep a group whose lease runs out while it serves.
+	KeepWithoutMajority bool
 	// Existing: this node joins an existing cluster, and never founds one.
 	Existing bool
 	// Standalone: the file has no cluster mapping, see [NewStandalone].
@@ -117,6 +119,8 @@ type Raw struct {
 	Sync     conf.At[rawSync]          `yaml:"sync"`
 
 	Trackers conf.At[[]conf.At[rawTracker]] `yaml:"trackers"`
+
+	WithoutMajority conf.Value `yaml:"without_majority"`
 }
 
 type voter struct {
@@ -177,6 +181,7 @@ func Read(r *conf.Reader, raw conf.At[Raw], kind Kind, path string) *Options {
 	longest := max(o.Lease, LongestLease)
 	o.LongestLease = in.Duration(w.Longest, "longest_lease", o.Lease, longest, longest)
 	o.ForgetAfter = in.Duration(w.Forget, "forget_after", 10*time.Second, MaxForgetAfter, MaxForgetAfter)
+	o.KeepWithoutMajority = conf.OneOf(in, w.WithoutMajority, "without_majority", "release", "release", "keep") == "keep"
 	for i, v := range w.Join {
 		if a := address(in.In("join[%d]", i), v, ""); a.IsValid() {
 			o.Join = append(o.Join, a)
@@ -189,9 +194,11 @@ func Read(r *conf.Reader, raw conf.At[Raw], kind Kind, path string) *Options {
 			set   bool
 			pos   conf.Pos
 			field string
-		}{{w.Longest.Set, w.Longest.Pos, "longest_lease"}, {w.Priority.Set, w.Priority.Pos, "priority"},
-			{w.Forget.Set, w.Forget.Pos, "forget_after"}, {w.Preempt.Set, w.Preempt.Pos, "preempt"},
-			{w.Sync.Set, w.Sync.Pos, "sync"}, {w.Trackers.Set, w.Trackers.Pos, "trackers"}} {
+		}{
+			{w.Longest.Set, w.Longest.Pos, "longest_lease"}, {w.Priority.Set, w.Priority.Pos, "priority"},
+			{w.Forget.Set, w.Forget.Pos, "forget_after"}, {w.Preempt.Set, w.Preempt.Pos, "preempt"}, {w.Sync.Set, w.Sync.Pos, "sync"},
+			{w.Trackers.Set, w.Trackers.Pos, "trackers"}, {w.WithoutMajority.Set, w.WithoutMajority.Pos, "without_majority"},
+		} {
 			if x.set {
 				in.Errorf(x.pos, x.field, "is for directors only")
 			}

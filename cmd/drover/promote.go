@@ -21,25 +21,38 @@ import (
 func promoteCommand() *cli.Command {
 	return &cli.Command{
 		Name: "promote", Usage: "make a director active",
-		UsageText: "drover promote [--group GROUP] [--wait TIME] [--break-connections] [--force] [-o FORMAT] [--director ADDRESS] NODE",
+		UsageText: "drover promote [--group GROUP] [--wait TIME] [--break-connections] [--force] [-o FORMAT] [--director ADDRESS] NODE\n" +
+			"drover promote --alone --for DURATION [--group GROUP] [-o FORMAT] [--director ADDRESS]",
 		Description: "Moves the VIPs to NODE without a failed connection. The command fails if NODE cannot become active.\n\n" +
 			"If NODE is still fetching the connections of the active director, the command waits. It then fails if established connections " +
 			"that no agent restores may still be missing.\n\n" +
-			"Use --force if the directors that have the latest changes of the specification will not return.",
+			"Use --force if the directors that have the latest changes of the specification will not return.\n\n" +
+			"With --alone, this director serves even without a majority of the voters, so a network partition can leave two holders. " +
+			"That changes nothing while it has a lease. A standby starts unless another host answers for a VIP. " +
+			"Repeating the command sets a new end.",
 		Flags: []cli.Flag{cmdline.DirectorFlag, groupFlag, resultFlag,
 			&cli.DurationFlag{Name: "wait", Value: 30 * time.Second, Usage: "wait up to `TIME` until it has all connections"},
 			&cli.BoolFlag{Name: "break-connections", Usage: "promote it even if it lacks connections; without --wait, at once"},
-			&cli.BoolFlag{Name: "force", Usage: "promote it even if it lacks acknowledged changes, which are then lost"}},
-		Action: connect.Action(1, 1, func(_ context.Context, c *cli.Context, d *api.Client) error {
-			if err := awaitStandby(c, d, c.Args().First()); err != nil {
-				return err
+			&cli.BoolFlag{Name: "force", Usage: "promote it even if it lacks acknowledged changes, which are then lost"},
+			&cli.BoolFlag{Name: "alone", Usage: "let this director serve without a majority"},
+			&cli.DurationFlag{Name: "for", DefaultText: "none", Usage: "with --alone: for `DURATION` from now, at most 168h"}},
+		Action: func(c *cli.Context) error {
+			if c.Bool("alone") || c.IsSet("for") {
+				return connect.Action(0, 1, promoteAlone)(c)
 			}
-			ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
-			defer cancel()
-			return handover(ctx, c, d, api.Handover{Group: c.String("group"), To: c.Args().First(), Force: c.Bool("force"),
-				Why: "drover promote", By: connect.User()})
-		}),
+			return connect.Action(1, 1, promoteNode)(c)
+		},
 	}
+}
+
+func promoteNode(_ context.Context, c *cli.Context, d *api.Client) error {
+	if err := awaitStandby(c, d, c.Args().First()); err != nil {
+		return err
+	}
+	ctx, cancel := cmdline.ContextWithTimeout(c, cmdline.ClusterTimeout)
+	defer cancel()
+	return handover(ctx, c, d, api.Handover{Group: c.String("group"), To: c.Args().First(), Force: c.Bool("force"),
+		Why: "drover promote", By: connect.User()})
 }
 
 // awaitStandby waits until a director has the connections of the active one, and returns an error if promoting it may break some.

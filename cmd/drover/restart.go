@@ -37,11 +37,12 @@ func restartCommand() *cli.Command {
 		UsageText: "drover restart [--force] [options] [director|speaker|realserver|distributor...]",
 		Description: "Restarts the named daemons, or all that are running. An active director first hands its VIPs over. If no other director has its " +
 			"connections, the kernel keeps forwarding during the restart, and routers keep their routes. Voters of a cluster restart one at a time, even if this command runs on all " +
-			"hosts at once. Needs systemd and root.\n\nA daemon keeps running if the installed program rejects its file, and so does the " +
-			"last director of a cluster while the others are down.\n\nA new distributor takes over the listeners, and the old one keeps its " +
+			"hosts at once. Needs systemd and root.\n\nA daemon keeps running if the installed program rejects its file, and so do the " +
+			"last director of a cluster while the others are down, and a voter without which the lease would end.\n\n" +
+			"A new distributor takes over the listeners, and the old one keeps its " +
 			"connections until they end.",
 		Flags: []cli.Flag{cmdline.DirectorFlag, resultFlag,
-			&cli.BoolFlag{Name: "force", Usage: "restart even the last director, or while other voters are still restarting"}},
+			&cli.BoolFlag{Name: "force", Usage: "restart even the last director or a needed voter, or while others are still restarting"}},
 		Action: restartAction,
 	}
 }
@@ -181,7 +182,7 @@ func prepareRestart(c *cli.Context, daemon string) error {
 			return err
 		}
 	}
-	if err := awaitTurn(c, socket); err != nil && !c.Bool("force") {
+	if err := awaitTurn(c, socket, found && daemon == "director" && len(next.directors()) == 0); err != nil && !c.Bool("force") {
 		return err
 	}
 	if found && daemon == "director" && !c.Bool("force") {
@@ -196,8 +197,9 @@ func prepareRestart(c *cli.Context, daemon string) error {
 }
 
 // awaitTurn waits while other voters of the cluster restart: packages are often upgraded on all hosts at once, and a majority of the voters must stay
-// up. A daemon that does not vote, or whose version does not coordinate restarts, restarts at once.
-func awaitTurn(c *cli.Context, socket string) error {
+// up. A daemon that does not vote, or whose version does not coordinate restarts, restarts at once. A director that will be standalone
+// needs no majority.
+func awaitTurn(c *cli.Context, socket string, standalone bool) error {
 	client, err := api.NewClient(socket)
 	if err != nil {
 		return err
@@ -209,6 +211,9 @@ func awaitTurn(c *cli.Context, socket string) error {
 		turn = api.RestartTurn{}
 		err := client.Do(ctx, "POST", "/v1/restart", nil, &turn)
 		cancel()
+		if turn.Refusal != "" && !standalone {
+			return errors.New(turn.Refusal)
+		}
 		if err != nil || len(turn.WaitsFor) == 0 {
 			return nil
 		}

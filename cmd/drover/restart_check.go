@@ -117,11 +117,15 @@ func (v *invocation) checkCluster(c *cli.Context) error {
 	if connect.WithDirector(c, ask) != nil {
 		return nil // a director that does not respond needs the restart
 	}
-	var directors []string // none if the file, which is valid, only has the settings of a standalone director
+	return restartRisk(&st, v.directors())
+}
+
+// directors returns the directors in a valid file; none if it only has the settings of a standalone director.
+func (v *invocation) directors() []string {
 	if f, err := spec.Load(v.config); err == nil && f.Cluster != nil {
-		directors = f.Cluster.Directors()
+		return f.Cluster.Directors()
 	}
-	return restartRisk(&st, directors)
+	return nil
 }
 
 // restartRisk returns why a director should not restart with a file that names these directors; nil if it can.

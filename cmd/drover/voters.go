@@ -21,7 +21,8 @@ func votersCommand() *cli.Command {
 			Name: "force", Usage: "replace the voters with those in this director's file",
 			UsageText: "drover voters force [-o FORMAT] [--director ADDRESS]",
 			Description: "First write the remaining voters into the files of all nodes and restart their daemons, then run this on one director. It fails while a " +
-				"majority of the former voters is up. In a new cluster, it ends the wait for missing voters.\n\n" +
+				"majority of the former voters is up, or if the new ones have no majority. " +
+				"In a new cluster, it ends the wait for missing voters.\n\n" +
 				"Make sure that the lost voters do not come back without a connection to the others: they would " +
 				"elect a second active director.",
 			Flags:  []cli.Flag{cmdline.DirectorFlag, resultFlag},

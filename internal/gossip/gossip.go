@@ -143,6 +143,7 @@ func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch ui
 		Groups:       o.Groups,
 		Lease:        o.Lease,
 		Longest:      o.LongestLease,
+		Keep:         o.KeepWithoutMajority,
 		Priority:     o.Priority,
 		PreemptDelay: o.PreemptDelay,
 		Incarnation:  binary.BigEndian.Uint64(seed[:]) | 1,
@@ -162,15 +163,15 @@ func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch ui
 			log.Warn("failed to announce whether this node votes", "error", err)
 		}
 	}
-	if NotesDir != "" && mode == election.LeaseMode {
-		var err error
-		if opts.Notes, err = lease.OpenNotes(NotesDir, o.Name); err != nil {
+	if NotesDir != "" {
+		notes, err := lease.OpenNotes(NotesDir, o.Name) // in any mode, so that the note of a shutdown never outlasts a start
+		if err != nil {
 			log.Warn("leases stay as short as configured, however busy this machine is", "error", err)
 		}
-	}
-	if NotesDir != "" && mode == election.LeaseMode {
-		opts.Voters = openVoters(o, opts.Log)
-		opts.Config.Incarnation = election.Incarnation(binary.BigEndian.Uint32(seed[:]))
+		if mode == election.LeaseMode {
+			opts.Notes, opts.Voters = notes, openVoters(o, opts.Log)
+			opts.Config.Incarnation = election.Incarnation(binary.BigEndian.Uint32(seed[:]))
+		}
 	}
 	if opts.Listed == nil {
 		opts.Listed = func(m lease.Membership) {

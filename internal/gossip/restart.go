@@ -3,7 +3,10 @@ package gossip
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
@@ -18,7 +21,8 @@ type Restart struct {
 
 // RestartTurn is the response to a request to restart a daemon.
 type RestartTurn struct {
-	WaitsFor []string `json:"waits_for,omitempty"` // voters that restart first; none: the daemon may be restarted now
+	WaitsFor []string `json:"waits_for,omitempty"` // voters that restart first; none: it is the turn of this one
+	Refusal  string   `json:"refusal,omitempty"`   // why a restart would interrupt the service; "" if it would not
 }
 
 const (
@@ -28,6 +32,8 @@ const (
 	restartWithin = time.Minute
 	// restartPoll limits the duration of one call of AwaitRestart.
 	restartPoll = 10 * time.Second
+	// restartRefusals is how often in a row a director must need this voter. Its announcement lags behind the return of another one.
+	restartRefusals = 4
 )
 
 // AwaitRestart waits until no other voter restarts, and then announces the restart of this one. On a timeout, it returns the voters for which
@@ -40,21 +46,53 @@ func AwaitRestart(ctx context.Context, n *cluster.Node, voters []string) (Restar
 	if err := Publish(n, RestartRecord, Restart{Start: self.Start}); err != nil {
 		return RestartTurn{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, restartPoll)
-	defer cancel()
+	end := time.Now().Add(restartPoll - restartRefusals*restartSpread)
 	tick := time.NewTicker(restartSpread)
 	defer tick.Stop()
-	for {
+	for refusals := 0; ; {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return RestartTurn{WaitsFor: restartsBefore(n, voters)}, Publish(n, RestartRecord, Restart{})
+			return RestartTurn{}, errors.Join(context.Cause(ctx), Publish(n, RestartRecord, Restart{}))
 		}
-		if len(restartsBefore(n, voters)) == 0 {
+		switch before, refusal := restartsBefore(n, voters), restartRefusal(n); {
+		case len(before) > 0:
+			refusals = 0
+			if time.Now().After(end) {
+				return RestartTurn{WaitsFor: before}, Publish(n, RestartRecord, Restart{})
+			}
+		case refusal != "":
+			refusals++
+			if refusals == restartRefusals {
+				return RestartTurn{Refusal: refusal}, Publish(n, RestartRecord, Restart{})
+			}
+		default:
 			time.AfterFunc(restartWithin, func() { _ = Publish(n, RestartRecord, Restart{}) }) // in case this process is still running then
 			return RestartTurn{}, Publish(n, RestartRecord, Restart{Start: self.Start, Begun: true})
 		}
 	}
+}
+
+// restartRefusal returns why an active director needs this voter; "" if none does.
+func restartRefusal(n *cluster.Node) string {
+	for _, r := range n.Records(QuorumRecord) {
+		var q Quorum
+		if r.State != cluster.Alive || json.Unmarshal(r.Value, &q) != nil || !slices.Contains(q.Needs, n.Name()) {
+			continue
+		}
+		var causes []string
+		for name, why := range q.Missing {
+			causes = append(causes, name+" "+why)
+		}
+		slices.Sort(causes)
+		text := fmt.Sprintf("without its vote, no director would have a majority for the lease (%s): restore those voters first",
+			strings.Join(causes, "; "))
+		if r.Node != n.Name() {
+			text += ", run drover promote --alone --for 10m on " + r.Node
+		}
+		return text + ", or use --force"
+	}
+	return ""
 }
 
 // restartsBefore returns the voters that are restarting, do not vote again yet, or will restart before this one.

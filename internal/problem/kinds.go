@@ -52,6 +52,11 @@ var (
 		Manual: "a configured director is down, in maintenance, or otherwise not eligible"})
 	QuorumAtRisk = define(Kind{Code: "quorum_at_risk", Severity: Degraded, Phrase: "no voter to spare",
 		Manual: "the failure of one more voter would end the majority"})
+	FailoverAtRisk = define(Kind{Code: "failover_at_risk", Severity: Degraded, Phrase: "a failover would fail", Grace: 15 * time.Second,
+		Manual: "enough voters are alive, but the loss of one host would end the lease: a vote is ignored, blocked or routed through a VIP, " +
+			"or the voters would reject the standby"})
+	WithoutMajority = define(Kind{Code: "without_majority", Severity: Degraded, Phrase: "serving without a majority",
+		Manual: "a director serves [without a majority](../guarantees.md#without-a-majority), and accepts no changes"})
 	TrackerFails = define(Kind{Code: "tracker_fails", Severity: Degraded, Noun: "tracker", Phrase: "failing on the active director",
 		Manual: "a tracker fails on the active director, or on all standbys"})
 	ServersUnreachable = define(Kind{Code: "servers_unreachable", Severity: Degraded, Phrase: "no real server replies",

@@ -93,6 +93,13 @@ type Group struct {
 	VacantSince time.Time `json:"vacant_since,omitzero"`
 	// Moving is set for [MoveTime] after the reporting director has become active, or has begun to hand the group over.
 	Moving bool `json:"moving,omitempty"`
+	// Alone is set while the reporting director serves the group without a majority.
+	Alone bool `json:"alone,omitempty"`
+	// Keeps is set if its file permits that. Otherwise, AloneLeft is the rest of the time that drover promote --alone has permitted.
+	Keeps     bool    `json:"keeps_without_majority,omitempty"`
+	AloneLeft float64 `json:"alone_left_seconds,omitempty"`
+	// Outdated is set if the reporting director knows of an acknowledged version that it lacks.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // MoveTime is how long the VIPs of a group may be on no director during a handover before that counts as an outage.

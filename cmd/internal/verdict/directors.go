@@ -30,8 +30,9 @@ func (s *Site) checkElection(r *report) {
 		g := &s.Cluster.Groups[i]
 		if g.Active == "" && !slices.Contains(r.kinds, problem.VIPDown) {
 			r.add(problem.NoActive, problem.Details{Text: "no director is active for group " + g.Name, Cause: g.WhyStandby(s.Cluster.Node),
-				Since: vacantSince(g), Fix: "restore a director that is eligible, and a majority of the voters"})
+				Since: vacantSince(g), Fix: s.vacancyAdvice(g)})
 		}
+		s.checkAlone(r, g)
 		for _, rival := range g.Rivals {
 			p := problem.Details{Node: rival.Name, Text: fmt.Sprintf("both %s and %s report that they are active for group %s", g.Active, rival.Name,
 				g.Name)}
@@ -164,7 +165,8 @@ func (s *Site) checkMajority(r *report, voters []string) {
 // declare it failed.
 func (s *Site) isSilent(voter string) bool {
 	return voter != s.Cluster.Node && slices.ContainsFunc(s.Cluster.Groups, func(g api.Group) bool {
-		return g.Active == "" && slices.ContainsFunc(g.Votes, func(v api.Vote) bool { return v.Voter == voter && v.Code == api.VoteSilent })
+		return (g.Active == "" || g.Alone) &&
+			slices.ContainsFunc(g.Votes, func(v api.Vote) bool { return v.Voter == voter && v.Code == api.VoteSilent })
 	})
 }
 

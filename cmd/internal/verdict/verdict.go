@@ -130,7 +130,8 @@ func InTables(p *api.Problem) bool {
 
 // ConcernsElection reports whether epochs, leases and votes can explain a problem.
 func ConcernsElection(p api.Problem) bool {
-	return p.Is(problem.VIPDown, problem.TwoActive, problem.NoActive, problem.Handover, problem.StandbyUnavailable, problem.QuorumAtRisk)
+	return p.Is(problem.VIPDown, problem.TwoActive, problem.NoActive, problem.Handover, problem.StandbyUnavailable, problem.QuorumAtRisk,
+		problem.FailoverAtRisk, problem.WithoutMajority)
 }
 
 // counts describes how much of the site works.

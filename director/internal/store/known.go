@@ -40,7 +40,7 @@ func (f *Follower) Known(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case st.Role == election.Active: // voters reject a director that lacks an acknowledged change
+	case st.Role == election.Active && !st.Alone: // voters reject a director that lacks an acknowledged change
 		return nil
 	case st.Acked != election.Version{}:
 		return unknown("the voters know version %v", st.Acked)
@@ -91,6 +91,9 @@ func (f *Follower) leader(ctx context.Context) (name string, epoch uint64, err e
 	switch {
 	case err != nil:
 		return "", 0, err
+	case st.Alone:
+		return "", 0, admin.Refuse(http.StatusServiceUnavailable, "%s serves without a majority (%s), and accepts no change until it has one",
+			f.o.Settings.Name, st.Waiting)
 	case st.Role == election.Active:
 		return f.o.Settings.Name, st.Epoch, nil
 	case st.Holder == "" || st.Holder == f.o.Settings.Name: // or this director was active before its restart

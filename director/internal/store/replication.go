@@ -41,7 +41,7 @@ func (f *Follower) Run(ctx context.Context) {
 		case now.Acked() == now.Version():
 			acked = now
 		}
-		f.versions(ctx)
+		f.ReportVersions(ctx)
 		select {
 		case <-ctx.Done():
 			return
@@ -90,12 +90,16 @@ func (f *Follower) followPeers(ctx context.Context) {
 	}
 }
 
-// versions reports the versions stored here to the election.
-func (f *Follower) versions(ctx context.Context) {
+// ReportVersions reports the versions stored here to the election.
+func (f *Follower) ReportVersions(ctx context.Context) {
+	if f.store.rep == nil {
+		return
+	}
 	l := f.store.rep.Log()
+	head, _ := l.Head()
 	// These calls only fail when the election has ended.
 	_ = f.reportAcked(ctx, l.Acked())
-	_ = f.o.Election.SetVersions(ctx, election.Version(l.Version()), election.Version(l.Acked()))
+	_ = f.o.Election.SetStoredChange(ctx, election.Version(head.Version), election.Version(head.Change))
 	_ = f.o.Election.SetUsedEpoch(ctx, f.store.Epoch())
 }
 
@@ -194,7 +198,7 @@ func (f *Follower) ConfirmRole(_ context.Context, v replica.Version) error {
 // orders reports whether this director may acknowledge the changes of an epoch. Without leases, that includes earlier epochs.
 func (f *Follower) orders(epoch uint64) bool {
 	now, _ := f.o.Role()
-	return now.Role == election.Active && (now.Epoch == epoch || leaseless(f.o.Settings) && epoch < now.Epoch)
+	return now.Role == election.Active && !now.Alone && (now.Epoch == epoch || leaseless(f.o.Settings) && epoch < now.Epoch)
 }
 
 // AbandonLost allows this director, which was forced to become active, to order changes on top of its own version, even if it lacks
@@ -227,6 +231,10 @@ func (f *Follower) keepAcknowledged(ctx context.Context) {
 		}
 		if epoch == 0 || f.store.rep.Settled(epoch) {
 			continue
+		}
+		if st, err := f.o.Election.Status(ctx, f.o.Group); err == nil && st.Change != (election.Version{}) {
+			// This director may have been elected without the last restatement. Activate reports a failing disk.
+			_ = f.store.rep.Restated(replica.Version(st.Acked), replica.Version(st.Change))
 		}
 		attempt, cancel := context.WithTimeout(ctx, limit)
 		if res, err := f.store.rep.Activate(attempt, epoch); err != nil && first && ctx.Err() == nil && f.orders(epoch) {

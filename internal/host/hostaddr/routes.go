@@ -51,6 +51,14 @@ func RouteFrom(h *netlink.Handle, to, from netip.Addr) (Route, error) {
 	return r, nil
 }
 
+// OnlyGateway returns the router on which the route from one address to another depends; the zero Addr if there are none or several.
+func OnlyGateway(to, from netip.Addr) netip.Addr {
+	if r, _ := RouteFrom(new(netlink.Handle), to, from); len(r.Hops) == 1 && !r.Hops[0].Direct(to) {
+		return r.Hops[0].Gateway
+	}
+	return netip.Addr{}
+}
+
 // DefaultGateways returns the gateways of an interface's default route for packets from an address, in the family of that address. It does
 // not list the routes: a host can have millions.
 func DefaultGateways(link int, from netip.Addr) (out []netip.Addr) {

@@ -356,20 +356,34 @@ func groupOf(st *election.Status, o *settings.Options, why string, since time.Ti
 	if !st.Eligible {
 		g.Reason = st.Ineligible
 	}
+	g.Alone, g.Outdated = st.Alone, st.Outdated
+	if st.AloneUntil == election.Forever {
+		g.Keeps = true
+	} else if st.AloneUntil > now {
+		g.AloneLeft = (st.AloneUntil - now).Seconds()
+	}
 	if st.Until != election.Forever {
 		g.Margin = st.Margin.Seconds()
 	}
 	if g.Cost = st.Cost.Seconds(); st.Cost > 0 && o.Mode == settings.Lease {
 		g.Cost = (st.Cost + o.Lease/8).Seconds() // plus the election of the successor
 	}
+	g.Votes = votesOf(st, o, now)
+	return g
+}
+
+func votesOf(st *election.Status, o *settings.Options, now time.Duration) (out []api.Vote) {
 	for i := range st.Votes {
 		v := voteOf(&st.Votes[i], o.Name, now)
+		if v.Code != election.OtherConfig.Code() && v.Code != election.OtherCluster.Code() && st.Missing[v.Voter] != "" { // an outdated answer
+			v = voteOf(&election.Vote{Voter: v.Voter, Heard: st.Votes[i].Heard, Silent: st.Votes[i].Silent}, o.Name, now)
+		}
 		if !st.Eligible && st.Role == election.Standby && st.Votes[i].Refused == "" {
 			v = api.Vote{Voter: v.Voter, Code: api.VoteNotAsked, Reason: "not asked, because this director is not eligible"}
 		}
-		g.Votes = append(g.Votes, v)
+		out = append(out, v)
 	}
-	return g
+	return out
 }
 
 // voteOf returns the last response of a voter to self.
@@ -380,6 +394,7 @@ func voteOf(v *election.Vote, self string, now time.Duration) api.Vote {
 		x.For, x.Left = self, (v.Granted - now).Seconds()
 	case v.Free:
 		x.Code, x.Reason = api.VoteFree, "would grant"
+	case v.Refusal == election.OtherConfig || v.Refusal == election.OtherCluster:
 	case !v.Heard:
 		x.Code, x.Reason = api.VoteSilent, "has never responded"
 	case v.Refused == "":

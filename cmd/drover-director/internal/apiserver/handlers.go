@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
@@ -113,4 +114,19 @@ func (s *Server) serveHandover(ctx context.Context, h api.Handover) (*api.Cluste
 func (s *Server) forceVoters(ctx context.Context) (api.Voters, error) {
 	voters, err := s.director.ForceVoters(ctx)
 	return api.Voters{Voters: voters}, err
+}
+
+func (s *Server) promoteAlone(ctx context.Context, a api.Alone) (*api.PromotedAlone, error) {
+	if self := s.director.Settings.Name; a.Node != "" && a.Node != self {
+		return nil, admin.Refuse(http.StatusConflict, "this director is %s, and can only promote itself alone: run this on %q", self, a.Node)
+	}
+	skipped, err := s.director.PromoteAlone(ctx, a.Group, time.Duration(a.Seconds*float64(time.Second)), app.Caller(ctx, a.By))
+	if err != nil {
+		return nil, err
+	}
+	c, err := s.clusterState(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &api.PromotedAlone{Node: c.Node, Version: c.Spec.Version, Groups: c.Groups, Skipped: skipped}, nil
 }

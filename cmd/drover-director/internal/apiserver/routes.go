@@ -139,6 +139,9 @@ func (s *Server) clusterRoutes() routes.Table {
 		Doc: "Forget a member of a pool that has left, or whose agent and checks fail\nIts drains stay in the specification until " +
 			"they are ended. The voters do not change.",
 	}, {
+		Pattern: "POST /v1/alone", ID: "promoteAlone", Roles: routes.Admins, Handler: routes.WithBody(s.promoteAlone),
+		Doc: "Let this director serve without a majority for a time",
+	}, {
 		Pattern: "POST /v1/voters/force", ID: "forceVoters", Roles: routes.SocketOnly, Handler: routes.WithoutBody(s.forceVoters),
 		Doc: "Use the voters in this director's file without the consent of the former majority",
 	}, {

@@ -157,7 +157,7 @@ func TestRolesOfRoutes(t *testing.T) {
 		"getRouting",
 		"getSinks", "getSourceHistory", "getHistory", "getCluster", "getClusterEvents", "getVerifications"}
 	operator := slices.Concat(viewer, []string{"drainServer", "undrainServer", "rollBack", "rollBackChange", "handOver"})
-	admin := slices.Concat(operator, []string{"examineHost", "forgetMember",
+	admin := slices.Concat(operator, []string{"examineHost", "forgetMember", "promoteAlone",
 		"testSinks", "getTimeouts", "setTimeouts", "resetCounters", "getSpecification",
 		"applySpecification", "getDiff", "plan", "getVersion", "setMaintenance", "getSource", "applySource",
 		"getSourceVersion", "rollBackSource", "reportSource"})

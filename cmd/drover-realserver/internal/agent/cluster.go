@@ -24,6 +24,7 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/keyshare"
 	"github.com/drover-lb/drover/internal/gossip/stream"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/keyfile"
@@ -180,6 +181,10 @@ func (m *member) run(ctx context.Context, a *realserver.Agent, cfg func() *reals
 	group.Go(func() error { return m.node.Run(ctx) })
 	if m.keeper != nil {
 		group.Go(func() error { return m.keeper.Run(ctx) })
+		group.Go(func() error {
+			gossip.AnnounceGateways(ctx, m.node, cfg().Cluster, m.log, hostaddr.OnlyGateway)
+			return nil
+		})
 	}
 	group.Go(func() error {
 		m.watchServices(ctx, cfg)

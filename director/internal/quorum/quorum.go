@@ -1,0 +1,158 @@
+// Package quorum finds the hosts without which no director would get a lease. Each director announces which votes it can get, and
+// evaluates the announcements of all.
+package quorum
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/election"
+	"github.com/drover-lb/drover/cluster/lease"
+	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
+)
+
+const interval = time.Second
+
+// Options are the dependencies of a [Watcher].
+type Options struct {
+	Settings  *settings.Options
+	Node      *cluster.Node
+	Election  *lease.Keeper
+	Directors func() []string // of this cluster
+	VIPs      func(group string) []netip.Addr
+	Log       *slog.Logger
+}
+
+// Watcher announces and evaluates the votes of a cluster.
+type Watcher struct {
+	o        Options
+	quorums  gossip.Decoded[gossip.Quorum]
+	gateways gossip.Decoded[gossip.Gateways]
+	onsets   problem.Onsets
+	problems atomic.Pointer[[]problem.Problem]
+}
+
+// New returns a Watcher.
+func New(o Options) *Watcher {
+	w := &Watcher{o: o}
+	w.problems.Store(new([]problem.Problem))
+	return w
+}
+
+// Problems returns the result of the last evaluation. Callers must not modify it.
+func (w *Watcher) Problems() []problem.Problem { return *w.problems.Load() }
+
+// Run runs until ctx ends.
+func (w *Watcher) Run(ctx context.Context) {
+	members, stop := w.o.Node.WatchMembers()
+	defer stop()
+	for w.o.Settings.Mode == settings.Lease {
+		var groups []election.Status
+		for _, name := range w.o.Settings.Groups {
+			if st, err := w.o.Election.Status(ctx, name); err == nil && len(w.o.VIPs(name)) > 0 {
+				groups = append(groups, st)
+			}
+		}
+		if err := gossip.Publish(w.o.Node, gossip.QuorumRecord, w.announcement(groups)); err != nil {
+			w.o.Log.Warn("failed to announce the votes of this director", "error", err)
+		}
+		w.problems.Store(new(w.evaluate(groups, time.Now())))
+		select {
+		case <-ctx.Done():
+			return
+		case <-members:
+		case <-time.After(interval):
+		}
+	}
+}
+
+func (w *Watcher) alive(name string) bool {
+	m, ok := w.o.Node.Member(name)
+	return ok && m.State == cluster.Alive
+}
+
+func (w *Watcher) announcement(groups []election.Status) gossip.Quorum {
+	q := gossip.Quorum{Missing: make(map[string]string)}
+	for i := range groups {
+		st, voters := &groups[i], votersOf(groups[i].Voters)
+		maps.Copy(q.Missing, st.Missing)
+		q.Outdated = st.Outdated
+		switch {
+		case st.Alone:
+			q.Alone = append(q.Alone, st.Group)
+		case st.Role == election.Active:
+			q.Leases = append(q.Leases, st.Group)
+		default:
+			continue
+		}
+		for _, name := range voters {
+			if !w.alive(name) { // its grant can last for another lease
+				q.Missing[name] = election.NoResponse
+			}
+		}
+		for _, name := range voters {
+			if needs(st, name, q.Missing) && !slices.Contains(q.Needs, name) {
+				q.Needs = append(q.Needs, name)
+			}
+		}
+	}
+	return q
+}
+
+// needs reports whether the restart of a voter would interrupt the service of a holder, and waiting for missing voters would avoid that.
+func needs(st *election.Status, voter string, missing map[string]string) bool {
+	if st.AloneUntil != 0 && voter != st.Holder {
+		return false
+	}
+	return (st.Alone || HasMajority(st.Voters, func(v string) bool { return v != voter })) &&
+		!HasMajority(st.Voters, func(v string) bool { return v != voter && missing[v] == "" })
+}
+
+func (w *Watcher) evaluate(groups []election.Status, now time.Time) (out []problem.Problem) {
+	f := forecast{alive: w.alive, quorums: recordsOf(w.o.Node, gossip.QuorumRecord, &w.quorums),
+		gateways:  recordsOf(w.o.Node, gossip.GatewaysRecord, &w.gateways),
+		directors: slices.DeleteFunc(slices.Clone(w.o.Directors()), func(name string) bool { return !w.alive(name) })}
+	f.held = func(a netip.Addr) bool {
+		return slices.ContainsFunc(groups, func(st election.Status) bool {
+			return st.Holder == f.holder && slices.Contains(w.o.VIPs(st.Group), a)
+		})
+	}
+	for i := range groups {
+		st := &groups[i]
+		f.holder, f.voters = st.Holder, st.Voters
+		for _, name := range f.directors {
+			if st.Holder == "" && name != w.o.Settings.Name && slices.Contains(f.quorums[name].Alone, st.Group) {
+				out = append(out, problem.WithoutMajority.New(problem.Details{Node: name,
+					Text: name + " serves group " + st.Group + " without a majority", Fix: "run drover status on " + name}))
+			}
+			if f.holder == "" && slices.Contains(f.quorums[name].Leases, st.Group) { // this director gets no answers from the voters
+				f.holder = name
+			}
+		}
+		if f.holder != "" && !st.Alone {
+			out = append(out, slices.DeleteFunc(f.problems(), func(p problem.Problem) bool { return slices.Contains(out, p) })...)
+		}
+	}
+	w.onsets.Mark(out, now)
+	return slices.DeleteFunc(out, func(p problem.Problem) bool { return now.Sub(p.Since) < p.Kind().Grace })
+}
+
+// recordsOf returns a record of each live node.
+func recordsOf[T any](n *cluster.Node, key string, cache *gossip.Decoded[T]) map[string]T {
+	out := make(map[string]T)
+	for _, r := range n.Records(key) {
+		if value, ok := cache.Get(&r); ok && r.State == cluster.Alive {
+			out[r.Node] = value
+		}
+	}
+	cache.Keep(func(name string) bool { _, ok := out[name]; return ok })
+	return out
+}
