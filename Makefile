@@ -17,6 +17,7 @@
 #                   the distributor with haproxy and nginx (only that: make bench-distributor)
 #   make bench-kubernetes  compare 500 Services on 100 nodes with 50 on 10; needs root and micromamba
 #   make bench-connections  compare failovers, promotions and drains with keepalived, with up to a million connections; needs 10 GiB
+#   make bench-availability  compare outages with keepalived when hosts, daemons, disks and networks fail
 #   make bench-buckets  measure packets and listings for several values of conn_tab_bits
 #   make bench-files  check that importers and parsers need at most 15 times the time and memory for a tenfold input
 #   make bench-watching  measure what watching the handshakes of clients adds to each packet; needs root

@@ -1,6 +1,6 @@
 # Measurements. The Makefile includes this file, and describes the targets.
 
-.PHONY: bench bench-distributor bench-files bench-watching bench-kubernetes bench-connections bench-buckets faults
+.PHONY: bench bench-distributor bench-files bench-watching bench-kubernetes bench-connections bench-buckets bench-availability faults
 
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
@@ -37,6 +37,12 @@ bench-connections: newest
 	$(call need,keepalived=keepalived)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \
 	  -exec '$(CURDIR)/cmd/internal/faulttest/bench.sh $(BUILD) "$(SYSTEMS)" "$(SIZES)"' -events $(EVENTS) -lease $(LEASE) $(ARGS)
+
+# ROWS selects events by a regular expression, and SEED repeats a run. ARGS='-rounds 1 -pairs 5' shortens it.
+bench-availability: newest
+	$(call need,keepalived=keepalived ip=iproute2 dmsetup=dmsetup mkfs.ext4=e2fsprogs losetup=mount)
+	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \
+	  -exec '$(CURDIR)/cmd/internal/faulttest/availability.sh $(BUILD)' -seed $(SEED) -rows '$(ROWS)' $(ARGS)
 
 bench-buckets: newest
 	$(call need,ipvsadm=ipvsadm)

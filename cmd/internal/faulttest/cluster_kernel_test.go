@@ -81,6 +81,9 @@ type shape struct {
 	// the hosts here do not get.
 	longestLease time.Duration
 	persistent   bool // there is a persistent service
+	keeps        bool // without_majority: keep
+	agentsDrain  bool // when they stop
+	noSpares     bool // two directors and three servers are enough
 	fillers      []filler
 }
 
@@ -198,6 +201,9 @@ func (c *cluster) build() {
 	c.must(os.MkdirAll("/etc/drover", 0o755))
 	var machines []topology.Host
 	for i, name := range []string{"d1", "d2", "d3", "d4", "d5", "web1", "web2", "web3", "web4", "client", "observer"} {
+		if c.noSpares && slices.Contains([]string{"d3", "d4", "d5", "web4"}, name) {
+			continue
+		}
 		address := netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
 		address6 := netip.MustParseAddr(fmt.Sprint("fd00::", i+1))
 		cable := topology.Interface{Network: "lan", Addresses: []netip.Prefix{netip.PrefixFrom(address, 16), netip.PrefixFrom(address6, 64)}}

@@ -270,11 +270,9 @@ func (b *benchmark) usage() (cpu time.Duration, residentMiB int) {
 		if h.daemon == nil || h.stopping {
 			continue
 		}
-		processes, err := os.ReadFile(filepath.Join(h.cgroup.Name(), "cgroup.procs"))
-		b.must(err)
 		kib := 0
-		for pid := range strings.FieldsSeq(string(processes)) {
-			kib += b.readNumber("/proc/"+pid+"/status", "VmHWM:")
+		for _, pid := range h.processes() {
+			kib += b.readNumber(fmt.Sprintf("/proc/%d/status", pid), "VmHWM:")
 		}
 		residentMiB = max(residentMiB, kib>>10)
 	}

@@ -93,6 +93,9 @@ func (h *host) program() string {
 // configure writes the file of the daemon, with the voters that the cluster should have.
 func (h *host) configure() {
 	text := fmt.Sprintf("pool: [web, %s]\ndrain: 0s\n", h.name)
+	if h.c.agentsDrain {
+		text = "pool: web\n"
+	}
 	if h.director {
 		text = fmt.Sprintf("director: {interface: eth0, socket: %s}\n", h.path("socket"))
 	}
@@ -104,6 +107,9 @@ func (h *host) configure() {
 	text += fmt.Sprintf("  mode: %s\n  lease: %s\n  groups: [%s]\n", h.c.mode, h.c.lease, strings.Join(h.c.groups, ", "))
 	if h.director {
 		text += fmt.Sprintf("  longest_lease: %s\n", h.c.longestLease)
+	}
+	if h.director && h.c.keeps {
+		text += "  without_majority: keep\n"
 	}
 	if h.preempts {
 		text += "  priority: 200\n  preempt: true\n"
@@ -131,6 +137,7 @@ func (h *host) powerOn() {
 		}
 		return errors.Join(
 			shortenRetransmissions(),
+			h.c.routeToCrowd(),
 			os.WriteFile("/run/boot_id", []byte(rand.Text()+"\n"), 0o444),
 			unix.Mount("/run/boot_id", "/proc/sys/kernel/random/boot_id", "", unix.MS_BIND, ""),
 			unix.Mount(h.path("etc"), "/etc/drover", "", unix.MS_BIND, ""),
@@ -163,8 +170,9 @@ func (h *host) powerOff() {
 	if len(h.nodes) > 1 {
 		// With a local real server in IPVS, the kernel can keep references to the interface, whose removal then waits forever.
 		h.c.must(h.c.world.Cut(h.machine.Name, ""))
-		h.c.must(h.withIPVS(h.c.ctx, func(conn *ipvs.Client) error {
-			return errors.Join(conn.Apply(h.c.ctx, []ipvs.Command{ipvs.Flush()})...)
+		ctx := context.WithoutCancel(h.c.ctx)
+		h.c.must(h.withIPVS(ctx, func(conn *ipvs.Client) error {
+			return errors.Join(conn.Apply(ctx, []ipvs.Command{ipvs.Flush()})...)
 		}))
 	}
 	h.c.must(h.c.world.PowerOff(h.machine.Name))

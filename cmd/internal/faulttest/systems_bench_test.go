@@ -143,10 +143,14 @@ vrrp_instance VI {
 func (k keepalived) boot(h *host) {
 	k.configure(h, netip.Addr{})
 	h.powerOn()
+	h.startKeepalived("keepalived")
+}
+
+func (h *host) startKeepalived(program string) {
 	h.setSysctls(map[string]string{"vs/sync_refresh_period": "10", "vs/sync_retries": "3"})
 	h.setSysctls(map[string]string{"vs/sync_threshold": "0 0"})
 	// By default, a stop removes the services before the VIP, which resets busy connections.
-	h.run(exec.Command("keepalived", "--dont-release-ipvs", "--dont-fork", "--log-console", "--no-syslog",
+	h.run(exec.Command(program, "--dont-release-ipvs", "--dont-fork", "--log-console", "--no-syslog",
 		"--use-file", h.path("etc/keepalived.conf")))
 }
 

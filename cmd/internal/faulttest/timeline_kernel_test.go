@@ -16,6 +16,7 @@ import (
 // timeline merges faults, commands and the logs of all daemons.
 type timeline struct {
 	start time.Duration
+	stall sync.RWMutex // while it is locked, nobody reads the output of processes
 
 	mu     sync.Mutex // guards the following fields
 	lines  []string
@@ -74,6 +75,8 @@ func (w *logWriter) Write(b []byte) (int, error) {
 	if w.running != nil {
 		w.running()
 	}
+	w.timeline.stall.RLock()
+	defer w.timeline.stall.RUnlock()
 	w.partial = append(w.partial, b...)
 	for {
 		line, rest, ok := bytes.Cut(w.partial, []byte("\n"))

@@ -107,7 +107,7 @@ func (c *cluster) watchARP(vip string, interval time.Duration) {
 				return
 			}
 			c.log.logf("arp", "replies for %s from %v", vip, replied)
-			if len(replied) > 1 && c.mode == leaseMode || slices.ContainsFunc(replied, func(h *host) bool { return !h.director }) {
+			if len(replied) > 1 && c.mode == leaseMode && !c.keeps || slices.ContainsFunc(replied, func(h *host) bool { return !h.director }) {
 				c.t.Errorf("at %.2f, %v replied to one ARP request for %s", c.log.now().Seconds(), replied, vip)
 			}
 		})

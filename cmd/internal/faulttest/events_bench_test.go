@@ -1,0 +1,151 @@
+//go:build kernel && bench
+
+package faulttest
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// faultLength exceeds the times after which VRRP fails over, and a VIP expires.
+const faultLength = 6 * time.Second
+
+// event is a row of the comparison with keepalived. Its faults last for faultLength after inject has returned, and stopped daemons
+// start then.
+type event struct {
+	name, site string
+	inject     func(*site)
+	prepare    func(*site) // see newSite
+	brief      bool        // it is over when inject returns
+	overlaps   bool        // it can be combined with others on the dedicated site
+	// allowed is how much longer than with keepalived the outage may be; 0: a second.
+	allowed time.Duration
+}
+
+// byDesign is allowed where only a weaker guarantee could avoid the outage.
+const byDesign = time.Hour
+
+var availabilityEvents = []event{
+	{name: "holder-loses-power", site: quickStart, overlaps: true, inject: func(s *site) { s.active.powerOff() }},
+	{name: "holder-cut-off", site: floating, overlaps: true, inject: func(s *site) { s.drop(100, s.active) }},
+	{name: "holder-hangs", site: quickStart, overlaps: true, inject: func(s *site) { s.freezeDaemons(s.active) }},
+	{name: "holder-killed", site: dedicated, overlaps: true, inject: func(s *site) { s.killDaemons(s.active) }},
+	{name: "directors-restart", site: dedicated, overlaps: true, brief: true, inject: func(s *site) { s.restartDaemons(s.directors()...) }},
+	{name: "directors-killed", site: dedicated, allowed: byDesign, inject: func(s *site) { s.killDaemons(s.directors()...) }},
+	{name: "standalone-hangs", site: standalone, inject: func(s *site) { s.freezeDaemons(s.active) }},
+	{name: "standalone-killed", site: standalone, inject: func(s *site) { s.killDaemons(s.active) }},
+	{name: "last-director-restarts", site: floating, prepare: allowLongLeases, brief: true, inject: func(s *site) {
+		s.stallAll(1, 300*time.Millisecond)
+		s.stopDaemons(s.standby)
+		time.Sleep(2 * time.Second)
+		s.restartDaemons(s.active)
+		s.awaitHolder(s.active)
+	}},
+	{name: "failover-after-stalls", site: floating, prepare: allowLongLeases, allowed: byDesign, inject: func(s *site) {
+		s.stallAll(2, 2*time.Second)
+		s.active.powerOff()
+	}},
+
+	{name: "other-voters-stop", site: floating, overlaps: true, inject: func(s *site) { s.stopDaemons(s.standby, s.witness) }},
+	{name: "port-blocked-on-holder", site: dedicated, overlaps: true, inject: func(s *site) { s.blockCluster(s.active) }},
+	{name: "port-blocked-on-all", site: quickStart, overlaps: true, inject: func(s *site) { s.blockCluster(s.machines...) }},
+	{name: "failover-with-witness-behind-vip", site: floating, allowed: byDesign, inject: func(s *site) {
+		s.shell("cd /proc/sys/net/ipv4; echo 1 >ip_forward; for f in conf/*/send_redirects; do echo 0 >$f; done", s.directors()...)
+		s.shell(fmt.Sprintf("ip route add %s via %s", s.standby.address, vip), s.witness)
+		s.repairs = append(s.repairs, func() { s.shell("ip route flush via "+vip, s.witness) })
+		s.active.powerOff()
+	}},
+	{name: "switch-pauses", site: floating, overlaps: true, brief: true, inject: func(s *site) {
+		s.briefly(600*time.Millisecond, func() { s.drop(100, s.machines...) })
+	}},
+	{name: "switch-fails", site: dedicated, inject: func(s *site) { s.drop(100, s.machines...) }},
+	{name: "conntrack-full", site: dedicated, inject: func(s *site) {
+		s.shell("tc qdisc replace dev eth0 clsact; tc filter add dev eth0 ingress pref 99 protocol ip flower action ct commit", s.directors()...)
+		time.Sleep(2 * time.Second)
+		s.limitTable("netfilter/nf_conntrack_max")
+	}},
+	{name: "neighbours-full", site: dedicated, overlaps: true, inject: func(s *site) { s.limitTable("ipv4/neigh/default/gc_thresh3") }},
+	{name: "clock-steps", site: quickStart, overlaps: true, inject: func(s *site) {
+		s.stepClock(time.Hour)
+		s.repairs = append(s.repairs, func() { s.stepClock(-time.Hour) })
+	}},
+
+	{name: "swapped-out", site: floating, prepare: (*site).addSwap, brief: true, inject: (*site).swapOut},
+	{name: "storage-stalls", site: floating, prepare: (*site).shareStorage, inject: (*site).stallStorage},
+	{name: "failover-with-stalled-storage", site: floating, prepare: (*site).shareStorage, inject: func(s *site) {
+		s.stallStorage()
+		time.Sleep(2 * time.Second)
+		s.drop(100, s.active)
+	}},
+	{name: "failover-with-full-disks", site: floating, overlaps: true, inject: func(s *site) {
+		for _, h := range s.machines {
+			h.fillDisk()
+		}
+		s.drop(100, s.active)
+	}},
+	{name: "failover-with-blocked-logs", site: floating, inject: func(s *site) {
+		s.blockLogs()
+		s.drop(100, s.active)
+	}},
+	{name: "failback-to-full-disk", site: floating, inject: func(s *site) { s.failBack(s.active.fillDisk) }},
+	{name: "failback-to-read-only-disk", site: floating, inject: func(s *site) {
+		s.failBack(func() { s.must(unix.Mount("", s.active.path("disk"), "", unix.MS_REMOUNT|unix.MS_RDONLY, "")) })
+	}},
+
+	{name: "agents-killed", site: quickStart, overlaps: true, inject: func(s *site) { s.killDaemons(s.servers()...) }},
+	{name: "agents-restart-in-turn", site: quickStart, brief: true, inject: func(s *site) {
+		for _, h := range s.servers() {
+			if s.restartDaemons(h); s.hasAgents() {
+				h.awaitReady()
+			}
+		}
+	}},
+	{name: "agents-restart-at-once", site: dedicated, brief: true, allowed: 2 * time.Second,
+		inject: func(s *site) { s.restartDaemons(s.servers()...) }},
+	{name: "directors-restart-without-agents", site: dedicated, inject: func(s *site) {
+		s.blockCluster(s.servers()...)
+		s.restartDaemons(s.directors()...)
+	}},
+	{name: "applications-restart-in-turn", site: dedicated, brief: true, inject: func(s *site) {
+		for i := range 3 * len(s.backends) {
+			s.restartApps(s.backends[i%len(s.backends)])
+			time.Sleep(2 * time.Second)
+		}
+	}},
+	{name: "applications-restart-at-once", site: dedicated, brief: true, inject: func(s *site) { s.restartApps(s.backends...) }},
+}
+
+func allowLongLeases(s *site) { s.longestLease = 10 * time.Second }
+
+// stallAll freezes all daemons a number of times, which lengthens the leases.
+func (s *site) stallAll(times int, d time.Duration) {
+	for range times {
+		s.briefly(d, func() { s.freezeDaemons(s.members...) })
+		time.Sleep(time.Second)
+	}
+}
+
+func (s *site) awaitHolder(h *host) {
+	since := s.log.now() + 200*time.Millisecond // for the request in progress
+	s.await("the VIP on "+h.name, func(context.Context) error {
+		if s.watches[vip].state().at < since || s.holder(vip) != h {
+			return fmt.Errorf("%v has it", s.holder(vip))
+		}
+		return nil
+	})
+}
+
+// failBack restarts the holder with a broken disk, so that it misses a takeover. Then its successor fails.
+func (s *site) failBack(breakDisk func()) {
+	s.stopDaemons(s.active)
+	s.active.awaitExit()
+	s.awaitHolder(s.standby)
+	breakDisk()
+	time.Sleep(time.Second)
+	s.startDaemons(s.active)
+	time.Sleep(3 * time.Second)
+	s.standby.powerOff()
+}

@@ -1,0 +1,257 @@
+//go:build kernel && bench
+
+package faulttest
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// The kinds of sites.
+const (
+	quickStart = "three machines"
+	dedicated  = "dedicated"
+	floating   = "floating"
+	standalone = "standalone"
+)
+
+var siteLayouts = map[string]layout{
+	quickStart: {directors: 2, servers: 1, votingAgents: 1, shared: true},
+	dedicated:  {directors: 2, servers: 3, votingAgents: 1},
+	floating:   {directors: 2, servers: 1, votingAgents: 1},
+	standalone: {directors: 1, servers: 2},
+}
+
+// site runs Drover or keepalived, with default timers and equal checks. With keepalived, real servers and the witness have no daemon.
+type site struct {
+	*cluster
+	kind       string
+	keepalived string // the program; "" with Drover
+	machines   []*host
+	backends   []*host // that run the application
+	apps       map[*host]net.Listener
+
+	active, standby, witness *host // before the first event
+}
+
+// newSite starts a site. It calls prepare, unless that is nil, before any host boots. Leases grow to at most a second: all hosts share
+// one CPU, so each start of a daemon is a stall of all others, after which long leases would hide most faults.
+func newSite(t *testing.T, kind string, prepare func(*site)) *site {
+	c := newNetwork(t, shape{layout: siteLayouts[kind], mode: leaseMode, lease: "default", groups: []string{"default"},
+		longestLease: time.Second, keeps: *system == "keep", agentsDrain: true, noSpares: true})
+	s := &site{cluster: c, kind: kind, apps: make(map[*host]net.Listener)}
+	if *system == "keepalived" {
+		c.mode, s.keepalived = priorityMode, "/usr/sbin/keepalived"
+	}
+	for i := range c.layout.directors + c.layout.servers {
+		s.machines = append(s.machines, c.takeSpare(i < c.layout.directors))
+	}
+	c.voters, s.witness, s.backends = s.machines[:c.layout.directors+c.votingAgents], s.machines[c.layout.directors], c.servers()
+	if kind == floating {
+		s.backends = c.directors()
+	}
+	if prepare != nil {
+		prepare(s)
+	}
+	c.watchARP(vip, 100*time.Millisecond)
+	s.bootAll()
+	t.Cleanup(func() {
+		s.undo()
+		s.killDaemons(s.members...)
+		for _, h := range s.machines {
+			h.powerOff()
+		}
+	})
+	if s.keepalived == "" && kind != standalone {
+		s.must(os.WriteFile(s.machines[0].path("site.yaml"), []byte(s.specification()), 0o600))
+		s.machines[0].insist("apply", "-f", s.machines[0].path("site.yaml"))
+	}
+	s.await("all real servers", s.checkServers)
+	return s
+}
+
+func (s *site) bootAll() {
+	key := s.newKey()
+	for _, h := range s.machines {
+		s.must(os.WriteFile(h.path("etc/cluster.key"), key, 0o600))
+		if h.server() != nil && s.kind != floating && !s.hasAgents() {
+			h.bootWithoutAgent()
+		} else {
+			h.powerOn()
+		}
+	}
+	for _, h := range s.members {
+		switch {
+		case s.keepalived != "":
+			s.must(os.WriteFile(h.path("etc/keepalived.conf"), []byte(s.keepalivedFile(h.nodes[0])), 0o644))
+		case s.kind == standalone:
+			text := fmt.Sprintf("director: {interface: eth0, socket: %s}\n%s", h.path("socket"), s.specification())
+			s.must(os.WriteFile(h.path("etc/director.yaml"), []byte(text), 0o644))
+		default:
+			h.configure()
+		}
+	}
+	s.startApps(s.backends...)
+	s.startDaemons(s.members...)
+}
+
+func (s *site) hasAgents() bool { return s.keepalived == "" && s.kind != standalone }
+
+func (s *site) specification() string {
+	servers := "pool: web"
+	switch s.kind {
+	case floating:
+		return "vips: [" + vip + "]\nservices: []\n"
+	case standalone:
+		servers = fmt.Sprintf("real_servers: [%s, %s]", s.backends[0].address, s.backends[1].address)
+	}
+	return fmt.Sprintf("vips: [%s]\nservices: [{name: web, address: %[1]s, port: %d, scheduler: rr, checks: tcp, %s}]\n",
+		vip, crowdPort, servers)
+}
+
+func (s *site) keepalivedFile(h *host) string {
+	text := fmt.Sprintf("vrrp_instance VI {\n nopreempt\n interface eth0\n virtual_router_id 51\n priority %d\n",
+		150-20*slices.Index(s.machines, h))
+	text += " virtual_ipaddress {\n  " + vip + "\n }\n}\n"
+	if s.kind == floating {
+		return text
+	}
+	text += fmt.Sprintf("virtual_server %s %d {\n delay_loop 1\n lb_algo rr\n lb_kind DR\n protocol TCP\n", vip, crowdPort)
+	for _, b := range s.backends {
+		text += fmt.Sprintf(" real_server %s %d {\n", b.address, crowdPort)
+		text += "  TCP_CHECK {\n   connect_timeout 1\n   retry 2\n   delay_before_retry 0.2\n  }\n }\n"
+	}
+	return "global_defs {\n lvs_sync_daemon eth0 VI id 51\n}\n" + text + "}\n"
+}
+
+// checkServers returns an error unless one director serves with all real servers. It records the roles.
+func (s *site) checkServers(ctx context.Context) error {
+	replied := s.watches[vip].state().replied
+	if len(replied) != 1 {
+		return fmt.Errorf("%v answer for the VIP", replied)
+	}
+	s.active = replied[0]
+	for _, h := range s.directors() {
+		if h != s.active {
+			s.standby = h
+		}
+	}
+	if t, err := s.active.table(ctx); s.kind != floating && len(t.weights(crowdPort)) < len(s.backends) {
+		return fmt.Errorf("%s only uses %v (%v)", s.active, t.weights(crowdPort), err)
+	}
+	return nil
+}
+
+// startDaemons starts those that do not run, each as soon as its predecessor has exited.
+func (s *site) startDaemons(hosts ...*host) {
+	s.await("the end of the daemons", func(context.Context) (err error) {
+		for _, h := range hosts {
+			if h.stopping && h.daemon.Ended() {
+				h.awaitExit()
+			}
+			switch {
+			case h.stopping:
+				err = fmt.Errorf("%s is stopping", h)
+			case h.daemon != nil || !h.machine.On():
+			case h.director && s.keepalived != "":
+				h.setSysctls(map[string]string{"vs/backup_only": "1"})
+				h.startKeepalived(s.keepalived)
+			case h.director || s.hasAgents():
+				h.start()
+			}
+		}
+		return err
+	})
+}
+
+func (s *site) stopDaemons(hosts ...*host) {
+	for _, h := range hosts {
+		if !h.stopping {
+			h.stop()
+		}
+	}
+	s.signalDaemons(syscall.SIGCONT, hosts...)
+}
+
+func (s *site) restartDaemons(hosts ...*host) {
+	s.stopDaemons(hosts...)
+	s.startDaemons(hosts...)
+}
+
+func (s *site) killDaemons(hosts ...*host) {
+	s.signalDaemons(syscall.SIGSTOP, hosts...) // the processes of keepalived react to each other's end
+	for _, h := range hosts {
+		h.stopping = h.daemon != nil
+		s.signalDaemons(syscall.SIGKILL, h)
+		h.kill()
+	}
+}
+
+func (s *site) freezeDaemons(hosts ...*host) {
+	s.signalDaemons(syscall.SIGSTOP, hosts...)
+	s.repairs = append(s.repairs, func() { s.signalDaemons(syscall.SIGCONT, hosts...) })
+}
+
+// signalDaemons signals all processes of daemons.
+func (s *site) signalDaemons(signal syscall.Signal, hosts ...*host) {
+	for _, h := range hosts {
+		for _, pid := range h.processes() {
+			_ = syscall.Kill(pid, signal) // it may have exited
+		}
+	}
+}
+
+// processes returns the daemon and its children.
+func (h *host) processes() (pids []int) {
+	list, err := os.ReadFile(filepath.Join(h.cgroup.Name(), "cgroup.procs"))
+	h.c.must(err)
+	for word := range strings.FieldsSeq(string(list)) {
+		if pid, _ := strconv.Atoi(word); pid > 0 {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+func (s *site) startApps(hosts ...*host) {
+	for _, h := range hosts {
+		s.apps[h] = h.serveCrowd()
+	}
+}
+
+// restartApps stops the application for a second, without a drain.
+func (s *site) restartApps(hosts ...*host) {
+	for _, h := range hosts {
+		s.must(s.apps[h].Close())
+	}
+	time.Sleep(time.Second)
+	s.startApps(hosts...)
+}
+
+// undo ends the faults, except that daemons and hosts stay off.
+func (s *site) undo() {
+	repairs := s.repairs
+	s.repairs = nil
+	for _, repair := range repairs {
+		repair()
+	}
+}
+
+// briefly injects a fault for a time.
+func (s *site) briefly(d time.Duration, inject func()) {
+	earlier := s.repairs
+	s.repairs = nil
+	inject()
+	time.Sleep(d)
+	s.undo()
+	s.repairs = earlier
+}
