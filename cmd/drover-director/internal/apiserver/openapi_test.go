@@ -64,6 +64,7 @@ func TestOpenAPI(t *testing.T) {
 	c.Send("POST /v1/handover", "{}", 422)
 	c.Send("POST /v1/keys", `{"op": "list"}`, 422)
 	c.Send("GET /v1/doctor?node=other", "", 404)
-	c.Complete("GET /v1/doctor",
+	c.Send("POST /v1/alone", `{"seconds": 60}`, 409)
+	c.Complete("GET /v1/doctor", "POST /v1/alone",
 		"POST /v1/handover", "POST /v1/keys", "POST /v1/voters/force", "POST /v1/tickets", "POST /v1/notify/test")
 }
