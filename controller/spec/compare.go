@@ -134,10 +134,12 @@ func added(lines []string) []string {
 // compareService only formats the parts that differ, because that takes much longer than comparing them.
 func compareService(old, next *Service) (lines []string) {
 	a, b := *old, *next
-	a.RealServers, b.RealServers = nil, nil
+	a.RealServers, b.RealServers, a.DrainedMembers, b.DrainedMembers = nil, nil, nil, nil
 	if !a.Equal(&b) {
-		lines = appendDifferences(nil, next.Name+": ", "checks of "+next.Name, old.settings(old), next.settings(next))
+		lines = appendDifferences(nil, next.Name+": ", "checks of "+next.Name, a.settings(old), b.settings(next))
 	}
+	lines = appendDifferences(lines, next.Name+": real server: ", "drained members of "+next.Name,
+		old.drainedMemberLines(DrainPolicy{}), next.drainedMemberLines(DrainPolicy{}))
 	a.RealServers, b.RealServers = old.RealServers, next.RealServers
 	if a.Port == b.Port {
 		a.RealServers, b.RealServers = listdiff.Trim(a.RealServers, b.RealServers)

@@ -197,7 +197,7 @@ func (w *writer) service(s *Service) {
 		field("drain: {%s}", strings.Join(f, ", "))
 	}
 	if len(s.DrainedMembers) > 0 {
-		field("drained_members: %s", s.formatDrainedMembers())
+		field("drained_members: [%s]", strings.Join(s.drainedMemberLines(s.Drain), ", "))
 	}
 	if s.Adaptive.On {
 		field("adaptive: %s", s.Adaptive.text())

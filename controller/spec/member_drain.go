@@ -63,10 +63,10 @@ func (s *serviceReader) drainedMembers() {
 	}
 }
 
-func (s *Service) formatDrainedMembers() string {
-	list := make([]string, len(s.DrainedMembers))
-	for i, m := range s.DrainedMembers {
-		list[i] = fmt.Sprintf("{name: %s, drain: %s}", scalar(m.Name), m.Drain.text(s.Drain))
+// drainedMemberLines formats each drained member with the options that differ from def.
+func (s *Service) drainedMemberLines(def DrainPolicy) (lines []string) {
+	for _, m := range s.DrainedMembers {
+		lines = append(lines, fmt.Sprintf("{name: %s, drain: %s}", scalar(m.Name), m.Drain.text(def)))
 	}
-	return "[" + strings.Join(list, ", ") + "]"
+	return lines
 }
