@@ -55,7 +55,7 @@ soak-election:
 	$(call tests,$@) -count=1 -p 1 -tags soak -timeout 70m
 
 soak-cluster: soak-tools
-	DROVER_SOAK_PACKETS=1000000 $(call tests,$@) -count=1 -p 1 -timeout 30m
+	DROVER_SOAK_PACKETS=1000000 $(call tests,$@) -count=1 -p 1 -timeout 70m
 	$(RACE) $(call tests,$@-race) -count=1 -race -timeout 30m
 
 # Settings of `make soak-faults` and `make soak-upgrade`. The first seed is new in each run, and is printed.

@@ -14,6 +14,8 @@ const (
 	forgottenKey = "_forgotten"
 	// unseenVersions is added to the last known version of a node, because others may have received later ones.
 	unseenVersions = 1 << 20
+	// forgetLife is how long the tombstones of a forgotten node are replicated. Nodes then reject its records for [forgottenFor].
+	forgetLife = 10 * time.Minute
 )
 
 // ErrAlive means that a node cannot be forgotten, because it is running.
@@ -21,13 +23,13 @@ var ErrAlive = errors.New("the node is alive")
 
 // Retract removes one record of a node that is not alive, on all nodes.
 func (n *Node) Retract(name, key string) error {
-	return n.overrideRecords(name, func(tombstone entry) { n.overrideLocked(recordID{name, key}, tombstone) })
+	return n.overrideRecords(name, tombstoneLife, func(tombstone entry) { n.overrideLocked(recordID{name, key}, tombstone) })
 }
 
 // Forget removes a node that is not alive from the members of all nodes, with its records. Nodes of earlier releases remove the records,
 // and list it as having left.
 func (n *Node) Forget(name string) error {
-	return n.overrideRecords(name, func(tombstone entry) {
+	return n.overrideRecords(name, forgetLife, func(tombstone entry) {
 		start := tombstone.version.Epoch
 		if m := n.members[name]; m != nil {
 			start = m.Start
@@ -39,7 +41,7 @@ func (n *Node) Forget(name string) error {
 }
 
 // overrideRecords calls change with mu held, and with a tombstone that is later than all records of a node.
-func (n *Node) overrideRecords(name string, change func(tombstone entry)) error {
+func (n *Node) overrideRecords(name string, life time.Duration, change func(tombstone entry)) error {
 	defer n.onMembers.notify()
 	defer n.onRecords.notify()
 	n.mu.Lock()
@@ -48,7 +50,7 @@ func (n *Node) overrideRecords(name string, change func(tombstone entry)) error 
 	if name == n.opt.Name || m != nil && m.State == Alive {
 		return ErrAlive
 	}
-	tombstone := entry{removed: true, expires: n.opt.now().Add(forgottenFor).Unix()}
+	tombstone := entry{removed: true, expires: n.opt.now().Add(life).Unix()}
 	if m != nil {
 		tombstone.version.Epoch = m.Start
 	}
@@ -76,6 +78,9 @@ func (n *Node) applyForgottenLocked(name string) (changed bool) {
 	tombstone, forgotten := n.records.m[recordID{name, forgottenKey}]
 	m := n.members[name]
 	if !forgotten || m != nil && (m.State == Alive || m.Start > tombstone.version.Epoch) {
+		return false
+	}
+	if m == nil && n.records.count[name] == 1 { // saves a search for each tombstone when this node joins
 		return false
 	}
 	returned := false

@@ -33,7 +33,7 @@ func TestForgetLeavesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		until(t, time.Minute, "a forgets it", func() bool { return members(a) == "a alive, b alive" && a.Removed("gone", "k") })
-		time.Sleep(forgottenFor + time.Minute)
+		time.Sleep(forgetLife + time.Minute)
 		for _, n := range []*Node{a.Node, b.Node} {
 			n.mu.Lock()
 			if len(n.records.m)+len(n.gone) > 0 {

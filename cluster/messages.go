@@ -272,18 +272,26 @@ func (n *Node) Records(keys ...string) []Record {
 		if e.removed || id.key[0] == '_' || len(keys) > 0 && !slices.Contains(keys, id.key) {
 			continue
 		}
-		r := Record{Node: id.node, Key: id.key, Value: e.value, Version: e.version, State: Failed}
-		if m := n.members[id.node]; m != nil {
-			r.State = m.State
-		} else if id.node == n.opt.Name {
-			r.State = Alive // before Run
-		} else if left, ok := n.records.m[recordID{id.node, leavingKey}]; ok && !left.removed && left.version.Epoch >= e.version.Epoch {
-			r.State = Left // before this node started
-		}
-		out = append(out, r)
+		out = append(out, Record{Node: id.node, Key: id.key, Value: e.value, Version: e.version, State: n.stateLocked(id.node, e.version)})
 	}
 	slices.SortFunc(out, func(a, b Record) int { return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Key, b.Key)) })
 	return out
+}
+
+// stateLocked returns the state of the process that has published a version of a record. The members may lack its node, or still have
+// an earlier process with that name.
+func (n *Node) stateLocked(name string, v Version) State {
+	m := n.members[name]
+	switch {
+	case m != nil && m.State != Left:
+		return m.State
+	case name == n.opt.Name:
+		return Alive // before Run
+	}
+	if left, ok := n.records.m[recordID{name, leavingKey}]; ok && !left.removed && left.version.Epoch >= v.Epoch {
+		return Left
+	}
+	return Failed
 }
 
 // WatchRecords returns a channel of capacity one that receives a value initially, and each time the result of Records for the same keys may

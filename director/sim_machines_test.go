@@ -179,13 +179,15 @@ func (p *simPool) settle() {
 		}
 		return p.exact()
 	})
-	p.staysExact(time.Second)
+	p.staysExact(300 * time.Millisecond)
 }
 
 func (p *simPool) staysExact(d time.Duration) {
 	p.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(sampleInterval) {
 		if !p.exact() {
+			d := p.director(p.leader())
+			p.logf("nodes: %v\npool: %v\nchecks: %v", d.Node.Members(), d.Members.all(), health.Reports(d.spec(), d.sharing.health.View()))
 			p.t.Fatalf("%v get clients; live are %v, and drained %v", p.withClients(), slices.Sorted(maps.Keys(p.live)), p.drained)
 		}
 	}

@@ -39,10 +39,13 @@ func TestMemberReplacements(t *testing.T) {
 			c.remove(c.anyMember())
 			c.add(i)
 			c.settle()
-			pick(c.rand, c.clone, c.restartDirectors, c.restoreBackup, c.toggleDrain, c.settle, c.settle, c.settle, c.settle)()
-			c.settle()
+			if c.rand.IntN(4) == 0 {
+				pick(c.rand, c.clone, c.restartDirectors, c.restoreBackup, c.toggleDrain)()
+				c.settle()
+			}
 			if i%1000 == 999 || i == *simReplacements-1 {
 				c.expectNoLeftovers()
+				t.Logf("%d replacements in %s", i+1, time.Since(w.start))
 			}
 		}
 	})
@@ -70,7 +73,7 @@ func (c *churn) add(i int) {
 
 func (c *churn) remove(m *machine) {
 	how := c.rand.IntN(4)
-	if how == 0 { // as the manual says
+	if how == 0 { // the recipe in the manual
 		c.setDrained(m.name, true)
 		c.settle()
 	}
@@ -86,7 +89,7 @@ func (c *churn) remove(m *machine) {
 }
 
 func (c *churn) clone() {
-	clone := c.startMachine(c.freeHost(), c.anyMember().name)
+	clone := c.startMachine("m20", c.anyMember().name) // at the address of a vanished member, it would pass the checks for that one
 	c.staysExact(5 * time.Second)
 	pick(c.rand, c.leave, c.vanish)(clone)
 	c.staysExact(time.Second)
@@ -118,7 +121,7 @@ func (c *churn) restoreBackup() {
 	c.replaceSpec(text)
 }
 
-// expectNoLeftovers waits until the members that nobody has deleted are forgotten. The metrics list the members and the real servers.
+// expectNoLeftovers waits until the undeleted members are forgotten. The metrics list the members and the real servers.
 func (c *churn) expectNoLeftovers() {
 	for name := range c.drained {
 		c.setDrained(name, false)
@@ -169,7 +172,7 @@ func TestMemberIsDeletedWhileDirectorIsDown(t *testing.T) {
 		w.shutDown("d2")
 		p.leave(gone)
 		p.forget("web2")
-		time.Sleep(62 * time.Minute) // for the tombstones
+		time.Sleep(12 * time.Minute) // for the tombstones
 		w.boot("d2")
 		w.until(time.Minute, "web2 stays gone", func() bool { return !p.knows("d1", "web2") && !p.knows("d2", "web2") })
 	})

@@ -56,7 +56,7 @@ func Open(path string, node *cluster.Node, log *slog.Logger) *Memory {
 	return m
 }
 
-// Update sets the members that the gossip knows, by name. records are those of all agents. It does not wait for the disk.
+// Update sets the members that the gossip knows, by name. records has the records of all agents. It does not wait for the disk.
 func (m *Memory) Update(current map[string]gossip.Agent, records []cluster.Record) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,7 +72,7 @@ func (m *Memory) Update(current map[string]gossip.Agent, records []cluster.Recor
 	}
 }
 
-// dropOutdated removes the remembered members of which the gossip has news. The caller must hold mu.
+// dropOutdated removes the remembered members that the gossip knows or has replaced. The caller must hold mu.
 func (m *Memory) dropOutdated(records []cluster.Record) {
 	taken := make(map[netip.Addr]bool)
 	for _, r := range records {
