@@ -43,3 +43,20 @@ func TestForgetLeavesNothing(t *testing.T) {
 		}
 	})
 }
+
+// A name that was forgotten twice has two tombstones in transit. Its next node must not renew them like its own records.
+func TestForgottenTombstoneIsNotRenewed(t *testing.T) {
+	n, err := New(options("a"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := recordID{"a", forgottenKey}
+	for epoch := range uint64(2) {
+		tombstone := n.tombstone()
+		tombstone.version.Epoch = epoch
+		n.mergeState(appendRecord([]byte{stateFormat}, id, tombstone), false)
+	}
+	if got := n.records.m[id].version; got.Epoch >= n.start {
+		t.Errorf("the tombstone has the version %v of this process", got)
+	}
+}

@@ -217,6 +217,9 @@ func (n *Node) raiseLocked(seen uint64) {
 // reclaimLocked processes a record of this node that another node has sent. This node is authoritative for its own records, so it removes
 // records from before its restart that it no longer has.
 func (n *Node) reclaimLocked(id recordID, e entry, now time.Time) bool {
+	if id.key == forgottenKey { // renewing it would remove the records of this process
+		return false
+	}
 	own, ok := n.records.m[id]
 	if ok && e.compare(own) <= 0 || n.mutedLocked() != nil || e.removed && e.expires <= now.Unix() {
 		return false
