@@ -134,7 +134,8 @@ func (r *rig) startServers(ctx context.Context, o options) ([]string, error) {
 	if err := os.WriteFile(file, []byte(back), 0o644); err != nil {
 		return nil, err
 	}
-	if r.back, err = r.start([]string{o.nginx[0], "-p", r.dir, "-e", filepath.Join(r.dir, "back.log"), "-c", file}, nil, 0); err != nil {
+	r.back, err = r.start([]string{o.nginx[0], "-p", r.dir, "-e", filepath.Join(r.dir, "back.log"), "-c", file}, nil, 0)
+	if err != nil {
 		return nil, err
 	}
 	g, app := r.generator, strconv.Itoa(ports[0])

@@ -11,9 +11,11 @@ import (
 func TestDefaultsAndTLSInTCPMode(t *testing.T) {
 	const secure = "bind :8883 ssl crt /c.pem ca-file /ca verify "
 	for lines, want := range map[string]string{
-		"bind :80\n option tcpka":                                                    "max_fails: 0",
-		"bind :80\n timeout connect 7s\n default-server maxconn 4":                   "queue_timeout: 7s",
-		secure + "required":                                                          "protocol: tcp, certificates: [{cert: /c.pem, key: /c.pem}], client_auth: {ca: /ca}",
+		"bind :80\n option tcpka":                                  "max_fails: 0",
+		"bind :80\n timeout connect 7s\n default-server maxconn 4": "queue_timeout: 7s",
+
+		secure + "required": "protocol: tcp, certificates: [{cert: /c.pem, key: /c.pem}], client_auth: {ca: /ca}",
+
 		secure + "optional\n tcp-request session reject unless { ssl_c_used }":       "client_certificate: true",
 		secure + "none\n tcp-request content reject unless { ssl_fc_sni -i a.test }": "server_name: a.test",
 	} {

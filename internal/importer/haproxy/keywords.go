@@ -36,7 +36,9 @@ var harmless = site.NewKeywords(map[string]string{
 	"log log-* error-log-format capture declare unique-id-format option:httplog option:httpslog option:tcplog option:dontlog* " +
 		"option:logasap option:log-* option:socket-stats option:contstats": "requests are logged to the journal, in the distributor's format",
 	"option:http-server-close option:http-keep-alive option:httpclose option:forceclose option:http-pretend-keepalive": "connections are kept",
-	"clitcpka-* srvtcpka-* option:tcpka option:clitcpka option:srvtcpka":                                               "TCP keepalive is always on",
+
+	"clitcpka-* srvtcpka-* option:tcpka option:clitcpka option:srvtcpka": "TCP keepalive is always on",
+
 	"option:redispatch": "a request is sent to another server if one cannot be reached",
 	"timeout:client timeout:http-request timeout:http-keep-alive timeout:tunnel": "",
 	"server-state-* load-server-state-from-file":                                 "a reload keeps the state of servers",
