@@ -54,7 +54,7 @@ func TestWithoutMajority(t *testing.T) {
 	answers(active)
 
 	active.restart()
-	prints(":7946), or check that TCP and UDP reach the port; to serve without one, run: drover promote --alone", "status")
+	prints(":7946), and check that TCP and UDP reach the port; to serve without a majority, run: drover promote --alone", "status")
 	answers()
 	prints("exit status 0: green: "+active.name+" serves version", "promote", "--alone", "--for", "1h")
 	answers(active)

@@ -30,7 +30,7 @@ func (s *Site) checkElection(r *report) {
 		g := &s.Cluster.Groups[i]
 		if g.Active == "" && !slices.Contains(r.kinds, problem.VIPDown) {
 			r.add(problem.NoActive, problem.Details{Text: "no director is active for group " + g.Name, Cause: g.WhyStandby(s.Cluster.Node),
-				Since: vacantSince(g), Fix: s.vacancyAdvice(g)})
+				Since: vacantSince(g), Fix: "restore a director that is eligible, and a majority of the voters"})
 		}
 		s.checkAlone(r, g)
 		for _, rival := range g.Rivals {
@@ -150,7 +150,7 @@ func (s *Site) checkMajority(r *report, voters []string) {
 	}
 	switch majority := len(voters)/2 + 1; {
 	case len(voters) > 1 && left < majority:
-		p.Cause = fmt.Sprintf("an active director needs %d", majority)
+		p.Cause, p.Fix = fmt.Sprintf("an active director needs %d", majority), s.withEmergencyAdvice(p.Fix)
 		r.add(problem.QuorumAtRisk, p)
 	case len(voters) > 1 && left == majority:
 		p.Cause = fmt.Sprintf("an active director needs %d, so none may fail", majority)

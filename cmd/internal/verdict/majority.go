@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,18 +43,14 @@ func (s *Site) reconnectAdvice(g *api.Group) string {
 	if len(silent) == 0 {
 		return ""
 	}
-	return "start " + strings.Join(silent, ", ") + ", or check that TCP and UDP reach the port"
+	return "restore " + strings.Join(silent, ", ") + ", and check that TCP and UDP reach the port"
 }
 
-// vacancyAdvice returns the fix for a group without an active director.
-func (s *Site) vacancyAdvice(g *api.Group) string {
-	fix := "restore a director that is eligible, and a majority of the voters"
-	willing := slices.DeleteFunc(slices.Clone(g.Votes), func(v api.Vote) bool { return v.Code == api.VoteSilent || s.ignoresVotes(v.Voter) })
-	if len(g.Votes) == 0 || 2*len(willing) > len(g.Votes) {
+// withEmergencyAdvice extends the fix for a lost majority if that has left a group without a director.
+func (s *Site) withEmergencyAdvice(fix string) string {
+	i := slices.IndexFunc(s.Cluster.Groups, func(g api.Group) bool { return g.Active == "" })
+	if i < 0 {
 		return fix
 	}
-	if advice := s.reconnectAdvice(g); advice != "" {
-		fix = "restore a majority of the voters: " + advice
-	}
-	return fix + "; to serve without one, run: drover promote --alone --for 1h"
+	return cmp.Or(s.reconnectAdvice(&s.Cluster.Groups[i]), fix) + "; to serve without a majority, run: drover promote --alone --for 1h"
 }

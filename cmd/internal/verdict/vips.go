@@ -29,8 +29,6 @@ type VIP struct {
 	Since     time.Time
 	// Outage is why no client is served although a director has the VIP; "" if that has not been observed.
 	Outage string
-
-	fix string // if no director is active
 }
 
 // Served reports whether a director has the VIP, and routers have a route to it.
@@ -74,7 +72,6 @@ func (s *Site) leasedVIP(g *api.Group, address string, here *controller.VIPStatu
 		v.setLocal(here)
 	case g.Active == "":
 		v.Director, v.State, v.Since, v.Remark = "none", notServed, vacantSince(g), g.WhyStandby(s.Cluster.Node)
-		v.fix = s.vacancyAdvice(g)
 	case g.Active == s.Cluster.Node:
 		v.setLocal(here)
 	case holder != nil && holder.State != alive:
@@ -166,7 +163,7 @@ func (s *Site) checkVIPs(r *report, vips []VIP) {
 		}
 		p := problem.Details{VIP: v.Address, Text: "VIP " + v.Address + " is not served", Cause: cmp.Or(v.Remark, v.State), Since: v.Since}
 		if v.Director == "none" {
-			p.Text, p.Fix = "no director is active for VIP "+v.Address, v.fix
+			p.Text, p.Fix = "no director is active for VIP "+v.Address, "restore a director that is eligible, and a majority of the voters"
 		}
 		r.add(problem.VIPDown, p)
 	}
