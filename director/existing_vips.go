@@ -91,6 +91,9 @@ func limitLifetimes(o *controller.Options, f *spec.File) error {
 				lasting = append(lasting, kernel.Held{Index: a.Index, Prefix: a.Prefix})
 			}
 		}
-		return errors.Join(append(o.Kernel.Renew(ctx, lasting, limit), err)...)
+		if len(lasting) == 0 {
+			return err
+		}
+		return errors.Join(o.Kernel.Renew(ctx, lasting, limit)...)
 	})
 }
