@@ -711,7 +711,7 @@ func (c *Core) reportOldVersion(g, v int, acked Version) {
 	if c.change != (Version{}) && c.stored.Less(c.acked) {
 		c.out.Events = append(c.out.Events, Event{Kind: Restated, Peer: c.voters[v], Group: c.groups[g], Version: c.acked, Change: c.change})
 	}
-	if r := &c.candidacies[g]; !r.oldVersionReported {
+	if r := &c.candidacies[g]; !r.oldVersionReported && c.now >= c.startedAt+c.cfg.Lease { // a node that starts is still catching up
 		r.oldVersionReported = true
 		c.out.Events = append(c.out.Events, Event{Kind: VersionRefused, Peer: c.voters[v], Group: c.groups[g], Version: acked})
 	}
