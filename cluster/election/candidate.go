@@ -856,7 +856,9 @@ func (c *Core) tickActive(g int) {
 		why := c.expiredGrants(g)
 		renewed := c.lastGrantedRequest(g)
 		if missed := c.unscheduledTime(renewed); 3*missed >= c.now-renewed { // the delay was on this node, not a fault of another one
-			c.losses++
+			if c.losses == 0 || c.now-c.lostAt > calmTime { // otherwise the lease has not shrunk since the last loss
+				c.losses, c.lostAt = c.losses+1, c.now
+			}
 			c.recordDelay(&c.delays, missed)
 			why = fmt.Sprintf("this node was not scheduled for %v", missed.Round(time.Millisecond))
 		}
