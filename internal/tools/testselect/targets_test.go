@@ -64,7 +64,7 @@ func TestTargetsRunEveryTest(t *testing.T) {
 		t.Fatal(err)
 	}
 	ci := callsOf(t, "test", "test-more")
-	all := append(callsOf(t, "soak", "bench", "generate"), ci...)
+	all := append(callsOf(t, "soak", "bench", "bench-availability", "generate"), ci...)
 	known := []string{"first"}
 	for _, c := range all {
 		known = append(known, strings.Fields(strings.ReplaceAll(c.selector, "!", ""))...)
