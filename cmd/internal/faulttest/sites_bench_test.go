@@ -153,7 +153,8 @@ func (s *site) checkServers(ctx context.Context) error {
 
 // startDaemons starts those that do not run, each as soon as its predecessor has exited.
 func (s *site) startDaemons(hosts ...*host) {
-	s.await("the end of the daemons", func(context.Context) (err error) {
+	for end := time.Now().Add(*patience); ; time.Sleep(20 * time.Millisecond) { // the pauses of await would add to the outage
+		var err error
 		for _, h := range hosts {
 			if h.stopping && h.daemon.Ended() {
 				h.awaitExit()
@@ -169,8 +170,11 @@ func (s *site) startDaemons(hosts ...*host) {
 				h.start()
 			}
 		}
-		return err
-	})
+		if err == nil || time.Now().After(end) {
+			s.must(err)
+			return
+		}
+	}
 }
 
 func (s *site) stopDaemons(hosts ...*host) {
