@@ -171,6 +171,7 @@ func printNotes(c *cli.Context, report importer.Report) {
 
 // writeImport prints the specification and the report.
 func writeImport(c *cli.Context, r *importer.Result, source string) error {
+	importer.NameServices(r.Services)
 	text, refused := r.Document(source)
 	report := append(r.Report, refused...)
 	printNotes(c, report)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // Result is the result of an import.
@@ -20,6 +21,10 @@ type Result struct {
 	// that run programs are added to them.
 	Director []string
 	Report   Report
+	// Timeouts are the kernel's connection timeouts that the source sets.
+	Timeouts ipvs.Timeouts
+	// VirtualMAC is set if the source keeps VIPs on interfaces that it creates.
+	VirtualMAC bool
 }
 
 // VIP is a virtual IP with its position in the source.
@@ -82,11 +87,29 @@ func (r *Result) Document(source string) ([]byte, Report) {
 			fmt.Fprintf(&d, "#   %s\n", plaintext.Line(line, 10_000))
 		}
 	}
+	d.writeSummary()
 	if rest := d.rest(); rest != "" {
 		d.WriteString("#\n# Settings that are not part of a specification:\n#\n" + rest)
 	}
+	if timeouts := spec.FormatTimeouts(r.Timeouts); timeouts != "" {
+		d.WriteString("\ntimeouts: " + timeouts + "\n")
+	}
 	d.WriteString("\n" + vips + "\n" + services)
 	return []byte(d.String()), d.refused
+}
+
+// writeSummary writes the mapping import for drover init. Like director and cluster, it is YAML that is commented out, so that the
+// document remains a specification for every release.
+func (d *document) writeSummary() {
+	lost := slices.DeleteFunc(slices.Concat(d.Report, d.refused).Compact(), func(n Note) bool { return n.Outcome != NotTranslated })
+	d.WriteString("#\n# Data for drover init --from:\n#\n#   import:\n")
+	if d.VirtualMAC {
+		d.WriteString("#     virtual_mac: true\n")
+	}
+	d.WriteString("#     " + list("not_translated", len(lost)))
+	for _, n := range lost {
+		fmt.Fprintf(d, "#       - %q\n", plaintext.Line(fmt.Sprintf("%s: %s: %s", n.Place, n.What, n.Why), 1000))
+	}
 }
 
 // scriptUsers returns the users as which checks run programs.

@@ -85,7 +85,7 @@ func target(n, server *Node, d *spec.RealServer, ch *spec.Check) {
 	}
 	ch.Port = uint16(port)
 	if a := n.get("connect_ip"); a != nil && a.arg(0) != d.Addr.String() {
-		a.approximate("a check goes to the real server's own address: %s", d.Addr)
+		a.refuse("a check goes to the real server's own address: %s", d.Addr)
 	}
 	if b := n.get("bindto"); b != nil {
 		a, err := netip.ParseAddr(b.arg(0))
@@ -208,10 +208,11 @@ func common(checks [][]spec.Check, nodes []*Node) []spec.Check {
 		switch {
 		case slices.Equal(l, checks[first]):
 		case len(l) == 0:
-			nodes[i].approximate("keepalived does not check it; here it is checked like %s, as the checks of a service are the same for all of "+
+			nodes[i].refuse("keepalived does not check it; here it is checked like %s, as the checks of a service are the same for all of "+
 				"its real servers", nodes[first].arg(0))
 		default:
-			nodes[i].approximate("it is checked like %s, as the checks of a service are the same for all of its real servers", nodes[first].arg(0))
+			nodes[i].refuse("its own checks are dropped, and it is checked like %s: all real servers of a service share its checks",
+				nodes[first].arg(0))
 		}
 	}
 	var out []spec.Check

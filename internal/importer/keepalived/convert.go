@@ -52,6 +52,7 @@ type converter struct {
 	user      string           // default user of scripts
 	iface     string           // default interface of instances
 	ssl       *Node
+	globals   *Node // the directives of all global_defs
 }
 
 func (c *converter) all(nodes []*Node) {
@@ -76,7 +77,10 @@ func (c *converter) all(nodes []*Node) {
 		}
 	}
 	c.assignGroups(nodes)
-	c.director()
+	if own := slices.Concat(c.roleHooks(), c.mailSink(nodes)); len(own) > 0 {
+		c.out.Director = append([]string{"director:"}, own...)
+	}
+	c.out.Director = append(c.out.Director, c.clusterSettings()...)
 	for _, n := range nodes {
 		if keywords := map[string]map[string]handling{"vrrp_instance": vrrpKeywords, "vrrp_sync_group": syncGroup}[n.Words[0]]; keywords != nil {
 			known(n, keywords)
@@ -103,7 +107,7 @@ func (c *converter) all(nodes []*Node) {
 
 // defaults reads the global definitions that other blocks depend on.
 func (c *converter) defaults(nodes []*Node) {
-	c.user, c.iface = "root", "eth0"
+	c.user, c.iface, c.globals = "root", "eth0", new(Node)
 	if hasUser("keepalived_script") {
 		c.user = "keepalived_script"
 	}
@@ -118,6 +122,27 @@ func (c *converter) defaults(nodes []*Node) {
 			c.iface = i.arg(0)
 		}
 		known(n, globals)
+		c.globals.Block = append(c.globals.Block, n.Block...)
+	}
+	for _, n := range c.globals.Block {
+		if n.Words[0] == "lvs_timeouts" {
+			c.readTimeouts(n)
+		}
+	}
+}
+
+// readTimeouts reads "lvs_timeouts [tcp SECONDS] [tcpfin SECONDS] [udp SECONDS]". 0 keeps the kernel's value.
+func (c *converter) readTimeouts(n *Node) {
+	const longest = 31 * 24 * 3600
+	t := &c.out.Timeouts
+	fields := map[string]*time.Duration{"tcp": &t.TCP, "tcpfin": &t.TCPFin, "udp": &t.UDP}
+	for i := 0; n.arg(i) != ""; i += 2 {
+		seconds, err := strconv.ParseUint(n.arg(i+1), 10, 32)
+		if field := fields[n.arg(i)]; field != nil && err == nil && seconds <= longest {
+			*field = time.Duration(seconds) * time.Second
+		} else {
+			n.refuse("%s is ignored: expected tcp, tcpfin or udp, and 0 to %d seconds", n.arg(i), longest)
+		}
 	}
 }
 

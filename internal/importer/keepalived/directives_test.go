@@ -118,7 +118,7 @@ func TestDirectives(t *testing.T) {
 		{tcp, "nb_get_retry 3", "rise: 1, fall: 2}"}, // only for HTTP_GET and SSL_GET
 		{tcp, "retry 0", "fall: 1}"},
 		{tcp, "connect_port 8080", "path: rip, port: 8080,"},
-		{tcp, "connect_ip 10.0.0.99", "approximated: connect_ip 10.0.0.99"},
+		{tcp, "connect_ip 10.0.0.99", "not translated: connect_ip 10.0.0.99"},
 		{get, "", "{type: http, path: rip, interval: 1m, fast_interval: 3s, timeout: 5s, rise: 1, fall: 2, status: [200-299]}"},
 		{get, "nb_get_retry 3", "fall: 4,"},
 		{get, "retry 3\nnb_get_retry 1", "fall: 2,"},

@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -18,6 +19,9 @@ func (c *converter) assignGroups(nodes []*Node) {
 			syncGroups++
 			c.joinSyncGroup(n)
 		}
+	}
+	for _, v := range c.instances {
+		c.pruneInterfaces(v)
 	}
 	together := syncGroups <= 1 && !slices.ContainsFunc(c.instances, func(v *instance) bool {
 		return v.priority != c.instances[0].priority || !slices.Equal(v.tracked, c.instances[0].tracked)
@@ -43,7 +47,7 @@ func (c *converter) assignGroups(nodes []*Node) {
 
 // joinSyncGroup links the members of a sync group to it, and gives them its trackers.
 func (c *converter) joinSyncGroup(n *Node) {
-	tracked := c.trackedScripts(n)
+	tracked := append(c.trackedScripts(n), trackedInterfaces(n)...)
 	for _, list := range n.Block {
 		for _, v := range c.instances {
 			if list.Words[0] == "group" && slices.ContainsFunc(list.Block,
@@ -76,10 +80,10 @@ func groupName(s string) string {
 	return s
 }
 
-// director writes the settings for each director's own file.
-func (c *converter) director() {
+// clusterSettings returns the cluster mapping for each director's own file.
+func (c *converter) clusterSettings() []string {
 	if len(c.instances) == 0 {
-		return
+		return nil
 	}
 	v := c.instances[0]
 	name, voters := c.voters()
@@ -97,15 +101,17 @@ func (c *converter) director() {
 		switch {
 		case o.priority != v.priority:
 			preempt = "" // it would undo drover promote
-			o.node.approximate("a director has one priority for all groups, so none preempts: drover promote NODE --group GROUP spreads them")
+			cmp.Or(o.node.get("priority"), o.node).refuse(
+				"a director has one priority for all groups, so none preempts: drover promote NODE --group GROUP spreads them")
 		case o.preempt != v.preempt:
-			o.node.approximate("a director preempts in the same way for all groups, as for %s", v.name)
+			cmp.Or(o.node.get("nopreempt"), o.node.get("preempt_delay"), o.node).refuse(
+				"a director preempts in the same way for all groups, as for %s", v.name)
 		}
 	}
 	if preempt != "" {
 		lines = append(lines, "  preempt: "+preempt)
 	}
-	c.out.Director = slices.Concat(c.roleHooks(), lines, c.trackers())
+	return append(lines, c.trackers()...)
 }
 
 // voters returns the name of this host, and the lines that list the hosts in the file, or two if it uses multicast.

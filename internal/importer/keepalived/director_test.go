@@ -135,3 +135,48 @@ func TestDifferencesOfInstancesAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestMail(t *testing.T) {
+	const (
+		mail   = "notification_email {\nops@example.com\n\"A B <ab@example.com>\"\n}\nsmtp_server 2001:db8::25 587\n"
+		server = "virtual_server 10.0.0.1 80 {\nprotocol TCP\nreal_server 10.0.1.1 80 {\n}\n}\n"
+	)
+	for _, tc := range []struct {
+		globals, instance, more, want string
+		sends                         bool
+	}{
+		{mail, "smtp_alert", "", `"[2001:db8::25]:587", email_from: "root@localhost", email_to: ["ops@example.com", "ab@example.com"]`, true},
+		{mail, "smtp_alert", server, "events: [role, tracker, health]", true},
+		{mail, "", server, "events: [health]", true},
+		{mail + "smtp_alert\nsmtp_alert_checker off\nno_email_faults", "", server, "events: [role]", true},
+		{mail + "notification_email {\nroot\n}", "smtp_alert", "", "not translated: root", true},
+		{mail, "smtp_alert", vrrpInstance("W", 2, "smtp_alert off"), "not translated: smtp_alert off", true},
+		{mail, "", "", "not_translated: []", false},
+		{"", "smtp_alert", server, "not_translated: []", false},
+		{mail + "smtp_server a/b", "smtp_alert", "", "not translated: smtp_server a/b", false},
+	} {
+		_, doc := directorFile(t, "global_defs {\n"+tc.globals+"\n}\n"+vrrpInstance("V", 1, tc.instance)+tc.more)
+		if !strings.Contains(doc, tc.want) || strings.Contains(doc, "{name: mail,") != tc.sends {
+			t.Errorf("%+v: got\n%s", tc, doc)
+		}
+	}
+}
+
+func TestTimeouts(t *testing.T) {
+	f, doc := directorFile(t, "global_defs {\nlvs_timeouts tcp 7200 udp 0\nlvs_timeouts sctp 1 tcpfin 30\n}\n"+vrrpInstance("V", 1, ""))
+	if got := fmt.Sprint(f.Spec.Timeouts); got != "{2h0m0s 30s 0s}" || !strings.Contains(doc, "not translated: lvs_timeouts sctp") {
+		t.Errorf("got %s from\n%s", got, doc)
+	}
+}
+
+func TestTrackedInterfaces(t *testing.T) {
+	f, doc := directorFile(t, "vrrp_sync_group G {\ngroup {\nB\n}\ntrack_interface {\neth2 weight -5\n}\n}\n"+
+		vrrpInstance("A", 1, "track_interface {\neth0\neth1\n}")+vrrpInstance("B", 2, ""))
+	var got []string
+	for _, x := range f.Cluster.Trackers {
+		got = append(got, fmt.Sprint(x.Name, x.Groups, x.Optional, x.Command[3:]))
+	}
+	if want := []string{"link-eth1[a] false [eth1]", "link-eth2[g] true [eth2]"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q\n%s", got, want, doc)
+	}
+}

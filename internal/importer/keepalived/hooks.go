@@ -42,7 +42,7 @@ func (c *converter) roleHooks() []string {
 	if h.lines == nil {
 		return nil
 	}
-	return append([]string{"director:", "  role_hooks: # background processes are killed when a program exits"}, h.lines...)
+	return append([]string{"  role_hooks: # background processes are killed when a program exits"}, h.lines...)
 }
 
 // add adds the hooks of a block: one for each user of the scripts for single states, and one for the script for all states.

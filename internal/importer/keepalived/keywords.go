@@ -2,7 +2,8 @@ package keepalived
 
 import "github.com/drover-lb/drover/internal/importer"
 
-// handling is the outcome of all directives with a keyword.
+// handling is the outcome of all directives with a keyword. One that yields no output and changes behaviour is missing, not similar,
+// because drover init only lists the former.
 type handling struct {
 	outcome importer.Outcome
 	why     string
@@ -70,28 +71,28 @@ var top = merged(map[string]handling{
 
 // globals contains the directives of global_defs.
 var globals = merged(map[string]handling{
-	"no_email_faults":              similar("notify: in the director's file selects the events of a mail"),
-	"no_checker_emails":            similar("notify: in the director's file selects the events of a mail"),
+	"no_email_faults":              exact(sendsMail),
+	"no_checker_emails":            exact("mail reports real servers, not their individual checks"),
 	"router_id":                    exact("the name of a director is its host name, or cluster: name"),
 	"lvs_sync_daemon":              exact("nothing to set: directors of a cluster synchronise connections (cluster: sync)"),
-	"lvs_timeouts":                 similar("add timeouts to the specification, with the keys tcp, tcp_fin and udp"),
-	"lvs_flush":                    similar("director: {ownership: all} deletes services of other programs"),
-	"nftables_ipvs":                similar("each address and port is a service of its own"),
+	"lvs_timeouts":                 exact("timeouts in the specification"),
+	"lvs_flush":                    missing("director: {ownership: all} deletes services of other programs"),
+	"nftables_ipvs":                missing("each address and port is a service of its own"),
 	"process_names":                exact("the processes are called drover-director"),
 	"use_symlink_paths":            exact("symbolic links in paths are not resolved"),
 	"script_user":                  exact("each check and tracker has the user"),
 	"default_interface":            exact("each VIP has the interface"),
 	"enable_script_security":       similar("programs run as the user that each check and tracker names"),
-	"vrrp_startup_delay":           similar("a director takes part in the election as soon as it runs"),
+	"vrrp_startup_delay":           missing("a director takes part in the election as soon as it runs"),
 	"dynamic_interfaces":           exact("a VIP is added as soon as its interface exists"),
-	"rs_init_notifies":             similar(healthEvents),
-	"disable_local_igmp":           similar("the kernel's connection synchronisation joins its multicast group"),
-	"vrrp_notify_priority_changes": similar(roleEvents),
+	"rs_init_notifies":             missing(healthEvents),
+	"disable_local_igmp":           missing("the kernel's connection synchronisation joins its multicast group"),
+	"vrrp_notify_priority_changes": missing(roleEvents),
 	"checker_log_all_failures":     exact("drover checks shows the reason of the last failure"),
 	"log_unknown_vrids":            exact(ownProtocol),
 	"random_seed":                  exact(byItself),
 },
-	forAll(similar(sendsMail), "notification_email", "notification_email_from", "smtp_server", "smtp_helo_name", "smtp_connect_timeout",
+	forAll(exact(sendsMail), "notification_email", "notification_email_from", "smtp_server", "smtp_helo_name", "smtp_connect_timeout",
 		"smtp_alert", "smtp_alert_checker", "smtp_alert_vrrp"),
 	forAll(exact("director: {on_stop: release}, the default, removes the services"), "lvs_flush_onstop", "lvs_flush_on_stop"),
 	forAll(exact(ownProtocol), "vrrp_version", "vrrp_strict", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_mcast_group4",
@@ -135,10 +136,9 @@ var notifyScripts = merged(
 
 var syncGroup = merged(map[string]handling{
 	"group":                      exact("its instances are one group of VIPs"),
-	"smtp_alert":                 similar(sendsMail),
+	"smtp_alert":                 exact(sendsMail),
 	"global_tracking":            exact(byItself),
 	"sync_group_tracking_weight": exact(byItself),
-	"track_interface":            similar("the interfaces of VIPs are tracked; for others " + writeTracker),
 },
 	forAll(missing(writeTracker), "track_file", "track_process", "track_bfd"),
 	notifyScripts,
@@ -152,17 +152,15 @@ var vrrpKeywords = merged(map[string]handling{
 	"unicast_peer":              exact("cluster: voters lists the peers"),
 	"lvs_sync_daemon_interface": exact("nothing to set: directors of a cluster synchronise connections (cluster: sync)"),
 	"dont_track_primary":        missing("a director whose VIP is on an interface without carrier is never active"),
-	"track_interface":           similar("the interfaces of VIPs are tracked; for others " + writeTracker),
 	"virtual_routes":            missing("routes that move with the VIPs are not supported; a role hook can add them"),
 	"virtual_rules":             missing("rules that move with the VIPs are not supported; a role hook can add them"),
 	"no_accept":                 missing("a director accepts packets to its VIPs that IPVS does not forward"),
 	"vrf":                       missing(inNamespace),
-	"smtp_alert":                similar(sendsMail),
+	"smtp_alert":                exact(sendsMail),
 	"no_virtual_ipaddress":      exact(""),
 },
 	forAll(exact("cluster: address"), "mcast_src_ip", "unicast_src_ip"),
 	forAll(missing(writeTracker), "track_process", "track_file", "track_bfd"),
-	forAll(similar(noMAC), "use_vmac", "use_ipvlan"),
 	forAll(exact(noMAC), "use_vmac_addr", "vmac_xmit_base"),
 	forAll(exact(ownProtocol), "version", "strict_mode", "mcast_dst_ip", "unicast_ttl", "old_unicast_checksum", "v3_checksum_as_v2",
 		"check_unicast_src", "unicast_fault_no_peer", "skip_check_adv_addr", "native_ipv6", "kernel_rx_buf_size", "track_src_ip"),
@@ -175,10 +173,11 @@ var vrrpKeywords = merged(map[string]handling{
 
 var virtualKeywords = merged(map[string]handling{
 	"ha_suspend":  similar("standby directors check the servers, too"),
-	"alpha":       similar(upUntilFailed),
-	"omega":       similar(healthEvents),
-	"smtp_alert":  similar(sendsMail),
+	"alpha":       missing(upUntilFailed),
+	"omega":       missing(healthEvents),
+	"smtp_alert":  exact(sendsMail),
 	"warmup":      exact("the first checks are spread in time"),
+	"nat_mask":    exact("keepalived ignores it"),
 	"hashed":      exact("the kernel's table is always hashed"),
 	"snmp_name":   exact("the name of the service"),
 	"virtualhost": exact("it is for checks of type http and https"),
@@ -198,6 +197,7 @@ var checkKeywords = map[string]handling{
 	"alpha":            virtualKeywords["alpha"],
 	"warmup":           virtualKeywords["warmup"],
 	"log_all_failures": exact("drover checks shows the reason of the last failure"),
+	"nb_get_retry":     exact("keepalived ignores it here"),
 	"bind_port":        missing("the kernel chooses the source port"),
 	"bind_if":          missing("the kernel chooses the interface"),
 	"http_protocol":    exact("requests are HTTP/1.1 with Connection: close"),

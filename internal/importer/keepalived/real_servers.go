@@ -78,7 +78,7 @@ func portless(n *Node, s *spec.Service) {
 	s.Checks = slices.DeleteFunc(s.Checks, func(ch spec.Check) bool {
 		lacks := ch.Port == 0 && ch.Kind != spec.CheckICMP && ch.Kind != spec.CheckScript
 		if lacks {
-			n.approximate("%s checks need a connect_port, as neither the virtual server nor the real servers have a port", ch.Kind)
+			n.refuse("%s checks need a connect_port, as neither the virtual server nor the real servers have a port", ch.Kind)
 		}
 		return lacks
 	})

@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,10 +11,11 @@ import (
 	"github.com/drover-lb/drover/internal/importer"
 )
 
-// tracked is a vrrp_script as an instance or a sync group tracks it.
+// tracked is a vrrp_script or an interface, as an instance or a sync group tracks it.
 type tracked struct {
 	script   string
-	weight   int // 0: the script must succeed
+	iface    string // instead of script
+	weight   int    // 0: the script must succeed
 	reversed bool
 }
 
@@ -75,7 +77,8 @@ func (c *converter) trackers() (lines []string) {
 	names := map[string]bool{}
 	for _, t := range all {
 		if keys := c.trackerKeys(t); keys != "" {
-			lines = append(lines, fmt.Sprintf("    - {name: %s, %s%s}", unusedName(names, t.script), keys, c.groupsKey(groups[t])))
+			name := unusedName(names, cmp.Or(t.script, "link-"+t.iface))
+			lines = append(lines, fmt.Sprintf("    - {name: %s, %s%s}", name, keys, c.groupsKey(groups[t])))
 		}
 	}
 	if lines == nil {
@@ -86,6 +89,9 @@ func (c *converter) trackers() (lines []string) {
 
 // trackerKeys returns the keys of a tracker other than its name and groups, or "" if keepalived would not run it.
 func (c *converter) trackerKeys(t tracked) string {
+	if t.iface != "" {
+		return c.interfaceKeys(t)
+	}
 	n := c.scripts[t.script]
 	n.done()
 	n.get("init_fail")
@@ -108,13 +114,19 @@ func (c *converter) trackerKeys(t tracked) string {
 		keys += fmt.Sprintf(", timeout: %s", timeout.seconds(10*time.Millisecond, time.Hour, every))
 	}
 	keys += fmt.Sprintf(", fall: %d, rise: %d, user: %s", fall, rise, quote(c.scriptUser(n)))
-	if t.weight != 0 {
-		keys += fmt.Sprintf(", required: false, weight: %d", t.weight)
-	}
+	keys += t.weightKeys()
 	if importer.SelectsRole(command...) {
 		keys += ", selects_role: true"
 	}
 	return keys
+}
+
+// weightKeys returns the keys that make a tracker optional; "" if it is required.
+func (t *tracked) weightKeys() string {
+	if t.weight == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", required: false, weight: %d", t.weight)
 }
 
 // groupsKey returns the key that limits a tracker or hook to some groups, or "" if it applies to all.

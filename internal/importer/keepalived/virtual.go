@@ -96,8 +96,9 @@ func (c *converter) merge(n *Node, s *importer.Service) bool {
 			notes = s.Servers[i]
 		}
 		if !slices.Equal(s.Checks, first.Checks) {
-			notes = append(notes, importer.Note{Place: n.At, Outcome: importer.Approximated, What: s.Title,
-				Why: "it is checked like the other real servers of the service"})
+			lost := importer.Note{Place: n.At, Outcome: importer.NotTranslated, What: s.Title,
+				Why: "its real servers are checked like the others of the service"}
+			notes, c.out.Report = append(notes, lost), append(c.out.Report, lost)
 		}
 		first.Servers = append(first.Servers, notes)
 	}

@@ -39,7 +39,11 @@ func (c *converter) vrrp(n *Node) {
 			}
 		}
 	}
-	v.tracked = c.trackedScripts(n)
+	v.tracked = append(c.trackedScripts(n), trackedInterfaces(n)...)
+	if mac := n.get("use_vmac", "use_ipvlan"); mac != nil {
+		mac.refuse(noMAC)
+		c.out.VirtualMAC = true
+	}
 	v.end = len(c.out.VIPs)
 	c.instances = append(c.instances, v)
 }
@@ -93,6 +97,9 @@ func (c *converter) vip(v *instance, n *Node) {
 		case "label", "scope", "brd", "broadcast":
 			n.approximate("%s is not set", w)
 			i++
+		case "use_vmac":
+			n.refuse(noMAC)
+			c.out.VirtualMAC = true
 		default:
 			n.approximate("%s is not set", w)
 		}

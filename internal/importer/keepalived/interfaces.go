@@ -1,0 +1,55 @@
+package keepalived
+
+import (
+	"fmt"
+	"slices"
+)
+
+// trackedInterfaces reads the track_interface blocks of an instance or a sync group.
+func trackedInterfaces(parent *Node) (out []tracked) {
+	for _, list := range parent.Block {
+		if list.Words[0] != "track_interface" {
+			continue
+		}
+		list.done()
+		if !list.HasBlock {
+			list.refuse("expected a block with one interface on each line")
+		}
+		for _, line := range list.Block {
+			line.done()
+			t := tracked{iface: line.Words[0]}
+			t.readWeight(line)
+			out = append(out, t)
+		}
+	}
+	return out
+}
+
+// pruneInterfaces removes the trackers for the interfaces of an instance's VIPs and of its sync group's, which directors always track.
+func (c *converter) pruneInterfaces(v *instance) {
+	implicit := map[string]bool{}
+	for _, o := range c.instances {
+		if o == v || v.sync != nil && o.sync == v.sync {
+			for _, vip := range c.out.VIPs[o.first:o.end] {
+				implicit[vip.Interface] = true
+			}
+		}
+	}
+	v.tracked = slices.DeleteFunc(v.tracked, func(t tracked) bool { return t.iface != "" && implicit[t.iface] && !t.reversed })
+	explicit := slices.ContainsFunc(v.tracked, func(t tracked) bool { return t.iface == v.iface })
+	// It may be a direct cable, which loses its carrier on the survivor too.
+	if n := v.node.get("interface"); n != nil && len(implicit) > 0 && !implicit[v.iface] && !explicit {
+		n.refuse("it has no VIP, so its carrier is not tracked; to track it, add it to track_interface and import again")
+	}
+}
+
+// interfaceKeys is trackerKeys for an interface. It uses ip, because /sys may belong to another network namespace. The timeout is long, so
+// that a busy host does not lose its VIPs.
+func (c *converter) interfaceKeys(t tracked) string {
+	script := `ip link show dev "$0" | grep -q LOWER_UP`
+	if t.reversed {
+		script = "! " + script
+	}
+	return fmt.Sprintf("command: [%s], every: 1s, timeout: 30s, fall: 1, rise: 1, user: %s%s",
+		commandList([]string{"/bin/sh", "-c", script, t.iface}), quote(c.user), t.weightKeys())
+}
