@@ -25,7 +25,7 @@ func initCommand() *cli.Command {
 		UsageText: "drover init [--vip LIST --directors LIST --servers LIST] [DIR]\n" +
 			"drover init --floating [--vip LIST --directors LIST --port PORT] [DIR]\n" +
 			"drover init --from FILE --directors LIST [--servers all|LIST] [--witness ADDRESS] [DIR]\n" +
-			"drover init --add [--servers LIST] [--pool LIST] [--distributors LIST] [DIR]",
+			"drover init --add [--servers LIST] [--pool LIST | --services LIST] [--distributors LIST] [DIR]",
 		Description: "Asks for missing addresses. The files go to DIR/ADDRESS for each host, with the key of the cluster, ready to\n" +
 			"copy to /etc/drover there. DIR must not exist; the default is drover-cluster. Nothing else is changed.\n\n" +
 			"With --from, list the director that is active now first. Only the real servers in --servers get an agent. Two directors without\n" +
@@ -40,12 +40,15 @@ func initCommand() *cli.Command {
 			&cli.StringFlag{Name: "mode", Value: "lease",
 				Usage: "`MODE` of the election: lease, or priority for two hosts without a witness, where a partition gives two owners"},
 			&cli.StringFlag{Name: "witness", Usage: "`ADDRESS` of a host that only votes, if two directors have no real server on a third host"},
+			&cli.StringFlag{Name: "without-majority", Value: "release",
+				Usage: "`ACTION` of an active director without a majority: release the virtual IPs, or keep them and risk two owners"},
 			&cli.UintFlag{Name: "port", Value: 80,
 				Usage: "`PORT` of the service, 1 to 65535; with --floating, a port that the holder should have open, without a default"},
 			&cli.StringFlag{Name: "interface",
 				Usage: "`NAME` of the directors' interface for the VIPs (default: the one with their subnet if a director runs here, or eth0)"},
 			&cli.BoolFlag{Name: "add", Usage: "add --servers and --distributors to the existing files in DIR"},
 			&cli.StringFlag{Name: "pool", Value: "web", Usage: "with --add: `LIST` of pools for the real servers"},
+			&cli.StringFlag{Name: "services", Usage: "with --add: `LIST` of services for the real servers, if these have no pool"},
 			&cli.StringFlag{Name: "distributors", Usage: "with --add: hosts for distributors: `LIST` of ADDRESS or NAME=ADDRESS"},
 			resultFlag,
 		},
@@ -94,6 +97,7 @@ func initCommand() *cli.Command {
 				for _, text := range cluster.Import.Warnings(cluster) {
 					_, _ = fmt.Fprintln(c.App.ErrWriter, "WARNING:", text)
 				}
+				explainMajority(textWriter(c), cluster)
 			}
 			if wantsJSON(c) {
 				return reportHosts(c.App.Writer, dir, hosts)

@@ -25,13 +25,16 @@ import (
 // additions are the options of drover init --add.
 type additions struct {
 	servers, distributors []starter.Node
-	pools                 []string // of the servers
+	pools                 []string // of the servers; nil if services list them instead
+	services              []string
+	defaultPool           bool
+	listings              []starter.Listing // the result for these services
 }
 
 func readAdditions(c *cli.Context) (a additions, err error) {
-	for _, flag := range []string{"vip", "directors", "floating", "mode", "witness", "port", "interface", "from"} {
+	for _, flag := range []string{"vip", "directors", "floating", "mode", "witness", "port", "interface", "from", "without-majority"} {
 		if c.IsSet(flag) {
-			return a, fmt.Errorf("--%s is only for a new cluster: --add takes --servers, --pool and --distributors", flag)
+			return a, fmt.Errorf("--%s is only for a new cluster: --add takes --servers, --pool, --services and --distributors", flag)
 		}
 	}
 	if a.servers, err = starter.ParseNodes(splitList(c.String("servers")), ""); err != nil {
@@ -40,8 +43,13 @@ func readAdditions(c *cli.Context) (a additions, err error) {
 	if a.distributors, err = starter.ParseNodes(splitList(c.String("distributors")), ""); err != nil {
 		return a, fmt.Errorf("--distributors: %w", err)
 	}
-	a.pools = splitList(c.String("pool"))
+	a.pools, a.defaultPool = splitList(c.String("pool")), !c.IsSet("pool")
+	for name := range strings.FieldsFuncSeq(c.String("services"), func(r rune) bool { return r == ',' }) { // names may have spaces
+		a.services = append(a.services, strings.TrimSpace(name))
+	}
 	switch {
+	case c.IsSet("services") && (len(a.servers) == 0 || c.IsSet("pool")):
+		return a, errors.New("--services needs --servers, and excludes --pool")
 	case len(a.servers)+len(a.distributors) == 0:
 		return a, errors.New("--add needs --servers or --distributors")
 	case len(a.servers) == 0 && c.IsSet("pool"):
@@ -83,6 +91,7 @@ func addHosts(c *cli.Context, dir string) error {
 			_, _ = fmt.Fprintf(c.App.ErrWriter, "warning: no site.yaml in %s uses the pool %s; --pool names another one\n", dir, pool)
 		}
 	}
+	defer explainListings(textWriter(c), a.listings)
 	if wantsJSON(c) {
 		return reportHosts(c.App.Writer, dir, set.Changed())
 	}
@@ -115,9 +124,21 @@ func runningKey(c *cli.Context, set *starter.Set) string {
 	return ""
 }
 
-func (a additions) addTo(set *starter.Set) error {
+func (a *additions) addServer(set *starter.Set, n starter.Node) error {
+	if a.pools != nil {
+		return set.AddServer(n, a.pools)
+	}
+	listings, err := set.AddListedServer(n, a.services)
+	a.listings = append(a.listings, listings...)
+	return err
+}
+
+func (a *additions) addTo(set *starter.Set) error {
+	if len(a.services) > 0 || a.defaultPool && !set.UsesPool(a.pools[0]) && set.ListsServers() {
+		a.pools = nil
+	}
 	for _, n := range a.servers {
-		if err := set.AddServer(n, a.pools); err != nil {
+		if err := a.addServer(set, n); err != nil {
 			return err
 		}
 	}

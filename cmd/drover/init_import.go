@@ -66,7 +66,16 @@ func (f *initForm) importedServers() (err error) {
 	return nil
 }
 
-// explainTakeover lists the commands that replace a running keepalived. The lab from-keepalived runs them.
+// explainMajority describes the failure that keepalived survives, and a cluster by default does not.
+func explainMajority(w io.Writer, c *starter.Cluster) {
+	if c.Import.FromVRRP() && !c.Priority && !c.Keep && len(c.Voters()) > 1 {
+		fmt.Fprintf(w, "keepalived serves without a majority, but these directors release the virtual IPs unless %d of the %d voters are up.\n"+
+			"With --without-majority keep, the active one continues (without_majority: keep): see docs/guarantees.md#without-a-majority.\n\n",
+			len(c.Voters())/2+1, len(c.Voters()))
+	}
+}
+
+// explainTakeover lists the commands that replace a running keepalived, and those that restore it.
 func explainTakeover(w io.Writer, dir string, c *starter.Cluster, hosts []starter.Host) {
 	var b strings.Builder
 	steps, active := 0, c.Directors[0]
@@ -98,5 +107,16 @@ func explainTakeover(w io.Writer, dir string, c *starter.Cluster, hosts []starte
 	step("Kill keepalived, so that it leaves its addresses and services for Drover to adopt.", c.Directors[:1],
 		"systemctl kill --signal=KILL keepalived", "systemctl disable --now keepalived", "drover apply -f /etc/drover/site.yaml", "drover status")
 	step("Start the remaining agents.", others, "systemctl enable --now drover-realserver")
+	b.WriteString("\n# The takeover is complete. docs/migrating.md#after-the-takeover has the next steps.\n" +
+		"\n# ---- Only to go back to keepalived, which interrupts the service for a few seconds ----\n")
+	steps = 0
+	step("Stop each standby director.", c.Directors[1:], "systemctl disable --now drover-director")
+	step("Keep this order: a director deletes its services when it stops, and keepalived only adds them when it starts.", c.Directors[:1],
+		"systemctl disable --now drover-director", "systemctl enable --now keepalived")
+	step("Start keepalived on each standby.", c.Directors[1:], "systemctl enable --now keepalived")
+	step("Stop the witness.", c.Witnesses, "systemctl disable --now drover-realserver")
+	if len(c.Servers) > 0 {
+		b.WriteString("\n# Leave the agents of real servers running: a stopped agent removes the virtual IPs that it has added.\n")
+	}
 	_, _ = io.WriteString(w, b.String())
 }

@@ -48,11 +48,16 @@ real_server 10.0.0.13 80 { lvs_method TUN type gue port 6080 csum }
 func initFrom(t *testing.T, path, options string) (status int, text string) {
 	t.Helper()
 	_, site, _ := drover(t.Context(), "", "import", "keepalived", "-i", "d1", path)
+	return initFromText(t, site, options)
+}
+
+func initFromText(t *testing.T, site, options string) (status int, text string) {
+	t.Helper()
 	dir := filepath.Join(t.TempDir(), "s")
 	status, out, errs := drover(t.Context(), site, append(strings.Fields("init --from - "+options), dir)...)
 	files, _ := filepath.Glob(dir + "/*/*.yaml")
 	if invalid, out, errs := drover(t.Context(), "", append([]string{"validate"}, files...)...); status == 0 && invalid != 0 {
-		t.Errorf("%s %s: %s%s", path, options, out, errs)
+		t.Errorf("%s %s: %s%s", site, options, out, errs)
 	}
 	for _, file := range files {
 		out += fmt.Sprintln(strings.TrimPrefix(file, dir), strings.Join(strings.Fields(filetest.Read(t, file)), " "))
@@ -77,6 +82,10 @@ func TestInitFromImport(t *testing.T) {
 			`12/realserver.yaml .*vips: \[\].*join`, `13/realserver.yaml .*tunnel: type: gue port: 6080 checksum: true`,
 			`(?s)now drover-realserver.*now keepalived.*now drover-director.*promote director1.*KILL.*apply -f.*now drover-realserver`}},
 		{"--directors 10.0.0.5,10.0.0.7,10.0.0.8", 0, "mode: priority", []string{"keepalived also uses 10.0.0.6"}},
+		{two + "--witness 10.0.0.7", 0, "mode: priority", []string{"keepalived serves without a majority", "name: tcp-80 ",
+			`(?s)go back.*6 systemctl disable --now drover-director.*disable --now drover-director.*enable --now keepalived`}},
+		{two + "--witness 10.0.0.7 --without-majority keep", 0, "serves without", []string{`6/director.yaml .*without_majority: keep`}},
+		{two + "--without-majority yes", 2, "Wrote", []string{"must be release or keep"}},
 		{two + "--mode lease", 2, "Wrote", []string{"--witness is missing"}},
 		{two + "--servers 10.0.0.99", 2, "Wrote", []string{"no real server 10.0.0.99"}},
 		{two + "--vip 10.0.0.9", 2, "Wrote", []string{"remove --vip"}},
@@ -99,7 +108,8 @@ func TestInitFromWarnings(t *testing.T) {
 		{"a#b", "http://10.0.0.5:80/", "all directors use the address 10.0.0.5"},
 		{"MISC_CHECK { misc_path /bin/check }", "TCP_CHECK { bindto 10.0.0.5 }", "remove bind"},
 		{"eth7", "eth7\nuse_vmac", "ip link delete"},
-		{"eth7", "eth7\nvirtual_routes {\n10.1.0.0/16 via 10.0.0.1\n}", "will no longer apply"},
+		{"eth7", "eth7\nvirtual_routes {\n10.1.0.0/16 via 10.0.0.1\n}", "virtual_routes: routes that move"},
+		{"lvs_method NAT", "MISC_CHECK { misc_path /bin/other }", "real_server 10.0.0.12 80: its own checks are dropped"},
 	} {
 		_, text := initFrom(t, filetest.Temp(t, "keepalived.conf", strings.Replace(keepalivedSite, tc.from, tc.to, 1)), two)
 		if !strings.Contains(text, tc.want) || strings.Contains(plain, tc.want) {
@@ -154,6 +164,65 @@ func TestValidateComparesSettingsOfVoters(t *testing.T) {
 		status, out, errs := drover(t.Context(), "", "validate", withoutVote, first, agent("b", keys))
 		if (status == 0) != (want == "") || !strings.Contains(out+errs, want) {
 			t.Errorf("%s: exit status %d, want %q in\n%s%s", keys, status, want, out, errs)
+		}
+	}
+}
+
+func TestInitIgnoresProseOfImport(t *testing.T) {
+	source := filetest.Temp(t, "keepalived.conf", strings.Replace(keepalivedSite, "eth7", "eth7\nuse_vmac", 1))
+	_, site, _ := drover(t.Context(), "", "import", "keepalived", source)
+	result := func(site string) []string {
+		_, text := initFromText(t, site, "--directors 10.0.0.5,10.0.0.6 --witness 10.0.0.7")
+		return regexp.MustCompile(`(?m)^(WARNING|/\S+r\.yaml).*`).FindAllString(text, -1)
+	}
+	want, prose := result(site), regexp.MustCompile(`(?m)^(# \S| +#|#$).*\n`)
+	for name, edited := range map[string]string{
+		"reworded":    prose.ReplaceAllString(site, "# not translated\n"),
+		"removed":     prose.ReplaceAllString(site, ""),
+		"interrupted": strings.Replace(site, "#     trackers:", "# a remark\n#     trackers:", 1),
+		"CR":          strings.ReplaceAll(site, "\n", "\r"),
+		"CRLF":        "\ufeff" + strings.ReplaceAll(site, "\n", "\r\n"),
+	} {
+		if got := result(edited); len(want) < 5 || !slices.Equal(got, want) {
+			t.Errorf("%s: got\n%q\nwant\n%q", name, got, want)
+		}
+	}
+	if got := fmt.Sprint(result("vips: [10.0.0.100]\nservices: []\n")); !strings.Contains(got, "no settings for directors") {
+		t.Errorf("without data: %s", got)
+	}
+}
+
+func TestInitFromImportOfRelease06(t *testing.T) {
+	status, text := initFromText(t, filetest.Read(t, "testdata/import-0.6.yaml"), "--directors 10.0.0.5,10.0.0.6 --witness 10.0.0.7")
+	for _, want := range []string{"WARNING.*lvs_timeouts", "WARNING.*track_interface", "ip link delete",
+		`5/director.yaml .*scripts: true script_users: \[root\].*priority: 150`, `7/realserver.yaml .*groups: \[a, b\]`} {
+		if status != 0 || !regexp.MustCompile(want).MatchString(text) {
+			t.Errorf("exit status %d; want %s in\n%s", status, want, text)
+		}
+	}
+}
+
+func TestInitAddsServerToImport(t *testing.T) {
+	const (
+		web = "-A -t 10.0.0.100:80\n-a -t 10.0.0.100:80 -r 10.0.0.11 -g -w 5\n"
+		nat = "-A -t 10.0.0.101:80\n-a -t 10.0.0.101:80 -r 10.0.0.21:8080 -m\n"
+	)
+	for _, tc := range []struct{ rules, server, options, output, agent string }{
+		{web, "10.0.0.14", "", "drover server add -w 5 tcp-80 10.0.0.14\n", "vips: [10.0.0.100]"},
+		{web, "10.0.0.14", "--pool app", "uses the pool app", "pool: app"},
+		{web + nat, "10.0.0.11", "", "enable --now", "vips: [10.0.0.100]"},
+		{web + nat, "10.0.0.14", "--services tcp-80-10.0.0.101", "-m tcp-80-10.0.0.101 '10.0.0.14:8080'", "vips: []"},
+		{web + nat, "10.0.0.14", "", "--services, from: tcp-80-10.0.0.100, tcp-80-10.0.0.101", ""},
+		{web, "10.0.0.14", "--services db", "--services, from: tcp-80", ""},
+	} {
+		dir := filepath.Join(t.TempDir(), "s")
+		_, site, _ := drover(t.Context(), tc.rules, "import", "ipvsadm", "-")
+		drover(t.Context(), site, "init", "--from", "-", "--directors", "10.0.0.5", dir)
+		status, out, errs := drover(t.Context(), "", append(strings.Fields("init --add --servers "+tc.server+" "+tc.options), dir)...)
+		if (status == 0) != (tc.agent != "") || !strings.Contains(out+errs, tc.output) {
+			t.Errorf("%+v: exit status %d\n%s%s", tc, status, out, errs)
+		} else if status == 0 && !strings.Contains(filetest.Read(t, filepath.Join(dir, tc.server, "realserver.yaml")), tc.agent) {
+			t.Errorf("%+v: the agent has other keys", tc)
 		}
 	}
 }

@@ -40,7 +40,13 @@ func askForCluster(c *cli.Context) (*starter.Cluster, error) {
 // options reads the options that have no question.
 func (f *initForm) options() error {
 	port, mode := f.c.Uint("port"), settings.Mode(f.c.String("mode"))
+	action := f.c.String("without-majority")
+	f.out.Keep = action == "keep"
 	switch {
+	case action != "release" && action != "keep":
+		return fmt.Errorf("--without-majority %s: must be release or keep", action)
+	case f.c.IsSet("services"):
+		return errors.New("--services needs --add: write the files of the cluster first")
 	case f.c.IsSet("distributors") || f.c.IsSet("pool"):
 		return errors.New("--distributors or --pool needs --add: write the files of the cluster first")
 	case port < 1 || port > 65535:

@@ -27,13 +27,13 @@ func (s *Set) Changed() []Host { return s.changed }
 
 // AddServer adds a real server to pools. If its host has an agent, that one joins them. n.Name may be empty.
 func (s *Set) AddServer(n Node, pools []string) error {
-	_, err := s.addAgent(n, "web", pools)
+	_, err := s.addAgent(n, "web", "pool: "+formatPools(pools), pools)
 	return err
 }
 
 // AddDistributor adds a distributor, and adds the agent of its host to [DistributorPool]. n.Name names the agent, and may be empty.
 func (s *Set) AddDistributor(n Node) error {
-	agent, err := s.addAgent(n, "proxy", []string{DistributorPool})
+	agent, err := s.addAgent(n, "proxy", "pool: "+DistributorPool, []string{DistributorPool})
 	if err != nil || s.find(n.Address, distributorFile) != nil {
 		return err
 	}
@@ -45,7 +45,8 @@ func (s *Set) AddDistributor(n Node) error {
 	return err
 }
 
-func (s *Set) addAgent(n Node, prefix string, pools []string) (*existingNode, error) {
+// addAgent creates an agent whose file starts with keys, or adds the existing agent of the host to pools.
+func (s *Set) addAgent(n Node, prefix, keys string, pools []string) (*existingNode, error) {
 	if slices.Contains(s.vips, n.Address) {
 		return nil, fmt.Errorf("%s is a virtual IP: write the address of the host", n.Address)
 	}
@@ -64,7 +65,7 @@ func (s *Set) addAgent(n Node, prefix string, pools []string) (*existingNode, er
 		return nil, fmt.Errorf("another node is called %s: choose another name for %s", n.Name, n.Address)
 	}
 	name := cmp.Or(n.Name, s.freeName(prefix))
-	return s.addNode(name, s.freeAddress(n.Address, settings.DefaultPort), agentFile, "pool: "+formatPools(pools)+"\n")
+	return s.addNode(name, s.freeAddress(n.Address, settings.DefaultPort), agentFile, keys+"\n")
 }
 
 func (s *Set) freeName(prefix string) string {

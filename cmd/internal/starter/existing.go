@@ -42,7 +42,8 @@ type Set struct {
 	nodes    []*existingNode
 	director *existingNode // the source of the voters, the label and the key
 	vips     []netip.Addr
-	pools    []string // that site.yaml uses
+	pools    []string       // that site.yaml uses
+	listed   []spec.Service // the services of site.yaml that list their real servers
 	changed  []Host
 }
 
@@ -130,6 +131,11 @@ func (s *Set) readSite(dir string) {
 	}
 	for _, v := range f.Spec.VIPs {
 		s.vips = append(s.vips, v.Prefix.Addr())
+	}
+	for _, service := range f.Spec.Services {
+		if len(service.RealServers) > 0 && !slices.ContainsFunc(s.listed, func(o spec.Service) bool { return o.Key == service.Key }) {
+			s.listed = append(s.listed, service)
+		}
 	}
 	for pool := range f.Spec.Pools() {
 		s.pools = append(s.pools, pool)

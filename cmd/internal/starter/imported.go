@@ -5,33 +5,30 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/goccy/go-yaml"
+
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/importer"
+	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// Import is the result of drover import: a specification, with a comment that has the settings for each director's own file.
+// Import is the result of drover import: a specification, with the settings for each director's own file.
 type Import struct {
 	Spec spec.Spec
 
-	site              string       // the text without that comment
+	site              string       // the text without these settings
 	director, cluster string       // the lines of these mappings that all directors share
 	voting            string       // the lines of the cluster mapping that all voters share
 	label             string       // the line with the label, which all nodes share
 	priority          int          // of the imported host; 0 without a VRRP instance
 	peers             []netip.Addr // the hosts of a VRRP instance that uses unicast
+	summary           importSummary
+	bare              bool // the file has neither settings nor a summary
 }
 
-var (
-	settingsComment = regexp.MustCompile(`(?m)^#\n#.*/director\.yaml:\n#\n((?:#   .*\n)+)`)
-	settingsKey     = regexp.MustCompile(`^( {2})?(\w+): *([^#\n]*)`)
-	voterAddress    = regexp.MustCompile(`address: "?([^"},]+)`)
-	addressLike     = regexp.MustCompile(`\d+(\.\d+){3}|[\da-f]*:[\da-f:]+`)
-	virtualMAC      = regexp.MustCompile(`\buse_(vmac|ipvlan)\b`)
-)
+var addressLike = regexp.MustCompile(`\d+(\.\d+){3}|[\da-f]*:[\da-f:]+`)
 
 // ParseImport parses the output of drover import, which may have been edited.
 func ParseImport(name string, content []byte) (*Import, error) {
@@ -45,53 +42,16 @@ func ParseImport(name string, content []byte) (*Import, error) {
 	if len(f.Spec.VIPs)+len(f.Spec.Services) == 0 {
 		return nil, fmt.Errorf("%s has no virtual IPs and no services", name)
 	}
-	m := &Import{Spec: f.Spec, site: strings.ReplaceAll(string(content), "\r\n", "\n")}
-	if comment := settingsComment.FindStringSubmatch(m.site); comment != nil {
-		m.site = strings.Replace(m.site, comment[0], "", 1)
-		if err := m.readSettings(comment[1]); err != nil {
-			return nil, fmt.Errorf("%s: the comment with the directors' settings: %w", name, err)
-		}
+	content, err = plaintext.Decode(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	site, data := splitImport(string(content))
+	m := &Import{Spec: f.Spec, site: site, bare: strings.TrimSpace(data) == ""}
+	if err := m.readSettings([]byte(data)); err != nil {
+		return nil, fmt.Errorf("%s: the settings at its top: %s", name, yaml.FormatError(err, false, false))
 	}
 	return m, nil
-}
-
-// readSettings keeps the lines of the comment that do not depend on the hosts.
-func (m *Import) readSettings(comment string) (err error) {
-	var mapping, key, value string
-	for line := range strings.Lines(comment) {
-		line = strings.TrimPrefix(line, "#   ")
-		if k := settingsKey.FindStringSubmatch(line); k != nil {
-			key, value = k[2], strings.TrimSpace(k[3])
-			if k[1] == "" {
-				mapping = key
-			}
-		}
-		switch {
-		case key == "director" && value != "": // the flow mapping for checks that run programs
-			m.director += "  " + strings.Replace(strings.Trim(value, "{}"), ", ", "\n  ", 1) + "\n"
-		case slices.Contains([]string{"director", "cluster", "name", "key_file", "mode"}, key):
-		case mapping == "director":
-			m.director += line
-		case key == "groups", key == "lease":
-			m.voting += line
-		case key == "label":
-			m.label += line
-		case key == "priority":
-			m.priority, err = strconv.Atoi(value)
-			if err != nil {
-				return fmt.Errorf("priority (%s) must be a number", value)
-			}
-		case key == "voters":
-			for _, found := range voterAddress.FindAllStringSubmatch(line, -1) {
-				if a, err := netip.ParseAddr(found[1]); err == nil {
-					m.peers = append(m.peers, a)
-				}
-			}
-		default:
-			m.cluster += line
-		}
-	}
-	return nil
 }
 
 // FromVRRP reports whether keepalived manages the VIPs now.
@@ -202,10 +162,13 @@ func (m *Import) Warnings(c *Cluster) (out []string) {
 	if strings.Contains(m.director+m.cluster, "PASSWORD") {
 		out = append(out, "the import omits the passwords of scripts: replace PASSWORD in each director.yaml.")
 	}
-	if strings.Contains(m.site, importer.NotTranslated.String()) {
-		out = append(out, fmt.Sprintf("some directives will no longer apply: search site.yaml for %q.", importer.NotTranslated))
+	if m.bare && len(m.Spec.VIPs) > 0 {
+		out = append(out, "the file has no settings for directors. If it is from keepalived, import it again, and keep the lines at its top.")
 	}
-	if virtualMAC.MatchString(m.site) {
+	for _, directive := range m.summary.NotTranslated {
+		out = append(out, "not translated, and will no longer apply: "+directive)
+	}
+	if m.summary.VirtualMAC {
 		out = append(out, "a killed keepalived leaves the virtual IPs on its own interfaces, such as vrrp.51. "+
 			"Remove these with ip link delete just before drover apply, or two hosts will have the addresses after a failover.")
 	}

@@ -35,6 +35,7 @@ type Cluster struct {
 	Bits     map[netip.Addr]int // prefix lengths of the VIPs that were written with one
 	Floating bool               // there are no real servers: the VIPs are for programs on the directors
 	Priority bool               // mode: priority, for two directors without a third vote
+	Keep     bool               // without_majority: keep
 
 	VIPInterfaces map[netip.Addr]string // of the VIPs that are not on Interface
 
@@ -242,6 +243,9 @@ func (c *Cluster) directorText(i int) string {
 	if c.Import != nil {
 		director = fmt.Sprintf("director:\n  interface: %s\n%s", quote(c.Interface), c.Import.director)
 		election = c.Import.election(i, len(c.Directors))
+	}
+	if c.Keep {
+		election = "  without_majority: keep\n" + election
 	}
 	return fmt.Sprintf("%scluster:\n  name: %s\n  key_file: cluster.key\n%s%s", director, c.Directors[i].Name, c.votingSettings(), election)
 }

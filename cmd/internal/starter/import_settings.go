@@ -1,0 +1,114 @@
+package starter
+
+import (
+	"net/netip"
+	"regexp"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
+)
+
+// An import must remain a valid specification, so its other data is YAML after dataPrefix: the mappings director, cluster and import. Only
+// their keys identify them, and the prose around them has no meaning.
+const dataPrefix = "#   "
+
+var dataKey = regexp.MustCompile(`^(director|cluster|import):\s*($|[{#])`)
+
+// importData has the values that drover init evaluates.
+type importData struct {
+	Import  *importSummary `yaml:"import"` // nil from release 0.6
+	Cluster struct {
+		Priority int `yaml:"priority"`
+		Voters   []struct {
+			Address string `yaml:"address"`
+		} `yaml:"voters"`
+	} `yaml:"cluster"`
+}
+
+// importSummary is the mapping import.
+type importSummary struct {
+	NotTranslated []string `yaml:"not_translated"`
+	VirtualMAC    bool     `yaml:"virtual_mac"`
+}
+
+// splitImport separates the specification from the data, which keeps its line numbers. The heading of a mapping is dropped with it.
+func splitImport(text string) (site, data string) {
+	var kept []string
+	var b strings.Builder
+	inData := false
+	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)) {
+		rest, prefixed := strings.CutPrefix(line, dataPrefix)
+		if prefixed && !strings.HasPrefix(rest, " ") {
+			inData = dataKey.MatchString(rest)
+		} else if strings.TrimSpace(line) != "" && line[0] != '#' {
+			inData = false
+		}
+		if !prefixed || !inData {
+			kept = append(kept, line)
+			b.WriteString("\n")
+			continue
+		}
+		if n := len(kept) - 3; n >= 0 && kept[n] == "#\n" && kept[n+1][0] == '#' && kept[n+2] == "#\n" {
+			kept = kept[:n]
+		}
+		b.WriteString(rest)
+	}
+	return strings.Join(kept, ""), b.String()
+}
+
+// readSettings reads the data of an import, and keeps the settings that do not depend on the hosts.
+func (m *Import) readSettings(data []byte) error {
+	var values importData
+	if err := yaml.Unmarshal(data, &values); err != nil {
+		return err
+	}
+	m.priority = values.Cluster.Priority
+	for _, v := range values.Cluster.Voters {
+		if a, err := netip.ParseAddr(v.Address); err == nil { // otherwise it is a placeholder
+			m.peers = append(m.peers, a)
+		}
+	}
+	if values.Import != nil {
+		m.summary = *values.Import
+	} else {
+		m.summary = legacySummary(m.site)
+	}
+	var nodes struct{ Director, Cluster ast.Node }
+	if err := yaml.Unmarshal(data, &nodes); err != nil {
+		return err
+	}
+	eachEntry(nodes.Director, func(_, text string) { m.director += text })
+	eachEntry(nodes.Cluster, func(key, text string) {
+		switch key {
+		case "name", "key_file", "mode", "priority", "voters":
+		case "groups", "lease":
+			m.voting += text
+		case "label":
+			m.label = text
+		default:
+			m.cluster += text
+		}
+	})
+	return nil
+}
+
+// eachEntry calls f with each key of a mapping, and its entry as indented lines.
+func eachEntry(n ast.Node, f func(key, text string)) {
+	if mapping, ok := n.(*ast.MappingNode); ok {
+		for _, entry := range mapping.Values {
+			f(entry.Key.GetToken().Value, "  "+strings.TrimSpace(entry.String())+"\n")
+		}
+	}
+}
+
+// legacySummary derives the summary from the comments of release 0.6, which called some dropped directives approximated.
+func legacySummary(site string) (out importSummary) {
+	dropped := regexp.MustCompile(`(?m)^ *# +(.*(?:, not translated: |: left out: |, approximated: (?:smtp_|notification_email|lvs_timeouts|` +
+		`lvs_flush|track_interface|connect_ip|alpha|omega|vrrp_startup_delay|.* is checked like )).*)`)
+	for _, found := range dropped.FindAllStringSubmatch(site, -1) {
+		out.NotTranslated = append(out.NotTranslated, found[1])
+	}
+	out.VirtualMAC = regexp.MustCompile(`\buse_(vmac|ipvlan)\b`).MatchString(site)
+	return out
+}
