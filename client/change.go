@@ -38,16 +38,47 @@ type Result struct {
 	Warnings []string
 	// Rejected has the distributors and agents that reject the specification although it is stored.
 	Rejected []string
+	// NotObserved describes the parts of a change for which [Client.ApplyAndVerify] had no evidence, such as a service without clients.
+	NotObserved []string
+
+	verification *admin.Verification
 }
 
 // Apply replaces the specification with YAML text, like drover apply: drains continue. It needs the role admin.
 func (c *Client) Apply(ctx context.Context, specification []byte, o Options) (*Result, error) {
+	return c.apply(ctx, specification, 0, o)
+}
+
+func (c *Client) apply(ctx context.Context, specification []byte, verify time.Duration, o Options) (*Result, error) {
 	if !utf8.Valid(specification) { // encoding/json would replace the invalid bytes
 		return nil, errors.New("the specification is not UTF-8")
 	}
 	in := admin.Change{Content: string(specification), KeepDrains: true, What: o.Message, IfVersion: o.IfVersion, DryRun: o.DryRun,
-		AllowRejection: o.AllowRejection}
+		AllowRejection: o.AllowRejection, VerifySeconds: verify.Seconds()}
 	return c.change(ctx, http.MethodPut, "/v1/spec", in, o.DryRun)
+}
+
+// Specification is the specification in force.
+type Specification struct {
+	_       extensible
+	Content string `json:"content"` // YAML, including drains and secrets
+	Version string `json:"version"` // for [Options].IfVersion; "none" before the first change, and on a standalone director
+}
+
+// Specification returns the specification, like drover save. It needs the role admin.
+func (c *Client) Specification(ctx context.Context) (*Specification, error) {
+	out := &Specification{Version: "none"}
+	if err := c.do(ctx, http.MethodGet, "/v1/spec", false, nil, out); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// Rollback restores a version, or undoes the latest change if version is "". Set [Options].IfVersion to the version of your change, so that
+// it cannot undo another user's. It needs the role operator or admin.
+func (c *Client) Rollback(ctx context.Context, version string, o Options) (*Result, error) {
+	in := admin.Revert{Version: version, KeepDrains: version != "", What: o.Message, IfVersion: o.IfVersion, DryRun: o.DryRun}
+	return c.change(ctx, http.MethodPost, "/v1/rollback", in, o.DryRun)
 }
 
 // Drain stops new connections to a real server, given by its name or address. If service is "", it applies to all services and pools of
@@ -108,7 +139,7 @@ func (c *Client) change(ctx context.Context, method, path string, in any, dryRun
 	for _, node := range slices.Sorted(maps.Keys(out.Unfit)) {
 		warnings = append(warnings, node+" cannot use the specification: "+out.Unfit[node])
 	}
-	result := &Result{Changed: !out.Unchanged, Version: out.Version, Changes: out.Changes, Warnings: warnings}
+	result := &Result{Changed: !out.Unchanged, Version: out.Version, Changes: out.Changes, Warnings: warnings, verification: out.Verification}
 	for _, n := range out.Nodes {
 		if n.State == admin.NodeRejects {
 			result.Rejected = append(result.Rejected, n.Name)

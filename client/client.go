@@ -1,4 +1,4 @@
-// Package client is the Go client for the common tasks at a Drover director: status, apply and drain.
+// Package client is the Go client for the common tasks at a Drover director: status, apply, verify, roll back and drain.
 //
 // It uses a director's socket, or HTTPS with a token or a client certificate, and imports only the standard library. With several
 // directors, a request goes to the next one if a director fails, but a change is never repeated if it may have been made: see
@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/internal/admin"
@@ -41,7 +42,10 @@ type Config struct {
 
 // Client sends requests to the directors of one cluster. It is safe for concurrent use. Each request ends with its context, or after a
 // minute.
-type Client struct{ conn *apiconn.Conn }
+type Client struct {
+	conn   *apiconn.Conn
+	config *Config
+}
 
 // New validates the configuration and reads its files. It does not connect.
 func New(config Config) (*Client, error) {
@@ -53,7 +57,8 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{conn}, nil
+	config.Directors = slices.Clone(config.Directors)
+	return &Client{conn, &config}, nil
 }
 
 // Close closes idle connections.

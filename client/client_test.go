@@ -2,12 +2,14 @@ package client_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/client"
 	"github.com/drover-lb/drover/internal/nettest"
@@ -48,5 +50,30 @@ func TestOutcomeOnSocket(t *testing.T) {
 			t.Errorf("%q: %v", response, err)
 		}
 		c.Close()
+	}
+}
+
+func TestOutcomesOfVerification(t *testing.T) {
+	for entry, want := range map[string]error{
+		`"version": "1.2", "outcome": "kept"`:         nil,
+		`"version": "1.2", "outcome": "restored"`:     client.ErrUndone,
+		`"version": "1.2", "outcome": "not_restored"`: client.ErrOutcomeUnknown,
+		`"version": "1.1", "outcome": "kept"`:         client.ErrOutcomeUnknown,
+	} {
+		socket := filepath.Join(t.TempDir(), "s")
+		nettest.ServeHTTP(t, socket, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprint(w, map[string]string{
+				"/v1/daemon":        `{"operations": ["getVerifications"]}`,
+				"/v1/spec":          `{"version": "1.2", "verification": {"version": "1.2", "outcome": "verifying"}}`,
+				"/v1/verifications": "[{" + entry + "}]",
+			}[r.URL.Path])
+		}))
+		c, err := client.New(client.Config{Directors: []string{socket}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if result, err := c.ApplyAndVerify(t.Context(), nil, time.Second, client.Options{}); result == nil || !errors.Is(err, want) {
+			t.Errorf("%s: got %+v, %v; want %v", entry, result, err, want)
+		}
 	}
 }

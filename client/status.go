@@ -3,8 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
-
-	"github.com/drover-lb/drover/internal/admin"
+	"time"
 )
 
 // Status is the verdict of a director on its cluster.
@@ -13,15 +12,35 @@ type Status struct {
 	// State is healthy, degraded (clients are served, but a part has failed), critical (some clients are not served) or unknown.
 	State   string `json:"state"`
 	Summary string `json:"summary"` // the most severe problems, for people; "" if there are none
+	// Problems has the most severe problem first. A healthy cluster can have notices.
+	Problems []Problem `json:"problems,omitempty"`
+}
+
+// Problem is a fault of the cluster. docs/reference/problems.md lists the codes; the wording of texts may change.
+type Problem struct {
+	_        extensible
+	Code     string    `json:"code"`
+	Severity string    `json:"severity"` // critical, degraded or notice
+	Text     string    `json:"text"`
+	Cause    string    `json:"cause,omitempty"`
+	Fix      string    `json:"fix,omitempty"`
+	Since    time.Time `json:"since,omitzero"`
+
+	// The affected objects, if any.
+	VIP     string `json:"vip,omitempty"`
+	Node    string `json:"node,omitempty"`
+	Service string `json:"service,omitempty"`
+	Pool    string `json:"pool,omitempty"`
+	Server  string `json:"server,omitempty"`
 }
 
 // Status returns the verdict. It needs the role viewer, operator or admin.
 func (c *Client) Status(ctx context.Context) (*Status, error) {
-	var v admin.Verdict
+	var v Status
 	if err := c.do(ctx, http.MethodGet, "/v1/verdict", false, nil, &v); err != nil {
 		return nil, err
 	}
-	return &Status{State: v.State, Summary: v.Summary}, nil
+	return &v, nil
 }
 
 // Service is a virtual service.
