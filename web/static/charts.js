@@ -92,6 +92,15 @@ export function spark(name) {
 
 let recorded, shown, timer; // the values of the charts (null: there are none), what they belong to, and when they are fetched again
 let version = 0; // of recorded
+let live = []; // what the page has shown since the last recorded step: the values of all columns, by step
+
+// withLive continues the recorded values up to now, because a busy daemon can record as rarely as every two minutes.
+function withLive(current) {
+	const step = recorded.step_seconds * 1000, most = view.range === "day" ? 720 : 360;
+	live[Math.min(most, Math.floor((performance.now() - recorded.received) / step))] = current;
+	const values = recorded.values.map((column, i) => [...column, ...Array.from(live, (row) => (Number.isFinite(row?.[i]) ? row[i] : null))]);
+	return { ...recorded, values, until: new Date(Date.parse(recorded.until) + live.length * step).toISOString() };
+}
 
 // charts returns the section with the charts of a service, route, pool or real server, or of all for "". The name is undefined while it is unknown.
 // current has the live value of each column; the recorded ones are older.
@@ -103,10 +112,11 @@ export function charts(title, name, current) {
 		recorded = undefined;
 		fetchCharts();
 	}
-	return keep("charts", [title, view.range, version, !recorded, current], () => section(title, current));
+	const series = recorded && withLive(current);
+	return keep("charts", [title, view.range, version, !recorded, current], () => section(title, series, current));
 }
 
-function section(title, current) {
+function section(title, recorded, current) {
 	const button = (value, text) => h("button", { type: "button", "data-range": value, "aria-pressed": String(view.range === value) }, text);
 	return h("section", { "aria-labelledby": "t-charts", class: "charts" },
 		h("div", { class: "tools" }, h("h2", { id: "t-charts" }, title || "Overview"), h("span", null, button("hour", "Last hour"), " ", button("day", "Last day"))),
@@ -131,7 +141,9 @@ async function fetchCharts() {
 	const response = await fetch(path).then((r) => (r.ok ? r.json() : null), () => undefined);
 	if (path !== shown || response === undefined) return;
 	const first = !recorded;
-	recorded = response && trimmed(response);
+	const sameStep = recorded && response && Math.abs(Date.parse(response.until) - Date.parse(recorded.until)) < response.step_seconds * 500;
+	if (!sameStep) live = [];
+	recorded = response && { ...trimmed(response), received: sameStep ? recorded.received : performance.now() };
 	if (response?.recent) recent = response.recent;
 	version++;
 	view.render(first);
