@@ -8,7 +8,10 @@ permissions:
   contents: write
 
 jobs:
+  test:
+    uses: ./.github/workflows/ci.yaml
   release:
+    needs: test
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
