@@ -20,6 +20,7 @@ var summarySeed = maphash.MakeSeed()
 func (c *Controller) SummarizeConnections() conntable.Summary {
 	s := c.table.summarize()
 	s.Dropped = c.dropped.Load()
+	s.Heartbeats, s.Silence = c.silence.probing.Load(), time.Duration(c.silence.intervals.Load())*syncProbeInterval
 	return s
 }
 

@@ -54,6 +54,7 @@ type Controller struct {
 	recalls      chan func()    // functions to call in the loop
 	ready        chan struct{}
 	done         chan struct{}
+	silence      syncSilence
 	dropped      atomic.Uint64 // sync messages, by the backup daemon
 
 	// Only the goroutine of Run uses the following fields.
@@ -228,7 +229,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	syncSoon, syncLinger := c.groups.syncDaemonsDue()
 	var background sync.WaitGroup
 	defer background.Wait()
-	for _, follow := range []func(context.Context){c.followAddedServers, c.followResends, c.followSyncLoad} {
+	for _, follow := range []func(context.Context){c.followAddedServers, c.followResends, c.followSyncLoad, c.followSyncSilence} {
 		background.Go(func() { follow(ctx) })
 	}
 	c.pass(ctx)

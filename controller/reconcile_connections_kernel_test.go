@@ -190,6 +190,7 @@ func TestReconcileConnections(t *testing.T) {
 	}
 	t.Run("an established entry that counts as inactive", func(t *testing.T) { testRecount(t, h) })
 	t.Run("only synchronised entries are bound", func(t *testing.T) { testRebindSynced(t, h, peer) })
+	t.Run("only datagrams of other directors end the silence", func(t *testing.T) { testSilence(t, h, peer) })
 	t.Run("a list that exceeds the buffer", func(t *testing.T) { testLongList(t, h) })
 	t.Run("the holder's template wins", func(t *testing.T) { testTemplateSwap(t, h, peer) })
 }
@@ -325,4 +326,34 @@ func testTemplateSwap(t *testing.T, h *host, client netns.NsHandle) {
 	if got := h.describe(t, connection); !strings.HasPrefix(got, "SYN_RECV") || second(connection) != before {
 		t.Errorf("the connection is %q", got)
 	}
+}
+
+func testSilence(t *testing.T, h *host, peer netns.NsHandle) {
+	runtime.LockOSThread() // never unlocked, so that the thread ends with the test
+	if err := netns.Set(peer); err != nil {
+		t.Fatal(err)
+	}
+	table, flow := h.c.groups.connectionTable(), (&reconciled{port: 53}).entry(997, new(knowledge))
+	own := []conntable.Correction{{Synced: ipvs.Synced{Connection: ipvs.Connection{Protocol: flow.Protocol, Client: flow.Client,
+		Virtual: flow.Virtual, Destination: flow.Destination, Expires: time.Second}}}}
+	before := h.c.SummarizeConnections().Silence
+	polltest.Until(t, "the silence grows despite this host's corrections", func() bool {
+		return h.c.receive(t.Context()) == nil && table.Send(t.Context(), own) == nil &&
+			h.c.SummarizeConnections().Silence > before+syncProbeInterval
+	})
+	other, err := ipvs.Dial(t.Context(), ipvs.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	master, _ := h.c.groups.syncSender()
+	sendOnly, cancel := context.WithCancel(t.Context())
+	cancel()
+	polltest.Until(t, "a heartbeat ends it", func() bool {
+		if _, err := other.ProbeSync(sendOnly, master, true); err != nil {
+			t.Fatal(err)
+		}
+		sum := h.c.SummarizeConnections()
+		return h.c.receive(t.Context()) == nil && sum.Silence == 0 && sum.Heartbeats
+	})
 }

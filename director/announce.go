@@ -42,7 +42,7 @@ func (d *Director) announce(ctx context.Context) {
 // and whether it must send its connections to others.
 func (d *Director) evaluate(ctx context.Context, now *KernelReport) {
 	d.Eligibility.setTracker("ipvs", d.peers.TableProblem(now.TableError))
-	d.makeWay(ctx, now.Connections)
+	d.makeWay(ctx)
 	d.connections.delayPreemption(ctx, now.Connections)
 	if len(d.Roles.Active()) > 0 && d.connections.mustSendAll(now.Connections, time.Now()) {
 		d.Controller.Introduce()

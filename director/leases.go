@@ -69,6 +69,14 @@ func (k leasedKernel) SyncCounters(d ipvs.Daemon) (ipvs.SyncCounters, error) {
 	return ipvs.SyncCounters{}, errors.ErrUnsupported
 }
 
+// ProbeSync implements [conntable.SyncProber].
+func (k leasedKernel) ProbeSync(ctx context.Context, d ipvs.Daemon, heartbeat bool) (bool, error) {
+	if x, ok := k.Kernel.(conntable.SyncProber); ok {
+		return x.ProbeSync(ctx, d, heartbeat)
+	}
+	return false, errors.ErrUnsupported
+}
+
 // OrdinaryWrites returns the counter of the wrapped kernel, which package controller exports.
 func (k leasedKernel) OrdinaryWrites() uint64 {
 	if x, ok := k.Kernel.(interface{ OrdinaryWrites() uint64 }); ok {

@@ -23,6 +23,7 @@ func withPeer(t *testing.T, f func(t *testing.T, d *Director, announce func(goss
 			log: slog.New(slog.DiscardHandler), events: func(Event) {}}
 		useFile(t, d, &spec.File{})
 		d.buildRoles()
+		d.buildFollower()
 		d.Eligibility = newEligibility(eligibilityOptions{Groups: d.Settings.Groups, Specification: d.store.WithoutSources,
 			SetEligible: d.Election.SetEligible, Substitute: d.peers.Substitute, Event: d.events, Log: d.log})
 		d.connections = &connections{o: d.Settings, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,

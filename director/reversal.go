@@ -11,18 +11,12 @@ import (
 
 // Reversals returns a warning for each director that would take a group back after a handover.
 func (d *Director) Reversals(h gossip.Handover) (out []string) {
-	trackers, directors := d.peers.Trackers(), d.peers.Alive()
-	trackers[d.Settings.Name] = d.ownTrackers()
 	for _, group := range d.Settings.Groups {
 		var all []standing
-		for name, x := range directors {
-			t, known := trackers[name]
-			if _, unfit := x.Unfit[group]; known && !unfit && cmp.Or(h.Group, group) == group {
-				all = append(all, standing{name: name, penalty: t.Penalty(group), priority: t.Priority, preempts: t.Preempts,
-					active: slices.Contains(x.Active, group)})
-			}
+		for _, c := range d.candidates(group, "") {
+			all = append(all, c.standing)
 		}
-		if name, why := reverser(all, h.To, d.Settings.Mode == settings.Priority); name != "" {
+		if name, why := reverser(all, h.To, d.Settings.Mode == settings.Priority); name != "" && cmp.Or(h.Group, group) == group {
 			out = append(out, fmt.Sprintf("%s will take group %s back, because %s; to prevent that, run on %[1]s: drover maintenance on",
 				name, group, why))
 		}
@@ -30,10 +24,13 @@ func (d *Director) Reversals(h gossip.Handover) (out []string) {
 	return out
 }
 
-// reverser returns the director that would take a group from to, or from the best standby if that is "". With byName, names break ties.
+// reverser returns the director that would take a group from to, or from the first standby if that is "". With byName, names break ties.
 func reverser(all []standing, to string, byName bool) (name, why string) {
+	if i := slices.IndexFunc(all, func(s standing) bool { return !s.active }); to == "" && i >= 0 {
+		to = all[i].name
+	}
 	slices.SortFunc(all, standing.compare)
-	next := slices.IndexFunc(all, func(s standing) bool { return s.name == to || to == "" && !s.active })
+	next := slices.IndexFunc(all, func(s standing) bool { return s.name == to })
 	for _, s := range all[:max(next, 0)] {
 		switch {
 		case s.penalty < all[next].penalty:

@@ -26,7 +26,7 @@ func TestReverser(t *testing.T) {
 		"to a failed tracker": {active: standing{priority: 90}, to: "d3", want: "d2"},
 	} {
 		c.active.name, c.active.active = "d1", true
-		all := []standing{{name: "d3", priority: 200, penalty: 2}, {name: "d2", priority: 100}, c.active}
+		all := []standing{{name: "d2", priority: 100}, {name: "d3", priority: 200, penalty: 2}, c.active}
 		if got, why := reverser(all, c.to, c.byName); got != c.want {
 			t.Errorf("%s: got %q (%s), want %q", name, got, why, c.want)
 		}

@@ -288,7 +288,7 @@ func (r *Roles) hold(ctx context.Context, g *role, now election.RoleChange, news
 // giveAway releases a group that this director has leased but cannot apply to its kernel, if there is another director that may be able to.
 // It returns whether it did.
 func (r *Roles) giveAway(ctx context.Context, group string, why error) bool {
-	other := r.peers.Substitute(group)
+	other := r.successor(group)
 	if other == "" || r.onlySources(why) {
 		return false
 	}

@@ -187,13 +187,11 @@ func TestSuccessorHasSources(t *testing.T) {
 		w.must(w.write("d1", sourceText("s")))
 		time.Sleep(time.Second)
 		d := w.director("d1")
-		m, others := d.peers.Membership(), d.peers.Others()
-		if got := m.Successor("default", others, d.follower.CopiedTo); got != "d2" {
-			w.t.Errorf("the successor is %q, want d2", got)
+		if got := d.candidates("default", "d1"); len(got) != 1 || got[0].outdated {
+			w.t.Errorf("the candidates are %+v, want d2", got)
 		}
-		others["d2"] = gossip.Director{Spec: others["d2"].Spec}
-		if got := m.Successor("default", others, d.follower.CopiedTo); got != "" {
-			w.t.Errorf("the successor is %s, which lacks the source", got)
+		if d.follower.CopiedTo(&gossip.Director{Spec: d.peers.Others()["d2"].Spec}) {
+			w.t.Error("a director that lacks the source counts as up to date")
 		}
 	})
 }

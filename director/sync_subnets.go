@@ -5,8 +5,10 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -54,6 +56,25 @@ func separateSubnets(self string, subnets map[string][]netip.Prefix) (out []stri
 				"because the kernel uses multicast: use the scheduler mh and set sync: {enabled: false}, or choose a shared sync: interface",
 				name, other[0], own[0]))
 		}
+	}
+	return out
+}
+
+// blockedSync reports the directors that receive no sync datagrams. Comparisons repair their tables, but only from time to time.
+func blockedSync(directors map[string]gossip.Director, inForce *spec.Spec) (out []problem.Problem) {
+	for _, name := range slices.Sorted(maps.Keys(directors)) {
+		x := directors[name]
+		t := x.TableReport()
+		if t == nil || len(t.SilentHolders) == 0 {
+			continue
+		}
+		p := problem.SyncBlocked.New(problem.Details{Node: name,
+			Text: fmt.Sprintf("%s receives no sync datagrams from %s (%s)", name, strings.Join(t.SilentHolders, ", "), x.Sync.Detail),
+			Fix:  "allow this multicast group and UDP port in switches and firewalls, and give all directors the same cluster: sync"})
+		if !t.Exposed || !slices.ContainsFunc(inForce.Services, func(s spec.Service) bool { return s.Scheduler != "mh" }) {
+			p.Severity = problem.Notice
+		}
+		out = append(out, p)
 	}
 	return out
 }

@@ -61,11 +61,11 @@ func (d *Director) problems() []problem.Problem {
 			out = append(out, problem.Remark.Newf("%s; %s ago", x, ago.Round(time.Second)))
 		}
 	}
-	if f, _ := d.store.InForce(); unusedRouters(f) {
+	f, _ := d.store.InForce()
+	if unusedRouters(f) {
 		out = append(out, problem.Remark.Newf("the file has routers (bgp:) but no VIP with announce: bgp, so none is advertised"))
 	}
-	out = append(out, d.syncProblems()...)
-	return append(out, d.vips.problems()...)
+	return slices.Concat(out, d.syncProblems(), blockedSync(d.peers.Alive(), &f.Spec), d.vips.problems())
 }
 
 // unusedRouters reports whether a file has routers and VIPs, but none of the VIPs is advertised to the routers.

@@ -55,11 +55,7 @@ func dialSync(d Daemon, loop bool) (*SyncConn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to find interface %q: %w", d.Interface, err)
 	}
-	network := "udp4"
-	if d.Group.Is6() {
-		network = "udp6"
-	}
-	conn, err := net.ListenUDP(network, nil)
+	conn, err := net.ListenUDP(udpNetwork(d.Group), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -70,6 +70,7 @@ func awaitStandby(c *cli.Context, d *api.Client, name string) error {
 		if err != nil {
 			return err
 		}
+		wait = waitFor(c, st, name)
 		progress, unknown := progressOf(st, c.String("group"), name, time.Since(began) < min(wait, joinTime))
 		switch waited := time.Since(began); {
 		case unknown && waited < wait:
@@ -98,6 +99,16 @@ func awaitStandby(c *cli.Context, d *api.Client, name string) error {
 			return context.Cause(c.Context)
 		}
 	}
+}
+
+// waitFor returns how long to wait for a director: by default not at all if it receives no sync datagrams.
+func waitFor(c *cli.Context, st *api.Cluster, name string) time.Duration {
+	if !c.IsSet("wait") && slices.ContainsFunc(st.Members, func(m api.Member) bool {
+		return m.Name == name && m.Sync != nil && m.Sync.Table != nil && len(m.Sync.Table.SilentHolders) > 0
+	}) {
+		return 0
+	}
+	return c.Duration("wait")
 }
 
 func briefCluster(c *cli.Context, d *api.Client) (*api.Cluster, error) {

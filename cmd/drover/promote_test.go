@@ -30,6 +30,7 @@ func TestPromoteWaitsForStandby(t *testing.T) {
 		"force does not go ahead": {"--wait 0s --force", lacks, 1, false, "5 of 9 entries"},
 		"the option does":         {"--break-connections", lacks, 1, true, ""},
 		"after a wait":            {"--wait 0s --break-connections", lacks, 2, true, "3 established connections may break"},
+		"it gets no datagrams":    {"", []string{state("d1", `{},"sync":{"table":{"silent_holders":["d1"]}}`)}, 2, true, "incomplete"},
 		"agents restore all":      {"--wait 0s", []string{state("d1", "{}")}, 2, true, "persistent clients"},
 	} {
 		d := newDirector(t, http.StatusOK, tc.states...)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -246,7 +247,7 @@ func handOver(c *cli.Context) (free bool) {
 				free = !slices.ContainsFunc(st.Members, func(m api.Member) bool { return m.Name == st.Node && m.Routing != nil })
 				return nil
 			}
-			next, late := successor(&st, refused)
+			next, late := successor(&st, st.Groups[group].Successors, refused)
 			switch {
 			case next != "":
 				h := api.Handover{Group: st.Groups[group].Name, To: next, Why: "drover restart, by " + connect.User()}
@@ -273,7 +274,10 @@ func handOver(c *cli.Context) (free bool) {
 }
 
 // successor returns a director that can become active without breaking connections and has not refused. late reports whether one is still synchronising.
-func successor(st *api.Cluster, refused map[string]error) (name string, late bool) {
+// It follows the daemon's ranking, which earlier releases lack.
+func successor(st *api.Cluster, ranking []string, refused map[string]error) (name string, late bool) {
+	place := func(m api.Member) int { return slices.Index(append(ranking, m.Name), m.Name) }
+	slices.SortStableFunc(st.Members, func(a, b api.Member) int { return place(a) - place(b) })
 	leaving := "" // the last choice
 	for _, m := range st.Members {
 		switch {
@@ -281,7 +285,7 @@ func successor(st *api.Cluster, refused map[string]error) (name string, late boo
 		case m.Behind:
 			late = true
 		case m.Leaving:
-			leaving = m.Name
+			leaving = cmp.Or(leaving, m.Name)
 		default:
 			return m.Name, false
 		}

@@ -188,3 +188,15 @@ func TestRestartWaitsForStartingVoter(t *testing.T) {
 		t.Errorf("%v after the calls\n%s", err, calls)
 	}
 }
+
+func TestRestartFollowsTheRanking(t *testing.T) {
+	for want, ranking := range map[string][]string{"d2": nil, "d3": {"d3", "d2"}, "d4": {"d4"}} {
+		st := api.Cluster{Node: "d1"}
+		for _, name := range []string{"d1", "d2", "d3", "d4"} {
+			st.Members = append(st.Members, api.Member{Name: name, Role: "director", State: "alive"})
+		}
+		if got, _ := successor(&st, ranking, nil); got != want {
+			t.Errorf("with %v: got %s, want %s", ranking, got, want)
+		}
+	}
+}

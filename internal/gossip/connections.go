@@ -47,6 +47,8 @@ type TableRequest struct {
 	Urgent bool `json:"urgent,omitempty"`
 	// WithoutTCP requests only persistence templates and UDP flows.
 	WithoutTCP bool `json:"without_tcp,omitempty"`
+	// WithoutCopies omits the established connections to anycast VIPs that another director has scheduled.
+	WithoutCopies bool `json:"without_copies,omitempty"`
 }
 
 // TableResponse is the response to a TableRequest.

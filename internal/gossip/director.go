@@ -145,6 +145,12 @@ type TableReport struct {
 	// WithoutAgent counts the active connections that no agent would restore.
 	WithoutAgent uint64 `json:"without_agent,omitempty"`
 	Dropped      uint64 `json:"dropped_datagrams,omitempty"` // by its backup daemon, since the director started
+	// Heartbeats is set if it sends sync datagrams even while its connections are idle.
+	Heartbeats bool `json:"heartbeats,omitempty"`
+	// SilentHolders has the directors with connections if no sync datagram has arrived for 30 s. Exposed is set if they have had
+	// connections in that time that no agent would restore.
+	SilentHolders []string `json:"silent_holders,omitempty"`
+	Exposed       bool     `json:"exposed,omitempty"`
 }
 
 // TableReport returns Sync.Table, or nil.

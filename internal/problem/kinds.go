@@ -137,6 +137,9 @@ var (
 		Manual: "a director has lost its copy of a source, or cannot use the newest version"})
 	NameConflict = define(Kind{Code: "name_conflict", Severity: Degraded, Phrase: "two nodes have one name", Grace: 10 * time.Second,
 		Manual: "two nodes have the same name. It ends some minutes after the second has stopped"})
+	SyncBlocked = define(Kind{Code: "sync_blocked", Severity: Degraded, Phrase: "sync datagrams do not arrive",
+		Manual: "a director has received no sync datagram for 30 s although another one has connections. It is a notice if agents " +
+			"would restore all of them, or if all services use `mh`"})
 	SyncUnreachable = define(Kind{Code: "sync_unreachable", Severity: Degraded, Phrase: "connections are not synchronised",
 		Grace: 10 * time.Second,
 		Manual: "directors in different subnets cannot synchronise connections, and a service that is not anycast has another scheduler " +

@@ -3,7 +3,6 @@ package peers
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/drover-lb/drover/cluster"
@@ -123,17 +122,6 @@ func (m *Membership) Leaving(name string) bool {
 func (m *Membership) Excluded(name string) bool {
 	return len(m.inForce) > 0 && !slices.Contains(m.inForce, name) &&
 		!m.mostFiles(func(voters []string) bool { return slices.Contains(voters, name) })
-}
-
-// Successor returns one of the directors in others that stays in the cluster and can take a group now; "" if there is none.
-func (m *Membership) Successor(group string, others map[string]gossip.Director, upToDate func(*gossip.Director) bool) string {
-	for _, name := range slices.Sorted(maps.Keys(others)) {
-		x := others[name]
-		if _, unfit := x.Unfit[group]; !unfit && !m.Leaving(name) && !m.Excluded(name) && upToDate(&x) {
-			return name
-		}
-	}
-	return ""
 }
 
 // ForeignWarning returns the message about a node of another cluster, and how to fix that.

@@ -167,15 +167,14 @@ func (p *Peers) Others() map[string]gossip.Director {
 	return out
 }
 
-// Substitute returns the name of another director that, according to its announcement, can serve a group; "" if there is none.
+// Substitute returns the name of any other director that, according to its announcement, can serve a group; "" if there is none.
 func (p *Peers) Substitute(group string) string {
-	best := ""
 	for name, d := range p.Others() {
-		if _, unfit := d.Unfit[group]; !unfit && (best == "" || name < best) {
-			best = name
+		if _, unfit := d.Unfit[group]; !unfit {
+			return name
 		}
 	}
-	return best
+	return ""
 }
 
 // Successors reports whether a director other than the active one could currently take over a group, as far as known. why contains the

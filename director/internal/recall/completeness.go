@@ -10,11 +10,11 @@ import (
 
 // completeness is what a director knows about its copy of the connections of the others.
 type completeness struct {
-	lost     time.Time // when it last may have missed sync messages; zero if it has caught up since
+	lost     time.Time // when it started, or got its first service; zero if it has caught up since
 	outdated time.Time // likewise for persistent clients and UDP flows that move; it can be in the future
 	received uint64    // entries of the transfer in progress
-	// handshakes is the number of those in the latest list of a holder. It counts them as active, but never synchronises them.
-	handshakes uint64
+	silent   []string  // see [gossip.TableReport].SilentHolders
+	exposed  time.Time // when one of them last had connections that no agent restores
 }
 
 func (c *completeness) complete() bool { return c.lost.IsZero() && c.outdated.IsZero() }
@@ -23,12 +23,6 @@ func (c *completeness) outdate(until time.Time) {
 	if until.After(c.outdated) {
 		c.outdated = until
 	}
-}
-
-// farFewer reports whether the counts of this director are too low for those of a holder.
-func (c *completeness) farFewer(own, holder *gossip.Conns) bool {
-	fewer := func(a, b uint64) bool { return a+lackTolerance+2*c.handshakes < b-b/10 }
-	return fewer(own.Active, holder.Active) || fewer(own.Total(), holder.Total())
 }
 
 // catchUp records that the table has everything that has happened until a time.
@@ -72,7 +66,8 @@ func (r *Recall) Report(t Table) *gossip.TableReport {
 		return nil
 	}
 	sum, c := t.SummarizeConnections(), r.copy.load()
-	out := &gossip.TableReport{Complete: c.complete(), Received: c.received, Dropped: sum.Dropped}
+	out := &gossip.TableReport{Complete: c.complete(), Received: c.received, Dropped: sum.Dropped, Heartbeats: sum.Heartbeats,
+		SilentHolders: c.silent, Exposed: len(c.silent) > 0 && time.Since(c.exposed) < maxSilence}
 	if !c.lost.IsZero() {
 		out.Lacks, out.LeftSeconds = true, int64(max(sum.Longest-time.Since(c.lost), 0)/time.Minute+1)*60
 	}

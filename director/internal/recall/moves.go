@@ -217,8 +217,7 @@ func (r *Recall) SuppressResets(t Table) {
 func (r *Recall) getsTraffic() bool { return len(r.held()) > 0 || r.hasAnycast() }
 
 func (r *Recall) hasAnycast() bool {
-	own := r.o.Directors()[r.o.Name].Routing
-	return own != nil && len(own.VIPs) > 0
+	return node{director: new(r.o.Directors()[r.o.Name])}.servesAnycast()
 }
 
 // setAnswered records that the table has the connections from before a move.

@@ -1,6 +1,7 @@
 package recall
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,6 +38,7 @@ type site struct {
 	t     *testing.T
 	net   clustertest.Network
 	seeds []string
+	vip   string // in the specification, if it has options
 }
 
 // director is a Recall with a table that records the evidence.
@@ -56,7 +58,7 @@ type director struct {
 	added    int // by the next reconciliation
 	waiting  bool
 	inexact  bool // its slow listings are
-	repeats  int  // of the inexact lists of others
+	again    bool // each list asks for another
 	events   []string
 	hushed   map[string]time.Time // the last call of SuppressResets for each group
 }
@@ -64,12 +66,11 @@ type director struct {
 // comparison records the evidence of a director.
 type comparison struct {
 	*director
-	ctx   context.Context
-	lists *int // of directors, that have ended
+	ctx context.Context
 }
 
 func (d *director) CompareConnections(ctx context.Context, _ bool) conntable.Comparer {
-	return comparison{d, ctx, new(0)}
+	return comparison{d, ctx}
 }
 
 func (d comparison) Add(ev *conntable.Evidence) (conntable.Result, error) {
@@ -77,13 +78,7 @@ func (d comparison) Add(ev *conntable.Evidence) (conntable.Result, error) {
 	defer wakeup.Sleep(d.ctx, d.adds)
 	defer d.mu.Unlock()
 	d.evidence = append(d.evidence, *ev)
-	result := conntable.Result{Waiting: d.waiting}
-	if len(ev.Directors) > 0 && ev.Directors[0].Inexact {
-		result.Again = *d.lists == 0
-		d.repeats += min(*d.lists, 1)
-		*d.lists++
-	}
-	return result, nil
+	return conntable.Result{Waiting: d.waiting, Again: d.again}, nil
 }
 
 func (d comparison) Settle(bool) (r conntable.Result, _ error) {
@@ -149,7 +144,8 @@ func (d *director) announce(a gossip.Director) {
 }
 
 func (s *site) director(name string) *director {
-	f, err := spec.ParseSpec("test", []byte(`{vips: [192.0.2.10], services: [{address: 192.0.2.10, port: 80, real_servers: [10.0.0.11]}]}`))
+	const text = "{vips: [%s], services: [{address: 192.0.2.10, port: 80, real_servers: [10.0.0.11]}]}"
+	f, err := spec.ParseSpec("test", fmt.Appendf(nil, text, cmp.Or(s.vip, "192.0.2.10")))
 	if err != nil {
 		s.t.Fatal(err)
 	}

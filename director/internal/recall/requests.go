@@ -163,11 +163,12 @@ func sockets(out []conntable.Socket, list []gossip.Connection) []conntable.Socke
 func (s *survey) askDirector(n node, need conntable.Need, x *source, receive receiver) error {
 	r := s.r
 	q := gossip.TableRequest{Urgent: need != conntable.Routine, WithoutTCP: s.withoutTCP}
+	q.WithoutCopies = !q.Urgent || !r.needsCopies()
 	if !x.asked.IsZero() {
 		q.Received = slices.Collect(maps.Keys(r.held()))
 	}
 	var a gossip.TableResponse
-	var count, handshakes uint64
+	var count uint64
 	l := conntable.DirectorList{Part: conntable.Part{Need: need}, Asked: time.Now(), Held: make(map[netip.Addr]time.Time),
 		WithoutTCP: q.WithoutTCP}
 	maps.Copy(l.Held, x.held)
@@ -182,30 +183,33 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 		if err := a.SetChunk(chunk); err != nil {
 			return err
 		}
-		l.Entries, l.Continued, l.More, l.Inexact = slices.Grow(l.Entries[:0], len(a.Entries)), l.Ignored != nil, more, a.Inexact
-		x.inexact = a.Inexact
+		l.Entries, l.Continued, l.More = slices.Grow(l.Entries[:0], len(a.Entries)), l.Ignored != nil, more
+		l.Inexact = a.Inexact && x.lists+1 < inexactLists
+		x.inexact = l.Inexact
 		if !l.Continued {
 			l.Ignored, x.held = r.addHeld(&l, a.HeldMS, s.onlyStandby), l.Held
 			x.whole = !slices.ContainsFunc(n.director.Active, func(group string) bool { _, ok := a.HeldMS[group]; return !ok })
 		}
 		received := time.Now()
 		for _, e := range a.Entries {
-			if e.State == "SYN_RECV" {
-				handshakes++
-			}
 			if e.Client.IsValid() && e.Virtual.IsValid() && e.Destination.IsValid() {
 				l.Entries = append(l.Entries, conntable.Entry{Protocol: ipvs.Protocol(e.Protocol), Client: e.Client, Virtual: e.Virtual,
 					Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond)})
 			}
 		}
 		count += uint64(len(a.Entries))
-		if s.onlyStandby && !more && !q.WithoutTCP {
-			r.copy.update(func(c *completeness) { c.handshakes = handshakes })
-		}
 		if s.onlyStandby && q.Urgent {
 			r.copy.update(func(c *completeness) { c.received = max(c.received, count) })
 		}
 		return receive(&conntable.Evidence{Directors: []conntable.DirectorList{l}}, more)
+	})
+}
+
+// needsCopies reports whether an anycast connection may be open although neither this director nor the one that scheduled it can list it.
+func (r *Recall) needsCopies() bool {
+	c := r.copy.load()
+	return !c.lost.IsZero() || len(c.silent) > 0 || slices.ContainsFunc(r.o.Node.Members(), func(m cluster.Member) bool {
+		return m.Role == cluster.Director && m.State != cluster.Alive
 	})
 }
 

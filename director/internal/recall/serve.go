@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -68,11 +69,15 @@ func (r *Recall) endWithPeer(ctx context.Context, name string, id uint64) {
 func (r *Recall) listTable(ctx context.Context, t Table, q *gossip.TableRequest, grown func(*gossip.TableResponse) error,
 ) (out gossip.TableResponse, err error) {
 	out.HeldMS = r.completeGroups(q.WithoutTCP)
+	anycast := make(map[netip.Addr]bool)
+	for _, v := range r.o.Spec().VIPs {
+		anycast[v.Prefix.Addr()] = v.IsAnycast()
+	}
 	out.Inexact, err = t.EachConnection(ctx, q.Urgent || q.Stream == nil, func(entries []conntable.Entry) error {
 		now := time.Now()
 		for i := range entries {
 			e := &entries[i]
-			if q.WithoutTCP && e.Protocol == ipvs.TCP && e.Client.Port() != 0 {
+			if q.WithoutTCP && e.Protocol == ipvs.TCP && e.Client.Port() != 0 || q.WithoutCopies && e.OpenCopy() && anycast[e.Virtual.Addr()] {
 				continue
 			}
 			out.Entries = append(out.Entries, gossip.TableEntry{Protocol: uint16(e.Protocol), Client: e.Client, Virtual: e.Virtual,

@@ -15,9 +15,8 @@ const (
 	countInterval = 2 * time.Second
 	// countsDiffer is how long the counts must differ for a comparison, so that a connection on its way is not taken for a lost one.
 	countsDiffer = 3 * countInterval
-	// A table is incomplete if it has lacked a tenth of the holder's connections and lackTolerance more for countsLack.
-	countsLack    = 10 * time.Second
-	lackTolerance = 10
+	// maxSilence is how long no sync datagram may arrive while a holder has connections.
+	maxSilence = 30 * time.Second
 	// templateInterval is how often persistent clients are compared without a known cause.
 	templateInterval = time.Minute
 
@@ -30,81 +29,93 @@ const (
 
 // standby decides when to fetch the tables of the directors that get traffic.
 type standby struct {
-	last    conntable.Summary
-	alive   map[string]gossip.Director // at the last observation
-	differs time.Time                  // since when the counts have differed; zero if they are equal
-	lacks   time.Time                  // likewise; see countsLack
-	fetched time.Time                  // end of the last comparison
-	took    time.Duration              // its duration
-	backoff time.Duration              // the pause after it for an incomplete table, in halves of took
+	last     conntable.Summary
+	alive    map[string]gossip.Director // at the last observation
+	equal    time.Time                  // when the counts were last equal, or the connections compared
+	missed   bool                       // sync datagrams were lost since the last comparison of connections began
+	silence  time.Duration              // the part of [conntable.Summary].Silence during which a holder had connections
+	fetched  time.Time                  // end of the last comparison
+	took     time.Duration              // its duration
+	failures time.Duration              // comparisons in a row that have not succeeded
 }
 
-// fetchPlan describes a comparison of a standby.
-type fetchPlan struct {
-	urgent     bool // the table is incomplete
-	withoutTCP bool // see [gossip.TableRequest]
-	restarted  bool // it replaces one that a loss has outdated, and runs to its end even under constant loss
-}
-
-// since returns when a condition began to be true, given the last result; zero if it is false.
-func since(last time.Time, condition bool) time.Time {
-	switch {
-	case !condition:
-		return time.Time{}
-	case last.IsZero():
-		return time.Now()
-	}
-	return last
-}
-
-func lasted(since time.Time, d time.Duration) bool { return !since.IsZero() && time.Since(since) >= d }
-
-// observe looks for signs of loss. own has this director's counts, and may be nil.
+// observe looks for changes of servers, and for signs of loss. own has this director's counts, and may be nil.
 func (s *standby) observe(c *completeness, sum conntable.Summary, own *gossip.Conns, holders []node) {
-	var differs, lacks, unheard, used bool
+	var differs, used bool
 	for _, n := range holders {
 		was, known := s.alive[n.name]
-		unheard = unheard || !known
-		if (node{director: &was}).idle() { // a takeover has interrupted the last transfers, so the next one need not wait
-			s.backoff = 0
+		if (node{director: &was}).idle() { // after a takeover or a partition, the next transfer need not wait
+			s.failures, s.took, s.missed = 0, 0, s.missed || !known
 		}
 		if other := n.director.Conns; other != nil && own != nil {
 			differs = differs || other.Active != own.Active || own.Total() < other.Total() // UDP flows are never active
-			lacks = lacks || c.farFewer(own, other)
 		}
 		used = used || n.director.Conns.Total() > 0
 	}
-	s.differs, s.lacks = since(s.differs, differs), since(s.lacks, lacks && c.lost.IsZero())
-	if unheard || sum.Dropped > s.last.Dropped || lasted(s.lacks, countsLack) || !s.last.Services {
+	if !differs {
+		s.equal = time.Now()
+	}
+	s.missed = s.missed || sum.Dropped > s.last.Dropped
+	if !s.last.Services {
 		c.lost = time.Now()
 	}
 	if sum.Persistent != s.last.Persistent {
 		c.outdate(time.Now())
-		s.backoff = 0
 	}
 	if sum.Removals != s.last.Removals && len(holders) > 0 { // their kernels still send messages about the removed server
 		c.outdate(time.Now().Add(handover.OverlapFor))
-		s.backoff = 0
 	}
 	// After the longest timeout, every entry has either expired or been synchronised with a packet.
 	c.catchUp(time.Now().Add(-sum.Longest))
 	if !sum.Services && !used {
 		c.catchUp(time.Now())
 	}
+	s.observeSilence(c, sum.Silence, holders)
 	s.last = sum
 }
 
+// observeSilence records the holders whose sync datagrams do not arrive.
+func (s *standby) observeSilence(c *completeness, silence time.Duration, holders []node) {
+	c.silent = nil
+	for _, n := range holders {
+		if t := n.director.TableReport(); t != nil && t.Heartbeats && n.director.Conns.Total() > 0 {
+			c.silent = append(c.silent, n.name)
+			if t.WithoutAgent > 0 {
+				c.exposed = time.Now()
+			}
+		}
+	}
+	if len(c.silent) > 0 {
+		s.silence += max(silence-s.last.Silence, 0)
+	}
+	s.silence = min(s.silence, silence)
+	if s.silence < maxSilence {
+		c.silent = nil
+	}
+	slices.Sort(c.silent)
+}
+
+func (s *standby) suspectsLoss() bool { return s.missed || time.Since(s.equal) >= countsDiffer }
+
+// needsTCP reports whether the next comparison includes TCP connections, which a change of servers does not affect.
+func (s *standby) needsTCP(c *completeness) bool {
+	return !c.lost.IsZero() || c.complete() && s.suspectsLoss()
+}
+
 // wait returns the time until the next comparison, or until the next observation if that is earlier.
-func (s *standby) wait(complete bool) time.Duration {
+func (s *standby) wait(c *completeness) time.Duration {
 	pause := min(routinePause*s.took, max(minPause*s.took, longPause))
 	switch {
 	case !s.last.Services:
 		return countInterval
-	case !complete:
-		pause = s.backoff / 2 * max(s.took, 4*pollInterval)
+	case !c.complete():
+		pause = min(s.failures/2, minPause) * max(s.took, retryDelay)
+		if left := c.outdated.Sub(s.fetched); left < handover.OverlapFor { // one comparison has followed the removal of a server
+			pause = max(pause, left)
+		}
 	case s.last.Moving:
 		pause = max(minPause/2*(s.took-countInterval), countInterval) // a short comparison mostly waits for templates to expire
-	case lasted(s.differs, countsDiffer):
+	case s.suspectsLoss():
 	case s.last.Persistent != 0:
 		pause = max(routinePause*s.took, templateInterval)
 	default:
@@ -113,22 +124,15 @@ func (s *standby) wait(complete bool) time.Duration {
 	return min(pause-time.Since(s.fetched), countInterval)
 }
 
-// plan returns the comparison that a table needs.
-func (s *standby) plan(c *completeness) fetchPlan {
-	return fetchPlan{urgent: !c.complete(), withoutTCP: c.lost.IsZero() && (!c.complete() || !lasted(s.differs, countsDiffer))}
-}
-
-// finish records the end of a comparison. Those for an incomplete table back off while they follow each other closely.
-func (s *standby) finish(began time.Time, urgent, withoutTCP bool) {
-	last := max(s.took, 4*pollInterval)
-	if urgent && began.Sub(s.fetched) < 2*minPause*last && time.Since(began) < 10*last { // quick failures must not multiply a long pause
-		s.backoff = min(s.backoff+1, 2*minPause)
-	} else {
-		s.backoff = 0
+// finish records the end of a comparison.
+func (s *standby) finish(began time.Time, withTCP, succeeded bool) {
+	s.failures++
+	if succeeded || time.Since(began) > 10*max(s.took, retryDelay) { // quick failures must not multiply a long pause
+		s.failures = 0
 	}
 	s.fetched, s.took = time.Now(), time.Since(began)
-	if !withoutTCP {
-		s.differs = time.Time{}
+	if withTCP {
+		s.equal, s.missed = time.Now(), s.missed || !succeeded
 	}
 }
 
@@ -146,19 +150,18 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 			s.observe(c, sum, directors[r.o.Name].Conns, holders)
 			if holds && len(holders) == 0 && !recovering {
 				c.catchUp(time.Now())
+				s.silence = 0
 			}
 		})
 		s.alive = directors
-		wait := s.wait(c.complete())
+		wait := s.wait(&c)
 		busy := fetching != nil || recovering && !c.lost.IsZero() || c.complete() && r.moving.Load() // each comparison needs memory
 		if wait <= 0 && !busy && len(holders) > 0 && !slices.ContainsFunc(holders, node.cannotSend) {
-			done, began, p := make(chan func(), 1), time.Now(), s.plan(&c)
-			fetching = done
+			done, began, withTCP := make(chan func(), 1), time.Now(), s.needsTCP(&c)
+			fetching, s.missed = done, s.missed && !withTCP
 			go func() {
-				if restart := r.fetchTables(ctx, t, holders, p); restart {
-					r.fetchTables(ctx, t, holders, fetchPlan{urgent: true, restarted: true})
-				}
-				done <- func() { s.finish(began, p.urgent, p.withoutTCP) }
+				ok := r.fetchTables(ctx, t, holders, &c, withTCP)
+				done <- func() { s.finish(began, withTCP, ok) }
 			}()
 		}
 		if wait <= 0 {
@@ -178,7 +181,11 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 
 // idle reports whether a director gets no traffic.
 func (n node) idle() bool {
-	return len(n.director.Active) == 0 && (n.director.Routing == nil || len(n.director.Routing.VIPs) == 0)
+	return len(n.director.Active) == 0 && !n.servesAnycast()
+}
+
+func (n node) servesAnycast() bool {
+	return n.director.Routing != nil && len(n.director.Routing.VIPs) > 0
 }
 
 // cannotSend reports whether a director is of release 0.5, and has more connections than that sends.
@@ -186,71 +193,60 @@ func (n node) cannotSend() bool {
 	return n.director.TableReport() == nil && n.director.Conns.Total() > gossip.MaxUnstreamed
 }
 
-// fetchTables corrects the table with those of the holders, unless something more urgent happens meanwhile.
-func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, p fetchPlan) (restart bool) {
-	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
+// fetchTables corrects the table with those of the holders, and reports whether it has succeeded. Anything more urgent ends it.
+func (r *Recall) fetchTables(ctx context.Context, t Table, holders []node, before *completeness, withTCP bool) bool {
+	sum, urgent, groups := t.SummarizeConnections(), !before.complete(), len(r.held())
+	ctx, cancel := context.WithTimeout(ctx, max(sum.Longest, time.Minute))
 	defer cancel()
 	defer r.copy.update(func(c *completeness) { c.received = 0 })
-	began, s, need := time.Now(), newSurvey(ctx, r, t, p.urgent), conntable.Urgent
-	s.onlyStandby, s.withoutTCP = true, p.withoutTCP
-	groups := len(r.held())
-	superseded := func() bool {
-		return r.lastMove().After(began) && (!p.withoutTCP || len(r.held()) > groups) || !p.urgent && !r.copy.load().complete()
+	began, s, need := time.Now(), newSurvey(ctx, r, t, urgent), conntable.Routine
+	if urgent {
+		need = conntable.Urgent
 	}
-	if !p.urgent { // nothing would be added before the table has been read
-		need, s.unsettled = conntable.Routine, true
-		for s.settle() && !superseded() && s.await() {
-		}
+	// While persistent clients move, each of their packets can defeat the replacement of a template, which only another list shows.
+	s.onlyStandby, s.withoutTCP, s.once = true, !withTCP, !before.lost.IsZero() || !urgent && !sum.Moving
+	continues := func() bool {
+		moved := r.lastMove().After(began) && (withTCP || len(r.held()) > groups)
+		return !moved && (urgent || r.copy.load().complete()) && !s.any(func(x source) bool { return !x.failed.IsZero() })
 	}
-	for !superseded() && !s.any(func(x source) bool { return !x.failed.IsZero() }) {
-		if !p.restarted && !p.withoutTCP && r.repeatsInVain(s, began) {
-			return true
+	s.unsettled = !urgent || slices.ContainsFunc(holders, node.servesAnycast) // such lists add nothing before a reading
+	for s.settle() && continues() && s.await() {
+	}
+	for running := true; running && continues(); running = s.await() {
+		busy := s.settle()
+		if len(s.ask(holders, began, need)) > 0 {
+			continue
 		}
-		if r.stepFetch(s, holders, began, need) || !s.await() {
-			break
+		busy = busy || s.settle()
+		if ok := r.conclude(s, began, busy); !busy {
+			return ok
 		}
 	}
 	return false
 }
 
-// repeatsInVain reports whether the first lists have arrived and are inexact, but a later loss requires another comparison anyway.
-// Losses come in bursts, so that is common, and before Linux 6.14, a repeat can take minutes.
-func (r *Recall) repeatsInVain(s *survey, began time.Time) bool {
-	return r.copy.load().lost.After(began) && s.any(func(x source) bool { return x.inexact }) &&
-		!s.any(func(x source) bool { return x.pending || x.repeats > 0 })
-}
-
-// stepFetch asks the holders whose lists are due, and records if the table is complete. It reports whether the comparison has ended.
-func (r *Recall) stepFetch(s *survey, holders []node, began time.Time, need conntable.Need) (ended bool) {
-	busy := s.settle()
-	if len(s.ask(holders, began, need)) > 0 {
-		return false
-	}
-	busy = busy || s.settle()
-	whole, again := !s.any(func(x source) bool { return !x.whole || x.waiting }), s.any(func(x source) bool { return x.again })
-	// If the reading takes long, the counts show that the kernel has accepted the entries.
-	if busy && (again || s.withoutTCP || s.any(func(x source) bool { return time.Since(x.progress) < time.Second }) || !r.countsMatch()) {
+// conclude records the result of a comparison whose lists have arrived, and reports whether it has succeeded. While a long reading is
+// still in progress, the counts must show that the kernel has accepted the entries.
+func (r *Recall) conclude(s *survey, began time.Time, reading bool) bool {
+	if reading && (s.withoutTCP || s.any(func(x source) bool { return time.Since(x.progress) < time.Second }) || !r.countsMatch()) {
 		return false
 	}
 	_, err := s.take()
+	ok := err == nil && !s.any(func(x source) bool { return !x.whole || x.waiting })
 	r.copy.update(func(c *completeness) {
-		if err != nil {
-			c.lost = time.Now()
-		} else if whole {
+		if ok {
 			c.catchUp(began)
-		}
-		if again {
-			c.outdate(time.Now())
+		} else if err != nil && len(c.silent) > 0 { // this host also drops corrections, so even a handover would break connections
+			c.lost = time.Now()
 		}
 	})
-	return !busy
+	return ok
 }
 
-// countsMatch reports whether this director counts nearly all connections of the others.
+// countsMatch reports whether this director counts nearly all entries of the others.
 func (r *Recall) countsMatch() bool {
 	directors := r.o.Directors()
-	own := directors[r.o.Name].Conns
-	return own != nil && !slices.ContainsFunc(r.directorNodes(directors), func(n node) bool {
-		return !n.idle() && (n.director.Conns == nil || r.copy.load().farFewer(own, n.director.Conns))
+	return !slices.ContainsFunc(r.directorNodes(directors), func(n node) bool {
+		return !n.idle() && 10*directors[r.o.Name].Conns.Total() <= 9*n.director.Conns.Total()
 	})
 }

@@ -3,6 +3,7 @@ package recall
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"reflect"
 	"slices"
 	"testing"
@@ -59,64 +60,114 @@ func TestStandbyBecomesComplete(t *testing.T) {
 	}
 }
 
-func TestStandbyNoticesLoss(t *testing.T) {
-	for name, lose := range map[string]func(*site, *director){
-		"dropped datagrams":               func(_ *site, d *director) { d.set(func() { d.summary.Dropped++ }) },
-		"a drain of a persistent service": func(_ *site, d *director) { d.set(func() { d.summary.Persistent++ }) },
-		"a removed UDP server":            func(_ *site, d *director) { d.set(func() { d.summary.Removals++ }) },
-		"a partition": func(s *site, _ *director) {
+// Each of these causes a comparison, but only a change of servers makes a standby incomplete.
+func TestCausesOfComparisons(t *testing.T) {
+	for name, tc := range map[string]struct {
+		cause    func(*site, *director)
+		complete bool
+	}{
+		"a drain of a persistent service": {func(_ *site, d *director) { d.set(func() { d.summary.Persistent++ }) }, false},
+		"a removed UDP server":            {func(_ *site, d *director) { d.set(func() { d.summary.Removals++ }) }, false},
+		"dropped datagrams":               {func(_ *site, d *director) { d.set(func() { d.summary.Dropped++ }) }, true},
+		"far fewer UDP flows":             {func(_ *site, d *director) { d.announce(gossip.Director{Conns: &gossip.Conns{Active: 5e5}}) }, true},
+		"a partition": {func(s *site, _ *director) {
 			s.net.Split("d2")
 			time.Sleep(settles)
 			s.net.Cut(nil)
-		},
-		"far fewer UDP flows": func(_ *site, d *director) {
-			d.announce(gossip.Director{Conns: &gossip.Conns{Active: 5e5}})
-			time.Sleep(2 * countsLack)
-			d.announce(gossip.Director{})
-		},
+		}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(s *site) {
-				s.holder(30, 0)
+				s.holder(5, 0)
 				d := s.director("d2")
 				time.Sleep(time.Minute)
 				d.expectComplete(true, "before")
-				lose(s, d)
-				time.Sleep(settles)
-				d.expectComplete(false, "after the loss")
-				time.Sleep(2 * time.Minute)
+				d.take()
+				tc.cause(s, d)
+				time.Sleep(2 * countInterval)
+				d.expectComplete(tc.complete, "after the cause")
+				time.Sleep(time.Minute)
 				d.expectComplete(true, "at the end")
+				if d.lists() == 0 {
+					s.t.Error("no comparison has followed")
+				}
 			})
 		})
 	}
 }
 
-// A loss during the first list costs one more list, and not its repeat as well. Under constant loss, lists are still repeated.
-func TestLossDuringInexactList(t *testing.T) {
-	simulate(t, func(s *site) {
-		d1 := s.holder(60, 0)
-		d1.set(func() { d1.inexact = true })
-		d := s.director("d2")
-		lose := func() {
-			time.Sleep(settles)
-			d.set(func() { d.summary.Dropped++ })
-		}
-		lose()
-		time.Sleep(2 * time.Minute)
-		d.expectComplete(false, "with one list since the loss")
-		time.Sleep(time.Minute)
-		d.expectComplete(true, "with two")
+// lists returns the number of lists of directors that have ended since the last call.
+func (d *director) lists() int {
+	return len(slices.DeleteFunc(directorLists(d.take()), func(l conntable.DirectorList) bool { return l.More }))
+}
 
-		d.set(func() { d.repeats = 0 })
-		for range 60 {
-			lose()
-		}
-		d.expectComplete(false, "under constant loss")
-		d.set(func() {
-			if d.repeats == 0 {
-				s.t.Error("every comparison was abandoned")
+// A comparison takes a fixed number of lists, even if each brings news and datagrams are lost all the time.
+func TestComparisonEnds(t *testing.T) {
+	for inexact, want := range map[bool]int{false: 1, true: inexactLists} {
+		simulate(t, func(s *site) {
+			d1 := s.holder(10, 0)
+			d1.set(func() { d1.inexact = inexact })
+			d := s.director("d2")
+			for range 12 {
+				d.set(func() { d.again, d.summary.Dropped = true, d.summary.Dropped+1 })
+				time.Sleep(settles)
 			}
+			d.expectComplete(true, "after the start")
+			if got := d.lists(); got != want {
+				s.t.Errorf("inexact %t: %d lists, want %d", inexact, got, want)
+			}
+			d.set(func() { d.summary.Persistent++ })
+			time.Sleep(time.Minute)
+			d.expectComplete(true, "after a drain")
 		})
+	}
+}
+
+func TestSilentHolders(t *testing.T) {
+	for name, tc := range map[string]struct {
+		holder          gossip.TableReport
+		entries         uint64
+		silent, exposed bool
+	}{
+		"without agents":     {gossip.TableReport{Heartbeats: true, WithoutAgent: 1}, 1, true, true},
+		"with agents":        {gossip.TableReport{Heartbeats: true}, 1, true, false},
+		"no connections":     {gossip.TableReport{Heartbeats: true}, 0, false, false},
+		"an earlier release": {gossip.TableReport{WithoutAgent: 1}, 1, false, false},
+	} {
+		var c completeness
+		s := standby{last: conntable.Summary{Silence: time.Hour}} // before the first connection
+		holder := gossip.Director{Conns: &gossip.Conns{Active: tc.entries}, Sync: &gossip.SyncReport{Table: &tc.holder}}
+		for i, silence := range []time.Duration{time.Hour + maxSilence - time.Second, time.Hour + maxSilence, 0} {
+			s.observe(&c, conntable.Summary{Silence: silence}, nil, []node{{name: "d1", director: &holder}})
+			if len(c.silent) > 0 != (tc.silent && i == 1) || c.exposed.IsZero() == tc.exposed {
+				t.Errorf("%s, step %d: %+v", name, i, c)
+			}
+		}
+	}
+}
+
+// An anycast director may have missed the end of a copied connection, so it only passes that on if the original can be gone.
+func TestAnycastCopies(t *testing.T) {
+	simulate(t, func(s *site) {
+		s.vip = "{address: 192.0.2.10, announce: none}"
+		d1, d2, d3 := s.director("d1"), s.director("d2"), s.director("d3")
+		routing := &gossip.Routing{VIPs: []netip.Addr{vip.Addr()}}
+		expect := func(when string, copies bool) {
+			time.Sleep(30 * time.Second)
+			lists := directorLists(d1.take())
+			if len(lists) == 0 || slices.ContainsFunc(lists, func(l conntable.DirectorList) bool { return len(l.Entries) > 0 }) != copies {
+				s.t.Errorf("%s: %+v", when, lists)
+			}
+		}
+		d2.announce(gossip.Director{Routing: routing})
+		expect("after the start", true)
+		d1.announce(gossip.Director{Routing: routing})
+		d3.announce(gossip.Director{Routing: routing})
+		expect("after a change of routes", false)
+		d1.set(func() { d1.summary.Dropped++ })
+		expect("as a routine", false)
+		s.net.Split("d3")
+		expect("after a failure", true)
 	})
 }
 
@@ -209,7 +260,7 @@ func TestNewHolderEndsTheBackoff(t *testing.T) {
 			s.finish(time.Now().Add(-20*time.Second), true, false)
 		}
 		s.observe(&completeness{lost: time.Now()}, sum, nil, []node{{name: name, director: &holder}})
-		if wait := s.wait(false); wait > 0 != waits {
+		if wait := s.wait(&completeness{lost: time.Now()}); wait > 0 != waits {
 			t.Errorf("with the %s holder, the next transfer begins in %v", name, wait)
 		}
 	}

@@ -25,6 +25,8 @@ const (
 	turnTimeout = 250 * time.Millisecond
 	// maxRepeats limits how often a director's list is requested again because of [conntable.Result].Again.
 	maxRepeats = 3
+	// inexactLists is the number of lists that together count as complete if each can skip entries.
+	inexactLists = 3
 )
 
 // source is the state of a node in a survey.
@@ -32,6 +34,7 @@ type source struct {
 	pending  bool      // a list is in progress
 	progress time.Time // when its last chunk went to the kernel
 	failed   time.Time // when a request last failed
+	lists    int       // that are complete
 	repeats  int
 
 	// These describe the latest complete list.
@@ -57,6 +60,7 @@ type survey struct {
 	// onlyStandby makes it ignore what directors report about the groups that this one holds.
 	onlyStandby bool
 	withoutTCP  bool          // see [gossip.TableRequest]
+	once        bool          // only inexact lists are repeated
 	news        chan struct{} // capacity 1: a list or a reading has ended
 
 	mu        sync.Mutex // guards what follows
@@ -112,8 +116,8 @@ func (s *survey) await() bool {
 func (s *survey) ask(nodes []node, since time.Time, need conntable.Need) (waiting []node) {
 	for _, n := range nodes {
 		s.update(n, func(x *source) {
-			repeat := x.again && x.repeats < maxRepeats
-			if !x.pending && !repeat && !x.asked.IsZero() && !x.asked.Before(since) {
+			repeat := x.again && !s.once && x.repeats < maxRepeats
+			if !x.pending && !repeat && !x.inexact && !x.asked.IsZero() && !x.asked.Before(since) {
 				return
 			}
 			waiting = append(waiting, n)
@@ -171,7 +175,7 @@ func (s *survey) fetch(n node, last source, need conntable.Need) {
 			return
 		}
 		x.asked, x.need, x.waiting, x.again, x.whole, x.held = asked, need, all.Waiting, all.Again, last.whole, last.held
-		x.inexact, s.unsettled = last.inexact, true
+		x.inexact, x.lists, s.unsettled = last.inexact, x.lists+1, true
 	})
 	wakeup.Signal(s.news)
 }

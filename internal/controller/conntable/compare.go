@@ -1,7 +1,6 @@
 package conntable
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -71,7 +70,7 @@ func (b *batch) put(rec *record, e Entry, state string) {
 
 // mergeDirector adds the entries of another director that are missing, and takes those that are newer.
 func (b *batch) mergeDirector(l *DirectorList) {
-	b.out, b.firstAsked = slices.Grow(b.out, len(l.Entries)), cmp.Or(b.firstAsked, l.Asked)
+	b.out = slices.Grow(b.out, len(l.Entries))
 	for i := range l.Entries {
 		other := &l.Entries[i]
 		r, ok := b.route(other)
@@ -102,17 +101,12 @@ func (b *batch) mergeDirector(l *DirectorList) {
 	}
 }
 
-// endDirectorList lets readings end the entries that a list lacks. Inexact lists are repeated until one brings nothing new.
+// endDirectorList lets readings end the entries that a list lacks, unless it is inexact.
 func (b *batch) endDirectorList(l *DirectorList) {
-	if l.Inexact {
-		b.inexact++
-	}
-	if l.Inexact && (b.inexact == 1 || b.recovered) {
-		b.result.Again = true
-	} else {
+	if !l.Inexact {
 		maps.Copy(b.held, l.Held)
 	}
-	b.recovered, b.withoutTCP = false, b.withoutTCP || l.WithoutTCP
+	b.result.Again, b.withoutTCP = b.result.Again || l.Inexact, b.withoutTCP || l.WithoutTCP
 }
 
 func (b *batch) mergeEntry(rec *record, other *Entry, r Route, l *DirectorList) {
@@ -123,7 +117,6 @@ func (b *batch) mergeEntry(rec *record, other *Entry, r Route, l *DirectorList) 
 	// A template gets its full timeout, so two directors that routinely restored each other's would keep it forever.
 	case other.template() && (r.Drained || !held && l.Need == Routine):
 	case !exists:
-		b.recovered = b.recovered || !other.closed() && other.Last.Before(b.firstAsked) && other.Last.Add(staleAfter).Before(l.Asked)
 		b.put(rec, *other, other.State)
 	case own.template():
 		if differs && held && (!own.scheduled || !b.Holds(r.VIP)) {

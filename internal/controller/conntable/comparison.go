@@ -57,9 +57,6 @@ type Comparison struct {
 
 	servers    map[netip.Addr]completeList // the latest of each real server
 	held       map[netip.Addr]time.Time    // of the complete lists of directors; see [DirectorList]
-	inexact    int                         // number of inexact lists of directors
-	firstAsked time.Time                   // of the first list of a director; the kernels synchronise what has had packets since
-	recovered  bool                        // the lists of directors in progress have added a connection that was idle by then
 	withoutTCP bool                        // a list in held has no TCP connections
 	templates  templateSwaps
 
@@ -221,10 +218,10 @@ func (c *Comparison) read(r *reading, urgent bool) {
 		return
 	}
 	c.listed, c.took = r.began, time.Since(r.began)
-	if inexact && result.Added > 0 {
+	if inexact { // it does not prove that an entry is missing
 		return
 	}
-	lost := c.forgetMissing(inexact)
+	lost := c.forgetMissing()
 	c.unreported.Again = c.unreported.Again || lost > 0
 	if lost > 0 && result.Added == 0 {
 		c.rejected = fmt.Errorf("the kernel has not accepted %d connections; check that this host can receive its own datagrams to %s",
@@ -232,11 +229,10 @@ func (c *Comparison) read(r *reading, urgent bool) {
 	}
 }
 
-// forgetMissing forgets the entries that the latest reading lacks, and returns how many of them had just been added. With onlyAdded, the
-// others stay.
-func (c *Comparison) forgetMissing(onlyAdded bool) (lost int) {
+// forgetMissing forgets the entries that the latest reading lacks, and returns how many of them had just been added.
+func (c *Comparison) forgetMissing() (lost int) {
 	c.known.filter(func(r *record) bool {
-		if r.state != 0 && (r.reading == uint8(c.readings) || onlyAdded && r.flags&added == 0) {
+		if r.state != 0 && r.reading == uint8(c.readings) {
 			return true
 		}
 		if r.flags&added != 0 {

@@ -256,24 +256,52 @@ func TestLongestTimeout(t *testing.T) {
 	}
 }
 
-// On a busy site, each slow list has new flows that are already idle. Only older ones show that the last list has skipped entries.
-func TestInexactListsEndDespiteNewFlows(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		table := tableOf(new(slowKernel), Route{})
-		table.Holds = func(netip.Addr) bool { return false }
-		c := compare(t, table)
-		for i, step := range []struct {
-			idle  time.Duration
-			again bool
-		}{{time.Minute, true}, {65 * time.Second, true}, {30 * time.Second, false}} {
-			flow := Entry{Protocol: ipvs.UDP, Client: nthClient(i), Virtual: vip, Destination: server, State: "UDP"}
-			flow.Last = time.Now().Add(-step.idle)
-			result, err := c.Add(&Evidence{Directors: []DirectorList{{Part: Part{Need: Urgent}, Asked: time.Now(), Inexact: true,
-				Held: map[netip.Addr]time.Time{vip.Addr(): time.Now()}, Entries: []Entry{flow}}}})
-			if err != nil || result.Again != step.again {
-				t.Errorf("list %d, with a flow that is idle for %v: %+v, %v", i+1, step.idle, result, err)
-			}
-			time.Sleep(time.Minute)
+func TestListOfHolder(t *testing.T) {
+	open := []Entry{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: established,
+		Last: time.Now().Add(-time.Hour)}}
+	for name, tc := range map[string]struct {
+		own, want string
+		list      DirectorList
+	}{
+		"it lacks a connection":           {established, ended, DirectorList{}},
+		"it may have skipped it":          {established, "", DirectorList{Inexact: true}},
+		"the port was reused":             {halfClosed, established, DirectorList{Entries: open}},
+		"the server has reported the end": {ended, "", DirectorList{Entries: open}},
+	} {
+		k := &recorder{listing: listing{entries: []ipvs.Connection{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server,
+			State: tc.own, Expires: time.Minute}}}}
+		c, got := compare(t, tableOf(k, Route{})), ""
+		tc.list.Held = map[netip.Addr]time.Time{vip.Addr(): time.Now()}
+		add(t, c, &Evidence{Directors: []DirectorList{tc.list}})
+		_, err := c.Settle(false)
+		for _, x := range k.told {
+			got += x.State
 		}
-	})
+		if got != tc.want || err != nil {
+			t.Errorf("%s: sent %q, want %q: %v", name, got, tc.want, err)
+		}
+	}
+}
+
+// closingKernel has scheduled a connection that ends between its listing and its message.
+type closingKernel struct{ scheduler }
+
+func (k *closingKernel) Tell(ctx context.Context, d ipvs.Daemon, list []ipvs.Synced, own bool) error {
+	k.entries[0].State = halfClosed
+	return k.scheduler.Tell(ctx, d, list, own)
+}
+
+func TestBroadcastRevivesNothing(t *testing.T) {
+	copied, closing := new(recorder), new(closingKernel)
+	copied.entries = []ipvs.Connection{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: established,
+		Expires: DefaultTimeouts.TCP}}
+	closing.entries = slices.Clone(copied.entries)
+	for _, k := range []Kernel{copied, closing} {
+		if err := tableOf(k, Route{}).Broadcast(t.Context(), time.Now().Add(-time.Second)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(copied.told) != 0 || len(closing.told) != 2 || closing.told[1].State != halfClosed {
+		t.Errorf("for a copy: %+v; for a connection that ends meanwhile: %+v", copied.told, closing.told)
+	}
 }

@@ -90,7 +90,7 @@ func WithItself(client, vip, server netip.Addr) bool { return client == server |
 // DirectorList has the table of another director.
 type DirectorList struct {
 	Part
-	Inexact bool      // in the last chunk; see [Reader.Read]
+	Inexact bool      // in the last chunk: entries can be missing, and another list follows; see [Reader.Read]
 	Asked   time.Time // the list is no older than this
 	Entries []Entry
 	// Held has, for VIPs that the director holds or has just held, the time until which it alone has seen their packets. The zero
@@ -137,6 +137,9 @@ func (e *Entry) template() bool { return e.Client.Port() == 0 }
 func (e *Entry) UsedWithin(d time.Duration) bool {
 	return e.State == established || !e.template() && e.State != opening && time.Since(e.Last) < d
 }
+
+// OpenCopy reports whether an entry of a reading is an established connection from a sync message. This kernel may have missed its end.
+func (e *Entry) OpenCopy() bool { return e.State == established && !e.scheduled }
 
 // tcp reports whether the entry is a TCP connection.
 func (e *Entry) tcp() bool { return e.Protocol == ipvs.TCP && !e.template() }

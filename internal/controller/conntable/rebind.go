@@ -30,9 +30,17 @@ func (t *Table) rebind(ctx context.Context, selected func(*Entry, Route) bool, s
 
 // Broadcast sends the entries of this director's VIPs to the backup daemons of the others: those that have had a packet since a time, or
 // with the zero time those that can have more.
+//
+// A message overwrites whatever its receiver has. So with a time, it omits what this kernel has only learned from others, which is stale
+// after a handover, and a second reading sends the ends that the first one's messages may have overtaken.
 func (t *Table) Broadcast(ctx context.Context, since time.Time) error {
-	until := time.Now().Add(staleAfter) // a later packet makes the kernel send the entry
-	return t.repeat(ctx, func(e *Entry, r Route) bool {
+	began, open := time.Now(), false
+	until := began.Add(staleAfter) // a later packet makes the kernel send the entry
+	send := func(list []Correction) error {
+		open = open || slices.ContainsFunc(list, func(x Correction) bool { return x.State == established })
+		return t.tell(ctx, list, false)
+	}
+	err := t.repeat(ctx, func(e *Entry, r Route) bool {
 		switch {
 		case !t.Holds(r.VIP) || WithItself(e.Client.Addr(), e.Virtual.Addr(), e.Destination.Addr()):
 			return false
@@ -41,8 +49,14 @@ func (t *Table) Broadcast(ctx context.Context, since time.Time) error {
 		case since.IsZero(): // most connections that their clients have closed have ended, and the kernel sends the others
 			return !e.closed() || e.State == "CLOSE_WAIT" || e.State == halfClosed && time.Since(e.Last) < staleAfter
 		}
-		return e.State != opening && e.Last.After(since) && e.Last.Before(until) // like the kernel, which sends no handshakes
-	}, func(list []Correction) error { return t.tell(ctx, list, false) })
+		return e.State != opening && e.State != ended && !e.OpenCopy() && e.Last.After(since) && e.Last.Before(until)
+	}, send)
+	if err != nil || !open || since.IsZero() {
+		return err
+	}
+	return t.repeat(ctx, func(e *Entry, r Route) bool {
+		return t.Holds(r.VIP) && e.scheduled && e.closed() && e.Last.After(began)
+	}, send)
 }
 
 // repeat reads the table, and sends the selected entries as they are.

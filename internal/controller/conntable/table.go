@@ -44,6 +44,11 @@ type SyncMeter interface {
 	SyncCounters(ipvs.Daemon) (ipvs.SyncCounters, error)
 }
 
+// SyncProber is an optional part of a [Kernel]; see [ipvs.Client.ProbeSync].
+type SyncProber interface {
+	ProbeSync(ctx context.Context, d ipvs.Daemon, heartbeat bool) (received bool, err error)
+}
+
 // Route is the place of a connection in the services of a director.
 type Route struct {
 	FWMark      uint32 // of its service
@@ -85,6 +90,8 @@ type Summary struct {
 	Moving     bool          // persistent clients are leaving a real server
 	Longest    time.Duration // the longest timeout of an entry
 	Dropped    uint64        // sync datagrams that this host has dropped
+	Heartbeats bool          // this host sends empty sync datagrams while it gets traffic and has connections
+	Silence    time.Duration // for which it has waited in vain for a sync datagram of another host
 	Unsynced   float64       // the share of new connections that get no entry, because their service has one_packet
 	Removals   uint64        // counts the real servers that have left services other than for TCP, whose flows then move
 	// Active has the active connections by real server. The zero address has those that no agent can see.

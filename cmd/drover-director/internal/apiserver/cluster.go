@@ -172,6 +172,7 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 		role, since, _ := d.Roles.Of(name)
 		g := groupOf(&st, o, role.Why, since, lease.Now())
 		g.Active = cmp.Or(g.Active, active[name])
+		g.Successors = d.Ranking(name, g.Active)
 		if !g.Eligible {
 			g.Code = d.Eligibility.IneligibleCode(name)
 		}

@@ -120,6 +120,9 @@ func (p *changer) promote(ctx context.Context, who string, w *changeRequest) (*r
 			continue
 		}
 		out.Effects = append(out.Effects, fmt.Sprintf("%s moves from %s to %s within a second.", cmp.Or(strings.Join(g.VIPs, ", "), "Group "+g.Name), cmp.Or(g.Active, "nobody"), w.Node))
+		if best := cmp.Or(g.Successors...); best != "" && best != w.Node {
+			out.Effects = append(out.Effects, fmt.Sprintf("The preferred successor for group %s is %s.", g.Name, best))
+		}
 	}
 	if m := &c.Members[i]; m.Behind || m.Incomplete != nil && m.Incomplete.AtRisk > 0 {
 		out.Effects = append(out.Effects, fmt.Sprintf("%s HAS NOT SYNCHRONISED ALL CONNECTIONS: the missing ones would break. Synchronisation takes a few minutes.", w.Node))
