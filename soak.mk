@@ -73,7 +73,7 @@ faulttest: newest
 	$(GO) test -c -tags kernel -o $(BUILD)/faulttest ./cmd/internal/faulttest
 
 soak-faults: faulttest
-	for n in $(ENTRIES); do LABEL=$$n $(FAULT_SEEDS) $(SEEDS) -rounds 4 -persistence -entries $$n || failed=1; done; [ -z "$$failed" ]
+	for n in $(ENTRIES); do LABEL=$$n $(FAULT_SEEDS) $(SEEDS) -rounds 4 -persistence -crowd 20 -entries $$n || failed=1; done; [ -z "$$failed" ]
 
 IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 5h --'
 

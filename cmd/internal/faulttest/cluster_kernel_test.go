@@ -51,11 +51,12 @@ type cluster struct {
 	traffic  *traffic
 	clients  *clients
 
-	members []*host // nodes that should be running, including those in leaving
-	voters  []*host // according to the files
-	spares  []*host // switched off
-	leaving []*host // to be shut down when the new voters are in force
-	edited  int     // position in the timeline at which the files got the new voters
+	members   []*host // nodes that should be running, including those in leaving
+	voters    []*host // according to the files
+	spares    []*host // switched off
+	leaving   []*host // to be shut down when the new voters are in force
+	agentless []*host // servers of the crowd
+	edited    int     // position in the timeline at which the files got the new voters
 
 	roster     atomic.Pointer[[]*host] // the directors among the members, for other goroutines
 	targets    atomic.Pointer[[]*host] // the directors that clients use
@@ -81,6 +82,7 @@ type shape struct {
 	// the hosts here do not get.
 	longestLease time.Duration
 	persistent   bool // there is a persistent service
+	living       bool // there are services for the crowd
 	keeps        bool // without_majority: keep
 	agentsDrain  bool // when they stop
 	noSpares     bool // two directors and three servers are enough
@@ -172,6 +174,9 @@ func (c *cluster) startDaemons(specification string) {
 // newCluster starts the daemons, and waits until they serve the initial specification.
 func newCluster(t *testing.T, s shape) *cluster {
 	c := newNetwork(t, s)
+	if s.living {
+		c.startAgentless()
+	}
 	c.watchARP(vip6, 100*time.Millisecond)
 	c.watchARP(sourceVIP, 40*time.Millisecond)
 	c.startDaemons(c.initialSpec())
@@ -200,7 +205,11 @@ func (c *cluster) build() {
 	c.t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	c.must(os.MkdirAll("/etc/drover", 0o755))
 	var machines []topology.Host
-	for i, name := range []string{"d1", "d2", "d3", "d4", "d5", "web1", "web2", "web3", "web4", "client", "observer"} {
+	all := []string{"d1", "d2", "d3", "d4", "d5", "web1", "web2", "web3", "web4", "client", "observer"}
+	if c.living {
+		all = append(all, agentless...)
+	}
+	for i, name := range all {
 		if c.noSpares && slices.Contains([]string{"d3", "d4", "d5", "web4"}, name) {
 			continue
 		}
@@ -208,7 +217,7 @@ func (c *cluster) build() {
 		address6 := netip.MustParseAddr(fmt.Sprint("fd00::", i+1))
 		cable := topology.Interface{Network: "lan", Addresses: []netip.Prefix{netip.PrefixFrom(address, 16), netip.PrefixFrom(address6, 64)}}
 		machines = append(machines, topology.Host{Name: name, Interfaces: []topology.Interface{cable}})
-		if name != "client" && name != "observer" {
+		if name != "client" && name != "observer" && !slices.Contains(agentless, name) {
 			c.spares = append(c.spares, &host{c: c, name: name, address: address, address6: address6, director: name[0] == 'd',
 				dir: filepath.Join(dir, name), programs: cmp.Or(c.former, c.programs)})
 		}

@@ -50,11 +50,13 @@ type visit struct {
 }
 
 // serveCrowd runs an echo server for the crowd. It stops with the host or when it is closed, and then also closes its connections.
-func (h *host) serveCrowd() (l net.Listener) {
+func (h *host) serveCrowd() net.Listener { return h.serveEcho("tcp4", crowdPort) }
+
+func (h *host) serveEcho(network string, port uint16) (l net.Listener) {
 	config := net.ListenConfig{KeepAlive: -1}
 	config.SetMultipathTCP(false)
 	h.c.must(h.machine.Do(func() (err error) {
-		l, err = config.Listen(h.c.ctx, "tcp4", fmt.Sprint(":", crowdPort))
+		l, err = config.Listen(h.c.ctx, network, fmt.Sprint(":", port))
 		return err
 	}))
 	h.listeners = append(h.listeners, l)
@@ -78,8 +80,9 @@ func (c *cluster) routeToCrowd() error {
 	return netlink.RouteReplace(&netlink.Route{Dst: crowdNetwork, Gw: c.client().Host.Interfaces[0].Addresses[0].Addr().AsSlice()})
 }
 
-// startCrowd starts a mean number of clients per second. The seed determines their times, addresses and stays.
-func (c *cluster) startCrowd(seed uint64, rate float64) *crowd {
+// startCrowd starts a mean number of clients per second. The seed determines their times, addresses and stays. Without targets, they
+// use crowdPort of the IPv4 VIP.
+func (c *cluster) startCrowd(seed uint64, rate float64, targets ...target) *crowd {
 	c.must(c.client().Do(func() error {
 		const loopback = 1
 		return errors.Join(os.WriteFile("/proc/sys/net/ipv4/conf/all/arp_announce", []byte("2"), 0), netlink.RouteReplace(&netlink.Route{
@@ -102,7 +105,11 @@ func (c *cluster) startCrowd(seed uint64, rate float64) *crowd {
 			if rng.IntN(4) == 0 {
 				stay, pause = exponential(rng, 8), busyInterval+exponential(rng, 2)
 			}
-			running.Go(func() { w.visit(ctx, from, stay, pause) })
+			to := target{vip: vip, port: crowdPort}
+			if len(targets) > 0 {
+				to, stay, pause = pick(rng, targets), min(stay, maxStay), min(pause, maxStay/2)
+			}
+			running.Go(func() { w.visit(ctx, from, to, stay, pause) })
 		}
 	})
 	return w
@@ -113,9 +120,9 @@ func exponential(rng *rand.Rand, meanSeconds float64) time.Duration {
 }
 
 // visit sends a request, and then one after each pause until its stay or ctx ends.
-func (w *crowd) visit(ctx context.Context, from netip.Addr, stay, pause time.Duration) {
+func (w *crowd) visit(ctx context.Context, from netip.Addr, to target, stay, pause time.Duration) {
 	v := &visit{began: w.c.log.now()}
-	conn, err := connect(w.c.client(), from, 0, netip.AddrPortFrom(netip.MustParseAddr(vip), crowdPort))
+	conn, err := to.dial(w.c, from)
 	if err == nil {
 		defer conn.Close()
 		err = errors.Join(conn.SetDeadline(time.Now().Add(crowdPatience)), exchange(conn), conn.SetDeadline(time.Time{}))
@@ -131,10 +138,11 @@ func (w *crowd) visit(ctx context.Context, from netip.Addr, stay, pause time.Dur
 	}
 	if err != nil {
 		w.c.log.logf("crowd", "began at %.2f, served: %t: %v", v.began.Seconds(), v.served, err)
-		reset(conn)
+		tcp, _ := conn.(*net.TCPConn)
+		reset(tcp)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		v.broken = v.served
+		v.broken = v.served && !to.udp // nothing retransmits a datagram
 	}
 }
 

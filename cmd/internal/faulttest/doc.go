@@ -10,6 +10,8 @@
 //   - the active director counts as many active connections for each server as that server has sockets;
 //   - a drain does not end while its server has connections, and ends when it has none;
 //   - with -persistence, clients that a drain has moved stay on their new server through a crash, a handover and later faults;
+//   - with -crowd, standbys become complete and listings rest while clients come and go. Drains end with and without agents after a
+//     handover, and with agents after the faults;
 //   - with leases, no ARP request for a VIP had two replies, the source has lost no acknowledged change, and reads and changes are
 //     linearizable, given the outcomes that commands and the API have reported;
 //   - in mode priority, an acknowledged change is lost only if the other side of a partition has made one, too.

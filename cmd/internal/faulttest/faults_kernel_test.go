@@ -131,6 +131,9 @@ func (h *host) losePackets() {
 // separate drops the frames that h sends to the others, or receives from them. The observer still reaches all hosts.
 func (c *cluster) separate(h *host, others []*host, sent, received bool) {
 	c.exposeToPartition(h, others)
+	if !slices.ContainsFunc(c.servers(), func(s *host) bool { return !slices.Contains(others, s) }) { // h must reach no server at all
+		others = slices.Concat(others, c.agentless)
+	}
 	drop := func(from, to *topology.Machine) {
 		if from == to || !to.On() {
 			return

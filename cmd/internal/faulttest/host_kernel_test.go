@@ -145,6 +145,12 @@ func (h *host) powerOn() {
 			os.Mkdir("/run/drover", 0o755),
 		)
 	}))
+	if h.c.living && h.director { // for NAT
+		h.c.must(h.machine.Do(func() error { return setIPv4("1", "ip_forward") }))
+	}
+	if server := h.server(); h.c.living && server != nil {
+		server.serveCrowd()
+	}
 }
 
 // boot powers the host on, and starts its daemons in the order of their units.

@@ -127,11 +127,11 @@ func (c *cluster) cutServers(rng *rand.Rand) string {
 	const spread = 500 * time.Millisecond
 	setAll := func(set func(host, ifname string) error) (stalled bool) {
 		begin := c.log.now()
-		for i, h := range c.servers() {
+		for i, h := range append(c.servers(), c.agentless...) {
 			if i == 1 {
 				time.Sleep(spread)
 			}
-			c.must(set(h.name, ""))
+			c.must(set(h.machine.Name, ""))
 		}
 		return c.log.now()-begin > spread+time.Second
 	}

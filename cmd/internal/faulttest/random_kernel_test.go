@@ -27,6 +27,7 @@ var (
 	former      = flag.String("upgrade-from", "", "a directory with older programs: start with those, and upgrade before the first round")
 	patience    = flag.Duration("patience", 90*time.Second, "the limit of every wait; the kernel counts a failed handshake for 60 s")
 	persistence = flag.Bool("persistence", false, "begin with two rounds in which drains move persistent clients")
+	crowdRate   = flag.Float64("crowd", 0, "clients per second that come and go, with persistence, UDP, NAT and IPv6")
 	tableSize   = flag.Int("entries", 0, "the number of other established connections in the table of each director")
 	printAll    = flag.Bool("timeline", false, "print the timeline as it grows, instead of the last two rounds after a failure")
 )
@@ -40,7 +41,7 @@ func TestRandomFaults(t *testing.T) {
 	}
 	*patience += time.Duration(*tableSize) * 500 * time.Microsecond // each listing also passes the entries of the other directors
 	if listsSlowly() {
-		*patience *= 8 // on a busy machine, 95,000 entries take 100 s, and a standby can need nine listings in a row
+		*patience *= 4 // 95,000 entries take a minute, and a comparison needs several listings
 	}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runSeed(t, seed) })
@@ -118,13 +119,16 @@ func runSeed(t *testing.T, seed uint64) {
 			t.Fatal(err)
 		}
 	}
-	s.persistent = *persistence
+	s.persistent, s.living = *persistence, *crowdRate > 0
 	if *tableSize > 0 {
 		s.fillers = []filler{{port: firstFillerPort, count: *tableSize, server: netip.MustParseAddr("10.0.1.3")}}
 	}
 	c := newCluster(t, s)
 	if s.former != "" && !slices.Contains(splitNames(*without), upgrade.name) {
 		c.runRound([]fault{upgrade}, rng)
+	}
+	if s.living {
+		c.checkLivingHandover(c.startCrowd(seed, *crowdRate, targets...), rand.New(rand.NewPCG(seed, 3)))
 	}
 	if s.persistent {
 		for i, f := range persistenceFaults {
@@ -134,6 +138,12 @@ func runSeed(t *testing.T, seed uint64) {
 	first, others := newDeck(openings), newDeck(faults)
 	for range *rounds {
 		c.runRound(append(first.deal(1, rng), others.deal(pick(rng, []int{0, 1, 2, 2, 3, 3}), rng)...), rng)
+		if s.living {
+			c.checkRest()
+		}
+	}
+	if s.living {
+		c.checkLivingDrains(targets[:1])
 	}
 	c.finish()
 }

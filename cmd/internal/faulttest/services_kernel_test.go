@@ -63,6 +63,9 @@ func (c *cluster) initialSpec() string {
 	if c.persistent {
 		text += persistentSpec
 	}
+	for i := 0; c.living && i < len(targets); i++ {
+		text += targets[i].spec()
+	}
 	for _, f := range c.fillers {
 		text += f.spec()
 	}
