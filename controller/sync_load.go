@@ -65,13 +65,18 @@ func (c *Controller) followSyncLoad(ctx context.Context) {
 	}
 }
 
-// switchSyncLength restarts the master daemon, which discards the messages that it holds back, and has their connections sent again.
+// switchSyncLength restarts the master daemon, which discards the messages that it holds back. The connections of a long one
+// are sent again. A short one has a single connection, which the next comparison brings: every new holder of a busy site makes that switch
+// while its table still has stale entries, which would overwrite the right ones of the last holder.
 func (c *Controller) switchSyncLength(ctx context.Context, busy bool) {
 	c.log.Debug("changing the length of sync messages", "busy", busy)
 	select {
 	case c.recalls <- func() {
 		since := time.Now().Add(-handover.OverlapFor)
 		c.groups.setBusy(ctx, busy)
+		if busy || c.table.opts.Witnesses.Recovering() {
+			return
+		}
 		select {
 		case c.resend <- since:
 		default: // an earlier time waits
