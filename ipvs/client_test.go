@@ -369,7 +369,7 @@ func TestCheck(t *testing.T) {
 		`scheduler ("a-b") must be 1 to 15 of a-z, 0-9 and _`:           svc(func(s *Service) { s.Scheduler = "a-b" }),
 		`persistence engine ("SIP") must be up to 15 of a-z, 0-9 and _`: svc(func(s *Service) { s.PE = "SIP" }),
 		"netmask (33) must be between 0 and 32":                         svc(func(s *Service) { s.Netmask = 33 }),
-		"netmask (0) must be between 1 and 128":                         NewService(Service{Key: key(TCP, "[2001:db8::10]:80"), Scheduler: "rr"}),
+		"netmask (129) must be between 1 and 128":                       NewService(Service{Key: mark(7, IPv6), Scheduler: "rr", Netmask: 129}),
 		"server address (invalid IP) must be valid":                     DelDest(k, DestKey{}),
 		"forwarding method (5) must be between 0 and 4":                 dst(func(d *Destination) { d.Forward = 5 }),
 		"weight (65536) must be between 0 and 65535":                    dst(func(d *Destination) { d.Weight = 65536 }),

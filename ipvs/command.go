@@ -150,6 +150,18 @@ const MaxWeight = 65535
 // and newer kernels accept no larger value.
 const MaxThreshold = 1<<31 - 1
 
+// applyDefaults derives a missing family and IPv6 netmask, unless the command is verbatim.
+func (c *Command) applyDefaults() {
+	if c.Verbatim {
+		return
+	}
+	s := &c.Service
+	s.Key = s.withFamily()
+	if s.Family == IPv6 && s.Netmask == 0 {
+		s.Netmask = 128
+	}
+}
+
 // Check returns the error with which [Client.Apply] would reject the command; nil if it would send it.
 func (c Command) Check() error { return c.check() }
 
@@ -162,6 +174,7 @@ func (c Command) check() error {
 	if c.Op == OpZeroAll || c.Op == OpFlush || c.Verbatim {
 		return nil
 	}
+	c.applyDefaults()
 	s := &c.Service
 	if s.Family != IPv4 && s.Family != IPv6 {
 		return fmt.Errorf("address family (%d) must be %d or %d", s.Family, IPv4, IPv6)
@@ -193,7 +206,7 @@ func (s *Service) check() error {
 		return fmt.Errorf("persistence engine (%q) must be up to 15 of a-z, 0-9 and _", s.PE)
 	case s.Family == IPv4 && s.Netmask > 32:
 		return fmt.Errorf("netmask (%d) must be between 0 and 32", s.Netmask)
-	case s.Family == IPv6 && (s.Netmask < 1 || s.Netmask > 128):
+	case s.Family == IPv6 && s.Netmask > 128:
 		return fmt.Errorf("netmask (%d) must be between 1 and 128", s.Netmask)
 	}
 	return nil
@@ -284,9 +297,9 @@ func (e *CommandError) reason(errno unix.Errno) string {
 		switch {
 		case onService:
 			return fmt.Sprintf("netmask %d or another value is invalid", s.Netmask)
-		case FamilyOf(d.Addr) != s.Family && d.Forward != Tunnel:
+		case FamilyOf(d.Addr) != s.withFamily().Family && d.Forward != Tunnel:
 			return "a server of the other address family needs forwarding by tunnel"
-		case FamilyOf(d.Addr) != s.Family:
+		case FamilyOf(d.Addr) != s.withFamily().Family:
 			return "no server of the other address family can be added while a sync daemon runs"
 		}
 		return "the address is not a host address, or another value is invalid"

@@ -5,5 +5,7 @@
 // Configuration and counters are separate types, so that two tables can be compared: [Service] and
 // [Destination] are what an administrator configures, [Stats] is what the kernel counts.
 //
+// Read the table with [Client.Services]. [Client.ListServices] omits the destinations, and [Client.List] is faster, but can miss entries.
+//
 // A [Client] belongs to the network namespace in which it was created. Commands need CAP_NET_ADMIN.
 package ipvs

@@ -71,6 +71,7 @@ func appendDest(b []byte, d Destination) []byte {
 
 // appendCommand appends c as one message with the given flags and NLM_F_REQUEST.
 func appendCommand(b []byte, c Command, family, flags uint16, seq uint32) []byte {
+	c.applyDefaults()
 	start := len(b)
 	b = appendMessage(b, family, unix.NLM_F_REQUEST|flags, seq, c.Op.genl(), familyVersion)
 	if c.Op != OpZeroAll && c.Op != OpFlush {

@@ -39,7 +39,7 @@ func (c *Client) Service(ctx context.Context, k Key) (ServiceEntry, error) {
 		c.begin(cmdGetService, unix.NLM_F_ACK)
 		nest := len(c.out)
 		c.out = appendNest(c.out, attrService)
-		c.out = appendServiceKey(c.out, k)
+		c.out = appendServiceKey(c.out, k.withFamily())
 		endNest(c.out, nest)
 		_, err := c.exchange(op, c.collectServices(&out.services))
 		return err
@@ -239,6 +239,7 @@ func (c *Client) dumpDests(op *operation, list []DestinationEntry, k Key, passes
 // exchangeDests requests the destinations of a service, and returns the number of datagrams. The memory of a destination is reused for the
 // next one.
 func (c *Client) exchangeDests(op *operation, k Key, each func(*DestinationEntry)) (datagrams int, err error) {
+	k = k.withFamily()
 	c.reads.Add(1)
 	c.begin(cmdGetDest, unix.NLM_F_DUMP)
 	nest := len(c.out)

@@ -61,11 +61,23 @@ func (f Family) Bits() int {
 // Key identifies a service in the kernel: by protocol, address and port, or by the firewall mark. Keys are comparable. Addr is unmapped and
 // has no zone; it is invalid (zero) in fwmark services.
 type Key struct {
-	Family   Family
+	Family   Family // in requests, 0 means the family of Addr, or IPv4 for a mark; listed keys always have it
 	Protocol Protocol
 	Addr     netip.Addr
 	Port     uint16
 	FWMark   uint32 // 1..2^32-1; 0 when the service is not by mark
+}
+
+// withFamily returns the key with a missing family derived.
+func (k Key) withFamily() Key {
+	switch {
+	case k.Family != 0:
+	case k.Addr.IsValid():
+		k.Family = FamilyOf(k.Addr)
+	case k.FWMark != 0:
+		k.Family = IPv4
+	}
+	return k
 }
 
 // String returns "TCP 192.0.2.10:80", "TCP [2001:db8::10]:80", "FWM 7" or "FWM 7 IPv6", as ipvsadm prints it.
@@ -132,7 +144,9 @@ type Service struct {
 	Flags     Flags  // without Hashed
 	Timeout   uint32 // persistence, seconds; only with Persistent
 	// Netmask groups clients for persistence: prefix length, 0..32 for IPv4 and 1..128 for IPv6. A service without persistence has 32 or
-	// 128.
+	// 128. For IPv6, 0 means 128.
+	//
+	// Warning: for IPv4, 0 is the mask 0.0.0.0, with which a persistent service sends all clients to one server. Usually, you need 32.
 	Netmask uint8
 	PE      string // persistence engine: "" or "sip"
 }
