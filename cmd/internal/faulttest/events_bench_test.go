@@ -29,7 +29,7 @@ type event struct {
 const byDesign = time.Hour
 
 var availabilityEvents = []event{
-	{name: "holder-loses-power", site: quickStart, overlaps: true, inject: func(s *site) { s.active.powerOff() }},
+	{name: "holder-loses-power", site: quickStart, overlaps: true, inject: func(s *site) { s.losePower(s.active) }},
 	{name: "holder-cut-off", site: floating, overlaps: true, inject: func(s *site) { s.drop(100, s.active) }},
 	{name: "holder-hangs", site: quickStart, overlaps: true, inject: func(s *site) { s.freezeDaemons(s.active) }},
 	{name: "holder-killed", site: dedicated, overlaps: true, inject: func(s *site) { s.killDaemons(s.active) }},
@@ -46,7 +46,7 @@ var availabilityEvents = []event{
 	}},
 	{name: "failover-after-stalls", site: floating, prepare: allowLongLeases, allowed: byDesign, inject: func(s *site) {
 		s.stallAll(2, 2*time.Second)
-		s.active.powerOff()
+		s.losePower(s.active)
 	}},
 
 	{name: "other-voters-stop", site: floating, overlaps: true, inject: func(s *site) { s.stopDaemons(s.standby, s.witness) }},
@@ -56,7 +56,7 @@ var availabilityEvents = []event{
 		s.shell("cd /proc/sys/net/ipv4; echo 1 >ip_forward; for f in conf/*/send_redirects; do echo 0 >$f; done", s.directors()...)
 		s.shell(fmt.Sprintf("ip route add %s via %s", s.standby.address, vip), s.witness)
 		s.repairs = append(s.repairs, func() { s.shell("ip route flush via "+vip, s.witness) })
-		s.active.powerOff()
+		s.losePower(s.active)
 	}},
 	{name: "switch-pauses", site: floating, overlaps: true, brief: true, inject: func(s *site) {
 		s.briefly(600*time.Millisecond, func() { s.drop(100, s.machines...) })
@@ -147,5 +147,5 @@ func (s *site) failBack(breakDisk func()) {
 	time.Sleep(time.Second)
 	s.startDaemons(s.active)
 	time.Sleep(3 * time.Second)
-	s.standby.powerOff()
+	s.losePower(s.standby)
 }

@@ -200,6 +200,14 @@ func (s *site) killDaemons(hosts ...*host) {
 	}
 }
 
+// losePower also ends the children of keepalived, which powerOff would wait for.
+func (s *site) losePower(h *host) {
+	s.signalDaemons(syscall.SIGSTOP, h.nodes...)
+	s.must(s.world.Cut(h.name, ""))
+	s.killDaemons(h.nodes...)
+	h.powerOff()
+}
+
 func (s *site) freezeDaemons(hosts ...*host) {
 	s.signalDaemons(syscall.SIGSTOP, hosts...)
 	s.repairs = append(s.repairs, func() { s.signalDaemons(syscall.SIGCONT, hosts...) })
