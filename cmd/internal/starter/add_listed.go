@@ -48,8 +48,8 @@ func (s *Set) AddListedServer(n Node, names []string) (out []Listing, err error)
 	return out, err
 }
 
-// chooseServices returns the names of the services for a server. It does not guess if their servers differ: a host with the VIP of a service
-// that it does not run could no longer be a client of that service.
+// chooseServices returns the names of the services for a server. It does not guess if their servers differ: a host with the VIP of a
+// service that it does not run could no longer be a client of that service.
 func (s *Set) chooseServices(server netip.Addr, names []string) ([]string, error) {
 	var possible []string
 	sets := make(map[string]bool)
