@@ -63,7 +63,7 @@ func (c *Core) SetLinkLost(now time.Duration, group, reason string) Output {
 	c.begin(now)
 	g := c.group(group)
 	r := &c.candidacies[g]
-	if c.cfg.Mode == LeaseMode && (r.phase == active || r.alone.serving) {
+	if c.cfg.Mode == LeaseMode && (r.phase == active && r.offerEnd == 0 || r.alone.serving) {
 		r.incumbent = true
 		c.suspend(g, reason)
 	}

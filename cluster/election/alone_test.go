@@ -75,6 +75,19 @@ func TestAloneEnds(t *testing.T) {
 	}
 }
 
+func TestLostLinkDoesNotUndoStepDown(t *testing.T) {
+	n := electedNet(t, 0, true)
+	d1 := n.core("d1")
+	n.cut = true
+	n.do(d1, d1.StepDown(n.now, "g", "d2"))
+	n.want("g", "d1") // it waits for the response to its offer
+	n.do(d1, d1.SetLinkLost(n.now, "g", "no carrier"))
+	n.do(d1, d1.SetEligible(n.now, "g", true, ""))
+	out, _ := d1.ResumeAlone(n.now, "g", Forever)
+	n.do(d1, out)
+	n.want("g", "")
+}
+
 func TestPermitAlone(t *testing.T) {
 	n := electedNet(t, 0, false)
 	permit := func(name string) error {
