@@ -165,6 +165,18 @@ func TestNeededVoterIsNotRestarted(t *testing.T) {
 	})
 }
 
+func TestHolderWithoutSuccessorIsNotRestarted(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.found(firstVoters, "", "default")
+		w.must(w.promote("d1", ""))
+		w.partition("d2", "w1")
+		time.Sleep(10 * time.Second)
+		turn, err := gossip.AwaitRestart(w.t.Context(), w.host("d1").node, firstVoters)
+		w.must(err)
+		w.expect(turn.Refusal, "no other director would get a lease")
+	})
+}
+
 func TestBlockedVoteIsReported(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.found(firstVoters, "", "default")

@@ -80,6 +80,9 @@ func restartRefusal(n *cluster.Node) string {
 		if r.State != cluster.Alive || json.Unmarshal(r.Value, &q) != nil || !slices.Contains(q.Needs, n.Name()) {
 			continue
 		}
+		if len(q.Missing) == 0 && r.Node == n.Name() {
+			return "no other director would get a lease during its restart: fix the cause that drover status reports, or use --force"
+		}
 		var causes []string
 		for name, why := range q.Missing {
 			causes = append(causes, name+" "+why)

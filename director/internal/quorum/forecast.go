@@ -85,6 +85,14 @@ func (f *forecast) without(lost string) (out []obstacle) {
 	return out
 }
 
+// lacksSuccessor reports whether no standby could keep a lease during a restart of the holder. Routes through a VIP do not count,
+// because the holder hands it over first.
+func (f *forecast) lacksSuccessor() bool {
+	planned := *f
+	planned.gateways = nil
+	return len(planned.without(f.holder)) > 0
+}
+
 // problems returns a problem for each host whose loss would end the service.
 func (f *forecast) problems() (out []problem.Problem) {
 	for _, host := range votersOf(f.voters) {

@@ -41,6 +41,9 @@ func TestForecast(t *testing.T) {
 		f := forecast{holder: "d1", voters: election.VoterList{Old: test.voters, New: test.voters}, quorums: test.quorums,
 			gateways: test.gateways, alive: func(name string) bool { return name != test.down }, held: func(a netip.Addr) bool { return a == vip }}
 		f.directors = slices.DeleteFunc(f.voters.Names(), func(name string) bool { return name[0] != 'd' })
+		if want := test.gateways == nil && strings.Contains(test.hosts, "d1"); f.lacksSuccessor() != want {
+			t.Errorf("%s: a restart of the holder costs the lease: %t, want %t", test.name, !want, want)
+		}
 		var hosts []string
 		for _, p := range f.problems() {
 			hosts = append(hosts, p.Node)

@@ -81,6 +81,7 @@ func (w *Watcher) alive(name string) bool {
 
 func (w *Watcher) announcement(groups []election.Status) gossip.Quorum {
 	q := gossip.Quorum{Missing: make(map[string]string)}
+	f := w.newForecast()
 	for i := range groups {
 		st, voters := &groups[i], votersOf(groups[i].Voters)
 		maps.Copy(q.Missing, st.Missing)
@@ -98,8 +99,9 @@ func (w *Watcher) announcement(groups []election.Status) gossip.Quorum {
 				q.Missing[name] = election.NoResponse
 			}
 		}
+		f.holder, f.voters = st.Holder, st.Voters
 		for _, name := range voters {
-			if needs(st, name, q.Missing) && !slices.Contains(q.Needs, name) {
+			if (needs(st, name, q.Missing) || name == st.Holder && f.lacksSuccessor()) && !slices.Contains(q.Needs, name) {
 				q.Needs = append(q.Needs, name)
 			}
 		}
@@ -116,10 +118,15 @@ func needs(st *election.Status, voter string, missing map[string]string) bool {
 		!HasMajority(st.Voters, func(v string) bool { return v != voter && missing[v] == "" })
 }
 
-func (w *Watcher) evaluate(groups []election.Status, now time.Time) (out []problem.Problem) {
-	f := forecast{alive: w.alive, quorums: recordsOf(w.o.Node, gossip.QuorumRecord, &w.quorums),
+// newForecast returns a forecast with the announcements of all nodes. The caller sets the fields that depend on the group.
+func (w *Watcher) newForecast() *forecast {
+	return &forecast{alive: w.alive, quorums: recordsOf(w.o.Node, gossip.QuorumRecord, &w.quorums),
 		gateways:  recordsOf(w.o.Node, gossip.GatewaysRecord, &w.gateways),
 		directors: slices.DeleteFunc(slices.Clone(w.o.Directors()), func(name string) bool { return !w.alive(name) })}
+}
+
+func (w *Watcher) evaluate(groups []election.Status, now time.Time) (out []problem.Problem) {
+	f := w.newForecast()
 	f.held = func(a netip.Addr) bool {
 		return slices.ContainsFunc(groups, func(st election.Status) bool {
 			return st.Holder == f.holder && slices.Contains(w.o.VIPs(st.Group), a)
