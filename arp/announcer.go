@@ -1,6 +1,7 @@
 package arp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,9 +15,15 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
-// MaxClaims limits the number of addresses that one Announcer announces. Announcing that many sends about 12,000 frames, which takes a few
-// milliseconds on a 1 Gbit/s link.
-const MaxClaims = 4096
+// MaxClaims limits the number of addresses that one Announcer announces. It equals the limit of the fence.
+const MaxClaims = 65536
+
+const (
+	// repeatsPerCheck is how many announcements are repeated before new claims can interrupt a round.
+	repeatsPerCheck = 32
+	// maxLogLines is the number of new claims above which a round logs only a summary.
+	maxLogLines = 4
+)
 
 // resubscribeDelay is the pause before the Announcer subscribes to the kernel's link messages again after an error.
 const resubscribeDelay = time.Second
@@ -78,6 +85,8 @@ type Announcer struct {
 	links map[int]link    // by index
 	ports map[string]port // open ports, by interface name
 	bad   map[string]error
+
+	unlogged []Claim // announced for the first time in this round
 }
 
 // schedule is the progress of a claim.
@@ -164,9 +173,13 @@ func (a *Announcer) Set(claims []Claim) error {
 
 // AnnounceNow restarts the burst for the given addresses, or for all if none are given. Call it after adding an address to an interface.
 func (a *Announcer) AnnounceNow(addrs ...netip.Addr) {
+	wanted := make(map[netip.Addr]bool, len(addrs))
+	for _, addr := range addrs {
+		wanted[addr] = true
+	}
 	a.mu.Lock()
 	for c, s := range a.claims {
-		if len(addrs) == 0 || slices.Contains(addrs, c.Addr) {
+		if len(addrs) == 0 || wanted[c.Addr] {
 			s.start = time.Time{}
 		}
 	}
@@ -303,34 +316,35 @@ func (a *Announcer) restart(iface string) {
 	}
 }
 
-// round sends all announcements that are due, and returns when the next one is due.
+// round sends all announcements that are due, and returns when the next one is due. The first announcement of a burst precedes all
+// repetitions, because clients wait for it.
 func (a *Announcer) round(now time.Time) (next time.Time) {
 	next = now.Add(a.opts.Refresh)
 	a.mu.Lock()
-	var due []Claim
+	var first, repeats []Claim
 	for c, s := range a.claims {
 		if s.start.IsZero() {
 			s.begin(now, a.opts.Burst)
 		}
-		if !s.due.After(now) {
-			due = append(due, c)
-		} else if s.due.Before(next) {
+		switch due := !s.due.After(now); {
+		case due && s.step == 0:
+			first = append(first, c)
+		case due:
+			repeats = append(repeats, c)
+		case s.due.Before(next):
 			next = s.due
 		}
 	}
 	a.mu.Unlock()
-	slices.SortFunc(due, func(x, y Claim) int {
-		if x.Interface != y.Interface {
-			if x.Interface < y.Interface {
-				return -1
-			}
-			return 1
-		}
-		return x.Addr.Compare(y.Addr)
-	})
+	order := func(x, y Claim) int { return cmp.Or(cmp.Compare(x.Interface, y.Interface), x.Addr.Compare(y.Addr)) }
+	slices.SortFunc(first, order)
+	slices.SortFunc(repeats, order)
 	failed := make(map[string]error)
 	tried := make(map[string]bool)
-	for _, c := range due {
+	for i, c := range slices.Concat(first, repeats) {
+		if i >= len(first)+repeatsPerCheck && len(a.wake) > 0 {
+			break // the next round starts at once
+		}
 		tried[c.Interface] = true
 		when, err := a.announce(c, now)
 		if err != nil {
@@ -340,11 +354,24 @@ func (a *Announcer) round(now time.Time) (next time.Time) {
 			next = when
 		}
 	}
+	a.logAnnounced()
 	for _, name := range slices.Sorted(maps.Keys(tried)) {
 		a.report(name, failed[name])
 	}
 	a.forget()
 	return next
+}
+
+func (a *Announcer) logAnnounced() {
+	list := a.unlogged
+	a.unlogged = nil
+	if len(list) > maxLogLines {
+		a.opts.Log.Info("addresses announced", "count", len(list), "first", list[0].Addr, "last", list[len(list)-1].Addr)
+		return
+	}
+	for _, c := range list {
+		a.opts.Log.Info("address announced", "address", c.Addr, "interface", c.Interface)
+	}
 }
 
 // announce sends one announcement and returns when the next one of this claim is due. A claim that has been
@@ -370,7 +397,7 @@ func (a *Announcer) announce(c Claim, now time.Time) (time.Time, error) {
 	a.stats.Announcements++
 	if !s.sent {
 		s.sent = true
-		a.opts.Log.Info("address announced", "address", c.Addr, "interface", c.Interface)
+		a.unlogged = append(a.unlogged, c)
 	}
 	return s.due, nil
 }
@@ -423,7 +450,7 @@ func (a *Announcer) report(iface string, err error) {
 // forget removes the state of interfaces without claims.
 func (a *Announcer) forget() {
 	a.mu.Lock()
-	used := make(map[string]bool, len(a.claims))
+	used := make(map[string]bool)
 	for c := range a.claims {
 		used[c.Interface] = true
 	}

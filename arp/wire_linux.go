@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/mdlayher/packet"
@@ -80,13 +81,15 @@ type packetPort struct {
 	link link
 
 	gateways map[netip.Prefix][]netip.Addr // by the subnet of announced addresses, because routing rules can depend on it
-	expires  time.Time                     // of gateways
+	expires  time.Time                     // of gateways and isRouter
+	isRouter func() bool                   // see forwardsIPv6
 }
 
 // gatewaysOf returns the gateways for an address. They are cached briefly, so that a round with many addresses needs few lookups.
 func (p *packetPort) gatewaysOf(addr netip.Addr) []netip.Addr {
 	if now := time.Now(); now.After(p.expires) {
 		p.gateways, p.expires = make(map[netip.Prefix][]netip.Addr), now.Add(time.Second/2)
+		p.isRouter = sync.OnceValue(func() bool { return forwardsIPv6(p.link.name) })
 	}
 	subnet := netip.PrefixFrom(addr, addr.BitLen()-8).Masked()
 	if _, known := p.gateways[subnet]; !known {
@@ -96,8 +99,8 @@ func (p *packetPort) gatewaysOf(addr netip.Addr) []netip.Addr {
 }
 
 func (p *packetPort) Announce(addr netip.Addr) error {
-	announcement := frame.Announcement
-	if addr.Is6() && forwardsIPv6(p.link.name) {
+	announcement, gateways := frame.Announcement, p.gatewaysOf(addr)
+	if addr.Is6() && p.isRouter() {
 		announcement = frame.RouterAnnouncement
 	}
 	for _, f := range announcement(p.link.mac, addr) {
@@ -106,7 +109,7 @@ func (p *packetPort) Announce(addr netip.Addr) error {
 		}
 	}
 	// Some gateways ignore announcements, but learn the sender of an ordinary request (RFC 826; RFC 4861 section 7.2.3).
-	for _, gateway := range p.gatewaysOf(addr) {
+	for _, gateway := range gateways {
 		if err := send(p.conn, frame.Question(p.link.mac, addr, gateway)); err != nil {
 			return fmt.Errorf("failed to announce %s to the gateway %s: %w", addr, gateway, err)
 		}

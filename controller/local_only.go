@@ -29,8 +29,30 @@ type localOnly struct {
 	inUse sync.Mutex
 	// local contains the services that have a real server on this host, by key. Only the goroutine of Run uses it.
 	local map[ipvs.Key]localService
-	// applied is local as of the last change of the kernel's table. The map is never modified.
-	applied atomic.Pointer[map[ipvs.Key]localService]
+	// applied is local as of the last change of the kernel's table. It is never modified.
+	applied atomic.Pointer[appliedServices]
+}
+
+// appliedServices are the local services in the kernel's table.
+type appliedServices struct {
+	byKey map[ipvs.Key]localService
+	byVIP map[netip.Addr][]*localService
+}
+
+func (l *localOnly) setApplied(local map[ipvs.Key]localService) {
+	byVIP := make(map[netip.Addr][]*localService)
+	for _, x := range local {
+		byVIP[x.vip] = append(byVIP[x.vip], &x)
+	}
+	l.applied.Store(&appliedServices{local, byVIP})
+}
+
+// servicesOf is like services, for one VIP.
+func (l *localOnly) servicesOf(vip netip.Addr) []*localService {
+	if p := l.applied.Load(); p != nil {
+		return p.byVIP[vip]
+	}
+	return nil
 }
 
 // localService is a service with a real server on this host.
@@ -126,9 +148,13 @@ func (t *table) switchServices(ctx context.Context, vips []vipKey, active bool) 
 	}
 	defer l.inUse.Unlock()
 	local := maps.Clone(l.services())
+	moves := make(map[netip.Addr]bool, len(vips))
+	for _, v := range vips {
+		moves[v.Prefix.Addr()] = true
+	}
 	var have, want []plan.Service
 	for k, x := range local {
-		if x.restricted == active && slices.ContainsFunc(vips, func(v vipKey) bool { return v.Prefix.Addr() == x.vip }) {
+		if x.restricted == active && moves[x.vip] {
 			have = append(have, x.inKernel())
 			x.restricted = !active
 			want, local[k] = append(want, x.inKernel()), x
@@ -140,17 +166,17 @@ func (t *table) switchServices(ctx context.Context, vips []vipKey, active bool) 
 	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
 	defer cancel()
 	if errors.Join(plan.Diff(plan.NewState(want), plan.NewState(have), nil).Apply(ctx, t.kernel.Apply)...) == nil {
-		l.applied.Store(&local)
+		l.setApplied(local)
 	}
 }
 
 // commit records that the result of restrict has been written to the kernel.
-func (l *localOnly) commit() { l.applied.Store(new(maps.Clone(l.local))) }
+func (l *localOnly) commit() { l.setApplied(maps.Clone(l.local)) }
 
 // services returns the local services as last written to the kernel. Any goroutine may call it.
 func (l *localOnly) services() map[ipvs.Key]localService {
 	if p := l.applied.Load(); p != nil {
-		return *p
+		return p.byKey
 	}
 	return nil
 }
@@ -202,9 +228,9 @@ func containsServer(list []ipvs.Destination, k ipvs.DestKey) bool {
 // misdirects reports whether a restricted service of a VIP would send clients to a wrong server: to one that must get no connections, or to
 // another one than before. Otherwise a takeover need not wait for a table that is busy.
 func (l *localOnly) misdirects(vip netip.Addr) bool {
-	for _, x := range l.services() {
+	for _, x := range l.servicesOf(vip) {
 		s := &x.balancing
-		if !x.restricted || x.vip != vip {
+		if !x.restricted {
 			continue
 		}
 		sticky := s.Flags&ipvs.Persistent != 0 || s.Scheduler == "sh" || s.Scheduler == "mh"
@@ -218,8 +244,8 @@ func (l *localOnly) misdirects(vip netip.Addr) bool {
 
 // rebalances reports whether the kernel would balance the packets that another director sends to this host's real server of a VIP.
 func (l *localOnly) rebalances(vip netip.Addr) bool {
-	for _, x := range l.services() {
-		if !x.restricted && x.vip == vip {
+	for _, x := range l.servicesOf(vip) {
+		if !x.restricted {
 			return true
 		}
 	}

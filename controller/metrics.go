@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/controller/plan"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 )
 
 // Names of the metrics, without the prefix "drover_director_". The number of label values is bounded: they are constants of this package,
@@ -171,7 +172,7 @@ func (s *stateCollector) Describe(ch chan<- *prometheus.Desc) {
 }
 
 func (s *stateCollector) Collect(ch chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), metricsTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), metricsTimeout+s.c.table.workTime())
 	defer cancel()
 	st, err := s.c.StatusWithoutChecks(ctx)
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
@@ -214,4 +215,12 @@ func (s *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(s.unmanaged, float64(len(st.Strangers)))
 	gauge(s.reachable, one(st.Reconcile.Error == ""))
 	gauge(s.last, float64(st.Reconcile.Last.UnixMilli())/1000)
+}
+
+// workTime returns the extension of time limits for the current specification. Any goroutine may call it.
+func (t *table) workTime() time.Duration {
+	if p := t.published.Load(); p != nil && p.spec != nil {
+		return worktime.ForSpec(p.spec)
+	}
+	return 0
 }

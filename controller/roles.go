@@ -132,7 +132,7 @@ func (g *vipGroups) leased(group string) bool {
 
 // keysIn returns the VIPs of a group.
 func (g *vipGroups) keysIn(group string) []vipKey {
-	var keys []vipKey
+	keys := make([]vipKey, 0, len(g.keys)/max(len(g.groups), 1))
 	for _, k := range g.keys {
 		if g.vips.groups[k] == group {
 			keys = append(keys, k)
@@ -388,12 +388,13 @@ func (g *vipGroups) vipOnOtherInterface(ctx context.Context) (netip.Addr, error)
 	for _, a := range g.file.Withheld {
 		keys = append(keys, vipKey{Prefix: netip.PrefixFrom(a, a.BitLen()), Interface: g.file.Director.Interface})
 	}
+	links, missing := g.vips.links(ctx, keys)
+	entries := byAddress(addrs)
 	for _, k := range keys {
-		link, err := g.kernel.Link(ctx, k.Interface)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := missing[k.Interface]; err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return netip.Addr{}, err
 		}
-		if handover.Besides(addrs, k.Prefix.Addr(), link.Index) {
+		if handover.Besides(entries[k.Prefix.Addr()], k.Prefix.Addr(), links[k.Interface].Index) {
 			return k.Prefix.Addr(), nil
 		}
 	}

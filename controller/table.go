@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -127,6 +128,7 @@ type publishedTable struct {
 	addresses   map[ipvs.Key]netip.Addr
 	spec        *spec.Spec
 	paths       []PathStatus
+	served      func() map[netip.Addr]bool // servedAddresses, calculated once
 }
 
 var _ tableState = (*table)(nil)
@@ -703,6 +705,7 @@ func (t *table) publish() {
 	if t.connections != nil {
 		p.connections, p.counts = t.connections.Active+t.connections.Inactive, t.counts
 	}
+	p.served = sync.OnceValue(p.servedAddresses)
 	t.published.Store(p)
 }
 
@@ -713,19 +716,20 @@ func (t *table) serves(a netip.Addr) bool {
 	if !p.read || t.localOnly.misdirects(a) {
 		return false
 	}
-	wanted := false
+	served, wanted := p.served()[a]
+	return served || !wanted
+}
+
+// servedAddresses reports for each address with services whether one of them is in the kernel.
+func (p *publishedTable) servedAddresses() map[netip.Addr]bool {
+	out := make(map[netip.Addr]bool)
 	for i := range p.want.Services {
 		w := &p.want.Services[i]
-		if w.Addr != a && p.addresses[w.Key] != a {
-			continue
-		}
-		wanted = true
+		a, h := cmp.Or(w.Addr, p.addresses[w.Key]), p.have.Find(w.Key)
 		// A new service can lack its scheduler briefly, or permanently if the kernel does not have it.
-		if h := p.have.Find(w.Key); h != nil && (h.Scheduler != "none" || w.Scheduler == "none") {
-			return true
-		}
+		out[a] = out[a] || h != nil && (h.Scheduler != "none" || w.Scheduler == "none")
 	}
-	return !wanted
+	return out
 }
 
 // desired implements [tableState].

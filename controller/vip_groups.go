@@ -115,7 +115,7 @@ func newVIPGroups(opts *Options, m *metrics, t tableState, requestPass func(time
 	}
 	g.handover = handover.New(handover.Options{Sync: opts.Sync != nil, Both: opts.Sync != nil && opts.Sync.Mode == SyncBoth,
 		Kernel: opts.Kernel, Fence: g.handoverFence(), Loop: loop{g}, Log: opts.Log, Successor: opts.Witnesses})
-	g.vips.save, g.vips.renewed = g.save, m.renewed
+	g.vips.save, g.vips.renewed, g.vips.added = g.save, m.renewed, g.announce
 	g.vips.saveLater, g.vips.clustered = opts.clustered(), opts.clustered()
 	g.vips.active, g.vips.leased, g.vips.hides = g.active, g.leased, g.hides
 	for group, r := range opts.Roles {
@@ -485,8 +485,8 @@ func (g *vipGroups) addStatus(st *Status) (healthy bool) {
 	st.Groups, st.Sync, st.FenceError = g.groupStatus(), g.syncStatus(), errorText(g.fenceError())
 	st.VIPs = make([]VIPStatus, 0, len(g.vips.known))
 	healthy = g.handover.Err() == nil && g.handover.Blocked() == nil && g.fenceError() == nil
-	for _, k := range slices.SortedFunc(maps.Keys(g.vips.known), vipKey.Compare) {
-		v := g.vips.known[k]
+	for _, v := range g.vips.inOrder() {
+		k := v.key
 		st.VIPs = append(st.VIPs, VIPStatus{Address: k.Prefix, Interface: k.Interface, Group: g.vips.groups[k], State: v.state, Since: v.since, Carrier: v.carrier, Error: errorText(v.err), Unanswered: v.unanswered()})
 		standby := v.state == VIPStandby && !g.active(g.vips.groups[k]) || v.state == VIPHidden
 		healthy = healthy && (v.announced() || standby) && v.err == nil

@@ -24,7 +24,7 @@ type Addresses interface {
 	Addresses(ctx context.Context) ([]kernel.Address, error)
 	// SetAddress adds an address, or renews the lifetime of an existing one.
 	SetAddress(ctx context.Context, index int, p netip.Prefix, lifetime time.Duration) error
-	// Renew calls SetAddress for many existing addresses, and returns an error for each.
+	// Renew calls SetAddress for many addresses, and returns an error for each.
 	Renew(ctx context.Context, addresses []kernel.Held, lifetime time.Duration) []error
 	// DeleteAddress removes an address. The error is fs.ErrNotExist if it does not exist.
 	DeleteAddress(ctx context.Context, index int, p netip.Prefix) error
@@ -127,18 +127,21 @@ type vips struct {
 	kernel         Addresses
 	log            *slog.Logger
 	lifetimeInFile time.Duration
-	unrivalled     bool // no other host takes the VIPs over, so lifetimeInFile only applies to anycast
+	unrivalled     bool   // no other host takes the VIPs over, so lifetimeInFile only applies to anycast
+	sorted         []*vip // see [vips.inOrder]
 	known          map[vipKey]*vip
 	owned          map[vipKey]struct{} // as in the state file: added by this director or its predecessor
 	save           func()              // writes owned to the state file
 	recheck        func()              // requests another pass soon
+	added          func()              // announces the VIPs that are held, while acquire adds further ones
+	batched        *[]*vip             // collects the VIPs for one log line; see [vips.logTogether]
 	renewed        func(error)         // counts renewals
 	onHost         map[netip.Addr]bool // all addresses of this host, as last listed; never modified
 
 	groups   map[vipKey]string       // of the file's VIPs
 	byOthers map[vipKey]bool         // see [advertisedByOthers]
 	active   func(group string) bool // whether this director is active for a group
-	leased   func(group string) bool // whether the VIPs of a group may be held right now; called before each SetAddress
+	leased   func(group string) bool // whether the VIPs of a group may be held right now; called before each batch of them
 	// hides reports whether a VIP must be served without being on an interface.
 	hides func(netip.Addr) bool
 	// saveLater: the state file is written after the kernel is changed, not before, so that a takeover does not wait for the disk. VIPs
@@ -160,6 +163,7 @@ func newVIPs(k Addresses, log *slog.Logger) *vips {
 		known:           make(map[vipKey]*vip),
 		owned:           make(map[vipKey]struct{}),
 		save:            func() {},
+		added:           func() {},
 		recheck:         func() {},
 		renewed:         func(error) {},
 		active:          func(string) bool { return true },
@@ -206,6 +210,7 @@ func (s *vips) recordChanges(c kernel.Changes) bool {
 		// The listing that follows shows which addresses are missing, but not which were removed and added back.
 		clear(s.ownRemovals)
 	}
+	others := make(map[kernel.Removal]bool)
 	for _, r := range c.Removed {
 		if s.ownRemovals[r] > 0 {
 			if s.ownRemovals[r]--; s.ownRemovals[r] == 0 {
@@ -213,12 +218,14 @@ func (s *vips) recordChanges(c kernel.Changes) bool {
 			}
 			continue
 		}
-		for _, v := range s.known {
-			if v.index == r.Index && v.key.Prefix.Addr() == r.Addr {
-				s.removedByOthers[r] = struct{}{}
-				check = true
-				break
-			}
+		others[r] = true
+	}
+	if len(others) == 0 {
+		return check
+	}
+	for _, v := range s.known {
+		if r := (kernel.Removal{Index: v.index, Addr: v.key.Prefix.Addr()}); others[r] {
+			s.removedByOthers[r], check = struct{}{}, true
 		}
 	}
 	return check
@@ -234,6 +241,13 @@ func (s *vips) setState(v *vip, state VIPState, err error) {
 	before := v.state
 	if before != state {
 		v.state, v.since = state, time.Now()
+	}
+	if err == nil && before == "" && state == VIPStandby {
+		return
+	}
+	if s.batched != nil && err == nil && before != state {
+		*s.batched = append(*s.batched, v)
+		return
 	}
 	log := s.log.With("vip", v.key.Prefix, "interface", v.key.Interface)
 	switch state {
@@ -329,7 +343,11 @@ func (s *vips) releaseOwned(ctx context.Context, k vipKey) bool {
 
 // remove deletes an address, and succeeds if the address does not exist.
 func (s *vips) remove(ctx context.Context, index int, p netip.Prefix) error {
-	err := s.kernel.DeleteAddress(ctx, index, p)
+	return s.recordRemoval(index, p, s.kernel.DeleteAddress(ctx, index, p))
+}
+
+// recordRemoval processes the kernel's response to a removal, and returns nil if the address is absent.
+func (s *vips) recordRemoval(index int, p netip.Prefix, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -375,6 +393,7 @@ func (s *vips) settle(ctx context.Context, want []vipKey, ready func(netip.Addr)
 		return
 	}
 	s.onHost = addressSet(addrs)
+	entries := byAddress(addrs)
 
 	var due []*vip
 	leased := s.currentLeases()
@@ -391,11 +410,12 @@ func (s *vips) settle(ctx context.Context, want []vipKey, ready func(netip.Addr)
 		}
 		s.followSetup(v, link, addrs)
 		v.index = link.Index
+		entry := find(entries[k.Prefix.Addr()], link.Index, k.Prefix)
 		if v.standby || v.hidden || !leased(k) {
-			s.keepOff(ctx, v, link, addrs)
+			s.keepOff(ctx, v, link, entry)
 			continue
 		}
-		if s.mustAdd(ctx, v, link, addrs, ready) {
+		if s.mustAdd(v, link, entry, addrs, ready) {
 			due = append(due, v)
 		}
 	}
@@ -406,6 +426,15 @@ func addressSet(list []kernel.Address) map[netip.Addr]bool {
 	out := make(map[netip.Addr]bool, len(list))
 	for _, a := range list {
 		out[a.Prefix.Addr()] = true
+	}
+	return out
+}
+
+// byAddress indexes a listing.
+func byAddress(list []kernel.Address) map[netip.Addr][]kernel.Address {
+	out := make(map[netip.Addr][]kernel.Address, len(list))
+	for _, a := range list {
+		out[a.Prefix.Addr()] = append(out[a.Prefix.Addr()], a)
 	}
 	return out
 }
@@ -448,13 +477,12 @@ func (s *vips) recordMissingLink(v *vip, why error) {
 }
 
 // mustAdd compares a VIP with the listed addresses, and returns whether it must be added to the interface or adopted.
-func (s *vips) mustAdd(ctx context.Context, v *vip, link kernel.Link, addrs []kernel.Address, ready func(netip.Addr) bool) bool {
+func (s *vips) mustAdd(v *vip, link kernel.Link, entry *kernel.Address, addrs []kernel.Address, ready func(netip.Addr) bool) bool {
 	v.carrier = link.Carrier
 	_, owned := s.owned[v.key]
 	removal := kernel.Removal{Index: link.Index, Addr: v.key.Prefix.Addr()}
 	_, gone := s.removedByOthers[removal]
 	delete(s.removedByOthers, removal)
-	entry := find(addrs, link.Index, v.key.Prefix)
 	v.uncertain = false
 	if v.held && (entry == nil || gone) {
 		s.log.Warn(v.whyRemoved(), "vip", v.key.Prefix, "interface", v.key.Interface)
@@ -535,11 +563,10 @@ func (s *vips) adopts(v *vip, entry *kernel.Address, addrs []kernel.Address) boo
 }
 
 // keepOff makes sure that a VIP that this director may not hold is not on the interface.
-func (s *vips) keepOff(ctx context.Context, v *vip, link kernel.Link, addrs []kernel.Address) {
+func (s *vips) keepOff(ctx context.Context, v *vip, link kernel.Link, entry *kernel.Address) {
 	v.carrier, v.standby = link.Carrier, true
 	delete(s.removedByOthers, kernel.Removal{Index: link.Index, Addr: v.key.Prefix.Addr()})
 	_, owned := s.owned[v.key]
-	entry := find(addrs, link.Index, v.key.Prefix)
 	if entry == nil {
 		v.uncertain = false
 	}
@@ -563,13 +590,19 @@ func (s *vips) keepOff(ctx context.Context, v *vip, link kernel.Link, addrs []ke
 // withdraw removes a VIP that this director may not hold, and returns whether it succeeded. The kernel processes requests in order, so its
 // response also completes earlier requests that had failed.
 func (s *vips) withdraw(ctx context.Context, v *vip) bool {
+	if v.index == 0 {
+		return s.recordWithdrawal(v, nil)
+	}
+	return s.recordWithdrawal(v, s.remove(ctx, v.index, v.key.Prefix))
+}
+
+// recordWithdrawal completes withdraw with the result of the removal.
+func (s *vips) recordWithdrawal(v *vip, err error) bool {
 	v.held, v.standby = false, true // no longer renewed in any case
-	if v.index != 0 {
-		if err := s.remove(ctx, v.index, v.key.Prefix); err != nil {
-			v.uncertain = true
-			s.setState(v, VIPLeaving, err)
-			return false
-		}
+	if err != nil {
+		v.uncertain = true
+		s.setState(v, VIPLeaving, err)
+		return false
 	}
 	v.uncertain = false
 	s.disown(v.key)
@@ -603,9 +636,10 @@ func (s *vips) disown(k vipKey) {
 // releaseStandby removes those VIPs in keys that this director may not hold.
 func (s *vips) releaseStandby(ctx context.Context, keys []vipKey) {
 	leased := s.currentLeases()
+	var due []*vip
 	for _, k := range keys {
 		if v := s.known[k]; v != nil && (v.held || v.uncertain || v.state == VIPLeaving) && !leased(k) {
-			s.withdraw(ctx, v)
+			due = append(due, v)
 		} else if v != nil && !s.active(s.groups[k]) {
 			v.standby = true
 			switch v.state {
@@ -615,6 +649,9 @@ func (s *vips) releaseStandby(ctx context.Context, keys []vipKey) {
 				s.setState(v, VIPStandby, nil)
 			}
 		}
+	}
+	s.withdrawAll(ctx, due)
+	for _, k := range keys {
 		if v := s.known[k]; v != nil {
 			s.hide(ctx, v)
 		}
@@ -704,43 +741,24 @@ func (s *vips) acquire(ctx context.Context, list []*vip) {
 	case changed:
 		s.save() // before the kernel is changed, so that a successor knows the VIPs in any case
 	}
-	for _, v := range list {
-		if !s.leased(s.groups[v.key]) {
-			s.withdraw(ctx, v)
-			continue
-		}
-		if err := s.kernel.SetAddress(ctx, v.index, v.key.Prefix, s.lifetime(v.key)); err != nil {
-			v.uncertain = true
-			s.setState(v, VIPFailed, err)
-			if !s.leased(s.groups[v.key]) {
-				s.withdraw(ctx, v)
-			}
-			continue
-		}
-		v.setLifetime(s.lifetime(v.key))
-		v.held, v.uncertain = true, false
-		if !s.leased(s.groups[v.key]) { // the process may have been suspended since the first check
-			s.withdraw(ctx, v)
-			continue
-		}
-		v.epoch++
-		s.setState(v, VIPHeld, nil)
-	}
+	s.addAll(ctx, list)
 }
 
 // renew extends the lifetime of all VIPs that are held, and removes those that this director may no longer hold.
 func (s *vips) renew(ctx context.Context) {
+	var expired []*vip
 	stuck := false // further calls would fail, too
 	leased := s.currentLeases()
 	for _, v := range s.known {
 		switch {
 		case leased(v.key):
 		case v.held:
-			s.withdraw(ctx, v)
+			expired = append(expired, v)
 		case v.uncertain && !stuck:
 			stuck = !s.withdraw(ctx, v)
 		}
 	}
+	s.withdrawAll(ctx, expired)
 	on := make(map[time.Duration][]*vip)
 	leased = s.currentLeases() // the removals may have taken long
 	for _, v := range s.known {
@@ -755,11 +773,7 @@ func (s *vips) renew(ctx context.Context) {
 
 // extend renews VIPs that have the same lifetime.
 func (s *vips) extend(ctx context.Context, on []*vip, life time.Duration) {
-	addresses := make([]kernel.Held, len(on))
-	for i, v := range on {
-		addresses[i] = kernel.Held{Index: v.index, Prefix: v.key.Prefix}
-	}
-	errs := s.kernel.Renew(ctx, addresses, life)
+	errs := s.kernel.Renew(ctx, addressesOf(on), life)
 	leased := s.currentLeases()
 	for i, err := range errs {
 		v := on[i]
@@ -793,18 +807,20 @@ func (s *vips) keep(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// claims returns the addresses to announce, sorted.
-func (s *vips) claims() []Claim {
-	var announced []*vip
-	for k, v := range s.known {
-		if v.announced() && s.groups[k] != AnycastGroup {
-			announced = append(announced, v)
-		}
+// inOrder returns all VIPs, sorted. It only sorts after their set has changed, because each renewal and status needs them.
+func (s *vips) inOrder() []*vip {
+	if len(s.sorted) != len(s.known) || slices.ContainsFunc(s.sorted, func(v *vip) bool { return s.known[v.key] != v }) {
+		s.sorted = slices.SortedFunc(maps.Values(s.known), func(a, b *vip) int { return a.key.Compare(b.key) })
 	}
-	slices.SortFunc(announced, func(a, b *vip) int { return a.key.Compare(b.key) })
-	out := slices.Grow([]Claim(nil), len(announced))
-	for _, v := range announced {
-		out = append(out, Claim{Addr: v.key.Prefix.Addr(), Interface: v.key.Interface, Epoch: v.epoch})
+	return s.sorted
+}
+
+// claims returns the addresses to announce, sorted.
+func (s *vips) claims() (out []Claim) {
+	for i, v := range s.inOrder() {
+		if v.announced() && s.groups[v.key] != AnycastGroup {
+			out = append(slices.Grow(out, len(s.known)-i), Claim{Addr: v.key.Prefix.Addr(), Interface: v.key.Interface, Epoch: v.epoch})
+		}
 	}
 	return out
 }

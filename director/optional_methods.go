@@ -1,12 +1,15 @@
 package director
 
 import (
+	"context"
 	"net/netip"
 
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/handover"
+	"github.com/drover-lb/drover/controller/kernel"
 	"github.com/drover-lb/drover/director/internal/recall"
 	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/controller/vipbatch"
 )
 
 // The controller finds these methods by type assertions.
@@ -19,3 +22,8 @@ var (
 		Restore([]netip.Addr)
 	} = (*recall.Recall)(nil)
 )
+
+// DeleteAddresses keeps the batches of the wrapped kernel available to [vipbatch.Remove].
+func (k leasedKernel) DeleteAddresses(ctx context.Context, addresses []kernel.Held) []error {
+	return vipbatch.Remove(ctx, k.Kernel, addresses)
+}

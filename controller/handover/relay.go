@@ -9,12 +9,15 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/kernel"
+	"github.com/drover-lb/drover/internal/controller/vipbatch"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/ipvs"
 )
 
 const (
 	// RelayFor is how long a director forwards packets that still arrive after a graceful handover. Clients and routers use their ARP entry
 	// until they receive the first announcements of the new holder, which are sent at once, after 100 ms and after 300 ms.
+	// With many VIPs, the relay also covers the time that the new holder needs to add and announce them.
 	RelayFor = 350 * time.Millisecond
 	// RelayLife is the lifetime of a VIP on the loopback interface meanwhile; the shortest that the kernel supports precisely. It removes
 	// the address if this process dies.
@@ -22,6 +25,8 @@ const (
 	// SendAfter is when the newest connections are sent to the other directors: by then most neighbours use the new holder. They are sent
 	// once more at the end. The kernel holds back the newest ones for seconds, see DefaultSyncMaxLen.
 	SendAfter = 50 * time.Millisecond
+	// minBatch is the least number of VIPs that are added between two updates of the fence.
+	minBatch = 16
 )
 
 // handoff is the remaining work for a group that this director has released. After a graceful handover, it forwards packets that still
@@ -47,7 +52,10 @@ func (h *Handover) HandOff(group string, over time.Duration, held []kernel.Held)
 	}
 	f := &handoff{next: time.Now().Add(SendAfter), held: held, sends: h.o.Successor == nil || !h.o.Successor.Fetched()}
 	if f.end = f.next; held != nil {
-		f.end = time.Now().Add(RelayFor)
+		extension := worktime.ForVIPs(len(held))
+		f.end = time.Now().Add(RelayFor + extension)
+		h.lingerUntil = h.lingerUntil.Add(extension) // the master daemon must outlast the relay
+		h.Linger.Reset(time.Until(h.lingerUntil))
 	}
 	h.handoffs[group] = f
 	h.wait()
@@ -111,29 +119,56 @@ func (h *Handover) Relay(ctx context.Context, group string, over time.Duration) 
 	if err != nil {
 		return nil, nil
 	}
-	for _, v := range h.o.Loop.Facts().VIPs {
+	// The VIPs of other relays are guarded by the fence, so they do not make the loopback interface a second one in the LAN.
+	relayed := make(map[kernel.Held]bool)
+	for _, f := range h.handoffs {
+		for _, x := range f.held {
+			relayed[x] = true
+		}
+	}
+	addrs = slices.DeleteFunc(addrs, func(a kernel.Address) bool { return relayed[kernel.Held{Index: a.Index, Prefix: a.Prefix}] })
+	all := relayable(h.o.Loop.Facts().VIPs, group, lo, addrs)
+	// First this director removes the VIPs from their interfaces, then the new holder adds them.
+	extension := 2 * worktime.ForVIPs(len(all))
+	for batch := range slices.Chunk(all, max(vipbatch.Size(len(all)), minBatch)) {
+		for i, err := range vipbatch.Add(ctx, h.o.Kernel, batch, (RelayLife + extension).Round(time.Second)) {
+			if err != nil {
+				h.o.Log.Warn("late packets for a VIP are not forwarded to the new director", "vip", batch[i].Prefix.Addr(), "error", err)
+				continue
+			}
+			held = append(held, batch[i])
+		}
+		if held == nil {
+			continue
+		}
+		if err := h.o.Fence.Relay(group, RelayFor+extension); err != nil { // the lease can end before the last batch
+			h.removeRelayed(ctx, held)
+			return nil, err
+		}
+	}
+	return held, nil
+}
+
+// relayable returns the addresses that the loopback interface lo needs for the relay of a group; nil if any of its VIPs forbids that.
+func relayable(vips []VIP, group string, lo int, addrs []kernel.Address) (out []kernel.Held) {
+	places, checked := make(map[netip.Addr]int), make(map[int]bool)
+	for _, v := range vips {
 		if v.Group != group || v.Index == 0 {
 			continue
 		}
-		if Besides(addrs, v.Prefix.Addr(), v.Index) || twiceInLAN(addrs, v.Index) {
-			h.removeRelayed(ctx, held)
-			return nil, nil
+		a := v.Prefix.Addr()
+		if !checked[v.Index] && twiceInLAN(addrs, v.Index) || places[a] != 0 {
+			return nil
 		}
-		x := kernel.Held{Index: lo, Prefix: netip.PrefixFrom(v.Prefix.Addr(), v.Prefix.Addr().BitLen())}
-		if err := h.o.Kernel.SetAddress(ctx, x.Index, x.Prefix, RelayLife); err != nil {
-			h.o.Log.Warn("late packets for a VIP are not forwarded to the new director", "vip", x.Prefix.Addr(), "error", err)
-			continue
+		places[a], checked[v.Index] = v.Index, true
+		out = append(out, kernel.Held{Index: lo, Prefix: netip.PrefixFrom(a, a.BitLen())})
+	}
+	for _, a := range addrs {
+		if index := places[a.Prefix.Addr()]; index != 0 && index != a.Index {
+			return nil
 		}
-		held = append(held, x)
 	}
-	if held == nil {
-		return nil, nil
-	}
-	if err := h.o.Fence.Relay(group, RelayFor); err != nil {
-		h.removeRelayed(ctx, held)
-		return nil, err
-	}
-	return held, nil
+	return out
 }
 
 // KeepRelays ends the forwarding of VIPs that are no longer in the group that was given up, according to groups. It must be called before
@@ -179,9 +214,9 @@ func (h *Handover) loopback(ctx context.Context) (index int, addrs []kernel.Addr
 // kernel would answer for the VIPs until their lifetime ends, while another director has them.
 func (h *Handover) removeRelayed(ctx context.Context, held []kernel.Held) {
 	ctx = context.WithoutCancel(ctx)
-	for _, x := range held {
-		if err := h.o.Kernel.DeleteAddress(ctx, x.Index, x.Prefix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			h.o.Log.Warn("a VIP stays on the loopback interface until its lifetime ends", "vip", x.Prefix.Addr(), "error", err)
+	for i, err := range vipbatch.Remove(ctx, h.o.Kernel, held) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			h.o.Log.Warn("a VIP stays on the loopback interface until its lifetime ends", "vip", held[i].Prefix.Addr(), "error", err)
 		}
 	}
 }

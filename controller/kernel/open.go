@@ -143,9 +143,14 @@ func (k *Kernel) SetAddress(ctx context.Context, index int, p netip.Prefix, life
 	return k.rt.setAddress(ctx, index, p, lifetime)
 }
 
-// Renew is SetAddress for many existing addresses in a single exchange with the kernel. The errors are in the order of the addresses.
+// Renew is SetAddress for many addresses, in few exchanges with the kernel. The errors are in the order of the addresses.
 func (k *Kernel) Renew(ctx context.Context, addresses []Held, lifetime time.Duration) []error {
 	return k.rt.renewAll(ctx, addresses, lifetime)
+}
+
+// DeleteAddresses is DeleteAddress for many addresses. If one fails, those that were removed with it can also have fs.ErrNotExist.
+func (k *Kernel) DeleteAddresses(ctx context.Context, addresses []Held) []error {
+	return k.rt.deleteAll(ctx, addresses)
 }
 
 // DeleteAddress removes an address from an interface. If the address or the interface does not exist, the error is fs.ErrNotExist.

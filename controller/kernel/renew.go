@@ -5,13 +5,17 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
 
-// renewer renews the lifetimes of many addresses with one system call and one reply: a director with a hundred VIPs does this every second.
+// maxBatch limits the messages of one system call, so that they fit into the socket's buffer, and into callTimeout.
+const maxBatch = 256
+
+// renewer changes many addresses with one system call and one reply: a director renews all its VIPs every second.
 type renewer struct{ conn *netlink.Conn }
 
 func (r *renewer) close() {
@@ -21,8 +25,8 @@ func (r *renewer) close() {
 	}
 }
 
-// renew sends a message for each address and requests an acknowledgement for the last one. It reports whether the kernel applied all of them.
-func (r *renewer) renew(addresses []Held, life time.Duration) (err error) {
+// send sends a message for each address and requests an acknowledgement for the last one. It returns the first error.
+func (r *renewer) send(header netlink.Header, addresses []Held, life time.Duration) (err error) {
 	if r.conn == nil {
 		if r.conn, err = netlink.Dial(unix.NETLINK_ROUTE, nil); err != nil {
 			return fmt.Errorf("failed to open an rtnetlink socket: %w", err)
@@ -40,10 +44,7 @@ func (r *renewer) renew(addresses []Held, life time.Duration) (err error) {
 		if err != nil {
 			return err
 		}
-		messages[i] = netlink.Message{
-			Header: netlink.Header{Type: unix.RTM_NEWADDR, Flags: netlink.Request | netlink.Create | netlink.Replace},
-			Data:   data,
-		}
+		messages[i] = netlink.Message{Header: header, Data: data}
 	}
 	messages[len(messages)-1].Header.Flags |= netlink.Acknowledge
 	if err := r.conn.SetDeadline(time.Now().Add(callTimeout)); err != nil {
@@ -66,6 +67,9 @@ func addressMessage(a Held, life time.Duration) ([]byte, error) {
 	attrs := netlink.NewAttributeEncoder()
 	attrs.Bytes(unix.IFA_LOCAL, addr)
 	attrs.Bytes(unix.IFA_ADDRESS, addr)
+	if a.Prefix.Addr().Is4() && a.Prefix.Bits() < 31 {
+		attrs.Bytes(unix.IFA_BROADCAST, binary.BigEndian.AppendUint32(nil, binary.BigEndian.Uint32(addr)|^uint32(0)>>a.Prefix.Bits()))
+	}
 	if flags := addressFlags(a.Prefix); flags != 0 {
 		attrs.Uint32(unix.IFA_FLAGS, flags)
 	}
@@ -76,19 +80,36 @@ func addressMessage(a Held, life time.Duration) ([]byte, error) {
 	return append(b, rest...), err
 }
 
-// renewAll renews all addresses at once, or, if that fails, one by one to identify the failures.
 func (r *rtnetlink) renewAll(ctx context.Context, addresses []Held, life time.Duration) []error {
-	errs := make([]error, len(addresses))
-	err := r.do(ctx, func() error { return r.renew.renew(addresses, life) })
-	if err == nil {
-		return errs
-	}
-	for i, a := range addresses {
-		if errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil { // the others would wait as long
-			errs[i] = fmt.Errorf("failed to renew %s on interface %d: %w", a.Prefix, a.Index, err)
-			continue
+	header := netlink.Header{Type: unix.RTM_NEWADDR, Flags: netlink.Request | netlink.Create | netlink.Replace}
+	return r.changeAll(ctx, header, addresses, life, func(a Held) error { return r.setAddress(ctx, a.Index, a.Prefix, life) })
+}
+
+func (r *rtnetlink) deleteAll(ctx context.Context, addresses []Held) []error {
+	header := netlink.Header{Type: unix.RTM_DELADDR, Flags: netlink.Request}
+	return r.changeAll(ctx, header, addresses, Forever, func(a Held) error { return r.deleteAddress(ctx, a.Index, a.Prefix) })
+}
+
+// changeAll changes addresses in batches. It repeats a failed batch with single, to identify the failures.
+func (r *rtnetlink) changeAll(ctx context.Context, h netlink.Header, list []Held, life time.Duration, single func(Held) error) []error {
+	errs := make([]error, 0, len(list))
+	var err error
+	stuck := false // further calls would wait as long
+	for batch := range slices.Chunk(list, maxBatch) {
+		if !stuck {
+			err = r.do(ctx, func() error { return r.renew.send(h, batch, life) })
+			stuck = err != nil && (errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil)
 		}
-		errs[i] = r.setAddress(ctx, a.Index, a.Prefix, life)
+		for _, a := range batch {
+			switch {
+			case err == nil:
+				errs = append(errs, nil)
+			case stuck:
+				errs = append(errs, fmt.Errorf("failed to change %s on interface %d: %w", a.Prefix, a.Index, err))
+			default:
+				errs = append(errs, single(a))
+			}
+		}
 	}
 	return errs
 }

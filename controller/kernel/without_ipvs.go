@@ -35,6 +35,7 @@ type addresses interface {
 	SetAddress(ctx context.Context, index int, p netip.Prefix, lifetime time.Duration) error
 	Renew(ctx context.Context, addresses []Held, lifetime time.Duration) []error
 	DeleteAddress(ctx context.Context, index int, p netip.Prefix) error
+	DeleteAddresses(ctx context.Context, addresses []Held) []error
 	Accept(ctx context.Context, a netip.Addr, on bool) error
 	Accepted(ctx context.Context) ([]netip.Addr, error)
 	Changed() <-chan struct{}

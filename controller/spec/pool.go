@@ -24,12 +24,13 @@ type Member struct {
 func (s *Spec) Pools() map[string][]netip.Addr {
 	pools := make(map[string][]netip.Addr)
 	for i := range s.Services {
-		if p := s.Services[i].Pool; p != "" && !slices.Contains(pools[p], s.Services[i].VIP()) {
+		if p := s.Services[i].Pool; p != "" {
 			pools[p] = append(pools[p], s.Services[i].VIP())
 		}
 	}
-	for _, vips := range pools {
+	for p, vips := range pools {
 		slices.SortFunc(vips, netip.Addr.Compare)
+		pools[p] = slices.Compact(vips)
 	}
 	return pools
 }
@@ -61,6 +62,11 @@ func (s *Spec) Expand(members []Member) Spec {
 	}
 	out.Services = slices.Clone(s.Services)
 	members = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
+	for i := range members {
+		if m := &members[i]; !slices.IsSortedFunc(m.VIPs, netip.Addr.Compare) {
+			m.VIPs = slices.SortedFunc(slices.Values(m.VIPs), netip.Addr.Compare)
+		}
+	}
 	for i := range out.Services {
 		if svc := &out.Services[i]; svc.Pool != "" {
 			svc.addMembers(members)
@@ -69,7 +75,7 @@ func (s *Spec) Expand(members []Member) Spec {
 	return out
 }
 
-// addMembers adds the members of its pool to s, without modifying the lists that it shares.
+// addMembers adds the members of its pool to s, without modifying the lists that it shares. Their VIPs must be sorted.
 func (s *Service) addMembers(members []Member) {
 	s.Checks, s.RealServers = slices.Clone(s.Checks), slices.Clone(s.RealServers)
 	s.addTunnelCheck()
@@ -89,7 +95,8 @@ func (s *Service) addMembers(members []Member) {
 		if taken && j < listed && !s.RealServers[j].Drain.On {
 			s.RealServers[j].Drain = s.drainOf(&m)
 		}
-		if taken || !slices.Contains(m.VIPs, s.VIP()) || m.Remembered && !verifies {
+		_, ready := slices.BinarySearchFunc(m.VIPs, s.VIP(), netip.Addr.Compare)
+		if taken || !ready || m.Remembered && !verifies {
 			continue
 		}
 		indexes[to.Addr] = len(s.RealServers)

@@ -1,0 +1,85 @@
+package controller
+
+import (
+	"context"
+	"slices"
+
+	"github.com/drover-lb/drover/controller/kernel"
+	"github.com/drover-lb/drover/internal/controller/vipbatch"
+)
+
+func addressesOf(list []*vip) []kernel.Held {
+	out := make([]kernel.Held, len(list))
+	for i, v := range list {
+		out[i] = kernel.Held{Index: v.index, Prefix: v.key.Prefix}
+	}
+	return out
+}
+
+// addAll adds VIPs in batches, and announces each batch before it adds the next. The caller announces the last one.
+func (s *vips) addAll(ctx context.Context, list []*vip) {
+	size, unannounced := vipbatch.Size(len(list)), 0
+	for len(list) > 0 {
+		if unannounced >= size {
+			s.added()
+			unannounced = 0
+		}
+		first, n := list[0].key, 1
+		for n < min(size, len(list)) && s.groups[list[n].key] == s.groups[first] && s.lifetime(list[n].key) == s.lifetime(first) {
+			n++
+		}
+		s.addBatch(ctx, list[:n])
+		list, unannounced = list[n:], unannounced+n
+	}
+}
+
+// addBatch adds VIPs that have the same group and lifetime.
+func (s *vips) addBatch(ctx context.Context, batch []*vip) {
+	group, life := s.groups[batch[0].key], s.lifetime(batch[0].key)
+	if !s.leased(group) {
+		s.withdrawAll(ctx, batch)
+		return
+	}
+	errs := vipbatch.Add(ctx, s.kernel, addressesOf(batch), life)
+	if !s.leased(group) { // the process may have been suspended since the first check
+		s.withdrawAll(ctx, batch)
+		return
+	}
+	defer s.logTogether(len(batch), "VIPs are on their interfaces")()
+	for i, v := range batch {
+		v.uncertain = errs[i] != nil
+		if v.uncertain {
+			s.setState(v, VIPFailed, errs[i])
+			continue
+		}
+		v.setLifetime(life)
+		v.held = true
+		v.epoch++
+		s.setState(v, VIPHeld, nil)
+	}
+}
+
+// withdrawAll is withdraw for many VIPs.
+func (s *vips) withdrawAll(ctx context.Context, list []*vip) {
+	list = slices.DeleteFunc(slices.Clone(list), func(v *vip) bool { return v.index == 0 && s.withdraw(ctx, v) })
+	defer s.logTogether(len(list), "VIPs are off their interfaces")()
+	for i, err := range vipbatch.Remove(ctx, s.kernel, addressesOf(list)) {
+		v := list[i]
+		s.recordWithdrawal(v, s.recordRemoval(v.index, v.key.Prefix, err))
+	}
+}
+
+// logTogether replaces the log lines for the successful changes of n VIPs with a single one, which flush writes. Errors keep their lines.
+func (s *vips) logTogether(n int, message string) (flush func()) {
+	const maxLines = 4
+	var changed []*vip
+	if n > maxLines {
+		s.batched = &changed
+	}
+	return func() {
+		s.batched = nil
+		if len(changed) > 0 {
+			s.log.Info(message, "count", len(changed), "first", changed[0].key.Prefix, "last", changed[len(changed)-1].key.Prefix)
+		}
+	}
+}
