@@ -22,6 +22,7 @@ import (
 	"github.com/drover-lb/drover/distributor/passwords"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/config/kubesettings"
+	"github.com/drover-lb/drover/internal/gossip/speclimits"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/realserver"
 )
@@ -168,6 +169,11 @@ func parseAs(kind, name string, content []byte) (validFile, error) {
 	f, err := parseForDirectors(kind, name, content)
 	if err != nil {
 		return validFile{}, err
+	}
+	if f.Cluster != nil || kind != directorFile { // a standalone director announces nothing
+		if err := speclimits.Check(&f.Spec); err != nil {
+			return validFile{}, fmt.Errorf("%s: %w", name, err)
+		}
 	}
 	return validFile{f.Warnings, f.Cluster}, nil
 }

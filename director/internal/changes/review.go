@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/config/history"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/speclimits"
 )
 
 // maxChanges limits the differences in the response to a change.
@@ -65,6 +66,10 @@ func (s *Sequencer) review(q *request, d *draft, out *admin.Changed) error {
 			return admin.Refuse(http.StatusBadRequest, "%v", err)
 		}
 	}
+	merged, _ := d.full.WithSources(s.store.Sources().InForce())
+	if err := s.checkSize(&merged.Spec); err != nil {
+		return err
+	}
 	d.replaces, out.EndedDrains = current, history.EndedDrains(current, d.document())
 	out.Changes = limitChanges(spec.Compare(current.Spec, &d.shared.Spec))
 	out.Unchanged = q.Change.DryRun && len(out.Changes) == 0
@@ -86,6 +91,18 @@ func (s *Sequencer) review(q *request, d *draft, out *admin.Changed) error {
 		}
 		return admin.Refuse(http.StatusPreconditionFailed, "the change is rejected: %s (--allow-outage overrides min_servers)",
 			strings.Join(forbidden, "; "))
+	}
+	return nil
+}
+
+// checkSize rejects a specification, including its sources, that does not fit into the records of the cluster.
+func (s *Sequencer) checkSize(next *spec.Spec) error {
+	if s.o.Settings.Standalone {
+		return nil
+	}
+	old, _ := s.store.InForce()
+	if err := speclimits.CheckChange(&old.Spec, next); err != nil {
+		return admin.Refuse(http.StatusBadRequest, "%v", err)
 	}
 	return nil
 }

@@ -75,6 +75,9 @@ func (s *Sequencer) reviewSource(ctx context.Context, q *request, written, next 
 		out.Warnings = append(out.Warnings, w.Error())
 	}
 	merged, skipped := written.WithSources(store.WithContent(contents, q.Source, &next.Spec))
+	if err := s.checkSize(&merged.Spec); err != nil {
+		return nil, err
+	}
 	var before []spec.Skipped
 	if len(skipped) > 0 {
 		_, before = written.WithSources(contents)

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"iter"
 	"log/slog"
 	"net/netip"
@@ -33,7 +32,9 @@ import (
 
 // member is a real server as a member of its cluster: it votes, receives the VIPs of its pool, and reports their state.
 type member struct {
-	streams stream.Server // of connections, to directors
+	streams    stream.Server // of connections, to directors
+	unreported atomic.Int64  // see [gossip.Agent.Fit]
+	decoded    gossip.Decoded[api.Director]
 
 	log    *slog.Logger
 	node   *cluster.Node
@@ -126,12 +127,11 @@ func (m *member) awaitConnections(ctx context.Context, vips []netip.Addr) {
 	}
 }
 
-// directors yields the announcement of each director with its record. Invalid ones are skipped.
+// directors yields the announcement of each director with its record. Invalid ones are skipped. Callers must not modify their lists.
 func (m *member) directors() iter.Seq2[*cluster.Record, *api.Director] {
 	return func(yield func(*cluster.Record, *api.Director) bool) {
 		for _, r := range m.node.Records(gossip.DirectorRecord) {
-			var d api.Director
-			if json.Unmarshal(r.Value, &d) == nil && !yield(&r, &d) {
+			if d, ok := m.decoded.Get(&r); ok && !yield(&r, &d) {
 				return
 			}
 		}
@@ -337,20 +337,22 @@ func (m *member) poolVIPs(pools ...string) (vips []netip.Addr, ok bool) {
 		}
 		ok = true
 		for _, pool := range pools {
-			for _, a := range d.Pools[pool] {
-				if !slices.Contains(vips, a) && len(vips) < realserver.MaxVIPs {
-					vips = append(vips, a)
-				}
-			}
+			vips = append(vips, d.Pools[pool]...)
 		}
 	}
 	slices.SortFunc(vips, netip.Addr.Compare)
-	return vips, ok
+	vips = slices.Compact(vips)
+	return vips[:min(len(vips), realserver.MaxVIPs)], ok
 }
 
 // publish announces the state of the VIPs on this host.
 func (m *member) publish(c *realserver.Config, st realserver.Status) {
-	if err := gossip.Publish(m.node, gossip.AgentRecord, agentRecord(m, c, st)); err != nil {
+	record, unreported := agentRecord(m, c, st).Fit()
+	if before := m.unreported.Swap(int64(unreported)); unreported > 0 && before == 0 {
+		m.log.Error("too many VIPs to report to the directors; this host does not join the pools of the last ones", "vips", len(st.VIPs),
+			"limit", len(st.VIPs)-unreported)
+	}
+	if err := gossip.Publish(m.node, gossip.AgentRecord, record); err != nil {
 		m.log.Warn("failed to report to the directors", "error", err)
 	}
 	m.reportSettings(st.Settings)

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/realserver"
 )
 
 // servePreview reports to a director whether this host could add the VIPs of a specification. It changes nothing.
@@ -33,8 +32,8 @@ func (m *member) servePreview(_ context.Context, from string, payload []byte) ([
 
 // checkVIPs returns why a device of this host cannot have VIPs.
 func checkVIPs(vips []netip.Addr, device string) error {
-	if len(vips) > realserver.MaxVIPs {
-		return fmt.Errorf("its pools have %d VIPs, which exceeds the limit of %d", len(vips), realserver.MaxVIPs)
+	if err := gossip.CheckAgentVIPs(vips); err != nil {
+		return fmt.Errorf("its pools are too large: %w", err)
 	}
 	i := slices.IndexFunc(vips, netip.Addr.Is6)
 	if i < 0 {

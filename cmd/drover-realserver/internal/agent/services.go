@@ -139,6 +139,7 @@ func (m *member) services(last []local.Service, pools ...string) (out []local.Se
 	if len(pools) == 0 {
 		return nil
 	}
+	seen := make(map[local.Service]bool)
 	for r, d := range m.directors() {
 		if r.State != cluster.Alive || d.Spec.Hash == "" {
 			continue
@@ -146,8 +147,8 @@ func (m *member) services(last []local.Service, pools ...string) (out []local.Se
 		last = nil
 		for _, pool := range pools {
 			for _, text := range d.Services[pool] {
-				if s, ok := parseService(text); ok && !slices.Contains(out, s) {
-					out = append(out, s)
+				if s, ok := parseService(text); ok && !seen[s] {
+					out, seen[s] = append(out, s), true
 				}
 			}
 		}
