@@ -48,7 +48,7 @@ func (d *Director) PromoteAlone(ctx context.Context, group string, duration time
 
 // awaitVIPs waits until the kernel has the role Active for a group.
 func (d *Director) awaitVIPs(ctx context.Context, group string) error {
-	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Roles.handoverLimit())
 	defer cancel()
 	if _, ok := d.AwaitRole(ctx, group, func(s RoleState) bool { return s.Active }); !ok {
 		return stillPossible(fmt.Errorf("%s does not serve group %s after %s", d.Settings.Name, group, handoverTimeout))

@@ -27,27 +27,31 @@ func existingVIPs(k controller.Addresses, f *spec.File) ([]spec.VIP, error) {
 func vipsOnHost(k controller.Addresses, f *spec.File, selected func(*spec.VIP) bool) (vips []spec.VIP, err error) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), adoptTimeout, errors.New("the kernel does not respond"))
 	defer cancel()
+	var present map[kernel.Held]bool
+	links := make(map[string]kernel.Link)
 	for _, v := range f.Spec.VIPs {
 		if !selected(&v) {
 			continue
 		}
 		name := cmp.Or(v.Interface, f.Director.Interface)
-		var link kernel.Link
-		err := retryTimeouts(ctx, func() (err error) { link, err = k.Link(ctx, name); return err })
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		var list []kernel.Address
-		if err := retryTimeouts(ctx, func() (err error) { list, err = k.Addresses(ctx); return err }); err != nil {
-			return nil, err
-		}
-		for _, a := range list {
-			if a.Index == link.Index && a.Prefix == v.Prefix {
-				vips = append(vips, v)
-				break
+		if _, known := links[name]; !known {
+			err := retryTimeouts(ctx, func() (err error) { links[name], err = k.Link(ctx, name); return err })
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
 			}
+		}
+		if present == nil {
+			var list []kernel.Address
+			if err := retryTimeouts(ctx, func() (err error) { list, err = k.Addresses(ctx); return err }); err != nil {
+				return nil, err
+			}
+			present = make(map[kernel.Held]bool, len(list))
+			for _, a := range list {
+				present[kernel.Held{Index: a.Index, Prefix: a.Prefix}] = true
+			}
+		}
+		if present[kernel.Held{Index: links[name].Index, Prefix: v.Prefix}] {
+			vips = append(vips, v)
 		}
 	}
 	return vips, nil

@@ -21,11 +21,14 @@ import (
 // handoverTimeout limits the duration of a handover.
 const handoverTimeout = 5 * time.Second
 
-var errHandoverLate = fmt.Errorf("not done after %s", handoverTimeout)
+// handoverLimit returns handoverTimeout with the extension for many VIPs.
+func (r *Roles) handoverLimit() time.Duration { return handoverTimeout + r.moveTime() }
+
+func (r *Roles) lateError() error { return fmt.Errorf("not done after %s", r.handoverLimit()) }
 
 // Handover makes another director or this one active, as requested by h, and returns once it is.
 func (r *Roles) Handover(ctx context.Context, h gossip.Handover) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, handoverTimeout, errHandoverLate)
+	ctx, cancel := context.WithTimeoutCause(ctx, r.handoverLimit(), r.lateError())
 	defer cancel()
 	groups, err := r.selectGroups(h.Group)
 	if err != nil {
@@ -219,7 +222,7 @@ func (r *Roles) serveHandover(ctx context.Context, from string, request []byte) 
 	r.events.add(slog.LevelInfo, "handover", "forwarded by %s: %s", from, h.Why)
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadlineCause(ctx, deadline.Add(-responseTime), errHandoverLate)
+		ctx, cancel = context.WithDeadlineCause(ctx, deadline.Add(-responseTime), r.lateError())
 		defer cancel()
 	}
 	err := r.Handover(ctx, h.Handover)

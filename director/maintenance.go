@@ -150,7 +150,7 @@ func (r *Roles) served(ctx context.Context, groups map[string]bool) (served, nee
 
 // awaitOther waits until another director is active for a group, or none can become active.
 func (r *Roles) awaitOther(ctx context.Context, group string) error {
-	wait := max(minSuccessorWait, 4*r.o.Lease)
+	wait := max(minSuccessorWait, 4*r.o.Lease) + r.moveTime()
 	ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("no other director has taken group %s within %s", group, wait))
 	defer cancel()
 	for {

@@ -2,6 +2,7 @@ package director
 
 import (
 	"context"
+	"iter"
 	"net/netip"
 	"slices"
 	"time"
@@ -44,7 +45,7 @@ func (d *Director) AwaitRole(ctx context.Context, group string, accept func(Role
 				missingSince = time.Now()
 			}
 			// The controller may not have added the VIPs of a new specification yet, and the lease ends early if this process was suspended.
-			if (onThisHost(s.VIPs) || time.Since(missingSince) >= maxIncomplete) && d.Election.Leased(group) {
+			if (onThisHost(s.VIPs) || time.Since(missingSince) >= maxIncomplete+d.Roles.moveTime()) && d.Election.Leased(group) {
 				return s, true
 			}
 			poll = time.After(rolePoll)
@@ -81,14 +82,19 @@ func (d *Director) roleState(group string) (s RoleState, settled bool, changed <
 }
 
 // vipsOfGroup returns the VIPs that follow the role for a group, sorted.
-func (d *Director) vipsOfGroup(f *spec.File, group string) (out []netip.Addr) {
-	for i := range f.Spec.VIPs {
-		if v := &f.Spec.VIPs[i]; !v.IsAnycast() && d.Roles.GroupOf(v.Group) == group {
-			out = append(out, v.Prefix.Addr())
+func (d *Director) vipsOfGroup(f *spec.File, group string) []netip.Addr {
+	return slices.SortedFunc(d.eachVIP(f, group), netip.Addr.Compare)
+}
+
+// eachVIP yields the same VIPs in the order of the file.
+func (d *Director) eachVIP(f *spec.File, group string) iter.Seq[netip.Addr] {
+	return func(yield func(netip.Addr) bool) {
+		for i := range f.Spec.VIPs {
+			if v := &f.Spec.VIPs[i]; !v.IsAnycast() && d.Roles.GroupOf(v.Group) == group && !yield(v.Prefix.Addr()) {
+				return
+			}
 		}
 	}
-	slices.SortFunc(out, netip.Addr.Compare)
-	return out
 }
 
 func onThisHost(list []netip.Addr) bool {

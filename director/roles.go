@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/director/internal/store"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -55,6 +56,7 @@ type rolesOptions struct {
 	peers  *peers.Peers
 
 	vipsOf   func(group string) []netip.Addr
+	vipCount func() int
 	election *lease.Keeper
 	setRole  func(ctx context.Context, group string, r controller.Role) error // of the controller
 	fence    Fence                                                            // nil if the kernel has none
@@ -253,7 +255,15 @@ func (r *Roles) extendInherited() {
 }
 
 // timeout limits the duration of one role change in the kernel; failures are retried. A long lease declares that the host may be slow.
-func (r *Roles) timeout() time.Duration { return max(minRoleTimeout, r.o.Lease) }
+func (r *Roles) timeout() time.Duration { return max(minRoleTimeout, r.o.Lease) + r.moveTime() }
+
+// moveTime returns the extension of time limits around role changes. It counts the VIPs of all groups, which change one after another.
+func (r *Roles) moveTime() time.Duration {
+	if r.vipCount == nil {
+		return 0
+	}
+	return worktime.ForVIPs(r.vipCount())
+}
 
 // program makes the controller apply a role to the kernel.
 func (r *Roles) program(ctx context.Context, now election.RoleChange) error {

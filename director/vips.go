@@ -3,7 +3,6 @@ package director
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -50,8 +49,12 @@ func claimsOf(f *spec.File, selected func(group string) bool) (out []arp.Claim) 
 // leased returns the VIPs that this director has leased, either all or only those in the given groups.
 func (v *vips) leased(groups ...string) (out []netip.Addr) {
 	f := v.served()
+	selected := make(map[string]bool) // reading the clock of leases is a system call
 	for _, x := range f.Spec.VIPs {
-		if !x.IsAnycast() && (len(groups) == 0 || slices.Contains(groups, x.Group)) && v.election.Leased(v.roles.GroupOf(x.Group)) {
+		if _, known := selected[x.Group]; !known {
+			selected[x.Group] = (len(groups) == 0 || slices.Contains(groups, x.Group)) && v.election.Leased(v.roles.GroupOf(x.Group))
+		}
+		if !x.IsAnycast() && selected[x.Group] {
 			out = append(out, x.Prefix.Addr())
 		}
 	}
@@ -77,7 +80,8 @@ func (v *vips) renew(wanted map[netip.Addr]bool) (out []netip.Addr) {
 // conflict processes the claim of another host to a VIP that this director has leased, and announces the VIP again.
 func (v *vips) conflict(c arp.Conflict) {
 	// Claims that were queued while this process was suspended may date from a time at which it had no lease.
-	if v.concede(c) || !slices.Contains(v.leased(), c.Addr) {
+	group, leased := v.leasedGroup(c.Addr)
+	if !leased || v.concede(c, group) {
 		return
 	}
 	if c.Count == 1 {
@@ -86,24 +90,31 @@ func (v *vips) conflict(c arp.Conflict) {
 	v.reannouncer.reannounce(c.Addr)
 }
 
-// concede gives up the group of a claimed VIP if this director serves it without a majority, and reports whether it did.
-func (v *vips) concede(c arp.Conflict) bool {
-	for _, group := range v.roles.Active() {
-		if now, _, _ := v.roles.Of(group); now.Alone && slices.Contains(v.leased(group), c.Addr) {
-			why := fmt.Sprintf("%s claims %s on %s", v.owner(c.MAC.String()), c.Addr, c.Interface)
-			return !slices.Contains(gossip.HardwareAddresses(), c.MAC.String()) && v.election.EndAlone(context.Background(), group, why) == nil
+// leasedGroup returns the election group of a VIP, and whether this director has leased it.
+func (v *vips) leasedGroup(a netip.Addr) (group string, leased bool) {
+	list := v.served().Spec.VIPs
+	for i := range list {
+		if x := &list[i]; x.Prefix.Addr() == a && !x.IsAnycast() {
+			group = v.roles.GroupOf(x.Group)
+			return group, v.election.Leased(group)
 		}
 	}
-	return false
+	return "", false
+}
+
+// concede gives up the group of a claimed VIP if this director serves it without a majority, and reports whether it did.
+func (v *vips) concede(c arp.Conflict, group string) bool {
+	if now, _, _ := v.roles.Of(group); now.Role != election.Active || !now.Alone {
+		return false
+	}
+	why := fmt.Sprintf("%s claims %s on %s", v.owner(c.MAC.String()), c.Addr, c.Interface)
+	return !slices.Contains(gossip.HardwareAddresses(), c.MAC.String()) && v.election.EndAlone(context.Background(), group, why) == nil
 }
 
 // owner returns the name of the node with a hardware address, if it belongs to the cluster.
 func (v *vips) owner(mac string) string {
 	for _, r := range v.node.Records(gossip.DirectorRecord) {
-		var who struct {
-			MACs []string `json:"macs"`
-		}
-		if json.Unmarshal(r.Value, &who) == nil && slices.Contains(who.MACs, mac) {
+		if who, ok := v.roles.peers.Decode(&r); ok && slices.Contains(who.MACs, mac) {
 			return fmt.Sprintf("%s (%s)", r.Node, mac)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"net/netip"
 	"path/filepath"
 	"time"
@@ -86,8 +87,8 @@ func New(o Options) (*Director, error) {
 			f, _ := d.store.InForce()
 			return claimsOf(f, func(g string) bool { return g == group })
 		}})
-	d.quorum = quorum.New(quorum.Options{Settings: c, Node: d.Node, Election: d.Election, Directors: d.Directors, VIPs: d.Roles.vipsOf,
-		Log: o.Log})
+	d.quorum = quorum.New(quorum.Options{Settings: c, Node: d.Node, Election: d.Election, Directors: d.Directors, Log: o.Log,
+		VIPs: func(group string) iter.Seq[netip.Addr] { return d.eachVIP(d.served(), group) }})
 	d.floating = floating.New(floating.Options{Log: o.Log.With("component", "watch"), Served: d.served, Leased: d.leased,
 		Holder: d.peers.OtherHolder, Event: d.events.of("role")})
 	d.reach = reach.New(reach.Options{Spec: d.writtenSpec, Checks: o.Health, Standalone: c.Standalone,
@@ -158,6 +159,7 @@ func (d *Director) buildRoles() {
 	d.Roles = newRoles(rolesOptions{o: d.Settings, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
 		fence: d.fence, onlySources: d.store.OnlySources, inherited: d.store.ServesSeed, successor: d.preferredSuccessor, changed: d.roleChanged,
 		vipsOf:     func(group string) []netip.Addr { return d.vipsOfGroup(d.served(), group) },
+		vipCount:   func() int { return len(d.served().Spec.VIPs) },
 		lifetime:   func() time.Duration { return d.store.Own().Director.VIPLifetime },
 		exclude:    func(ctx context.Context, group, why string) { d.Eligibility.exclude(ctx, group, why) },
 		whyStandby: func(st *election.Status) string { return d.Eligibility.whyStandby(st) },

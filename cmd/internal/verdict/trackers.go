@@ -71,6 +71,9 @@ func (s *Site) markDeadPorts(vips []VIP) {
 // deadPort returns the tracker of a port of a VIP without services that fails on its holder, unless the VIP is about to move to a
 // better director; nil if there is none.
 func (s *Site) deadPort(vip string) *api.Tracker {
+	if len(s.Cluster.Trackers) == 0 {
+		return nil
+	}
 	i := slices.IndexFunc(s.Cluster.Groups, func(g api.Group) bool { return slices.Contains(g.VIPs, vip) })
 	if i < 0 {
 		return nil

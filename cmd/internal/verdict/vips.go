@@ -9,6 +9,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/speaker"
 )
@@ -148,7 +149,8 @@ func (s *Site) moving(v *VIP) bool {
 			directors, eligible = directors+1, eligible || m.State == alive && m.Ineligibility(g.Name).Text == ""
 		}
 	}
-	return directors > 1 && eligible && !g.VacantSince.IsZero() && s.Now.Sub(g.VacantSince).Abs() < api.MoveTime
+	limit := api.MoveTime + worktime.ForVIPs(len(g.VIPs))
+	return directors > 1 && eligible && !g.VacantSince.IsZero() && s.Now.Sub(g.VacantSince).Abs() < limit
 }
 
 func (s *Site) checkVIPs(r *report, vips []VIP) {

@@ -20,6 +20,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/director/internal/store"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/speaker"
@@ -303,7 +304,7 @@ func (e *Anycast) inKernel(ctx context.Context) (served bool, here []netip.Addr,
 	e.mu.Lock()
 	served, here = e.served, e.here
 	e.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, controllerTimeout+worktime.ForSpec(&e.o.Served().Spec))
 	defer cancel()
 	st, err := e.o.Controller.BriefStatus(ctx)
 	if err != nil {
@@ -348,7 +349,8 @@ func (e *Anycast) servedElsewhere(vip netip.Addr) bool {
 
 // serve adds the VIPs to this host or removes them, and reports whether this host serves them. Failures are retried.
 func (e *Anycast) serve(ctx context.Context, r controller.Role) bool {
-	ctx, cancel := context.WithTimeoutCause(ctx, controllerTimeout, fmt.Errorf("not done after %s", controllerTimeout))
+	limit := controllerTimeout + worktime.ForVIPs(len(e.o.Served().Spec.VIPs))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not done after %s", limit))
 	defer cancel()
 	err := e.o.Controller.SetRole(ctx, controller.AnycastGroup, r)
 	if errors.Is(err, controller.ErrStandalone) {

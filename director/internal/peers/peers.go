@@ -24,6 +24,8 @@ type Peers struct {
 	node *cluster.Node
 	o    *settings.Options
 
+	decoded gossip.Decoded[gossip.Director]
+
 	election   *lease.Keeper            // nil before SetElection
 	nextVoters atomic.Pointer[[]string] // the voters in this director's file, if a reload has changed them
 }
@@ -138,12 +140,15 @@ func (p *Peers) SameCluster(name string) error {
 	return fmt.Errorf("%s has not announced itself as a director of this cluster yet", name)
 }
 
+// Decode returns the announcement in a director's record. As in all announcements of this package, its maps, slices and pointers are
+// shared, and must not be modified.
+func (p *Peers) Decode(r *cluster.Record) (gossip.Director, bool) { return p.decoded.Get(r) }
+
 // Announcements yields the last announcement of each director, including this one and those that are no longer alive.
 func (p *Peers) Announcements(yield func(*cluster.Record, *gossip.Director) bool) {
 	directors := p.Membership().Directors
 	for _, r := range p.node.Records(gossip.DirectorRecord) {
-		var d gossip.Director
-		if slices.Contains(directors, r.Node) && json.Unmarshal(r.Value, &d) == nil && !yield(&r, &d) {
+		if d, ok := p.Decode(&r); ok && slices.Contains(directors, r.Node) && !yield(&r, &d) {
 			return
 		}
 	}
@@ -256,8 +261,7 @@ func (p *Peers) SourceHolders() map[string]gossip.Director {
 		if _, known := out[r.Node]; known || r.Node == p.o.Name || r.State != cluster.Alive {
 			continue
 		}
-		var d gossip.Director
-		if json.Unmarshal(r.Value, &d) == nil && d.Cluster != 0 && d.Cluster == id {
+		if d, ok := p.Decode(&r); ok && d.Cluster != 0 && d.Cluster == id {
 			out[r.Node] = d
 		}
 	}

@@ -4,6 +4,7 @@ package quorum
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -27,7 +28,7 @@ type Options struct {
 	Node      *cluster.Node
 	Election  *lease.Keeper
 	Directors func() []string // of this cluster
-	VIPs      func(group string) []netip.Addr
+	VIPs      func(group string) iter.Seq[netip.Addr]
 	Log       *slog.Logger
 }
 
@@ -57,7 +58,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	for w.o.Settings.Mode == settings.Lease {
 		var groups []election.Status
 		for _, name := range w.o.Settings.Groups {
-			if st, err := w.o.Election.Status(ctx, name); err == nil && len(w.o.VIPs(name)) > 0 {
+			if st, err := w.o.Election.Status(ctx, name); err == nil && w.hasVIP(name, netip.Addr.IsValid) {
 				groups = append(groups, st)
 			}
 		}
@@ -72,6 +73,15 @@ func (w *Watcher) Run(ctx context.Context) {
 		case <-time.After(interval):
 		}
 	}
+}
+
+func (w *Watcher) hasVIP(group string, matches func(netip.Addr) bool) bool {
+	for vip := range w.o.VIPs(group) {
+		if matches(vip) {
+			return true
+		}
+	}
+	return false
 }
 
 func (w *Watcher) alive(name string) bool {
@@ -129,7 +139,7 @@ func (w *Watcher) evaluate(groups []election.Status, now time.Time) (out []probl
 	f := w.newForecast()
 	f.held = func(a netip.Addr) bool {
 		return slices.ContainsFunc(groups, func(st election.Status) bool {
-			return st.Holder == f.holder && slices.Contains(w.o.VIPs(st.Group), a)
+			return st.Holder == f.holder && w.hasVIP(st.Group, func(vip netip.Addr) bool { return vip == a })
 		})
 	}
 	for i := range groups {
