@@ -34,14 +34,33 @@ func portsOf(s *spec.Service) []spec.PortRange {
 	return s.Ports.Ranges()
 }
 
+// packetMemo has the lookups that one check repeats for the packets of all real servers, and that would each scan all VIPs.
+type packetMemo struct {
+	arrivals   map[netip.Addr]string // the first interface of each VIP
+	departures map[netip.Addr]string // the interface towards each real server
+}
+
+// serverInterface returns the same as interfaceTowards.
+func (f *Facts) serverInterface(a netip.Addr) string {
+	if f.memo.departures == nil {
+		f.memo.departures = make(map[netip.Addr]string)
+	}
+	if _, known := f.memo.departures[a]; !known {
+		f.memo.departures[a] = f.interfaceTowards(a)
+	}
+	return f.memo.departures[a]
+}
+
 // clientPacket returns the first packet of a client of a service.
 func (f *Facts) clientPacket(s *spec.Service, port uint16) packet {
 	p := packet{protocol: strings.ToLower(s.Transport().String()), to: s.VIP(), port: port, state: "new", mark: s.FWMark}
-	for _, v := range f.directorVIPs() {
-		if v.prefix.Addr() == p.to {
-			p.link = cmp.Or(p.link, v.link)
+	if f.memo.arrivals == nil {
+		f.memo.arrivals = make(map[netip.Addr]string)
+		for _, v := range f.directorVIPs() {
+			f.memo.arrivals[v.prefix.Addr()] = cmp.Or(f.memo.arrivals[v.prefix.Addr()], v.link)
 		}
 	}
+	p.link = f.memo.arrivals[p.to]
 	return p
 }
 
@@ -121,7 +140,7 @@ func unmarkedServices(f *Facts) (out []Finding) {
 // except with source NAT.
 func (f *Facts) replyPacket(s *spec.Service, d *spec.RealServer) packet {
 	const clientPort = 49999
-	p := packet{hooks: []string{"prerouting", "forward"}, link: f.interfaceTowards(d.Addr), out: f.clientPacket(s, 0).link,
+	p := packet{hooks: []string{"prerouting", "forward"}, link: f.serverInterface(d.Addr), out: f.clientPacket(s, 0).link,
 		protocol: "tcp", from: d.Addr, sourcePort: cmp.Or(d.Port, s.FirstPort()), port: clientPort, state: "invalid"}
 	if s.Transport() == ipvs.UDP {
 		p.protocol, p.state = "udp", "new"
@@ -137,7 +156,7 @@ func (f *Facts) forwardedPacket(s *spec.Service, d *ipvs.Destination) packet {
 	p := f.clientPacket(s, s.FirstPort())
 	p.hooks, p.link, p.state = []string{"output"}, "", "untracked"
 	if d.Addr.IsValid() {
-		p.out = f.interfaceTowards(d.Addr)
+		p.out = f.serverInterface(d.Addr)
 	}
 	if d.Forward == ipvs.Masq {
 		p.to, p.port = d.Addr, cmp.Or(d.Port, p.port)
@@ -153,6 +172,9 @@ func (f *Facts) forwardedPacket(s *spec.Service, d *ipvs.Destination) packet {
 
 // droppedForwarding finds rules that drop packets after IPVS has forwarded them, or the replies of real servers with masquerading.
 func droppedForwarding(f *Facts) (out []Finding) {
+	if len(f.Firewall) == 0 {
+		return nil
+	}
 	for _, s := range f.services() {
 		servers := s.RealServers[:min(len(s.RealServers), maxServers)]
 		if s.Pool != "" && !s.Tunnel.On { // the packets to all members look the same

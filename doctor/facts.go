@@ -19,6 +19,8 @@ import (
 
 // Facts describes a host. Unknown facts are empty, and listed in Missed.
 type Facts struct {
+	memo packetMemo // each check starts with an empty one
+
 	Daemons []Daemon
 	// The configuration of each daemon; nil for a role that this host does not have. In a cluster, Spec of the director is the replicated
 	// specification.
@@ -261,6 +263,7 @@ func (f *Facts) directorVIPs() (out []vip) {
 	if f.Director == nil {
 		return nil
 	}
+	out = slices.Grow(out, len(f.Director.Spec.VIPs))
 	for _, v := range f.Director.Spec.VIPs {
 		if v.IsAnycast() {
 			for _, link := range f.uplinks() {

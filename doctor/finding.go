@@ -95,6 +95,8 @@ func examine(f *Facts, roles []Role) []Finding {
 }
 
 func (k *Kind) find(f *Facts) []Finding {
+	f = new(*f) // the caller may share or change its facts
+	f.memo = packetMemo{}
 	found := k.look(f)
 	for i := range found {
 		found[i].ID, found[i].HurtsClients = k.ID, k.effect != indirect && !found[i].betweenNodes

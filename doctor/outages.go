@@ -79,9 +79,12 @@ func (f *Facts) expectedAtFloatingVIPs() (out []expected) {
 
 // trackedPorts returns the local ports that trackers of a VIP's group watch with await_close.
 func (f *Facts) trackedPorts(vip netip.Addr) (ports []uint16) {
+	if f.Director.Cluster == nil || len(f.Director.Cluster.Trackers) == 0 {
+		return nil
+	}
 	vips := f.Director.Spec.VIPs
 	i := slices.IndexFunc(vips, func(v spec.VIP) bool { return v.Prefix.Addr() == vip })
-	if f.Director.Cluster == nil || i < 0 {
+	if i < 0 {
 		return nil
 	}
 	for j := range f.Director.Cluster.Trackers {

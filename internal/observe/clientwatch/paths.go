@@ -73,14 +73,19 @@ func (r *pathRules) evaluate(s *site, problems []problem.Problem, now time.Time)
 	r.suspicions, r.needsServers, r.needsDatagrams = make(map[suspicionKey]suspicion), false, false
 	r.doubted = make(map[netip.Addr]bool)
 	c.expectClients()
+	echoed, gatewayLost := make(map[netip.Addr]bool), false // a large site only has echoes for some VIPs
 	for _, x := range s.Results {
+		echoed[x.VIP.Addr()] = true
+		gatewayLost = gatewayLost || x.Kind == echo.Gateway && x.State == echo.Lost
 		if x.Kind == echo.Gateway && x.State == echo.Lost && !x.Rerouted() {
 			c.checkGateway(&x)
 		}
 	}
 	lostFrom := s.lostByAgents()
 	for _, vip := range s.heldVIPs() {
-		c.checkVIP(vip)
+		if echoed[vip] || gatewayLost {
+			c.checkVIP(vip)
+		}
 		if lostFrom[vip] {
 			c.checkAgents(vip)
 		}
