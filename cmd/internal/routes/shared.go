@@ -21,6 +21,7 @@ const metricsTimeout = 10 * time.Second
 // Socket has what a daemon serves on its socket in addition to its table.
 type Socket struct {
 	Metrics      prometheus.Gatherer         // nil for none
+	Scrape       http.Handler                // serves /metrics instead of Metrics
 	Alive, Ready func(context.Context) error // see [app.HandleProbes]
 	Monitor      *access.Monitor             // receives the audit trail; may be nil
 }
@@ -28,7 +29,9 @@ type Socket struct {
 // ForSocket returns the handler for the requests on a socket: the table, /metrics and the probes.
 func (t Table) ForSocket(s Socket) http.Handler {
 	mux := http.NewServeMux()
-	if s.Metrics != nil {
+	if s.Scrape != nil {
+		mux.Handle("GET /metrics", s.Scrape)
+	} else if s.Metrics != nil {
 		mux.Handle("GET /metrics", promhttp.HandlerFor(s.Metrics, promhttp.HandlerOpts{
 			ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: metricsTimeout,
 		}))

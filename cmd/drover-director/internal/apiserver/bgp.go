@@ -2,7 +2,6 @@ package apiserver
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 
@@ -19,8 +18,7 @@ import (
 func (s *Server) routing() map[string]*api.Routing {
 	out := make(map[string]*api.Routing)
 	for _, r := range s.director.Node.Records(gossip.DirectorRecord) {
-		var d api.Director
-		if r.State == cluster.Alive && json.Unmarshal(r.Value, &d) == nil && d.Routing != nil {
+		if d, ok := s.announcements.Get(&r); ok && r.State == cluster.Alive && d.Routing != nil {
 			out[r.Node] = d.Routing
 		}
 	}
@@ -29,8 +27,8 @@ func (s *Server) routing() map[string]*api.Routing {
 
 // addRouting adds to an anycast service the directors that serve it, and why routers should prefer others to some of them.
 func (v *view) addRouting(s *api.Service, full *spec.Service) {
-	i := slices.IndexFunc(v.full.VIPs, func(x spec.VIP) bool { return x.Prefix.Addr() == full.VIP() })
-	if i < 0 || !v.full.VIPs[i].IsAnycast() {
+	i, anycast := v.anycast[full.VIP()]
+	if !anycast {
 		return
 	}
 	s.Announce = string(v.full.VIPs[i].Announce)
@@ -89,7 +87,7 @@ func (routingMetrics) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements [prometheus.Collector].
 func (r routingMetrics) Collect(out chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), trafficTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), trafficTimeout+r.workTime())
 	defer cancel()
 	now := r.Routing(ctx)
 	if now == nil {

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cmd/internal/exposition"
 	"github.com/drover-lb/drover/cmd/internal/metricstest"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
@@ -38,7 +40,7 @@ func TestMetricsMatchDocumentation(t *testing.T) {
 	}
 	go c.Run(t.Context())
 	d := standalone(t, apiFile, c, &tableKernel{})
-	reg.MustRegister(serviceMetrics{d}, described{verdictMetrics{d}}, routingMetrics{d}, leaseMetrics{}, d.monitor)
+	reg.MustRegister(described(directFamilies), routingMetrics{d}, leaseMetrics{}, d.monitor)
 	reg.MustRegister(clientwatch.New(clientwatch.Options{}))
 	if _, err := notify.New(notify.Options{Registry: reg}); err != nil {
 		t.Fatal(err)
@@ -55,8 +57,14 @@ func TestMetricsMatchDocumentation(t *testing.T) {
 	reg.Check(t, "../../../../docs/metrics.md", "Directors")
 }
 
-// described has the descriptions of a collector that needs a running director, without its values.
-type described struct{ prometheus.Collector }
+// described has the descriptions of metrics that bypass the registry.
+type described []*exposition.Family
+
+func (d described) Describe(out chan<- *prometheus.Desc) {
+	for _, f := range d {
+		out <- prometheus.NewDesc(f.Name, f.Help, f.Labels, nil)
+	}
+}
 
 func (described) Collect(chan<- prometheus.Metric) {}
 
@@ -78,7 +86,8 @@ services:
 		e.Destinations = append(e.Destinations, x)
 	}
 	d := standalone(t, text, nil, &tableKernel{services: []ipvs.ServiceEntry{e}})
-	got := gather(t, serviceMetrics{d})
+	traffic := func(ctx context.Context, out *exposition.Set) { d.collectTraffic(d.listOnce(ctx), out) }
+	got := valuesOf(metricstest.Parse(t, exposition.Handler(prometheus.NewRegistry(), traffic, func() time.Duration { return time.Minute })))
 	for name, want := range map[string]float64{
 		"drover_director_service_real_servers web in": 1, "drover_director_service_real_servers web drained": 1, "drover_director_service_real_servers web out": 1,
 		"drover_director_service_connections web active": 4, "drover_director_service_connections_total web": 7, "drover_director_service_received_bytes_total web": 900,
@@ -98,6 +107,10 @@ func gather(t *testing.T, c prometheus.Collector) map[string]float64 {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return valuesOf(families)
+}
+
+func valuesOf(families []*dto.MetricFamily) map[string]float64 {
 	got := make(map[string]float64)
 	for _, x := range families {
 		for _, m := range x.GetMetric() {

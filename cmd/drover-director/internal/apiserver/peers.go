@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -40,9 +39,10 @@ func (p peerSet) of(peers []string, v *view) []string {
 
 // askTables sends a request to all peers at once, so that one that hangs does not use up the time of the others. It returns their
 // responses, and the reason for each missing one.
-func askTables[T any](ctx context.Context, node *cluster.Node, peers []string,
+func askTables[T any](ctx context.Context, s *Server, peers []string,
 	r tableRequest) (got map[string]T, missing map[string]string) {
-	ctx, cancel := context.WithTimeoutCause(ctx, peerTimeout, fmt.Errorf("no response after %s", peerTimeout))
+	node, limit := s.director.Node, peerTimeout+s.workTime()
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no response after %s", limit))
 	defer cancel()
 	request, _ := json.Marshal(r) // which cannot fail for this type
 	got = make(map[string]T)

@@ -35,7 +35,6 @@ func TestPrometheusScrapes(t *testing.T) {
 	}
 	log := slog.New(slog.DiscardHandler)
 	d := standalone(t, apiFile, c, &tableKernel{})
-	reg.MustRegister(serviceMetrics{d})
 	at := nettest.Free(t)
 	runtest.Start(t, c.Run)
 	runtest.Start(t, func(ctx context.Context) {

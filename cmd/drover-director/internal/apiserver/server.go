@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover-director/internal/sourcereport"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/examiner"
+	"github.com/drover-lb/drover/cmd/internal/exposition"
 	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
@@ -61,6 +62,7 @@ type Server struct {
 	monitor       *access.Monitor
 	comparer      digests.Comparer
 	decodedAgents gossip.Decoded[api.Agent]
+	announcements gossip.Decoded[api.Director]
 	listings      chan []ipvs.ServiceEntry // unbuffered, so that a listing is never stale; see [Server.OfferListing]
 	submitted     chan struct{}            // has a token for each drain on its way to the active director
 	newObserver   func() ServiceObserver   // nil for none; see [Server.ShareSurveys]
@@ -106,9 +108,9 @@ func (s *Server) Attach(d *director.Director, fencing string) {
 	d.Node.HandleRequest(gossip.KindEvents, s.serveEvents)
 }
 
-// Collectors returns the metrics of the verdict, of the services, of BGP, of the API and of leases.
+// Collectors returns the metrics of BGP, of the API and of leases. [Server.Handler] adds those of the verdict and the services.
 func (s *Server) Collectors() []prometheus.Collector {
-	out := []prometheus.Collector{serviceMetrics{s}, verdictMetrics{s}, routingMetrics{s}, s.monitor}
+	out := []prometheus.Collector{routingMetrics{s}, s.monitor}
 	if s.director.Settings.Mode == settings.Lease {
 		out = append(out, leaseMetrics{s.director.Settings.Groups, s.director.Election})
 	}
@@ -117,7 +119,8 @@ func (s *Server) Collectors() []prometheus.Collector {
 
 // Handler returns the handler for requests on the socket. metrics has the metrics of the whole process.
 func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
-	return s.table().ForSocket(routes.Socket{Metrics: metrics, Alive: s.alive, Ready: s.ready, Monitor: s.monitor})
+	scrape := exposition.Handler(metrics, s.collectMetrics, func() time.Duration { return scrapeTimeout + s.workTime() })
+	return s.table().ForSocket(routes.Socket{Scrape: scrape, Alive: s.alive, Ready: s.ready, Monitor: s.monitor})
 }
 
 // UserHandler returns the handler for the authenticated users of the TLS listener.

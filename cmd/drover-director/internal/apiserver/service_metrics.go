@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/exposition"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -16,9 +16,23 @@ const maxServiceMetrics = 1000
 // trafficTimeout limits how long a scrape waits for the kernel table.
 const trafficTimeout = 5 * time.Second
 
-func serviceDesc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc(prometheus.BuildFQName("drover", "director", name), help, append([]string{"service"}, labels...), nil)
+// scrapeTimeout limits a whole scrape.
+const scrapeTimeout = 10 * time.Second
+
+// directFamilies lists the metrics of [Server.collectMetrics].
+var directFamilies []*exposition.Family
+
+func directFamily(name, help string, labels ...string) *exposition.Family {
+	f := &exposition.Family{Name: "drover_director_" + name, Help: help, Labels: labels}
+	directFamilies = append(directFamilies, f)
+	return f
 }
+
+func serviceDesc(name, help string, labels ...string) *exposition.Family {
+	return directFamily(name, help, append([]string{"service"}, labels...)...)
+}
+
+var stateActive, stateInactive = exposition.Label("state", "active"), exposition.Label("state", "inactive")
 
 var (
 	descServers  = serviceDesc("service_real_servers", "Real servers of a service, by state in this director's IPVS table (in, drained: weight 0, out).", "state")
@@ -28,21 +42,25 @@ var (
 	descPackets  = serviceDesc("service_received_packets_total", "Packets from clients that this director has forwarded to the real servers of a service.")
 )
 
-// serviceMetrics collects the kernel counters for the services of the specification.
-type serviceMetrics struct{ *Server }
-
-// Describe implements [prometheus.Collector].
-func (serviceMetrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descServers, descNow, descAccepted, descBytes, descPackets} {
-		out <- d
-	}
+// workTime returns the extension of time limits for the size of the specification.
+func (s *Server) workTime() time.Duration {
+	applied, _ := s.controller.Paths()
+	return worktime.ForSpec(applied)
 }
 
-// Collect implements [prometheus.Collector]. If the kernel does not respond, it collects nothing, and drover_director_ipvs_reachable is 0.
-func (t serviceMetrics) Collect(out chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), trafficTimeout)
+// collectMetrics adds the metrics that need the list of all services.
+func (s *Server) collectMetrics(ctx context.Context, out *exposition.Set) {
+	ctx, cancel := context.WithTimeout(ctx, trafficTimeout+s.workTime())
 	defer cancel()
-	table, err := t.kernel.Services(ctx)
+	list := s.listOnce(ctx)
+	s.collectTraffic(list, out)
+	s.collectVerdict(ctx, list, out)
+}
+
+// collectTraffic adds the kernel counters for the services of the specification. If the kernel does not respond, it adds nothing, and
+// drover_director_ipvs_reachable is 0.
+func (s *Server) collectTraffic(list lister, out *exposition.Set) {
+	table, err := list()
 	if err != nil {
 		return
 	}
@@ -50,15 +68,10 @@ func (t serviceMetrics) Collect(out chan<- prometheus.Metric) {
 	for i := range table {
 		have[table[i].Key] = &table[i]
 	}
-	_, wanted := t.specifications()
+	_, wanted := s.specifications()
 	for i := range wanted.Services[:min(len(wanted.Services), maxServiceMetrics)] {
 		s := &wanted.Services[i]
-		gauge := func(d *prometheus.Desc, n uint64, state string) {
-			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), s.Name, state)
-		}
-		counter := func(d *prometheus.Desc, n uint64) {
-			out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), s.Name)
-		}
+		service := exposition.Label("service", s.Name)
 		e := have[s.Key]
 		if e == nil {
 			e = &ipvs.ServiceEntry{}
@@ -83,12 +96,12 @@ func (t serviceMetrics) Collect(out chan<- prometheus.Metric) {
 			}
 		}
 		for _, state := range []string{api.In, api.Drained, api.Out} {
-			gauge(descServers, states[state], state)
+			out.Add(descServers, service.And(exposition.Label("state", state)), float64(states[state]))
 		}
-		gauge(descNow, now.Active, "active")
-		gauge(descNow, now.Inactive, "inactive")
-		counter(descAccepted, e.Stats.Connections)
-		counter(descBytes, e.Stats.InBytes)
-		counter(descPackets, e.Stats.InPackets)
+		out.Add(descNow, service.And(stateActive), float64(now.Active))
+		out.Add(descNow, service.And(stateInactive), float64(now.Inactive))
+		out.Add(descAccepted, service, float64(e.Stats.Connections))
+		out.Add(descBytes, service, float64(e.Stats.InBytes))
+		out.Add(descPackets, service, float64(e.Stats.InPackets))
 	}
 }

@@ -28,8 +28,9 @@ type view struct {
 	// standalone is set if no agents could join a pool.
 	standalone bool
 	now        time.Time
-	base       *spec.Spec // as written
-	full       *spec.Spec // with the members of pools
+	base       *spec.Spec         // as written
+	full       *spec.Spec         // with the members of pools
+	anycast    map[netip.Addr]int // indexes of the anycast VIPs in full; set by eachService
 	agents     []agentView
 	tables     map[string]tableCounters // by name, of the directors that responded
 	active     map[string]string        // group: the director that has it
@@ -130,7 +131,11 @@ func (v *view) services() []api.Service { return collect(v.eachService) }
 // and of its list of real servers.
 func (v *view) eachService(f func(*api.Service)) {
 	groups := make(map[netip.Addr]string)
-	for _, vip := range v.full.VIPs {
+	v.anycast = make(map[netip.Addr]int)
+	for i, vip := range v.full.VIPs {
+		if vip.IsAnycast() {
+			v.anycast[vip.Prefix.Addr()] = i
+		}
 		groups[vip.Prefix.Addr()] = vip.Group
 	}
 	s := api.Service{Servers: []api.Server{}}

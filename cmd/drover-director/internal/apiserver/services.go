@@ -200,7 +200,7 @@ func (s *Server) newView(ctx context.Context, list lister, peers peerSet) (*view
 	}
 	v.base, v.full = s.specifications()
 	if peers != noPeers {
-		v.tables, out.Missing = askTables[tableCounters](ctx, s.director.Node, peers.of(s.director.Peers(), v), tableRequest{Op: "list"})
+		v.tables, out.Missing = askTables[tableCounters](ctx, s, peers.of(s.director.Peers(), v), tableRequest{Op: "list"})
 	}
 	v.local = newServiceCursor(table, s.health.LastChecksOf)
 	if unlisted == nil {
@@ -276,7 +276,7 @@ func (s *Server) timeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeou
 		return nil, err
 	}
 	dir, peers := s.director, s.director.Peers()
-	got, failed := askTables[api.Timeouts](ctx, dir.Node, peers, tableRequest{Op: "timeouts", Timeouts: t})
+	got, failed := askTables[api.Timeouts](ctx, s, peers, tableRequest{Op: "timeouts", Timeouts: t})
 	got[dir.Settings.Name] = *here
 	out := []api.NodeTimeouts{{Node: dir.Settings.Name, Timeouts: *here}}
 	for _, peer := range peers {
@@ -348,7 +348,7 @@ func (s *Server) resetCounters(ctx context.Context, z api.Zero) (*api.Zeroed, er
 		return nil, err
 	}
 	dir := s.director
-	done, failed := askTables[struct{}](ctx, dir.Node, dir.Peers(), tableRequest{Op: "zero", Service: key})
+	done, failed := askTables[struct{}](ctx, s, dir.Peers(), tableRequest{Op: "zero", Service: key})
 	out := &api.Zeroed{Done: append([]string{dir.Settings.Name}, slices.Sorted(maps.Keys(done))...), Failed: failed}
 	s.events.Add(slog.LevelInfo, "zero", "counters reset: %s%s", cmp.Or(key, "all"), s.unconfirmed(out.Done))
 	return out, nil

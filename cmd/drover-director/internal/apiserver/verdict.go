@@ -27,16 +27,6 @@ const (
 	startGrace = 20 * time.Second
 )
 
-// site returns the inputs of the verdict. It does not query other nodes.
-func (s *Server) site(ctx context.Context) (*verdict.Site, error) {
-	site, err := s.siteWithoutServices(ctx)
-	if err != nil {
-		return nil, err
-	}
-	site.Services, err = s.services(ctx, noPeers)
-	return site, err
-}
-
 // siteWithoutServices returns the inputs of the verdict whose size does not depend on the number of real servers.
 func (s *Server) siteWithoutServices(ctx context.Context) (*verdict.Site, error) {
 	st, err := awaitStatus(ctx, s.controller.StatusWithoutChecks)

@@ -2,18 +2,19 @@ package apiserver
 
 import (
 	"context"
-
-	"github.com/prometheus/client_golang/prometheus"
+	"maps"
+	"slices"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/exposition"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/controller/health"
 )
 
 var (
-	descVerdict = routingDesc("verdict",
+	descVerdict = directFamily("verdict",
 		"Verdict of this director on the site, as the exit status of drover status --check: 0 healthy, 1 degraded, 2 critical, 3 unknown.")
-	descProblems = routingDesc("problems", "Current problems that affect the verdict, by code and severity (degraded, critical).", "code",
+	descProblems = directFamily("problems", "Current problems that affect the verdict, by code and severity (degraded, critical).", "code",
 		"severity")
 	descServiceUp = serviceDesc("service_up", "1 if the clients of a service are served according to health checks, VIPs and routes, else 0.")
 	descServing   = serviceDesc("service_serving_servers", "Real servers of a service that get new connections and are not down.")
@@ -32,51 +33,50 @@ var (
 		"Duration of the latest health check of a real server; the slowest if it has several.", "server")
 )
 
-// verdictMetrics collects the verdict, and the health and traffic of services and real servers.
-type verdictMetrics struct{ *Server }
-
-// Describe implements [prometheus.Collector].
-func (verdictMetrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descVerdict, descProblems, descServiceUp, descServing,
-		descServerUp, descServerDrained, descServerWeight, descServerNow, descServerConns, descServerBytes, descServerLatency} {
-		out <- d
-	}
-}
-
-// Collect implements [prometheus.Collector].
-func (m verdictMetrics) Collect(out chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), trafficTimeout)
-	defer cancel()
-	site, err := m.site(ctx)
+// collectVerdict adds the verdict, and the health and traffic of services and real servers.
+func (s *Server) collectVerdict(ctx context.Context, list lister, out *exposition.Set) {
+	site, _, err := s.survey(ctx, list, &healthMetrics{out: out, perServer: !s.ownFile().HTTP.NoServerMetrics})
 	if err != nil {
 		v := verdict.Unavailable(err)
-		out <- gauge(descVerdict, float64(v.Code()))
+		out.Add(descVerdict, "", float64(v.Code()))
 		return
 	}
 	v := verdict.Of(site)
-	out <- gauge(descVerdict, float64(v.Code()))
-	problems := make(map[[2]string]float64)
+	out.Add(descVerdict, "", float64(v.Code()))
+	problems := make(map[exposition.Labels]float64)
 	for _, p := range v.Problems {
 		if p.Severity != api.Notice {
-			problems[[2]string{p.Code, string(p.Severity)}]++
+			problems[exposition.Label("code", p.Code).And(exposition.Label("severity", string(p.Severity)))]++
 		}
 	}
-	for labels, n := range problems {
-		out <- gauge(descProblems, n, labels[:]...)
-	}
-	list := site.Services.Services
-	perServer := !m.ownFile().HTTP.NoServerMetrics
-	for i := range list[:min(len(list), maxServiceMetrics)] {
-		s := &list[i]
-		out <- gauge(descServiceUp, boolValue(verdict.Serves(s)), s.Name)
-		out <- gauge(descServing, float64(verdict.Serving(s)), s.Name)
-		if perServer {
-			collectServers(out, s)
-		}
+	for _, labels := range slices.Sorted(maps.Keys(problems)) {
+		out.Add(descProblems, labels, problems[labels])
 	}
 }
 
-func collectServers(out chan<- prometheus.Metric, s *api.Service) {
+// healthMetrics is the [ServiceObserver] of a scrape.
+type healthMetrics struct {
+	out       *exposition.Set
+	perServer bool
+	services  int
+}
+
+func (m *healthMetrics) Add(s *api.Service) {
+	m.services++
+	if m.services > maxServiceMetrics {
+		return
+	}
+	service := exposition.Label("service", s.Name)
+	m.out.Add(descServiceUp, service, boolValue(verdict.Serves(s)))
+	m.out.Add(descServing, service, float64(verdict.Serving(s)))
+	if m.perServer {
+		collectServers(m.out, service, s)
+	}
+}
+
+func (*healthMetrics) End([]string) {}
+
+func collectServers(out *exposition.Set, service exposition.Labels, s *api.Service) {
 	seen := make(map[string]bool, len(s.Servers)) // a pool member that is not ready may have the name of a listed server
 	for i := range s.Servers {
 		d := &s.Servers[i]
@@ -89,21 +89,18 @@ func collectServers(out chan<- prometheus.Metric, s *api.Service) {
 			weight = float64(d.Weight)
 		}
 		up := verdict.HasOtherRole(d) || d.Health != health.Down.String() && !verdict.Failing(d) && (d.State != api.Out || d.Drain != nil)
-		out <- gauge(descServerUp, boolValue(up), s.Name, d.Name)
-		out <- gauge(descServerDrained, boolValue(d.Drain != nil), s.Name, d.Name)
-		out <- gauge(descServerWeight, weight, s.Name, d.Name)
-		out <- gauge(descServerNow, float64(d.Counts.Active), s.Name, d.Name, "active")
-		out <- gauge(descServerNow, float64(d.Counts.Inactive), s.Name, d.Name, "inactive")
-		out <- prometheus.MustNewConstMetric(descServerConns, prometheus.CounterValue, float64(d.Traffic.Connections), s.Name, d.Name)
-		out <- prometheus.MustNewConstMetric(descServerBytes, prometheus.CounterValue, float64(d.Traffic.InBytes), s.Name, d.Name)
+		server := exposition.Label("server", d.Name).And(service)
+		out.Add(descServerUp, server, boolValue(up))
+		out.Add(descServerDrained, server, boolValue(d.Drain != nil))
+		out.Add(descServerWeight, server, weight)
+		out.Add(descServerNow, server.And(stateActive), float64(d.Counts.Active))
+		out.Add(descServerNow, server.And(stateInactive), float64(d.Counts.Inactive))
+		out.Add(descServerConns, server, float64(d.Traffic.Connections))
+		out.Add(descServerBytes, server, float64(d.Traffic.InBytes))
 		if d.LastCheck != nil {
-			out <- gauge(descServerLatency, d.LastCheck.Took, s.Name, d.Name)
+			out.Add(descServerLatency, server, d.LastCheck.Took)
 		}
 	}
-}
-
-func gauge(d *prometheus.Desc, value float64, labels ...string) prometheus.Metric {
-	return prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 }
 
 func boolValue(on bool) float64 {

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/internal/metricstest"
 )
 
 const guardedFile = `vips: [192.0.2.10]
@@ -30,7 +31,7 @@ func TestProbesAndServerMetrics(t *testing.T) {
 				t.Fatalf("/readyz: %d %s", status, text)
 			}
 		}
-		got := gather(t, verdictMetrics{d})
+		got := valuesOf(metricstest.Parse(t, h))
 		_, verdict := got["drover_director_verdict"]
 		_, server := got["drover_director_server_up 10.0.0.11 web"]
 		if !verdict || server != perServer {
