@@ -43,6 +43,8 @@ var sections = []struct {
 	{"keepalived-edit", versusEdit},
 	{"keepalived-idle", versusIdle},
 	{"keepalived-memory", versusMemory},
+	{"one-vip", manyVIPs(1)},
+	{"many-vips", manyVIPs(100, 1000)},
 	{"routers", routers},
 }
 

@@ -28,7 +28,7 @@ import (
 )
 
 // hostTimeout limits the run time of the whole benchmark.
-const hostTimeout = 60 * time.Minute
+const hostTimeout = 90 * time.Minute
 
 // resultFile is the name of the result in the directory that the guest shares with the host.
 const resultFile = "bench.json"

@@ -75,6 +75,7 @@ type contender struct {
 	*daemon
 	workload
 	isPeer    bool
+	weight    int // of the first real server after the last edit
 	world     *topology.World
 	listeners []net.Listener
 	probes    atomic.Int64 // connections that the real servers have accepted
@@ -220,15 +221,19 @@ func (c *contender) pids() ([]int, error) {
 	if !c.isPeer {
 		return []int{c.cmd.Process.Pid}, nil
 	}
-	b, err := os.ReadFile(filepath.Join(c.dir, "checkers.pid"))
-	if err != nil {
-		return nil, err
-	}
-	checker, err := strconv.Atoi(strings.TrimSpace(string(b)))
+	checker, err := readPID(filepath.Join(c.dir, "checkers.pid"))
 	if err != nil {
 		return nil, err
 	}
 	return []int{c.cmd.Process.Pid, checker}, nil
+}
+
+func readPID(path string) (int, error) {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(strings.TrimSpace(string(b)))
 }
 
 // figure returns the column of the program in a row.

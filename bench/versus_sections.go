@@ -7,6 +7,7 @@ import (
 	"math"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -63,29 +64,31 @@ func versusEdit(ctx context.Context, g *guest) (Section, error) {
 		Title: "Editing: one weight, in services of 10 real servers",
 		Peer:  "keepalived",
 		Notes: []string{
-			"drover: from the start of `drover server edit` until it has ended and the kernel has the weight; the change is stored on disk",
-			"keepalived: from SIGHUP until the kernel has the weight; its file was changed before",
+			"by command: from the start of `drover server edit` until it has ended and the kernel has the weight; the change is stored on disk",
+			"otherwise, for both programs: from SIGHUP until the kernel has the weight; the file was changed just before",
 		},
 	}
 	small, large := Row{What: "100 real servers"}, Row{What: "10,000 real servers"}
+	smallCommand, largeCommand := Row{What: "100 real servers, by command"}, Row{What: "10,000 real servers, by command"}
 	err := g.contend(ctx, workload{shape: shape{10, 10}}, func(a, b *contender) error {
 		return g.contend(ctx, workload{shape: wide}, func(c, d *contender) error {
-			return g.repeat(g.editor(ctx, a, &small), g.editor(ctx, b, &small), g.editor(ctx, c, &large), g.editor(ctx, d, &large))
+			reload := func(x *contender, row *Row) func() error { return g.editor(ctx, x, row, true) }
+			return errors.Join(g.repeat(reload(a, &small), reload(b, &small), reload(c, &large), reload(d, &large)),
+				g.repeat(g.editor(ctx, a, &smallCommand, false), g.editor(ctx, c, &largeCommand, false)))
 		})
 	})
-	if s.Rows = []Row{small, large}; err != nil {
+	s.Rows = []Row{small, large, smallCommand, largeCommand}
+	if err != nil {
 		return s, err
 	}
-	growth := Row{What: "10,000 divided by 100", Target: atMost(3)}
-	growth.Drover.counted(Count, math.Round(10*large.Drover.Median()/small.Drover.Median())/10)
-	growth.Peer.counted(Count, math.Round(10*large.Peer.Median()/small.Peer.Median())/10)
+	growth := Row{What: "10,000 divided by 100, by command", Target: atMost(3)}
+	growth.Drover.counted(Count, math.Round(10*largeCommand.Drover.Median()/smallCommand.Drover.Median())/10)
 	s.Rows = append(s.Rows, growth)
 	return s, nil
 }
 
 // editor returns a function that gives the first real server another weight, and records the time in a row.
-func (g *guest) editor(ctx context.Context, c *contender, row *Row) func() error {
-	weight := 1
+func (g *guest) editor(ctx context.Context, c *contender, row *Row, bySignal bool) func() error {
 	edit := func() error {
 		client, err := ipvs.Dial(ctx, ipvs.Config{})
 		if err != nil {
@@ -95,14 +98,14 @@ func (g *guest) editor(ctx context.Context, c *contender, row *Row) func() error
 		key := ipvs.Key{Family: ipvs.IPv4, Protocol: ipvs.TCP, Addr: checkedVIP, Port: uint16(c.port(0))}
 		first := watched{ipvs.ServiceEntry{Service: ipvs.Service{Key: key}}, checkedServer(0)}
 		began := time.Now()
-		if c.isPeer {
+		if bySignal {
 			err = c.cmd.Process.Signal(syscall.SIGHUP)
 		} else {
 			_, err = command(ctx, nil, nil, g.program("drover"), "server", "edit", "--director", filepath.Join(c.dir, "director.sock"),
-				"--weight", strconv.Itoa(weight), "service0", first.server.String())
+				"--weight", strconv.Itoa(c.weight), "service0", first.server.String())
 		}
 		if err == nil {
-			err = first.await(ctx, client, weight)
+			err = first.await(ctx, client, c.weight)
 		}
 		if err == nil {
 			c.figure(row).took(time.Since(began))
@@ -110,17 +113,28 @@ func (g *guest) editor(ctx context.Context, c *contender, row *Row) func() error
 		return err
 	}
 	return func() error {
-		weight++
-		if c.isPeer {
-			if err := renameio.WriteFile(filepath.Join(c.dir, "file"), c.keepalivedConf(weight), 0o644); err != nil {
-				return err
-			}
-		}
+		c.weight = max(c.weight, 1) + 1
 		if err := sleep(ctx, time.Second); err != nil { // until the previous contender has finished its work in the background
 			return err
 		}
+		if bySignal { // after the pause, in which drover-director would notice the file by itself
+			if err := c.writeWeight(); err != nil {
+				return err
+			}
+		}
 		return c.host().Do(edit)
 	}
+}
+
+// writeWeight writes the file of the program with the current weight.
+func (c *contender) writeWeight() error {
+	if c.isPeer {
+		return renameio.WriteFile(filepath.Join(c.dir, "file"), c.keepalivedConf(c.weight), 0o644)
+	}
+	first := checkedServer(0)
+	text := strings.Replace(string(c.workload.yaml(c.dir)), fmt.Sprintf("- %s\n", first),
+		fmt.Sprintf("- {address: %s, weight: %d}\n", first, c.weight), 1)
+	return renameio.WriteFile(filepath.Join(c.dir, "director.yaml"), []byte(text), 0o644)
 }
 
 // versusIdle compares the CPU time, memory and wake-ups of programs that only wait.
