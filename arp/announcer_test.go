@@ -371,3 +371,20 @@ func TestInvalidClaimsAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestNewClaimsPrecedeRepetitions(t *testing.T) {
+	w := newFakeWire()
+	a, err := newAnnouncer(Options{}, w)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.update(eth0)
+	set(t, a, claim)
+	next := a.round(time.Now())
+	w.take()
+	set(t, a, claim, Claim{"eth0", vip2})
+	a.round(next)
+	if got := w.take(); len(got) != 2 || !strings.HasSuffix(got[0], vip2.String()) {
+		t.Errorf("order: %q", got)
+	}
+}

@@ -44,7 +44,7 @@ var (
 
 // workTime returns the extension of time limits for the size of the specification.
 func (s *Server) workTime() time.Duration {
-	applied, _ := s.controller.Paths()
+	applied, _ := s.director.Controller.Paths()
 	return worktime.ForSpec(applied)
 }
 

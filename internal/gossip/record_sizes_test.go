@@ -1,0 +1,53 @@
+package gossip
+
+import (
+	"encoding/json"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/drover-lb/drover/cluster"
+)
+
+// Agent has no decoder of its own, so this test reads records as earlier releases do.
+func TestLargeAgentsFit(t *testing.T) {
+	for _, tc := range []struct {
+		first    string
+		vips     int
+		accepted bool
+	}{
+		{"10.0.100.1", 300, true}, {"10.0.100.1", 1250, true}, {"10.0.100.1", 4096, false},
+		{"2001:db8:1111:2222:3333:4444:5555:1000", 800, true}, // more than earlier releases could report
+	} {
+		failed := AgentVIP{Address: netip.MustParseAddr("192.0.2.1"), Phase: "failed", Reason: "no memory"}
+		a := Agent{Pool: "web", Down: make(map[string]string)}
+		var vips []netip.Addr
+		for x := netip.MustParseAddr(tc.first); len(vips) < tc.vips; x = x.Next() {
+			vips = append(vips, x)
+			a.VIPs = append(a.VIPs, AgentVIP{Address: x, Phase: "unproven", Ready: true, Reason: strings.Repeat("why ", 60)})
+			a.Down["TCP "+x.String()+":80"] = "no process listens"
+		}
+		a.VIPs = append(a.VIPs, failed)
+		record, unreported := a.Fit()
+		b, err := json.Marshal(record)
+		var got Agent
+		if err != nil || len(b) > cluster.MaxValue || json.Unmarshal(b, &got) != nil || got.Pool != a.Pool {
+			t.Fatalf("%v: %d bytes, pool %q, %v", tc, len(b), got.Pool, err)
+		}
+		if tc.accepted && (!slices.Contains(got.VIPs, failed) || got.VIPs[0] != a.VIPs[0] || len(got.Down) == 0) {
+			t.Errorf("%v: reasons are missing", tc)
+		}
+		ready := len(slices.DeleteFunc(got.VIPs, func(v AgentVIP) bool { return !v.Ready }))
+		if err := CheckAgentVIPs(vips); ready+unreported != tc.vips || (unreported == 0) != tc.accepted || (err == nil) != tc.accepted {
+			t.Errorf("%v: %d ready, %d unreported, %v", tc, ready, unreported, err)
+		}
+	}
+}
+
+func TestLargeDirectorsFit(t *testing.T) {
+	d := Director{Services: map[string][]string{"web": slices.Repeat([]string{"TCP 192.0.2.10:80"}, 5000)}}
+	if size := Size(d.Fit()); size > cluster.MaxValue || size < cluster.MaxValue/2 || len(d.Services["web"]) != 5000 {
+		t.Errorf("%d bytes, and the original has %d services", size, len(d.Services["web"]))
+	}
+}
