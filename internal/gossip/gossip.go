@@ -59,9 +59,12 @@ const (
 	RememberedRecord   = "remembered"   // of directors, JSON of the names of the members that they only know from their disks
 )
 
-// Publish publishes v as JSON in the record with that key.
+// Publish publishes v as JSON in the record with that key. It shortens a [Director] that is too large.
 func Publish(n *cluster.Node, key string, v any) error {
 	b, err := json.Marshal(v)
+	if d, ok := v.(*Director); ok && len(b) > cluster.MaxValue {
+		b, err = json.Marshal(d.Fit())
+	}
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/tcpsockets"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -119,7 +120,7 @@ func (f *Closer) Run(ctx context.Context) {
 
 // Finish ends the connections of the VIPs that a stopping director has given up. Call it after Run has returned.
 func (f *Closer) Finish(ctx context.Context) {
-	deadline := time.Now().Add(successorWait)
+	deadline := time.Now().Add(successorWait + worktime.ForVIPs(len(f.o.Served().Spec.VIPs)))
 	for {
 		open := f.step(ctx)
 		awaited := slices.ContainsFunc(f.tickles, func(t tickle) bool { return t.awaited })
@@ -156,7 +157,7 @@ func (f *Closer) step(ctx context.Context) (open map[netip.Addr]bool) {
 			if err == nil && here[a] == (m.to == thisHost) {
 				moved[a] = m
 			}
-			m.done = moved[a].to != noHolder || now.Sub(m.since) > maxMove
+			m.done = moved[a].to != noHolder || now.Sub(m.since) > maxMove+2*worktime.ForVIPs(len(file.Spec.VIPs)) // move and relay
 			f.moves[a] = m
 			if !m.done {
 				open[a] = true

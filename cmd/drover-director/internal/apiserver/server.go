@@ -108,7 +108,7 @@ func (s *Server) Attach(d *director.Director, fencing string) {
 	d.Node.HandleRequest(gossip.KindEvents, s.serveEvents)
 }
 
-// Collectors returns the metrics of BGP, of the API and of leases. [Server.Handler] adds those of the verdict and the services.
+// Collectors returns the metrics of BGP, of the API and of leases. [Server.Handler] adds the verdict and the services.
 func (s *Server) Collectors() []prometheus.Collector {
 	out := []prometheus.Collector{routingMetrics{s}, s.monitor}
 	if s.director.Settings.Mode == settings.Lease {
