@@ -101,3 +101,11 @@ func onThisHost(list []netip.Addr) bool {
 	has := reach.Local()
 	return !slices.ContainsFunc(list, func(a netip.Addr) bool { return !has(a) })
 }
+
+// countVIPs returns how many VIPs this director may hold; 0 before its custody is built. It takes no lock, because takeovers call it.
+func (d *Director) countVIPs() int {
+	if d.custody == nil {
+		return 0
+	}
+	return len(d.served().Spec.VIPs)
+}

@@ -159,7 +159,7 @@ func (d *Director) buildRoles() {
 	d.Roles = newRoles(rolesOptions{o: d.Settings, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
 		fence: d.fence, onlySources: d.store.OnlySources, inherited: d.store.ServesSeed, successor: d.preferredSuccessor, changed: d.roleChanged,
 		vipsOf:     func(group string) []netip.Addr { return d.vipsOfGroup(d.served(), group) },
-		vipCount:   func() int { return len(d.served().Spec.VIPs) },
+		vipCount:   d.countVIPs,
 		lifetime:   func() time.Duration { return d.store.Own().Director.VIPLifetime },
 		exclude:    func(ctx context.Context, group, why string) { d.Eligibility.exclude(ctx, group, why) },
 		whyStandby: func(st *election.Status) string { return d.Eligibility.whyStandby(st) },
