@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/handover"
 	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -92,6 +93,8 @@ type move struct {
 	at     time.Time
 	lacked bool     // this director was an incomplete standby
 	silent []string // nodes that were given up without a list
+
+	longerRelay time.Duration // extends afterRelay for many VIPs
 }
 
 // outlook is what a move still waits for.
@@ -105,7 +108,7 @@ type outlook struct {
 func (m *move) step(round time.Duration) (o outlook) {
 	late := time.Since(m.at) > moveLimit
 	o.missing = !late && m.r.mayLackAgents() // before the list of agents, which can grow meanwhile
-	o.uncertain = round < afterRelay
+	o.uncertain = round < afterRelay+m.longerRelay
 	for _, n := range append(m.r.agentNodes(), m.r.directorNodes(m.r.o.Directors())...) {
 		x, since, need := m.of(n), m.at.Add(round), conntable.Urgent
 		// Sockets that were added without a reading only count with the next list, and the audit may be minutes away.
@@ -135,7 +138,7 @@ func (m *move) giveUp(n node, x *source) {
 
 // expect adds what depends on a node. The list of a director can take minutes, so it then only counts if agents cannot replace it.
 func (m *move) expect(o *outlook, n node, x *source, late bool) {
-	first, current := x.asked.IsZero(), !x.asked.Before(m.at.Add(afterRelay))
+	first, current := x.asked.IsZero(), !x.asked.Before(m.at.Add(afterRelay+m.longerRelay))
 	switch {
 	case !late || n.agent != nil:
 		o.missing = o.missing || first || !late && (x.waiting || x.again)
@@ -154,6 +157,9 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 	defer cancel()
 	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !r.copy.load().lost.IsZero()}
 	m.unsettled = true
+	if r.o.Spec != nil {
+		m.longerRelay = worktime.ForVIPs(len(r.o.Spec().VIPs))
+	}
 	r.moving.Store(true)
 	defer r.moving.Store(false)
 	r.SuppressResets(t)
