@@ -23,6 +23,9 @@ func FindGroup(c *api.Cluster, text string) (group *api.Group, vip string) {
 // WhyActive returns why the active director of a group holds its VIPs: how it was chosen, and then the trackers that pass on it.
 func WhyActive(c *api.Cluster, g *api.Group) []string {
 	why := []string{"has the lease from a majority of the voters"}
+	if g.Alone {
+		why[0] = "serves without a majority of the voters"
+	}
 	switch c.Mode {
 	case api.Standalone:
 		why[0] = "is a standalone director"
