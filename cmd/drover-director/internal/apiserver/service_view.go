@@ -260,21 +260,33 @@ func kernelError(e *controller.ErrorStatus) api.Reason {
 		Change: fmt.Sprintf("fix the cause; the director keeps retrying (attempts so far: %d)", e.Tries)}
 }
 
+// kernelErrors returns the changes of a real server that the kernel rejects.
+func (v *view) kernelErrors(key, server string) (out []api.Reason) {
+	for _, e := range v.errors {
+		if e.Service == key && e.Server == server {
+			out = append(out, kernelError(&e))
+		}
+	}
+	return out
+}
+
+// entryInUse returns the entry that gets the new connections of a real server, and its forwarding method.
+func (v *view) entryInUse(key string, r *spec.RealServer) (entry ipvs.DestKey, forward string) {
+	entry, forward = r.DestKey, r.Forward.String()
+	for _, p := range v.paths[[2]string{key, r.DestKey.String()}] {
+		if !p.Switched {
+			entry, forward = p.Old.DestKey, p.Old.Forward.String()
+		}
+	}
+	return entry, forward
+}
+
 // server returns the state of a real server of the service. key is the text of the service's key.
 func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.RealServer, from string) api.Server {
-	d := api.Server{Name: r.Name, Server: r.DestKey.String(), Forward: r.Forward.String(), Weight: r.Weight}
-	entry := r.DestKey
-	for _, p := range v.paths[[2]string{key, d.Server}] {
-		if !p.Switched {
-			entry, d.Forward = p.Old.DestKey, p.Old.Forward.String()
-		}
-	}
+	entry, forward := v.entryInUse(key, r)
+	d := api.Server{Name: r.Name, Server: r.DestKey.String(), Forward: forward, Weight: r.Weight}
 	progress := v.addCounters(s, key, entry.String(), &d, from)
-	for _, e := range v.errors {
-		if e.Service == key && e.Server == d.Server {
-			d.Reasons = append(d.Reasons, kernelError(&e))
-		}
-	}
+	d.Reasons = append(d.Reasons, v.kernelErrors(key, d.Server)...)
 	a := v.agentAt(r.Addr)
 	if a != nil {
 		d.Node = a.name
