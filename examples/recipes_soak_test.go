@@ -41,24 +41,41 @@ func TestRecipes(t *testing.T) {
 		filetest.Write(t, filepath.Join(dir, name), recipeScript(section))
 		names = append(names, name)
 	}
+	out := playScript(t, "play.sh", dir)
+	for _, name := range names {
+		if !strings.Contains(out, "verified: "+name+"\n") {
+			t.Errorf("play.sh does not verify the recipe %s", name)
+		}
+	}
+}
+
+// The recovery procedures work with the commands in the manual.
+//
+//test:soak-labs
+func TestEmergencies(t *testing.T) {
+	manual := filetest.Temp(t, "operations.md", filetest.Read(t, "../docs/operations.md"))
+	for _, name := range []string{"backup"} {
+		t.Run(name, func(t *testing.T) { playScript(t, "emergencies.sh", manual, name) })
+	}
+}
+
+// playScript runs a script of testdata/recipes in the lab's kernel, and returns its output.
+func playScript(t *testing.T, script string, args ...string) string {
+	t.Helper()
 	files, err := filepath.Abs("testdata/recipes")
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, drover(t), "lab", "exec", "--memory", "1024", "--timeout", "20m", "--",
-		"sh", filepath.Join(files, "play.sh"), filepath.Dir(drover(t)), files, dir)
-	out, err := cmd.CombinedOutput()
+	args = append([]string{"lab", "exec", "--memory", "1024", "--timeout", "20m", "--",
+		"sh", filepath.Join(files, script), filepath.Dir(drover(t)), files}, args...)
+	out, err := exec.CommandContext(ctx, drover(t), args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	t.Logf("%s", out)
-	for _, name := range names {
-		if !strings.Contains(string(out), "verified: "+name+"\n") {
-			t.Errorf("play.sh does not verify the recipe %s", name)
-		}
-	}
+	return string(out)
 }
 
 // recipeScript returns a shell script that writes the specification of a recipe and runs its commands.

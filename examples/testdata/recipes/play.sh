@@ -1,47 +1,8 @@
 #!/bin/sh
 # Runs the quick start and the recipes of the manual as root in the lab's kernel, and checks each result from a client.
 # $1 is the directory of the programs, $2 this directory, and $3 has a script for each recipe.
-set -eu
-export WORK=/run/recipes FILES="$2" PATH="$2/bin:$1:$PATH:/usr/sbin:/sbin" no_proxy='*'
+. "$2/machines.sh"
 recipes=$3
-mkdir -p $WORK
-trap '[ $? = 0 ] || { on 11 drover status -o wide; tail -n 10 $WORK/*.log; }' EXIT
-
-on() { host=$1 && shift && ssh "root@10.0.0.$host" "$@"; }
-
-eventually() {
-	end=$(($(date +%s) + 90))
-	until "$@" >$WORK/last 2>&1; do
-		[ "$(date +%s)" -lt $end ] || { echo "not true after 90 s: $*" && cat $WORK/last && exit 1; }
-		sleep 0.5
-	done
-}
-
-# machine starts a host with an empty disk and a web server. /run is private, except for $WORK.
-machine() {
-	address=10.0.0.$1
-	rm -rf "${WORK:?}/$address"
-	for dir in etc/drover home run/drover run/recipes; do mkdir -p "$WORK/$address/$dir"; done
-	unshare --net --mount --uts sh -ec "cd $WORK/$address; hostname $address
-		mount -t tmpfs none /var/lib; mkdir /var/lib/drover
-		mkdir lower; mount --bind /etc lower; mount -t tmpfs none /etc; ln -s \$PWD/lower/* /etc/; rm -f /etc/drover
-		mkdir /etc/drover; mount --bind etc/drover /etc/drover
-		mount --rbind $WORK run/recipes; mount --rbind run /run
-		echo \$\$ >pid; exec sleep infinity" &
-	eventually test -s "$WORK/$address/pid"
-	ip link add "m$1" type veth peer name eth0 netns "$(cat "$WORK/$address/pid")"
-	ip link set "m$1" master lan up
-	on "$1" "ip link set lo up; ip address add $address/24 dev eth0; ip link set eth0 up; systemctl enable --now nginx"
-}
-
-# serves succeeds if exactly the given machines respond at a URL, and no request fails.
-serves() {
-	url=$1 && shift
-	set -- "$(printf '10.0.0.%s\n' "$@")"
-	got=$(curl -sS --max-time 5 --fail-early --cacert $WORK/site.pem -H 'Connection: close' "$url/?[1-24]") || return
-	echo "$got" | sort | uniq -c
-	[ "$(echo "$got" | sort -u)" = "$1" ]
-}
 
 # recipe types a recipe on machine 1. verified restores the specification of the quick start, unless the next recipe builds on this one.
 recipe() { current=$1 && on 11 sh -ex "$recipes/$1"; }
@@ -51,11 +12,6 @@ verified() {
 	[ "${1-}" = keep ] || on 11 drover apply --end-drains -f /etc/drover/site.yaml
 }
 
-ip link add lan address 02:00:00:00:00:01 type bridge
-ip address add 10.0.0.1/24 dev lan
-ip link set lan up
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=site -addext subjectAltName=IP:10.0.0.100 \
-	-out $WORK/site.pem -keyout $WORK/site.key
 for n in 11 12 13 14 15; do machine $n; done
 
 while read -r command <&3; do
