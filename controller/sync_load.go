@@ -74,7 +74,7 @@ func (c *Controller) switchSyncLength(ctx context.Context, busy bool) {
 	case c.recalls <- func() {
 		since := time.Now().Add(-handover.OverlapFor)
 		c.groups.setBusy(ctx, busy)
-		if busy || c.table.opts.Witnesses.Recovering() {
+		if busy || c.opts.Witnesses.Recovering() {
 			return
 		}
 		select {
