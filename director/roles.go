@@ -1,6 +1,7 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -298,7 +299,7 @@ func (r *Roles) hold(ctx context.Context, g *role, now election.RoleChange, news
 // giveAway releases a group that this director has leased but cannot apply to its kernel, if there is another director that may be able to.
 // It returns whether it did.
 func (r *Roles) giveAway(ctx context.Context, group string, why error) bool {
-	other := r.successor(group)
+	other := cmp.Or(r.successor(group), r.peers.Substitute(group))
 	if other == "" || r.onlySources(why) {
 		return false
 	}

@@ -41,7 +41,7 @@ func TestHandoverInModePriorityNamesTheBestSuccessor(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			w.director("d1").SetMaintenance(true)
 			w.until(time.Second, "the successor serves", func() bool { return w.holder() == want })
-			w.expect(w.events(), "step-down in favour of "+want)
+			w.until(time.Second, "the handover is reported", func() bool { return strings.Contains(w.events(), "step-down in favour of "+want) })
 		})
 	}
 }

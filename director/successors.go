@@ -12,7 +12,7 @@ import (
 type candidate struct {
 	standing
 	leaving    bool // it is being removed from the cluster
-	outdated   bool // it lacks acknowledged changes, so voters would reject it
+	outdated   bool // it lacks acknowledged changes, of the specification or of a source
 	blocked    bool // it receives no sync datagrams
 	incomplete bool // it is still fetching entries
 	behind     bool // it is incomplete, and counts far fewer connections than the holder
@@ -24,7 +24,7 @@ func (c candidate) compare(o candidate) int {
 		weight := map[bool]int{true: 1}
 		return weight[a] - weight[b]
 	}
-	return cmp.Or(last(c.leaving, o.leaving), last(c.outdated, o.outdated), cmp.Compare(c.penalty, o.penalty), last(c.blocked, o.blocked),
+	return cmp.Or(last(c.outdated, o.outdated), last(c.leaving, o.leaving), cmp.Compare(c.penalty, o.penalty), last(c.blocked, o.blocked),
 		last(c.behind, o.behind), last(c.incomplete, o.incomplete), c.standing.compare(o.standing))
 }
 
@@ -59,7 +59,11 @@ func (d *Director) Ranking(group, active string) (names []string) {
 	return names
 }
 
-// preferredSuccessor returns the director to which this one should hand a group; "" if none is known.
+// preferredSuccessor returns the director to which this one should hand a group; "" if none is known, or if the election has no
+// choice. Voters reserve a group for a named successor, which delays the return of this director if that one has just become ineligible.
 func (d *Director) preferredSuccessor(group string) string {
+	if d.Settings.Mode != settings.Priority && len(d.peers.Membership().Directors) <= 2 {
+		return ""
+	}
 	return cmp.Or(d.Ranking(group, d.Settings.Name)...)
 }

@@ -18,8 +18,8 @@ func TestOrderOfCandidates(t *testing.T) {
 		{standing: high, incomplete: true, behind: true},
 		{standing: high, blocked: true},
 		{standing: standing{priority: 200, penalty: 1}},
-		{standing: high, outdated: true},
 		{standing: high, leaving: true},
+		{standing: high, outdated: true},
 	}
 	for i, worse := range order[1:] {
 		if order[i].compare(worse) >= 0 || worse.compare(order[i]) <= 0 {
