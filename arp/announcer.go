@@ -15,8 +15,11 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
-// MaxClaims limits the number of addresses that one Announcer announces. It equals the limit of the fence.
-const MaxClaims = 65536
+// MaxClaims is the number of addresses that an Announcer of any release accepts. This one accepts 65,536.
+const MaxClaims = 4096
+
+// claimLimit limits the number of addresses that one Announcer announces. It equals the limit of the fence.
+const claimLimit = 65536
 
 const (
 	// repeatsPerCheck is how many announcements are repeated before new claims can interrupt a round.
@@ -145,8 +148,8 @@ func newAnnouncer(opts Options, w wire) (*Announcer, error) {
 // Set replaces the set of claims. New claims are announced immediately, with a burst. Once Set returns, removed claims are no longer
 // announced. If it returns an error, nothing has changed.
 func (a *Announcer) Set(claims []Claim) error {
-	if len(claims) > MaxClaims {
-		return fmt.Errorf("%d addresses to announce: at most %d", len(claims), MaxClaims)
+	if len(claims) > claimLimit {
+		return fmt.Errorf("%d addresses to announce: at most %d", len(claims), claimLimit)
 	}
 	for _, c := range claims {
 		switch ad := c.Addr; {

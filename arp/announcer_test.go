@@ -359,7 +359,7 @@ func TestInvalidClaimsAreRejected(t *testing.T) {
 			t.Errorf("%v is accepted", bad)
 		}
 	}
-	if err := a.Set(make([]Claim, MaxClaims+1)); err == nil {
+	if err := a.Set(make([]Claim, claimLimit+1)); err == nil {
 		t.Error("too many claims are accepted")
 	}
 	if len(a.claims) != 1 {
