@@ -69,6 +69,7 @@ func TestOnlyConfirmedFailuresAreFlaps(t *testing.T) {
 			e.SetSpec(s)
 			time.Sleep(time.Second)
 			w.set("10.0.0.1", &TimeoutError{})
+			time.Sleep(2 * w.takes) // a probe that is already running still passes
 			e.SetAgents(map[netip.Addr]Agent{first.Addr: {Late: true, Silent: true}})
 			time.Sleep(silence)
 			during := states(e.View(), s, 0)
