@@ -48,7 +48,7 @@ install -D -m 644 cmd/drover/internal/completion/scripts/drover.fish "$to/share/
 install -D -m 644 LICENSE "$doc/copyright"
 install -m 644 "$man/THIRD-PARTY-LICENSES" "$doc/"
 for f in README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs/*.md docs/reference/*.md docs/openapi/*.json docs/*.png packaging/*.yaml packaging/prometheus/* \
-  $(find examples -name testdata -prune -o -type f ! -name '*.go' -print); do
+  client/example_test.go ipvs/example_test.go $(find examples -name testdata -prune -o -type f ! -name '*.go' -print); do
   install -D -m 644 "$f" "$doc/$f"
 done
 for f in director realserver distributor; do ln -s "packaging/$f.yaml" "$doc/$f.yaml"; done
