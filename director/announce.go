@@ -62,10 +62,10 @@ func (d *Director) publishNow(ctx context.Context) {
 func (d *Director) publish(ctx context.Context, now *KernelReport) {
 	var err error
 	if now.ruling != nil && !d.Settings.Standalone {
-		err = gossip.Publish(d.Node, gossip.HoldingRecord, d.custody.Announcement(now.ruling, now.vips))
+		err = gossip.HoldingRecord.Publish(d.Node, *d.custody.Announcement(now.ruling, now.vips))
 		d.custody.Recheck()
 	}
-	if err = errors.Join(err, gossip.Publish(d.Node, gossip.DirectorRecord, d.announcement(ctx, now))); err != nil {
+	if err = errors.Join(err, gossip.DirectorRecord.Publish(d.Node, *d.announcement(ctx, now))); err != nil {
 		d.log.Warn("failed to announce the state of this director", "error", err)
 	}
 }

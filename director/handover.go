@@ -3,7 +3,6 @@ package director
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -183,12 +182,11 @@ type forwarded struct {
 // responseTime is left for the response to a forwarded handover.
 const responseTime = 250 * time.Millisecond
 
+// handoverCall has an empty response, or the text of an error with an unknown outcome.
+const handoverCall = gossip.Call[forwarded, []byte](gossip.KindHandover)
+
 // forward sends a handover request to another director.
 func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) error {
-	b, err := json.Marshal(forwarded{h, true})
-	if err != nil {
-		return err
-	}
 	if x, ok := r.node.Member(node); !ok || x.State != cluster.Alive {
 		state := "was never seen by " + r.o.Name
 		if ok {
@@ -196,7 +194,7 @@ func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) err
 		}
 		return fmt.Errorf("director %s %s", node, state)
 	}
-	b, err = r.node.Request(ctx, node, gossip.KindHandover, b)
+	b, err := handoverCall.Ask(ctx, r.node, node, forwarded{h, true})
 	if remote, ok := errors.AsType[*cluster.RemoteError](err); ok {
 		return errors.New(remote.Text) // the errors of serveHandover name the director that they are about
 	}
@@ -210,11 +208,7 @@ func (r *Roles) forward(ctx context.Context, node string, h gossip.Handover) err
 }
 
 // serveHandover carries out a handover for another director.
-func (r *Roles) serveHandover(ctx context.Context, from string, request []byte) ([]byte, error) {
-	var h forwarded
-	if err := json.Unmarshal(request, &h); err != nil {
-		return nil, err
-	}
+func (r *Roles) serveHandover(ctx context.Context, from string, h forwarded) ([]byte, error) {
 	if err := r.peers.Admit(from); err != nil {
 		return nil, fmt.Errorf("%s rejects the handover: %w", r.o.Name, err)
 	}

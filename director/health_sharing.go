@@ -2,7 +2,6 @@ package director
 
 import (
 	"context"
-	"encoding/json"
 	"hash/maphash"
 	"log/slog"
 	"maps"
@@ -53,7 +52,7 @@ func (s *sharing) run(ctx context.Context) {
 			continue
 		}
 		announced = n
-		if err := gossip.Publish(s.node, gossip.HealthRecord, health.Share(s.spec(), s.health.View(), time.Now())); err != nil {
+		if err := healthRecord.Publish(s.node, health.Share(s.spec(), s.health.View(), time.Now())); err != nil {
 			s.log.Warn("failed to announce the health of real servers to the other directors", "error", err)
 		}
 		select { // collects further results
@@ -135,11 +134,13 @@ func hashServers(s *spec.Spec) (sum uint64) {
 	return sum
 }
 
+const healthRecord gossip.Record[health.Shared] = gossip.HealthKey
+
 // readRecords returns the results of the active directors among others. It only decodes those that differ from known.
 func (s *sharing) readRecords(inForce *spec.Spec, others map[string]gossip.Director,
 	known map[string]sharedRecord) map[string]sharedRecord {
 	out := make(map[string]sharedRecord)
-	for _, r := range s.node.Records(gossip.HealthRecord) {
+	for _, r := range healthRecord.Raw(s.node) {
 		if len(others[r.Node].Active) == 0 {
 			continue
 		}
@@ -147,8 +148,8 @@ func (s *sharing) readRecords(inForce *spec.Spec, others map[string]gossip.Direc
 			out[r.Node] = x
 			continue
 		}
-		var x health.Shared
-		if err := json.Unmarshal(r.Value, &x); err != nil {
+		x, err := healthRecord.Decode(s.node, &r)
+		if err != nil {
 			s.log.Warn("ignoring the invalid health state of another director", "director", r.Node, "error", err)
 			out[r.Node] = sharedRecord{version: r.Version}
 			continue

@@ -23,7 +23,6 @@ type Members struct {
 	events   events
 	memory   *roster.Memory // nil on a standalone director
 	reaper   *roster.Reaper
-	decoded  gossip.Decoded[gossip.Agent]
 	repaired repairs // used only by the goroutine that calls update
 
 	mu       sync.Mutex // guards what follows
@@ -116,12 +115,11 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 	if m.repaired == nil {
 		m.repaired = make(repairs)
 	}
-	records := m.node.Records(gossip.AgentRecord) // first, so that a member is never neither remembered nor current
+	records := gossip.AgentRecord.Raw(m.node) // first, so that a member is never neither remembered nor current
 	seen, current := make(map[string]bool), make(map[string]gossip.Agent)
-	for _, r := range gossip.AgentRecords(m.node, &m.decoded) {
+	for r, a := range gossip.Agents(m.node) {
 		seen[r.Node] = true
-		a, ok := m.decoded.Get(&r)
-		if r.State == cluster.Left || !ok || !a.IsMember() {
+		if r.State == cluster.Left || !a.IsMember() {
 			continue
 		}
 		for _, x := range m.repaired.unreported(r.Node, a.Repairs) {
@@ -130,7 +128,7 @@ func (m *Members) readyServers() (out []spec.Member, draining []string) {
 		if a.Draining {
 			draining = append(draining, r.Node)
 		}
-		current[r.Node], out = a, appendMemberships(out, spec.Member{Name: r.Node}, &a)
+		current[r.Node], out = *a, appendMemberships(out, spec.Member{Name: r.Node}, a)
 	}
 	m.repaired.keep(func(node string) bool { return seen[node] })
 	if m.memory != nil {

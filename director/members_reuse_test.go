@@ -20,7 +20,7 @@ func TestAddressIsReused(t *testing.T) {
 		m := &Members{node: d1}
 		join := func(name string) (leave func()) {
 			n, leave := gossiptest.Join(t, &net, name, cluster.RealServer, d1.Address().String())
-			if err := gossip.Publish(n, gossip.AgentRecord,
+			if err := gossip.AgentRecord.Publish(n,
 				gossip.Agent{Pool: "web", Address: netip.MustParseAddr("10.0.0.12"), Weight: 1}); err != nil {
 				t.Fatal(err)
 			}

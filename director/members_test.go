@@ -30,7 +30,7 @@ func TestReadyServers(t *testing.T) {
 		m := &Members{node: d1}
 		announce := func(n *cluster.Node, a any) {
 			t.Helper()
-			if err := gossip.Publish(n, gossip.AgentRecord, a); err != nil {
+			if err := gossip.Record[any](gossip.AgentRecord).Publish(n, a); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -111,7 +111,7 @@ func TestVIPOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var net clustertest.Network
 		d1, _ := gossiptest.Join(t, &net, "d1", cluster.Director)
-		if err := gossip.Publish(d1, gossip.DirectorRecord, gossip.Director{MACs: []string{"02:00:00:00:00:01", "02:00:00:00:00:02"}}); err != nil {
+		if err := gossip.DirectorRecord.Publish(d1, gossip.Director{MACs: []string{"02:00:00:00:00:01", "02:00:00:00:00:02"}}); err != nil {
 			t.Fatal(err)
 		}
 		v := &vips{node: d1}

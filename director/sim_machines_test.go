@@ -63,7 +63,7 @@ func (p *simPool) startMachine(host, name string) *machine {
 	p.must(err)
 	m := &machine{host: host, name: name, node: node,
 		agent: gossip.Agent{Pool: "web", Address: o.Address.Addr(), Weight: 1, VIPs: []gossip.AgentVIP{{Address: simVIP, Ready: true}}}}
-	p.must(gossip.Publish(node, gossip.AgentRecord, m.agent))
+	p.must(gossip.AgentRecord.Publish(node, m.agent))
 	p.serving.Store(m.agent.Address, true)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -85,7 +85,7 @@ func (p *simPool) join(host, name string) *machine {
 // leave stops an agent gracefully.
 func (p *simPool) leave(m *machine) {
 	m.agent.Draining = true
-	p.must(gossip.Publish(m.node, gossip.AgentRecord, m.agent))
+	p.must(gossip.AgentRecord.Publish(m.node, m.agent))
 	time.Sleep(100 * time.Millisecond)
 	p.shutDown(m.host)
 	p.vanish(m)

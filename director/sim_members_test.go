@@ -129,7 +129,7 @@ func (c *churn) expectNoLeftovers() {
 	time.Sleep(6 * time.Minute)
 	for _, name := range []string{"d1", "d2", "w1"} {
 		n := c.host(name).node
-		if members, records := n.Members(), n.Records(gossip.AgentRecord); len(members) != 3+len(c.live) || len(records) != len(c.live) {
+		if members, records := n.Members(), gossip.AgentRecord.Raw(n); len(members) != 3+len(c.live) || len(records) != len(c.live) {
 			c.t.Fatalf("%s has %d records of agents, and the members %+v", name, len(records), members)
 		}
 		if d := c.director(name); d != nil && (c.content(name) != poolSite || len(d.spec().Services[0].RealServers) != len(c.live)) {
@@ -199,7 +199,7 @@ func TestForgottenMemberReturns(t *testing.T) {
 func TestDeletedMemberStaysVoter(t *testing.T) {
 	simulate(t, func(w *world) {
 		p := newSimPool(w, "")
-		w.must(gossip.Publish(w.host("w1").node, gossip.AgentRecord, gossip.Agent{Pool: "web", Address: simAddress("w1").Addr()}))
+		w.must(gossip.AgentRecord.Publish(w.host("w1").node, gossip.Agent{Pool: "web", Address: simAddress("w1").Addr()}))
 		d := w.director("d2")
 		w.until(time.Minute, "w1 joins the pool", func() bool { return len(d.Members.all()) == 1 })
 		w.powerOff("w1")

@@ -87,7 +87,7 @@ func TestTwoClusters(t *testing.T) {
 		w.must(w.edit("d3", func(string) string { return site("green") + "# younger\n" }))
 		w.until(time.Second, "both hold the VIP", func() bool { return w.holder() == "" })
 		w.heal()
-		w.until(recovery, "d3 sees d2", func() bool { return len(w.director("d3").Node.Records(gossip.HoldingRecord)) == 3 })
+		w.until(recovery, "d3 sees d2", func() bool { return len(gossip.HoldingRecord.Raw(w.director("d3").Node)) == 3 })
 		w.until(350*time.Millisecond, "d3 gives the VIP up", func() bool { return w.holder() == "d2" })
 		w.configure("d1", next, "groups: [green],")
 		w.kill("d1")

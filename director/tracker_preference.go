@@ -94,7 +94,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 	if d.Settings.Standalone {
 		return
 	}
-	records, stopRecords := d.Node.WatchRecords(gossip.TrackersRecord, gossip.DirectorRecord)
+	records, stopRecords := d.Node.WatchRecords(gossip.TrackersRecord.Key(), gossip.DirectorRecord.Key())
 	defer stopRecords()
 	members, stopMembers := d.Node.WatchMembers()
 	defer stopMembers()
@@ -109,7 +109,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 		trackers, others := d.peers.Trackers(), d.peers.Others()
 		d.Eligibility.configured.SetProven(trackers)
 		own, trials := d.ownTrackers(), d.Eligibility.configured.TrialProblems(d.Settings.Name)
-		if err := errors.Join(gossip.Publish(d.Node, gossip.TrackersRecord, own), gossip.Report(d.Node, "trackers", trials...)); err != nil {
+		if err := errors.Join(gossip.TrackersRecord.Publish(d.Node, own), gossip.Report(d.Node, "trackers", trials...)); err != nil {
 			d.log.Warn("failed to publish the state of the trackers", "error", err)
 		}
 		var poll <-chan time.Time

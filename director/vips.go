@@ -28,7 +28,6 @@ type vips struct {
 	election    *lease.Keeper
 	watcher     *arp.Watcher // detects other hosts that claim the VIPs
 	reannouncer *reannouncer
-	directors   gossip.Decoded[gossip.Director]
 }
 
 // update passes the VIPs that this director holds to the watcher.
@@ -114,8 +113,8 @@ func (v *vips) concede(c arp.Conflict, group string) bool {
 
 // owner returns the name of the node with a hardware address, if it belongs to the cluster.
 func (v *vips) owner(mac string) string {
-	for _, r := range v.node.Records(gossip.DirectorRecord) {
-		if who, ok := v.directors.Get(&r); ok && slices.Contains(who.MACs, mac) {
+	for r, who := range gossip.DirectorRecord.All(v.node) {
+		if slices.Contains(who.MACs, mac) {
 			return fmt.Sprintf("%s (%s)", r.Node, mac)
 		}
 	}

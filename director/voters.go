@@ -2,7 +2,6 @@ package director
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -20,12 +19,8 @@ import (
 // wantedVoters returns the voters in the file of each live node, in the format of an [election.VoterList].
 func (d *Director) wantedVoters() map[string]string {
 	out := make(map[string]string)
-	for _, r := range d.Node.Records(gossip.VotersRecord) {
-		var v gossip.Voters
-		if r.State == cluster.Alive && json.Unmarshal(r.Value, &v) == nil {
-			slices.Sort(v.Wanted)
-			out[r.Node] = strings.Join(v.Wanted, ",")
-		}
+	for name, v := range gossip.VotersRecord.Alive(d.Node) {
+		out[name] = strings.Join(slices.Sorted(slices.Values(v.Wanted)), ",")
 	}
 	return out
 }

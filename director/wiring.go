@@ -101,8 +101,8 @@ func New(o Options) (*Director, error) {
 	d.buildAnycast(&o, left)
 	d.Roles.extendInherited() // before the controller attaches the fence
 
-	d.Node.HandleRequest(gossip.KindHandover, d.Roles.serveHandover)
-	d.Node.HandleRequest(gossip.KindDistribution, d.follower.ServeDistribution)
+	handoverCall.Serve(d.Node, d.Roles.serveHandover)
+	gossip.DistributionCall.Serve(d.Node, d.follower.ServeDistribution)
 	d.Node.HandleRequest(gossip.KindConnections, d.recall.Handler(d.Controller))
 	d.Node.HandleRequest(gossip.KindReach, d.reach.Serve)
 	d.Node.Handle(gossip.KindHeartbeat, d.heartbeats.receive)

@@ -186,6 +186,6 @@ func (h *hosts) announceVIP(ctx context.Context, keyFile string) error {
 		return err
 	}
 	go func() { _ = node.Run(ctx) }() // if it fails, no connection is spliced
-	return gossip.Publish(node, gossip.DirectorRecord, gossip.Director{Spec: gossip.Spec{Hash: "none"},
+	return gossip.DirectorRecord.Publish(node, gossip.Director{Spec: gossip.Spec{Hash: "none"},
 		Pools: map[string][]netip.Addr{"front": {netip.MustParseAddr(passthroughVIP)}}})
 }

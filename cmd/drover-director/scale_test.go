@@ -372,12 +372,12 @@ func leastKnown(nodes []*cluster.Node) int {
 
 // scaleAgent processes records like drover-realserver, but without a kernel: it reports each VIP as ready immediately.
 func scaleAgent(n *cluster.Node, i int, addr netip.Addr) {
-	records, stop := n.WatchRecords(gossip.DirectorRecord)
+	records, stop := n.WatchRecords(gossip.DirectorRecord.Key())
 	defer stop()
 	var known []netip.Addr
 	for range records {
 		var vips []netip.Addr
-		for _, r := range n.Records(gossip.DirectorRecord) {
+		for _, r := range gossip.DirectorRecord.Raw(n) {
 			var d api.Director
 			if json.Unmarshal(r.Value, &d) != nil {
 				continue
@@ -397,7 +397,7 @@ func scaleAgent(n *cluster.Node, i int, addr netip.Addr) {
 			a.VIPs = append(a.VIPs, api.AgentVIP{Address: v, Phase: "silent", Ready: true})
 		}
 		known = vips
-		if err := gossip.Publish(n, gossip.AgentRecord, a); err != nil {
+		if err := gossip.AgentRecord.Publish(n, a); err != nil {
 			panic(err)
 		}
 	}

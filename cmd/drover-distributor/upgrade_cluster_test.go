@@ -52,18 +52,18 @@ func TestUpgradeInCluster(t *testing.T) {
 	})
 	runtest.Start(t, d1.Run)
 	publish := func(key string, record any) {
-		if err := gossip.Publish(d1, key, record); err != nil {
+		if err := gossip.Record[any](key).Publish(d1, record); err != nil {
 			t.Fatal(err)
 		}
 	}
 	member := func(weight uint32) {
-		publish(gossip.AgentRecord, api.Agent{Pool: "app", Address: netip.MustParseAddr("127.0.0.1"), Weight: weight})
+		publish(gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: netip.MustParseAddr("127.0.0.1"), Weight: weight})
 		polltest.Until(t, fmt.Sprint("the member has weight ", weight), func() bool {
 			pools := x.status().Pools
 			return len(pools) == 1 && len(pools[0].Servers) == 1 && pools[0].Servers[0].Weight == int(weight)
 		})
 	}
-	publish(gossip.DirectorRecord, api.Director{Spec: api.Spec{Version: "1.1"}})
+	publish(gossip.DirectorRecord.Key(), api.Director{Spec: api.Spec{Version: "1.1"}})
 	filetest.Replace(t, x.file, fmt.Sprintf("distributor: {threads: 1, socket: %s, acme_storage: acme.json}\nhttp: {listen: \"\"}\n"+
 		"cluster: {name: l1, address: %s2, key_file: %s, voters: [{name: d1, address: %[2]s1}]}\n", x.socket, network, key))
 	old := x.start()

@@ -1,26 +1,23 @@
 package gossip
 
 import (
+	"iter"
 	"net/netip"
-	"slices"
 
 	"github.com/drover-lb/drover/cluster"
 )
 
-// AgentRecords returns the records of agents, without those of former nodes whose address another node has taken over, as in autoscaling.
+// Agents yields the records of agents, without those of former nodes whose address another node has taken over, as in autoscaling.
 // A node that is not alive loses its address to a live node, and to one that has started later, even after that one is gone too.
-func AgentRecords(n *cluster.Node, decoded *Decoded[Agent]) []cluster.Record {
+func Agents(n *cluster.Node) iter.Seq2[*cluster.Record, *Agent] {
 	type owner struct {
 		name  string
 		alive bool
 		start uint64
 	}
-	records := n.Records(AgentRecord)
-	owners := make(map[netip.Addr]owner, len(records))
-	for i := range records {
-		r := &records[i]
-		a, ok := decoded.Get(r)
-		if !ok || !a.Address.IsValid() {
+	records, owners := AgentRecord.All(n), make(map[netip.Addr]owner)
+	for r, a := range records {
+		if !a.Address.IsValid() {
 			continue
 		}
 		x := owner{r.Node, r.State == cluster.Alive, r.Version.Epoch}
@@ -28,9 +25,12 @@ func AgentRecords(n *cluster.Node, decoded *Decoded[Agent]) []cluster.Record {
 			owners[a.Address] = x
 		}
 	}
-	return slices.DeleteFunc(records, func(r cluster.Record) bool {
-		a, _ := decoded.Get(&r)
-		o, taken := owners[a.Address]
-		return taken && r.State != cluster.Alive && o.name != r.Node
-	})
+	return func(yield func(*cluster.Record, *Agent) bool) {
+		for r, a := range records {
+			o, taken := owners[a.Address]
+			if replaced := taken && r.State != cluster.Alive && o.name != r.Node; !replaced && !yield(r, a) {
+				return
+			}
+		}
+	}
 }

@@ -1,11 +1,5 @@
 package gossip
 
-// Keys of the records in which directors describe the files that each of them keeps.
-const (
-	DigestsRecord = "digests" // JSON of Digests
-	AccessRecord  = "access"  // JSON of a list of access.Problem
-)
-
 // Digests describes what must be equal on all directors, by subject. A director is compared only in the subjects that it lists, so one of
 // an earlier version is not compared in those that it does not know.
 type Digests map[string]Digest

@@ -2,12 +2,6 @@ package gossip
 
 import "net/netip"
 
-// KindSplice is for datagrams between the agents of a distributor and of its servers, with messages of package directreturn.
-const KindSplice byte = 40
-
-// DirectReturnRecord is the JSON of [DirectReturn]. Only agents that a distributor needs publish it.
-const DirectReturnRecord = "direct-return"
-
 // DirectReturn describes an agent's part in direct return.
 type DirectReturn struct {
 	Addresses  []netip.Addr `json:"addresses"`            // of its host

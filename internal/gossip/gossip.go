@@ -3,7 +3,6 @@ package gossip
 import (
 	"crypto/rand"
 	"encoding/binary"
-	"encoding/json"
 	"log/slog"
 	"slices"
 	"time"
@@ -16,60 +15,6 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/version"
 )
-
-// Kinds of messages and requests.
-const (
-	KindLease     byte = 1 // datagrams of package election
-	KindReplica   byte = 2 // requests of package replica
-	KindHandover  byte = 3 // requests for another active director, JSON
-	KindChange    byte = 4 // requests for a change of the specification, JSON
-	KindTable     byte = 5 // requests for the kernel's table of a director, JSON
-	KindHeartbeat byte = 6 // heartbeats of agents, JSON
-	KindRecall    byte = 7 // requests for the connections of a real server, JSON
-	KindTickets   byte = 8 // requests of package keyshare
-
-	KindDistribution byte = 9  // requests of distributors for their configuration, JSON
-	KindCertificates byte = 10 // requests among distributors, JSON of CertificatesRequest
-
-	KindSourceReplica byte = 11 // requests of package replica for a source, after its name and a newline
-	KindSourceChange  byte = 12 // like KindChange, for a source: releases without sources would take it for the specification
-
-	KindConnections byte = 13 // requests for the connections in the kernel of a director, JSON of TableRequest
-	KindReach       byte = 14 // requests that a director try real servers now, without a payload; the response is JSON of Reach
-
-	KindDrain   byte = 21 // like KindChange, for a drain without content: earlier releases would take it for an empty specification
-	KindDoctor  byte = 22 // requests of directors for the findings of drover doctor on a host, without a payload
-	KindClients byte = 23 // requests of directors that verify a change, JSON of outcome.Query
-)
-
-// Keys of records.
-const (
-	DirectorRecord = "director"       // JSON of Director
-	AgentRecord    = "agent"          // JSON of Agent
-	HealthRecord   = "health"         // JSON of health.Shared
-	TicketsRecord  = "tickets"        // of directors, JSON of TicketKeys
-	ServerRecord   = "tickets-server" // of members of pools, JSON of TicketServer
-
-	DistributorRecord  = "distributor"  // JSON of Distributing
-	KeysRecord         = "spec-keys"    // of distributors, JSON of the list of keys that they support, as in Director
-	CertificatesRecord = "certificates" // of distributors, JSON of Certificates
-	RestartRecord      = "restart"      // of voters, JSON of Restart
-	SilentRecord       = "silent"       // of voters, true while they grant nothing after a start
-	VotersRecord       = "voters"       // of directors and voters, JSON of Voters
-	RememberedRecord   = "remembered"   // of directors, JSON of the names of the members that they only know from their disks
-)
-
-// Publish publishes v as JSON in the record with that key. It shortens a [Director] that is too large.
-func Publish(n *cluster.Node, key string, v any) error {
-	b, err := json.Marshal(v)
-	if d, ok := v.(*Director); ok && len(b) > cluster.MaxValue {
-		b, err = json.Marshal(d.Fit())
-	}
-	if err != nil {
-		return err
-	}
-	return n.Publish(key, b)
-}
 
 // NewNode creates the cluster node of a daemon. It does not use the network before it runs.
 func NewNode(o *settings.Options, role cluster.Role, log *slog.Logger, reg prometheus.Registerer) (*cluster.Node, error) {
@@ -162,7 +107,7 @@ func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch ui
 		}
 	}
 	opts.Silent = func(silent bool) {
-		if err := Publish(node, SilentRecord, silent); err != nil {
+		if err := SilentRecord.Publish(node, silent); err != nil {
 			log.Warn("failed to announce whether this node votes", "error", err)
 		}
 	}

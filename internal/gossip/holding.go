@@ -6,9 +6,6 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 )
 
-// HoldingRecord is the key of the record in which a director announces a [Holding].
-const HoldingRecord = "holding"
-
 // Holding describes the VIPs that are on a director's host. Directors also read it from those of other clusters.
 type Holding struct {
 	Cluster election.ClusterID `json:"cluster,omitzero"`

@@ -2,9 +2,6 @@ package gossip
 
 import "net/netip"
 
-// KindPreview is the kind of a [Preview], JSON. Distributors and agents of earlier releases reject it.
-const KindPreview byte = 20
-
 // Preview asks a distributor or an agent whether it would accept a change of the specification.
 type Preview struct {
 	Present Share `json:"present"`

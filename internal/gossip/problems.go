@@ -33,19 +33,19 @@ type Reported struct {
 	Problem
 }
 
-// ProblemsRecord returns the key of the records with the problems of a topic.
-func ProblemsRecord(topic string) string { return problemsPrefix + topic }
+// ProblemsRecord returns the record with the problems of a topic.
+func ProblemsRecord(topic string) Record[[]Problem] { return Record[[]Problem](problemsPrefix + topic) }
 
 // Report replaces the problems that a node reports under a topic; none ends them. Each topic must have one caller. Report does not block,
 // and sends nothing if the problems are unchanged. It keeps the [maxProblems] most severe ones, and sets Since where it is zero.
 func Report(n *cluster.Node, topic string, problems ...Problem) error {
-	key := ProblemsRecord(topic)
+	record := ProblemsRecord(topic)
 	if len(problems) == 0 {
-		n.Unpublish(key)
+		record.Unpublish(n)
 		return nil
 	}
 	var before []Problem
-	for _, r := range n.Records(key) {
+	for _, r := range record.Raw(n) {
 		if r.Node == n.Name() {
 			before = decodeProblems(&r)
 		}
@@ -65,7 +65,7 @@ func Report(n *cluster.Node, topic string, problems ...Problem) error {
 			p.Since = before[j].Since
 		}
 	}
-	return Publish(n, key, list)
+	return record.Publish(n, list)
 }
 
 func clip(text string) string {

@@ -11,12 +11,6 @@ import (
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
-// Keys of the records from which directors predict the next election.
-const (
-	QuorumRecord   = "quorum"   // of directors, JSON of Quorum
-	GatewaysRecord = "gateways" // of voters, JSON of Gateways
-)
-
 // Quorum describes the votes that a director can get.
 type Quorum struct {
 	Missing  map[string]string `json:"missing,omitempty"`  // voters that could not vote for it, with reasons
@@ -42,7 +36,7 @@ func AnnounceGateways(ctx context.Context, n *cluster.Node, o *settings.Options,
 				out[v.Name] = hop
 			}
 		}
-		if err := Publish(n, GatewaysRecord, out); err != nil {
+		if err := GatewaysRecord.Publish(n, out); err != nil {
 			log.Warn("failed to announce the routes to the voters", "error", err)
 		}
 	}

@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -43,7 +42,7 @@ func AwaitRestart(ctx context.Context, n *cluster.Node, voters []string) (Restar
 	if !ok || !slices.Contains(voters, n.Name()) {
 		return RestartTurn{}, nil
 	}
-	if err := Publish(n, RestartRecord, Restart{Start: self.Start}); err != nil {
+	if err := RestartRecord.Publish(n, Restart{Start: self.Start}); err != nil {
 		return RestartTurn{}, err
 	}
 	end := time.Now().Add(restartPoll - restartRefusals*restartSpread)
@@ -53,34 +52,33 @@ func AwaitRestart(ctx context.Context, n *cluster.Node, voters []string) (Restar
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return RestartTurn{}, errors.Join(context.Cause(ctx), Publish(n, RestartRecord, Restart{}))
+			return RestartTurn{}, errors.Join(context.Cause(ctx), RestartRecord.Publish(n, Restart{}))
 		}
 		switch before, refusal := restartsBefore(n, voters), restartRefusal(n); {
 		case len(before) > 0:
 			refusals = 0
 			if time.Now().After(end) {
-				return RestartTurn{WaitsFor: before}, Publish(n, RestartRecord, Restart{})
+				return RestartTurn{WaitsFor: before}, RestartRecord.Publish(n, Restart{})
 			}
 		case refusal != "":
 			refusals++
 			if refusals == restartRefusals {
-				return RestartTurn{Refusal: refusal}, Publish(n, RestartRecord, Restart{})
+				return RestartTurn{Refusal: refusal}, RestartRecord.Publish(n, Restart{})
 			}
 		default:
-			time.AfterFunc(restartWithin, func() { _ = Publish(n, RestartRecord, Restart{}) }) // in case this process is still running then
-			return RestartTurn{}, Publish(n, RestartRecord, Restart{Start: self.Start, Begun: true})
+			time.AfterFunc(restartWithin, func() { _ = RestartRecord.Publish(n, Restart{}) }) // in case this process is still running then
+			return RestartTurn{}, RestartRecord.Publish(n, Restart{Start: self.Start, Begun: true})
 		}
 	}
 }
 
 // restartRefusal returns why an active director needs this voter; "" if none does.
 func restartRefusal(n *cluster.Node) string {
-	for _, r := range n.Records(QuorumRecord) {
-		var q Quorum
-		if r.State != cluster.Alive || json.Unmarshal(r.Value, &q) != nil || !slices.Contains(q.Needs, n.Name()) {
+	for director, q := range QuorumRecord.Alive(n) {
+		if !slices.Contains(q.Needs, n.Name()) {
 			continue
 		}
-		if len(q.Missing) == 0 && r.Node == n.Name() {
+		if len(q.Missing) == 0 && director == n.Name() {
 			return "no other director would get a lease during its restart: fix the cause that drover status reports, or use --force"
 		}
 		var causes []string
@@ -90,8 +88,8 @@ func restartRefusal(n *cluster.Node) string {
 		slices.Sort(causes)
 		text := fmt.Sprintf("without its vote, no director would have a majority for the lease (%s): restore those voters first",
 			strings.Join(causes, "; "))
-		if r.Node != n.Name() {
-			text += ", run drover promote --alone --for 10m on " + r.Node
+		if director != n.Name() {
+			text += ", run drover promote --alone --for 10m on " + director
 		}
 		return text + ", or use --force"
 	}
@@ -100,15 +98,14 @@ func restartRefusal(n *cluster.Node) string {
 
 // restartsBefore returns the voters that are restarting, do not vote again yet, or will restart before this one.
 func restartsBefore(n *cluster.Node, voters []string) (out []string) {
-	for _, r := range n.Records(SilentRecord) {
-		if r.State == cluster.Alive && string(r.Value) == "true" {
-			out = append(out, r.Node)
+	for name, silent := range SilentRecord.Alive(n) {
+		if silent {
+			out = append(out, name)
 		}
 	}
-	for _, r := range n.Records(RestartRecord) {
-		var x Restart
+	for r, x := range RestartRecord.All(n) {
 		m, ok := n.Member(r.Node)
-		if !ok || json.Unmarshal(r.Value, &x) != nil || x.Start != m.Start {
+		if !ok || x.Start != m.Start {
 			continue // no restart pending, or already restarted
 		}
 		waits := !x.Begun && m.State == cluster.Alive && r.Node < n.Name()

@@ -2,9 +2,6 @@ package gossip
 
 import "slices"
 
-// TrackersRecord is the key of the record in which a director publishes [Trackers], as JSON.
-const TrackersRecord = "trackers"
-
 // Trackers has the state of the trackers in a director's file.
 type Trackers struct {
 	Priority uint8     `json:"priority"` // of the director; breaks ties between directors that could take over

@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"encoding/json"
 	"log/slog"
 	"slices"
 
@@ -31,7 +30,7 @@ func (v *Voters) Newest() []string {
 
 // PublishVoters announces the voters of a node; see [Voters].
 func PublishVoters(n *cluster.Node, o *settings.Options, m lease.Membership, next []string) error {
-	return Publish(n, VotersRecord, Voters{Wanted: o.Names(), Next: next, InForce: m.Voters(), Cluster: m.Identity.Cluster()})
+	return VotersRecord.Publish(n, Voters{Wanted: o.Names(), Next: next, InForce: m.Voters(), Cluster: m.Identity.Cluster()})
 }
 
 // Directors returns the directors of a cluster for a node that is none of them. named are those in its file. Those that they know as
@@ -40,16 +39,15 @@ func PublishVoters(n *cluster.Node, o *settings.Options, m lease.Membership, nex
 func Directors(n *cluster.Node, named []string) []string {
 	out := slices.Clone(named)
 	if len(named) == 0 {
-		for _, r := range n.Records(DirectorRecord) {
+		for _, r := range DirectorRecord.Raw(n) {
 			if m, ok := n.Member(r.Node); ok && m.Role == cluster.Director {
 				out = append(out, m.Name)
 			}
 		}
 		return out
 	}
-	for _, r := range n.Records(VotersRecord) {
-		var v Voters
-		if !slices.Contains(named, r.Node) || json.Unmarshal(r.Value, &v) != nil {
+	for r, v := range VotersRecord.All(n) {
+		if !slices.Contains(named, r.Node) {
 			continue
 		}
 		for _, name := range slices.Concat(v.InForce, v.Newest()) {

@@ -25,6 +25,7 @@ var mechanisms = []struct {
 	{`\.Sync\(\)|\.Fsync\(`, "internal/host/atomicfile", []string{"cmd/drover/token.go", "lab/uml"}},
 	{`%s,? and %d more|"%d more"`, "internal/plaintext", nil},
 	{`\b(gossip|admin|api|problem)\.Problem\{[{\s]*\w+:|return Problem\(d\)`, "internal/problem", nil},
+	{`Unmarshal\((r|record)\.Value|gossip\.Decoded\[`, "internal/gossip", nil},
 }
 
 func TestMechanismsExistOnce(t *testing.T) {

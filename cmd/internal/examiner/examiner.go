@@ -57,15 +57,14 @@ func handler(isDirector func(name string) bool) cluster.RequestFunc {
 func Request(ctx context.Context, node *cluster.Node, name string) (*api.Examination, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	b, err := node.Request(ctx, name, gossip.KindDoctor, nil)
+	out, err := gossip.Call[[]byte, api.Examination](gossip.KindDoctor).Ask(ctx, node, name, nil)
 	if errors.Is(err, cluster.ErrUnknownMember) {
 		return nil, admin.Refuse(http.StatusNotFound, "the cluster has no node %.100q (drover members lists them)", name)
 	}
-	out := new(api.Examination)
-	if err := cmp.Or(err, json.Unmarshal(b, out)); err != nil {
+	if err != nil {
 		return nil, admin.Refuse(http.StatusServiceUnavailable, "%s", plaintext.Cause(err))
 	}
-	return out, nil
+	return &out, nil
 }
 
 // findCommand returns the path of the drover that is installed with this daemon.

@@ -56,6 +56,9 @@ func (s *Sequencer) submit(ctx context.Context, q request) (*admin.Changed, erro
 	}
 }
 
+// forwardCall has the JSON of an [admin.Changed] or of a [refusal] as its response.
+type forwardCall = gossip.Call[request, []byte]
+
 // attempt passes a change to the active director once. again means that it was not made, and that another director may make it.
 func (s *Sequencer) attempt(ctx context.Context, q request) (out *admin.Changed, again bool, err error) {
 	leader, epoch, err := s.o.Leader(ctx, true)
@@ -66,10 +69,6 @@ func (s *Sequencer) attempt(ctx context.Context, q request) (out *admin.Changed,
 		out, err = s.order(ctx, epoch, q)
 		return out, false, err
 	}
-	b, err := json.Marshal(q)
-	if err != nil {
-		return nil, false, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
 	kind := gossip.KindChange
@@ -79,7 +78,7 @@ func (s *Sequencer) attempt(ctx context.Context, q request) (out *admin.Changed,
 	case q.Drain != nil:
 		kind = gossip.KindDrain
 	}
-	answer, err := s.o.Node.Request(ctx, leader, kind, b)
+	answer, err := forwardCall(kind).Ask(ctx, s.o.Node, leader, q)
 	var remote *cluster.RemoteError
 	switch {
 	case err == nil:
@@ -133,12 +132,8 @@ func decodeForwarded(answer []byte) (_ *admin.Changed, again bool, _ error) {
 }
 
 // serveForwarded processes a change that another director has forwarded. It returns an error only if it has not started on the change.
-func (s *Sequencer) serveForwarded(ctx context.Context, from string, payload []byte) ([]byte, error) {
+func (s *Sequencer) serveForwarded(ctx context.Context, from string, q request) ([]byte, error) {
 	if err := s.o.Peers.AwaitAdmission(ctx, from); err != nil {
-		return nil, err
-	}
-	var q request
-	if err := json.Unmarshal(payload, &q); err != nil {
 		return nil, err
 	}
 	q.From = from

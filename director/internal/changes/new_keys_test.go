@@ -62,14 +62,14 @@ func TestNewKeysNeedAllDirectors(t *testing.T) {
 		const slow = old + "listeners: [{address: 10.0.0.9, port: 80}]\nroutes: [{pool: a}]\n" +
 			"pools: [{name: a, port: 80, slow_start: 30s, real_servers: [10.0.0.1]}]\n"
 		check := func(content string) error { return s.rejectNewKeys(&request{}, &draft{content: []byte(content)}) }
-		if err := gossip.Publish(d.Node, gossip.DistributorRecord, gossip.Distributing{}); err != nil {
+		if err := gossip.DistributorRecord.Publish(d.Node, gossip.Distributing{}); err != nil {
 			t.Fatal(err)
 		}
 		err = check(slow)
 		if !strings.Contains(fmt.Sprint(err), "slow_start is not supported by the version on d1") || check(old+sources) != nil {
 			t.Errorf("with an older distributor: %v; for a key of directors: %v", err, check(old+sources))
 		}
-		if err := errors.Join(gossip.Publish(d.Node, gossip.KeysRecord, speckeys.All()), check(slow)); err != nil {
+		if err := errors.Join(gossip.KeysRecord.Publish(d.Node, speckeys.All()), check(slow)); err != nil {
 			t.Errorf("with a current distributor: %v", err)
 		}
 	})

@@ -2,7 +2,6 @@ package changes
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -37,9 +36,8 @@ func (s *Sequencer) site() *impact.Site {
 // unavailable returns the real servers to which a live distributor sends no requests, as "POOL/SERVER".
 func (s *Sequencer) unavailable() map[string]bool {
 	out := make(map[string]bool)
-	for _, record := range s.o.Node.Records(gossip.DistributorRecord) {
-		var d gossip.Distributing
-		if record.State == cluster.Alive && json.Unmarshal(record.Value, &d) == nil && d.Version != "" {
+	for _, d := range gossip.DistributorRecord.Alive(s.o.Node) {
+		if d.Version != "" {
 			for name := range d.Out {
 				out[name] = true
 			}

@@ -54,10 +54,10 @@ type Sequencer struct {
 // New returns the sequencer of a store, and registers it for forwarded changes. The node must not run yet.
 func New(st *store.Store, o Options) *Sequencer {
 	s := &Sequencer{o: o, store: st, turn: make(chan struct{}, 1)}
-	o.Node.HandleRequest(gossip.KindDrain, s.serveForwarded)
+	forwardCall(gossip.KindDrain).Serve(o.Node, s.serveForwarded)
 	if st.Editable() {
-		o.Node.HandleRequest(gossip.KindChange, s.serveForwarded)
-		o.Node.HandleRequest(gossip.KindSourceChange, s.serveForwarded)
+		forwardCall(gossip.KindChange).Serve(o.Node, s.serveForwarded)
+		forwardCall(gossip.KindSourceChange).Serve(o.Node, s.serveForwarded)
 	}
 	return s
 }

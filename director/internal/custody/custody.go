@@ -56,7 +56,6 @@ type Custody struct {
 	current atomic.Pointer[Ruling]         // the last result of Evaluate
 	applied atomic.Pointer[Ruling]         // the one that the controller has
 	holding atomic.Pointer[gossip.Holding] // as announced last
-	others  gossip.Decoded[gossip.Holding] // the announcements of other directors
 
 	evaluating sync.Mutex // guards placements
 	placements placements
@@ -222,12 +221,12 @@ func (c *Custody) announcements() (holdings map[string]*gossip.Holding, applied 
 		applied[r.Node], current[r.Node] = store.VersionOf(x.Spec.Version), x.Keys != nil // earlier releases apply what they announce
 	}
 	lifetime := c.o.Store.Own().Director.VIPLifetime
-	for _, r := range c.o.Node.Records(gossip.HoldingRecord) {
+	for _, r := range gossip.HoldingRecord.Raw(c.o.Node) {
 		if r.Node == c.o.Settings.Name {
 			continue
 		}
-		h, ok := c.others.Get(&r)
-		if !ok {
+		h, err := gossip.HoldingRecord.Decode(c.o.Node, &r)
+		if err != nil {
 			continue
 		}
 		if current[r.Node] {
@@ -241,7 +240,6 @@ func (c *Custody) announcements() (holdings map[string]*gossip.Holding, applied 
 			holdings[r.Node] = &h
 		}
 	}
-	c.others.Keep(func(name string) bool { return holdings[name] != nil })
 	maps.DeleteFunc(applied, func(name string, _ replica.Version) bool { return current[name] })
 	return holdings, applied
 }

@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -33,9 +32,8 @@ func (p *Peers) Membership() *Membership {
 	}
 	named := slices.Concat(m.inForce, p.o.Names(), p.newestVoters(), []string{p.o.Name})
 	var others []string // nodes of other clusters
-	for _, r := range p.node.Records(gossip.VotersRecord) {
-		var v gossip.Voters
-		if r.Node == p.o.Name || json.Unmarshal(r.Value, &v) != nil {
+	for r, v := range gossip.VotersRecord.All(p.node) {
+		if r.Node == p.o.Name {
 			continue
 		}
 		alive := r.State == cluster.Alive
@@ -77,7 +75,7 @@ func (p *Peers) mayBeDirector(m *Membership, name string) bool {
 		return slices.Contains(p.o.Directors(), name)
 	}
 	if seen { // only its records are known
-		return slices.ContainsFunc(p.node.Records(gossip.DirectorRecord), func(r cluster.Record) bool { return r.Node == name })
+		return slices.ContainsFunc(gossip.DirectorRecord.Raw(p.node), func(r cluster.Record) bool { return r.Node == name })
 	}
 	return inForce // it may have the only copy of a change
 }

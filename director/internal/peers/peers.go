@@ -3,7 +3,6 @@ package peers
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,8 +22,6 @@ import (
 type Peers struct {
 	node *cluster.Node
 	o    *settings.Options
-
-	decoded gossip.Decoded[gossip.Director]
 
 	election   *lease.Keeper            // nil before SetElection
 	nextVoters atomic.Pointer[[]string] // the voters in this director's file, if a reload has changed them
@@ -98,7 +95,7 @@ func (p *Peers) Admit(from string) error {
 // AwaitAdmission rejects a request about the specification unless it comes from a director of this cluster. It waits briefly, because the
 // first request of a director can overtake its announcements.
 func (p *Peers) AwaitAdmission(ctx context.Context, from string) error {
-	records, stop := p.node.WatchRecords(gossip.DirectorRecord, gossip.VotersRecord)
+	records, stop := p.node.WatchRecords(gossip.DirectorRecord.Key(), gossip.VotersRecord.Key())
 	defer stop()
 	timeout := time.After(time.Second)
 	for {
@@ -140,15 +137,11 @@ func (p *Peers) SameCluster(name string) error {
 	return fmt.Errorf("%s has not announced itself as a director of this cluster yet", name)
 }
 
-// Decode returns the announcement in a director's record. As in all announcements of this package, its maps, slices and pointers are
-// shared, and must not be modified.
-func (p *Peers) Decode(r *cluster.Record) (gossip.Director, bool) { return p.decoded.Get(r) }
-
 // Announcements yields the last announcement of each director, including this one and those that are no longer alive.
 func (p *Peers) Announcements(yield func(*cluster.Record, *gossip.Director) bool) {
 	directors := p.Membership().Directors
-	for _, r := range p.node.Records(gossip.DirectorRecord) {
-		if d, ok := p.Decode(&r); ok && slices.Contains(directors, r.Node) && !yield(&r, &d) {
+	for r, d := range gossip.DirectorRecord.All(p.node) {
+		if slices.Contains(directors, r.Node) && !yield(r, d) {
 			return
 		}
 	}
@@ -257,12 +250,9 @@ func (p *Peers) SourceHolders() map[string]gossip.Director {
 		return out
 	}
 	id := p.election.Membership().Identity.ID
-	for _, r := range p.node.Records(gossip.DirectorRecord) {
-		if _, known := out[r.Node]; known || r.Node == p.o.Name || r.State != cluster.Alive {
-			continue
-		}
-		if d, ok := p.Decode(&r); ok && d.Cluster != 0 && d.Cluster == id {
-			out[r.Node] = d
+	for name, d := range gossip.DirectorRecord.Alive(p.node) {
+		if name != p.o.Name && d.Cluster != 0 && d.Cluster == id {
+			out[name] = d
 		}
 	}
 	return out
@@ -271,15 +261,14 @@ func (p *Peers) SourceHolders() map[string]gossip.Director {
 // OlderDistributors returns the keys that the live distributors of other versions support, by name.
 func (p *Peers) OlderDistributors() map[string][]string {
 	out := make(map[string][]string)
-	for _, r := range p.node.Records(gossip.DistributorRecord) {
+	for _, r := range gossip.DistributorRecord.Raw(p.node) {
 		if r.State == cluster.Alive {
 			out[r.Node] = nil
 		}
 	}
-	for _, r := range p.node.Records(gossip.KeysRecord) {
-		var keys []string
-		if _, alive := out[r.Node]; alive && json.Unmarshal(r.Value, &keys) == nil {
-			out[r.Node] = keys
+	for name, keys := range gossip.KeysRecord.Alive(p.node) {
+		if _, distributes := out[name]; distributes {
+			out[name] = keys
 		}
 	}
 	current := speckeys.All()
@@ -289,14 +278,8 @@ func (p *Peers) OlderDistributors() map[string][]string {
 
 // Trackers returns the trackers that the other live directors have published, by director.
 func (p *Peers) Trackers() map[string]gossip.Trackers {
-	out := make(map[string]gossip.Trackers)
-	directors := p.All()
-	for _, r := range p.node.Records(gossip.TrackersRecord) {
-		var t gossip.Trackers
-		if r.State == cluster.Alive && slices.Contains(directors, r.Node) && json.Unmarshal(r.Value, &t) == nil {
-			out[r.Node] = t
-		}
-	}
+	out, directors := maps.Collect(gossip.TrackersRecord.Alive(p.node)), p.All()
+	maps.DeleteFunc(out, func(name string, _ gossip.Trackers) bool { return !slices.Contains(directors, name) })
 	return out
 }
 

@@ -35,8 +35,6 @@ type Options struct {
 // Watcher announces and evaluates the votes of a cluster.
 type Watcher struct {
 	o        Options
-	quorums  gossip.Decoded[gossip.Quorum]
-	gateways gossip.Decoded[gossip.Gateways]
 	onsets   problem.Onsets
 	problems atomic.Pointer[[]problem.Problem]
 }
@@ -62,7 +60,7 @@ func (w *Watcher) Run(ctx context.Context) {
 				groups = append(groups, st)
 			}
 		}
-		if err := gossip.Publish(w.o.Node, gossip.QuorumRecord, w.announcement(groups)); err != nil {
+		if err := gossip.QuorumRecord.Publish(w.o.Node, w.announcement(groups)); err != nil {
 			w.o.Log.Warn("failed to announce the votes of this director", "error", err)
 		}
 		w.problems.Store(new(w.evaluate(groups, time.Now())))
@@ -130,8 +128,8 @@ func needs(st *election.Status, voter string, missing map[string]string) bool {
 
 // newForecast returns a forecast with the announcements of all nodes. The caller sets the fields that depend on the group.
 func (w *Watcher) newForecast() *forecast {
-	return &forecast{alive: w.alive, quorums: recordsOf(w.o.Node, gossip.QuorumRecord, &w.quorums),
-		gateways:  recordsOf(w.o.Node, gossip.GatewaysRecord, &w.gateways),
+	return &forecast{alive: w.alive, quorums: maps.Collect(gossip.QuorumRecord.Alive(w.o.Node)),
+		gateways:  maps.Collect(gossip.GatewaysRecord.Alive(w.o.Node)),
 		directors: slices.DeleteFunc(slices.Clone(w.o.Directors()), func(name string) bool { return !w.alive(name) })}
 }
 
@@ -160,16 +158,4 @@ func (w *Watcher) evaluate(groups []election.Status, now time.Time) (out []probl
 	}
 	w.onsets.Mark(out, now)
 	return slices.DeleteFunc(out, func(p problem.Problem) bool { return now.Sub(p.Since) < p.Kind().Grace })
-}
-
-// recordsOf returns a record of each live node.
-func recordsOf[T any](n *cluster.Node, key string, cache *gossip.Decoded[T]) map[string]T {
-	out := make(map[string]T)
-	for _, r := range n.Records(key) {
-		if value, ok := cache.Get(&r); ok && r.State == cluster.Alive {
-			out[r.Node] = value
-		}
-	}
-	cache.Keep(func(name string) bool { _, ok := out[name]; return ok })
-	return out
 }

@@ -239,7 +239,7 @@ func (r *Recall) setAnswered(movedAt time.Time) {
 
 // followDirectors detects moves in the announcements of the directors, until ctx ends.
 func (r *Recall) followDirectors(ctx context.Context) {
-	records, stop := r.o.Node.WatchRecords(gossip.DirectorRecord)
+	records, stop := r.o.Node.WatchRecords(gossip.DirectorRecord.Key())
 	defer stop()
 	releases, routes := make(map[string]uint64), ""
 	for {

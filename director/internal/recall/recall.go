@@ -48,7 +48,6 @@ type Options struct {
 type Recall struct {
 	o       Options
 	started time.Time
-	agents  gossip.Decoded[gossip.Agent]
 	fetched atomic.Bool // see Fetched
 	moving  atomic.Bool // the reconciliation after a move is in progress
 	streams stream.Server

@@ -138,7 +138,7 @@ func (d *director) take() []conntable.Evidence {
 
 func (d *director) announce(a gossip.Director) {
 	a.Releases = d.Releases()
-	if err := gossip.Publish(d.node, gossip.DirectorRecord, a); err != nil {
+	if err := gossip.DirectorRecord.Publish(d.node, a); err != nil {
 		d.t.Fatal(err)
 	}
 }
@@ -155,7 +155,7 @@ func (s *site) director(name string) *director {
 		State: "ESTABLISHED", Last: time.Now()}}
 	directors := func() map[string]gossip.Director {
 		out := make(map[string]gossip.Director)
-		for _, r := range d.node.Records(gossip.DirectorRecord) {
+		for _, r := range gossip.DirectorRecord.Raw(d.node) {
 			var a gossip.Director
 			if r.State == cluster.Alive && json.Unmarshal(r.Value, &a) == nil {
 				out[r.Node] = a
@@ -192,7 +192,7 @@ func (s *site) agent(name, address string, respond func(context.Context) (gossip
 		})
 	}, s.seeds...)
 	a := gossip.Agent{Address: netip.MustParseAddr(address), VIPs: []gossip.AgentVIP{{Address: vip.Addr()}}}
-	if err := gossip.Publish(n, gossip.AgentRecord, a); err != nil {
+	if err := gossip.AgentRecord.Publish(n, a); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -469,7 +469,7 @@ func TestCountsDiffer(t *testing.T) {
 func TestEarlierVersion(t *testing.T) {
 	simulate(t, func(s *site) {
 		d1, d2 := s.director("d1"), s.director("d2")
-		if err := gossip.Publish(d2.node, gossip.DirectorRecord, gossip.Director{}); err != nil {
+		if err := gossip.DirectorRecord.Publish(d2.node, gossip.Director{}); err != nil {
 			s.t.Fatal(err)
 		}
 		time.Sleep(settles)

@@ -2,7 +2,6 @@ package recall
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"net/netip"
 	"slices"
@@ -50,15 +49,11 @@ func (r *Recall) mayLackAgents() bool {
 
 // knownAgents returns the agents of some real servers, or with nil of all, including those that have failed or left.
 func (r *Recall) knownAgents(servers map[netip.Addr]bool) (out []node) {
-	known := make(map[string]bool)
-	for _, x := range r.o.Node.Records(gossip.AgentRecord) {
-		known[x.Node] = true
-		a, ok := r.agents.Get(&x)
-		if ok && len(a.VIPs) > 0 && (servers == nil || servers[a.Address] || servers[a.SecondAddress]) {
-			out = append(out, node{name: x.Node, agent: &a, absent: x.State != cluster.Alive})
+	for x, a := range gossip.AgentRecord.All(r.o.Node) {
+		if len(a.VIPs) > 0 && (servers == nil || servers[a.Address] || servers[a.SecondAddress]) {
+			out = append(out, node{name: x.Node, agent: a, absent: x.State != cluster.Alive})
 		}
 	}
-	r.agents.Keep(func(name string) bool { return known[name] })
 	return out
 }
 
@@ -74,13 +69,9 @@ func (r *Recall) directorNodes(directors map[string]gossip.Director) (out []node
 
 // request sends a request in JSON.
 func (r *Recall) request(ctx context.Context, to string, kind byte, request any) ([]byte, error) {
-	b, err := json.Marshal(request)
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, stream.RequestTimeout)
 	defer cancel()
-	return r.o.Node.Request(ctx, to, kind, b)
+	return gossip.Call[any, []byte](kind).Ask(ctx, r.o.Node, to, request)
 }
 
 // receiver gets the chunks of a list, which it must not keep; nil if the node only shows that it is still working.

@@ -138,7 +138,7 @@ func (s *standby) finish(began time.Time, withTCP, succeeded bool) {
 
 // followHolders keeps this director's copy of the others' connections complete, until ctx ends.
 func (r *Recall) followHolders(ctx context.Context, t Table) {
-	records, stop := r.o.Node.WatchRecords(gossip.DirectorRecord)
+	records, stop := r.o.Node.WatchRecords(gossip.DirectorRecord.Key())
 	defer stop()
 	var s standby
 	var fetching chan func() // gets the function that records the end of the comparison in progress

@@ -1,10 +1,8 @@
 package roster
 
 import (
-	"encoding/json"
 	"slices"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -29,11 +27,8 @@ type results struct {
 
 func (r *Reaper) results() *results {
 	out := &results{spec: r.o.Spec(), view: r.o.Health()}
-	for _, record := range r.o.Node.Records(gossip.DistributorRecord) {
-		var d gossip.Distributing
-		if record.State == cluster.Alive && json.Unmarshal(record.Value, &d) == nil {
-			out.distributors = append(out.distributors, d)
-		}
+	for _, d := range gossip.DistributorRecord.Alive(r.o.Node) {
+		out.distributors = append(out.distributors, d)
 	}
 	return out
 }

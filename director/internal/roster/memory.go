@@ -66,8 +66,8 @@ func (m *Memory) Update(current map[string]gossip.Agent, records []cluster.Recor
 	}
 	wakeup.Signal(m.changed)
 	if len(m.remembered)+len(current) == 0 { // a new director must not make the others drop their members
-		m.node.Unpublish(gossip.RememberedRecord)
-	} else if err := gossip.Publish(m.node, gossip.RememberedRecord, slices.Sorted(maps.Keys(m.remembered))); err != nil {
+		gossip.RememberedRecord.Unpublish(m.node)
+	} else if err := gossip.RememberedRecord.Publish(m.node, slices.Sorted(maps.Keys(m.remembered))); err != nil {
 		m.log.Debug("failed to announce the remembered members", "error", err)
 	}
 }
@@ -84,7 +84,7 @@ func (m *Memory) dropOutdated(records []cluster.Record) {
 		}
 	}
 	maps.DeleteFunc(m.remembered, func(name string, a gossip.Agent) bool {
-		return taken[a.Address] || taken[a.SecondAddress] || m.node.Removed(name, gossip.AgentRecord)
+		return taken[a.Address] || taken[a.SecondAddress] || m.node.Removed(name, gossip.AgentRecord.Key())
 	})
 }
 

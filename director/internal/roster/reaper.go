@@ -2,7 +2,6 @@ package roster
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -41,7 +40,6 @@ type Options struct {
 // Reaper forgets the members of pools that are gone, after some time or on request.
 type Reaper struct {
 	o       Options
-	decoded gossip.Decoded[gossip.Agent]
 	failing map[string]time.Time // since when the agent and the checks of a member have failed; used only by Run
 }
 
@@ -61,13 +59,13 @@ type member struct {
 func (m *member) departed() bool { return m.state == cluster.Left || m.replaced }
 
 func (r *Reaper) members() (out []member) {
-	records, owners := r.o.Node.Records(gossip.AgentRecord), make(map[string]bool)
-	for _, record := range gossip.AgentRecords(r.o.Node, &r.decoded) {
+	records, owners := gossip.AgentRecord.All(r.o.Node), make(map[string]bool)
+	for record := range gossip.Agents(r.o.Node) {
 		owners[record.Node] = true
 	}
-	for _, record := range records {
-		if a, ok := r.decoded.Get(&record); ok && a.IsMember() {
-			out = append(out, member{name: record.Node, agent: a, state: record.State, replaced: !owners[record.Node]})
+	for record, a := range records {
+		if a.IsMember() {
+			out = append(out, member{name: record.Node, agent: *a, state: record.State, replaced: !owners[record.Node]})
 		}
 	}
 	for name, a := range r.o.Memory.Remembered() {
@@ -123,11 +121,11 @@ func (r *Reaper) reap(now time.Time) {
 // record nor remembers it. That one may have an outdated file, so this only applies if the member gets no clients anyway.
 func (r *Reaper) forgottenElsewhere(name string, fails bool) bool {
 	others := r.o.Others()
-	return slices.ContainsFunc(r.o.Node.Records(gossip.RememberedRecord), func(record cluster.Record) bool {
-		var names []string
+	return slices.ContainsFunc(gossip.RememberedRecord.Raw(r.o.Node), func(record cluster.Record) bool {
+		names, err := gossip.RememberedRecord.Decode(r.o.Node, &record)
 		other, alive := others[record.Node]
 		unused := fails || len(other.Active) > 0 && !r.o.Active()
-		return alive && unused && json.Unmarshal(record.Value, &names) == nil && !slices.Contains(names, name)
+		return alive && unused && err == nil && !slices.Contains(names, name)
 	})
 }
 
@@ -139,7 +137,7 @@ func (r *Reaper) forget(m *member, all []member) error {
 		}
 	}
 	if slices.Contains(r.o.Voters(), m.name) { // it remains a node of the cluster
-		return r.o.Node.Retract(m.name, gossip.AgentRecord)
+		return r.o.Node.Retract(m.name, gossip.AgentRecord.Key())
 	}
 	return r.o.Node.Forget(m.name)
 }

@@ -36,7 +36,7 @@ func (f *Follower) AwaitCopies(ctx context.Context) {
 	if !f.store.Replicated() {
 		return
 	}
-	records, stop := f.o.Node.WatchRecords(gossip.DirectorRecord)
+	records, stop := f.o.Node.WatchRecords(gossip.DirectorRecord.Key())
 	defer stop()
 	timeout := time.After(copyTimeout)
 	for {

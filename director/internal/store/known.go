@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -104,7 +103,7 @@ func (f *Follower) leader(ctx context.Context) (name string, epoch uint64, err e
 }
 
 // ServeDistribution returns the part of the specification in force that concerns distributors.
-func (f *Follower) ServeDistribution(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+func (f *Follower) ServeDistribution(ctx context.Context, _ string, _ []byte) (*gossip.Distribution, error) {
 	if !f.store.Replicated() {
 		return nil, errors.New("this director has VIPs and services in its own file, and nothing for distributors")
 	}
@@ -117,5 +116,5 @@ func (f *Follower) ServeDistribution(ctx context.Context, _ string, _ []byte) ([
 	if d := &f.store.inForce.Spec.Distribution; !d.Empty() {
 		out.Content = string(d.Format())
 	}
-	return json.Marshal(out)
+	return &out, nil
 }

@@ -65,7 +65,7 @@ func TestCatchUpAfterPause(t *testing.T) {
 		if err := d1.store.adopt(); err != nil {
 			t.Fatal(err)
 		}
-		if err := gossip.Publish(n1, gossip.DirectorRecord, gossip.Director{Spec: d1.store.Source()}); err != nil {
+		if err := gossip.DirectorRecord.Publish(n1, gossip.Director{Spec: d1.store.Source()}); err != nil {
 			t.Fatal(err)
 		}
 		polltest.Until(t, "d2 receives the announcement", func() bool { return d2.o.Peers.Others()["d1"].Spec.Version == "3.1" })

@@ -62,7 +62,6 @@ type Agent struct {
 	changed chan struct{} // capacity 1
 
 	// Only for the goroutine of Run:
-	records            records
 	host               *tcfilter.Host
 	routes             *netlink.Handle
 	forward, translate role
@@ -101,7 +100,7 @@ func Unpin() error {
 
 // New adopts the connections of an earlier process. Call it before the node runs: directors may ask for them at once.
 func New(o Options) *Agent {
-	a := &Agent{Options: o, changed: make(chan struct{}, 1), records: records{node: o.Node}}
+	a := &Agent{Options: o, changed: make(chan struct{}, 1)}
 	a.forward, a.translate = newRoles()
 	o.Node.Handle(gossip.KindSplice, a.receive)
 	a.logFailure(a.start(pinned(a.forward.prefix), pinned(a.translate.prefix), new(peers)))
@@ -114,7 +113,7 @@ func (a *Agent) Run(ctx context.Context, host func() Host) {
 	running.Go(func() { a.serve(ctx) })
 	defer a.stop()
 	defer running.Wait()
-	announced, stop := a.Node.WatchRecords(gossip.DirectReturnRecord)
+	announced, stop := a.Node.WatchRecords(gossip.DirectReturnRecord.Key())
 	defer stop()
 	for due, reconciled := true, (time.Time{}); ; {
 		if due || time.Since(reconciled) >= reconcileInterval {

@@ -21,22 +21,13 @@ type peer struct {
 	vips  []netip.Addr // that it has, and that a director announces for its pools
 }
 
-// records decodes the records of the cluster.
-type records struct {
-	node      *cluster.Node
-	direct    gossip.Decoded[gossip.DirectReturn]
-	agents    gossip.Decoded[gossip.Agent]
-	directors gossip.Decoded[gossip.Director]
-}
-
-func (x *records) peers() *peers {
+func peersOf(n *cluster.Node) *peers {
 	out := &peers{byName: map[string]*peer{}, byAddress: map[netip.Addr]*peer{}}
-	for _, r := range x.node.Records(gossip.DirectReturnRecord) {
-		d, ok := x.direct.Get(&r)
-		if !ok || r.Node == x.node.Name() {
+	for r, d := range gossip.DirectReturnRecord.All(n) {
+		if r.Node == n.Name() {
 			continue
 		}
-		p := &peer{DirectReturn: d, name: r.Node, alive: r.State == cluster.Alive}
+		p := &peer{DirectReturn: *d, name: r.Node, alive: r.State == cluster.Alive}
 		out.byName[p.name] = p
 		for _, a := range d.Addresses {
 			if other := out.byAddress[a]; other == nil || !other.alive {
@@ -47,15 +38,14 @@ func (x *records) peers() *peers {
 	if len(out.byName) == 0 {
 		return out
 	}
-	directors := x.node.Records(gossip.DirectorRecord)
-	for _, r := range x.node.Records(gossip.AgentRecord) {
+	directors := gossip.DirectorRecord.All(n)
+	for _, r := range gossip.AgentRecord.Raw(n) {
 		p := out.byName[r.Node]
 		if p == nil || len(p.Servers) == 0 {
 			continue
 		}
-		a, _ := x.agents.Get(&r)
-		for i := range directors {
-			d, _ := x.directors.Get(&directors[i])
+		a, _ := gossip.AgentRecord.Decode(n, &r)
+		for _, d := range directors {
 			for _, pool := range a.AllPools() {
 				p.vips = append(p.vips, d.Pools[pool]...)
 			}

@@ -103,7 +103,7 @@ func (a *Agent) servers() (list []netip.Addr) {
 
 // reconcile gives this host the roles that distributors need, and checks their filters.
 func (a *Agent) reconcile(host func() Host) error {
-	all, servers := a.records.peers(), a.servers()
+	all, servers := peersOf(a.Node), a.servers()
 	requested := all.requested()
 	if len(servers)+len(requested) == 0 && a.host == nil {
 		return nil
@@ -157,10 +157,10 @@ func (a *Agent) publish(record gossip.DirectReturn) error {
 	}
 	a.published = record
 	if record.Addresses == nil {
-		a.Node.Unpublish(gossip.DirectReturnRecord)
+		gossip.DirectReturnRecord.Unpublish(a.Node)
 		return nil
 	}
-	return gossip.Publish(a.Node, gossip.DirectReturnRecord, record)
+	return gossip.DirectReturnRecord.Publish(a.Node, record)
 }
 
 // idle reports whether a role has not been needed for [idleLimit].

@@ -49,8 +49,6 @@ type Options struct {
 type Director struct {
 	o       Options
 	changed chan struct{} // capacity 1
-	decoded gossip.Decoded[gossip.TicketKeys]
-	servers gossip.Decoded[admin.TicketServer]
 
 	mu   sync.Mutex // guards what follows
 	sets map[string]*tickets.Set
@@ -78,9 +76,9 @@ type member struct {
 }
 
 func (d *Director) members() (out []member) {
-	for _, r := range d.o.Node.Records(gossip.ServerRecord) {
-		if x, ok := d.servers.Get(&r); ok && x.Pool != "" {
-			out = append(out, member{r.Node, r.State, x})
+	for r, x := range gossip.ServerRecord.All(d.o.Node) {
+		if x.Pool != "" {
+			out = append(out, member{r.Node, r.State, *x})
 		}
 	}
 	return out
@@ -137,7 +135,7 @@ func shareName(a, b string) bool {
 
 // Run manages the keys until ctx ends.
 func (d *Director) Run(ctx context.Context) {
-	records, stop := d.o.Node.WatchRecords(gossip.TicketsRecord, gossip.ServerRecord)
+	records, stop := d.o.Node.WatchRecords(gossip.TicketsRecord.Key(), gossip.ServerRecord.Key())
 	defer stop()
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
@@ -187,7 +185,7 @@ func (d *Director) update(ctx context.Context) bool {
 
 // updatePool updates the keys of one pool.
 func (d *Director) updatePool(ctx context.Context, pool string, used bool, members []member, epoch uint64, active bool) {
-	from := holders(d.o.Node, d.directors(), pool, &d.decoded)
+	from := holders(d.o.Node, d.directors(), pool)
 	for _, m := range members {
 		if v, err := tickets.ParseVersion(m.Set); err == nil && m.Pool == pool && m.state == cluster.Alive {
 			from = append(from, holder{m.node, v})
@@ -312,10 +310,10 @@ func (d *Director) publish() {
 	}
 	d.mu.Unlock()
 	if len(out.Sets) == 0 {
-		d.o.Node.Unpublish(gossip.TicketsRecord)
+		gossip.TicketsRecord.Unpublish(d.o.Node)
 		return
 	}
-	if err := gossip.Publish(d.o.Node, gossip.TicketsRecord, out); err != nil {
+	if err := gossip.TicketsRecord.Publish(d.o.Node, out); err != nil {
 		d.o.Log.Warn("failed to announce the keys", "error", err)
 	}
 }
@@ -462,7 +460,7 @@ func ofPool(name string) string {
 func (d *Director) await(ctx context.Context, pools []string) (out []admin.TicketPool) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	records, stop := d.o.Node.WatchRecords(gossip.TicketsRecord, gossip.ServerRecord)
+	records, stop := d.o.Node.WatchRecords(gossip.TicketsRecord.Key(), gossip.ServerRecord.Key())
 	defer stop()
 	for {
 		out = slices.DeleteFunc(d.List(), func(p admin.TicketPool) bool { return !slices.Contains(pools, p.Pool) })
@@ -479,7 +477,7 @@ func (d *Director) await(ctx context.Context, pools []string) (out []admin.Ticke
 
 // directorsHave reports whether all live directors have the keys of a pool.
 func (d *Director) directorsHave(p *admin.TicketPool) bool {
-	have := holders(d.o.Node, d.directors(), p.Pool, &d.decoded)
+	have := holders(d.o.Node, d.directors(), p.Pool)
 	for _, name := range d.directors() {
 		m, ok := d.o.Node.Member(name)
 		if name == d.o.Node.Name() || !ok || m.State != cluster.Alive {

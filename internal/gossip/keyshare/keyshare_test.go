@@ -388,7 +388,7 @@ func TestKeysStayInPool(t *testing.T) {
 				t.Errorf("an outsider gets keys from %s", to)
 			}
 		}
-		if err := gossip.Publish(outsider, gossip.ServerRecord, admin.TicketServer{Pool: "shop"}); err != nil {
+		if err := gossip.ServerRecord.Publish(outsider, admin.TicketServer{Pool: "shop"}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(20 * time.Second)

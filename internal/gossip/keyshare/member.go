@@ -43,7 +43,6 @@ type Member struct {
 	now       func() time.Duration
 	log       *slog.Logger
 	changed   chan struct{} // capacity 1
-	decoded   gossip.Decoded[gossip.TicketKeys]
 
 	mu      sync.Mutex // guards what follows
 	pool    string
@@ -96,7 +95,7 @@ func (m *Member) serve(_ context.Context, from string, payload []byte) ([]byte, 
 
 // Run keeps the server's keys up to date until ctx ends.
 func (m *Member) Run(ctx context.Context) {
-	records, stop := m.node.WatchRecords(gossip.TicketsRecord)
+	records, stop := m.node.WatchRecords(gossip.TicketsRecord.Key())
 	defer stop()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -119,7 +118,7 @@ func (m *Member) update(ctx context.Context) time.Duration {
 	pool, server, set, ownKeys := m.pool, m.server, m.set, m.ownKeys
 	m.mu.Unlock()
 	if server == nil {
-		m.node.Unpublish(gossip.ServerRecord)
+		gossip.ServerRecord.Unpublish(m.node)
 		m.status = admin.TicketServer{}
 		return maxRetry
 	}
@@ -138,7 +137,7 @@ func (m *Member) update(ctx context.Context) time.Duration {
 	var got *tickets.Set
 	var failed error
 	if m.conflict == nil {
-		from := holders(m.node, gossip.Directors(m.node, m.directors), pool, &m.decoded)
+		from := holders(m.node, gossip.Directors(m.node, m.directors), pool)
 		got, failed = requestNewer(ctx, m.node, from, request{Pool: pool, Names: m.status.Names}, have, m.now)
 	} else if !ownKeys {
 		set, ownKeys = tickets.New(tickets.Version{}, tickets.DefaultPolicy, m.now()), true
@@ -234,7 +233,7 @@ func (m *Member) publish(pool string, s Server, set *tickets.Set, ownKeys bool) 
 	if set != nil && !ownKeys {
 		m.status.Set = set.Version.String()
 	}
-	if err := gossip.Publish(m.node, gossip.ServerRecord, m.status); err != nil {
+	if err := gossip.ServerRecord.Publish(m.node, m.status); err != nil {
 		m.log.Warn("failed to report to the directors", "error", err)
 	}
 }

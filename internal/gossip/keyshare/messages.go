@@ -42,14 +42,10 @@ type holder struct {
 }
 
 // holders returns the live directors with keys of a pool, except this node.
-func holders(n *cluster.Node, directors []string, pool string, decoded *gossip.Decoded[gossip.TicketKeys]) (out []holder) {
-	for _, r := range n.Records(gossip.TicketsRecord) {
-		if r.Node == n.Name() || r.State != cluster.Alive || !slices.Contains(directors, r.Node) {
-			continue
-		}
-		x, _ := decoded.Get(&r)
-		if v, err := tickets.ParseVersion(x.Sets[pool]); err == nil {
-			out = append(out, holder{r.Node, v})
+func holders(n *cluster.Node, directors []string, pool string) (out []holder) {
+	for name, x := range gossip.TicketsRecord.Alive(n) {
+		if v, err := tickets.ParseVersion(x.Sets[pool]); err == nil && name != n.Name() && slices.Contains(directors, name) {
+			out = append(out, holder{name, v})
 		}
 	}
 	return out

@@ -3,7 +3,6 @@ package clientwatch
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -92,8 +91,6 @@ type Monitor struct {
 	mirrored     []echo.Probe
 	mirroredLast int // round
 
-	reports  gossip.Decoded[echo.Report]
-	agents   gossip.Decoded[gossip.Agent]
 	adopted  map[string]cluster.Version // of the records with known clients
 	exported int                        // clients in this director's record
 	ports    map[netip.Addr][]uint16    // in this director's record
@@ -151,8 +148,8 @@ func (m *Monitor) close() {
 		m.watcher.Close()
 	}
 	m.report(nil)
-	m.o.Node.Unpublish(countsRecord)
-	m.o.Node.Unpublish(portsRecord)
+	countsRecord.Unpublish(m.o.Node)
+	portsRecord.Unpublish(m.o.Node)
 }
 
 func (m *Monitor) step(ctx context.Context) {
@@ -221,36 +218,28 @@ func (m *Monitor) site() *site {
 		}
 	}
 	agents := make(map[string]*peer)
-	for _, r := range m.o.Node.Records(echo.Record) {
-		report, ok := m.reports.Get(&r)
-		if !ok || r.State != cluster.Alive || r.Node == s.name {
+	for name, report := range echo.Record.Alive(m.o.Node) {
+		if name == s.name {
 			continue
 		}
-		p := peer{name: r.Node, start: members[r.Node].Start, Report: report}
-		if members[r.Node].Role == cluster.Director {
+		p := peer{name: name, start: members[name].Start, Report: report}
+		if members[name].Role == cluster.Director {
 			s.directors = append(s.directors, p)
 		} else {
-			agents[r.Node] = &p
+			agents[name] = &p
 		}
 	}
-	slices.SortFunc(s.directors, func(a, b peer) int { return cmp.Compare(a.name, b.name) })
 	m.addAgents(s, agents)
-	if m.round%knownRounds == 0 {
-		member := func(name string) bool { return members[name].Name != "" }
-		m.reports.Keep(member)
-		m.agents.Keep(member)
-	}
 	return s
 }
 
 // addAgents adds the reports of agents by the addresses of their hosts, and completes the addresses of directors.
 func (m *Monitor) addAgents(s *site, byName map[string]*peer) {
 	watching := make(map[string]bool)
-	for _, r := range m.o.Node.Records(gossip.PortsRecord) {
+	for _, r := range gossip.PortsRecord.Raw(m.o.Node) {
 		watching[r.Node] = r.State == cluster.Alive
 	}
-	for _, r := range m.o.Node.Records(gossip.AgentRecord) {
-		a, _ := m.agents.Get(&r)
+	for r, a := range gossip.AgentRecord.All(m.o.Node) {
 		if p := byName[r.Node]; p != nil {
 			for _, addr := range a.Addresses() {
 				s.agents[addr] = p
@@ -281,7 +270,7 @@ func (m *Monitor) sendEchoes(s *site) {
 	s.Steady = m.paths.steadyVIPs(time.Now())
 	s.Results, m.unsent = m.prober.Round(probes)
 	m.paths.markConclusions(&s.peer)
-	m.publish(echo.Record, s.Report)
+	m.logUnshared(echo.Record.Publish(m.o.Node, s.Report))
 }
 
 // trustGateways passes the gateways that have returned echoes of other nodes to the prober. Agents only report lost ones.
@@ -407,17 +396,17 @@ func (m *Monitor) share(s *site, now time.Time) {
 		m.ledger.forget(now)
 	}
 	if m.round%countsRounds == 0 || !m.o.Clustered && m.round%2 == 0 {
-		m.publish(countsRecord, observations{Counts: m.ledger.summary(m.held), Paths: s.paths()})
+		m.logUnshared(countsRecord.Publish(m.o.Node, observations{Counts: m.ledger.summary(m.held), Paths: s.paths()}))
 	}
 	if ports := m.ledger.usedPorts(); !maps.EqualFunc(ports, m.ports, slices.Equal) && (len(m.ports) == 0 || m.round%textRounds == 0) {
-		m.publish(portsRecord, ports)
+		m.logUnshared(portsRecord.Publish(m.o.Node, ports))
 		m.ports = ports
 	}
 	if !m.o.Clustered || m.round%2 != 0 || m.exported >= minKnown && m.round%countsRounds != 0 {
 		return
 	}
 	if list, n := m.ledger.export(m.held); n > m.exported || m.round%knownRounds == 0 {
-		m.publish(knownRecord, list)
+		m.logUnshared(knownRecord.Publish(m.o.Node, list))
 		m.exported = n
 	}
 }
@@ -427,12 +416,12 @@ func (m *Monitor) adoptClients(now time.Time) {
 	if len(m.ledger.index.spec.VIPs) == 0 {
 		return // the specification may be yet to arrive
 	}
-	for _, r := range m.o.Node.Records(knownRecord) {
-		var list []knownClients
+	for _, r := range knownRecord.Raw(m.o.Node) {
 		again := r.State == cluster.Alive && m.round%knownRounds == 0 // the record of a site with the same clients never changes
-		if r.Node == m.o.Node.Name() || m.adopted[r.Node] == r.Version && !again || json.Unmarshal(r.Value, &list) != nil {
+		if r.Node == m.o.Node.Name() || m.adopted[r.Node] == r.Version && !again {
 			continue
 		}
+		list, _ := knownRecord.Decode(m.o.Node, &r) // empty if it is invalid
 		m.adopted[r.Node] = r.Version
 		for _, a := range m.ledger.adopt(list, now) {
 			if m.watcher != nil {
@@ -442,8 +431,8 @@ func (m *Monitor) adoptClients(now time.Time) {
 	}
 }
 
-func (m *Monitor) publish(key string, v any) {
-	if err := gossip.Publish(m.o.Node, key, v); err != nil && m.round%knownRounds == 0 {
+func (m *Monitor) logUnshared(err error) {
+	if err != nil && m.round%knownRounds == 0 {
 		m.o.Log.Warn("failed to share what this director has observed", "error", err)
 	}
 }

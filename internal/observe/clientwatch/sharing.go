@@ -2,7 +2,6 @@ package clientwatch
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
 	"net/netip"
 	"slices"
@@ -17,9 +16,9 @@ import (
 
 // Keys of the records of a director.
 const (
-	knownRecord  = "clients-known" // JSON of a list of [knownClients]
-	countsRecord = "clients"       // JSON of [observations]
-	portsRecord  = "clients-ports" // JSON of the result of ledger.usedPorts
+	knownRecord  gossip.Record[[]knownClients]          = "clients-known"
+	countsRecord gossip.Record[observations]            = "clients"
+	portsRecord  gossip.Record[map[netip.Addr][]uint16] = "clients-ports" // see ledger.usedPorts
 )
 
 const (
@@ -132,13 +131,10 @@ func (l *ledger) usedPorts() map[netip.Addr][]uint16 {
 // UsedPorts returns the TCP ports at which live directors have seen clients served, for the VIPs without services.
 func UsedPorts(n *cluster.Node) map[string][]uint16 {
 	out := make(map[string][]uint16)
-	for _, r := range n.Records(portsRecord) {
-		var x map[string][]uint16
-		if r.State != cluster.Alive || json.Unmarshal(r.Value, &x) != nil {
-			continue
-		}
-		for vip, ports := range x {
-			out[vip] = slices.Compact(slices.Sorted(slices.Values(append(ports, out[vip]...))))
+	for _, x := range portsRecord.Alive(n) {
+		for a, ports := range x {
+			vip := a.String()
+			out[vip] = slices.Compact(slices.Sorted(slices.Values(append(out[vip], ports...))))
 		}
 	}
 	return out
@@ -206,13 +202,12 @@ type Evidence struct {
 // Read returns the evidence in the records of a node.
 func Read(n *cluster.Node) Evidence {
 	out := Evidence{Counts: make(Counts), Paths: make(map[netip.Addr]echo.State)}
-	for _, r := range n.Records(countsRecord, gossip.ProblemsRecord(Topic)) {
+	for _, r := range gossip.ProblemsRecord(Topic).Raw(n) {
 		out.Problems = append(out.Problems, gossip.ProblemsIn(&r)...)
-		var x observations
-		if r.Key == countsRecord && r.State == cluster.Alive && json.Unmarshal(r.Value, &x) == nil {
-			out.Counts.add(x.Counts)
-			maps.Copy(out.Paths, x.Paths)
-		}
+	}
+	for _, x := range countsRecord.Alive(n) {
+		out.Counts.add(x.Counts)
+		maps.Copy(out.Paths, x.Paths)
 	}
 	return out
 }

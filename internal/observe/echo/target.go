@@ -3,11 +3,12 @@ package echo
 import (
 	"net/netip"
 
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// Record is the key of the gossip record with the JSON of a [Report].
-const Record = "echoes"
+// Record has the [Report] of a node.
+const Record gossip.Record[Report] = "echoes"
 
 // Report is what a node publishes about its echoes.
 type Report struct {

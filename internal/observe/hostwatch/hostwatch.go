@@ -3,7 +3,6 @@ package hostwatch
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"slices"
 	"time"
@@ -56,10 +55,12 @@ func Run(ctx context.Context, node *cluster.Node, log *slog.Logger, subject func
 
 // hasRoutedClients reports whether a live director has seen clients outside its subnets.
 func hasRoutedClients(node *cluster.Node) bool {
-	return slices.ContainsFunc(node.Records(echo.Record), func(r cluster.Record) bool {
-		var report echo.Report
-		return r.State == cluster.Alive && json.Unmarshal(r.Value, &report) == nil && report.Routed
-	})
+	for _, report := range echo.Record.Alive(node) {
+		if report.Routed {
+			return true
+		}
+	}
+	return false
 }
 
 // problemOf returns the problem for a finding on a node. routed is set if the site has clients behind a router.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -17,9 +16,9 @@ import (
 // routing returns how the live directors advertise the anycast VIPs, by name.
 func (s *Server) routing() map[string]*api.Routing {
 	out := make(map[string]*api.Routing)
-	for _, r := range s.director.Node.Records(gossip.DirectorRecord) {
-		if d, ok := s.announcements.Get(&r); ok && r.State == cluster.Alive && d.Routing != nil {
-			out[r.Node] = d.Routing
+	for name, d := range gossip.DirectorRecord.Alive(s.director.Node) {
+		if d.Routing != nil {
+			out[name] = d.Routing
 		}
 	}
 	return out

@@ -3,7 +3,6 @@ package apiserver
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -135,29 +134,19 @@ func (s *Server) clusterState(ctx context.Context) (*api.Cluster, error) {
 	}
 	out.Members = membersOf(d.Node.Members(), o, s.start)
 	out.ID = d.Election.Membership().Identity.Cluster().String()
-	leaving, voters, foreign := d.Leaving(), d.Voters(), d.Foreign()
+	s.addAnnouncements(out.Members)
+	leaving, voters := d.Leaving(), d.Voters()
+	active := make(map[string]string) // by group: the director that announced that it is active
 	for i := range out.Members {
 		x := &out.Members[i]
 		x.Voter, x.Leaving = slices.Contains(voters, x.Name), slices.Contains(leaving, x.Name)
-	}
-	active := make(map[string]string) // by group: the director that announced that it is active
-	for _, r := range d.Node.Records() {
-		i := slices.IndexFunc(out.Members, func(x api.Member) bool { return x.Name == r.Node })
-		if i < 0 {
-			continue
-		}
-		x := &out.Members[i]
-		if r.Key == gossip.DirectorRecord && slices.Contains(foreign, r.Node) {
-			continue // its roles and its specification are those of another cluster
-		}
-		s.addAnnouncement(x, &r)
 		for _, g := range x.Active {
 			active[g] = x.Name
 		}
-		if x.Name == o.Name && r.Key == gossip.DirectorRecord {
+		if x.Name == o.Name && x.Spec != nil {
 			x.Sync, x.Conns = &now.Sync, now.Connections
 		}
-		out.Problems = append(out.Problems, problemsOf(x, &r)...)
+		out.Problems = append(out.Problems, problemsOf(x)...)
 	}
 	if o.Sync.Enabled {
 		f, _ := d.Specification.InForce()
@@ -246,15 +235,15 @@ func (s *Server) named(v api.Spec) api.Spec {
 }
 
 // problemsOf returns what a distributor reports about itself.
-func problemsOf(x *api.Member, r *cluster.Record) (out []problem.Problem) {
-	if r.Key != gossip.DistributorRecord || r.State != cluster.Alive || x.Distributor == nil {
+func problemsOf(x *api.Member) (out []problem.Problem) {
+	if x.State != cluster.Alive.String() || x.Distributor == nil {
 		return nil
 	}
 	if x.Distributor.Error != "" {
-		out = append(out, problem.Remark.New(problem.Details{Text: r.Node + ": " + x.Distributor.Error}))
+		out = append(out, problem.Remark.New(problem.Details{Text: x.Name + ": " + x.Distributor.Error}))
 	}
 	for _, text := range x.Distributor.Certificates {
-		out = append(out, problem.Remark.New(problem.Details{Text: r.Node + ": " + text}))
+		out = append(out, problem.Remark.New(problem.Details{Text: x.Name + ": " + text}))
 	}
 	return out
 }
@@ -278,33 +267,35 @@ func membersOf(nodes []cluster.Member, o *settings.Options, start time.Time) (ou
 	return out
 }
 
-// addAnnouncement adds a record to the member that announced it. Invalid records are ignored.
-func (s *Server) addAnnouncement(x *api.Member, r *cluster.Record) {
-	switch r.Key {
-	case gossip.AgentRecord:
-		var a api.Agent
-		if json.Unmarshal(r.Value, &a) == nil {
-			x.Agent = &a
+// addAnnouncements adds their records to the members, which then share slices and maps with all other readers.
+func (s *Server) addAnnouncements(members []api.Member) {
+	node, foreign := s.director.Node, s.director.Foreign()
+	byName := make(map[string]*api.Member, len(members))
+	for i := range members {
+		byName[members[i].Name] = &members[i]
+	}
+	for r, a := range gossip.AgentRecord.All(node) {
+		if x := byName[r.Node]; x != nil {
+			x.Agent = a
 		}
-	case gossip.DistributorRecord:
-		var d api.Distributing
-		if json.Unmarshal(r.Value, &d) == nil {
-			d.Version = s.director.Specification.Named(d.Version)
-			x.Distributor = &d
+	}
+	for r, d := range gossip.DistributorRecord.All(node) {
+		if x := byName[r.Node]; x != nil {
+			x.Distributor, d.Version = d, s.director.Specification.Named(d.Version)
 		}
-	case gossip.HoldingRecord:
-		if r.State == cluster.Alive {
-			x.Holds, x.Unserved = heldVIPs(r.Value)
+	}
+	for name, h := range gossip.HoldingRecord.Alive(node) {
+		if x := byName[name]; x != nil {
+			x.Holds, x.Unserved = heldVIPs(&h)
 		}
-	case gossip.DirectorRecord:
-		var d api.Director
-		if json.Unmarshal(r.Value, &d) != nil {
-			return
+	}
+	for r, d := range gossip.DirectorRecord.All(node) {
+		x := byName[r.Node]
+		if x == nil || slices.Contains(foreign, r.Node) {
+			continue // its roles and its specification are those of another cluster
 		}
-		named := s.named(d.Spec)
-		x.Spec, x.Sync, x.Conns = &named, d.Sync, d.Conns
-		m, _ := s.director.Node.Member(r.Node)
-		discardStaleTable(x.Sync, r, &m)
+		m, _ := node.Member(r.Node)
+		x.Spec, x.Sync, x.Conns = new(s.named(d.Spec)), withoutStaleTable(d.Sync, r, &m), d.Conns
 		if r.State == cluster.Alive {
 			x.Active, x.Routing, x.Unfit, x.Ineligible, x.Reach = d.Active, d.Routing, d.Unfit, d.Ineligible, d.Reach
 			x.PreemptionWaits = d.PreemptionWaits
@@ -312,29 +303,25 @@ func (s *Server) addAnnouncement(x *api.Member, r *cluster.Record) {
 	}
 }
 
-// heldVIPs returns the sorted VIPs in a [gossip.HoldingRecord] that are held, and those that are not served.
-func heldVIPs(record []byte) (vips, unserved []string) {
-	var h struct {
-		Groups   map[string]gossip.Held
-		Unserved []string
-	}
-	if json.Unmarshal(record, &h) != nil {
-		return nil, nil
-	}
+// heldVIPs returns the sorted VIPs that a director holds, and those that it does not serve.
+func heldVIPs(h *gossip.Holding) (vips, unserved []string) {
 	for _, held := range h.Groups {
 		for _, a := range held.VIPs {
 			vips = append(vips, a.String())
 		}
 	}
+	for _, a := range h.Unserved {
+		unserved = append(unserved, a.String())
+	}
 	slices.Sort(vips)
-	return vips, h.Unserved
+	return vips, unserved
 }
 
 // removeFormerHolders removes groups from directors that have lost them, because their announcements from before a failover are outdated.
 func removeFormerHolders(members []api.Member, groups []api.Group) {
 	for i := range members {
 		m := &members[i]
-		m.Active = slices.DeleteFunc(m.Active, func(group string) bool {
+		m.Active = slices.DeleteFunc(slices.Clone(m.Active), func(group string) bool {
 			return slices.ContainsFunc(groups, func(g api.Group) bool { return g.Name == group && g.Active != "" && g.Active != m.Name })
 		})
 	}

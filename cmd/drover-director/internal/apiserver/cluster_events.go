@@ -3,7 +3,6 @@ package apiserver
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -19,6 +18,8 @@ import (
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
+
+const eventsCall = gossip.Call[gossip.EventsRequest, []api.Event](gossip.KindEvents)
 
 func (s *Server) clusterEventsRoute() routes.Route {
 	serve := func(ctx context.Context, r *http.Request) (*api.ClusterEvents, error) {
@@ -79,13 +80,11 @@ func (s *Server) eventsOf(ctx context.Context, director string, after uint64) (l
 	if m, ok := s.director.Node.Member(director); !ok || m.State != cluster.Alive {
 		return nil, fmt.Errorf("%s is not running, or is unreachable", director)
 	}
-	request, _ := json.Marshal(gossip.EventsRequest{After: after}) // which cannot fail for this type
-	b, err := s.director.Node.Request(ctx, director, gossip.KindEvents, request)
+	list, err = eventsCall.Ask(ctx, s.director.Node, director, gossip.EventsRequest{After: after})
 	if err != nil {
 		return nil, fmt.Errorf("%w; it may run an earlier version", err)
 	}
-	err = json.Unmarshal(b, &list)
-	return list, err
+	return list, nil
 }
 
 // eventsAfter returns the events of this director with a higher number, without waiting for one.
@@ -96,13 +95,9 @@ func (s *Server) eventsAfter(ctx context.Context, seq uint64) []api.Event {
 }
 
 // serveEvents handles the requests of other directors for events.
-func (s *Server) serveEvents(ctx context.Context, from string, request []byte) ([]byte, error) {
+func (s *Server) serveEvents(ctx context.Context, from string, q gossip.EventsRequest) ([]api.Event, error) {
 	if !slices.Contains(s.director.Directors(), from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
 	}
-	var q gossip.EventsRequest
-	if err := json.Unmarshal(request, &q); err != nil {
-		return nil, err
-	}
-	return json.Marshal(s.eventsAfter(ctx, q.After))
+	return s.eventsAfter(ctx, q.After), nil
 }

@@ -3,19 +3,20 @@ package apiserver
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/notify/sink"
 )
+
+// accessRecord has the problems in the files of a director's API.
+const accessRecord gossip.Record[[]access.Problem] = "access"
 
 // Monitor returns the audit trail of the API, and the state of its files.
 func (s *Server) Monitor() *access.Monitor { return s.monitor }
@@ -40,7 +41,7 @@ func (s *Server) ShareHostFiles(ctx context.Context) {
 		}
 		node, digests := s.director.Node, s.sourceReports.Digests(time.Now())
 		maps.Copy(digests, s.digests(r))
-		err := errors.Join(gossip.Publish(node, gossip.DigestsRecord, digests), gossip.Publish(node, gossip.AccessRecord, problems),
+		err := errors.Join(gossip.DigestsRecord.Publish(node, digests), accessRecord.Publish(node, problems),
 			s.shareSources(ctx))
 		if err != nil && !failed {
 			s.log.Warn("failed to announce the state of this director's files", "error", err)
@@ -72,15 +73,12 @@ func (s *Server) digests(r *access.Report) gossip.Digests {
 }
 
 func (s *Server) differences() []api.Difference {
-	return s.comparer.Compare(s.recordsOfDirectors(gossip.DigestsRecord), time.Now())
+	return s.comparer.Compare(gossip.DigestsRecord.Alive(s.director.Node, s.outsiders()...), time.Now())
 }
 
-// recordsOfDirectors returns the records with a key, except for nodes that are down, are leaving, or belong to another cluster.
-func (s *Server) recordsOfDirectors(key string) []cluster.Record {
-	excluded := slices.Concat(s.director.Foreign(), s.director.Leaving())
-	return slices.DeleteFunc(s.director.Node.Records(key), func(r cluster.Record) bool {
-		return r.State != cluster.Alive || slices.Contains(excluded, r.Node)
-	})
+// outsiders returns the directors that are leaving, or belong to another cluster.
+func (s *Server) outsiders() []string {
+	return slices.Concat(s.director.Foreign(), s.director.Leaving())
 }
 
 // addHostFiles adds the problems in the files that each director keeps itself.
@@ -94,10 +92,9 @@ func (s *Server) addHostFiles(c *api.Cluster) {
 	if r := s.monitor.Report(); r != nil {
 		add(c.Node, r.Problems)
 	}
-	for _, r := range s.recordsOfDirectors(gossip.AccessRecord) {
-		var problems []access.Problem
-		if r.Node != c.Node && json.Unmarshal(r.Value, &problems) == nil {
-			add(r.Node, problems)
+	for name, problems := range accessRecord.Alive(s.director.Node, s.outsiders()...) {
+		if name != c.Node {
+			add(name, problems)
 		}
 	}
 }

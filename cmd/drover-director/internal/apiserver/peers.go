@@ -2,7 +2,6 @@ package apiserver
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -44,17 +43,12 @@ func askTables[T any](ctx context.Context, s *Server, peers []string,
 	node, limit := s.director.Node, peerTimeout+s.workTime()
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no response after %s", limit))
 	defer cancel()
-	request, _ := json.Marshal(r) // which cannot fail for this type
 	got = make(map[string]T)
 	var mu sync.Mutex // guards got and missing
 	var all sync.WaitGroup
 	for _, peer := range peers {
 		all.Go(func() {
-			var t T
-			b, err := node.Request(ctx, peer, gossip.KindTable, request)
-			if err == nil {
-				err = json.Unmarshal(b, &t)
-			}
+			t, err := gossip.Call[tableRequest, T](gossip.KindTable).Ask(ctx, node, peer, r)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -74,11 +68,8 @@ func askTables[T any](ctx context.Context, s *Server, peers []string,
 // agents returns the nodes that have announced themselves as real servers, except former nodes whose address another one has taken over.
 func (s *Server) agents() []agentView {
 	var out []agentView
-	for _, r := range gossip.AgentRecords(s.director.Node, &s.decodedAgents) {
-		a := agentView{name: r.Node, state: r.State.String(), since: time.Now().Add(-s.director.Node.Absence(r.Node))}
-		if agent, ok := s.decodedAgents.Get(&r); ok {
-			a.agent = &agent
-		}
+	for r, agent := range gossip.Agents(s.director.Node) {
+		a := agentView{name: r.Node, state: r.State.String(), since: time.Now().Add(-s.director.Node.Absence(r.Node)), agent: agent}
 		if x, ok := s.director.Node.Member(r.Node); ok {
 			a.state, a.since = x.State.String(), x.Since
 		}

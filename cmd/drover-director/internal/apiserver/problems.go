@@ -73,7 +73,7 @@ func (s *Server) hooks() (out []api.Hook) {
 
 // reported returns the problems of all live nodes, except for directors that are leaving or belong to another cluster.
 func (s *Server) reported() (out []gossip.Reported) {
-	excluded := slices.Concat(s.director.Foreign(), s.director.Leaving())
+	excluded := s.outsiders()
 	for _, r := range s.director.Node.Records() {
 		if r.Node == s.director.Settings.Name || !slices.Contains(excluded, r.Node) {
 			out = append(out, gossip.ProblemsIn(&r)...)

@@ -2,7 +2,6 @@ package apiserver
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -24,22 +23,14 @@ func (s *Server) newRollout() *rollout.Rollout {
 }
 
 // serveClients responds to the [outcome.Query] of a director.
-func (s *Server) serveClients(ctx context.Context, from string, request []byte) ([]byte, error) {
+func (s *Server) serveClients(ctx context.Context, from string, q outcome.Query) (outcome.Report, error) {
 	if from != s.director.Settings.Name && !slices.Contains(s.director.Directors(), from) {
-		return nil, fmt.Errorf("%s is not a director of this cluster", from)
+		return outcome.Report{}, fmt.Errorf("%s is not a director of this cluster", from)
 	}
 	if s.clients == nil {
-		return nil, errors.New("this director does not watch its clients")
+		return outcome.Report{}, errors.New("this director does not watch its clients")
 	}
-	var q outcome.Query
-	if err := json.Unmarshal(request, &q); err != nil {
-		return nil, err
-	}
-	out, err := s.clients.Outcomes(ctx, &q)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(out)
+	return s.clients.Outcomes(ctx, &q)
 }
 
 // VerifyChanges lets the verifications of changes run until ctx ends.

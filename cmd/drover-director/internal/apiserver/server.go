@@ -61,8 +61,6 @@ type Server struct {
 	onsets        problem.Onsets
 	monitor       *access.Monitor
 	comparer      digests.Comparer
-	decodedAgents gossip.Decoded[api.Agent]
-	announcements gossip.Decoded[api.Director]
 	listings      chan []ipvs.ServiceEntry // unbuffered, so that a listing is never stale; see [Server.OfferListing]
 	submitted     chan struct{}            // has a token for each drain on its way to the active director
 	newObserver   func() ServiceObserver   // nil for none; see [Server.ShareSurveys]
@@ -102,10 +100,10 @@ func (s *Server) Attach(d *director.Director, fencing string) {
 	s.controller, s.director, s.guard, s.start = d.Controller, d, fencing, time.Now()
 	s.kernel = balancingTable{s.kernel, d.Controller}
 	s.tickets, s.rollout = newTickets(d, s.events, s.log), s.newRollout()
-	d.Node.HandleRequest(gossip.KindTable, s.serveTable)
+	gossip.Call[tableRequest, []byte](gossip.KindTable).Serve(d.Node, s.serveTable)
 	examiner.Serve(d.Node, func(name string) bool { return name == d.Settings.Name || slices.Contains(d.Directors(), name) })
-	d.Node.HandleRequest(gossip.KindClients, s.serveClients)
-	d.Node.HandleRequest(gossip.KindEvents, s.serveEvents)
+	gossip.ClientsCall.Serve(d.Node, s.serveClients)
+	eventsCall.Serve(d.Node, s.serveEvents)
 }
 
 // Collectors returns the metrics of BGP, of the API and of leases. [Server.Handler] adds the verdict and the services.

@@ -59,7 +59,7 @@ type view struct {
 // repairVisible is how long a repair by an agent is shown with its real server.
 const repairVisible = 10 * time.Minute
 
-// agentView is a node with the announcement of its agent; agent is nil if that is invalid.
+// agentView is a node with the announcement of its agent.
 type agentView struct {
 	name, state string
 	since       time.Time
@@ -482,7 +482,7 @@ func shellWord(s string) string {
 
 func (v *view) agentAt(addr netip.Addr) *agentView {
 	for i := range v.agents {
-		if a := &v.agents[i]; a.agent != nil && (a.agent.Address == addr || a.agent.SecondAddress == addr) {
+		if a := &v.agents[i]; a.agent.Address == addr || a.agent.SecondAddress == addr {
 			return a
 		}
 	}
@@ -527,7 +527,7 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	}
 	for i := range v.agents {
 		a := &v.agents[i]
-		if a.agent == nil || a.state == rememberedState || !a.agent.InPool(svc.Pool) || !a.agent.Address.IsValid() ||
+		if a.state == rememberedState || !a.agent.InPool(svc.Pool) || !a.agent.Address.IsValid() ||
 			slices.ContainsFunc(svc.RealServers, func(d spec.RealServer) bool {
 				return d.Addr == a.agent.Address ||
 					d.Addr == a.agent.SecondAddress

@@ -299,13 +299,9 @@ func (s *Server) unconfirmed(done []string) string {
 }
 
 // serveTable handles a [tableRequest].
-func (s *Server) serveTable(ctx context.Context, from string, request []byte) ([]byte, error) {
+func (s *Server) serveTable(ctx context.Context, from string, r tableRequest) ([]byte, error) {
 	if !slices.Contains(s.director.Directors(), from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
-	}
-	var r tableRequest
-	if err := json.Unmarshal(request, &r); err != nil {
-		return nil, err
 	}
 	switch r.Op {
 	case "list":

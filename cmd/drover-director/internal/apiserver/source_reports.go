@@ -3,9 +3,9 @@ package apiserver
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -93,12 +93,7 @@ func (s *Server) sourceSummaries() map[string]sourcereport.Summary {
 	for _, name := range s.director.Directors() {
 		out[name] = nil
 	}
-	for _, r := range s.recordsOfDirectors(sourcereport.RecordKey) {
-		var summary sourcereport.Summary
-		if json.Unmarshal(r.Value, &summary) == nil {
-			out[r.Node] = summary
-		}
-	}
+	maps.Insert(out, sourcereport.Record.Alive(s.director.Node, s.outsiders()...))
 	for _, name := range append(s.director.Leaving(), s.director.Settings.Name) {
 		delete(out, name)
 	}
@@ -123,5 +118,5 @@ func (s *Server) shareSources(ctx context.Context) error {
 				load.IdleFactor, load.Factor),
 			Fix: "use fewer real servers, such as with node_selector for Kubernetes"}))
 	}
-	return errors.Join(gossip.Publish(node, sourcereport.RecordKey, summary), gossip.Report(node, "sources", problems...))
+	return errors.Join(sourcereport.Record.Publish(node, summary), gossip.Report(node, "sources", problems...))
 }

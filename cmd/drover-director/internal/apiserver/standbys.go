@@ -12,12 +12,14 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// discardStaleTable marks a table as incomplete if its report is from an earlier process. A restarted director is alive before
+// withoutStaleTable returns a report, with an incomplete table if it is from an earlier process. A restarted director is alive before
 // its first report arrives.
-func discardStaleTable(sync *api.SyncReport, r *cluster.Record, m *cluster.Member) {
+func withoutStaleTable(sync *api.SyncReport, r *cluster.Record, m *cluster.Member) *api.SyncReport {
 	if sync != nil && sync.Enabled && r.Version.Epoch < m.Start {
+		sync = new(*sync)
 		sync.Table = &gossip.TableReport{Lacks: true}
 	}
+	return sync
 }
 
 // markBehind marks the directors that lack connections of an active one.

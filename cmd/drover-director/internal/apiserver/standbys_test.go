@@ -48,8 +48,8 @@ func TestIncompleteStandbys(t *testing.T) {
 func TestRestartedStandbyIsIncomplete(t *testing.T) {
 	for epoch, want := range map[uint64]bool{1: false, 2: true, 3: true} {
 		sync := &api.SyncReport{Enabled: true, Table: &gossip.TableReport{Complete: true}}
-		discardStaleTable(sync, &cluster.Record{Version: cluster.Version{Epoch: epoch}}, &cluster.Member{Start: 2})
-		if sync.Table.Complete != want {
+		got := withoutStaleTable(sync, &cluster.Record{Version: cluster.Version{Epoch: epoch}}, &cluster.Member{Start: 2})
+		if got.Table.Complete != want || !sync.Table.Complete {
 			t.Errorf("a report of epoch %d, after start 2: %+v", epoch, sync.Table)
 		}
 	}

@@ -5,40 +5,33 @@ package digests
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
 // Comparer compares the digests of the live directors. The zero value is ready to use.
 type Comparer struct {
-	decoded gossip.Decoded[gossip.Digests]
-
 	mu    sync.Mutex           // guards since
 	since map[string]time.Time // of the current differences, by subject
 }
 
 // Compare returns the differences in the records of [gossip.DigestsRecord], sorted by subject. A difference lasts from the first call that
 // finds it, so it must be called regularly.
-func (c *Comparer) Compare(records []cluster.Record, now time.Time) (out []api.Difference) {
+func (c *Comparer) Compare(records iter.Seq2[string, gossip.Digests], now time.Time) (out []api.Difference) {
 	copies := make(map[string]map[string][]api.Copy) // by subject and sum
 	required := make(map[string]bool)
-	for i := range records {
-		r := &records[i]
-		digests, ok := c.decoded.Get(r)
-		if !ok || r.State != cluster.Alive {
-			continue
-		}
+	for node, digests := range records {
 		for subject, d := range digests {
 			if copies[subject] == nil {
 				copies[subject] = make(map[string][]api.Copy)
 			}
-			copies[subject][d.Sum] = append(copies[subject][d.Sum], api.Copy{Node: r.Node, Origin: d.Origin})
+			copies[subject][d.Sum] = append(copies[subject][d.Sum], api.Copy{Node: node, Origin: d.Origin})
 			required[subject] = required[subject] || !d.Optional
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/notify"
 	"github.com/drover-lb/drover/notify/sink"
@@ -18,22 +17,17 @@ func (e *Log) WatchCertificates(n *cluster.Node) func(context.Context) {
 }
 
 func (e *Log) followCertificates(ctx context.Context, n *cluster.Node) {
-	changed, stop := n.WatchRecords(gossip.DistributorRecord)
+	changed, stop := n.WatchRecords(gossip.DistributorRecord.Key())
 	defer stop()
-	var decoded gossip.Decoded[api.Distributing]
 	known := map[string][]string{} // by node
 	for {
-		for _, r := range n.Records(gossip.DistributorRecord) {
-			d, ok := decoded.Get(&r)
-			if !ok || r.State != cluster.Alive {
-				continue
-			}
+		for node, d := range gossip.DistributorRecord.Alive(n) {
 			for _, text := range d.Certificates {
-				if !slices.Contains(known[r.Node], text) {
-					e.Put(notify.Event{Level: slog.LevelWarn, Kind: sink.Health, Server: r.Node, Text: r.Node + ": " + text}, true)
+				if !slices.Contains(known[node], text) {
+					e.Put(notify.Event{Level: slog.LevelWarn, Kind: sink.Health, Server: node, Text: node + ": " + text}, true)
 				}
 			}
-			known[r.Node] = d.Certificates
+			known[node] = d.Certificates
 		}
 		select {
 		case <-ctx.Done():

@@ -26,7 +26,7 @@ func TestExpiringCertificates(t *testing.T) {
 	e := NewLog(slog.New(slog.DiscardHandler))
 	go e.WatchCertificates(n)(ctx)
 	for i, warnings := range [][]string{{"a expires in 3 days"}, {"a expires in 3 days", "b expired"}} {
-		if err := gossip.Publish(n, gossip.DistributorRecord, api.Distributing{Certificates: warnings}); err != nil {
+		if err := gossip.DistributorRecord.Publish(n, api.Distributing{Certificates: warnings}); err != nil {
 			t.Fatal(err)
 		}
 		if got := texts(e.After(ctx, uint64(i))); !strings.HasSuffix(got, "health l1: "+warnings[i]) {

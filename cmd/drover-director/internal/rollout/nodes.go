@@ -45,9 +45,8 @@ func (r *Rollout) targets(next *spec.Spec) []*target {
 	if next == nil {
 		return nil
 	}
-	distributors, agents := r.o.Node.Records(gossip.DistributorRecord), gossip.AgentRecords(r.o.Node, &r.agents)
 	present := &r.o.Specification.Written().Spec
-	out := slices.Concat(r.distributorTargets(distributors, present.Distribution, next.Distribution), r.agentTargets(agents, present, next))
+	out := slices.Concat(r.distributorTargets(present.Distribution, next.Distribution), r.agentTargets(present, next))
 	slices.SortFunc(out, func(a, b *target) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
@@ -60,18 +59,17 @@ func newTarget(record *cluster.Record, kind string, preview gossip.Preview) *tar
 	return t
 }
 
-func (r *Rollout) distributorTargets(records []cluster.Record, present, next spec.Distribution) (out []*target) {
+func (r *Rollout) distributorTargets(present, next spec.Distribution) (out []*target) {
 	preview := gossip.Preview{Present: shareOf(&present), Next: shareOf(&next)}
 	present.Drained, next.Drained = nil, nil
 	if present.Equal(&next) {
 		return nil
 	}
-	for i := range records {
-		d, _ := r.distributors.Get(&records[i])
+	for record, d := range gossip.DistributorRecord.All(r.o.Node) {
 		if d.Version == "" && d.Error == "" && d.Routes > 0 { // its own file has the routes
 			continue
 		}
-		t := newTarget(&records[i], admin.Distributor, preview)
+		t := newTarget(record, admin.Distributor, preview)
 		t.Version = r.o.Specification.Named(d.Version)
 		out = append(out, t)
 	}
@@ -86,17 +84,16 @@ func shareOf(d *spec.Distribution) gossip.Share {
 }
 
 // agentTargets returns the agents whose pools get new VIPs.
-func (r *Rollout) agentTargets(records []cluster.Record, present, next *spec.Spec) (out []*target) {
+func (r *Rollout) agentTargets(present, next *spec.Spec) (out []*target) {
 	before, after := present.Pools(), next.Pools()
-	for i := range records {
-		a, _ := r.agents.Get(&records[i])
+	for record, a := range gossip.Agents(r.o.Node) {
 		had, has := vipsOf(before, a.AllPools()), vipsOf(after, a.AllPools())
 		added := slices.DeleteFunc(slices.Clone(has), func(vip netip.Addr) bool {
 			_, found := slices.BinarySearchFunc(had, vip, netip.Addr.Compare)
 			return found
 		})
 		if len(added) > 0 {
-			t := newTarget(&records[i], admin.Agent, gossip.Preview{Present: gossip.Share{VIPs: had}, Next: gossip.Share{VIPs: has}})
+			t := newTarget(record, admin.Agent, gossip.Preview{Present: gossip.Share{VIPs: had}, Next: gossip.Share{VIPs: has}})
 			t.added = added
 			out = append(out, t)
 		}
@@ -114,9 +111,9 @@ func vipsOf(byPool map[string][]netip.Addr, pools []string) (out []netip.Addr) {
 
 // stillRejecting returns the live distributors that reject the version in force.
 func (r *Rollout) stillRejecting() (out []*target) {
-	for _, record := range r.o.Node.Records(gossip.DistributorRecord) {
-		if d, _ := r.distributors.Get(&record); record.State == cluster.Alive && d.Rejected != "" {
-			out = append(out, &target{Node: admin.Node{Name: record.Node, Kind: admin.Distributor, State: admin.NodeRejects}})
+	for name, d := range gossip.DistributorRecord.Alive(r.o.Node) {
+		if d.Rejected != "" {
+			out = append(out, &target{Node: admin.Node{Name: name, Kind: admin.Distributor, State: admin.NodeRejects}})
 		}
 	}
 	return out
@@ -138,8 +135,7 @@ func (r *Rollout) ask(ctx context.Context, targets []*target) []*target {
 }
 
 func (r *Rollout) askOne(ctx context.Context, t *target) {
-	var out gossip.Previewed
-	err := request(ctx, r.o.Node, t.Name, gossip.KindPreview, t.preview, &out)
+	out, err := gossip.PreviewCall.Ask(ctx, r.o.Node, t.Name, t.preview)
 	_, responds := errors.AsType[*cluster.RemoteError](err)
 	switch {
 	case responds:
@@ -162,11 +158,11 @@ func (r *Rollout) await(ctx context.Context, targets []*target, version string) 
 			open[t.Name] = t
 		}
 	}
-	changed, stop := r.o.Node.WatchRecords(gossip.DistributorRecord, gossip.AgentRecord)
+	changed, stop := r.o.Node.WatchRecords(gossip.DistributorRecord.Key(), gossip.AgentRecord.Key())
 	defer stop()
 	for {
 		now, wait := time.Now(), applyTimeout // until the first rejection becomes final
-		for _, record := range slices.Concat(r.o.Node.Records(gossip.DistributorRecord), r.o.Node.Records(gossip.AgentRecord)) {
+		for _, record := range slices.Concat(gossip.DistributorRecord.Raw(r.o.Node), gossip.AgentRecord.Raw(r.o.Node)) {
 			switch t := open[record.Node]; {
 			case t == nil:
 			case r.observe(t, &record, v):
@@ -193,14 +189,14 @@ func (r *Rollout) observe(t *target, record *cluster.Record, v replica.Version) 
 	var runs bool
 	var rejection string
 	if t.Kind == admin.Distributor {
-		d, _ := r.distributors.Get(record)
+		d, _ := gossip.DistributorRecord.Decode(r.o.Node, record)
 		t.Version = r.o.Specification.Named(d.Version)
 		runs = atLeast(d.Version, v)
 		if atLeast(d.Rejected, v) {
 			rejection = d.Error
 		}
 	} else {
-		a, _ := r.agents.Get(record)
+		a, _ := gossip.AgentRecord.Decode(r.o.Node, record)
 		runs, rejection = hasVIPs(&a, t.added)
 	}
 	switch {

@@ -46,9 +46,7 @@ type Options struct {
 
 // Rollout makes changes. It is safe for concurrent use.
 type Rollout struct {
-	o            Options
-	agents       gossip.Decoded[gossip.Agent]
-	distributors gossip.Decoded[gossip.Distributing]
+	o Options
 
 	lifetime context.Context // of verifications
 	stop     context.CancelFunc
@@ -88,7 +86,7 @@ func (r *Rollout) Apply(ctx context.Context, ch admin.Change, private bool) (*ad
 		return r.applyVerified(ctx, ch, deadline, private)
 	}
 	var next *spec.Spec
-	if len(r.o.Node.Records(gossip.DistributorRecord, gossip.AgentRecord)) > 0 { // otherwise there are no targets
+	if len(r.o.Node.Records(gossip.DistributorRecord.Key(), gossip.AgentRecord.Key())) > 0 { // otherwise there are no targets
 		next = r.parse(ch.Content)
 	}
 	return r.apply(ctx, ch, r.ask(ctx, r.targets(next)), deadline, private)

@@ -145,12 +145,12 @@ func TestNodes(t *testing.T) {
 						n.HandleRequest(gossip.KindPreview, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(c.preview) })
 					}
 				}, r.o.Node.Address().String())
-				key, first := gossip.DistributorRecord, any(gossip.Distributing{Version: "1.1"})
+				key, first := gossip.DistributorRecord.Key(), any(gossip.Distributing{Version: "1.1"})
 				if _, agent := c.then.(gossip.Agent); agent {
-					key, first = gossip.AgentRecord, gossip.Agent{Pool: "web"}
+					key, first = gossip.AgentRecord.Key(), gossip.Agent{Pool: "web"}
 				}
 				publish := func(v any) {
-					if err := gossip.Publish(n, key, v); err != nil {
+					if err := gossip.Record[any](key).Publish(n, v); err != nil {
 						t.Error(err)
 					}
 				}

@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -42,7 +41,7 @@ func (r *Rollout) askWitnesses(ctx context.Context, queries map[string]outcome.Q
 			ask(m.Name, admin.Director, m.State)
 		}
 	}
-	for _, record := range r.o.Node.Records(gossip.DistributorRecord) {
+	for _, record := range gossip.DistributorRecord.Raw(r.o.Node) {
 		ask(record.Node, admin.Distributor, record.State)
 	}
 	_ = group.Wait() // the witnesses have the errors
@@ -50,22 +49,11 @@ func (r *Rollout) askWitnesses(ctx context.Context, queries map[string]outcome.Q
 }
 
 func (w *witness) ask(ctx context.Context, n *cluster.Node, q *outcome.Query) {
-	err := request(ctx, n, w.name, gossip.KindClients, q, &w.Report)
+	var err error
+	w.Report, err = gossip.ClientsCall.Ask(ctx, n, w.name, *q)
 	if _, responds := errors.AsType[*cluster.RemoteError](err); responds {
 		w.failure = w.role + " " + w.name + " cannot report its clients; it may have restarted, or be of an earlier version"
 	} else if err != nil {
 		w.failure = w.role + " " + w.name + " does not respond"
 	}
-}
-
-// request sends JSON to a node, and decodes its response.
-func request(ctx context.Context, n *cluster.Node, to string, kind byte, in, out any) error {
-	b, err := json.Marshal(in)
-	if err == nil {
-		b, err = n.Request(ctx, to, kind, b)
-	}
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(b, out)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/drover-lb/drover/internal/problem"
 )
 
-// RecordKey is the key of the gossip record with the [Summary] of a director.
-const RecordKey = "source_reports"
+// Record has the [Summary] of a director.
+const Record gossip.Record[Summary] = "source_reports"
 
 const (
 	// quiet is how long a program with other settings must be silent before it counts as replaced.

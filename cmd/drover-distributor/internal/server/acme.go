@@ -55,7 +55,6 @@ type sharedCertificates struct {
 	node    *cluster.Node
 	log     *slog.Logger
 	manager atomic.Pointer[acme.Manager]
-	decoded gossip.Decoded[gossip.Certificates]
 
 	mu   sync.Mutex         // guards the following fields
 	seen map[string]fetched // by node
@@ -70,17 +69,17 @@ type fetched struct {
 // shareCertificates sets up the exchange on a node that is not running yet.
 func shareCertificates(n *cluster.Node, log *slog.Logger) *sharedCertificates {
 	s := &sharedCertificates{node: n, log: log.With("component", "acme"), seen: map[string]fetched{}}
-	n.HandleRequest(gossip.KindCertificates, s.serve)
+	gossip.CertificatesCall.Serve(n, s.serve)
 	return s
 }
 
 // others returns the other live distributors that serve any of these certificates, given by their hashes.
 func (s *sharedCertificates) others(any []uint64) map[string]gossip.Certificates {
 	out := map[string]gossip.Certificates{}
-	for _, r := range s.node.Records(gossip.CertificatesRecord) {
-		x, ok := s.decoded.Get(&r)
-		if ok && r.Node != s.node.Name() && r.State == cluster.Alive && slices.ContainsFunc(any, func(h uint64) bool { _, found := slices.BinarySearch(x.Serves, h); return found }) {
-			out[r.Node] = x
+	for name, x := range gossip.CertificatesRecord.Alive(s.node) {
+		serves := func(h uint64) bool { _, found := slices.BinarySearch(x.Serves, h); return found }
+		if name != s.node.Name() && slices.ContainsFunc(any, serves) {
+			out[name] = x
 		}
 	}
 	return out
@@ -102,11 +101,7 @@ func hashes(ids []string) []uint64 {
 }
 
 // serve returns certificates to a distributor that serves them as well, or adds one of its challenges.
-func (s *sharedCertificates) serve(_ context.Context, from string, payload []byte) ([]byte, error) {
-	var q gossip.CertificatesRequest
-	if err := json.Unmarshal(payload, &q); err != nil {
-		return nil, err
-	}
+func (s *sharedCertificates) serve(_ context.Context, from string, q gossip.CertificatesRequest) ([]byte, error) {
 	m := s.manager.Load()
 	if m == nil {
 		return nil, errors.New("this distributor is starting")
@@ -171,13 +166,9 @@ func (s *sharedCertificates) Fetch(ctx context.Context) error {
 }
 
 func (s *sharedCertificates) ask(ctx context.Context, to string, q gossip.CertificatesRequest, response any) error {
-	b, err := json.Marshal(q)
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, shareTimeout)
 	defer cancel()
-	b, err = s.node.Request(ctx, to, gossip.KindCertificates, b)
+	b, err := gossip.CertificatesCall.Ask(ctx, s.node, to, q)
 	if err != nil || response == nil {
 		return err
 	}
@@ -206,17 +197,17 @@ func (s *sharedCertificates) Share(ctx context.Context, c *acme.Challenge, on bo
 // Announce implements [acme.Peers].
 func (s *sharedCertificates) Announce(digest uint64, ids []string) {
 	if len(ids) == 0 {
-		s.node.Unpublish(gossip.CertificatesRecord)
+		gossip.CertificatesRecord.Unpublish(s.node)
 		return
 	}
-	if err := gossip.Publish(s.node, gossip.CertificatesRecord, gossip.Certificates{State: digest, Serves: hashes(ids)}); err != nil {
+	if err := gossip.CertificatesRecord.Publish(s.node, gossip.Certificates{State: digest, Serves: hashes(ids)}); err != nil {
 		s.log.Warn("failed to announce the certificates of this distributor", "error", err)
 	}
 }
 
 // watch notifies the manager when other distributors change, until ctx ends.
 func (s *sharedCertificates) watch(ctx context.Context) {
-	records, stop := s.node.WatchRecords(gossip.CertificatesRecord)
+	records, stop := s.node.WatchRecords(gossip.CertificatesRecord.Key())
 	defer stop()
 	members, stopMembers := s.node.WatchMembers()
 	defer stopMembers()

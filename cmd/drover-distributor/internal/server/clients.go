@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/netip"
 	"slices"
@@ -13,19 +12,17 @@ import (
 )
 
 // serveClients responds to the [outcome.Query] of a director that verifies a change.
-func (s *site) serveClients(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	var q outcome.Query
-	own, running, err := s.readQuestion(ctx, from, payload, &q)
+func (s *site) serveClients(ctx context.Context, from string, q outcome.Query) (out outcome.Report, err error) {
+	own, running, err := s.filesFor(ctx, from)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	var out outcome.Report
 	out.Uses, err = outcome.SocketUses(q.Scopes, func(netip.Addr) bool { return own.Replicated })
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	if !own.Replicated {
-		return json.Marshal(out)
+		return out, nil
 	}
 	recent := s.proxy.Stats().UsedWithin(outcome.RecentTime)
 	for i := range q.Scopes {
@@ -39,12 +36,12 @@ func (s *site) serveClients(ctx context.Context, from string, payload []byte) ([
 	if q.Baseline != 0 {
 		readings, ok := s.proxy.Outcomes(&q)
 		if !ok {
-			return nil, errors.New("it has restarted, or verifies another change")
+			return out, errors.New("it has restarted, or verifies another change")
 		}
 		out.Readings = readings
 	}
 	if q.Change != nil {
 		out.Baselines = s.reporter.recent.Baselines(q.Change.Omit, time.Now())
 	}
-	return json.Marshal(out)
+	return out, nil
 }

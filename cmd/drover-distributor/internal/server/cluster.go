@@ -3,8 +3,8 @@ package server
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -41,9 +41,6 @@ type member struct {
 	settings  *settings.Options // at the start
 	tickets   *keyshare.Member
 	issued    *sharedCertificates
-	agents    gossip.Decoded[api.Agent]
-	shared    gossip.Decoded[health.Shared]
-	director  gossip.Decoded[api.Director]
 	known     []config.Member  // used only by the goroutine that calls learn
 	announced api.Distributing // used only by the goroutine that calls announce
 
@@ -73,7 +70,7 @@ func (m *member) isDirector(f *config.File, name string) bool {
 
 // watch calls changed whenever nodes have announced something that may affect the pools, until ctx ends.
 func (m *member) watch(ctx context.Context, changed func()) {
-	records, stop := m.node.WatchRecords(gossip.AgentRecord, gossip.HealthRecord, gossip.DirectorRecord)
+	records, stop := m.node.WatchRecords(gossip.AgentRecord.Key(), healthRecord.Key(), gossip.DirectorRecord.Key())
 	defer stop()
 	members, stopMembers := m.node.WatchMembers()
 	defer stopMembers()
@@ -97,10 +94,9 @@ func (m *member) watch(ctx context.Context, changed func()) {
 func (m *member) learn() (changed bool) {
 	out, held := m.down()
 	var list []config.Member
-	for _, r := range gossip.AgentRecords(m.node, &m.agents) {
-		a, ok := m.agents.Get(&r)
+	for r, a := range gossip.Agents(m.node) {
 		// Members of failed nodes are kept: this distributor may be the one that is cut off, and health checks detect real failures.
-		if r.State == cluster.Left || !ok || !a.IsMember() {
+		if r.State == cluster.Left || !a.IsMember() {
 			continue
 		}
 		x := config.Member{Name: r.Node, Address: a.Address, Weight: int(a.Weight), Out: out[a.Address], Held: held[a.Address],
@@ -132,8 +128,8 @@ func (m *member) unreported() []config.Member {
 	if len(m.inherited) == 0 {
 		return nil
 	}
-	records := m.node.Records(gossip.AgentRecord)
-	if m.contact.IsZero() && len(records)+len(m.node.Records(gossip.DirectorRecord)) > 0 {
+	records := gossip.AgentRecord.Raw(m.node)
+	if m.contact.IsZero() && len(records)+len(gossip.DirectorRecord.Raw(m.node)) > 0 {
 		m.contact = time.Now()
 	}
 	m.inherited = slices.DeleteFunc(slices.Clone(m.inherited), func(x config.Member) bool {
@@ -143,18 +139,14 @@ func (m *member) unreported() []config.Member {
 	return m.inherited
 }
 
+const healthRecord gossip.Record[health.Shared] = gossip.HealthKey
+
 // down returns the ports of real servers that the health checks of an active director have marked down, and those that it holds down.
 func (m *member) down() (out, held map[netip.Addr][]uint16) {
-	active := map[string]bool{}
-	for _, r := range m.node.Records(gossip.DirectorRecord) {
-		if d, ok := m.director.Get(&r); ok && r.State == cluster.Alive && len(d.Active) > 0 {
-			active[r.Node] = true
-		}
-	}
+	directors := maps.Collect(gossip.DirectorRecord.Alive(m.node))
 	out, held = map[netip.Addr][]uint16{}, map[netip.Addr][]uint16{}
-	for _, r := range m.node.Records(gossip.HealthRecord) {
-		s, ok := m.shared.Get(&r)
-		if !ok || !active[r.Node] {
+	for name, s := range healthRecord.Alive(m.node) {
+		if len(directors[name].Active) == 0 {
 			continue
 		}
 		for _, servers := range s.Services {
@@ -176,13 +168,9 @@ func (m *member) down() (out, held map[netip.Addr][]uint16) {
 func (m *member) fetch(ctx context.Context, have string) (*api.Distribution, error) {
 	known, _ := replica.ParseVersion(have) // "" is older than every version
 	from := ""
-	for _, r := range m.node.Records(gossip.DirectorRecord) {
-		d, ok := m.director.Get(&r)
-		if !ok || r.State != cluster.Alive {
-			continue
-		}
+	for name, d := range gossip.DirectorRecord.Alive(m.node) {
 		if v, err := replica.ParseVersion(d.Spec.Version); err == nil && known.Less(v) {
-			known, from = v, r.Node
+			known, from = v, name
 		}
 	}
 	if from == "" {
@@ -190,12 +178,7 @@ func (m *member) fetch(ctx context.Context, have string) (*api.Distribution, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	b, err := m.node.Request(ctx, from, gossip.KindDistribution, nil)
-	if err != nil {
-		return nil, err
-	}
-	out := new(api.Distribution)
-	return out, json.Unmarshal(b, out)
+	return gossip.DistributionCall.Ask(ctx, m.node, from, nil)
 }
 
 // announce reports the state of this distributor to the directors if it has changed.
@@ -204,10 +187,10 @@ func (m *member) announce(d api.Distributing) error {
 		return nil
 	}
 	if m.announced.Engine == "" { // the first announcement
-		if err := gossip.Publish(m.node, gossip.KeysRecord, speckeys.All()); err != nil {
+		if err := gossip.KeysRecord.Publish(m.node, speckeys.All()); err != nil {
 			return err
 		}
 	}
 	m.announced = d
-	return gossip.Publish(m.node, gossip.DistributorRecord, d)
+	return gossip.DistributorRecord.Publish(m.node, d)
 }

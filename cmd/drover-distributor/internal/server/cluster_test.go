@@ -29,7 +29,7 @@ func TestMembersOfPoolsComeFromTheCluster(t *testing.T) {
 		a1, a2 := netip.MustParseAddr("10.0.0.11"), netip.MustParseAddr("10.0.0.12")
 		publish := func(n *cluster.Node, key string, v any) {
 			t.Helper()
-			if err := gossip.Publish(n, key, v); err != nil {
+			if err := gossip.Record[any](key).Publish(n, v); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -48,19 +48,19 @@ func TestMembersOfPoolsComeFromTheCluster(t *testing.T) {
 				t.Errorf("%s: got %v, want %v", what, got, w)
 			}
 		}
-		publish(web1, gossip.AgentRecord, api.Agent{Pool: "app", Address: a1, Weight: 3})
-		publish(web2, gossip.AgentRecord, api.Agent{Pool: "app", Address: a2, Weight: 1})
+		publish(web1, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a1, Weight: 3})
+		publish(web2, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a2, Weight: 1})
 		want("both announce themselves", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 1})
 
 		down := health.Shared{Services: map[string]map[string]health.SharedServer{"TCP 10.0.0.100:8080": {"10.0.0.11:8080": {State: "down"}, "10.0.0.12:8080": {State: "up"}}}}
-		publish(d1, gossip.HealthRecord, down)
+		publish(d1, healthRecord.Key(), down)
 		want("a director that is not active has checked", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 1})
-		publish(d1, gossip.DirectorRecord, api.Director{Active: []string{"default"}})
+		publish(d1, gossip.DirectorRecord.Key(), api.Director{Active: []string{"default"}})
 		want("the active director has marked web1 down", map[string]int{"web1 10.0.0.11:8080": 0, "web2 10.0.0.12:8080": 1})
-		publish(d1, gossip.HealthRecord, health.Shared{})
-		publish(web2, gossip.AgentRecord, api.Agent{Pool: "app", Address: a2, Weight: 1, Draining: true})
+		publish(d1, healthRecord.Key(), health.Shared{})
+		publish(web2, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a2, Weight: 1, Draining: true})
 		want("web2 drains", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 0})
-		publish(web1, gossip.AgentRecord, api.Agent{Pool: "app", Address: a1, Weight: 3, Down: map[string]string{"TCP 10.0.0.100:80": "connection refused"}})
+		publish(web1, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a1, Weight: 3, Down: map[string]string{"TCP 10.0.0.100:80": "connection refused"}})
 		want("another service is down at web1", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 0})
 		leave()
 		want("web2 leaves", map[string]int{"web1 10.0.0.11:8080": 3})

@@ -55,13 +55,13 @@ func TestConfigurationFromTheCluster(t *testing.T) {
 	publish := func(version, routes string) {
 		t.Helper()
 		current.Store(&api.Distribution{Version: version, Content: fmt.Sprintf("{listeners: [{address: 127.0.0.1, port: %s}], pools: [{name: app, port: %s}], %s}", port, back, routes)})
-		if err := gossip.Publish(d1, gossip.DirectorRecord, api.Director{Spec: api.Spec{Source: "replicated", Version: version}}); err != nil {
+		if err := gossip.DirectorRecord.Publish(d1, api.Director{Spec: api.Spec{Source: "replicated", Version: version}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	publish("1.1", "routes: [{pool: app}]")
 	web1 := clusterNode(t, "web1", key, cluster.RealServer, func(*cluster.Node) {}, d1.Address())
-	if err := gossip.Publish(web1, gossip.AgentRecord, api.Agent{Pool: "app", Address: netip.MustParseAddr("127.0.0.1"), Weight: 1}); err != nil {
+	if err := gossip.AgentRecord.Publish(web1, api.Agent{Pool: "app", Address: netip.MustParseAddr("127.0.0.1"), Weight: 1}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -76,7 +76,7 @@ cluster: {name: l1, address: "%s", key_file: %s, voters: [{name: d1, address: "%
 
 	seen := func(ok func(api.Distributing) bool) func() bool {
 		return func() bool {
-			for _, r := range d1.Records(gossip.DistributorRecord) {
+			for _, r := range gossip.DistributorRecord.Raw(d1) {
 				var d api.Distributing
 				if r.Node == "l1" && json.Unmarshal(r.Value, &d) == nil && ok(d) {
 					return true

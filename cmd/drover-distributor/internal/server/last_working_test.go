@@ -38,7 +38,7 @@ func TestRejectedSpecifications(t *testing.T) {
 	})
 	publish := func(version, content string) {
 		current.Store(&api.Distribution{Version: version, Content: content})
-		if err := gossip.Publish(d1, gossip.DirectorRecord, api.Director{Spec: api.Spec{Version: version}}); err != nil {
+		if err := gossip.DirectorRecord.Publish(d1, api.Director{Spec: api.Spec{Version: version}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -54,7 +54,7 @@ func TestRejectedSpecifications(t *testing.T) {
 		t.Helper()
 		polltest.Until(t, "it serves "+body+" and rejects "+rejected, func() bool {
 			var d api.Distributing
-			list := d1.Records(gossip.DistributorRecord)
+			list := gossip.DistributorRecord.Raw(d1)
 			return len(list) == 1 && list[0].State == cluster.Alive && json.Unmarshal(list[0].Value, &d) == nil && d.Rejected == rejected &&
 				ask("http://"+at.String()) == body
 		})

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"net/netip"
@@ -20,11 +19,10 @@ import (
 )
 
 // servePreview reports to a director whether this distributor would accept a specification. It changes nothing.
-func (s *site) servePreview(ctx context.Context, from string, payload []byte) ([]byte, error) {
-	var q gossip.Preview
-	own, running, err := s.readQuestion(ctx, from, payload, &q)
+func (s *site) servePreview(ctx context.Context, from string, q gossip.Preview) (gossip.Previewed, error) {
+	own, running, err := s.filesFor(ctx, from)
 	if err != nil {
-		return nil, err
+		return gossip.Previewed{}, err
 	}
 	check := func(content string) (*config.File, error) {
 		f, err := s.parseShared(own, content)
@@ -38,7 +36,7 @@ func (s *site) servePreview(ctx context.Context, from string, payload []byte) ([
 	}
 	out := gossip.Previewed{Follows: own.Replicated}
 	if !out.Follows {
-		return json.Marshal(out)
+		return out, nil
 	}
 	out.Accepted = s.accepted(running)
 	if next, err := check(q.Next.Distribution); err != nil {
@@ -49,7 +47,7 @@ func (s *site) servePreview(ctx context.Context, from string, payload []byte) ([
 	} else {
 		out.Uncovered = s.uncovered(running, own.With(next))
 	}
-	return json.Marshal(out)
+	return out, nil
 }
 
 // uncovered returns [gossip.Previewed.Uncovered]. A name for which next orders a certificate counts as covered.
@@ -82,8 +80,8 @@ func (s *site) uncovered(running, next *config.File) map[string][]string {
 	})
 }
 
-// readQuestion decodes the request of a director into q, and returns this distributor's own file and the configuration in force.
-func (s *site) readQuestion(ctx context.Context, from string, payload []byte, q any) (_, _ *config.File, _ error) {
+// filesFor returns this distributor's own file and the configuration in force, if a director has sent the request.
+func (s *site) filesFor(ctx context.Context, from string) (_, _ *config.File, _ error) {
 	var own, running *config.File
 	if err := s.do(ctx, func() { own, running = s.own, s.reporter.view.Load().file }); err != nil {
 		return nil, nil, err
@@ -91,7 +89,7 @@ func (s *site) readQuestion(ctx context.Context, from string, payload []byte, q 
 	if !s.member.isDirector(own, from) {
 		return nil, nil, errors.New("only directors may request a preview or the counts of clients")
 	}
-	return own, running, json.Unmarshal(payload, q)
+	return own, running, nil
 }
 
 // accepted returns the number of connections that each listener of f has accepted, by its addresses.

@@ -120,8 +120,8 @@ func newSite(ctx context.Context, o *daemon.Process, u Upgrades) (*site, error) 
 		if s.member, err = newMember(f.Cluster, o.Log); err != nil {
 			return nil, &app.ConfigError{Err: err}
 		}
-		s.member.node.HandleRequest(gossip.KindPreview, s.servePreview)
-		s.member.node.HandleRequest(gossip.KindClients, s.serveClients)
+		gossip.PreviewCall.Serve(s.member.node, s.servePreview)
+		gossip.ClientsCall.Serve(s.member.node, s.serveClients)
 	}
 	if u.Previous != nil {
 		s.reports, s.handovers = u.Previous.Reports, u.Previous.Handovers

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"iter"
 	"log/slog"
 	"net/netip"
 	"reflect"
@@ -17,7 +16,6 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/examiner"
 	"github.com/drover-lb/drover/internal/directreturn/splice"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -34,7 +32,6 @@ import (
 type member struct {
 	streams    stream.Server // of connections, to directors
 	unreported atomic.Int64  // see [gossip.Agent.Fit]
-	decoded    gossip.Decoded[api.Director]
 
 	log    *slog.Logger
 	node   *cluster.Node
@@ -77,7 +74,7 @@ func (m *member) drain(ctx context.Context, c *realserver.Config, vips []netip.A
 	if c.Pool == "" || c.Drain == 0 {
 		return
 	}
-	records, stop := m.node.WatchRecords(gossip.DirectorRecord)
+	records, stop := m.node.WatchRecords(gossip.DirectorRecord.Key())
 	defer stop()
 	now := time.Now()
 	m.drainStart.Store(&now)
@@ -127,20 +124,9 @@ func (m *member) awaitConnections(ctx context.Context, vips []netip.Addr) {
 	}
 }
 
-// directors yields the announcement of each director with its record. Invalid ones are skipped. Callers must not modify their lists.
-func (m *member) directors() iter.Seq2[*cluster.Record, *api.Director] {
-	return func(yield func(*cluster.Record, *api.Director) bool) {
-		for _, r := range m.node.Records(gossip.DirectorRecord) {
-			if d, ok := m.decoded.Get(&r); ok && !yield(&r, &d) {
-				return
-			}
-		}
-	}
-}
-
 // drained reports whether every live director has confirmed that this host gets no new connections.
 func (m *member) drained() bool {
-	for r, d := range m.directors() {
+	for r, d := range gossip.DirectorRecord.All(m.node) {
 		if r.State == cluster.Alive && !slices.Contains(d.Drained, m.node.Name()) {
 			return false
 		}
@@ -166,7 +152,7 @@ func newMember(o *settings.Options, cfg *realserver.Config, log *slog.Logger) (*
 	}
 	m.node.HandleRequest(gossip.KindRecall, m.serveRecall)
 	m.config.Store(cfg)
-	m.node.HandleRequest(gossip.KindPreview, m.servePreview)
+	gossip.PreviewCall.Serve(m.node, m.servePreview)
 	examiner.Serve(m.node, m.isDirector)
 	m.tickets = keyshare.NewMember(m.node, m.directorNames, lease.Now, log)
 	if gossip.IsVoter(o) {
@@ -242,7 +228,7 @@ func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *realserv
 
 // follow receives the VIPs of the pool from the directors, and reports their state on this host.
 func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *realserver.Config) {
-	records, stop := m.node.WatchRecords(gossip.DirectorRecord)
+	records, stop := m.node.WatchRecords(gossip.DirectorRecord.Key())
 	defer stop()
 	learned := a.VIPs() // the adopted ones
 	localDirector := "" // the director on this host
@@ -317,7 +303,7 @@ func (m *member) serveTickets(c *realserver.Config) {
 // director returns the name of the director on this host: the one that announces one of its hardware addresses. One that
 // has failed may briefly still have its VIPs.
 func (m *member) director(macs []string) string {
-	for r, d := range m.directors() {
+	for r, d := range gossip.DirectorRecord.All(m.node) {
 		if r.State == cluster.Left {
 			continue
 		}
@@ -331,7 +317,7 @@ func (m *member) director(macs []string) string {
 // poolVIPs returns the sorted VIPs of pools. It includes the VIPs of all directors, so that a VIP is added before traffic arrives and
 // removed after it has ended. ok is false until a director is known: then nothing may change.
 func (m *member) poolVIPs(pools ...string) (vips []netip.Addr, ok bool) {
-	for r, d := range m.directors() {
+	for r, d := range gossip.DirectorRecord.All(m.node) {
 		if r.State == cluster.Left || d.Spec.Hash == "" {
 			continue
 		}
@@ -352,7 +338,7 @@ func (m *member) publish(c *realserver.Config, st realserver.Status) {
 		m.log.Error("too many VIPs to report to the directors; this host does not join the pools of the last ones", "vips", len(st.VIPs),
 			"limit", len(st.VIPs)-unreported)
 	}
-	if err := gossip.Publish(m.node, gossip.AgentRecord, record); err != nil {
+	if err := gossip.Record[any](gossip.AgentRecord).Publish(m.node, record); err != nil {
 		m.log.Warn("failed to report to the directors", "error", err)
 	}
 	m.reportSettings(st.Settings)

@@ -41,12 +41,12 @@ func TestPoolVIPs(t *testing.T) {
 			for _, v := range vips {
 				d.Pools["web"] = append(d.Pools["web"], netip.MustParseAddr(v))
 			}
-			if err := gossip.Publish(n, gossip.DirectorRecord, d); err != nil {
+			if err := gossip.DirectorRecord.Publish(n, d); err != nil {
 				t.Fatal(err)
 			}
 		}
 		expect("no announcement", "[] false")
-		if err := d1.Publish(gossip.DirectorRecord, []byte("{")); err != nil {
+		if err := d1.Publish(gossip.DirectorRecord.Key(), []byte("{")); err != nil {
 			t.Fatal(err)
 		}
 		publish(d2, "", "192.0.2.7")
@@ -77,7 +77,7 @@ func TestPublish(t *testing.T) {
 			{Address: a("192.0.2.4"), Bound: true, Phase: 0, Reason: "new"},
 		}})
 		list := n.Records()
-		if len(list) != 1 || list[0].Key != gossip.AgentRecord {
+		if len(list) != 1 || list[0].Key != gossip.AgentRecord.Key() {
 			t.Fatalf("published %+v", list)
 		}
 		var got api.Agent

@@ -26,7 +26,7 @@ func withOneDirector(t *testing.T) (m *member, announce func(gossip.Director), l
 	d1, leave := gossiptest.Join(t, &net, "d1", cluster.Director, r1.Address().String())
 	m = &member{log: slog.New(slog.DiscardHandler), node: r1, changed: make(chan struct{}, 1), tunnelSources: make(tunnelSources)}
 	return m, func(d gossip.Director) {
-		if err := gossip.Publish(d1, gossip.DirectorRecord, d); err != nil {
+		if err := gossip.DirectorRecord.Publish(d1, d); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(gossipTime)

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/drover-lb/drover/cluster"
@@ -35,16 +34,16 @@ func (m *member) discoverDirectors(o *settings.Options) {
 		return
 	}
 	var list []settings.Voter
-	for _, r := range m.node.Records(gossip.DirectorRecord) {
+	for _, r := range gossip.DirectorRecord.Raw(m.node) {
 		if x, ok := m.node.Member(r.Node); ok && x.Role == cluster.Director {
 			list = append(list, settings.Voter{Name: x.Name, Address: x.Address, Director: true})
 		}
 	}
 	m.discovered.Store(&list)
-	expected := slices.ContainsFunc(m.node.Records(gossip.VotersRecord), func(r cluster.Record) bool {
-		var v gossip.Voters
-		return r.State == cluster.Alive && json.Unmarshal(r.Value, &v) == nil && slices.Contains(slices.Concat(v.InForce, v.Newest()), o.Name)
-	})
+	expected := false
+	for _, v := range gossip.VotersRecord.Alive(m.node) {
+		expected = expected || slices.Contains(slices.Concat(v.InForce, v.Newest()), o.Name)
+	}
 	if expected && !m.voteExpected {
 		m.log.Warn("the cluster counts this node as a voter, but it does not vote because its file has no voters; copy them from a director")
 	}

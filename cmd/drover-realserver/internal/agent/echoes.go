@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
-	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/realserver"
 )
@@ -20,8 +19,7 @@ const maxEchoes = 16
 func (m *member) sendEchoes(ctx context.Context, status func() realserver.Status) {
 	var prober echo.Prober
 	defer prober.Close()
-	var reports gossip.Decoded[echo.Report]
-	changed, stop := m.node.WatchRecords(echo.Record)
+	changed, stop := m.node.WatchRecords(echo.Record.Key())
 	defer stop()
 	wanted, warned := false, false
 	for {
@@ -32,7 +30,7 @@ func (m *member) sendEchoes(ctx context.Context, status func() realserver.Status
 		}
 		select {
 		case <-changed:
-			wanted = m.echoesWanted(&reports, wanted)
+			wanted = m.echoesWanted(wanted)
 		default:
 		}
 		var probes []echo.Probe
@@ -42,9 +40,9 @@ func (m *member) sendEchoes(ctx context.Context, status func() realserver.Status
 		results, err := prober.Round(probes)
 		results = slices.DeleteFunc(results, func(r echo.Result) bool { return r.State == echo.OK || r.State == echo.Pending })
 		if len(results) == 0 {
-			m.node.Unpublish(echo.Record)
+			echo.Record.Unpublish(m.node)
 		} else {
-			err = gossip.Publish(m.node, echo.Record, echo.Report{Results: results})
+			err = echo.Record.Publish(m.node, echo.Report{Results: results})
 		}
 		if err != nil && !warned {
 			m.log.Warn("failed to test the path to clients", "error", err)
@@ -54,12 +52,12 @@ func (m *member) sendEchoes(ctx context.Context, status func() realserver.Status
 }
 
 // echoesWanted reports whether all live directors that know echoes send them. Without such a director, the previous result applies.
-func (m *member) echoesWanted(reports *gossip.Decoded[echo.Report], wanted bool) bool {
-	for _, r := range m.node.Records(echo.Record) {
+func (m *member) echoesWanted(wanted bool) bool {
+	for _, r := range echo.Record.Raw(m.node) {
 		if node, _ := m.node.Member(r.Node); node.Role != cluster.Director || r.State != cluster.Alive {
 			continue
 		}
-		if report, _ := reports.Get(&r); !report.Enabled {
+		if report, _ := echo.Record.Decode(m.node, &r); !report.Enabled {
 			return false
 		}
 		wanted = true

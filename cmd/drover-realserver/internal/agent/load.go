@@ -93,7 +93,7 @@ func (m *member) loadWanted(pool string) bool {
 	if pool == "" {
 		return false
 	}
-	for r, d := range m.directors() {
+	for r, d := range gossip.DirectorRecord.All(m.node) {
 		if r.State == cluster.Alive && slices.Contains(d.Adaptive, pool) {
 			return true
 		}

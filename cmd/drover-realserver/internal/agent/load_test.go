@@ -40,7 +40,7 @@ func TestWatchLoad(t *testing.T) {
 		d, _ := gossiptest.JoinWith(t, &net, "d1", cluster.Director, func(n *cluster.Node) { n.Handle(gossip.KindHeartbeat, receive) }, n.Address().String())
 		asks := func(pools ...string) {
 			t.Helper()
-			if err := gossip.Publish(d, gossip.DirectorRecord, api.Director{Adaptive: pools}); err != nil {
+			if err := gossip.DirectorRecord.Publish(d, api.Director{Adaptive: pools}); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(10 * time.Second) // the gossip settles

@@ -28,14 +28,13 @@ func (m *member) watchPorts(ctx context.Context, cfg func() *realserver.Config) 
 		return // watchServices logs it
 	}
 	defer sockets.Close()
-	records, stop := m.node.WatchRecords(gossip.DirectorRecord)
+	records, stop := m.node.WatchRecords(gossip.DirectorRecord.Key())
 	defer stop()
 	var lists [][]local.Service
 	var w portWatch
-	var others gossip.Decoded[[]string]
 	for {
 		if len(lists) == 0 {
-			m.node.Unpublish(gossip.PortsRecord)
+			gossip.PortsRecord.Unpublish(m.node)
 			select {
 			case <-ctx.Done():
 			case <-records:
@@ -51,12 +50,12 @@ func (m *member) watchPorts(ctx context.Context, cfg func() *realserver.Config) 
 		if err != nil {
 			continue
 		}
-		open, problems := w.step(m.node.Name(), lists, listeners, func(s local.Service) string { return m.otherListener(s, &others) })
+		open, problems := w.step(m.node.Name(), lists, listeners, m.otherListener)
 		m.report("ports", problems...)
 		if len(lists) == 0 {
 			continue
 		}
-		if err := gossip.Publish(m.node, gossip.PortsRecord, open); err != nil {
+		if err := gossip.PortsRecord.Publish(m.node, open); err != nil {
 			m.log.Warn("failed to announce the open ports", "error", err)
 		}
 	}
@@ -64,7 +63,7 @@ func (m *member) watchPorts(ctx context.Context, cfg func() *realserver.Config) 
 
 // portLists returns the port lists that the live directors announce for pools.
 func (m *member) portLists(pools []string) (out [][]local.Service) {
-	for r, d := range m.directors() {
+	for r, d := range gossip.DirectorRecord.All(m.node) {
 		for _, pool := range pools {
 			for _, texts := range d.PortLists[pool] {
 				var list []local.Service
@@ -83,10 +82,10 @@ func (m *member) portLists(pools []string) (out [][]local.Service) {
 }
 
 // otherListener returns the name of another live server that listens on a port; "" if there is none.
-func (m *member) otherListener(s local.Service, decoded *gossip.Decoded[[]string]) string {
-	for _, r := range m.node.Records(gossip.PortsRecord) {
-		if open, _ := decoded.Get(&r); r.State == cluster.Alive && r.Node != m.node.Name() && slices.Contains(open, s.String()) {
-			return r.Node
+func (m *member) otherListener(s local.Service) string {
+	for name, open := range gossip.PortsRecord.Alive(m.node) {
+		if name != m.node.Name() && slices.Contains(open, s.String()) {
+			return name
 		}
 	}
 	return ""

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -14,20 +13,16 @@ import (
 )
 
 // servePreview reports to a director whether this host could add the VIPs of a specification. It changes nothing.
-func (m *member) servePreview(_ context.Context, from string, payload []byte) ([]byte, error) {
+func (m *member) servePreview(_ context.Context, from string, q gossip.Preview) (gossip.Previewed, error) {
 	if !m.isDirector(from) {
-		return nil, errors.New("only directors may request a preview")
-	}
-	var q gossip.Preview
-	if err := json.Unmarshal(payload, &q); err != nil {
-		return nil, err
+		return gossip.Previewed{}, errors.New("only directors may request a preview")
 	}
 	c := m.config.Load()
 	out := gossip.Previewed{Follows: c.Learn}
 	if err := checkVIPs(q.Next.VIPs, c.Device); err != nil && c.Learn {
 		out.Error, out.RejectsPresent = err.Error(), checkVIPs(q.Present.VIPs, c.Device) != nil
 	}
-	return json.Marshal(out)
+	return out, nil
 }
 
 // checkVIPs returns why a device of this host cannot have VIPs.

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 	"time"
@@ -73,23 +72,23 @@ func (m *member) watchMembership(ctx context.Context, record func() api.Agent) {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
-			m.report("membership", membershipProblems(m.node.Name(), record(), m.node.Records)...)
+			m.report("membership", membershipProblems(m.node.Name(), record(), m.node)...)
 		}
 	}
 }
 
-func membershipProblems(name string, a api.Agent, records func(keys ...string) []cluster.Record) []problem.Problem {
+func membershipProblems(name string, a api.Agent, n *cluster.Node) []problem.Problem {
 	usesPool := func(r cluster.Record) bool {
-		var d gossip.Distributing
-		return json.Unmarshal(r.Value, &d) != nil || d.Pools > len(d.PoolStates) ||
+		d, err := gossip.DistributorRecord.Decode(n, &r)
+		return err != nil || d.Pools > len(d.PoolStates) ||
 			slices.ContainsFunc(d.PoolStates, func(p gossip.PoolState) bool { return slices.Contains(a.AllPools(), p.Name) })
 	}
 	switch err := lacksVIP(a); {
-	case len(records(gossip.DirectorRecord, gossip.DistributorRecord)) == 0:
+	case len(n.Records(gossip.DirectorRecord.Key(), gossip.DistributorRecord.Key())) == 0:
 		return []problem.Problem{problem.NotJoined.New(problem.Details{
 			Text: "the agent of " + name + " has not joined its cluster", Cause: "it has reached no director",
 			Fix: "run drover doctor, which checks the cluster key, the addresses and the firewall"})}
-	case err != nil && !a.Draining && !slices.ContainsFunc(records(gossip.DistributorRecord), usesPool):
+	case err != nil && !a.Draining && !slices.ContainsFunc(gossip.DistributorRecord.Raw(n), usesPool):
 		return []problem.Problem{problem.PoolUnused.New(problem.Details{
 			Text: "real server " + name + " gets no clients", Cause: err.Error() + ", and no distributor has it",
 			Fix: "correct the pool in the agent's file, or name it in a service"})}

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/drover-lb/drover/cluster"
@@ -11,8 +10,8 @@ import (
 )
 
 func TestVerdictOnAgentWithoutVIP(t *testing.T) {
-	site := []cluster.Record{{Key: gossip.DirectorRecord},
-		{Key: gossip.DistributorRecord, Value: []byte(`{"pools": 1, "pool_states": [{"name": "app"}]}`)}}
+	site := []cluster.Record{{Key: gossip.DirectorRecord.Key(), Value: []byte("{}")},
+		{Key: gossip.DistributorRecord.Key(), Value: []byte(`{"pools": 1, "pool_states": [{"name": "app"}]}`)}}
 	for _, x := range []struct {
 		pool    string
 		records []cluster.Record
@@ -24,9 +23,16 @@ func TestVerdictOnAgentWithoutVIP(t *testing.T) {
 		{"ap", site, "degraded: its pool is not used"},
 	} {
 		s := api.RealServer{Agent: api.Agent{Pool: x.pool}}
-		for _, p := range membershipProblems("web1", s.Agent, func(keys ...string) []cluster.Record {
-			return slices.DeleteFunc(slices.Clone(x.records), func(r cluster.Record) bool { return !slices.Contains(keys, r.Key) })
-		}) {
+		n, err := cluster.New(cluster.Options{Name: "web1", Role: cluster.RealServer, Insecure: true, Transport: cluster.Isolated()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range x.records {
+			if err := n.Publish(r.Key, r.Value); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, p := range membershipProblems("web1", s.Agent, n) {
 			s.Reported = append(s.Reported, gossip.Reported{Problem: p})
 		}
 		if got := verdict.Text(new(verdict.OfRealServer(&s))); got != x.want {

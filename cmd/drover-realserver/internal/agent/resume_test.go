@@ -89,12 +89,12 @@ func TestRestartedMemberKeepsItsVIPs(t *testing.T) {
 		net.Cut(nil)
 
 		// The records that the director receives from now on.
-		records, end := d1.WatchRecords(gossip.AgentRecord)
+		records, end := d1.WatchRecords(gossip.AgentRecord.Key())
 		defer end()
 		var seen []string
 		look := func() {
 			text := "none"
-			for _, r := range d1.Records(gossip.AgentRecord) {
+			for _, r := range gossip.AgentRecord.Raw(d1) {
 				var a api.Agent
 				if err := json.Unmarshal(r.Value, &a); err != nil {
 					t.Error(err)
@@ -154,7 +154,7 @@ func TestRestartedMemberKeepsItsVIPs(t *testing.T) {
 		expect("no specification yet", ready)
 		publish := func(vips ...netip.Addr) {
 			t.Helper()
-			if err := gossip.Publish(d1, gossip.DirectorRecord, api.Director{Spec: api.Spec{Hash: "h"}, Pools: map[string][]netip.Addr{"web": vips}}); err != nil {
+			if err := gossip.DirectorRecord.Publish(d1, api.Director{Spec: api.Spec{Hash: "h"}, Pools: map[string][]netip.Addr{"web": vips}}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -26,7 +26,7 @@ func handler(m *member, a *realserver.Agent, cfg func() *realserver.Config) http
 		}
 		if m != nil {
 			out.Reported = m.reported()
-			for r := range m.directors() {
+			for r := range gossip.DirectorRecord.All(m.node) {
 				out.Directors = append(out.Directors, api.NodeState{Name: r.Node, State: r.State.String()})
 			}
 		}

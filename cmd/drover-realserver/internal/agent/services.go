@@ -140,7 +140,7 @@ func (m *member) services(last []local.Service, pools ...string) (out []local.Se
 		return nil
 	}
 	seen := make(map[local.Service]bool)
-	for r, d := range m.directors() {
+	for r, d := range gossip.DirectorRecord.All(m.node) {
 		if r.State != cluster.Alive || d.Spec.Hash == "" {
 			continue
 		}

@@ -22,7 +22,7 @@ import (
 // that a device exists before a director sends its first packet. pending is the value for [realserver.Config].PendingTunnels.
 func (m *member) tunnels(c *realserver.Config) (_ *realserver.Tunnels, pending []netip.Addr) {
 	var announced []gossip.Tunnels
-	for r, d := range m.directors() {
+	for r, d := range gossip.DirectorRecord.All(m.node) {
 		if d.Tunnels == nil || !m.isDirector(r.Node) && r.State != cluster.Alive {
 			continue
 		}

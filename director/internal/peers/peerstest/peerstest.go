@@ -54,7 +54,7 @@ func Run(t *testing.T, f func(*testing.T, *Pair)) {
 			t.Helper()
 			b, err := json.Marshal(x)
 			if err == nil {
-				err = d2.Publish(gossip.DirectorRecord, b)
+				err = d2.Publish(gossip.DirectorRecord.Key(), b)
 			}
 			if err != nil {
 				t.Fatal(err)
