@@ -215,7 +215,7 @@ func (f *Facts) firewalld() bool { return f.managed("filter_IN_") || f.managed("
 func droppedInvalid(f *Facts) (out []Finding) {
 	var reported []netip.Addr
 	for _, d := range f.expectedPackets() {
-		if f.Director == nil || d.protocol != "tcp" || d.from.IsValid() || slices.Contains(reported, d.to) || !slices.ContainsFunc(f.directorVIPs(), func(v vip) bool { return v.prefix.Addr() == d.to }) {
+		if _, isVIP := f.arrivalLink(d.to); !isVIP || d.protocol != "tcp" || d.from.IsValid() || slices.Contains(reported, d.to) {
 			continue
 		}
 		p := d.packet

@@ -38,6 +38,7 @@ func portsOf(s *spec.Service) []spec.PortRange {
 type packetMemo struct {
 	arrivals   map[netip.Addr]string // the first interface of each VIP
 	departures map[netip.Addr]string // the interface towards each real server
+	translated map[netip.Addr]bool   // the VIPs with source NAT
 }
 
 // serverInterface returns the same as interfaceTowards.
@@ -54,14 +55,20 @@ func (f *Facts) serverInterface(a netip.Addr) string {
 // clientPacket returns the first packet of a client of a service.
 func (f *Facts) clientPacket(s *spec.Service, port uint16) packet {
 	p := packet{protocol: strings.ToLower(s.Transport().String()), to: s.VIP(), port: port, state: "new", mark: s.FWMark}
+	p.link, _ = f.arrivalLink(p.to)
+	return p
+}
+
+// arrivalLink returns the first interface on which packets for a VIP of this director arrive.
+func (f *Facts) arrivalLink(a netip.Addr) (link string, isVIP bool) {
 	if f.memo.arrivals == nil {
 		f.memo.arrivals = make(map[netip.Addr]string)
 		for _, v := range f.directorVIPs() {
 			f.memo.arrivals[v.prefix.Addr()] = cmp.Or(f.memo.arrivals[v.prefix.Addr()], v.link)
 		}
 	}
-	p.link = f.memo.arrivals[p.to]
-	return p
+	link, isVIP = f.memo.arrivals[a]
+	return link, isVIP
 }
 
 // exempt returns the command that exempts the packets of a service from the rules of a chain.

@@ -161,7 +161,8 @@ func unansweredVIPs(f *Facts) (out []Finding) {
 	for _, a := range f.Answers {
 		// For a real server, a VIP in another subnet may be on the other side of the director.
 		l := f.link(a.Link)
-		near := l != nil && l.on(a.VIP) || slices.ContainsFunc(f.directorVIPs(), func(v vip) bool { return v.prefix.Addr() == a.VIP })
+		_, own := f.arrivalLink(a.VIP)
+		near := own || l != nil && l.on(a.VIP)
 		if a.Self || len(a.Others) > 0 || !near {
 			continue
 		}

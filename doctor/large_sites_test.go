@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // Directors repeat this examination at a high priority, so it must not starve an agent on the same CPU.
@@ -15,7 +16,7 @@ func TestExaminationGrowsLinearly(t *testing.T) {
 		s := &f.Director.Spec
 		for a := netip.MustParseAddr("10.0.100.1"); len(s.VIPs) < vips; a = a.Next() {
 			svc := spec.Service{RealServers: make([]spec.RealServer, 10)}
-			svc.Addr, svc.Port = a, 80
+			svc.Protocol, svc.Addr, svc.Port = ipvs.TCP, a, 80
 			s.VIPs, s.Services = append(s.VIPs, spec.VIP{Prefix: netip.PrefixFrom(a, 32)}), append(s.Services, svc)
 		}
 		var before, after runtime.MemStats

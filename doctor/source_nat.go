@@ -56,7 +56,13 @@ func (f *Facts) translatedServices() []*spec.Service {
 
 // translatesFor reports whether a service of a VIP has source NAT.
 func (f *Facts) translatesFor(vip netip.Addr) bool {
-	return slices.ContainsFunc(f.translatedServices(), func(s *spec.Service) bool { return s.VIP() == vip })
+	if f.memo.translated == nil {
+		f.memo.translated = make(map[netip.Addr]bool)
+		for _, s := range f.translatedServices() {
+			f.memo.translated[s.VIP()] = true
+		}
+	}
+	return f.memo.translated[vip]
 }
 
 // brokenSourceNAT finds source NAT that lacks connection tracking.
