@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -260,7 +261,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 	if !d.Settings.Standalone { // a standalone director follows on_stop
 		d.Roles.leave()
 	}
-	if floats && d.peers.HasSubstitute() {
+	if floats && slices.ContainsFunc(d.Settings.Groups, func(g string) bool { return d.successor(g) != "" }) {
 		group.Go(func() { d.floating.Finish(rest) })
 	}
 	d.publishNow(rest) // this director still sends notifications before it stops, and the others must know that

@@ -277,12 +277,15 @@ func (e *Eligibility) exclude(ctx context.Context, group, why string) {
 // readmit ends the exclusion from those groups that no other director can still serve.
 func (e *Eligibility) readmit() {
 	e.mu.Lock()
-	n := len(e.excluded)
-	maps.DeleteFunc(e.excluded, func(group string, _ exclusion) bool { return e.o.Substitute(group) == "" })
-	changed := len(e.excluded) < n
+	groups := slices.Collect(maps.Keys(e.excluded))
 	e.mu.Unlock()
-	if changed {
-		e.update()
+	for _, group := range groups {
+		if e.o.Substitute(group) == "" { // it takes other locks
+			e.mu.Lock()
+			delete(e.excluded, group)
+			e.mu.Unlock()
+			e.update()
+		}
 	}
 }
 

@@ -71,7 +71,7 @@ func (r *Roles) handOver(ctx context.Context, h gossip.Handover, st *election.St
 			return err
 		}
 	case stepDown:
-		if err := r.election.StepDown(ctx, group, r.successor(group)); err != nil {
+		if err := r.election.StepDown(ctx, group, r.namedSuccessor(group)); err != nil {
 			return err
 		}
 		return stillPossible(r.await(ctx, group, election.Standby))

@@ -25,7 +25,7 @@ func withPeer(t *testing.T, f func(t *testing.T, d *Director, announce func(goss
 		d.buildRoles()
 		d.buildFollower()
 		d.Eligibility = newEligibility(eligibilityOptions{Groups: d.Settings.Groups, Specification: d.store.WithoutSources,
-			SetEligible: d.Election.SetEligible, Substitute: d.peers.Substitute, Event: d.events, Log: d.log})
+			SetEligible: d.Election.SetEligible, Substitute: d.successor, Event: d.events, Log: d.log})
 		d.connections = &connections{o: d.Settings, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
 			start: time.Now()}
 		f(t, d, p.Announce, p.Leave)

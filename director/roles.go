@@ -1,7 +1,6 @@
 package director
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +69,7 @@ type rolesOptions struct {
 	started     func() // became active; the kernel may not have the role yet
 	changed     func() // called when a role may have changed in the kernel
 
-	successor func(group string) string                        // the director that should get a group next; "": any
+	successor func(group string) string                        // the director that should get a group next; "": none is known
 	inherited func() bool                                      // see [store.Store.ServesSeed]
 	forced    func(ctx context.Context, r election.RoleChange) // this director is active even if it lacks acknowledged changes
 }
@@ -299,7 +298,7 @@ func (r *Roles) hold(ctx context.Context, g *role, now election.RoleChange, news
 // giveAway releases a group that this director has leased but cannot apply to its kernel, if there is another director that may be able to.
 // It returns whether it did.
 func (r *Roles) giveAway(ctx context.Context, group string, why error) bool {
-	other := cmp.Or(r.successor(group), r.peers.Substitute(group))
+	other := r.successor(group)
 	if other == "" || r.onlySources(why) {
 		return false
 	}
@@ -402,13 +401,22 @@ func (r *Roles) leave() {
 	}
 }
 
+// namedSuccessor returns the successor for a step-down; "" if the election has no choice. Voters reserve a group for a named one, which
+// delays the return of this director if that one has just become ineligible.
+func (r *Roles) namedSuccessor(group string) string {
+	if r.o.Mode != settings.Priority && len(r.peers.Membership().Directors) <= 2 {
+		return ""
+	}
+	return r.successor(group)
+}
+
 // Offer hands over all groups to waiting directors while this one can still serve. If this director is no longer eligible, it gives the
 // groups up immediately instead, and the others have to detect that.
 func (r *Roles) Offer(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout())
 	defer cancel()
 	for g := range r.groups {
-		if err := r.election.StepDown(ctx, g, r.successor(g)); err != nil {
+		if err := r.election.StepDown(ctx, g, r.namedSuccessor(g)); err != nil {
 			r.log.Error("failed to hand a group over", "group", g, "error", err)
 		}
 	}

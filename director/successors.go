@@ -21,8 +21,13 @@ type candidate struct {
 // compare orders successors from the best to the worst. Trackers come before connections, because they would reverse the handover.
 func (c candidate) compare(o candidate) int {
 	last := func(a, b bool) int {
-		weight := map[bool]int{true: 1}
-		return weight[a] - weight[b]
+		switch {
+		case a == b:
+			return 0
+		case a:
+			return 1
+		}
+		return -1
 	}
 	return cmp.Or(last(c.outdated, o.outdated), last(c.leaving, o.leaving), cmp.Compare(c.penalty, o.penalty), last(c.blocked, o.blocked),
 		last(c.behind, o.behind), last(c.incomplete, o.incomplete), c.standing.compare(o.standing))
@@ -59,11 +64,7 @@ func (d *Director) Ranking(group, active string) (names []string) {
 	return names
 }
 
-// preferredSuccessor returns the director to which this one should hand a group; "" if none is known, or if the election has no
-// choice. Voters reserve a group for a named successor, which delays the return of this director if that one has just become ineligible.
-func (d *Director) preferredSuccessor(group string) string {
-	if d.Settings.Mode != settings.Priority && len(d.peers.Membership().Directors) <= 2 {
-		return ""
-	}
+// successor returns the director to which this one should hand a group; "" if none is known.
+func (d *Director) successor(group string) string {
 	return cmp.Or(d.Ranking(group, d.Settings.Name)...)
 }

@@ -157,7 +157,7 @@ func (d *Director) buildElection() (err error) {
 
 func (d *Director) buildRoles() {
 	d.Roles = newRoles(rolesOptions{o: d.Settings, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
-		fence: d.fence, onlySources: d.store.OnlySources, inherited: d.store.ServesSeed, successor: d.preferredSuccessor, changed: d.roleChanged,
+		fence: d.fence, onlySources: d.store.OnlySources, inherited: d.store.ServesSeed, successor: d.successor, changed: d.roleChanged,
 		vipsOf:     func(group string) []netip.Addr { return d.vipsOfGroup(d.served(), group) },
 		vipCount:   d.countVIPs,
 		lifetime:   func() time.Duration { return d.store.Own().Director.VIPLifetime },
@@ -192,7 +192,7 @@ func (d *Director) buildEligibility(o *Options) {
 	d.maintenance = readMaintenance(c, o.DataDir, d.events)
 	d.Eligibility = newEligibility(eligibilityOptions{Groups: c.Groups, Trackers: c.Trackers, Maintenance: d.MaintenancePersists(),
 		Specification: d.store.WithoutSources, SetEligible: d.setEligible,
-		Substitute: d.peers.Substitute, Activation: d.activation, Event: o.Event, Log: o.Log})
+		Substitute: d.successor, Activation: d.activation, Event: o.Event, Log: o.Log})
 	d.addressTimeout = gossip.Stranded(d.Node, func(why error) {
 		if o.Waiting != nil {
 			o.Waiting(why)

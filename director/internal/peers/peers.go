@@ -165,16 +165,6 @@ func (p *Peers) Others() map[string]gossip.Director {
 	return out
 }
 
-// Substitute returns the name of any other director that, according to its announcement, can serve a group; "" if there is none.
-func (p *Peers) Substitute(group string) string {
-	for name, d := range p.Others() {
-		if _, unfit := d.Unfit[group]; !unfit {
-			return name
-		}
-	}
-	return ""
-}
-
 // Successors reports whether a director other than the active one could currently take over a group, as far as known. why contains the
 // reasons for those that could not. Directors that have left the cluster gracefully are ignored.
 func (p *Peers) Successors(group, active string) (some bool, why []string) {
@@ -235,11 +225,6 @@ func (p *Peers) OtherHolder(ctx context.Context, group string) string {
 		return ""
 	}
 	return st.Holder
-}
-
-// HasSubstitute reports whether another director can serve any group.
-func (p *Peers) HasSubstitute() bool {
-	return slices.ContainsFunc(p.o.Groups, func(group string) bool { return p.Substitute(group) != "" })
 }
 
 // SourceHolders returns the announcements of the other live directors, and of those that were removed from this cluster but still run.
