@@ -5,6 +5,8 @@ package handshake
 import (
 	"bytes"
 	"cmp"
+	"errors"
+	"log/slog"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -16,6 +18,9 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/controller/fence"
+	"github.com/drover-lb/drover/controller/health/dnat"
 )
 
 const batch = 200
@@ -66,12 +71,30 @@ func forward(t *testing.T) (method string, forwarded func() string) {
 	return "IPVS", forwarded
 }
 
-// TestForwardingCost compares the time for forwarding a packet with and without the filter, while a tenth of the connections are sampled.
+// openOtherFilters attaches the fence and the filter of checks, as on the active director of a cluster.
+func openOtherFilters(t *testing.T) (remove func()) {
+	f, err := fence.Open(fence.Options{})
+	must(t, err)
+	must(t, f.Set([]string{"eth0"}, map[netip.Addr]string{vip4.Addr(): "default"}))
+	must(t, f.Extend("default", fence.Now()+time.Hour))
+	checks, err := dnat.Open(1<<20, slog.New(slog.DiscardHandler))
+	must(t, err)
+	_, err = checks.Through(vip4.Addr(), netip.MustParseAddr("10.1.0.11"))
+	must(t, err)
+	return func() { must(t, errors.Join(checks.Close(), f.Close())) }
+}
+
+// TestForwardingCost compares the time for forwarding a packet with and without filters, while a tenth of the connections are sampled.
 // The packet socket for echoes only listens for a moment in each round. The test takes the fastest of several short batches, and the
 // median of many such pairs, so that other work on the machine has little effect.
 //
 //test:bench-watching
 func TestForwardingCost(t *testing.T) {
+	t.Run("watcher", func(t *testing.T) { measureForwarding(t, func(*testing.T) func() { return func() {} }) })
+	t.Run("all filters", func(t *testing.T) { measureForwarding(t, openOtherFilters) })
+}
+
+func measureForwarding(t *testing.T, openOthers func(*testing.T) (remove func())) {
 	// Distribution kernels compile BPF programs. User-mode Linux can only interpret them.
 	programs := "compiled"
 	if cpu, _ := os.ReadFile("/proc/cpuinfo"); bytes.Contains(cpu, []byte("User Mode Linux")) {
@@ -98,17 +121,18 @@ func TestForwardingCost(t *testing.T) {
 	pairs := make([]pair, 41)
 	for n := range pairs {
 		pairs[n].without = fastest()
-		w := openWatcher(t)
+		w, removeOthers := openWatcher(t), openOthers(t)
 		for i := range flows / 10 {
 			c.send(c.frame(client(10*i), vip4, flagSYN, 0))
 		}
 		pairs[n].with = fastest()
 		w.Close()
+		removeOthers()
 	}
 	if got, want := forwarded(), strconv.Itoa(flows+len(pairs)*(2*25*batch+flows/10)); got != want {
 		t.Fatalf("%s packets were forwarded, want %s", got, want)
 	}
 	slices.SortFunc(pairs, func(a, b pair) int { return cmp.Compare(added(a), added(b)) })
 	median := pairs[len(pairs)/2]
-	t.Logf("%s, %s filter: %s per packet without watching, %s with it: %+.1f%%", method, programs, median.without, median.with, added(median))
+	t.Logf("%s, %s: %s per packet without filters, %s with them: %+.1f%%", method, programs, median.without, median.with, added(median))
 }
