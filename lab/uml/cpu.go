@@ -1,10 +1,9 @@
 package uml
 
 import (
-	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
+	"os"
 	"runtime"
 	"slices"
 
@@ -42,14 +41,20 @@ func onOneCPU(start func() error) (claim io.Closer, err error) {
 const guestsPerCPU = 8
 
 // claimCPU returns a CPU with as few guests as possible. If there is no free claim, it returns a random CPU and nil.
+//
+// A claim is a lock on one byte of /dev/null, which labs share even if they have different users, network namespaces and temporary
+// directories. The kernel releases it when the process ends.
 func claimCPU(cpus []int) (int, io.Closer) {
-	for place := range guestsPerCPU {
-		for _, cpu := range slices.Backward(cpus) {
-			// The kernel releases this name when the process ends.
-			if l, err := net.Listen("unix", fmt.Sprintf("@drover-lab-cpu-%d-%d", cpu, place)); err == nil {
-				return cpu, l
+	if null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0); err == nil {
+		for place := range guestsPerCPU {
+			for _, cpu := range slices.Backward(cpus) {
+				lock := unix.Flock_t{Type: unix.F_WRLCK, Start: int64(cpu*guestsPerCPU + place), Len: 1}
+				if unix.FcntlFlock(null.Fd(), unix.F_OFD_SETLK, &lock) == nil {
+					return cpu, null
+				}
 			}
 		}
+		_ = null.Close() // nothing was written
 	}
 	return cpus[rand.IntN(len(cpus))], nil
 }
