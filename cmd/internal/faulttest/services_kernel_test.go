@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -69,8 +70,15 @@ func (c *cluster) initialSpec() string {
 	for _, f := range c.fillers {
 		text += f.spec()
 	}
+	var timeouts []string
 	if listsSlowly() { // idle connections and fillers would expire during the run
-		text = "timeouts: {tcp: 2h}\n" + text
+		timeouts = append(timeouts, "tcp: 2h")
+	}
+	if c.living { // a drain waits until the flows have expired
+		timeouts = append(timeouts, "udp: 10s")
+	}
+	if timeouts != nil {
+		text = "timeouts: {" + strings.Join(timeouts, ", ") + "}\n" + text
 	}
 	return text + fmt.Sprintf(`  - name: ledger
     address: %s
