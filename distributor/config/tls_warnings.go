@@ -13,6 +13,9 @@ func (rd *reader) tlsTraps(r *Route, listeners []int, pos conf.Pos, place string
 		l := &rd.file.Listeners[i]
 		requested = requested || l.ClientAuth != nil || l.HostAuth != nil
 		https = https || l.Protocol == HTTPS
+		if l.Protocol == TCP && l.TerminatesTLS() {
+			rd.decryptedTraps(r, l, pos, place)
+		}
 		if l.ACME == nil || len(l.Certificates) > 0 {
 			continue
 		}
@@ -29,6 +32,18 @@ func (rd *reader) tlsTraps(r *Route, listeners []int, pos conf.Pos, place string
 	}
 	if r.Certificate != nil && !r.Certificate.Absent && !requested {
 		rd.warn(pos, place, "can never match: client_certificate requires a listener with client_auth")
+	}
+}
+
+// decryptedTraps warns about protection that a route would have on an https listener, but lacks on a tcp listener that terminates TLS.
+func (rd *reader) decryptedTraps(r *Route, l *Listener, pos conf.Pos, place string) {
+	if p := &rd.file.Pools[r.Pool]; p.TLS != nil {
+		rd.warn(pos, place, "connections of listener %s reach pool %s without TLS, because its protocol only applies to HTTP: "+
+			"use a tls listener to keep them encrypted", l.Name, p.Name)
+	}
+	if l.HostAuth != nil && l.ClientAuth == nil && r.Certificate == nil && len(r.ServerNames) == 0 && r.ServerNameRegexp == nil {
+		rd.warn(pos, place, "clients of listener %s need no certificate if they send another name than the hosts of client_auth: "+
+			"add server_name or client_certificate to the route", l.Name)
 	}
 }
 
