@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
@@ -41,6 +42,7 @@ func (p *Pool) eject(i int, f Fault, silent bool, now time.Duration) {
 		p.changes.Add(1)
 	}
 	s.refusing.Store(f == Refused)
+	s.partial.Store(slices.Contains(s.streak.shared[:], true))
 	n := min(s.ejections.Load(), 16)
 	d := min(c.FailTimeout<<n, max(maxEjection, c.FailTimeout))
 	switch {
@@ -51,6 +53,9 @@ func (p *Pool) eject(i int, f Fault, silent bool, now time.Duration) {
 	}
 	if until := time.Duration(s.until.Load()); until > now && (until <= now+d || !c.AdaptiveEjection) {
 		return
+	}
+	if c.AdaptiveEjection && !s.trial.Load() && p.belowFloor(i, now) {
+		p.advanceTrials(now) // in a rolling restart, the previous server is back by now
 	}
 	s.until.Store(int64(now + d))
 	s.ejections.Store(n + 1)
@@ -85,7 +90,9 @@ func (p *Pool) restore(i int, now time.Duration) {
 	}
 	if p.config.AdaptiveEjection {
 		s.until.Store(0)
-		if s.silent.Load() && p.belowFloor(-1, now) {
+		// Servers that fail together tend to return together, and the first one must not get the load of all.
+		if s.silent.Load() && p.belowFloor(i, now) {
+			p.returningUntil.Store(int64(now + refusedInterval))
 			p.advanceTrials(now)
 		}
 	}
@@ -97,13 +104,24 @@ func (p *Pool) restore(i int, now time.Duration) {
 	}
 }
 
-// advanceTrials puts all ejected servers on trial. Servers that fail together tend to return together, and the first one must not get the
-// load of all.
+// Overloaded records that a request has waited in vain for the servers in service. After many of them, trials of the ejected servers add
+// little to the failures, and take place every second.
+func (p *Pool) Overloaded(now time.Duration) {
+	if !p.config.AdaptiveEjection || p.overloads.Add(1) < manyFailures {
+		return
+	}
+	if last := p.advanced.Load(); int64(now-firstEjection) >= last && p.advanced.CompareAndSwap(last, int64(now)) {
+		p.overloads.Store(0)
+		p.advanceTrials(now)
+	}
+}
+
+// advanceTrials puts all ejected servers on trial.
 func (p *Pool) advanceTrials(now time.Duration) {
-	p.returningUntil.Store(int64(now + refusedInterval))
 	for _, s := range p.servers {
 		if until := s.until.Load(); until > int64(now) && s.until.CompareAndSwap(until, int64(now)) {
 			s.ejections.Store(0)
+			p.changes.Add(1)
 		}
 	}
 }
@@ -138,6 +156,16 @@ func (p *Pool) losesSession(s *server, o Origin, now time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.streak.predicts(o)
+}
+
+// mayServe reports whether the failures of an ejected server only concern another client or URL.
+func (s *server) mayServe(o Origin) bool {
+	if !s.partial.Load() {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.streak.covers(o)
 }
 
 // try reports whether a server on trial may get a request. Such servers get one request at a time until one succeeds. A request that lasts

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -28,11 +29,13 @@ const (
 const (
 	// servingWindow is how long a response shows that a server serves other clients or URLs.
 	servingWindow = 10 * time.Second
+	// busyWindow replaces it after many failures of the client or URL that the server has served last. That may be nearly all its traffic.
+	busyWindow = time.Second
 	// silence is the product of consecutive failures and the time since its last response from which a server counts as answering none: 3
 	// failures after 5 s, or 100 after 150 ms. Neither factor is enough by itself, because both quiet periods and bursts are normal.
 	silence = 15 * time.Second
-	// manyDoubts is the number of doubtful failures that move sessions.
-	manyDoubts = 10
+	// manyFailures is the number of consecutive failures from which weak evidence counts, such as doubtful failures for moving sessions.
+	manyFailures = 10
 )
 
 // responses records whom a server has served. Times are 0 before the first response. Concurrent updates can be off by one response.
@@ -53,6 +56,13 @@ func (r *responses) add(o Origin, now time.Duration) {
 	if at := int64(max(now, 1)); at > before {
 		r.last.Store(at)
 	}
+}
+
+func (r *responses) lastOrigin() (o Origin) {
+	for i := range o {
+		o[i] = r.origin[i].Load()
+	}
+	return o
 }
 
 // after reports whether the server has responded after t.
@@ -92,14 +102,19 @@ func (k *streak) add(a Attempt, certain bool) {
 	k.certain = k.certain || certain
 }
 
-// predicts reports whether a request would probably fail too, because it has all that the failures have in common.
-func (k *streak) predicts(o Origin) bool {
+// covers reports whether a request has all that the failures have in common.
+func (k *streak) covers(o Origin) bool {
 	for i := range o {
 		if k.shared[i] && o[i] != k.origin[i] {
 			return false
 		}
 	}
-	return k.certain || k.fails >= manyDoubts
+	return true
+}
+
+// predicts reports whether a request would probably fail too.
+func (k *streak) predicts(o Origin) bool {
+	return k.covers(o) && (k.certain || k.fails >= manyFailures)
 }
 
 // Accepted records that a server has accepted a connection. That ends an ejection for failed connections.
@@ -110,7 +125,7 @@ func (p *Pool) Accepted(server int, now time.Duration) {
 	}
 }
 
-// Answered records that a server has begun a response, or has accepted the connection of a tunnel. That ends an ejection.
+// Answered records that a server has begun a response, or has kept the connection of a tunnel. That ends an ejection.
 func (p *Pool) Answered(server int, a Attempt, now time.Duration) {
 	s := p.servers[server]
 	s.responses.add(a.Origin, now)
@@ -133,6 +148,9 @@ func (p *Pool) Fail(server int, f Fault, a Attempt, now time.Duration) {
 	if f == Unanswered || f == Truncated {
 		p.Rate(server, true)
 	}
+	if f == Doubtful && !s.trial.Load() {
+		p.Overloaded(now)
+	}
 	if f == Truncated || f != Refused && s.responses.after(a.Began) {
 		return
 	}
@@ -149,13 +167,27 @@ func (p *Pool) Fail(server int, f Fault, a Attempt, now time.Duration) {
 	}
 	k := &s.streak
 	k.add(a, f != Doubtful)
-	if !p.reachesLimit(s, k.fails) || s.responses.explain(k, a.Began-servingWindow) || !k.certain && !p.answeredAfter(k.began) {
+	if !p.reachesLimit(s, k.fails) || p.servesOthers(s, a.Began) || !k.certain && !p.answeredAfter(k.began) {
 		return
 	}
 	silent := !s.responses.after(now - silence/time.Duration(k.fails))
 	if silent || p.canSpare(server, now) {
 		p.eject(server, f, silent, now)
 	}
+}
+
+// servesOthers reports whether one client or URL explains the streak of a server at a time. The server's mu is held.
+func (p *Pool) servesOthers(s *server, at time.Duration) bool {
+	k, window := &s.streak, servingWindow
+	if k.fails >= manyFailures && k.covers(s.responses.lastOrigin()) && p.servedElsewhere(k) {
+		window = busyWindow
+	}
+	return s.responses.explain(k, at-window)
+}
+
+// servedElsewhere reports whether another server answers the requests that fail in a streak.
+func (p *Pool) servedElsewhere(k *streak) bool {
+	return slices.ContainsFunc(p.servers, func(s *server) bool { return s.responses.after(k.began) && k.covers(s.responses.lastOrigin()) })
 }
 
 func (p *Pool) countFailure(server int) {

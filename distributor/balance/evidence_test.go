@@ -35,7 +35,7 @@ func (x *traffic) run(d time.Duration, f Fault, fails func(server int, o Origin)
 		x.now += 1 + time.Duration(x.rng.ExpFloat64()*float64(10*time.Millisecond))
 		url := x.rng.Uint32N(3)
 		a := Attempt{Origin{x.rng.Uint32N(3), url, url}, x.now}
-		i, _ := x.picker.Pick(x.now, x.rng.Uint64(), x.rng.Uint64(), -1)
+		i, _ := x.picker.PickFor(x.now, x.rng.Uint64(), x.rng.Uint64(), -1, a.Origin)
 		got[i]++
 		if fails(i, a.Origin) {
 			x.Fail(i, f, a, x.now)
@@ -190,5 +190,70 @@ func TestWaitingRequestsSpreadAfterAJointRestart(t *testing.T) {
 	x.Accepted(0, x.now)
 	if got := picked(x.picker, x.now, 100); got[0] != 25 {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestQuietServerStaysAvailableToOthers(t *testing.T) {
+	for _, kind := range kinds {
+		x, now := newTraffic(kind), time.Hour
+		failing, other := Origin{7, 7, 7}, Origin{8, 8, 8}
+		home := pick(t, x.picker, now, 1, 1)
+		for range 3 {
+			x.Fail(home, Unanswered, Attempt{failing, now}, now)
+		}
+		moved, _ := x.picker.PickFor(now, 1, 1, -1, failing)
+		if kept, _ := x.picker.PickFor(now, 1, 1, -1, other); moved == home || kept != home {
+			t.Errorf("%s: after failures of server %d, their client got %d, and another one %d", kind, home, moved, kept)
+		}
+	}
+}
+
+// An API has one URL, and a monitor occasionally requests another.
+func TestRareRequestsDoNotProtectADeadServer(t *testing.T) {
+	x, failed := newTraffic(config.RoundRobin), 0
+	x.Answered(0, Attempt{Origin{9, 7, 7}, x.now}, x.now)
+	for now := x.now + time.Second; x.ejections == 0; now += 10 * time.Millisecond {
+		a := Attempt{Origin{x.rng.Uint32(), 7, 7}, now}
+		x.Answered(1, a, now)
+		x.Fail(0, Unanswered, a, now)
+		failed++
+	}
+	if failed > manyFailures {
+		t.Errorf("the server was ejected after %d failures", failed)
+	}
+}
+
+func TestOverloadAdvancesTrials(t *testing.T) {
+	x := newTraffic(config.RoundRobin)
+	x.run(7*time.Second, Unreachable, func(i int, _ Origin) bool { return i == 0 })
+	if got := x.run(time.Second, Doubtful, nothing); got[0] > 0 {
+		t.Fatalf("the server is not ejected: %v", got)
+	}
+	if got := x.run(2*time.Second, Doubtful, func(i int, _ Origin) bool { return i > 0 && x.rng.IntN(5) == 0 }); got[0] < 10 {
+		t.Errorf("while clients gave up, the servers got %v", got)
+	}
+}
+
+func TestPairReturnsTogether(t *testing.T) {
+	c := pool(config.RoundRobin, 1, 1)
+	c.AdaptiveEjection = true
+	p := New(c, nil)
+	for i := range 6 {
+		p.Fail(i%2, Refused, Attempt{}, time.Second)
+	}
+	p.Accepted(0, time.Second)
+	if got := picked(p.Picker(), time.Second, 100); got[0] != 50 {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestRestartOfAllMembersIsBridged(t *testing.T) {
+	empty, before := pool(config.LeastConn), time.Since(started)
+	p := New(empty, New(empty, New(pool(config.LeastConn, 1), nil)))
+	if until := p.Outage(before+time.Hour) - BridgeTime; until < before || until > time.Since(started) {
+		t.Errorf("the members left at %s, but the outage began at %s", before, until)
+	}
+	if until := New(empty, nil).Outage(before); until != 0 {
+		t.Errorf("in a pool that never had servers, requests wait until %s", until)
 	}
 }

@@ -12,7 +12,7 @@ const (
 // Outage records that a request has found no server that accepts connections, beginning at a time. It returns until when requests should
 // wait for one, which may be in the past.
 func (p *Pool) Outage(began time.Duration) time.Duration {
-	expected, allDown, lastSeen := false, true, int64(0)
+	expected, allDown, lastSeen := p.emptied != 0, true, int64(p.emptied)
 	for i, s := range p.servers {
 		if c := &p.config.Servers[i]; c.Weight > 0 || c.ReportedDown {
 			expected, allDown = true, allDown && (s.down.Load() || c.ReportedDown)

@@ -32,10 +32,7 @@ func (p *Pool) Picker() *Picker { return &Picker{pool: p} }
 // any. avoid is the server that has just failed this request, or -1; it is selected again only if there is no other.
 func (k *Picker) Pick(now time.Duration, random, key uint64, avoid int) (int, Outcome) {
 	p := k.pool
-	u := p.usable.Load()
-	if now >= u.until || u.changes != p.changes.Load() {
-		u = p.refresh(now)
-	}
+	u := p.current(now)
 	if len(u.servers) == 0 {
 		return -1, Down
 	}
@@ -57,6 +54,26 @@ func (k *Picker) Pick(now time.Duration, random, key uint64, avoid int) (int, Ou
 		i = k.divert(i, u, now, random, key)
 	}
 	return i, Picked
+}
+
+// PickFor is like Pick. An ejection for the failures of one client or URL does not apply to other requests: they keep their hash keys, or
+// are its trial at once. Otherwise the requests that have caused it could also fail all trials.
+func (k *Picker) PickFor(now time.Duration, random, key uint64, avoid int, o Origin) (int, Outcome) {
+	p := k.pool
+	switch u := p.current(now); {
+	case len(u.ejected) == 0 || avoid >= 0:
+	case p.config.Balance == config.Hashed:
+		if i := p.ring.home(key, u.up); i >= 0 && !u.in[i] && p.servers[i].mayServe(o) && p.count(i) {
+			return i, Picked
+		}
+	case p.config.AdaptiveEjection:
+		for _, i := range u.ejected {
+			if p.servers[i].mayServe(o) && p.take(i, now) {
+				return i, Picked
+			}
+		}
+	}
+	return k.Pick(now, random, key, avoid)
 }
 
 // choose applies the balancing method, and counts the request. It returns -1 if all servers are busy.
@@ -87,10 +104,7 @@ func (k *Picker) Keep(now time.Duration, server int) Outcome { return k.KeepFor(
 // KeepFor is like Keep. An ejected server keeps the session unless its failures concern requests of this origin.
 func (k *Picker) KeepFor(now time.Duration, server int, o Origin) Outcome {
 	p := k.pool
-	u := p.usable.Load()
-	if now >= u.until || u.changes != p.changes.Load() {
-		u = p.refresh(now)
-	}
+	u := p.current(now)
 	switch {
 	case u.in[server]:
 	case !u.up[server] && !p.finishesSessions(server), p.losesSession(p.servers[server], o, now):

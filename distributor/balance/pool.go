@@ -20,6 +20,9 @@ type Pool struct {
 	fallbacks bool
 	usable    atomic.Pointer[usable]
 
+	// emptied is when the pool lost its last server, as it does while all agents restart; 0 unless it has none.
+	emptied time.Duration
+
 	index   map[config.Endpoint]int
 	removed map[config.Endpoint]*server // servers of earlier versions that still had requests
 
@@ -46,7 +49,9 @@ type common struct {
 
 	bridgedUntil   atomic.Int64 // see [Pool.Outage]; 0: a server has accepted a connection since
 	nextRetry      atomic.Int64 // see [Pool.RetryDue]
-	returningUntil atomic.Int64 // until then, servers that have refused connections get any number of trials; see advanceTrials
+	returningUntil atomic.Int64 // until then, servers that have refused connections get any number of trials; see restore
+	overloads      atomic.Int64 // calls of [Pool.Overloaded] since it last advanced the trials
+	advanced       atomic.Int64 // when it did
 }
 
 // started is the reference time of [server.downSince].
@@ -82,6 +87,7 @@ type server struct {
 	until     atomic.Int64  // end of the ejection; 0: not ejected
 	silent    atomic.Bool   // at its last ejection it answered no requests, so the floor does not apply
 	refusing  atomic.Bool   // its last ejection was for refused connections
+	partial   atomic.Bool   // it was for failures that share a client or URL
 	trial     atomic.Bool   // it was ejected, and no request has succeeded since
 	tried     atomic.Int64  // start of the request on trial; 0: none
 	failures  atomic.Uint64 // all failures since the start
@@ -104,6 +110,12 @@ func New(c *config.Pool, old *Pool) *Pool {
 	known := map[config.Endpoint]*server{}
 	if old != nil {
 		p.common = old.common
+		if len(c.Servers) == 0 {
+			p.emptied = old.emptied
+			if len(old.servers) > 0 {
+				p.emptied = time.Since(started)
+			}
+		}
 		for i := range c.Servers {
 			if s := old.removed[c.Servers[i].Endpoint()]; s != nil {
 				s.forgetHealth()
@@ -181,8 +193,17 @@ type usable struct {
 	weight  uint64        // total weight
 	in      []bool        // by index
 	up      []bool        // like in, but with the ejected servers
+	ejected []int         // indexes of those
 	until   time.Duration // when the next ejection ends, so that the list must be renewed
 	changes int64         // value of common.changes for which the list is valid
+}
+
+// current returns the servers that may get requests.
+func (p *Pool) current(now time.Duration) *usable {
+	if u := p.usable.Load(); now < u.until && u.changes == p.changes.Load() {
+		return u
+	}
+	return p.refresh(now)
 }
 
 // refresh recalculates which servers may get requests.
@@ -202,6 +223,11 @@ func (p *Pool) refresh(now time.Duration) *usable {
 			suspected = len(u.servers) > 0
 		}
 		u.changes, u.up = changes, up.in
+		for _, i := range up.servers {
+			if !u.in[i] {
+				u.ejected = append(u.ejected, i)
+			}
+		}
 		if p.usable.CompareAndSwap(old, u) {
 			if p.suspected.Swap(suspected) != suspected && p.Suspected != nil {
 				p.Suspected(suspected)

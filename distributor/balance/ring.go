@@ -59,11 +59,27 @@ func newRing(servers []config.Server) ring {
 	return r
 }
 
+// search returns the index of the first point from key on, or the length of the ring.
+func (r ring) search(key uint64) int {
+	return sort.Search(len(r), func(i int) bool { return r[i].at >= key })
+}
+
+// home returns the server of a key among a selection, or -1.
+func (r ring) home(key uint64, in []bool) int {
+	first := r.search(key)
+	for i := range r {
+		if s := r[(first+i)%len(r)].server; in[s] {
+			return int(s)
+		}
+	}
+	return -1
+}
+
 // hashed selects the first server from key on whose load is below its bound (consistent hashing with bounded loads: Mirrokni, Thorup,
 // Zadimoghaddam, 2016). The bound is Factor percent of the server's share of all active requests, including this one.
 func (p *Pool) hashed(u *usable, now time.Duration, key uint64, avoid int) int {
 	r := p.ring
-	first := sort.Search(len(r), func(i int) bool { return r[i].at >= key })
+	first := r.search(key)
 	total := uint64(max(p.total.Load(), 0)) + 1
 	home, skipped := -1, false
 	for i := range r {

@@ -228,6 +228,9 @@ func (a *attempt) recordFailure(f failure, repeatable bool) (retry bool) {
 func (a *attempt) triesLeft() int { return attempts + int(a.trials) - int(a.tries) }
 
 func (a *attempt) giveUp(f failure) {
+	if !a.optional && (f.cause == causeQueueFull || f.cause == causeQueueTimeout) {
+		a.balancer().Overloaded(a.client.w.Now())
+	}
 	a.stop()
 	a.owner.giveUp(f)
 }

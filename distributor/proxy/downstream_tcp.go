@@ -214,7 +214,7 @@ func (d *tcpDownstream) relayTo(t *tunnel, server *loop.Conn) {
 	if server.Connected() {
 		t.sides[1].Established()
 	}
-	a.startTimer(a.config().ConnectTimeout)
+	a.startTimer(min(a.config().ConnectTimeout, minPatience))
 	if d.ended {
 		t.sides[0].End()
 	}
@@ -226,12 +226,19 @@ func (d *tcpDownstream) timerExpired() {
 		d.direct.expired()
 		return
 	}
-	if server := d.tunnel.sides[1].conn; !server.Connected() {
+	a, server := &d.attempt, d.tunnel.sides[1].conn
+	switch left := d.tunnel.joined + a.config().ConnectTimeout - d.w.Now(); {
+	case server.Connected():
+		d.forgetEarly()
+		if !a.answered {
+			a.succeeded(false)
+		}
+	case left > 0:
+		a.startTimer(min(left, minPatience))
+	default:
 		server.Abort()
 		d.unreachable(errUnreachable)
-		return
 	}
-	d.forgetEarly()
 }
 
 // unreachable takes the connection back from a tunnel whose server has not accepted it.

@@ -2,9 +2,12 @@ package proxy
 
 import (
 	"bytes"
+	"errors"
 	"hash/maphash"
 	"net/http"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/internal/message"
@@ -16,6 +19,9 @@ import (
 // minPatience is how long a client must have waited before its departure suggests that the server is too slow.
 const minPatience = 500 * time.Millisecond
 
+// tlsAlertSize is the size of the record with which a server rejects a handshake.
+const tlsAlertSize = 7
+
 var originSeed = maphash.MakeSeed()
 
 func originOf(q *route.Request) balance.Origin {
@@ -23,6 +29,9 @@ func originOf(q *route.Request) balance.Origin {
 	path, query, _ := bytes.Cut(q.Target, []byte{'?'})
 	hash := func(b []byte) uint32 { return uint32(maphash.Bytes(originSeed, b)) }
 	ofPath := hash(path)
+	if q.Target == nil { // a connection: the closest to its URL is the name in its ClientHello
+		ofPath = hash(q.ServerName)
+	}
 	return balance.Origin{hash(client[:]), ofPath, ofPath + 3*hash(query) + 5*hash(q.Host) + 7*hash(q.Method)}
 }
 
@@ -48,11 +57,33 @@ func (u *http1Upstream) Established() {
 	}
 }
 
-// Established implements [loop.Dialer]. The server of a tunnel need not send anything.
+// Established implements [loop.Dialer].
 func (s *side) Established() {
 	if a := s.attempt; a.server != nil && !a.answered {
 		a.accepted()
+	}
+}
+
+// reportEnd is called when a side of a tunnel ends. Its server need not send anything, but must not close at once, as a port forwarder
+// does whose application is down.
+func (s *side) reportEnd() {
+	a, server := s.attempt, &s.sides[1]
+	if a.server == nil || s.ended || s != server && a.received == 0 {
+		return
+	}
+	now, serverFirst := a.client.w.Now(), s == server && !s.peer.ended
+	abrupt := serverFirst && now-s.joined < minPatience
+	switch {
+	case a.answered: // an upgrade, or it has lasted
+	case abrupt && a.received == 0:
+		a.balancer().Fail(a.member, balance.Doubtful, a.evidence(), now)
+	default:
 		a.succeeded(false)
+	}
+	a.answered = true
+	// A short connection is normal if it has a request and its response.
+	if serverFirst && a.received == 0 || abrupt && (s.owner == nil || a.sent == 0 || a.received <= tlsAlertSize) {
+		a.balancer().Rate(a.member, true)
 	}
 }
 
@@ -90,7 +121,8 @@ func (a *attempt) blame(f failure, retried bool) {
 
 // refusedBy reports whether connecting has failed without a delay for the client.
 func (a *attempt) refusedBy(f failure) bool {
-	return f.cause == causeUnreachable && f.err != errUnreachable && a.client.w.Now()-a.dialed < minPatience
+	prompt := a.client.w.Now()-a.dialed < minPatience || errors.Is(f.err, unix.ECONNREFUSED) // this process may have been delayed
+	return f.cause == causeUnreachable && f.err != errUnreachable && prompt
 }
 
 // clientLeft is called when the client has cancelled the request, or has closed its side of the connection.
@@ -104,6 +136,9 @@ func (t *roundTrip) clientLeft() {
 		t.queue().countDeparture(now)
 	}
 	if t.up == nil {
+		if t.waiter != nil && !t.client.Ending() { // otherwise giveUp reports it
+			t.balancer().Overloaded(now)
+		}
 		return
 	}
 	if waitingFor, since, _ := t.deadline(); waitingFor != causeSlowClient && now-since >= minPatience {

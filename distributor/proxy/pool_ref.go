@@ -61,5 +61,5 @@ func (p *preference) pick(picker *balance.Picker, now time.Duration, key uint64,
 		failed := p.failed
 		return picker.Last(now, rand.Uint64(), key, failed[:p.failures])
 	}
-	return picker.Pick(now, rand.Uint64(), key, p.avoid)
+	return picker.PickFor(now, rand.Uint64(), key, p.avoid, o)
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -234,4 +235,28 @@ func TestTCPListenerTerminatesTLS(t *testing.T) {
 		}
 	}
 	polltest.Until(t, "all memory is released", func() bool { return borrowedMemory(p) == 0 })
+}
+
+// A port forwarder accepts and closes connections while its application is down.
+func TestTCPServerThatClosesAtOnceIsEjected(t *testing.T) {
+	t.Parallel()
+	var working atomic.Bool
+	greet := func(c *net.TCPConn) { fmt.Fprint(c, "hello") }
+	forwarder := listen(t, func(c *net.TCPConn) {
+		if working.Load() {
+			greet(c)
+		}
+	})
+	pool := fmt.Sprintf("{name: a, real_servers: ['127.0.0.1:%s', '127.0.0.1:%s']}", forwarder, listen(t, greet))
+	p, at := oneLoop(t, ", protocol: tcp", pool, "{pool: a}")
+	for _, want := range []bool{true, false} {
+		polltest.Until(t, fmt.Sprint("ejected: ", want), func() bool {
+			c := nettest.Dial(t, at)
+			_, _ = io.Copy(io.Discard, c)
+			_ = c.Close()
+			servers := p.Pools()[0].Servers
+			return (servers[0].State != servers[1].State) == want
+		})
+		working.Store(true)
+	}
 }

@@ -66,7 +66,7 @@ func (s *side) Passed() { s.conn.Pass(s.peer.conn, loop.Endless) }
 
 // End implements [loop.Handler].
 func (s *side) End() {
-	s.rateEnd()
+	s.reportEnd()
 	s.ended = true
 	if s.single && s == &s.sides[1] {
 		s.limit = s.attempt.client.timeouts().Client // only the rest of an upload can follow
@@ -81,21 +81,13 @@ func (s *side) End() {
 	s.finish()
 }
 
-// rateEnd counts an error if the server ends a connection before its client, and without having sent anything.
-func (s *side) rateEnd() {
-	first := s == &s.sides[1] && !s.ended && !s.peer.ended
-	if a := s.attempt; first && a.server != nil && a.received == 0 {
-		a.balancer().Rate(a.member, true)
-	}
-}
-
 // Lost implements [loop.Handler].
 func (s *side) Lost(err error) {
 	if s == &s.sides[1] && !s.conn.Connected() && s.owner != nil {
 		s.owner.unreachable(err)
 		return
 	}
-	s.rateEnd()
+	s.reportEnd()
 	s.peer.conn.Break()
 	s.finish()
 }
