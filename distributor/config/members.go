@@ -27,7 +27,7 @@ type Reserve struct {
 }
 
 // WithMembers returns f with the members added to the real servers of their pools. If the file lists a real server with the same address,
-// its settings are kept. The order of members does not matter.
+// its settings are kept, but it follows the drain of the agent. The order of members does not matter.
 func (f *File) WithMembers(members []Member) *File {
 	out := *f
 	out.Pools = slices.Clone(f.Pools)
@@ -44,6 +44,9 @@ func (f *File) WithMembers(members []Member) *File {
 			continue
 		}
 		for _, m := range members {
+			if m.Pool == p.Name && m.Stopping {
+				stopListed(p.Servers[:len(f.Pools[i].Servers)], m.Address)
+			}
 			at := netip.AddrPortFrom(m.Address, p.Port)
 			taken := func(s Server) bool { return s.Address.Addr() == m.Address }
 			if m.Pool != p.Name || slices.ContainsFunc(p.Servers, taken) || len(p.Servers) == maxServers {
@@ -64,4 +67,13 @@ func (f *File) WithMembers(members []Member) *File {
 		}
 	}
 	return &out
+}
+
+// stopListed applies the drain of an agent to the listed servers at its address.
+func stopListed(servers []Server, address netip.Addr) {
+	for i := range servers {
+		if s := &servers[i]; s.Address.Addr() == address && s.Weight > 0 {
+			s.Reserve, s.Weight = Reserve{Weight: s.Weight, Stopping: true}, 0
+		}
+	}
 }

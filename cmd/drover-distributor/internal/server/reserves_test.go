@@ -10,11 +10,11 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 )
 
-// Each letter is a server: m is a member, h is held down, s is stopping, d is also drained by an operator, and b is a backup. Capitals
-// fail their checks.
+// Each letter is a server: m is a member, h is held down, s is stopping, d is also drained by an operator, l is also listed, and b is a
+// backup. Capitals fail their checks.
 func TestReserves(t *testing.T) {
 	for servers, want := range map[string]string{"mss": "0", "sss": "012", "Mss": "012", "Sss": "12", "dss": "12", "bss": "0", "Bss": "012",
-		"mmhh": "01", "mhhh": "0123", "mhHM": "013", "hss": "0"} {
+		"mmhh": "01", "mhhh": "0123", "mhHM": "013", "hss": "0", "lm": "1", "ls": "01"} {
 		f, status := &config.File{Pools: []config.Pool{{Name: "web", Port: 80}}}, []balance.Status{{Name: "web"}}
 		var members []config.Member
 		for i, letter := range servers {
@@ -26,6 +26,8 @@ func TestReserves(t *testing.T) {
 				m.Stopping = true
 			case 'd':
 				m.Stopping, f.Drained = true, []string{m.Name}
+			case 'l':
+				m.Stopping, f.Pools[0].Servers = true, []config.Server{{Name: m.Name, Address: netip.AddrPortFrom(m.Address, 80), Weight: 1}}
 			case 'b':
 				f.Pools[0].Servers = []config.Server{{Name: m.Name, Address: netip.AddrPortFrom(m.Address, 80), Weight: 1, Backup: true}}
 			}
