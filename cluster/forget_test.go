@@ -60,3 +60,24 @@ func TestForgottenTombstoneIsNotRenewed(t *testing.T) {
 		t.Errorf("the tombstone has the version %v of this process", got)
 	}
 }
+
+func TestCloneWithAnEarlierClock(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var net clustertest.Network
+		c := startAll(t, &net, "a", "b", "c")
+		_ = c["b"].Publish("k", []byte("original"))
+		o := options("b")
+		o.Transport, o.Seeds = net.Host("clone"), []string{c["a"].Address().String()}
+		o.now = func() time.Time { return time.Now().Add(-time.Hour) }
+		until(t, time.Minute, "a has the record", func() bool { return len(c["a"].Records("k")) == 1 })
+		_ = start(t, o).Publish("k", []byte("clone"))
+		for range 200 {
+			time.Sleep(100 * time.Millisecond)
+			if got := records(c["a"]); got != "b/k=original(alive)" || c["b"].muted() != nil {
+				t.Fatalf("a has %s, and the original reports %v", got, c["b"].muted())
+			}
+		}
+		c["b"].stop()
+		until(t, time.Minute, "the clone has the name", func() bool { return records(c["a"]) == "b/k=clone(alive)" })
+	})
+}

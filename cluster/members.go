@@ -259,7 +259,10 @@ func (g gossip) NotifyConflict(existing, other *memberlist.Node) {
 	n.mu.Lock()
 	if existing.Name == n.opt.Name {
 		// One of the two is this node. The one that started later is the second.
-		if meta.start < n.start || meta.start == n.start && second.Compare(first) < 0 {
+		if !n.exchanged && meta.start > uint64(now.UnixNano()) { // a clone can boot with the clock of its image
+			n.yieldsTo = meta.start
+		}
+		if meta.start < n.start || meta.start == n.yieldsTo || meta.start == n.start && second.Compare(first) < 0 {
 			first, second, secondStart, muted = second, first, n.start, true
 			n.mutedUntil = now.Add(4 * n.opt.Timing.ReconnectInterval) // join repeats the exchange before that
 			clear(n.announcements)                                     // nodes that have not seen the conflict would accept these records
