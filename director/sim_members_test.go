@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +33,7 @@ func TestMemberReplacements(t *testing.T) {
 			c.join(c.freeHost(), fmt.Sprint("first", i))
 		}
 		c.settle()
+		series, records := c.sizes()
 		for i := range *simReplacements {
 			w.mu.Lock()
 			w.timeline = w.timeline[max(0, len(w.timeline)-100):]
@@ -45,10 +47,41 @@ func TestMemberReplacements(t *testing.T) {
 			}
 			if i%1000 == 999 || i == *simReplacements-1 {
 				c.expectNoLeftovers()
+				c.expectNoGrowth(series, records)
 				t.Logf("%d replacements in %s", i+1, time.Since(w.start))
 			}
 		}
 	})
+}
+
+// sizes returns the number of metric series of the active director, and of its gossip records including tombstones.
+func (c *churn) sizes() (series, records int) {
+	families, err := c.host(c.leader()).registry.Gather()
+	c.must(err)
+	for _, f := range families {
+		series += len(f.GetMetric())
+		if f.GetName() == "drover_cluster_records" {
+			records = int(f.GetMetric()[0].GetGauge().GetValue())
+		}
+	}
+	return series, records
+}
+
+// expectNoGrowth compares the sizes with those at the start, once the tombstones have expired.
+func (c *churn) expectNoGrowth(series, records int) {
+	const slack = 20 // some counters and records only exist after their first event
+	for minutes := 0; ; minutes++ {
+		s, r := c.sizes()
+		text := fmt.Sprintf("%d series and %d records, and %d and %d at the start", s, r, series, records)
+		if s <= series+slack && r <= records+slack && r > 0 {
+			c.t.Log(text)
+			return
+		}
+		if minutes == 15 {
+			c.t.Fatal(text)
+		}
+		time.Sleep(time.Minute)
+	}
 }
 
 func (c *churn) anyMember() *machine {
@@ -160,6 +193,24 @@ func TestMembersAreRemembered(t *testing.T) {
 		w.until(time.Minute, "only web1 is remembered", func() bool {
 			return len(w.director("d1").Members.Remembered()) == 1 && len(w.director("d2").Members.Remembered()) == 1 && p.exact()
 		})
+	})
+}
+
+func TestRememberedMemberWithoutChecksExpires(t *testing.T) {
+	simulate(t, func(w *world) {
+		p := newSimPool(w, "forget_after: 20s,")
+		p.replaceSpec(strings.Replace(poolSite, ", checks: tcp", "", 1))
+		p.join("m1", "web1")
+		p.settle()
+		time.Sleep(2 * time.Second) // for the file
+		for _, host := range w.names() {
+			w.powerOff(host)
+		}
+		w.boot("d1", "d2", "w1")
+		if !p.knows("d1", "web1") {
+			t.Fatal("web1 is not remembered")
+		}
+		w.until(time.Minute, "web1 is forgotten", func() bool { return !p.knows("d1", "web1") && !p.knows("d2", "web1") })
 	})
 }
 

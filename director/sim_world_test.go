@@ -60,6 +60,7 @@ type simHost struct {
 	// While a process runs:
 	director *Director
 	node     *cluster.Node
+	registry *prometheus.Registry // of a director
 	ready    <-chan struct{}
 	stop     func() // returns when it has ended
 }
@@ -233,9 +234,10 @@ func (w *world) boot(names ...string) {
 func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Host) (*Director, func(context.Context)) {
 	log, life := slog.New(slog.DiscardHandler), h.lives
 	w.must(os.MkdirAll(h.runDir(), 0o700))
+	h.registry = prometheus.NewRegistry()
 	o := Options{File: f, Path: filepath.Join(w.dir, h.name+".yaml"), DataDir: h.disk,
 		Controller: controller.Options{Kernel: h.kernel, StateDir: h.runDir()},
-		Health:     health.New(health.Options{}), Registry: prometheus.NewRegistry(),
+		Health:     health.New(health.Options{}), Registry: h.registry,
 		Announce: func(vips ...netip.Addr) { w.logf("    %s announces %v again", h.name, vips) },
 		Log:      log, transport: transport}
 	var d *Director
@@ -384,6 +386,9 @@ func (w *world) holdersOf(vip netip.Addr) (arp, anycast []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, h := range w.hosts {
+		if name[0] != 'd' {
+			continue
+		}
 		addresses, _ := h.kernel.Addresses(context.Background())
 		lo, _ := h.kernel.Link(context.Background(), "lo")
 		for _, a := range addresses {

@@ -78,17 +78,18 @@ func (r *Reaper) members() (out []member) {
 
 // Run forgets members until ctx ends.
 func (r *Reaper) Run(ctx context.Context) {
+	started := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(reapInterval):
-			r.reap(time.Now())
+			r.reap(started, time.Now())
 		}
 	}
 }
 
-func (r *Reaper) reap(now time.Time) {
+func (r *Reaper) reap(started, now time.Time) {
 	before, all, checks := r.failing, r.members(), sync.OnceValue(r.results)
 	r.failing = make(map[string]time.Time)
 	for i := range all {
@@ -109,6 +110,8 @@ func (r *Reaper) reap(now time.Time) {
 			_ = r.forget(m, all) // an error means that it has just returned
 		case !r.o.Active():
 		case m.departed() && r.o.Node.Absence(m.name) >= keepLeft:
+			_ = r.forget(m, all)
+		case m.remembered && now.Sub(started) >= r.o.ForgetAfter() && checks().of(m) == unchecked: // it gets no clients
 			_ = r.forget(m, all)
 		case fails && now.Sub(since) >= r.o.ForgetAfter() && r.forget(m, all) == nil:
 			r.o.Event(slog.LevelInfo, "%s is forgotten, because its agent and its checks have failed for %s", m.name, r.o.ForgetAfter())
