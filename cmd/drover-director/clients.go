@@ -1,13 +1,12 @@
 package main
 
 import (
-	"github.com/drover-lb/drover/cmd/drover-director/internal/apiserver"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/observe/clientwatch"
 )
 
-// newClientMonitor returns the monitor of handshakes and echoes, and adds it to the metrics and the status.
-func (d *wiring) newClientMonitor(k apiserver.Kernel) *clientwatch.Monitor {
+// newClientMonitor returns the monitor of handshakes and echoes, and adds it to the metrics.
+func (d *wiring) newClientMonitor(k hostKernel) *clientwatch.Monitor {
 	m := clientwatch.New(clientwatch.Options{
 		Node:        d.director.Node,
 		Health:      d.health,
@@ -22,6 +21,5 @@ func (d *wiring) newClientMonitor(k apiserver.Kernel) *clientwatch.Monitor {
 	f, _ := d.director.Specification.InForce()
 	m.SetSpec(new(d.director.Members.With(&f.Spec)))
 	d.registry.MustRegister(m)
-	d.server.WatchClients(m)
 	return m
 }

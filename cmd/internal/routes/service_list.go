@@ -13,8 +13,8 @@ import (
 	"github.com/drover-lb/drover/internal/access"
 )
 
-// serviceStreamer is a [Balancer] whose list of services may be too large to keep in memory.
-type serviceStreamer interface {
+// ServiceStreamer is a [Balancer] whose list of services may be too large to keep in memory.
+type ServiceStreamer interface {
 	// StreamServices returns the result of Services without the services, and a function that passes these to f, which must not keep them.
 	// It applies [api.ServiceQuery.ActiveOnly], and adds the verdict to a brief list.
 	StreamServices(context.Context, api.ServiceQuery) (head *api.Services, each func(f func(*api.Service)), err error)
@@ -31,7 +31,7 @@ type streamedServices struct {
 
 // listServices returns the response for the services in the scope of the user.
 func listServices(ctx context.Context, b Balancer, q api.ServiceQuery) (any, error) {
-	s, ok := b.(serviceStreamer)
+	s, ok := b.(ServiceStreamer)
 	if !ok {
 		return visibleServices(ctx, b)
 	}

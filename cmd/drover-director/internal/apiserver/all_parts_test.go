@@ -18,19 +18,19 @@ import (
 // RunningWithAllParts starts a director with its checks, trackers, role hooks, notifications and metrics, until the test ends.
 func RunningWithAllParts(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.Registry) *Server {
 	s := joinedWith(t, dir, text, log, reg, true)
-	reg.MustRegister(s.Collectors()...)
+	reg.MustRegister(s.View.Collectors()...)
 	hooks := rolehook.New(rolehook.Options{
 		Groups: s.director.Settings.Groups, Await: s.director.AwaitRole,
 		Stopping: func() bool { return t.Context().Err() != nil }, KeepsVIPs: func() bool { return false },
 		Report: func(level slog.Level, _, text string) { s.AddEvent(level, sink.RoleHook, text) },
 	})
-	hooks.Set(s.ownFile().RoleHooks)
-	s.notifications.SetHooks(hooks)
+	hooks.Set(s.director.Specification.Own().RoleHooks)
+	s.Notifications.SetHooks(hooks)
 	runtest.Start(t, hooks.Run)
-	runtest.Start(t, s.health.Run)
-	runtest.Start(t, s.notifications.Run)
+	runtest.Start(t, s.Health.Run)
+	runtest.Start(t, s.Notifications.Run)
 	runtest.Start(t, func(ctx context.Context) error {
-		return s.director.Run(ctx, s.director.FollowTrackers, s.ShareHostFiles)
+		return s.director.Run(ctx, s.director.FollowTrackers, s.Files.Run)
 	})
 	return s
 }

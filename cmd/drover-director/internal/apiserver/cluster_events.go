@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/siteview"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/internal/admin"
@@ -41,7 +42,7 @@ func (s *Server) clusterEventsRoute() routes.Route {
 
 // clusterEvents collects the events of all directors whose numbers are above those in after.
 func (s *Server) clusterEvents(ctx context.Context, after map[string]uint64) *api.ClusterEvents {
-	ctx, cancel := context.WithTimeoutCause(ctx, peerTimeout, fmt.Errorf("no response after %s", peerTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, siteview.PeerTimeout, fmt.Errorf("no response after %s", siteview.PeerTimeout))
 	defer cancel()
 	out := &api.ClusterEvents{Events: []api.NodeEvent{}, Missing: make(map[string]string)}
 	next := make(map[string]uint64)
@@ -75,7 +76,7 @@ func (s *Server) clusterEvents(ctx context.Context, after map[string]uint64) *ap
 
 func (s *Server) eventsOf(ctx context.Context, director string, after uint64) (list []api.Event, err error) {
 	if director == s.director.Settings.Name {
-		return s.eventsAfter(ctx, after), nil
+		return s.serveEvents(ctx, gossip.EventsRequest{After: after})
 	}
 	if m, ok := s.director.Node.Member(director); !ok || m.State != cluster.Alive {
 		return nil, fmt.Errorf("%s is not running, or is unreachable", director)
@@ -87,17 +88,9 @@ func (s *Server) eventsOf(ctx context.Context, director string, after uint64) (l
 	return list, nil
 }
 
-// eventsAfter returns the events of this director with a higher number, without waiting for one.
-func (s *Server) eventsAfter(ctx context.Context, seq uint64) []api.Event {
+// serveEvents returns the events of this director, without waiting for one.
+func (s *Server) serveEvents(ctx context.Context, q gossip.EventsRequest) ([]api.Event, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	cancel()
-	return s.events.After(ctx, seq)
-}
-
-// serveEvents handles the requests of other directors for events.
-func (s *Server) serveEvents(ctx context.Context, from string, q gossip.EventsRequest) ([]api.Event, error) {
-	if !slices.Contains(s.director.Directors(), from) {
-		return nil, fmt.Errorf("%s is not a director of this cluster", from)
-	}
-	return s.eventsAfter(ctx, q.After), nil
+	return s.events.After(ctx, q.After), nil
 }

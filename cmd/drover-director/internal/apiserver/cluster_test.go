@@ -1,7 +1,9 @@
 package apiserver
 
 import (
+	"context"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -16,18 +18,31 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/clustertest"
 	"github.com/drover-lb/drover/cluster/keyring"
+	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
-	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/hostfiles"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/rollout"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/siteview"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/timeouts"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
+	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/gossip/gossiptest"
+	"github.com/drover-lb/drover/internal/gossip/keyshare"
 	"github.com/drover-lb/drover/internal/polltest"
+	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/notify"
 )
+
+type apiKernel interface {
+	timeouts.Kernel
+	Services(context.Context) ([]ipvs.ServiceEntry, error)
+	Apply(context.Context, []ipvs.Command) []error
+}
 
 // joined returns the API of a director of a cluster that does not run. dir has its file, its key and its data.
 func joined(t *testing.T, dir, text string) *Server {
@@ -43,7 +58,7 @@ func joinedWith(t *testing.T, dir, text string, log *slog.Logger, reg *prometheu
 
 // joinedOn is like joinedWith, with the kernels of the controller and of the API.
 func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.Registry, checked bool, k *kerneltest.Kernel,
-	table Kernel) *Server {
+	table apiKernel) *Server {
 	t.Helper()
 	clustertest.WriteKey(t, filepath.Join(dir, "key"))
 	path := filepath.Join(dir, "d.yaml")
@@ -54,8 +69,7 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	}
 	eventLog := events.NewLog(log)
 	checks := health.New(health.Options{Prober: loopbackProber{}, Log: log, Event: eventLog.Health})
-	s := New(Options{Config: path, Kernel: table, Health: checks, Events: eventLog, Log: log})
-	s.notifications, err = events.NewNotifications(file, s.events, notify.Options{Log: log, Registry: reg})
+	notifications, err := events.NewNotifications(file, eventLog, notify.Options{Log: log, Registry: reg})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,13 +77,18 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := director.Options{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Health: checks, Announce: announcer.AnnounceNow, Event: s.events.Director, Log: log,
+	o := director.Options{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Health: checks, Announce: announcer.AnnounceNow, Event: eventLog.Director, Log: log,
 		Registry: reg, Offline: true, Controller: controller.Options{Kernel: k}}
 	if checked {
 		o.Controller.Health, o.Controller.Log, o.Controller.Registry = checks, log, reg
 		o.Announce = func(...netip.Addr) {}
 	}
-	s.Configure(&o)
+	var s *Server
+	o.Replaced = func(full *spec.Spec) { s.View.SetSpec(full) }
+	o.DryRun = func(ctx context.Context, next *spec.Spec) (json.RawMessage, error) { return s.DryRun(ctx, next) }
+	o.EditDrain = func(ctx context.Context, order json.RawMessage, ch *admin.Change) (func(*admin.Changed), error) {
+		return s.EditDrain(ctx, order, ch)
+	}
 	d, err := director.New(o)
 	if err == nil {
 		err = d.Node.Listen()
@@ -77,8 +96,16 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Attach(d, "")
-	s.notifications.SetDirector(d)
+	files := hostfiles.New(d, checks.ProbeLoad, eventLog, log)
+	keys := keyshare.NewDirector(keyshare.Options{Node: d.Node, Now: lease.Now, Log: log, Policy: file.Spec.TicketPolicy,
+		Active: func() (uint64, bool) { return 1, true }})
+	view := siteview.New(siteview.Options{Director: d, Table: table.Services, Health: checks, Notifications: notifications, Files: files,
+		Tickets: keys, Unfenced: file.Cluster != nil})
+	s = New(d, eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
+		Timeouts: timeouts.New(table, d, eventLog, log), Notifications: notifications,
+		Rollout: rollout.New(rollout.Options{Node: d.Node, Specification: d.Specification, Verdict: view.Verdict, Services: view.Services,
+			Expand: d.Members.With, Absent: d.AbsentServers, Event: func(level slog.Level, text string) { s.AddEvent(level, "spec", text) }})})
+	s.Notifications.SetDirector(d)
 	return s
 }
 
@@ -102,6 +129,7 @@ func newKeyServer(t *testing.T, third string, role cluster.Role) *keyServer {
 	gossiptest.Join(t, &s.net, "d2", cluster.Director, seed)
 	s.third, _ = gossiptest.Join(t, &s.net, third, role, seed)
 	s.Server = &Server{director: &director.Director{Node: s.d1}, events: events.NewLog(slog.New(slog.DiscardHandler))}
+	s.Files = new(hostfiles.Sharer)
 	s.until(cluster.Alive)
 	return s
 }
@@ -145,12 +173,11 @@ func TestKeysForInvitedNodesOnly(t *testing.T) {
 }
 
 // standalone returns the API of a standalone director that does not run. c replaces its controller unless it is nil.
-func standalone(t *testing.T, text string, c *controller.Controller, k Kernel) *Server {
+func standalone(t *testing.T, text string, c *controller.Controller, k apiKernel) *Server {
 	t.Helper()
-	s := joined(t, t.TempDir(), text)
-	s.kernel = k
+	s := joinedOn(t, t.TempDir(), text, slog.New(slog.DiscardHandler), prometheus.NewRegistry(), false, kerneltest.New("lo", "eth0"), k)
 	if c != nil {
-		s.controller = c
+		s.director.Controller = c
 	}
 	return s
 }
@@ -178,13 +205,4 @@ func TestKeys(t *testing.T) {
 			t.Errorf("events: %s", got)
 		}
 	})
-}
-
-// For some seconds after a failure, the record of the failed director still states that it is active.
-func TestOneActiveDirectorAfterFailover(t *testing.T) {
-	members := []api.Member{{Name: "d1", Active: []string{"blue", "green"}}, {Name: "d2", Active: []string{"blue"}}}
-	removeFormerHolders(members, []api.Group{{Name: "blue", Active: "d2"}, {Name: "green"}})
-	if got := fmt.Sprint(members[0].Active, members[1].Active); got != "[green] [blue]" {
-		t.Errorf("active: %s", got)
-	}
 }

@@ -78,7 +78,7 @@ func startCluster(t *testing.T, text, lease string) (active, standby *apiserver.
 		}
 		return err == nil
 	})
-	c, err := servers[0].LocalCluster(t.Context())
+	c, err := servers[0].View.LocalCluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

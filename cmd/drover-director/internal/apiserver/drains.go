@@ -14,6 +14,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/rollout"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/siteview"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/drains"
 	"github.com/drover-lb/drover/cmd/internal/routes"
@@ -48,7 +49,7 @@ type drainOrder struct {
 // Lacks implements [routes.Balancer].
 func (s *Server) Lacks(string) string {
 	if !s.director.Specification.Editable() {
-		return NotReplicatedError(s.path).Error()
+		return NotReplicatedError(s.Config).Error()
 	}
 	return ""
 }
@@ -106,7 +107,7 @@ func (s *Server) drainAtEarlierRelease(ctx context.Context, ch admin.Change, ord
 	submit := func() (conflict bool) {
 		edited := ch
 		edited.IfVersion = "" // the condition must be the version that is edited, and this director may lag behind
-		describe, refusal := s.editDrain(ctx, order, &edited)
+		describe, refusal := s.EditDrain(ctx, order, &edited)
 		if refusal == nil && ch.IfVersion != "" && ch.IfVersion != edited.IfVersion {
 			refusal = admin.Refuse(http.StatusConflict, "version %s is in force, not %s", edited.IfVersion, ch.IfVersion)
 		}
@@ -126,8 +127,8 @@ func (s *Server) drainAtEarlierRelease(ctx context.Context, ch admin.Change, ord
 	return out, err
 }
 
-// editDrain implements [director.DrainEditor].
-func (s *Server) editDrain(ctx context.Context, order json.RawMessage, ch *admin.Change) (describe func(*admin.Changed), err error) {
+// EditDrain implements [director.DrainEditor].
+func (s *Server) EditDrain(ctx context.Context, order json.RawMessage, ch *admin.Change) (describe func(*admin.Changed), err error) {
 	var o drainOrder
 	if err := json.Unmarshal(order, &o); err != nil {
 		return nil, admin.Refuse(http.StatusBadRequest, "invalid drain: %v", err)
@@ -139,7 +140,7 @@ func (s *Server) editDrain(ctx context.Context, order json.RawMessage, ch *admin
 	if doc.Path != "" && ch.IfVersion != "" && ch.IfVersion != doc.Condition() { // the log does not know the file of a standalone director
 		return nil, admin.Refuse(http.StatusConflict, "version %s is in force, not %s", doc.Condition(), ch.IfVersion)
 	}
-	cluster, err := s.clusterWithoutChecks(ctx)
+	cluster, err := s.View.ClusterWithoutChecks(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +191,7 @@ func (s localState) Services(ctx context.Context) (*api.Services, error) {
 	if !slices.ContainsFunc(s.director.Specification.Written().Spec.Services, func(x spec.Service) bool { return x.Pool != "" }) {
 		return new(api.Services), nil
 	}
-	return s.services(ctx, noPeers)
+	return s.View.ServicesWithoutPools(ctx, siteview.NoPeers)
 }
 
 // DrainProgress implements [routes.Balancer].
@@ -199,15 +200,15 @@ func (s *Server) DrainProgress(ctx context.Context, t admin.DrainTarget) (*admin
 		return nil, err
 	}
 	q, u := drains.RequestFor(t), access.FromContext(ctx)
-	written, _ := s.specifications()
-	cluster, err := s.clusterWithoutChecks(ctx)
+	written, _ := s.View.Specifications()
+	cluster, err := s.View.ClusterWithoutChecks(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkService(u, &q, written, cluster.Members); err != nil {
 		return nil, err
 	}
-	list, err := s.services(ctx, allPeers)
+	list, err := s.View.ServicesWithoutPools(ctx, siteview.AllPeers)
 	if err != nil {
 		return nil, err
 	}

@@ -7,12 +7,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/routes"
-	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/plaintext"
@@ -22,34 +20,9 @@ import (
 // maxReason limits the reason of a handover in events, in bytes.
 const maxReason = 200
 
-// Checks implements [routes.Balancer].
-func (s *Server) Checks(ctx context.Context) ([]health.Report, error) {
-	st, err := s.controller.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return st.Checks, nil
-}
-
 func (s *Server) testSinks(ctx context.Context, x api.SinkTest) ([]api.SinkTested, error) {
 	x.Who = app.Caller(ctx, x.Who)
-	return s.notifications.Test(ctx, x)
-}
-
-func (s *Server) setTimeouts(ctx context.Context, t api.Timeouts) ([]api.NodeTimeouts, error) {
-	if t == (api.Timeouts{}) {
-		return nil, admin.Refuse(http.StatusBadRequest, "the request has no timeout")
-	}
-	if err := s.specifiedTimeouts(); err != nil {
-		return nil, err
-	}
-	return s.timeouts(ctx, t)
-}
-
-// knownDocument returns the specification in force, once this director knows it.
-func (s *Server) knownDocument(ctx context.Context) (*api.Document, error) {
-	err := s.director.Specification.AwaitKnown(ctx)
-	return s.Document(), err
+	return s.Notifications.Test(ctx, x)
 }
 
 func (s *Server) serveApply(ctx context.Context, r *http.Request) (*api.Changed, error) {
@@ -103,30 +76,9 @@ func (s *Server) serveHandover(ctx context.Context, h api.Handover) (*api.Cluste
 	if err := s.Handover(ctx, h); err != nil {
 		return nil, err
 	}
-	out, err := s.clusterState(ctx)
+	out, err := s.View.LocalCluster(ctx)
 	if err == nil {
-		s.addChecks(ctx, out)
 		out.Reversals = reversals
 	}
 	return out, err
-}
-
-func (s *Server) forceVoters(ctx context.Context) (api.Voters, error) {
-	voters, err := s.director.ForceVoters(ctx)
-	return api.Voters{Voters: voters}, err
-}
-
-func (s *Server) promoteAlone(ctx context.Context, a api.Alone) (*api.PromotedAlone, error) {
-	if self := s.director.Settings.Name; a.Node != "" && a.Node != self {
-		return nil, admin.Refuse(http.StatusConflict, "this director is %s, and can only promote itself alone: run this on %q", self, a.Node)
-	}
-	skipped, err := s.director.PromoteAlone(ctx, a.Group, time.Duration(a.Seconds*float64(time.Second)), app.Caller(ctx, a.By))
-	if err != nil {
-		return nil, err
-	}
-	c, err := s.clusterState(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &api.PromotedAlone{Node: c.Node, Version: c.Spec.Version, Groups: c.Groups, Skipped: skipped}, nil
 }

@@ -28,7 +28,7 @@ func siteOnPort(port int) string {
 func newDeployment(t *testing.T) *deployment {
 	d, ask, stop := running(t, t.TempDir(), "director: {interface: eth0, socket: \"\"}\n"+siteOnPort(79))
 	t.Cleanup(stop)
-	polltest.Until(t, "the director is ready", func() bool { return d.ready(t.Context()) == nil })
+	polltest.Until(t, "the director is ready", func() bool { return d.View.Ready(t.Context()) == nil })
 	return &deployment{t, d, ask}
 }
 

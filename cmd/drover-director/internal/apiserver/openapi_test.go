@@ -22,7 +22,7 @@ func TestOpenAPI(t *testing.T) {
 	d, _, stop := running(t, t.TempDir(), "director: {interface: eth0, socket: \"\"}\n"+services)
 	defer stop()
 	d.SetLoginLink(func(string) (string, error) { return "http://127.0.0.1:9180/#login=x", nil })
-	polltest.Until(t, "the director is ready", func() bool { return d.ready(t.Context()) == nil })
+	polltest.Until(t, "the director is ready", func() bool { return d.View.Ready(t.Context()) == nil })
 	c := routestest.New(t, d.Handler(prometheus.NewRegistry()), "../../../../docs/openapi/director.json")
 
 	content := fmt.Sprintf(`{"content": %q`, strings.Replace(services, "10.0.0.12", "10.0.0.13", 1))

@@ -13,11 +13,11 @@ import (
 
 // planFor returns the changes that this director would make to the current kernel table if next were in force. next has the members of pools.
 func (s *Server) planFor(ctx context.Context, next *spec.Spec, ownership spec.Ownership) (plan.Plan, error) {
-	listed, err := s.kernel.Services(ctx)
+	listed, err := s.View.Table(ctx)
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	st, err := s.controller.Status(ctx)
+	st, err := s.director.Controller.Status(ctx)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -29,7 +29,7 @@ func (s *Server) plan(ctx context.Context, in api.Plan) (*api.Planned, error) {
 	if err := s.director.Specification.AwaitKnown(ctx); err != nil && in.Replicated {
 		return nil, err
 	}
-	old, _ := s.specifications()
+	old, _ := s.View.Specifications()
 	next := old
 	if !in.Replicated {
 		f, err := spec.ParseSpec("the file", []byte(in.Content))
@@ -38,7 +38,7 @@ func (s *Server) plan(ctx context.Context, in api.Plan) (*api.Planned, error) {
 		}
 		next = s.director.Specification.WithSources(&f.Spec)
 	}
-	p, err := s.planFor(ctx, s.withMembers(next), spec.Ownership(in.Ownership))
+	p, err := s.planFor(ctx, new(s.director.Members.With(next)), spec.Ownership(in.Ownership))
 	if err != nil {
 		return nil, err
 	}
@@ -48,10 +48,10 @@ func (s *Server) plan(ctx context.Context, in api.Plan) (*api.Planned, error) {
 	return out, err
 }
 
-// dryRun implements [director.DryRun].
-func (s *Server) dryRun(ctx context.Context, next *spec.Spec) (json.RawMessage, error) {
-	old, _ := s.specifications()
-	p, err := s.planFor(ctx, s.withMembers(next), s.ownFile().Director.Ownership)
+// DryRun implements [director.DryRun].
+func (s *Server) DryRun(ctx context.Context, next *spec.Spec) (json.RawMessage, error) {
+	old, _ := s.View.Specifications()
+	p, err := s.planFor(ctx, new(s.director.Members.With(next)), s.director.Specification.Own().Director.Ownership)
 	if err != nil {
 		return nil, err
 	}
@@ -59,8 +59,19 @@ func (s *Server) dryRun(ctx context.Context, next *spec.Spec) (json.RawMessage, 
 	return json.Marshal(p.Text())
 }
 
-// withMembers returns a specification with the members of its pools.
-func (s *Server) withMembers(written *spec.Spec) *spec.Spec {
-	out := s.director.Members.With(written)
-	return &out
+// diff returns the differences between this director's kernel and the specification.
+func (s *Server) diff(ctx context.Context) (*api.Diff, error) {
+	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
+		return nil, err
+	}
+	_, full := s.View.Specifications()
+	p, err := s.planFor(ctx, full, s.director.Specification.Own().Director.Ownership)
+	if err != nil {
+		return nil, err
+	}
+	out := &api.Diff{Plan: p.String(), Summary: p.Summary(), Equal: len(p.Ops) == 0, File: s.Config, Edits: s.director.Specification.FileDifferences()}
+	for _, k := range p.Strangers {
+		out.Strangers = append(out.Strangers, k.String())
+	}
+	return out, nil
 }

@@ -16,7 +16,7 @@ import (
 
 // listing is a kernel that supports only the listing of its table.
 type listing struct {
-	Kernel
+	*tableKernel
 	from *kerneltest.Kernel
 }
 
@@ -51,7 +51,7 @@ services:
 		d := standalone(t, text, c, listing{from: k})
 		expect := func(s *spec.Spec, want string) {
 			t.Helper()
-			out, err := d.dryRun(t.Context(), s)
+			out, err := d.DryRun(t.Context(), s)
 			if err != nil {
 				t.Fatal(err)
 			}

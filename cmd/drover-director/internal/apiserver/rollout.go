@@ -3,11 +3,7 @@ package apiserver
 import (
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
-	"slices"
 
-	"github.com/drover-lb/drover/cmd/drover-director/internal/rollout"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/routes"
@@ -16,25 +12,13 @@ import (
 	"github.com/drover-lb/drover/internal/gossip/outcome"
 )
 
-func (s *Server) newRollout() *rollout.Rollout {
-	return rollout.New(rollout.Options{Node: s.director.Node, Specification: s.director.Specification, Verdict: s.Verdict,
-		Services: s.Services, Expand: s.director.Members.With, Absent: s.director.AbsentServers,
-		Event: func(level slog.Level, text string) { s.AddEvent(level, "spec", text) }})
-}
-
 // serveClients responds to the [outcome.Query] of a director.
-func (s *Server) serveClients(ctx context.Context, from string, q outcome.Query) (outcome.Report, error) {
-	if from != s.director.Settings.Name && !slices.Contains(s.director.Directors(), from) {
-		return outcome.Report{}, fmt.Errorf("%s is not a director of this cluster", from)
-	}
-	if s.clients == nil {
+func (s *Server) serveClients(ctx context.Context, q outcome.Query) (outcome.Report, error) {
+	if s.Clients == nil {
 		return outcome.Report{}, errors.New("this director does not watch its clients")
 	}
-	return s.clients.Outcomes(ctx, &q)
+	return s.Clients.Outcomes(ctx, &q)
 }
-
-// VerifyChanges lets the verifications of changes run until ctx ends.
-func (s *Server) VerifyChanges(ctx context.Context) { s.rollout.Run(ctx) }
 
 func (s *Server) rolloutRoutes() routes.Table {
 	return routes.Table{{
@@ -43,7 +27,7 @@ func (s *Server) rolloutRoutes() routes.Table {
 			"force and allow_outage need the role admin. An operator gets no secrets.",
 	}, {
 		Pattern: "GET /v1/verifications", ID: api.VerificationsOperation, Roles: routes.Viewers,
-		Handler: routes.WithoutBody(func(context.Context) ([]admin.Verification, error) { return s.rollout.Verifications(), nil }),
+		Handler: routes.WithoutBody(func(context.Context) ([]admin.Verification, error) { return s.Rollout.Verifications(), nil }),
 		Doc:     "List the latest changes with verify_seconds that this director has received since its start, with their outcomes",
 	}}
 }
@@ -53,7 +37,7 @@ func (s *Server) apply(ctx context.Context, ch api.Change) (*api.Changed, error)
 	if !s.director.Specification.Editable() {
 		return s.Change(ctx, ch, "") // which has the reason
 	}
-	return s.rollout.Apply(ctx, ch, routes.Restricted(ctx) != nil)
+	return s.Rollout.Apply(ctx, ch, routes.Restricted(ctx) != nil)
 }
 
 func (s *Server) serveRevert(ctx context.Context, q admin.Revert) (*api.Changed, error) {
@@ -69,10 +53,10 @@ func (s *Server) serveRevert(ctx context.Context, q admin.Revert) (*api.Changed,
 // RollBack restores a version, or undoes the latest change. It does not check the role of the user.
 func (s *Server) RollBack(ctx context.Context, q admin.Revert) (*api.Changed, error) {
 	if !s.director.Specification.Editable() {
-		return nil, NotReplicatedError(s.path)
+		return nil, NotReplicatedError(s.Config)
 	}
 	if err := s.director.Specification.AwaitKnown(ctx); err != nil {
 		return nil, admin.WithNotMade(err)
 	}
-	return s.rollout.Rollback(ctx, q)
+	return s.Rollout.Rollback(ctx, q)
 }

@@ -47,17 +47,17 @@ func (s *Server) table() routes.Table {
 		routes.Restart(func(ctx context.Context) (api.RestartTurn, error) { return s.director.AwaitRestart(ctx) }),
 	}
 	own := slices.Concat(s.stateRoutes(), s.specificationRoutes(), s.rolloutRoutes(), s.sourceRoutes(), s.clusterRoutes())
-	return slices.Concat(shared, routes.OfBalancer(s), own).WithDocument(apiInfo)
+	return slices.Concat(shared, routes.OfBalancer(s.Balancer()), own).WithDocument(apiInfo)
 }
 
 func (s *Server) stateRoutes() routes.Table {
 	return routes.Table{{
 		Pattern: "GET /v1/routing", ID: "getRouting", Roles: routes.Viewers,
-		Handler: routes.WithoutBody(func(ctx context.Context) (*api.Routing, error) { return s.Routing(ctx), nil }),
+		Handler: routes.WithoutBody(func(ctx context.Context) (*api.Routing, error) { return s.View.Routing(ctx), nil }),
 		Doc:     "Get how this director advertises anycast VIPs\nThe response is null if there are none.",
 	}, {
 		Pattern: "GET /v1/notify", ID: "getSinks", Roles: routes.Viewers,
-		Handler: routes.WithoutBody(func(context.Context) ([]notify.Status, error) { return s.notifications.Sinks(), nil }),
+		Handler: routes.WithoutBody(func(context.Context) ([]notify.Status, error) { return s.Notifications.Sinks(), nil }),
 		Doc:     "List the recipients of notifications",
 	}, {
 		Pattern: "POST /v1/notify/test", ID: "testSinks", Roles: routes.Admins, Handler: routes.WithBody(s.testSinks),
@@ -113,10 +113,7 @@ func (s *Server) clusterRoutes() routes.Table {
 	return routes.Table{{
 		Pattern: "GET /v1/cluster", ID: "getCluster", Roles: routes.Viewers,
 		Handler: routes.WithRequest[routes.NoBody](func(ctx context.Context, r *http.Request) (*api.Cluster, error) {
-			if r.FormValue("tables") == "false" {
-				return s.withDrains(ctx, s.clusterWithoutChecks)
-			}
-			return s.Cluster(ctx)
+			return s.View.Cluster(ctx, r.FormValue("tables") != "false")
 		}),
 		Doc:   "Get the nodes, groups and votes, as known to this director",
 		Query: map[string]string{"tables": "false omits checks, which has an entry for each real server."},
@@ -149,10 +146,23 @@ func (s *Server) clusterRoutes() routes.Table {
 		Doc: "List, add, use or remove keys of the cluster",
 	}, {
 		Pattern: "GET /v1/tickets", ID: "getTickets", Roles: routes.SocketOnly,
-		Handler: routes.WithoutBody(func(context.Context) ([]api.TicketPool, error) { return s.tickets.List(), nil }),
+		Handler: routes.WithoutBody(func(context.Context) ([]api.TicketPool, error) { return s.Tickets.List(), nil }),
 		Doc:     "List the pools that share keys of TLS session tickets",
 	}, {
 		Pattern: "POST /v1/tickets", ID: "changeTickets", Roles: routes.SocketOnly, Handler: routes.WithBody(s.changeTickets),
 		Doc: "Rotate or revoke keys of TLS session tickets",
 	}}
+}
+
+// statusRoute returns the route for the state of this director.
+func (s *Server) statusRoute() routes.Route {
+	route := routes.Status("Get the state of this director and its kernel", s.View.Status)
+	route.Query = map[string]string{"tables": "false leaves want, have and checks empty, which have an entry for each real server."}
+	route.Handler = routes.WithRequest[routes.NoBody](func(ctx context.Context, r *http.Request) (*controller.Status, error) {
+		if r.FormValue("tables") == "false" {
+			return s.View.StatusWithoutTables(ctx)
+		}
+		return s.View.Status(ctx)
+	})
+	return route
 }

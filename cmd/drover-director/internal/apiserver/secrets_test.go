@@ -127,7 +127,7 @@ func ownAddress() string {
 
 // everythingFails reports whether each check, tracker, role hook and sink has a failure to report.
 func everythingFails(ctx context.Context, d *apiserver.Server) bool {
-	c, err := d.LocalCluster(ctx)
+	c, err := d.View.LocalCluster(ctx)
 	if err != nil || len(c.Checks) < 4 || len(c.Trackers) == 0 || len(c.Hooks) == 0 {
 		return false
 	}

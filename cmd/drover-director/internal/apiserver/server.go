@@ -1,148 +1,95 @@
-// Package apiserver implements the API of a director: the /v1 routes at its socket and its TLS listener, and the metrics of its services.
+// Package apiserver implements the API of a director: the /v1 routes at its socket and its TLS listener.
 package apiserver
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/drover-lb/drover/cluster/settings"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/digests"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/hostfiles"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/rollout"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/sourcereport"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/siteview"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/timeouts"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/examiner"
-	"github.com/drover-lb/drover/cmd/internal/exposition"
 	"github.com/drover-lb/drover/cmd/internal/routes"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/director"
-	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/keyshare"
 	"github.com/drover-lb/drover/internal/observe/clientwatch"
-	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// statusTimeout limits the wait for the reconcile loop.
-const statusTimeout = 10 * time.Second
-
-// Options are what a [Server] needs of its director.
+// Options are the parts of a director that its API uses. Their owner runs them.
 type Options struct {
-	Config        string // path of the director's file
-	Kernel        Kernel
-	CheckMark     uint32 // the first firewall mark of the services that health checks use, which are not shown
+	Config        string                                        // path of the director's file
+	Apply         func(context.Context, []ipvs.Command) []error // to the kernel
+	View          *siteview.Reader
+	Files         *hostfiles.Sharer
+	Timeouts      *timeouts.Keeper
+	Tickets       *keyshare.Director
+	Rollout       *rollout.Rollout
 	Health        *health.Engine
-	Events        *events.Log
-	Notifications *events.Notifications // nil for none
-	Log           *slog.Logger
+	Notifications *events.Notifications
+	Clients       *clientwatch.Monitor // nil for none
 }
 
 // Server implements the API of a director. The web page calls its exported methods directly.
 type Server struct {
-	path          string
-	kernel        Kernel
-	health        *health.Engine
-	events        *events.Log
-	notifications *events.Notifications
-	log           *slog.Logger
-	stateTimes    stateTimes
-	knownTimeouts knownTimeouts
-	sourceReports sourcereport.Tracker
-	rivals        rivalTimes
-	onsets        problem.Onsets
-	monitor       *access.Monitor
-	comparer      digests.Comparer
-	listings      chan []ipvs.ServiceEntry // unbuffered, so that a listing is never stale; see [Server.OfferListing]
-	submitted     chan struct{}            // has a token for each drain on its way to the active director
-	newObserver   func() ServiceObserver   // nil for none; see [Server.ShareSurveys]
-
-	clients *clientwatch.Monitor // nil for none; see [Server.WatchClients]
-
-	// Set by Attach.
-	controller *controller.Controller
-	director   *director.Director
-	tickets    *keyshare.Director
-	rollout    *rollout.Rollout
-	guard      string
-	unfenced   bool
-	start      time.Time
-
+	Options
+	director  *director.Director
+	events    *events.Log
+	submitted chan struct{} // has a token for each drain on its way to the active director
 	pageLogin atomic.Pointer[func(who string) (string, error)]
 }
 
-// New returns a server without a director, which [Server.Attach] adds.
-func New(o Options) *Server {
-	s := &Server{path: o.Config, kernel: publicTable{Kernel: o.Kernel, mark: o.CheckMark}, health: o.Health, events: o.Events,
-		notifications: o.Notifications, log: o.Log, listings: make(chan []ipvs.ServiceEntry), monitor: access.NewMonitor("director", o.Log)}
-	s.submitted = make(chan struct{}, maxSubmitted)
-	s.monitor.OnProblem = s.accessProblem
+// New returns the API of a director, and registers the requests of other directors. Call it before d runs.
+func New(d *director.Director, ev *events.Log, o Options) *Server {
+	s := &Server{Options: o, director: d, events: ev, submitted: make(chan struct{}, maxSubmitted)}
+	isDirector := func(name string) bool { return name == d.Settings.Name || slices.Contains(d.Directors(), name) }
+	examiner.Serve(d.Node, isDirector)
+	gossip.Call[siteview.TableRequest, []byte](gossip.KindTable).Serve(d.Node, onlyFor(isDirector, s.serveTable))
+	gossip.ClientsCall.Serve(d.Node, onlyFor(isDirector, s.serveClients))
+	eventsCall.Serve(d.Node, onlyFor(isDirector, s.serveEvents))
 	return s
 }
 
-// Configure adds the callbacks of the server to the options of its director.
-func (s *Server) Configure(o *director.Options) {
-	o.EditDrain = s.editDrain
-	o.DryRun, o.Replaced = s.dryRun, s.stateTimes.update
-	s.unfenced = o.Fence == nil && o.File.Cluster != nil
-}
-
-// Attach adds the director, before it runs. fencing describes how leases are enforced.
-func (s *Server) Attach(d *director.Director, fencing string) {
-	s.controller, s.director, s.guard, s.start = d.Controller, d, fencing, time.Now()
-	s.kernel = balancingTable{s.kernel, d.Controller}
-	s.tickets, s.rollout = newTickets(d, s.events, s.log), s.newRollout()
-	gossip.Call[tableRequest, []byte](gossip.KindTable).Serve(d.Node, s.serveTable)
-	examiner.Serve(d.Node, func(name string) bool { return name == d.Settings.Name || slices.Contains(d.Directors(), name) })
-	gossip.ClientsCall.Serve(d.Node, s.serveClients)
-	eventsCall.Serve(d.Node, s.serveEvents)
-}
-
-// Collectors returns the metrics of BGP, of the API and of leases. [Server.Handler] adds the verdict and the services.
-func (s *Server) Collectors() []prometheus.Collector {
-	out := []prometheus.Collector{routingMetrics{s}, s.monitor}
-	if s.director.Settings.Mode == settings.Lease {
-		out = append(out, leaseMetrics{s.director.Settings.Groups, s.director.Election})
+// onlyFor returns a handler that rejects the requests of other nodes than directors.
+func onlyFor[Q, A any](isDirector func(string) bool, serve func(context.Context, Q) (A, error)) func(context.Context, string, Q) (A, error) {
+	return func(ctx context.Context, from string, q Q) (none A, err error) {
+		if !isDirector(from) {
+			return none, fmt.Errorf("%s is not a director of this cluster", from)
+		}
+		return serve(ctx, q)
 	}
-	return out
 }
+
+// Balancer has both the changes and the state of a director.
+type Balancer struct {
+	*Server
+	*siteview.Reader
+}
+
+var _ routes.ServiceStreamer = Balancer{} // which limits the memory for a large list
+
+// Balancer returns the director as a [routes.Balancer].
+func (s *Server) Balancer() Balancer { return Balancer{s, s.View} }
 
 // Handler returns the handler for requests on the socket. metrics has the metrics of the whole process.
 func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
-	scrape := exposition.Handler(metrics, s.collectMetrics, func() time.Duration { return scrapeTimeout + s.workTime() })
-	return s.table().ForSocket(routes.Socket{Scrape: scrape, Alive: s.alive, Ready: s.ready, Monitor: s.monitor})
+	return s.table().ForSocket(routes.Socket{Scrape: s.View.Scrape(metrics), Alive: s.View.Alive, Ready: s.View.Ready, Monitor: s.Files.Monitor})
 }
 
 // UserHandler returns the handler for the authenticated users of the TLS listener.
 func (s *Server) UserHandler() http.Handler { return s.table().ForUsers() }
-
-// Status returns the state of this director.
-func (s *Server) Status(ctx context.Context) (*controller.Status, error) {
-	st, err := awaitStatus(ctx, s.controller.Status)
-	if err == nil && s.clients != nil {
-		st.Problems = append(st.Problems, s.clients.Silent()...)
-	}
-	return st, err
-}
-
-// awaitStatus calls get, which waits for the reconcile loop, with a timeout.
-func awaitStatus(ctx context.Context, get func(context.Context) (*controller.Status, error)) (*controller.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	st, err := get(ctx)
-	if err != nil {
-		return nil, admin.Refuse(http.StatusServiceUnavailable, "the reconcile loop does not respond: this host may be overloaded")
-	}
-	return st, nil
-}
 
 // Events returns the stored events, oldest first.
 func (s *Server) Events() []api.Event { return s.events.All() }

@@ -40,7 +40,7 @@ func TestServiceQuery(t *testing.T) {
 	d := apiserver.RunningOn(t, dir, text.String(), kerneltest.New("lo", "eth0"))
 	s := serveSite(t, dir, d, http.NotFoundHandler(), slog.New(slog.DiscardHandler))
 	polltest.Until(t, "the services are in the kernel", func() bool {
-		list, err := d.Services(t.Context())
+		list, err := d.View.Services(t.Context())
 		return err == nil && len(list.Services) > 0 && list.Services[0].State == api.In
 	})
 	for _, c := range []struct{ name, user, query, want string }{
@@ -70,7 +70,7 @@ func TestActiveOnlyAsksNoStandby(t *testing.T) {
 	active, standby, _ := startCluster(t, strings.Replace(siteText, "[192.0.2.10]", "[{address: 192.0.2.10, interface: eth0}]", 1), "2s")
 	for director, want := range map[*apiserver.Server]int{active: 1, standby: 2} {
 		polltest.Until(t, fmt.Sprintf("the list has the counters of %d directors", want), func() bool {
-			head, _, err := director.StreamServices(t.Context(), api.ServiceQuery{ActiveOnly: true})
+			head, _, err := director.View.StreamServices(t.Context(), api.ServiceQuery{ActiveOnly: true})
 			return err == nil && len(head.Counted) == want && len(head.Missing) == 0
 		})
 	}

@@ -89,7 +89,7 @@ func TestServicesOfStandaloneDirector(t *testing.T) {
 	}
 
 	var doc api.Document
-	if status, got := ask("GET", "/v1/spec", "", &doc); status != 200 || !doc.Replicated || doc.Path != d.path || doc.Version != "" {
+	if status, got := ask("GET", "/v1/spec", "", &doc); status != 200 || !doc.Replicated || doc.Path != d.Config || doc.Version != "" {
 		t.Errorf("%d %s", status, got)
 	}
 	if back, err := spec.ParseSpec("", []byte(doc.Content)); err != nil || !back.Spec.Equal(&f.Spec) {

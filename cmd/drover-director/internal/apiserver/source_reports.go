@@ -3,9 +3,6 @@ package apiserver
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -13,13 +10,11 @@ import (
 
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/configcheck"
-	"github.com/drover-lb/drover/cmd/drover-director/internal/sourcereport"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/siteview"
 	"github.com/drover-lb/drover/cmd/internal/routes"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/problem"
 )
 
 // serveSourceReport records a report of the program that writes a source.
@@ -41,17 +36,17 @@ func (s *Server) serveSourceReport(ctx context.Context, r *http.Request) (*admin
 		}
 		claims = append(claims, arp.Claim{Interface: f.Director.Interface, Addr: a})
 	}
-	s.sourceReports.Record(name, &report, time.Now())
-	out := &admin.SourceFeedback{Agreed: s.sourceReports.Agreed(name, report.Settings, s.sourceSummaries()),
+	s.Files.Sources.Record(name, &report, time.Now())
+	out := &admin.SourceFeedback{Agreed: s.Files.Sources.Agreed(name, report.Settings, s.Files.SourceSummaries()),
 		Outages: make(map[string]admin.SourceOutage)}
 	for _, c := range configcheck.Answered(ctx, claims) {
 		out.InUse = append(out.InUse, c.Addr)
 	}
 	slices.SortFunc(out.InUse, netip.Addr.Compare)
-	written, view := s.director.Specification.Written().Spec.Addresses(), s.health.View()
+	written, view := s.director.Specification.Written().Spec.Addresses(), s.Health.View()
 	for i := range f.Spec.Services {
 		svc := &f.Spec.Services[i]
-		if ownerOf(svc, f.Spec.Sources, written) != name {
+		if siteview.OwnerOf(svc, f.Spec.Sources, written) != name {
 			out.OtherServices = append(out.OtherServices, svc.Name)
 		} else if outage := outageOf(svc, view[svc.Key]); outage.Code != "" {
 			out.Outages[svc.Name] = outage
@@ -85,38 +80,4 @@ func outageOf(svc *spec.Service, checked *health.Service) admin.SourceOutage {
 		}
 	}
 	return out
-}
-
-// sourceSummaries returns what the other directors announce about reports, with nil for those that announce nothing or are down.
-func (s *Server) sourceSummaries() map[string]sourcereport.Summary {
-	out := make(map[string]sourcereport.Summary)
-	for _, name := range s.director.Directors() {
-		out[name] = nil
-	}
-	maps.Insert(out, sourcereport.Record.Alive(s.director.Node, s.outsiders()...))
-	for _, name := range append(s.director.Leaving(), s.director.Settings.Name) {
-		delete(out, name)
-	}
-	return out
-}
-
-// shareSources announces which sources get reports here, and reports those whose programs have stopped or fail.
-func (s *Server) shareSources(ctx context.Context) error {
-	sources := s.director.Specification.Written().Spec.Sources
-	schedules := make(map[string]sourcereport.Schedule)
-	for i := range sources {
-		l, _ := s.director.Specification.SourceLog(ctx, sources[i].Name) // empty if the source has just been removed
-		head, _ := l.Head()
-		schedules[sources[i].Name], _ = sourcereport.ParseSchedule(head.Content) // an earlier version may have accepted an invalid one
-	}
-	node := s.director.Node
-	summary, problems := s.sourceReports.Evaluate(s.director.Settings.Name, schedules, s.sourceSummaries(), time.Now())
-	if load := s.health.ProbeLoad(); load.Limit > 0 {
-		problems = append(problems, problem.ProbeLimit.New(problem.Details{
-			Text: fmt.Sprintf("the checks of sources need %d probes per second, and the limit is %d", load.Needed, load.Limit),
-			Cause: fmt.Sprintf("%s checks idle real servers at %d times their interval, and the others at %d times", s.director.Settings.Name,
-				load.IdleFactor, load.Factor),
-			Fix: "use fewer real servers, such as with node_selector for Kubernetes"}))
-	}
-	return errors.Join(sourcereport.Record.Publish(node, summary), gossip.Report(node, "sources", problems...))
 }

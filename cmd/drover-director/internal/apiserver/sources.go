@@ -88,10 +88,10 @@ func (s *Server) changeSource(ctx context.Context, r *http.Request) (*api.Change
 	}
 	out, err := s.director.Specification.Submit(ctx, r.PathValue("name"), ch, r.PathValue("version"))
 	if err == nil && !ch.DryRun {
-		s.sourceReports.Touch(r.PathValue("name"), time.Now())
+		s.Files.Sources.Touch(r.PathValue("name"), time.Now())
 	}
 	if errors.Is(err, director.ErrNotReplicated) {
-		return nil, NotReplicatedError(s.path)
+		return nil, NotReplicatedError(s.Config)
 	}
 	return hideSecrets(ctx, out), err
 }
@@ -155,33 +155,4 @@ func (s *Server) directorAddresses() (out []netip.Addr) {
 		}
 	}
 	return out
-}
-
-// ownerOf returns the source of a service in force; "" if it is in the specification, which has the addresses in written.
-func ownerOf(svc *spec.Service, sources []spec.Source, written map[netip.Addr]bool) string {
-	if i := slices.IndexFunc(sources, func(x spec.Source) bool { return x.Contains(svc.Addr) }); i >= 0 && !written[svc.VIP()] {
-		return sources[i].Name
-	}
-	return ""
-}
-
-// setOwner records the source of a service, if any, and replaces the advice to edit it with commands.
-func setOwner(s *api.Service, source string) {
-	if source == "" {
-		return
-	}
-	s.Source = source
-	advise := func(reasons []api.Reason) {
-		for i := range reasons {
-			if reasons[i].Source == "specification" {
-				reasons[i].Change = "use the program that writes source " + source
-			}
-		}
-	}
-	for i := range s.Servers {
-		advise(s.Servers[i].Reasons)
-	}
-	if len(s.Servers) == 0 {
-		advise(s.Reasons)
-	}
 }

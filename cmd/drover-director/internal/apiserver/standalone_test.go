@@ -69,8 +69,8 @@ services:
 	}
 	reload := func(text string) {
 		t.Helper()
-		filetest.Write(t, d.path, text)
-		f, err := spec.Load(d.path)
+		filetest.Write(t, d.Config, text)
+		f, err := spec.Load(d.Config)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +80,7 @@ services:
 	}
 
 	doc := inForce("10.0.0.12")
-	if !doc.Replicated || doc.Version != "" || doc.Path != d.path {
+	if !doc.Replicated || doc.Version != "" || doc.Path != d.Config {
 		t.Errorf("before any edit: %+v", doc)
 	}
 	var changed api.Changed

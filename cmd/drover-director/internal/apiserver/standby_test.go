@@ -40,7 +40,7 @@ routes: [{host: shop.example, pool: shop}, {pool: web}]
 	standby := -1
 	polltest.Until(t, "the specification is applied at a standby", func() bool {
 		standby = slices.IndexFunc(sites, func(s *site) bool {
-			c, err := s.server.LocalCluster(t.Context())
+			c, err := s.server.View.LocalCluster(t.Context())
 			return err == nil && c.Groups[0].Active != "" && c.Groups[0].Active != c.Node
 		})
 		if standby < 0 {

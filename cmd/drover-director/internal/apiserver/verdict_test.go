@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
-	"github.com/drover-lb/drover/cmd/internal/metricstest"
 )
 
 const guardedFile = `vips: [192.0.2.10]
@@ -31,9 +30,9 @@ func TestProbesAndServerMetrics(t *testing.T) {
 				t.Fatalf("/readyz: %d %s", status, text)
 			}
 		}
-		got := valuesOf(metricstest.Parse(t, h))
-		_, verdict := got["drover_director_verdict"]
-		_, server := got["drover_director_server_up 10.0.0.11 web"]
+		_, got := request(h, "GET", "/metrics", "")
+		verdict := strings.Contains(got, "\ndrover_director_verdict ")
+		server := strings.Contains(got, `drover_director_server_up{server="10.0.0.11",service="web"}`)
 		if !verdict || server != perServer {
 			t.Errorf("server_metrics %t: %v", perServer, got)
 		}
@@ -67,57 +66,6 @@ func TestReviewOnStandaloneDirector(t *testing.T) {
 		if status := ask("PUT", "/v1/spec", tc.change, &out); status != tc.status || len(out.KeptDrains) != tc.kept ||
 			len(out.Outages) != tc.outages {
 			t.Errorf("change %d: status %d, %+v", i, status, out)
-		}
-	}
-}
-
-func TestVerdictEventsIgnoreShortChanges(t *testing.T) {
-	states := map[rune]string{'h': api.Healthy, 'd': api.Degraded, 'c': api.Critical, 'u': api.Undetermined}
-	for _, tc := range []struct{ starting, later, want string }{
-		{"cch", "hchh", ""},
-		{"", "cccdhh", "ch"},
-		{"hdd", "uud", "d"},
-		{"ccc", "c", "c"},
-	} {
-		w, got := verdictWatch{reported: api.Healthy}, ""
-		for i, c := range tc.starting + tc.later {
-			if w.changed(states[c], i < len(tc.starting)) {
-				got += string(c)
-			}
-		}
-		if got != tc.want {
-			t.Errorf("%s %s: reported %q, want %q", tc.starting, tc.later, got, tc.want)
-		}
-	}
-}
-
-// An outage can begin like a handover, so a large site must not wait for its usual interval then.
-func TestVerdictPause(t *testing.T) {
-	for _, row := range []struct {
-		name, reported, code string
-		want                 time.Duration
-	}{
-		{"no change", api.Degraded, "vip_claimed", maxVerdictInterval},
-		{"a change", api.Healthy, "vip_claimed", verdictInterval},
-		{"a VIP is moving", api.Degraded, "handover", verdictInterval},
-	} {
-		w := verdictWatch{reported: row.reported}
-		v := api.Verdict{State: api.Degraded, Problems: []api.Problem{{Code: row.code, VIP: "192.0.2.1"}}}
-		if got := w.pause(&v, 10_000); got != row.want {
-			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
-		}
-	}
-}
-
-func TestRivals(t *testing.T) {
-	var r rivalTimes
-	members := []api.Member{{Name: "d1", Active: []string{"a"}}, {Name: "d2", Holds: []string{"192.0.2.10"}}, {Name: "d3"}}
-	start := time.Now()
-	for _, after := range []time.Duration{0, time.Minute} {
-		groups := []api.Group{{Name: "a", Active: "d1", VIPs: []string{"192.0.2.10"}}}
-		r.mark(groups, members, "d3", start.Add(after))
-		if got := groups[0].Rivals; len(got) != 1 || got[0] != (api.Rival{Name: "d2", Seconds: after.Seconds()}) {
-			t.Errorf("after %s: %v", after, got)
 		}
 	}
 }

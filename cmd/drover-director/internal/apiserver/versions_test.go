@@ -36,7 +36,7 @@ func TestVersionsAreStable(t *testing.T) {
 	if list, err := d.History(t.Context()); err != nil || len(list) != 1 || list[0].Version != want || !list[0].Acked {
 		t.Errorf("the history is %+v, %v", list, err)
 	}
-	if got := d.named(d.director.Specification.Source()); got.Version != want || got.Acked != want {
+	if got := d.View.Named(d.director.Specification.Source()); got.Version != want || got.Acked != want {
 		t.Errorf("the status has version %s, acknowledged %s", got.Version, got.Acked)
 	}
 	v, err := replica.ParseVersion(want)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/drover-director/internal/apiserver"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/siteview"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/notify/sink"
 	"github.com/drover-lb/drover/web"
@@ -27,7 +28,7 @@ func charts(d *apiserver.Server) *web.Charts {
 		},
 		Rows: func(ctx context.Context) (map[string]trends.Row, error) {
 			var rows map[string]trends.Row
-			err := d.ObserveServices(ctx, newChartRows(func(all map[string]trends.Row) { rows = all }))
+			err := d.View.ObserveServices(ctx, newChartRows(func(all map[string]trends.Row) { rows = all }))
 			return rows, err
 		},
 		Marks: func(r *trends.Recorder) {
@@ -49,11 +50,11 @@ type chartRows struct {
 }
 
 // newChartRows returns an observer that calls done with the rows of all services.
-func newChartRows(done func(map[string]trends.Row)) apiserver.ServiceObserver {
+func newChartRows(done func(map[string]trends.Row)) siteview.ServiceObserver {
 	return &chartRows{rows: make(map[string]trends.Row), out: make(map[string]bool), done: done}
 }
 
-// Add implements [apiserver.ServiceObserver].
+// Add implements [siteview.ServiceObserver].
 func (c *chartRows) Add(s *api.Service) {
 	unserved, took := 0.0, 0.0
 	for i := range s.Servers {
@@ -72,7 +73,7 @@ func (c *chartRows) Add(s *api.Service) {
 	c.slowest = max(c.slowest, took)
 }
 
-// End implements [apiserver.ServiceObserver].
+// End implements [siteview.ServiceObserver].
 func (c *chartRows) End(counted []string) {
 	c.rows[""] = trends.Row{Values: []float64{0, c.connections, float64(len(c.out)), c.slowest}}
 	basis := strings.Join(counted, ",")

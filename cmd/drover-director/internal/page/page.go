@@ -7,9 +7,9 @@ import (
 	"net/http"
 
 	"github.com/drover-lb/drover/cmd/drover-director/internal/apiserver"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/siteview"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
-	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/web"
 	"github.com/drover-lb/drover/web/settings"
 )
@@ -18,16 +18,16 @@ const shownEvents = 200
 
 // New returns the web page of a director. metrics serves /metrics.
 func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site {
-	changes := changer{director: d, log: log}
+	changes := changer{director: d.Balancer(), log: log}
 	site := web.New(web.Options{
-		Change: changes.change, API: d.UserHandler(), Monitor: d.Monitor(),
+		Change: changes.change, API: d.UserHandler(), Monitor: d.Files.Monitor,
 		Kind: "director", Version: app.Version(), Default: settings.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
 		Parts: []web.Part{
-			part("status", func(ctx context.Context) (*controller.Status, error) { return d.Status(ctx) }, "want", "have", "pending", "checks", "drains", "sysctls", "writes"),
-			part("cluster", d.LocalCluster, "checks"), // without the drains of all directors: collecting them takes seconds while a director fails
-			part("services", d.Services),
-			part("verdict", d.Verdict),
-			part("routing", func(ctx context.Context) (*api.Routing, error) { return d.Routing(ctx), nil }),
+			part("status", d.View.Status, "want", "have", "pending", "checks", "drains", "sysctls", "writes"),
+			part("cluster", d.View.LocalCluster, "checks"), // without the drains of all directors: collecting them takes seconds while a director fails
+			part("services", d.View.Services),
+			part("verdict", d.View.Verdict),
+			part("routing", func(ctx context.Context) (*api.Routing, error) { return d.View.Routing(ctx), nil }),
 			urgent(part("events", func(context.Context) ([]api.Event, error) {
 				l := d.Events()
 				return l[max(0, len(l)-shownEvents):], nil
@@ -36,7 +36,7 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 		},
 		Charts: charts(d),
 	})
-	d.ShareSurveys(func() apiserver.ServiceObserver { return newChartRows(site.Record) })
+	d.View.ShareSurveys(func() siteview.ServiceObserver { return newChartRows(site.Record) })
 	return site
 }
 

@@ -1,0 +1,75 @@
+package siteview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/ipvs"
+)
+
+// checkResult returns the result of a service's checks for a real server, with the reasons for a state other than up.
+func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verdict, out []api.Reason) {
+	s := v.health[svc.Key]
+	if s == nil || !svc.Checked() {
+		return x, nil
+	}
+	x = s.Servers[r.DestKey]
+	reason := api.Reason{Source: "check", Change: "drover checks shows the probes"}
+	switch {
+	case x.Memory.Spared:
+		reason.Code, reason.Text = api.ReasonUnproven, "is down: "+x.Explanation()
+	case x.State == health.Down && !x.Kept && x.Cause == health.CauseOtherRole:
+		reason.Code, reason.Text = api.ReasonOtherRole, "has another role: "+cmp.Or(x.Reason, "its check is about to pass")
+		reason.Change = "nothing, unless it should have the role that the check selects"
+	case x.State == health.Down && x.Kept:
+		reason.Text = "is down: " + x.Explanation()
+	case x.State == health.Down:
+		reason.Text, reason.Change = "is down: "+cmp.Or(x.Reason, "its checks fail"), v.remedy(svc, r, x.Cause)
+	case x.State == health.Unknown:
+		reason.Text, reason.Change = "has no check result yet and keeps its state", "wait for the first result; drover checks shows the probes"
+	case x.Idle():
+		reason.Code = api.ReasonIdle
+		reason.Text, reason.Change = "is idle, because its check reports weight 0", "make its check report a weight above 0"
+	case x.Reason != "": // up, but not at its full weight yet
+		reason.Text, reason.Change = x.Reason, "wait; drover checks shows the probes"
+	default:
+		return x, nil
+	}
+	if !x.Since.IsZero() && reason.Code != api.ReasonIdle {
+		reason.Since = new(x.Since)
+	}
+	return x, append(out, reason)
+}
+
+// remedy returns what would bring back a real server that is down.
+func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause health.Cause) string {
+	closed := cause == health.CauseRefused || cause == health.CauseNotListening
+	switch {
+	case closed && r.Forward == ipvs.DirectRoute:
+		return fmt.Sprintf("start the program that serves port %d on %s, or have it listen on %s too; drover checks shows the probes",
+			r.Port, r.Name, svc.VIP())
+	case closed:
+		return fmt.Sprintf("start the program that serves port %d on %s; drover checks shows the probes", r.Port, r.Name)
+	case cause == health.CauseEjected:
+		return fmt.Sprintf("check the firewall of %s and its route to clients; it is tried again after 30 s or more", r.Name)
+	case cause == health.CauseHeldDown:
+		return "wait, or lower flap_hold"
+	case cause == health.CauseHostGone:
+		return fmt.Sprintf("start %s, or restore its network", r.Name)
+	case cause == health.CauseTimeoutAtVIP && r.Forward == ipvs.DirectRoute && !v.hasVIP(svc, r):
+		return fmt.Sprintf("start %s or restore its network; if it is reachable, it may lack %s on lo, so run there: "+
+			"drover doctor --role realserver", r.Addr, svc.VIP())
+	}
+	return "make the server pass its checks; drover checks shows the probes"
+}
+
+// hasVIP reports whether the agent of a real server reports that it has the VIP of a service.
+func (v *view) hasVIP(svc *spec.Service, r *spec.RealServer) bool {
+	a := v.agentAt(r.Addr)
+	ready := func(x api.AgentVIP) bool { return x.Address == svc.VIP() && x.Ready }
+	return a != nil && a.state == "alive" && slices.ContainsFunc(a.agent.VIPs, ready)
+}
