@@ -48,8 +48,9 @@ func (v *view) checkResult(svc *spec.Service, r *spec.RealServer) (x health.Verd
 // remedy returns what would bring back a real server that is down.
 func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause health.Cause) string {
 	closed := cause == health.CauseRefused || cause == health.CauseNotListening
+	atVIP := cause == health.CauseNotListening || slices.ContainsFunc(svc.Checks, func(c spec.Check) bool { return c.Path != spec.PathRIP })
 	switch {
-	case closed && r.Forward == ipvs.DirectRoute:
+	case closed && atVIP && r.Forward == ipvs.DirectRoute:
 		return fmt.Sprintf("start the program that serves port %d on %s, or have it listen on %s too; drover checks shows the probes",
 			r.Port, r.Name, svc.VIP())
 	case closed:

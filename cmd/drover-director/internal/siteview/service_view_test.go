@@ -316,3 +316,16 @@ func TestAnycastServices(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
+
+func TestAdviceForRefusedCheckOfOwnAddress(t *testing.T) {
+	f, err := spec.ParseSpec("", []byte("vips: [192.0.2.1]\n"+
+		"services: [{address: 192.0.2.1, port: 80, checks: [{type: tcp, path: rip}], real_servers: [192.0.2.10]}]\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	svc := &f.Spec.Services[0]
+	const want = "start the program that serves port 80 on 192.0.2.10; drover checks shows the probes"
+	if got := new(view).remedy(svc, &svc.RealServers[0], health.CauseRefused); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
