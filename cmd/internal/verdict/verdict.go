@@ -176,8 +176,11 @@ func (r *report) addOnce(k *problem.Kind, p problem.Details) {
 	if x, known := r.servers[key]; known && p.Server != "" {
 		if first := &r.problems[x.index]; first.Service != p.Service || first.Pool != p.Pool {
 			x.more++
-			owner := " of " + cmp.Or(first.Service, first.Pool) + " "
-			first.Text, r.servers[key] = strings.Replace(x.text, owner, fmt.Sprintf("%sand %d more ", owner, x.more), 1), x
+			others := "other service"
+			if p.Service == "" {
+				others = "other pool"
+			}
+			first.Text, r.servers[key] = fmt.Sprintf("%s (also in %s)", x.text, plaintext.Plural(x.more, others)), x
 		}
 		return
 	}

@@ -246,7 +246,7 @@ func TestServerInManyPoolsIsOneProblem(t *testing.T) {
 	servers := []balance.ServerStatus{{Name: "a", State: "up"}, {Name: "b", State: "down", Reason: "refused"}}
 	v := OfDistributor(&api.Distributor{Pools: []balance.Status{{Name: "x", Servers: servers}, {Name: "y", Servers: servers}}})
 	if len(v.Problems) != 1 || v.Summary != "1 real server out" ||
-		Sentence(&v.Problems[0]) != "real server b of x and 1 more is down: refused" {
+		Sentence(&v.Problems[0]) != "real server b of x is down (also in 1 other pool): refused" {
 		t.Errorf("got %+v", v)
 	}
 }
