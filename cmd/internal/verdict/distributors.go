@@ -219,6 +219,9 @@ func failuresOf(p *balance.Status) map[string]string {
 // checkDistributor evaluates what only a distributor itself can see.
 func checkDistributor(r *report, d *api.Distributor) {
 	for _, p := range d.Failing {
+		if slices.Contains(d.UnusedPools, p.Pool) { // its last requests have failed
+			p.Severity = problem.Notice
+		}
 		r.addOnce(r.kindOf(&p), problem.Details(p))
 	}
 	for _, x := range d.DirectReturn {

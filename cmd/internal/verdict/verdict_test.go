@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // healthySite has two directors, a witness, and a service with three real servers. d1 is active and reports.
@@ -259,5 +260,15 @@ func TestDirectorsLearnWhatOnlyADistributorSees(t *testing.T) {
 	}
 	if got := codes(Of(s)); got != "critical clients_failing replies_lost warning" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestFailedRequestsOfUnusedPool(t *testing.T) {
+	for unused, want := range map[string]problem.Severity{"blue": problem.Notice, "green": problem.Critical} {
+		d := &api.Distributor{UnusedPools: []string{unused},
+			Failing: []problem.Problem{problem.ClientsFailing.New(problem.Details{Pool: "blue", Server: "a"})}}
+		if got := ReportOfDistributor("edge", d); len(got) != 1 || got[0].Severity != want {
+			t.Errorf("%s is unused: got %+v, want %s", unused, got, want)
+		}
 	}
 }

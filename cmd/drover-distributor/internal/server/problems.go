@@ -50,7 +50,7 @@ func (s *site) observe(now time.Time) {
 func (s *site) reportProblems(access []string) {
 	name, seen := s.member.node.Name(), s.reporter.lastObserved()
 	list := verdict.ReportOfDistributor(name, &api.Distributor{Failing: seen.failing, DirectReturn: s.reporter.directReturns(),
-		Warnings: slices.Concat(seen.rejected, access), Notices: seen.notices})
+		Warnings: slices.Concat(seen.rejected, access), Notices: seen.notices, UnusedPools: s.reporter.view.Load().file.UnusedPools()})
 	add := func(kind *problem.Kind, text, cause string) {
 		if cause != "" {
 			list = append(list, kind.New(problem.Details{Text: text, Cause: cause}))
