@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/director/internal/quorum"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // wantedVoters returns the voters in the file of each live node, in the format of an [election.VoterList].
@@ -54,13 +55,17 @@ func (d *Director) setNextVoters(o *settings.Options) {
 }
 
 // VoterWarnings reports files that name voters other than those in force, and what a change is waiting for.
-func (d *Director) VoterWarnings(ctx context.Context) (out []string) {
+func (d *Director) VoterWarnings(ctx context.Context) []string {
+	return problem.Texts(d.voterProblems(ctx))
+}
+
+func (d *Director) voterProblems(ctx context.Context) (out []problem.Problem) {
 	if d.Settings.Mode == settings.Priority {
 		return nil
 	}
 	if next := d.peers.NextVoters(); next != nil {
 		names := strings.Join(*next, ", ")
-		out = append(out, fmt.Sprintf("the file of %s names new voters (%s): run drover restart there", d.Settings.Name, names))
+		out = append(out, problem.Remark.Newf("the file of %s names new voters (%s): run drover restart there", d.Settings.Name, names))
 	}
 	wanted := d.wantedVoters()
 	for _, group := range d.Settings.Groups {
@@ -68,9 +73,9 @@ func (d *Director) VoterWarnings(ctx context.Context) (out []string) {
 		if err != nil || st.Voters.New == "" {
 			continue
 		}
-		for _, text := range voterChange(st.Voters, wanted, st.Holder) {
-			if !slices.Contains(out, text) { // all groups have the same list, except briefly during a change
-				out = append(out, text)
+		for _, p := range problem.Remark.Each(voterChange(st.Voters, wanted, st.Holder)...) {
+			if !slices.Contains(out, p) { // all groups have the same list, except briefly during a change
+				out = append(out, p)
 			}
 		}
 	}

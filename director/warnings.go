@@ -19,7 +19,7 @@ const rejectedPacketsTTL = time.Hour
 
 // Problems returns the problems of the cluster that this director detects.
 func (d *Director) Problems(ctx context.Context) []problem.Problem {
-	return append(d.problems(), problem.Remark.Each(d.VoterWarnings(ctx)...)...)
+	return append(d.problems(), d.voterProblems(ctx)...)
 }
 
 // Warnings returns the texts of [Director.Problems], except for [Director.VoterWarnings].

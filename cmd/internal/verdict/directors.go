@@ -200,9 +200,7 @@ func (s *Site) checkDirector(r *report) {
 		r.add(problem.Remark, problem.Details{Text: text})
 	}
 	s.checkDetected(r)
-	for _, text := range s.notices() {
-		r.add(problem.Remark, problem.Details{Text: text})
-	}
+	s.checkNotices(r)
 }
 
 // checkLocal evaluates the file and the kernel of a director. table is the kind of problem if the IPVS table cannot be reconciled.
@@ -243,28 +241,27 @@ func (s *Site) tableKind() *problem.Kind {
 	return problem.Host
 }
 
-// notices returns the problems that affect neither clients nor a failover.
-func (s *Site) notices() (out []string) {
+// checkNotices adds the problems that affect neither clients nor a failover.
+func (s *Site) checkNotices(r *report) {
 	l, c := s.Local, s.Cluster
 	if l.StateError != "" {
-		out = append(out, "the state of this director cannot be saved: "+l.StateError)
+		r.add(problem.Remark, problem.Details{Text: "the state of this director cannot be saved: " + l.StateError})
 	}
 	if c.Unfenced {
-		out = append(out, "the lease is enforced by "+c.Fence)
+		r.add(problem.Remark, problem.Details{Text: "the lease is enforced by " + c.Fence})
 	}
 	if c.Maintenance {
-		out = append(out, c.Node+" is in maintenance: it will not be active")
+		r.add(problem.Remark, problem.Details{Text: c.Node + " is in maintenance: it will not be active"})
 	}
 	for i := range c.Notify {
 		if n := &c.Notify[i]; !n.Failing.IsZero() {
-			out = append(out, fmt.Sprintf("notifications to %s have been failing for %s (%s), with %d queued and %d dropped", n.Name,
-				s.age(n.Failing), n.Error, n.Queued, n.Dropped))
+			r.add(problem.Remark, problem.Details{Text: fmt.Sprintf("notifications to %s have been failing for %s (%s), with %d queued and %d dropped", n.Name,
+				s.age(n.Failing), n.Error, n.Queued, n.Dropped)})
 		}
 	}
 	for _, name := range l.Strangers {
-		out = append(out, name+" is an unmanaged service in the IPVS table")
+		r.add(problem.Remark, problem.Details{Text: name + " is an unmanaged service in the IPVS table"})
 	}
-	return out
 }
 
 // Readiness returns why the reporting director could not serve VIPs now; nil if it serves a group, or could take one over. It does not use
