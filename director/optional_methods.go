@@ -14,9 +14,10 @@ import (
 
 // The controller finds these methods by type assertions.
 var (
-	_ controller.Acceptor = leasedKernel{}
-	_ handover.Timer      = leasedKernel{}
-	_ conntable.SyncMeter = leasedKernel{}
+	_ controller.Acceptor  = leasedKernel{}
+	_ handover.Timer       = leasedKernel{}
+	_ conntable.SyncMeter  = leasedKernel{}
+	_ conntable.SyncProber = leasedKernel{}
 	_ interface {
 		Lacks() bool
 		Restore([]netip.Addr)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"time"
 
 	"github.com/drover-lb/drover/controller"
@@ -16,8 +17,10 @@ var (
 		controller.Acceptor
 		handover.Timer
 		conntable.SyncMeter
+		conntable.SyncProber
 		conntable.OriginLister
 		OrdinaryWrites() uint64
+		DeleteAddresses(context.Context, []kernel.Held) []error
 	} = (*kernel.Kernel)(nil)
 	_ interface {
 		Err() error
