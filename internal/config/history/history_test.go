@@ -2,6 +2,7 @@ package history
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -159,5 +160,28 @@ func TestCheckInEffect(t *testing.T) {
 		if err := l.CheckInEffect(replica.Version{Epoch: 1, Index: 2}); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
+	}
+}
+
+func TestUndonePeriods(t *testing.T) {
+	var log replica.Log
+	for i, note := range []Note{
+		{Summary: "change web"},
+		{Summary: "change web"},
+		{Summary: RollbackTo("1.1"), Message: VerificationFailed + "clients fail"},
+		{Summary: "change web"},
+		{Summary: "drain w1", Applied: replica.Version{Epoch: 1, Index: 4}},
+		{Summary: RollbackTo("1.3")},
+	} {
+		var err error
+		text := site("rr", listed, strings.Repeat("#", i))
+		log, _, err = log.Propose(1, replica.Version{}, []byte(text), replica.Meta{When: time.Unix(int64(i+1), 0), What: note.Encode()})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := [][2]time.Time{{time.Unix(4, 0), time.Unix(6, 0)}, {time.Unix(2, 0), time.Unix(3, 0)}}
+	if got := NewLineage(log.Acknowledge(log.Version())).UndonePeriods(); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

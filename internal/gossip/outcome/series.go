@@ -9,6 +9,8 @@ const (
 	minFailures = 3
 	// minOutage replaces minSurprise at the end if no client is served. It tolerates one failure if more than 3 % usually fail.
 	minOutage = 7
+	// maxIdleShare limits the usual share of failures of an idle subject in that test: its earlier outcomes include outages and undone changes.
+	maxIdleShare = 0.2
 	// A subject is not observed with fewer than minServed served clients, or if chance may explain a growth by doubtfulJump.
 	minServed, doubtfulJump = 5, 0.15
 )
@@ -46,10 +48,14 @@ type Situation struct {
 
 // Usual returns the baseline, or all earlier outcomes if the subject has been almost idle and has not failed.
 func (s *Series) Usual() Counts {
-	if n := s.Baseline.Total(); n < minServed && n == s.Baseline.Served {
+	if s.wasIdle() {
 		return s.Earlier
 	}
 	return s.Baseline
+}
+
+func (s *Series) wasIdle() bool {
+	return s.Baseline.Served < minServed && s.Baseline.Served == s.Baseline.Total()
 }
 
 // Since returns the outcomes since the change that count.
@@ -73,10 +79,12 @@ func (s *Series) Worse(f Failure, x Situation) bool {
 		return false
 	case f == Unrouted: // the same request had a route before
 		return s.Earlier.Served > 0 || s.Earlier.Total() == 0
-	case s.failedAlready(), growth < minJump, !x.Concerned && growth < minUnrelatedJump:
+	case s.failedAlready():
 		return false
 	case x.Final && x.Concerned && s.isOutage(f, after):
 		return true
+	case growth < minJump, !x.Concerned && growth < minUnrelatedJump:
+		return false
 	}
 	lasts := s.After.Failing > 1 || x.Settled && uint64(after.Failed) > 2*s.After.Failed[f] // unlike the moment of the change
 	return lasts && after.Failed >= minFailures && after.Above(before) >= minSurprise
@@ -90,7 +98,12 @@ func (s *Series) failedAlready() bool {
 // isOutage reports whether clients were served before, and all fail now. A 4xx for a new address is too common to prove that.
 func (s *Series) isOutage(f Failure, after Share) bool {
 	worked := s.Earlier.Served > 0 || f == Error && after.Failed >= minFailures
-	return s.After.Served == 0 && worked && (f == Error || s.After.Failed[f] > 0) && after.Surprise(s.Usual().Share(f).Ratio()) >= minOutage
+	usual := s.Usual().Share(f).Ratio()
+	if s.wasIdle() && (f == Error && s.Earlier.Served > 0 || s.Baseline.Served > 0) { // some routes mostly respond with 4xx
+		usual = min(usual, maxIdleShare)
+	}
+	grown := after.Ratio()-usual >= minJump && after.Surprise(usual) >= minOutage
+	return s.After.Served == 0 && worked && (f == Error || s.After.Failed[f] > 0) && grown
 }
 
 // Observed reports whether there was enough traffic to call the subject verified.

@@ -109,3 +109,16 @@ func TestScannersAreRecognisedByAddress(t *testing.T) {
 		t.Errorf("got %+v, want only the failure of the visitor", got)
 	}
 }
+
+// A quiet route has served three requests, and failed 200 during a change that was undone.
+func TestUndoneChangeExcusesNoOutage(t *testing.T) {
+	for _, f := range []Failure{Error, Rejected} {
+		for failed, want := range map[uint64]bool{1: false, 3: true} {
+			s := Series{Earlier: Counts{Served: 3}, Baseline: Counts{Served: 3}}
+			s.Earlier.Failed[f], s.After.Failed[f] = 200, failed
+			if got := s.Worse(f, Situation{Concerned: true, Settled: true, Final: true}); got != want {
+				t.Errorf("%d failures of kind %d: got %t, want %t", failed, f, got, want)
+			}
+		}
+	}
+}
