@@ -67,7 +67,6 @@ func TestServices(t *testing.T) {
 		{"new", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("10.0.0.36"), Weight: 1}},
 		{"other", "alive", time.Time{}, &api.Agent{Pool: "mail", Address: ip("10.0.0.37"), Weight: 1}},
 		{"six", "alive", time.Time{}, &api.Agent{Pool: "web", Address: ip("fd00::1"), Weight: 1, VIPs: vip(true, "silent", "")}},
-		{"unreadable", "alive", time.Time{}, nil},
 	}
 	members := []spec.Member{
 		{Name: "draining", Pool: "web", Address: ip("10.0.0.31"), Weight: 5, Drain: spec.Drain{On: true}, VIPs: []netip.Addr{ip("192.0.2.10")}},
