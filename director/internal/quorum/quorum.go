@@ -20,7 +20,11 @@ import (
 	"github.com/drover-lb/drover/internal/problem"
 )
 
-const interval = time.Second
+const (
+	interval = time.Second
+	// restartTime is how long a voter may need to restart, and to wait for the longest default lease.
+	restartTime = 15 * time.Second
+)
 
 // Options are the dependencies of a [Watcher].
 type Options struct {
@@ -119,7 +123,7 @@ func (w *Watcher) announcement(groups []election.Status) gossip.Quorum {
 
 // needs reports whether the restart of a voter would interrupt the service of a holder, and waiting for missing voters would avoid that.
 func needs(st *election.Status, voter string, missing map[string]string) bool {
-	if st.AloneUntil != 0 && voter != st.Holder {
+	if st.AloneUntil > lease.Now()+restartTime && voter != st.Holder {
 		return false
 	}
 	return (st.Alone || HasMajority(st.Voters, func(v string) bool { return v != voter })) &&
