@@ -25,6 +25,7 @@ func (d *Director) announce(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		eligibility := d.Eligibility.watch() // the active director must not hand over to one that has just become ineligible
+		d.heartbeats.setFenced(d.fencedHosts())
 		now := d.Report(ctx)
 		d.evaluate(ctx, &now)
 		d.publish(ctx, &now)

@@ -303,6 +303,7 @@ func (d *Director) follow(ctx context.Context) {
 		d.followMembership(ctx)
 		d.custody.Recheck()
 		d.Eligibility.readmit()
+		d.heartbeats.setFenced(d.fencedHosts())
 		if d.Members.update() {
 			d.program(ctx)
 		}

@@ -45,6 +45,7 @@ type heartbeats struct {
 	mu        sync.Mutex            // guards what follows
 	agents    map[string]*heartbeat // by node
 	ended     map[string]*heartbeat // likewise: recent ones with Last
+	fenced    map[netip.Addr]bool   // see [Director.fencedHosts]
 	nextCheck time.Time             // when run checks next; zero if it does not run, or waits for an agent
 	stalled   time.Time             // when this process was last found to be starved of CPU, which makes heartbeats seem late
 }
@@ -145,12 +146,23 @@ func (b *heartbeats) passOn() {
 			continue
 		}
 		newest[x.Address] = x.when
-		agents[x.Address] = health.Agent{Down: x.Down, Late: x.late, Silent: x.silent, Slack: x.slack}
+		agents[x.Address] = health.Agent{Down: x.Down, Late: x.late, Silent: x.silent, Slack: x.slack,
+			Fenced: b.fenced[x.Address] || b.fenced[x.Gossip.Addr()]}
 		if x.SecondAddress.IsValid() {
 			agents[x.SecondAddress] = agents[x.Address]
 		}
 	}
 	b.health.SetAgents(agents)
+}
+
+// setFenced sets the hosts whose real servers may be blocked by a fence.
+func (b *heartbeats) setFenced(hosts map[netip.Addr]bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !maps.Equal(hosts, b.fenced) {
+		b.fenced = hosts
+		b.passOn()
+	}
 }
 
 // run detects late and silent agents until ctx ends.

@@ -15,6 +15,9 @@ type Agent struct {
 	Late bool
 	// Silent is set if heartbeats have stopped. This alone does not mark a server down, but a single failed probe does.
 	Silent bool
+	// Fenced is set while the fence of a hung director on that host may block the VIPs. Its services are probed immediately, and a single
+	// timeout marks them down. Further ones do not confirm that, so established connections outlast the fence.
+	Fenced bool
 	// Slack is the delay with which heartbeats have arrived at times, for example on a busy host: replies to probes may be equally late.
 	Slack time.Duration
 }
@@ -30,7 +33,7 @@ const silentTimeout = 150 * time.Millisecond
 func (e *Engine) SetAgents(agents map[netip.Addr]Agent) {
 	e.mu.Lock()
 	same := maps.EqualFunc(e.agents, agents, func(a, b Agent) bool {
-		return a.Late == b.Late && a.Silent == b.Silent && a.Slack == b.Slack && maps.Equal(a.Down, b.Down)
+		return a.Late == b.Late && a.Silent == b.Silent && a.Fenced == b.Fenced && a.Slack == b.Slack && maps.Equal(a.Down, b.Down)
 	})
 	e.agents = agents
 	e.agentsSet = e.agentsSet || !same
@@ -54,8 +57,8 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 				e.dirty[k] = true
 			}
 			for _, t := range svc.targets[j] {
-				t.silent, t.slack = is.Silent, is.Slack
-				if is.overdue() && !was.overdue() {
+				t.silent, t.fenced, t.slack = is.Silent, is.Fenced && !is.Silent, is.Slack
+				if is.overdue() && !was.overdue() || is.Fenced && !was.Fenced {
 					e.hurry(t, now)
 				}
 				if is.Silent && !was.Silent {

@@ -145,6 +145,7 @@ type target struct {
 	gone   bool
 	weight int  // from the last successful result
 	silent bool // the agent of the server is silent
+	fenced bool // see [Agent]
 	slack  time.Duration
 	cancel func()    // cancels the probe that runs in a goroutine; nil if there is none
 	polled *Polled   // the probe that the Poller runs; nil if there is none
@@ -483,6 +484,9 @@ func (t *target) add(r *result, reason string, now time.Time) (changed bool) {
 	fall := t.Check.Fall
 	if t.silent {
 		fall = 1 // the silent agent and the probe agree
+	}
+	if t.fenced && t.history.silent {
+		fall, t.history.failures = 1, 0
 	}
 	return t.track.Add(reason, now, t.Check.Rise, fall)
 }
