@@ -36,9 +36,12 @@ func TestKeepalivedPairs(t *testing.T) {
 	)
 	first, web := vrrpInstance(1, vip, ""), virtualServer(vip, "DR", "10.0.0.")
 	for _, tc := range []struct{ name, file, options, urls string }{
+		{"two-hosts", first + web, "", url},
+		{"agents", first + web, "--servers all", url},
 		{"two-masters", first + vrrpInstance(2, "10.0.0.101", "@10.0.0.5 priority 80") + web + virtualServer("10.0.0.101", "DR", "10.0.0."),
 			witness, url + " http://10.0.0.101"},
 		{"trackers", script + vrrpInstance(1, vip, "track_script {\nok\n}\ntrack_interface {\neth1\n}") + web, witness, url},
+		{"IPv6", vrrpInstance(1, "fd00::100", "") + virtualServer("fd00::100", "DR", "fd00::"), witness, "http://[fd00::100]"},
 		{"NAT-sync-group", group + first + vrrpInstance(2, "10.0.0.254", "") + virtualServer(vip, "NAT", "10.0.0."), witness, url},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -54,7 +54,7 @@ func TestRecipes(t *testing.T) {
 //test:soak-labs
 func TestEmergencies(t *testing.T) {
 	manual := filetest.Temp(t, "operations.md", filetest.Read(t, "../docs/operations.md"))
-	for _, name := range []string{"backup"} {
+	for _, name := range []string{"backup", "majority"} {
 		t.Run(name, func(t *testing.T) { playScript(t, "emergencies.sh", manual, name) })
 	}
 }

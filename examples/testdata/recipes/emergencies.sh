@@ -3,7 +3,8 @@
 . "$2/machines.sh"
 manual=$3 web=http://10.0.0.100
 
-# indented prints the lines of code in the manual that start with a text.
+# quoted prints the drover commands in the paragraph that matches a pattern; indented prints the matching lines of code.
+quoted() { sed -n "/$1/,/^\$/p" "$manual" | tr '\n' ' ' | grep -o '`drover [^`]*`' | tr -d '`'; }
 indented() { grep "^    $1" "$manual" || echo false; }
 
 destroy() {
@@ -38,6 +39,27 @@ backup)
 	start
 	on 11 "cd $WORK; $(indented 'drover restore')"
 	eventually serves $web 11 12 13
+	;;
+majority)
+	quoted 'If a majority of the voters is lost' >$WORK/commands
+	destroy 12
+	destroy 13
+	eventually sh -c "ip neighbour flush dev lan; ! curl -s --max-time 1 $web" # a cached address would reach web1 directly
+	eventually on 11 '! ip address show dev eth0 | grep 10.0.0.100/'
+	on 11 "$(head -n 1 $WORK/commands)"
+	eventually serves $web 11
+	on 11 "sed -i '/- {name: \(director2\|web3\),/d' /etc/drover/director.yaml; $(tail -n +2 $WORK/commands)"
+	eventually on 11 drover service edit web -s rr # changes need a majority
+	eventually serves $web 11
+	;;
+downgrade) # $5 has the programs of the previous release
+	for n in 12 11 13; do
+		eventually on 11 'drover status --check && ! drover status | grep behind'
+		on $n "PATH=$5:\$PATH; $(quoted '^1\. Install the new package' | head -n 1)"
+		on $n "for unit in /run/drover-*.pid; do readlink /proc/\$(cat \$unit)/exe | grep '^$5/'; done"
+		eventually serves $web 11 12 13
+	done
+	on 11 "$5/drover service edit web -s rr"
 	;;
 *) exit 2 ;;
 esac
