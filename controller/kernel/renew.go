@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxBatch limits the messages of one system call, so that they fit into the socket's buffer, and into callTimeout.
+// maxBatch limits the addresses of one system call, so that they fit into the socket's buffer, and into callTimeout.
 const maxBatch = 256
 
 // renewer changes many addresses with one system call and one reply: a director renews all its VIPs every second.
@@ -25,7 +25,7 @@ func (r *renewer) close() {
 	}
 }
 
-// send sends a message for each address and requests an acknowledgement for the last one. It returns the first error.
+// send sends the messages for each address and requests an acknowledgement for the last one. It returns the first error.
 func (r *renewer) send(header netlink.Header, addresses []Held, life time.Duration) (err error) {
 	if r.conn == nil {
 		if r.conn, err = netlink.Dial(unix.NETLINK_ROUTE, nil); err != nil {
@@ -38,13 +38,15 @@ func (r *renewer) send(header netlink.Header, addresses []Held, life time.Durati
 			r.close() // the socket may still contain replies to the rest
 		}
 	}()
-	messages := make([]netlink.Message, len(addresses))
-	for i, a := range addresses {
-		data, err := addressMessage(a, life)
-		if err != nil {
-			return err
+	messages := make([]netlink.Message, 0, len(addresses))
+	for _, a := range addresses {
+		for _, flags := range addressFlags(a.Prefix, life) {
+			data, err := addressMessage(a, life, flags)
+			if err != nil {
+				return err
+			}
+			messages = append(messages, netlink.Message{Header: header, Data: data})
 		}
-		messages[i] = netlink.Message{Header: header, Data: data}
 	}
 	messages[len(messages)-1].Header.Flags |= netlink.Acknowledge
 	if err := r.conn.SetDeadline(time.Now().Add(callTimeout)); err != nil {
@@ -58,7 +60,7 @@ func (r *renewer) send(header netlink.Header, addresses []Held, life time.Durati
 }
 
 // addressMessage returns struct ifaddrmsg (include/uapi/linux/if_addr.h) with the attributes of an address.
-func addressMessage(a Held, life time.Duration) ([]byte, error) {
+func addressMessage(a Held, life time.Duration, flags uint32) ([]byte, error) {
 	family, addr := byte(unix.AF_INET), a.Prefix.Addr().AsSlice()
 	if a.Prefix.Addr().Is6() {
 		family = unix.AF_INET6
@@ -70,7 +72,7 @@ func addressMessage(a Held, life time.Duration) ([]byte, error) {
 	if a.Prefix.Addr().Is4() && a.Prefix.Bits() < 31 {
 		attrs.Bytes(unix.IFA_BROADCAST, binary.BigEndian.AppendUint32(nil, binary.BigEndian.Uint32(addr)|^uint32(0)>>a.Prefix.Bits()))
 	}
-	if flags := addressFlags(a.Prefix); flags != 0 {
+	if flags != 0 {
 		attrs.Uint32(unix.IFA_FLAGS, flags)
 	}
 	// struct ifa_cacheinfo: preferred and valid lifetime, and two times that the kernel sets.

@@ -141,21 +141,29 @@ func validLifetime(life time.Duration) uint32 {
 	return uint32(life / time.Second)
 }
 
-func addressFlags(p netip.Prefix) (flags uint32) {
-	if p.Addr().Is6() {
-		flags = unix.IFA_F_NODAD
-		if p.IsSingleIP() {
-			flags |= unix.IFA_F_NOPREFIXROUTE
-		}
+// addressFlags returns the flags of each message that sets an address.
+//
+// If a permanent IPv6 address gets a lifetime, the kernel gives the same one to the route to its subnet, even if the host's own address needs
+// that route. The first message therefore detaches the address from the route, and the second adds a route if there is none.
+func addressFlags(p netip.Prefix, life time.Duration) []uint32 {
+	switch {
+	case p.Addr().Is4():
+		return []uint32{0}
+	case p.IsSingleIP():
+		return []uint32{unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE}
+	case life == Forever:
+		return []uint32{unix.IFA_F_NODAD}
 	}
-	return flags
+	return []uint32{unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE, unix.IFA_F_NODAD}
 }
 
 func (r *rtnetlink) setAddress(ctx context.Context, index int, p netip.Prefix, life time.Duration) error {
-	a := rtAddr(index, p)
-	a.ValidLft, a.PreferedLft, a.Flags = int(validLifetime(life)), 0, int(addressFlags(p))
-	if err := r.do(ctx, func() error { return r.h.AddrReplace(nil, a) }); err != nil {
-		return fmt.Errorf("failed to add %s to interface %d: %w", p, index, err)
+	for _, flags := range addressFlags(p, life) {
+		a := rtAddr(index, p)
+		a.ValidLft, a.PreferedLft, a.Flags = int(validLifetime(life)), 0, int(flags)
+		if err := r.do(ctx, func() error { return r.h.AddrReplace(nil, a) }); err != nil {
+			return fmt.Errorf("failed to add %s to interface %d: %w", p, index, err)
+		}
 	}
 	return nil
 }
