@@ -179,6 +179,21 @@ func (n *Node) get(keys ...string) *Node {
 	return last
 }
 
+// entries returns the lines of all blocks with a keyword. keepalived adds up such lists, whereas a later value replaces an earlier one.
+func (n *Node) entries(key string) (lines []*Node) {
+	for _, list := range n.Block {
+		if list.Words[0] != key {
+			continue
+		}
+		list.done()
+		if !list.HasBlock {
+			list.refuse("expected a block with one entry on each line")
+		}
+		lines = append(lines, list.Block...)
+	}
+	return lines
+}
+
 // number reads the first argument, which must be a whole number.
 func (n *Node) number(lo, hi, def int64) int64 {
 	if n == nil {

@@ -180,3 +180,20 @@ func TestTrackedInterfaces(t *testing.T) {
 		t.Errorf("got %q, want %q\n%s", got, want, doc)
 	}
 }
+
+func TestRepeatedListsAddUp(t *testing.T) {
+	f, doc := directorFile(t, "vrrp_script a {\nscript /bin/a\n}\nvrrp_script b {\nscript /bin/b\n}\n"+
+		vrrpInstance("V", 1, "virtual_ipaddress {\n10.9.0.1\n}\ntrack_script {\na\n}\ntrack_script {\nb\n}"))
+	if len(f.Spec.VIPs) != 2 || len(f.Cluster.Trackers) != 2 {
+		t.Errorf("want two VIPs and two trackers in\n%s", doc)
+	}
+}
+
+func TestOptionsOfVIPs(t *testing.T) {
+	for option, translated := range map[string]bool{"preferred_lft 0": true, "preferred_lft forever": false, "no_track": false} {
+		_, doc := directorFile(t, vrrpInstance("V", 1, "virtual_ipaddress_excluded {\nfd00::1/64 "+option+"\n}"))
+		if strings.Contains(doc, "not_translated: []") != translated || strings.Contains(doc, "is not set") {
+			t.Errorf("%s: got\n%s", option, doc)
+		}
+	}
+}

@@ -7,20 +7,11 @@ import (
 
 // trackedInterfaces reads the track_interface blocks of an instance or a sync group.
 func trackedInterfaces(parent *Node) (out []tracked) {
-	for _, list := range parent.Block {
-		if list.Words[0] != "track_interface" {
-			continue
-		}
-		list.done()
-		if !list.HasBlock {
-			list.refuse("expected a block with one interface on each line")
-		}
-		for _, line := range list.Block {
-			line.done()
-			t := tracked{iface: line.Words[0]}
-			t.readWeight(line)
-			out = append(out, t)
-		}
+	for _, line := range parent.entries("track_interface") {
+		line.done()
+		t := tracked{iface: line.Words[0]}
+		t.readWeight(line)
+		out = append(out, t)
 	}
 	return out
 }

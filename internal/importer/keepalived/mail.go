@@ -45,21 +45,13 @@ func (c *converter) mailSink(nodes []*Node) []string {
 
 // recipients returns the addresses of all notification_email blocks.
 func recipients(globals *Node) (out []string) {
-	for _, list := range globals.Block {
-		if list.Words[0] != "notification_email" {
-			continue
+	for _, line := range globals.entries("notification_email") {
+		words := line.Words
+		if whole := strings.Join(words, " "); strings.Contains(whole, "<") {
+			words = []string{whole}
 		}
-		if !list.HasBlock {
-			list.refuse("expected a block with one address on each line")
-		}
-		for _, line := range list.Block {
-			words := line.Words
-			if whole := strings.Join(words, " "); strings.Contains(whole, "<") {
-				words = []string{whole}
-			}
-			for _, word := range words {
-				out = append(out, line.mailbox(word))
-			}
+		for _, word := range words {
+			out = append(out, line.mailbox(word))
 		}
 	}
 	return slices.DeleteFunc(out, func(a string) bool { return a == "" })

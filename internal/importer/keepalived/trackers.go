@@ -19,13 +19,9 @@ type tracked struct {
 	reversed bool
 }
 
-// trackedScripts reads the track_script block of an instance or a sync group.
+// trackedScripts reads the track_script blocks of an instance or a sync group.
 func (c *converter) trackedScripts(parent *Node) (out []tracked) {
-	list := parent.get("track_script")
-	if list == nil {
-		return nil
-	}
-	for _, line := range list.Block {
+	for _, line := range parent.entries("track_script") {
 		script := c.scripts[line.Words[0]]
 		if script == nil {
 			line.refuse("unknown vrrp_script %s", line.Words[0])

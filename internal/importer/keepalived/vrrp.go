@@ -32,12 +32,8 @@ func (c *converter) vrrp(n *Node) {
 		v.priority = 254
 	}
 	v.preempt = preempt(n)
-	for _, key := range []string{"virtual_ipaddress", "virtual_ipaddress_excluded"} {
-		if list := n.get(key); list != nil {
-			for _, a := range list.Block {
-				c.vip(v, a)
-			}
-		}
+	for _, line := range append(n.entries("virtual_ipaddress"), n.entries("virtual_ipaddress_excluded")...) {
+		c.vip(v, line)
 	}
 	v.tracked = append(c.trackedScripts(n), trackedInterfaces(n)...)
 	if mac := n.get("use_vmac", "use_ipvlan"); mac != nil {
@@ -97,6 +93,13 @@ func (c *converter) vip(v *instance, n *Node) {
 		case "label", "scope", "brd", "broadcast":
 			n.approximate("%s is not set", w)
 			i++
+		case "preferred_lft":
+			if n.arg(i) != "0" {
+				n.refuse("VIPs have preferred_lft 0, so that the host does not connect from them")
+			}
+			i++
+		case "no_track", "no-track":
+			n.refuse("a director always tracks the interface of a VIP")
 		case "use_vmac":
 			n.refuse(noMAC)
 			c.out.VirtualMAC = true
