@@ -65,6 +65,8 @@ func TestValidateComparesVoters(t *testing.T) {
 		{name: "other order", second: file(d3, d1, d2)},
 		{name: "other cluster", second: file("{name: e1, address: 10.1.0.1}")},
 		{name: "other address", second: file(d1, d2, "{name: d3, address: 10.0.0.4}"), want: "d3 at 10.0.0.4", status: 2},
+		{name: "other label", want: `label: "b" differs`, status: 2, second: filetest.Temp(t, "director.yaml",
+			strings.Replace(filetest.Read(t, file(d1, d2, d3)), "key_file", "label: b, key_file", 1))},
 		{name: "missing voters", second: file(d1), want: "only here: none", status: 2},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -18,8 +18,8 @@ type voterList struct {
 // voterLists has the lists of the valid files so far: the first of each cluster, and that of its first voter.
 type voterLists []voterList
 
-// add returns an error if an earlier file has the same label and one of the same voters, but another list, or if two voters differ in
-// groups, mode or lease. Other files belong to other clusters.
+// add returns an error if an earlier file has the same voters but another label, or the same label and only some of the voters, or if two
+// voters differ in groups, mode or lease. Other files belong to other clusters.
 func (lists *voterLists) add(path string, o *settings.Options) error {
 	if o == nil || o.Standalone || len(o.Voters) == 0 {
 		return nil
@@ -28,6 +28,9 @@ func (lists *voterLists) add(path string, o *settings.Options) error {
 	for _, earlier := range *lists {
 		extra, missing := own.without(earlier), earlier.without(own)
 		switch {
+		case earlier.label != own.label && len(extra)+len(missing) == 0:
+			return fmt.Errorf("%s: cluster: label: %q differs from %q in %s, which has the same voters: nodes with different labels ignore "+
+				"each other; validate the files of different clusters separately", path, own.label, earlier.label, earlier.path)
 		case earlier.label != own.label || len(extra) == len(own.voters):
 		case len(extra)+len(missing) == 0:
 			if own.shared == nil || earlier.shared != nil {
