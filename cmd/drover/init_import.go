@@ -75,6 +75,17 @@ func explainMajority(w io.Writer, c *starter.Cluster) {
 	}
 }
 
+// adoptionCommands returns commands that give a lifetime to the VIPs that may be the active host's only address in their subnet. These would
+// otherwise stay there after a failover. The commands do no harm to a VIP that the director already renews.
+func adoptionCommands(c *starter.Cluster) (out []string) {
+	for _, v := range c.Import.Spec.VIPs {
+		if !v.Prefix.IsSingleIP() && !v.Prefix.Contains(c.Directors[0].Address) {
+			out = append(out, fmt.Sprintf("ip address change %s dev %s valid_lft 60 preferred_lft 0", v.Prefix, cmp.Or(v.Interface, c.Interface)))
+		}
+	}
+	return out
+}
+
 // explainTakeover lists the commands that replace a running keepalived, and those that restore it.
 func explainTakeover(w io.Writer, dir string, c *starter.Cluster, hosts []starter.Host) {
 	var b strings.Builder
@@ -106,6 +117,10 @@ func explainTakeover(w io.Writer, dir string, c *starter.Cluster, hosts []starte
 	step("Repeat this until it reports that "+active.Name+" is active.", c.Directors[:1], "drover promote "+active.Name)
 	step("Kill keepalived, so that it leaves its addresses and services for Drover to adopt.", c.Directors[:1],
 		"systemctl kill --signal=KILL keepalived", "systemctl disable --now keepalived", "drover apply -f /etc/drover/site.yaml", "drover status")
+	if commands := adoptionCommands(c); len(commands) > 0 {
+		step("Let the director adopt these too: it leaves a permanent address unchanged if it is the only one in its subnet.",
+			c.Directors[:1], commands...)
+	}
 	step("Start the remaining agents.", others, "systemctl enable --now drover-realserver")
 	b.WriteString("\n# The takeover is complete. docs/migrating.md#after-the-takeover has the next steps.\n" +
 		"\n# ---- Only to go back to keepalived, which interrupts the service for a few seconds ----\n")
