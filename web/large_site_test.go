@@ -48,20 +48,27 @@ func largeSite(dead int) (list, verdict object) {
 		"counts":  "200 of 200 services in, 600 of 600 real servers in", "problems": problems}
 }
 
-//test:page-test
-func TestTwoHundredServices(t *testing.T) {
-	var dead atomic.Int32
+// serveSite serves the page of a director with the services and the verdict that site returns, and returns its URL.
+func serveSite(t *testing.T, site func() (list, verdict object)) string {
+	t.Helper()
 	parts := append(slices.DeleteFunc(slices.Clone(directorParts), func(p Part) bool { return p.Name == "services" || p.Name == "verdict" }),
-		Part{Name: "services", Get: func(context.Context) (any, error) { list, _ := largeSite(int(dead.Load())); return list, nil }},
-		Part{Name: "verdict", Get: func(context.Context) (any, error) { _, v := largeSite(int(dead.Load())); return v, nil }})
+		Part{Name: "services", Get: func(context.Context) (any, error) { list, _ := site(); return list, nil }},
+		Part{Name: "verdict", Get: func(context.Context) (any, error) { _, v := site(); return v, nil }})
 	a := nettest.Free(t)
 	run(t, charted(Options{Kind: "director", Source: recorded(t, "calm"), Parts: parts}),
 		settings.Options{Written: true, Listen: []netip.AddrPort{a}})
+	return "http://" + a.String()
+}
+
+//test:page-test
+func TestTwoHundredServices(t *testing.T) {
+	var dead atomic.Int32
+	url := serveSite(t, func() (object, object) { return largeSite(int(dead.Load())) })
 	b := newBrowser(t, false)
 	const rows = "return `(${document.querySelectorAll('.rows > *').length} rows, ${document.querySelectorAll('.rows table').length} open)`"
 	for _, width := range []int{1280, 390} {
 		dead.Store(0)
-		b.open("http://"+a.String(), width, 660)
+		b.open(url, width, 660)
 		b.AwaitOnScreen("#verdict p", " 3 of 3 real servers in")
 		for _, n := range []int32{1, 3} {
 			dead.Store(n)
@@ -84,5 +91,75 @@ func TestTwoHundredServices(t *testing.T) {
 	}
 	if got := b.Console(); got != "" {
 		t.Errorf("the console has\n%s", got)
+	}
+}
+
+// The recorded values remain 0, like those of a busy daemon that records rarely.
+//
+//test:page-test
+func TestChartsFollowLiveValues(t *testing.T) {
+	const endOfLine = `const chart = document.querySelector('[data-key="chart Servers out of service"]');
+		const y = (path) => path.getPointAtLength(path.getTotalLength()).y;
+		const [bottom, , top] = [...chart.querySelectorAll(".grid")].map(y), scale = chart.querySelectorAll("text")[1].textContent;
+		return "ends at " + Math.round(scale * (bottom - y(chart.querySelector(".line"))) / (bottom - top))`
+	var dead atomic.Int32
+	url := serveSite(t, func() (object, object) { return largeSite(int(dead.Load())) })
+	b := newBrowser(t, false)
+	b.open(url, 1280, 900)
+	for _, span := range []string{"hour", "day"} {
+		b.Await(endOfLine, "ends at 0")
+		b.Click("[data-range=" + span + "]")
+		for _, n := range []int32{3, 1, 0} {
+			dead.Store(n)
+			b.Await(endOfLine, fmt.Sprint("ends at ", n))
+		}
+	}
+}
+
+// unnamedSite is a large site whose services and real servers only have addresses, which start with prefix and end with suffix.
+func unnamedSite(prefix, suffix string) (list, verdict object) {
+	list, verdict = largeSite(2)
+	for i, s := range list["services"].([]object) {
+		s["service"] = fmt.Sprintf("TCP %s100%s:%d", prefix, suffix, 18000+i)
+		s["name"] = s["service"]
+		for j, d := range s["servers"].([]object) {
+			d["server"] = fmt.Sprintf("%s%d%s:18443", prefix, 201+j, suffix)
+			d["name"] = d["server"]
+		}
+	}
+	for j, p := range verdict["problems"].([]object) {
+		p["server"] = fmt.Sprintf("%s%d%s:18443", prefix, 201+j, suffix)
+	}
+	return list, verdict
+}
+
+//test:page-test
+func TestPortsAreNotCutOff(t *testing.T) {
+	const cutOff = `const cut = new Set(), texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+		for (let text; (text = texts.nextNode()); ) {
+			if (!text.parentElement.checkVisibility()) continue;
+			if (/(192\.168|2001:)\S*…$/.test(text.data)) cut.add(text.data);
+			if (!/:18\d{3}/.test(text.data)) continue;
+			const range = new Range();
+			range.selectNode(text);
+			for (let e = text.parentElement; e && getComputedStyle(e).overflowX !== "auto"; e = e.parentElement) {
+				const clips = getComputedStyle(e).overflowX === "hidden" || e === document.body;
+				if (clips && range.getBoundingClientRect().right > e.getBoundingClientRect().right + 1) cut.add(text.data);
+			}
+		}
+		return [...cut].join("\n")`
+	b := newBrowser(t, false)
+	for prefix, suffix := range map[string]string{"192.168.100.": "", "[2001:db8:1000:2000::": "]"} {
+		url := serveSite(t, func() (object, object) { return unnamedSite(prefix, suffix) })
+		for _, width := range []int{1280, 800, 390} {
+			b.open(url, width, 900)
+			b.Await("return document.querySelector('.rows').innerText", ":18000")
+			b.Click(".rows summary")
+			b.Await("return document.querySelector('.rows table').innerText", ":18443")
+			b.picture(fmt.Sprintf("unnamed-%d-%d", len(prefix), width))
+			if got := b.Run(cutOff); got != "" {
+				t.Errorf("cut off at %d pixels:\n%s", width, got)
+			}
+		}
 	}
 }
