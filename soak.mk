@@ -6,13 +6,13 @@
 #   make soak-cluster      simulations of clusters, and floods of packets
 #   make soak-faults       random faults of real clusters with open connections: SEEDS seeds in each of MODES and ENTRIES
 #   make soak-verdict      the verdict against what clients get, an hour of ordinary changes, and --verify with 200 random edits
-#   make soak-upgrade      a rolling upgrade from commit FORMER with open connections
+#   make soak-upgrade      a rolling upgrade from commit FORMER with open connections, and a downgrade to it
 #   make soak-kernel       comparisons with ipvsadm, killed directors, and the kernel tests on this host's release
 #   make soak-distributor  many connections, slow clients, random traffic, DNS challenges
 #   make soak-import       compare imported configurations with nginx and HAProxy
 #   make soak-kubernetes   directors in front of a real API server and kube-proxies, from conda-forge; needs root and micromamba
 #   make soak-chart        the Helm chart on one, two and three real kubelets; needs the same
-#   make soak-labs         the alerts, the recipes of the manual, and all labs on this host's release
+#   make soak-labs         the alerts, the recipes of the manual, migrations from keepalived, and all labs on this host's release
 #   make soak-scenarios    the long labs, with real applications and routers
 #   make soak-direct-return  spliced connections with loss, reordering and killed daemons
 #   make soak-firewalls    the labs behind the rules of ufw and firewalld, and next to other BPF programs
@@ -64,8 +64,8 @@ SEEDS ?= 10
 MODES ?= lease priority
 # The numbers of other connections in the tables. FAST=DIR selects another kernel, such as build/uml.
 ENTRIES ?= 0 95000 300000
-# The commit from which `make soak-upgrade` upgrades.
-FORMER ?= 45847eaa
+# The commit from which `make soak-upgrade` upgrades: the previous release.
+FORMER ?= 111f914a
 
 FAULT_SEEDS = DROVER_UML=$(FAST) cmd/internal/faulttest/seeds.sh $(BUILD) '$(MODES)' $(SEED)
 
@@ -80,11 +80,11 @@ IN_KERNEL_FOR_HOURS := -exec '$(LAB) exec --memory 1536 --timeout 5h --'
 soak-verdict: soak-tools
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 5h -tags kernel,soak $(IN_KERNEL_FOR_HOURS) -programs $(BUILD)
 
-# Builds the director and the agent of a commit.
+# Builds drover, the director and the agent of a commit.
 define build-former
 	rm -rf $(BUILD)/former && mkdir -p $(BUILD)/former/source
 	$(GIT) archive $(1) | tar -x -C $(BUILD)/former/source
-	$(GO) build -C $(BUILD)/former/source -buildvcs=false -tags $(TAGS) -o $(BUILD)/former/ ./cmd/drover-director ./cmd/drover-realserver
+	$(GO) build -C $(BUILD)/former/source -buildvcs=false -tags $(TAGS) -o $(BUILD)/former/ ./cmd/drover ./cmd/drover-director ./cmd/drover-realserver
 	rm -rf $(BUILD)/former/source
 endef
 
@@ -93,9 +93,10 @@ soak-direct-return: soak-tools
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -timeout 1h -tags kernel,soak $(IN_KERNEL_FOR_HOURS) -programs $(BUILD) \
 	  -former $(BUILD)/former
 
-soak-upgrade: faulttest
+soak-upgrade: soak-tools faulttest
 	$(call build-former,$(FORMER))
 	$(FAULT_SEEDS) 4 -rounds 0 -upgrade-from $(BUILD)/former
+	DROVER_FORMER=$(BUILD)/former $(call lab-tests,$@) -tags lab,soak
 
 soak-kernel: soak-tools
 	$(MAKE) kernel-test NEWEST=$(DROVER_UML) LONG_KERNEL_TESTS=

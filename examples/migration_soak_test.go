@@ -24,7 +24,7 @@ func virtualServer(vip, method, network string) string {
 	return text + "}\n"
 }
 
-// Clients are served after the takeover from keepalived, after the loss of each voter, and after the way back.
+// Clients are served during the takeover from keepalived, after the loss of each voter, and after the way back.
 //
 //test:soak-labs
 func TestKeepalivedPairs(t *testing.T) {
@@ -40,8 +40,10 @@ func TestKeepalivedPairs(t *testing.T) {
 		{"agents", first + web, "--servers all", url},
 		{"two-masters", first + vrrpInstance(2, "10.0.0.101", "@10.0.0.5 priority 80") + web + virtualServer("10.0.0.101", "DR", "10.0.0."),
 			witness, url + " http://10.0.0.101"},
-		{"trackers", script + vrrpInstance(1, vip, "track_script {\nok\n}\ntrack_interface {\neth1\n}") + web, witness, url},
-		{"IPv6", vrrpInstance(1, "fd00::100", "") + virtualServer("fd00::100", "DR", "fd00::"), witness, "http://[fd00::100]"},
+		// The hosts have no address in the subnet of the second VIP.
+		{"trackers", script + vrrpInstance(1, vip+"\n198.51.100.10/29", "track_script {\nok\n}\ntrack_interface {\neth1\n}") + web, witness, url},
+		// Without preferred_lft, keepalived would send its own checks from the VIP, and remove all servers.
+		{"IPv6", vrrpInstance(1, "fd00::100/64 preferred_lft 0", "") + virtualServer("fd00::100", "DR", "fd00::"), witness, "http://[fd00::100]"},
 		{"NAT-sync-group", group + first + vrrpInstance(2, "10.0.0.254", "") + virtualServer(vip, "NAT", "10.0.0."), witness, url},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

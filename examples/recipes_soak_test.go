@@ -5,6 +5,7 @@ package examples
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -57,6 +58,17 @@ func TestEmergencies(t *testing.T) {
 	for _, name := range []string{"backup", "majority"} {
 		t.Run(name, func(t *testing.T) { playScript(t, "emergencies.sh", manual, name) })
 	}
+}
+
+// The steps of an upgrade also lead back to the previous release, whose programs are in the directory DROVER_FORMER.
+//
+//test:soak-upgrade
+func TestDowngrade(t *testing.T) {
+	former := os.Getenv("DROVER_FORMER")
+	if former == "" {
+		t.Skip("DROVER_FORMER is not set: run make soak-upgrade")
+	}
+	playScript(t, "emergencies.sh", filetest.Temp(t, "operations.md", filetest.Read(t, "../docs/operations.md")), "downgrade", former)
 }
 
 // playScript runs a script of testdata/recipes in the lab's kernel, and returns its output.

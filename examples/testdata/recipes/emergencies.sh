@@ -42,23 +42,27 @@ backup)
 	;;
 majority)
 	quoted 'If a majority of the voters is lost' >$WORK/commands
+	eventually on 11 drover promote director2
 	destroy 12
 	destroy 13
 	eventually sh -c "ip neighbour flush dev lan; ! curl -s --max-time 1 $web" # a cached address would reach web1 directly
-	eventually on 11 '! ip address show dev eth0 | grep 10.0.0.100/'
-	on 11 "$(head -n 1 $WORK/commands)"
+	eventually on 11 "$(head -n 1 $WORK/commands)" # rejected until the lease of director2 has expired
+	eventually on 11 'ip address show dev eth0 | grep 10.0.0.100/'
 	eventually serves $web 11
 	on 11 "sed -i '/- {name: \(director2\|web3\),/d' /etc/drover/director.yaml; $(tail -n +2 $WORK/commands)"
 	eventually on 11 drover service edit web -s rr # changes need a majority
 	eventually serves $web 11
 	;;
 downgrade) # $5 has the programs of the previous release
+	start_client $web
 	for n in 12 11 13; do
 		eventually on 11 'drover status --check && ! drover status | grep behind'
 		on $n "PATH=$5:\$PATH; $(quoted '^1\. Install the new package' | head -n 1)"
 		on $n "for unit in /run/drover-*.pid; do readlink /proc/\$(cat \$unit)/exe | grep '^$5/'; done"
 		eventually serves $web 11 12 13
 	done
+	stop_client
+	eventually on 11 "$5/drover status --check"
 	on 11 "$5/drover service edit web -s rr"
 	;;
 *) exit 2 ;;

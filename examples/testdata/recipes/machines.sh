@@ -40,6 +40,14 @@ serves() {
 	[ "$(echo "$got" | sort -u)" = "$1" ]
 }
 
+# start_client sends requests to a URL in the background. stop_client fails if one of them has failed.
+start_client() {
+	rm -f $WORK/stop
+	(while [ ! -e $WORK/stop ]; do curl -fsS --max-time 10 -o /dev/null "$1" || exit; sleep 0.2; done) &
+	client=$!
+}
+stop_client() { touch $WORK/stop && wait $client; }
+
 ip link add lan address 02:00:00:00:00:01 type bridge
 ip address add 10.0.0.1/24 dev lan
 ip link set lan up

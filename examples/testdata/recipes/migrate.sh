@@ -14,7 +14,7 @@ play() {
 	while read -r command <&3; do
 		case $command in
 		"drover promote "*) eventually on 5 "$command" ;;
-		"cp "* | "scp "* | "ssh "* | "systemctl "* | "drover "*) on 5 "$command" ;;
+		"cp "* | "scp "* | "ssh "* | "systemctl "* | "ip "* | "drover "*) on 5 "$command" ;;
 		esac
 	done 3<"$1"
 }
@@ -46,10 +46,13 @@ on 5 "drover import keepalived -i 10.0.0.5 $WORK/keepalived.conf >site.yaml
 	sed -i 's/^  voters:/  lease: 3s\n&/' drover-cluster/*/*r.yaml" # for a busy machine
 sed '/^# ----/,$d' $WORK/printed >$WORK/takeover
 sed '1,/^# ----/d' $WORK/printed >$WORK/back
+start_client "${urls%% *}" # a VIP of the first host
 play $WORK/takeover
 served "after the takeover"
+stop_client
+eventually on 5 'drover status >status; ! grep static status'
 
-for n in $(sed -n 's/.*address: 10.0.0.\(.*\), director: false.*/5 6 \1/p' $WORK/10.0.0.5/etc/drover/director.yaml); do
+for n in 5 6 $(sed -n 's/.*address: 10.0.0.\(.*\), director: false.*/\1/p' $WORK/10.0.0.5/etc/drover/director.yaml); do
 	eventually on 5 drover status --check
 	ip link set "m$n" down
 	sleep 4 # longer than the lease, which would hide a missing vote
@@ -63,6 +66,7 @@ if uses track_interface; then
 	eventually on 5 drover promote director1
 	ip link set uplink5 down
 	eventually on 6 'ip address show | grep 10.0.0.100/'
+	eventually on 5 '[ "$(ip -4 -o address show dev eth0 | wc -l)" = 1 ]'
 	served "without an uplink"
 	ip link set uplink5 up
 fi

@@ -61,11 +61,9 @@ on 11 'drover diff /etc/drover/site.yaml; drover diff site.yaml'
 verified
 
 before=$(for n in 11 12 13; do on $n cat /run/nginx.pid; done)
-(while [ ! -e $WORK/deployed ]; do curl -fsS --max-time 10 -o /dev/null $web || exit; sleep 0.2; done) &
-client=$!
+start_client $web
 recipe a-rolling-deployment
-touch $WORK/deployed
-wait $client
+stop_client
 for n in 11 12 13; do if echo "$before" | grep -x "$(on $n cat /run/nginx.pid)"; then exit 1; fi; done
 eventually serves $web 11 12 13
 verified
