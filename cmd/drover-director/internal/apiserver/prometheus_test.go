@@ -9,11 +9,9 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/drover-lb/drover/cmd/internal/metricstest"
-	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/kernel/kerneltest"
-	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/runtest"
 	"github.com/drover-lb/drover/web"
@@ -24,19 +22,10 @@ import (
 //
 //test:page-test
 func TestPrometheusScrapes(t *testing.T) {
-	f, err := spec.Parse("director.yaml", []byte(apiFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	reg := prometheus.NewRegistry()
-	c, err := controller.New(controller.Options{Kernel: kerneltest.New("lo", "eth0"), Registry: reg}, f, "director.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	log := slog.New(slog.DiscardHandler)
-	d := standalone(t, apiFile, c, &tableKernel{})
+	d, _, _ := running(t, t.TempDir(), "director: {interface: eth0, socket: \"\"}\n"+guardedFile)
+	reg, log := prometheus.NewRegistry(), slog.New(slog.DiscardHandler)
+	reg.MustRegister(collectors.NewGoCollector()) // the response joins these with the series of the services
 	at := nettest.Free(t)
-	runtest.Start(t, c.Run)
 	runtest.Start(t, func(ctx context.Context) {
 		web.New(web.Options{Kind: "director", Source: d.Handler(reg), Log: log}).Run(ctx, settings.Options{Written: true, Listen: []netip.AddrPort{at}})
 	})
