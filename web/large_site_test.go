@@ -94,7 +94,7 @@ func TestTwoHundredServices(t *testing.T) {
 	}
 }
 
-// The recorded values remain 0, like those of a busy daemon that records rarely.
+// The recorded values remain 0, as with a busy daemon that records rarely.
 //
 //test:page-test
 func TestChartsFollowLiveValues(t *testing.T) {
