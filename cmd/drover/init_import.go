@@ -75,7 +75,7 @@ func explainMajority(w io.Writer, c *starter.Cluster) {
 	}
 }
 
-// adoptionCommands returns commands that give a lifetime to the VIPs that may be the active host's only address in their subnet. These would
+// adoptionCommands returns commands that give a lifetime to the VIPs that may be the active host's only address in their subnet. They would
 // otherwise stay there after a failover. The commands do no harm to a VIP that the director already renews.
 func adoptionCommands(c *starter.Cluster) (out []string) {
 	for _, v := range c.Import.Spec.VIPs {

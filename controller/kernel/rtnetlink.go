@@ -143,7 +143,7 @@ func validLifetime(life time.Duration) uint32 {
 
 // addressFlags returns the flags of each message that sets an address.
 //
-// If a permanent IPv6 address gets a lifetime, the kernel gives the same one to the route to its subnet, even if the host's own address needs
+// If a permanent IPv6 address gets a lifetime, the kernel also gives it to the route to its subnet, even if the host's own address needs
 // that route. The first message therefore detaches the address from the route, and the second adds a route if there is none.
 func addressFlags(p netip.Prefix, life time.Duration) []uint32 {
 	switch {
