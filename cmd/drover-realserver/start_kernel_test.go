@@ -94,7 +94,8 @@ func TestDrainExtendsTimeout(t *testing.T) {
 	})
 	defer func() { cancel(); <-left }()
 	<-d.Ready()
-	if err := gossip.DirectorRecord.Publish(d, api.Director{Spec: api.Spec{Hash: "1"}, Pools: map[string][]netip.Addr{"web": vips[:1]}, Drained: []string{"web1"}}); err != nil {
+	if err := gossip.DirectorRecord.Publish(d, api.Director{Spec: api.Spec{Hash: "1"},
+		Pools: map[string][]netip.Addr{"web": vips[:1]}, Drained: []string{"web1"}}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -255,7 +255,8 @@ func (s *Site) checkNotices(r *report) {
 	}
 	for i := range c.Notify {
 		if n := &c.Notify[i]; !n.Failing.IsZero() {
-			r.add(problem.Remark, problem.Details{Text: fmt.Sprintf("notifications to %s have been failing for %s (%s), with %d queued and %d dropped", n.Name,
+			r.add(problem.Remark, problem.Details{Text: fmt.Sprintf(
+				"notifications to %s have been failing for %s (%s), with %d queued and %d dropped", n.Name,
 				s.age(n.Failing), n.Error, n.Queued, n.Dropped)})
 		}
 	}

@@ -9,7 +9,7 @@ const (
 	minFailures = 3
 	// minOutage replaces minSurprise at the end if no client is served. It tolerates one failure if more than 3 % usually fail.
 	minOutage = 7
-	// maxIdleShare limits the usual share of failures of an idle subject in that test: its earlier outcomes include outages and undone changes.
+	// maxIdleShare limits the usual share of an idle subject in that test: its past includes outages and undone changes.
 	maxIdleShare = 0.2
 	// A subject is not observed with fewer than minServed served clients, or if chance may explain a growth by doubtfulJump.
 	minServed, doubtfulJump = 5, 0.15

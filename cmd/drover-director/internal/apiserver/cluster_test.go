@@ -77,7 +77,8 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := director.Options{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Health: checks, Announce: announcer.AnnounceNow, Event: eventLog.Director, Log: log,
+	o := director.Options{File: file, Path: path, DataDir: filepath.Join(dir, "data"), Health: checks,
+		Announce: announcer.AnnounceNow, Event: eventLog.Director, Log: log,
 		Registry: reg, Offline: true, Controller: controller.Options{Kernel: k}}
 	if checked {
 		o.Controller.Health, o.Controller.Log, o.Controller.Registry = checks, log, reg

@@ -69,7 +69,8 @@ func (s *Server) diff(ctx context.Context) (*api.Diff, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &api.Diff{Plan: p.String(), Summary: p.Summary(), Equal: len(p.Ops) == 0, File: s.Config, Edits: s.director.Specification.FileDifferences()}
+	out := &api.Diff{Plan: p.String(), Summary: p.Summary(), Equal: len(p.Ops) == 0, File: s.Config,
+		Edits: s.director.Specification.FileDifferences()}
 	for _, k := range p.Strangers {
 		out.Strangers = append(out.Strangers, k.String())
 	}

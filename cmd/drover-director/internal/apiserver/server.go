@@ -63,7 +63,8 @@ func New(d *director.Director, ev *events.Log, o Options) *Server {
 }
 
 // onlyFor returns a handler that rejects the requests of other nodes than directors.
-func onlyFor[Q, A any](isDirector func(string) bool, serve func(context.Context, Q) (A, error)) func(context.Context, string, Q) (A, error) {
+func onlyFor[Q, A any](isDirector func(string) bool,
+	serve func(context.Context, Q) (A, error)) func(context.Context, string, Q) (A, error) {
 	return func(ctx context.Context, from string, q Q) (none A, err error) {
 		if !isDirector(from) {
 			return none, fmt.Errorf("%s is not a director of this cluster", from)
@@ -85,7 +86,8 @@ func (s *Server) Balancer() Balancer { return Balancer{s, s.View} }
 
 // Handler returns the handler for requests on the socket. metrics has the metrics of the whole process.
 func (s *Server) Handler(metrics prometheus.Gatherer) http.Handler {
-	return s.table().ForSocket(routes.Socket{Scrape: s.View.Scrape(metrics), Alive: s.View.Alive, Ready: s.View.Ready, Monitor: s.Files.Monitor})
+	return s.table().ForSocket(routes.Socket{Scrape: s.View.Scrape(metrics), Alive: s.View.Alive, Ready: s.View.Ready,
+		Monitor: s.Files.Monitor})
 }
 
 // UserHandler returns the handler for the authenticated users of the TLS listener.

@@ -30,7 +30,8 @@ func (s *Server) Document() *api.Document {
 		return out
 	}
 	written := &current.Written().Spec
-	return &api.Document{Content: string(written.Format()), Path: s.Config, Replicated: current.Editable(), Version: current.Named(current.Source().Version)}
+	return &api.Document{Content: string(written.Format()), Path: s.Config, Replicated: current.Editable(),
+		Version: current.Named(current.Source().Version)}
 }
 
 // knownDocument returns the specification in force, once this director knows it.

@@ -24,7 +24,8 @@ func New(d *apiserver.Server, metrics http.Handler, log *slog.Logger) *web.Site 
 		Kind: "director", Version: app.Version(), Default: settings.DefaultDirector, Source: metrics, Log: log.With("component", "http"),
 		Parts: []web.Part{
 			part("status", d.View.Status, "want", "have", "pending", "checks", "drains", "sysctls", "writes"),
-			part("cluster", d.View.LocalCluster, "checks"), // without the drains of all directors: collecting them takes seconds while a director fails
+			// Without the drains of all directors: collecting them takes seconds while a director fails.
+			part("cluster", d.View.LocalCluster, "checks"),
 			part("services", d.View.Services),
 			part("verdict", d.View.Verdict),
 			part("routing", func(ctx context.Context) (*api.Routing, error) { return d.View.Routing(ctx), nil }),

@@ -19,7 +19,7 @@ import (
 	"github.com/drover-lb/drover/internal/problem"
 )
 
-// Cluster returns the state of the cluster, optionally with that of each real server. During drains, it queries the active directors.
+// Cluster returns the state of the cluster, optionally with the health checks. During drains, it queries the active directors.
 func (s *Reader) Cluster(ctx context.Context, checks bool) (*api.Cluster, error) {
 	local := s.ClusterWithoutChecks
 	if checks {
@@ -195,7 +195,8 @@ func membersOf(nodes []cluster.Member, o *settings.Options, start time.Time) (ou
 			if v.Director {
 				role = cluster.Director
 			}
-			out = append(out, api.Member{Name: v.Name, Role: role.String(), Address: v.Address.String(), State: "never seen", Since: start, Voter: true})
+			out = append(out, api.Member{Name: v.Name, Role: role.String(), Address: v.Address.String(), State: "never seen",
+				Since: start, Voter: true})
 		}
 	}
 	return out

@@ -25,7 +25,8 @@ func TestTimeoutsChangedByHand(t *testing.T) {
 }
 
 func TestMissingTimeouts(t *testing.T) {
-	if got := missingTimeouts(ipvs.Timeouts{TCP: time.Hour, UDP: time.Minute}, ipvs.Timeouts{TCP: time.Hour, TCPFin: time.Second, UDP: time.Second}); got != (ipvs.Timeouts{UDP: time.Minute}) {
+	have := ipvs.Timeouts{TCP: time.Hour, TCPFin: time.Second, UDP: time.Second}
+	if got := missingTimeouts(ipvs.Timeouts{TCP: time.Hour, UDP: time.Minute}, have); got != (ipvs.Timeouts{UDP: time.Minute}) {
 		t.Errorf("%+v", got)
 	}
 }

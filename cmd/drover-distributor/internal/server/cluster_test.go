@@ -60,7 +60,8 @@ func TestMembersOfPoolsComeFromTheCluster(t *testing.T) {
 		publish(d1, healthRecord.Key(), health.Shared{})
 		publish(web2, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a2, Weight: 1, Draining: true})
 		want("web2 drains", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 0})
-		publish(web1, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a1, Weight: 3, Down: map[string]string{"TCP 10.0.0.100:80": "connection refused"}})
+		publish(web1, gossip.AgentRecord.Key(), api.Agent{Pool: "app", Address: a1, Weight: 3,
+			Down: map[string]string{"TCP 10.0.0.100:80": "connection refused"}})
 		want("another service is down at web1", map[string]int{"web1 10.0.0.11:8080": 3, "web2 10.0.0.12:8080": 0})
 		leave()
 		want("web2 leaves", map[string]int{"web1 10.0.0.11:8080": 3})

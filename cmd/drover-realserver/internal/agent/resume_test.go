@@ -154,7 +154,8 @@ func TestRestartedMemberKeepsItsVIPs(t *testing.T) {
 		expect("no specification yet", ready)
 		publish := func(vips ...netip.Addr) {
 			t.Helper()
-			if err := gossip.DirectorRecord.Publish(d1, api.Director{Spec: api.Spec{Hash: "h"}, Pools: map[string][]netip.Addr{"web": vips}}); err != nil {
+			if err := gossip.DirectorRecord.Publish(d1, api.Director{Spec: api.Spec{Hash: "h"},
+				Pools: map[string][]netip.Addr{"web": vips}}); err != nil {
 				t.Fatal(err)
 			}
 		}
