@@ -5,8 +5,8 @@ const (
 	minSurprise = 17
 	// A share of failures must grow by minJump, or by minUnrelatedJump if the change does not concern the subject.
 	minJump, minUnrelatedJump = 0.03, 0.5
-	// minFailures is the number of failures that the test needs.
-	minFailures = 3
+	// MinFailures is the number of failures that the test needs.
+	MinFailures = 3
 	// minOutage replaces minSurprise at the end if no client is served. It tolerates one failure if more than 3 % usually fail.
 	minOutage = 7
 	// maxIdleShare limits the usual share of an idle subject in that test: its past includes outages and undone changes.
@@ -87,17 +87,17 @@ func (s *Series) Worse(f Failure, x Situation) bool {
 		return false
 	}
 	lasts := s.After.Failing > 1 || x.Settled && uint64(after.Failed) > 2*s.After.Failed[f] // unlike the moment of the change
-	return lasts && after.Failed >= minFailures && after.Above(before) >= minSurprise
+	return lasts && after.Failed >= MinFailures && after.Above(before) >= minSurprise
 }
 
 // failedAlready reports whether no client was served when the change was made, so that they can only fail in another way.
 func (s *Series) failedAlready() bool {
-	return s.Before.Served == 0 && s.Before.Total() > minFailures && 2*s.Baseline.Served < s.Baseline.Total()
+	return s.Before.Served == 0 && s.Before.Total() > MinFailures && 2*s.Baseline.Served < s.Baseline.Total()
 }
 
 // isOutage reports whether clients were served before, and all fail now. A 4xx for a new address is too common to prove that.
 func (s *Series) isOutage(f Failure, after Share) bool {
-	worked := s.Earlier.Served > 0 || f == Error && after.Failed >= minFailures
+	worked := s.Earlier.Served > 0 || f == Error && after.Failed >= MinFailures
 	usual := s.Usual().Share(f).Ratio()
 	if s.wasIdle() && (f == Error && s.Earlier.Served > 0 || s.Baseline.Served > 0) { // some routes mostly respond with 4xx
 		usual = min(usual, maxIdleShare)

@@ -201,12 +201,24 @@ func (c *comparison) worse(subject outcome.Subject, s *series, last bool) string
 			x.Concerned = false
 		}
 		narrowed := f == outcome.Unrouted && c.exempt != nil && (s.After.Served > 0 || !x.Settled) // it has lost some hosts or paths
-		if after, before := s.Since(x).Share(f), s.Usual().Share(f); !narrowed && s.Worse(f, x) {
+		after, before := s.Since(x).Share(f), s.Usual().Share(f)
+		if !narrowed && s.Worse(f, x) && (after.Failed >= outcome.MinFailures || !c.ordinaryElsewhere(subject, f)) {
 			return fmt.Sprintf("%d of %d %s since the change, and %d of %d before", after.Failed, after.All, describeFailure(subject, f),
 				before.Failed, before.All)
 		}
 	}
 	return ""
+}
+
+// ordinaryElsewhere reports whether the change works for another subject that usually has such failures. Among many quiet routes of one
+// application, the only request of some will then fail by chance.
+func (c *comparison) ordinaryElsewhere(subject outcome.Subject, f outcome.Failure) bool {
+	for other, s := range c.series {
+		if f != outcome.Unrouted && other.Kind == subject.Kind && s.concerned && s.Usual().Failed[f] > 0 && s.Observed() {
+			return true
+		}
+	}
+	return false
 }
 
 // silent reports whether a changed subject had repeated clients, and serves none any longer.
