@@ -66,7 +66,8 @@ func (d *Director) publish(ctx context.Context, now *KernelReport) {
 		err = gossip.HoldingRecord.Publish(d.Node, *d.custody.Announcement(now.ruling, now.vips))
 		d.custody.Recheck()
 	}
-	if err = errors.Join(err, gossip.DirectorRecord.Publish(d.Node, *d.announcement(ctx, now))); err != nil {
+	err = errors.Join(err, gossip.DirectorRecord.Publish(d.Node, *d.announcement(ctx, now)))
+	if err != nil {
 		d.log.Warn("failed to announce the state of this director", "error", err)
 	}
 }

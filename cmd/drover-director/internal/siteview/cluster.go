@@ -288,7 +288,8 @@ func groupOf(st *election.Status, o *settings.Options, why string, since time.Ti
 	if st.Until != election.Forever {
 		g.Margin = st.Margin.Seconds()
 	}
-	if g.Cost = st.Cost.Seconds(); st.Cost > 0 && o.Mode == settings.Lease {
+	g.Cost = st.Cost.Seconds()
+	if st.Cost > 0 && o.Mode == settings.Lease {
 		g.Cost = (st.Cost + o.Lease/8).Seconds() // plus the election of the successor
 	}
 	g.Votes = votesOf(st, o, now)

@@ -36,7 +36,8 @@ func (s *Reader) siteWithoutServices(ctx context.Context) (*verdict.Site, error)
 		return nil, err
 	}
 	site := &verdict.Site{Local: verdict.LocalOf(st), Now: time.Now()}
-	if site.Cluster, err = s.ClusterWithoutChecks(ctx); err != nil {
+	site.Cluster, err = s.ClusterWithoutChecks(ctx)
+	if err != nil {
 		return nil, err
 	}
 	return site, nil
