@@ -81,3 +81,34 @@ func TestCloneWithAnEarlierClock(t *testing.T) {
 		until(t, time.Minute, "the clone has the name", func() bool { return records(c["a"]) == "b/k=clone(alive)" })
 	})
 }
+
+// After a restart, the original has the later start.
+func TestOriginalRestartsBesideItsClone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates more than a minute of gossip")
+	}
+	bubble(t, func(t *testing.T) {
+		var net clustertest.Network
+		c := startAll(t, &net, "a", "b", "c")
+		join := func(host *clustertest.Host, value string) *node {
+			o := options("b")
+			o.Transport, o.Seeds = host, []string{c["a"].Address().String()}
+			n := start(t, o)
+			_ = n.Publish("k", []byte(value))
+			return n
+		}
+		time.Sleep(time.Second)
+		clone := join(net.Host("clone"), "clone")
+		until(t, time.Minute, "the clone is silent", func() bool { return clone.muted() != nil })
+		time.Sleep(10 * time.Second)
+		net.Cut(func(from, to string) bool { return from == "b" || to == "b" })
+		go c["b"].stop()
+		original := join(net.HostAt("restarted", c["b"].Address()), "original")
+		time.Sleep(seniorityLife)
+		_ = original.Publish("k", []byte("draining"))
+		time.Sleep(5 * time.Second)
+		if got := records(c["a"]); got != "b/k=draining(alive)" || clone.muted() == nil {
+			t.Errorf("a has %s; the original reports %v, and the clone %v", got, original.muted(), clone.muted())
+		}
+	})
+}

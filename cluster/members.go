@@ -130,7 +130,10 @@ func (g gossip) NotifyAlive(p *memberlist.Node) error {
 	if ignore := g.n.opt.Ignore; ignore != nil && ignore(p.Name) {
 		return errors.New("it must be ignored")
 	}
-	_, err := decodeMeta(p.Meta)
+	meta, err := decodeMeta(p.Meta)
+	if err == nil && p.Name == g.n.opt.Name {
+		g.n.ownNameSeen(addressOf(p), meta.start)
+	}
 	return err
 }
 
@@ -258,11 +261,7 @@ func (g gossip) NotifyConflict(existing, other *memberlist.Node) {
 	n.metrics.conflicts.Inc()
 	n.mu.Lock()
 	if existing.Name == n.opt.Name {
-		// One of the two is this node. The one that started later is the second.
-		if !n.exchanged && meta.start > uint64(now.UnixNano()) { // a clone can boot with the clock of its image
-			n.yieldsTo = meta.start
-		}
-		if meta.start < n.start || meta.start == n.yieldsTo || meta.start == n.start && second.Compare(first) < 0 {
+		if n.yieldsLocked(first, second, meta.start) {
 			first, second, secondStart, muted = second, first, n.start, true
 			n.mutedUntil = now.Add(4 * n.opt.Timing.ReconnectInterval) // join repeats the exchange before that
 			clear(n.announcements)                                     // nodes that have not seen the conflict would accept these records

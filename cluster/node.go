@@ -88,8 +88,7 @@ type Node struct {
 	directors     int                      // live directors, without this node
 	conflicts     map[netip.AddrPort]*Conflict
 	mutedUntil    time.Time
-	exchanged     bool   // it has received state from another node
-	yieldsTo      uint64 // start of the node that had this name first, if the clock of this node was behind that; otherwise 0
+	claim         nameClaim
 }
 
 type handler struct {
@@ -357,7 +356,7 @@ func (n *Node) targets(ctx context.Context) (out []netip.AddrPort, err error) {
 	muted := n.mutedLocked() != nil
 	for _, c := range n.conflicts {
 		// The first node confirms the conflict even if the others have restarted, but it would yield to an earlier start.
-		if muted && c.Muted && n.yieldsTo == 0 {
+		if muted && c.Muted && n.claim.yieldsTo == 0 {
 			out = append(out, c.First)
 		}
 	}

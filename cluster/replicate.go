@@ -117,7 +117,7 @@ func (n *Node) mergeState(b []byte, gossiped bool) {
 	var changed []string // keys
 	var classified bool
 	n.mu.Lock()
-	n.exchanged = true
+	n.claim.exchanged = true
 	for _, it := range items {
 		if it.node != nil {
 			n.mergeNodeLocked(it.node, now)
