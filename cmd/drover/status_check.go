@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -12,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover/internal/output"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // pluginWords are the words of monitoring plugins, by exit status.
@@ -54,6 +56,9 @@ func checkLine(v *api.Verdict) string {
 	text := word + " - " + state
 	if len(v.Problems) > 0 && string(v.Problems[0].Severity) == v.State {
 		text += " (" + verdict.Sentence(&v.Problems[0]) + ")"
+	}
+	if i := slices.IndexFunc(v.Problems, func(p api.Problem) bool { return p.Is(problem.MemberLost) }); i >= 0 && v.State != api.Healthy {
+		text += "; " + v.Problems[i].Server + ": " + v.Problems[i].Fix // no repair ends this problem
 	}
 	if v.Counts != "" {
 		text += "; " + v.Counts
