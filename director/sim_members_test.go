@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -27,6 +29,8 @@ type churn struct {
 
 //test:soak-cluster -replacements 5000
 func TestMemberReplacements(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(600)) // the heap is small, so collections would take a fifth of the time
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))   // each simulated instant has little work, and waking threads costs more
 	simulate(t, func(w *world) {
 		c := &churn{simPool: newSimPool(w, "forget_after: 1m,"), rand: rand.New(rand.NewPCG(uint64(*simFirst), 0)), backup: poolSite}
 		for i := range 4 {
