@@ -3,6 +3,7 @@ listeners:
   - {address: 0.0.0.0, port: 80}
   - {address: 0.0.0.0, port: 443, protocol: https, certificates: [{cert: ../site.pem, key: ../site.key}]}
 session_tickets: {key_file: ../tickets.key}
+timeouts: {drain: 2s} # at the end, requests still wait for the server without a cable
 pools:
   - &pool {name: page, port: 80, connect_timeout: 1s, checks: http, real_servers: [10.0.0.21, 10.0.0.22]}
   - {<<: *pool, name: static, real_servers: [10.0.0.22, 10.0.0.23]}
