@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/config/listdiff"
@@ -63,7 +64,7 @@ func (s *serviceTimes) of(k serverState) (t time.Time, ok bool) {
 	return times.added, !times.added.IsZero() && k.state != api.Out
 }
 
-// change returns the times after a change of the real servers. Removed ones only remain if a pool can add them again. t may be nil.
+// change returns the times after a change of the real servers. Removed ones only remain while a pool can add them again. t may be nil.
 func (t *serverTimes) change(was, next []spec.RealServer, pooled bool, now time.Time) *serverTimes {
 	out := make(serverTimes)
 	if t != nil {
@@ -84,9 +85,9 @@ func (t *serverTimes) change(was, next []spec.RealServer, pooled bool, now time.
 	for k := range states {
 		out[k] = stateChange{api.Out, now}
 	}
-	if !pooled {
-		maps.DeleteFunc(out, func(_ ipvs.DestKey, c stateChange) bool { return c.state == api.Out })
-	}
+	maps.DeleteFunc(out, func(_ ipvs.DestKey, c stateChange) bool {
+		return c.state == api.Out && (!pooled || now.Sub(c.at) > settings.MaxForgetAfter)
+	})
 	return &out
 }
 
