@@ -210,7 +210,7 @@ func awaitTurn(c *cli.Context, socket string, standalone bool) error {
 	for end := time.Now().Add(restartWait); time.Now().Before(end); {
 		ctx, cancel := context.WithTimeout(c.Context, cmdline.ClusterTimeout)
 		turn = api.RestartTurn{}
-		err := client.Do(ctx, "POST", "/v1/restart", nil, &turn)
+		err := client.Do(ctx, "POST", "/v1/restart?drained_members=true", nil, &turn)
 		cancel()
 		if turn.Refusal != "" && !standalone {
 			return errors.New(turn.Refusal)

@@ -98,7 +98,8 @@ func (d *Director) awaitRestart(ctx context.Context) {
 		var turn struct {
 			WaitsFor []string `json:"waits_for"`
 		}
-		return d.conn.Do(ctx, apiconn.Request{Method: http.MethodPost, Path: "/v1/restart"}, &turn) != nil || len(turn.WaitsFor) == 0
+		request := apiconn.Request{Method: http.MethodPost, Path: "/v1/restart?drained_members=true"}
+		return d.conn.Do(ctx, request, &turn) != nil || len(turn.WaitsFor) == 0
 	})
 }
 
