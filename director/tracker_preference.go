@@ -72,6 +72,7 @@ type preferenceOptions struct {
 	eligibility *Eligibility
 	roles       *Roles
 	store       *store.Store
+	successors  func(group, active string) []string
 }
 
 // preference applies the optional trackers to one group.
@@ -99,7 +100,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 	members, stopMembers := d.Node.WatchMembers()
 	defer stopMembers()
 	o := preferenceOptions{name: d.Settings.Name, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
-		eligibility: d.Eligibility, roles: d.Roles, store: d.store}
+		eligibility: d.Eligibility, roles: d.Roles, store: d.store, successors: d.Ranking}
 	groups := make([]preference, len(d.Settings.Groups))
 	for i, g := range d.Settings.Groups {
 		groups[i] = preference{preferenceOptions: o, group: g}
@@ -133,11 +134,10 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 // rivals returns the other directors that can serve the group. A director that has not been seen yet counts as one whose trackers pass, so
 // that this one does not preempt it right after a start.
 func (p *preference) rivals(trackers map[string]gossip.Trackers, others map[string]gossip.Director) (out []standing) {
+	eligible := p.successors(p.group, p.name)
 	for _, name := range p.peers.All() {
-		a, announced := others[name]
-		_, unfit := a.Unfit[p.group]
-		if _, seen := p.node.Member(name); !seen || announced && !unfit {
-			t := trackers[name]
+		if _, seen := p.node.Member(name); !seen || slices.Contains(eligible, name) {
+			t, a := trackers[name], others[name]
 			out = append(out, standing{name: name, penalty: t.Penalty(p.group), priority: t.Priority, active: slices.Contains(a.Active, p.group)})
 		}
 	}

@@ -26,6 +26,7 @@ var mechanisms = []struct {
 	{`%s,? and %d more|"%d more"`, "internal/plaintext", nil},
 	{`\b(gossip|admin|api|problem)\.Problem\{[{\s]*\w+:|return Problem\(d\)`, "internal/problem", nil},
 	{`Unmarshal\((r|record)\.Value|gossip\.Decoded\[`, "internal/gossip", nil},
+	{`\.Unfit\[(p\.)?group\]`, "director/successors.go", nil},
 }
 
 func TestMechanismsExistOnce(t *testing.T) {
