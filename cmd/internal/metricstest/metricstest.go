@@ -126,7 +126,8 @@ func (r *Registry) Check(t *testing.T, path, heading string) {
 		return
 	}
 	if !*golden.Update {
-		t.Errorf("%s: the table below %q is outdated; update it with go test -p 1 -run Metrics ./cmd/drover-director/internal/siteview ./cmd/drover-distributor/internal/server -args -update", path, heading)
+		t.Errorf("%s: the table below %q is outdated; update it with go test -p 1 -run Metrics "+
+			"./cmd/drover-director/internal/siteview ./cmd/drover-distributor/internal/server -args -update", path, heading)
 		for line := range strings.Lines(want) {
 			if !strings.Contains(old, line) {
 				t.Log("missing: ", line)

@@ -39,11 +39,15 @@ func serviceDesc(name, help string, labels ...string) *exposition.Family {
 var stateActive, stateInactive = exposition.Label("state", "active"), exposition.Label("state", "inactive")
 
 var (
-	descServers  = serviceDesc("service_real_servers", "Real servers of a service, by state in this director's IPVS table (in, drained: weight 0, out).", "state")
-	descNow      = serviceDesc("service_connections", "Connections of a service in this director's IPVS table, by state (active, inactive).", "state")
+	descServers = serviceDesc("service_real_servers",
+		"Real servers of a service, by state in this director's IPVS table (in, drained: weight 0, out).", "state")
+	descNow = serviceDesc("service_connections",
+		"Connections of a service in this director's IPVS table, by state (active, inactive).", "state")
 	descAccepted = serviceDesc("service_connections_total", "Connections that this director has forwarded to the real servers of a service.")
-	descBytes    = serviceDesc("service_received_bytes_total", "Bytes from clients that this director has forwarded to the real servers of a service. Replies bypass it.")
-	descPackets  = serviceDesc("service_received_packets_total", "Packets from clients that this director has forwarded to the real servers of a service.")
+	descBytes    = serviceDesc("service_received_bytes_total",
+		"Bytes from clients that this director has forwarded to the real servers of a service. Replies bypass it.")
+	descPackets = serviceDesc("service_received_packets_total",
+		"Packets from clients that this director has forwarded to the real servers of a service.")
 )
 
 // workTime returns the extension of time limits for the size of the specification.

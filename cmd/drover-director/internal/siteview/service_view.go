@@ -156,10 +156,12 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string, s
 	if v.active != nil {
 		s.Active = v.active[s.Group]
 		if s.Group != "" && s.Active == "" && full.Everywhere {
-			s.Reasons = append(s.Reasons, api.Reason{Source: "election", Text: "no director is active, so the last shared check results stay in effect", Change: "see drover status"})
+			s.Reasons = append(s.Reasons, api.Reason{Source: "election",
+				Text: "no director is active, so the last shared check results stay in effect", Change: "see drover status"})
 		} else if s.Group != "" && s.Active == "" {
 			s.State = api.Standby
-			s.Reasons = append(s.Reasons, api.Reason{Source: "election", Text: "no director is active for group " + s.Group, Change: "see drover status"})
+			s.Reasons = append(s.Reasons, api.Reason{Source: "election", Text: "no director is active for group " + s.Group,
+				Change: "see drover status"})
 		} else if s.Active != "" && !v.localOnly {
 			from = s.Active
 		}
@@ -247,9 +249,11 @@ func (v *view) whyUnserved(s *api.Service) api.Reason {
 	case s.Pool == "":
 		r.Text, r.Change = "has no real servers", fmt.Sprintf("drover server add %s ADDRESS", shellWord(s.Name))
 	case v.standalone:
-		r.Text, r.Change = fmt.Sprintf("pool %q cannot have members, because this director is standalone", s.Pool), "list real_servers, or add cluster: to the director's file"
+		r.Text = fmt.Sprintf("pool %q cannot have members, because this director is standalone", s.Pool)
+		r.Change = "list real_servers, or add cluster: to the director's file"
 	case why != "":
-		r.Text, r.Change = why, fmt.Sprintf("drover service edit %s --pool NAME, or pool: %s in the files of real servers", shellWord(s.Name), s.Pool)
+		r.Text = why
+		r.Change = fmt.Sprintf("drover service edit %s --pool NAME, or pool: %s in the files of real servers", shellWord(s.Name), s.Pool)
 	}
 	return r
 }
@@ -319,7 +323,8 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 		d.Reasons = append(d.Reasons, f(svc, r)...)
 	}
 	if d.State == api.Out && len(d.Reasons) == 0 {
-		d.Reasons = append(d.Reasons, api.Reason{Source: "kernel", Text: "is not in the table of " + cmp.Or(from, "this director"), Change: "the next reconciliation adds it"})
+		d.Reasons = append(d.Reasons, api.Reason{Source: "kernel", Text: "is not in the table of " + cmp.Or(from, "this director"),
+			Change: "the next reconciliation adds it"})
 	}
 	d.Reasons = append(d.Reasons, pathReasons(v.paths[[2]string{key, d.Server}])...)
 	if member && (verdict.State == health.Down || len(svc.Checks) == 0) {
@@ -381,8 +386,8 @@ func (v *view) addCounters(s *api.Service, key, entry string, d *api.Server, fro
 	return progress
 }
 
-// whyWithoutWeight returns why a real server should get no new connections, and the progress of its drain; nil if it should get them. a is the agent at its
-// address, or nil; member is set if that agent has joined the pool as this server.
+// whyWithoutWeight returns why a real server should get no new connections, and the progress of its drain; nil if it should get them. a is
+// the agent at its address, or nil; member is set if that agent has joined the pool as this server.
 func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agentView, member bool) []api.Reason {
 	how := ""
 	switch {
@@ -401,7 +406,8 @@ func whyWithoutWeight(s *api.Service, r *spec.RealServer, d *api.Server, a *agen
 		return []api.Reason{{Source: "agent", Text: "its agent is being stopped, and it " + cmp.Or(how, "is drained"),
 			Change: "start drover-realserver on " + a.name}}
 	case r.Drain.On:
-		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "is drained"), Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
+		return []api.Reason{{Source: "specification", Text: cmp.Or(how, "is drained"),
+			Change: fmt.Sprintf("drover server undrain %s %s", shellWord(s.Name), shellWord(d.Name))}}
 	case r.Weight == 0 && member && a.agent.Weight == 0:
 		return []api.Reason{{Source: "agent", Text: "its agent announces weight 0, and it " + cmp.Or(how, "gets no new connections"),
 			Change: "raise weight in the file of the agent on " + a.name}}
@@ -534,7 +540,8 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 			}) {
 			continue
 		}
-		d := api.Server{Name: a.name, Node: a.name, Server: ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}.String(), Forward: ipvs.DirectRoute.String(), Weight: a.agent.Weight,
+		d := api.Server{Name: a.name, Node: a.name, Server: ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}.String(),
+			Forward: ipvs.DirectRoute.String(), Weight: a.agent.Weight,
 			State: api.Out, Reasons: a.problems(svc.VIP(), v.now)}
 		if svc.Tunnel.On {
 			d.Forward = ipvs.Tunnel.String()
