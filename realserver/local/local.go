@@ -52,6 +52,36 @@ func (l Listener) takes(s Service) bool {
 	return a.Unmap() == s.At.Addr()
 }
 
+// listenerIndex groups listeners by their socket address. A host can have one for each of a thousand VIPs.
+type listenerIndex map[netip.AddrPort][]Listener
+
+func indexListeners(list []Listener) listenerIndex {
+	out := make(listenerIndex, len(list))
+	for _, l := range list {
+		at := netip.AddrPortFrom(l.At.Addr().Unmap(), l.At.Port())
+		out[at] = append(out[at], l)
+	}
+	return out
+}
+
+// takes reports whether any listener accepts packets for a service.
+func (x listenerIndex) takes(s Service) bool {
+	for _, a := range []netip.Addr{netip.IPv4Unspecified(), s.At.Addr(), netip.IPv6Unspecified()} {
+		if slices.ContainsFunc(x[netip.AddrPortFrom(a, s.At.Port())], func(l Listener) bool { return l.takes(s) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func addressSet(list []netip.Addr) map[netip.Addr]bool {
+	out := make(map[netip.Addr]bool, len(list))
+	for _, a := range list {
+		out[a] = true
+	}
+	return out
+}
+
 // Tracker records which services have had a listener. The zero value is ready to use.
 type Tracker struct {
 	seen map[Service]bool
@@ -61,10 +91,10 @@ type Tracker struct {
 // Step processes the current listeners. It returns the services that have lost their listener, with a message for each, and whether this set
 // has changed. The map is not modified later.
 func (t *Tracker) Step(services []Service, listeners []Listener) (down map[Service]string, changed bool) {
-	seen := make(map[Service]bool, len(services))
+	seen, index := make(map[Service]bool, len(services)), indexListeners(listeners)
 	down = make(map[Service]string)
 	for _, s := range services {
-		if slices.ContainsFunc(listeners, func(l Listener) bool { return l.takes(s) }) {
+		if index.takes(s) {
 			seen[s] = true
 			continue
 		}

@@ -139,3 +139,22 @@ func BenchmarkListeners(b *testing.B) {
 		}
 	}
 }
+
+func TestListenerIndex(t *testing.T) {
+	var listeners []Listener
+	var services []Service
+	for _, text := range []string{"0.0.0.0:80", "[::]:80", "192.0.2.1:80", "192.0.2.1:81", "[::ffff:192.0.2.1]:80", "[2001:db8::1]:80"} {
+		at := netip.MustParseAddrPort(text)
+		listeners = append(listeners, Listener{TCP, at, false}, Listener{TCP, at, true}, Listener{UDP, at, false})
+		services = append(services, Service{TCP, at})
+	}
+	for _, a := range listeners {
+		for _, b := range listeners {
+			for _, s := range services {
+				if got := indexListeners([]Listener{a, b}).takes(s); got != (a.takes(s) || b.takes(s)) {
+					t.Errorf("%v and %v take %s: %t", a, b, s, got)
+				}
+			}
+		}
+	}
+}

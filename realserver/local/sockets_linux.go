@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -49,10 +50,8 @@ func (s *Sockets) Listeners(services []Service) (out []Listener, err error) {
 		states   uint32
 	}{{TCP, stateListen}, {UDP, stateUnbound}} {
 		for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-			lacking := slices.ContainsFunc(services, func(x Service) bool {
-				return x.Protocol == p.protocol && !slices.ContainsFunc(out, func(l Listener) bool { return l.takes(x) })
-			})
-			if !lacking {
+			index := sync.OnceValue(func() listenerIndex { return indexListeners(out) })
+			if !slices.ContainsFunc(services, func(x Service) bool { return x.Protocol == p.protocol && !index().takes(x) }) {
 				continue
 			}
 			out, err = s.list(out, sockdiag.Query{Family: family, Protocol: uint8(p.protocol), States: p.states})
@@ -99,10 +98,11 @@ func (s *Sockets) Connections(addrs []netip.Addr) (out []Connection, err error) 
 
 // EachConnection is like [Sockets.Connections], but calls f for each connection, and keeps none.
 func (s *Sockets) EachConnection(addrs []netip.Addr, f func(Connection)) error {
+	wanted := addressSet(addrs)
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		q := sockdiag.Query{Family: family, Protocol: uint8(TCP), Attributes: 1 << (attrInfo - 1), States: stateConnected}
 		err := s.conn.List(q, func(m sockdiag.Message) {
-			if c := decodeConnection(&m); slices.Contains(addrs, c.Local.Addr()) {
+			if c := decodeConnection(&m); wanted[c.Local.Addr()] {
 				f(c)
 			}
 		})

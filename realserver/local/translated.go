@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -60,9 +59,9 @@ func EachTranslation(addrs []netip.Addr, f func(Translated)) error {
 		req.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(statusDstNAT)))
 		req.AddData(nl.NewRtAttr(attrStatusMask, nl.BEUint32Attr(statusDstNAT)))
 	}
-	idle := netSetting("netfilter/nf_conntrack_tcp_timeout_established")
+	idle, wanted := netSetting("netfilter/nf_conntrack_tcp_timeout_established"), addressSet(addrs)
 	err = req.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(b []byte) bool {
-		if t, ok := translationOf(b[min(nl.SizeofNfgenmsg, len(b)):], idle); ok && slices.Contains(addrs, t.Local.Addr()) {
+		if t, ok := translationOf(b[min(nl.SizeofNfgenmsg, len(b)):], idle); ok && wanted[t.Local.Addr()] {
 			f(t)
 		}
 		return true

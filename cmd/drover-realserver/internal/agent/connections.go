@@ -62,7 +62,10 @@ func (m *member) recall(q *gossip.Recall, limit int, shorten func(*gossip.Recall
 		return out, err
 	}
 	defer sockets.Close()
-	addrs := slices.Clone(q.VIPs)
+	addrs, vips := slices.Clone(q.VIPs), make(map[netip.Addr]bool, len(q.VIPs))
+	for _, a := range q.VIPs {
+		vips[a] = true
+	}
 	for _, at := range q.Translated {
 		if !slices.Contains(addrs, at.Addr()) {
 			addrs = append(addrs, at.Addr())
@@ -70,7 +73,7 @@ func (m *member) recall(q *gossip.Recall, limit int, shorten func(*gossip.Recall
 	}
 	add := func(c local.Connection) {
 		x := gossip.Connection{Client: c.Client, Virtual: c.Local, Closed: c.ClientClosed(), HeardMS: c.Heard.Milliseconds()}
-		if slices.Contains(q.VIPs, c.Local.Addr()) {
+		if vips[c.Local.Addr()] {
 			out.Connections = append(out.Connections, x)
 		} else if slices.Contains(q.Translated, c.Local) {
 			out.Translated = append(out.Translated, x)
@@ -84,7 +87,7 @@ func (m *member) recall(q *gossip.Recall, limit int, shorten func(*gossip.Recall
 	}
 	translated := make(map[uint16]bool)
 	err = local.EachTranslation(addrs, func(f local.Translated) {
-		if f.Protocol == local.TCP && slices.Contains(q.VIPs, f.Local.Addr()) {
+		if f.Protocol == local.TCP && vips[f.Local.Addr()] {
 			translated[f.Local.Port()] = true
 		}
 		if f.State != 0 {
