@@ -156,10 +156,7 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
 	defer cancel()
 	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !r.copy.load().lost.IsZero()}
-	m.unsettled = true
-	if r.o.Spec != nil {
-		m.longerRelay = worktime.ForVIPs(len(r.o.Spec().VIPs))
-	}
+	m.unsettled, m.longerRelay = true, worktime.ForVIPs(len(r.o.Spec().VIPs))
 	r.moving.Store(true)
 	defer r.moving.Store(false)
 	r.SuppressResets(t)

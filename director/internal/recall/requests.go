@@ -87,7 +87,8 @@ var agentBuffers = sync.Pool{New: func() any { return new(agentBuffer) }}
 
 // askAgent fetches the sockets of a real server.
 func (r *Recall) askAgent(ctx context.Context, n node, need conntable.Need, receive receiver) error {
-	q, seen, t := r.questionFor(n.agent), make(map[uint16]bool), turn{turns: r.turns}
+	q, vips := r.questionFor(n.agent)
+	seen, t := make(map[uint16]bool), turn{turns: r.turns}
 	list := conntable.ServerList{Part: conntable.Part{Need: need}, Addresses: n.agent.Addresses(), Asked: time.Now()}
 	defer t.end()
 	return stream.Fetch(ctx, func(ctx context.Context, c *stream.Cursor) (b []byte, err error) {
@@ -118,14 +119,14 @@ func (r *Recall) askAgent(ctx context.Context, n node, need conntable.Need, rece
 		buffer.sockets, buffer.translated = sockets(buffer.sockets[:0], a.Connections), sockets(buffer.translated[:0], a.Translated)
 		complete := a.More == 0 && !more
 		l.Sockets, l.Translated, l.More, list.Continued = buffer.sockets, buffer.translated, more, true
-		l.Sees = func(at netip.AddrPort) bool { return complete && seen[at.Port()] && slices.Contains(q.VIPs, at.Addr()) }
+		l.Sees = func(at netip.AddrPort) bool { return complete && seen[at.Port()] && vips[at.Addr()] }
 		return receive(&conntable.Evidence{Servers: []conntable.ServerList{l}}, more)
 	})
 }
 
-// questionFor returns the request for an agent.
-func (r *Recall) questionFor(a *gossip.Agent) (q gossip.Recall) {
-	vips := make(map[netip.Addr]bool, len(a.VIPs))
+// questionFor returns the request for an agent, and the set of its VIPs.
+func (r *Recall) questionFor(a *gossip.Agent) (q gossip.Recall, vips map[netip.Addr]bool) {
+	vips = make(map[netip.Addr]bool, len(a.VIPs))
 	for _, v := range a.VIPs {
 		q.VIPs, vips[v.Address] = append(q.VIPs, v.Address), true
 	}
@@ -138,7 +139,7 @@ func (r *Recall) questionFor(a *gossip.Agent) (q gossip.Recall) {
 			}
 		}
 	}
-	return q
+	return q, vips
 }
 
 func sockets(out []conntable.Socket, list []gossip.Connection) []conntable.Socket {

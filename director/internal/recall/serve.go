@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/controller/conntable"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -175,11 +176,12 @@ func (r *Recall) Stop() {
 
 // leftForSuccessors returns how much longer Stop waits at most.
 func (r *Recall) leftForSuccessors() (left time.Duration) {
+	limit := successorTimeout + worktime.ForVIPs(len(r.o.Spec().VIPs))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, h := range r.groups {
 		if !h.received && !h.until.IsZero() {
-			left = max(left, successorTimeout-time.Since(h.until))
+			left = max(left, limit-time.Since(h.until))
 		}
 	}
 	return left
