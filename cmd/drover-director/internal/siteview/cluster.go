@@ -13,6 +13,7 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/clientwatch"
 	"github.com/drover-lb/drover/internal/plaintext"
@@ -92,6 +93,7 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 		role, since, _ := d.Roles.Of(name)
 		g := groupOf(&st, o, role.Why, since, lease.Now())
 		g.Active = cmp.Or(g.Active, active[name])
+		g.Moving = !o.Standalone && isMoving(&st, len(f.Spec.VIPs), lease.Now())
 		g.Successors = d.Ranking(name, g.Active)
 		if !g.Eligible {
 			g.Code = d.Eligibility.IneligibleCode(name)
@@ -106,7 +108,7 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 			if g.Active != "" && len(g.VIPs) > 0 && len(why) > 0 && !awaitsPromotion(out.Members, name) {
 				out.Problems = append(out.Problems, problem.Remark.Newf(
 					"if %s failed now, %s would be down, because no other director could take over: %s",
-					g.Active, strings.Join(g.VIPs, ", "), strings.Join(why, ", ")))
+					g.Active, plaintext.List(g.VIPs, 8), strings.Join(why, ", ")))
 			}
 		}
 		out.Groups = append(out.Groups, g)
@@ -262,11 +264,15 @@ func removeFormerHolders(members []api.Member, groups []api.Group) {
 	}
 }
 
+// isMoving returns [api.Group].Moving for a site with that many VIPs.
+func isMoving(st *election.Status, vips int, now time.Duration) bool {
+	return st.Role != election.Standby && now-st.Since < api.MoveTime+worktime.ForVIPs(vips)
+}
+
 // groupOf returns the state of a group according to the election. why and since describe this director's role.
 func groupOf(st *election.Status, o *settings.Options, why string, since time.Time, now time.Duration) api.Group {
 	g := api.Group{Name: st.Group, Role: st.Role.String(), Active: st.Holder, Since: since, Epoch: st.Epoch, Why: why, Eligible: st.Eligible,
 		Lease: st.Lease.Seconds(), LeaseWhy: st.Strained, Voters: st.Voters.Names()}
-	g.Moving = st.Role != election.Standby && now-st.Since < api.MoveTime && !o.Standalone
 	if st.Voters.Changing() {
 		g.FormerVoters = strings.Split(st.Voters.Old, ",")
 	}

@@ -36,9 +36,12 @@ func TestMovingEnds(t *testing.T) {
 		{"standby", election.Standby, time.Second, false},
 	} {
 		st := election.Status{Role: row.role, Since: time.Hour}
-		if got := groupOf(&st, &settings.Options{Name: "d1"}, "", time.Time{}, st.Since+row.age).Moving; got != row.want {
+		if got := isMoving(&st, 1, st.Since+row.age); got != row.want {
 			t.Errorf("%s: moving is %t", row.name, got)
 		}
+	}
+	if st := (election.Status{Role: election.Active}); !isMoving(&st, 1000, api.MoveTime) || isMoving(&st, 100_000, time.Minute) {
+		t.Error("many VIPs must extend a move, up to a ceiling")
 	}
 }
 
