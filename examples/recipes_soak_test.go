@@ -71,6 +71,13 @@ func TestDowngrade(t *testing.T) {
 	playScript(t, "emergencies.sh", filetest.Temp(t, "operations.md", filetest.Read(t, "../docs/operations.md")), "downgrade", former)
 }
 
+// An agent joins a pool whose VIPs exceed a complete record, also at a director of the previous release.
+//
+//test:soak-upgrade
+func TestLargePool(t *testing.T) {
+	playScript(t, "large_pool.sh", os.Getenv("DROVER_FORMER"))
+}
+
 // playScript runs a script of testdata/recipes in the lab's kernel, and returns its output.
 func playScript(t *testing.T, script string, args ...string) string {
 	t.Helper()
