@@ -120,8 +120,8 @@ func (p *changer) promote(ctx context.Context, who string, w *changeRequest) (*r
 		if g.Active == w.Node {
 			continue
 		}
-		out.Effects = append(out.Effects, fmt.Sprintf("%s moves from %s to %s within a second.", cmp.Or(plaintext.List(g.VIPs, 8), "Group "+g.Name),
-			cmp.Or(g.Active, "nobody"), w.Node))
+		out.Effects = append(out.Effects, fmt.Sprintf("%s moves from %s to %s within a second.",
+			cmp.Or(plaintext.List(g.VIPs, 8), "Group "+g.Name), cmp.Or(g.Active, "nobody"), w.Node))
 		if best := cmp.Or(g.Successors...); best != "" && best != w.Node {
 			out.Effects = append(out.Effects, fmt.Sprintf("The preferred successor for group %s is %s.", g.Name, best))
 		}
