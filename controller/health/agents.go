@@ -43,8 +43,8 @@ func (e *Engine) SetAgents(agents map[netip.Addr]Agent) {
 	}
 }
 
-// updateAgents applies the status of the agents: affected services are evaluated, and servers whose agents have become silent are probed
-// immediately.
+// updateAgents applies the status of the agents: affected services are evaluated, and servers whose agents have become silent, or report
+// that a listener is back, are probed immediately.
 func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 	if len(agents)+len(e.known) == 0 {
 		return
@@ -56,9 +56,10 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 			if !maps.Equal(was.Down, is.Down) || was.Silent != is.Silent {
 				e.dirty[k] = true
 			}
+			listensAgain := len(was.Down) > 0 && was.Down[svc.spec.ListenerKey()] != "" && is.Down[svc.spec.ListenerKey()] == ""
 			for _, t := range svc.targets[j] {
 				t.silent, t.fenced, t.slack = is.Silent, is.Fenced && !is.Silent, is.Slack
-				if is.overdue() && !was.overdue() || is.Fenced && !was.Fenced {
+				if is.overdue() && !was.overdue() || is.Fenced && !was.Fenced || listensAgain {
 					e.hurry(t, now)
 				}
 				if is.Silent && !was.Silent {
