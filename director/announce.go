@@ -45,7 +45,7 @@ func (d *Director) evaluate(ctx context.Context, now *KernelReport) {
 	d.Eligibility.setTracker("ipvs", d.peers.TableProblem(now.TableError))
 	d.makeWay(ctx)
 	d.connections.delayPreemption(ctx, now.Connections)
-	if len(d.Roles.Active()) > 0 && d.connections.mustSendAll(now.Connections, time.Now()) {
+	if len(d.Roles.Active()) > 0 && !d.recall.Recovering() && d.connections.mustSendAll(now.Connections, time.Now()) {
 		d.Controller.Introduce()
 	}
 }

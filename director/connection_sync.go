@@ -3,7 +3,6 @@ package director
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"slices"
 	"time"
 
@@ -26,22 +25,15 @@ const (
 // connections compares the number of connections on the directors, because a successor should have all of them. Only the goroutine that
 // announces this director uses it.
 type connections struct {
-	o         *settings.Options
-	log       *slog.Logger
-	events    events
-	node      *cluster.Node
-	peers     *peers.Peers
-	election  *lease.Keeper
-	start     time.Time                 // of this director
-	held      bool                      // this director does not preempt yet
-	directors map[string]*directorStart // the other live directors
-}
-
-// directorStart describes a start of another director.
-type directorStart struct {
-	start uint64 // cluster.Member.Start
-	at    time.Time
-	sent  bool
+	o        *settings.Options
+	log      *slog.Logger
+	events   events
+	node     *cluster.Node
+	peers    *peers.Peers
+	election *lease.Keeper
+	start    time.Time         // of this director
+	held     bool              // this director does not preempt yet
+	sent     map[string]uint64 // the recent starts of other directors after which all connections were sent; see [cluster.Member].Start
 }
 
 // caughtUp reports whether a director with the connections own has nearly all connections of the active directors.
@@ -79,24 +71,15 @@ func (c *connections) delayPreemption(ctx context.Context, own *gossip.Conns) {
 // mustSendAll reports whether this director must send its connections, own, to a director that started recently: once after each start, and
 // again as long as that director lacks them. Since release 0.6, directors fetch them instead.
 func (c *connections) mustSendAll(own *gossip.Conns, now time.Time) (found bool) {
-	others := c.peers.Others()
-	maps.DeleteFunc(c.directors, func(name string, _ *directorStart) bool { _, there := others[name]; return !there })
-	for name, d := range others {
+	sent := make(map[string]uint64)
+	for name, d := range c.peers.Others() {
 		x, _ := c.node.Member(name)
-		a := c.directors[name]
-		if a == nil || a.start != x.Start {
-			if c.directors == nil {
-				c.directors = make(map[string]*directorStart)
-			}
-			a = &directorStart{start: x.Start, at: now}
-			c.directors[name] = a
-		}
-		if d.Sync == nil || d.Sync.Table != nil || !slices.Contains(d.Sync.Roles, ipvs.Backup.String()) || now.Sub(a.at) >= resendWithin {
+		if d.Sync == nil || d.Sync.Table != nil || !slices.Contains(d.Sync.Roles, ipvs.Backup.String()) || now.Sub(x.Since) >= resendWithin {
 			continue
 		}
-		if !a.sent || !KnowsConnections(d.Conns, own) {
-			a.sent, found = true, true
-		}
+		sent[name] = x.Start
+		found = found || c.sent[name] != x.Start || !KnowsConnections(d.Conns, own)
 	}
+	c.sent = sent
 	return found
 }

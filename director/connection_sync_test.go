@@ -80,8 +80,20 @@ func TestMustSendAll(t *testing.T) {
 		expect(false, "it started some time ago")
 		leave()
 		expect(false, "it has gone")
-		if len(d.connections.directors) != 0 { // after its return it counts as new
-			t.Errorf("not removed: %v", d.connections.directors)
+		if len(d.connections.sent) != 0 { // after its return it counts as new
+			t.Errorf("not removed: %v", d.connections.sent)
+		}
+	})
+}
+
+// Only a holder calls mustSendAll. After a takeover, its stale entries must not overwrite the table of the last holder.
+func TestFirstTakeoverSendsNothing(t *testing.T) {
+	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), _ func()) {
+		conns := &gossip.Conns{Active: 100}
+		announce(gossip.Director{Conns: conns, Sync: &gossip.SyncReport{Roles: []string{"backup"}}})
+		time.Sleep(resendWithin)
+		if d.connections.mustSendAll(conns, time.Now()) {
+			t.Error("the last holder counts as a director that has just started")
 		}
 	})
 }
