@@ -41,26 +41,6 @@ func (s standing) compare(o standing) int {
 	return cmp.Or(cmp.Compare(s.penalty, o.penalty), cmp.Compare(o.priority, s.priority), strings.Compare(s.name, o.name))
 }
 
-// ranking compares this director with the others for one group.
-type ranking struct {
-	deferring bool     // another director has a lower penalty
-	holder    standing // the active director if this one has a lower penalty; otherwise the name is empty
-	first     bool     // no other director should request the group before this one
-}
-
-// rank compares self with the other directors that can serve a group.
-func rank(self standing, others []standing) ranking {
-	r := ranking{first: true}
-	for _, o := range others {
-		r.deferring = r.deferring || o.penalty < self.penalty
-		r.first = r.first && self.compare(o) < 0
-		if o.active && o.penalty > self.penalty {
-			r.holder = o
-		}
-	}
-	return r
-}
-
 // preferenceOptions are the dependencies of a [preference].
 type preferenceOptions struct {
 	name        string // of this director
@@ -72,7 +52,7 @@ type preferenceOptions struct {
 	eligibility *Eligibility
 	roles       *Roles
 	store       *store.Store
-	successors  func(group, active string) []string
+	candidates  func(group, except string) []candidate
 }
 
 // preference applies the optional trackers to one group.
@@ -100,7 +80,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 	members, stopMembers := d.Node.WatchMembers()
 	defer stopMembers()
 	o := preferenceOptions{name: d.Settings.Name, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
-		eligibility: d.Eligibility, roles: d.Roles, store: d.store, successors: d.Ranking}
+		eligibility: d.Eligibility, roles: d.Roles, store: d.store, candidates: d.candidates}
 	groups := make([]preference, len(d.Settings.Groups))
 	for i, g := range d.Settings.Groups {
 		groups[i] = preference{preferenceOptions: o, group: g}
@@ -131,17 +111,18 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 	}
 }
 
-// rivals returns the other directors that can serve the group. A director that has not been seen yet counts as one whose trackers pass, so
-// that this one does not preempt it right after a start.
-func (p *preference) rivals(trackers map[string]gossip.Trackers, others map[string]gossip.Director) (out []standing) {
-	eligible := p.successors(p.group, p.name)
-	for _, name := range p.peers.All() {
-		if _, seen := p.node.Member(name); !seen || slices.Contains(eligible, name) {
-			t, a := trackers[name], others[name]
-			out = append(out, standing{name: name, penalty: t.Penalty(p.group), priority: t.Priority, active: slices.Contains(a.Active, p.group)})
+// comparePenalty reports whether another director that can serve the group has a lower penalty than own, and returns the active one if it
+// has a higher one. A director that has not been seen yet counts as one whose trackers pass, so that this one does not preempt it right
+// after a start.
+func (p *preference) comparePenalty(own int) (deferring bool, holder standing) {
+	deferring = own > 0 && slices.ContainsFunc(p.peers.All(), func(name string) bool { _, seen := p.node.Member(name); return !seen })
+	for _, c := range p.candidates(p.group, p.name) {
+		deferring = deferring || c.penalty < own
+		if c.active && c.penalty > own {
+			holder = c.standing
 		}
 	}
-	return out
+	return deferring, holder
 }
 
 // evaluate updates the election, and reports whether it must be called again soon even if nothing changes.
@@ -149,14 +130,14 @@ func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers
 	others map[string]gossip.Director) (poll bool) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
-	r := rank(standing{name: p.name, penalty: own.Penalty(p.group), priority: own.Priority}, p.rivals(trackers, others))
-	if r.deferring != p.deferring {
-		if p.election.Defer(ctx, p.group, r.deferring) != nil {
+	deferring, holder := p.comparePenalty(own.Penalty(p.group))
+	if deferring != p.deferring {
+		if p.election.Defer(ctx, p.group, deferring) != nil {
 			return true
 		}
-		p.deferring = r.deferring
+		p.deferring = deferring
 	}
-	if r.holder.name == "" || p.eligibility.why(p.group) != "" {
+	if holder.name == "" || p.eligibility.why(p.group) != "" {
 		p.since, p.requested, p.pause = time.Time{}, time.Time{}, 0
 		return false
 	}
@@ -164,16 +145,18 @@ func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers
 		p.since = time.Now()
 		p.eligibility.configured.RerunOptional(p.group)
 	}
-	if p.due(r) && p.mayRequest(ctx, r.holder, others[r.holder.name].Spec) {
-		p.request(ctx, r.holder.name, trackers[r.holder.name])
+	if p.due(holder.name) && p.mayRequest(ctx, holder, others[holder.name].Spec) {
+		p.request(ctx, holder.name, trackers[holder.name])
 	}
 	return true
 }
 
 // due reports whether all delays before a request have passed.
-func (p *preference) due(r ranking) bool {
+func (p *preference) due(holder string) bool {
+	next := p.candidates(p.group, holder)
+	first := len(next) == 0 || next[0].name == p.name
 	_, since, _ := p.roles.Of(p.group)
-	return time.Since(since) >= claimDelay && time.Since(p.requested) >= p.pause && (r.first || time.Since(p.since) >= claimDelay)
+	return time.Since(since) >= claimDelay && time.Since(p.requested) >= p.pause && (first || time.Since(p.since) >= claimDelay)
 }
 
 // mayRequest reports whether a handover from holder would succeed, and improve anything.

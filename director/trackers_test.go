@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/conf/checks"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/internal/runtest"
 )
@@ -95,24 +96,50 @@ func TestOptionalTrackerIsConfirmed(t *testing.T) {
 	}
 }
 
-func TestRank(t *testing.T) {
-	self := standing{name: "b", penalty: 2, priority: 100}
-	worse := standing{name: "a", penalty: 3, priority: 200, active: true}
-	for name, tc := range map[string]struct {
-		others []standing
-		want   ranking
-	}{
-		"no other director":       {nil, ranking{first: true}},
-		"the holder is worse":     {[]standing{worse}, ranking{holder: worse, first: true}},
-		"the holder is equal":     {[]standing{{name: "c", penalty: 2, active: true}}, ranking{first: true}},
-		"the holder is better":    {[]standing{{name: "c", active: true}}, ranking{deferring: true}},
-		"a standby is worse":      {[]standing{{name: "c", penalty: 3}}, ranking{first: true}},
-		"a standby is better":     {[]standing{worse, {name: "c"}}, ranking{holder: worse, deferring: true}},
-		"priority breaks the tie": {[]standing{worse, {name: "c", penalty: 2, priority: 101}}, ranking{holder: worse}},
-		"the name breaks the tie": {[]standing{worse, {name: "c", penalty: 2, priority: 100}}, ranking{holder: worse, first: true}},
-	} {
-		if got := rank(self, tc.others); got != tc.want {
-			t.Errorf("%s: %+v, want %+v", name, got, tc.want)
+func TestComparePenalty(t *testing.T) {
+	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), _ func()) {
+		announce(gossip.Director{})
+		worse := candidate{standing: standing{name: "a", penalty: 3, priority: 200, active: true}}
+		for name, tc := range map[string]struct {
+			others    []candidate
+			deferring bool
+			holder    string
+		}{
+			"no other director":    {nil, false, ""},
+			"the holder is worse":  {[]candidate{worse}, false, "a"},
+			"the holder is equal":  {[]candidate{{standing: standing{name: "c", penalty: 2, active: true}}}, false, ""},
+			"the holder is better": {[]candidate{{standing: standing{name: "c", active: true}}}, true, ""},
+			"a standby is worse":   {[]candidate{{standing: standing{name: "c", penalty: 3}}}, false, ""},
+			"a standby is better":  {[]candidate{worse, {standing: standing{name: "c"}}}, true, "a"},
+		} {
+			p := preference{preferenceOptions: preferenceOptions{node: d.Node, peers: d.peers,
+				candidates: func(_, _ string) []candidate { return tc.others }}}
+			if deferring, holder := p.comparePenalty(2); deferring != tc.deferring || holder.name != tc.holder {
+				t.Errorf("%s: deferring %t, holder %q", name, deferring, holder.name)
+			}
 		}
-	}
+	})
+}
+
+// When the trackers of the holder fail, the best successor requests the group at once, and the others wait.
+func TestRequestsFollowTheRanking(t *testing.T) {
+	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), _ func()) {
+		announce(gossip.Director{Sync: &gossip.SyncReport{Table: &gossip.TableReport{Complete: true}}})
+		time.Sleep(claimDelay)
+		p := preference{group: "default", since: time.Now(),
+			preferenceOptions: preferenceOptions{name: "d1", roles: d.Roles, candidates: d.candidates}}
+		for _, silent := range [][]string{nil, {"d3"}} {
+			own := gossip.Director{Sync: &gossip.SyncReport{Table: &gossip.TableReport{Complete: true, SilentHolders: silent}}}
+			if err := gossip.DirectorRecord.Publish(d.Node, own); err != nil {
+				t.Fatal(err)
+			}
+			if got := p.due("d3"); got != (silent == nil) {
+				t.Errorf("without sync datagrams from %v: due is %t", silent, got)
+			}
+		}
+		time.Sleep(claimDelay)
+		if !p.due("d3") {
+			t.Error("the second choice never requests the group")
+		}
+	})
 }
