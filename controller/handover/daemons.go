@@ -10,8 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -92,7 +91,7 @@ func (h *Handover) Follow(ctx context.Context) (moved, counting bool) {
 	var have []ipvs.Daemon
 	var err, kept error
 	h.o.Loop.Await(ctx, func() {
-		kept = stopMoved(ctx, h.o.Kernel, elsewhere)
+		kept = stopDaemons(ctx, h.o.Kernel, elsewhere...)
 		have, err = syncDaemons(ctx, h.o.Kernel, want)
 	})
 	if ctx.Err() != nil {
@@ -133,40 +132,28 @@ func syncDaemons(ctx context.Context, k Syncer, want []ipvs.Daemon) ([]ipvs.Daem
 	if err != nil {
 		return nil, err
 	}
-	runs := func(r ipvs.DaemonRole) *ipvs.Daemon {
-		if i := slices.IndexFunc(have, func(d ipvs.Daemon) bool { return d.Role == r }); i >= 0 {
-			return &have[i]
-		}
-		return nil
-	}
-	var errs []error
-	changed := false
-	stop := func(r ipvs.DaemonRole) bool {
-		changed = true
-		if err := k.StopDaemon(ctx, r); err != nil && !errors.Is(err, unix.ESRCH) {
-			errs = append(errs, err)
-			return false
-		}
-		return true
-	}
+	var errs []error // one for each change, nil if it has succeeded
 	for _, w := range want {
-		if h := runs(w.Role); h != nil && (same(w, *h) || !stop(w.Role)) {
-			continue
+		var err error
+		if i := slices.IndexFunc(have, func(d ipvs.Daemon) bool { return d.Role == w.Role }); i >= 0 {
+			if same(w, have[i]) {
+				continue
+			}
+			err = stopDaemons(ctx, k, w.Role)
 		}
-		changed = true
-		if err := k.StartDaemon(ctx, w); err != nil {
-			errs = append(errs, err)
+		if err == nil {
+			err = k.StartDaemon(ctx, w)
 		}
+		errs = append(errs, err)
 	}
 	for _, h := range have {
 		if !slices.ContainsFunc(want, func(w ipvs.Daemon) bool { return w.Role == h.Role }) {
-			stop(h.Role)
+			errs = append(errs, stopDaemons(ctx, k, h.Role))
 		}
 	}
-	if changed {
-		if have, err = k.Daemons(ctx); err != nil {
-			errs = append(errs, err)
-		}
+	if len(errs) > 0 {
+		have, err = k.Daemons(ctx)
+		errs = append(errs, err)
 	}
 	return have, errors.Join(errs...)
 }
@@ -207,12 +194,8 @@ func (h *Handover) Forward() {
 
 // Outlast waits, during shutdown, until the kernel has sent the newest connection to the new active director.
 func (h *Handover) Outlast(ctx context.Context) {
-	if !h.o.Sync || !h.runs(ipvs.Master) {
-		return
-	}
-	select {
-	case <-time.After(time.Until(h.lingerUntil)):
-	case <-ctx.Done():
+	if h.o.Sync && h.runs(ipvs.Master) {
+		wakeup.Sleep(ctx, time.Until(h.lingerUntil))
 	}
 }
 

@@ -71,7 +71,7 @@ func (h *Handover) send(ctx context.Context, groups []string) (ok bool) {
 	var list []ipvs.Synced
 	var err error
 	h.o.Loop.Await(ctx, func() {
-		err = recent(ctx, h.o.Kernel, SendSince, func(x *ipvs.Connection) {
+		err = recent(ctx, h.o.Kernel, func(x *ipvs.Connection) {
 			r, ok := route(conntable.Entry{Protocol: x.Protocol, Client: x.Client, Virtual: x.Virtual, Destination: x.Destination})
 			k := connection{x.Protocol, x.Client, x.Virtual}
 			if x.Protocol == ipvs.TCP && conntable.WithItself(x.Client.Addr(), x.Virtual.Addr(), x.Destination.Addr()) {
@@ -106,22 +106,22 @@ func sendable(t plan.State) bool {
 	})
 }
 
-// recent calls f for connections whose last packet is within d; 0: no limit.
-func recent(ctx context.Context, k Syncer, d time.Duration, f func(*ipvs.Connection)) error {
+// recent calls f for connections whose last packet is within [SendSince].
+func recent(ctx context.Context, k Syncer, f func(*ipvs.Connection)) error {
 	var undecided []ipvs.Connection
 	newest := make(map[string]time.Duration) // by state: each packet resets the expiry to the state's timeout
 	err := k.Connections(ctx, func(x ipvs.Connection) error {
-		if d == 0 {
-			f(&x)
-		} else if x.State == "SYN_RECV" && x.Expires > opening {
+		if x.State == "SYN_RECV" && x.Expires > opening {
 			return nil // adopted, and without packets since
-		} else if newest[x.State] = max(newest[x.State], x.Expires); x.Expires >= newest[x.State]-d {
+		}
+		newest[x.State] = max(newest[x.State], x.Expires)
+		if x.Expires >= newest[x.State]-SendSince {
 			undecided = append(undecided, x)
 		}
 		return nil
 	})
 	for i := range undecided {
-		if x := &undecided[i]; x.Expires >= newest[x.State]-d {
+		if x := &undecided[i]; x.Expires >= newest[x.State]-SendSince {
 			f(x)
 		}
 	}

@@ -34,17 +34,9 @@ func TestRecent(t *testing.T) {
 		{State: "ESTABLISHED", Expires: 899 * time.Second},
 		{State: "ESTABLISHED", Expires: 890 * time.Second},
 	}}
-	for _, tc := range []struct {
-		since time.Duration
-		want  []time.Duration
-	}{
-		{3 * time.Second, []time.Duration{59 * time.Second, 899 * time.Second}},
-		{0, []time.Duration{14 * time.Minute, 59 * time.Second, 50 * time.Second, 899 * time.Second, 890 * time.Second}},
-	} {
-		var got []time.Duration
-		err := recent(t.Context(), k, tc.since, func(x *ipvs.Connection) { got = append(got, x.Expires) })
-		if err != nil || !slices.Equal(got, tc.want) {
-			t.Errorf("since %s: %v, %v, want %v", tc.since, got, err, tc.want)
-		}
+	var got []time.Duration
+	err := recent(t.Context(), k, func(x *ipvs.Connection) { got = append(got, x.Expires) })
+	if want := []time.Duration{59 * time.Second, 899 * time.Second}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }

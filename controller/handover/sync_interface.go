@@ -94,10 +94,10 @@ func (h *Handover) place(ctx context.Context, want []ipvs.Daemon, f *Facts) (own
 	return at, nil
 }
 
-// stopMoved stops daemons that must be started elsewhere.
-func stopMoved(ctx context.Context, k Syncer, moved []ipvs.DaemonRole) error {
+// stopDaemons stops the daemons with these roles, if they run.
+func stopDaemons(ctx context.Context, k Syncer, roles ...ipvs.DaemonRole) error {
 	var errs []error
-	for _, r := range moved {
+	for _, r := range roles {
 		if err := k.StopDaemon(ctx, r); err != nil && !errors.Is(err, unix.ESRCH) {
 			errs = append(errs, err)
 		}
