@@ -60,10 +60,7 @@ func (c *Controller) followAddedServers(ctx context.Context) {
 		if err := c.bindConnections(ctx, servers); err != nil && ctx.Err() == nil {
 			c.log.Warn("failed to bind synchronised connections to new real servers: they may hang after a takeover", "error", err)
 		}
-		select {
-		case <-time.After(bindPause * time.Since(begin)):
-		case <-ctx.Done():
-		}
+		wakeup.Sleep(ctx, bindPause*time.Since(begin))
 	}
 }
 

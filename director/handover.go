@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // handoverTimeout limits the duration of a handover.
@@ -129,10 +130,8 @@ func (r *Roles) awaitHolder(ctx context.Context, group, last string) {
 		if st, err := r.election.Status(ctx, group); err != nil || st.Holder != "" && st.Holder != last || st.Role == election.Active {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, 10*time.Millisecond) { // the election does not report role changes of other directors
 			return
-		case <-time.After(10 * time.Millisecond): // the election does not report role changes of other directors
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/notify/sink"
 )
 
@@ -161,10 +162,8 @@ func (r *Roles) awaitOther(ctx context.Context, group string) error {
 		if reason := r.peers.NoSuccessor(group); reason != "" {
 			return errors.New(reason)
 		}
-		select {
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, 10*time.Millisecond) { // the election does not report role changes of other directors
 			return context.Cause(ctx)
-		case <-time.After(10 * time.Millisecond): // the election does not report role changes of other directors
 		}
 	}
 }

@@ -25,7 +25,7 @@ type node struct {
 
 // agentNodes returns the live agents of all real servers.
 func (r *Recall) agentNodes() []node {
-	return slices.DeleteFunc(r.knownAgents(nil), func(n node) bool { return n.absent })
+	return slices.DeleteFunc(r.knownAgents(), func(n node) bool { return n.absent })
 }
 
 // mayLackAgents reports whether agents may exist that gossip has not reported yet. Directors only have each other as seeds, so after a
@@ -47,10 +47,10 @@ func (r *Recall) mayLackAgents() bool {
 	})
 }
 
-// knownAgents returns the agents of some real servers, or with nil of all, including those that have failed or left.
-func (r *Recall) knownAgents(servers map[netip.Addr]bool) (out []node) {
+// knownAgents returns the agents of all real servers, including those that have failed or left.
+func (r *Recall) knownAgents() (out []node) {
 	for x, a := range gossip.AgentRecord.All(r.o.Node) {
-		if len(a.VIPs) > 0 && (servers == nil || servers[a.Address] || servers[a.SecondAddress]) {
+		if len(a.VIPs) > 0 {
 			out = append(out, node{name: x.Node, agent: a, absent: x.State != cluster.Alive})
 		}
 	}

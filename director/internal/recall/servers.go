@@ -3,6 +3,7 @@ package recall
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/internal/controller/conntable"
@@ -25,7 +26,7 @@ func (r *Recall) askFor(servers []netip.Addr, need conntable.Need) map[netip.Add
 		wanted[a] = true
 	}
 	found := make(map[netip.Addr]bool)
-	nodes := r.knownAgents(wanted)
+	nodes := slices.DeleteFunc(r.knownAgents(), func(n node) bool { return !wanted[n.agent.Address] && !wanted[n.agent.SecondAddress] })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, n := range nodes {
@@ -89,13 +90,10 @@ func (r *Recall) askServers(s *survey, wanted map[netip.Addr]selection) (left bo
 	}
 	clear(r.servers)
 	r.mu.Unlock()
-	selected := make(map[netip.Addr]bool, len(wanted))
-	for a := range wanted {
-		selected[a] = true
-	}
-	for _, n := range r.knownAgents(selected) {
-		w := wanted[n.agent.Address]
+	for _, n := range r.knownAgents() {
+		w, selected := wanted[n.agent.Address]
 		switch {
+		case !selected:
 		case time.Since(w.since) > moveLimit && time.Since(s.of(n).progress) > moveLimit:
 			for _, a := range n.agent.Addresses() {
 				delete(wanted, a)

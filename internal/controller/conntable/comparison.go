@@ -57,7 +57,7 @@ type Comparison struct {
 
 	servers    map[netip.Addr]completeList // the latest of each real server
 	held       map[netip.Addr]time.Time    // of the complete lists of directors; see [DirectorList]
-	withoutTCP bool                        // a list in held has no TCP connections
+	withoutTCP bool                        // a list of a director has no TCP connections
 	templates  templateSwaps
 
 	readings   int           // that have begun

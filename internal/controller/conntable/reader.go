@@ -45,8 +45,8 @@ type Reader struct {
 // visitor is a call of Read.
 type visitor struct {
 	urgent  bool
-	batches chan []Entry // closed at the end of the reading, after inexact and err are set
-	visited chan struct{}
+	batches chan []Entry  // closed at the end of the reading, after inexact and err are set
+	more    chan bool     // the response to each batch
 	left    chan struct{} // closed when the call returns
 	inexact bool
 	err     error
@@ -63,7 +63,7 @@ func (r *Reader) Read(ctx context.Context, urgent bool, visit func([]Entry) erro
 
 // visit is Read. With hurry, it includes a call of Hurry that no other reading can use.
 func (r *Reader) visit(ctx context.Context, urgent, hurry bool, visit func([]Entry) error) (inexact bool, err error) {
-	v := &visitor{urgent: urgent, batches: make(chan []Entry), visited: make(chan struct{}), left: make(chan struct{})}
+	v := &visitor{urgent: urgent, batches: make(chan []Entry), more: make(chan bool), left: make(chan struct{})}
 	r.update(func() {
 		r.waiting, r.hurried = append(r.waiting, v), r.hurried || hurry
 		if !r.running {
@@ -83,10 +83,11 @@ func (r *Reader) visit(ctx context.Context, urgent, hurry bool, visit func([]Ent
 			if !ok {
 				return v.inexact, v.err
 			}
-			if err := visit(batch); err != nil {
+			err := visit(batch)
+			v.more <- err == nil
+			if err != nil {
 				return false, err
 			}
-			v.visited <- struct{}{}
 		}
 	}
 }
@@ -165,12 +166,7 @@ func (r *Reader) yield(visitors []*visitor) bool {
 func (v *visitor) take(batch []Entry) bool {
 	select {
 	case v.batches <- batch:
-	case <-v.left:
-		return false
-	}
-	select {
-	case <-v.visited:
-		return true
+		return <-v.more
 	case <-v.left:
 		return false
 	}
