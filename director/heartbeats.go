@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -41,6 +42,8 @@ type heartbeats struct {
 	// join is called with the first heartbeat of an agent. If all directors restart before gossip has detected their failure, none of their
 	// seeds knows the agents, and they would serve without real servers until the next periodic exchange.
 	join func(name string, at netip.AddrPort)
+	// recordedDown returns [gossip.Agent].Down of a node.
+	recordedDown func(name string) map[string]string
 
 	mu        sync.Mutex            // guards what follows
 	agents    map[string]*heartbeat // by node
@@ -82,8 +85,20 @@ func (x *heartbeat) inheritSlack(old *heartbeat, stalled time.Time) {
 	}
 }
 
-func newHeartbeats(h *health.Engine, join func(string, netip.AddrPort)) *heartbeats {
-	return &heartbeats{health: h, first: make(chan struct{}, 1), join: join, agents: map[string]*heartbeat{}, ended: map[string]*heartbeat{}}
+func newHeartbeats(h *health.Engine, join func(string, netip.AddrPort), recordedDown func(string) map[string]string) *heartbeats {
+	return &heartbeats{health: h, first: make(chan struct{}, 1), join: join, recordedDown: recordedDown,
+		agents: map[string]*heartbeat{}, ended: map[string]*heartbeat{}}
+}
+
+// recordedDown returns the services that are down according to the record of an agent.
+func recordedDown(n *cluster.Node, name string) map[string]string {
+	for _, r := range gossip.AgentRecord.Raw(n) {
+		if r.Node == name {
+			a, _ := gossip.AgentRecord.Decode(n, &r) // empty if it is invalid
+			return a.Down
+		}
+	}
+	return nil
 }
 
 // admit reports whether there is room for a heartbeat, and no newer one has just overtaken it: queued datagrams are delivered newest
@@ -102,6 +117,9 @@ func (b *heartbeats) receive(from string, message []byte) {
 	now := &heartbeat{when: time.Now()}
 	if json.Unmarshal(message, &now.Heartbeat) != nil || !now.Address.IsValid() {
 		return
+	}
+	if now.DownInRecord {
+		now.Down = b.recordedDown(from)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -22,6 +22,10 @@ func (bad) Probe(ctx context.Context, _ health.Target, _ uint32) (int, error) {
 	return health.AsConfigured, ctx.Err()
 }
 
+func downInRecord(name string) map[string]string {
+	return map[string]string{"TCP 192.0.2.10:80": name + " has no listener"}
+}
+
 // A service that its agent reports as down is down immediately, and a silent agent is detected within 0.42 s. If a heartbeat
 // is merely late, the services are probed and stay up.
 func TestHeartbeats(t *testing.T) {
@@ -35,7 +39,7 @@ func TestHeartbeats(t *testing.T) {
 		defer cancel()
 		e := health.New(health.Options{Prober: bad{}})
 		e.SetSpec(&f.Spec)
-		b := newHeartbeats(e, func(string, netip.AddrPort) {})
+		b := newHeartbeats(e, func(string, netip.AddrPort) {}, downInRecord)
 		done := make(chan struct{}, 2)
 		go func() { _ = e.Run(ctx); done <- struct{}{} }()
 		go func() { b.run(ctx); done <- struct{}{} }()
@@ -60,6 +64,10 @@ func TestHeartbeats(t *testing.T) {
 		b.receive("web1", []byte(`{"address":"10.0.0.11","down":{"TCP 192.0.2.10:80":"no listener"}}`))
 		if got := reasons(); got != "down its agent reports that no listener; unknown " {
 			t.Errorf("reported as down: %s", got)
+		}
+		b.receive("web1", []byte(`{"address":"10.0.0.11","down_in_record":true}`))
+		if got := reasons(); got != "down its agent reports that web1 has no listener; unknown " {
+			t.Errorf("too many for a heartbeat: %s", got)
 		}
 		send()
 		if got := reasons(); got != "unknown ; unknown " {
@@ -108,7 +116,7 @@ func TestReportedLoads(t *testing.T) {
 		e := health.New(health.Options{Prober: bad{}})
 		e.SetLead(true)
 		e.SetSpec(&f.Spec)
-		b := newHeartbeats(e, func(string, netip.AddrPort) {})
+		b := newHeartbeats(e, func(string, netip.AddrPort) {}, downInRecord)
 		done := make(chan struct{})
 		go func() { _ = e.Run(ctx); close(done) }()
 		for range 60 {
@@ -173,7 +181,7 @@ func TestLateHeartbeats(t *testing.T) {
 
 func TestOvertakenHeartbeatsAreIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newHeartbeats(health.New(health.Options{Prober: bad{}}), func(string, netip.AddrPort) {})
+		b := newHeartbeats(health.New(health.Options{Prober: bad{}}), func(string, netip.AddrPort) {}, downInRecord)
 		send := func(fields string) { b.receive("s1", []byte(`{"address": "10.0.0.11", `+fields+`}`)) }
 		send(`"sent": 9`)
 		send(`"sent": 8, "down": {"TCP 192.0.2.10:80": "no process listens"}`)

@@ -80,6 +80,8 @@ type Heartbeat struct {
 	Last bool `json:"last,omitempty"`
 	// Down has the reasons why services are down on the host, by service such as "TCP 192.0.2.10:80".
 	Down map[string]string `json:"down,omitempty"`
+	// DownInRecord is set instead of Down if that exceeds a datagram. [Agent].Down has it, slightly later.
+	DownInRecord bool `json:"down_in_record,omitempty"`
 	// Load is the load of the host in thousandths, where 1000 means fully used; nil if it is not or cannot be measured.
 	Load *int64 `json:"load,omitempty"`
 	// SecondAddress is as in [Agent].

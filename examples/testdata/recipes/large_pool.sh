@@ -22,7 +22,7 @@ awk -v n=$count 'function vip(i) { return "10.1." int(i / 250) "." 1 + i % 250 }
 		print "director: {interface: eth0}\nvips:"
 		for (i = 0; i < n; i++) print "  - " vip(i)
 		print "services:"
-		for (i = 0; i < n; i++) print "  - {address: " vip(i) ", port: 80, pool: web}"
+		for (i = 0; i < n; i++) print "  - {address: " vip(i) ", port: 80, pool: web" (i < 30 ? ", checks: {type: tcp, path: rip, interval: 10s, timeout: 9s}" : "") "}"
 	}' >site.yaml
 echo 'pool: web' >member.yaml
 for host in 5 6 11; do machine $host; done
@@ -34,3 +34,7 @@ for number in 5 6; do
 	echo "n$number has the member in $count services"
 done
 for vip in 10.1.0.1 10.1.4.250; do eventually serves http://$vip 11; done
+
+# The 30 services with checks do not fit into a heartbeat.
+on 11 systemctl stop nginx
+eventually on 5 "drover status -o json | grep -o 'its agent reports that no process listens on TCP 10.1.0.30:80'"

@@ -114,8 +114,8 @@ func (m *member) sendHeartbeat(c *realserver.Config, every time.Duration) {
 		b.Down = *down
 	}
 	message, err := json.Marshal(b)
-	if err != nil || len(message) > maxHeartbeat { // the record has it too, slightly later
-		b.Down = nil
+	if err != nil || len(message) > maxHeartbeat {
+		b.Down, b.DownInRecord = nil, true
 		if message, err = json.Marshal(b); err != nil {
 			return
 		}
