@@ -22,8 +22,8 @@ const MaxClaims = 4096
 const claimLimit = 65536
 
 const (
-	// repeatsPerCheck is how many announcements are repeated before new claims can interrupt a round.
-	repeatsPerCheck = 32
+	// batchSize is how many addresses are announced with one system call. New claims can interrupt the repetitions after each batch.
+	batchSize = 32
 	// maxLogLines is the number of new claims above which a round logs only a summary.
 	maxLogLines = 4
 )
@@ -70,7 +70,7 @@ type wire interface {
 }
 
 type port interface {
-	Announce(addr netip.Addr) error
+	Announce(addrs []netip.Addr) error
 	Close() error
 }
 
@@ -339,19 +339,17 @@ func (a *Announcer) round(now time.Time) (next time.Time) {
 		}
 	}
 	a.mu.Unlock()
-	order := func(x, y Claim) int { return cmp.Or(cmp.Compare(x.Interface, y.Interface), x.Addr.Compare(y.Addr)) }
-	slices.SortFunc(first, order)
-	slices.SortFunc(repeats, order)
 	failed := make(map[string]error)
 	tried := make(map[string]bool)
-	for i, c := range slices.Concat(first, repeats) {
-		if i >= len(first)+repeatsPerCheck && len(a.wake) > 0 {
+	batches := batchesOf(first)
+	for i, batch := range slices.Concat(batches, batchesOf(repeats)) {
+		if i > len(batches) && len(a.wake) > 0 {
 			break // the next round starts at once
 		}
-		tried[c.Interface] = true
-		when, err := a.announce(c, now)
+		tried[batch[0].Interface] = true
+		when, err := a.announce(batch, now)
 		if err != nil {
-			failed[c.Interface] = err
+			failed[batch[0].Interface] = err
 		}
 		if !when.IsZero() && when.Before(next) {
 			next = when
@@ -363,6 +361,19 @@ func (a *Announcer) round(now time.Time) (next time.Time) {
 	}
 	a.forget()
 	return next
+}
+
+// batchesOf sorts claims, and divides them into batches that have one interface each.
+func batchesOf(claims []Claim) (out [][]Claim) {
+	slices.SortFunc(claims, func(x, y Claim) int { return cmp.Or(cmp.Compare(x.Interface, y.Interface), x.Addr.Compare(y.Addr)) })
+	for len(claims) > 0 {
+		n := 1
+		for n < min(batchSize, len(claims)) && claims[n].Interface == claims[0].Interface {
+			n++
+		}
+		out, claims = append(out, claims[:n]), claims[n:]
+	}
+	return out
 }
 
 func (a *Announcer) logAnnounced() {
@@ -377,32 +388,49 @@ func (a *Announcer) logAnnounced() {
 	}
 }
 
-// announce sends one announcement and returns when the next one of this claim is due. A claim that has been
-// removed in the meantime is not announced.
-func (a *Announcer) announce(c Claim, now time.Time) (time.Time, error) {
+// announce sends the announcements of a batch, and returns when the next one of them is due. Claims that have been removed in the
+// meantime are not announced.
+func (a *Announcer) announce(batch []Claim, now time.Time) (next time.Time, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := a.claims[c]
-	if s == nil {
+	batch = slices.DeleteFunc(slices.Clone(batch), func(c Claim) bool { return a.claims[c] == nil })
+	if len(batch) == 0 {
 		return time.Time{}, nil
 	}
-	p, err := a.port(c.Interface)
-	if err == nil {
-		if err = p.Announce(c.Addr); err != nil {
-			a.closePort(c.Interface)
+	err = a.send(batch)
+	for _, c := range batch {
+		s := a.claims[c]
+		s.advance(now, a.opts.Burst, a.opts.Refresh)
+		if next.IsZero() || s.due.Before(next) {
+			next = s.due
+		}
+		if err != nil {
+			a.stats.Failures++
+			continue
+		}
+		a.stats.Announcements++
+		if !s.sent {
+			s.sent = true
+			a.unlogged = append(a.unlogged, c)
 		}
 	}
-	s.advance(now, a.opts.Burst, a.opts.Refresh)
+	return next, err
+}
+
+func (a *Announcer) send(batch []Claim) error {
+	p, err := a.port(batch[0].Interface)
 	if err != nil {
-		a.stats.Failures++
-		return s.due, err
+		return err
 	}
-	a.stats.Announcements++
-	if !s.sent {
-		s.sent = true
-		a.unlogged = append(a.unlogged, c)
+	addrs := make([]netip.Addr, len(batch))
+	for i, c := range batch {
+		addrs[i] = c.Addr
 	}
-	return s.due, nil
+	if err := p.Announce(addrs); err != nil {
+		a.closePort(batch[0].Interface)
+		return err
+	}
+	return nil
 }
 
 var (

@@ -83,7 +83,7 @@ type fakePort struct {
 	l link
 }
 
-func (p *fakePort) Announce(a netip.Addr) error {
+func (p *fakePort) Announce(addrs []netip.Addr) error {
 	p.w.mu.Lock()
 	block := p.w.block
 	p.w.mu.Unlock()
@@ -95,7 +95,9 @@ func (p *fakePort) Announce(a netip.Addr) error {
 	if p.w.sendErr != nil {
 		return p.w.sendErr
 	}
-	p.w.sent = append(p.w.sent, fmt.Sprintf("%s %s %s", time.Since(p.w.start), p.l.mac.String()[15:], a))
+	for _, a := range addrs {
+		p.w.sent = append(p.w.sent, fmt.Sprintf("%s %s %s", time.Since(p.w.start), p.l.mac.String()[15:], a))
+	}
 	return nil
 }
 
@@ -386,5 +388,18 @@ func TestNewClaimsPrecedeRepetitions(t *testing.T) {
 	a.round(next)
 	if got := w.take(); len(got) != 2 || !strings.HasSuffix(got[0], vip2.String()) {
 		t.Errorf("order: %q", got)
+	}
+}
+
+func TestBatchesHaveOneInterface(t *testing.T) {
+	var sizes []int
+	for _, batch := range batchesOf(slices.Repeat([]Claim{{"eth1", vip2}, claim}, batchSize+1)) {
+		sizes = append(sizes, len(batch))
+		if len(slices.Compact(batch)) != 1 {
+			t.Errorf("mixed batch: %v", batch)
+		}
+	}
+	if want := []int{batchSize, 1, batchSize, 1}; !slices.Equal(sizes, want) {
+		t.Errorf("sizes %v, want %v", sizes, want)
 	}
 }

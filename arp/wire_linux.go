@@ -1,6 +1,7 @@
 package arp
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"sync"
 	"time"
+	"unsafe"
 
 	"github.com/mdlayher/packet"
 	"github.com/vishvananda/netlink"
@@ -98,21 +100,21 @@ func (p *packetPort) gatewaysOf(addr netip.Addr) []netip.Addr {
 	return p.gateways[subnet]
 }
 
-func (p *packetPort) Announce(addr netip.Addr) error {
-	announcement, gateways := frame.Announcement, p.gatewaysOf(addr)
-	if addr.Is6() && p.isRouter() {
-		announcement = frame.RouterAnnouncement
-	}
-	for _, f := range announcement(p.link.mac, addr) {
-		if err := send(p.conn, f); err != nil {
-			return fmt.Errorf("failed to announce %s on %s: %w", addr, p.link.name, err)
+func (p *packetPort) Announce(addrs []netip.Addr) error {
+	var frames [][]byte
+	for _, addr := range addrs {
+		announcement, gateways := frame.Announcement, p.gatewaysOf(addr)
+		if addr.Is6() && p.isRouter() {
+			announcement = frame.RouterAnnouncement
+		}
+		frames = append(frames, announcement(p.link.mac, addr)...)
+		// Some gateways ignore announcements, but learn the sender of an ordinary request (RFC 826; RFC 4861 section 7.2.3).
+		for _, gateway := range gateways {
+			frames = append(frames, frame.Question(p.link.mac, addr, gateway))
 		}
 	}
-	// Some gateways ignore announcements, but learn the sender of an ordinary request (RFC 826; RFC 4861 section 7.2.3).
-	for _, gateway := range gateways {
-		if err := send(p.conn, frame.Question(p.link.mac, addr, gateway)); err != nil {
-			return fmt.Errorf("failed to announce %s to the gateway %s: %w", addr, gateway, err)
-		}
+	if err := sendAll(p.conn, frames); err != nil {
+		return fmt.Errorf("failed to announce %s on %s: %w", addrs[0], p.link.name, err)
 	}
 	return nil
 }
@@ -131,6 +133,38 @@ func send(c *packet.Conn, f []byte) error {
 	}
 	_, err := c.WriteTo(f, &packet.Addr{HardwareAddr: f[:6]})
 	return err
+}
+
+// sendAll sends frames with as few system calls as the socket's buffer allows. A frame that the kernel rejects, for example because the
+// interface's queue is full, does not keep it from sending the others.
+func sendAll(c *packet.Conn, frames [][]byte) error {
+	raw, err := c.SyscallConn()
+	if err := errors.Join(err, c.SetWriteDeadline(time.Now().Add(writeTimeout))); err != nil {
+		return err
+	}
+	messages := make([]struct { // struct mmsghdr of sendmmsg(2)
+		unix.Msghdr
+		_ uint32
+	}, len(frames))
+	for i, f := range frames {
+		messages[i].Iov, messages[i].Iovlen = &unix.Iovec{Base: &f[0]}, 1
+		messages[i].Iov.SetLen(len(f))
+	}
+	var rejected error
+	err = raw.Write(func(fd uintptr) (done bool) {
+		for len(messages) > 0 {
+			n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&messages[0])), uintptr(len(messages)), 0, 0, 0)
+			if errno == unix.EAGAIN {
+				return false
+			}
+			if errno != 0 {
+				n, rejected = 1, os.NewSyscallError("sendmmsg", errno)
+			}
+			messages = messages[n:]
+		}
+		return true
+	})
+	return cmp.Or(err, rejected)
 }
 
 // hint adds the missing capability to an error.
