@@ -155,5 +155,9 @@ func syncOptions(o *settings.Options) *controller.Sync {
 
 // Routing returns how this director advertises its VIPs; nil if there are neither anycast VIPs nor bgp:.
 func (d *Director) Routing(ctx context.Context) *gossip.Routing {
-	return d.anycast.Routing(d.Report(ctx).Shape.Sum)
+	out := d.anycast.Routing("")
+	if out != nil {
+		out.Table = d.Report(ctx).Shape.Sum
+	}
+	return out
 }

@@ -3,20 +3,24 @@ package hostaddr
 
 import (
 	"cmp"
+	"encoding/binary"
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/host/dump"
 )
 
 // Prefixes returns the addresses with their prefix lengths.
-func Prefixes() ([]netip.Prefix, error) { return parse(net.InterfaceAddrs()) }
+func Prefixes() ([]netip.Prefix, error) { return read(0) }
 
 // Of returns the addresses of an interface.
-func Of(i *net.Interface) ([]netip.Prefix, error) { return parse(i.Addrs()) }
+func Of(i *net.Interface) ([]netip.Prefix, error) { return read(i.Index) }
 
 // On returns the addresses of the named interface; none if it does not exist or cannot be read.
 func On(name string) (list []netip.Prefix) {
@@ -36,14 +40,38 @@ func Details(h *netlink.Handle) ([]netlink.Addr, error) {
 	return dump.All(func() ([]netlink.Addr, error) { return cmp.Or(h, &netlink.Handle{}).AddrList(nil, netlink.FAMILY_ALL) })
 }
 
-func parse(list []net.Addr, err error) ([]netip.Prefix, error) {
-	out := make([]netip.Prefix, 0, len(list))
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			out = append(out, p)
+// read lists the addresses of the interface with an index, or of all for 0. It has the result of [net.Interface.Addrs], which needs
+// several times the system calls and memory. Like that, it accepts a listing that a change has interrupted.
+func read(index int) ([]netip.Prefix, error) {
+	request := nl.NewNetlinkRequest(unix.RTM_GETADDR, unix.NLM_F_DUMP)
+	request.AddData(nl.NewIfAddrmsg(unix.AF_UNSPEC))
+	messages, err := request.Execute(unix.NETLINK_ROUTE, unix.RTM_NEWADDR)
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
+		return nil, err
+	}
+	out := make([]netip.Prefix, 0, len(messages))
+	for _, m := range messages {
+		header := nl.DeserializeIfAddrmsg(m)
+		if a := localAddress(m[unix.SizeofIfAddrmsg:]); a.IsValid() && (index == 0 || int(header.Index) == index) {
+			out = append(out, netip.PrefixFrom(a, int(header.Prefixlen)))
 		}
 	}
-	return out, err
+	return out, nil
+}
+
+// localAddress returns the host's address in the attributes of RTM_NEWADDR. IFA_ADDRESS is a peer's if IFA_LOCAL exists.
+func localAddress(attrs []byte) (a netip.Addr) {
+	for len(attrs) >= unix.SizeofRtAttr {
+		size, kind := int(binary.NativeEndian.Uint16(attrs)), binary.NativeEndian.Uint16(attrs[2:])
+		if size < unix.SizeofRtAttr || size > len(attrs) {
+			break
+		}
+		if kind == unix.IFA_LOCAL || kind == unix.IFA_ADDRESS && !a.IsValid() {
+			a, _ = netip.AddrFromSlice(attrs[unix.SizeofRtAttr:size])
+		}
+		attrs = attrs[min((size+3)&^3, len(attrs)):]
+	}
+	return a
 }
 
 // Set returns the addresses as a set, which is empty after an error.
