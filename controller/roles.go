@@ -269,6 +269,10 @@ func (g *vipGroups) roleErr(group string) error {
 	if len(errs) == 0 {
 		return nil
 	}
+	const maxListed = 3 // the text becomes a part of events, and of the director's record
+	if len(errs) > maxListed {
+		errs = append(errs[:maxListed], fmt.Errorf("and %d more", len(errs)-maxListed))
+	}
 	if err := errors.Join(g.fenceErr, g.dropErrs[group]); err != nil && !g.active(group) {
 		errs = append(errs, fmt.Errorf("and the kernel may still answer for it: %w", err))
 	}

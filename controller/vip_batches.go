@@ -45,7 +45,6 @@ func (s *vips) addBatch(ctx context.Context, batch []*vip) {
 		s.withdrawAll(ctx, batch)
 		return
 	}
-	defer s.logTogether(len(batch), "VIPs are on their interfaces")()
 	for i, v := range batch {
 		v.uncertain = errs[i] != nil
 		if v.uncertain {
@@ -62,24 +61,8 @@ func (s *vips) addBatch(ctx context.Context, batch []*vip) {
 // withdrawAll is withdraw for many VIPs.
 func (s *vips) withdrawAll(ctx context.Context, list []*vip) {
 	list = slices.DeleteFunc(slices.Clone(list), func(v *vip) bool { return v.index == 0 && s.withdraw(ctx, v) })
-	defer s.logTogether(len(list), "VIPs are off their interfaces")()
 	for i, err := range vipbatch.Remove(ctx, s.kernel, addressesOf(list)) {
 		v := list[i]
 		s.recordWithdrawal(v, s.recordRemoval(v.index, v.key.Prefix, err))
-	}
-}
-
-// logTogether replaces the log lines for the successful changes of n VIPs with a single one, which flush writes. Errors keep their lines.
-func (s *vips) logTogether(n int, message string) (flush func()) {
-	const maxLines = 4
-	var changed []*vip
-	if n > maxLines {
-		s.batched = &changed
-	}
-	return func() {
-		s.batched = nil
-		if len(changed) > 0 {
-			s.log.Info(message, "count", len(changed), "first", changed[0].key.Prefix, "last", changed[len(changed)-1].key.Prefix)
-		}
 	}
 }

@@ -1,10 +1,12 @@
 package controller
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/drover-lb/drover/controller/handover"
@@ -79,6 +81,21 @@ func TestRelayGrowsWithTheVIPs(t *testing.T) {
 			if got := strings.Count(k.IP(), "lo "); got != step.want {
 				t.Errorf("%d VIPs are relayed, want %d", got, step.want)
 			}
+		}
+	})
+}
+
+func TestFailureOfManyVIPsIsSummarized(t *testing.T) {
+	fake(t, func(w *world, k *kerneltest.Kernel) {
+		w.start(manyVIPsFile(), member)
+		k.FailAddress(errors.New("no memory"), nil)
+		err, ok := errors.AsType[*RoleError](w.setRole("default", Role{Active: true, Epoch: 1}))
+		if !ok || len(err.VIPs) != manyVIPs || !strings.HasSuffix(err.Error(), "no memory\nand 97 more") {
+			t.Errorf("error: %v", err)
+		}
+		synctest.Wait()
+		if n := w.logs.count("failed to add VIP"); n != maxVIPLines+1 || w.logs.count("further_vips=92") != 1 {
+			t.Errorf("%d log lines, want %d and the number of the others", n, maxVIPLines)
 		}
 	})
 }

@@ -126,7 +126,11 @@ func newVIPGroups(opts *Options, m *metrics, t tableState, requestPass func(time
 }
 
 func (g *vipGroups) acquire() { g.lock <- struct{}{} }
-func (g *vipGroups) release() { <-g.lock }
+
+func (g *vipGroups) release() {
+	g.vips.lines.flush()
+	<-g.lock
+}
 
 // setFile sets the VIPs of f. The next pass applies them.
 func (g *vipGroups) setFile(f *spec.File) {

@@ -126,6 +126,7 @@ var errLeaseEnded = errors.New("the lease has ended")
 type vips struct {
 	kernel         Addresses
 	log            *slog.Logger
+	lines          *vipLog // for single VIPs
 	lifetimeInFile time.Duration
 	unrivalled     bool   // no other host takes the VIPs over, so lifetimeInFile only applies to anycast
 	sorted         []*vip // see [vips.inOrder]
@@ -134,7 +135,6 @@ type vips struct {
 	save           func()              // writes owned to the state file
 	recheck        func()              // requests another pass soon
 	added          func()              // announces the VIPs that are held, while acquire adds further ones
-	batched        *[]*vip             // collects the VIPs for one log line; see [vips.logTogether]
 	renewed        func(error)         // counts renewals
 	onHost         map[netip.Addr]bool // all addresses of this host, as last listed; never modified
 
@@ -160,6 +160,7 @@ func newVIPs(k Addresses, log *slog.Logger) *vips {
 	return &vips{
 		kernel:          k,
 		log:             log,
+		lines:           newVIPLog(log),
 		known:           make(map[vipKey]*vip),
 		owned:           make(map[vipKey]struct{}),
 		save:            func() {},
@@ -245,42 +246,38 @@ func (s *vips) setState(v *vip, state VIPState, err error) {
 	if err == nil && before == "" && state == VIPStandby {
 		return
 	}
-	if s.batched != nil && err == nil && before != state {
-		*s.batched = append(*s.batched, v)
-		return
-	}
-	log := s.log.With("vip", v.key.Prefix, "interface", v.key.Interface)
 	switch state {
 	case VIPHeld:
 		if err != nil {
-			log.Error("VIP cannot be renewed", "error", err)
+			s.lines.add(slog.LevelError, v.key, "VIP cannot be renewed", "error", err)
 		} else if before != VIPHeld {
-			log.Info("VIP is on the interface", "lifetime", s.lifetime(v.key))
+			s.lines.add(slog.LevelInfo, v.key, "VIP is on the interface", "lifetime", s.lifetime(v.key))
 		} else {
-			log.Info("VIP is renewed again")
+			s.lines.add(slog.LevelInfo, v.key, "VIP is renewed again")
 		}
 	case VIPStatic:
 		if err != nil {
-			log.Error("VIP is on the interface of a standby director; it is not announced", "error", err)
+			s.lines.add(slog.LevelError, v.key, "VIP is on the interface of a standby director; it is not announced", "error", err)
 			break
 		}
-		log.Warn("VIP is on the interface permanently and not put there by a director: left as it is; the kernel will not take it away if this process dies")
+		s.lines.add(slog.LevelWarn, v.key, "VIP is on the interface permanently and not put there by a director: left as it is; "+
+			"the kernel will not take it away if this process dies")
 	case VIPWaiting:
-		log.Info("VIP waits for its services")
+		s.lines.add(slog.LevelInfo, v.key, "VIP waits for its services")
 	case VIPNoInterface:
-		log.Error("VIP has no interface", "error", err)
+		s.lines.add(slog.LevelError, v.key, "VIP has no interface", "error", err)
 	case VIPDown:
-		log.Error("VIP waits for its interface, which is down")
+		s.lines.add(slog.LevelError, v.key, "VIP waits for its interface, which is down")
 	case VIPFailed:
-		log.Error("failed to add VIP to the interface", "error", err)
+		s.lines.add(slog.LevelError, v.key, "failed to add VIP to the interface", "error", err)
 	case VIPStandby, VIPHidden:
 		if err != nil {
-			log.Error("VIP is off the interface", "error", err)
+			s.lines.add(slog.LevelError, v.key, "VIP is off the interface", "error", err)
 		} else if before != "" {
-			log.Info("VIP is off the interface", "served", state == VIPHidden)
+			s.lines.add(slog.LevelInfo, v.key, "VIP is off the interface", "served", state == VIPHidden)
 		}
 	case VIPLeaving:
-		log.Error("failed to remove VIP from the interface; its lifetime is no longer renewed", "error", err)
+		s.lines.add(slog.LevelError, v.key, "failed to remove VIP from the interface; its lifetime is no longer renewed", "error", err)
 	}
 }
 
@@ -294,7 +291,7 @@ func (s *vips) releaseUnwanted(ctx context.Context, want []vipKey) {
 	for k, v := range s.known {
 		if _, owned := s.owned[k]; !owned && !wanted(k) {
 			if v.state == VIPStatic {
-				s.log.Info("VIP is no longer configured and stays on the interface, as no director has added it", "vip", k.Prefix, "interface", k.Interface)
+				s.lines.add(slog.LevelInfo, k, "VIP is no longer configured and stays on the interface, as no director has added it")
 			}
 			s.hide(ctx, v)
 			delete(s.known, k)
@@ -335,7 +332,7 @@ func (s *vips) releaseOwned(ctx context.Context, k vipKey) bool {
 			return false
 		}
 	}
-	s.log.Info("VIP is off the interface", "vip", k.Prefix, "interface", k.Interface)
+	s.lines.add(slog.LevelInfo, k, "VIP is off the interface")
 	delete(s.owned, k)
 	delete(s.known, k)
 	return true
@@ -459,8 +456,7 @@ func (s *vips) links(ctx context.Context, want []vipKey) (links map[string]kerne
 // address is on the wrong interface or on none.
 func (s *vips) removeFromOldLink(ctx context.Context, v *vip) {
 	if err := s.remove(ctx, v.index, v.key.Prefix); err != nil {
-		s.log.Warn("VIP cannot be removed from the interface that had this name",
-			"vip", v.key.Prefix, "interface", v.key.Interface, "error", err)
+		s.lines.add(slog.LevelWarn, v.key, "VIP cannot be removed from the interface that had this name", "error", err)
 	}
 	v.held, v.uncertain, v.index = false, false, 0
 }
@@ -485,7 +481,7 @@ func (s *vips) mustAdd(v *vip, link kernel.Link, entry *kernel.Address, addrs []
 	delete(s.removedByOthers, removal)
 	v.uncertain = false
 	if v.held && (entry == nil || gone) {
-		s.log.Warn(v.whyRemoved(), "vip", v.key.Prefix, "interface", v.key.Interface)
+		s.lines.add(slog.LevelWarn, v.key, v.whyRemoved())
 		v.held = entry != nil
 		v.epoch++
 	}
@@ -505,8 +501,8 @@ func (s *vips) mustAdd(v *vip, link kernel.Link, entry *kernel.Address, addrs []
 			return false
 		}
 		if s.adopts(v, entry, addrs) {
-			s.log.Warn("adopting a VIP that another program has added permanently; it is removed when another director takes over",
-				"vip", v.key.Prefix, "interface", v.key.Interface)
+			s.lines.add(slog.LevelWarn, v.key,
+				"adopting a VIP that another program has added permanently; it is removed when another director takes over")
 			return true
 		}
 		s.setState(v, VIPStatic, nil)
@@ -583,7 +579,7 @@ func (s *vips) keepOff(ctx context.Context, v *vip, link kernel.Link, entry *ker
 	}
 	unexpected := !v.held && v.state != VIPLeaving
 	if s.withdraw(ctx, v) && unexpected {
-		s.log.Warn("VIP removed from the interface of a standby director", "vip", v.key.Prefix, "interface", v.key.Interface)
+		s.lines.add(slog.LevelWarn, v.key, "VIP removed from the interface of a standby director")
 	}
 }
 
@@ -801,7 +797,7 @@ func (s *vips) keep(ctx context.Context) error {
 				errs = append(errs, err)
 				continue
 			}
-			s.log.Info("VIP stays on the interface without lifetime", "vip", k.Prefix, "interface", k.Interface)
+			s.lines.add(slog.LevelInfo, k, "VIP stays on the interface without lifetime")
 		}
 	}
 	return errors.Join(errs...)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -24,7 +25,7 @@ func missingModule(what, name, module string) string {
 }
 
 // packageHint names the package that may contain a module that the distribution does not install with its kernel.
-func packageHint() string {
+var packageHint = sync.OnceValue(func() string {
 	b, err := os.ReadFile("/etc/os-release")
 	var u unix.Utsname
 	if err != nil || unix.Uname(&u) != nil {
@@ -34,7 +35,7 @@ func packageHint() string {
 		return fmt.Sprintf(" (package %s-%s has the less common ones)", name, unix.ByteSliceToString(u.Release[:]))
 	}
 	return ""
-}
+})
 
 // extraModules returns the name of the package with a distribution's less common kernel modules, without the kernel
 // release; "" if there is none. osRelease is the content of os-release(5).

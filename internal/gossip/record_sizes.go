@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 const (
@@ -15,6 +16,8 @@ const (
 	maxReadyBytes = cluster.MaxValue - 8<<10
 	// maxReasons limits the different reasons in a shortened record.
 	maxReasons = 8
+	// maxErrorBytes limits each error message in a director's shortened record.
+	maxErrorBytes = 200
 )
 
 // briefVIP is an [AgentVIP] without empty fields.
@@ -117,12 +120,42 @@ func (e *vipEntries) addReasons(vips []AgentVIP) {
 }
 
 // Fit returns d with as many Services and PortLists as fit into a record. Agents do not watch the listeners of the others, which leaves
-// them to the health checks.
+// them to the health checks. It first truncates error messages, and as a last resort shortens the lists that only refine others.
 func (d Director) Fit() *Director {
+	d.clipErrors()
 	for len(d.Services)+len(d.PortLists) > 0 && Size(d) > cluster.MaxValue {
 		d.Services, d.PortLists = shortened(d.Services), shortened(d.PortLists)
 	}
+	if d.Tunnels != nil {
+		d.Tunnels = new(*d.Tunnels)
+		for t := d.Tunnels; len(t.Pending) > 0 && Size(d) > cluster.MaxValue; {
+			t.Pending = t.Pending[:len(t.Pending)*3/4]
+		}
+	}
+	if d.Routing != nil && Size(d) > cluster.MaxValue {
+		d.Routing.RouterVIPs = nil
+	}
+	if d.Routing != nil && Size(d) > cluster.MaxValue {
+		d.Routing.Order = nil
+	}
 	return &d
+}
+
+// clipErrors truncates the messages that can list VIPs or services. It copies the maps and the Routing that contain them.
+func (d *Director) clipErrors() {
+	clip := func(s string) string { return plaintext.Clip(s, maxErrorBytes) }
+	d.Spec.Error, d.TableError = clip(d.Spec.Error), clip(d.TableError)
+	d.Unfit, d.Ineligible = maps.Clone(d.Unfit), maps.Clone(d.Ineligible)
+	for group, text := range d.Unfit {
+		d.Unfit[group] = clip(text)
+	}
+	for group, x := range d.Ineligible {
+		d.Ineligible[group] = Ineligibility{x.Code, clip(x.Text)}
+	}
+	if d.Routing != nil {
+		d.Routing = new(*d.Routing)
+		d.Routing.Behind, d.Routing.Error = clip(d.Routing.Behind), clip(d.Routing.Error)
+	}
 }
 
 // shortened returns the first three quarters of each list.

@@ -51,3 +51,19 @@ func TestLargeDirectorsFit(t *testing.T) {
 		t.Errorf("%d bytes, and the original has %d services", size, len(d.Services["web"]))
 	}
 }
+
+// A director that cannot publish its record also cannot report that it is ineligible.
+func TestFailedDirectorsFit(t *testing.T) {
+	text := strings.Repeat("VIP 192.0.2.10/32 on eth0: waiting\n", 2000)
+	vips := slices.Repeat([]netip.Addr{netip.MustParseAddr("192.0.2.10")}, 4000)
+	d := Director{
+		Spec: Spec{Error: text}, TableError: text, Tunnels: &Tunnels{Pending: vips},
+		Unfit: map[string]string{"default": text}, Ineligible: map[string]Ineligibility{"default": {FailedToServe, text}},
+		Routing: &Routing{VIPs: vips, Behind: text, Error: text, RouterVIPs: map[netip.Addr][]netip.Addr{vips[0]: vips},
+			Order: map[string][]string{"TCP 192.0.2.10:80": slices.Repeat([]string{"192.0.2.11:80"}, 1024)}},
+	}
+	before, got := Size(d), d.Fit()
+	if Size(got) > cluster.MaxValue || len(got.Routing.VIPs) != len(vips) || got.Ineligible["default"].Text == "" || Size(d) != before {
+		t.Errorf("%d bytes with %d VIPs; the original had %d, and has %d", Size(got), len(got.Routing.VIPs), before, Size(d))
+	}
+}
