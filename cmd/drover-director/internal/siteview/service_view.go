@@ -54,6 +54,7 @@ type view struct {
 	hasAddress func(netip.Addr) bool
 	// reasons return additional reasons for the state of a real server.
 	reasons []func(*spec.Service, *spec.RealServer) []api.Reason
+	indexed *viewIndex // see [view.index]
 }
 
 // repairVisible is how long a repair by an agent is shown with its real server.
@@ -175,11 +176,8 @@ func (v *view) service(full, base *spec.Service, groups map[netip.Addr]string, s
 			s.Traffic.Add(c.Traffic)
 		}
 	}
-	for _, e := range v.errors {
-		if e.Service == key && e.Server == "" {
-			s.State = api.Out
-			s.Reasons = append(s.Reasons, kernelError(&e))
-		}
+	if rejected := v.kernelErrors(key, ""); len(rejected) > 0 {
+		s.State, s.Reasons = api.Out, append(s.Reasons, rejected...)
 	}
 	s.Reasons = append(s.Reasons, v.networkReasons(full.Name, "")...)
 	s.Reasons = append(s.Reasons, healthReasons(v.health[full.Key])...)
@@ -209,10 +207,7 @@ func (v *view) withoutVIP(address netip.Addr) api.Reason {
 
 // networkReasons returns the network problems of a real server, or of the service as a whole if server is "".
 func (v *view) networkReasons(service, server string) (out []api.Reason) {
-	for _, p := range v.problems {
-		if p.Service != service || p.Server != server {
-			continue
-		}
+	for _, p := range v.index().problems[[2]string{service, server}] {
 		r := api.Reason{Source: "network", Code: api.ReasonImpaired, Text: p.Text, Change: p.Fix}
 		if p.Outage || p.Server != "" {
 			r.Code = api.ReasonUnreachable
@@ -264,14 +259,9 @@ func kernelError(e *controller.ErrorStatus) api.Reason {
 		Change: fmt.Sprintf("fix the cause; the director keeps retrying (attempts so far: %d)", e.Tries)}
 }
 
-// kernelErrors returns the changes of a real server that the kernel rejects.
-func (v *view) kernelErrors(key, server string) (out []api.Reason) {
-	for _, e := range v.errors {
-		if e.Service == key && e.Server == server {
-			out = append(out, kernelError(&e))
-		}
-	}
-	return out
+// kernelErrors returns the changes of a real server that the kernel rejects, or of the service itself if server is "".
+func (v *view) kernelErrors(key, server string) []api.Reason {
+	return v.index().errors[[2]string{key, server}]
 }
 
 // entryInUse returns the entry that gets the new connections of a real server, and its forwarding method.
@@ -303,7 +293,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	member := a != nil && a.agent.InPool(svc.Pool) && a.name == r.Name
 	d.Reasons = append(d.Reasons, whyWithoutWeight(s, r, &d, a, member)...)
 	if a != nil {
-		d.Reasons = append(d.Reasons, a.problems(svc.VIP(), v.now)...)
+		d.Reasons = append(d.Reasons, v.agentProblems(a, svc.VIP())...)
 	}
 	if member && a.state == cluster.Failed.String() && len(svc.Checks) == 0 && d.State == api.In {
 		d.Reasons = append(d.Reasons, api.Reason{Source: "gossip", Code: api.ReasonUnmonitored,
@@ -486,17 +476,10 @@ func shellWord(s string) string {
 	return s
 }
 
-func (v *view) agentAt(addr netip.Addr) *agentView {
-	for i := range v.agents {
-		if a := &v.agents[i]; a.agent.Address == addr || a.agent.SecondAddress == addr {
-			return a
-		}
-	}
-	return nil
-}
+func (v *view) agentAt(addr netip.Addr) *agentView { return v.index().agents[addr] }
 
-// problems returns the problems that an agent reports about a VIP, and whether the agent is unreachable.
-func (a *agentView) problems(vip netip.Addr, now time.Time) (out []api.Reason) {
+// agentProblems returns the problems that an agent reports about a VIP, and whether the agent is unreachable.
+func (v *view) agentProblems(a *agentView, vip netip.Addr) (out []api.Reason) {
 	since := a.since
 	switch a.state {
 	case "alive":
@@ -511,16 +494,14 @@ func (a *agentView) problems(vip netip.Addr, now time.Time) (out []api.Reason) {
 			Change: "restore " + a.name + " or its network, or run drover server drain " + shellWord(a.name)})
 	}
 	for _, x := range slices.Backward(a.agent.Repairs) {
-		if age := now.Sub(x.When); age < repairVisible && (!x.VIP.IsValid() || x.VIP == vip) {
+		if age := v.now.Sub(x.When); age < repairVisible && (!x.VIP.IsValid() || x.VIP == vip) {
 			since := x.When
 			out = append(out, api.Reason{Source: "agent", Text: x.What, Since: &since, Change: "find out what changes it on " + a.name})
 		}
 	}
-	for _, x := range a.agent.VIPs {
-		if x.Address == vip && !x.Ready {
-			out = append(out, api.Reason{Source: "agent", Text: x.Problem(a.name),
-				Change: "run drover doctor on " + a.name + "; the server is added as soon as it has the VIP and ARP is suppressed"})
-		}
+	if x := v.index().unready[agentVIP{a, vip}]; x != nil {
+		out = append(out, api.Reason{Source: "agent", Text: x.Problem(a.name),
+			Change: "run drover doctor on " + a.name + "; the server is added as soon as it has the VIP and ARP is suppressed"})
 	}
 	return out
 }
@@ -531,18 +512,19 @@ func (v *view) absentMembers(svc *spec.Service) []api.Server {
 	if svc.Pool == "" {
 		return nil
 	}
+	present := make(map[netip.Addr]bool, len(svc.RealServers))
+	for i := range svc.RealServers {
+		present[svc.RealServers[i].Addr] = true
+	}
 	for i := range v.agents {
 		a := &v.agents[i]
 		if a.state == rememberedState || !a.agent.InPool(svc.Pool) || !a.agent.Address.IsValid() ||
-			slices.ContainsFunc(svc.RealServers, func(d spec.RealServer) bool {
-				return d.Addr == a.agent.Address ||
-					d.Addr == a.agent.SecondAddress
-			}) {
+			present[a.agent.Address] || present[a.agent.SecondAddress] {
 			continue
 		}
 		d := api.Server{Name: a.name, Node: a.name, Server: ipvs.DestKey{Addr: a.agent.Address, Port: svc.Port}.String(),
 			Forward: ipvs.DirectRoute.String(), Weight: a.agent.Weight,
-			State: api.Out, Reasons: a.problems(svc.VIP(), v.now)}
+			State: api.Out, Reasons: v.agentProblems(a, svc.VIP())}
 		if svc.Tunnel.On {
 			d.Forward = ipvs.Tunnel.String()
 		} else if a.agent.Address.Is4() != svc.VIP().Is4() && !a.agent.SecondAddress.IsValid() {
