@@ -83,12 +83,12 @@ func (s *Single) update() (created *speaker.Updater) {
 		s.bgp = speaker.NewUpdater(self, s.Log.With("component", "bgp"))
 		created = s.bgp
 	}
-	here := onLoopback()
+	here, conditions := onLoopback(), anycast.Conditions(s.Health.View(), &f.Spec)
 	s.routes = nil
 	for i := range f.Spec.VIPs {
 		v := &f.Spec.VIPs[i]
-		if v.Announce == spec.ByBGP && here[v.Prefix.Addr()] && anycast.MayRespond(s.Health.View(), &f.Spec, v.Prefix.Addr()) {
-			s.routes = append(s.routes, speaker.Route{Prefix: v.Prefix, Behind: !anycast.Healthy(s.Health.View(), &f.Spec, v.Prefix.Addr())})
+		if v.Announce == spec.ByBGP && here[v.Prefix.Addr()] && conditions[v.Prefix.Addr()] != anycast.Down {
+			s.routes = append(s.routes, speaker.Route{Prefix: v.Prefix, Behind: conditions[v.Prefix.Addr()] != anycast.Healthy})
 		}
 	}
 	s.bgp.Set(f.BGP, s.routes)

@@ -182,10 +182,9 @@ func (e *Anycast) evaluate(ctx context.Context) {
 		served = !e.serve(ctx, controller.Role{Epoch: 1, Why: "there are none"})
 	}
 	// A VIP that the kernel rejects does not delay the others.
-	routes = slices.DeleteFunc(routes, func(r speaker.Route) bool {
-		return !slices.Contains(here, r.Prefix.Addr()) || e.tooEarly(r.Prefix, st)
-	})
-	visible = slices.DeleteFunc(visible, func(a netip.Addr) bool { return !slices.Contains(here, a) })
+	present := setOf(here)
+	routes = e.withoutPremature(slices.DeleteFunc(routes, func(r speaker.Route) bool { return !present[r.Prefix.Addr()] }), st)
+	visible = slices.DeleteFunc(visible, func(a netip.Addr) bool { return !present[a] })
 	e.mu.Lock()
 	news := served && e.served && e.behind != behind
 	changed = changed || !slices.Equal(e.routes, routes)
@@ -224,14 +223,15 @@ func (e *Anycast) evaluateBehind(ctx context.Context, full *spec.Spec) string {
 // classify returns the routes for the speaker, and which of the other VIPs their program may see. early is set during hideDelay.
 func (e *Anycast) classify(vips []spec.VIP, full *spec.Spec, behind string,
 	early bool) (routes []speaker.Route, visible, hidden []netip.Addr) {
+	conditions, elsewhere := Conditions(e.o.Health.View(), full), sync.OnceValue(e.servedElsewhere)
 	for i := range vips {
 		a := vips[i].Prefix.Addr()
-		switch responds := MayRespond(e.o.Health.View(), full, a); {
+		switch responds := conditions[a] != Down; {
 		case vips[i].Announce == spec.ByBGP && responds:
 			// If all real servers went down at once, they stay in service, but another site may still have healthy ones.
-			routes = append(routes, speaker.Route{Prefix: vips[i].Prefix, Behind: behind != "" || !Healthy(e.o.Health.View(), full, a)})
+			routes = append(routes, speaker.Route{Prefix: vips[i].Prefix, Behind: behind != "" || conditions[a] != Healthy})
 		case vips[i].Announce == spec.ByBGP:
-		case responds && (behind == "" || early || !e.servedElsewhere(a)):
+		case responds && (behind == "" || early || !elsewhere()[a]):
 			visible = append(visible, a)
 		default:
 			hidden = append(hidden, a)
@@ -328,23 +328,38 @@ func (e *Anycast) inKernel(ctx context.Context) (served bool, here []netip.Addr,
 	return slices.ContainsFunc(st.Groups, func(g controller.GroupStatus) bool { return g.Group == controller.AnycastGroup && g.Role == "active" }), here, st
 }
 
-// tooEarly reports whether it is too early to advertise a VIP. Until the first checks of its real servers have finished, clients get no
-// response, and the kernel would keep rejecting them if this director were killed. A VIP that is already advertised stays advertised.
-func (e *Anycast) tooEarly(vip netip.Prefix, st *controller.Status) bool {
+// withoutPremature removes the routes that it is too early to advertise. Until the first checks of a VIP's real servers have finished,
+// clients get no response, and the kernel would keep rejecting them if this director were killed. An advertised route stays advertised.
+func (e *Anycast) withoutPremature(routes []speaker.Route, st *controller.Status) []speaker.Route {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return st != nil && st.AwaitsServers(vip.Addr()) && !slices.ContainsFunc(e.routes, func(r speaker.Route) bool { return r.Prefix == vip })
+	advertised := make(map[netip.Prefix]bool, len(e.routes))
+	for _, r := range e.routes {
+		advertised[r.Prefix] = true
+	}
+	return slices.DeleteFunc(routes, func(r speaker.Route) bool {
+		return st != nil && !advertised[r.Prefix] && st.AwaitsServers(r.Prefix.Addr())
+	})
 }
 
-// servedElsewhere reports whether routers have a route to another director that serves a VIP and is preferred. If another program
+// servedElsewhere returns the VIPs for which routers have a route to another director that is preferred. If another program
 // advertises the VIP, this director cannot lower the preference of the route, and instead hides the VIP from that program.
-func (e *Anycast) servedElsewhere(vip netip.Addr) bool {
+func (e *Anycast) servedElsewhere() map[netip.Addr]bool {
+	var vips []netip.Addr
 	for _, d := range e.o.Peers.Others() {
-		if r := d.Routing; r != nil && r.Behind == "" && slices.Contains(r.VIPs, vip) {
-			return true
+		if r := d.Routing; r != nil && r.Behind == "" {
+			vips = append(vips, r.VIPs...)
 		}
 	}
-	return false
+	return setOf(vips)
+}
+
+func setOf(vips []netip.Addr) map[netip.Addr]bool {
+	out := make(map[netip.Addr]bool, len(vips))
+	for _, a := range vips {
+		out[a] = true
+	}
+	return out
 }
 
 // serve adds the VIPs to this host or removes them, and reports whether this host serves them. Failures are retried.
@@ -435,38 +450,6 @@ func (e *Anycast) reachable() (reachable, n int) {
 		}
 	}
 	return reachable, len(voters)
-}
-
-// MayRespond reports whether clients of a VIP may get a response. This includes real servers that are down, but stay in service because too
-// many went down at once.
-func MayRespond(view health.View, s *spec.Spec, vip netip.Addr) bool {
-	return anyServes(view, s, vip, func(v health.Verdict) bool { return v.State != health.Down || v.Kept })
-}
-
-// Healthy is like MayRespond, but ignores real servers that are down.
-func Healthy(view health.View, s *spec.Spec, vip netip.Addr) bool {
-	return anyServes(view, s, vip, func(v health.Verdict) bool { return v.State != health.Down })
-}
-
-// anyServes reports whether a VIP has no services, or one without checks, with a sorry server, or with a real server for which serves
-// returns true.
-func anyServes(view health.View, s *spec.Spec, vip netip.Addr, serves func(health.Verdict) bool) bool {
-	found := false
-	for i := range s.Services {
-		svc := &s.Services[i]
-		if svc.VIP() != vip {
-			continue
-		}
-		found = true
-		v := view[svc.Key]
-		if !svc.Checked() || v == nil || svc.Health.Sorry.Addr.IsValid() {
-			return true
-		}
-		if slices.ContainsFunc(svc.RealServers, func(r spec.RealServer) bool { return serves(v.Servers[r.DestKey]) }) {
-			return true
-		}
-	}
-	return !found
 }
 
 // Routing returns the announcement for the other directors; nil if there are neither anycast VIPs nor bgp:.

@@ -9,8 +9,8 @@ import (
 	"github.com/drover-lb/drover/ipvs"
 )
 
-// MayRespond decides whether a VIP is advertised, and healthy whether routers should prefer another site.
-func TestMayRespond(t *testing.T) {
+// The condition decides whether a VIP is advertised, and whether routers should prefer another site.
+func TestConditions(t *testing.T) {
 	vip := netip.MustParseAddr("198.51.100.10")
 	down := func(kept bool) health.Verdict { return health.Verdict{State: health.Down, Kept: kept} }
 	for _, tc := range []struct {
@@ -32,7 +32,8 @@ func TestMayRespond(t *testing.T) {
 			}
 			svc := &f.Spec.Services[0]
 			view := health.View{svc.Key: {Servers: map[ipvs.DestKey]health.Verdict{svc.RealServers[0].DestKey: tc.first, svc.RealServers[1].DestKey: tc.second}}}
-			if a, h := MayRespond(view, &f.Spec, vip), Healthy(view, &f.Spec, vip); a != tc.answers || h != tc.healthy {
+			c := Conditions(view, &f.Spec)[vip]
+			if a, h := c != Down, c == Healthy; a != tc.answers || h != tc.healthy {
 				t.Errorf("answers %t, healthy %t", a, h)
 			}
 		})
