@@ -14,6 +14,7 @@ import (
 	"github.com/drover-lb/drover/cluster/replica"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
+	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -121,7 +122,11 @@ func (r *Rollout) stillRejecting() (out []*target) {
 
 // ask sends their previews to the live targets. It returns the targets except for those that do not use the specification.
 func (r *Rollout) ask(ctx context.Context, targets []*target) []*target {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	vips := 0
+	for _, t := range targets {
+		vips = max(vips, len(t.added))
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout+worktime.ForVIPs(vips))
 	defer cancel()
 	var group errgroup.Group
 	group.SetLimit(maxAsking)
