@@ -40,6 +40,7 @@ func manyVIPs(sizes ...int) func(context.Context, *guest) (Section, error) {
 			Notes: []string{
 				"a client pings the last VIP every 10 ms; a failover is its longest gap after the holder's link is cut",
 				"keepalived only runs VRRP, with advert_int 0.1",
+				"for the failover, longest_lease is 350ms: the hosts share one CPU, and their stalls would extend the lease",
 				"CPU time: of the active director; idle: the worst of consecutive periods of 10 s, in percent of one core",
 			},
 		}
@@ -47,6 +48,7 @@ func manyVIPs(sizes ...int) func(context.Context, *guest) (Section, error) {
 		for _, n := range sizes {
 			r := newVIPRows()
 			err := errors.Join(g.withVIPSite(n, func(x *vipSite) error { return x.measureDrover(ctx, r) }),
+				g.withVIPSite(n, func(x *vipSite) error { return x.measureFailover(ctx, r) }),
 				g.withVIPSite(n, func(x *vipSite) error { return x.measureKeepalived(ctx, r) }))
 			for i, row := range r.list() {
 				row.What = fmt.Sprintf("%d VIPs: %s", n, row.What)
@@ -74,7 +76,7 @@ func (s *vipSite) measureKeepalived(ctx context.Context, r *vipRows) error {
 }
 
 func (s *vipSite) measureDrover(ctx context.Context, r *vipRows) error {
-	if err := s.startDrover(ctx); err != nil {
+	if err := s.startDrover(ctx, ""); err != nil {
 		return err
 	}
 	i, err := s.holder(ctx)
@@ -92,8 +94,14 @@ func (s *vipSite) measureDrover(ctx context.Context, r *vipRows) error {
 		d.growthDuring(&r.growth, func() error { return s.g.repeat(scrape) }),
 		s.g.repeat(d.costOf(&r.status, func() error { return s.drover(ctx, i, "status") })),
 		s.g.repeat(d.costOf(&r.apply, func() error { weight++; return s.apply(ctx, i, weight) })),
-		s.g.repeat(func() error { return s.handOver(ctx, &r.handover.Drover) }),
-		s.g.repeat(func() error { return s.failOver(ctx, &r.failover.Drover) }))
+		s.g.repeat(func() error { return s.handOver(ctx, &r.handover.Drover) }))
+}
+
+func (s *vipSite) measureFailover(ctx context.Context, r *vipRows) error {
+	if err := s.startDrover(ctx, "longest_lease: 350ms"); err != nil {
+		return err
+	}
+	return s.g.repeat(func() error { return s.failOver(ctx, &r.failover.Drover) })
 }
 
 // costOf returns a function that records the CPU time of the daemon during f.

@@ -82,19 +82,20 @@ func (s *vipSite) launch(setup func(host, dir string) (file string, argv []strin
 	return err
 }
 
-func (s *vipSite) startDrover(ctx context.Context) error {
+// startDrover starts the cluster. settings has further keys for the section cluster of the directors.
+func (s *vipSite) startDrover(ctx context.Context, settings string) error {
 	if _, err := command(ctx, nil, nil, s.g.program("drover"), "keys", "generate", s.dir+"/key"); err != nil {
 		return err
 	}
 	setup := func(host, dir string) (string, []string) {
 		const voters = "[{name: h1, address: 10.0.0.1}, {name: h2, address: 10.0.0.2}, {name: h3, address: 10.0.0.3, director: false}]"
-		file := fmt.Sprintf("cluster: {name: %s, key_file: %s/key, voters: %s}\n", host, s.dir, voters)
+		file := fmt.Sprintf("cluster: {name: %s, key_file: %s/key, voters: %s", host, s.dir, voters)
 		argv := []string{s.g.program("drover-realserver"), "--state", dir + "/state"}
 		if host != "h3" {
-			file += fmt.Sprintf("director: {interface: eth0, socket: %s/director.sock}\n", dir)
+			file = fmt.Sprintf("director: {interface: eth0, socket: %s/director.sock}\n%s, %s", dir, file, settings)
 			argv = []string{s.g.program("drover-director"), "--state-dir", dir + "/state"}
 		}
-		return file, append(argv, "--config", dir+"/file", "--data-dir", dir+"/data")
+		return file + "}\n", append(argv, "--config", dir+"/file", "--data-dir", dir+"/data")
 	}
 	if err := errors.Join(s.launch(setup), s.launch(setup), s.launch(setup)); err != nil {
 		return err
