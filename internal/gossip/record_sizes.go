@@ -145,13 +145,14 @@ func (d Director) Fit() *Director {
 func (d *Director) clipErrors() {
 	clip := func(s string) string { return plaintext.Clip(s, maxErrorBytes) }
 	d.Spec.Error, d.TableError = clip(d.Spec.Error), clip(d.TableError)
-	d.Unfit, d.Ineligible = maps.Clone(d.Unfit), maps.Clone(d.Ineligible)
+	unfit, ineligible := make(map[string]string), make(map[string]Ineligibility)
 	for group, text := range d.Unfit {
-		d.Unfit[group] = clip(text)
+		unfit[group] = clip(text)
 	}
 	for group, x := range d.Ineligible {
-		d.Ineligible[group] = Ineligibility{x.Code, clip(x.Text)}
+		ineligible[group] = Ineligibility{x.Code, clip(x.Text)}
 	}
+	d.Unfit, d.Ineligible = unfit, ineligible
 	if d.Routing != nil {
 		d.Routing = new(*d.Routing)
 		d.Routing.Behind, d.Routing.Error = clip(d.Routing.Behind), clip(d.Routing.Error)
