@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/stream"
@@ -179,6 +180,9 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 		l.Inexact = a.Inexact && x.lists+1 < inexactLists
 		x.inexact = l.Inexact
 		if !l.Continued {
+			if s.onlyStandby && q.Urgent && !q.WithoutTCP {
+				a.HeldMS = n.withRecovering(a.HeldMS)
+			}
 			l.Ignored, x.held = r.addHeld(&l, a.HeldMS, s.onlyStandby), l.Held
 			x.whole = !slices.ContainsFunc(n.director.Active, func(group string) bool { _, ok := a.HeldMS[group]; return !ok })
 		}
@@ -195,6 +199,19 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 		}
 		return receive(&conntable.Evidence{Directors: []conntable.DirectorList{l}}, more)
 	})
+}
+
+// withRecovering adds the groups to heldMS that a complete standby has taken over, and still compares with agents. A director that has just
+// started needs no second list of them: routine comparisons bring the few corrections. Their age keeps this list from ending any entry.
+func (n node) withRecovering(heldMS map[string]int64) map[string]int64 {
+	out := make(map[string]int64)
+	if t := n.director.TableReport(); t != nil && t.Complete {
+		for _, group := range n.director.Active {
+			out[group] = spec.MaxTimeout.Milliseconds()
+		}
+	}
+	maps.Copy(out, heldMS)
+	return out
 }
 
 // needsCopies reports whether an anycast connection may be open although neither this director nor the one that scheduled it can list it.

@@ -295,3 +295,27 @@ func testLateAgent(t *testing.T, silence time.Duration) {
 		}
 	})
 }
+
+// With agents and a large table, a new holder still verifies it when the failed director returns. If the holder was a complete standby, one
+// list suffices, but it proves no entry to have ended.
+func TestOneListOfARecoveringHolder(t *testing.T) {
+	for _, complete := range []bool{true, false} {
+		simulate(t, func(s *site) {
+			d1 := s.director("d1")
+			s.agent("web1", "10.0.0.11", after(0))
+			d1.set(func() { d1.adds = time.Hour })
+			d1.listsSlowly(5)
+			time.Sleep(settles)
+			d1.SetRole("default", true, 1)
+			d1.announce(gossip.Director{Active: []string{"default"}, Sync: &gossip.SyncReport{Table: &gossip.TableReport{Complete: complete}}})
+			d := s.director("d2")
+			time.Sleep(8 * time.Second)
+			d.expectComplete(complete, "after one list")
+			for _, l := range directorLists(d.take()) {
+				if until, held := l.Held[vip.Addr()]; held != complete || time.Since(until) < time.Hour {
+					s.t.Errorf("complete %t: the list covers %v", complete, l.Held)
+				}
+			}
+		})
+	}
+}
