@@ -26,14 +26,18 @@ var ErrNotReplicated = changes.ErrNotReplicated
 // Specification is the configuration of VIPs and services. The directors of a cluster replicate it, unless each has it in its own file. The
 // active director orders the changes.
 type Specification struct {
-	store    *store.Store
-	follower *store.Follower
-	changes  *changes.Sequencer
+	nextUpdate func() <-chan struct{}
+	store      *store.Store
+	follower   *store.Follower
+	changes    *changes.Sequencer
 }
 
 // InForce returns the specification in force, with its sources but without the members of pools. unfit is the reason why a newer one is
 // not in force; "" if there is none.
 func (s *Specification) InForce() (f *spec.File, unfit string) { return s.store.InForce() }
+
+// NextUpdate returns a channel that is closed when [Specification.InForce] may have changed.
+func (s *Specification) NextUpdate() <-chan struct{} { return s.nextUpdate() }
 
 // Written returns the specification in force as people have written it, without the VIPs and services of its sources.
 func (s *Specification) Written() *spec.File { return s.store.Written() }

@@ -238,7 +238,9 @@ func (d *Director) buildSpecification(o *Options) {
 		Event: d.events.of(sink.Spec), Leader: d.follower.Leader, Paths: d.Controller.Paths,
 		Members: d.Members.all, EmptyPools: d.Members.Lacking, SyncConflicts: d.Members.syncConflicts,
 		DryRun: o.DryRun, InUse: o.InUse, EditDrain: o.EditDrain})
-	d.Specification, d.Drains = &Specification{store: d.store, follower: d.follower, changes: s}, &Drains{changes: s}
+	d.Drains = &Drains{changes: s}
+	d.Specification = &Specification{store: d.store, follower: d.follower, changes: s,
+		nextUpdate: func() <-chan struct{} { return d.Eligibility.watch() }} // see respecified
 }
 
 func (d *Director) buildVIPs(announce func(...netip.Addr)) {

@@ -103,7 +103,7 @@ func joinedOn(t *testing.T, dir, text string, log *slog.Logger, reg *prometheus.
 	view := siteview.New(siteview.Options{Director: d, Table: table.Services, Health: checks, Notifications: notifications, Files: files,
 		Tickets: keys, Unfenced: file.Cluster != nil})
 	s = New(d, eventLog, Options{Config: path, Apply: table.Apply, View: view, Files: files, Tickets: keys, Health: checks,
-		Timeouts: timeouts.New(table, d, eventLog, log), Notifications: notifications,
+		Timeouts: timeouts.New(table, d.Specification, d.Node, eventLog, log), Notifications: notifications,
 		Rollout: rollout.New(rollout.Options{Node: d.Node, Specification: d.Specification, Verdict: view.Verdict, Services: view.Services,
 			Expand: d.Members.With, Absent: d.AbsentServers, Event: func(level slog.Level, text string) { s.AddEvent(level, "spec", text) }})})
 	s.Notifications.SetDirector(d)

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/problem"
@@ -21,7 +21,7 @@ import (
 	"github.com/drover-lb/drover/notify/sink"
 )
 
-// timeoutsInterval is how often the kernel's timeouts are compared with the specification.
+// timeoutsInterval is how often the kernel's timeouts are checked for changes by other programs.
 const timeoutsInterval = 5 * time.Second
 
 // Kernel has the timeouts.
@@ -30,18 +30,25 @@ type Kernel interface {
 	SetTimeouts(ctx context.Context, t ipvs.Timeouts) error
 }
 
-// Keeper applies the specified timeouts, and reports when another program changes the others.
-type Keeper struct {
-	kernel   Kernel
-	director *director.Director
-	events   *events.Log
-	log      *slog.Logger
-	known    knownTimeouts
+// Specification has the timeouts that the kernel must have.
+type Specification interface {
+	InForce() (f *spec.File, unfit string)
+	NextUpdate() <-chan struct{}
 }
 
-// New returns a Keeper for the specification of d.
-func New(k Kernel, d *director.Director, ev *events.Log, log *slog.Logger) *Keeper {
-	return &Keeper{kernel: k, director: d, events: ev, log: log}
+// Keeper applies the specified timeouts, and reports when another program changes the others.
+type Keeper struct {
+	kernel Kernel
+	spec   Specification
+	node   *cluster.Node
+	events *events.Log
+	log    *slog.Logger
+	known  knownTimeouts
+}
+
+// New returns a Keeper that reports its problems through node.
+func New(k Kernel, s Specification, node *cluster.Node, ev *events.Log, log *slog.Logger) *Keeper {
+	return &Keeper{kernel: k, spec: s, node: node, events: ev, log: log}
 }
 
 // Run applies the timeouts of the specification to the kernel until ctx ends. Timeouts that are not specified stay unchanged.
@@ -50,6 +57,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer tick.Stop()
 	failed := ""
 	for {
+		updated := k.spec.NextUpdate()
 		err := k.apply(ctx)
 		if text := fmt.Sprint(err); err != nil && ctx.Err() == nil && text != failed {
 			failed = text
@@ -60,13 +68,14 @@ func (k *Keeper) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-updated:
 		case <-tick.C:
 		}
 	}
 }
 
 func (k *Keeper) apply(ctx context.Context) error {
-	f, _ := k.director.Specification.InForce()
+	f, _ := k.spec.InForce()
 	wanted := f.Spec.Timeouts
 	k.known.Lock()
 	defer k.known.Unlock()
@@ -78,8 +87,8 @@ func (k *Keeper) apply(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	problems := k.known.compare(k.director.Settings.Name, wanted, have)
-	if err := gossip.Report(k.director.Node, "timeouts", problems...); err != nil {
+	problems := k.known.compare(k.node.Name(), wanted, have)
+	if err := gossip.Report(k.node, "timeouts", problems...); err != nil {
 		k.log.Warn("failed to report changed timeouts", "error", err)
 	}
 	want := missingTimeouts(wanted, have)
@@ -93,7 +102,7 @@ func (k *Keeper) apply(ctx context.Context) error {
 	return nil
 }
 
-// knownTimeouts are the timeouts that this director has found at its start, or has set since. Hold the lock while using the kernel'k.
+// knownTimeouts are the timeouts that this director has found at its start, or has set since. Hold the lock while using the kernel's.
 type knownTimeouts struct {
 	sync.Mutex
 	ipvs.Timeouts

@@ -1,10 +1,18 @@
 package timeouts
 
 import (
+	"context"
+	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/cluster/clustertest"
+	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/gossiptest"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -29,4 +37,37 @@ func TestMissingTimeouts(t *testing.T) {
 	if got := missingTimeouts(ipvs.Timeouts{TCP: time.Hour, UDP: time.Minute}, have); got != (ipvs.Timeouts{UDP: time.Minute}) {
 		t.Errorf("%+v", got)
 	}
+}
+
+// host is a kernel and a specification.
+type host struct {
+	have, want ipvs.Timeouts
+	updates    chan struct{}
+}
+
+func (h *host) Timeouts(context.Context) (ipvs.Timeouts, error) { return h.have, nil }
+func (h *host) InForce() (*spec.File, string) {
+	return &spec.File{Spec: spec.Spec{Timeouts: h.want}}, ""
+}
+func (h *host) NextUpdate() <-chan struct{} { return h.updates }
+
+func (h *host) SetTimeouts(_ context.Context, t ipvs.Timeouts) error {
+	h.have = t
+	return nil
+}
+
+// A flow that ends before the new timeout applies keeps the old one, and delays a drain for as long.
+func TestNewTimeoutsApplyAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, _ := gossiptest.Join(t, new(clustertest.Network), "d1", cluster.Director)
+		h, log := &host{updates: make(chan struct{}, 1)}, slog.New(slog.DiscardHandler)
+		go New(h, h, node, events.NewLog(log), log).Run(t.Context())
+		synctest.Wait()
+		h.want.UDP = 10 * time.Second
+		h.updates <- struct{}{}
+		synctest.Wait()
+		if h.have != h.want {
+			t.Errorf("the kernel has %+v", h.have)
+		}
+	})
 }
