@@ -56,8 +56,8 @@ type Options struct {
 	// Leading is the group whose active director checks the real servers on behalf of all directors if there are anycast VIPs; see
 	// [AnycastGroup].
 	Leading string
-	// Order returns the order in which the other directors added the real servers of an anycast service, or nil if they are sorted by key
-	// or the order is unknown. Order itself may be nil.
+	// Order returns the order in which the other directors added the real servers of an anycast service, or nil if they are sorted by key.
+	// An empty list leaves the order unchanged. Order itself may be nil.
 	Order func(service ipvs.Key) []ipvs.DestKey
 	// Hides reports whether an anycast VIP must be served without being on an interface. This is necessary while another program would
 	// advertise the address to routers if it found it there. It is evaluated again with each call of [Controller.SetRole]. If nil, no VIP

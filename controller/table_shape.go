@@ -14,9 +14,6 @@ import (
 // maxReordered is the maximum number of real servers of a service that is reordered: the scheduler mh rebuilds its table for each of them.
 const maxReordered = 256
 
-// maxSharedOrder is the number of real servers after which no further services are added to the order that is sent to other directors.
-const maxSharedOrder = 1024
-
 // Shape is the part of the IPVS table that must be identical on all directors that serve an anycast VIP at the same time, so that each
 // sends a new client to the same real server.
 type Shape struct {
@@ -37,7 +34,6 @@ func (t *table) shapeOf(entries []ipvs.ServiceEntry) Shape {
 		all[t.file.Spec.Services[i].Key] = t.file.Spec.Services[i].Everywhere
 	}
 	out := Shape{Order: make(map[ipvs.Key][]ipvs.DestKey)}
-	shared := 0
 	h := fnv.New64a()
 	for i := range entries {
 		e := &entries[i]
@@ -50,9 +46,8 @@ func (t *table) shapeOf(entries []ipvs.ServiceEntry) Shape {
 			fmt.Fprintln(h, e.Destinations[j].DestKey, e.Destinations[j].Weight)
 			order[len(order)-1-j] = e.Destinations[j].DestKey // the kernel lists the newest first
 		}
-		if len(order) <= maxReordered && shared < maxSharedOrder && !slices.IsSortedFunc(order, ipvs.DestKey.Compare) {
+		if len(order) <= maxReordered && !slices.IsSortedFunc(order, ipvs.DestKey.Compare) {
 			out.Order[e.Key] = order
-			shared += len(order)
 		}
 	}
 	out.Sum = fmt.Sprintf("%016x", h.Sum64())
@@ -78,6 +73,7 @@ func (t *table) reorderServers(ctx context.Context) {
 		if want == nil {
 			want = keysIn(s)
 		}
+		want = slices.DeleteFunc(slices.Clone(want), func(k ipvs.DestKey) bool { return s.Find(k) == nil })
 		p.Arrange(s, have, want)
 	}
 	if len(p.Ops) == 0 {

@@ -3,6 +3,7 @@ package director
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/drover-lb/drover/internal/gossip"
@@ -40,25 +41,20 @@ func (d *Director) referenceDirector() (out *gossip.Routing) {
 }
 
 // orderOf returns the order in which the other directors added the real servers of an anycast service, based on
-// [Director.referenceDirector]. Nil means the order of the addresses.
+// [Director.referenceDirector]. Nil means the order of the addresses, and an empty list that the order is unknown and must not change.
 func (d *Director) orderOf(service ipvs.Key) []ipvs.DestKey {
 	from := d.referenceDirector()
-	if from == nil || from.Order[service.String()] == nil {
+	if from == nil {
 		return nil
 	}
-	f, _ := d.store.InForce()
-	full := d.Members.With(&f.Spec)
+	servers, known := from.OrderOf(service.String())
+	if !known {
+		return []ipvs.DestKey{}
+	}
 	var out []ipvs.DestKey
-	for i := range full.Services {
-		if full.Services[i].Key != service {
-			continue
-		}
-		for _, text := range from.Order[service.String()] {
-			for j := range full.Services[i].RealServers {
-				if k := full.Services[i].RealServers[j].DestKey; k.String() == text {
-					out = append(out, k)
-				}
-			}
+	for _, text := range servers {
+		if a, err := netip.ParseAddrPort(text); err == nil {
+			out = append(out, ipvs.DestKey{Addr: a.Addr(), Port: a.Port()})
 		}
 	}
 	return out

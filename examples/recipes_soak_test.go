@@ -78,6 +78,11 @@ func TestLargePool(t *testing.T) {
 	playScript(t, "large_pool.sh", os.Getenv("DROVER_FORMER"))
 }
 
+// A director that starts adds the real servers of anycast services in the order of the others, even if their lists exceed a record.
+//
+//test:soak-scenarios
+func TestServerOrder(t *testing.T) { playScript(t, "server_order.sh") }
+
 // playScript runs a script of testdata/recipes in the lab's kernel, and returns its output.
 func playScript(t *testing.T, script string, args ...string) string {
 	t.Helper()

@@ -123,6 +123,11 @@ func (e *vipEntries) addReasons(vips []AgentVIP) {
 // them to the health checks. It first truncates error messages, and as a last resort shortens the lists that only refine others.
 func (d Director) Fit() *Director {
 	d.clipErrors()
+	var order map[string][]string
+	if d.Routing != nil {
+		order = d.Routing.Order
+		d.Routing.Order = compactOrder(order, maxOrderBytes)
+	}
 	for len(d.Services)+len(d.PortLists) > 0 && Size(d) > cluster.MaxValue {
 		d.Services, d.PortLists = shortened(d.Services), shortened(d.PortLists)
 	}
@@ -136,7 +141,7 @@ func (d Director) Fit() *Director {
 		d.Routing.RouterVIPs = nil
 	}
 	if d.Routing != nil && Size(d) > cluster.MaxValue {
-		d.Routing.Order = nil
+		d.Routing.Order = compactOrder(order, cluster.MaxValue-Size(d)+Size(d.Routing.Order))
 	}
 	return &d
 }
