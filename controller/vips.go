@@ -393,7 +393,7 @@ func (s *vips) settle(ctx context.Context, want []vipKey, ready func(netip.Addr)
 	entries := byAddress(addrs)
 
 	var due []*vip
-	leased := s.currentLeases()
+	leased, configured := s.currentLeases(), s.configuredLinks(links, addrs)
 	for _, k := range want {
 		v := s.known[k]
 		link, ok := links[k.Interface]
@@ -405,7 +405,7 @@ func (s *vips) settle(ctx context.Context, want []vipKey, ready func(netip.Addr)
 			s.recordMissingLink(v, why)
 			continue
 		}
-		s.followSetup(v, link, addrs)
+		s.followSetup(v, link, configured[k.Interface])
 		v.index = link.Index
 		entry := find(entries[k.Prefix.Addr()], link.Index, k.Prefix)
 		if v.standby || v.hidden || !leased(k) {
@@ -524,15 +524,23 @@ func acceptsVIPs(link kernel.Link, addrs []kernel.Address) bool {
 	return link.Up && (link.Carrier || slices.ContainsFunc(addrs, func(a kernel.Address) bool { return a.Index == link.Index }))
 }
 
+// configuredLinks reports which of links have an address of the host, in addition to VIPs.
+func (s *vips) configuredLinks(links map[string]kernel.Link, addrs []kernel.Address) map[string]bool {
+	out := make(map[string]bool, len(links))
+	for name, link := range links {
+		out[name] = slices.ContainsFunc(addrs, func(a kernel.Address) bool {
+			return a.Index == link.Index && a.Prefix.Addr().IsGlobalUnicast() && s.known[vipKey{Prefix: a.Prefix, Interface: name}] == nil
+		})
+	}
+	return out
+}
+
 // followSetup makes a VIP wait until a recreated interface has an address of the host again, for the reason given at acceptsVIPs: a new
 // VLAN has a carrier at once.
-func (s *vips) followSetup(v *vip, link kernel.Link, addrs []kernel.Address) {
+func (s *vips) followSetup(v *vip, link kernel.Link, configured bool) {
 	const maxSetup = 10 * time.Second
-	ofHost := func(a kernel.Address) bool {
-		return a.Index == link.Index && a.Prefix.Addr().IsGlobalUnicast() && s.known[vipKey{Prefix: a.Prefix, Interface: v.key.Interface}] == nil
-	}
 	switch {
-	case v.configured == link.Index || slices.ContainsFunc(addrs, ofHost):
+	case v.configured == link.Index || configured:
 		v.configured, v.setupEnds = link.Index, time.Time{}
 	case v.configured == 0 || !link.Carrier:
 		v.setupEnds = time.Time{}

@@ -51,10 +51,11 @@ func (s *Site) VIPs() (out []VIP) {
 			delete(local, a)
 		}
 	}
+	advertised := s.advertisements()
 	for i := range s.Local.VIPs {
 		x := &s.Local.VIPs[i]
 		if a := x.Address.Addr().String(); local[a] != nil && x.State != controller.VIPLeaving {
-			out = append(out, s.anycastVIP(a, x))
+			out = append(out, anycastVIP(a, x, advertised[a]))
 		}
 	}
 	s.markDeadPorts(out)
@@ -99,30 +100,44 @@ func (v *VIP) setLocal(x *controller.VIPStatus) {
 	}
 }
 
-// anycastVIP returns a VIP that is in no group. It is served while any director advertises it.
-func (s *Site) anycastVIP(address string, here *controller.VIPStatus) VIP {
-	v := VIP{Address: address}
-	v.setLocal(here)
-	var directors []string
-	routed := false
+// advertisement describes how the directors advertise an anycast VIP.
+type advertisement struct {
+	directors []string
+	byBGP     bool
+	routed    bool // one of the directors has a session with a router
+}
+
+// advertisements returns the advertisements by VIP.
+func (s *Site) advertisements() map[string]advertisement {
+	out := make(map[string]advertisement)
+	for _, address := range s.Cluster.BGPVIPs {
+		out[address] = advertisement{byBGP: true}
+	}
 	for i := range s.Cluster.Members {
-		r := s.Cluster.Members[i].Routing
-		if r == nil {
+		m := &s.Cluster.Members[i]
+		if m.Routing == nil {
 			continue
 		}
-		for _, a := range r.VIPs {
-			if a.String() == address {
-				directors = append(directors, s.Cluster.Members[i].Name)
-				routed = routed || slices.ContainsFunc(r.Routers, established)
-			}
+		routed := slices.ContainsFunc(m.Routing.Routers, established)
+		for _, vip := range m.Routing.VIPs {
+			address := vip.String()
+			a := out[address]
+			a.directors, a.routed = append(a.directors, m.Name), a.routed || routed
+			out[address] = a
 		}
 	}
-	v.Director = strings.Join(directors, ", ")
+	return out
+}
+
+// anycastVIP returns a VIP that is in no group. It is served while any director advertises it.
+func anycastVIP(address string, here *controller.VIPStatus, a advertisement) VIP {
+	v := VIP{Address: address, Director: strings.Join(a.directors, ", ")}
+	v.setLocal(here)
 	switch {
-	case !slices.Contains(s.Cluster.BGPVIPs, address):
-	case !routed && v.Served():
+	case !a.byBGP:
+	case !a.routed && v.Served():
 		v.State, v.Remark = notServed, "it is not advertised to any router"
-	case routed && !v.Served():
+	case a.routed && !v.Served():
 		v.State = string(controller.VIPHeld) // by the others
 	}
 	return v
