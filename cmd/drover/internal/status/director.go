@@ -42,7 +42,7 @@ func (v *Director) Print(w io.Writer) error {
 	st, result := v.Cluster, v.Result
 	brief := result.State == api.Healthy && !v.Wide
 	fmt.Fprintln(w, v.Headline())
-	printProblems(w, &result)
+	printProblems(w, &result, v.Wide)
 	if err := v.printVIPs(w); err != nil {
 		return err
 	}
@@ -141,9 +141,11 @@ func (v *Director) printVIPs(w io.Writer) error {
 	return t.Write(w)
 }
 
-// printProblems prints the problems that the tables of VIPs and real servers do not show.
-func printProblems(w io.Writer, v *api.Verdict) {
-	separator := "\n"
+// printProblems prints the problems that the tables of VIPs and real servers do not show. Unless all is set, it limits the problems
+// of each kind, which would hide the others.
+func printProblems(w io.Writer, v *api.Verdict, all bool) {
+	const maxOfKind = 20
+	separator, counts, omitted := "\n", make(map[[2]string]int), 0
 	for i := range v.Problems {
 		p := &v.Problems[i]
 		if verdict.InTables(p) {
@@ -153,11 +155,20 @@ func printProblems(w io.Writer, v *api.Verdict) {
 		if p.Severity == api.Critical {
 			word = "CRITICAL"
 		}
+		kind := [2]string{word, p.Code}
+		counts[kind]++
+		if counts[kind] > maxOfKind && !all {
+			omitted++
+			continue
+		}
 		fmt.Fprintf(w, "%s%s: %s\n", separator, word, verdict.Sentence(p))
 		if p.Fix != "" {
 			fmt.Fprintf(w, "  to fix it: %s\n", p.Fix)
 		}
 		separator = ""
+	}
+	if omitted > 0 {
+		fmt.Fprintf(w, "... and %s; drover status -o wide shows everything\n", plaintext.Plural(omitted, "similar problem"))
 	}
 }
 
@@ -439,5 +450,6 @@ func joined(list []netip.Addr) string {
 	for i, a := range list {
 		out[i] = a.String()
 	}
-	return strings.Join(out, ", ")
+	const maxListed = 8 // the longest cell sets the width of its column
+	return plaintext.List(out, maxListed)
 }

@@ -2,11 +2,36 @@ package status
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 )
+
+func TestSessionsWithManyVIPsStayReadable(t *testing.T) {
+	var m api.Member
+	m.Routing = &api.Routing{VIPs: slices.Repeat([]netip.Addr{netip.MustParseAddr("192.0.2.10")}, 1000)}
+	var out strings.Builder
+	printRouting(&out, &api.Cluster{Members: []api.Member{m}}, time.Now())
+	if !strings.Contains(out.String(), "192.0.2.10 and 992 more\t") {
+		t.Errorf("got %.300s", &out)
+	}
+}
+
+func TestSimilarProblemsDoNotHideOthers(t *testing.T) {
+	v := api.Verdict{Problems: append(slices.Repeat([]api.Problem{{Code: "a", Text: "effect"}}, 1000), api.Problem{Code: "b", Text: "cause"})}
+	for all, want := range map[bool]int{false: 20, true: 1000} {
+		var out strings.Builder
+		printProblems(&out, &v, all)
+		got := out.String()
+		if strings.Count(got, "effect") != want || !strings.Contains(got, "cause") || strings.Contains(got, "980 similar problems") == all {
+			t.Errorf("all: %t, got %.600s", all, got)
+		}
+	}
+}
 
 // The first of 100 nodes is not in service, and no node serves the last of 500 services.
 func TestStatusOfALargeSiteStaysShort(t *testing.T) {

@@ -174,7 +174,7 @@ func printRealServer(w io.Writer, s *api.RealServer, result *api.Verdict, p outp
 		name += ", pool " + strings.Join(s.AllPools(), ",")
 	}
 	fmt.Fprintf(w, "%s: %d of %s ready; %s\n", name, ready, plaintext.Plural(len(s.VIPs), "VIP"), paintVerdict(p, result))
-	printProblems(w, result)
+	printProblems(w, result, true)
 	if len(s.VIPs) > 0 {
 		t := output.Table{}
 		t.Row("VIP", "STATE", "REMARK")
@@ -217,7 +217,7 @@ func printDistributor(w io.Writer, d *api.Distributor, v *Director) error {
 	}
 	fmt.Fprintf(w, "distributor: %s, %s (%d failed); %s\n", v.Result.Counts, plaintext.Plural(int(requests), "request"), failed,
 		paintVerdict(v.Paint, &v.Result))
-	printProblems(w, &v.Result)
+	printProblems(w, &v.Result, true)
 	if len(v.Services.Services) > 0 {
 		fmt.Fprintln(w)
 		if err := v.printServices(w, v.Result.State == api.Healthy && !v.Wide); err != nil {
