@@ -36,5 +36,6 @@ done
 for vip in 10.1.0.1 10.1.4.250; do eventually serves http://$vip 11; done
 
 # The 30 services with checks do not fit into a heartbeat.
-on 11 systemctl stop nginx
+eventually on 5 drover promote n5
+on 11 systemctl disable --now nginx
 eventually on 5 "drover status -o json | grep -o 'its agent reports that no process listens on TCP 10.1.0.30:80'"
