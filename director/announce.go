@@ -44,7 +44,7 @@ func (d *Director) announce(ctx context.Context) {
 func (d *Director) evaluate(ctx context.Context, now *KernelReport) {
 	d.Eligibility.setTracker("ipvs", d.peers.TableProblem(now.TableError))
 	d.makeWay(ctx)
-	d.connections.delayPreemption(ctx, now.Connections)
+	d.connections.delayPreemption(ctx, now.Connections, !d.recall.Lacks())
 	if len(d.Roles.Active()) > 0 && !d.recall.Recovering() && d.connections.mustSendAll(now.Connections, time.Now()) {
 		d.Controller.Introduce()
 	}

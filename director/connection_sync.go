@@ -51,13 +51,14 @@ func KnowsConnections(own, active *gossip.Conns) bool {
 	return active == nil || own != nil && own.Active >= active.Active-active.Active/10
 }
 
-// delayPreemption delays preemption until this director has caught up with the connections of the active one.
-func (c *connections) delayPreemption(ctx context.Context, own *gossip.Conns) {
+// delayPreemption delays preemption until this director has caught up with the connections of the active one. compared means that
+// it has fetched them. The counts can still differ, because only the holder counts handshakes as active.
+func (c *connections) delayPreemption(ctx context.Context, own *gossip.Conns, compared bool) {
 	if c.o.PreemptDelay < 0 || !c.o.Sync.Enabled {
 		return
 	}
 	left := maxSyncWait - time.Since(c.start)
-	hold := left > 0 && !caughtUp(own, c.peers.Others())
+	hold := left > 0 && !compared && !caughtUp(own, c.peers.Others())
 	if !hold {
 		left = 0
 	}

@@ -37,19 +37,27 @@ func TestDelayPreemption(t *testing.T) {
 	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), _ func()) {
 		announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 100}})
 		d.Settings.PreemptDelay = -1
-		if d.connections.delayPreemption(t.Context(), nil); d.connections.held {
+		d.connections.delayPreemption(t.Context(), nil, false)
+		if d.connections.held {
 			t.Error("held without preemption")
 		}
 		d.Settings.PreemptDelay = 0
-		if d.connections.delayPreemption(t.Context(), &gossip.Conns{}); !d.connections.held {
+		d.connections.delayPreemption(t.Context(), &gossip.Conns{}, false)
+		if !d.connections.held {
 			t.Error("not held")
 		}
-		if d.connections.delayPreemption(t.Context(), &gossip.Conns{Active: 95}); d.connections.held {
+		d.connections.delayPreemption(t.Context(), &gossip.Conns{Active: 50}, true)
+		if d.connections.held {
+			t.Error("a complete standby waits for the handshakes that the holder counts")
+		}
+		d.connections.delayPreemption(t.Context(), &gossip.Conns{Active: 95}, false)
+		if d.connections.held {
 			t.Error("held after catching up")
 		}
-		d.connections.delayPreemption(t.Context(), nil)
+		d.connections.delayPreemption(t.Context(), nil, false)
 		time.Sleep(maxSyncWait)
-		if d.connections.delayPreemption(t.Context(), nil); d.connections.held {
+		d.connections.delayPreemption(t.Context(), nil, false)
+		if d.connections.held {
 			t.Error("held forever")
 		}
 	})
