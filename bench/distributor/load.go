@@ -83,6 +83,9 @@ const (
 	hopeless = 0.5
 )
 
+// rateRounds limits the rounds of a table that only determines the rate of another.
+const rateRounds = 3
+
 // fill measures a table, and first the one that determines its rate.
 func (r *rig) fill(ctx context.Context, t *table, o options) error {
 	proxies := r.proxies
@@ -91,7 +94,9 @@ func (r *rig) fill(ctx context.Context, t *table, o options) error {
 	}
 	if full := t.halfOf; full != nil {
 		if full.Samples == nil {
-			if err := r.fill(ctx, full, o); err != nil {
+			brief := o
+			brief.rounds = min(o.rounds, rateRounds)
+			if err := r.fill(ctx, full, brief); err != nil {
 				return err
 			}
 		}
