@@ -96,7 +96,14 @@ func (b *batch) mergeDirector(l *DirectorList) {
 	}
 	// On a standby, reviewBlind replaces templates and UDP flows without another list.
 	b.result.Again = b.result.Again || b.listed.IsZero() && !l.WithoutTCP && b.Holds(netip.Addr{})
-	if !l.More && !l.Inexact { // readings may now end the entries that the list lacks
+	if !l.More {
+		b.endDirectorList(l)
+	}
+}
+
+// endDirectorList lets readings end the entries that a list lacks, unless it is inexact.
+func (b *batch) endDirectorList(l *DirectorList) {
+	if !l.Inexact {
 		maps.Copy(b.held, l.Held)
 	}
 	b.result.Again, b.withoutTCP = b.result.Again || l.Inexact, b.withoutTCP || l.WithoutTCP
