@@ -26,10 +26,10 @@ var ErrNotReplicated = changes.ErrNotReplicated
 // Specification is the configuration of VIPs and services. The directors of a cluster replicate it, unless each has it in its own file. The
 // active director orders the changes.
 type Specification struct {
-	nextUpdate func() <-chan struct{}
-	store      *store.Store
-	follower   *store.Follower
-	changes    *changes.Sequencer
+	eligibility *Eligibility // is updated with each new specification
+	store       *store.Store
+	follower    *store.Follower
+	changes     *changes.Sequencer
 }
 
 // InForce returns the specification in force, with its sources but without the members of pools. unfit is the reason why a newer one is
@@ -37,7 +37,7 @@ type Specification struct {
 func (s *Specification) InForce() (f *spec.File, unfit string) { return s.store.InForce() }
 
 // NextUpdate returns a channel that is closed when [Specification.InForce] may have changed.
-func (s *Specification) NextUpdate() <-chan struct{} { return s.nextUpdate() }
+func (s *Specification) NextUpdate() <-chan struct{} { return s.eligibility.watch() }
 
 // Written returns the specification in force as people have written it, without the VIPs and services of its sources.
 func (s *Specification) Written() *spec.File { return s.store.Written() }

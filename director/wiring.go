@@ -239,8 +239,7 @@ func (d *Director) buildSpecification(o *Options) {
 		Members: d.Members.all, EmptyPools: d.Members.Lacking, SyncConflicts: d.Members.syncConflicts,
 		DryRun: o.DryRun, InUse: o.InUse, EditDrain: o.EditDrain})
 	d.Drains = &Drains{changes: s}
-	d.Specification = &Specification{store: d.store, follower: d.follower, changes: s,
-		nextUpdate: func() <-chan struct{} { return d.Eligibility.watch() }} // see respecified
+	d.Specification = &Specification{store: d.store, follower: d.follower, changes: s, eligibility: d.Eligibility}
 }
 
 func (d *Director) buildVIPs(announce func(...netip.Addr)) {
