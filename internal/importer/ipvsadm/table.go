@@ -1,6 +1,7 @@
 package ipvsadm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/bits"
@@ -18,12 +19,13 @@ type table struct {
 	services []importer.Service
 	index    map[ipvs.Key]int // in services
 	report   importer.Report
+	timeouts ipvs.Timeouts
 }
 
 func newTable() *table { return &table{index: map[ipvs.Key]int{}} }
 
 func (t *table) result() *importer.Result {
-	return &importer.Result{Services: t.services, Report: t.report}
+	return &importer.Result{Services: t.services, Report: t.report, Timeouts: t.timeouts}
 }
 
 // run executes one command, without the program's name, and reports whether it succeeded. what is the text in the source.
@@ -53,7 +55,8 @@ func (t *table) change(words []string, at importer.Place, what string) (importer
 		t.services = nil
 		clear(t.index)
 	case dropin.SetTimeouts:
-		return importer.Approximated, errors.New("add timeouts to the specification, with the keys tcp, tcp_fin and udp")
+		set, old := cmd.Timeouts, t.timeouts // 0 leaves a timeout unchanged
+		t.timeouts = ipvs.Timeouts{TCP: cmp.Or(set.TCP, old.TCP), TCPFin: cmp.Or(set.TCPFin, old.TCPFin), UDP: cmp.Or(set.UDP, old.UDP)}
 	case dropin.StartDaemon, dropin.StopDaemon:
 		return importer.Translated, errors.New("directors of a cluster synchronise connections automatically")
 	default:

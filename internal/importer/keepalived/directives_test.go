@@ -124,6 +124,8 @@ func TestDirectives(t *testing.T) {
 		{get, "retry 3\nnb_get_retry 1", "fall: 2,"},
 		{http, "status_code 200\nstatus_code 301-302 x", "status: [200, 301-302]"},
 		{http, `regex "\\d+ \x41"`, `body: "\\d+ A"`},
+		{http, "regex a\nregex_options extended", "not translated: regex_options"},
+		{http, "regex a\nregex_min_offset 9", "not translated: regex_min_offset"},
 		{http, "digest 640205b7b0fc66c1ea91c463fac6334d", "not translated: digest"},
 		{ssl, "", `server_name: "", verify: false`},
 		{ssl, "enable_sni", "host: www.example.com, status: [200-299], verify: false"},
@@ -138,6 +140,7 @@ func TestDirectives(t *testing.T) {
 		{misc, "misc_path /bin/x\nmisc_dynamic", "min_weight: 0, max_weight: 253"},
 		{virtual, "", "scheduler: wlc\n    forwarding: masquerade\n    real_servers:\n      - 10.0.0.11\n      - {address: 10.0.0.12, weight: " +
 			"3}"},
+		{virtual, "sorry_server 10.0.0.9\nsorry_server_inhibit", "not translated: sorry_server_inhibit"},
 		{virtual, "weight 7", "{address: 10.0.0.11, weight: 7}\n      - {address: 10.0.0.12, weight: 3}"},
 		{virtual, "persistence_timeout", "persistence: {timeout: 360s}"},
 		{virtual, "persistence_granularity 255.255.255.0", "persistence: {timeout: 360s, netmask: 24}"},
@@ -149,6 +152,10 @@ func TestDirectives(t *testing.T) {
 		{vrrp, "", "preempt: true"},
 		{vrrp, "preempt_delay 300", "preempt: 5m0s"},
 		{vrrp, "state MASTER\nnopreempt", "preempt: true"},
+		{vrrp, "lvs_sync_daemon_interface eth1", "sync: {interface: eth1}"},
+		{vrrp, "use_vmac_addr", "virtual_mac: true"},
+		{vrrp, "strict_mode", "not translated: strict_mode"},
+		{vrrp, "strict_mode off", "not_translated: []"},
 		{vrrp, "priority 255", "priority: 254"},
 	} {
 		r, err := Read(files(t, "keepalived.conf", fmt.Sprintf(tc.text, tc.directive)), Options{})

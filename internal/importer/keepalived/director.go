@@ -83,6 +83,9 @@ func groupName(s string) string {
 // clusterSettings returns the cluster mapping for each director's own file.
 func (c *converter) clusterSettings() []string {
 	if len(c.instances) == 0 {
+		if n := c.globals.get("lvs_sync_daemon"); n != nil {
+			n.refuse("only the directors of a cluster synchronise connections: write its settings in cluster: sync")
+		}
 		return nil
 	}
 	v := c.instances[0]
@@ -111,7 +114,7 @@ func (c *converter) clusterSettings() []string {
 	if preempt != "" {
 		lines = append(lines, "  preempt: "+preempt)
 	}
-	return append(lines, c.trackers()...)
+	return slices.Concat(lines, c.syncSettings(), c.trackers())
 }
 
 // voters returns the name of this host, and the lines that list the hosts in the file, or two if it uses multicast.

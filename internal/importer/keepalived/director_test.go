@@ -190,10 +190,25 @@ func TestRepeatedListsAddUp(t *testing.T) {
 }
 
 func TestOptionsOfVIPs(t *testing.T) {
-	for option, translated := range map[string]bool{"preferred_lft 0": true, "preferred_lft forever": false, "no_track": false} {
+	for option, translated := range map[string]bool{"preferred_lft 0": true, "preferred_lft forever": false, "no_track": false,
+		"scope global": true, "scope link": false, "peer fd00::2": false, "noprefixroute": false} {
 		_, doc := directorFile(t, vrrpInstance("V", 1, "virtual_ipaddress_excluded {\nfd00::1/64 "+option+"\n}"))
 		if strings.Contains(doc, "not_translated: []") != translated || strings.Contains(doc, "is not set") {
 			t.Errorf("%s: got\n%s", option, doc)
+		}
+	}
+}
+
+func TestSyncDaemon(t *testing.T) {
+	for options, want := range map[string]string{
+		"eth0 V":   "preempt: true\n#\n",
+		"eth1 V 7": "sync: {interface: eth1, id: 7}",
+		"eth1 inst id id 7 maxlen 1400 port 99 ttl 2 group ff02::81": "{true eth1 7 ff02::81 99 2 1400}",
+		"eth1 V id 300": "not translated: lvs_sync_daemon",
+	} {
+		f, doc := directorFile(t, "global_defs {\nlvs_sync_daemon "+options+"\n}\n"+vrrpInstance("V", 1, ""))
+		if got := fmt.Sprint(f.Cluster.Sync, doc); !strings.Contains(got, want) {
+			t.Errorf("%s: want %s in\n%s", options, want, got)
 		}
 	}
 }

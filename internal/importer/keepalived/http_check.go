@@ -123,14 +123,14 @@ func body(u *Node, ch *spec.Check) {
 		for _, w := range o.Words[1:] {
 			f, ok := map[string]string{"caseless": "i", "dotall": "s", "multiline": "m", "ungreedy": "U", "utf": "", "ucp": ""}[w]
 			if !ok {
-				o.approximate("%s has no effect", w)
+				o.refuse("the expression is used without the option %s", w)
 			}
 			flags += f
 		}
 	}
 	for _, key := range []string{"regex_stack", "regex_min_offset", "regex_max_offset"} {
 		if x := u.get(key); x != nil && key != "regex_stack" {
-			x.approximate("the first 64 KiB of the response are searched")
+			x.refuse("the first 64 KiB of the response are searched")
 		}
 	}
 	if re == nil {

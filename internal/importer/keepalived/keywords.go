@@ -27,6 +27,7 @@ const (
 	hostNetwork   = "the host's own network configuration has such settings"
 	inNamespace   = "start the director in that namespace: NetworkNamespacePath= in its unit"
 	noMAC         = "VIPs are on the interface itself, with its own MAC address"
+	acceptsAll    = "a director accepts packets to its VIPs that IPVS does not forward"
 	upUntilFailed = "a new server is in service until its first checks have failed"
 )
 
@@ -74,7 +75,7 @@ var globals = merged(map[string]handling{
 	"no_email_faults":              exact(sendsMail),
 	"no_checker_emails":            exact("mail reports real servers, not their individual checks"),
 	"router_id":                    exact("the name of a director is its host name, or cluster: name"),
-	"lvs_sync_daemon":              exact("nothing to set: directors of a cluster synchronise connections (cluster: sync)"),
+	"lvs_sync_daemon":              exact("cluster: sync"),
 	"lvs_timeouts":                 exact("timeouts in the specification"),
 	"lvs_flush":                    missing("director: {ownership: all} deletes services of other programs"),
 	"nftables_ipvs":                missing("each address and port is a service of its own"),
@@ -150,18 +151,18 @@ var vrrpKeywords = merged(map[string]handling{
 	"virtual_router_id":         exact("cluster: label and key distinguish clusters"),
 	"authentication":            similar("cluster: key_file encrypts the messages of directors"),
 	"unicast_peer":              exact("cluster: voters lists the peers"),
-	"lvs_sync_daemon_interface": exact("nothing to set: directors of a cluster synchronise connections (cluster: sync)"),
+	"lvs_sync_daemon_interface": exact("cluster: sync"),
 	"dont_track_primary":        missing("a director whose VIP is on an interface without carrier is never active"),
 	"virtual_routes":            missing("routes that move with the VIPs are not supported; a role hook can add them"),
 	"virtual_rules":             missing("rules that move with the VIPs are not supported; a role hook can add them"),
-	"no_accept":                 missing("a director accepts packets to its VIPs that IPVS does not forward"),
+	"no_accept":                 missing(acceptsAll),
 	"vrf":                       missing(inNamespace),
 	"smtp_alert":                exact(sendsMail),
 	"no_virtual_ipaddress":      exact(""),
 },
 	forAll(exact("cluster: address"), "mcast_src_ip", "unicast_src_ip"),
 	forAll(missing(writeTracker), "track_process", "track_file", "track_bfd"),
-	forAll(exact(noMAC), "use_vmac_addr", "vmac_xmit_base"),
+	forAll(exact(noMAC), "vmac_xmit_base"),
 	forAll(exact(ownProtocol), "version", "strict_mode", "mcast_dst_ip", "unicast_ttl", "old_unicast_checksum", "v3_checksum_as_v2",
 		"check_unicast_src", "unicast_fault_no_peer", "skip_check_adv_addr", "native_ipv6", "kernel_rx_buf_size", "track_src_ip"),
 	forAll(exact(lowerAdverts), "garp_lower_prio_delay", "garp_lower_prio_repeat", "lower_prio_no_advert", "higher_prio_send_advert",

@@ -54,7 +54,7 @@ func (c *converter) servers(n *Node, s *spec.Service, forward ipvs.Destination) 
 	if len(without) < len(nodes) {
 		s.Health.OnFail = spec.WeightZero
 		for _, r := range without {
-			r.approximate("it stays with weight 0 when it fails, like the others, which have inhibit_on_failure")
+			r.refuse("it stays with weight 0 when it fails, like the others, which have inhibit_on_failure")
 		}
 	}
 	attainable(n, s)
@@ -131,7 +131,7 @@ func sorry(n *Node, s *spec.Service, forward ipvs.Destination) {
 	line := n.get("sorry_server")
 	via := method(n, forward, "sorry_server_lvs_method")
 	if i := n.get("sorry_server_inhibit"); i != nil {
-		i.approximate("the sorry server is removed while the quorum is met")
+		i.refuse("the sorry server is removed while the quorum is met")
 	}
 	if line == nil {
 		return

@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -36,9 +37,14 @@ func (c *converter) vrrp(n *Node) {
 		c.vip(v, line)
 	}
 	v.tracked = append(c.trackedScripts(n), trackedInterfaces(n)...)
-	if mac := n.get("use_vmac", "use_ipvlan"); mac != nil {
-		mac.refuse(noMAC)
-		c.out.VirtualMAC = true
+	for _, key := range []string{"use_vmac", "use_vmac_addr", "use_ipvlan"} {
+		if mac := n.get(key); mac != nil {
+			mac.refuse(noMAC)
+			c.out.VirtualMAC = true
+		}
+	}
+	if strict := cmp.Or(n.get("strict_mode"), c.globals.get("vrrp_strict")); strict.on() && n.get("accept") == nil {
+		strict.refuse("it implies no_accept, but " + acceptsAll)
 	}
 	v.end = len(c.out.VIPs)
 	c.instances = append(c.instances, v)
@@ -90,7 +96,16 @@ func (c *converter) vip(v *instance, n *Node) {
 		case "dev":
 			vip.Interface = n.arg(i)
 			i++
-		case "label", "scope", "brd", "broadcast":
+		case "scope", "peer":
+			if n.arg(i) != "global" {
+				n.refuse("the VIP is added without %s %s", w, n.arg(i))
+			}
+			i++
+		case "noprefixroute":
+			if !a.IsSingleIP() {
+				n.refuse("the VIP is added without noprefixroute; remove its prefix length to avoid the route")
+			}
+		case "label", "brd", "broadcast":
 			n.approximate("%s is not set", w)
 			i++
 		case "preferred_lft":

@@ -44,7 +44,7 @@ func (s *section) checks(svc *service) []spec.Check {
 		}
 		if c.Port == 0 && svc.Port == 0 && c.Kind != spec.CheckICMP {
 			if c.Kind != spec.CheckScript {
-				s.head.mark(importer.Approximated, "the servers are not checked: neither checkport nor a real server has a port")
+				s.head.mark(importer.NotTranslated, "the servers are not checked: neither checkport nor a real server has a port")
 				return nil
 			}
 			c.Port = 1
@@ -54,7 +54,7 @@ func (s *section) checks(svc *service) []spec.Check {
 		case i == 0:
 			first = c
 		case c != first:
-			r.line.mark(importer.Approximated, "it is checked like %s, as the checks of a service are the same for all of its real servers",
+			r.line.mark(importer.NotTranslated, "it is checked like %s, as the checks of a service are the same for all of its real servers",
 				svc.RealServers[0].Addr)
 		}
 	}
@@ -207,7 +207,7 @@ func (s *section) negotiate(svc *service, word string, r *real, c *spec.Check) b
 			c.Name, c.Record = strings.TrimSuffix(name, ".")+".", "A"
 		}
 		if l := last(s.own, "receive"); l != nil {
-			l.mark(importer.Approximated, "any response without an error is accepted")
+			l.mark(importer.NotTranslated, "any response without an error is accepted")
 		}
 	case "smtp", "submission":
 		c.Kind, c.Helo = spec.CheckSMTP, spec.DefaultHelo
@@ -223,10 +223,10 @@ func (s *section) only(word, what string) {
 	if l := last(s.own, "service"); l != nil {
 		head = l
 	}
-	head.mark(importer.Approximated, "Drover has no check for %s: this one %s", word, what)
+	head.mark(importer.NotTranslated, "Drover has no check for %s: this one %s", word, what)
 	for _, key := range []string{"request", "receive", "login", "passwd", "database", "secret"} {
 		if l := last(s.own, key); l != nil {
-			l.mark(importer.Approximated, "Drover has no check for %s", word)
+			l.mark(importer.NotTranslated, "Drover has no check for %s", word)
 		}
 	}
 }

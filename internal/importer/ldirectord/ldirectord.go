@@ -163,7 +163,7 @@ func (s *section) reports(svc *service) {
 	}
 }
 
-const mail = "notify: in the director's file sends mail (docs/monitoring.md#notifications)"
+const mail = "to get mail, write notify: in the director's file (docs/monitoring.md#notifications)"
 
 // unusedSettings has the outcomes of settings that do not belong to a service.
 var unusedSettings = map[string]struct {
@@ -172,13 +172,13 @@ var unusedSettings = map[string]struct {
 }{
 	"autoreload":       {importer.Translated, "a director reads its file when it changes"},
 	"callback":         {importer.NotTranslated, "directors of a cluster replicate their specification"},
-	"cleanstop":        {importer.Approximated, "director: {on_stop: release}, the default, removes the services, keep leaves them"},
+	"cleanstop":        {importer.Translated, "director: {on_stop: release}, the default, removes the services"},
 	"comment":          {importer.Translated, ""},
-	"emailalert":       {importer.Approximated, mail},
-	"emailalertfrom":   {importer.Approximated, mail},
-	"emailalertfreq":   {importer.Approximated, mail},
-	"emailalertstatus": {importer.Approximated, mail},
-	"smtp":             {importer.Approximated, mail},
+	"emailalert":       {importer.NotTranslated, mail},
+	"emailalertfrom":   {importer.NotTranslated, mail},
+	"emailalertfreq":   {importer.NotTranslated, mail},
+	"emailalertstatus": {importer.NotTranslated, mail},
+	"smtp":             {importer.NotTranslated, mail},
 	"execute":          {importer.NotTranslated, "import that configuration by itself"},
 	"fallbackcommand":  {importer.NotTranslated, "notify: in the director's file runs programs for events of kind health"},
 	"fork":             {importer.Translated, "checks run in parallel"},
@@ -200,6 +200,8 @@ func (l *line) known() {
 		return
 	}
 	switch f, ok := unusedSettings[l.key]; {
+	case l.key == "cleanstop" && l.value != "yes":
+		l.mark(importer.NotTranslated, "to leave the services in the kernel, write director: {on_stop: keep}")
 	case ok:
 		l.Outcome, l.why = f.Outcome, f.why
 	case slices.Contains(unused, l.key):

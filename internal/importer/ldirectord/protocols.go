@@ -51,7 +51,7 @@ func (s *section) exchange(svc *service, word string, r *real, c *spec.Check) {
 		c.Steps = checks.StepsOf(dialogues[protocol]...)
 		for _, key := range []string{"request", "receive", "login", "passwd", "database"} {
 			if l := last(s.own, key); l != nil {
-				l.mark(importer.Approximated, "the check verifies that the server speaks %s, but does not log in or send a request", protocol)
+				l.mark(importer.NotTranslated, "the check verifies that the server speaks %s, but does not log in or send a request", protocol)
 			}
 		}
 	}
