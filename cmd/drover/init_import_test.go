@@ -180,6 +180,8 @@ func TestInitIgnoresProseOfImport(t *testing.T) {
 		"reworded":    prose.ReplaceAllString(site, "# not translated\n"),
 		"removed":     prose.ReplaceAllString(site, ""),
 		"interrupted": strings.Replace(site, "#     trackers:", "# a remark\n#     trackers:", 1),
+		"remarks":     strings.Replace(site, "#     trackers:", "#   \n#   # one\n#   two\n#     trackers:", 1),
+		"address":     strings.Replace(site, "#     trackers:", "#     address: 10.0.0.5\n#     trackers:", 1),
 		"CR":          strings.ReplaceAll(site, "\n", "\r"),
 		"CRLF":        "\ufeff" + strings.ReplaceAll(site, "\n", "\r\n"),
 	} {
@@ -194,7 +196,7 @@ func TestInitIgnoresProseOfImport(t *testing.T) {
 
 func TestInitFromImportOfRelease06(t *testing.T) {
 	status, text := initFromText(t, filetest.Read(t, "testdata/import-0.6.yaml"), "--directors 10.0.0.5,10.0.0.6 --witness 10.0.0.7")
-	for _, want := range []string{"WARNING.*lvs_timeouts", "WARNING.*track_interface", "ip link delete",
+	for _, want := range []string{"WARNING.*lvs_timeouts", "WARNING.*track_interface", "Import it again", "ip link delete",
 		`5/director.yaml .*scripts: true script_users: \[root\].*priority: 150`, `7/realserver.yaml .*groups: \[a, b\]`} {
 		if status != 0 || !regexp.MustCompile(want).MatchString(text) {
 			t.Errorf("exit status %d; want %s in\n%s", status, want, text)
@@ -223,6 +225,50 @@ func TestInitAddsServerToImport(t *testing.T) {
 			t.Errorf("%+v: exit status %d\n%s%s", tc, status, out, errs)
 		} else if status == 0 && !strings.Contains(filetest.Read(t, filepath.Join(dir, tc.server, "realserver.yaml")), tc.agent) {
 			t.Errorf("%+v: the agent has other keys", tc)
+		}
+	}
+}
+
+func TestValidateComparesJoiningNodesAndSync(t *testing.T) {
+	const voters = "voters: [{name: a, address: 10.0.0.1}, {name: b, address: 10.0.0.2}, {name: w, address: 10.0.0.3, director: false}]"
+	director := func(keys string) string {
+		return filetest.Temp(t, "director.yaml", "director: {interface: eth0}\ncluster: {key_file: k, "+keys+", "+voters+"}")
+	}
+	agent := func(keys string) string {
+		return filetest.Temp(t, "realserver.yaml", "vips: []\ncluster: {key_file: k, "+keys+"}")
+	}
+	first := director("name: a, sync: {id: 7}")
+	for second, want := range map[string]string{
+		director("name: b, sync: {id: 7, interface: eth1, group: 224.0.0.81}"): "",
+		director("name: b"):                                             "could not synchronise",
+		agent("name: w, " + voters):                                     "",
+		agent("name: x, address: 10.0.0.3, " + voters):                  "it has no vote",
+		agent("address: 10.0.0.3, " + voters):                           "",
+		agent("name: w, address: 10.0.0.3, join: [10.0.0.1]"):           "does not vote",
+		agent("name: s, address: 10.0.0.9, join: [10.0.0.1]"):           "",
+		agent("name: s, address: 10.0.0.9, join: [10.0.0.1], label: x"): `label: "x" differs`,
+		agent("name: s, address: 10.0.0.9, join: [10.1.0.1], label: x"): "",
+	} {
+		for _, args := range [][]string{{"validate", "--strict", first, second}, {"validate", "--strict", second, first}} {
+			if status, _, errs := drover(t.Context(), "", args...); (status == 0) != (want == "") || !strings.Contains(errs, want) {
+				t.Errorf("%s: exit status %d, want %q in %q", filetest.Read(t, second), status, want, errs)
+			}
+		}
+	}
+}
+
+func TestOtherImportsDropNothingQuietly(t *testing.T) {
+	const virtual = "virtual=10.0.0.100:80\n\treal=10.0.0.11:80 gate\n"
+	for _, tc := range []struct{ kind, text, want string }{
+		{"ipvsadm", "-A -t 10.0.0.100:80\n--set 7200 5 0\n--set 0 30 0\n", "timeouts: {tcp: 2h, tcp_fin: 30s}"},
+		{"ldirectord", "emailalert=ops@example.com\n" + virtual, "WARNING: not translated.*emailalert"},
+		{"ldirectord", "cleanstop=no\n" + virtual, "WARNING: not translated.*cleanstop"},
+		{"ldirectord", virtual + "\treal=10.0.0.12:80 gate 1 \"/b\", \"ok\"\n", "WARNING: not translated.*is checked like"},
+		{"ldirectord", virtual + "\tservice=mysql\n\tlogin=\"a\"\n", "WARNING: not translated.*login"},
+	} {
+		_, site, _ := drover(t.Context(), "", "import", tc.kind, filetest.Temp(t, "source", tc.text))
+		if _, text := initFromText(t, site, "--directors 10.0.0.5"); !regexp.MustCompile(tc.want).MatchString(text) {
+			t.Errorf("want %s in\n%s", tc.want, text)
 		}
 	}
 }

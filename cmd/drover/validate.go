@@ -34,7 +34,7 @@ func validateCommand() *cli.Command {
 		Description: "It needs no root, no daemon and no IPVS, and reads only the given files; - is standard input. The kind of a file " +
 			"follows from its comment for editors, a standard name such as site.yaml or director.yaml, or else its keys. To check a file " +
 			"together with its host, such as its interfaces and certificates, run the daemon there with --check.\n\n" +
-			"Files of one cluster must list the same voters, and these must agree in groups, mode and lease.\n\n" +
+			"Files of one cluster must agree in label and voters, its voters in groups, mode and lease, and its directors in sync.\n\n" +
 			"Exit status: 0 if all files are valid, otherwise 2.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "as", Usage: "treat the files as `KIND`: " + strings.Join(allKinds, ", ")},
@@ -87,7 +87,7 @@ func validateFile(c *cli.Context, path string, lists *voterLists) error {
 	for _, w := range f.warnings {
 		fmt.Fprintf(c.App.ErrWriter, "%s (warning)\n", w)
 	}
-	if err := lists.add(path, f.cluster); err != nil {
+	if err := lists.add(voterList{path, kind == directorFile, f.cluster}); err != nil {
 		return err
 	}
 	if len(f.warnings) > 0 && c.Bool("strict") {
@@ -156,7 +156,11 @@ func parseAs(kind, name string, content []byte) (validFile, error) {
 		if err != nil {
 			return validFile{}, err
 		}
-		return validFile{cluster: f.Cluster}, nil
+		out := validFile{cluster: f.Cluster}
+		if f.Cluster != nil && f.Cluster.Mistaken() != "" {
+			out.warnings = conf.Errors{{File: name, Place: "cluster", Message: f.Cluster.Mistaken()}}
+		}
+		return out, nil
 	case distributorFile:
 		f, err := config.Parse(name, content)
 		if err != nil {

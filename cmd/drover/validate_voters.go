@@ -1,54 +1,77 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/cluster/settings"
 )
 
-// voterList is the voters that a file lists.
+// voterList has the cluster settings of a file.
 type voterList struct {
-	path, label string
-	voters      []settings.Voter
-	shared      [][2]string // the other keys that voters compare, with their values; nil if the node has no vote
+	path     string
+	director bool
+	*settings.Options
 }
 
-// voterLists has the lists of the valid files so far: the first of each cluster, and that of its first voter.
+// voterLists has the valid files so far.
 type voterLists []voterList
 
-// add returns an error if an earlier file has the same voters but another label, or the same label and only some of the voters, or if two
-// voters differ in groups, mode or lease. Other files belong to other clusters.
-func (lists *voterLists) add(path string, o *settings.Options) error {
-	if o == nil || o.Standalone || len(o.Voters) == 0 {
+// add returns an error if a file contradicts an earlier one of its cluster.
+func (lists *voterLists) add(own voterList) error {
+	if own.Options == nil || own.Standalone {
 		return nil
 	}
-	own := voterList{path, o.Label, o.Voters, sharedSettings(o)}
 	for _, earlier := range *lists {
-		extra, missing := own.without(earlier), earlier.without(own)
-		switch {
-		case earlier.label != own.label && len(extra)+len(missing) == 0:
-			return fmt.Errorf("%s: cluster: label: %q differs from %q in %s, which has the same voters: nodes with different labels ignore "+
-				"each other; validate the files of different clusters separately", path, own.label, earlier.label, earlier.path)
-		case earlier.label != own.label || len(extra) == len(own.voters):
-		case len(extra)+len(missing) == 0:
-			if own.shared == nil || earlier.shared != nil {
-				return own.compareShared(earlier)
-			}
-		default:
-			return fmt.Errorf("%s: cluster: voters: differ from those in %s (only here: %s; only there: %s): all nodes of a cluster must "+
-				"list the same voters; validate the files of different clusters separately", path, earlier.path, listOrNone(extra), listOrNone(missing))
+		if err := cmp.Or(own.compareVoters(earlier), own.checkJoin(earlier), earlier.checkJoin(own)); err != nil {
+			return err
 		}
 	}
 	*lists = append(*lists, own)
 	return nil
 }
 
+// compareVoters compares files that have the same voters, or the same label and some of them. Others belong to different clusters.
+func (l voterList) compareVoters(other voterList) error {
+	extra, missing := l.without(other), other.without(l)
+	switch {
+	case len(extra) == len(l.Voters):
+	case len(extra)+len(missing) == 0:
+		return cmp.Or(l.compareLabel(other), l.compareShared(other))
+	case l.Label == other.Label:
+		return fmt.Errorf("%s: cluster: voters: differ from those in %s (only here: %s; only there: %s): all nodes of a cluster must "+
+			"list the same voters; validate the files of different clusters separately", l.path, other.path, listOrNone(extra), listOrNone(missing))
+	}
+	return nil
+}
+
+// checkJoin compares a file without voters with one that lists a voter which it joins.
+func (l voterList) checkJoin(other voterList) error {
+	if len(l.Voters) > 0 || !slices.ContainsFunc(other.Voters, func(v settings.Voter) bool { return slices.Contains(l.Join, v.Address) }) {
+		return nil
+	}
+	if slices.ContainsFunc(other.Voters, func(v settings.Voter) bool { return v.Address == l.Address }) {
+		return fmt.Errorf("%s: cluster: voters: is missing, so this node does not vote, although %s lists it: copy voters, groups, mode "+
+			"and lease from there", l.path, other.path)
+	}
+	return l.compareLabel(other)
+}
+
+func (l voterList) compareLabel(other voterList) error {
+	if l.Label == other.Label {
+		return nil
+	}
+	return fmt.Errorf("%s: cluster: label: %q differs from %q in %s: nodes with different labels ignore each other; validate the files "+
+		"of different clusters separately", l.path, l.Label, other.Label, other.path)
+}
+
 // without describes the voters that the other list lacks.
 func (l voterList) without(other voterList) (out []string) {
-	for _, v := range l.voters {
-		if slices.Contains(other.voters, v) {
+	for _, v := range l.Voters {
+		if slices.Contains(other.Voters, v) {
 			continue
 		}
 		text := v.Name + " at " + v.Address.String()
@@ -67,23 +90,42 @@ func listOrNone(list []string) string {
 	return strings.Join(list, ", ")
 }
 
-// sharedSettings returns [voterList.shared]. A file without a name or an address may be that of any voter.
-func sharedSettings(o *settings.Options) [][2]string {
-	if !slices.ContainsFunc(o.Voters, func(v settings.Voter) bool {
-		return v.Name == o.Name || o.Name == "" && (!o.Address.IsValid() || v.Address == o.Address)
-	}) {
-		return nil
+// votes reports whether the node is a voter. A file without a name or an address may belong to any voter.
+func (l voterList) votes() bool {
+	return slices.ContainsFunc(l.Voters, func(v settings.Voter) bool {
+		return v.Name == l.Name || l.Name == "" && (!l.Address.IsValid() || v.Address == l.Address)
+	})
+}
+
+// shared returns the keys that voters compare, with their values.
+func (l voterList) shared() [][2]string {
+	groups := "[" + strings.Join(slices.Sorted(slices.Values(l.Groups)), ", ") + "]"
+	return [][2]string{{"groups", groups}, {"mode", string(l.Mode)}, {"lease", l.Lease.String()}}
+}
+
+// syncChannel returns the settings that directors must share to synchronise connections; "" if the node does not synchronise.
+func (l voterList) syncChannel() string {
+	if !l.director || !l.Sync.Enabled {
+		return ""
 	}
-	groups := "[" + strings.Join(slices.Sorted(slices.Values(o.Groups)), ", ") + "]"
-	return [][2]string{{"groups", groups}, {"mode", string(o.Mode)}, {"lease", o.Lease.String()}}
+	group := cmp.Or(l.Sync.Group, netip.AddrFrom4([4]byte{224, 0, 0, 81})) // the kernel's default
+	return fmt.Sprintf("{id: %d, group: %s, port: %d}", l.Sync.ID, group, l.Sync.Port)
 }
 
 func (l voterList) compareShared(other voterList) error {
-	for i, x := range l.shared {
-		if x != other.shared[i] {
+	if !l.votes() || !other.votes() {
+		return nil
+	}
+	want := other.shared()
+	for i, x := range l.shared() {
+		if x != want[i] {
 			return fmt.Errorf("%s: cluster: %s: %s differs from %s in %s: all voters must have the same groups, mode and lease, "+
-				"or their votes are ignored", l.path, x[0], x[1], other.shared[i][1], other.path)
+				"or their votes are ignored", l.path, x[0], x[1], want[i][1], other.path)
 		}
+	}
+	if a, b := l.syncChannel(), other.syncChannel(); a != b && a != "" && b != "" {
+		return fmt.Errorf("%s: cluster: sync: %s differs from %s in %s: these directors could not synchronise their connections",
+			l.path, a, b, other.path)
 	}
 	return nil
 }

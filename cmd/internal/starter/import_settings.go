@@ -36,15 +36,20 @@ type importSummary struct {
 func splitImport(text string) (site, data string) {
 	var kept []string
 	var b strings.Builder
-	inData := false
+	inData, adjacent := false, false // adjacent: all lines since the last one with data have had the prefix
 	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)) {
 		rest, prefixed := strings.CutPrefix(line, dataPrefix)
-		if prefixed && !strings.HasPrefix(rest, " ") {
-			inData = dataKey.MatchString(rest)
-		} else if strings.TrimSpace(line) != "" && line[0] != '#' {
+		isKey := prefixed && dataKey.MatchString(rest)
+		isProse := !prefixed || !isKey && !strings.HasPrefix(rest, " ")
+		switch {
+		case isKey:
+			inData = true
+		case strings.TrimSpace(rest) == "" || rest[0] == '#':
+		case !prefixed, isProse && !adjacent: // a remark within a mapping does not end it
 			inData = false
 		}
-		if !prefixed || !inData {
+		adjacent = prefixed && (adjacent || !isProse)
+		if isProse || !inData {
 			kept = append(kept, line)
 			b.WriteString("\n")
 			continue
@@ -72,7 +77,7 @@ func (m *Import) readSettings(data []byte) error {
 	if values.Import != nil {
 		m.summary = *values.Import
 	} else {
-		m.summary = legacySummary(m.site)
+		m.summary, m.legacy = legacySummary(m.site), true
 	}
 	var nodes struct{ Director, Cluster ast.Node }
 	if err := yaml.Unmarshal(data, &nodes); err != nil {
@@ -81,7 +86,7 @@ func (m *Import) readSettings(data []byte) error {
 	eachEntry(nodes.Director, func(_, text string) { m.director += text })
 	eachEntry(nodes.Cluster, func(key, text string) {
 		switch key {
-		case "name", "key_file", "mode", "priority", "voters":
+		case "name", "address", "key_file", "mode", "priority", "voters":
 		case "groups", "lease":
 			m.voting += text
 		case "label":
@@ -104,10 +109,13 @@ func eachEntry(n ast.Node, f func(key, text string)) {
 
 // legacySummary derives the summary from the comments of release 0.6, which called some dropped directives approximated.
 func legacySummary(site string) (out importSummary) {
-	dropped := regexp.MustCompile(`(?m)^ *# +(.*(?:, not translated: |: left out: |, approximated: (?:smtp_|notification_email|lvs_timeouts|` +
-		`lvs_flush|track_interface|connect_ip|alpha|omega|vrrp_startup_delay|.* is checked like )).*)`)
+	dropped := regexp.MustCompile(`(?m)^ *# +(.*(?:, not translated: |: left out: |, approximated: (?:smtp|notification_email|emailalert|` +
+		`lvs_timeouts|lvs_flush|track_interface|connect_ip|alpha|omega|vrrp_startup_delay|rs_init_notifies|vrrp_notify_priority_changes|` +
+		`nftables_ipvs|disable_local_igmp|sorry_server_inhibit|regex_|.*(?:--set | is checked like | for all groups|need a connect_port|` +
+		`have inhibit_on_failure|(?:peer|noprefixroute|no.track) is not set))).*)`)
+	outcome := strings.NewReplacer(", not translated: ", ": ", ", approximated: ", ": ")
 	for _, found := range dropped.FindAllStringSubmatch(site, -1) {
-		out.NotTranslated = append(out.NotTranslated, found[1])
+		out.NotTranslated = append(out.NotTranslated, outcome.Replace(found[1]))
 	}
 	out.VirtualMAC = regexp.MustCompile(`\buse_(vmac|ipvlan)\b`).MatchString(site)
 	return out

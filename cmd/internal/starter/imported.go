@@ -25,6 +25,7 @@ type Import struct {
 	priority          int          // of the imported host; 0 without a VRRP instance
 	peers             []netip.Addr // the hosts of a VRRP instance that uses unicast
 	summary           importSummary
+	legacy            bool // the summary is derived from the comments of release 0.6
 	bare              bool // the file has neither settings nor a summary
 }
 
@@ -166,7 +167,10 @@ func (m *Import) Warnings(c *Cluster) (out []string) {
 		out = append(out, "the file has no settings for directors. If it is from keepalived, import it again, and keep the lines at its top.")
 	}
 	for _, directive := range m.summary.NotTranslated {
-		out = append(out, "not translated, and will no longer apply: "+directive)
+		out = append(out, "not translated: "+directive)
+	}
+	if m.legacy && len(m.summary.NotTranslated) > 0 {
+		out = append(out, "the file is from an earlier release. Import it again to get keepalived's mail, timeouts and tracked interfaces.")
 	}
 	if m.summary.VirtualMAC {
 		out = append(out, "a killed keepalived leaves the virtual IPs on its own interfaces, such as vrrp.51. "+
