@@ -22,10 +22,13 @@ type Options struct {
 	DryRun    bool   // only return the effects
 	// AllowRejection makes [Client.Apply] store a specification even if distributors or agents would reject it.
 	AllowRejection bool
+	// AllowOutage lifts min_servers, and turns the refusals of [Client.ApplyAndVerify] into warnings. It needs the role admin.
+	AllowOutage bool
 }
 
 func (o *Options) drainOf(service, server string) admin.ServerDrain {
-	return admin.ServerDrain{Service: service, Server: server, What: o.Message, IfVersion: o.IfVersion, DryRun: o.DryRun}
+	return admin.ServerDrain{Service: service, Server: server, What: o.Message, IfVersion: o.IfVersion, DryRun: o.DryRun,
+		AllowOutage: o.AllowOutage}
 }
 
 // Result describes a change that has been made, or would be made after a dry run.
@@ -54,7 +57,7 @@ func (c *Client) apply(ctx context.Context, specification []byte, verify time.Du
 		return nil, errors.New("the specification is not UTF-8")
 	}
 	in := admin.Change{Content: string(specification), KeepDrains: true, What: o.Message, IfVersion: o.IfVersion, DryRun: o.DryRun,
-		AllowRejection: o.AllowRejection, VerifySeconds: verify.Seconds()}
+		AllowRejection: o.AllowRejection, AllowOutage: o.AllowOutage, VerifySeconds: verify.Seconds()}
 	return c.change(ctx, http.MethodPut, "/v1/spec", in, o.DryRun)
 }
 
@@ -74,10 +77,11 @@ func (c *Client) Specification(ctx context.Context) (*Specification, error) {
 	return out, nil
 }
 
-// Rollback restores a version, or undoes the latest change if version is "". Set [Options].IfVersion to the version of your change, so that
-// it cannot undo another user's. It needs the role operator or admin.
+// Rollback restores a version while drains continue, or undoes the latest change if version is "", even if that is a drain. Set
+// [Options].IfVersion to the version of your change, so that it cannot undo another user's. It needs the role operator or admin.
 func (c *Client) Rollback(ctx context.Context, version string, o Options) (*Result, error) {
-	in := admin.Revert{Version: version, KeepDrains: version != "", What: o.Message, IfVersion: o.IfVersion, DryRun: o.DryRun}
+	in := admin.Revert{Version: version, KeepDrains: version != "", What: o.Message, IfVersion: o.IfVersion, DryRun: o.DryRun,
+		AllowOutage: o.AllowOutage}
 	return c.change(ctx, http.MethodPost, "/v1/rollback", in, o.DryRun)
 }
 

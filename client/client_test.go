@@ -77,3 +77,25 @@ func TestOutcomesOfVerification(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesSendAllowOutage(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
+	nettest.ServeHTTP(t, socket, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); !strings.Contains(string(body), `"allow_outage":true`) {
+			t.Errorf("%s: got %s", r.URL.Path, body)
+		}
+		fmt.Fprint(w, "{}")
+	}))
+	c, err := client.New(client.Config{Directors: []string{socket}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	o := client.Options{AllowOutage: true}
+	_, applyErr := c.Apply(t.Context(), nil, o)
+	_, rollbackErr := c.Rollback(t.Context(), "", o)
+	_, drainErr := c.Drain(t.Context(), "", "web1", o)
+	if err := errors.Join(applyErr, rollbackErr, drainErr); err != nil {
+		t.Error(err)
+	}
+}

@@ -17,7 +17,8 @@ const verificationPoll = 200 * time.Millisecond
 var ErrUndone = errors.New("the change was undone")
 
 // ApplyAndVerify is like [Client.Apply], but the director then watches clients for a duration of one second to one hour, and undoes the
-// change if they are worse off, like drover apply --verify. It continues even if ctx ends.
+// change if they are worse off, like drover apply --verify. It continues even if ctx ends. A change that would end established
+// connections is refused, unless [Options].AllowOutage is set.
 //
 // If a stored change was not verified, the result comes with an error: [ErrUndone], or [ErrOutcomeUnknown] if it may still be in force.
 func (c *Client) ApplyAndVerify(ctx context.Context, specification []byte, duration time.Duration, o Options) (*Result, error) {
