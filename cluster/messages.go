@@ -278,6 +278,17 @@ func (n *Node) Records(keys ...string) []Record {
 	return out
 }
 
+// Record returns one of [Node.Records], in constant time.
+func (n *Node) Record(name, key string) (Record, bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	e, ok := n.records.m[recordID{name, key}]
+	if !ok || e.removed || key[0] == '_' {
+		return Record{}, false
+	}
+	return Record{Node: name, Key: key, Value: e.value, Version: e.version, State: n.stateLocked(name, e.version)}, true
+}
+
 // stateLocked returns the state of the process that has published a version of a record. The members may lack its node, or still have
 // an earlier process with that name.
 func (n *Node) stateLocked(name string, v Version) State {

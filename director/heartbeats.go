@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -88,17 +87,6 @@ func (x *heartbeat) inheritSlack(old *heartbeat, stalled time.Time) {
 func newHeartbeats(h *health.Engine, join func(string, netip.AddrPort), recordedDown func(string) map[string]string) *heartbeats {
 	return &heartbeats{health: h, first: make(chan struct{}, 1), join: join, recordedDown: recordedDown,
 		agents: map[string]*heartbeat{}, ended: map[string]*heartbeat{}}
-}
-
-// recordedDown returns the services that are down according to the record of an agent.
-func recordedDown(n *cluster.Node, name string) map[string]string {
-	for _, r := range gossip.AgentRecord.Raw(n) {
-		if r.Node == name {
-			a, _ := gossip.AgentRecord.Decode(n, &r) // empty if it is invalid
-			return a.Down
-		}
-	}
-	return nil
 }
 
 // admit reports whether there is room for a heartbeat, and no newer one has just overtaken it: queued datagrams are delivered newest

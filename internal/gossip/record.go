@@ -58,6 +58,14 @@ func (k Record[T]) Alive(n *cluster.Node, except ...string) iter.Seq2[string, T]
 	}
 }
 
+// Of returns the record of one node, or the zero value if that is missing or invalid.
+func (k Record[T]) Of(n *cluster.Node, name string) (v T) {
+	if r, ok := n.Record(name, k.Key()); ok {
+		v, _ = k.Decode(n, &r)
+	}
+	return v
+}
+
 // Raw returns the records without decoding them, for readers that need few of the values, or that count invalid ones.
 func (k Record[T]) Raw(n *cluster.Node) []cluster.Record {
 	records := n.Records(k.Key())

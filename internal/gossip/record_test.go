@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +30,11 @@ func TestRecord(t *testing.T) {
 			var got string
 			for r, v := range record.All(d1) {
 				got += fmt.Sprint(r.Node, *v, " ")
+			}
+			for _, name := range []string{"d1", "d2", "unknown"} {
+				if v := record.Of(d1, name); (v != nil) != strings.Contains(got, name) || v != nil && !strings.Contains(got, fmt.Sprint(name, v)) {
+					t.Errorf("the record of %s is %v, but all are %s", name, v, got)
+				}
 			}
 			got += fmt.Sprint(maps.Collect(record.Alive(d1, "d1")))
 			if got != want || err != nil {

@@ -75,7 +75,8 @@ func (p *Peers) mayBeDirector(m *Membership, name string) bool {
 		return slices.Contains(p.o.Directors(), name)
 	}
 	if seen { // only its records are known
-		return slices.ContainsFunc(gossip.DirectorRecord.Raw(p.node), func(r cluster.Record) bool { return r.Node == name })
+		_, announced := p.node.Record(name, gossip.DirectorRecord.Key())
+		return announced
 	}
 	return inForce // it may have the only copy of a change
 }
