@@ -113,7 +113,7 @@ func (p *packetPort) Announce(addrs []netip.Addr) error {
 			frames = append(frames, frame.Question(p.link.mac, addr, gateway))
 		}
 	}
-	if err := sendAll(p.conn, frames); err != nil {
+	if err := send(p.conn, frames...); err != nil {
 		return fmt.Errorf("failed to announce %s on %s: %w", addrs[0], p.link.name, err)
 	}
 	return nil
@@ -127,17 +127,9 @@ func forwardsIPv6(name string) bool {
 
 func (p *packetPort) Close() error { return p.conn.Close() }
 
-func send(c *packet.Conn, f []byte) error {
-	if err := c.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		return err
-	}
-	_, err := c.WriteTo(f, &packet.Addr{HardwareAddr: f[:6]})
-	return err
-}
-
-// sendAll sends frames with as few system calls as the socket's buffer allows. A frame that the kernel rejects, for example because the
+// send sends frames with as few system calls as the socket's buffer allows. A frame that the kernel rejects, for example because the
 // interface's queue is full, does not keep it from sending the others.
-func sendAll(c *packet.Conn, frames [][]byte) error {
+func send(c *packet.Conn, frames ...[]byte) error {
 	raw, err := c.SyscallConn()
 	if err := errors.Join(err, c.SetWriteDeadline(time.Now().Add(writeTimeout))); err != nil {
 		return err
