@@ -3,9 +3,13 @@
 package kernel
 
 import (
+	"encoding/json"
+	"errors"
+	"fmt"
 	"net/netip"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// When a permanent IPv6 VIP gets a lifetime, the route to its subnet only expires if the host has no address of its own there.
-func TestAdoptionKeepsThePrefixRouteOfTheHost(t *testing.T) {
+// The route to the subnet of an IPv6 VIP only expires with the VIP if the host has no address of its own there.
+func TestVIPKeepsThePrefixRouteOfTheHost(t *testing.T) {
 	runtime.LockOSThread() // the namespace ends with the thread
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		t.Fatal(err)
@@ -38,21 +42,29 @@ func TestAdoptionKeepsThePrefixRouteOfTheHost(t *testing.T) {
 	}
 	ip("link add eth0 index 50 up type veth peer name peer")
 	ip("link set peer up")
-	for subnet, tc := range map[string]struct{ batch, shared bool }{
-		"fd01::": {true, true}, "fd02::": {true, false}, "fd03::": {false, true}, "fd04::": {false, false},
-	} {
-		if tc.shared {
-			ip("address add " + subnet + "5/64 dev eth0 nodad")
+	for i := range 12 {
+		batch, adopted, host := i&1 != 0, i&2 != 0, []string{"", "forever", "86400"}[i/4] // the last as from a router advertisement
+		subnet := fmt.Sprintf("fd%02d::", i)
+		if host != "" {
+			ip("address add " + subnet + "5/64 dev eth0 nodad preferred_lft " + host + " valid_lft " + host)
 		}
 		vip := netip.MustParsePrefix(subnet + "100/64")
-		ip("address add " + vip.String() + " dev eth0 nodad")
-		if tc.batch {
-			err = r.renewAll(t.Context(), []Held{{50, vip}}, time.Hour)[0]
-		} else {
-			err = r.setAddress(t.Context(), 50, vip, time.Hour)
+		if adopted {
+			ip("address add " + vip.String() + " dev eth0 nodad")
 		}
-		if route := ip("-6 route show " + subnet + "/64"); err != nil || route == "" || strings.Contains(route, "expires") == tc.shared {
-			t.Errorf("%+v: route %q, %v", tc, route, err)
+		for range 2 {
+			if batch {
+				err = r.renewAll(t.Context(), []Held{{50, vip}}, time.Hour)[0]
+			} else {
+				err = r.setAddress(t.Context(), 50, vip, time.Hour)
+			}
+			var routes []struct{ Expires *int }
+			text := ip("-6 -json route show " + subnet + "/64")
+			err = errors.Join(err, json.Unmarshal([]byte(text), &routes))
+			outlasts := slices.ContainsFunc(routes, func(r struct{ Expires *int }) bool { return r.Expires == nil || *r.Expires > 3600 })
+			if err != nil || len(routes) == 0 || outlasts != (host != "") {
+				t.Errorf("batch %t, adopted %t, lifetime of the host's address %q: routes %s, %v", batch, adopted, host, text, err)
+			}
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -14,6 +15,12 @@ import (
 
 // maxBatch limits the addresses of one system call, so that they fit into the socket's buffer, and into callTimeout.
 const maxBatch = 256
+
+// subnetMetric is the metric of the route to the subnet of an IPv6 address with a lifetime. It is above those of network managers. With the
+// default, the address would share the route that the host has from router advertisements, and shorten its lifetime.
+const subnetMetric = 4096
+
+var replaceAddress = netlink.Header{Type: unix.RTM_NEWADDR, Flags: netlink.Request | netlink.Create | netlink.Replace}
 
 // renewer changes many addresses with one system call and one reply: a director renews all its VIPs every second.
 type renewer struct{ conn *netlink.Conn }
@@ -56,7 +63,26 @@ func (r *renewer) send(header netlink.Header, addresses []Held, life time.Durati
 		return err
 	}
 	_, err = r.conn.Receive() // the first error, or the acknowledgement
+	if errno := unix.Errno(0); errors.As(err, &errno) {
+		return errno
+	}
 	return err
+}
+
+// addressFlags returns the flags of each message that sets an address.
+//
+// If a permanent IPv6 address gets a lifetime, the kernel also gives it to the route to its subnet, even if the host's own address needs
+// that route. The first message therefore detaches the address from the route, and the second adds one of its own.
+func addressFlags(p netip.Prefix, life time.Duration) []uint32 {
+	switch {
+	case p.Addr().Is4():
+		return []uint32{0}
+	case p.IsSingleIP():
+		return []uint32{unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE}
+	case life == Forever:
+		return []uint32{unix.IFA_F_NODAD}
+	}
+	return []uint32{unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE, unix.IFA_F_NODAD}
 }
 
 // addressMessage returns struct ifaddrmsg (include/uapi/linux/if_addr.h) with the attributes of an address.
@@ -75,6 +101,9 @@ func addressMessage(a Held, life time.Duration, flags uint32) ([]byte, error) {
 	if flags != 0 {
 		attrs.Uint32(unix.IFA_FLAGS, flags)
 	}
+	if flags == unix.IFA_F_NODAD && life != Forever {
+		attrs.Uint32(unix.IFA_RT_PRIORITY, subnetMetric)
+	}
 	// struct ifa_cacheinfo: preferred and valid lifetime, and two times that the kernel sets.
 	info := binary.NativeEndian.AppendUint32(make([]byte, 4, 16), validLifetime(life))
 	attrs.Bytes(unix.IFA_CACHEINFO, info[:16])
@@ -83,8 +112,7 @@ func addressMessage(a Held, life time.Duration, flags uint32) ([]byte, error) {
 }
 
 func (r *rtnetlink) renewAll(ctx context.Context, addresses []Held, life time.Duration) []error {
-	header := netlink.Header{Type: unix.RTM_NEWADDR, Flags: netlink.Request | netlink.Create | netlink.Replace}
-	return r.changeAll(ctx, header, addresses, life, func(a Held) error { return r.setAddress(ctx, a.Index, a.Prefix, life) })
+	return r.changeAll(ctx, replaceAddress, addresses, life, func(a Held) error { return r.setAddress(ctx, a.Index, a.Prefix, life) })
 }
 
 func (r *rtnetlink) deleteAll(ctx context.Context, addresses []Held) []error {

@@ -141,29 +141,10 @@ func validLifetime(life time.Duration) uint32 {
 	return uint32(life / time.Second)
 }
 
-// addressFlags returns the flags of each message that sets an address.
-//
-// If a permanent IPv6 address gets a lifetime, the kernel also gives it to the route to its subnet, even if the host's own address needs
-// that route. The first message therefore detaches the address from the route, and the second adds a route if there is none.
-func addressFlags(p netip.Prefix, life time.Duration) []uint32 {
-	switch {
-	case p.Addr().Is4():
-		return []uint32{0}
-	case p.IsSingleIP():
-		return []uint32{unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE}
-	case life == Forever:
-		return []uint32{unix.IFA_F_NODAD}
-	}
-	return []uint32{unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE, unix.IFA_F_NODAD}
-}
-
 func (r *rtnetlink) setAddress(ctx context.Context, index int, p netip.Prefix, life time.Duration) error {
-	for _, flags := range addressFlags(p, life) {
-		a := rtAddr(index, p)
-		a.ValidLft, a.PreferedLft, a.Flags = int(validLifetime(life)), 0, int(flags)
-		if err := r.do(ctx, func() error { return r.h.AddrReplace(nil, a) }); err != nil {
-			return fmt.Errorf("failed to add %s to interface %d: %w", p, index, err)
-		}
+	err := r.do(ctx, func() error { return r.renew.send(replaceAddress, []Held{{index, p}}, life) })
+	if err != nil {
+		return fmt.Errorf("failed to add %s to interface %d: %w", p, index, err)
 	}
 	return nil
 }
