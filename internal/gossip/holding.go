@@ -18,6 +18,8 @@ type Holding struct {
 	Waits bool `json:"waits,omitempty"`
 	// Unserved has the VIPs that the director cannot serve although it is active for them.
 	Unserved []netip.Addr `json:"unserved,omitempty"`
+	// Static has the first few VIPs with a lease that another program has added permanently, and that the director does not adopt.
+	Static []netip.Addr `json:"static,omitempty"`
 }
 
 // Held has the VIPs that a director holds for a group.

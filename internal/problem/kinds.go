@@ -48,6 +48,8 @@ var (
 		Manual: "a VIP is moving to another director, or a tracked program is starting"})
 	VIPClaimed = define(Kind{Code: "vip_claimed", Severity: Degraded, Noun: "VIP", Phrase: "claimed by another host",
 		Manual: "another host has claimed a VIP in the last 30 s, or a real server answers for it instead of the director"})
+	VIPStatic = define(Kind{Code: "vip_static", Severity: Degraded, Phrase: "a VIP cannot move", Grace: 15 * time.Second,
+		Manual: "another program has [added a VIP permanently](../troubleshooting.md#virtual-ips) on one of several directors"})
 	StandbyUnavailable = define(Kind{Code: "standby_unavailable", Severity: Degraded, Noun: "director", Phrase: "unable to take over",
 		Manual: "a configured director is down, in maintenance, or otherwise not eligible"})
 	QuorumAtRisk = define(Kind{Code: "quorum_at_risk", Severity: Degraded, Phrase: "no voter to spare",

@@ -28,6 +28,8 @@ import (
 const (
 	// maxClaims limits the VIPs in an announcement, which must fit into a record.
 	maxClaims = 1400
+	// maxStatic limits the static VIPs in an announcement, each of which is reported.
+	maxStatic = 8
 	// disputeShown is how long the status reports that two directors have held a VIP.
 	disputeShown = 10 * time.Minute
 )
@@ -327,7 +329,11 @@ func (c *Custody) Announcement(r *Ruling, vips []controller.VIPStatus) *gossip.H
 			if c.o.IsActive(v.Group) {
 				unserved = append(unserved, v.Address.Addr())
 			}
-		case controller.VIPStatic, controller.VIPStandby:
+		case controller.VIPStatic:
+			if v.Group != controller.AnycastGroup && len(h.Static) < maxStatic {
+				h.Static = append(h.Static, v.Address.Addr())
+			}
+		case controller.VIPStandby:
 		}
 	}
 	slices.SortFunc(unserved, netip.Addr.Compare)
@@ -352,8 +358,25 @@ func (c *Custody) Withheld() map[netip.Addr]string {
 	return out
 }
 
-// Problems returns the VIPs that are withheld, and those that two directors have held recently.
-func (c *Custody) Problems() (out []problem.Problem) {
+// staticVIPs reports the VIPs that stay on a director's host while another director is active.
+func (c *Custody) staticVIPs() (out []problem.Problem) {
+	if len(c.o.Peers.All()) == 0 {
+		return nil
+	}
+	for _, name := range append(c.o.Peers.Live(), c.o.Settings.Name) {
+		for _, a := range gossip.HoldingRecord.Of(c.o.Node, name).Static {
+			out = append(out, problem.VIPStatic.New(problem.Details{Node: name, VIP: a.String(),
+				Text:  fmt.Sprintf("%s keeps VIP %s when another director is active", name, a),
+				Cause: "another program has added it permanently",
+				Fix:   "remove it from the network configuration of " + name + ", and from its interface while it is a standby"}))
+		}
+	}
+	return out
+}
+
+// Problems returns the VIPs that are withheld or static, and those that two directors have held recently.
+func (c *Custody) Problems() []problem.Problem {
+	out := c.staticVIPs()
 	for a, why := range c.Withheld() {
 		out = append(out, problem.Remark.Newf("%s does not serve %s: %s", c.o.Settings.Name, a, why))
 	}
