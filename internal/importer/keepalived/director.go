@@ -83,7 +83,7 @@ func groupName(s string) string {
 // clusterSettings returns the cluster mapping for each director's own file.
 func (c *converter) clusterSettings() []string {
 	if len(c.instances) == 0 {
-		if n := c.globals.get("lvs_sync_daemon"); n != nil {
+		if n := c.syncDaemon(); n != nil {
 			n.refuse("only the directors of a cluster synchronise connections: write its settings in cluster: sync")
 		}
 		return nil

@@ -204,11 +204,19 @@ func TestSyncDaemon(t *testing.T) {
 		"eth0 V":   "preempt: true\n#\n",
 		"eth1 V 7": "sync: {interface: eth1, id: 7}",
 		"eth1 inst id id 7 maxlen 1400 port 99 ttl 2 group ff02::81": "{true eth1 7 ff02::81 99 2 1400}",
-		"eth1 V id 300": "not translated: lvs_sync_daemon",
+		"eth0 V 1\nlvs_sync_daemon eth1 W 2":                         "sync: {id: 1}",
+		"eth1 V id 300":                                              "not translated: lvs_sync_daemon",
 	} {
 		f, doc := directorFile(t, "global_defs {\nlvs_sync_daemon "+options+"\n}\n"+vrrpInstance("V", 1, ""))
 		if got := fmt.Sprint(f.Cluster.Sync, doc); !strings.Contains(got, want) {
 			t.Errorf("%s: want %s in\n%s", options, want, got)
 		}
+	}
+}
+
+func TestSyncInterfaceOfInvalidVIP(t *testing.T) {
+	f, doc := directorFile(t, "vrrp_instance V {\nlvs_sync_daemon_interface eth1\nvirtual_ipaddress {\nfe80::1 dev eth1\nfd00::1\n}\n}")
+	if f.Cluster.Sync.Interface != "eth1" {
+		t.Errorf("want the sync interface eth1 in\n%s", doc)
 	}
 }

@@ -2,25 +2,38 @@ package keepalived
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/importer"
 )
 
 // syncKeys maps the options of lvs_sync_daemon to the keys of cluster: sync.
 var syncKeys = map[string]string{"id": "id", "maxlen": "max_len", "port": "port", "ttl": "ttl", "group": "group"}
 
+// syncDaemon returns the directive that configures the sync daemon, or nil. keepalived uses the first one, unlike for other keywords.
+func (c *converter) syncDaemon() (first *Node) {
+	for _, n := range c.globals.Block {
+		if n.Words[0] == "lvs_sync_daemon" {
+			return n
+		}
+	}
+	for _, v := range c.instances {
+		first = cmp.Or(first, v.node.get("lvs_sync_daemon_interface"))
+	}
+	return first
+}
+
 // syncSettings translates "lvs_sync_daemon INTERFACE [[inst] NAME] [OPTION VALUE]...". It returns nil if the defaults apply.
 func (c *converter) syncSettings() []string {
-	n := c.globals.get("lvs_sync_daemon")
-	for _, v := range c.instances {
-		n = cmp.Or(n, v.node.get("lvs_sync_daemon_interface"))
-	}
+	n := c.syncDaemon()
 	if n == nil {
 		return nil
 	}
 	var keys []string
-	if len(c.out.VIPs) == 0 || n.arg(0) != c.out.VIPs[0].Interface { // drover init makes that interface the default
+	// The default is the interface of the first valid VIP, and VIPs are validated later.
+	if len(c.out.VIPs) == 0 || slices.ContainsFunc(c.out.VIPs, func(v importer.VIP) bool { return v.Interface != n.arg(0) }) {
 		keys = append(keys, "interface: "+quote(n.arg(0)))
 	}
 	for i := 1; n.arg(i) != ""; i++ {
