@@ -47,10 +47,11 @@ type converter struct {
 	out       importer.Result
 	groups    map[string]*Node // virtual_server_group by name
 	instances []*instance
-	scripts   map[string]*Node // vrrp_script by name
-	keys      map[ipvs.Key]int // index of a service in the result
-	user      string           // default user of scripts
-	iface     string           // default interface of instances
+	scripts   map[string]*Node  // vrrp_script by name
+	keys      map[ipvs.Key]int  // index of a service in the result
+	user      string            // default user of scripts
+	iface     string            // default interface of instances
+	parents   map[string]string // the interface below each one that keepalived creates
 	ssl       *Node
 	globals   *Node // the directives of all global_defs
 }
@@ -68,6 +69,7 @@ func (c *converter) all(nodes []*Node) {
 		}
 	}
 	c.defaults(nodes)
+	c.parents = c.parentInterfaces(nodes)
 	for _, n := range nodes {
 		switch n.Words[0] {
 		case "vrrp_instance":

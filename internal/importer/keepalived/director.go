@@ -47,7 +47,7 @@ func (c *converter) assignGroups(nodes []*Node) {
 
 // joinSyncGroup links the members of a sync group to it, and gives them its trackers.
 func (c *converter) joinSyncGroup(n *Node) {
-	tracked := append(c.trackedScripts(n), trackedInterfaces(n)...)
+	tracked := append(c.trackedScripts(n), c.trackedInterfaces(n)...)
 	for _, list := range n.Block {
 		for _, v := range c.instances {
 			if list.Words[0] == "group" && slices.ContainsFunc(list.Block,

@@ -220,3 +220,13 @@ func TestSyncInterfaceOfInvalidVIP(t *testing.T) {
 		t.Errorf("want the sync interface eth1 in\n%s", doc)
 	}
 }
+
+func TestVirtualInterfacesBecomeTheirParents(t *testing.T) {
+	const lines = "interface eth1\nvirtual_router_id 7\n%s\nvirtual_ipaddress {\n10.0.0.2 dev %s\n}\ntrack_interface {\n%[2]s\n}"
+	for directive, name := range map[string]string{"use_vmac": "vrrp.7", "use_vmac outer": "outer", "use_ipvlan outer 10.0.0.9": "outer"} {
+		f, doc := directorFile(t, vrrpInstance("V", 1, fmt.Sprintf(lines, directive, name)))
+		if f.Spec.VIPs[1].Interface != "eth1" || len(f.Cluster.Trackers) > 0 {
+			t.Errorf("%s: want all VIPs on eth1, and no tracker, in\n%s", directive, doc)
+		}
+	}
+}

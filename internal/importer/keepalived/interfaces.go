@@ -1,15 +1,39 @@
 package keepalived
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
 
+// parentInterfaces maps the interfaces of use_vmac and use_ipvlan, which do not exist without keepalived, to their parent interfaces.
+func (c *converter) parentInterfaces(nodes []*Node) map[string]string {
+	value := func(block *Node, key string) (last string) { // unlike get, it records no outcome
+		for _, n := range block.Block {
+			if n.Words[0] == key {
+				last = n.arg(0)
+			}
+		}
+		return last
+	}
+	parents, prefix := map[string]string{}, cmp.Or(value(c.globals, "vmac_prefix"), "vrrp")
+	for _, n := range nodes {
+		if n.Words[0] != "vrrp_instance" {
+			continue
+		}
+		if mac := n.get("use_vmac", "use_ipvlan"); mac != nil {
+			name := cmp.Or(mac.arg(0), prefix+"."+value(n, "virtual_router_id"))
+			parents[name] = cmp.Or(parents[name], value(n, "interface"), c.iface)
+		}
+	}
+	return parents
+}
+
 // trackedInterfaces reads the track_interface blocks of an instance or a sync group.
-func trackedInterfaces(parent *Node) (out []tracked) {
+func (c *converter) trackedInterfaces(parent *Node) (out []tracked) {
 	for _, line := range parent.entries("track_interface") {
 		line.done()
-		t := tracked{iface: line.Words[0]}
+		t := tracked{iface: cmp.Or(c.parents[line.Words[0]], line.Words[0])}
 		t.readWeight(line)
 		out = append(out, t)
 	}

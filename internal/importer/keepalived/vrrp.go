@@ -36,7 +36,7 @@ func (c *converter) vrrp(n *Node) {
 	for _, line := range append(n.entries("virtual_ipaddress"), n.entries("virtual_ipaddress_excluded")...) {
 		c.vip(v, line)
 	}
-	v.tracked = append(c.trackedScripts(n), trackedInterfaces(n)...)
+	v.tracked = append(c.trackedScripts(n), c.trackedInterfaces(n)...)
 	for _, key := range []string{"use_vmac", "use_vmac_addr", "use_ipvlan"} {
 		if mac := n.get(key); mac != nil {
 			mac.refuse(noMAC)
@@ -94,7 +94,7 @@ func (c *converter) vip(v *instance, n *Node) {
 	for i := 1; i < len(n.Words); i++ {
 		switch w := n.Words[i]; w {
 		case "dev":
-			vip.Interface = n.arg(i)
+			vip.Interface = cmp.Or(c.parents[n.arg(i)], n.arg(i))
 			i++
 		case "scope", "peer":
 			if n.arg(i) != "global" {
