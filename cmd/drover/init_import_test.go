@@ -261,6 +261,8 @@ func TestOtherImportsDropNothingQuietly(t *testing.T) {
 	const virtual = "virtual=10.0.0.100:80\n\treal=10.0.0.11:80 gate\n"
 	for _, tc := range []struct{ kind, text, want string }{
 		{"ipvsadm", "-A -t 10.0.0.100:80\n--set 7200 5 0\n--set 0 30 0\n", "timeouts: {tcp: 2h, tcp_fin: 30s}"},
+		{"ipvsadm", "#!/bin/sh\nipvsadm --start-daemon master --syncid 7 && ipvsadm -A -t 10.0.0.100:80\n",
+			"WARNING: not translated.*syncid"},
 		{"ldirectord", "emailalert=ops@example.com\n" + virtual, "WARNING: not translated.*emailalert"},
 		{"ldirectord", "cleanstop=no\n" + virtual, "WARNING: not translated.*cleanstop"},
 		{"ldirectord", virtual + "\treal=10.0.0.12:80 gate 1 \"/b\", \"ok\"\n", "WARNING: not translated.*is checked like"},

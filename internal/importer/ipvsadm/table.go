@@ -22,6 +22,9 @@ type table struct {
 	timeouts ipvs.Timeouts
 }
 
+// errSyncOptions describes a command that is not translated, but succeeds in a script.
+var errSyncOptions = errors.New("directors synchronise connections with their defaults: write these options in cluster: sync")
+
 func newTable() *table { return &table{index: map[ipvs.Key]int{}} }
 
 func (t *table) result() *importer.Result {
@@ -36,7 +39,7 @@ func (t *table) run(words []string, at importer.Place, what string) bool {
 		n.Outcome, n.Why = outcome, why.Error()
 	}
 	t.report = append(t.report, n)
-	return outcome != importer.NotTranslated
+	return outcome != importer.NotTranslated || errors.Is(why, errSyncOptions)
 }
 
 // change applies a command to the table. The outcome describes the error, which may be only a remark.
@@ -58,6 +61,10 @@ func (t *table) change(words []string, at importer.Place, what string) (importer
 		set, old := cmd.Timeouts, t.timeouts // 0 leaves a timeout unchanged
 		t.timeouts = ipvs.Timeouts{TCP: cmp.Or(set.TCP, old.TCP), TCPFin: cmp.Or(set.TCPFin, old.TCPFin), UDP: cmp.Or(set.UDP, old.UDP)}
 	case dropin.StartDaemon, dropin.StopDaemon:
+		defaults := ipvs.Daemon{Role: cmd.Daemon.Role, Interface: "eth0"}
+		if cmd.Action == dropin.StartDaemon && cmd.Daemon != defaults {
+			return importer.NotTranslated, errSyncOptions
+		}
 		return importer.Translated, errors.New("directors of a cluster synchronise connections automatically")
 	default:
 		return importer.Translated, errors.New("it changes no service")

@@ -119,9 +119,7 @@ func (c *converter) defaults(nodes []*Node) {
 		}
 		if u := n.get("script_user"); u != nil && u.arg(0) != "" {
 			c.user = u.arg(0)
-			if u.arg(1) != "" && u.arg(1) != c.user {
-				u.refuse("programs run as that user, but not with the group %s", u.arg(1))
-			}
+			u.checkGroup(c.user, u.arg(1))
 		}
 		if i := n.get("default_interface"); i != nil && i.arg(0) != "" {
 			c.iface = i.arg(0)

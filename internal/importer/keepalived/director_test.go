@@ -230,3 +230,21 @@ func TestVirtualInterfacesBecomeTheirParents(t *testing.T) {
 		}
 	}
 }
+
+func TestDroppedGroupsAndVIPsAreListed(t *testing.T) {
+	defer func(old func(string) bool) { hasUser = old }(hasUser)
+	hasUser = func(name string) bool { return name == "root" }
+	tracking := vrrpInstance("V", 1, "track_script {\ns\n}")
+	for text, listed := range map[string]bool{
+		"global_defs {\nscript_user root adm\n}\n" + vrrpInstance("V", 1, ""): true,
+		"vrrp_script s {\nscript /bin/s\nuser root adm\n}\n" + tracking:       true,
+		"vrrp_script s {\nscript /bin/s\nuser root root\n}\n" + tracking:      false,
+		vrrpInstance("V", 1, "notify_master /bin/n root adm"):                 true,
+		vrrpInstance("V", 1, "virtual_ipaddress {\n10.0.0.1 dev eth1\n}"):     true,
+		vrrpInstance("V", 1, "virtual_ipaddress {\n10.0.0.1 dev eth0\n}"):     false,
+	} {
+		if _, doc := directorFile(t, text); strings.Contains(doc, "not_translated: []") == listed {
+			t.Errorf("%s: got\n%s", text, doc)
+		}
+	}
+}

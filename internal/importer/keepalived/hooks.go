@@ -91,7 +91,7 @@ func (c *converter) notifyScript(n *Node) (command []string, user string) {
 	if !hasUser(words[2]) {
 		n.approximate("keepalived reads the word after the script as a user, and this host has no such user; quote the arguments")
 	} else if len(words) > 3 {
-		n.approximate("it runs with the groups of the user")
+		n.checkGroup(words[2], words[3])
 	}
 	return command, words[2]
 }

@@ -58,10 +58,15 @@ func (c *converter) scriptUser(n *Node) string {
 	if u == nil || u.arg(0) == "" {
 		return c.user
 	}
-	if u.arg(1) != "" {
-		u.approximate("it runs with the groups of the user")
-	}
+	u.checkGroup(u.arg(0), u.arg(1))
 	return u.arg(0)
+}
+
+// checkGroup reports the group of a program as not translated, unless it has the name of the user.
+func (n *Node) checkGroup(user, group string) {
+	if group != "" && group != user {
+		n.refuse("programs run with the groups of the user %s instead of the group %s", user, group)
+	}
 }
 
 func (c *converter) misc(n, _, virtual *Node, ch *spec.Check) []spec.Check {

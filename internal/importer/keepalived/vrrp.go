@@ -122,8 +122,11 @@ func (c *converter) vip(v *instance, n *Node) {
 			n.approximate("%s is not set", w)
 		}
 	}
-	if slices.ContainsFunc(c.out.VIPs, func(o importer.VIP) bool { return o.Prefix.Addr() == a.Addr() }) {
+	if i := slices.IndexFunc(c.out.VIPs, func(o importer.VIP) bool { return o.Prefix.Addr() == a.Addr() }); i >= 0 {
 		n.mark(importer.Translated, "an earlier line has the same address")
+		if first := c.out.VIPs[i].Interface; first != vip.Interface {
+			n.refuse("a VIP has one interface, and an earlier line puts this one on %s", first)
+		}
 		return
 	}
 	c.out.VIPs = append(c.out.VIPs, importer.VIP{VIP: vip, From: n.At})
