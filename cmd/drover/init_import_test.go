@@ -274,3 +274,10 @@ func TestOtherImportsDropNothingQuietly(t *testing.T) {
 		}
 	}
 }
+
+func TestInitReportsImportOfRelease06WithoutNotes(t *testing.T) {
+	const site = "#   cluster:\n#     priority: 100\n\nvips: [10.0.0.100]\nservices: []\n"
+	if status, text := initFromText(t, site, "--directors 10.0.0.5,10.0.0.6"); status != 0 || !strings.Contains(text, "Import it again") {
+		t.Errorf("exit status %d; want the advice to import again in\n%s", status, text)
+	}
+}

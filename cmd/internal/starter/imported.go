@@ -169,8 +169,9 @@ func (m *Import) Warnings(c *Cluster) (out []string) {
 	for _, directive := range m.summary.NotTranslated {
 		out = append(out, "not translated: "+directive)
 	}
-	if m.legacy && len(m.summary.NotTranslated) > 0 {
-		out = append(out, "the file is from an earlier release. Import it again to get keepalived's mail, timeouts and tracked interfaces.")
+	if m.legacy && (m.FromVRRP() || len(m.summary.NotTranslated) > 0) { // release 0.6 dropped sync settings without a comment
+		out = append(out, "the file is from an earlier release. "+
+			"Import it again to get keepalived's mail, timeouts, tracked interfaces and sync settings.")
 	}
 	if m.summary.VirtualMAC {
 		out = append(out, "a killed keepalived leaves the virtual IPs on its own interfaces, such as vrrp.51. "+
