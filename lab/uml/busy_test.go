@@ -2,8 +2,6 @@ package uml
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"runtime"
 	"testing"
 	"time"
@@ -39,18 +37,15 @@ func TestKeepBusy(t *testing.T) {
 	if d := used(t) - before; d < 50*time.Millisecond {
 		t.Errorf("the processors were busy for %s only", d)
 	}
-	go func() {
-		for {
-			if _, err := os.Stat(filepath.Join(share, busyFile)); err == nil {
-				break
-			}
+	if err := writeJSON(share, busyFile, busy{1, time.Minute}); err != nil {
+		t.Fatal(err)
+	}
+	for deadline := time.Now().Add(20 * time.Second); runtime.GOMAXPROCS(0) == procs; time.Sleep(busyPoll) {
+		if time.Now().After(deadline) {
+			t.Fatal("the host does not start the loops")
 		}
-		time.Sleep(3 * busyPoll)
-		end()
-	}()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	go func() { _ = KeepBusy(ctx, 1, time.Minute) }()
+	}
+	end()
 	select {
 	case <-ended:
 	case <-time.After(20 * time.Second):
