@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/drover-lb/drover/cluster/settings"
@@ -255,10 +256,19 @@ func (h *Host) add(name, unit, file, text string) {
 	h.put(file, strings.TrimSuffix(file, ".yaml"), "# Written by \"drover init\". \"man "+unit+".yaml\" has every key.\n"+text)
 }
 
+// schemas builds the JSON Schema of each kind of file on first use, instead of once for each host.
+var schemas = sync.OnceValue(func() map[string]func() string {
+	out := map[string]func() string{}
+	for _, f := range keyref.Files() {
+		out[f.Kind] = sync.OnceValue(func() string { return string(f.Schema()) })
+	}
+	return out
+})
+
 // put adds a file of a kind, with its JSON Schema for editors.
 func (h *Host) put(file, kind, text string) {
 	ref := keyref.Find(kind)
-	h.Files[file], h.Files[ref.SchemaName()] = ref.EditorComment()+text, string(ref.Schema())
+	h.Files[file], h.Files[ref.SchemaName()] = ref.EditorComment()+text, schemas()[kind]()
 }
 
 func (c *Cluster) directorAddresses() (out []netip.AddrPort) {
