@@ -38,6 +38,10 @@ type world struct {
 	lifetime time.Duration
 	more     []func(*Options) // for each director
 
+	// The last file of tableDiff, which tests poll.
+	compared     *spec.File
+	comparedText string
+
 	// The following fields refer to the current director, or to the last one.
 	c         *Controller
 	gate      *gate
@@ -302,7 +306,10 @@ func (w *world) wantTable(text string, unmanaged ...plan.Service) {
 
 func (w *world) tableDiff(text string, unmanaged ...plan.Service) string {
 	w.t.Helper()
-	want := plan.NewState(append(plan.Want(&w.file(text).Spec).Services, unmanaged...))
+	if w.compared == nil || text != w.comparedText {
+		w.compared, w.comparedText = w.file(text), text
+	}
+	want := plan.NewState(append(plan.Want(&w.compared.Spec).Services, unmanaged...))
 	return plan.Diff(want, w.table(), plan.Owner(spec.OwnAll, nil)).String()
 }
 

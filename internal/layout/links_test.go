@@ -11,15 +11,20 @@ import (
 
 var (
 	link     = regexp.MustCompile(`\]\(([^)\s]*)\)`)
-	heading  = regexp.MustCompile(`(?m)^#+ +(.*)$`)
+	heading  = regexp.MustCompile(`^#+ +(.*)$`)
 	inAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
 // anchors returns the anchors that GitHub gives the headings of a page.
 func anchors(page string) map[string]bool {
 	out := make(map[string]bool)
-	for _, m := range heading.FindAllStringSubmatch(page, -1) {
-		out[strings.ReplaceAll(inAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
+	for line := range strings.SplitSeq(page, "\n") {
+		if !strings.HasPrefix(line, "#") { // much faster than the pattern
+			continue
+		}
+		if m := heading.FindStringSubmatch(line); m != nil {
+			out[strings.ReplaceAll(inAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
+		}
 	}
 	return out
 }
