@@ -44,6 +44,7 @@ func TestKeepalivedPairs(t *testing.T) {
 		{"trackers", script + vrrpInstance(1, vip+"\n198.51.100.10/29", "track_script {\nok\n}\ntrack_interface {\neth1\n}") + web, witness, url},
 		// Without preferred_lft, keepalived would send its own checks from the VIP, and remove all servers.
 		{"IPv6", vrrpInstance(1, "fd00::100/64 preferred_lft 0", "") + virtualServer("fd00::100", "DR", "fd00::"), witness, "http://[fd00::100]"},
+		{"virtual-MAC", vrrpInstance(51, vip, "use_vmac") + web, witness, url},
 		{"NAT-sync-group", group + first + vrrpInstance(2, "10.0.0.254", "") + virtualServer(vip, "NAT", "10.0.0."), witness, url},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -45,6 +45,7 @@ on 5 "drover import keepalived -i 10.0.0.5 $WORK/keepalived.conf >site.yaml
 	drover init --from site.yaml --directors 10.0.0.5,10.0.0.6 $4 >$WORK/printed
 	sed -i 's/^  voters:/  lease: 3s\n&/' drover-cluster/*/*r.yaml" # for a busy machine
 sed '/^# ----/,$d' $WORK/printed >$WORK/takeover
+if uses use_vmac; then sed -i '/^drover apply/i ip link delete vrrp.51' $WORK/takeover; fi # as the warning of drover init says
 sed '1,/^# ----/d' $WORK/printed >$WORK/back
 start_client "${urls%% *}" # a VIP of the first host
 play $WORK/takeover
