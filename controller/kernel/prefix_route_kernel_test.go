@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -36,10 +35,6 @@ func TestVIPKeepsThePrefixRouteOfTheHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.close()
-	r.renew.conn, err = netlink.Dial(unix.NETLINK_ROUTE, nil) // on this thread
-	if err != nil {
-		t.Fatal(err)
-	}
 	ip("link add eth0 index 50 up type veth peer name peer")
 	ip("link set peer up")
 	for i := range 12 {

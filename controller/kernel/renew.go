@@ -25,24 +25,36 @@ var replaceAddress = netlink.Header{Type: unix.RTM_NEWADDR, Flags: netlink.Reque
 // renewer changes many addresses with one system call and one reply: a director renews all its VIPs every second.
 type renewer struct{ conn *netlink.Conn }
 
-func (r *renewer) close() {
-	if r.conn != nil {
-		r.conn.Close()
-		r.conn = nil
+// openRenewer opens a socket in the caller's network namespace. It is never replaced, because other threads may be in another one.
+func openRenewer() (*renewer, error) {
+	conn, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
+	if err != nil {
+		return nil, fmt.Errorf("failed to open an rtnetlink socket: %w", err)
 	}
+	_ = conn.SetOption(netlink.CapAcknowledge, true) // shorter replies
+	return &renewer{conn}, nil
+}
+
+func (r *renewer) close() { r.conn.Close() }
+
+// discardReplies empties the socket. The kernel queues all replies within the system call that sends the messages.
+func (r *renewer) discardReplies() {
+	raw, err := r.conn.SyscallConn()
+	if err != nil {
+		return
+	}
+	_ = raw.Control(func(fd uintptr) { // only fails if the socket is closed
+		for err == nil || errors.Is(err, unix.ENOBUFS) {
+			_, _, err = unix.Recvfrom(int(fd), nil, unix.MSG_DONTWAIT)
+		}
+	})
 }
 
 // send sends the messages for each address and requests an acknowledgement for the last one. It returns the first error.
 func (r *renewer) send(header netlink.Header, addresses []Held, life time.Duration) (err error) {
-	if r.conn == nil {
-		if r.conn, err = netlink.Dial(unix.NETLINK_ROUTE, nil); err != nil {
-			return fmt.Errorf("failed to open an rtnetlink socket: %w", err)
-		}
-		_ = r.conn.SetOption(netlink.CapAcknowledge, true) // shorter replies
-	}
 	defer func() {
 		if err != nil {
-			r.close() // the socket may still contain replies to the rest
+			r.discardReplies()
 		}
 	}()
 	messages := make([]netlink.Message, 0, len(addresses))

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -25,10 +24,6 @@ func TestAddressBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.close()
-	r.renew.conn, err = netlink.Dial(unix.NETLINK_ROUTE, nil) // on this thread
-	if err != nil {
-		t.Fatal(err)
-	}
 	list := []Held{{1, netip.MustParsePrefix("192.0.2.10/24")}, {1, netip.MustParsePrefix("2001:db8::10/64")}}
 	for a := netip.MustParseAddr("198.18.0.1"); len(list) < maxBatch+2; a = a.Next() {
 		list = append(list, Held{1, netip.PrefixFrom(a, 32)})
@@ -46,5 +41,17 @@ func TestAddressBatches(t *testing.T) {
 	}
 	if left, err := r.addresses(t.Context()); err != nil || len(left) > 0 {
 		t.Errorf("addresses %v, %v", left, err)
+	}
+
+	// The replies to a failed batch overflow the socket. Later calls get their own replies, in the same namespace.
+	failing := append(slices.Repeat([]Held{{999, list[1].Prefix}}, maxBatch-1), list[0])
+	for i, err := range r.renewAll(t.Context(), failing, time.Hour) {
+		if valid := failing[i].Index == 1; valid && err != nil || !valid && !errors.Is(err, unix.ENODEV) {
+			t.Errorf("address %d: %v", i, err)
+		}
+	}
+	err = r.setAddress(t.Context(), 1, list[1].Prefix, time.Hour)
+	if left, listErr := r.addresses(t.Context()); err != nil || len(left) != 2 {
+		t.Errorf("addresses %v, %v", left, errors.Join(err, listErr))
 	}
 }

@@ -29,7 +29,7 @@ type rtnetlink struct {
 	calls chan func()
 	quit  chan struct{}
 	once  sync.Once
-	renew renewer // only used by the goroutine that executes calls
+	renew *renewer // only used by the goroutine that executes calls
 }
 
 func openRTNetlink() (*rtnetlink, error) {
@@ -41,7 +41,12 @@ func openRTNetlink() (*rtnetlink, error) {
 		h.Close()
 		return nil, fmt.Errorf("failed to set the timeout of the rtnetlink socket: %w", err)
 	}
-	r := &rtnetlink{h: h, calls: make(chan func()), quit: make(chan struct{})}
+	renew, err := openRenewer()
+	if err != nil {
+		h.Close()
+		return nil, err
+	}
+	r := &rtnetlink{h: h, renew: renew, calls: make(chan func()), quit: make(chan struct{})}
 	go func() {
 		for {
 			select {
