@@ -90,12 +90,13 @@ func TestRemovalByPattern(t *testing.T) {
 func TestAuthenticatedConnectionsAreNotShared(t *testing.T) {
 	t.Parallel()
 	for _, scheme := range []string{"NTLM", "negotiate"} {
-		var users sync.Map // by the address of the connection
+		var users sync.Map // by both addresses: connections to different servers can have the same source port
 		h := func(w http.ResponseWriter, r *http.Request) {
+			connection := fmt.Sprint(r.Context().Value(http.LocalAddrContextKey), " ", r.RemoteAddr)
 			if r.Header.Get("Authorization") != "" {
-				users.Store(r.RemoteAddr, "alice")
+				users.Store(connection, "alice")
 			}
-			user, _ := users.Load(r.RemoteAddr)
+			user, _ := users.Load(connection)
 			fmt.Fprint(w, user)
 		}
 		eachProtocol(t, "", "", "{path: /h1, pool: h1}, {pool: h2}", h, func(t *testing.T, c *http.Client, url string) {
