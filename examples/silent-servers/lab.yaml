@@ -1,6 +1,6 @@
 title: Connections survive until a real server has certainly failed
 observe: |
-  The director loses its network, and the real servers return one after the other. Then it restarts while the agents hang. Watch:
+  The director loses its network, and the real servers return one after the other. Then it restarts twice while the agents hang. Watch:
   servers get weight 0 but stay in the table, and no connection breaks. A server that loses power is removed.
 timeout: 120s
 memory_mib: 512
@@ -74,6 +74,14 @@ scenario:
   - pause: web1/drover # both, because each agent would pass on the announcement of the other
   - pause: web2/drover
   - kill: d1/drover
+  - name: restart
+    start: d1/drover
+  - until: # the director remembers the members, and uses them after a check
+      - log: {process: d1/drover, since: restart, matches: 'echo: web1 is up'}
+  - *whole
+
+  - kill: d1/drover
+  - run: {host: d1, command: [rm, data/members.json]} # as after an upgrade from 0.6
   - start: d1/drover
   - until:
       - table:
