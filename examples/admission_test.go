@@ -3,11 +3,10 @@
 package examples
 
 import (
-	"flag"
 	"fmt"
 	"runtime"
-	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,12 +14,8 @@ import (
 )
 
 var (
-	nextLab sync.Mutex // held by the test that starts the next lab
-	// labPlaces applies -parallel to labs, because runExamples runs several in one parallel test.
-	labPlaces = sync.OnceValue(func() chan struct{} {
-		n, _ := strconv.Atoi(flag.Lookup("test.parallel").Value.String()) // package testing has validated it
-		return make(chan struct{}, n)
-	})
+	nextLab     sync.Mutex // held by the test that starts the next lab
+	runningLabs atomic.Int64
 )
 
 // awaitCPU waits until the machine has room for another lab, and returns a function to call at its end. One lab per CPU always runs. More
@@ -29,15 +24,15 @@ func awaitCPU(t *testing.T) (done func()) {
 	t.Helper()
 	nextLab.Lock()
 	defer nextLab.Unlock()
-	labPlaces() <- struct{}{}
-	for cpus := runtime.NumCPU(); len(labPlaces()) > cpus; {
+	for cpus := runtime.NumCPU(); runningLabs.Load() >= int64(cpus); {
 		freeBefore, allBefore := cpuTicks(t)
 		time.Sleep(time.Second) // the time over which the load is measured
 		if free, all := cpuTicks(t); (free-freeBefore)/(all-allBefore)*float64(cpus) >= 0.5 {
 			break
 		}
 	}
-	return func() { <-labPlaces() }
+	runningLabs.Add(1)
+	return func() { runningLabs.Add(-1) }
 }
 
 // cpuTicks returns the time of all CPUs, and the part in which they were idle or ran programs of low priority.

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -44,12 +43,6 @@ func folders(t *testing.T) []string {
 func labRun(t *testing.T, configure func(*exec.Cmd), args ...string) (string, int) {
 	t.Helper()
 	defer awaitCPU(t)()
-	return runAdmitted(t, configure, args...)
-}
-
-// runAdmitted is labRun for a caller that has called awaitCPU.
-func runAdmitted(t *testing.T, configure func(*exec.Cmd), args ...string) (string, int) {
-	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute) // the lab has its own bounds, which are longer on a slow machine
 	defer cancel()
 	args, reports := withReports(t, args)
@@ -69,14 +62,14 @@ func runAdmitted(t *testing.T, configure func(*exec.Cmd), args ...string) (strin
 	return out.String(), cmd.ProcessState.ExitCode()
 }
 
-// essentialLabs show Drover's guarantees in `make test`. The longest come first, so that all end at about the same time.
+// essentialLabs show Drover's guarantees in `make test`.
 var essentialLabs = []string{
-	"many-directors",    // capacity is not limited to one host
 	"one-specification", // one replicated specification; requests reach the right pool
-	"two-directors",     // never two active directors; connections survive a failover
+	"health",            // the reported health is what clients get
+	"many-directors",    // capacity is not limited to one host
 	"director-upgrade",  // connections survive an upgrade
 	"from-keepalived",   // an existing setup can be replaced
-	"health",            // the reported health is what clients get
+	"two-directors",     // never two active directors; connections survive a failover
 	"arp-problem",       // no real server answers ARP for the VIP
 	"hand-edits",        // the kernel's table is read, not assumed
 }
@@ -99,20 +92,14 @@ func TestExamples(t *testing.T) {
 //test:long
 func TestLongExamples(t *testing.T) { runExamples(t, longLabs) }
 
-// runExamples starts labs in the given order, which parallel subtests would not keep.
 func runExamples(t *testing.T, labs []string) {
 	t.Parallel()
-	var running sync.WaitGroup
-	defer running.Wait()
 	for _, f := range labs {
-		done := awaitCPU(t)
-		running.Go(func() {
-			defer done()
-			t.Run(f, func(t *testing.T) {
-				if out, status := runAdmitted(t, nil, "--out", filepath.Join(filepath.Dir(drover(t)), "lab"), f); status != 0 {
-					t.Errorf("exit status %d\n%s", status, out)
-				}
-			})
+		t.Run(f, func(t *testing.T) {
+			t.Parallel()
+			if out, status := labRun(t, nil, "--out", filepath.Join(filepath.Dir(drover(t)), "lab"), f); status != 0 {
+				t.Errorf("exit status %d\n%s", status, out)
+			}
 		})
 	}
 }
