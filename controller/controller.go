@@ -56,6 +56,7 @@ type Controller struct {
 	done         chan struct{}
 	silence      syncSilence
 	dropped      atomic.Uint64 // sync messages, by the backup daemon
+	busy         atomic.Bool   // see [syncLoad]
 
 	// Only the goroutine of Run uses the following fields.
 

@@ -54,20 +54,29 @@ func (c *Controller) followSyncLoad(ctx context.Context) {
 			last.Dropped = 0
 		}
 		c.dropped.Add(uint64(uint32(now.Dropped - last.Dropped)))
-		wasBusy := load.busy
-		if !at.IsZero() && now.Scheduled >= last.Scheduled && c.opts.Sync.MaxLen == 0 {
+		switch {
+		case c.opts.Sync.MaxLen != 0:
+		case c.followsBusyHolder():
+			load = syncLoad{rates: [5]float64{busyRate}, busy: true}
+		case !at.IsZero() && now.Scheduled >= last.Scheduled:
 			load.step((1 - c.table.unsyncedShare()) * float64(now.Scheduled-last.Scheduled) / time.Since(at).Seconds())
 		}
 		last, at = now, time.Now()
-		if load.busy != wasBusy {
+		if c.busy.Swap(load.busy) != load.busy {
 			c.switchSyncLength(ctx, load.busy)
 		}
 	}
 }
 
+// followsBusyHolder reports whether this is a standby that would take over a busy site. It must start with long messages: a switch after
+// the takeover would lose the ends of connections, which the table of the last holder would then revive.
+func (c *Controller) followsBusyHolder() bool {
+	w, ok := c.opts.Witnesses.(interface{ FollowsBusyHolder() bool })
+	return ok && w.FollowsBusyHolder()
+}
+
 // switchSyncLength restarts the master daemon, which discards the messages that it holds back. The connections of a long one
-// are sent again. A short one has a single connection, which the next comparison brings: every new holder of a busy site makes that switch
-// while its table still has stale entries, which would overwrite the right ones of the last holder.
+// are sent again. Short ones only wait for 20 ms, and the next comparison brings their connections.
 func (c *Controller) switchSyncLength(ctx context.Context, busy bool) {
 	c.log.Debug("changing the length of sync messages", "busy", busy)
 	select {

@@ -265,7 +265,7 @@ func (d *Director) run(ctx context.Context, also []func(context.Context), stopCo
 		group.Go(func() { d.floating.Finish(rest) })
 	}
 	d.publishNow(rest) // this director still sends notifications before it stops, and the others must know that
-	d.recall.Stop()
+	d.recall.Stop(d.Controller)
 	stopController(nil)
 	<-ended
 	group.Wait()

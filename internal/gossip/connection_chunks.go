@@ -16,10 +16,12 @@ const ChunkSize = 2048
 // endpoint is its address as a string, and its port.
 //
 //	Connection: flags | client | virtual | heard
-//	TableEntry: protocol | client | virtual | destination | state | idle
+//	TableEntry: protocol and flagCopied | client | virtual | destination | state | idle
 const (
 	flagClosed = 1 << iota
 	flagTranslated
+
+	flagCopied = 1 << 16 // release 0.6 only reads the lower bits
 )
 
 // minRecord is the size of the shortest record, in bytes.
@@ -130,7 +132,11 @@ func (a *TableResponse) Chunk() []byte {
 	b := newChunk(TableResponse{HeldMS: a.HeldMS, Inexact: a.Inexact}, len(a.Entries))
 	for i := range a.Entries {
 		e := &a.Entries[i]
-		b = appendEndpoints(binary.AppendVarint(b, int64(e.Protocol)), e.Client, e.Virtual, e.Destination)
+		kind := int64(e.Protocol)
+		if e.Copied {
+			kind |= flagCopied
+		}
+		b = appendEndpoints(binary.AppendVarint(b, kind), e.Client, e.Virtual, e.Destination)
 		b = binary.AppendVarint(appendString(b, e.State), e.IdleMS)
 	}
 	return b
@@ -143,11 +149,12 @@ func (a *TableResponse) SetChunk(b []byte) error {
 	r := readChunk(b, a)
 	a.Entries = slices.Grow(append(entries, a.Entries...), min(len(r.rest)/minRecord, ChunkSize))
 	for len(r.rest) > 0 {
-		e := TableEntry{Protocol: uint16(r.number()), Client: r.endpoint(), Virtual: r.endpoint(), Destination: r.endpoint()}
+		kind := r.number()
+		e := TableEntry{Protocol: uint16(kind), Client: r.endpoint(), Virtual: r.endpoint(), Destination: r.endpoint()}
 		if s := r.bytes(); string(s) != state {
 			state = string(s)
 		}
-		e.State, e.IdleMS = state, r.number()
+		e.State, e.IdleMS, e.Copied = state, r.number(), kind&flagCopied != 0
 		a.Entries = append(a.Entries, e)
 	}
 	return r.err

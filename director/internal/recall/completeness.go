@@ -67,7 +67,7 @@ func (r *Recall) Report(t Table) *gossip.TableReport {
 	}
 	sum, c := t.SummarizeConnections(), r.copy.load()
 	out := &gossip.TableReport{Complete: c.complete(), Received: c.received, Dropped: sum.Dropped, Heartbeats: sum.Heartbeats,
-		SilentHolders: c.silent, Exposed: len(c.silent) > 0 && time.Since(c.exposed) < maxSilence}
+		Busy: sum.Busy, SilentHolders: c.silent, Exposed: len(c.silent) > 0 && time.Since(c.exposed) < maxSilence}
 	if !c.lost.IsZero() {
 		out.Lacks, out.LeftSeconds = true, int64(max(sum.Longest-time.Since(c.lost), 0)/time.Minute+1)*60
 	}

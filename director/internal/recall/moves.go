@@ -93,8 +93,6 @@ type move struct {
 	at     time.Time
 	lacked bool     // this director was an incomplete standby
 	silent []string // nodes that were given up without a list
-
-	longerRelay time.Duration // extends afterRelay for many VIPs
 }
 
 // outlook is what a move still waits for.
@@ -108,7 +106,7 @@ type outlook struct {
 func (m *move) step(round time.Duration) (o outlook) {
 	late := time.Since(m.at) > moveLimit
 	o.missing = !late && m.r.mayLackAgents() // before the list of agents, which can grow meanwhile
-	o.uncertain = round < afterRelay+m.longerRelay
+	o.uncertain = m.at.Add(round).Before(m.relayEnd)
 	for _, n := range append(m.r.agentNodes(), m.r.directorNodes(m.r.o.Directors())...) {
 		x, since, need := m.of(n), m.at.Add(round), conntable.Urgent
 		// Sockets that were added without a reading only count with the next list, and the audit may be minutes away.
@@ -138,7 +136,7 @@ func (m *move) giveUp(n node, x *source) {
 
 // expect adds what depends on a node. The list of a director can take minutes, so it then only counts if agents cannot replace it.
 func (m *move) expect(o *outlook, n node, x *source, late bool) {
-	first, current := x.asked.IsZero(), !x.asked.Before(m.at.Add(afterRelay+m.longerRelay))
+	first, current := x.asked.IsZero(), !x.asked.Before(m.relayEnd)
 	switch {
 	case !late || n.agent != nil:
 		o.missing = o.missing || first || !late && (x.waiting || x.again)
@@ -155,8 +153,10 @@ func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.T
 	// By then, all entries from before the move have expired.
 	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
 	defer cancel()
-	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !r.copy.load().lost.IsZero()}
-	m.unsettled, m.longerRelay = true, worktime.ForVIPs(len(r.o.Spec().VIPs))
+	c := r.copy.load()
+	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !c.lost.IsZero()}
+	m.hasCopies = !m.lacked && len(c.silent) == 0
+	m.unsettled, m.relayEnd = true, movedAt.Add(afterRelay+worktime.ForVIPs(len(r.o.Spec().VIPs)))
 	r.moving.Store(true)
 	defer r.moving.Store(false)
 	r.SuppressResets(t)

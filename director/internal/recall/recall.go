@@ -46,16 +46,16 @@ type Options struct {
 
 // Recall reconciles the connections of a director. Its methods may be called from any goroutine.
 type Recall struct {
-	o       Options
-	started time.Time
-	fetched atomic.Bool // see Fetched
-	moving  atomic.Bool // the reconciliation after a move is in progress
-	streams stream.Server
-	copy    tableCopy
+	o        Options
+	started  time.Time
+	fetched  atomic.Bool // see Fetched
+	moving   atomic.Bool // the reconciliation after a move is in progress
+	stopping atomic.Bool // the table may be cleared at any time
+	streams  stream.Server
+	copy     tableCopy
 
 	moves     chan struct{} // capacity 1: movedAt has changed
 	requested chan struct{} // capacity 1: servers has entries
-	served    chan struct{} // capacity 1: a holding has been received by its successor
 	turns     chan struct{} // capacity maxBurst: one value for each turn
 
 	mu       sync.Mutex // guards what follows
@@ -65,7 +65,6 @@ type Recall struct {
 	movedAt  time.Time                     // when traffic last moved to this director
 	answered time.Time                     // the latest movedAt about which all nodes have reported
 	servers  map[netip.Addr]conntable.Need // whose agents must be asked
-	stopping bool                          // the table may be cleared at any time
 	warned   time.Time                     // see mayWarn
 }
 
@@ -75,14 +74,14 @@ type holding struct {
 	since, until time.Time // until is zero while it lasts
 	complete     bool      // the table has been reconciled since it began, and since traffic last moved
 	recovered    bool      // it has been complete once
-	received     bool      // the next holder has the table
+	received     time.Time // when the next holder has asked for its latest list, apart from the first
 }
 
 // New returns a Recall for a director that holds no group.
 func New(o Options) *Recall {
 	return &Recall{o: o, started: time.Now(), groups: make(map[string]*holding), servers: make(map[netip.Addr]conntable.Need),
 		copy:  tableCopy{changed: o.Changed, state: completeness{lost: time.Now()}},
-		moves: make(chan struct{}, 1), requested: make(chan struct{}, 1), served: make(chan struct{}, 1), turns: make(chan struct{}, maxBurst)}
+		moves: make(chan struct{}, 1), requested: make(chan struct{}, 1), turns: make(chan struct{}, maxBurst)}
 }
 
 // Run reconciles a table until ctx ends.

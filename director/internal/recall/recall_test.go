@@ -391,7 +391,7 @@ func TestStopWaitsForSuccessor(t *testing.T) {
 		released := time.Now()
 		d1.SetRole("default", false, 1)
 		time.AfterFunc(time.Second, func() { d2.SetRole("default", true, 2) })
-		d1.Stop()
+		d1.Stop(d1)
 		stopped := time.Now()
 		time.Sleep(time.Minute)
 		lists := directorLists(d2.take())

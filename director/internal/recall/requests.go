@@ -165,6 +165,7 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 	l := conntable.DirectorList{Part: conntable.Part{Need: need}, Asked: time.Now(), Held: make(map[netip.Addr]time.Time),
 		WithoutTCP: q.WithoutTCP}
 	maps.Copy(l.Held, x.held)
+	echo := s.echoes(x)
 	return stream.Fetch(s.ctx, func(ctx context.Context, c *stream.Cursor) ([]byte, error) {
 		q := q
 		q.Stream = c
@@ -190,7 +191,7 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 		for _, e := range a.Entries {
 			if e.Client.IsValid() && e.Virtual.IsValid() && e.Destination.IsValid() {
 				l.Entries = append(l.Entries, conntable.Entry{Protocol: ipvs.Protocol(e.Protocol), Client: e.Client, Virtual: e.Virtual,
-					Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond)})
+					Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond), Echo: echo(e.Copied)})
 			}
 		}
 		count += uint64(len(a.Entries))
@@ -199,6 +200,13 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 		}
 		return receive(&conntable.Evidence{Directors: []conntable.DirectorList{l}}, more)
 	})
+}
+
+// echoes returns the function for [conntable.Entry].Echo in the next list of a director. The last holder only has news about the
+// connections that it has scheduled itself, and none once a whole list from after its relay has gone to the kernel.
+func (s *survey) echoes(x *source) func(copied bool) bool {
+	all := !s.relayEnd.IsZero() && !x.asked.Before(s.relayEnd) && !x.waiting && !x.inexact
+	return func(copied bool) bool { return all || copied && s.hasCopies }
 }
 
 // withRecovering adds the groups to heldMS that a complete standby has taken over, and still compares with agents. A director that has just

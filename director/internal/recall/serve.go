@@ -11,7 +11,6 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/controller/conntable"
-	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -22,8 +21,6 @@ const (
 	// completeFor is how long the table of a group counts as complete after this director has given it up. Later, its own checks may have
 	// removed real servers with their connections.
 	completeFor = moveLimit
-	// successorTimeout is how long after giving up a group a director that is being stopped waits for the next holder to fetch its table.
-	successorTimeout = 3 * time.Second
 	// chunkTime is how long a slow listing may take to fill a chunk.
 	chunkTime = 250 * time.Millisecond
 )
@@ -38,7 +35,9 @@ func (r *Recall) Handler(t Table) cluster.RequestFunc {
 		if _, ok := r.o.Directors()[from]; !ok {
 			return nil, fmt.Errorf("%s is not a director of this cluster", from)
 		}
+		asked := time.Now()
 		if q.Stream == nil {
+			defer r.recordReceived(q.Received, asked)
 			return r.tableAtOnce(ctx, t, &q)
 		}
 		return r.streams.Respond(ctx, q.Stream, func(ctx context.Context, emit func([]byte) error) ([]byte, error) {
@@ -52,6 +51,7 @@ func (r *Recall) Handler(t Table) cluster.RequestFunc {
 				a.Entries, emitted = a.Entries[:0], time.Now()
 				return err
 			})
+			context.AfterFunc(ctx, func() { r.recordReceived(q.Received, asked) }) // not before the last chunk has left
 			return rest.Chunk(), err
 		})
 	}
@@ -82,11 +82,11 @@ func (r *Recall) listTable(ctx context.Context, t Table, q *gossip.TableRequest,
 				continue
 			}
 			out.Entries = append(out.Entries, gossip.TableEntry{Protocol: uint16(e.Protocol), Client: e.Client, Virtual: e.Virtual,
-				Destination: e.Destination, State: e.State, IdleMS: now.Sub(e.Last).Milliseconds()})
+				Destination: e.Destination, State: e.State, IdleMS: now.Sub(e.Last).Milliseconds(), Copied: e.OpenCopy()})
 		}
 		return grown(&out)
 	})
-	if !r.recordReceived(q.Received) {
+	if r.stopping.Load() {
 		return out, errors.New("this director is being stopped")
 	}
 	return out, err
@@ -97,7 +97,6 @@ var errFull = errors.New("the table does not fit into one message")
 // tableAtOnce returns the response for a director of release 0.5, which ignores it if its own table is large.
 func (r *Recall) tableAtOnce(ctx context.Context, t Table, q *gossip.TableRequest) ([]byte, error) {
 	if r.o.Directors()[r.o.Name].Conns.Total() > gossip.MaxUnstreamed {
-		r.recordReceived(q.Received)
 		return encodeTable(new(gossip.TableResponse))
 	}
 	out, err := r.listTable(ctx, t, q, func(a *gossip.TableResponse) error {
@@ -141,48 +140,4 @@ func (r *Recall) completeGroups(withoutTCP bool) map[string]int64 {
 		}
 	}
 	return out
-}
-
-// recordReceived records that the next holder of groups has the table. It reports false if the table may have been cleared.
-func (r *Recall) recordReceived(groups []string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, group := range groups {
-		if h := r.groups[group]; h != nil && !h.until.IsZero() {
-			h.received = true
-			wakeup.Signal(r.served)
-		}
-	}
-	return !r.stopping
-}
-
-// Stop waits until the next holders of the groups that this director has just given up have its table, and then stops serving it.
-func (r *Recall) Stop() {
-	for r.o.Sync && len(r.directorNodes(r.o.Directors())) > 0 {
-		left := r.leftForSuccessors()
-		if left <= 0 {
-			break
-		}
-		select {
-		case <-r.served:
-		case <-time.After(left):
-		}
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.stopping = true
-	r.streams.Close()
-}
-
-// leftForSuccessors returns how much longer Stop waits at most.
-func (r *Recall) leftForSuccessors() (left time.Duration) {
-	limit := successorTimeout + worktime.ForVIPs(len(r.o.Spec().VIPs))
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, h := range r.groups {
-		if !h.received && !h.until.IsZero() {
-			left = max(left, limit-time.Since(h.until))
-		}
-	}
-	return left
 }

@@ -179,6 +179,14 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 	}
 }
 
+// FollowsBusyHolder reports whether this director gets no traffic, and one that does sends long sync messages.
+func (r *Recall) FollowsBusyHolder() bool {
+	return !r.getsTraffic() && slices.ContainsFunc(r.directorNodes(r.o.Directors()), func(n node) bool {
+		t := n.director.TableReport()
+		return t != nil && t.Busy && !n.idle()
+	})
+}
+
 // idle reports whether a director gets no traffic.
 func (n node) idle() bool {
 	return len(n.director.Active) == 0 && !n.servesAnycast()

@@ -171,6 +171,26 @@ func TestAnycastCopies(t *testing.T) {
 	})
 }
 
+// Only a standby follows, and only a holder, or two directors would keep each other's messages long.
+func TestStandbyFollowsBusyHolder(t *testing.T) {
+	simulate(t, func(s *site) {
+		other, d := s.director("d1"), s.director("d2")
+		follows := func(busy bool, active ...string) bool {
+			other.set(func() { other.summary.Busy = busy })
+			other.announce(gossip.Director{Active: active, Sync: &gossip.SyncReport{Table: other.Report(other)}})
+			time.Sleep(settles)
+			return d.FollowsBusyHolder()
+		}
+		if quiet, idle, busy := follows(false, "default"), follows(true), follows(true, "default"); quiet || idle || !busy {
+			s.t.Errorf("it follows a quiet holder: %t, a standby: %t, a busy holder: %t", quiet, idle, busy)
+		}
+		d.SetRole("default", true, 2)
+		if d.FollowsBusyHolder() {
+			s.t.Error("it follows after the takeover")
+		}
+	})
+}
+
 // Connections to a server that is not in the table yet cannot be added.
 func TestStandbyWaitsForServers(t *testing.T) {
 	simulate(t, func(s *site) {
@@ -314,6 +334,36 @@ func TestOneListOfARecoveringHolder(t *testing.T) {
 			for _, l := range directorLists(d.take()) {
 				if until, held := l.Held[vip.Addr()]; held != complete || time.Since(until) < time.Hour {
 					s.t.Errorf("complete %t: the list covers %v", complete, l.Held)
+				}
+			}
+		})
+	}
+}
+
+// A copy at the last holder is only news for a standby that was incomplete, until a list from after the relay has been used.
+func TestEchoesAfterMove(t *testing.T) {
+	for name, tc := range map[string]struct {
+		complete, waiting bool
+		want              [3]bool // in the first lists
+	}{
+		"a complete standby":  {true, false, [3]bool{true, true, true}},
+		"an incomplete one":   {false, false, [3]bool{false, false, true}},
+		"that lacks a server": {false, true, [3]bool{}},
+	} {
+		simulate(t, func(s *site) {
+			s.director("d1")
+			d := s.director("d2")
+			d.set(func() { d.waiting = tc.waiting })
+			time.Sleep(settles)
+			if tc.complete {
+				d.copy.update(func(c *completeness) { c.catchUp(time.Now()) })
+			}
+			d.SetRole("default", true, 1)
+			time.Sleep(settles)
+			lists := directorLists(d.take())
+			for i, want := range tc.want {
+				if i >= len(lists) || lists[i].Entries[0].Echo != want {
+					s.t.Errorf("%s: list %d of %+v", name, i, lists)
 				}
 			}
 		})

@@ -61,6 +61,8 @@ type survey struct {
 	onlyStandby bool
 	withoutTCP  bool          // see [gossip.TableRequest]
 	once        bool          // only inexact lists are repeated
+	relayEnd    time.Time     // after a move: when the last holder no longer forwards packets
+	hasCopies   bool          // after a move: this director has received the same sync messages as the last holder
 	news        chan struct{} // capacity 1: a list or a reading has ended
 
 	mu        sync.Mutex // guards what follows

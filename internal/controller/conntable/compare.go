@@ -34,6 +34,15 @@ func (e *Entry) staleFor(newer *Entry) bool {
 // may have been suppressed or ignored, and no further packet would then change the state CLOSE.
 func (e *Entry) mayBeOpen() bool { return e.State == opening || e.State == ended || e.State == reset }
 
+// openAt reports whether an entry of the last holder is a connection from its own time. What it has got since comes from this kernel,
+// which may have seen the end meanwhile.
+func (e *Entry) openAt(until time.Time) bool {
+	if !e.Echo { // its relay may have had the last packet
+		until = until.Add(syncDelay)
+	}
+	return e.Last.Before(until) && !e.closed()
+}
+
 // covers reports whether the latest reading shows what the kernel has for a connection that another node reports.
 func (b *batch) covers(e *Entry) bool { return b.current || e.Last.Before(b.listed) }
 
@@ -86,8 +95,8 @@ func (b *batch) mergeDirector(l *DirectorList) {
 			b.result.Waiting = b.result.Waiting || held && other.State == established
 			continue
 		}
-		// Without a reading, only the holder is trusted. What it has got since its time comes from this kernel, and may be outdated.
-		trusted := held && l.Need != Routine && (!b.Holds(r.VIP) || other.Last.Before(until.Add(syncDelay)) && !other.closed())
+		// Without a reading, only the holder is trusted.
+		trusted := held && l.Need != Routine && (!b.Holds(r.VIP) || other.openAt(until))
 		if trusted || b.covers(other) || other.template() {
 			b.mergeEntry(rec, other, r, l)
 		} else if b.listed.IsZero() {

@@ -305,3 +305,31 @@ func TestBroadcastRevivesNothing(t *testing.T) {
 		t.Errorf("for a copy: %+v; for a connection that ends meanwhile: %+v", copied.told, closing.told)
 	}
 }
+
+// A connection that this kernel may have opened and closed since the takeover is only added if a reading lacks it.
+func TestLastHolderRevivesNoNewConnection(t *testing.T) {
+	for name, tc := range map[string]struct {
+		echo, read bool
+		last       time.Duration // after the takeover
+		sent       int
+	}{
+		"an echo":                    {true, false, time.Second, 0},
+		"that the kernel lacks":      {true, true, time.Second, 1},
+		"older than the takeover":    {true, false, -time.Second, 1},
+		"scheduled during the relay": {false, false, time.Second, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			k, until := new(slowKernel), time.Now()
+			if tc.read {
+				k.size = 1
+			}
+			e := Entry{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: established, Last: until.Add(tc.last),
+				Echo: tc.echo}
+			l := DirectorList{Part: Part{Need: Urgent}, Entries: []Entry{e}, Held: map[netip.Addr]time.Time{vip.Addr(): until}}
+			add(t, compare(t, tableOf(k, Route{})), &Evidence{Directors: []DirectorList{l}})
+			if len(k.told) != tc.sent {
+				t.Errorf("%s: sent %+v", name, k.told)
+			}
+		})
+	}
+}

@@ -108,6 +108,8 @@ type Entry struct {
 	State                        string        // as in [ipvs.Connection]
 	Last                         time.Time     // of its last packet or sync message, rounded up: the kernel lists whole seconds
 	Expires                      time.Duration // only in a reading
+	// Echo is set in a list after a takeover if any change of the entry since then comes from this kernel's own sync messages.
+	Echo bool
 
 	connected bool // its real server has completed the handshake
 	scheduled bool // by this kernel; only in a reading
