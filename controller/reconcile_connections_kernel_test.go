@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -191,6 +192,7 @@ func TestReconcileConnections(t *testing.T) {
 	t.Run("an established entry that counts as inactive", func(t *testing.T) { testRecount(t, h) })
 	t.Run("only synchronised entries are bound", func(t *testing.T) { testRebindSynced(t, h, peer) })
 	t.Run("only datagrams of other directors end the silence", func(t *testing.T) { testSilence(t, h, peer) })
+	t.Run("a reading that spans a resize", func(t *testing.T) { testResize(t, h) })
 	t.Run("a list that exceeds the buffer", func(t *testing.T) { testLongList(t, h) })
 	t.Run("the holder's template wins", func(t *testing.T) { testTemplateSwap(t, h, peer) })
 }
@@ -294,6 +296,36 @@ func testLongList(t *testing.T, h *host) {
 	result, err := h.c.ReconcileConnections(t.Context(), &conntable.Evidence{Directors: []conntable.DirectorList{l}})
 	if err != nil || result.Added != entries {
 		t.Errorf("%+v, %v", result, err)
+	}
+}
+
+// Linux 7 resizes its hash table as it fills. An entry that a reading skipped would count as ended.
+func testResize(t *testing.T, h *host) {
+	add := func(from, to uint16) {
+		var list []conntable.Correction
+		for i := from; i < to; i++ {
+			e := (&reconciled{port: 53}).entry(i, new(knowledge))
+			list = append(list, conntable.Correction{Synced: ipvs.Synced{Connection: ipvs.Connection{Protocol: e.Protocol, Client: e.Client,
+				Virtual: e.Virtual, Destination: e.Destination, Expires: time.Hour}}})
+		}
+		if err := errors.Join(h.c.receive(t.Context()), h.c.groups.connectionTable().Send(t.Context(), list)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const first, known, more = 20_000, 200, 2000
+	add(first, first+known)
+	seen, grow := make(map[uint16]bool), sync.OnceFunc(func() { add(first+known, first+known+more) })
+	err := h.k.ConnectionOrigins(t.Context(), func(c ipvs.Connection, _ bool) error {
+		if port := c.Client.Port(); port >= first && port < first+known {
+			seen[port] = true
+		}
+		if len(seen) == known/2 {
+			grow()
+		}
+		return nil
+	})
+	if len(seen) != known || err != nil {
+		t.Errorf("the reading has %d of %d entries: %v", len(seen), known, err)
 	}
 }
 

@@ -157,13 +157,13 @@ func parseHexAddr(b []byte) (netip.Addr, bool) {
 
 // Connections lists the connections of the client's network namespace, which may be numerous: f is called for each, and an error from f
 // ends the list. The list is not a consistent snapshot: a connection that is created or ends in the meantime may be missing or appear
-// twice.
+// twice. So may any other while Linux 7 resizes its hash table.
 func (c *Client) Connections(ctx context.Context, f func(Connection) error) error {
 	return c.listConnections(ctx, "ip_vs_conn", names.parseConnection, f)
 }
 
 // ConnectionOrigins is like [Client.Connections], but leaves PE and PEData empty. synced is set if a sync message has created the entry,
-// instead of a packet.
+// instead of a packet. It lists all entries again if the kernel has resized its table meanwhile, so that none is missing for that reason.
 func (c *Client) ConnectionOrigins(ctx context.Context, f func(c Connection, synced bool) error) error {
 	var synced bool
 	parse := func(n names, line []byte) (Connection, error) {
@@ -175,17 +175,43 @@ func (c *Client) ConnectionOrigins(ctx context.Context, f func(c Connection, syn
 		synced = !local
 		return n.parseConnection(append(before, after...))
 	}
-	return c.listConnections(ctx, "ip_vs_conn_sync", parse, func(x Connection) error { return f(x, synced) })
+	for {
+		began, before := time.Now(), c.sizeLine()
+		if err := c.listConnections(ctx, "ip_vs_conn_sync", parse, func(x Connection) error { return f(x, synced) }); err != nil {
+			return err
+		}
+		// The size only changes at the end of a resize. One that has overtaken the listing is much faster, and so nearly over.
+		time.Sleep(min(time.Since(began)/20, 50*time.Millisecond).Truncate(time.Millisecond))
+		if c.sizeLine() == before {
+			return nil
+		}
+	}
+}
+
+// sizeLine returns the line of /proc with the size of the connection table; "" after an error. [Client.Info] would wait for other calls.
+func (c *Client) sizeLine() string {
+	file, err := c.openProc("ip_vs")
+	if err != nil {
+		return ""
+	}
+	defer file.Close()
+	line, _ := bufio.NewReaderSize(file, 64).ReadString('\n')
+	return line
+}
+
+// openProc opens a file below /proc/net in the client's namespace.
+func (c *Client) openProc(name string) (file *os.File, err error) {
+	err = c.inNetNS(func() (err error) {
+		file, err = os.Open("/proc/thread-self/net/" + name)
+		return err
+	})
+	return file, err
 }
 
 func (c *Client) listConnections(ctx context.Context, name string, parse func(names, []byte) (Connection, error),
 	f func(Connection) error,
 ) error {
-	var file *os.File
-	err := c.inNetNS(func() (err error) {
-		file, err = os.Open("/proc/thread-self/net/" + name)
-		return err
-	})
+	file, err := c.openProc(name)
 	if err != nil {
 		return fmt.Errorf("failed to list connections: %w", err)
 	}
