@@ -56,7 +56,9 @@ func TestVIPKeepsThePrefixRouteOfTheHost(t *testing.T) {
 			var routes []struct{ Expires *int }
 			text := ip("-6 -json route show " + subnet + "/64")
 			err = errors.Join(err, json.Unmarshal([]byte(text), &routes))
-			outlasts := slices.ContainsFunc(routes, func(r struct{ Expires *int }) bool { return r.Expires == nil || *r.Expires > 3600 })
+			outlasts := slices.ContainsFunc(routes, func(r struct{ Expires *int }) bool {
+				return r.Expires == nil || *r.Expires > 3600 && host != "forever"
+			})
 			if err != nil || len(routes) == 0 || outlasts != (host != "") {
 				t.Errorf("batch %t, adopted %t, lifetime of the host's address %q: routes %s, %v", batch, adopted, host, text, err)
 			}

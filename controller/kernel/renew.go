@@ -16,7 +16,7 @@ import (
 // maxBatch limits the addresses of one system call, so that they fit into the socket's buffer, and into callTimeout.
 const maxBatch = 256
 
-// subnetMetric is the metric of the route to the subnet of an IPv6 address with a lifetime. It is above those of network managers. With the
+// subnetMetric is the metric of the route to the subnet of an IPv6 address with a lifetime. Network managers use lower ones. With the
 // default, the address would share the route that the host has from router advertisements, and shorten its lifetime.
 const subnetMetric = 4096
 

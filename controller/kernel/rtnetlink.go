@@ -83,8 +83,9 @@ func (r *rtnetlink) do(ctx context.Context, f func() error) error {
 }
 
 // link returns the interface of that name; the error is fs.ErrNotExist if it does not exist.
-func (r *rtnetlink) link(ctx context.Context, name string) (link Link, err error) {
-	err = r.do(ctx, func() error {
+func (r *rtnetlink) link(ctx context.Context, name string) (Link, error) {
+	var link Link
+	err := r.do(ctx, func() error {
 		l, err := r.h.LinkByName(name)
 		var none netlink.LinkNotFoundError
 		switch {
@@ -97,12 +98,16 @@ func (r *rtnetlink) link(ctx context.Context, name string) (link Link, err error
 		link = Link{Index: a.Index, Name: a.Name, Up: a.RawFlags&unix.IFF_UP != 0, Carrier: a.RawFlags&unix.IFF_LOWER_UP != 0}
 		return nil
 	})
-	return link, err
+	if err != nil {
+		return Link{}, err // the call may still be writing to link
+	}
+	return link, nil
 }
 
 // addresses lists all addresses of the network namespace.
-func (r *rtnetlink) addresses(ctx context.Context) (out []Address, err error) {
-	err = r.do(ctx, func() error {
+func (r *rtnetlink) addresses(ctx context.Context) ([]Address, error) {
+	var out []Address
+	err := r.do(ctx, func() error {
 		list, err := hostaddr.Details(r.h)
 		if err != nil {
 			return fmt.Errorf("failed to list the addresses: %w", err)
@@ -127,7 +132,10 @@ func (r *rtnetlink) addresses(ctx context.Context) (out []Address, err error) {
 		out = all
 		return nil
 	})
-	return out, err
+	if err != nil {
+		return nil, err // the call may still be writing to out
+	}
+	return out, nil
 }
 
 // lifetime converts a valid lifetime from the kernel. One that ends within the current second is not Forever.
