@@ -112,7 +112,8 @@ func connect(ctx context.Context, c *ipvs.Client, n int) error {
 	if n == 0 {
 		return nil
 	}
-	backup := ipvs.Daemon{Role: ipvs.Backup, Interface: "eth0", SyncID: 1, Group: netip.AddrFrom4([4]byte{224, 0, 0, 81}), Port: settings.DefaultSyncPort, TTL: 1}
+	backup := ipvs.Daemon{Role: ipvs.Backup, Interface: "eth0", SyncID: 1, Group: settings.DefaultSyncGroup(),
+		Port: settings.DefaultSyncPort, TTL: 1}
 	if err := c.StartDaemon(ctx, backup); err != nil {
 		return err
 	}

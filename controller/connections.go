@@ -44,7 +44,7 @@ const (
 	DefaultSyncMaxLen = 64
 )
 
-// defaultSyncGroup is IP_VS_SYNC_GROUP of net/netfilter/ipvs/ip_vs_sync.g.
+// defaultSyncGroup is IP_VS_SYNC_GROUP of net/netfilter/ipvs/ip_vs_sync.c.
 var defaultSyncGroup = netip.AddrFrom4([4]byte{224, 0, 0, 81})
 
 // Sync configures the kernel's connection synchronisation. All settings except the interface must be the same on all directors.

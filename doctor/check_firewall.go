@@ -43,10 +43,7 @@ func (f *Facts) expectedFromNodes(c *settings.Options) (out []expected) {
 			out = append(out, expected{packet: packet{link: f.interfaceOf(c.Address.Addr()), protocol: protocol, from: v.Address.Addr(), to: c.Address.Addr(), port: c.Address.Port()}, harm: "this host cannot communicate with the other nodes of the cluster"})
 		}
 		if f.Director != nil && c == f.Director.Cluster && v.Director && c.Sync.Enabled {
-			group := c.Sync.Group
-			if !group.IsValid() {
-				group = netip.AddrFrom4([4]byte{224, 0, 0, 81})
-			}
+			group := cmp.Or(c.Sync.Group, settings.DefaultSyncGroup())
 			out = append(out, expected{packet: packet{link: cmp.Or(c.Sync.Interface, f.Director.Director.Interface), protocol: "udp", from: v.Address.Addr(), to: group, port: c.Sync.Port}, harm: "this director does not receive the connections of the active one, so they break when it takes over"})
 		}
 	}

@@ -41,6 +41,9 @@ const (
 	maxLabel = 127 // bytes
 )
 
+// DefaultSyncGroup returns the multicast address of sync messages, IP_VS_SYNC_GROUP in net/netfilter/ipvs/ip_vs_sync.c.
+func DefaultSyncGroup() netip.Addr { return netip.AddrFrom4([4]byte{224, 0, 0, 81}) }
+
 // Mode selects how the active director is determined.
 type Mode string
 

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -108,7 +107,7 @@ func (l voterList) syncChannel() string {
 	if !l.director || !l.Sync.Enabled {
 		return ""
 	}
-	group := cmp.Or(l.Sync.Group, netip.AddrFrom4([4]byte{224, 0, 0, 81})) // the kernel's default
+	group := cmp.Or(l.Sync.Group, settings.DefaultSyncGroup())
 	return fmt.Sprintf("{id: %d, group: %s, port: %d}", l.Sync.ID, group, l.Sync.Port)
 }
 

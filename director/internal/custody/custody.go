@@ -28,7 +28,7 @@ import (
 const (
 	// maxClaims limits the VIPs in an announcement, which must fit into a record.
 	maxClaims = 1400
-	// maxStatic limits the static VIPs in an announcement, each of which is reported.
+	// maxStatic limits the static VIPs in an announcement. Each one becomes a problem in the verdict.
 	maxStatic = 8
 	// disputeShown is how long the status reports that two directors have held a VIP.
 	disputeShown = 10 * time.Minute
