@@ -4,11 +4,14 @@ package layout
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -111,14 +114,18 @@ type pkg struct {
 	Imports, TestImports, XTestImports []string
 }
 
+// goList takes over a second, and several tests need it.
+var goList = sync.OnceValues(func() ([]byte, error) {
+	cmd := exec.CommandContext(context.Background(), "go", "list", "-buildvcs=false", "-json=ImportPath,Name,Doc,Imports", "../../...")
+	cmd.Stderr = os.Stderr
+	return cmd.Output()
+})
+
 func packages(t *testing.T) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Name,Doc,Imports", "../../...")
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
+	out, err := goList()
 	if err != nil {
-		t.Fatalf("go list: %v: %s", err, stderr.String())
+		t.Fatalf("go list: %v", err)
 	}
 	var pkgs []pkg
 	for dec := json.NewDecoder(bytes.NewReader(out)); ; {

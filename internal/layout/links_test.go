@@ -7,31 +7,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/drover-lb/drover/internal/filetest"
 )
 
-var (
-	link     = regexp.MustCompile(`\]\(([^)\s]*)\)`)
-	heading  = regexp.MustCompile(`^#+ +(.*)$`)
-	inAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
-)
-
-// anchors returns the anchors that GitHub gives the headings of a page.
-func anchors(page string) map[string]bool {
-	out := make(map[string]bool)
-	for line := range strings.SplitSeq(page, "\n") {
-		if !strings.HasPrefix(line, "#") { // much faster than the pattern
-			continue
-		}
-		if m := heading.FindStringSubmatch(line); m != nil {
-			out[strings.ReplaceAll(inAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
-		}
-	}
-	return out
-}
+var link = regexp.MustCompile(`\]\(([^)\s]*)\)`)
 
 // Links between the pages of the manual lead to a file and a heading that exist.
 func TestLinks(t *testing.T) {
-	root := "../.."
+	root, anchors := "../..", filetest.Anchors{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -50,16 +34,13 @@ func TestLinks(t *testing.T) {
 				continue // another site
 			}
 			file, anchor, _ := strings.Cut(m[1], "#")
-			target, page := filepath.Join(filepath.Dir(path), file), b
-			if file == "" {
-				target = path
-			} else if page, err = os.ReadFile(target); err != nil {
-				if fi, statErr := os.Stat(target); statErr != nil || !fi.IsDir() {
-					t.Errorf("%s: %s: %v", path, m[1], err)
-				}
-				continue
+			target := path
+			if file != "" {
+				target = filepath.Join(filepath.Dir(path), file)
 			}
-			if anchor != "" && !anchors(string(page))[anchor] {
+			if info, err := os.Stat(target); err != nil {
+				t.Errorf("%s: %s: %v", path, m[1], err)
+			} else if anchor != "" && !info.IsDir() && !anchors.Has(t, target, anchor) {
 				t.Errorf("%s: %s: %s has no such heading", path, m[1], target)
 			}
 		}

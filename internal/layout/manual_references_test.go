@@ -18,7 +18,7 @@ var manualReference = regexp.MustCompile(`(?:docs/|\bf\.page\(")([A-Za-z./-]+\.m
 // The pages and sections that messages, comments, alerts, units, packages, the chart and manual pages name exist.
 func TestReferencesToTheManual(t *testing.T) {
 	const root = "../.."
-	found := 0
+	found, anchors := 0, filetest.Anchors{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -34,10 +34,10 @@ func TestReferencesToTheManual(t *testing.T) {
 		}
 		for _, m := range manualReference.FindAllStringSubmatch(text, -1) {
 			found++
-			page, err := os.ReadFile(filepath.Join(root, "docs", m[1]))
-			if err != nil {
+			page := filepath.Join(root, "docs", m[1])
+			if _, err := os.Stat(page); err != nil {
 				t.Errorf("%s: %v", path, err)
-			} else if m[2] != "" && !anchors(string(page))[m[2]] {
+			} else if m[2] != "" && !anchors.Has(t, page, m[2]) {
 				t.Errorf("%s: %s has no section %s", path, m[1], m[2])
 			}
 		}

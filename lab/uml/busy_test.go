@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/polltest"
 )
 
 func used(t *testing.T) time.Duration {
@@ -40,11 +42,7 @@ func TestKeepBusy(t *testing.T) {
 	if err := writeJSON(share, busyFile, busy{1, time.Minute}); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(20 * time.Second); runtime.GOMAXPROCS(0) == procs; time.Sleep(busyPoll) {
-		if time.Now().After(deadline) {
-			t.Fatal("the host does not start the loops")
-		}
-	}
+	polltest.Until(t, "the host starts the loops", func() bool { return runtime.GOMAXPROCS(0) != procs })
 	end()
 	select {
 	case <-ended:

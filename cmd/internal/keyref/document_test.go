@@ -57,12 +57,21 @@ var setup = map[string]string{
 
 // tree converts YAML to maps, lists, nil, and strings with the YAML text of scalars. That preserves values such as 1.0.
 func tree(text string) any {
-	n, err := conf.Tree([]byte("v: " + text))
-	if err != nil {
-		panic(fmt.Sprintf("%s: %v", text, err))
+	cached, _ := syntaxTrees.Load(text)
+	n, ok := cached.(ast.Node)
+	if !ok {
+		var err error
+		n, err = conf.Tree([]byte("v: " + text))
+		if err != nil {
+			panic(fmt.Sprintf("%s: %v", text, err))
+		}
+		syntaxTrees.Store(text, n)
 	}
 	return nodeTree(n).(map[string]any)["v"]
 }
+
+// syntaxTrees has an [ast.Node] for each argument of tree. Thousands of documents consist of the same few parts.
+var syntaxTrees sync.Map
 
 func nodeTree(n ast.Node) any {
 	switch x := n.(type) {
