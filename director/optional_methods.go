@@ -19,6 +19,7 @@ var (
 	_ conntable.SyncMeter  = leasedKernel{}
 	_ conntable.SyncProber = leasedKernel{}
 	_ interface {
+		FollowsBusyHolder() bool
 		Lacks() bool
 		Restore([]netip.Addr)
 	} = (*recall.Recall)(nil)

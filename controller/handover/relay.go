@@ -25,6 +25,8 @@ const (
 	// SendAfter is when the newest connections are sent to the other directors: by then most neighbours use the new holder. They are sent
 	// once more at the end. The kernel holds back the newest ones for seconds, see DefaultSyncMaxLen.
 	SendAfter = 50 * time.Millisecond
+	// longMessage is the length from which a sync message that the kernel holds back can have several connections.
+	longMessage = 80
 	// minBatch is the least number of VIPs that are added between two updates of the fence.
 	minBatch = 16
 )
@@ -253,6 +255,9 @@ func (h *Handover) Continue(ctx context.Context) (ended bool) {
 	all := f.Connections <= quickListing && sendable(f.Table)
 	if len(unfetched) > 0 {
 		all = f.Connections <= quickListing && h.send(ctx, unfetched) && all
+	} else if f.Daemon.MaxLen >= longMessage {
+		// It can be the only record of a FIN: the new holder gets the last ACK, and its message makes the entry here established again.
+		all = false
 	}
 	for group, f := range due {
 		switch { // roles may have changed meanwhile

@@ -11,7 +11,8 @@ var (
 	four, six   = netip.MustParseAddrPort("198.51.100.7:65535"), netip.MustParseAddrPort("[2001:db8::7]:0")
 	someSockets = Recalled{Connections: []Connection{{four, four, true, 1 << 40}}, Translated: []Connection{{six, six, false, 0}},
 		More: 1, Ports: []uint16{80}}
-	someEntries = TableResponse{Entries: []TableEntry{{6, four, four, six, "ESTABLISHED", -900, true}, {0, six, six, six, "ASSURED", 7, false}},
+	someEntries = TableResponse{Entries: []TableEntry{{6, four, four, six, "ESTABLISHED", -900, true},
+		{0, six, six, six, "ASSURED", 7, false}},
 		HeldMS: map[string]int64{"default": 0}, Inexact: true}
 )
 

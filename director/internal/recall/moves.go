@@ -150,12 +150,12 @@ func (m *move) expect(o *outlook, n node, x *source, late bool) {
 // reconcileAfterMove asks all nodes in rounds, until a late round changes nothing, or traffic moves again. It returns the names of the
 // agents that have responded.
 func (r *Recall) reconcileAfterMove(ctx context.Context, t Table, movedAt time.Time) map[string]bool {
+	sum := t.SummarizeConnections()
 	// By then, all entries from before the move have expired.
-	ctx, cancel := context.WithTimeout(ctx, max(t.SummarizeConnections().Longest, time.Minute))
+	ctx, cancel := context.WithTimeout(ctx, max(sum.Longest, time.Minute))
 	defer cancel()
-	c := r.copy.load()
-	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !c.lost.IsZero()}
-	m.hasCopies = !m.lacked && len(c.silent) == 0
+	m := move{survey: newSurvey(ctx, r, t, true), at: movedAt, lacked: !r.copy.load().lost.IsZero()}
+	m.hasCopies = !m.lacked && sum.Silence == 0
 	m.unsettled, m.relayEnd = true, movedAt.Add(afterRelay+worktime.ForVIPs(len(r.o.Spec().VIPs)))
 	r.moving.Store(true)
 	defer r.moving.Store(false)

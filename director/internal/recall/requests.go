@@ -184,7 +184,7 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 			if s.onlyStandby && q.Urgent && !q.WithoutTCP {
 				a.HeldMS = n.withRecovering(a.HeldMS)
 			}
-			l.Ignored, x.held = r.addHeld(&l, a.HeldMS, s.onlyStandby), l.Held
+			l.Ignored, x.held = s.addHeld(&l, a.HeldMS), l.Held
 			x.whole = !slices.ContainsFunc(n.director.Active, func(group string) bool { _, ok := a.HeldMS[group]; return !ok })
 		}
 		received := time.Now()
@@ -232,14 +232,15 @@ func (r *Recall) needsCopies() bool {
 
 // addHeld adds the VIPs of the groups in [gossip.TableResponse].HeldMS to a list. With onlyStandby, it returns those that this director
 // holds instead.
-func (r *Recall) addHeld(l *conntable.DirectorList, heldMS map[string]int64, onlyStandby bool) (omitted map[netip.Addr]bool) {
+func (s *survey) addHeld(l *conntable.DirectorList, heldMS map[string]int64) (omitted map[netip.Addr]bool) {
+	r := s.r
 	omitted, own := make(map[netip.Addr]bool), r.held()
 	for _, v := range r.o.Spec().VIPs {
 		if v.IsAnycast() {
 			continue
 		}
 		since, holds := own[v.Group]
-		omitted[v.Prefix.Addr()] = holds && onlyStandby
+		omitted[v.Prefix.Addr()] = holds && s.onlyStandby
 		if ms, ok := heldMS[v.Group]; ok && !omitted[v.Prefix.Addr()] {
 			until := l.Asked.Add(-time.Duration(ms) * time.Millisecond)
 			if holds && since.Before(until) { // a split brain, or the other director has noticed the takeover late

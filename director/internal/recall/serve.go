@@ -51,7 +51,9 @@ func (r *Recall) Handler(t Table) cluster.RequestFunc {
 				a.Entries, emitted = a.Entries[:0], time.Now()
 				return err
 			})
-			context.AfterFunc(ctx, func() { r.recordReceived(q.Received, asked) }) // not before the last chunk has left
+			if err == nil { // ctx ends when the last chunk has left
+				context.AfterFunc(ctx, func() { r.recordReceived(q.Received, asked) })
+			}
 			return rest.Chunk(), err
 		})
 	}

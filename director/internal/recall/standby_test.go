@@ -344,16 +344,18 @@ func TestOneListOfARecoveringHolder(t *testing.T) {
 func TestEchoesAfterMove(t *testing.T) {
 	for name, tc := range map[string]struct {
 		complete, waiting bool
+		silence           time.Duration
 		want              [3]bool // in the first lists
 	}{
-		"a complete standby":  {true, false, [3]bool{true, true, true}},
-		"an incomplete one":   {false, false, [3]bool{false, false, true}},
-		"that lacks a server": {false, true, [3]bool{}},
+		"a complete standby":    {true, false, 0, [3]bool{true, true, true}},
+		"without sync messages": {true, false, time.Second, [3]bool{false, false, true}},
+		"an incomplete one":     {false, false, 0, [3]bool{false, false, true}},
+		"that lacks a server":   {false, true, 0, [3]bool{}},
 	} {
 		simulate(t, func(s *site) {
 			s.director("d1")
 			d := s.director("d2")
-			d.set(func() { d.waiting = tc.waiting })
+			d.set(func() { d.waiting, d.summary.Silence = tc.waiting, tc.silence })
 			time.Sleep(settles)
 			if tc.complete {
 				d.copy.update(func(c *completeness) { c.catchUp(time.Now()) })

@@ -32,7 +32,7 @@ func (r *Recall) recordReceived(groups []string, asked time.Time) {
 
 // Stop waits until the next holders of the groups that this director has just given up have its table, and then stops serving it.
 func (r *Recall) Stop(t Table) {
-	// Agents report the end of their own connections. Those of a busy site can be too short to be counted.
+	// Agents report the end of their own connections. On a busy site, others can be too short to be counted.
 	for report := r.Report(t); report != nil && r.awaitsSuccessor(report.WithoutAgent > 0 || report.Busy); {
 		time.Sleep(pollInterval)
 	}
@@ -46,14 +46,14 @@ func (r *Recall) awaitsSuccessor(late bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for group, h := range r.groups {
-		since, timeout := time.Time{}, successorTimeout
+		since, timeout := time.Time{}, successorTimeout+extension
 		if late {
 			since = h.until.Add(lateList)
 			if slices.ContainsFunc(others, func(n node) bool { return slices.Contains(n.director.Active, group) }) {
-				timeout = lateTimeout
+				timeout = max(timeout, lateTimeout)
 			}
 		}
-		if len(others) > 0 && !h.received.After(since) && time.Since(h.until) < timeout+extension {
+		if len(others) > 0 && !h.received.After(since) && time.Since(h.until) < timeout {
 			return true
 		}
 	}

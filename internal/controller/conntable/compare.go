@@ -145,6 +145,9 @@ func (b *batch) mergeState(rec *record, own, other Entry, until, asked time.Time
 	switch other.State {
 	case established:
 		handshake := own.State == opening && own.Destination == other.Destination
+		if handshake && b.mayHaveEnded(rec, &other) {
+			return
+		}
 		if outdated || handshake || other.Last.After(own.Last.Add(syncDelay)) {
 			b.put(rec, other, established)
 		}
@@ -155,6 +158,12 @@ func (b *batch) mergeState(rec *record, own, other Entry, until, asked time.Time
 			b.put(rec, own, ended)
 		}
 	}
+}
+
+// mayHaveEnded reports whether this kernel may have completed and closed a connection since it was last known as a handshake, and no
+// agent would report that.
+func (b *batch) mayHaveEnded(rec *record, other *Entry) bool {
+	return b.Holds(other.Virtual.Addr()) && !b.socketOf(rec) && (rec.flags&unread != 0 || !b.covers(other))
 }
 
 // mergeServer records the sockets of a real server, adds those that are missing, and makes those count that are open.

@@ -333,3 +333,23 @@ func TestLastHolderRevivesNoNewConnection(t *testing.T) {
 		})
 	}
 }
+
+// A handshake that began at the last holder may have become a closed connection here, unless a later reading still shows it.
+func TestHandshakeIsOnlyCompletedAfterAReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := new(recorder)
+		c, held := compare(t, tableOf(k, Route{})), map[netip.Addr]time.Time{vip.Addr(): time.Now()}
+		k.entries = []ipvs.Connection{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: opening}}
+		for i, step := range []struct {
+			state string
+			read  bool
+			sent  int
+		}{{opening, false, 1}, {established, false, 1}, {established, true, 2}} {
+			e := Entry{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: step.state, Last: time.Now()}
+			add(t, c, &Evidence{Directors: []DirectorList{{Part: Part{Need: Urgent, Continued: !step.read}, Entries: []Entry{e}, Held: held}}})
+			if len(k.told) != step.sent {
+				t.Errorf("after list %d: sent %+v", i, k.told)
+			}
+		}
+	})
+}
