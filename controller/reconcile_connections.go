@@ -107,6 +107,7 @@ func (c *Controller) EachConnection(ctx context.Context, urgent bool, visit func
 // Connections returns the entries of [Controller.EachConnection].
 //
 // Deprecated: use EachConnection, which needs no memory for the list.
+// An entry can appear twice.
 func (c *Controller) Connections(ctx context.Context) (out []conntable.Entry, err error) {
 	_, err = c.EachConnection(ctx, true, func(entries []conntable.Entry) error {
 		out = append(out, entries...)

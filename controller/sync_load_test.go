@@ -3,6 +3,7 @@ package controller
 import (
 	"testing"
 
+	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -32,5 +33,17 @@ func TestUnsyncedShare(t *testing.T) {
 	services[0].Flags, services[0].Stats.CPS, services[1].Stats.CPS = ipvs.OnePacket, 990, 10
 	if got := summarizeCounts(services, 0).Unsynced; got != 0.99 {
 		t.Errorf("got %v", got)
+	}
+}
+
+// A director that stops must also serve a late list if its messages are long by configuration.
+func TestConfiguredLengthCountsAsBusy(t *testing.T) {
+	for maxLen, want := range map[uint16]bool{0: false, DefaultSyncMaxLen: false, busySyncMaxLen: true} {
+		fake(t, func(w *world, _ *kerneltest.Kernel) {
+			w.start(one, synced, func(o *Options) { o.Sync.MaxLen = maxLen })
+			if got := w.c.SummarizeConnections().Busy; got != want {
+				t.Errorf("max_len %d: busy %t", maxLen, got)
+			}
+		})
 	}
 }

@@ -175,7 +175,8 @@ func (c *Client) ConnectionOrigins(ctx context.Context, f func(c Connection, syn
 		synced = !local
 		return n.parseConnection(append(before, after...))
 	}
-	for {
+	const maxListings = 20 // enough for a table that doubles from the smallest size to the largest
+	for range maxListings {
 		began, before := time.Now(), c.sizeLine()
 		if err := c.listConnections(ctx, "ip_vs_conn_sync", parse, func(x Connection) error { return f(x, synced) }); err != nil {
 			return err
@@ -186,6 +187,7 @@ func (c *Client) ConnectionOrigins(ctx context.Context, f func(c Connection, syn
 			return nil
 		}
 	}
+	return fmt.Errorf("failed to list connections: the kernel has resized its table during %d listings in a row", maxListings)
 }
 
 // sizeLine returns the line of /proc with the size of the connection table; "" after an error. [Client.Info] would wait for other calls.

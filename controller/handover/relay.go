@@ -256,7 +256,7 @@ func (h *Handover) Continue(ctx context.Context) (ended bool) {
 	if len(unfetched) > 0 {
 		all = f.Connections <= quickListing && h.send(ctx, unfetched) && all
 	} else if f.Daemon.MaxLen >= longMessage {
-		// It can be the only record of a FIN: the new holder gets the last ACK, and its message makes the entry here established again.
+		// The held message can be the only record of a FIN: the new holder gets the last ACK, and synchronises the entry as established.
 		all = false
 	}
 	for group, f := range due {

@@ -147,7 +147,7 @@ type TableReport struct {
 	Dropped      uint64 `json:"dropped_datagrams,omitempty"` // by its backup daemon, since the director started
 	// Heartbeats is set if it sends sync datagrams even while its connections are idle.
 	Heartbeats bool `json:"heartbeats,omitempty"`
-	// Busy is set if the rate of new connections has made its sync messages long.
+	// Busy is set if its sync messages are long, because of the rate of new connections or max_len.
 	Busy bool `json:"busy,omitempty"`
 	// SilentHolders has the directors with connections if no sync datagram has arrived for 30 s. Exposed is set if they have had
 	// connections in that time that no agent would restore.

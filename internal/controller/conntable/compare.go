@@ -146,6 +146,7 @@ func (b *batch) mergeState(rec *record, own, other Entry, until, asked time.Time
 	case established:
 		handshake := own.State == opening && own.Destination == other.Destination
 		if handshake && b.mayHaveEnded(rec, &other) {
+			b.result.Again = true
 			return
 		}
 		if outdated || handshake || other.Last.After(own.Last.Add(syncDelay)) {

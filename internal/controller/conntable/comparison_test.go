@@ -339,17 +339,26 @@ func TestHandshakeIsOnlyCompletedAfterAReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := new(recorder)
 		c, held := compare(t, tableOf(k, Route{})), map[netip.Addr]time.Time{vip.Addr(): time.Now()}
-		k.entries = []ipvs.Connection{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: opening}}
-		for i, step := range []struct {
-			state string
-			read  bool
-			sent  int
-		}{{opening, false, 1}, {established, false, 1}, {established, true, 2}} {
-			e := Entry{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: step.state, Last: time.Now()}
-			add(t, c, &Evidence{Directors: []DirectorList{{Part: Part{Need: Urgent, Continued: !step.read}, Entries: []Entry{e}, Held: held}}})
-			if len(k.told) != step.sent {
-				t.Errorf("after list %d: sent %+v", i, k.told)
+		list := func(state string, age time.Duration, read bool) (again bool) {
+			e := Entry{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server, State: state, Last: time.Now().Add(-age)}
+			l := DirectorList{Part: Part{Need: Urgent, Continued: !read}, Entries: []Entry{e}, Held: held}
+			result, err := c.Add(&Evidence{Directors: []DirectorList{l}})
+			if err != nil {
+				t.Fatal(err)
 			}
+			return result.Again
+		}
+		list(opening, 0, true)
+		if !list(established, time.Second, false) || len(k.told) != 1 {
+			t.Errorf("added since the reading: sent %+v", k.told)
+		}
+		k.entries = []ipvs.Connection{k.told[0].Connection}
+		list(opening, 0, true)
+		if !list(established, 0, false) || len(k.told) != 1 {
+			t.Errorf("completed since the reading: sent %+v", k.told)
+		}
+		if list(established, 0, true) || len(k.told) != 2 {
+			t.Errorf("with a current reading: sent %+v", k.told)
 		}
 	})
 }

@@ -56,7 +56,7 @@ type visitor struct {
 func NewReader(k Kernel) *Reader { return &Reader{kernel: k, hurry: make(chan struct{}, 1)} }
 
 // Read passes the entries of the next reading to visit, which must neither change nor keep a batch. An entry can appear twice, because
-// an urgent call restarts a routine reading, and a resize of the table any. inexact is set if the kernel can have skipped some.
+// an urgent call restarts a routine reading, and a resize restarts any reading. inexact is set if the kernel can have skipped some.
 func (r *Reader) Read(ctx context.Context, urgent bool, visit func([]Entry) error) (inexact bool, err error) {
 	return r.visit(ctx, urgent, false, visit)
 }

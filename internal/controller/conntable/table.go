@@ -91,7 +91,7 @@ type Summary struct {
 	Longest    time.Duration // the longest timeout of an entry
 	Dropped    uint64        // sync datagrams that this host has dropped
 	Heartbeats bool          // this host sends empty sync datagrams while it gets traffic and has connections
-	Busy       bool          // the rate of new connections has made its sync messages long
+	Busy       bool          // its sync messages are long
 	Silence    time.Duration // for which it has waited in vain for a sync datagram of another host
 	Unsynced   float64       // the share of new connections that get no entry, because their service has one_packet
 	Removals   uint64        // counts the real servers that have left services other than for TCP, whose flows then move
