@@ -63,6 +63,9 @@ const (
 	// maxReprove is the maximum time between attempts to prove silence when a proof is not possible, for example because the kernel is too
 	// old or was too busy.
 	maxReprove = 10 * time.Minute
+	// directedRounds is the number of tests in a row that the host of a director must answer before a VIP is removed. The director can
+	// add the VIP, lose it or announce it during a test.
+	directedRounds = 3
 )
 
 // Options configure an Agent. Kernel, Sysctls, Prover and State are required.
@@ -190,11 +193,11 @@ func (vs verdicts) find(index int) (int, bool) {
 	return slices.BinarySearchFunc(vs, index, func(v linkVerdict, index int) int { return cmp.Compare(v.index, index) })
 }
 
-func (vs verdicts) on(index int) (proof.Verdict, bool) {
+func (vs verdicts) on(index int) proof.Result {
 	if i, ok := vs.find(index); ok {
-		return vs[i].Verdict, true
+		return vs[i].Result
 	}
-	return proof.Verdict{}, false
+	return proof.Unproven
 }
 
 func (vs *verdicts) set(index int, v proof.Verdict) {
@@ -559,6 +562,7 @@ func (a *Agent) findOtherDevices(snap *kernel.Snapshot) {
 				a.log.Info("VIP is also on another interface, which does not answer ARP requests", "address", v.addr, "interface", dev)
 			}
 			v.verdicts = nil
+			v.retry()
 		}
 		for _, dev := range slices.Sorted(maps.Keys(v.elsewhere)) {
 			if _, still := here[dev]; !still {
@@ -767,25 +771,15 @@ func (a *Agent) unbind(v *vip, at netip.Prefix) {
 	}
 }
 
-// prove tests all bound VIPs on the links on which they have not been tested yet.
+// prove derives the phases of the bound VIPs from tests.
 func (a *Agent) prove(ctx context.Context, snap *kernel.Snapshot) {
-	for _, index := range slices.Sorted(maps.Keys(a.links)) {
-		var ask []netip.Addr
-		for _, v := range a.order() {
-			verdict, known := v.verdicts.on(index)
-			if v.bound && due(v.proveAt) && !a.held(v) && (!known || verdict.Result == proof.Unproven) {
-				ask = append(ask, v.addr)
-			}
+	for round := 1; a.testLinks(ctx, snap) && a.directed && round < directedRounds; round++ {
+		var err error
+		if snap, err = a.opts.Kernel.Snapshot(); err != nil {
+			break // the answer counts
 		}
-		if len(ask) == 0 {
-			continue
-		}
-		name := a.links[index]
-		for _, verdict := range a.opts.Prover.Prove(ctx, snap.Links[name].Proof(name), ask) {
-			v := a.vips[verdict.Addr]
-			v.verdicts.set(index, verdict)
-		}
-		a.opts.Turn()
+		a.findOtherDevices(snap)
+		a.refreshLinks(snap)
 	}
 	if ctx.Err() != nil {
 		return
@@ -795,6 +789,31 @@ func (a *Agent) prove(ctx context.Context, snap *kernel.Snapshot) {
 			a.evaluate(v)
 		}
 	}
+}
+
+// testLinks tests the bound VIPs on the links on which they are not known to be silent, and reports whether this host has answered.
+func (a *Agent) testLinks(ctx context.Context, snap *kernel.Snapshot) (answered bool) {
+	for _, index := range slices.Sorted(maps.Keys(a.links)) {
+		var ask []netip.Addr
+		for _, v := range a.order() {
+			if v.bound && due(v.proveAt) && !a.held(v) && v.verdicts.on(index) != proof.Silent {
+				ask = append(ask, v.addr)
+			}
+		}
+		if len(ask) == 0 {
+			continue
+		}
+		name := a.links[index]
+		for _, verdict := range a.opts.Prover.Prove(ctx, snap.Links[name].Proof(name), ask) {
+			v := a.vips[verdict.Addr]
+			if v.verdicts.on(index) != proof.Answers || verdict.Result == proof.Silent { // a failed test refutes nothing
+				v.verdicts.set(index, verdict)
+			}
+			answered = answered || verdict.Result == proof.Answers
+		}
+		a.opts.Turn()
+	}
+	return answered
 }
 
 // evaluate derives the phase of a bound VIP from its verdicts.
