@@ -4,6 +4,12 @@ export WORK=/run/recipes FILES="$2" PATH="$2/bin:$1:$PATH:/usr/sbin:/sbin" no_pr
 mkdir -p $WORK
 trap '[ $? = 0 ] || { on "${director:-11}" drover status -o wide || true; tail -n 10 $WORK/*.log; }' EXIT
 
+# Directors have a high priority. In a cgroup, they leave CPU time to the kernel, which runs modprobe for their first service.
+mount -t cgroup2 none /sys/fs/cgroup
+echo +cpu >/sys/fs/cgroup/cgroup.subtree_control
+mkdir /sys/fs/cgroup/machines
+echo 0 >/sys/fs/cgroup/machines/cgroup.procs
+
 on() { host=$1 && shift && ssh "root@10.0.0.$host" "$@"; }
 
 eventually() {
