@@ -458,7 +458,7 @@ func (r *run) expect(ctx context.Context, s Step, e Expect) {
 	began := probe.Now()
 	var got []outcome
 	for {
-		all := true
+		all, checked := true, probe.Now()
 		var now []outcome
 		for _, c := range e.Checks {
 			m, ok := c.check(ctx, r)
@@ -472,8 +472,9 @@ func (r *run) expect(ctx context.Context, s Step, e Expect) {
 		if all || !e.Until {
 			break
 		}
-		select { // external changes cause no event, so poll
-		case <-time.After(20 * time.Millisecond):
+		// External changes cause no event, so poll. Commands that follow each other at once would fill the CPU that all hosts share.
+		select {
+		case <-time.After(min(max(probe.Now()-checked, 20*time.Millisecond), 500*time.Millisecond)):
 			continue
 		case <-ctx.Done():
 		}
