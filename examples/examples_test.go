@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -42,7 +43,8 @@ func folders(t *testing.T) []string {
 // labRun runs `drover lab run` in user-mode Linux and returns its output and exit status.
 func labRun(t *testing.T, configure func(*exec.Cmd), args ...string) (string, int) {
 	t.Helper()
-	defer awaitCPU(t)()
+	cpu, done := awaitCPU(t, args[len(args)-1])
+	defer done()
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute) // the lab has its own bounds, which are longer on a slow machine
 	defer cancel()
 	args, reports := withReports(t, args)
@@ -53,7 +55,7 @@ func labRun(t *testing.T, configure func(*exec.Cmd), args ...string) (string, in
 	if configure != nil {
 		configure(cmd)
 	}
-	err := cmd.Run()
+	err := runOn(cpu, cmd)
 	keepIfFailed(t, reports, out.Bytes())
 	var ee *exec.ExitError
 	if err != nil && !errors.As(err, &ee) {
@@ -62,14 +64,14 @@ func labRun(t *testing.T, configure func(*exec.Cmd), args ...string) (string, in
 	return out.String(), cmd.ProcessState.ExitCode()
 }
 
-// essentialLabs show Drover's guarantees in `make test`.
+// essentialLabs show Drover's guarantees in `make test`. The short ones start last.
 var essentialLabs = []string{
 	"one-specification", // one replicated specification; requests reach the right pool
-	"health",            // the reported health is what clients get
-	"many-directors",    // capacity is not limited to one host
 	"director-upgrade",  // connections survive an upgrade
-	"from-keepalived",   // an existing setup can be replaced
+	"health",            // the reported health is what clients get
 	"two-directors",     // never two active directors; connections survive a failover
+	"many-directors",    // capacity is not limited to one host
+	"from-keepalived",   // an existing setup can be replaced
 	"arp-problem",       // no real server answers ARP for the VIP
 	"hand-edits",        // the kernel's table is read, not assumed
 }
@@ -92,15 +94,23 @@ func TestExamples(t *testing.T) {
 //test:long
 func TestLongExamples(t *testing.T) { runExamples(t, longLabs) }
 
+// runExamples starts labs in the given order, which parallel subtests would not keep.
 func runExamples(t *testing.T, labs []string) {
 	t.Parallel()
+	var running sync.WaitGroup
+	defer running.Wait()
+	reports := filepath.Join(filepath.Dir(drover(t)), "lab")
 	for _, f := range labs {
-		t.Run(f, func(t *testing.T) {
-			t.Parallel()
-			if out, status := labRun(t, nil, "--out", filepath.Join(filepath.Dir(drover(t)), "lab"), f); status != 0 {
-				t.Errorf("exit status %d\n%s", status, out)
-			}
+		waiting, started := context.WithCancel(t.Context())
+		running.Go(func() {
+			defer started() // -run may not select it
+			t.Run(f, func(t *testing.T) {
+				if out, status := labRun(t, func(*exec.Cmd) { started() }, "--out", reports, f); status != 0 {
+					t.Errorf("exit status %d\n%s", status, out)
+				}
+			})
 		})
+		<-waiting.Done()
 	}
 }
 
