@@ -13,9 +13,9 @@ hosts:
     role: client
     addresses: [10.0.0.2]
     run:
-      - {name: app, probe: connect, target: "10.0.0.100:80", url: "http://www.example.com/", every: 100ms, timeout: 5s, start: manual}
-      - {name: static, probe: connect, target: "10.0.0.100:80", url: "http://www.example.com/static/a.css", every: 200ms, timeout: 5s, start: manual}
-      - {name: img, probe: connect, target: "10.0.0.100:80", url: "http://img.example.com/a.png", every: 200ms, timeout: 5s, start: manual}
+      - {name: app, probe: connect, target: "10.0.0.100:80", url: "http://www.example.com/", every: 200ms, timeout: 5s, start: manual}
+      - {name: static, probe: connect, target: "10.0.0.100:80", url: "http://www.example.com/static/a.css", every: 500ms, timeout: 5s, start: manual}
+      - {name: img, probe: connect, target: "10.0.0.100:80", url: "http://img.example.com/a.png", every: 500ms, timeout: 5s, start: manual}
   - &director
     name: d1
     role: director
@@ -74,9 +74,9 @@ scenario:
   - name: calm
     within: 30s
     until:
-      - connections: {probe: client/app, since: calm, min_ok: 30}
-      - connections: {probe: client/static, since: calm, min_ok: 15}
-      - connections: {probe: client/img, since: calm, min_ok: 15}
+      - connections: {probe: client/app, since: calm, min_ok: 15}
+      - connections: {probe: client/static, since: calm, min_ok: 6}
+      - connections: {probe: client/img, since: calm, min_ok: 6}
 
   # A distributor is drained, restarted and undrained.
   - within: 40s
@@ -97,7 +97,7 @@ scenario:
     within: 30s
     until:
       - share: {probe: client/app, since: undrained, server: s1, min: 20%}
-      - connections: {probe: client/app, since: undrained, min_ok: 20}
+      - connections: {probe: client/app, since: undrained, min_ok: 10}
   - expect:
       - connections: {probe: client/app, max_failed: 0}
       - connections: {probe: client/static, max_failed: 0}
@@ -112,7 +112,7 @@ scenario:
   - name: without
     within: 20s
     until:
-      - connections: {probe: client/app, since: without, min_ok: 30}
+      - connections: {probe: client/app, since: without, min_ok: 15}
   - expect:
       - connections: {probe: client/app, since: without, max_failed: 0}
   - start: l2/drover
@@ -131,9 +131,9 @@ scenario:
   - name: s2-lost
     within: 20s
     until:
-      - connections: {probe: client/app, since: s2-lost, min_ok: 30}
+      - connections: {probe: client/app, since: s2-lost, min_ok: 15}
   - expect:
-      - connections: {probe: client/app, since: cut, max_failed: 10} # those that s2 had already received
+      - connections: {probe: client/app, since: cut, max_failed: 5} # those that s2 had already received
       - connections: {probe: client/app, since: s2-lost, max_failed: 0}
       - connections: {probe: client/static, since: cut, max_failed: 0}
   - restore: s2
@@ -146,8 +146,12 @@ scenario:
     kill: d1/drover
   - within: 20s
     until:
-      - connections: {probe: client/app, since: crashed, min_ok: 30}
-      - connections: {probe: client/img, since: crashed, min_ok: 15}
+      - address: {host: d2, address: 10.0.0.100}
+  - name: taken
+    within: 20s
+    until:
+      - connections: {probe: client/app, since: taken, min_ok: 15}
+      - connections: {probe: client/img, since: taken, min_ok: 6}
   - expect:
       - connections: {probe: client/app, since: crashed, max_gap: 4s}
 
