@@ -19,7 +19,7 @@ var summarySeed = maphash.MakeSeed()
 // SummarizeConnections describes the kernel's table of connections as of the last pass. It does not block.
 func (c *Controller) SummarizeConnections() conntable.Summary {
 	s := c.table.summarize()
-	s.Dropped, s.Busy = c.dropped.Load(), c.busy.Load() || c.opts.Sync != nil && c.opts.Sync.MaxLen > DefaultSyncMaxLen
+	s.Dropped, s.Busy = c.dropped.Load(), c.busy.Load() || c.opts.Sync != nil && c.opts.Sync.MaxLen >= conntable.LongMessage
 	s.Heartbeats, s.Silence = c.silence.probing.Load(), time.Duration(c.silence.intervals.Load())*syncProbeInterval
 	return s
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/kernel"
+	"github.com/drover-lb/drover/internal/controller/conntable"
 	"github.com/drover-lb/drover/internal/controller/vipbatch"
 	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/ipvs"
@@ -25,8 +26,6 @@ const (
 	// SendAfter is when the newest connections are sent to the other directors: by then most neighbours use the new holder. They are sent
 	// once more at the end. The kernel holds back the newest ones for seconds, see DefaultSyncMaxLen.
 	SendAfter = 50 * time.Millisecond
-	// longMessage is the length from which a sync message that the kernel holds back can have several connections.
-	longMessage = 80
 	// minBatch is the least number of VIPs that are added between two updates of the fence.
 	minBatch = 16
 )
@@ -255,7 +254,7 @@ func (h *Handover) Continue(ctx context.Context) (ended bool) {
 	all := f.Connections <= quickListing && sendable(f.Table)
 	if len(unfetched) > 0 {
 		all = f.Connections <= quickListing && h.send(ctx, unfetched) && all
-	} else if f.Daemon.MaxLen >= longMessage {
+	} else if f.Daemon.MaxLen >= conntable.LongMessage {
 		// The held message can be the only record of a FIN: the new holder gets the last ACK, and synchronises the entry as established.
 		all = false
 	}

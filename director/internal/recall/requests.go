@@ -165,7 +165,7 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 	l := conntable.DirectorList{Part: conntable.Part{Need: need}, Asked: time.Now(), Held: make(map[netip.Addr]time.Time),
 		WithoutTCP: q.WithoutTCP}
 	maps.Copy(l.Held, x.held)
-	echo := s.echoes(x)
+	noNews := s.hasFinalList(x)
 	return stream.Fetch(s.ctx, func(ctx context.Context, c *stream.Cursor) ([]byte, error) {
 		q := q
 		q.Stream = c
@@ -191,7 +191,8 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 		for _, e := range a.Entries {
 			if e.Client.IsValid() && e.Virtual.IsValid() && e.Destination.IsValid() {
 				l.Entries = append(l.Entries, conntable.Entry{Protocol: ipvs.Protocol(e.Protocol), Client: e.Client, Virtual: e.Virtual,
-					Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond), Echo: echo(e.Copied)})
+					Destination: e.Destination, State: e.State, Last: received.Add(-time.Duration(e.IdleMS) * time.Millisecond),
+					Echo: noNews || e.Copied && s.hasCopies})
 			}
 		}
 		count += uint64(len(a.Entries))
@@ -202,11 +203,10 @@ func (s *survey) askDirector(n node, need conntable.Need, x *source, receive rec
 	})
 }
 
-// echoes returns the function for [conntable.Entry].Echo in the next list of a director. The last holder only has news about the
-// connections that it has scheduled itself, and none once a whole list from after its relay has gone to the kernel.
-func (s *survey) echoes(x *source) func(copied bool) bool {
-	all := !s.relayEnd.IsZero() && !x.asked.Before(s.relayEnd) && !x.waiting && !x.inexact
-	return func(copied bool) bool { return all || copied && s.hasCopies }
+// hasFinalList reports whether a whole list from after the relay of the last holder has gone to the kernel. Until then, that director has
+// news about the connections that it has scheduled itself.
+func (s *survey) hasFinalList(x *source) bool {
+	return !s.relayEnd.IsZero() && !x.asked.Before(s.relayEnd) && !x.waiting && !x.inexact
 }
 
 // withRecovering adds the groups to heldMS that a complete standby has taken over, and still compares with agents. A director that has just

@@ -82,6 +82,9 @@ func (t *Table) route(e *Entry) (r Route, ok bool) {
 	return r, ok && (r.Persistence > 0 || !e.template())
 }
 
+// LongMessage is the length in bytes from which a sync message that the kernel holds back can have several connections.
+const LongMessage = 80
+
 // Summary describes a table without listing it.
 type Summary struct {
 	Services bool // it has any
