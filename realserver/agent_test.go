@@ -44,7 +44,7 @@ func TestIdleAgentIsQuiet(t *testing.T) {
 		sleep(time.Second)
 		r.log.Reset()
 		proofs := h.proofs
-		sleep(24 * time.Hour)
+		sleep(time.Duration(idleHours()) * time.Hour)
 		r.did()
 		r.logged()
 		if h.proofs != proofs {
@@ -316,9 +316,10 @@ func TestUnproven(t *testing.T) {
 		r.logged("kernel setting applied", "kernel setting applied", "VIP bound",
 			"level=WARN msg=\"VIP is bound and the kernel settings are applied, but ARP suppression could not be verified\" "+
 				"address=10.0.0.100 why=\"eth0: this kernel cannot\"", "ready")
-		sleep(24 * time.Hour)
-		if h.proofs > 200 {
-			t.Errorf("%d proofs in a day", h.proofs)
+		hours := idleHours()
+		sleep(time.Duration(hours) * time.Hour)
+		if h.proofs > 8+8*hours {
+			t.Errorf("%d proofs in %d hours", h.proofs, hours)
 		}
 		r.logged()
 		h.mu.Lock()
@@ -709,4 +710,12 @@ func TestManyVIPs(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// idleHours returns for how long tests observe an agent while nothing changes.
+func idleHours() int {
+	if testing.Short() {
+		return 2
+	}
+	return 24
 }

@@ -161,6 +161,9 @@ func TestExplorer(t *testing.T) {
 
 // States that are merged continue in the same way.
 func TestExplorerMergesStates(t *testing.T) {
+	if testing.Short() {
+		t.Skip("keeps and compares all states")
+	}
 	x := exploration{faults: 1, horizon: exploredLease, change: true}
 	w := x.world(nil)
 	s := &search{exploration: &x, visited: make(map[uint64]visit), worlds: []*world{w}, steps: [][]step{nil}, end: w.now + x.horizon, kept: make(map[uint64]*world)}

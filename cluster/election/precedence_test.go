@@ -28,6 +28,10 @@ func (n *net) logged(text string) bool {
 }
 
 func TestSharedFaultMovesNothing(t *testing.T) {
+	seeds := 32
+	if testing.Short() {
+		seeds = 4
+	}
 	for name, fault := range map[string]func(n *net, on bool){
 		"the network pauses": func(n *net, on bool) { n.cut = on },
 		"all nodes stall":    func(n *net, on bool) { n.down = map[string]bool{"d1": on, "d2": on, "w": on} },
@@ -43,7 +47,7 @@ func TestSharedFaultMovesNothing(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range 32 {
+			for seed := range seeds {
 				for length := 100 * ms; length < 5*time.Second; length += length / 10 {
 					n := electedNet(t, seed, seed%2 == 0)
 					fault(n, true)

@@ -252,7 +252,11 @@ func encoded(t *testing.T, l Log) string {
 
 //test:heavy
 func TestMergeProperties(t *testing.T) {
-	for seed := range uint64(150) {
+	seeds := uint64(150)
+	if testing.Short() {
+		seeds = 30
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		u := universe(rng)
 		a, b, c := randomLog(rng, u), randomLog(rng, u), randomLog(rng, u)

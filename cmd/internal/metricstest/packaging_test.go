@@ -52,6 +52,9 @@ func TestPackagedMetricsExist(t *testing.T) {
 //
 //test:page-test
 func TestPromtool(t *testing.T) {
+	if testing.Short() {
+		t.Skip("promtool takes several seconds")
+	}
 	tool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool is not installed: apt-get install prometheus")

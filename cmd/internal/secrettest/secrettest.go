@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	marker  = regexp.MustCompile(`(?i).{0,80}MARKER\d{4}`)
+	marker  = regexp.MustCompile(`(?i)MARKER\d{4}`)
 	markers atomic.Int32
 )
 
@@ -32,8 +32,8 @@ func Mark(text string, pairs ...string) string {
 // Search fails the test if an output has a marker.
 func Search(t testing.TB, where, output string) {
 	t.Helper()
-	for _, found := range marker.FindAllString(output, 3) {
-		t.Errorf("%s shows a secret: %s", where, found)
+	for _, at := range marker.FindAllStringIndex(output, 3) {
+		t.Errorf("%s shows a secret: %s", where, output[max(0, at[0]-80):at[1]])
 	}
 }
 

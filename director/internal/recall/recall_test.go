@@ -657,7 +657,7 @@ func TestVIPJoinsHeldGroup(t *testing.T) {
 				d := s.director("d1")
 				s.agent("web1", "10.0.0.11", after(0))
 				d.SetRole("default", true, 1)
-				time.Sleep(4 * maxAuditDelay)
+				time.Sleep(2 * maxAuditDelay) // the sum of all delays is less
 				d.take()
 				for _, f := range tc.files {
 					d.SetFile(f)

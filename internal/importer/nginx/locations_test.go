@@ -57,8 +57,11 @@ func TestRoutesChooseLikeLocations(t *testing.T) {
 	requests := []string{"/", "/a", "/a/", "/ab", "/abc", "/a/b", "/a/b/", "/a/b/c", "/a/x.php", "/a/b/x.php", "/a/b.php", "/b", "/b/",
 		"/b/c", "/b/c.css", "/x.JS", "/x.js", "/c", "/A/"}
 	file := filepath.Join(t.TempDir(), "nginx.conf")
-	compared := 0
-	for range 400 {
+	compared, servers := 0, 400
+	if testing.Short() {
+		servers = 80
+	}
+	for range servers {
 		var kinds, paths []string
 		text := "server {\n listen 80;\n"
 		seen := map[string]bool{}
@@ -108,7 +111,7 @@ func TestRoutesChooseLikeLocations(t *testing.T) {
 			}
 		}
 	}
-	if compared < 5000 {
+	if 2*compared < 25*servers {
 		t.Errorf("only %d requests were compared", compared)
 	}
 }
