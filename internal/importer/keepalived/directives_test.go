@@ -155,6 +155,10 @@ func TestDirectives(t *testing.T) {
 		{vrrp, "lvs_sync_daemon_interface eth1", "sync: {interface: eth1}"},
 		{vrrp, "use_vmac_addr", "virtual_mac: true"},
 		{vrrp, "strict_mode", "not translated: strict_mode"},
+		{vrrp, "strict_mode\naccept", "not translated: strict_mode"},
+		{vrrp, "strict_mode\naccept\nversion 3", "not_translated: []"},
+		{"global_defs {\nvrrp_strict\nvrrp_version 3\n}\n" + vrrp, "accept", "not_translated: []"},
+		{strings.ReplaceAll(vrrp, "192.0.2.10/24", "2001:db8::10/64"), "strict_mode\naccept", "not_translated: []"},
 		{vrrp, "strict_mode off", "not_translated: []"},
 		{vrrp, "priority 255", "priority: 254"},
 	} {

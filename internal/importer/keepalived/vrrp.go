@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
@@ -43,11 +44,17 @@ func (c *converter) vrrp(n *Node) {
 			c.out.VirtualMAC = true
 		}
 	}
-	if strict := cmp.Or(n.get("strict_mode"), c.globals.get("vrrp_strict")); strict.on() && n.get("accept") == nil {
+	if strict := cmp.Or(n.get("strict_mode"), c.globals.get("vrrp_strict")); strict.on() && !c.acceptsStrictly(n) {
 		strict.refuse("it implies no_accept, but " + acceptsAll)
 	}
 	v.end = len(c.out.VIPs)
 	c.instances = append(c.instances, v)
+}
+
+// acceptsStrictly reports whether accept applies to an instance in strict mode. That needs version 3 of VRRP, which IPv6 implies.
+func (c *converter) acceptsStrictly(n *Node) bool {
+	version, vips := cmp.Or(n.get("version"), c.globals.get("vrrp_version")), n.entries("virtual_ipaddress")
+	return n.get("accept") != nil && (version != nil && version.arg(0) == "3" || len(vips) > 0 && strings.Contains(vips[0].Words[0], ":"))
 }
 
 // preempt returns the value of preempt: for directors, "" for the default. keepalived preempts unless a backup has nopreempt.
