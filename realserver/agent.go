@@ -63,8 +63,8 @@ const (
 	// maxReprove is the maximum time between attempts to prove silence when a proof is not possible, for example because the kernel is too
 	// old or was too busy.
 	maxReprove = 10 * time.Minute
-	// directedRounds is the number of tests in a row that the host of a director must answer before a VIP is removed. The director can
-	// add the VIP, lose it or announce it during a test.
+	// directedRounds limits the tests in a row while the host of a director answers. The director can add a VIP, lose it or announce it
+	// during a test.
 	directedRounds = 3
 )
 
@@ -775,7 +775,8 @@ func (a *Agent) unbind(v *vip, at netip.Prefix) {
 func (a *Agent) prove(ctx context.Context, snap *kernel.Snapshot) {
 	for round := 1; a.testLinks(ctx, snap) && a.directed && round < directedRounds; round++ {
 		var err error
-		if snap, err = a.opts.Kernel.Snapshot(); err != nil {
+		snap, err = a.opts.Kernel.Snapshot()
+		if err != nil {
 			break // the answer counts
 		}
 		a.findOtherDevices(snap)

@@ -53,7 +53,7 @@ type Interface struct {
 	Index int
 	Name  string
 	MAC   frame.MAC
-	Own   []netip.Addr // its usable addresses; one of each family serves as the control
+	Own   []netip.Addr // its usable addresses, in the kernel's order; one of each family serves as the control
 }
 
 // Verdict is the result for one address on one interface.
@@ -153,13 +153,7 @@ func (p *Prover) Prove(ctx context.Context, ifi Interface, addrs []netip.Addr) [
 // answered; reason then states what limits that proof.
 func (p *Prover) proveFamily(ctx context.Context, ifi Interface, ipv4 bool, list map[netip.Addr]*Verdict) (reason string, err error) {
 	asker := newAsker(ipv4)
-	var control netip.Addr
-	for _, own := range ifi.Own {
-		if own.Is4() == ipv4 && list[own] == nil {
-			control = own
-			break
-		}
-	}
+	control := controlAddress(ifi.Own, ipv4, list)
 	conn, err := listen(ifi, asker.mac)
 	if err != nil {
 		return "", err
@@ -202,6 +196,21 @@ func (p *Prover) proveFamily(ctx context.Context, ifi Interface, ipv4 bool, list
 		return "", fmt.Errorf("%d frames were dropped, because this host sends too many replies at once", st.Drops)
 	}
 	return reason, nil
+}
+
+// controlAddress returns an address of a family that is not being tested, if there is one. It avoids VIPs, which the host's director
+// removes at any time: the kernel lists them after older IPv4 addresses, but before older and link-local IPv6 addresses.
+func controlAddress(own []netip.Addr, ipv4 bool, tested map[netip.Addr]*Verdict) netip.Addr {
+	oldestFirst := slices.Backward(own)
+	if ipv4 {
+		oldestFirst = slices.All(own)
+	}
+	for _, a := range oldestFirst {
+		if a.Is4() == ipv4 && tested[a] == nil {
+			return a
+		}
+	}
+	return netip.Addr{}
 }
 
 // control sends a request that the kernel must answer, and waits for the reply.

@@ -202,6 +202,26 @@ func TestProof(t *testing.T) {
 	}
 }
 
+// The host's director gives up other VIPs after the agent has listed the addresses.
+func TestControlIsNoVIP(t *testing.T) {
+	h := newHost(t, ways()[0])
+	h.address("eth0", vip4.Next(), true)
+	h.address("eth0", vip6.Next(), true)
+	listed, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.ifi.Own = nil
+	for _, a := range listed {
+		if a.LinkIndex == h.ifi.Index && a.Flags&unix.IFA_F_TENTATIVE == 0 {
+			h.ifi.Own = append(h.ifi.Own, netip.MustParseAddr(a.IP.String()))
+		}
+	}
+	h.address("eth0", vip4.Next(), false)
+	h.address("eth0", vip6.Next(), false)
+	h.want(fmt.Sprint("with ", h.ifi.Own), "silent, silent", vip4, vip6)
+}
+
 func TestProofOfManyAddresses(t *testing.T) {
 	h := newHost(t, ways()[0])
 	h.set("all/arp_ignore", "1")
