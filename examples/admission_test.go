@@ -45,7 +45,8 @@ func awaitCPU(t *testing.T, lab string) (cpu int, done func()) {
 	for ok := false; !ok; {
 		free := freeTime(t)
 		guestsMu.Lock()
-		if cpu, ok = chooseCPU(lab, guests, free, limit); ok {
+		cpu, ok = chooseCPU(lab, guests, free, limit)
+		if ok {
 			guests[cpu] = append(guests[cpu], lab)
 		}
 		guestsMu.Unlock()
@@ -58,13 +59,14 @@ func awaitCPU(t *testing.T, lab string) (cpu int, done func()) {
 	}
 }
 
-// chooseCPU returns the CPU with the most free time among those that have room for a lab, unless limit labs are running.
+// chooseCPU returns a CPU with room for a lab, unless limit labs are running. It prefers one without a lab, then the least busy one.
 func chooseCPU(lab string, running map[int][]string, free map[int]float64, limit int) (best int, ok bool) {
+	room := func(cpu int) float64 { return free[cpu] - float64(len(running[cpu])) }
 	for _, cpu := range slices.Sorted(maps.Keys(free)) {
 		others := running[cpu]
 		limit -= len(others)
 		shares := len(others) == 1 && free[cpu] >= spareTime && !slices.Contains(largeLabs, lab) && !slices.Contains(largeLabs, others[0])
-		if (len(others) == 0 || shares) && (!ok || free[cpu] > free[best]) {
+		if (len(others) == 0 || shares) && (!ok || room(cpu) > room(best)) {
 			best, ok = cpu, true
 		}
 	}
@@ -131,6 +133,7 @@ func TestChooseCPU(t *testing.T) {
 		limit, want   int
 	}{
 		"a busy machine":        {"a", "b", "", 0, 0, 4, 1},
+		"a CPU without a lab":   {"a", "b", "", 0.9, 0.5, 4, 1},
 		"the CPU with room":     {"a", "b", "c", 0.6, 0.1, 4, 0},
 		"room only in total":    {"a", "b", "c", 0.3, 0.3, 4, none},
 		"beside a large lab":    {"a", large, "c", 0.9, 0.5, 4, 1},

@@ -19,7 +19,7 @@ func onOneCPU(start func() error) (claim io.Closer, err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	var all unix.CPUSet
-	if unix.SchedGetaffinity(0, &all) != nil || all.Count() < 2 {
+	if unix.SchedGetaffinity(0, &all) != nil {
 		return nil, start()
 	}
 	var cpus []int
