@@ -20,8 +20,8 @@ import (
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
-// largeLabs need most of a CPU, and a lost lease makes them fail or wait. So they do not share it.
-var largeLabs = []string{"one-specification", "two-directors"}
+// largeLabs need most of a CPU, so they do not share it.
+var largeLabs = []string{"one-specification", "two-directors", "many-directors"}
 
 // spareTime is the part of a CPU that its lab must leave for a second one to start there.
 const spareTime = 0.4
