@@ -87,7 +87,6 @@ func runDoctor(ctx context.Context, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	command := program.New(ctx, nil, nil, path, "doctor", "--json")
-	command.Stdout = nil
 	pipe, err := command.StdoutPipe()
 	if err != nil {
 		return nil, err

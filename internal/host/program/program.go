@@ -11,19 +11,16 @@ import (
 	"os/exec"
 	"os/user"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 const (
 	// MaxWords limits how much of a program's output is kept, in bytes. The rest is discarded.
 	MaxWords = 200
-	// pipeTimeout limits the wait for output of processes that have left the process group.
+	// pipeTimeout limits the wait for background processes that keep the input or output open.
 	pipeTimeout = 100 * time.Millisecond
 )
 
@@ -31,6 +28,7 @@ const (
 type Command struct {
 	*exec.Cmd
 	out     firstLine
+	pipe    *outputPipe // set by Start
 	sandbox *sandbox
 	denial  string // result of sandbox.explain
 }
@@ -40,7 +38,6 @@ type Command struct {
 func New(ctx context.Context, cred *syscall.Credential, env []string, argv ...string) *Command {
 	c := &Command{Cmd: exec.CommandContext(ctx, argv[0], argv[1:]...), sandbox: ownSandbox()}
 	c.Dir, c.Env = "/", append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, env...)
-	c.Stdout, c.Stderr = &c.out, &c.out
 	// A session instead of only a process group, because the scheduler may distribute CPU time among sessions (sched(7), autogroup).
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: cred}
 	c.Cancel = c.kill
@@ -51,11 +48,23 @@ func New(ctx context.Context, cred *syscall.Credential, env []string, argv ...st
 func (c *Command) kill() error { return unix.Kill(-c.Process.Pid, unix.SIGKILL) }
 
 // Start starts the program. It does not inherit a daemon's raised priority or its protection from the out-of-memory killer.
+// [Command.Wait] must follow a success.
 func (c *Command) Start() error {
 	preload(c.Path)
+	r, w, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	c.Stderr = w
+	if c.Stdout == nil {
+		c.Stdout = w
+	}
 	if err := c.Cmd.Start(); err != nil {
+		r.Close()
 		return fmt.Errorf("%w%s", err, c.sandbox.explain(c, err.Error()))
 	}
+	c.pipe = copyOutput(&c.out, r)
 	pid := c.Process.Pid
 	// The system call getpriority(2) returns 20 minus the niceness. The value is set for the group, because the program may have started others.
 	if prio, err := unix.Getpriority(unix.PRIO_PROCESS, pid); err == nil && prio > 20 {
@@ -79,6 +88,7 @@ func (c *Command) Run() error {
 // Wait waits for a started program, and kills its remaining background processes.
 func (c *Command) Wait() error {
 	err := c.Cmd.Wait()
+	c.pipe.finish(pipeTimeout)
 	_ = c.kill()
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
 		c.sandbox.explain(c, "")
@@ -119,19 +129,4 @@ func Credential(name string, groups bool) (*syscall.Credential, error) {
 		}
 	}
 	return c, nil
-}
-
-// firstLine keeps the beginning of its input, and its end, where interpreters report their errors.
-type firstLine struct{ b, tail []byte }
-
-func (f *firstLine) Write(p []byte) (int, error) {
-	f.b = append(f.b, p[:min(len(p), MaxWords-len(f.b))]...)
-	f.tail = append(f.tail, p[max(0, len(p)-MaxWords):]...)
-	f.tail = f.tail[max(0, len(f.tail)-MaxWords):]
-	return len(p), nil
-}
-
-func (f *firstLine) String() string {
-	line, _, _ := bytes.Cut(bytes.TrimSpace(f.b), []byte("\n"))
-	return strings.TrimSpace(plaintext.Line(string(line), MaxWords))
 }
