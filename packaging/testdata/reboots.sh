@@ -68,12 +68,12 @@ until_ok on one drover doctor --cluster
 say "a role hook in a home directory runs, and its failures name the drop-ins that fix them"
 printf '#!/bin/sh -e\ntouch /etc/hooked\nchown nobody /etc/hooked\nchmod 600 /etc/hooked\ntouch /run/hooked\n' >"$(root one)/root/hook"
 chmod 755 "$(root one)/root/hook"
-sed -i 's|interface: eth0|&, role_hooks: [{name: hook, user: root, active: [/root/hook], standby: [/root/hook]}]|' \
+sed -i 's|interface: eth0|&, role_hooks: [{name: hook, user: root, timeout: 1m, active: [/root/hook], standby: [/root/hook]}]|' \
   "$(root one)/etc/drover/director.yaml"
 mkdir "$(root one)/etc/systemd/system/drover-director.service.d"
 on one drover restart director
 for line in ProtectSystem=yes 'CapabilityBoundingSet=~'; do
-  until_ok says one "sandbox.*${line%=*}=" journalctl -u drover-director
+  until_ok says one "sandbox.*${line%=*}=" journalctl -g 'role hook' "_PID=$(on one systemctl show -P MainPID drover-director)"
   until_ok says one "systemctl edit drover-director.*${line%=*}=" drover doctor
   cat /run/last
   printf '[Service]\n%s\n' "$line" >>"$(root one)/etc/systemd/system/drover-director.service.d/override.conf"
@@ -82,6 +82,22 @@ for line in ProtectSystem=yes 'CapabilityBoundingSet=~'; do
 done
 until_ok on one test -e /run/hooked
 until_ok on one drover doctor
+
+say "a restart lets the role hook for its handover finish"
+cat >"$(root one)/root/hook" <<'END'
+#!/bin/sh -e
+if [ $DROVER_EVENT_STATE = active ]; then
+  touch /run/active-$PPID
+elif [ -e /run/active-$PPID ]; then
+  while systemctl --quiet is-active drover-director; do sleep 0.2; done
+  touch /run/finished
+fi
+END
+until_ok on one drover promote director2
+until_ok on one drover promote director1
+until_ok on one sh -c 'ls /run/active-*'
+until_ok on one drover restart director
+on one test -e /run/finished
 
 say "the reboot of an active director and pool member waits for its connections"
 until_ok settled
