@@ -11,6 +11,8 @@ import (
 const (
 	logEvery   = 10 * time.Second // interval between lines of one class
 	logClasses = 64
+	// portCheckLine begins the line about a connection without a label, such as one of drover doctor or of a monitoring system.
+	portCheckLine = `discarding stream with unacceptable label ""`
 )
 
 // logAdapter receives memberlist's log lines. memberlist writes one for each packet that it rejects, so the adapter counts them and
@@ -46,7 +48,7 @@ var refusalLines = []struct{ prefix, reason string }{
 	// Every node has a label. Packets without one come from other programs, for example from a port check that connects and disconnects, or
 	// from a port scan. They can also be pings of members that arrived too late to be read.
 	{`discarding packet with unacceptable label ""`, refuseGarbled},
-	{`discarding stream with unacceptable label ""`, refuseGarbled},
+	{portCheckLine, refuseGarbled},
 	{"discarding packet with unacceptable label", refuseLabel},
 	{"discarding stream with unacceptable label", refuseLabel},
 	{"failed to receive and remove the stream label", refuseGarbled},
@@ -77,6 +79,9 @@ func (a *logAdapter) Write(line []byte) (int, error) {
 		}
 	}
 	text = strings.TrimPrefix(text, "memberlist: ")
+	if strings.HasPrefix(text, portCheckLine) {
+		level = slog.LevelDebug
+	}
 	a.metrics.log.WithLabelValues(strings.ToLower(level.String())).Inc()
 	for _, r := range refusalLines {
 		if strings.HasPrefix(text, r.prefix) {

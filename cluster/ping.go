@@ -45,6 +45,7 @@ func Ping(ctx context.Context, label, keyFile string, to netip.AddrPort) (acknow
 	c.Name, c.Label, c.Keyring, c.Transport = fmt.Sprintf("ping-%d", time.Now().UnixNano()), label, ring, t
 	c.BindAddr, c.BindPort = own.String(), int(t.advertise.Port())
 	c.ProbeTimeout = pingTimeout
+	c.UDPBufferSize = 0 // leaves no room for an announcement of this process, about which the node would warn
 	c.EnableCompression = false
 	c.Logger = log.New(io.Discard, "", 0)
 	ml, err := memberlist.Create(c)

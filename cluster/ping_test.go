@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"encoding/base64"
 	"log/slog"
+	"net"
 	"net/netip"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/logtest"
 	"github.com/drover-lb/drover/internal/runtest"
 )
 
@@ -22,12 +25,19 @@ func TestPing(t *testing.T) {
 		return path
 	}
 	right, wrong := key("right", 1), key("wrong", 2)
-	n, err := New(Options{Name: "d1", Label: "site", KeyFile: right, Bind: netip.MustParseAddrPort("127.0.0.1:0"), Role: Director, Log: slog.New(slog.DiscardHandler)})
+	var log logtest.Buffer
+	n, err := New(Options{Name: "d1", Label: "site", KeyFile: right, Bind: netip.MustParseAddrPort("127.0.0.1:0"), Role: Director,
+		Log: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
 	runtest.Start(t, n.Run)
 	<-n.Ready()
+	portCheck, err := new(net.Dialer).DialContext(t.Context(), "tcp", n.Address().String()) // as in drover doctor
+	if err != nil {
+		t.Fatal(err)
+	}
+	portCheck.Close()
 	for _, tc := range []struct {
 		label, key string
 		want       bool
@@ -38,5 +48,8 @@ func TestPing(t *testing.T) {
 	}
 	if got := n.Members(); len(got) != 1 {
 		t.Errorf("members: %v", got)
+	}
+	if strings.Count(log.String(), "level=WARN") != 2 {
+		t.Errorf("want warnings only for the wrong key and the wrong label:\n%s", log.String())
 	}
 }
