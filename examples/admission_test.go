@@ -136,7 +136,7 @@ func TestChooseCPU(t *testing.T) {
 		"a CPU without a lab":   {"a", "b", "", 0.9, 0.5, 4, 1},
 		"the CPU with room":     {"a", "b", "c", 0.6, 0.1, 4, 0},
 		"room only in total":    {"a", "b", "c", 0.3, 0.3, 4, none},
-		"beside a large lab":    {"a", large, "c", 0.9, 0.5, 4, 1},
+		"next to a large lab":   {"a", large, "c", 0.9, 0.5, 4, 1},
 		"a large lab":           {large, "b", "c", 0.9, 0.9, 4, none},
 		"two labs on each CPU":  {"a", "b c", "d e", 0.9, 0.9, 8, none},
 		"the limit of the test": {"a", "b", "", 1, 1, 1, none},

@@ -2,7 +2,7 @@ title: The director of a busy site without agents is stopped
 observe: |
   About 100 connections begin and end in each second. The last sync message of the old director arrives after some of
   its connections have ended at the new one. They must not count there, or a drain would take 15 minutes.
-timeout: 6m
+timeout: 9m
 networks:
   - {name: lan, subnets: [10.0.0.0/24]}
 hosts:
@@ -48,7 +48,7 @@ scenario:
             - run: {host: d2, command: [drover, members, -o, json], output: '(?s)"busy": ?true.*"busy": ?true'}
         - stop: d1/drover
         - stop: client/short
-        - within: 30s
+        - within: 90s # the stop of the client aborts handshakes, which IPVS counts for 60 s
           until: # a slow machine restores entries before it has read its table, which can revive one between its FIN and its last ACK
             - run: {host: d2, command: [cat, /proc/net/ip_vs], output: '0A00000B:0007 +Route +\d+ +[0-5] '}
         - start: d1/drover
