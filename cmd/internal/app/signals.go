@@ -12,7 +12,8 @@ import (
 // the process with exitStatus, after beforeExit. It must be called before the daemon changes anything.
 // Package hangup handles SIGHUP.
 func Signals(log *slog.Logger, exitStatus int, beforeExit ...func()) (ctx context.Context, stop context.CancelFunc) {
-	signal.Ignore(syscall.SIGPIPE) // the daemon must survive the end of its log reader
+	// The daemon must survive the end of its log reader. Scripts would inherit signal.Ignore, and their pipelines might never end.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ctx, stop = context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
