@@ -12,19 +12,22 @@ import (
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
+// pipeSize is the default capacity of a pipe; see pipe(7).
+const pipeSize = 64 << 10
+
 // outputPipe copies the output of a program. Package exec would discard what it has not read within WaitDelay, as on an overloaded host.
 type outputPipe struct {
 	to   io.Writer
 	from *os.File
-	done chan struct{} // closed when the goroutine of copyOutput has ended
+	done chan error // capacity 1: the result of the goroutine of copyOutput
 }
 
 // copyOutput copies from a pipe until [outputPipe.finish] is called.
 func copyOutput(to io.Writer, from *os.File) *outputPipe {
-	p := &outputPipe{to, from, make(chan struct{})}
+	p := &outputPipe{to, from, make(chan error, 1)}
 	go func() {
-		defer close(p.done)
-		_, _ = io.Copy(to, from) // only the deadline makes it fail
+		_, err := io.Copy(to, from)
+		p.done <- err
 	}()
 	return p
 }
@@ -33,10 +36,15 @@ func copyOutput(to io.Writer, from *os.File) *outputPipe {
 func (p *outputPipe) finish(timeout time.Duration) {
 	defer p.from.Close()
 	_ = p.from.SetReadDeadline(time.Now().Add(timeout)) // pipes support deadlines
-	<-p.done
-	_ = p.from.SetReadDeadline(time.Time{})
-	if unread, err := unix.IoctlGetUint32(int(p.from.Fd()), unix.TIOCINQ); err == nil {
-		_, _ = io.CopyN(p.to, p.from, int64(unread))
+	if <-p.done == nil {
+		return
+	}
+	if raw, err := p.from.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			rest := make([]byte, pipeSize)
+			n, _ := unix.Read(int(fd), rest) // it does not block
+			_, _ = p.to.Write(rest[:max(n, 0)])
+		})
 	}
 }
 

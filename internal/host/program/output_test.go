@@ -40,3 +40,14 @@ func TestOutput(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherUserOpensOutput(t *testing.T) {
+	cred, err := Credential("nobody", false)
+	if err != nil || New(t.Context(), cred, nil, "true").Run() != nil {
+		t.Skip("needs the user nobody, and CAP_SETUID")
+	}
+	c := New(t.Context(), cred, nil, "sh", "-c", "echo 42 >/dev/stderr")
+	if err := c.Run(); err != nil || c.Words() != "42" {
+		t.Errorf("%q, %v", c.Words(), err)
+	}
+}

@@ -48,7 +48,7 @@ func New(ctx context.Context, cred *syscall.Credential, env []string, argv ...st
 func (c *Command) kill() error { return unix.Kill(-c.Process.Pid, unix.SIGKILL) }
 
 // Start starts the program. It does not inherit a daemon's raised priority or its protection from the out-of-memory killer.
-// [Command.Wait] must follow a success.
+// If it succeeds, the caller must call [Command.Wait].
 func (c *Command) Start() error {
 	preload(c.Path)
 	r, w, err := os.Pipe()
@@ -56,6 +56,9 @@ func (c *Command) Start() error {
 		return err
 	}
 	defer w.Close()
+	if cred := c.SysProcAttr.Credential; cred != nil {
+		_ = w.Chown(int(cred.Uid), -1) // only needed by scripts that open /dev/stdout or /dev/stderr
+	}
 	c.Stderr = w
 	if c.Stdout == nil {
 		c.Stdout = w
