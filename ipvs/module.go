@@ -136,7 +136,7 @@ func modprobe(ctx context.Context, module string) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%s %s: %w", path, module, context.Cause(ctx))
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, exec.ErrWaitDelay) { // modprobe has succeeded, even if its output was not read in time
 		if text := strings.Join(strings.Fields(out.String()), " "); text != "" {
 			return errors.New(text)
 		}
