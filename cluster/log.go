@@ -3,16 +3,16 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
 const (
 	logEvery   = 10 * time.Second // interval between lines of one class
 	logClasses = 64
-	// portCheckLine begins the line about a connection without a label, such as one of drover doctor or of a monitoring system.
-	portCheckLine = `discarding stream with unacceptable label ""`
 )
 
 // logAdapter receives memberlist's log lines. memberlist writes one for each packet that it rejects, so the adapter counts them and
@@ -48,7 +48,7 @@ var refusalLines = []struct{ prefix, reason string }{
 	// Every node has a label. Packets without one come from other programs, for example from a port check that connects and disconnects, or
 	// from a port scan. They can also be pings of members that arrived too late to be read.
 	{`discarding packet with unacceptable label ""`, refuseGarbled},
-	{portCheckLine, refuseGarbled},
+	{`discarding stream with unacceptable label ""`, refuseGarbled},
 	{"discarding packet with unacceptable label", refuseLabel},
 	{"discarding stream with unacceptable label", refuseLabel},
 	{"failed to receive and remove the stream label", refuseGarbled},
@@ -62,6 +62,13 @@ var refusalLines = []struct{ prefix, reason string }{
 	{"Failed to read remote state", refuseGarbled},
 	{"Failed to receive user message", refuseGarbled},
 	{"handler queue full", dropQueueFull},
+}
+
+// harmless reports whether a line is about a port check, such as that of drover doctor, or about the shutdown of this node.
+func harmless(text string) bool {
+	return strings.HasPrefix(text, `discarding stream with unacceptable label ""`) ||
+		strings.HasPrefix(text, "failed to receive and remove the stream label") && strings.Contains(text, syscall.ECONNRESET.Error()) ||
+		strings.HasPrefix(text, "Failed to send") && strings.Contains(text, net.ErrClosed.Error())
 }
 
 // Write processes one line. It never fails.
@@ -79,7 +86,7 @@ func (a *logAdapter) Write(line []byte) (int, error) {
 		}
 	}
 	text = strings.TrimPrefix(text, "memberlist: ")
-	if strings.HasPrefix(text, portCheckLine) {
+	if harmless(text) {
 		level = slog.LevelDebug
 	}
 	a.metrics.log.WithLabelValues(strings.ToLower(level.String())).Inc()

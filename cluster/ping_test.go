@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"encoding/base64"
+	"errors"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -33,11 +34,15 @@ func TestPing(t *testing.T) {
 	}
 	runtest.Start(t, n.Run)
 	<-n.Ready()
-	portCheck, err := new(net.Dialer).DialContext(t.Context(), "tcp", n.Address().String()) // as in drover doctor
-	if err != nil {
-		t.Fatal(err)
+	for _, linger := range []int{-1, 0} { // port checks end with FIN or RST
+		check, err := net.DialTCP("tcp", nil, net.TCPAddrFromAddrPort(n.Address()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(check.SetLinger(linger), check.Close()); err != nil {
+			t.Fatal(err)
+		}
 	}
-	portCheck.Close()
 	for _, tc := range []struct {
 		label, key string
 		want       bool

@@ -345,6 +345,7 @@ func TestLogIsRateLimited(t *testing.T) {
 		fmt.Fprintf(a, "[ERR] memberlist: Decrypt packet failed: unsupported encryption version %d from=10.0.0.%d:1\n", i, i)
 		fmt.Fprintf(a, "[ERR] memberlist: discarding packet with unacceptable label %q: from=10.0.0.1:1\n", fmt.Sprint(i))
 		fmt.Fprintf(a, "[DEBUG] memberlist: Stream connection from=%d\n", i)
+		fmt.Fprintln(a, "[ERR] memberlist: Failed to send gossip to 10.0.0.1:1: use of closed network connection") // during a shutdown
 	}
 	if n := strings.Count(out.String(), "\n"); n != 2 {
 		t.Errorf("%d lines: %s", n, out.String())
