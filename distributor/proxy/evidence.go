@@ -132,16 +132,25 @@ func (t *roundTrip) clientLeft() {
 	}
 	t.left = true
 	now := t.client.w.Now()
-	if t.queued != 0 && now-t.queued >= queueInterval {
-		t.queue().countDeparture(now)
-	}
 	if t.up == nil {
 		if t.waiter != nil && !t.client.Ending() { // otherwise giveUp reports it
 			t.balancer().Overloaded(now)
 		}
 		return
 	}
+	t.reportWait()
 	if waitingFor, since, _ := t.deadline(); waitingFor != causeSlowClient && now-since >= minPatience {
 		t.balancer().Fail(t.member, balance.Doubtful, t.evidence(), now)
+	}
+}
+
+// reportWait reports to the queue whether the client of a request that has waited for its server is still there. Only the first call counts.
+func (t *roundTrip) reportWait() {
+	if t.queued == 0 || t.waitReported {
+		return
+	}
+	t.waitReported = true
+	if wasted := t.left || t.client.Ending(); !wasted || t.dialed-t.queued >= queueInterval {
+		t.queue().countOutcome(wasted, t.client.w.Now())
 	}
 }

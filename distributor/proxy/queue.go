@@ -13,7 +13,7 @@ import (
 // queue has the attempts that wait for a server of a pool. All loops share it, and it survives reloads. Clients take turns, each with its
 // oldest attempt. The loop that releases a server chooses it for the next attempt, and notifies the loop of that attempt.
 //
-// While clients give up, the oldest requests would be abandoned before their response, so the newest are served first.
+// While the oldest requests are abandoned before their response, which wastes the work of servers, the newest are served first.
 type queue struct {
 	mu      sync.Mutex // guards everything below, the lanes, and the waiters
 	target  poolRef    // the latest version of the pool
@@ -23,13 +23,13 @@ type queue struct {
 	most    int                       // no client has more waiters
 	tickets uint64
 
-	departed    time.Duration // when a client last gave up after waiting; 0: never
+	wasted      bool          // the last outcome that countOutcome has recorded
 	newestUntil time.Duration // the newest requests are served first until then
 }
 
 const (
-	// The newest requests are served first while two clients have given up within departureWindow.
-	departureWindow = 2 * time.Second
+	// The newest requests are served first for newestTime after two consecutive requests have wasted the work of a server.
+	newestTime = 2 * time.Second
 	// A client with several requests then lets up to fairTurns others go first, if they are among the newest maxSkipped requests.
 	fairTurns, maxSkipped = 8, 64
 )
@@ -88,14 +88,15 @@ func (q *queue) use(target poolRef) {
 	q.picker.Queued = true
 }
 
-// countDeparture records that a client has given up a request that had to wait.
-func (q *queue) countDeparture(now time.Duration) {
+// countOutcome records whether a request that got a server from the queue was abandoned or answered. Clients take turns, so the answers
+// to the others separate the departures of a single one.
+func (q *queue) countOutcome(wasted bool, now time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.departed != 0 {
-		q.newestUntil = q.departed + departureWindow
+	if wasted && q.wasted {
+		q.newestUntil = now + newestTime
 	}
-	q.departed = now
+	q.wasted = wasted
 }
 
 // add gives x a place, and reports whether there was one. key refers to the pool from. If first is true, x is ahead of the other waiters of

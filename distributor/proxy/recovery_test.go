@@ -81,7 +81,7 @@ func TestTrialsDoNotUseUpAttempts(t *testing.T) {
 
 func TestQueueAfterClientsHaveClosed(t *testing.T) {
 	t.Parallel()
-	for listener, want := range map[string]string{"": "/5/4", ", protocol: tcp": "/2/3/4/5"} {
+	for listener, want := range map[string]string{"": "/4/5", ", protocol: tcp": "/2/3/4/5"} {
 		paths, release := make(chan string, 10), make(chan struct{})
 		port := backend(t, func(_ http.ResponseWriter, r *http.Request) {
 			paths <- r.URL.Path
@@ -258,5 +258,67 @@ func TestTCPServerThatClosesAtOnceIsEjected(t *testing.T) {
 			return (servers[0].State != servers[1].State) == want
 		})
 		working.Store(true)
+	}
+}
+
+func TestOnlyWastedWorkReordersTheQueue(t *testing.T) {
+	t.Parallel()
+	// The clients of the listed requests leave when the server has them.
+	for leaving, want := range map[string]string{"12": "012654", "13": "012345"} {
+		arrived, release := make(chan byte, 10), make(chan struct{})
+		port := backend(t, func(_ http.ResponseWriter, r *http.Request) {
+			arrived <- r.URL.Path[1]
+			if strings.Contains(leaving, r.URL.Path[1:]) {
+				<-r.Context().Done()
+			}
+			<-release
+		})
+		p, at := oneLoop(t, "", localPool("a", port, ", max_connections: 1, queue_timeout: 1m"), "{pool: a}")
+		var clients []*net.TCPConn
+		for i := range 7 {
+			clients = append(clients, dialFrom(t, byte(i+1), at).(*net.TCPConn))
+			fmt.Fprintf(clients[i], "GET /%d HTTP/1.0\r\n\r\n", i)
+			polltest.Until(t, "the server is busy", func() bool { return len(arrived) == 1 })
+			awaitWaiting(t, p, i)
+		}
+		time.Sleep(2 * queueInterval) // the wait is the subject
+		close(release)
+		got := ""
+		for len(got) < len(want) {
+			n := <-arrived
+			got += string(n)
+			if strings.IndexByte(leaving, n) >= 0 {
+				_, _ = clients[n-'0'].SetLinger(0), clients[n-'0'].Close()
+			}
+		}
+		if got != want {
+			t.Errorf("%s leave: the server got %s, want %s", leaving, got, want)
+		}
+	}
+}
+
+func TestLargeChunkedBodiesNeedAWrittenLimit(t *testing.T) {
+	t.Parallel()
+	port := backend(t, func(w http.ResponseWriter, r *http.Request) {
+		n, _ := io.Copy(io.Discard, r.Body)
+		fmt.Fprint(w, n>>20, r.ContentLength>>20)
+	})
+	_, at := oneLoop(t, "", localPool("a", port, ", buffer_requests: true"),
+		"{path: /any, max_body_size: 0, pool: a}, {path: /18, max_body_size: 18MiB, pool: a}, {pool: a}")
+	body := strings.Repeat("x", 18<<20+1)
+	for _, client := range []*http.Client{plainClient(t), http2Client(t)} {
+		for _, row := range []struct {
+			path string
+			mib  int
+			want string
+		}{{"/any", 1, "1 1"}, {"/any", 17, "17 -1"}, {"/18", 17, "17 -1"}, {"/18", 18, "413"}, {"/", 16, "413"}} {
+			res, err := client.Post("http://"+at+row.path, "", io.MultiReader(strings.NewReader(body[:row.mib<<20+1])))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := read(t, res); !strings.HasPrefix(got, row.want) {
+				t.Errorf("%s, %v: got %s", res.Proto, row, got)
+			}
+		}
 	}
 }

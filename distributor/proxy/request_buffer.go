@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/stats"
@@ -23,7 +24,7 @@ type bodyWait struct {
 	timer      loop.Timer
 	active     time.Duration // when the client last sent a part
 	optional   bool          // the request continues after smallBodyWait
-	hasLength  bool          // the body can be streamed instead
+	streamable bool          // the body can be streamed instead
 }
 
 // bufferBody is the step that collects a body, for servers that cannot read chunks, or whose workers would wait for slow clients.
@@ -34,7 +35,7 @@ func (x *exchange) bufferBody() verdict {
 		return proceed
 	case !x.site.file.Pools[x.route.Pool].BufferRequests:
 		return x.awaitTrailers()
-	case r.Length >= 0 && x.result != nil:
+	case x.result != nil && (r.Length >= 0 || !x.trip.body.end):
 		r.Remove("expect")
 		return proceed
 	case r.Length >= 0 && (r.Length > maxBufferedBody || x.upgrade || x.trip.ended):
@@ -51,7 +52,14 @@ func (x *exchange) bufferBody() verdict {
 	if r.Lists("Expect", "100-continue") {
 		x.inform(&message.Response{Status: http.StatusContinue})
 	}
-	return x.collectBody(&bodyWait{hasLength: r.Length >= 0}, x.clientTimeout())
+	return x.collectBody(&bodyWait{streamable: r.Length >= 0 || x.allowsLargeBodies()}, x.clientTimeout())
+}
+
+// allowsLargeBodies reports whether max_body_size is set, and exceeds the buffer. Otherwise chunks are never streamed, because some servers
+// take them for an empty body.
+func (x *exchange) allowsLargeBodies() bool {
+	size := setting(x, func(p *config.Policy) *int64 { return p.MaxBody })
+	return size != nil && (*size == 0 || *size > maxBufferedBody)
 }
 
 // awaitTrailers briefly collects a small body for an HTTP/2 server. HTTP/2 clients can send trailers without notice even after a body with
@@ -88,7 +96,9 @@ func (b *bodyWait) collected() {
 	w, body := x.client.w, &x.trip.body
 	b.active = w.Now()
 	switch used, limit := w.Usage(); {
-	case b.hasLength && used+len(body.data) > limit/4*3 && len(body.data) > fairBuffer: // sending the body needs a copy
+	case b.streamable && used+len(body.data) > limit/4*3 && len(body.data) > fairBuffer: // sending the body needs a copy
+		b.resume()
+	case b.streamable && len(body.data) > maxBufferedBody:
 		b.resume()
 	case len(body.data) > maxBufferedBody:
 		x.reject(errLargeBody)
@@ -99,10 +109,10 @@ func (b *bodyWait) collected() {
 	}
 }
 
-// streamBodies stops collecting the holder's bodies that have a length, and reports whether there were any.
+// streamBodies stops collecting the holder's bodies that can be streamed, and reports whether there were any.
 func streamBodies(holder memoryHolder) (found bool) {
 	stream := func(x *exchange) {
-		if b := x.bodyWait; b != nil && b.hasLength && !x.done {
+		if b := x.bodyWait; b != nil && b.streamable && !x.done {
 			b.resume()
 			found = true
 		}

@@ -42,6 +42,7 @@ type roundTrip struct {
 	responded        bool // the response is complete, but the upload continues
 	left             bool // the client has cancelled, or has closed its side before the response
 	abandoned        bool // the server was notified that the client has closed its side
+	waitReported     bool // see reportWait
 	done             bool
 }
 
@@ -131,6 +132,9 @@ func (t *roundTrip) connect() (opened bool, err error) {
 	}
 	if err != nil {
 		return false, err
+	}
+	if t.left {
+		t.reportWait()
 	}
 	t.touch()
 	t.scheduleCheck()
@@ -230,6 +234,7 @@ func (t *roundTrip) receiveHeader(r *message.Response) {
 	t.forgetRequest()
 	if r.Status >= 200 {
 		t.succeeded(t.isError(r))
+		t.reportWait()
 	}
 	t.finishesUpload = t.finishesUpload && r.Status < http.StatusBadRequest
 	if r.Status >= 200 && !r.Body {
