@@ -42,12 +42,17 @@ func printSiteReport(c *cli.Context, s *importsite.Site) {
 		fmt.Fprint(w, keepWebServer)
 	}
 	printGroup(w, "Behaves differently:", report, func(n importer.Note) bool { return n.Outcome != importer.Translated && !printed[n] })
-	if caveats := s.Caveats(); len(caveats) > 0 {
-		_, _ = fmt.Fprintf(w, "Also different, which --strict accepts:\n  %s\n", strings.Join(caveats, "\n  "))
-	}
+	printSection(w, "Also different, which --strict accepts:", append(s.Differences(), s.Caveats()...))
+	printSection(w, "Not needed:", s.UnneededLines())
 	printGroup(w, "Translated or harmless:", report, func(n importer.Note) bool { return n.Outcome == importer.Translated && c.Bool("all") })
 	if c.Bool("all") {
 		fmt.Fprintln(w, importsite.GeneralDifferences)
+	}
+}
+
+func printSection(w io.Writer, heading string, lines []string) {
+	if len(lines) > 0 {
+		fmt.Fprintf(w, "%s\n  %s\n", heading, strings.Join(lines, "\n  "))
 	}
 }
 

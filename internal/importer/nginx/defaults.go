@@ -12,7 +12,7 @@ func noteDefaults(s *site.Site) {
 		return
 	}
 	if slices.ContainsFunc(s.Pools, func(p *site.Pool) bool { return p.BufferRequests }) {
-		s.AddCaveat("request bodies are buffered in memory, up to 16 MiB: a larger one is streamed, or gets 413 if it has no Content-Length")
+		s.AddCaveat("request bodies are buffered in memory, up to 16 MiB; a larger one is streamed")
 	}
 	if s.ServesRequests() {
 		s.AddCaveat("responses are not buffered, so a slow client occupies its server during a large download")

@@ -64,3 +64,17 @@ func TestServerConditionsApplyToAuthRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestMapOfHostNamesIgnoresAFinalDot(t *testing.T) {
+	for _, source := range []string{"$http_host", "$host", "$http_x_site", "$ssl_server_name"} {
+		for _, key := range []string{"admin.test", "*.test", ".admin.test", "admin.*", `~^admin\.test$`, `~*N\.TEST$`} {
+			r := importtest.Import(t, Read, upstreams+"map "+source+" $deny { hostnames; "+key+" 1; }"+
+				"server { listen 80 ssl;"+tls+"if ($deny) { return 403; }"+app+"}")
+			for host, want := range map[string]string{"admin.test": "403", "admin.test.": "403", "a.example.": "app /"} {
+				if got := r.Outcome(request{Target: "/", Host: host, ServerName: host, Fields: []string{"X-Site: " + host}}); got != want {
+					t.Errorf("%s, %s, %s: got %s, want %s", source, key, host, got, want)
+				}
+			}
+		}
+	}
+}

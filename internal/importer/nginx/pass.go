@@ -73,7 +73,7 @@ func (l *leaf) pass(d *directive) site.Rules {
 		a.Rewrite, a.StripPrefix, a.AddPrefix = site.Path{}, strip, add
 	}
 	a.Response = site.Apply(l.hiddenHeaders(to.prefix), l.responseHeaders()...)
-	a.MaxBodySize = strings.ToLower(cmp.Or(l.take("client_max_body_size").arg(0), "1m"))
+	a.MaxBodySize = l.maxBodySize(to)
 	a.Compression, a.Mirror = l.compression(), l.mirror(&a)
 	a.Timeouts.Client = l.clientTimeout()
 	l.interceptErrors(&a, to.prefix)
@@ -87,6 +87,20 @@ func (l *leaf) pass(d *directive) site.Rules {
 		l.cookieRules(&a)
 	}
 	return site.Do(a)
+}
+
+// maxBodySize translates client_max_body_size.
+func (l *leaf) maxBodySize(to target) string {
+	d := l.take("client_max_body_size")
+	text := strings.ToLower(cmp.Or(d.arg(0), "1m"))
+	if size, ok := site.ParseSize(text); l.buffersRequests(to) && (!ok || size == 0 || size > 16<<20) { // not ok: gigabytes
+		d.st.Differs("a body above 16 MiB is streamed, so the servers must accept chunks if the client sends no Content-Length")
+	}
+	return text
+}
+
+func (l *leaf) buffersRequests(to target) bool {
+	return to.prefix == "proxy_" && !to.stream && l.take("proxy_request_buffering").arg(0) != "off"
 }
 
 // upstreamPath returns the path that the server gets.

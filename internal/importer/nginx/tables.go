@@ -14,10 +14,11 @@ import (
 // table is a map, geo or split_clients block, which defines a variable.
 type table struct {
 	*directive
-	source   string
-	entries  []entry // in the order in which nginx tries them
-	fallback string
-	err      error // why the variable is not known
+	source    string
+	entries   []entry // in the order in which nginx tries them
+	fallback  string
+	hostnames bool  // keys can have wildcards, and a final dot of the source is ignored
+	err       error // why the variable is not known
 }
 
 // entry is a value of a table with the keys that select it.
@@ -31,7 +32,7 @@ func (t *translator) readTable(d *directive) *table {
 	if d.name == "geo" && len(d.args) == 1 {
 		b.source = "$remote_addr"
 	}
-	hostnames := own(d.block, "hostnames") != nil
+	b.hostnames = own(d.block, "hostnames") != nil
 	var entries []entry
 	for _, line := range d.block {
 		switch {
@@ -41,7 +42,7 @@ func (t *translator) readTable(d *directive) *table {
 		case line.name == "default" || d.name == "split_clients" && line.name == "*":
 			b.fallback = line.arg(0)
 		default:
-			for _, key := range b.keysOf(line, hostnames) {
+			for _, key := range b.keysOf(line) {
 				entries = append(entries, entry{[]site.Value{key}, line.arg(0)})
 			}
 		}
@@ -68,7 +69,7 @@ func joinable(a, b site.Value) bool {
 	return b.Match != site.Regexp
 }
 
-func (b *table) keysOf(line *directive, hostnames bool) []site.Value {
+func (b *table) keysOf(line *directive) []site.Value {
 	key := line.name
 	switch {
 	case b.name == "geo":
@@ -79,7 +80,7 @@ func (b *table) keysOf(line *directive, hostnames bool) []site.Value {
 		return []site.Value{site.Network(p)}
 	case strings.HasPrefix(key, "~*"):
 		return []site.Value{{Match: site.Regexp, Text: "(?i)" + key[2:]}}
-	case hostnames || strings.HasPrefix(key, "~"):
+	case b.hostnames || strings.HasPrefix(key, "~"):
 		return hostValues(key)
 	}
 	return []site.Value{{Text: site.LowerASCII(strings.TrimPrefix(key, `\`))}}
@@ -102,25 +103,50 @@ func (b *table) compare(x, y entry) int {
 func (t *translator) selects(b *table, e entry, s state) site.Cond {
 	b.st.Done("")
 	source := t.expand(b.source, s)
+	match := func(fold bool, keys ...site.Value) site.Cond {
+		if b.hostnames {
+			keys = allowFinalDot(source, keys)
+		}
+		return t.match(source, s, fold, keys...)
+	}
 	switch {
 	case b.name == "geo" && source == "${remote_addr}":
 		return t.server.client(site.Test(site.KeyClient, "", e.keys...))
 	case b.name == "geo":
 		return site.Unknown(b.st, errors.New("a route compares only the client's address with networks"))
 	case e.keys[0].Match != site.Regexp:
-		return t.match(source, s, true, e.keys...).Of(b.st)
+		return match(true, e.keys...).Of(b.st)
 	}
 	var c site.Cond
 	if len(e.keys) > 1 {
-		c = t.match(source, s, false, e.keys...)
+		c = match(false, e.keys...)
 	} else {
-		c = site.MatchPCRE(e.keys[0].Text, b.st, func(v site.Value) site.Cond { return t.match(source, s, false, v) })
+		c = site.MatchPCRE(e.keys[0].Text, b.st, func(v site.Value) site.Cond { return match(false, v) })
 	}
 	if slices.ContainsFunc(e.keys, func(v site.Value) bool { return v.Matches("") || !site.ValidRegexp(v.Text) }) {
 		// nginx tries no expression on an empty text.
-		c = c.And(t.match(source, s, false, site.Value{}).Not())
+		c = c.And(match(false, site.Value{}).Not())
 	}
 	return c.Of(b.st)
+}
+
+// allowFinalDot returns values that also match the source with a dot at its end.
+func allowFinalDot(source string, keys []site.Value) (out []site.Value) {
+	if slices.Contains([]string{"${host}", "${remote_addr}", "${request_method}"}, source) {
+		return keys
+	}
+	serverName := source == "${ssl_server_name}" || source == "${ssl_preread_server_name}" // only expressions see its dot
+	for _, v := range keys {
+		switch {
+		case !serverName && (v.Match == site.Exact || v.Match == site.Below):
+			out = append(out, v, site.Value{Match: v.Match, Text: v.Text + "."})
+		case v.Match == site.Regexp:
+			out = append(out, site.Piece{Start: "^", End: `\.?$`, Anywhere: true}.Embed(v))
+		default:
+			out = append(out, v)
+		}
+	}
+	return out
 }
 
 // valued returns the state in which the variable of a table has a value.

@@ -20,7 +20,7 @@ var protocols = map[string]string{"https": "https", "grpc": "h2c", "grpcs": "h2"
 func (l *leaf) pool(to target) string {
 	p := site.Pool{Name: strings.TrimSuffix(strings.TrimPrefix(to.host, "unix:/"), ":"+defaultPorts[to.scheme]), At: to.Place}
 	p.Protocol, p.TLS = protocols[to.scheme], l.serverTLS(to)
-	p.BufferRequests = to.prefix == "proxy_" && !to.stream && l.take("proxy_request_buffering").arg(0) != "off"
+	p.BufferRequests = l.buffersRequests(to)
 	p.Timeout = l.take(to.prefix + "read_timeout").timeout()
 	p.ConnectTimeout = l.take(to.prefix + "connect_timeout").timeoutUpTo(site.MaxConnectTimeout)
 	if d := l.take(to.prefix + "send_timeout"); d != nil && d.timeout() != cmp.Or(p.Timeout, time.Minute) {

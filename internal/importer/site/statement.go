@@ -10,7 +10,11 @@ import (
 )
 
 // Statement is a directive of the source with its outcome. Its methods keep the most severe outcome, and do nothing on nil.
-type Statement struct{ importer.Note }
+type Statement struct {
+	importer.Note
+	difference string // see Differs
+	unneeded   string // see Unneeded
+}
 
 // Done records that the directive is translated, or harmless. why is empty unless that is not obvious.
 func (s *Statement) Done(why string) { s.Became(importer.Translated, why) }
@@ -41,7 +45,7 @@ type Section struct {
 
 // Add adds a directive. what appears in comments, so it must not contain secrets.
 func (s *Section) Add(at importer.Place, what string) *Statement {
-	st := &Statement{importer.Note{Place: at, What: plaintext.Line(withoutSecrets(what), 120)}}
+	st := &Statement{Note: importer.Note{Place: at, What: plaintext.Line(withoutSecrets(what), 120)}}
 	s.Statements = append(s.Statements, st)
 	return st
 }
