@@ -3,6 +3,8 @@ package problem
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +34,11 @@ func define(k Kind) *Kind {
 	}
 	catalogue[k.Code] = &k
 	return &k
+}
+
+// Kinds returns the catalogue, sorted by code.
+func Kinds() []*Kind {
+	return slices.SortedFunc(maps.Values(catalogue), func(a, b *Kind) int { return cmp.Compare(a.Code, b.Code) })
 }
 
 // variant returns a kind with the same code and another summary.

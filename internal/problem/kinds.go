@@ -36,6 +36,8 @@ var (
 	ReturnPath = define(Kind{Code: "return_path", Severity: Critical, Phrase: "replies do not reach clients",
 		Manual: "echoes from a VIP no longer pass the gateway; degraded if that only affects some real servers, or while established " +
 			"connections make progress"})
+	CertificateExpired = define(Kind{Code: "certificate_expired", Severity: Critical, Noun: "certificate", Phrase: "not valid",
+		Manual: "a [certificate](#certificates) has expired, or is not valid yet; degraded unless that is known to fail clients"})
 	NoReplies = define(Kind{Code: "no_replies", Severity: Critical, Phrase: "clients get no replies",
 		Manual: "only in a verification: no reply passes the director on a new NAT path"})
 )
@@ -88,11 +90,11 @@ var (
 	Rejected = define(Kind{Code: "configuration_rejected", Severity: Degraded, Phrase: "new configuration rejected", Undoes: true,
 		Manual: "a daemon rejects its new configuration"})
 	Access = define(Kind{Code: "access", Severity: Degraded, Noun: "problem", Phrase: "in the files of the API",
-		Manual: "a director has an invalid line in its [users file](../automation.md#users-and-roles), cannot load a file of `http: tls`, " +
-			"or its certificate has expired"})
+		Manual: "a director has an invalid line in its [users file](../automation.md#users-and-roles), or cannot load a file of " +
+			"`http: tls`"})
 	DirectorsDiffer = define(Kind{Code: "directors_differ", Severity: Degraded, Phrase: "directors differ", Grace: 10 * time.Second,
 		Manual: "the directors have different VIPs or services in their files, or different users, `client_ca` or settings for a source. " +
-			"Interfaces, netmasks and sorry servers may differ"})
+			"Interfaces, netmasks, sorry servers, and the `bind`, `mark`, commands and files of checks may differ"})
 	Network = define(Kind{Code: "network", Severity: Degraded, Noun: "network problem", Phrase: "found",
 		Manual: "the network is not set up for a service, or the subnet of a VIP is on another interface than the VIP"})
 	Host = define(Kind{Code: "host", Severity: Degraded, Phrase: "kernel not in the desired state",
@@ -146,6 +148,17 @@ var (
 		Grace: 10 * time.Second,
 		Manual: "directors in different subnets cannot synchronise connections, and a service that is not anycast has another scheduler " +
 			"than `mh`"})
+	LookupFails = define(Kind{Code: "lookup_fails", Severity: Degraded, Noun: "host name", Phrase: "not resolved",
+		Manual: "a distributor has been unable to resolve the name of a real server for 10 s, and uses its last known addresses"})
+	CertificateExpires = define(Kind{Code: "certificate_expires", Severity: Degraded, Noun: "certificate", Phrase: "about to expire",
+		Manual: "a [certificate](#certificates) expires within 14 days, or within a quarter of its lifetime if that is shorter"})
+	OrderFailed = define(Kind{Code: "certificate_order_failed", Severity: Degraded, Noun: "certificate", Phrase: "not issued",
+		Manual: "the last ACME order for a name has failed"})
+	ChecksCannotRun = define(Kind{Code: "checks_cannot_run", Severity: Degraded, Phrase: "checks cannot run", Grace: 5 * time.Second,
+		Manual: "a director or distributor lacks the `bind` address of a check, file descriptors or local ports, or does not " +
+			"[permit its command](../security.md#permitted-commands). The real servers keep their state"})
+	DaemonFault = define(Kind{Code: "daemon_fault", Severity: Degraded, Phrase: "a part of a daemon fails", Grace: 10 * time.Second,
+		Manual: "a daemon keeps failing at a task, such as announcing VIPs, writing the access log or serving its API"})
 	NotJoined = define(Kind{Code: "not_joined", Severity: Degraded, Phrase: "not in the cluster",
 		Manual: "only on a real server: its agent has not reached the cluster a minute after its start"})
 )
@@ -184,3 +197,7 @@ var (
 	WrongInterface           = Network.variant("", "a VIP is on the wrong interface")
 	TrackerUnproven          = CheckUnproven.variant("", "a changed tracker has never passed")
 )
+
+// causes has the kinds that can explain other problems, each before its own consequences.
+var causes = []*Kind{NameConflict, Network, PacketsDropped, VIPStatic, Storage, TableUnreachable, ClientsDropped, CheckFilter,
+	ChecksCannotRun, LookupFails, OrderFailed, CertificateExpired}

@@ -39,6 +39,8 @@ type Problem struct {
 	Service string `json:"service,omitempty"`
 	Pool    string `json:"pool,omitempty"`
 	Server  string `json:"server,omitempty"`
+	// Subject distinguishes problems that agree in their code and these objects, such as the files of two certificates.
+	Subject string `json:"subject,omitempty"`
 	// Total is set if no client of VIP is served while the problem is critical.
 	Total bool `json:"total,omitempty"`
 }
@@ -47,12 +49,12 @@ type Problem struct {
 type Details Problem
 
 // Key identifies a problem across evaluations and sources.
-type Key struct{ code, vip, node, service, pool, server string }
+type Key struct{ code, vip, node, service, pool, server, subject string }
 
 // Key returns the code and the subject. The node is only the subject if there is no VIP, service or pool; otherwise it is whichever
 // reports the problem, or is affected most.
 func (p *Problem) Key() Key {
-	k := Key{p.Code, p.VIP, p.Node, p.Service, p.Pool, p.Server}
+	k := Key{p.Code, p.VIP, p.Node, p.Service, p.Pool, p.Server, p.Subject}
 	if k.vip != "" || k.service != "" || k.pool != "" {
 		k.node = ""
 	}
@@ -64,12 +66,30 @@ func (p *Problem) Is(kinds ...*Kind) bool {
 	return slices.ContainsFunc(kinds, func(k *Kind) bool { return k.Code == p.Code })
 }
 
-// Sort puts the most severe problems first, and otherwise keeps their order.
+// Sort puts the most severe problems first, and among those, causes before their consequences. Otherwise it keeps their order.
 func Sort(list []Problem) {
 	order := []Severity{Critical, CriticalIfActive, Degraded, Notice}
 	slices.SortStableFunc(list, func(a, b Problem) int {
-		return cmp.Compare(slices.Index(order, a.Severity), slices.Index(order, b.Severity))
+		return cmp.Or(cmp.Compare(slices.Index(order, a.Severity), slices.Index(order, b.Severity)), cmp.Compare(a.causeRank(), b.causeRank()))
 	})
+}
+
+func (p *Problem) causeRank() int {
+	if i := slices.IndexFunc(causes, func(k *Kind) bool { return k.Code == p.Code }); i >= 0 {
+		return i
+	}
+	return len(causes)
+}
+
+// InGrace reports whether p is younger than [Kind.Grace]. now must be from the clock of Since.
+func (p *Problem) InGrace(now time.Time) bool {
+	grace := p.Kind().Grace
+	return grace > 0 && now.Sub(p.Since) < grace
+}
+
+// Lasting removes the problems that are in their grace period from list.
+func Lasting(list []Problem, now time.Time) []Problem {
+	return slices.DeleteFunc(list, func(p Problem) bool { return p.InGrace(now) })
 }
 
 // Texts returns the text of each problem.

@@ -2,7 +2,6 @@ package problem
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -17,10 +16,11 @@ import (
 func TestManualListsAllCodes(t *testing.T) {
 	const page, header = "../../docs/reference/problems.md", "| code | verdict | cause |\n|---|---|---|\n"
 	var all []Problem
-	for _, code := range slices.Sorted(maps.Keys(catalogue)) {
-		all = append(all, catalogue[code].New(Details{}))
+	for _, k := range Kinds() {
+		all = append(all, k.New(Details{}))
 	}
-	Sort(all)
+	order := []Severity{Critical, CriticalIfActive, Degraded, Notice}
+	slices.SortStableFunc(all, func(a, b Problem) int { return slices.Index(order, a.Severity) - slices.Index(order, b.Severity) })
 	effects := map[Severity]string{Critical: "critical", CriticalIfActive: "critical on the active director, otherwise degraded",
 		Degraded: "degraded", Notice: "no effect"}
 	table := header
@@ -57,5 +57,14 @@ func TestOnsetRestartsAfterAGap(t *testing.T) {
 		if got := list[0].Since.Unix(); got != step.since {
 			t.Errorf("second %d: since %d, want %d", second, got, step.since)
 		}
+	}
+}
+
+func TestCausesSortFirst(t *testing.T) {
+	list := slices.Concat(SyncUnreachable.Each("d"), ServerDown.Each("e"), WrongInterface.Each("c"), ClientsFailing.Each("b"),
+		CertificateExpired.Each("a"))
+	Sort(list)
+	if got := strings.Join(Texts(list), ""); got != "abcde" {
+		t.Errorf("the order is %s", got)
 	}
 }
