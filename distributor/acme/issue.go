@@ -11,29 +11,22 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // order orders one certificate and records the result.
 func (m *Manager) order(ctx context.Context, id string, w want) {
 	m.update(id, func(e *Entry) { e.Ordering = time.Now() })
-	nodes := 1
-	if m.peers != nil {
-		nodes = max(len(m.peers.Serving(id)), 1)
-	}
 	m.mu.Lock()
 	before, leaf := m.state[id], m.leaf(id, w.name)
 	advised := !m.suggested(id, leaf).IsZero()
 	m.mu.Unlock()
-	o := &order{
-		name: w.name, from: w.from, challenge: w.from.Challenges[before.Failures/nodes%len(w.from.Challenges)],
-		log: m.o.Log.With("name", w.name, "server", w.from.Directory),
-	}
+	o := &order{name: w.name, from: w.from, log: m.o.Log.With("name", w.name, "server", w.from.Directory)}
 	if advised {
 		o.replaces = certIDOf(leaf)
 	}
-	o.log.Info("ordering a certificate", "challenge", o.challenge)
-	next, issued, err := m.obtain(ctx, o)
+	next, issued, err := m.tryChallenges(ctx, id, o, challengesAfter(before.Failures, w.from.Challenges))
 	switch now := time.Now(); {
 	case err == nil && leaf != nil && issued.NotBefore.After(now.Add(maxClockSkew)) && now.Before(leaf.NotAfter):
 		m.failed(id, o, &before, fmt.Errorf("the new certificate is not valid before %s: correct the clock of this host", issued.NotBefore))
@@ -54,6 +47,23 @@ func (m *Manager) order(ctx context.Context, id string, w want) {
 	default:
 		m.failed(id, o, &before, err)
 	}
+}
+
+// tryChallenges runs the order with the first challenge, and with the next one if the authorization fails.
+func (m *Manager) tryChallenges(ctx context.Context, id string, o *order, list []config.Challenge) (Entry, *x509.Certificate, error) {
+	o.challenge, o.unproven = list[0], false
+	o.log.Info("ordering a certificate", "challenge", o.challenge)
+	e, leaf, first := m.obtain(ctx, o)
+	if !o.unproven || len(list) == 1 || ctx.Err() != nil {
+		return e, leaf, first
+	}
+	o.log.Info("challenge failed; trying the next one", "error", first)
+	m.update(id, func(e *Entry) { e.Ordering = time.Now() })
+	e, leaf, err := m.tryChallenges(ctx, id, o, list[1:])
+	if err != nil {
+		err = fmt.Errorf("%s; %w", plaintext.Line(first.Error(), maxError/2), err)
+	}
+	return e, leaf, err
 }
 
 // maxClockSkew is how far in the future a new certificate may begin if it replaces a valid one.

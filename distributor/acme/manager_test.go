@@ -30,6 +30,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"
 )
 
@@ -345,5 +346,14 @@ func TestAccountSurvivesChangedSettings(t *testing.T) {
 		if s.Expires.IsZero() || err != nil || account.Contact[0] != "mailto:"+step.email {
 			t.Errorf("%v: got %+v with the account %+v, %v", step, s, account, err)
 		}
+	}
+}
+
+func TestSecondChallengeFollowsAtOnce(t *testing.T) {
+	a := startAuthority(t, nettest.Free(t).String(), nil) // no name can be resolved
+	m := manage(t, strings.Replace(a.site(testName), "[", "[{address: 127.0.0.1, port: 80}, ", 1))
+	s := settled(t, m)[0]
+	if !strings.Contains(s.Error, "tls-alpn-01 failed") || !strings.Contains(s.Error, "http-01 failed") || time.Until(s.Next) > delay(1) {
+		t.Errorf("got %+v", s)
 	}
 }

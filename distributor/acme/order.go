@@ -46,6 +46,7 @@ type order struct {
 	account   acme.Account
 	log       *slog.Logger
 	placed    bool // a new order has been requested
+	unproven  bool // the challenge has failed, whereas the server works
 
 	login    func(ctx context.Context, verify bool) (acme.Account, error) // see [Manager.login]
 	publish  func(context.Context, *Challenge)                            // makes all distributors respond to a challenge
@@ -98,6 +99,8 @@ func (o *order) run(ctx context.Context) (cert, key []byte, err error) {
 	}
 	for _, url := range x.Authorizations {
 		if err := o.authorize(ctx, url); err != nil {
+			_, status := o.transport.demanded()
+			o.unproven = status < http.StatusBadRequest
 			return nil, nil, err
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"crypto/x509"
 	"slices"
 	"time"
+
+	"github.com/drover-lb/drover/distributor/config"
 )
 
 const (
@@ -16,10 +18,18 @@ const (
 )
 
 // delays are the pauses after failed orders. Let's Encrypt allows five failed validations of a name per hour.
-var delays = [...]time.Duration{time.Minute, 10 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 6 * time.Hour}
+var delays = [...]time.Duration{time.Minute, 10 * time.Minute, 50 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 6 * time.Hour}
 
 // delay returns the pause after a number of consecutive failures.
 func delay(failures int) time.Duration { return delays[min(max(failures, 1), len(delays))-1] }
+
+// challengesAfter returns the challenges of the order after a number of failures. The third order has only one validation left in its hour.
+func challengesAfter(failures int, all []config.Challenge) []config.Challenge {
+	if failures == 2 {
+		return all[len(all)-1:]
+	}
+	return all
+}
 
 // due returns when the node self must order a certificate that nodes serve, or zero if another node must do it. leaf is the current
 // certificate, or nil, and suggested the server's time for its renewal, or zero.

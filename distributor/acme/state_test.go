@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
@@ -104,5 +105,19 @@ func TestStorage(t *testing.T) {
 	filetest.Chmod(t, path, 0o644)
 	if _, err := load(path); err == nil {
 		t.Error("load accepted a file that other users can read")
+	}
+}
+
+func TestAtMostFiveValidationsFailInAnHour(t *testing.T) {
+	var failed []time.Duration
+	for n, at := 0, time.Duration(0); n < 10; n, at = n+1, at+delay(n+1) {
+		for range challengesAfter(n, make([]config.Challenge, 2)) {
+			failed = append(failed, at)
+		}
+	}
+	for i, at := range failed[5:] {
+		if at-failed[i] <= time.Hour {
+			t.Fatalf("validations fail at %v", failed)
+		}
 	}
 }
