@@ -27,6 +27,10 @@ func (p *Pool) OnTrial(server int, now time.Duration) bool {
 	return s.trial.Load() && p.config.MaxFails > 0 && !p.ejected(s, now) && !s.down.Load()
 }
 
+func (p *Pool) allOnTrial(u *usable) bool {
+	return !slices.ContainsFunc(u.servers, func(i int) bool { return !p.servers[i].trial.Load() })
+}
+
 // reportedEjected reports whether the state of a server is "failed". It stays so between frequent trials, but not forever without requests.
 func (p *Pool) reportedEjected(s *server, now time.Duration) bool {
 	if p.config.AdaptiveEjection && s.trial.Load() {
@@ -155,7 +159,7 @@ func (p *Pool) losesSession(s *server, o Origin, now time.Duration) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.streak.predicts(o)
+	return s.streak.covers(o)
 }
 
 // mayServe reports whether the failures of an ejected server only concern another client or URL.
@@ -168,19 +172,17 @@ func (s *server) mayServe(o Origin) bool {
 	return !s.streak.covers(o)
 }
 
-// try reports whether a server on trial may get a request. Such servers get one request at a time until one succeeds. A request that lasts
-// longer than the timeouts counts as a success, because it would have failed otherwise.
+// try reports whether a server on trial may get a request. Such servers get one request at a time until one succeeds. A request that
+// outlasts the timeouts of the pool no longer delays the next one.
 func (p *Pool) try(i int, now time.Duration) bool {
 	s := p.servers[i]
-	switch tried := time.Duration(s.tried.Load()); {
-	case p.config.MaxFails == 0:
-	case s.refusing.Load() && int64(now) < p.returningUntil.Load():
+	if p.config.MaxFails == 0 {
+		p.restore(i, now)
 		return true
-	case tried == 0:
-		return s.tried.CompareAndSwap(0, int64(max(now, 1)))
-	case now-tried <= max(p.config.Timeout, p.config.ConnectTimeout)+time.Second/2: // timers fire late
-		return false
 	}
-	p.restore(i, now)
-	return true
+	if s.refusing.Load() && int64(now) < p.returningUntil.Load() {
+		return true
+	}
+	tried, limit := s.tried.Load(), max(p.config.Timeout, p.config.ConnectTimeout)+time.Second/2 // timers fire late
+	return (tried == 0 || now-time.Duration(tried) > limit) && s.tried.CompareAndSwap(tried, int64(max(now, 1)))
 }

@@ -34,7 +34,7 @@ const (
 	// silence is the product of consecutive failures and the time since its last response from which a server counts as answering none: 3
 	// failures after 5 s, or 100 after 150 ms. Neither factor is enough by itself, because both quiet periods and bursts are normal.
 	silence = 15 * time.Second
-	// manyFailures is the number of consecutive failures from which weak evidence counts, such as doubtful failures for moving sessions.
+	// manyFailures is the number of consecutive failures from which weak evidence counts.
 	manyFailures = 10
 )
 
@@ -110,11 +110,6 @@ func (k *streak) covers(o Origin) bool {
 		}
 	}
 	return true
-}
-
-// predicts reports whether a request would probably fail too.
-func (k *streak) predicts(o Origin) bool {
-	return k.covers(o) && (k.certain || k.fails >= manyFailures)
 }
 
 // Accepted records that a server has accepted a connection. That ends an ejection for failed connections.

@@ -257,3 +257,58 @@ func TestRestartOfAllMembersIsBridged(t *testing.T) {
 		t.Errorf("in a pool that never had servers, requests wait until %s", until)
 	}
 }
+
+func TestTrialLeavesTrafficOnTheBackup(t *testing.T) {
+	for _, kind := range kinds {
+		for _, firstBackupHangs := range []bool{false, true} {
+			c := pool(kind, 1, 1)
+			c.AdaptiveEjection, c.Timeout, c.OneBackup = true, time.Minute, firstBackupHangs
+			c.Servers[0].Backup, c.Servers[1].Backup, c.Servers[1].Order = firstBackupHangs, true, 1
+			p := New(c, nil)
+			for i := range uint32(3) {
+				p.Fail(0, Unanswered, Attempt{Origin: Origin{i, i, i}}, time.Minute)
+			}
+			for _, now := range []time.Duration{time.Hour, 2 * time.Hour} { // the route of the first trial has a long timeout
+				if got := picked(p.Picker(), now, 100); got[0] != 1 || p.Picker().Keep(now, 1) != Picked || p.Picker().Keep(now, 0) != Down {
+					t.Errorf("%s, %t: got %v, or sessions go to the hung server", kind, firstBackupHangs, got)
+				}
+			}
+			p.Answered(0, Attempt{}, 2*time.Hour)
+			if got := picked(p.Picker(), 2*time.Hour, 100); got[0] != 100 {
+				t.Errorf("%s, %t: after the trial, got %v", kind, firstBackupHangs, got)
+			}
+		}
+	}
+}
+
+func TestFailClosedBridgesWhileChecksPass(t *testing.T) {
+	c := pool(config.LeastConn, 1)
+	c.FailClosed = true
+	p := New(c, nil)
+	p.SetUp(0, true)
+	if until := p.Outage(time.Hour); until != time.Hour+BridgeTime {
+		t.Errorf("requests wait until %s", until)
+	}
+}
+
+func TestServerThatAnswersKeepsItsKeys(t *testing.T) {
+	x := newTraffic(config.Hashed)
+	x.run(time.Minute, Unanswered, func(i int, _ Origin) bool { return i == 0 && x.rng.IntN(3) == 0 })
+	if x.ejections > 0 {
+		t.Errorf("%d ejections", x.ejections)
+	}
+}
+
+func TestRetryNeedsAnotherServerAndAnEmptyQueue(t *testing.T) {
+	c := pool(config.LeastConn, 1, 1)
+	c.Queue = 1
+	p := New(c, nil)
+	p.Wait()
+	queued := p.PickRetry(0, 0, 0)
+	p.Leave()
+	free := p.PickRetry(0, 0, 0)
+	p.SetUp(1, false)
+	if alone := p.PickRetry(0, 0, 0); queued != -1 || free != 1 || alone != -1 {
+		t.Errorf("with a queue: %d; without: %d; without another server: %d", queued, free, alone)
+	}
+}

@@ -12,6 +12,7 @@ type filter uint8
 
 const (
 	healthy      filter = iota // up, and not ejected unless the floor protects them
+	proven                     // up, and neither ejected nor on trial
 	notDown                    // not marked down by health checks
 	weighted                   // with a weight above 0
 	recentlyDown               // those that went down together with the last one
@@ -39,6 +40,7 @@ func (p *Pool) search(now time.Duration, of filter, backup bool, failed []int) *
 	short := of == healthy && p.belowFloor(-1, now)
 	for i, s := range p.servers {
 		excluded := s.down.Load() && of < weighted || of == recentlyDown && s.downSince.Load() < since
+		excluded = excluded || of == proven && (s.trial.Load() || p.ejected(s, now))
 		u.in[i] = u.in[i] && p.config.Servers[i].Backup == backup && !excluded && !slices.Contains(failed, i)
 		if u.in[i] && of == healthy && p.ejected(s, now) {
 			u.in[i], u.until = short && !s.silent.Load(), min(u.until, time.Duration(s.until.Load()))

@@ -19,7 +19,7 @@ func (p *Pool) Outage(began time.Duration) time.Duration {
 			lastSeen = max(lastSeen, s.downSince.Load(), s.reportedSince.Load(), s.responses.last.Load())
 		}
 	}
-	if !expected || p.config.FailClosed {
+	if !expected || p.config.FailClosed && allDown {
 		return 0
 	}
 	if allDown {

@@ -36,6 +36,11 @@ func (k *Picker) Pick(now time.Duration, random, key uint64, avoid int) (int, Ou
 	if len(u.servers) == 0 {
 		return -1, Down
 	}
+	for _, i := range u.trials {
+		if avoid < 0 && p.take(i, now) {
+			return i, Picked
+		}
+	}
 	if avoid >= 0 && len(u.servers) == 1 && u.in[avoid] {
 		// The only server that is up has just failed. Another one may have recovered without a health check or fail_timeout showing it yet,
 		// so try the others: otherwise requests would fail when servers are restarted one after another.
@@ -107,6 +112,11 @@ func (k *Picker) KeepFor(now time.Duration, server int, o Origin) Outcome {
 	u := p.current(now)
 	switch {
 	case u.in[server]:
+	case slices.Contains(u.trials, server) && p.servers[server].silent.Load() && !p.servers[server].mayServe(o):
+		if p.take(server, now) {
+			return Picked
+		}
+		return Down
 	case !u.up[server] && !p.finishesSessions(server), p.losesSession(p.servers[server], o, now):
 		return Down
 	}
@@ -206,7 +216,7 @@ func (p *Pool) any(u *usable, now time.Duration, random uint64, avoid int) int {
 			return i
 		}
 	}
-	if slices.ContainsFunc(u.servers, func(i int) bool { return !p.servers[i].trial.Load() }) {
+	if !p.allOnTrial(u) {
 		return -1 // a healthy server will soon have a free connection
 	}
 	return u.first(random, avoid, p.count) // all servers are on trial: one request at a time each would reject nearly all clients

@@ -45,6 +45,8 @@ type common struct {
 	waiting atomic.Int64 // places in the queue
 	changes atomic.Int64 // number of changes in which servers may get requests
 
+	retryCredit atomic.Int64 // see [Pool.PickRetry]
+
 	suspected atomic.Bool // see [Pool.Suspected]
 
 	bridgedUntil   atomic.Int64 // see [Pool.Outage]; 0: a server has accepted a connection since
@@ -194,6 +196,7 @@ type usable struct {
 	in      []bool        // by index
 	up      []bool        // like in, but with the ejected servers
 	ejected []int         // indexes of those
+	trials  []int         // servers on trial whose backups are in servers
 	until   time.Duration // when the next ejection ends, so that the list must be renewed
 	changes int64         // value of common.changes for which the list is valid
 }
@@ -211,6 +214,12 @@ func (p *Pool) refresh(now time.Duration) *usable {
 	for {
 		old, changes := p.usable.Load(), p.changes.Load()
 		u, up := p.find(now, healthy), p.find(now, notDown)
+		if p.allOnTrial(u) { // the backups serve until a trial has succeeded
+			if backups := p.find(now, proven); len(backups.servers) > 0 {
+				backups.trials, backups.until = u.servers, u.until
+				u = backups
+			}
+		}
 		if len(u.servers) == 0 {
 			// All servers that are up are ejected. Use them anyway.
 			up.until = u.until

@@ -63,7 +63,7 @@ func TestTrialWithActiveRequests(t *testing.T) {
 	}
 }
 
-// A long request, such as a database connection, counts as a success once it has lasted longer than the timeouts.
+// A long request, such as a database connection, counts as a success as soon as it is answered.
 func TestLongTrialIsASuccess(t *testing.T) {
 	for _, kind := range kinds {
 		c := pool(kind, 1, 1)
@@ -74,6 +74,7 @@ func TestLongTrialIsASuccess(t *testing.T) {
 		if got := picked(k, 11*time.Second, 50); got[0] != 1 {
 			t.Errorf("%s: the server got %d requests, want one at a time", kind, got[0])
 		}
+		p.Answered(0, Attempt{Began: 11 * time.Second}, 12*time.Second)
 		if got := picked(k, 72*time.Second, 100); got[0] < 20 {
 			t.Errorf("%s: a minute later the server got %d of 100 requests", kind, got[0])
 		}

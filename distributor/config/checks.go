@@ -47,7 +47,7 @@ func inheritTLS(raw *checks.Raw, p *Pool) (byHost bool) {
 	}
 	inherit(&raw.ServerName, p.TLS.ServerName)
 	if byHost = !raw.ServerName.Set && !raw.Host.Set && p.onlyNames(); byHost {
-		inherit(&raw.ServerName, p.Names[0].Host) // satisfies the validation
+		inherit(&raw.ServerName, strings.TrimSuffix(p.Names[0].Host, ".")) // satisfies the validation
 	}
 	return byHost
 }

@@ -87,6 +87,8 @@ type Listener struct {
 	// ForwardedFrom are the networks whose X-Forwarded-For is trusted. From others, the field is kept, but the source address counts as the
 	// client.
 	ForwardedFrom []netip.Prefix
+	// ClientHeader is the field, in lower case, whose last address these networks report as the client; "": see ForwardedFrom.
+	ClientHeader string
 	// RequestHeaders and ResponseHeaders apply to all routes; nil: no changes.
 	RequestHeaders, ResponseHeaders *HeaderRules
 	Policy                          *Policy // nil: none
@@ -167,6 +169,8 @@ type Pool struct {
 	MaxTTL         time.Duration // limits the TTL of the servers' host names; 0: DefaultMaxTTL
 	BufferRequests bool          // send chunked request bodies with Content-Length
 	SlowStart      time.Duration // over which the share of a new or recovered server grows; 0: at once
+
+	RetryOn *RetryOn // nil: a request that a server has received is not repeated
 
 	DirectReturn bool // the servers' replies to TLS passthrough bypass the distributor, where possible
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
@@ -214,3 +215,17 @@ func headerValue(r *conf.Reader, x rawPair, request bool) (out []Part) {
 	}
 	return out
 }
+
+// clientHeader reads the name of the field in which trusted proxies report the client's address.
+func clientHeader(r *conf.Reader, w *rawListener) string {
+	switch v := w.ClientHeader; {
+	case !v.Set:
+	case !httpguts.ValidHeaderFieldName(v.Text) || slices.Contains(withoutAddress, strings.ToLower(v.Text)):
+		r.Errorf(v.Pos, "client_header", "%q is not the name of a header field that has only an address, such as CF-Connecting-IP", v.Text)
+	case len(w.ForwardedFrom) == 0:
+		r.Errorf(v.Pos, "client_header", "requires forwarded_from with the networks of the proxies that set this field")
+	}
+	return strings.Clone(strings.ToLower(w.ClientHeader.Text))
+}
+
+var withoutAddress = []string{"forwarded", "host", "content-length", "transfer-encoding", "connection", "upgrade"}

@@ -13,7 +13,7 @@ import (
 // NamedServer is a real server with a host name, which can have several addresses.
 type NamedServer struct {
 	Server        // Address has only the port
-	Host   string // lower case
+	Host   string // lower case; with a final dot, search domains do not apply
 	One    bool   // use only the first address
 }
 
@@ -74,7 +74,7 @@ func (f *File) WithAddresses(of func(host string) (addresses []netip.Addr, why s
 			for k, a := range slices.Concat(preferred, fallback) {
 				s := n.Server
 				s.Address, s.Host, s.Fallback = netip.AddrPortFrom(a, n.Address.Port()), n.Host, k >= len(preferred)
-				if len(preferred) > 1 || s.Fallback {
+				if len(preferred) > 1 || s.Fallback || slices.Contains(f.Drained, s.Name+"/"+a.String()) {
 					s.Name += "/" + a.String()
 				}
 				if slices.Contains(f.Drained, n.Name) {

@@ -55,6 +55,7 @@ func (rd *reader) readPools(list conf.At[[]conf.At[rawPool]]) {
 			r.Errorf(w.BufferRequests.Pos, "buffer_requests", "requires HTTP/1.1, not protocol: %s", protocol)
 		}
 		p.SlowStart = r.Duration(w.SlowStart, "slow_start", 0, time.Hour, 0)
+		p.RetryOn = retryOn(r, w.RetryOn)
 		p.MaxTTL = r.Duration(w.MaxTTL, "max_ttl", time.Second, time.Hour, 0)
 		p.ForwardedFor = w.ClientFields == nil
 		for _, v := range w.ClientFields {
@@ -246,7 +247,7 @@ func (rd *reader) servers(r *conf.Reader, raw *conf.At[rawPool], p *Pool) {
 			}
 			names[s.Name] = true
 			weight += s.Weight
-			p.Names = append(p.Names, NamedServer{Server: s, Host: strings.Clone(name), One: one})
+			p.Names = append(p.Names, NamedServer{Server: s, Host: strings.Clone(strings.ToLower(host.Text)), One: one})
 			continue
 		} else if x.V.Resolve.Set {
 			in.Errorf(x.V.Resolve.Pos, "resolve", "requires a host name, not %s", host.Text)

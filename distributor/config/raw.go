@@ -68,6 +68,7 @@ type (
 		ACME        conf.At[rawACME]        `yaml:"acme"`        // see acme.go
 		RequestID   conf.Value              `yaml:"request_id"`  // see logging.go
 
+		ClientHeader     conf.Value              `yaml:"client_header"`
 		MinTLSVersion    conf.Value              `yaml:"min_tls_version"`
 		HeaderLimit      conf.At[rawHeaderLimit] `yaml:"header_limit"` // see header_limit.go
 		MaxConnectionAge conf.Value              `yaml:"max_connection_age"`
@@ -101,6 +102,7 @@ type (
 		LenientResponses conf.Value `yaml:"lenient_responses"`
 		BufferRequests   conf.Value `yaml:"buffer_requests"`
 		MaxTTL           conf.Value `yaml:"max_ttl"`
+		RetryOn          conf.List  `yaml:"retry_on"`
 		SlowStart        conf.Value `yaml:"slow_start"`
 
 		FailClosed    conf.Value `yaml:"fail_closed"` // see failover.go

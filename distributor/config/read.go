@@ -199,6 +199,7 @@ func (rd *reader) readListeners(list conf.At[[]conf.At[rawListener]]) {
 		if len(w.ForwardedFrom) > 0 && !l.Protocol.Requests() {
 			r.Errorf(w.ForwardedFrom[0].Pos, "forwarded_from", "requires protocol http or https, not %s", l.Protocol)
 		}
+		l.ClientHeader = clientHeader(r, w)
 		l.RequestHeaders = headerRules(r.In("request_headers"), &w.RequestHeaders, true)
 		l.ResponseHeaders = headerRules(r.In("response_headers"), &w.ResponseHeaders, false)
 		if (w.RequestHeaders.Set || w.ResponseHeaders.Set || w.RequestID.Set) && !l.Protocol.Requests() {

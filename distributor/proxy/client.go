@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"net/netip"
 	"strings"
 	"time"
@@ -92,7 +93,7 @@ func (x *exchange) identifyClient() {
 	x.address, x.https = c.from.Addr(), c.secure != nil
 	x.trusted = within(x.listener.ForwardedFrom, x.address)
 	if x.trusted {
-		x.address = reportedAddress(h, x.listener.ForwardedFrom, x.address)
+		x.address = reportedAddress(h, x.listener, x.address)
 		if proto := firstElement(h.Get("X-Forwarded-Proto")); len(proto) > 0 {
 			x.https = bytes.EqualFold(proto, []byte("https"))
 		}
@@ -108,17 +109,17 @@ func firstElement(list []byte) []byte {
 
 // reportedAddress returns the address of the client that a trusted proxy at a reports. If that is something else than an address, the
 // result is invalid and matches no condition. The proxy's own address could match routes for internal networks.
-func reportedAddress(h *message.Header, trusted []netip.Prefix, a netip.Addr) netip.Addr {
+func reportedAddress(h *message.Header, l *config.Listener, a netip.Addr) netip.Addr {
 	// Each proxy appends the address from which it received the request. The last one that is not a trusted proxy is the client.
 	for i := len(h.Fields) - 1; i >= 0; i-- {
 		f := &h.Fields[i]
-		if !f.Is("X-Forwarded-For") {
+		if !f.Is(cmp.Or(l.ClientHeader, "X-Forwarded-For")) {
 			continue
 		}
 		for list := f.Value; len(list) > 0; {
 			comma := bytes.LastIndexByte(list, ',')
 			a = forwardedAddress(string(message.TrimSpace(list[comma+1:])))
-			if !a.IsValid() || !within(trusted, a) {
+			if !a.IsValid() || l.ClientHeader != "" || !within(l.ForwardedFrom, a) {
 				return a
 			}
 			list = list[:max(comma, 0)]

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/distributor/balance"
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/route"
 )
@@ -139,6 +140,9 @@ func (t *roundTrip) clientLeft() {
 		return
 	}
 	t.reportWait()
+	if p := t.config(); (p.Balance == config.Hashed || p.StickyCookie != "") && !t.onTrial { // an ejection would move other clients
+		return
+	}
 	if waitingFor, since, _ := t.deadline(); waitingFor != causeSlowClient && now-since >= minPatience {
 		t.balancer().Fail(t.member, balance.Doubtful, t.evidence(), now)
 	}

@@ -1,8 +1,10 @@
 package proxy
 
 import (
+	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -44,6 +46,31 @@ routes: [{client: [127.0.0.0/8, 10.0.0.0/8, "fd00::/8"], answer: {status: 200, b
 		res.Body.Close()
 		if err != nil || string(b) != want {
 			t.Errorf("%q: %s, %v, want %s", value, b, err, want)
+		}
+	}
+}
+
+func TestClientHeader(t *testing.T) {
+	t.Parallel()
+	port := backend(t, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, r.Header["X-Forwarded-For"], r.Header["Cf-Ip"], r.Header["Cf_ip"])
+	})
+	_, at := oneLoop(t, ", forwarded_from: 127.0.0.2, client_header: CF-IP", localPool("a", port, ""),
+		"{client: 10.0.0.1, answer: 403}, {pool: a}")
+	for _, row := range []struct {
+		from         byte
+		fields, want string
+	}{
+		{2, "cf-ip: 10.0.0.1", "403"},
+		{2, "CF-IP: 10.0.0.1\r\nCF-IP: 2001:db8::1", "200 [2001:db8::1] [10.0.0.1 2001:db8::1] []"},
+		{2, "CF-IP: 10.0.0.1, 127.0.0.2", "200 [127.0.0.2]"},
+		{2, "X-Forwarded-For: 10.0.0.1\r\nCF_IP: 10.0.0.1", "200 [10.0.0.1 127.0.0.2] [] []"},
+		{3, "CF-IP: 10.0.0.1", "200 [127.0.0.3] [] []"},
+	} {
+		c := dialFrom(t, row.from, at)
+		fmt.Fprintf(c, "GET / HTTP/1.0\r\n%s\r\n\r\n", row.fields)
+		if got := outcomeOn(c); !strings.HasPrefix(got, row.want) {
+			t.Errorf("%q: got %s", row, got)
 		}
 	}
 }

@@ -128,7 +128,7 @@ func (x *exchange) hideIdentity(h *message.Header, names fieldNames, forwarded b
 	for i := range h.Fields {
 		f := &h.Fields[i]
 		f.Flags &^= message.Hidden
-		if f.Flags&message.Added == 0 && (names.contains(f.Name) || forwarded && isForwardedField(f.Name) && !x.trusts(f.Name)) {
+		if f.Flags&message.Added == 0 && (names.contains(f.Name) || forwarded && x.describesClient(f.Name) && !x.trusts(f.Name)) {
 			f.Flags |= message.Hidden
 			hides = true
 		}
@@ -138,7 +138,12 @@ func (x *exchange) hideIdentity(h *message.Header, names fieldNames, forwarded b
 
 // trusts reports whether a forwarded field comes from a trusted proxy. Such a proxy replaces the usual spelling, but may pass on others.
 func (x *exchange) trusts(name []byte) bool {
-	return x.trusted && !bytes.ContainsAny(name, "!#$%&'*+.^_`|~")
+	return x.trusted && (!bytes.ContainsAny(name, "!#$%&'*+.^_`|~") || bytes.EqualFold(name, message.Bytes(x.listener.ClientHeader)))
+}
+
+// describesClient reports whether only trusted proxies may send a field.
+func (x *exchange) describesClient(name []byte) bool {
+	return isForwardedField(name) || x.listener.ClientHeader != "" && message.Alike(name, x.listener.ClientHeader)
 }
 
 // filterTrailers removes identity fields, and those that header rules set or remove, from the trailers of a request. Some servers merge
@@ -151,7 +156,7 @@ func (x *exchange) filterTrailers(h *message.Header) {
 		changes.rules[1] = x.route.RequestHeaders
 	}
 	h.RemoveFunc(func(f *message.Field) bool {
-		return names.contains(f.Name) || isForwardedField(f.Name) || changes.removesFromRequest(f)
+		return names.contains(f.Name) || x.describesClient(f.Name) || changes.removesFromRequest(f)
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"
@@ -319,6 +320,31 @@ func TestLargeChunkedBodiesNeedAWrittenLimit(t *testing.T) {
 			if got := read(t, res); !strings.HasPrefix(got, row.want) {
 				t.Errorf("%s, %v: got %s", res.Proto, row, got)
 			}
+		}
+	}
+}
+
+func TestClientsThatLeaveMoveNoKeys(t *testing.T) {
+	t.Parallel()
+	for _, keys := range []string{"hash: client", "sticky: true"} {
+		hold := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+		pool := fmt.Sprintf("{name: a, %s, real_servers: ['127.0.0.1:%s', {address: '127.0.0.1:1', backup: true}]}", keys, backend(t, hold))
+		p, at := oneLoop(t, "", pool, "{pool: a}")
+		b := p.current().pools[0]
+		var clients []*net.TCPConn
+		for i := range byte(12) {
+			clients = append(clients, dialFrom(t, i+1, at).(*net.TCPConn))
+			fmt.Fprintf(clients[i], "GET /%d HTTP/1.0\r\n\r\n", i)
+		}
+		polltest.Until(t, "all clients wait", func() bool { return b.Active(0) == len(clients) })
+		time.Sleep(minPatience + queueInterval) // the wait is the subject
+		b.Answered(1, balance.Attempt{}, clock())
+		for _, c := range clients {
+			_, _ = c.SetLinger(0), c.Close()
+		}
+		polltest.Until(t, "all clients have left", b.Idle)
+		if got := b.State(0, clock()); got != "up" {
+			t.Errorf("%s: the server is %s", keys, got)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"net/netip"
 	"strconv"
 
 	"github.com/drover-lb/drover/distributor/config"
@@ -68,7 +69,7 @@ func (x *exchange) appendForwardedFields(b []byte, replaced config.ForwardedFiel
 		return replaced&f == 0 && (!x.trusted || !r.Has(name))
 	}
 	if replaced&config.XForwardedFor == 0 {
-		b = append(c.from.Addr().AppendTo(append(b, "X-Forwarded-For: "...)), "\r\n"...)
+		b = append(x.forwardedFor().AppendTo(append(b, "X-Forwarded-For: "...)), "\r\n"...)
 	}
 	if missing(config.XForwardedProto, "X-Forwarded-Proto") {
 		b = message.AppendLine(b, "X-Forwarded-Proto", c.scheme())
@@ -80,6 +81,14 @@ func (x *exchange) appendForwardedFields(b []byte, replaced config.ForwardedFiel
 		b = append(x.appendClientPort(append(b, "X-Forwarded-Port: "...)), "\r\n"...)
 	}
 	return b
+}
+
+// forwardedFor returns the address that servers get as the last hop. A proxy that sets client_header need not list the client elsewhere.
+func (x *exchange) forwardedFor() netip.Addr {
+	if x.listener.ClientHeader != "" && x.address.IsValid() {
+		return x.address.WithZone("")
+	}
+	return x.client.from.Addr()
 }
 
 // requestedHost returns the host and port that the client has requested, as far as trusted proxies report them.
@@ -123,7 +132,7 @@ func splitPort(authority []byte) (host, port []byte) {
 // appendForwarded appends the Forwarded field (RFC 7239).
 func (x *exchange) appendForwarded(b []byte) []byte {
 	b = append(b, "Forwarded: for="...)
-	if a := x.client.from.Addr(); a.Is4() {
+	if a := x.forwardedFor(); a.Is4() {
 		b = a.AppendTo(b)
 	} else {
 		b = append(a.AppendTo(append(b, `"[`...)), `]"`...)

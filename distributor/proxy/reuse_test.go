@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/nettest"
+	"github.com/drover-lb/drover/internal/polltest"
 )
 
 // TestServersThatCloseIdleConnections uses a server that closes each connection after its first response without announcing it. No request
@@ -60,5 +61,35 @@ func TestConnectionsThatServersCloseSoon(t *testing.T) {
 	srv.closed(50*time.Millisecond, 2*time.Minute)
 	if srv.closesAfter != 50*time.Millisecond {
 		t.Errorf("an observation from minutes ago is still in effect: %v", srv.closesAfter)
+	}
+}
+
+// The server closes only when the next request arrives, so no idle connection is ever seen to close.
+func TestPOSTAvoidsConnectionsForOneRequest(t *testing.T) {
+	t.Parallel()
+	port := listen(t, func(c *net.TCPConn) {
+		r := bufio.NewReader(c)
+		if _, err := http.ReadRequest(r); err == nil {
+			fmt.Fprint(c, "HTTP/1.1 204 No Content\r\n\r\n")
+			_, _ = r.ReadByte()
+		}
+	})
+	p, at := serve(t, fmt.Sprintf(fourLoops, localPool("a", port, "")))
+	c := nettest.Dial(t, at)
+	polltest.Until(t, "all loops know", func() bool {
+		getOn(c, "/")
+		all := true
+		p.workers[0].memory.onEachLoop(func(w *worker) { all = all && w.servers[0][0].singleUse })
+		return all
+	})
+	c = nettest.Dial(t, at)
+	for range 5 {
+		p.workers[0].memory.onEachLoop(func(w *worker) { w.closeUnused(0) }) // they would outlast cleanupTime on a slow machine
+		fmt.Fprint(c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+		outcomeOn(c)
+		fmt.Fprint(c, "POST / HTTP/1.1\r\nHost: a\r\n\r\n")
+		if got := outcomeOn(c); got != "204" {
+			t.Fatalf("got %s", got)
+		}
 	}
 }

@@ -20,7 +20,8 @@ type roundTrip struct {
 	header     []byte           // packed request, while it must still be sent or can be repeated
 	body       spool            // the body so far, likewise
 	repeatable bool             // header and body are complete copies of what was sent
-	active     time.Duration    // when either side last made progress, not counting bytes that were merely sent
+	retry      retryState
+	active     time.Duration // when either side last made progress, not counting bytes that were merely sent
 
 	safe, toHead   bool // of the method
 	chunked        bool // the request body has no length
@@ -36,6 +37,7 @@ type roundTrip struct {
 
 	reused           bool // the connection of up has served another request before
 	transmitted      bool // up has the header
+	processed        bool // the response of up has begun
 	ended            bool // the whole request is here
 	throttled        bool // the response has had to wait for the client
 	lastOnConnection bool // the server has announced that it closes its connection
@@ -113,6 +115,7 @@ func (t *roundTrip) start(r *message.Request) {
 	t.private = authenticatesConnection(&r.Header, "Authorization") || authenticatesConnection(&r.Header, "Proxy-Authorization")
 	t.ended = t.ended || !r.Body
 	t.live, t.repeatable = r, true
+	t.allowRetry(r)
 	t.begin()
 	t.live = nil
 	if t.repeatable {
@@ -136,6 +139,7 @@ func (t *roundTrip) connect() (opened bool, err error) {
 	if t.left {
 		t.reportWait()
 	}
+	t.processed = false
 	t.touch()
 	t.scheduleCheck()
 	if ready {
@@ -179,7 +183,7 @@ func (t *roundTrip) worthKeeping(n int) bool {
 		passed := len(t.body.data) - s.held.len()
 		return passed <= keepBodyCrowded || passed <= keepBody && !t.client.w.Crowded()
 	}
-	return !t.up.connected() || t.safe && t.reused && n+len(t.body.data) == 0
+	return !t.up.connected() || t.retry == retryAllowed || t.safe && t.reused && n+len(t.body.data) == 0
 }
 
 func (t *roundTrip) forgetRequest() {
@@ -231,11 +235,14 @@ func (t *roundTrip) upstreamDrained() {
 // receiveHeader passes on the header of a final or an interim response.
 func (t *roundTrip) receiveHeader(r *message.Response) {
 	t.touch()
-	t.forgetRequest()
 	if r.Status >= 200 {
 		t.succeeded(t.isError(r))
 		t.reportWait()
+		if t.retry != retryForbidden && t.retryStatus(r.Status) {
+			return
+		}
 	}
+	t.forgetRequest()
 	t.finishesUpload = t.finishesUpload && r.Status < http.StatusBadRequest
 	if r.Status >= 200 && !r.Body {
 		t.endResponse()
@@ -372,16 +379,20 @@ func (t *roundTrip) upstreamFailed(f failure) {
 		t.exclusive = t.exclusive || t.triesLeft() == 1
 	default:
 	}
+	t.abortUpstream()
+	t.fail(f, t.mayRetry(f.cause))
+}
+
+func (t *roundTrip) abortUpstream() {
 	up := t.up
 	t.up, t.transmitted = nil, false
 	up.abort(message.Cancel)
-	t.fail(f, t.mayRetry(f.cause))
 }
 
 // mayRetry reports whether another server may receive the request: no server has processed it, or it is safe and the server had probably
 // closed the idle connection before it arrived.
 func (t *roundTrip) mayRetry(c cause) bool {
-	if !t.repeatable {
+	if !t.repeatable || t.processed {
 		return false
 	}
 	return c == causeUnreachable || c == causeUnprocessed || c == causeBrokenOff && t.reused && t.safe && t.ended
@@ -389,6 +400,9 @@ func (t *roundTrip) mayRetry(c cause) bool {
 
 // giveUp implements [attemptOwner].
 func (t *roundTrip) giveUp(f failure) {
+	if t.retry == retriedTimeout && !t.answered { // the first result
+		f = failure{cause: causeSlowServer}
+	}
 	t.detach()
 	t.requester.roundTripFailed(f)
 }
@@ -464,5 +478,7 @@ func (t *roundTrip) timerExpired() {
 		impatient := t.overrides.Server > 0 && t.overrides.Server < t.config().Timeout
 		f.doubtful = t.streams || t.left || impatient || multiplexed && s.starved()
 	}
-	t.upstreamFailed(f)
+	if !t.retryTimeout(f) {
+		t.upstreamFailed(f)
+	}
 }

@@ -15,6 +15,8 @@ import (
 const (
 	maxIdle  = 1024 // per event loop and server; each stream of an HTTP/2 client needs one
 	idleTime = 30 * time.Second
+	// cleanupTime is how long a server that handles one request per connection may take to close it. Keep-alive timeouts begin at 2 s.
+	cleanupTime = 1500 * time.Millisecond
 )
 
 // server has the connections of a loop to a real server.
@@ -30,6 +32,7 @@ type server struct {
 	logged [causes]time.Duration // when a failure was last logged
 
 	closesAfter, closesUntil time.Duration // the server closes connections after this idle time, as observed recently; see closed
+	singleUse                bool          // it closes them after one response, without announcing that; see noteClose
 }
 
 // endpoint identifies a real server and its protocol. Pools share the connections to equal endpoints.
@@ -57,7 +60,7 @@ func (ref poolRef) endpoint(member int) endpoint {
 func (srv *server) reuse(safe bool, now time.Duration) *http1Upstream {
 	for n := len(srv.idle); n > 0; n = len(srv.idle) {
 		u := srv.idle[n-1]
-		if !safe && !srv.private && now < srv.closesUntil && now-u.since >= srv.closesAfter/2 {
+		if !safe && !srv.private && srv.mayBeClosing(u, now) {
 			return nil // the others have been idle for longer
 		}
 		srv.idle[n-1] = nil
@@ -65,9 +68,34 @@ func (srv *server) reuse(safe bool, now time.Duration) *http1Upstream {
 		if safe || u.Quiet() {
 			return u
 		}
+		u.noteClose()
 		u.Close()
 	}
 	return nil
+}
+
+// mayBeClosing reports whether the server might close an idle connection instead of reading another request.
+func (srv *server) mayBeClosing(u *http1Upstream, now time.Duration) bool {
+	if oldest := srv.idle[0]; srv.singleUse && now-oldest.since > cleanupTime && oldest.Quiet() {
+		srv.singleUse = false
+	}
+	return srv.singleUse && !u.persistent || now < srv.closesUntil && now-u.since >= srv.closesAfter/2
+}
+
+// noteClose is called when the server has closed the connection. If that follows its first response, all loops learn of it.
+func (u *http1Upstream) noteClose() {
+	srv := u.server
+	if u.since == 0 || u.persistent || srv.singleUse || u.w.Now()-u.since > cleanupTime {
+		return
+	}
+	srv.singleUse = true
+	for _, w := range u.w.memory.workers {
+		w.Do(func() {
+			if same := w.known[srv.endpoint]; same != nil {
+				same.singleUse = true
+			}
+		})
+	}
 }
 
 // closed records after what idle time a server closes connections. A request that arrives at the same time would be lost.

@@ -14,10 +14,11 @@ import (
 // http1Upstream is an HTTP/1.1 connection to a real server. It serves one round trip at a time, or is idle.
 type http1Upstream struct {
 	loop.Conn
-	w      *worker
-	server *server
-	input  input
-	since  time.Duration // when it became idle
+	w          *worker
+	server     *server
+	input      input
+	since      time.Duration // when it became idle
+	persistent bool          // the server has responded to a second request
 
 	http1RoundTrip
 }
@@ -162,7 +163,10 @@ func (u *http1Upstream) consume(b []byte) []byte {
 // readHeader passes on the header at the beginning of b. It returns its length, or 0 if it is incomplete.
 func (u *http1Upstream) readHeader(b []byte) int {
 	t, parsed, r := u.trip, &u.w.parsedResponse, &u.w.response
-	t.forgetRequest() // the server has processed it
+	t.processed = true
+	if t.reused {
+		u.persistent, u.server.singleUse = true, false
+	}
 	err := http1.ErrIncomplete
 	if u.input.headerEnded(b) {
 		err = u.parse(b)
@@ -228,6 +232,8 @@ func (u *http1Upstream) switchProtocols(r *message.Response, b []byte, size int)
 		return 0
 	default:
 		t.succeeded(false)
+		t.reportWait()
+		t.endRetry()
 		u.http1RoundTrip = http1RoundTrip{}
 		t.requester.(*exchange).switchProtocols(r, u, b[size:]) // no other requester asks for upgrades
 	}
@@ -290,6 +296,10 @@ func (u *http1Upstream) retire(clean bool) {
 		srv.idle, u.since = append(srv.idle, u), u.w.Now()
 		u.Expire(srv.idleTimeout(u.w))
 	default:
+		if u.Ending() && !u.last {
+			u.since = u.w.Now()
+			u.noteClose()
+		}
 		u.Close()
 	}
 }
@@ -307,6 +317,7 @@ func (u *http1Upstream) End() { u.Lost(errEnded) }
 
 // Lost implements [loop.Handler].
 func (u *http1Upstream) Lost(err error) {
+	u.noteClose()
 	switch {
 	case u.trip == nil:
 		if u.since > 0 {

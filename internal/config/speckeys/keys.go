@@ -55,6 +55,7 @@ var keys = map[string]key{
 	"listeners.client_auth as a list": {"listeners.client_auth", isList},
 	"listeners.client_auth.hosts":     {},
 	"listeners.min_tls_version":       {},
+	"listeners.client_header":         {},
 	"listeners.header_limit":          {},
 	"listeners.max_connection_age":    {},
 	"listeners.client_auth.crl":       {},
@@ -73,6 +74,7 @@ var keys = map[string]key{
 	"pools.min_servers":                {},
 	"pools.slow_start":                 {},
 	"pools.sticky.drain_timeout":       {},
+	"pools.retry_on":                   {},
 	"pools.max_ttl":                    {},
 	"pools.buffer_requests":            {},
 	"pools.real_servers.check_address": {},
@@ -96,7 +98,7 @@ var keys = map[string]key{
 var ofDistributors = []string{
 	"pools.checks.selects_role", "listeners with protocol: tcp and TLS",
 	"listeners.max_connection_age", "listeners.client_auth.crl", "rate_limit.by", "pools.slow_start", "routes.timeout", "routes.timeouts",
-	"pools.return", "routes.access_log", "pools.sticky.drain_timeout",
+	"pools.return", "routes.access_log", "pools.sticky.drain_timeout", "pools.retry_on", "listeners.client_header",
 }
 
 // NeedsDistributors reports whether a distributor that does not announce a key would reject a specification with it.

@@ -1,0 +1,83 @@
+package proxy
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/drover-lb/drover/distributor/internal/message"
+)
+
+// This file implements retry_on: one retry of a request that a server has received.
+
+// retryState is the progress of that retry.
+type retryState uint8
+
+const (
+	retryForbidden retryState = iota
+	retryAllowed
+	retriedStatus
+	retriedTimeout
+)
+
+// allowRetry decides whether retry_on applies to a request.
+func (t *roundTrip) allowRetry(r *message.Request) {
+	if t.config().RetryOn != nil && t.safe && !r.Body && !t.private && !t.optional {
+		t.retry = retryAllowed
+		t.balancer().CountRetriable()
+	}
+}
+
+// retryStatus is called with the status of a final response, and reports whether the response is discarded for a retry.
+func (t *roundTrip) retryStatus(status int) bool {
+	on := t.config().RetryOn
+	if on != nil && slices.Contains(on.Statuses, status) {
+		return t.retryElsewhere(retriedStatus, failure{excused: true})
+	}
+	t.endRetry()
+	return false
+}
+
+// endRetry is called when the client gets a response that retry_on does not list.
+func (t *roundTrip) endRetry() {
+	if t.retry >= retriedStatus {
+		t.balancer().RetrySucceeded()
+	}
+}
+
+// retryTimeout is called after a timeout, and reports whether another server gets the request.
+func (t *roundTrip) retryTimeout(f failure) bool {
+	on := t.config().RetryOn
+	return on != nil && on.Timeout && f.cause == causeSlowServer && t.retryElsewhere(retriedTimeout, f)
+}
+
+// retryElsewhere sends the request to another server, or changes nothing and returns false. A request stays with the server that has its
+// session, because another one would replace the application's cookie.
+func (t *roundTrip) retryElsewhere(next retryState, f failure) bool {
+	if t.retry != retryAllowed || !t.repeatable || t.left || t.keep == t.member {
+		return false
+	}
+	w := t.client.w
+	current, ok := t.in(w.site)
+	if !ok {
+		return false
+	}
+	member := current.balancer().PickRetry(w.Now(), rand.Uint64(), t.memberIn(current, t.member))
+	if member < 0 {
+		return false
+	}
+	t.abortUpstream()
+	t.blame(f, true)
+	t.release()
+	t.moveTo(current)
+	w.counts.Retried.Add(1)
+	// If the new server is unreachable, a discarded response needs another try, whereas a timeout can be reported.
+	t.retry, t.tries, t.trials, t.failures = next, attempts-2, 0, 0
+	if next == retriedTimeout {
+		t.tries, t.optional = attempts-1, true
+	}
+	t.assign(member)
+	if !t.attempt.connect() {
+		t.try()
+	}
+	return true
+}
