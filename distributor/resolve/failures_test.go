@@ -138,3 +138,19 @@ func TestRefreshesAreLimited(t *testing.T) {
 		}
 	})
 }
+
+func TestLostAddressesLastForTheirTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &scripted{records: map[string]string{"a4": "10.0.0.1"}}
+		r := resolverOf(t, s)
+		time.Sleep(time.Second)
+		s.set(nil)
+		for _, want := range []int{1, 1, 0} {
+			time.Sleep(4 * time.Minute)
+			x := r.Results()["app"]
+			if len(x.Addresses) > 0 || len(x.Unexpired) != want || len(r.Snapshot()["app"].V4) != want || time.Since(x.FailingSince) < time.Minute {
+				t.Errorf("got %+v, want %d unexpired addresses", x, want)
+			}
+		}
+	})
+}

@@ -89,7 +89,7 @@ func tidy(list []netip.Addr) []netip.Addr {
 // lookup resolves a host name whose addresses were before. It calls report as soon as it has addresses, and again if a later response
 // changes them; calls do not overlap. If it never calls report, it returns an error, and whether that means that the name does not exist.
 func (c *client) lookup(ctx context.Context, host string, before known, report func(known, time.Duration)) (missing bool, err error) {
-	if list := c.hosts(ctx, host); len(list) > 0 {
+	if list := c.hosts(ctx, strings.TrimSuffix(host, ".")); len(list) > 0 {
 		v6 := slices.DeleteFunc(slices.Clone(list), netip.Addr.Is4)
 		report(known{v4: list[:len(list)-len(v6)], v6: v6}, defaultTTL)
 		return false, nil

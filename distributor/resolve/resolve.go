@@ -30,6 +30,9 @@ type Result struct {
 	// Addresses are the last known addresses, sorted, IPv4 first. A failed lookup does not remove them, unless the name no longer exists.
 	Addresses []netip.Addr
 	Err       error // error of the last lookup
+	// Unexpired are the addresses that a name which no longer exists has lost, until their TTL ends.
+	Unexpired    []netip.Addr
+	FailingSince time.Time // the first of the consecutive failed lookups; zero after a success
 }
 
 // Resolver keeps the addresses of names current.
@@ -52,6 +55,9 @@ type name struct {
 	known    known
 	err      error
 	missing  time.Time // since when the name does not exist; zero if it does
+	failing  time.Time // see [Result.FailingSince]
+	lost     known     // see [Result.Unexpired]
+	expires  time.Time // the end of the TTL of the last addresses
 }
 
 // New returns a Resolver that calls changed whenever the result for a name changes.
@@ -76,7 +82,7 @@ func (r *Resolver) Use(ctx context.Context, hosts []string) {
 		own, stop := context.WithCancel(ctx)
 		n := &name{stop: stop, refresh: make(chan struct{}, 1), resolved: make(chan struct{})}
 		x := r.restored[host]
-		n.known = known{x.Source, x.V4, x.V6}
+		n.known, n.expires = known{x.Source, x.V4, x.V6}, x.Expires
 		r.names[host] = n
 		r.running.Go(func() { r.follow(own, host, n) })
 	}
@@ -125,14 +131,22 @@ func (r *Resolver) Results() map[string]Result {
 	defer r.mu.Unlock()
 	out := make(map[string]Result, len(r.names))
 	for host, n := range r.names {
+		x := Result{Addresses: n.known.addresses(), Err: n.err, Unexpired: n.unexpired().addresses(), FailingSince: n.failing}
 		select {
 		case <-n.resolved:
-			out[host] = Result{n.known.addresses(), n.err}
 		default:
-			out[host] = Result{n.known.addresses(), errors.New("the name is being resolved")}
+			x.Err = errors.New("the name is being resolved")
 		}
+		out[host] = x
 	}
 	return out
+}
+
+func (n *name) unexpired() known {
+	if time.Now().Before(n.expires) {
+		return n.lost
+	}
+	return known{}
 }
 
 // follow looks up a name whenever its records expire, or a refresh is requested.
@@ -153,11 +167,11 @@ func (r *Resolver) follow(ctx context.Context, host string, n *name) {
 		go func() {
 			defer close(ended)
 			missing, err := r.client.lookup(lookup, host, before, func(k known, ttl time.Duration) {
-				r.record(host, n, k, nil, false)
+				r.record(host, n, k, ttl, nil, false)
 				schedule(ttl)
 			})
 			if err != nil && lookup.Err() == nil {
-				r.record(host, n, before, err, missing)
+				r.record(host, n, before, 0, err, missing)
 			}
 			schedule(retryInterval)
 		}()
@@ -185,16 +199,19 @@ func (r *Resolver) pause(ctx context.Context, host string, n *name, ttl time.Dur
 }
 
 // record stores the result of a lookup. missing is true if err means that the name does not exist.
-func (r *Resolver) record(host string, n *name, k known, err error, missing bool) {
+func (r *Resolver) record(host string, n *name, k known, ttl time.Duration, err error, missing bool) {
 	r.mu.Lock()
 	before, failed, first := n.known.addresses(), n.err != nil, false
+	if !failed {
+		n.failing = time.Now()
+	}
 	switch {
 	case err == nil:
-		n.missing = time.Time{}
+		n.missing, n.failing, n.lost, n.expires = time.Time{}, time.Time{}, known{}, time.Now().Add(ttl)
 	case missing && n.missing.IsZero():
 		n.missing = time.Now()
-	case missing && time.Since(n.missing) >= holdMissing:
-		k = known{}
+	case missing && time.Since(n.missing) >= holdMissing && len(before) > 0:
+		n.lost, k = k, known{}
 	}
 	n.known, n.err = k, err
 	select {
@@ -207,7 +224,8 @@ func (r *Resolver) record(host string, n *name, k known, err error, missing bool
 	changed := !slices.Equal(before, k.addresses())
 	switch {
 	case err != nil && changed:
-		r.log.Warn("the host name of a server no longer exists; removing its addresses", "host", host, "addresses", before)
+		r.log.Warn("the host name of a server no longer exists; removing its addresses unless a pool depends on them",
+			"host", host, "addresses", before)
 	case err != nil && !failed:
 		r.log.Warn("cannot resolve the host name of a server; keeping its known addresses", "host", host, "addresses", before, "error", err)
 	case err == nil && (failed || changed && !first):

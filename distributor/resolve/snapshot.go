@@ -2,6 +2,7 @@ package resolve
 
 import (
 	"net/netip"
+	"time"
 )
 
 // Record has the known addresses of a name, for another process.
@@ -9,6 +10,8 @@ type Record struct {
 	Source string       `json:"source,omitempty"` // the absolute name that has them
 	V4     []netip.Addr `json:"v4,omitempty"`
 	V6     []netip.Addr `json:"v6,omitempty"`
+
+	Expires time.Time `json:"expires,omitzero"` // the end of their TTL
 }
 
 // Snapshot returns the known addresses by name.
@@ -17,7 +20,11 @@ func (r *Resolver) Snapshot() map[string]Record {
 	defer r.mu.Unlock()
 	out := make(map[string]Record, len(r.names))
 	for host, n := range r.names {
-		out[host] = Record{n.known.source, n.known.v4, n.known.v6}
+		k := n.known
+		if len(k.addresses()) == 0 {
+			k = n.unexpired()
+		}
+		out[host] = Record{k.source, k.v4, k.v6, n.expires}
 	}
 	return out
 }

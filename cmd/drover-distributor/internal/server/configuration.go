@@ -2,8 +2,6 @@ package server
 
 import (
 	"context"
-	"fmt"
-	"net/netip"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -59,7 +57,10 @@ type site struct {
 	acme     *acme.Manager
 	reporter *reporter
 
-	names *resolve.Resolver // resolves the host names of real servers
+	names    *resolve.Resolver    // resolves the host names of real servers
+	retained map[poolAddress]bool // see retainedAddresses
+
+	incomplete *incompleteFile // nil unless that is the reason for invalid
 
 	drains      drainList
 	drainsError string // why they could not be read or stored
@@ -105,13 +106,7 @@ func (s *site) merged() *config.File {
 	}
 	s.names.LimitTTLs(f.MaxTTLs())
 	s.names.Use(s.exclusive.ctx, f.ServerNames())
-	if len(f.ServerNames()) > 0 {
-		known := s.names.Results()
-		f = f.WithAddresses(func(host string) ([]netip.Addr, string) {
-			r := known[host]
-			return r.Addresses, fmt.Sprint(r.Err)
-		})
-	}
+	f = s.withAddresses(f)
 	if s.member != nil {
 		f = f.WithMembers(s.member.known)
 	}
@@ -304,15 +299,13 @@ func (s *site) logListeners() {
 
 // reload reads the configuration file again. If it is invalid, the previous configuration stays in effect.
 func (s *site) reload(why string) {
-	if s.upgrading.Load() { // the new process would not inherit a listener that is opened now
+	defer func() { s.lines.Open(s.own.AccessLogPath()) }() // logrotate needs this even if the file is rejected
+	if s.upgrading.Load() {                                // the new process would not inherit a listener that is opened now
 		s.deferredReload = why
 		return
 	}
 	old, signature := s.own, app.SignatureOf(s.Config)
-	f, err := configcheck.LoadFile(s.Config)
-	if err == nil {
-		err = configcheck.Damage(f)
-	}
+	f, err := s.loadFile(signature)
 	defer s.publishState()
 	if err == nil {
 		s.own = f
@@ -339,7 +332,6 @@ func (s *site) reload(why string) {
 		s.names.Refresh(host)
 	}
 	s.shareTickets()
-	s.lines.Open(f.AccessLogPath())
 	s.page.Use(f.HTTP)
 	configcheck.Warn(s.Log, f)
 	s.Log.Info("file read", "why", why, "path", s.Config, "listeners", len(f.Listeners), "pools", len(f.Pools), "routes", len(f.Routes))

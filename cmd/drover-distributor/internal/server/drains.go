@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -58,12 +59,40 @@ func (l drainList) apply(f *config.File) *config.File {
 		p := &out.Pools[i]
 		p.Servers = slices.Clone(p.Servers)
 		for j := range p.Servers {
+			if name := addressName(&p.Servers[j]); l.of(p.Name, name) != l.of(p.Name, p.Servers[j].Name) {
+				p.Servers[j].Name = name
+			}
 			if d := l.of(p.Name, p.Servers[j].Name); d != nil && p.Servers[j].Weight+p.Servers[j].Reserve.Weight > 0 {
 				p.Servers[j].Weight, p.Servers[j].Reserve, p.Servers[j].DrainedSince = 0, config.Reserve{}, d.Since
 			}
 		}
 	}
 	return &out
+}
+
+// addressName returns the name that a server has while its host name has several addresses. The drain of an address uses that name.
+func addressName(s *config.Server) string {
+	if s.Host == "" || strings.Contains(s.Name, "/") {
+		return s.Name
+	}
+	return s.Name + "/" + s.Address.Addr().String()
+}
+
+// nameByAddress gives the servers that a request selects by their address the result of addressName.
+func nameByAddress(pools []balance.Status, f *config.File, target string) {
+	names := map[[2]string]string{}
+	for i := range f.Pools {
+		for _, x := range f.Pools[i].Servers {
+			if target == x.Address.String() || target == x.Address.Addr().String() || target == addressName(&x) {
+				names[[2]string{f.Pools[i].Name, x.Name}] = addressName(&x)
+			}
+		}
+	}
+	for _, p := range pools {
+		for i := range p.Servers {
+			p.Servers[i].Name = cmp.Or(names[[2]string{p.Name, p.Servers[i].Name}], p.Servers[i].Name)
+		}
+	}
 }
 
 // configuredIn returns the drains of servers that f has.
@@ -209,6 +238,7 @@ func (s *site) setDrains(u *access.User, q *admin.Drain) (*admin.Changed, error)
 		return nil, errUpgrading
 	}
 	pools := s.reporter.pools()
+	nameByAddress(pools, s.reporter.view.Load().file, q.Target().Server)
 	found, err := selectServers(u, pools, q.Target())
 	if err != nil {
 		return nil, err

@@ -255,6 +255,8 @@ func (s *site) follow(ctx context.Context) {
 		case <-tick.C:
 			s.followTickets()
 			s.proxy.ReadChangedFiles()
+			s.retryIncompleteFile()
+			s.expireAddresses()
 			s.acme.Serve(s.reporter.view.Load().file) // a certificate file may be about to expire
 			s.observe(time.Now())
 			s.publishState()
