@@ -200,7 +200,7 @@ func (t *translator) forward(s state, server string) site.Rules {
 		a.Request, a.Rewrite, a.MaxBodySize = t.clientFields(s).requestChanges(), s.path, s.limits.MaxBodySize
 		a.Compression, a.ErrorPages = cmp.Or(compression(s.backend), compression(t.front)), b.pages
 	}
-	a.Timeout, a.Timeouts.Tunnel = s.timeouts.server, s.timeouts.tunnel
+	a.Timeout, a.Timeouts = s.timeouts.server.timeout(), t.routeTimeouts(s)
 	rules := t.finish(s, a, site.Do)
 	if b.causes != nil {
 		return site.CloseFor(b.causes).WithDraft(rules).Map(func(a *site.Action) { a.From = s.backend.notes })
@@ -216,11 +216,17 @@ func compression(p *section) *site.Compression {
 	}
 	for _, l := range p.inherited("compression") {
 		l.done()
+		if kind := strings.TrimSuffix(l.word(1), "-res"); kind != "algo" && kind != "type" {
+			l.st.Differs("only the algorithm and the types of responses are carried over")
+		}
 	}
 	if !slices.Contains(algorithms.words, "gzip") {
 		algorithms.st.Approximate("responses are compressed with gzip")
+	} else if len(algorithms.words) > 3 {
+		algorithms.st.Differs("only gzip is used")
 	}
-	types := slices.Clone(cmp.Or(p.last("compression", "type"), p.last("compression", "type-res")).from(2))
+	listed := cmp.Or(p.last("compression", "type"), p.last("compression", "type-res"))
+	types := slices.Clone(listed.from(2))
 	for i := range types {
 		if strings.HasSuffix(types[i], "/") {
 			types[i] += "*"
@@ -229,5 +235,5 @@ func compression(p *section) *site.Compression {
 	if len(types) == 0 {
 		types = []string{"*/*"}
 	}
-	return site.Gzip(types, 0)
+	return site.Gzip(types, 0, listed.statement())
 }

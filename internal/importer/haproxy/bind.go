@@ -2,8 +2,6 @@ package haproxy
 
 import (
 	"cmp"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -14,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer/site"
-	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // bind is an address on which a frontend listens.
@@ -130,8 +127,10 @@ var (
 
 // bindOptions reads the defaults of global, and what follows an address.
 func (t *translator) bindOptions(b *bind, options []string) {
+	noteBindOptions(b.line)
 	if defaults := t.global.last("ssl-default-bind-options"); slices.Contains(options, "ssl") {
 		defaults.done()
+		noteBindOptions(defaults)
 		options = slices.Concat(defaults.from(1), options)
 	}
 	for i := 0; i < len(options); i++ {
@@ -152,6 +151,16 @@ func (t *translator) bindOptions(b *bind, options []string) {
 		b.fail(errors.New("verify needs ca-file"))
 	} else if b.verifies() {
 		site.NoteAuthorities(b.ca, b.st)
+	}
+}
+
+// noteBindOptions reports the harmless options of a line, unless they describe a distributor. l may be nil.
+func noteBindOptions(l *line) {
+	for _, w := range l.from(1) {
+		same := slices.Contains([]string{"v4v6", "no-sslv3", "no-tlsv10", "no-tlsv11"}, w) || w == "alpn" && l.after(w) == "h2,http/1.1"
+		if !same && (slices.Contains(harmlessBindFlags, w) || slices.Contains(harmlessBindValues, w)) {
+			l.st.Differs(w + " is not carried over")
+		}
 	}
 }
 
@@ -234,6 +243,9 @@ func (t *translator) certificateList(b *bind, file string) {
 		if names := strings.Fields(head); len(names) > 0 {
 			t.addCertificates(b, names[0])
 		}
+		if len(strings.Fields(l)) > 1 {
+			b.st.Differs("the options and name filters in " + file + " are not carried over")
+		}
 	}
 }
 
@@ -269,6 +281,9 @@ func (t *translator) addCertificates(b *bind, arg string) {
 			c.Key += ".key"
 		}
 		site.NoteRenewal(f, b.st)
+		if b.certificates != nil {
+			site.NoteSelection(f, b.st)
+		}
 		b.certificates = append(b.certificates, c)
 	}
 }
@@ -301,14 +316,8 @@ func (t *translator) requireServerName(rules site.Rules) site.Rules {
 
 // namesOf returns the host names of the first certificate in a file, or nil.
 func namesOf(file string) []string {
-	rest, _ := plaintext.ReadPEM(file)
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return nil
-		}
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return append(c.DNSNames, c.Subject.CommonName)
-		}
+	if c := site.ReadCertificate(file); c != nil {
+		return append(c.DNSNames, c.Subject.CommonName)
 	}
+	return nil
 }

@@ -92,6 +92,20 @@ func (s server) schedule(c *site.Check, timeout *line) {
 	if n, _ := strconv.Atoi(s.options["fall"]); n != checks.DefaultFall {
 		c.Fall = min(n, checks.MaxRiseFall)
 	}
+	if c.Timeout < timeout.timeout() {
+		timeout.st.Differs("the timeout is " + site.FormatDuration(c.Timeout) + ", the limit for a check")
+	}
+	for i, option := range []string{"inter", "fastinter"} {
+		used := []time.Duration{c.Interval, c.FastInterval}[i]
+		if written, _ := parseDuration(s.options[option]); written != used {
+			s.written[option].Differs(option + " is " + site.FormatDuration(used) + ", the nearest value that a check accepts")
+		}
+	}
+	for _, option := range []string{"rise", "fall"} {
+		if n, _ := strconv.Atoi(s.options[option]); n > checks.MaxRiseFall {
+			s.written[option].Differs(option + " is " + strconv.Itoa(checks.MaxRiseFall) + ", the limit for a check")
+		}
+	}
 }
 
 // checkRules returns the http-check or tcp-check lines of a backend, or of its defaults if it has none.
@@ -115,8 +129,12 @@ func (t *translator) probes(r *reader, option *line, s server) []site.Check {
 	case "tcp-check":
 		return t.tcpChecks(r, s)
 	case "ssl-hello-chk":
+		option.st.Differs("the check completes a TLS handshake")
 		encrypted = true
 	case "smtpchk":
+		if len(option.words) > 2 {
+			option.st.Differs("the check sends its own greeting")
+		}
 		if c.Type = "smtp"; encrypted {
 			r.fail(option, errCheck)
 		}
@@ -149,6 +167,7 @@ func connect(r *reader, l *line, c *site.Check, byDefault bool) (encrypted bool)
 		case "ssl":
 			encrypted = true
 		case "linger":
+			l.st.Differs("linger is not carried over")
 		case "port":
 			i++
 			var err error
@@ -159,6 +178,7 @@ func connect(r *reader, l *line, c *site.Check, byDefault bool) (encrypted bool)
 			i++
 			c.ServerName = l.word(i)
 		case "comment", "alpn":
+			l.st.Differs(l.words[i] + " is not carried over")
 			i++
 		default:
 			r.fail(l, errCheck)
@@ -172,6 +192,7 @@ func expectation(l *line) (negated bool, kind, value string) {
 	words := l.from(2)
 	for len(words) > 2 && slices.Contains([]string{"comment", "ok-status", "error-status", "tout-status", "on-success", "on-error",
 		"min-recv"}, words[0]) {
+		l.st.Differs(words[0] + " is not carried over")
 		words = words[2:]
 	}
 	if len(words) > 0 && words[0] == "!" {

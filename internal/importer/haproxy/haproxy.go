@@ -3,7 +3,6 @@ package haproxy
 import (
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/drover-lb/drover/internal/importer/site"
 )
@@ -38,11 +37,13 @@ func Read(path string) (*site.Site, error) {
 	global.takeAll("external-check")
 	t.headerLimit = headerLimit(global)
 	t.closedAll = global.finish(nil)
+	t.setClientTimeout()
 	for _, b := range t.binds() {
 		t.listener(b)
 	}
 	t.settings()
 	t.site.Resolve()
+	t.site.ShareTunnelTimeout()
 	noteDefaults(t.site)
 	t.noteRest()
 	return t.site, nil
@@ -58,7 +59,6 @@ type translator struct {
 	backends  map[string]*section
 	hashes    map[string]string   // of plain passwords
 	files     map[string][]string // patterns by file name
-	idle      []*line             // timeouts of connections that are not HTTP
 	logs      bool
 	pagePool  string
 
@@ -69,13 +69,14 @@ type translator struct {
 
 // frontend is a section on one of its addresses.
 type frontend struct {
-	bind   *bind
-	front  *section
-	http   bool // the listener reads requests
-	budget int  // rules that may still be evaluated
-	pools  map[poolKey]backend
-	pages  site.Fields
-	limits map[*line]bool // rules that the listener enforces
+	bind      *bind
+	front     *section
+	http      bool // the listener reads requests
+	budget    int  // rules that may still be evaluated
+	pools     map[poolKey]backend
+	pages     site.Fields
+	limits    map[*line]bool // rules that the listener enforces
+	setSource *line          // the rule that client_header replaces; may be nil
 
 	// What the conditions have looked at.
 	readsHello, readsHostPort, readsHostCase bool
@@ -140,8 +141,7 @@ func (t *translator) frontendSettings(l *site.Listener) []site.Cause {
 	t.pages, l.MaxPerClient = t.errorPages(r), t.connectionLimit()
 	if t.http {
 		l.Protocol, l.HeaderLimit = site.HTTP, t.headerLimit
-	} else {
-		t.idleTimeout(t.front, "client")
+		t.trustProxies(l)
 	}
 	if b.ssl {
 		l.Certificates, l.MinTLSVersion, l.ClientAuth = b.certificates, b.minVersion, b.clientAuth()
@@ -156,38 +156,10 @@ func (t *translator) frontendSettings(l *site.Listener) []site.Cause {
 
 // settings translates the settings for all clients.
 func (t *translator) settings() {
-	var request, keepAlive, client []*line
-	for _, s := range t.all {
-		if (s.kind == "frontend" || s.kind == "listen") && s.mode() == "http" && !s.disabled() {
-			request, keepAlive = append(request, s.last("timeout", "http-request")), append(keepAlive, s.last("timeout", "http-keep-alive"))
-			client = append(client, s.last("timeout", "client"))
-		}
-	}
+	t.setListenerTimeouts()
 	out := &t.site.Globals
-	out.Timeouts.Request, out.Timeouts.KeepAlive = longestTimeout(request), longestTimeout(keepAlive)
-	out.Timeouts.Client, out.Timeouts.Tunnel = longestTimeout(client), longestTimeout(t.idle)
 	out.Timeouts.Drain = t.global.last("hard-stop-after").timeout()
 	if t.logs {
 		out.Distributor.AccessLog.Path = "-"
 	}
-}
-
-// idleTimeout records the timeout of a section for connections that are not HTTP. timeout tunnel replaces it.
-func (t *translator) idleTimeout(s *section, name string) {
-	if s.last("timeout", "tunnel") != nil {
-		name = "tunnel"
-	}
-	t.idle = append(t.idle, s.last("timeout", name))
-}
-
-func longestTimeout(list []*line) (longest time.Duration) {
-	for _, l := range list {
-		longest = max(longest, l.timeout())
-	}
-	for _, l := range list {
-		if l != nil && l.timeout() != longest {
-			l.st.Approximate("all listeners have the same timeout, which is " + site.FormatDuration(longest))
-		}
-	}
-	return longest
 }

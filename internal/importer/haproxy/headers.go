@@ -54,7 +54,18 @@ func (r *rule) editHeader(s state) site.Rules {
 	if err == nil {
 		err = site.CheckHeader(e.Header, !s.inResponse)
 	}
-	if e.unknown = err != nil; e.unknown {
+	if err != nil && s.inResponse && e.Matches("Location") {
+		r.st.Omit(err.Error() + "; " + site.KeepsLocation)
+		s.response = site.KeepLocationField(s.response)
+		return r.next(s)
+	}
+	return r.applyEdit(e, err, s)
+}
+
+// applyEdit continues with a change of a field. err is why its value has no translation, or nil.
+func (r *rule) applyEdit(e edit, err error, s state) site.Rules {
+	e.unknown = err != nil
+	if e.unknown {
 		if strings.EqualFold(e.Name, "Host") || site.CheckHeader(site.Header{Op: site.OpRemove, Name: e.Name}, true) != nil {
 			return site.Close(r.st, err)
 		}
@@ -93,7 +104,7 @@ func removedNames(args []string) (string, error) {
 
 // forwarded adapts a change of a field that describes the client. A distributor removes the client's own, and sets four of them.
 func (t *translator) forwarded(e edit) edit {
-	if !site.IsForwarded(e.Name) {
+	if !site.IsForwarded(e.Name) || t.setSource != nil { // the fields of trusted proxies are kept
 		return e
 	}
 	scheme := map[bool]string{false: "http", true: "https"}[t.bind.ssl]
@@ -176,7 +187,7 @@ func (r *rule) placeholder(x sample, s state) (_ string, ok bool) {
 	target := ok && !s.path.Changed() && !s.inResponse
 	switch x.fetch {
 	case "src":
-		return "{client}", ok
+		return "{client}", ok && !r.seesProxy(s)
 	case "method", "capture.req.method":
 		return "{method}", ok
 	case "path":
@@ -213,7 +224,7 @@ func (r *rule) fieldPlaceholder(x sample, s state) (_ string, ok bool) {
 		return last.Value, !last.unknown && len(x.converters) == 0 && !strings.Contains(last.Value, ",")
 	case converted.withoutPort:
 		if !slices.Contains(x.converters, "lower") && !slices.Contains(x.converters, "host_only") {
-			r.st.Done("host names are in lower case")
+			r.st.Differs("host names are in lower case")
 		}
 		return "{host}", true
 	case x.isHost():

@@ -1,11 +1,13 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/drover-lb/drover/conf/checks"
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
@@ -34,16 +36,60 @@ func httpCheck(r *reader, option *line, byDefault bool) (c site.Check, encrypted
 			expectResponse(r, l, &c)
 		case verb == "disable-on-404":
 			l.st.Approximate("a server that responds with 404 is down, so its sticky clients move, too")
-		case verb != "send-state" && verb != "comment":
+		case verb == "send-state":
+			l.st.Differs("checks do not send X-Haproxy-Server-State")
+		case verb != "comment":
 			r.fail(l, errCheck)
 		}
 		seen[l.word(1)] = true
 	}
+	return finishHTTPCheck(c, option), encrypted
+}
+
+// finishHTTPCheck omits the defaults of a check. An http check needs a path, so any other target, such as *, becomes a step.
+func finishHTTPCheck(c site.Check, option *line) site.Check {
 	if c.Body != "" && c.Status == nil { // HAProxy then ignores the status
 		c.Status = []string{"200-599"}
 	}
+	if c.URI != "" && c.URI[0] != '/' {
+		return site.Check{Type: "tcp", Port: c.Port, ServerTLS: c.ServerTLS, Steps: []site.Step{requestStep(c)}}
+	}
+	noteVersion(option, option.word(4))
 	c.Method, c.URI = omitDefault(c.Method, "GET"), omitDefault(c.URI, "/")
-	return c, encrypted
+	return c
+}
+
+func noteVersion(l *line, version string) {
+	if version != "" && !strings.HasPrefix(version, "HTTP/1.1") {
+		l.st.Differs("checks use HTTP/1.1")
+	}
+}
+
+// requestStep returns the step that has the effect of an http check.
+func requestStep(c site.Check) site.Step {
+	start := c.Method + " " + c.URI + " HTTP/1.0"
+	if c.Host != "" {
+		start = c.Method + " " + c.URI + " HTTP/1.1\r\nHost: " + c.Host + "\r\nConnection: close"
+	}
+	var accepted []string
+	for _, text := range c.Status {
+		first, last, _ := strings.Cut(text, "-")
+		n, _ := strconv.Atoi(first)
+		for end, _ := strconv.Atoi(cmp.Or(last, first)); n <= end; n++ {
+			if n%10 == 0 && n+9 <= end {
+				accepted, n = append(accepted, strconv.Itoa(n/10)), n+9
+			} else {
+				accepted = append(accepted, strconv.Itoa(n))
+			}
+		}
+	}
+	expect := `^HTTP/1\.[01] (?:` + cmp.Or(strings.Join(accepted, "|"), "2|3") + ")"
+	if body, anchored := strings.CutPrefix(c.Body, "^"); anchored {
+		expect += `(?s:.*\n\r?\n)(?:` + body + ")"
+	} else if body != "" {
+		expect += `(?s:.*\n\r?\n.*)(?:` + body + ")"
+	}
+	return site.Step{Send: checks.Escape(strings.Join(append([]string{start}, c.Headers...), "\r\n") + "\r\n\r\n"), Expect: expect}
 }
 
 func omitDefault(value, byDefault string) string {
@@ -68,7 +114,9 @@ func sendRequest(r *reader, l *line, c *site.Check) {
 			c.Method = value
 		case "uri":
 			c.URI = value
-		case "ver", "comment":
+		case "ver":
+			noteVersion(l, value)
+		case "comment":
 		case "hdr":
 			if i++; strings.Contains(l.word(i+1), "%") {
 				r.fail(l, errCheck)

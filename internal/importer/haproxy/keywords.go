@@ -49,15 +49,43 @@ var harmless = site.NewKeywords(map[string]string{
 		"51degrees* deviceatlas* wurfl* set-var*": "has no effect unless a rule uses it",
 })
 
+const streamsBodies = "request bodies are streamed; buffer_requests of a pool collects up to 16 MiB"
+
+// differing has the consequences of the lines that close nothing, but whose absence clients, servers or operators can notice. The report
+// lists the other harmless lines as not needed.
+var differing = site.NewKeywords(map[string]string{
+	"maxconn maxsslconn fullconn":        "only memory and file descriptors limit the connections of clients",
+	"hash-type hash-preserve-affinity":   "hashes are consistent, with the distributor's function",
+	"option:http-buffer-request":         streamsBodies,
+	"option:redispatch":                  redispatches,
+	"option:prefer-last-server":          "each request is balanced separately, unless it authenticates its connection",
+	"option:httpclose option:forceclose": "connections to clients and servers are kept",
+	"dynamic-cookie-key":                 "cookies have the distributor's values, so each session can move once",
+	"stick-table":                        "a distributor has no such table; only the rules that use it are translated",
+	"stats":                              "a distributor has its own page and socket",
+	"retry-on":                           redispatches,
+	"tcp-response":                       "responses are not inspected",
+	"grace close-spread-time":            "timeouts: drain limits a stop",
+	"ssl-default-* ssl-dh-param-file":    site.OwnTLS,
+
+	"timeout:client-fin timeout:server-fin timeout:client-hs":                    "a distributor has no separate timeout for this phase",
+	"timeout:client timeout:http-request timeout:http-keep-alive timeout:tunnel": "no route or listener uses this value",
+	"http-reuse option:http-server-close max-keep-alive-queue":                   site.ReusesAlways,
+
+	"log log-format* capture option:dontlog-normal": "all requests are logged to the journal, in the distributor's format",
+})
+
+// equivalent lists the harmless lines that describe a distributor.
+var equivalent = []string{"option redispatch", "option http-keep-alive", "http-reuse always", "option clitcpka"}
+
 // omitted lists the lines that change the behaviour, but whose absence opens nothing, with the consequence.
 var omitted = site.NewKeywords(map[string]string{
 	"option:h1-case-adjust-*": "field names keep the letter case of their sender",
 	"ocsp-update.*":           "no OCSP responses are sent",
 	"email-alert":             "no mail is sent; notify: of the directors reports events",
 	"source":                  "the kernel selects the source address",
-	"maxconnrate maxsessrate maxsslrate rate-limit": "new connections are accepted at once instead of at a limited rate",
-	"errorloc* errorfiles http-error":               "clients get the distributor's own error responses",
-	"retry-on":                                      "a request is repeated only if its server cannot be reached or has not processed it",
+	"maxconnrate maxsessrate maxsslrate rate-limit":                                      "new connections are accepted at once instead of at a limited rate",
+	"errorloc* errorfiles http-error":                                                    "clients get the distributor's own error responses",
 	"ignore-persist force-persist option:persist appsession persist":                     "clients stay on a server only while it is up",
 	"option:accept-invalid-http-request option:accept-unsafe-violations-in-http-request": "invalid requests always get 400",
 })
@@ -72,7 +100,7 @@ var (
 	frontendOnly = site.NewKeywords(map[string]string{"bind default_backend monitor monitor-uri unique-id-header": ""})
 	backendOnly  = site.NewKeywords(map[string]string{
 		"server server-template default-server balance cookie dynamic-cookie-key stick retries timeout:server timeout:connect " +
-			"timeout:queue timeout:check http-check tcp-check external-check tcp-response dispatch http-send-name-header use-fcgi-app " +
+			"retry-on timeout:queue timeout:check http-check tcp-check external-check tcp-response dispatch http-send-name-header use-fcgi-app " +
 			"option:httpchk option:smtpchk option:ssl-hello-chk option:tcp-check option:mysql-check option:pgsql-check " +
 			"option:redis-check option:ldap-check option:external-check option:allbackups option:checkcache option:forwarded " +
 			"option:accept-invalid-http-response option:accept-unsafe-violations-in-http-response": "",
@@ -135,9 +163,18 @@ func (t *translator) noteRest() {
 			s.st.Omit(consequence)
 		}
 		for _, l := range s.lines {
-			if why, ok := harmless.Lookup(l.keyword()); ok && l.st.Outcome == 0 {
+			why, isHarmless := harmless.Lookup(l.keyword())
+			switch difference, differs := differing.Lookup(l.keyword()); {
+			case l.st.Outcome != 0:
+			case slices.Contains(equivalent, strings.Join(l.words, " ")):
 				l.st.Done(why)
-			} else if l.st.Outcome == 0 {
+			case differs:
+				l.st.Differs(difference)
+			case l.word(0) == "no" && slices.Contains(equivalent, strings.Join(l.from(1), " ")):
+				l.st.Differs("a distributor always behaves as with this option")
+			case isHarmless:
+				l.st.Unneeded(why)
+			default:
 				l.st.Done("applies to no request that a route serves")
 			}
 		}

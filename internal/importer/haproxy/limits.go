@@ -167,13 +167,14 @@ func (t *translator) connectionLimit() (limit int) {
 
 // setTimeout translates set-timeout with a constant.
 func (r *rule) setTimeout(s state) site.Rules {
-	switch d, err := parseDuration(r.arg(1)); {
+	value := &line{words: []string{r.arg(1)}, st: r.st}
+	switch _, err := parseDuration(r.arg(1)); {
 	case err != nil || r.arg(0) != "server" && r.arg(0) != "tunnel":
 		r.st.Omit("only constant timeouts of servers and tunnels are translated")
 	case r.arg(0) == "server":
-		s.timeouts.server = site.Timeout(d, site.MaxTimeout, r.st)
+		s.timeouts.server = value
 	default:
-		s.timeouts.tunnel = site.Timeout(d, site.MaxTimeout, r.st)
+		s.timeouts.tunnel = value
 	}
 	return r.next(s)
 }

@@ -3,6 +3,7 @@ package haproxy
 import (
 	"cmp"
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,29 +69,62 @@ func (t *translator) poolOptions(r *reader, p *site.Pool) {
 	r.takeAll("compression") // see forward
 	r.takeAll("option", "forwardfor")
 	r.takeAll("option", "originalto")
+	r.takeAll("retry-on")
 	r.takeAll("tcp-response", "inspect-delay")
 	p.ConnectTimeout = r.take("timeout", "connect").timeoutUpTo(site.MaxConnectTimeout)
 	p.QueueTimeout = r.take("timeout", "queue").timeout()
 	if p.QueueTimeout == 0 && slices.ContainsFunc(p.Servers, func(s site.Server) bool { return s.MaxConnections > 0 }) {
 		p.QueueTimeout = p.ConnectTimeout // HAProxy's default
 	}
-	if t.http && cmp.Or(r.option("http-buffer-request"), t.front.option("http-buffer-request")) != nil {
-		t.site.AddCaveat("request bodies are streamed despite option http-buffer-request; buffer_requests of a pool collects up to 16 MiB")
-	}
 	if server := r.take("timeout", "server"); t.http {
 		p.Timeout = server.timeout()
-		t.idle = append(t.idle, r.last("timeout", "tunnel"))
-	} else {
-		t.idleTimeout(r.section, "server")
+		p.RetryOn = t.retryOn(r)
 	}
 	if l := r.take("retries"); l != nil && l.word(1) != "2" && l.word(1) != "3" {
 		l.st.Approximate("a request is sent to at most three servers")
+	} else {
+		l.statement().Differs("up to three servers are tried without a pause, and again for 2s if all refuse")
 	}
 	if l := r.takeOption("forwarded"); l != nil && t.http {
 		l.st.Approximate("servers get the X-Forwarded- fields instead; client_fields: [forwarded] of the pool sends Forwarded")
 	}
 	lenient := cmp.Or(r.takeOption("accept-unsafe-violations-in-http-response"), r.takeOption("accept-invalid-http-response"))
-	p.LenientResponses = lenient != nil && t.http && !strings.HasPrefix(p.Protocol, "h2")
+	lenient.statement().Differs("invalid header lines are dropped instead of forwarded")
+	p.LenientResponses = t.http && !strings.HasPrefix(p.Protocol, "h2")
+}
+
+// unsafeMethods matches the conditions that only select requests which a distributor never repeats.
+var unsafeMethods = regexp.MustCompile(`^(?:unless METH_GET|if ! ?METH_GET|if(?: (?:METH_(?:POST|PUT|DELETE)|or|\|\|))+)$`)
+
+// retryOn translates retry-on.
+func (t *translator) retryOn(r *reader) (out []any) {
+	l := r.take("retry-on")
+	for _, word := range l.from(1) {
+		switch status, err := strconv.Atoi(word); {
+		case err == nil:
+			out = append(out, status)
+		case word == "response-timeout":
+			out = append(out, "timeout")
+		case word == "all-retryable-errors":
+			out = append(out, "timeout", 500, 502, 503, 504)
+			l.st.Approximate("empty and invalid responses cause no retry")
+		case word == "none":
+			l.st.Approximate("another server is still tried if one cannot be reached")
+		case word != "conn-failure":
+			l.st.Approximate(word + " causes no retry")
+		}
+	}
+	if out == nil || r.last("retries").word(1) == "0" {
+		return nil
+	}
+	for _, x := range slices.Concat(t.front.inherited("http-request", "disable-l7-retry"), r.inherited("http-request", "disable-l7-retry")) {
+		if !unsafeMethods.MatchString(strings.Join(x.from(2), " ")) {
+			l.st.Omit("no request is repeated, because retry_on cannot exclude those of disable-l7-retry")
+			return nil
+		}
+	}
+	l.st.Differs(site.RetriesOnce)
+	return out
 }
 
 func (t *translator) balance(r *reader, p *site.Pool) {
@@ -103,6 +137,7 @@ func (t *translator) balance(r *reader, p *site.Pool) {
 	case "roundrobin", "static-rr":
 		p.Balance = "roundrobin"
 	case "leastconn", "random":
+		l.st.Differs("the less busy of two random servers is used")
 	case "source", "src":
 		p.Hash.By = "client"
 	case "uri", "path":
@@ -123,12 +158,16 @@ func (t *translator) balance(r *reader, p *site.Pool) {
 	default:
 		r.fail(l, site.ErrUnknown)
 	}
+	if p.Hash.By != "" {
+		l.st.Differs(site.OtherHash + "; it covers the whole value")
+	}
 }
 
 // boundLoad translates hash-balance-factor, which applies only to consistent hashes.
 func boundLoad(r *reader, p *site.Pool) {
-	n, _ := strconv.Atoi(r.take("hash-balance-factor").word(1))
+	n, _ := strconv.Atoi(r.last("hash-balance-factor").word(1))
 	if n > 100 && p.Hash.By != "" && r.last("hash-type").word(1) == "consistent" {
+		r.take("hash-balance-factor")
 		p.Hash.Factor = min(n, site.MaxBalanceFactor)
 	}
 }
@@ -156,6 +195,10 @@ func (t *translator) persistence(r *reader, p *site.Pool) {
 	r.takeAll("dynamic-cookie-key")
 	if l := r.take("cookie"); l != nil && t.http {
 		p.Sticky = &site.Sticky{Cookie: l.word(1), Secure: slices.Contains(l.words, "secure"), Domain: l.after("domain")}
+		l.st.Differs("only the name, secure and the first domain are carried over; sticky has keys for other attributes")
+		if r.option("redispatch") == nil {
+			l.st.Differs("a session moves as soon as its server refuses a connection, as with option redispatch")
+		}
 		if !slices.Contains(l.words, "insert") {
 			l.st.Approximate("the distributor sets a cookie of its own, and does not change the application's")
 			p.Sticky = &site.Sticky{Enabled: true}
@@ -184,8 +227,15 @@ func (t *translator) resolvers(name string, p *site.Pool) {
 			continue
 		}
 		for _, l := range s.lines {
-			if l.done(); l.word(0) == "nameserver" && !strings.Contains(l.word(2), "127.0.0.") {
-				l.st.Approximate("names are resolved with /etc/resolv.conf")
+			switch {
+			case l.word(0) == "parse-resolv-conf":
+				l.done()
+			case l.word(0) != "nameserver":
+				l.st.Differs("a distributor has its own rules for lookups; hold valid becomes max_ttl, from 1s to 1h")
+			case strings.Contains(l.word(2), "127.0.0."): // usually Docker or systemd-resolved
+				l.st.Differs(site.SystemResolver)
+			default:
+				l.st.Approximate(site.SystemResolver)
 			}
 		}
 		if valid, err := parseDuration(s.last("hold", "valid").word(2)); err == nil {

@@ -115,6 +115,7 @@ func (t *translator) errorPages(r *reader) (pages site.Fields) {
 		case status < 400:
 			l.st.Omit("only errors have pages")
 		case site.PageExists(path, l.st):
+			l.st.Differs("only the body is used, not the status and the header fields in the file")
 			pages = slices.Insert(pages, 0, site.Field{Name: l.word(1), Value: path})
 		}
 	}

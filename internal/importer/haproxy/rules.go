@@ -36,7 +36,7 @@ func (t *translator) proxyRules(s state, then step) site.Rules {
 	p := s.proxy
 	for _, l := range t.rulesOf(p, "tcp-request") {
 		if l.word(1) == "inspect-delay" {
-			l.st.Done("timeouts: request limits the wait for the first bytes")
+			l.st.Differs("timeouts: request limits the wait for the first bytes instead")
 		} else if !slices.Contains([]string{"connection", "session", "content"}, l.word(1)) {
 			return site.Close(l.st, site.ErrUnknown)
 		}
@@ -94,10 +94,10 @@ func (t *translator) run(rules []*line, s state, then step) site.Rules {
 	switch verb := r.parse(words); {
 	case t.limits[l]:
 		return next(s)
+	case l == t.setSource:
+		return r.applySource(s)
 	case harmlessActions.Has(verb):
-		if verb == "set-log-level" && r.arg(0) == "silent" {
-			l.st.Approximate(site.LogsEverything)
-		}
+		r.noteHarmless(s)
 		return t.awaitHello(&r, c, s, next)
 	case err != nil:
 		return site.Close(l.st, err)
@@ -121,9 +121,24 @@ func (t *translator) run(rules []*line, s state, then step) site.Rules {
 
 // harmlessActions affect only logs, priorities and counters. A condition on a counter is translated or closed on its own.
 var harmlessActions = site.NewKeywords(map[string]string{
-	"capture set-log-level set-nice set-priority-* disable-l7-retry track-sc* sc-inc-* sc-set-* sc-add-* " +
-		"wait-for-body wait-for-handshake strict-mode": "",
+	"disable-l7-retry track-sc* wait-for-handshake": "",
+	"sc-inc-* sc-set-* sc-add-*":                    "a distributor has no such counter",
+	"capture set-log-level":                         "the access log has the distributor's format",
+	"set-nice set-priority-*":                       "all requests have the same priority",
+	"wait-for-body":                                 streamsBodies,
+	"strict-mode":                                   "changes of fields cannot fail",
 })
+
+func (r *rule) noteHarmless(s state) {
+	switch why, _ := harmlessActions.Lookup(r.verb); {
+	case r.verb == "set-log-level" && r.arg(0) == "silent":
+		r.st.Approximate(site.LogsEverything)
+	case r.arg(0) == "src" && r.seesProxy(s):
+		r.st.Approximate(errProxyAddress.Error())
+	default:
+		r.st.Differs(why)
+	}
+}
 
 // rule is a line with an action.
 type rule struct {
@@ -178,6 +193,8 @@ func (r *rule) apply(s state) site.Rules {
 		return r.redirect(s)
 	case "set-path", "set-pathq", "set-uri", "replace-path", "replace-pathq", "replace-uri":
 		return r.changePath(s)
+	case "set-src":
+		return site.Close(r.st, errSetSource)
 	case "set-timeout":
 		return r.setTimeout(s)
 	case "normalize-uri":

@@ -166,6 +166,8 @@ func (t *translator) matchConnection(x sample, m matcher, s state) (_ site.Cond,
 		networks, err := m.networks()
 		if err == nil && s.inConnection && t.bind.proxied {
 			err = errors.New("routes see the address in the PROXY protocol; restrict the proxies with proxy_from")
+		} else if t.seesProxy(s) {
+			err = errProxyAddress
 		}
 		if err != nil {
 			return site.Unknown(nil, err), true

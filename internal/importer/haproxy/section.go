@@ -145,8 +145,12 @@ func (r *reader) fail(l *line, err error) {
 }
 
 // done records that a line is translated, if there is one.
-func (l *line) done() {
-	if l != nil {
-		l.st.Done("")
+func (l *line) done() { l.statement().Done("") }
+
+// statement returns nil if the line is missing.
+func (l *line) statement() *site.Statement {
+	if l == nil {
+		return nil
 	}
+	return l.st
 }

@@ -18,6 +18,7 @@ type server struct {
 	*line
 	address string
 	options map[string]string
+	written map[string]*site.Statement // the line of each option
 }
 
 func (s server) has(option string) bool { return s.options[option] != "" }
@@ -31,6 +32,10 @@ var (
 		"addr check-sni check-alpn on-marked-down resolvers cookie id init-addr resolve-prefer resolve-opts resolve-net pool-max-conn " +
 		"pool-purge-delay pool-low-conn minconn maxqueue error-limit on-error ciphers ciphersuites ws max-reuse tcp-ut shard curves " +
 		"sigalgs ssl-min-ver ssl-max-ver guid slowstart")
+	// The report names all options but these.
+	carriedOptions = strings.Fields("check no-check backup no-backup disabled enabled ssl no-ssl check-ssl send-proxy send-proxy-v2 " +
+		"check-send-proxy weight maxconn verify ca-file crt sni verifyhost alpn proto inter fastinter rise fall port addr check-sni " +
+		"on-marked-down resolvers slowstart no-sslv3 no-tlsv10 no-tlsv11 no-send-proxy no-send-proxy-v2")
 	approximatedOptions = map[string]string{
 		"observe":      "only health checks and failed connections take a server out of service",
 		"on-marked-up": "connections to a backup server stay open when another server recovers",
@@ -39,10 +44,12 @@ var (
 )
 
 // parseOptions adds the options of a line.
-func parseOptions(r *reader, l *line, words []string, options map[string]string) {
+func (s server) parseOptions(r *reader, l *line, words []string) {
+	options := s.options
 	l.done()
 	for i := 0; i < len(words); i++ {
 		w := words[i]
+		s.written[w] = l.st
 		switch name, off := strings.CutPrefix(strings.Replace(w, "enabled", "no-disabled", 1), "no-"); {
 		case slices.Contains(serverFlags, name) && off:
 			delete(options, name)
@@ -56,6 +63,9 @@ func parseOptions(r *reader, l *line, words []string, options map[string]string)
 		default:
 			r.fail(l, fmt.Errorf("a distributor has no option %s, which might select or protect servers", w))
 			return
+		}
+		if !slices.Contains(carriedOptions, w) && approximatedOptions[w] == "" {
+			l.st.Differs(w + " is not carried over")
 		}
 	}
 }
@@ -74,11 +84,11 @@ func (t *translator) servers(r *reader, only string) (out []server) {
 		if at == 0 || only != "" && l.word(1) != only {
 			continue
 		}
-		s := server{line: l, options: map[string]string{}}
+		s := server{line: l, options: map[string]string{}, written: map[string]*site.Statement{}}
 		for _, d := range defaults {
-			parseOptions(r, d, d.from(1), s.options)
+			s.parseOptions(r, d, d.from(1))
 		}
-		parseOptions(r, l, l.from(at+1), s.options)
+		s.parseOptions(r, l, l.from(at+1))
 		var err error
 		if s.address, err = serverAddress(l.word(at), t.bind.port); err != nil && l.err == nil {
 			r.fail(l, err)
@@ -137,10 +147,7 @@ func (t *translator) members(r *reader, servers []server, p *site.Pool) {
 		member := s.member(r)
 		switch {
 		case member.Backup && alwaysUp:
-			s.st.Done("never used, as another server has no check")
-			continue
-		case slices.ContainsFunc(p.Servers, func(have site.Server) bool { return have.Address == s.address }):
-			s.st.Approximate("a pool has each address once, so the earlier line applies")
+			s.st.Unneeded("never used, as another server has no check")
 			continue
 		case member.Backup:
 			backups++
@@ -150,10 +157,33 @@ func (t *translator) members(r *reader, servers []server, p *site.Pool) {
 		} else {
 			r.fail(s.line, err)
 		}
-		p.Servers = append(p.Servers, member)
+		s.noteDifferences(p, member, tls)
+		p.AddServer(member, s.st)
 	}
 	if backups > 1 && !allBackups {
 		p.Backups = "one"
+	}
+}
+
+// noteDifferences reports the options that the pool has only in part. member and tls are the translation of the server.
+func (s server) noteDifferences(p *site.Pool, member site.Server, tls site.ServerTLS) {
+	sni, _ := parseSample(s.options["sni"])
+	h2 := strings.HasPrefix(p.Protocol, "h2")
+	for _, x := range []struct {
+		applies bool
+		why     string
+	}{
+		{member.HasName() && !s.has("resolvers"), site.ResolvedAgain},
+		{s.word(0) == "server-template", "each address of the name becomes a server, whatever their number"},
+		{h2, "upgrades such as WebSocket fail with HTTP/2 servers"},
+		{!h2 && s.has("alpn") && s.options["alpn"] != "http/1.1", "alpn: the server gets HTTP/1.1"},
+		{tls.ServerName != p.TLS.ServerName || sni.fetch == "str" && sni.arg != tls.ServerName, "a pool has one name for sni and verifyhost"},
+		{s.has("check") && s.encryptsCheck() && s.has("ca-file"), "checks do not verify the certificate"},
+		{s.has("check-send-proxy") && p.SendProxy == "", "checks only send the PROXY protocol if requests do"},
+	} {
+		if x.applies {
+			s.st.Differs(x.why)
+		}
 	}
 }
 

@@ -3,7 +3,6 @@ package haproxy
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/drover-lb/drover/internal/importer/site"
 )
@@ -22,12 +21,13 @@ type state struct {
 	limits   site.Policy
 	users    map[string]bool // whether the request has the password of a user in a list, by the key of the list
 
-	timeouts struct{ server, tunnel time.Duration } // of set-timeout
+	timeouts struct{ server, tunnel *line } // of set-timeout
 
 	hello        bool // a ClientHello has arrived
 	early        bool // a ClientHello is still to arrive
 	host         hostSpelling
 	inConnection bool // tcp-request connection is being evaluated, before the PROXY protocol
+	sourceSet    bool // the rule setSource has been evaluated
 	inResponse   bool
 }
 

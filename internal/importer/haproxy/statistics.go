@@ -79,6 +79,8 @@ func (t *translator) statisticsAccess(lines []*line, s state) (p site.Policy, ca
 			users = append(users, user)
 		} else if !slices.Contains(cosmetic, l.word(1)) && !strings.HasPrefix(l.word(1), "show-") {
 			err = errors.New("the distributor's page cannot be restricted in this way")
+		} else if !slices.Contains([]string{"enable", "uri", "realm"}, l.word(1)) {
+			l.st.Differs(differing["stats"])
 		}
 		if err != nil {
 			causes = append(causes, site.Cause{By: l.st, Err: err})

@@ -90,6 +90,9 @@ func protocolSteps(option *line) []site.Step {
 		body := "\x00\x03\x00\x00user\x00" + user + "\x00\x00"
 		return []site.Step{{Send: checks.Escape(string(binary.BigEndian.AppendUint32(nil, uint32(len(body)+4))) + body), Expect: `^R`}}
 	case "mysql-check":
+		if slices.Contains(option.words, "pre-41") {
+			option.st.Differs("the check logs in with protocol 4.1")
+		}
 		greeting := site.Step{Expect: `^...\x00\x0a`}
 		if user == "" || len(user) > 200 {
 			return []site.Step{greeting}

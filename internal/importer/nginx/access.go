@@ -125,6 +125,9 @@ func (l *leaf) basicAuth() *site.BasicAuth {
 		l.fail(d, errors.New("the realm and the file of users cannot depend on the request"))
 		return nil
 	}
+	if site.Realm(realm) != realm {
+		d.st.Differs("a realm has at most 200 ASCII characters, without quotes")
+	}
 	if unsupportedUsers(l.absolute(path)) {
 		file.st.Approximate("a distributor does not start with this file, as it cannot read a line; set the passwords with htpasswd -B")
 	}
@@ -140,6 +143,9 @@ func unsupportedUsers(path string) bool {
 
 func (l *leaf) rateLimit() (out *site.RateLimit) {
 	status, dryRun := l.take("limit_req_status"), l.take("limit_req_dry_run")
+	if dryRun.arg(0) == "on" {
+		dryRun.st.Differs("requests above the limit are not logged")
+	}
 	for _, d := range l.takeAll("limit_req") {
 		zone := l.zone("limit_req_zone", d.option("zone"))
 		key := l.expand(zone.arg(0), l.state)

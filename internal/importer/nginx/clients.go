@@ -3,6 +3,7 @@ package nginx
 import (
 	"cmp"
 	"errors"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,11 +12,15 @@ import (
 )
 
 var (
-	errRealIP = errors.New("routes see another client address than nginx: a distributor takes it from X-Forwarded-For or the PROXY " +
+	errRealIP = errors.New("routes see another client address than nginx: a distributor takes it from a header field or the PROXY " +
 		"protocol, in the same way for all servers on a port")
 	errLastAddress = errors.New("nginx uses the last address in X-Forwarded-For, and a distributor the last one that is not trusted; " +
 		"set real_ip_recursive on")
+	errRecursive = errors.New("nginx skips trusted addresses in a list, and a distributor uses the last one; set real_ip_recursive off")
 )
+
+// unknownProxies replaces the header if the trusted networks are not known. No field has this name.
+const unknownProxies = "?"
 
 // realIP is how a server determines the client's address.
 type realIP struct {
@@ -35,7 +40,7 @@ func (s *server) realIP(defaultHeader string) (out realIP) {
 		if p, err := site.ParseNetwork(d.arg(0)); err == nil {
 			out.networks += p.String() + " "
 		} else if d.arg(0) != site.SocketPrefix {
-			return realIP{header: "unknown", networks: "0.0.0.0/0 ::/0", by: d}
+			return realIP{header: unknownProxies, networks: "0.0.0.0/0 ::/0", by: d}
 		}
 	}
 	return out
@@ -62,6 +67,9 @@ func (t *translator) clients(l *site.Listener) {
 		x.by.Approximate("the client's address is always taken from the PROXY protocol")
 	case uniform && first.header == "x-forwarded-for":
 		l.ForwardedFrom, x.forwarded = strings.Fields(first.networks), true
+	case uniform && first.networks != "" && !slices.Contains([]string{"proxy_protocol", "forwarded", unknownProxies}, first.header):
+		l.ForwardedFrom, x.forwarded = strings.Fields(first.networks), true
+		l.ClientHeader = cmp.Or(x.servers[0].scope.last("real_ip_header").arg(0), defaultHeader)
 	}
 	for _, s := range x.servers {
 		s.client = x.clientView(s, s.realIP(defaultHeader), uniform)
@@ -73,13 +81,23 @@ func (x *socket) clientView(s *server, ip realIP, uniform bool) func(site.Cond) 
 	unless := func(differs site.Cond, by *site.Statement, err error) func(site.Cond) site.Cond {
 		return func(c site.Cond) site.Cond { return pick(differs, site.Unknown(by, err), c) }
 	}
+	recursive, mismatch := ip.header == "x-forwarded-for", errRecursive // of the distributor
+	if recursive {
+		mismatch = errLastAddress
+	} else if d := s.scope.last("real_ip_recursive"); x.forwarded && d.arg(0) == "on" {
+		d.st.Differs("if the field is a list, its last address is the client")
+	}
 	switch {
 	case x.proxy && (!uniform || ip.header != "proxy_protocol"):
 		return unless(site.Always, x.by, errRealIP)
-	case x.proxy, ip.header == "", ip.header == "proxy_protocol", x.forwarded && s.scope.on("real_ip_recursive"):
+	case x.proxy, ip.header == "", ip.header == "proxy_protocol", x.forwarded && s.scope.on("real_ip_recursive") == recursive:
 		return func(c site.Cond) site.Cond { return c }
 	case x.forwarded:
-		return unless(site.Test(site.KeyHeader, "X-Forwarded-For", site.Value{Match: site.Contains, Text: ","}), ip.by.st, errLastAddress)
+		if recursive {
+			s.scope.last("real_ip_header").st.Differs("the client is the last address that is not trusted, as with real_ip_recursive on")
+		}
+		list := site.Test(site.KeyHeader, http.CanonicalHeaderKey(ip.header), site.Value{Match: site.Contains, Text: ","})
+		return unless(list, ip.by.st, mismatch)
 	}
 	ip.by.st.Omit(errRealIP.Error())
 	var trusted []site.Value
@@ -111,6 +129,7 @@ func (t *translator) connectionLimit(l *site.Listener) {
 func (t *translator) zone(directiveName, name string) *directive {
 	for _, d := range t.top.all(directiveName) {
 		if slices.ContainsFunc(d.args, func(a string) bool { return strings.HasPrefix(a, "zone="+name+":") }) {
+			d.st.Done("")
 			return d
 		}
 	}

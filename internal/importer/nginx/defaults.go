@@ -22,6 +22,6 @@ func noteDefaults(s *site.Site) {
 	if slices.ContainsFunc(s.Pools, func(p *site.Pool) bool { return len(p.Servers) > 1 && (p.MaxFails == nil || *p.MaxFails > 0) }) {
 		s.AddCaveat("by default, a server is ejected after 3 consecutive failures until it works again; nginx ejects it after 1, for 10s")
 	}
-	s.AddCaveat("default timeouts: " + site.DefaultTimeouts() + "; nginx has 60s, but 75s between requests and 10m in stream")
+	s.AddCaveat("timeouts that are not written: " + site.DefaultTimeouts() + "; nginx has 60s, but 75s between requests and 10m in stream")
 	s.AddCaveat(site.KeepAliveCaveat)
 }

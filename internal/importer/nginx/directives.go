@@ -12,7 +12,7 @@ import (
 var harmless = site.NewKeywords(map[string]string{
 	"events http stream server upstream map geo split_clients include": "",
 	"user pid daemon master_process worker_* working_directory lock_file env thread_pool timer_resolution pcre_jit load_module " +
-		"debug_points ssl_engine": "set in the systemd unit, or not needed",
+		"debug_points ssl_engine use multi_accept accept_mutex* debug_connection": "set in the systemd unit, or not needed",
 	"error_log log_not_found log_subrequest open_log_file_cache rewrite_log uninitialized_variable_warn": "errors are in the journal",
 	"access_log log_format": "requests are logged to the journal, in the combined format",
 	"sendfile sendfile_max_chunk tcp_nopush tcp_nodelay aio aio_write directio directio_alignment read_ahead output_buffers " +
@@ -45,6 +45,39 @@ var harmless = site.NewKeywords(map[string]string{
 	"valid_referers secure_link secure_link_md5 secure_link_secret geoip_* geoip2 modern_browser* " +
 		"ancient_browser* js_set perl_set": "only defines variables",
 })
+
+// differing has the consequences of the harmless directives whose absence clients, servers or operators can notice. The report lists the
+// others as not needed.
+var differing = site.NewKeywords(map[string]string{
+	"access_log log_format":   "requests are logged to the journal, in the combined format",
+	"worker_shutdown_timeout": "a reload closes no connections, and timeouts: drain limits a stop",
+	"keepalive_requests keepalive_disable keepalive_min_timeout": "a connection can have any number of requests",
+	"keepalive_time": "the value of the default server applies to the whole port",
+	"preread_timeout proxy_protocol_timeout ssl_handshake_timeout": "timeouts: request applies instead",
+	"resolver_timeout": "the timeouts in /etc/resolv.conf apply",
+	"proxy_next_upstream_t* grpc_next_upstream_t*":          "up to three servers are tried for a connection, and at most two receive the request",
+	"proxy_ignore_client_abort":                             "a request is cancelled when its client leaves",
+	"proxy_half_close":                                      "each direction of a connection is closed separately",
+	"gzip_comp_level":                                       "the distributor's default applies; compression has a level",
+	"gzip_disable gzip_http_version gzip_vary gzip_proxied": "all clients that accept gzip get it, with Vary: Accept-Encoding",
+	"limit_conn_status":                                     "clients above the limit get 429",
+	"proxy_buffering":                                       "responses are not buffered, so a slow client occupies its server",
+	"chunked_transfer_encoding":                             "HTTP/1.1 responses without a length are chunked",
+	"proxy_buffer_size":                                     headerCeiling,
+	"proxy_http_version":                                    "servers get HTTP/1.1",
+	"http2 http2_*":                                         "HTTP/2 is always on, with the distributor's limits",
+	"merge_slashes":                                         "a path must match the same route with and without empty segments",
+
+	"server_name_in_redirect port_in_redirect absolute_redirect":                                                           "redirects to a path are relative",
+	"ssl_session_* ssl_prefer_server_ciphers ssl_dhparam ssl_ciphers ssl_ecdh_curve ssl_early_data proxy_ssl_* grpc_ssl_*": site.OwnTLS,
+})
+
+// equivalent lists the harmless directives with the value that describes a distributor.
+var equivalent = []string{
+	"proxy_http_version 1.1", "http2 on", "server_tokens off", "proxy_buffering off", "proxy_ignore_client_abort off", "proxy_half_close on",
+	"gzip_vary on", "gzip_proxied any", "limit_conn_status 429", "chunked_transfer_encoding on", "absolute_redirect off", "tcp_nodelay on",
+	"merge_slashes on", "ssl_early_data off",
+}
 
 // omitted lists the directives that change the behaviour, but whose absence opens nothing, with the consequence.
 var omitted = site.NewKeywords(map[string]string{
@@ -152,8 +185,15 @@ func (t *translator) noteRest(list []*directive) {
 		case t.unresolved[d]:
 			d.st.Omit("matches no file here, but might restrict access; import nginx's main file instead")
 		case d.st.Outcome != 0:
-		case isHarmless:
+		case isHarmless && slices.Contains(equivalent, d.name+" "+d.arg(0)):
 			d.st.Done(why)
+		case isHarmless && differing.Has(d.name):
+			difference, _ := differing.Lookup(d.name)
+			d.st.Differs(difference)
+		case isHarmless:
+			d.st.Unneeded(why)
+		case d.name == "location" && strings.HasPrefix(d.arg(0), "@"):
+			d.st.Differs("no route leads to this location, and a distributor does not follow X-Accel-Redirect")
 		case d.name == "mail":
 			d.st.Omit(omitted[d.name])
 		default:

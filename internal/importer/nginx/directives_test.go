@@ -28,6 +28,7 @@ func TestHeaderLimit(t *testing.T) {
 		"large_client_header_buffers 4 128k;": {},
 		"client_header_buffer_size 128k;":     {},
 		"client_header_buffer_size 48k;":      {Size: "48k"},
+		"large_client_header_buffers 4 512;":  {Size: "512", Buffers: 5},
 		"large_client_header_buffers 2 1k;":   {Size: "1k", Buffers: 3},
 		"large_client_header_buffers 8 16k; server { server_name b.test; large_client_header_buffers 2 32k; }": {Size: "16k", Buffers: 2},
 	} {

@@ -8,6 +8,8 @@ import (
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
+const headerCeiling = "a header can have at most 64 KiB"
+
 // headerBuffers are the buffers into which the header of a request must fit.
 type headerBuffers struct{ count, size int }
 
@@ -36,14 +38,22 @@ func (s *server) headerBuffers() headerBuffers {
 		count, err := strconv.Atoi(d.arg(0))
 		if size, ok := site.ParseSize(d.arg(1)); ok && err == nil && count > 0 && size >= site.MinHeaderSize {
 			out = headerBuffers{min(count, site.MaxHeaderFields), min(size, site.MaxHeaderSize)}
+			if out.count*size > site.MaxHeaderSize {
+				d.st.Differs(headerCeiling)
+			}
 		} else {
 			s.close(d, errors.New("expected a number and a size of at least 256 bytes"))
 		}
 	}
 	d := s.take("client_header_buffer_size")
 	first, _ := site.ParseSize(cmp.Or(d.arg(0), "1k"))
-	if first = min(first, site.MaxHeaderSize); first > out.size && first < site.MaxHeaderSize {
-		d.st.Approximate("header_limit has buffers of one size, so it rejects some headers that nginx accepts")
+	if first > site.MaxHeaderSize {
+		d.st.Differs(headerCeiling)
+		first = site.MaxHeaderSize
+	}
+	if first > out.size && first < site.MaxHeaderSize {
+		cmp.Or(d, s.scope.last("large_client_header_buffers")).st.Approximate(
+			"header_limit has buffers of one size, so it rejects some headers that nginx accepts")
 	}
 	switch {
 	case first > out.size*out.count:

@@ -71,7 +71,11 @@ func (l *leaf) requestHeader(d *directive, to target) (h site.Header, ok bool) {
 	value := strings.ReplaceAll(l.expand(d.arg(1), l.state), "${proxy_host}", to.hostField())
 	switch {
 	case site.IsFraming(name):
-		d.st.Done("a distributor manages connections, and forwards upgrades such as WebSocket")
+		const why = "a distributor manages connections, and forwards upgrades such as WebSocket"
+		d.st.Done(why)
+		if value != fieldVariable(name) && (!strings.EqualFold(name, "Connection") || strings.EqualFold(value, "close")) {
+			d.st.Differs(why)
+		}
 		return h, false
 	case l.keepsForwarded(d, l.state):
 		d.st.Approximate("the field is kept only if forwarded_from of the listener has the network of the proxy in front")
@@ -117,6 +121,11 @@ func (l *leaf) hiddenHeaders(prefix string) (out []site.Header) {
 		names = append(names, d.arg(0))
 	}
 	passed := l.takeAll(prefix + "pass_header")
+	for _, d := range passed {
+		if strings.HasPrefix(strings.ToLower(d.arg(0)), "x-accel-") {
+			d.st.Differs("all X-Accel- fields are removed")
+		}
+	}
 	for _, name := range names {
 		h := site.Header{Op: site.OpRemove, Name: name}
 		if !site.IsFraming(name) && !slices.ContainsFunc(passed, func(d *directive) bool { return strings.EqualFold(d.arg(0), name) }) {
@@ -147,14 +156,17 @@ func (l *leaf) responseHeaders() (out []site.Header) {
 
 func (l *leaf) responseHeader(d *directive, h site.Header, value string) (_ site.Header, ok bool) {
 	if site.IsFraming(h.Name) {
-		d.st.Done("a distributor manages connections")
+		d.st.Differs("a distributor manages connections")
 		return h, false
 	}
 	var err error
 	if h.Value, err = l.placeholders(l.expand(value, l.state), l.state, false); err == nil {
 		err = site.CheckHeader(h, false)
 	}
-	if err != nil {
+	if err != nil && h.Matches("Location") {
+		l.editsLocation = true
+		d.st.Omit(err.Error() + "; " + site.KeepsLocation)
+	} else if err != nil {
 		d.st.Omit(err.Error() + "; responses lack the field")
 	}
 	return h, err == nil
@@ -173,7 +185,7 @@ func (l *leaf) moreHeaders(d *directive) (out []site.Header) {
 		if !ok || h.Value == "" || d.name == "more_clear_headers" {
 			h = site.Header{Op: site.OpRemove, Name: h.Name}
 		}
-		if !site.IsFraming(h.Name) {
+		if !site.IsFraming(h.Name) && (ok || !h.Matches("Location")) {
 			out = append(out, h)
 		}
 	}

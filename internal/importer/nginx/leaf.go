@@ -17,7 +17,8 @@ type leaf struct {
 	reader
 	causes []site.Cause
 
-	forService []site.Header // fields that the authentication service needs
+	forService    []site.Header // fields that the authentication service needs
+	editsLocation bool          // a new value of Location has no translation
 }
 
 func (t *translator) newLeaf(s state) *leaf {

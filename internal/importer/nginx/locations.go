@@ -193,6 +193,7 @@ func (t *translator) find(path string) *location {
 	final, tentative := choices(t.server.scope, site.Path{To: path})
 	for _, c := range append(final, tentative...) {
 		if c.IsAlways() && !c.addsSlash {
+			t.targets[c.directive] = true
 			return c.location
 		} else if !c.IsNever() {
 			return nil
@@ -212,11 +213,10 @@ func (t *translator) enter(c choice, s state) site.Rules {
 	}
 	if d := s.scope.last("internal"); d != nil && !s.internal {
 		d.st.Done("")
-		if own(c.block, "alias") != nil {
-			d.st.Approximate("a distributor does not follow X-Accel-Redirect, so no response comes from this location")
-		}
+		t.internal[c.location] = true
 		return t.respond(s, d, site.Answer{Status: 404})
 	}
+	t.targets[c.directive] = true
 	if c.addsSlash {
 		return t.redirect(s, c.directive, 301, c.path+"$is_args$args")
 	}
@@ -242,4 +242,20 @@ func (t *translator) enter(c choice, s state) site.Rules {
 	limited := s // nginx skips the rewrite directives of the location for other methods
 	limited.scope = &scope{outer: s.scope, block: d.block, of: c.directive, conditional: true}
 	return site.Branch(site.Test(site.KeyMethod, "", methods...).Not(), func() site.Rules { return t.content(limited) }, rest)
+}
+
+const noAccelRedirect = "a distributor does not follow X-Accel-Redirect, so clients get the server's own, usually empty, response"
+
+// noteInternal reports the internal locations. One that has content, but that no directive leads to, must be for X-Accel-Redirect.
+func (t *translator) noteInternal() {
+	for l := range t.internal {
+		s, st := l.scope, l.scope.last("internal").st
+		hasContent := handler(s) != nil || s.last("root") != nil || s.own("return", "rewrite", "try_files") != nil
+		forAuthRequest := s.last("proxy_pass_request_body").arg(0) == "off" && l.kind == "="
+		if s.has("alias") || len(t.site.Pools) > 0 && hasContent && !t.targets[l.directive] && !forAuthRequest {
+			st.Approximate(noAccelRedirect)
+		} else {
+			st.Differs("servers cannot select this location with X-Accel-Redirect")
+		}
+	}
 }

@@ -16,7 +16,7 @@ func Read(path string) (*site.Site, error) {
 		return nil, err
 	}
 	t := &translator{loader: l, site: &site.Site{Source: path, Spellings: "^[^?]*;", Decodes: true, Refusals: refusals}}
-	t.assigned = map[string]bool{}
+	t.assigned, t.internal, t.targets = map[string]bool{}, map[*location]bool{}, map[*directive]bool{}
 	t.register(list, nil)
 	http, stream := contexts(list)
 	t.translate(http, false)
@@ -24,6 +24,8 @@ func Read(path string) (*site.Site, error) {
 	t.translate(stream, true)
 	t.timeouts(http)
 	t.site.Resolve()
+	t.site.ShareTunnelTimeout()
+	t.noteInternal()
 	noteDefaults(t.site)
 	t.noteRest(list)
 	return t.site, nil
@@ -40,8 +42,9 @@ var refusals = []site.Refusal{
 type translator struct {
 	*loader
 	site     *site.Site
-	assigned map[string]bool // variables that some set directive defines
-	idle     []*directive    // timeouts of connections in stream
+	assigned map[string]bool     // variables that some set directive defines
+	internal map[*location]bool  // those that only nginx itself can select
+	targets  map[*directive]bool // locations to which a directive sends requests
 
 	// Of the current context, http or stream.
 	top       *scope
@@ -79,7 +82,7 @@ func (t *translator) register(list []*directive, section *site.Section) {
 		if d.name == "set" {
 			t.assigned[variableName(d.arg(0))] = true
 		}
-		if !slices.Contains(dataBlocks, d.name) {
+		if d.name == "events" || !slices.Contains(dataBlocks, d.name) {
 			t.register(d.block, d.section)
 		}
 	}

@@ -28,6 +28,14 @@ func (d *directive) arguments() []string {
 	return d.args
 }
 
+// statement returns nil if the directive is missing.
+func (d *directive) statement() *site.Statement {
+	if d == nil {
+		return nil
+	}
+	return d.st
+}
+
 // arg returns an argument, or "" if it or the directive is missing.
 func (d *directive) arg(i int) string {
 	if i < 0 || i >= len(d.arguments()) {

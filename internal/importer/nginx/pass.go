@@ -73,9 +73,12 @@ func (l *leaf) pass(d *directive) site.Rules {
 		a.Rewrite, a.StripPrefix, a.AddPrefix = site.Path{}, strip, add
 	}
 	a.Response = site.Apply(l.hiddenHeaders(to.prefix), l.responseHeaders()...)
+	if l.editsLocation {
+		a.Response = site.KeepLocationField(a.Response)
+	}
 	a.MaxBodySize = l.maxBodySize(to)
 	a.Compression, a.Mirror = l.compression(), l.mirror(&a)
-	a.Timeouts.Client = l.clientTimeout()
+	a.Timeouts = l.routeTimeouts(to)
 	l.interceptErrors(&a, to.prefix)
 	for _, name := range []string{"proxy_pass_request_body", "proxy_pass_request_headers"} {
 		if l.scope.on(name) {
@@ -218,14 +221,14 @@ func (l *leaf) compression() *site.Compression {
 	if !on {
 		return nil
 	}
-	minSize, err := strconv.Atoi(strings.Replace(cmp.Or(strings.ToLower(size.arg(0)), "20"), "k", "000", 1))
-	if err != nil {
+	minSize, ok := site.ParseSize(size.arg(0))
+	if !ok {
 		minSize = 20
 	}
 	if slices.Contains(types.arguments(), "*") {
-		return site.Gzip([]string{"*/*"}, minSize)
+		return site.Gzip([]string{"*/*"}, minSize, nil)
 	}
-	return site.Gzip(append([]string{"text/html"}, types.arguments()...), minSize)
+	return site.Gzip(append([]string{"text/html"}, types.arguments()...), minSize, types.statement())
 }
 
 // withPort returns the address of a real server with the default port.

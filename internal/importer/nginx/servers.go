@@ -81,7 +81,9 @@ func (x *socket) add(s *server, listen *directive) {
 			x.defaultServer = s
 		case "proxy_protocol":
 			x.proxy = true
-		case "http2", "spdy", "reuseport", "deferred", "backlog", "fastopen", "ipv6only", "so_keepalive", "rcvbuf", "sndbuf", "bind":
+		case "http2", "ipv6only":
+		case "spdy", "reuseport", "deferred", "backlog", "fastopen", "so_keepalive", "rcvbuf", "sndbuf", "bind":
+			listen.st.Differs(name + " is not carried over")
 		default:
 			x.causes = append(x.causes, site.Cause{By: listen.st, Err: fmt.Errorf("unknown option %s", name)})
 		}
@@ -143,6 +145,10 @@ func (t *translator) httpListener(l *site.Listener) []site.Cause {
 	t.connectionLimit(l)
 	l.HeaderLimit = t.headerLimit()
 	l.MaxConnectionAge = x.defaultServer.take("keepalive_time").timeout()
+	age := x.defaultServer.scope.last("keepalive_time")
+	if slices.ContainsFunc(x.servers, func(s *server) bool { return s.scope.last("keepalive_time") != age }) {
+		age.statement().Differs(differing["keepalive_time"])
+	}
 	memo := map[*server]site.Rules{}
 	rules := func(s *server) site.Rules {
 		if memo[s] == nil {

@@ -29,9 +29,6 @@ func (t *translator) streamListener(l *site.Listener) []site.Cause {
 	if s.causes != nil {
 		return s.causes
 	}
-	if d := s.take("proxy_timeout"); d != nil && !slices.Contains(t.idle, d) {
-		t.idle = append(t.idle, d)
-	}
 	preread := s.take("ssl_preread").arg(0) == "on"
 	l.Rules = t.connections(pass, state{scope: s.scope, plain: !preread})
 	if preread && slices.ContainsFunc(l.Rules, site.Rule.OnServerName) {
@@ -55,6 +52,8 @@ func (t *translator) connections(pass *directive, s state) site.Rules {
 			l.fail(pass, errVariableServer)
 		}
 		check := access{leaf: l, list: l.takeAll("allow", "deny")}
-		return check.apply(l.finish(site.Do(site.Action{Settings: site.Settings{Pool: l.pool(to)}, By: pass.st})))
+		a := site.Action{Settings: site.Settings{Pool: l.pool(to)}, By: pass.st}
+		a.Timeouts.Tunnel = l.take("proxy_timeout").timeout()
+		return check.apply(l.finish(site.Do(a)))
 	})
 }

@@ -61,17 +61,22 @@ func (l *leaf) forwardAuth() *site.ForwardAuth {
 	for old, replacement := range authServices {
 		if rest, ok := strings.CutSuffix(out.URI, old); ok {
 			out.URI, redirects = rest+replacement, true
+			to.st.Differs("the service is asked at " + replacement + ", where it redirects clients to its login page")
 		}
 	}
 	for _, page := range l.scope.all("error_page") {
 		if page.arg(0) == "401" && redirects {
-			page.st.Done("the service redirects clients to its login page")
+			page.st.Differs("the service redirects clients to its login page")
 		} else if page.arg(0) == "401" {
 			page.st.Approximate("clients get the response of the service; sign_in of forward_auth redirects them to a login page")
 		}
 	}
 	l.forService = sub.serviceHeaders(redirects)
-	sub.takeAll("proxy_pass_request_body", "proxy_set_body")
+	for _, body := range sub.takeAll("proxy_pass_request_body", "proxy_set_body") {
+		if body.arg(0) != "off" && body.arg(0) != "" {
+			body.st.Differs("the service gets no body")
+		}
+	}
 	if m := sub.take("proxy_method"); m != nil && m.arg(0) != "GET" {
 		sub.fail(m, errors.New("an authentication service gets GET requests"))
 	}
@@ -126,6 +131,8 @@ func (l *leaf) serviceHeaders(knownService bool) (out []site.Header) {
 			d.st.Approximate("the service gets the client's Host field")
 		case !strings.HasPrefix(name, "x-forwarded-") || !variable.MatchString(d.arg(1)):
 			l.fail(d, errors.New("a distributor cannot set this field for an authentication service"))
+		default:
+			d.st.Differs("the service gets the distributor's own X-Forwarded- fields")
 		}
 	}
 	return out

@@ -8,42 +8,51 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/importer/site"
 )
 
-// timeouts translates the timeouts of clients, which are the same for all listeners.
+// timeouts translates the timeouts at the top of the file.
 func (t *translator) timeouts(http *scope) {
-	out, block := &t.site.Globals.Timeouts, http.block
-	out.Request = longestTimeout(descendants(block, "client_header_timeout"))
-	out.KeepAlive = longestTimeout(descendants(block, "keepalive_timeout"))
-	out.Client = longestTimeout(clientTimeouts(http))
-	out.Tunnel = longestTimeout(t.idle)
-}
-
-// clientTimeouts returns the directives for timeouts: client that apply in a scope.
-func clientTimeouts(s *scope) []*directive {
-	return slices.DeleteFunc([]*directive{s.last("client_body_timeout"), s.last("send_timeout")}, func(d *directive) bool { return d == nil })
-}
-
-// clientTimeout returns timeouts: client for the route of a leaf, or 0 if the http block sets it.
-func (l *leaf) clientTimeout() time.Duration {
-	outer := l.server.scope.outer
-	if own := clientTimeouts(l.scope); !slices.Equal(own, clientTimeouts(outer)) {
-		return longestTimeout(own)
-	}
-	return 0
-}
-
-func longestTimeout(list []*directive) (longest time.Duration) {
-	for _, d := range list {
-		longest = max(longest, d.timeout())
-	}
-	for _, d := range list {
-		if d.timeout() != longest {
-			d.st.Approximate("all listeners have the same timeout, which is " + site.FormatDuration(longest))
+	places := func(name string, byDefault time.Duration) (out []site.WrittenTimeout) {
+		for _, server := range http.own("server") {
+			if own(server.block, name) == nil {
+				out = append(out, http.last(name).timeoutOr(byDefault))
+			}
+			for _, d := range descendants(server.block, name) {
+				out = append(out, d.timeoutOr(byDefault))
+			}
 		}
+		return out
 	}
-	return longest
+	defaults := &config.DefaultTimeouts
+	t.site.SetListenerTimeouts(places("client_header_timeout", defaults.Request), places("keepalive_timeout", defaults.KeepAlive))
+	t.site.Globals.Timeouts.Client = clientTimeout(http)
+}
+
+// clientTimeout returns timeouts: client for a scope, or 0 for the default.
+func clientTimeout(s *scope) time.Duration {
+	upload, download := s.last("client_body_timeout").timeoutOr(time.Minute), s.last("send_timeout").timeoutOr(time.Minute)
+	return site.LongestTimeout([]site.WrittenTimeout{upload, download}, "uploads and downloads")
+}
+
+// routeTimeouts returns the timeouts of a leaf, other than those at the top of the file.
+func (l *leaf) routeTimeouts(to target) site.RouteTimeouts {
+	out := site.RouteTimeouts{Tunnel: l.take(to.prefix + "read_timeout").timeout()}
+	if own := clientTimeout(l.scope); own != clientTimeout(l.top) {
+		out.Client = own
+	}
+	return out
+}
+
+func (d *directive) timeoutOr(byDefault time.Duration) site.WrittenTimeout {
+	if d == nil {
+		return site.WrittenTimeout{Duration: byDefault}
+	}
+	if len(d.args) > 1 {
+		d.st.Differs("responses have no Keep-Alive field")
+	}
+	return site.WrittenTimeout{Duration: d.timeout(), By: d.st}
 }
 
 // timeout returns the argument of a directive as a timeout of a distributor, or 0 for its default.

@@ -1,14 +1,11 @@
 package nginx
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer/site"
-	"github.com/drover-lb/drover/internal/plaintext"
 )
 
 // tls translates the TLS settings of all servers of a socket.
@@ -37,6 +34,9 @@ func (t *translator) certificates(s *server, l *site.Listener, seen map[site.Cer
 		}
 		pair := site.Certificate{Cert: t.absolute(c.arg(0)), Key: t.absolute(keys[i].arg(0))}
 		site.NoteRenewal(pair.Cert, c.st)
+		if len(l.Certificates) > 0 && pair != l.Certificates[0] {
+			site.NoteSelection(pair.Cert, c.st, s.names...)
+		}
 		if !seen[pair] {
 			seen[pair], l.Certificates = true, append(l.Certificates, pair)
 		}
@@ -73,16 +73,8 @@ func (t *translator) stapling(s *server) {
 
 // lacksResponder reports whether the certificate in a file is known to have no OCSP responder.
 func lacksResponder(path string) bool {
-	b, err := plaintext.ReadPEM(path)
-	if err != nil {
-		return false
-	}
-	block, _ := pem.Decode(b)
-	if block == nil {
-		return false
-	}
-	c, err := x509.ParseCertificate(block.Bytes)
-	return err == nil && len(c.OCSPServer) == 0
+	c := site.ReadCertificate(path)
+	return c != nil && len(c.OCSPServer) == 0
 }
 
 // clientAuth translates ssl_verify_client. Routes refuse requests without a certificate, unless all servers require one.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,10 +25,8 @@ func (l *leaf) pool(to target) string {
 	if d := l.take(to.prefix + "send_timeout"); d != nil && d.timeout() != cmp.Or(p.Timeout, time.Minute) {
 		d.st.Approximate("the pool's timeout applies to reads and writes")
 	}
-	d := l.take(to.prefix + "next_upstream")
-	if slices.ContainsFunc(d.arguments(), func(a string) bool { return a != "error" && a != "timeout" && a != "on" }) {
-		d.st.Approximate("another server is tried if one cannot be reached, never because of a status")
-	}
+	p.RetryOn = l.retryOn(to, cmp.Or(p.Timeout, time.Minute))
+	p.LenientResponses = to.prefix == "proxy_" && !to.stream
 	if l.take("proxy_protocol").arg(0) == "on" {
 		p.SendProxy = "v1"
 	}
@@ -40,6 +37,9 @@ func (l *leaf) pool(to target) string {
 		l.fail(to.directive, err)
 	} else {
 		p.Servers = []site.Server{{Address: address}}
+		if p.Servers[0].HasName() && !strings.Contains(to.arg(0), "$") {
+			to.st.Differs(site.ResolvedAgain)
+		}
 	}
 	l.resolver(&p)
 	if l.causes != nil {
@@ -52,17 +52,44 @@ func (l *leaf) pool(to target) string {
 	return name
 }
 
+// retryOn translates proxy_next_upstream, but not its default. timeout is the pool's.
+func (l *leaf) retryOn(to target, timeout time.Duration) (out []any) {
+	d := l.take(to.prefix + "next_upstream")
+	if d == nil || to.stream && d.arg(0) == "on" {
+		return nil
+	}
+	limit, _ := parseDuration(l.scope.last(d.name + "_timeout").arg(0))
+	for _, arg := range d.args {
+		switch status, err := strconv.Atoi(strings.TrimPrefix(arg, "http_")); {
+		case arg == "off":
+			d.st.Approximate("another server is still tried if one cannot be reached")
+			return nil
+		case arg == "error", arg == "timeout" && limit > 0 && limit <= timeout:
+		case arg == "timeout":
+			out = append(out, arg)
+		case err == nil && to.prefix == "proxy_":
+			out = append(out, status)
+		default:
+			d.st.Approximate(arg + " causes no retry")
+		}
+	}
+	d.st.Differs(site.RetriesOnce)
+	if l.scope.last(d.name+"_tries").arg(0) == "1" {
+		return nil
+	}
+	return out
+}
+
 // resolver translates the directive of that name for a pool with host names.
 func (l *leaf) resolver(p *site.Pool) {
 	d := l.take("resolver")
-	if d == nil || !slices.ContainsFunc(p.Servers, func(s site.Server) bool {
-		_, err := netip.ParseAddrPort(s.Address)
-		return err != nil && !strings.HasPrefix(s.Address, site.SocketPrefix)
-	}) {
+	if d == nil || !slices.ContainsFunc(p.Servers, site.Server.HasName) {
 		return
 	}
-	if !strings.HasPrefix(d.arg(0), "127.0.0.") { // Docker, systemd-resolved or this host
-		d.st.Approximate("names are resolved with /etc/resolv.conf")
+	if strings.HasPrefix(d.arg(0), "127.0.0.") { // usually Docker or systemd-resolved
+		d.st.Differs(site.SystemResolver)
+	} else {
+		d.st.Approximate(site.SystemResolver)
 	}
 	if valid, err := parseDuration(d.option("valid")); err == nil {
 		p.MaxTTL = min(max(valid, time.Second), time.Hour)
@@ -108,8 +135,10 @@ func (l *leaf) upstream(block *directive, p *site.Pool) {
 			servers = append(servers, d)
 			l.upstreamServer(d, p)
 		case "least_conn", "random":
+			d.st.Differs("the less busy of two random servers is used")
 			p.Balance = ""
 		case "ip_hash":
+			d.st.Differs(site.OtherHash + "; it covers the whole IPv4 address instead of its first three bytes")
 			p.Balance, p.Hash = "", site.Hash{By: "client"}
 		case "hash":
 			l.hash(d, p)
@@ -117,8 +146,12 @@ func (l *leaf) upstream(block *directive, p *site.Pool) {
 			p.Sticky = &site.Sticky{Enabled: true}
 			d.st.Approximate("a cookie of the distributor keeps clients on their servers")
 		case "resolver":
-			d.st.Approximate("names are resolved with /etc/resolv.conf")
-		case "keepalive", "keepalive_requests", "keepalive_time", "keepalive_timeout", "zone", "resolver_timeout", "include":
+			d.st.Approximate(site.SystemResolver)
+		case "keepalive", "keepalive_requests", "keepalive_time", "keepalive_timeout":
+			d.st.Differs(site.ReusesAlways)
+		case "zone", "resolver_timeout":
+			d.st.Unneeded("tunes nginx")
+		case "include":
 			if err := l.missing[d]; err != nil {
 				l.fail(d, err)
 			}
@@ -153,6 +186,7 @@ func (l *leaf) hash(d *directive, p *site.Pool) {
 		d.st.Omit("servers take turns, as a pool hashes only the client, the path, a cookie or a header field")
 		return
 	}
+	d.st.Differs(site.OtherHash)
 	p.Balance = ""
 }
 
@@ -197,7 +231,21 @@ func (l *leaf) upstreamServer(d *directive, p *site.Pool) {
 	if err != nil {
 		l.fail(d, err)
 	}
-	p.Servers = append(p.Servers, s)
+	noteServer(d, s)
+	p.AddServer(s, d.st)
+}
+
+// noteServer reports the options of a server that have another meaning in a distributor.
+func noteServer(d *directive, s site.Server) {
+	if s.MaxConnections > 0 {
+		d.st.Differs("above max_conns, requests wait for up to 5s and then get 503; they do not go to a backup server")
+	}
+	if d.option("max_fails") != "0" && d.option("max_fails")+d.option("fail_timeout") != "" {
+		d.st.Differs("only consecutive failures count, statuses do not, and fail_timeout doubles with each further ejection")
+	}
+	if s.HasName() && !slices.Contains(d.args, "resolve") {
+		d.st.Differs(site.ResolvedAgain)
+	}
 }
 
 // limitFailures moves max_fails and fail_timeout into the ranges that a distributor accepts.

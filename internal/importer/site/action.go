@@ -161,10 +161,12 @@ func Realm(text string) string {
 }
 
 // Gzip returns the compression of content types. It skips those that are compressed already, as a distributor does.
-func Gzip(types []string, minSize int) *Compression {
+func Gzip(types []string, minSize int, by *Statement) *Compression {
 	c := &Compression{Algorithms: []string{"gzip"}, MinSize: &minSize}
 	for _, t := range types {
-		if !compressed.MatchString(t) && !slices.Contains(c.Types, t) {
+		if compressed.MatchString(t) {
+			by.Differs("types that are compressed already are not compressed again")
+		} else if !slices.Contains(c.Types, t) {
 			c.Types = append(c.Types, t)
 		}
 	}

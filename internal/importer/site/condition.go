@@ -226,3 +226,19 @@ func (c Cond) Of(by *Statement) Cond {
 	}
 	return c
 }
+
+// Networks returns the networks of a condition that only tests the client's address; otherwise nil.
+func (c Cond) Networks() (out []string) {
+	for _, term := range c.must {
+		switch {
+		case c.causes != nil:
+			return nil
+		case len(term) == 0:
+			return []string{"0.0.0.0/0", "::/0"}
+		case len(term) > 1 || term[0].Not || term[0].Key != KeyClient:
+			return nil
+		}
+		out = append(out, term[0].Texts()...)
+	}
+	return out
+}

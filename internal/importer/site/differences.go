@@ -1,10 +1,28 @@
 package site
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/internal/importer"
 )
+
+// Reasons that the importers share.
+const (
+	SystemResolver = "names are resolved with /etc/resolv.conf; unless its name servers know them, the pool has no servers"
+	ResolvedAgain  = "the name is resolved every 10s instead of once, so the pool depends on DNS"
+	OtherHash      = "the hash differs, so a client or key can move to another server once"
+	ReusesAlways   = "connections to servers are always reused, and closed after 30s without a request"
+	OwnTLS         = "a distributor selects its own TLS parameters, so it can accept other peers"
+	RetriesOnce    = "a request that a server has received is repeated at most once, within a budget, and only if it is a GET, HEAD, " +
+		"OPTIONS or TRACE without a body or a sticky session; a new connection that breaks is not retried"
+	KeepsLocation = "Location stays as the server has sent it; rewrite_location of a route replaces a prefix"
+)
+
+// KeepLocationField returns the changes without a removal of Location, whose replacement has no translation. Redirects need that field.
+func KeepLocationField(list []Header) []Header {
+	return slices.DeleteFunc(slices.Clone(list), func(h Header) bool { return h.Op == OpRemove && strings.EqualFold(h.Name, "Location") })
+}
 
 // Differs records that the result lacks a written value, which changes the behaviour without serving wrong content or opening anything.
 // The report names the line, but the translation still counts as exact.

@@ -1,7 +1,10 @@
 package site
 
 import (
+	"cmp"
+	"net/netip"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/internal/importer"
@@ -13,6 +16,8 @@ type Pool struct {
 	PoolSettings
 	At   importer.Place // determines the order of pools
 	From *Section
+
+	positions map[string]int // in Servers; see AddServer
 }
 
 // PoolSettings are the keys of a pool other than its name.
@@ -27,6 +32,7 @@ type PoolSettings struct {
 	QueueTimeout     time.Duration `yaml:"queue_timeout"`
 	MaxFails         *int          `yaml:"max_fails"`
 	FailTimeout      time.Duration `yaml:"fail_timeout"`
+	RetryOn          []any         `yaml:"retry_on,one"` // "timeout", and statuses
 	SlowStart        time.Duration `yaml:"slow_start"`
 	MaxTTL           time.Duration `yaml:"max_ttl"`
 	SendProxy        string        `yaml:"send_proxy"`
@@ -80,6 +86,52 @@ type Server struct {
 	Backup         bool   `yaml:"backup"`
 	CheckAddress   string `yaml:"check_address"`
 	CheckPort      int    `yaml:"check_port"`
+}
+
+// HasName reports whether the address has a host name.
+func (s Server) HasName() bool {
+	_, err := netip.ParseAddrPort(s.Address)
+	return err != nil && !strings.HasPrefix(s.Address, SocketPrefix)
+}
+
+// key returns the same text for all spellings of the address.
+func (s Server) key() string {
+	if at, err := netip.ParseAddrPort(s.Address); err == nil {
+		return at.String()
+	}
+	if s.HasName() {
+		return strings.ToLower(strings.Replace(s.Address, ".:", ":", 1))
+	}
+	return s.Address
+}
+
+func (s Server) weight() int { return *cmp.Or(s.Weight, new(1)) }
+
+// AddServer adds a real server. A pool has each address once, so a repeated one gets the sum of the weights and limits.
+func (p *Pool) AddServer(s Server, by *Statement) {
+	i, repeated := p.positions[s.key()]
+	if !repeated {
+		if p.positions == nil {
+			p.positions = map[string]int{}
+		}
+		p.positions[s.key()], p.Servers = len(p.Servers), append(p.Servers, s)
+		return
+	}
+	by.Differs("a pool has each address once, so the lines for this one are merged")
+	switch have := &p.Servers[i]; {
+	case s.weight() == 0:
+	case have.weight() == 0, have.Backup && !s.Backup:
+		*have = s
+	case have.CheckAddress != s.CheckAddress || have.CheckPort != s.CheckPort:
+		by.Approximate("the address only has the check of the earlier line")
+	case have.Backup == s.Backup:
+		have.Weight = new(min(have.weight()+s.weight(), 65535))
+		if have.MaxConnections == 0 || s.MaxConnections == 0 {
+			have.MaxConnections = 0
+		} else {
+			have.MaxConnections += s.MaxConnections
+		}
+	}
 }
 
 // Check is a health check.

@@ -83,6 +83,7 @@ type ListenerSettings struct {
 	ClientAuth       []ClientAuth  `yaml:"client_auth,one"`
 	ProxyFrom        []string      `yaml:"proxy_from,one"`
 	ForwardedFrom    []string      `yaml:"forwarded_from,one"`
+	ClientHeader     string        `yaml:"client_header"`
 	MaxPerClient     int           `yaml:"max_connections_per_client"`
 	HeaderLimit      HeaderLimit   `yaml:"header_limit"`
 	MaxConnectionAge time.Duration `yaml:"max_connection_age"`

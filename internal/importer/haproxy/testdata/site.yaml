@@ -6,7 +6,7 @@
 #   line 24, not translated: errorfile 503 /etc/haproxy/site-errors/503.http: /etc/haproxy/site-errors/503.http does not exist on this host,
 #     so clients get the distributor's own error response
 
-timeouts: {request: 10s, client: 50s}
+timeouts: {request: 10s, client: 50s, tunnel: 50s}
 distributor: {access_log: '-'}
 listeners:
   # testdata/site.cfg:32: frontend http
@@ -36,13 +36,20 @@ listeners:
     request_headers: {set: {Host: '127.0.0.1:9181'}, remove: Authorization}
 pools:
   # testdata/site.cfg:57: backend letsencrypt
-  - {name: letsencrypt, balance: roundrobin, timeout: 50s, connect_timeout: 5s, max_fails: 0, real_servers: ['127.0.0.1:8888']}
+  - name: letsencrypt
+    balance: roundrobin
+    timeout: 50s
+    connect_timeout: 5s
+    max_fails: 0
+    lenient_responses: true
+    real_servers: ['127.0.0.1:8888']
   # testdata/site.cfg:60: backend admin
   - name: admin
     balance: roundrobin
     timeout: 50s
     connect_timeout: 5s
     max_fails: 0
+    lenient_responses: true
     fail_closed: true
     checks: [{type: tcp, interval: 2s, fast_interval: 2s, timeout: 2s}]
     real_servers: ['10.0.0.5:8080']
@@ -52,11 +59,18 @@ pools:
     timeout: 50s
     connect_timeout: 5s
     max_fails: 0
+    lenient_responses: true
     fail_closed: true
     checks: [{type: http, method: HEAD, status: 200-399, interval: 2s, fast_interval: 2s, timeout: 2s, fall: 5}]
     real_servers: ['10.0.0.21:80']
   # testdata/site.cfg:71: backend canary
-  - {name: canary, balance: roundrobin, timeout: 50s, connect_timeout: 5s, max_fails: 0, real_servers: ['10.0.0.9:8080']}
+  - name: canary
+    balance: roundrobin
+    timeout: 50s
+    connect_timeout: 5s
+    max_fails: 0
+    lenient_responses: true
+    real_servers: ['10.0.0.9:8080']
   # testdata/site.cfg:74: backend web
   - name: web
     sticky: {cookie: SERVERID, secure: true, drain_timeout: 30m}
@@ -64,6 +78,7 @@ pools:
     connect_timeout: 5s
     queue_timeout: 5s
     max_fails: 0
+    lenient_responses: true
     fail_closed: true
     checks: [{type: http, uri: /health, host: www.example.com, status: 200, interval: 3s, fast_interval: 3s, timeout: 3s}]
     real_servers: [{address: '10.0.0.11:8080', max_connections: 200}, {address: '10.0.0.12:8080', max_connections: 200, backup: true}]
@@ -73,6 +88,7 @@ pools:
     timeout: 50s
     connect_timeout: 5s
     max_fails: 0
+    lenient_responses: true
     fail_closed: true
     checks: [{type: http, uri: /ready, status: 100-499, interval: 2s, fast_interval: 2s, timeout: 2s}]
     real_servers: ['10.0.0.31:3000']
@@ -93,6 +109,7 @@ routes:
     method: [GET, HEAD]
     basic_auth: {users: ['admin:HASH'], realm: 'HAProxy Statistics'}
     strip_prefix: /stats
+    timeouts: {tunnel: 1h}
     pool: statistics
   - listener: 8404
     path: {regexp: '^/stats/'}

@@ -6,7 +6,7 @@
 #   line 31, approximated: split_clients $remote_addr $variant: the shares are the same, but a hash of the client's address selects other
 #     clients for them
 
-timeouts: {keep_alive: 65s}
+timeouts: {keep_alive: 65s, tunnel: 90s}
 distributor: {access_log: {path: '-', format: combined}}
 listeners:
   # testdata/site/sites-enabled/www:1: server
@@ -25,11 +25,11 @@ listeners:
     response_headers: {remove: [Server, 'X-Accel-*']}
 pools:
   # testdata/site/nginx.conf:36: upstream stable
-  - {name: stable, timeout: 90s, buffer_requests: true, real_servers: ['10.0.0.11:3000', '10.0.0.12:3000']}
+  - {name: stable, timeout: 90s, lenient_responses: true, buffer_requests: true, real_servers: ['10.0.0.11:3000', '10.0.0.12:3000']}
   # testdata/site/nginx.conf:37: upstream beta
-  - {name: beta, balance: roundrobin, timeout: 90s, buffer_requests: true, real_servers: ['10.0.0.13:3000']}
+  - {name: beta, balance: roundrobin, timeout: 90s, lenient_responses: true, buffer_requests: true, real_servers: ['10.0.0.13:3000']}
   # testdata/site/nginx.conf:38: upstream canary
-  - {name: canary, balance: roundrobin, timeout: 90s, buffer_requests: true, real_servers: ['10.0.0.14:3000']}
+  - {name: canary, balance: roundrobin, timeout: 90s, lenient_responses: true, buffer_requests: true, real_servers: ['10.0.0.14:3000']}
 routes:
   - {header: {name: ':path', regexp: '^[^?]*/\.\.(?:[/?]|$)'}, answer: 400}
   - {method: TRACE, answer: 405}

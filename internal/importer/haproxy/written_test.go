@@ -1,0 +1,66 @@
+package haproxy
+
+import (
+	"testing"
+
+	"github.com/drover-lb/drover/internal/importer/importtest"
+)
+
+const writtenValues = `global
+maxconn 100 # named
+nbthread 2 # named
+stats socket /run/a # named
+resolvers consul
+nameserver a 127.0.0.1:8600 # named
+hold nx 1h # named
+defaults
+timeout connect 2s
+timeout client-fin 1s # named
+option redispatch
+retry-on 503 response-timeout # named
+listen web
+mode http
+bind :80 maxconn 5 # named
+timeout server 1d
+timeout http-request 5s
+timeout http-keep-alive 9s
+option http-server-close # named
+http-reuse never # named
+option http-buffer-request # named
+http-request set-src hdr(X-Real-IP) if { src 10.0.0.0/8 }
+http-request wait-for-body time 1s # named
+http-request disable-l7-retry if METH_POST
+balance source # named
+cookie s insert maxidle 1m # named
+option httpchk OPTIONS *
+http-check expect status 200-399
+default-server downinter 9s # named
+server a 10.0.0.1:80 check
+server b 10.0.0.1:80 check # named
+server c app.test:80 check resolvers consul
+listen db
+bind :81
+timeout client 3s
+timeout server 4s
+server a 10.0.0.2:1 maxconn 2 maxqueue 1 # named
+`
+
+func TestWrittenValuesAreCarriedOrNamed(t *testing.T) { importtest.ExpectNamed(t, Read, writtenValues) }
+
+func TestSetSourceOpensNothing(t *testing.T) {
+	const set, deny = "http-request set-src hdr(X-Real-IP)", "http-request deny unless { src 192.0.2.0/24 }\n"
+	for lines, want := range map[string]string{
+		set + " if { src 10.0.0.0/8 }\n" + deny:                             "a /",
+		set + " if { src 10.0.0.0/8 } { hdr(X-Real-IP) -m found }\n" + deny: "a /",
+		deny + set:                                       "501",
+		set + " if { path / }":                           "501",
+		set + " unless { src 10.0.0.0/8 }":               "501",
+		"http-request del-header X-Real-IP\n" + set:      "501",
+		"http-request set-src hdr_ip(X-Forwarded-For,1)": "501",
+	} {
+		r := importtest.Import(t, Read, "listen a\nmode http\nbind :80\nserver s 10.0.0.1:80\n"+lines+"\n")
+		if got := r.Outcome(importtest.Request{Target: "/"}); got != want {
+			t.Errorf("%q: got %s, want %s\n%s", lines, got, want, r.Text)
+		}
+	}
+}
