@@ -78,7 +78,7 @@ func (r *rig) play(ctx context.Context, o options, e *event) (rows []*recoveryRo
 	quiet.stderr = nil // the proxies log the failures
 	for variant := range 4 {
 		row := &recoveryRow{Name: e.name, WebSockets: variant >= 2, Checks: variant%2 == 1, Seed: uint64(variant)}
-		if e.limit > 0 {
+		if e.limit > 0 && e.cancels == 0 {
 			row.Capacity = e.capacity()
 		}
 		defer row.close()
@@ -111,7 +111,7 @@ func (row *recoveryRow) prepare(ctx context.Context, r *rig, o options, e *event
 	for _, p := range proxies {
 		run := &recoveryRun{Name: p.name, proxy: p}
 		row.Runs, p.files = append(row.Runs, run), e.files
-		for i := range poolSize {
+		for i := range e.servers {
 			a := &application{address: net.JoinHostPort(host(i), strconv.Itoa(p.secure)), work: e.work, workers: make(chan struct{}, e.workers)}
 			if err := a.start(); err != nil {
 				return err
@@ -140,8 +140,14 @@ func (run *recoveryRun) load(ctx context.Context, e *event, row *recoveryRow) er
 		time.Sleep(at - time.Since(began))
 		run.Lag = max(run.Lag, time.Since(began)-at)
 		from, path := net.IPv4(127, 1, byte(rng.IntN(4)), byte(1+rng.IntN(250))), fmt.Sprint("/page", rng.IntN(10))
-		if rng.Float64() < e.bad {
+		switch lot := rng.Float64(); {
+		case lot < e.bad:
 			path = badPath
+		case lot < e.cancels:
+			clients.Go(func() {
+				requestOnce(net.IPv4(127, 1, 9, 1), run.proxy.address(), "/health", false, &event{patience: shortPatience})
+			})
+			continue
 		}
 		clients.Go(func() {
 			served := requestOnce(from, run.proxy.address(), path, row.WebSockets, e)

@@ -9,6 +9,7 @@ import (
 const (
 	poolSize      = 4
 	usualPatience = 3 * time.Second
+	shortPatience = 300 * time.Millisecond // of a search box
 )
 
 // event is a disturbance of a pool, with the load during it.
@@ -23,13 +24,17 @@ type event struct {
 	limit    int           // of connections to each server; 0: none
 	files    int           // limit of the proxy's file descriptors; 0: none
 	bad      float64       // share of the requests for badPath, which are not counted
+	servers  int
+	backup   bool          // the last server is one
+	timeout  time.Duration // for a response
+	cancels  float64       // share of the requests that one impatient client sends and cancels; they are not counted
 	disturb  func([]*application) error
 }
 
 func events() []event {
 	usual := func(name string, disturb func([]*application) error) event {
 		return event{name: "recovery-" + name, rate: 40, length: 15 * time.Second, patience: usualPatience, work: 100 * time.Millisecond,
-			hold: time.Second, workers: 3, disturb: disturb}
+			hold: time.Second, workers: 3, servers: poolSize, timeout: time.Minute, disturb: disturb}
 	}
 	one := func(c condition) func([]*application) error {
 		return func(all []*application) error {
@@ -48,13 +53,18 @@ func events() []event {
 	unlimited.limit = 0
 	descriptors.files, descriptors.work, descriptors.hold, descriptors.workers = 256, time.Second/2, 0, 1000
 	descriptors.rate = 60
-	descriptors.disturb = func(all []*application) error { // the waiting clients need more descriptors than there are
-		for _, a := range all {
-			go a.suffer(hanging, 5*time.Second)
-		}
-		return nil
-	}
+	descriptors.disturb = hangTogether(5 * time.Second) // the waiting clients need more descriptors than there are
+	backup := usual("backup", one(hanging))
+	backup.servers, backup.workers, backup.backup, backup.timeout = 2, 100, true, 2*time.Second
+	single := usual("single", func(all []*application) error { return restartTogether(all, 1200*time.Millisecond) })
+	single.servers, single.workers = 1, 12
+	impatient := overload("impatient", 10*time.Second)
+	impatient.rate, impatient.cancels = 18, 0.15
+	impatient.disturb = hangTogether(2 * time.Second) // the queue then stays long
 	return []event{
+		backup,
+		single,
+		impatient,
 		usual("rolling", restartInTurn),
 		usual("joint", func(all []*application) error { return restartTogether(all, 1500*time.Millisecond) }),
 		usual("hung", one(hanging)),
@@ -66,6 +76,15 @@ func events() []event {
 		overload("overload-patient", 10*time.Second),
 		unlimited,
 		descriptors,
+	}
+}
+
+func hangTogether(d time.Duration) func([]*application) error {
+	return func(all []*application) error {
+		for _, a := range all {
+			go a.suffer(hanging, d)
+		}
+		return nil
 	}
 }
 
@@ -94,16 +113,20 @@ func restartTogether(all []*application, pause time.Duration) error {
 
 // capacity returns how many requests the pool can serve during the event.
 func (e *event) capacity() float64 {
-	return float64(poolSize*e.workers) * float64(e.length) / float64(e.work)
+	return float64(e.servers*e.workers) * float64(e.length) / float64(e.work)
 }
 
 // configurations returns the configurations for the event. The servers of a proxy listen on the number of its unused HTTPS port. HAProxy
 // has leastconn and nginx round robin, so that each event meets the method that suits it. nginx has no checks and no queue.
 func (e *event) configurations(checks bool, host func(server int) string) configurations {
-	each := func(format string) string {
+	each := func(format, backup string) string {
 		var b strings.Builder
-		for i := range poolSize {
-			fmt.Fprintf(&b, format, host(i)+":${https}", e.limit)
+		for i := range e.servers {
+			role := ""
+			if e.backup && i == e.servers-1 {
+				role = backup
+			}
+			fmt.Fprintf(&b, format, host(i)+":${https}", e.limit, role)
 		}
 		return b.String()
 	}
@@ -112,23 +135,26 @@ func (e *event) configurations(checks bool, host func(server int) string) config
 		haproxyChecks = "  option httpchk GET /health\n  default-server check inter 1s fall 2 rise 2\n"
 		droverChecks = "checks: {type: http, uri: /health, interval: 1s, fast_interval: 1s, timeout: 1s, fall: 2, rise: 2}, "
 	}
+	timeout := fmt.Sprint(e.timeout.Seconds(), "s")
 	global := "global\n  nbthread ${threads}\n"
 	if e.files == 0 { // otherwise HAProxy derives it from the limit
 		global += "  maxconn 1000\n"
 	}
 	return configurations{
 		haproxy: global + strings.Replace(haproxyDefaults, "  option splice-response\n", "  option redispatch\n", 1) +
-			"listen web\n  bind 127.0.0.1:${http} backlog 4096\n  balance leastconn\n" + haproxyChecks + each("  server %[1]s %[1]s maxconn %d\n"),
+			"listen web\n  bind 127.0.0.1:${http} backlog 4096\n  balance leastconn\n  timeout server " + timeout + "\n" +
+			haproxyChecks + each("  server %[1]s %[1]s maxconn %d%s\n", " backup"),
 		nginx: `
-  upstream app { zone app 1m; ` + each("server %s max_conns=%d; ") + `keepalive 16; }
+  upstream app { zone app 1m; ` + each("server %s max_conns=%d%s; ", " backup") + `keepalive 16; }
   map $http_upgrade $hop { default upgrade; "" ""; }
   proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $hop; proxy_next_upstream error;
-  server { listen 127.0.0.1:${http} backlog=4096; location / { proxy_pass http://app; } }`,
+  server { listen 127.0.0.1:${http} backlog=4096; location / { proxy_pass http://app; proxy_read_timeout ` + timeout + `; } }`,
 		drover: `distributor: {threads: ${threads}, socket: "", engine: ${engine}}
 http: {listen: ""}
 timeouts: {drain: 0s}
 listeners: [{address: 127.0.0.1, port: ${http}}]
 routes: [{pool: app}]
-pools: [{name: app, ` + droverChecks + "real_servers: [" + each(`{address: "%s", max_connections: %d}, `) + "]}]\n",
+pools: [{name: app, timeout: ` + timeout + ", " + droverChecks + "real_servers: [" +
+			each(`{address: "%s", max_connections: %d%s}, `, ", backup: true") + "]}]\n",
 	}
 }
