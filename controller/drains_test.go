@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -325,14 +326,16 @@ func TestDrainContinues(t *testing.T) {
 }
 
 func TestDrainOfUDPSenders(t *testing.T) {
-	const hint = "; UDP senders stay while they send: to move them, drain it in this service with --deadline 5s --then remove"
+	const hint = drain.UDPHint
 	for _, tc := range []struct{ name, director, policy, table, state, text string }{
-		{"default", "", "{}", halfIn, "draining", "2 connections, no deadline" + hint},
-		{"no deadline", "", "{then: remove}", halfIn, "draining", "2 connections, no deadline" + hint},
-		{"kept", "", "{deadline: 5s}", halfIn, "expired", "2 connections left at the deadline 2 s ago" + hint},
-		{"waiting", "", "{deadline: 9s, then: remove}", halfIn, "draining", "2 connections, 2 s left until its UDP senders are moved"},
+		{"default", "", "{}", halfIn, "draining", "2 recent UDP flows, no deadline" + hint},
+		{"no deadline", "", "{then: remove}", halfIn, "draining", "2 recent UDP flows, no deadline" + hint},
+		{"kept", "", "{deadline: 5s}", halfIn, "expired", "2 recent UDP flows left at the deadline 2 s ago" + hint},
+		{"waiting", "", "{deadline: 9s, then: remove}", halfIn, "draining",
+			"2 recent UDP flows, 2 s left until its UDP senders are moved"},
 		{"moved", "", "{deadline: 5s, then: remove}", oneOut, "drained", "its UDP senders were moved at the deadline"},
-		{"maybe dropped", ", sysctls: false", "{deadline: 5s, then: remove}", oneOut, "expired", "2 connections left at the deadline 2 s ago"},
+		{"maybe dropped", ", sysctls: false", "{deadline: 5s, then: remove}", oneOut, "expired",
+			"2 recent UDP flows left at the deadline 2 s ago"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			drainTest(t, func(w *drainWorld) {

@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover/internal/connect"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
+	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -205,7 +206,7 @@ func reportDrain(c *cli.Context, out *admin.Changed) error {
 // awaitDrain waits until a real server is drained or back in service, and prints each change in its progress. It tolerates a daemon that
 // restarts in the meantime.
 func awaitDrain(ctx context.Context, c *cli.Context, daemon drainer, q *admin.Drain) error {
-	start, last := time.Now(), ""
+	start, last, hinted := time.Now(), "", false
 	var unavailable error // of the latest request
 	err := admin.AwaitDrain(ctx, q.End, func() (*admin.DrainProgress, error) {
 		attempt, cancel := context.WithTimeout(ctx, cmdline.ClusterTimeout)
@@ -221,8 +222,12 @@ func awaitDrain(ctx context.Context, c *cli.Context, daemon drainer, q *admin.Dr
 			return &admin.DrainProgress{State: admin.Draining}, nil
 		}
 		if p.Text != "" && p.Text != last {
-			_, _ = fmt.Fprintln(textWriter(c), p.Text)
-			last = p.Text
+			line := p.Text
+			if hinted {
+				line = strings.ReplaceAll(line, drain.UDPHint, "")
+			}
+			_, _ = fmt.Fprintln(textWriter(c), line)
+			last, hinted = p.Text, hinted || strings.Contains(line, drain.UDPHint)
 		}
 		return p, nil
 	})

@@ -182,28 +182,37 @@ func (v *Verdict) conclude(in *Input, done bool) {
 	}
 }
 
+// UDPHint ends the progress of a drain that waits for UDP flows.
+const UDPHint = "; a flow counts until it has been idle for timeouts.udp: to move the senders, drain it in this service with " +
+	"--deadline 5s --then remove, or use one_packet for single queries"
+
 // Progress describes the progress at a time, for example "12 connections, 25 s left".
 func (v *Verdict) Progress(now time.Time) string {
 	if v.State == Draining && !v.Settles.IsZero() {
 		return fmt.Sprintf("%s, none of them active, over in %s", connections(v.Live), seconds(v.Settles.Sub(now)))
 	}
 	text := Progress(v.State, v.Live, v.Until, now)
+	if v.udp {
+		text = remaining(v.State, count(v.Live, "recent UDP flow"), v.Until, now)
+	}
 	switch {
 	case v.udp && v.State == Drained:
 		return "its UDP senders were moved at the deadline"
 	case v.udp && v.moves:
 		return text + " until its UDP senders are moved"
 	case v.udp && !v.Remove:
-		return text + "; UDP senders stay while they send: to move them, drain it in this service with --deadline 5s --then remove"
+		return text + UDPHint
 	}
 	return text
 }
 
-func connections(n uint64) string {
+func connections(n uint64) string { return count(n, "connection") }
+
+func count(n uint64, noun string) string {
 	if n == 1 {
-		return "1 connection"
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d connections", n)
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // Progress describes the progress of a drain with live connections left; until is the deadline, or zero.
@@ -213,12 +222,19 @@ func Progress(s State, live uint64, until, now time.Time) string {
 		return fmt.Sprintf("no active connection left, and %d that clients have closed", live)
 	case s == Drained:
 		return "no connection left"
-	case s == Expired:
-		return fmt.Sprintf("%s left at the deadline %s ago", connections(live), seconds(now.Sub(until)))
-	case until.IsZero():
-		return connections(live) + ", no deadline"
 	}
-	return fmt.Sprintf("%s, %s left", connections(live), seconds(until.Sub(now)))
+	return remaining(s, connections(live), until, now)
+}
+
+// remaining describes a drain that is not complete; left is what it waits for.
+func remaining(s State, left string, until, now time.Time) string {
+	switch {
+	case s == Expired:
+		return fmt.Sprintf("%s left at the deadline %s ago", left, seconds(now.Sub(until)))
+	case until.IsZero():
+		return left + ", no deadline"
+	}
+	return fmt.Sprintf("%s, %s left", left, seconds(until.Sub(now)))
 }
 
 // seconds formats a duration in whole seconds, for example "25 s".

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/controller/drain"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
 )
@@ -36,6 +37,9 @@ var severity = map[string]int{api.In: 0, api.Drained: 1, api.Draining: 2, api.Ex
 func (r *Report) add(state, text string) {
 	if severity[state] > severity[r.State] {
 		r.State = state
+	}
+	if strings.Contains(r.Text, drain.UDPHint) {
+		text = strings.ReplaceAll(text, drain.UDPHint, "")
 	}
 	r.Text = strings.TrimPrefix(r.Text+"; "+text, "; ")
 }
