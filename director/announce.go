@@ -82,6 +82,7 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 		StorageError: d.store.StorageError(),
 		Pools:        f.Spec.Pools(),
 		Services:     f.Spec.PoolServices(),
+		Unchecked:    f.Spec.UncheckedPoolServices(),
 		PortLists:    portLists(&f.Spec),
 		Adaptive:     f.Spec.AdaptivePools(),
 		Drained:      d.Members.released(),

@@ -27,15 +27,16 @@ type Members struct {
 
 	mu       sync.Mutex // guards what follows
 	ready    []spec.Member
-	draining []string // members that have requested a drain
-	drained  []string // draining members whose weight is 0 in the kernel
+	closed   map[string][]string // [gossip.Agent].Closed, by node
+	draining []string            // members that have requested a drain
+	drained  []string            // draining members whose weight is 0 in the kernel
 }
 
 // With returns s including the members of its pools.
 func (m *Members) With(s *spec.Spec) spec.Spec {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return s.Expand(m.ready)
+	return s.ExpandClosed(m.ready, m.closed)
 }
 
 // all returns the members of all pools. The result must not be modified.
@@ -50,7 +51,7 @@ func (m *Members) withDraining(f *spec.File) (full *spec.File, draining []string
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := *f
-	out.Spec = f.Spec.Expand(m.ready)
+	out.Spec = f.Spec.ExpandClosed(m.ready, m.closed)
 	return &out, slices.Clone(m.draining)
 }
 
@@ -85,13 +86,19 @@ func (m *Members) Lacking(s *spec.Spec) (out map[string]string) {
 // update processes the announcements of agents, and returns whether they change any pool.
 func (m *Members) update() (changed bool) {
 	ready, draining := m.readyServers()
+	closed := make(map[string][]string)
+	for r, a := range gossip.Agents(m.node) {
+		if len(a.Closed) > 0 {
+			closed[r.Node] = a.Closed
+		}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	same := slices.EqualFunc(ready, m.ready, func(a, b spec.Member) bool {
 		return a.Name == b.Name && a.Pool == b.Pool && a.Address == b.Address && a.Weight == b.Weight && a.Drain == b.Drain &&
 			a.Remembered == b.Remembered && slices.Equal(a.VIPs, b.VIPs)
-	}) && slices.Equal(draining, m.draining)
-	m.ready, m.draining = ready, draining
+	}) && slices.Equal(draining, m.draining) && maps.EqualFunc(closed, m.closed, slices.Equal)
+	m.ready, m.draining, m.closed = ready, draining, closed
 	return !same
 }
 

@@ -21,6 +21,7 @@ const (
 	CauseTimeoutAtVIP Cause = "timeout_at_vip" // no reply at the VIP, which the server may lack
 	CauseError        Cause = "error"          // any other failure of a probe, such as a missing route
 	CauseNotListening Cause = "not_listening"  // the agent reports that no process listens on the port
+	CauseListenerGone Cause = "listener_gone"  // the same, for a service without checks
 	CauseHostGone     Cause = "host_gone"      // probes fail, and the heartbeats of the agent have stopped
 	CauseHeldDown     Cause = "held_down"      // probes succeed again, but flap_hold has not passed
 	CauseEjected      Cause = "ejected"        // probes succeed, but its clients have failed
@@ -78,6 +79,8 @@ func worst(targets []*target) finding {
 		reason := ""
 		if x.Reason != "" {
 			reason = "the " + string(t.Check.Kind) + " check of " + t.Place.To.String() + " failed (" + x.Reason + ")"
+		} else if x.State == Down {
+			reason = "it was down on the previous active director, and has yet to pass its checks here"
 		}
 		switch {
 		case x.State == Down && (v.State != Down || v.cause == CauseOtherRole && t.cause != CauseOtherRole):

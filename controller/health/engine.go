@@ -479,6 +479,7 @@ func (e *Engine) result(r result) {
 
 // add updates the state of t with a result, and reports whether it has changed. reason is "" for a success.
 func (t *target) add(r *result, reason string, now time.Time) (changed bool) {
+	rejected := t.history.rejected
 	t.history.add(r)
 	t.slow = t.silent && !t.history.silent && now.Sub(r.began) > silentTimeout+t.slack
 	fall := t.Check.Fall
@@ -486,9 +487,15 @@ func (t *target) add(r *result, reason string, now time.Time) (changed bool) {
 		fall = 1 // the silent agent and the probe agree
 	}
 	if t.fenced && t.history.silent {
-		fall, t.history.failures = 1, 0
+		fall, t.history.failures, t.history.faults = 1, 0, 0
 	}
-	return t.track.Add(reason, now, t.Check.Rise, fall)
+	previous := t.track.Reason
+	changed = t.track.Add(reason, now, t.Check.Rise, fall)
+	if t.track.State == Down {
+		t.track.Reason = cmp.Or(reason, previous) // it applies until the server is up
+		t.awaited = t.awaited || rejected != t.history.rejected
+	}
+	return changed
 }
 
 // recordCause records the kind of a result, and reports whether it affects panic mode, a trial or the role.
@@ -510,9 +517,9 @@ func (t *target) nextCause(err error) Cause {
 	case t.Check.SelectsRole && Declined(err):
 		t.faults = 0
 		return CauseOtherRole
+	case err == nil && t.track.State == Down:
+		return t.cause
 	case t.cause != CauseOtherRole || t.track.State != Down:
-	case err == nil:
-		return CauseOtherRole
 	case int(t.faults)+1 < t.Check.Fall:
 		t.faults++
 		return CauseOtherRole

@@ -111,6 +111,7 @@ func (r *round) evaluate(svc *service) []Event {
 			svc.inputs[j].Unconfirmed = !svc.inputs[j].Replied || e.known[d.Addr].Silent
 		}
 	}
+	e.keepFloor(svc)
 	rules := svc.spec.Reaction()
 	r.members = slices.Grow(r.members, n)
 	svc.pool.fine, svc.pool.coarse, svc.pool.members = svc.fine(), svc.spec.Everywhere, r.members
@@ -131,6 +132,10 @@ func (svc *service) ownFinding(j int) finding {
 	proves := func(t *target) bool { return t.passed && t.Place.Via.Addr.IsValid() && !t.Check.ReplyOptional }
 	if d.Remembered && x.State == Up && svc.pool.member(d.DestKey).Checks != Up && !slices.ContainsFunc(svc.targets[j], proves) {
 		return finding{}
+	}
+	if d.Closed && x.State != Down {
+		reason := "its agent reports that no process listens on " + svc.spec.ListenerKey() + " any longer"
+		return finding{Track{State: Down, Reason: reason}, CauseListenerGone}
 	}
 	return x
 }

@@ -126,7 +126,7 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 		if m.state == Up || v.Kept {
 			sum += uint64(in.Weight)
 		}
-		out.Unproven = out.Unproven || m.Spared
+		out.Unproven = out.Unproven || v.OnTrial()
 	}
 	if out.Unproven && !p.spares {
 		news = append(news, "a changed check has never passed on any real server: the servers that were up stay in service")

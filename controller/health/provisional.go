@@ -1,6 +1,7 @@
 package health
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 	"time"
@@ -30,6 +31,8 @@ func confirmAfter(s *spec.Service) (d time.Duration) {
 type history struct {
 	probed   time.Time // start of the last completed probe
 	failures int       // consecutive failures
+	faults   int       // consecutive failures other than rejections
+	rejected bool      // the last probe failed with a [*RejectedError]
 	silent   bool      // the last probe got no reply
 	reached  bool      // some probe got a reply
 }
@@ -41,6 +44,11 @@ func (h *history) add(r *result) {
 	h.failures++
 	if r.err == nil {
 		h.failures = 0
+	}
+	_, h.rejected = errors.AsType[*RejectedError](r.err)
+	h.faults++
+	if r.err == nil || h.rejected {
+		h.faults = 0
 	}
 }
 
@@ -57,6 +65,7 @@ func (e *Engine) markProvisional(svc *service, before, out *Service, now time.Ti
 	previous := svc.suspicions
 	svc.suspicions = nil
 	var c *confirmation
+	keeps := svc.spec.KeepsRejecting()
 	for j := range svc.inputs {
 		k := svc.inputs[j].Key
 		v, was := out.Servers[k], Verdict{}
@@ -70,10 +79,13 @@ func (e *Engine) markProvisional(svc *service, before, out *Service, now time.Ti
 		case v.Kept:
 			v.Provisional = true
 		case remote.State != Unknown:
-			v.Provisional = remote.Provisional
+			// The report of an agent can arrive before the verdict of the active director.
+			v.Provisional, v.Rejecting = remote.Provisional || keeps && remote.State == Up, remote.Rejecting
 		case was.State == Down && !was.Provisional:
 		case v.Memory.Checks != Down: // it is only held down
-			v.Provisional = true
+			v.Provisional, v.Rejecting = keeps || !was.Rejecting, keeps && was.Rejecting
+		case keeps && svc.onlyRejects(j):
+			v.Provisional, v.Rejecting = true, true
 		default:
 			if c == nil {
 				c = e.newConfirmation(svc, now)
@@ -81,17 +93,37 @@ func (e *Engine) markProvisional(svc *service, before, out *Service, now time.Ti
 			}
 			s, ok := previous[k]
 			if !ok { // after panic mode or a takeover, the history is unknown
-				s = suspicion{began: now, since: now, outage: was.Provisional}
+				s = suspicion{began: now, since: now, outage: was.Provisional && !was.Rejecting}
 			}
 			v.Provisional = !c.confirms(j, &s)
 			if v.Provisional {
-				svc.suspicions[k] = s
+				svc.suspicions[k], v.Rejecting = s, was.Rejecting
 			} else {
 				v.Memory.countFlap()
 			}
 		}
 		out.Servers[k] = v
 	}
+}
+
+// onlyRejects reports whether server j is down for no other reason than that it rejects new connections.
+func (svc *service) onlyRejects(j int) bool {
+	rejects := svc.inputs[j].lostListener()
+	for _, t := range svc.targets[j] {
+		if t.track.State != Down {
+			continue
+		}
+		if !t.history.rejected || !svc.spec.ChecksOwnPort(t.Check, svc.inputs[j].Key) {
+			return false
+		}
+		rejects = true
+	}
+	return rejects
+}
+
+// lostListener reports whether a server is down because of the report of its agent.
+func (in *Input) lostListener() bool {
+	return in.Cause == CauseNotListening || in.Cause == CauseListenerGone
 }
 
 // confirmation evaluates the provisional failures of a service at one time.
@@ -131,20 +163,30 @@ func (c *confirmation) confirms(j int, s *suspicion) bool {
 			return false
 		}
 	}
-	if in.Replied && in.Cause == CauseNotListening {
+	keeps := svc.spec.KeepsRejecting()
+	if in.Replied && in.lostListener() && !keeps {
 		return true
 	}
 	deadline, proven := c.observe(s)
 	for _, t := range svc.targets[j] {
-		switch {
-		case t.track.State != Down:
-		case svc.trial.checks[*t.Check] && !(t.history.silent && t.history.reached):
-			// A check on trial may be wrong. It only proves a failure if the server used to reply to it.
-		case t.history.failures < t.Check.Fall: // a silent agent has marked it down early
-			c.probedSince(t, t.history.probed.Add(t.Check.Fast))
-		case !t.history.silent, c.probedSince(t, deadline) && proven:
+		if c.hasFailed(t, keeps && svc.spec.ChecksOwnPort(t.Check, in.Key)) && (!t.history.silent || c.probedSince(t, deadline) && proven) {
 			return true
 		}
+	}
+	return false
+}
+
+// hasFailed reports whether t has failed often enough to remove its server, and requests missing probes. If mayReject is set, rejected
+// connections do not count.
+func (c *confirmation) hasFailed(t *target, mayReject bool) bool {
+	switch h := &t.history; {
+	case t.track.State != Down, mayReject && h.rejected:
+	case c.service.trial.checks[*t.Check] && !(h.silent && h.reached):
+		// A check on trial may be wrong. It only proves a failure if the server used to reply to it.
+	case h.failures < t.Check.Fall, mayReject && h.faults < t.Check.Fall: // a silent agent, or rejections, have marked it down
+		c.probedSince(t, h.probed.Add(t.Check.Fast))
+	default:
+		return true
 	}
 	return false
 }

@@ -19,7 +19,8 @@ import (
 )
 
 // network is a Prober with a letter for each server: u is up, l is up but takes 500 ms, r replies with a failure, and s is silent until the
-// timeout. Servers that are up reject the path /typo, and do not reply to /filtered.
+// timeout. Servers that are up reject the path /typo, and do not reply to /filtered. c refuses connections, and n is like c with a report of
+// its agent; both still reply to pings. With g, only the agent of a service without checks reports that.
 type network struct {
 	mu     sync.Mutex
 	states string
@@ -41,6 +42,9 @@ func (n *network) Probe(ctx context.Context, t Target, _ uint32) (int, error) {
 	case <-ctx.Done():
 		return AsConfigured, &TimeoutError{t.Check.Timeout}
 	case <-time.After(takes):
+	}
+	if (state == 'c' || state == 'n') && t.Check.Kind != spec.CheckICMP {
+		return AsConfigured, &ReplyError{&RejectedError{errors.New("connection refused")}}
 	}
 	if state == 'r' || t.Check.HTTP.URI == "/typo" {
 		return AsConfigured, &ReplyError{errors.New("status 503")}
@@ -80,10 +84,19 @@ func (s *site) set(states string) {
 	s.network.states = strings.ToLower(states)
 	s.network.mu.Unlock()
 	agents := make(map[netip.Addr]Agent)
+	before := s.spec
+	s.spec = new(before.Clone())
 	for i, c := range states {
-		agents[s.spec.Services[0].RealServers[i].Addr] = Agent{Silent: c < 'a'}
+		a, server := Agent{Silent: c < 'a'}, &s.spec.Services[0].RealServers[i]
+		if c == 'n' || c == 'N' {
+			a.Down = map[string]string{s.spec.Services[0].ListenerKey(): "nothing listens"}
+		}
+		agents[server.Addr], server.Closed = a, c == 'g' || c == 'G'
 	}
 	for _, e := range s.engines {
+		if !s.spec.Equal(before) {
+			e.SetSpec(s.spec)
+		}
 		e.SetAgents(agents)
 	}
 }
@@ -137,6 +150,12 @@ func (s *site) step(line string) {
 		s.stopFirst()
 		s.start(0)
 		s.engines[0].SetSpec(s.spec)
+	case action == "reboot": // of the standby
+		s.tables[1] = plan.State{}
+		s.start(1)
+		s.engines[1].SetSpec(s.spec)
+	case action == "remove":
+		s.apply("checks: http, health: {on_fail: remove}")
 	case action[0] == '/':
 		s.apply("checks: {type: http, uri: " + action + "}")
 	case action != "-":
@@ -181,6 +200,29 @@ func TestProvisionalFailures(t *testing.T) {
 		{"a dead host with an agent", http, three, "Suu 200ms 011; - 3s x11"},
 		{"a long interval does not delay the removal", rare, three, "Suu 200ms 011; - 3s x11"},
 		{"a reply is final", http, three, "ruu 1.7s x11"},
+		{"a closed port", http, three, "cuu 1m 011; uuu 5s 111"},
+		{"all ports are closed", http, three, "ccc 1m 000"},
+		{"a closed port and a sorry server", sorry, single, "c 1m 0"},
+		{"a closed port and a threshold", half, three, "cuu 1m 011; ccu 1m 001"},
+		{"a closed port and a silent agent", http, three, "nuu 100ms 011; Nuu 1m 011"},
+		{"held down after a closed port", http, three, "nuu 3s 011; uuu 3s 111; cuu 3s 011; uuu 5s 011; takeover 2s 011; - 9s 111"},
+		{"a closed port and a takeover", "checks: [http, icmp]", three, "cuu 3s 011; reboot 3s 011; takeover 1m 011"},
+		{"a closed port and a restart", http, three, "cuu 3s 011; restart 1m 011"},
+		{"a closed port and a lost probe", http, three, "cuu 30s 011; suu 1.1s 011; cuu 30s 011"},
+		{"a closed port, and then silence", http, three, "cuu 3s 011; suu 7s x11"},
+		{"a closed port, and then a dead host", rare, three, "nuu 1m 011; Suu 5s x11"},
+		{"a closed port, and then a wrong answer", http, three, "cuu 3s 011; ruu 2s x11"},
+		{"a closed port, and then remove", http, three, "cuu 3s 011; remove 1s x11"},
+		{"an agent and pings", "checks: icmp", three, "nuu 1m 011; takeover 1m 011; Suu 5s x11"},
+		{"the own port is written", "checks: {type: tcp, port: 80}", three, "cuu 1m 011"},
+		{"another port is closed too", "checks: [tcp, {type: tcp, port: 81}]", three, "nuu 3s x11"},
+		{"a closed port and a role", "checks: {type: http, selects_role: true}", three, "nuu 100ms x11"},
+		{"a closed port and fo", "scheduler: fo, " + http, three, "cuu 3s x11"},
+		{"a closed UDP port", "protocol: udp, checks: icmp", three, "nuu 100ms x11"},
+		{"no checks", "pool: p", three, "uug 1s 110; ggg 1s 110; GGG 1m 110; takeover 1m 110; guu 1s 011; UUU 1m 111"},
+		{"no checks and UDP", "pool: p, protocol: udp", three, "guu 1s x11; ggg 1m x11"},
+		{"no checks and min_servers", "pool: p, min_servers: 3", three, "guu 1m 111"},
+		{"no checks and one server", "pool: p", single, "g 1m 1"},
 		{"a stalled host", http, three, "Suu 1s 011; uuu 5s 111"},
 		{"a late agent and one bad reply", http, three, "Ruu 100ms 011; uuu 5s 111"},
 		{"a late agent and a slow server", http, three, "luu 3s 111; Luu 30s 111"},

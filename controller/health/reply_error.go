@@ -33,3 +33,21 @@ func Declined(err error) bool {
 	_, ok := errors.AsType[*DeclinedError](err)
 	return ok
 }
+
+// RejectedError is a [ReplyError] in which the server has refused or closed a TCP connection, or has greeted it with an error. Its
+// established connections may still work. A [Prober] puts it inside the ReplyError.
+type RejectedError struct{ Err error }
+
+func (e *RejectedError) Error() string { return e.Err.Error() }
+
+func (e *RejectedError) Unwrap() error { return e.Err }
+
+// StalledError is a probe whose timeout has expired after the server accepted its connection.
+type StalledError struct {
+	Text string // how far the probe got
+	Err  error
+}
+
+func (e *StalledError) Error() string { return e.Text }
+
+func (e *StalledError) Unwrap() error { return e.Err }

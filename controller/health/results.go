@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"maps"
 	"net/netip"
@@ -23,7 +24,12 @@ type LastCheck struct {
 	Failures int `json:"times_down"`
 	// Replied is set if the probe succeeded, or the server replied with a failure.
 	Replied bool `json:"-"`
+	// Stalled is set if the probe failed with a [*StalledError].
+	Stalled bool `json:"-"`
 }
+
+// NoReply is the text for [SetReply] if a probe has passed by waiting in vain for an error. It has no latency.
+const NoReply = "not refused"
 
 // replyKey is the context key for the reply of a server.
 type replyKey struct{}
@@ -90,6 +96,7 @@ type lastResult struct {
 	texts    *resultTexts // shared with the previous result if they are equal
 	failures int32
 	replied  bool
+	stalled  bool
 }
 
 // resultTexts are the fields of a [LastCheck] that rarely change.
@@ -110,7 +117,7 @@ func lastOf(targets []*target) (out LastCheck, ok bool) {
 			continue
 		}
 		x := LastCheck{Type: string(t.Check.Kind), Reply: r.texts.reply, When: r.when, Took: r.took.Seconds(), Error: r.texts.err,
-			Cause: r.texts.cause, Failures: int(r.failures), Replied: r.replied}
+			Cause: r.texts.cause, Failures: int(r.failures), Replied: r.replied, Stalled: r.stalled}
 		failures = max(failures, x.Failures)
 		if failed := x.Error != ""; !ok || failed && out.Error == "" || failed == (out.Error != "") && x.Took > out.Took {
 			out, ok = x, true
@@ -125,6 +132,10 @@ func (t *target) record(r *result, now time.Time, down bool) {
 	x := &lastResult{when: now, took: now.Sub(r.began), texts: noTexts, replied: r.err == nil || isReply(r.err)}
 	if before := t.last.Load(); before != nil {
 		x.failures, x.texts = before.failures, before.texts
+	}
+	_, x.stalled = errors.AsType[*StalledError](r.err)
+	if r.reply == NoReply {
+		x.took = 0
 	}
 	texts := resultTexts{reply: r.reply}
 	if r.err != nil {

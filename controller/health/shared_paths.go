@@ -36,7 +36,7 @@ func (s *Service) sharePaths(d *ipvs.Destination, reasons bool) *sharedPaths {
 	for _, c := range s.Paths[d.DestKey] {
 		x := sharedChange{From: sharePath(c.From), Step: c.Step}
 		if reasons {
-			x.Failure = sharedReason(c.Failure)
+			x.Failure = sharedReason(c.Failure, briefSharedReason)
 		}
 		out.To, out.Changes = sharePath(c.To), append(out.Changes, x)
 	}

@@ -25,7 +25,8 @@ type Memory struct {
 	Replied bool
 	// Unfit is set if it has never been up, or has failed with a reply since it was last up. By default, panic mode does not keep it.
 	Unfit bool
-	// Spared is set if it stays in use because it only fails changed checks that have never passed on any server.
+	// Spared is set if it stays in use because it only fails changed checks that have never passed on any server, or because the
+	// floor overrides [CauseListenerGone].
 	Spared bool
 
 	uncounted bool // its current failure is not in Flaps yet
@@ -62,13 +63,14 @@ type SharedServer struct {
 	// See [Verdict].
 	Kept        bool `json:"k,omitempty"`
 	Provisional bool `json:"pv,omitempty"`
+	Rejecting   bool `json:"rj,omitempty"`
 }
 
 const (
 	// maxShared is the maximum number of servers that are sent; for others, each director uses its own results.
 	maxShared = 300
-	// maxSharedReason is the maximum length of a reason, in bytes.
-	maxSharedReason = 100
+	// maxSharedReason is the maximum length of a reason, in bytes, and briefSharedReason replaces it if many servers have failed.
+	maxSharedReason, briefSharedReason = 600, 100
 	// maxSharedSize is the maximum size of the servers as JSON, in bytes. A record of the cluster may have 64 KiB.
 	maxSharedSize = 63 << 10
 )
@@ -78,9 +80,12 @@ var stateWords = map[string]State{"up": Up, "down": Down}
 // Share converts a view at now. Servers that are not simply up come first. If many have failed, their reasons may be omitted.
 func Share(s *spec.Spec, v View, now time.Time) Shared {
 	ranks := rankServers(s, v)
-	out, fits := share(&ranks, v, now, true)
+	out, fits := share(&ranks, v, now, maxSharedReason)
 	if !fits {
-		out, _ = share(&ranks, v, now, false)
+		out, fits = share(&ranks, v, now, briefSharedReason)
+	}
+	if !fits {
+		out, _ = share(&ranks, v, now, 0)
 	}
 	return out
 }
@@ -115,7 +120,7 @@ func rankServers(s *spec.Spec, v View) (out rankedServers) {
 }
 
 // share converts servers until they exceed maxSharedSize, and reports whether they have stayed within it.
-func share(ranks *rankedServers, v View, now time.Time, reasons bool) (_ Shared, fits bool) {
+func share(ranks *rankedServers, v View, now time.Time, reasonSize int) (_ Shared, fits bool) {
 	out := Shared{Services: make(map[string]map[string]SharedServer)}
 	n, size := 0, 0
 	for rank, list := range ranks {
@@ -127,9 +132,9 @@ func share(ranks *rankedServers, v View, now time.Time, reasons bool) (_ Shared,
 			n++
 			x := v.of(r.service, r.server.DestKey)
 			service, server, one := r.service.String(), r.server.DestKey.String(), x.shared(now)
-			one.Paths = v[r.service].sharePaths(r.server, reasons)
-			if !reasons {
-				one.Reason = ""
+			one.Paths = v[r.service].sharePaths(r.server, reasonSize > 0)
+			if reasonSize > 0 {
+				one.Reason = sharedReason(x.Reason, reasonSize)
 			}
 			if out.Services[service] == nil {
 				out.Services[service] = make(map[string]SharedServer)
@@ -151,10 +156,10 @@ func (v *Verdict) shared(now time.Time) SharedServer {
 		}
 		return cmp.Or(now.Sub(t).Milliseconds(), 1) // 0 represents an unset time
 	}
-	one := SharedServer{State: v.State.String(), Since: age(v.Since), Reason: sharedReason(v.Reason), Cause: v.Cause,
+	one := SharedServer{State: v.State.String(), Since: age(v.Since), Cause: v.Cause,
 		Flaps: v.Memory.Flaps, Fell: age(v.Memory.Fell), Ramp: age(v.Memory.Ramp),
 		Factor: perMille(v.Memory.Factor), Replied: v.Memory.Replied, Unfit: v.Memory.Unfit, Spared: v.Memory.Spared,
-		Kept: v.Kept, Provisional: v.Provisional}
+		Kept: v.Kept, Provisional: v.Provisional, Rejecting: v.Rejecting}
 	if v.Memory.Checks != v.State {
 		one.Checks = v.Memory.Checks.String()
 	}
@@ -167,12 +172,12 @@ func (v *Verdict) shared(now time.Time) SharedServer {
 	return one
 }
 
-// sharedReason shortens a reason to maxSharedReason.
-func sharedReason(s string) string {
-	if len(s) <= maxSharedReason {
+// sharedReason shortens a reason to size bytes.
+func sharedReason(s string, size int) string {
+	if len(s) <= size {
 		return s
 	}
-	return strings.ToValidUTF8(s[:maxSharedReason-len("...")], "") + "..."
+	return strings.ToValidUTF8(s[:size-len("...")], "") + "..."
 }
 
 // rank returns 0 for servers whose states a standby director needs first, and 2 for those that it would assume anyway.
@@ -222,7 +227,7 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 			if one.Checks != "" {
 				checks = stateWords[one.Checks]
 			}
-			out.Servers[k] = Verdict{State: state, Since: when(one.Since), Reason: one.Reason,
+			out.Servers[k] = Verdict{State: state, Since: when(one.Since), Reason: one.Reason, Rejecting: one.Rejecting,
 				Cause: cmp.Or(one.Cause, legacyCause(one.Reason)), Portion: one.portion(), Kept: one.Kept, Provisional: one.Provisional,
 				Memory: Memory{Checks: checks, Flaps: min(max(one.Flaps, 0), 1000), Fell: when(one.Fell), Hold: when(one.Hold), Ramp: when(one.Ramp),
 					Factor: float64(one.Factor) / 1000, Replied: one.Replied, Unfit: one.Unfit, Spared: one.Spared}}
@@ -326,13 +331,16 @@ func (e *Engine) cause(svc *service, j int) (replied, spared bool) {
 		return !agent.Silent, false // the report of a silent agent is old
 	}
 	if remote := e.others.of(svc.spec.Key, d.DestKey); remote.State != Unknown {
-		if remote.Memory.Spared {
+		if remote.OnTrial() {
 			svc.adoptTrial(j)
 		}
 		return remote.Memory.Replied, remote.Memory.Spared
 	}
 	if e.out[svc.spec.Key][d.DestKey] != "" {
 		return true, false // other servers serve, so there is no reason for panic mode
+	}
+	if svc.inputs[j].Cause == CauseListenerGone {
+		return true, false // see [Engine.keepFloor]
 	}
 	replied = slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.track.State == Down && t.replied })
 	return replied, (replied || !agent.Silent) && svc.spares(j) // a reply shows that only the agent is late

@@ -56,6 +56,7 @@ type premises struct {
 	sourced bool
 	anycast bool
 	minimum int
+	keeps   bool // see [spec.Service.KeepsRejecting]
 }
 
 // premisesOf returns the premises for evaluating a twin. ok is false if it has inputs of its own.
@@ -67,7 +68,8 @@ func (r *round) premisesOf(svc *service) (p premises, ok bool) {
 	case remote != nil && len(remote.Servers) > 0:
 	default:
 		return premises{targets: &svc.targets[0], last: svc.pool.last, viewed: r.old[k], rules: svc.spec.Reaction(),
-			settled: svc.pool.settled(r.now), sourced: svc.sourced, anycast: svc.spec.Everywhere, minimum: svc.spec.MinServers}, true
+			settled: svc.pool.settled(r.now), sourced: svc.sourced, anycast: svc.spec.Everywhere, minimum: svc.spec.MinServers,
+			keeps: svc.spec.KeepsRejecting()}, true
 	}
 	return p, false
 }

@@ -41,6 +41,9 @@ type Verdict struct {
 	Memory  Memory
 	// Provisional is set if it is down, but its failure is not confirmed. It then keeps its connections.
 	Provisional bool
+	// Rejecting is set if the failure stays provisional because the server only rejects new connections, or is held down after that. It
+	// is then also added to a table that lacks it, for the connections from other directors.
+	Rejecting bool
 }
 
 // same reports whether s and o result in the same table.
@@ -50,7 +53,7 @@ func (s *Service) same(o *Service) bool {
 	}
 	return s.Panics == o.Panics && s.Sorry == o.Sorry && maps.EqualFunc(s.Servers, o.Servers, func(a, b Verdict) bool {
 		return a.State == b.State && a.Weight == b.Weight && a.Kept == b.Kept && a.Provisional == b.Provisional &&
-			a.passes() == b.passes()
+			a.Rejecting == b.Rejecting && a.passes() == b.passes()
 	})
 }
 
@@ -83,6 +86,9 @@ func (v View) known() View {
 	return v
 }
 
+// OnTrial reports whether a server stays in service because it only fails changed checks that have never passed.
+func (v *Verdict) OnTrial() bool { return v.Memory.Spared && v.Cause != CauseListenerGone }
+
 // Failure returns why a server is down; "" if it is not down.
 func (v *Verdict) Failure() string {
 	if v.State != Down {
@@ -95,6 +101,8 @@ func (v *Verdict) Failure() string {
 func (v *Verdict) Explanation() string {
 	failure := cmp.Or(v.Reason, "its checks fail")
 	switch {
+	case v.Memory.Spared && !v.OnTrial():
+		return failure + ", but it stays in service because a service without checks keeps its floor"
 	case v.Memory.Spared:
 		return failure + ", but it stays in service because the changed check has never passed on any server"
 	case v.Kept:

@@ -60,6 +60,7 @@ type Facts struct {
 //   - The checks are evaluated first. A server that is up, or down but kept, has its [Portion]. A server that is down is removed, or has
 //     weight 0 if on_fail is set to that and the protocol is not UDP. While its failure is provisional, it stays in the kernel with
 //     weight 0. A server with an unknown state remains as it is in the kernel; see [spec.Service].Everywhere.
+//   - A server that only rejects new connections has weight 0, even if the kernel lacks it; see [spec.Service.KeepsRejecting].
 //   - A drained server has weight 0. It is removed at the end of the drain, unless it must be kept.
 //   - As the last resort, a server that only its agent drains keeps its weight while it passes its checks.
 //   - A remembered member has no weight until it has been up.
@@ -91,6 +92,8 @@ func (f *Facts) evaluated() (weight uint32, in bool) {
 		return 0, f.InKernel != nil || f.Service.Everywhere
 	case v.State == Up, v.Kept:
 		return v.Weight, true
+	case v.Rejecting && f.Service.KeepsRejecting():
+		return 0, true
 	case v.Provisional && (f.InKernel != nil || f.Service.Everywhere):
 		return 0, true
 	case v.State == Down:

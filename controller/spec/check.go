@@ -2,6 +2,8 @@ package spec
 
 import (
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/conf/checks"
@@ -57,6 +59,9 @@ func CheckOf(c *checks.Check) Check {
 	}
 }
 
+// SendsBackslash reports whether a UDP check sends a backslash that was probably meant as an escape. Only steps have escapes.
+func (c *Check) SendsBackslash() bool { return c.Kind == CheckUDP && strings.Contains(c.Send, `\`) }
+
 // CheckKind is the type of a check.
 type CheckKind string
 
@@ -95,6 +100,21 @@ func (s *Service) onFail() OnFail {
 	return Remove
 }
 
+// KeepsRejecting reports whether a real server that only rejects new connections gets weight 0 instead of being removed. Services that
+// select a primary must end the sessions of a demoted one, and the scheduler dh cannot skip a server with weight 0.
+func (s *Service) KeepsRejecting() bool {
+	h := s.Reaction()
+	if h.OnFail != Remove || h.RemoveWritten || s.Everywhere || s.Transport() != ipvs.TCP {
+		return false
+	}
+	return s.Scheduler != "fo" && s.Scheduler != "dh" && !slices.ContainsFunc(s.Checks, func(c Check) bool { return c.SelectsRole })
+}
+
+// ChecksOwnPort reports whether a check connects to a port on which a real server serves the clients of s.
+func (s *Service) ChecksOwnPort(c *Check, server ipvs.DestKey) bool {
+	return c.Port == 0 || c.Port == server.Port || s.MultiPort() && s.Ports.Contains(c.Port)
+}
+
 // CheckPath is the destination and route of a probe.
 type CheckPath string
 
@@ -124,6 +144,8 @@ type Health struct {
 	PanicWritten bool
 	// Eject takes a real server out for a while if its clients fail while other servers serve.
 	Eject bool
+	// RemoveWritten is set if the file has on_fail: remove where that is the default. See [Service.KeepsRejecting].
+	RemoveWritten bool
 }
 
 // OnFail is the action for a real server that is down.

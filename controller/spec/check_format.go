@@ -22,7 +22,8 @@ func (w *writer) checks(s *Service) {
 		w.line(3, "- {%s}", s.Checks[i].fields(s.Transport() == ipvs.TCP))
 	}
 	var health []string
-	if f := s.Health.OnFail; f != "" && f != s.onFail() {
+	// The hash omits a written default, so that directors of earlier releases calculate the same one.
+	if f := s.Health.OnFail; f != "" && f != s.onFail() || s.Health.RemoveWritten && w.digest == nil {
 		health = append(health, "on_fail: "+string(s.Health.OnFail))
 	}
 	rules := s.Reaction()

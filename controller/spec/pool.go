@@ -36,10 +36,15 @@ func (s *Spec) Pools() map[string][]netip.Addr {
 }
 
 // PoolServices returns the services of each pool that have checks, by the text of their keys: the agents of the members monitor them too.
-func (s *Spec) PoolServices() map[string][]string {
+func (s *Spec) PoolServices() map[string][]string { return s.poolServices(true) }
+
+// UncheckedPoolServices is like [Spec.PoolServices] for the services without checks.
+func (s *Spec) UncheckedPoolServices() map[string][]string { return s.poolServices(false) }
+
+func (s *Spec) poolServices(checked bool) map[string][]string {
 	pools := make(map[string][]string)
 	for i := range s.Services {
-		if p := s.Services[i].Pool; p != "" && len(s.Services[i].Checks) > 0 {
+		if p := s.Services[i].Pool; p != "" && (len(s.Services[i].Checks) > 0) == checked {
 			pools[p] = append(pools[p], s.Services[i].ListenerKey())
 		}
 	}
@@ -55,7 +60,11 @@ func (s *Spec) WithMembers(members []Member) Spec {
 }
 
 // Expand is like [Spec.WithMembers], but copies only the services with a pool. The rest is shared with s, and must not be modified.
-func (s *Spec) Expand(members []Member) Spec {
+func (s *Spec) Expand(members []Member) Spec { return s.ExpandClosed(members, nil) }
+
+// ExpandClosed is like [Spec.Expand], and sets [RealServer].Closed in services without checks. closed has the listener keys of those on
+// which a member no longer listens, by its name.
+func (s *Spec) ExpandClosed(members []Member, closed map[string][]string) Spec {
 	out := *s
 	if !s.hasPools() {
 		return out
@@ -69,15 +78,16 @@ func (s *Spec) Expand(members []Member) Spec {
 	}
 	for i := range out.Services {
 		if svc := &out.Services[i]; svc.Pool != "" {
-			svc.addMembers(members)
+			svc.addMembers(members, closed)
 		}
 	}
 	return out
 }
 
 // addMembers adds the members of its pool to s, without modifying the lists that it shares. Their VIPs must be sorted.
-func (s *Service) addMembers(members []Member) {
+func (s *Service) addMembers(members []Member, closedBy map[string][]string) {
 	s.Checks, s.RealServers = slices.Clone(s.Checks), slices.Clone(s.RealServers)
+	unchecked := len(s.Checks) == 0
 	s.addTunnelCheck()
 	listed, verifies := len(s.RealServers), s.checksVIP()
 	names := make(map[string]bool, listed)
@@ -92,7 +102,9 @@ func (s *Service) addMembers(members []Member) {
 			continue
 		}
 		j, taken := indexes[to.Addr]
+		closed := unchecked && len(closedBy[m.Name]) > 0 && slices.Contains(closedBy[m.Name], s.ListenerKey())
 		if taken && j < listed && !s.RealServers[j].Drain.On {
+			s.RealServers[j].Closed = closed
 			s.RealServers[j].Drain = s.drainOf(&m)
 		}
 		_, ready := slices.BinarySearchFunc(m.VIPs, s.VIP(), netip.Addr.Compare)
@@ -100,7 +112,7 @@ func (s *Service) addMembers(members []Member) {
 			continue
 		}
 		indexes[to.Addr] = len(s.RealServers)
-		d := RealServer{Name: m.Name, Destination: to, Drain: s.drainOf(&m), Remembered: m.Remembered}
+		d := RealServer{Name: m.Name, Destination: to, Drain: s.drainOf(&m), Remembered: m.Remembered, Closed: closed}
 		if names[d.Name] {
 			d.Name = to.Addr.String()
 		}

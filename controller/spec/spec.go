@@ -100,6 +100,7 @@ type RealServer struct {
 	Name string // for users, unique in its service; by default the address, with the port if it differs
 	ipvs.Destination
 	Remembered bool // see [Member]; files cannot contain it
+	Closed     bool // see [Spec.ExpandClosed]; files cannot contain it
 	Drain      Drain
 }
 

@@ -18,6 +18,8 @@ type Agent struct {
 	Foreign       []netip.Addr `json:"foreign,omitempty"`
 	// Down has the reasons why services are down on the host, by service such as "TCP 192.0.2.10:80".
 	Down map[string]string `json:"down,omitempty"`
+	// Closed has the services without checks whose listener has disappeared. They are not in Down, whose readers apply no floor.
+	Closed []string `json:"closed,omitempty"`
 	// Repairs has the latest changes by other programs that the agent has reverted, newest last.
 	Repairs []Repair `json:"repairs,omitempty"`
 	// SecondAddress is the address of the host in the other family, if it has one.

@@ -58,6 +58,7 @@ func (a Agent) Fit() (record any, unreported int) {
 		VIPs []briefVIP        `json:"vips"`
 		Down map[string]string `json:"down"`
 	}{Agent: a, Down: make(map[string]string)}
+	out.Closed = nil
 	e := vipEntries{room: cluster.MaxValue - Size(out), list: make([]briefVIP, len(a.VIPs)), sizes: make([]int, len(a.VIPs))}
 	for i, v := range a.VIPs {
 		if v.Ready && !e.set(i, briefVIP{Address: v.Address, Ready: true}) {
@@ -68,6 +69,11 @@ func (a Agent) Fit() (record any, unreported int) {
 	for _, service := range slices.Sorted(maps.Keys(a.Down)) {
 		if e.take(Size(service) + Size(a.Down[service])) {
 			out.Down[service] = a.Down[service]
+		}
+	}
+	for _, service := range a.Closed {
+		if e.take(len(`"closed":[],`) + Size(service)) {
+			out.Closed = append(out.Closed, service)
 		}
 	}
 	for _, ready := range []bool{false, true} {
@@ -127,6 +133,9 @@ func (d Director) Fit() *Director {
 	if d.Routing != nil {
 		order = d.Routing.Order
 		d.Routing.Order = compactOrder(order, maxOrderBytes)
+	}
+	for len(d.Unchecked) > 0 && Size(d) > cluster.MaxValue {
+		d.Unchecked = shortened(d.Unchecked)
 	}
 	for len(d.Services)+len(d.PortLists) > 0 && Size(d) > cluster.MaxValue {
 		d.Services, d.PortLists = shortened(d.Services), shortened(d.PortLists)

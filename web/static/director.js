@@ -112,7 +112,7 @@ function showServers(s, now) {
 function checked(d) {
 	const c = d.last_check;
 	if (!c) return null;
-	const text = [d.state !== "out" && !c.error && `${[c.type.toUpperCase(), c.reply].filter(Boolean).join(" ")} in ${seconds(c.took_seconds)}`, c.times_down && `went down ${c.times_down === 1 ? "once" : c.times_down + " times"}`].filter(Boolean).join(", ");
+	const text = [d.state !== "out" && !c.error && `${[c.type.toUpperCase(), c.reply].filter(Boolean).join(" ")}${c.took_seconds ? " in " + seconds(c.took_seconds) : ""}`, c.times_down && `went down ${c.times_down === 1 ? "once" : c.times_down + " times"}`].filter(Boolean).join(", ");
 	return text && h("span", { class: "soft wide", title: `latest check ${clock(c.when)}; times marked down since this director started: ${c.times_down}` }, d.since ? ", " : " ", text);
 }
 

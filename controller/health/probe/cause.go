@@ -4,17 +4,67 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net"
 	"os/exec"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/drover-lb/drover/controller/health"
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 // progress records how far a probe got. HTTP transports dial in their own goroutines.
 type progress struct {
 	connected atomic.Bool // the server accepted a TCP connection, or sent a datagram
+	handshake atomic.Bool // the TLS handshake has begun, and is not complete
+	greeting  atomic.Bool // the probe has sent no request, and waits for the server to speak first
+}
+
+// overTCP reports whether a check opens a TCP connection to a program.
+func overTCP(c *spec.Check) bool {
+	switch c.Kind {
+	case spec.CheckUDP, spec.CheckICMP, spec.CheckScript, spec.CheckTunnel:
+		return false
+	default:
+		return c.Kind != spec.CheckDNS || c.OverTCP
+	}
+}
+
+// withProgress adds to the reason of a failure how far the probe got.
+func (w *wire) withProgress(reason error) error {
+	c, p := &w.target.Check, w.progress
+	stalled := func(missing, detail string) error {
+		return &health.StalledError{Text: fmt.Sprintf("connected, but no %s within %s%s", missing, c.Timeout, detail), Err: reason}
+	}
+	if m, ok := errors.AsType[*mismatchError](reason); ok && m.incomplete {
+		return stalled("complete greeting", ": "+m.Error())
+	}
+	_, timeout := errors.AsType[*health.TimeoutError](reason)
+	switch {
+	case c.SendsBackslash() && !errors.Is(reason, syscall.ECONNREFUSED):
+		return fmt.Errorf("%w; the backslash in send is sent literally, so move send and expect into steps to use escapes", reason)
+	case !timeout || !overTCP(c):
+		return reason
+	case !p.connected.Load():
+		return fmt.Errorf("not connected: %w", reason)
+	case p.handshake.Load():
+		return stalled("complete TLS handshake", "")
+	case p.greeting.Load():
+		return stalled("complete greeting", "")
+	}
+	return stalled("answer", "")
+}
+
+// rejected reports whether a reply is a [health.RejectedError].
+func (w *wire) rejected(err error) bool {
+	if m, ok := errors.AsType[*mismatchError](err); ok && m.incomplete || !overTCP(&w.target.Check) {
+		return false
+	}
+	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || resetAfterAccept(err)
+	return closed || errors.Is(err, syscall.ECONNREFUSED) || w.progress.greeting.Load()
 }
 
 // replied reports whether the error of a probe is a reply of the server or its kernel, as opposed to silence or a failure on this host.

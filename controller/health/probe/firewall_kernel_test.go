@@ -238,11 +238,11 @@ func TestDroppedAnswers(t *testing.T) {
 	p := &Prober{}
 	for _, tc := range []struct{ before, want string }{
 		{"true", ""},
-		{"iptables-legacy -I INPUT -s 10.0.0.100 -j DROP; sysctl -qw net.ipv4.conf.eth0.accept_local=1", "no answer within 1s"},
+		{"iptables-legacy -I INPUT -s 10.0.0.100 -j DROP; sysctl -qw net.ipv4.conf.eth0.accept_local=1", "not connected: no answer within 1s"},
 		{"true", "a reply arrived on eth0 and was dropped by this host's firewall as INVALID; accept it earlier: iptables -I INPUT -s 10.0.0.100 -j ACCEPT"},
 		{"sysctl -qw net.ipv4.conf.eth0.rp_filter=1", "a reply arrived on eth0 and was dropped: set net.ipv4.conf.eth0.rp_filter=2"},
 		{"sysctl -qw net.ipv4.conf.eth0.accept_local=0", "a reply arrived on eth0 and was dropped: set net.ipv4.conf.eth0.accept_local=1"},
-		{"ip -n rs link set eth0 down", "no answer within 1s"},
+		{"ip -n rs link set eth0 down", "not connected: no answer within 1s"},
 	} {
 		run(t, tc.before)
 		ctx, cancel := context.WithTimeout(t.Context(), c.Timeout)

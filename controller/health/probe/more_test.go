@@ -51,7 +51,8 @@ func TestTLS(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tc.check, got, tc.want)
 		}
 	}
-	if got := ask(t, "{type: tls, verify: false, path: rip, timeout: 100ms}", silent(t)); got != "no answer within 100ms" {
+	const stalled = "connected, but no complete TLS handshake within 100ms"
+	if got := ask(t, "{type: tls, verify: false, path: rip, timeout: 100ms}", silent(t)); got != stalled {
 		t.Errorf("a silent server: %q", got)
 	}
 }
@@ -120,7 +121,7 @@ func TestGRPC(t *testing.T) {
 	if got := ask(t, "{type: grpc, path: rip, timeout: 2s}", plain.Listener.Addr().String()); got == "" {
 		t.Error("a server with only HTTP/1 passes")
 	}
-	if got := ask(t, "{type: grpc, path: rip, timeout: 100ms}", silent(t)); got != "no answer within 100ms" {
+	if got := ask(t, "{type: grpc, path: rip, timeout: 100ms}", silent(t)); got != "connected, but no answer within 100ms" {
 		t.Errorf("a silent server: %q", got)
 	}
 }
@@ -165,7 +166,7 @@ func TestUDP(t *testing.T) {
 	for _, tc := range []struct{ check, addr, want string }{
 		{`send: ping`, echo, ""},
 		{`send: "a\x01", expect: "^got a\x01$"`, echo, ""},
-		{`send: ping, expect: pong`, echo, `the reply of 8 bytes does not match "pong"`},
+		{`send: ping, expect: pong`, echo, `received 'got (hidden)', expected 'pong'`},
 		{`send: ping`, silentServer, "no answer within 100ms"},
 		{`send: ping`, nettest.RefusingUDP(t), "connection refused"},
 	} {
@@ -246,7 +247,7 @@ func TestSMTP(t *testing.T) {
 		{replies("554 go away\r\n"), "554 go away, expected 220"},
 		{replies("220 ready\r\n", "421 too busy\r\n"), "421 too busy, expected 250"},
 		{replies("220-" + strings.Repeat("x", maxSMTP)), "the connection was closed without an answer"},
-		{silent(t), "no answer within 200ms"},
+		{silent(t), "connected, but no complete greeting within 200ms"},
 	} {
 		if got := ask(t, "{type: smtp, path: rip, timeout: 200ms}", tc.addr); got != tc.want {
 			t.Errorf("got %q, want %q", got, tc.want)

@@ -180,7 +180,7 @@ func TestPollerHasTheResultsOfProberForHTTP(t *testing.T) {
 		"not HTTP":       {parts: []string{"SSH-2.0-server\r\n\r\n"}, want: "malformed"},
 		"closed":         {want: "closed without an answer"},
 		"reset":          {parts: []string{reset}, want: "connection reset"},
-		"silent":         {parts: []string{stall}, want: `"timeout": no answer within 1s`, polled: true},
+		"silent":         {parts: []string{stall}, want: `"timeout": connected, but no answer within 1s`, polled: true},
 		"stalled header": {parts: []string{ok, stall}, want: `"timeout"`},
 	} {
 		slow.Go(func() {

@@ -71,7 +71,11 @@ func (p *Prober) Probe(ctx context.Context, t health.Target, mark uint32) (weigh
 	blameTunnel := w.watchTunnel(ctx)
 	weight, err = w.run(ctx)
 	if t.Check.Kind == spec.CheckUDP && t.Check.ReplyOptional {
+		silent := errors.Is(err, errSilence)
 		err = p.refusals.filter(t, err, time.Now())
+		if silent && err == nil {
+			health.SetReply(ctx, health.NoReply)
+		}
 	}
 	tunnelErr := blameTunnel(err)
 	var table *health.TableError
@@ -104,12 +108,15 @@ func (w *wire) result(ctx context.Context, err, tunnelErr error) error {
 	case tunnelErr != nil:
 		return tunnelErr
 	}
-	reason := plain(ctx, err, c.Timeout)
+	reason := w.withProgress(plain(ctx, err, c.Timeout))
 	switch {
 	case !w.replied(ctx, err):
 		return reason
 	case !broken(err):
 		reason = &health.DeclinedError{Err: reason}
+	}
+	if w.rejected(err) {
+		reason = &health.RejectedError{Err: reason}
 	}
 	return &health.ReplyError{Err: reason}
 }

@@ -107,13 +107,13 @@ func TestHTTP(t *testing.T) {
 		name, addr, want string
 	}{
 		{"refused", nettest.Free(t).String(), "connection refused"},
-		{"hung", silent(t), "no answer within 200ms"},
+		{"hung", silent(t), "connected, but no answer within 200ms"},
 		{"closed", serve(t, func(c net.Conn) { _, _ = c.Read(make([]byte, 1)) }), "the connection was closed without an answer"},
 		{"slow", serve(t, func(c net.Conn) {
 			_, _ = c.Read(make([]byte, 1024))
 			fmt.Fprint(c, "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nx")
 			_, _ = io.Copy(io.Discard, c)
-		}), "no answer within 200ms"},
+		}), "connected, but no answer within 200ms"},
 	} {
 		got := ask(t, "{type: http, path: rip, timeout: 200ms, body: y}", tc.addr)
 		if tc.name == "closed" && strings.Contains(got, "reset") {

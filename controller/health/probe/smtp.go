@@ -26,9 +26,11 @@ func (w *wire) smtp(ctx context.Context) error {
 		io.Writer
 		io.Closer
 	}{io.LimitReader(c, maxSMTP), c, c})
+	w.progress.greeting.Store(true)
 	if err := reply(t, "", 220); err != nil {
 		return err
 	}
+	w.progress.greeting.Store(false)
 	if err := reply(t, "EHLO "+w.target.Check.Helo, 250); err != nil {
 		return err
 	}

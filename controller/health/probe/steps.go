@@ -1,10 +1,13 @@
 package probe
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"net"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/conf/checks"
@@ -19,18 +22,48 @@ type mismatchError struct {
 	step, steps int
 	received    []byte
 	expect      string
+	incomplete  bool // received is the start of a greeting, whose rest has not arrived in time
 }
 
 func (e *mismatchError) Error() string {
-	text := "'" + checks.Escape(string(e.received[:min(len(e.received), maxShown)])) + "'"
-	if len(e.received) > maxShown {
-		text += fmt.Sprintf(" (%d bytes in all)", len(e.received))
-	}
-	text = fmt.Sprintf("received %s, expected '%.200s'", text, e.expect)
+	text := fmt.Sprintf("received %s, expected '%.200s'", excerpt(e.received), e.expect)
 	if e.steps > 1 {
 		return fmt.Sprintf("step %d: %s", e.step, text)
 	}
 	return text
+}
+
+var (
+	binaryByte = regexp.MustCompile(`[\x00-\x08\x0e-\x1f]`)
+	readable   = regexp.MustCompile(`[ -~]{8,}`)
+	// continued matches a last line that announces more of a positive reply in SMTP or FTP.
+	continued = regexp.MustCompile(`(?m)^[12]\d\d-.*\n\z`)
+)
+
+// excerpt quotes the start of a response. Of a binary one, it quotes the text, such as the error message of a database.
+func excerpt(data []byte) string {
+	shown, note := data, ""
+	if texts := readable.FindAll(data, maxShown); len(texts) > 0 && binaryByte.Match(data) {
+		shown, note = bytes.Join(texts, []byte(" ")), fmt.Sprintf(" (the readable part of %d bytes)", len(data))
+	} else if len(data) > maxShown {
+		note = fmt.Sprintf(" (%d bytes in all)", len(data))
+	}
+	return "'" + checks.Escape(string(shown[:min(len(shown), maxShown)])) + "'" + note
+}
+
+// unfinished reports whether a greeting that does not match expect seems to lack its end, as opposed to being an error message.
+func unfinished(data []byte, expect string) bool {
+	if bytes.HasSuffix(data, []byte("\n")) {
+		return continued.Match(data)
+	}
+	rest, anchored := strings.CutPrefix(expect, "^")
+	re, err := compile(rest)
+	if !anchored || err != nil {
+		return true
+	}
+	prefix, _ := re.LiteralPrefix()
+	n := min(len(prefix), len(data))
+	return prefix[:n] == string(data[:n])
 }
 
 // converse runs the steps of a check on a connection. Each expectation applies to the data after the previous match.
@@ -39,8 +72,10 @@ func (w *wire) converse(ctx context.Context, c net.Conn) error {
 	defer stop()
 	steps := w.target.Check.Steps.List()
 	var data []byte
+	w.progress.greeting.Store(true)
 	for i, s := range steps {
 		if s.Send != "" {
+			w.progress.greeting.Store(false)
 			if _, err := io.WriteString(c, s.Send); err != nil {
 				return err
 			}
@@ -63,7 +98,8 @@ func (w *wire) converse(ctx context.Context, c net.Conn) error {
 		for _, sent := range steps[:i+1] { // servers quote commands that they reject
 			data = []byte(secrets.HideEcho(string(data), sent.Send))
 		}
-		return &mismatchError{step: i + 1, steps: len(steps), received: data, expect: s.Expect}
+		return &mismatchError{step: i + 1, steps: len(steps), received: data, expect: s.Expect,
+			incomplete: w.progress.greeting.Load() && late(ctx, err) && unfinished(data, s.Expect)}
 	}
 	return nil
 }

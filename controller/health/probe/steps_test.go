@@ -50,7 +50,7 @@ func TestSteps(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tc.check, got, tc.want)
 		}
 	}
-	if got := ask(t, "{type: tcp, path: rip, timeout: 50ms, expect: x}", silent(t)); got != "no answer within 50ms" {
+	if got := ask(t, "{type: tcp, path: rip, timeout: 50ms, expect: x}", silent(t)); got != "connected, but no complete greeting within 50ms" {
 		t.Errorf("a silent server: %q", got)
 	}
 }
@@ -61,7 +61,7 @@ func TestUDPWithoutReply(t *testing.T) {
 	for _, tc := range []struct{ check, addr, want string }{
 		{"require_reply: false, timeout: 50ms", quiet, ""},
 		{"require_reply: false, timeout: 5s, send: x", nettest.RefusingUDP(t), "connection refused"},
-		{"require_reply: false, timeout: 5s, send: x, expect: y", echo, `the reply of 1 bytes does not match "y"`},
+		{"require_reply: false, timeout: 5s, send: x, expect: y", echo, `received 'x', expected 'y'`},
 		{`timeout: 5s, steps: [{send: '\xe3\0', expect: '^\xe3\x00$'}]`, echo, ""},
 		{`timeout: 5s, send: '\n', expect: '^\\n$'`, echo, ""}, // the key send of udp has no escapes
 	} {

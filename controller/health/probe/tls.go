@@ -53,10 +53,12 @@ func (w *wire) dialTLS(ctx context.Context, protocols ...string) (net.Conn, erro
 		return nil, err
 	}
 	c := tls.Client(plain, config)
+	w.progress.handshake.Store(true)
 	if err := c.HandshakeContext(ctx); err != nil {
 		_ = plain.Close()
 		return nil, err
 	}
+	w.progress.handshake.Store(false)
 	return c, nil
 }
 

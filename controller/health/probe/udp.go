@@ -69,7 +69,7 @@ func (w *wire) compareText(reply []byte) error {
 	expect := w.target.Check.Expect
 	matches, err := regexp.Match(expect, reply)
 	if err == nil && !matches {
-		return fmt.Errorf("the reply of %d bytes does not match %q", len(reply), expect)
+		return &mismatchError{received: []byte(secrets.HideEcho(string(reply), w.target.Check.Send)), expect: expect}
 	}
 	return err
 }

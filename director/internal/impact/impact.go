@@ -141,7 +141,7 @@ func stateOf(svc *spec.Service, server ipvs.DestKey, results *health.Service) he
 	if results != nil {
 		v = results.Servers[server]
 	}
-	if v.Memory.Spared || len(svc.Checks) == 0 && v.State != health.Down {
+	if v.OnTrial() || len(svc.Checks) == 0 && v.State != health.Down {
 		return health.Up
 	}
 	return v.State

@@ -106,7 +106,7 @@ func (m *Memory) encode() []byte {
 	maps.Copy(all, m.current)
 	m.mu.Unlock()
 	for name, a := range all {
-		a.Down, a.Repairs, a.Foreign = nil, nil, nil
+		a.Down, a.Closed, a.Repairs, a.Foreign = nil, nil, nil, nil
 		all[name] = a
 	}
 	content, _ := json.Marshal(all) // all of it was decoded from JSON

@@ -286,6 +286,10 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 		d.Node = a.name
 	}
 	d.Drain = v.drain(key, &d, &progress)
+	verdict, reasons := v.checkResult(svc, r)
+	if verdict.Rejecting && d.Weight == 0 && d.Drain == nil {
+		d.State = api.Out
+	}
 	if x, ok := v.loads[svc.Key][r.DestKey]; ok {
 		d.Adaptive = &api.Adaptive{Factor: x.Factor, Load: round3(x.Load), Mean: round3(x.Mean), Text: health.Adaption(x)}
 	}
@@ -300,7 +304,6 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 			Text:   "it still gets connections although its agent is unreachable, because the service has no checks",
 			Change: "add checks to the service, or take it out: drover server drain " + shellWord(a.name)})
 	}
-	verdict, reasons := v.checkResult(svc, r)
 	d.Reasons = append(d.Reasons, reasons...)
 	if svc.Checked() {
 		d.Health, d.Failure = verdict.State.String(), verdict.Failure()

@@ -213,7 +213,8 @@ func TestMayLackVIP(t *testing.T) {
 		t.Fatal(err)
 	}
 	svc := &f.Spec.Services[0]
-	const rise = "make the server pass its checks; drover checks shows the probes"
+	const rise = "check that 192.0.2.10 is running, and that its firewall accepts the directors; " +
+		"if it is slow, raise the timeout of the check; drover checks shows the probes"
 	const lacks = "start 192.0.2.10 or restore its network; if it is reachable, it may lack 192.0.2.1 on lo, so run there: " +
 		"drover doctor --role realserver"
 	agent := func(state string, ready bool) []agentView {

@@ -41,7 +41,7 @@ func Print(w io.Writer, list *api.Services, wide bool, p output.Paint, now time.
 			if d.Since != nil {
 				since = output.Ago(now.Sub(*d.Since))
 			}
-			row := []string{"  " + d.Name, d.Server, "", p.State(stateOf(d)), since, fmt.Sprint(d.Weight),
+			row := []string{"  " + d.Name, strings.TrimSuffix(d.Server, ":0"), "", p.State(stateOf(d)), since, fmt.Sprint(d.Weight),
 				fmt.Sprint(d.Counts.Active), fmt.Sprint(d.Counts.Inactive)}
 			if wide {
 				row = append(append(row, counters(d.Counts, d.Traffic)...), d.Forward, cmp.Or(d.Node, "-"))
@@ -103,7 +103,7 @@ func lastCheck(x *health.LastCheck) string {
 	text := strings.TrimSpace(strings.ToUpper(x.Type) + " " + x.Reply)
 	if x.Error != "" {
 		text += " fails"
-	} else {
+	} else if x.Reply != health.NoReply {
 		text += " in " + time.Duration(x.Took*float64(time.Second)).Round(100*time.Microsecond).String()
 	}
 	if x.Failures > 0 {

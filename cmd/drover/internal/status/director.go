@@ -56,7 +56,8 @@ func (v *Director) Print(w io.Writer) error {
 	if len(st.Drains) > 0 {
 		fmt.Fprintf(t, "\nDRAIN\tSERVICE\tSTATE\tSINCE\tTHEN\tPROGRESS\n")
 		for _, d := range st.Drains {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", d.Server, d.Service, d.State, output.Ago(v.Now.Sub(d.Since)), d.Then, d.Text)
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", strings.TrimSuffix(d.Server, ":0"), d.Service, d.State,
+				output.Ago(v.Now.Sub(d.Since)), d.Then, d.Text)
 		}
 	}
 	printRouting(t, st, v.Now)

@@ -91,7 +91,8 @@ func compareSamples(before, after *sample, order sortKey, servers bool) []tableR
 		}
 		for j := range s.Servers {
 			d := &s.Servers[j]
-			r := tableRow{name: d.Name, address: d.Server, state: d.State, counts: d.Counts, rates: rate(s.Service+" "+d.Server, d.Traffic), server: true}
+			r := tableRow{name: d.Name, address: strings.TrimSuffix(d.Server, ":0"), state: d.State, counts: d.Counts,
+				rates: rate(s.Service+" "+d.Server, d.Traffic), server: true}
 			r.routed = g.service.routed
 			if len(d.Reasons) > 0 {
 				r.remark = d.Reasons[0].Text

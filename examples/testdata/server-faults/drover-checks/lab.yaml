@@ -92,7 +92,7 @@ scenario:
             -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "host killed (power off)", since: power, connections: client/web, misdirected: true,
-              reason: {host: d1, command: [drover, explain, web/web2], output: 'is down: the http check of [0-9.:]+ failed .(no answer within 400ms)'}}
+              reason: {host: d1, command: [drover, explain, web/web2], output: 'is down: the http check of [0-9.:]+ failed .[a-z,: ]*(no answer within 400ms)'}}
   - power_on: web2
   - run: {host: web2, command: [sh, vip.sh]}
   - *whole
@@ -111,7 +111,7 @@ scenario:
             -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "cable cut", since: cut, connections: client/web, misdirected: true,
-              reason: {host: d1, command: [drover, explain, web/web3], output: 'is down: the http check of [0-9.:]+ failed .(no answer within 400ms)'}}
+              reason: {host: d1, command: [drover, explain, web/web3], output: 'is down: the http check of [0-9.:]+ failed .[a-z,: ]*(no answer within 400ms)'}}
   - restore: web3
   - *whole
 
@@ -121,7 +121,7 @@ scenario:
   - *without1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "service hung", since: hung, connections: client/web, misdirected: true,
-              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: the http check of [0-9.:]+ failed .(no answer within 400ms)'}}
+              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: the http check of [0-9.:]+ failed .[a-z,: ]*(no answer within 400ms)'}}
   - resume: web1/http
   - *whole
 
@@ -131,7 +131,7 @@ scenario:
   - *without2
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "VIP removed by hand", since: removed, connections: client/web, misdirected: true, last_max: 2s,
-              reason: {host: d1, command: [drover, explain, web/web2], output: 'is down: the http check of [0-9.:]+ failed .(no answer within 400ms)'}}
+              reason: {host: d1, command: [drover, explain, web/web2], output: 'is down: the http check of [0-9.:]+ failed .[a-z,: ]*(no answer within 400ms)'}}
   - run: {host: web2, command: [sh, vip.sh]}
   - *whole
 

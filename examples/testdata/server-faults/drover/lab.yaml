@@ -121,7 +121,7 @@ scenario:
   - *without1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "service hung", since: hung, connections: client/web, misdirected: true,
-              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: the http check of [0-9.:]+ failed .(no answer within 400ms)'}}
+              reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: the http check of [0-9.:]+ failed .[a-z,: ]*(no answer within 400ms)'}}
   - resume: web1/http
   - *whole
 
