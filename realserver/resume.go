@@ -11,7 +11,11 @@ import (
 // Resume adopts the VIPs that an earlier process has left on this host, until Set names others, and checks them once, as Run does. So Status
 // includes them before the directors have sent the configured VIPs. Use it for a configuration without VIPs, and call it before Run. It
 // returns an error if the state file cannot be read.
-func (a *Agent) Resume(ctx context.Context) error {
+func (a *Agent) Resume(ctx context.Context) error { return a.ResumeOr(ctx, nil, false) }
+
+// ResumeOr is like [Agent.Resume], but binds the remembered VIPs if no process has left any, as after a reboot. director is then passed to
+// [Agent.SetDirector].
+func (a *Agent) ResumeOr(ctx context.Context, remembered []netip.Addr, director bool) error {
 	var err error
 	if a.store, err = openStore(a.opts.State); err != nil {
 		return err
@@ -22,15 +26,21 @@ func (a *Agent) Resume(ctx context.Context) error {
 			vips = append(vips, saved.Address)
 		}
 	}
-	if len(vips) == 0 {
+	slices.SortFunc(vips, netip.Addr.Compare)
+	switch {
+	case len(vips) > 0:
+		director = a.sharedWithDirector()
+		a.log.Info("adopted the VIPs of the previous process", "vips", vips)
+	case len(remembered) > 0:
+		vips = remembered
+		a.log.Info("using the remembered VIPs until a director announces the current ones", "vips", vips)
+	default:
 		return nil
 	}
-	slices.SortFunc(vips, netip.Addr.Compare)
-	a.log.Info("adopted the VIPs of the previous process", "vips", vips)
 	next := *a.next
 	next.VIPs = vips
 	a.Set(&next)
-	if a.sharedWithDirector() {
+	if director {
 		a.SetDirector(true)
 	}
 	a.applyConfig()

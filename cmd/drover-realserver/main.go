@@ -34,7 +34,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		CheckUsage: "validate the configuration, report what this host lacks for it, and exit with status 0 or 2",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "state", Value: "/run/drover/realserver.json", Usage: "runtime state `FILE`, with sysctl.json next to it: the original settings, restored when the agent stops; one for each network namespace"},
-			&cli.StringFlag{Name: "data-dir", Value: "/var/lib/drover", Usage: "persistent state `DIR` of a voter: the leases that it has granted"},
+			&cli.StringFlag{Name: "data-dir", Value: "/var/lib/drover",
+				Usage: "persistent state `DIR`: the VIPs of the pools, and the leases that a voter has granted"},
 			&cli.BoolFlag{Name: leftover.RemoveFiltersFlag,
 				Usage: "remove the BPF filters of tunnels and spliced connections that an agent has left, and exit"},
 		},
@@ -42,7 +43,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 			Files: [][2]string{
 				{"/etc/drover/realserver.yaml", "the configuration; realserver.yaml next to the README documents every key with its allowed range"},
 				{"/run/drover", "the original settings of this host, and on a voter the socket realserver.sock for drover restart"},
-				{"/var/lib/drover", "on a voter: the leases that it may have granted, the acknowledged version, and the voters in force"},
+				{"/var/lib/drover", "the VIPs of the pools; on a voter also its granted leases, the acknowledged version, and the voters in force"},
 			},
 			SeeAlso: "\\fBdrover\\fR(1), \\fBdrover\\-director\\fR(8)",
 		},

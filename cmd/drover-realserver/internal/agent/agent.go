@@ -31,7 +31,17 @@ type Options struct {
 
 // Run runs an agent until ctx ends, in the network namespace of the process. If the file is invalid at the start,
 // it returns an [*app.ConfigError] and does not change the kernel.
+//
+// Before a restart, Run returns after the drain while the agent is still working, and the process must exit. As after a crash, the
+// host then keeps its VIPs and its place in the cluster for the next process.
 func Run(ctx context.Context, o Options) error {
+	restarts, result := watchRestart(), make(chan error, 2)
+	go func() { result <- run(ctx, o, restarts, func() { result <- nil }) }()
+	return <-result
+}
+
+// run is like [Run]. If restarts reports true once ctx has ended, it calls exit instead of returning.
+func run(ctx context.Context, o Options, restarts func() bool, exit func()) error {
 	cfg, err := configcheck.Load(o.Config)
 	if err != nil {
 		return err
@@ -130,7 +140,9 @@ func Run(ctx context.Context, o Options) error {
 		case err := <-failed:
 			return err
 		case <-ctx.Done():
-			return nil
+			if !restarts() {
+				return nil
+			}
 		}
 	}
 	ready := make(chan struct{})
@@ -152,10 +164,16 @@ func Run(ctx context.Context, o Options) error {
 		}
 		o.Notifier.Stopping()
 		if m != nil {
+			m.restarts.Store(restarts())
 			draining, drained := context.WithCancel(helpersCtx)
 			helpers.Go(func() { o.Notifier.Extend(draining) })
 			drain()
 			drained()
+		}
+		if restarts() {
+			o.Log.Info("restarting; VIPs and settings are kept for the next process")
+			exit()
+			return
 		}
 		stopHelpers()
 	})

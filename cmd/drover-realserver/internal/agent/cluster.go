@@ -45,6 +45,8 @@ type member struct {
 	// drainStart is when this host requested a drain; nil before that.
 	drainStart    atomic.Pointer[time.Time]
 	down          atomic.Pointer[map[string]string] // services that are down here; nil before the first check
+	closed        atomic.Pointer[map[string]string] // the same for services without checks
+	restarts      atomic.Bool                       // the drain precedes a restart
 	heartbeats    atomic.Bool                       // services are being checked, which includes sending heartbeats
 	load          atomic.Pointer[int64]             // in thousandths; nil if unknown
 	secondAddress atomic.Pointer[netip.Addr]        // see second
@@ -55,6 +57,7 @@ type member struct {
 	ticketConfig            *keyfile.Config // of the web server that receives keys; used only by the goroutine of follow
 	unread                  string          // see keyfile.New
 	splice                  *splice.Agent
+	memory                  *vipMemory    // nil without a pool or a data directory
 	tunnelSources           tunnelSources // used only by the goroutine of follow
 }
 
@@ -172,6 +175,12 @@ func (m *member) run(ctx context.Context, a *realserver.Agent, cfg func() *reals
 			return nil
 		})
 	}
+	if m.memory != nil {
+		group.Go(func() error {
+			m.memory.run(ctx, cfg)
+			return nil
+		})
+	}
 	group.Go(func() error {
 		m.watchServices(ctx, cfg)
 		return nil
@@ -210,13 +219,18 @@ func (m *member) run(ctx context.Context, a *realserver.Agent, cfg func() *reals
 	return group.Wait()
 }
 
-// adoptVIPs keeps the VIPs that a member of a pool had before its restart, and announces them from the first moment
+// adoptVIPs keeps the VIPs that a member of a pool had before its restart or reboot, and announces them from the first moment
 // in the cluster: directors would end the connections to a member without them. It must be called before run.
 func (m *member) adoptVIPs(ctx context.Context, a *realserver.Agent, c *realserver.Config) error {
 	if !c.Learn {
 		return nil
 	}
-	if err := a.Resume(ctx); err != nil {
+	var saved savedVIPs
+	if gossip.NotesDir != "" {
+		m.memory = newVIPMemory(gossip.NotesDir, c.Cluster.Name, m.log)
+		saved = m.memory.load(c)
+	}
+	if err := a.ResumeOr(ctx, saved.VIPs, saved.Director); err != nil {
 		return err
 	}
 	if len(a.VIPs()) > 0 {
@@ -251,6 +265,7 @@ func (m *member) follow(ctx context.Context, a *realserver.Agent, cfg func() *re
 		vips, ok := m.poolVIPs(c.AllPools()...)
 		if ok {
 			a.SetDirector(localDirector != "") // until now, this may have been derived from the state of the host
+			m.memory.set(vips, localDirector != "")
 		}
 		if c.Tunnels == nil && ok {
 			m.findSecondAddress(c, vips)

@@ -25,7 +25,7 @@ func handler(m *member, a *realserver.Agent, cfg func() *realserver.Config) http
 			out.Name = c.Cluster.Name
 		}
 		if m != nil {
-			out.Reported = m.reported()
+			out.Reported, out.Down = m.reported(), m.allDown()
 			for r := range gossip.DirectorRecord.All(m.node) {
 				out.Directors = append(out.Directors, api.NodeState{Name: r.Node, State: r.State.String()})
 			}

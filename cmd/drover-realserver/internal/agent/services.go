@@ -20,7 +20,7 @@ import (
 const checkInterval = gossip.HeartbeatStep
 
 // watchServices checks the services of the pool on this host, and reports changes to the directors immediately.
-// In between, it sends heartbeats. Services without health checks need neither.
+// In between, it sends heartbeats, which only services with health checks need.
 func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Config) {
 	ticker := time.NewTicker(checkInterval)
 	ticker.Stop() // until a director announces a service
@@ -32,7 +32,8 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 	}
 	tracker := listenerTracker{translations: local.EachTranslation}
 	var failed string
-	var services []local.Service
+	var checked, services []local.Service // services also has those without checks
+	var unchecked []local.Service
 	next := time.Time{} // next heartbeat
 	ticking := false
 	for {
@@ -40,19 +41,24 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 		case <-ctx.Done():
 			return
 		case <-m.serviceWatch:
-			services = m.services(services, cfg().AllPools()...)
+			before := checked
+			checked, unchecked = m.services(checked, cfg().AllPools()...), m.uncheckedServices(unchecked, cfg().AllPools())
+			services = slices.Concat(checked, unchecked)
 			switch wanted := len(services) > 0; {
 			case wanted && !ticking:
 				ticker.Reset(checkInterval)
 			case !wanted && ticking:
 				ticker.Stop()
-				m.sendHeartbeat(cfg(), 0)
-				if _, changed := tracker.step(nil, nil, netip.Addr{}); changed {
-					m.setDown(nil)
-				}
+				tracker.step(nil, nil, netip.Addr{})
+				m.setDown(nil, nil)
+			}
+			if !slices.Equal(before, checked) {
+				m.setDown(tracker.down, checked)
 			}
 			ticking = len(services) > 0
-			m.heartbeats.Store(ticking)
+			if m.heartbeats.Swap(len(checked) > 0) && len(checked) == 0 {
+				m.sendHeartbeat(cfg(), 0)
+			}
 			continue
 		case <-ticker.C:
 		}
@@ -71,12 +77,12 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 			default:
 				failed = ""
 				if down, changed := tracker.step(services, listeners, c.Address); changed {
-					m.setDown(down)
+					m.setDown(down, checked)
 					next = time.Time{}
 				}
 			}
 		}
-		if now := time.Now(); !now.Before(next) {
+		if now := time.Now(); len(checked) > 0 && !now.Before(next) {
 			every := gossip.HeartbeatInterval(m.node.Size())
 			m.sendHeartbeat(c, every)
 			next = now.Add(every - checkInterval/2) // a tick may be slightly early
@@ -84,13 +90,23 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 	}
 }
 
-// setDown records which services are down, and publishes them.
-func (m *member) setDown(down map[local.Service]string) {
-	reasons := make(map[string]string, len(down))
+// setDown records which services are down, and publishes them. checked has the services with health checks.
+func (m *member) setDown(down map[local.Service]string, checked []local.Service) {
+	withChecks, without := make(map[string]string), make(map[string]string)
 	for s, why := range down {
-		reasons[s.String()] = why
+		if slices.Contains(checked, s) {
+			withChecks[s.String()] = why
+		} else {
+			without[s.String()] = why + "; if the program has moved into a container, run drover restart realserver"
+		}
 	}
-	old := m.down.Swap(&reasons)
+	m.logDown(m.down.Swap(&withChecks), withChecks)
+	m.logDown(m.closed.Swap(&without), without)
+	wakeup.Signal(m.changed)
+}
+
+// logDown logs the services that have gone down or recovered.
+func (m *member) logDown(old *map[string]string, reasons map[string]string) {
 	for _, s := range slices.Sorted(maps.Keys(reasons)) {
 		if old == nil || (*old)[s] == "" {
 			m.log.Warn("a service of this host is down", "service", s, "reason", reasons[s])
@@ -103,7 +119,6 @@ func (m *member) setDown(down map[local.Service]string) {
 			}
 		}
 	}
-	wakeup.Signal(m.changed)
 }
 
 // sendHeartbeat sends a heartbeat with the services that are down to each director. every is the time until the next one; 0 for the last.
@@ -135,7 +150,16 @@ const maxHeartbeat = 1000
 
 // services returns the services of pools that directors announce, or last while no live director has a specification: distributors still
 // use the results.
-func (m *member) services(last []local.Service, pools ...string) (out []local.Service) {
+func (m *member) services(last []local.Service, pools ...string) []local.Service {
+	return m.announcedServices(last, pools, true)
+}
+
+// uncheckedServices is like services for those without health checks.
+func (m *member) uncheckedServices(last []local.Service, pools []string) []local.Service {
+	return m.announcedServices(last, pools, false)
+}
+
+func (m *member) announcedServices(last []local.Service, pools []string, checked bool) (out []local.Service) {
 	if len(pools) == 0 {
 		return nil
 	}
@@ -145,8 +169,12 @@ func (m *member) services(last []local.Service, pools ...string) (out []local.Se
 			continue
 		}
 		last = nil
+		byPool := d.Unchecked
+		if checked {
+			byPool = d.Services
+		}
 		for _, pool := range pools {
-			for _, text := range d.Services[pool] {
+			for _, text := range byPool[pool] {
 				if s, ok := parseService(text); ok && !seen[s] {
 					out, seen[s] = append(out, s), true
 				}

@@ -3,6 +3,8 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
@@ -22,13 +24,30 @@ func agentRecord(m *member, c *realserver.Config, st realserver.Status) api.Agen
 		if down := m.down.Load(); down != nil {
 			out.Down = *down
 		}
+		if closed := m.closed.Load(); closed != nil {
+			out.Closed = slices.Sorted(maps.Keys(*closed))
+		}
 		if t := m.drainStart.Load(); t != nil {
 			out.Draining, out.DrainingSince, out.Drain = true, t.UTC(), c.Drain.Seconds()
+		}
+		if m.restarts.Load() {
+			out.Drain = 0 // at a deadline, directors could remove this server with its connections
 		}
 	}
 	for _, v := range st.VIPs {
 		ready := v.Bound && (v.Phase == realserver.Silent || v.Phase == realserver.Unproven || v.Phase == realserver.Held)
 		out.VIPs = append(out.VIPs, api.AgentVIP{Address: v.Address, Phase: v.Phase.String(), Ready: ready, Reason: v.Reason})
+	}
+	return out
+}
+
+// allDown returns the reasons why services are down, with and without checks.
+func (m *member) allDown() map[string]string {
+	out := make(map[string]string)
+	for _, reasons := range []*map[string]string{m.down.Load(), m.closed.Load()} {
+		if reasons != nil {
+			maps.Copy(out, *reasons)
+		}
 	}
 	return out
 }
