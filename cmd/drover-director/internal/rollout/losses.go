@@ -8,11 +8,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/controller/drain"
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/config/loss"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/gossip/outcome"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -76,6 +79,27 @@ func (r *Rollout) objections(ctx context.Context, v *verification, targets []*ta
 		out = append(out, "clients of "+plaintext.List(slices.Compact(hosts), maxNamed)+" would no longer get a certificate for that name")
 	}
 	return slices.DeleteFunc(out, func(text string) bool { return text == "" }), err
+}
+
+// emptyPools returns an objection for each service that would exchange all its real servers for a pool without members. Both
+// specifications include the members.
+func (r *Rollout) emptyPools(old, next *spec.Spec) (out []string) {
+	joined := make(map[string]bool)
+	for record, a := range gossip.Agents(r.o.Node) {
+		for _, pool := range a.AllPools() {
+			joined[pool] = joined[pool] || record.State != cluster.Left
+		}
+	}
+	served := make(map[ipvs.Key]bool, len(old.Services))
+	for i := range old.Services {
+		served[old.Services[i].Key] = len(old.Services[i].RealServers) > 0
+	}
+	for i := range next.Services {
+		if s := &next.Services[i]; s.Pool != "" && !joined[s.Pool] && len(s.RealServers) == 0 && served[s.Key] {
+			out = append(out, fmt.Sprintf("service %s would have no real server, because no node is a member of pool %q", s.Name, s.Pool))
+		}
+	}
+	return out
 }
 
 // checkEnding returns an objection if losses would end established connections; otherwise "".

@@ -157,6 +157,7 @@ func (r *Rollout) observeBefore(ctx context.Context, v *verification, ch *admin.
 		v.closed = closures(v.losses, earlier, now)
 	}
 	warnings, err = r.objections(ctx, v, targets)
+	warnings = append(warnings, r.emptyPools(old, next)...)
 	if len(warnings) > 0 && !ch.AllowOutage {
 		return nil, admin.Refuse(http.StatusPreconditionFailed, "the change was not made: %s; add --allow-outage if that is intended",
 			strings.Join(warnings, "; "))
