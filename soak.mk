@@ -14,6 +14,7 @@
 #   make soak-chart        the Helm chart on one, two and three real kubelets; needs the same
 #   make soak-labs         the alerts, the recipes of the manual, migrations from keepalived, and all labs on this host's release
 #   make soak-scenarios    the long labs, with real applications and routers
+#   make soak-servers      docs/recipes.md with Debian's servers and clients; needs root
 #   make soak-direct-return  spliced connections with loss, reordering and killed daemons
 #   make soak-firewalls    the labs behind the rules of ufw and firewalld, and next to other BPF programs
 #   make soak-old-kernel   the kernel tests and the main labs on Linux 5.10, from Debian 11
@@ -26,7 +27,7 @@
 #   make ansible-test   install a cluster with examples/ansible, and deploy to it under traffic
 
 SOAK := soak-race soak-election soak-cluster soak-faults soak-upgrade soak-kernel soak-distributor soak-import soak-kubernetes soak-chart soak-labs \
-  soak-scenarios soak-verdict soak-direct-return soak-firewalls soak-old-kernel soak-machines soak-repeat soak-fuzz
+  soak-scenarios soak-servers soak-verdict soak-direct-return soak-firewalls soak-old-kernel soak-machines soak-repeat soak-fuzz
 
 .PHONY: $(SOAK) soak-tools kubernetes-tools faulttest page-test app-test soak-list
 
@@ -160,6 +161,16 @@ soak-scenarios: soak-tools
 	$(call need,vsftpd=vsftpd redis-server=redis-server mariadbd=mariadb-server pg_ctlcluster=postgresql slapd=slapd dovecot=dovecot-imapd)
 	$(call need,python3=python3 strace=strace pgrep=procps)
 	$(call lab-tests,$@) -v -parallel 2 -tags lab,soak
+
+# The OpenSSH of Debian 13 penalises probes.
+SSH_ROOT ?= $(BUILD)/openssh
+
+soak-servers: newest
+	$(call need,unbound=unbound dig=bind9-dnsutils postfix=postfix dovecot=dovecot-imapd slapd=slapd ldapsearch=ldap-utils ssh=openssh-client)
+	$(call need,mariadbd=mariadb-server pg_ctlcluster=postgresql redis-server=redis-server rsyslogd=rsyslog chronyd=chrony)
+	$(call need,freeradius=freeradius radclient=freeradius-utils mmdebstrap=mmdebstrap socat=socat ip=iproute2 python3=python3 curl=curl)
+	[ -e $(SSH_ROOT)/etc/ssh/sshd_config ] || unshare --mount mmdebstrap --variant=essential --include=openssh-server trixie $(SSH_ROOT)
+	SSH_ROOT=$(SSH_ROOT) $(call lab-tests,$@) -v -tags lab,soak
 
 soak-firewalls: soak-tools
 	$(call lab-tests,$@) -v -parallel 2 -tags lab,soak

@@ -8,11 +8,12 @@ import (
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
-// The lab with real servers runs every recipe of the manual.
+// The lab with real servers runs the alternative checks of the recipes. TestServerRecipes runs the fenced blocks.
 func TestRecipesAreInTheLab(t *testing.T) {
 	lab := filetest.Read(t, "testdata/soak/applications/director.yaml")
-	recipes := regexp.MustCompile(`(?m)^    checks:\n(      .*\n)+`).FindAllString(filetest.Read(t, "../docs/services.md"), -1)
-	if len(recipes) < 6 {
+	page := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(filetest.Read(t, "../docs/recipes.md"), "")
+	recipes := regexp.MustCompile(`(?m)^    checks:\n(      .*\n)+`).FindAllString(page, -1)
+	if len(recipes) < 4 {
 		t.Errorf("found only %d recipes", len(recipes))
 	}
 	for _, recipe := range recipes {

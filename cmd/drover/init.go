@@ -22,12 +22,14 @@ import (
 func initCommand() *cli.Command {
 	return &cli.Command{
 		Name: "init", Usage: "write the files of a new cluster, or add hosts to them",
-		UsageText: "drover init [--vip LIST --directors LIST --servers LIST] [DIR]\n" +
+		UsageText: "drover init [--vip LIST --directors LIST --servers LIST] [--port PORT] [--pool NAME] [DIR]\n" +
 			"drover init --floating [--vip LIST --directors LIST --port PORT] [DIR]\n" +
 			"drover init --from FILE --directors LIST [--servers all|LIST] [--witness ADDRESS] [DIR]\n" +
 			"drover init --add [--servers LIST] [--pool LIST | --services LIST] [--distributors LIST] [DIR]",
 		Description: "Asks for missing addresses. The files go to DIR/ADDRESS for each host, with the key of the cluster, ready to\n" +
 			"copy to /etc/drover there. DIR must not exist; the default is drover-cluster. Nothing else is changed.\n\n" +
+			"The usual --port of DNS, SMTP, IMAP, LDAP, SSH, MySQL, PostgreSQL, Redis, syslog, NTP or RADIUS selects the protocols, the\n" +
+			"check and the scheduler from docs/recipes.md.\n\n" +
 			"With --from, list the director that is active now first. Only the real servers in --servers get an agent. Two directors without\n" +
 			"an agent or a witness on a third host get mode: priority.\n\n" +
 			"With --add, DIR must exist, and only the files of the named hosts change. An agent that such a host has joins the new pools.",
@@ -47,7 +49,7 @@ func initCommand() *cli.Command {
 			&cli.StringFlag{Name: "interface",
 				Usage: "`NAME` of the directors' interface for the VIPs (default: the one with their subnet if a director runs here, or eth0)"},
 			&cli.BoolFlag{Name: "add", Usage: "add --servers and --distributors to the existing files in DIR"},
-			&cli.StringFlag{Name: "pool", Value: "web", Usage: "with --add: `LIST` of pools for the real servers"},
+			&cli.StringFlag{Name: "pool", Value: "web", Usage: "name of the pool and its service; with --add, a `LIST` of pools for the real servers"},
 			&cli.StringFlag{Name: "services", Usage: "with --add: `LIST` of services for the real servers, if these have no pool"},
 			&cli.StringFlag{Name: "distributors", Usage: "with --add: hosts for distributors: `LIST` of ADDRESS or NAME=ADDRESS"},
 			resultFlag,
@@ -92,6 +94,9 @@ func initCommand() *cli.Command {
 			}
 			if warning != "" {
 				fmt.Fprintln(textWriter(c), "WARNING:", warning)
+			}
+			if advice := cluster.Advice(); advice != "" {
+				fmt.Fprintf(textWriter(c), "%s\n\n", advice)
 			}
 			if cluster.Import != nil {
 				for _, text := range cluster.Import.Warnings(cluster) {

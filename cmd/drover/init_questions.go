@@ -41,14 +41,16 @@ func askForCluster(c *cli.Context) (*starter.Cluster, error) {
 func (f *initForm) options() error {
 	port, mode := f.c.Uint("port"), settings.Mode(f.c.String("mode"))
 	action := f.c.String("without-majority")
-	f.out.Keep = action == "keep"
+	f.out.Keep, f.out.Pool = action == "keep", f.c.String("pool")
 	switch {
 	case action != "release" && action != "keep":
 		return fmt.Errorf("--without-majority %s: must be release or keep", action)
 	case f.c.IsSet("services"):
 		return errors.New("--services needs --add: write the files of the cluster first")
-	case f.c.IsSet("distributors") || f.c.IsSet("pool"):
+	case f.c.IsSet("distributors") || f.c.IsSet("pool") && (f.c.IsSet("from") || f.c.Bool("floating")):
 		return errors.New("--distributors or --pool needs --add: write the files of the cluster first")
+	case !settings.ValidName(f.out.Pool):
+		return fmt.Errorf("--pool %q: a new cluster has one pool, whose name must be %s", f.out.Pool, settings.NameRule)
 	case port < 1 || port > 65535:
 		return fmt.Errorf("--port %d: must be 1 to 65535", port)
 	case mode != settings.Lease && mode != settings.Priority:

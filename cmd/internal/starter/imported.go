@@ -177,7 +177,7 @@ func (m *Import) Warnings(c *Cluster) (out []string) {
 		out = append(out, "a killed keepalived leaves the virtual IPs on its own interfaces, such as vrrp.51. "+
 			"Remove these with ip link delete just before drover apply, or two hosts will have the addresses after a failover.")
 	}
-	out = slices.Concat(out, m.hostSpecific(c), m.voterBehindGateway(c))
+	out = slices.Concat(out, m.hostSpecific(c), c.pairWarnings(), m.voterBehindGateway(c))
 	for _, a := range m.peers {
 		if !c.hasDirector(a) {
 			out = append(out, fmt.Sprintf("keepalived also uses %s. Unless that is a director's host, stop keepalived there first.", a))

@@ -2,6 +2,7 @@
 package starter
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -31,6 +32,7 @@ type Cluster struct {
 	Servers   []Node
 	Witnesses []Node // at most one: a host that only votes
 	Interface string // of the directors, for the VIPs
+	Pool      string // of the real servers; "" for web
 	Port      uint16 // of the service; with Floating, the port that a tracker checks on each director, or 0 for no tracker
 
 	Bits     map[netip.Addr]int // prefix lengths of the VIPs that were written with one
@@ -151,7 +153,7 @@ func (c *Cluster) NeedsWitness() bool {
 
 // Validate returns an error if the cluster could not work.
 func (c *Cluster) Validate() error {
-	if err := c.CheckConflicts(); err != nil {
+	if err := cmp.Or(c.CheckConflicts(), c.checkPair()); err != nil {
 		return err
 	}
 	switch {
@@ -229,7 +231,7 @@ func (c *Cluster) Hosts(key string) []Host {
 		if c.Import != nil {
 			agent(s, c.Import.agentKeys(s.Address))
 		} else {
-			agent(s, "pool: web")
+			agent(s, c.poolKey())
 		}
 	}
 	for _, w := range c.Witnesses {
@@ -360,24 +362,37 @@ func (c *Cluster) site() string {
 	if c.Floating {
 		return b.String() + "]\nservices: []\n"
 	}
-	b.WriteString("]\nservices:\n")
+	b.WriteString("]\n")
+	for line := range strings.Lines(c.Advice()) {
+		b.WriteString("# " + strings.TrimSpace(line) + "\n")
+	}
+	b.WriteString("services:\n")
 	check := "tcp"
 	if c.Port == 80 {
 		check = "http"
 	}
-	guard := ""
+	members := []string{c.poolKey()}
 	if len(c.Servers) > 1 { // a single server could never be drained
-		guard = ", min_servers: 1"
+		members = append(members, "min_servers: 1")
 	}
 	for i, v := range c.VIPs {
-		name := "web"
+		name := cmp.Or(c.Pool, "web")
 		if i > 0 {
-			name = fmt.Sprint("web", i+1)
+			name = fmt.Sprint(name, i+1)
 		}
-		fmt.Fprintf(&b, "  - {name: %s, address: %s, port: %d, checks: %s, pool: web%s}\n", name, quote(v.String()), c.Port, check, guard)
+		if r := c.recipe(); r != nil {
+			for _, s := range r.services {
+				b.WriteString(s.format(name, quote(v.String()), c.Port, members))
+			}
+			continue
+		}
+		fmt.Fprintf(&b, "  - {name: %s, address: %s, port: %d, checks: %s, %s}\n", name, quote(v.String()), c.Port, check,
+			strings.Join(members, ", "))
 	}
 	return b.String()
 }
+
+func (c *Cluster) poolKey() string { return "pool: " + cmp.Or(c.Pool, "web") }
 
 // quote returns a string as a value in a YAML flow mapping, where colons and other special characters need quotes.
 func quote(s string) string {

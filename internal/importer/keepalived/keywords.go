@@ -186,7 +186,8 @@ var virtualKeywords = merged(map[string]handling{
 	forAll(missing(healthEvents), "quorum_up", "quorum_down"),
 )
 
-var serverKeywords = merged(forAll(missing(healthEvents), "notify_up", "notify_down"), map[string]handling{
+var serverKeywords = merged(forAll(missing(healthEvents), "notify_up"), map[string]handling{
+	"notify_down": missing(healthEvents + "; if the script stops keepalived to move the address, use a tracker instead"),
 	"alpha":       virtualKeywords["alpha"],
 	"smtp_alert":  virtualKeywords["smtp_alert"],
 	"warmup":      virtualKeywords["warmup"],

@@ -1,4 +1,4 @@
-# The checks are the recipes of docs/services.md#health-checks; a test compares them.
+# This has the alternative checks of docs/recipes.md; a test compares them.
 director: {interface: eth0, drain_keeps_persistent: true}
 vips: [10.0.0.100]
 services:
@@ -10,6 +10,7 @@ services:
     real_servers: [{name: one, address: 10.0.0.11}, {name: two, address: 10.0.0.12}]
     checks:
       - type: tcp
+        interval: 15s
         steps:
           - expect: '(?m)^220 '
           - {send: 'QUIT\r\n', expect: '(?m)^221 '}
@@ -40,7 +41,7 @@ services:
     real_servers: [10.0.0.11]
     checks:
       - {type: http, port: 8008, uri: /primary, path: rip, status: 200, selects_role: true}
-      - {type: tcp, send: '\0\0\0\x08\x04\xd2\x16\x2f', expect: '^[SN]'}
+      - {type: tcp, send: '\0\0\0\x08\x04\xd2\x16\x2f', expect: '^[SN]', interval: 15s}
   - name: ldap
     address: 10.0.0.100
     port: 389

@@ -1,0 +1,138 @@
+package starter
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// recipe describes the services for the usual ports of a protocol. docs/recipes.md explains each, and a test compares the two.
+type recipe struct {
+	section  string // of that page
+	ports    []uint16
+	services []recipeService
+	note     string // what the operator must know
+}
+
+// recipeService is one service of a recipe, as YAML.
+type recipeService struct {
+	suffix string // of its name
+	port   uint16 // 0: the requested one
+	keys   []string
+	check  string
+	timing string
+	steps  []string
+}
+
+const (
+	udp       = "protocol: udp"
+	onePacket = "one_packet: true"
+	byLoad    = "scheduler: wlc"
+	inTurn    = "scheduler: wrr"
+	byClient  = "scheduler: mh"
+	// keepSessions is for servers that fail a check with a wrong answer or a timeout when they are full.
+	keepSessions = "health: {on_fail: weight_0}"
+
+	often  = "interval: 2s, timeout: 2s"
+	seldom = "interval: 15s, timeout: 5s" // each probe is logged
+
+	// versionQuery asks for version.bind, to which resolvers and authoritative servers respond without a zone or an uplink.
+	versionQuery = `dr\0\0\0\x01\0\0\0\0\0\0\x07version\x04bind\0\0\x10\0\x03`
+	allWrite     = "Every server gets writes, so each must accept them, and replicate them to the others."
+	byAgent      = "The check only pings the hosts; their agents report a program that stops."
+)
+
+// tlsPorts are the ports on which the protocol of a recipe begins with TLS.
+var tlsPorts = []uint16{465, 636, 993}
+
+var recipes = []recipe{
+	{section: "dns", ports: []uint16{53}, services: []recipeService{
+		{keys: []string{inTurn}, check: "tcp", timing: often,
+			steps: []string{`{send: '\0\x1e` + versionQuery + `', expect: '^..dr[\x80-\x87]'}`}},
+		{suffix: "-udp", keys: []string{udp, onePacket, inTurn}, check: "udp", timing: often,
+			steps: []string{`{send: '` + versionQuery + `', expect: '^dr[\x80-\x87]'}`}},
+	}},
+	{section: "smtp", ports: []uint16{25, 587}, services: []recipeService{
+		{keys: []string{byLoad, keepSessions}, check: "smtp", timing: "interval: 30s, timeout: 25s"},
+	}},
+	{section: "smtp", ports: []uint16{465}, services: []recipeService{
+		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: "interval: 30s, timeout: 25s",
+			steps: []string{`{expect: '(?m)^220 '}`, `{send: 'QUIT\r\n', expect: '(?m)^221'}`}},
+	}},
+	{section: "imap", ports: []uint16{143, 993}, services: []recipeService{
+		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: seldom,
+			steps: []string{`{expect: '^\* OK'}`, `{send: 'a LOGOUT\r\n', expect: 'a OK'}`}},
+	}},
+	{section: "ldap", ports: []uint16{389, 636}, note: allWrite, services: []recipeService{
+		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: "interval: 40s, timeout: 5s", steps: []string{
+			`{send: '\x30\x0c\x02\x01\x01\x60\x07\x02\x01\x03\x04\x00\x80\x00', expect: '\x61.{1,5}\x0a\x01[\x00\x08\x0d\x30]'}`,
+			`{send: '\x30\x05\x02\x01\x02\x42\x00'}`}},
+	}},
+	{section: "ssh", ports: []uint16{22}, note: "All servers need the same host keys.", services: []recipeService{
+		{keys: []string{byLoad}, check: "tcp", timing: "interval: 30s, fast_interval: 2s, timeout: 10s",
+			steps: []string{`{expect: '(?m)^SSH-'}`}},
+	}},
+	{section: "mysql-and-mariadb", ports: []uint16{3306}, note: allWrite + " " + byAgent, services: []recipeService{
+		{keys: []string{byLoad, keepSessions}, check: "icmp", timing: often},
+	}},
+	{section: "postgresql", ports: []uint16{5432}, note: allWrite, services: []recipeService{
+		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: seldom,
+			steps: []string{`{send: '\0\0\0\x08\x04\xd2\x16\x2f', expect: '^[SN]'}`}},
+	}},
+	{section: "redis", ports: []uint16{6379}, note: allWrite, services: []recipeService{
+		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: often,
+			steps: []string{`{send: 'PING\r\n', expect: '^(\+PONG|-NOAUTH)'}`}},
+	}},
+	{section: "syslog", ports: []uint16{514}, note: byAgent, services: []recipeService{
+		{keys: []string{byLoad}, check: "icmp", timing: often},
+		{suffix: "-udp", keys: []string{udp, onePacket, inTurn}, check: "icmp", timing: often},
+	}},
+	{section: "syslog", ports: []uint16{601, 6514}, note: byAgent, services: []recipeService{
+		{keys: []string{byLoad}, check: "icmp", timing: often},
+	}},
+	{section: "ntp", ports: []uint16{123}, services: []recipeService{
+		{keys: []string{udp, onePacket, byClient}, check: "udp", timing: "interval: 16s, fast_interval: 4s, timeout: 2s",
+			steps: []string{`{send: '\x23` + strings.Repeat(`\0`, 39) + `drover..', expect: '^[\x24\x64\xa4]'}`}},
+	}},
+	{section: "radius", ports: []uint16{1812}, note: byAgent, services: []recipeService{
+		{keys: []string{udp, onePacket, byClient}, check: "icmp", timing: often},
+		{suffix: "-accounting", port: 1813, keys: []string{udp, onePacket, byClient}, check: "icmp", timing: often},
+	}},
+	{section: "radius", ports: []uint16{1813}, note: byAgent, services: []recipeService{
+		{keys: []string{udp, onePacket, byClient}, check: "icmp", timing: often},
+	}},
+}
+
+// recipe returns the recipe for the service of a new site; nil if there is none.
+func (c *Cluster) recipe() *recipe {
+	i := slices.IndexFunc(recipes, func(r recipe) bool { return slices.Contains(r.ports, c.Port) })
+	if i < 0 || c.Floating || c.Import != nil {
+		return nil
+	}
+	return &recipes[i]
+}
+
+// Advice returns what the operator must know about the servers of the service, in one or two lines; "" if its port has no recipe.
+func (c *Cluster) Advice() string {
+	r := c.recipe()
+	if r == nil {
+		return ""
+	}
+	return strings.TrimSpace(r.note + "\nSee docs/recipes.md#" + r.section + " for the settings that the servers need.")
+}
+
+// format returns the service as an item of a list. members has the keys that select its real servers.
+func (s *recipeService) format(name, vip string, port uint16, members []string) string {
+	check := "type: " + s.check
+	if slices.Contains(tlsPorts, port) {
+		check = "type: tls, verify: false"
+	}
+	check = "checks: {" + check + ", " + s.timing + "}"
+	if len(s.steps) > 0 {
+		check = strings.NewReplacer(" {", "\n      ", ", ", "\n      ", "}", "\n      steps:").Replace(check)
+		check = strings.Join(append([]string{check}, s.steps...), "\n        - ")
+	}
+	head := []string{"name: " + name + s.suffix, "address: " + vip, fmt.Sprint("port: ", cmp.Or(s.port, port))}
+	return "  - " + strings.Join(slices.Concat(head, members, s.keys, []string{check}), "\n    ") + "\n"
+}

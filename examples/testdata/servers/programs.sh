@@ -1,0 +1,92 @@
+#!/bin/bash
+# Debian's servers and clients, for the pools of docs/recipes.md. Usage: programs.sh FUNCTION [POOL [ADDRESS]]
+export PGPASSWORD=secret PGCONNECT_TIMEOUT=10 REDISCLI_AUTH=CHANGE-ME
+SSH="ssh -F none -i id -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null"
+
+overlay() { mkdir -p "/run/upper$2" "/run/work$2" "$2"; mount -t overlay -o "lowerdir=$1,upperdir=/run/upper$2,workdir=/run/work$2" none "$2"; }
+
+# prepare gives a host its own copy of the system's files, with the settings of the recipes.
+prepare() {
+  set -e
+  for dir in /etc /var/lib /var/log /var/spool; do overlay $dir $dir; done
+  overlay "$SSH_ROOT" /run/ssh-root
+  mkdir -p /run/{dev/shm,ssh-root/run/sshd,ssh-root/root/.ssh} /etc/ssh/sshd_config.d
+  cp -a /dev/{null,zero,random,urandom,fd,stdout,stderr} /run/dev; chmod 1777 /run/dev/shm
+  mount --bind /run/dev /dev; mount --bind /run/dev /run/ssh-root/dev
+  install -d -o mysql /run/mysqld; install -d -o openldap /run/slapd; install -d -o postgres /run/postgresql
+  rm -f /etc/resolv.conf; echo 'nameserver 127.0.0.9' >/etc/resolv.conf
+  echo "127.0.0.1 localhost $(hostname)" >/etc/hosts
+  postconf -X inet_interfaces
+  . ./settings.sh
+  cp /etc/ssh/sshd_config.d/drover.conf /run/ssh-root/etc/ssh/sshd_config.d; cp id.pub /run/ssh-root/root/.ssh/authorized_keys
+  printf '%s\n' 'local stratum 5' ratelimit >/etc/chrony/conf.d/lab.conf # there is no uplink
+  rm -f /etc/unbound/unbound.conf.d/root-auto-trust-anchor-file.conf
+  postconf smtpd_junk_command_limit=10000 # sessions send NOOP
+  useradd -m -d /run/guest guest; echo guest:secret | chpasswd
+  echo 'CREATE USER IF NOT EXISTS guest;' >/run/init.sql
+}
+
+account() { runuser -u postgres -- psql -c "ALTER USER postgres PASSWORD 'secret'"; }
+
+serve() {
+  case $1 in
+  dns) exec unbound -dp ;;
+  smtp) postfix check; exec /usr/lib/postfix/sbin/master -d ;;
+  imap) exec dovecot -F ;;
+  ldap) exec slapd -d 0 -u openldap -g openldap -F /etc/ldap/slapd.d ;;
+  ssh) exec chroot /run/ssh-root /usr/sbin/sshd -D ;;
+  mysql) exec mariadbd --user=mysql --init-file=/run/init.sql ;;
+  postgresql) cd /; exec setpriv --reuid postgres --regid postgres --init-groups /usr/lib/postgresql/*/bin/postgres -D /etc/postgresql/*/main ;;
+  redis) exec redis-server /etc/redis/redis.conf --daemonize no --logfile '' ;;
+  syslog) exec rsyslogd -n ;;
+  ntp) exec chronyd -nx ;;
+  radius) exec freeradius -f -l stdout ;;
+  esac
+}
+
+# logged prints what a server has sent to syslog.
+logged() {
+  local -A tags=([dns]=unbound [smtp]=postfix [imap]=dovecot [ldap]=slapd [ssh]=sshd [syslog]=rsyslogd [ntp]=chronyd)
+  grep -a " ${tags[$1]:-$1}" /var/log/syslog
+}
+
+# request uses a service once.
+request() {
+  case $1 in
+  dns) dig +short "@$2" localhost | grep -x 127.0.0.1 && dig +short +tcp "@$2" localhost | grep -x 127.0.0.1 ;;
+  smtp) curl -sS --noproxy '*' -X NOOP "smtp://$2" ;;
+  imap) curl -sSk --noproxy '*' --ssl-reqd -u guest:secret -X NOOP "imap://$2" ;;
+  ldap) ldapwhoami -xH "ldap://$2" ;;
+  ssh) $SSH "$2" true ;;
+  mysql) mariadb -h "$2" -u guest -e 'SELECT 1' ;;
+  postgresql) psql -h "$2" -U postgres -c 'SELECT 1' ;;
+  redis) redis-cli -h "$2" set key value | grep -x OK ;;
+  syslog) for transport in udp tcp; do
+      logger --$transport -n "$2" -P 514 "$transport-$$." || return
+      until grep -qF "$transport-$$." "/proc/$(<s1.pid)/root/var/log/syslog" "/proc/$(<s2.pid)/root/var/log/syslog"; do sleep 0.2; done
+    done ;;
+  ntp) chronyd -Q -u root "server $2 iburst maxsamples 1" ;;
+  radius) for port in 1812 1813; do echo 'Message-Authenticator = 0x00' | radclient "$2:$port" status CHANGE-ME || return; done ;;
+  *) echo "no client for $1"; return 1 ;;
+  esac
+}
+
+repeat() { while echo "$1"; do sleep 1; done; }
+noops() { python3 -Sc "import time, $1"$'\nwhile True: c.noop(); time.sleep(1)'; }
+
+# session keeps one TCP connection busy.
+session() {
+  case $1 in
+  dns) repeat localhost | dig +tcp +keepopen "@$2" -f - ;;
+  smtp) noops "smtplib; c = smtplib.SMTP('$2', local_hostname='client')" ;;
+  imap) noops "imaplib; c = imaplib.IMAP4('$2'); c.starttls(); c.login('guest', 'secret')" ;;
+  ldap) repeat top | ldapsearch -xH "ldap://$2" -b '' -s base -f - '(objectClass=%s)' ;;
+  ssh) repeat text | $SSH "$2" cat ;;
+  mysql) repeat 'SELECT 1;' | mariadb -h "$2" -u guest ;;
+  postgresql) repeat 'SELECT 1;' | psql -h "$2" -U postgres ;;
+  redis) redis-cli -h "$2" -r -1 -i 1 ping ;;
+  syslog) repeat text | logger --tcp -n "$2" -P 514 ;;
+  esac
+}
+
+"$@"
