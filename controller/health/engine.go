@@ -14,7 +14,6 @@ import (
 	"github.com/drover-lb/drover/controller/adapt"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
-	"github.com/drover-lb/drover/internal/host/exhausted"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -84,6 +83,8 @@ type Engine struct {
 	adapted atomic.Pointer[Adapted]
 	checked atomic.Pointer[checked]
 
+	everBlocked atomic.Bool // a probe could not run; see [Engine.Blocked]
+
 	mu         sync.Mutex               // guards the following fields
 	spec       *spec.Spec               // the newest, nil once it has been applied
 	nextPaths  map[ipvs.Key]PathChanges // belongs to spec
@@ -129,7 +130,7 @@ type Engine struct {
 	next      time.Time // time of the next evaluation without new results; zero: none
 	follows   bool      // a service has load-based weights
 	adapting  time.Time // time of the last update of load-based weights; zero: none
-	starved   time.Time // time of the last log message about exhausted resources on this host
+	starved   time.Time // time of the last log message about checks that cannot run
 	own       ownAddresses
 	out       ejected // applied value of ejected
 	budget    probeBudget
@@ -151,6 +152,8 @@ type target struct {
 	polled *Polled   // the probe that the Poller runs; nil if there is none
 	began  time.Time // start time of the probe
 	last   atomic.Pointer[lastResult]
+
+	blocked atomic.Pointer[BlockedCheck] // nil if the last probe could run
 
 	cause   Cause // of the last result
 	faults  uint8 // consecutive failures without a reply, while cause is CauseOtherRole
@@ -442,7 +445,7 @@ func (e *Engine) result(r result) {
 		e.enqueue(t)
 		return
 	}
-	if e.exhausted(r.err, now) {
+	if e.cannotRun(t, r.err, now) {
 		t.due = e.nextProbe(now, t.Check.Interval)
 		e.enqueue(t)
 		return
@@ -525,21 +528,6 @@ func (t *target) nextCause(err error) Cause {
 		return CauseOtherRole
 	}
 	return causeOf(err, &t.Place)
-}
-
-// starvedEvery is the minimum interval of log messages about exhausted resources on this host.
-const starvedEvery = time.Minute
-
-// exhausted reports whether a probe failed for lack of resources on this host. Such a failure does not change the state of the real server.
-func (e *Engine) exhausted(err error, now time.Time) bool {
-	if err == nil || !exhausted.Is(err) {
-		return false
-	}
-	if now.Sub(e.starved) >= starvedEvery {
-		e.starved = now
-		e.log.Error("cannot run health checks; the state of real servers is kept", "error", err)
-	}
-	return true
 }
 
 // minWithin is the minimum time within which failures count as simultaneous.

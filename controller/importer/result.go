@@ -70,16 +70,7 @@ type document struct {
 func (r *Result) Document(source string) ([]byte, Report) {
 	d := document{Result: r, source: source, placed: make(map[Note]bool)}
 	vips, services := d.vips(), d.services()
-	settings := d.Director
-	if users := r.scriptUsers(); len(users) > 0 {
-		keys := "script_users: [" + strings.Join(users, ", ") + "]"
-		const comment = " # the users that checks run programs as"
-		if i := slices.Index(settings, "director:"); i >= 0 {
-			settings = slices.Insert(slices.Clone(settings), i+1, "  scripts: true", "  "+keys+comment)
-		} else {
-			settings = append([]string{"director: {scripts: true, " + keys + "}" + comment}, settings...)
-		}
-	}
+	settings := r.withScripts(d.Director)
 	fmt.Fprintf(&d, "# Imported from %s.\n", plaintext.Line(source, 200))
 	if len(settings) > 0 {
 		d.WriteString("#\n# For each director's own file, /etc/drover/director.yaml:\n#\n")
@@ -110,6 +101,24 @@ func (d *document) writeSummary() {
 	for _, n := range lost {
 		fmt.Fprintf(d, "#       - %q\n", plaintext.Line(fmt.Sprintf("%s: %s: %s", n.Place, n.What, n.Why), 1000))
 	}
+}
+
+// withScripts adds the keys that permit the commands of the checks to the settings of a director.
+func (r *Result) withScripts(settings []string) []string {
+	var all spec.Spec
+	for i := range r.Services {
+		all.Services = append(all.Services, r.Services[i].Service)
+	}
+	commands := all.Commands()
+	if commands.Empty() {
+		return settings
+	}
+	if !slices.Contains(settings, "director:") {
+		settings = append([]string{"director:"}, settings...)
+	}
+	keys := "  scripts: true\n  script_users: [" + strings.Join(r.scriptUsers(), ", ") + "] # the users that checks run programs as\n" +
+		strings.TrimSuffix(commands.Format(), "\n")
+	return slices.Insert(slices.Clone(settings), slices.Index(settings, "director:")+1, strings.Split(keys, "\n")...)
 }
 
 // scriptUsers returns the users as which checks run programs.

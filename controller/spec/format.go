@@ -32,8 +32,11 @@ func (w *writer) file(f *File) {
 		w.line(1, "vip_lifetime: %s", duration(d.VIPLifetime))
 	}
 	w.line(1, "sysctls: %t", d.Sysctls)
-	if d.Scripts {
-		w.line(1, "scripts: true")
+	if d.Scripts || d.ScriptCommands != "" {
+		w.line(1, "scripts: %t", d.Scripts)
+	}
+	if d.ScriptCommands != "" {
+		w.b = append(w.b, d.ScriptCommands.Format()...)
 	}
 	if users := d.ScriptUsers.List(); len(users) > 0 {
 		for i := range users {

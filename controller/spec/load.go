@@ -225,6 +225,7 @@ func read(name string, r *conf.Reader, raw *rawFile) (*File, error) {
 		if why := rd.file.Director.rejectScripts(s); why != "" {
 			in.Errorf(w.Checks.Pos, "checks", "%s", why)
 		}
+		rd.warnOfCommands(s, w.Checks.Pos, label("services", i, w.Name))
 		if s.Pool != "" && rd.file.Cluster == nil {
 			rd.warn(w.Pool.Pos, label("services", i, w.Name)+": pool", "%q has no members without cluster: list real_servers, or add cluster: to this file", s.Pool)
 		}

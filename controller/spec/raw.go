@@ -48,7 +48,8 @@ type (
 		Socket            conf.Value                   `yaml:"socket"`
 		Notify            conf.At[[]conf.At[sink.Raw]] `yaml:"notify"`
 
-		RoleHooks conf.At[[]conf.At[sink.RawHook]] `yaml:"role_hooks"`
+		RoleHooks      conf.At[[]conf.At[sink.RawHook]] `yaml:"role_hooks"`
+		ScriptCommands conf.At[[]conf.At[rawCommand]]   `yaml:"script_commands"`
 	}
 
 	rawVIP struct {

@@ -140,6 +140,8 @@ type Options struct {
 	DefaultLifetimeSet bool
 	// NoEchoes keeps this director and the agents of its cluster from testing paths with echoes.
 	NoEchoes bool
+	// ScriptCommands are the only commands that checks may run; "" allows any. See [Options.Permit].
+	ScriptCommands Commands
 }
 
 // SetsLifetime reports whether VIPLifetime is explicit. Otherwise it does not apply to a standalone director.

@@ -15,14 +15,18 @@ type Users string
 func (u Users) List() []string { return strings.Fields(string(u)) }
 
 // AnyUser reports whether the specification can run programs as root on this director.
-func (o *Options) AnyUser() bool { return o.Scripts && o.ScriptUsers == "" }
+func (o *Options) AnyUser() bool { return o.Scripts && o.ScriptUsers == "" && o.ScriptCommands == "" }
 
 // AnyUserWarning describes the risk of [Options.AnyUser], and how to eliminate it.
 const AnyUserWarning = "anyone with permission to change the specification can run programs as root on this director: " +
 	"list the users as which checks may run, such as script_users: [nobody]"
 
-// rejectScripts returns why this director does not run the programs of the service's checks; "" if it does.
+// rejectScripts returns why this director does not run the programs of the service's checks; "" if it does. With a list of commands, it
+// accepts every service, and [Options.Permit] decides about each check.
 func (o *Options) rejectScripts(s *Service) string {
+	if o.ScriptCommands != "" {
+		return ""
+	}
 	for i := range s.Checks {
 		c := &s.Checks[i]
 		if c.Kind != CheckScript {
@@ -41,9 +45,10 @@ func (o *Options) rejectScripts(s *Service) string {
 // scripts reads whether checks may run programs, and as which users.
 func (rd *reader) scripts(d *rawDirector, r *conf.Reader) {
 	o := &rd.file.Director
-	o.Scripts = r.Bool(d.Scripts, "scripts", false)
+	o.ScriptCommands = readCommands(r, d.ScriptCommands)
+	o.Scripts = r.Bool(d.Scripts, "scripts", o.ScriptCommands != "")
 	if !d.ScriptUsers.Set {
-		if o.Scripts {
+		if o.AnyUser() {
 			rd.warn(d.Scripts.Pos, "director: scripts", "%s", AnyUserWarning)
 		}
 		return

@@ -70,6 +70,7 @@ var publicTexts = map[string]string{
 	"realserver file":       "dummy",
 	"rewrite":               "regexp",
 	"role hook":             "user",
+	"permitted command":     "user",
 	"route":                 "add_prefix listener strip_prefix",
 	"sink":                  "user",
 	"source":                "addresses name",

@@ -83,7 +83,11 @@ func (m *Import) readSettings(data []byte) error {
 	if err := yaml.Unmarshal(data, &nodes); err != nil {
 		return err
 	}
-	eachEntry(nodes.Director, func(_, text string) { m.director += text })
+	keys := make(map[string]bool)
+	eachEntry(nodes.Director, func(key, text string) { m.director, keys[key] = m.director+text, true })
+	if keys["scripts"] && !keys["script_commands"] { // releases up to 0.7 wrote no list
+		m.director += m.Spec.Commands().Format()
+	}
 	eachEntry(nodes.Cluster, func(key, text string) {
 		switch key {
 		case "name", "address", "key_file", "mode", "priority", "voters":

@@ -176,6 +176,9 @@ func (c *Cluster) Validate() error {
 	if err == nil {
 		_, err = director.With(site) // knows the groups, and which scripts may run
 	}
+	if err == nil {
+		err = director.Director.PermitChange(new(spec.Spec), &site.Spec)
+	}
 	return err
 }
 

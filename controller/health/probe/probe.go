@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/health/dnat"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/host/exhausted"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
 
@@ -328,6 +329,8 @@ func plain(ctx context.Context, err error, timeout time.Duration) error {
 		return errors.New("the connection was closed without an answer")
 	case errors.As(err, &op) && errors.As(err, &errno):
 		return errno
+	case exhausted.Is(err): // such as a script that cannot start
+		return err
 	}
 	return errors.New(plaintext.Line(conf.ShowHosts(err.Error()), maxReason)) // parts of the text may come from the server
 }

@@ -62,6 +62,25 @@ func (m *member) reported() (out []gossip.Reported) {
 	return out
 }
 
+// faultsInterval is how often an agent reports the faults that it has logged.
+const faultsInterval = 5 * time.Second
+
+// reportFaults reports the lasting faults of this process, until ctx ends.
+func (m *member) reportFaults(ctx context.Context) {
+	for tick := time.Tick(faultsInterval); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+			list := problem.Logged(m.log)
+			if n := m.unreported.Load(); n > 0 {
+				list = append(list, problem.DaemonFault.Newf("%d VIPs exceed what an agent can report, so it does not join their pools", n))
+			}
+			m.report("faults", problem.OnNode(m.node.Name(), list)...)
+		}
+	}
+}
+
 // joinTime is how long an agent may take to join its cluster, and to learn the VIPs of its pools.
 const joinTime = time.Minute
 
@@ -101,6 +120,7 @@ func (m *member) watchHost(ctx context.Context, a *realserver.Agent, cfg func() 
 	var membership sync.WaitGroup
 	defer membership.Wait()
 	membership.Go(func() { m.watchMembership(ctx, func() api.Agent { return agentRecord(m, cfg(), a.Status()) }) })
+	membership.Go(func() { m.reportFaults(ctx) })
 	hostwatch.Run(ctx, m.node, m.log, func() *doctor.Facts {
 		c := *cfg()
 		c.VIPs, c.Learn = a.VIPs(), false

@@ -11,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/realserver"
 	"github.com/drover-lb/drover/realserver/local"
@@ -26,14 +27,12 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 	ticker.Stop() // until a director announces a service
 	sockets, err := local.OpenSockets()
 	if err != nil {
-		m.log.Error("cannot check the services of this host", "error", err)
+		problem.DaemonFault.Log(m.log, "cannot check the services of this host", err)
 	} else {
 		defer sockets.Close()
 	}
 	tracker := listenerTracker{translations: local.EachTranslation}
-	var failed string
-	var checked, services []local.Service // services also has those without checks
-	var unchecked []local.Service
+	var checked, unchecked, services []local.Service // services has both
 	next := time.Time{} // next heartbeat
 	ticking := false
 	for {
@@ -68,14 +67,8 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 		}
 		if sockets != nil {
 			listeners, err := sockets.Listeners(services)
-			switch {
-			case err != nil:
-				if err.Error() != failed {
-					m.log.Error("cannot check the services of this host", "error", err)
-				}
-				failed = err.Error()
-			default:
-				failed = ""
+			problem.DaemonFault.Log(m.log, "cannot check the services of this host", err)
+			if err == nil {
 				if down, changed := tracker.step(services, listeners, c.Address); changed {
 					m.setDown(down, checked)
 					next = time.Time{}
