@@ -21,6 +21,7 @@ type progress struct {
 	connected atomic.Bool // the server accepted a TCP connection, or sent a datagram
 	handshake atomic.Bool // the TLS handshake has begun, and is not complete
 	greeting  atomic.Bool // the probe has sent no request, and waits for the server to speak first
+	closed    atomic.Bool // see [closeWatcher]
 }
 
 // overTCP reports whether a check opens a TCP connection to a program.
@@ -63,8 +64,23 @@ func (w *wire) rejected(err error) bool {
 	if m, ok := errors.AsType[*mismatchError](err); ok && m.incomplete || !overTCP(&w.target.Check) {
 		return false
 	}
-	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || resetAfterAccept(err)
-	return closed || errors.Is(err, syscall.ECONNREFUSED) || w.progress.greeting.Load()
+	return closedByServer(err) || errors.Is(err, syscall.ECONNREFUSED) || w.progress.greeting.Load()
+}
+
+func closedByServer(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || resetAfterAccept(err)
+}
+
+// closeWatcher records that the server has closed a connection. The errors of the HTTP/2 client do not always show that.
+type closeWatcher struct {
+	net.Conn
+	progress *progress
+}
+
+func (c closeWatcher) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.progress.closed.CompareAndSwap(false, closedByServer(err))
+	return n, err
 }
 
 // replied reports whether the error of a probe is a reply of the server or its kernel, as opposed to silence or a failure on this host.

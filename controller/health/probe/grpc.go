@@ -50,6 +50,9 @@ func (w *wire) grpc(ctx context.Context) error {
 	}
 	defer transport.CloseIdleConnections()
 	resp, err := transport.RoundTrip(req)
+	if err != nil && w.progress.closed.Load() {
+		return io.EOF
+	}
 	if err != nil {
 		return err
 	}

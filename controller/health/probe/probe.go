@@ -180,6 +180,9 @@ func (w *wire) dial(ctx context.Context, network string) (net.Conn, error) {
 	c, err := w.connect(ctx, network)
 	if err == nil && network == "tcp" {
 		w.progress.connected.Store(true)
+		if kind := w.target.Check.Kind; kind == spec.CheckGRPC || kind == spec.CheckGRPCS {
+			c = closeWatcher{c, w.progress}
+		}
 	}
 	return c, err
 }

@@ -23,7 +23,7 @@ func TestRejections(t *testing.T) {
 		{"closed at once", "tcp, expect: x", "", true, true, "closed"},
 		{"closed before HTTP", "http", "", true, true, "closed"},
 		{"closed before TLS", "tls, verify: false", "", true, true, "closed"},
-		{"closed before gRPC", "grpc", "", true, true, ""},
+		{"closed before gRPC", "grpc", "", true, true, "closed"},
 		{"closed before DNS", "dns", "", true, true, "closed"},
 		{"busy mail server", "smtp", "421 busy\r\n", true, true, "421 busy"},
 		{"error without a close", "tcp, expect: '^220 '", "554 busy\r\n", false, true, "554 busy"},

@@ -6,7 +6,7 @@ VIP=10.0.0.100 pools=$(sed -n 's/^ *pool: //p' site.yaml | uniq) services=$(grep
 tcp_services=$((services - $(grep -c 'protocol: udp' site.yaml))) director=5
 
 step() { echo "$SECONDS s: $*"; }
-fail() { tail -n 4 ./s1-*.log ./session-*.log; tail -n 30 directors.log last.log; ask status; step "FAILED: $*"; exit 1; }
+fail() { tail -qn 2 ./s1-*.log ./session-*.log; tail -n 15 directors.log last.log; ask service list; step "FAILED: $*"; exit 1; }
 await() { local end=$((SECONDS + 90)); until "$@" >last.log 2>&1; do ((SECONDS < end)) || fail "$*"; sleep 1; done; }
 must() { "$@" >last.log 2>&1 || fail "$*"; }
 on() { nsenter -t "$(<"$1.pid")" -n -m -i --wd="$PWD" "${@:2}"; }
@@ -88,5 +88,6 @@ for pool in $pools; do
   n=$(($(lines s2 "$pool") - before[$pool])); echo "$pool: $n"
   ((n <= 10)) || fail "the checks of $pool write more than ten lines"
 done
+must grep "Accepted publickey" <(on s1 bash programs.sh logged ssh)
 for s in s1 s2; do ! on $s bash programs.sh logged ssh | grep -E 'drop connection|activating' || fail "OpenSSH has blocked an address"; done
 await all s1 in; await all s2 in; step passed

@@ -26,7 +26,7 @@ prepare() {
   echo 'CREATE USER IF NOT EXISTS guest;' >/run/init.sql
 }
 
-account() { runuser -u postgres -- psql -c "ALTER USER postgres PASSWORD 'secret'"; }
+account() { cd /; runuser -u postgres -- psql -c "ALTER USER postgres PASSWORD 'secret'"; }
 
 serve() {
   case $1 in
