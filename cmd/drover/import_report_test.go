@@ -22,7 +22,7 @@ func TestImportReportAndStrict(t *testing.T) {
 			`keep nginx behind the distributor.*Behaves differently:\n  \S+ not translated: limit_rate 1k: .*` +
 			`Translated or harmless:.*sendfile on.*2 places closed\n`, 1},
 		{"nginx", "server { location /a { proxy_pass http://10.0.0.1; } }", `parameters \(/a;b=1\), so.*built-in root`, 0},
-		{"haproxy", "listen a\n bind :80\n balance source\n server s 10.0.0.1:80\n", `^Also different, [^\n]*\n  hashes differ`, 0},
+		{"haproxy", "listen a\n bind :80\n balance source\n server s 10.0.0.1:80\n", `^Also different, [^\n]*\n  \S+:3: .*the hash differs`, 0},
 		{"haproxy", "listen a\n mode http\n bind :80\n redirect location /b if { path /a }\n server s 10.0.0.1:80\n", `after decoding`, 0},
 		{"haproxy", "listen a\n bind :80\n server s 10.0.0.1:80\n", `^Also different, .*retries.*timeouts.*keepalive.*0 not translated\n$`, 0},
 		{"haproxy", "listen a\n bind :80\n bind :81 interface eth1\n server s 10.0.0.1:80\n", `^Closed, .*\n  port 81 now has no listener\n`, 1},

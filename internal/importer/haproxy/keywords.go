@@ -166,6 +166,8 @@ func (t *translator) noteRest() {
 			why, isHarmless := harmless.Lookup(l.keyword())
 			switch difference, differs := differing.Lookup(l.keyword()); {
 			case l.st.Outcome != 0:
+			case s.kind == "userlist": // user and group have another meaning in global
+				l.done()
 			case slices.Contains(equivalent, strings.Join(l.words, " ")):
 				l.st.Done(why)
 			case differs:

@@ -251,7 +251,7 @@ func (t *translator) noteInternal() {
 	for l := range t.internal {
 		s, st := l.scope, l.scope.last("internal").st
 		hasContent := handler(s) != nil || s.last("root") != nil || s.own("return", "rewrite", "try_files") != nil
-		forAuthRequest := s.last("proxy_pass_request_body").arg(0) == "off" && l.kind == "="
+		forAuthRequest := l.kind == "=" && s.has("proxy_pass") // many servers include one without using it
 		if s.has("alias") || len(t.site.Pools) > 0 && hasContent && !t.targets[l.directive] && !forAuthRequest {
 			st.Approximate(noAccelRedirect)
 		} else {

@@ -87,6 +87,7 @@ func TestLocationsForAccelRedirectAreNotExact(t *testing.T) {
 	for directives, want := range map[string]bool{
 		"location /f { internal; proxy_pass http://other; }":                                      false,
 		"location /f { internal; root /srv; }":                                                    false,
+		"location = /auth { internal; proxy_pass http://other; }":                                 true,
 		"location /f { internal; }":                                                               true,
 		"location /f { internal; proxy_pass http://other; } auth_request /f;":                     true,
 		"location /f { internal; proxy_pass http://other; } location = /g { rewrite ^ /f last; }": true,

@@ -50,9 +50,6 @@ func (s *Site) Caveats() (out []string) {
 	if s.Decodes && s.hasRule(func(r Rule) bool { return r.Rewrite.Changed() || r.StripPrefix != "" || r.AddPrefix != "" }) {
 		out = append(out, "a changed path keeps the client's percent-encoding, such as %c3 or %2F, which nginx decodes and encodes again")
 	}
-	if slices.ContainsFunc(s.Pools, func(p *Pool) bool { return p.Hash != Hash{} }) {
-		out = append(out, "hashes differ, so a client or key can move to another server once")
-	}
 	return append(out, s.caveats...)
 }
 

@@ -13,7 +13,7 @@ const (
 	ResolvedAgain  = "the name is resolved every 10s instead of once, so the pool depends on DNS"
 	OtherHash      = "the hash differs, so a client or key can move to another server once"
 	ReusesAlways   = "connections to servers are always reused, and closed after 30s without a request"
-	OwnTLS         = "a distributor selects its own TLS parameters, so it can accept other peers"
+	OwnTLS         = "a distributor has its own ciphers, session tickets and other TLS parameters"
 	RetriesOnce    = "a request that a server has received is repeated at most once, within a budget, and only if it is a GET, HEAD, " +
 		"OPTIONS or TRACE without a body or a sticky session; a new connection that breaks is not retried"
 	KeepsLocation = "Location stays as the server has sent it; rewrite_location of a route replaces a prefix"
