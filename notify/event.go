@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"encoding/json"
 	"log/slog"
 	"time"
@@ -75,3 +76,6 @@ func (e *Event) MarshalJSON() ([]byte, error) {
 	}
 	return append(b, '}'), nil
 }
+
+// origin returns the cluster and the director of an event, for people.
+func (e *Event) origin() string { return cmp.Or(e.Cluster, "drover") + "/" + e.Director }

@@ -43,6 +43,21 @@ func (m *mail) reply() string { return m.response }
 
 // send returns nil if the server has taken responsibility for the mail (RFC 5321, section 4.2.5) for at least one recipient.
 func (m *mail) send(ctx context.Context, list []*Event) error {
+	if m.set.TLS != sink.Opportunistic || m.set.CA != "" || m.set.AuthFile != "" {
+		return m.attempt(ctx, list, m.set.TLS)
+	}
+	err := m.attempt(ctx, list, sink.Opportunistic)
+	if errors.Is(err, errStartTLS) && ctx.Err() == nil {
+		m.log.Warn("sending a mail without encryption", "server", m.set.Host, "error", err)
+		return m.attempt(ctx, list, sink.Off)
+	}
+	return err
+}
+
+var errStartTLS = errors.New("STARTTLS failed")
+
+// attempt sends the mail on a new connection.
+func (m *mail) attempt(ctx context.Context, list []*Event, mode sink.TLS) error {
 	conf, auth, err := m.credentials()
 	if err != nil {
 		return err
@@ -57,16 +72,23 @@ func (m *mail) send(ctx context.Context, list []*Event) error {
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	defer raw.Close()
 	conn = &limitedConn{Conn: raw, left: maxConversation}
-	if m.set.TLS == sink.Implicit {
+	if mode == sink.Implicit {
 		conn = tls.Client(conn, conf)
 	}
 	c, err := smtp.NewClient(conn, m.set.Host)
 	if err != nil {
 		return deliveryError(err)
 	}
-	if err := m.greet(c, conf); err != nil {
+	if err := c.Hello(m.greeting(ctx)); err != nil {
 		return deliveryError(err)
 	}
+	if end, ok := ctx.Deadline(); ok && mode == sink.Opportunistic { // a handshake that hangs must leave time for plain text
+		_ = raw.SetDeadline(end.Add(-time.Until(end) / 2))
+	}
+	if err := startTLS(c, conf, mode); err != nil {
+		return err
+	}
+	_ = raw.SetDeadline(time.Time{}) // fails only if the connection is closed
 	if auth != nil {
 		if err := c.Auth(auth); err != nil {
 			return fmt.Errorf("authentication: %w", replyError(err)) // not permanent: the file can be corrected
@@ -117,23 +139,41 @@ func (m *mail) credentials() (*tls.Config, smtp.Auth, error) {
 	return conf, &login{user: user, password: password}, err
 }
 
-// greet sends EHLO, and starts TLS if configured.
-func (m *mail) greet(c *smtp.Client, conf *tls.Config) error {
-	helo := m.set.Helo
-	if helo == "" {
-		host, _ := os.Hostname()
-		helo = cmp.Or(host, "localhost")
+// lookupTimeout limits the search for the name of this host, because name servers may be part of the outage.
+const lookupTimeout = time.Second
+
+// greeting returns the name for EHLO: by default the canonical one of this host, because many relays require a domain.
+func (m *mail) greeting(ctx context.Context) string {
+	if m.set.Helo != "" {
+		return m.set.Helo
 	}
-	if err := c.Hello(helo); err != nil {
-		return err
+	host, _ := os.Hostname()
+	if isQualified(host) {
+		return host
 	}
-	if m.set.TLS != sink.Opportunistic && m.set.TLS != sink.Required {
-		return nil
+	limit := lookupTimeout
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(end)/4)
 	}
-	if ok, _ := c.Extension("STARTTLS"); ok {
-		return c.StartTLS(conf)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if name, err := net.DefaultResolver.LookupCNAME(ctx, host); err == nil && isQualified(name) {
+		return strings.TrimSuffix(name, ".")
 	}
-	if m.set.TLS == sink.Required {
+	return cmp.Or(host, "localhost")
+}
+
+func isQualified(name string) bool { return strings.Contains(strings.TrimSuffix(name, "."), ".") }
+
+// startTLS encrypts the connection if the mode asks for STARTTLS.
+func startTLS(c *smtp.Client, conf *tls.Config, mode sink.TLS) error {
+	switch offered, _ := c.Extension("STARTTLS"); {
+	case mode != sink.Opportunistic && mode != sink.Required:
+	case offered:
+		if err := c.StartTLS(conf); err != nil {
+			return fmt.Errorf("%w: %w", errStartTLS, deliveryError(err))
+		}
+	case mode == sink.Required:
 		return errors.New("the server offers no STARTTLS")
 	}
 	return nil
@@ -231,7 +271,7 @@ func message(set *sink.Mail, list []*Event) []byte {
 
 func subject(list []*Event) string {
 	first := list[0]
-	who := cmp.Or(first.Cluster, "drover") + "/" + first.Director
+	who := first.origin()
 	if len(list) > 1 {
 		return plaintext.Line(fmt.Sprintf("[%s] %d events: %s", who, len(list), first.Text), maxSubject)
 	}

@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/notify/sink"
@@ -366,4 +367,23 @@ func FuzzMessage(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestOnlyOpportunisticMailFallsBackToPlainText(t *testing.T) {
+	for _, answer := range []string{"454 no certificate", "554 never", "220 but no handshake follows"} {
+		s := mailServer(t, &server{starttls: true, answers: map[string]string{"STARTTLS": answer}})
+		for name, change := range map[string]func(*sink.Mail){
+			"default":  nil,
+			"required": func(m *sink.Mail) { m.TLS = sink.Required },
+			"ca":       func(m *sink.Mail) { m.CA = filetest.Temp(t, "ca", string(s.ca)) },
+			"password": func(m *sink.Mail) { m.AuthFile = filetest.Temp(t, "auth", "user:password") },
+		} {
+			if err := try(t.Context(), 10*time.Second, s.mail(change), []*Event{event("x")}); (err == nil) != (change == nil) {
+				t.Errorf("%s, %s: %v", answer, name, err)
+			}
+		}
+		if n := strings.Count(s.reply(), "MAIL FROM"); n != 1 {
+			t.Errorf("%s: %d mails", answer, n)
+		}
+	}
 }

@@ -102,7 +102,9 @@ func (w *webhook) send(ctx context.Context, list []*Event) error {
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(list[0])
+	e := *list[0]
+	e.Text += " [" + e.origin() + "]" // chat services show no other field
+	body, err := json.Marshal(&e)
 	if err != nil {
 		return &rejectedError{err}
 	}

@@ -59,6 +59,11 @@ func newStandalone(t *testing.T) (ev *Log, sinks *Notifications, got chan map[st
 		if err := json.Unmarshal(b, &e); err != nil {
 			t.Errorf("%s: %v", b, err)
 		}
+		text, named := strings.CutSuffix(e["text"], " [drover/"+e["director"]+"]")
+		if !named {
+			t.Errorf("the text does not name its origin: %s", b)
+		}
+		e["text"] = text
 		got <- e
 	}))
 	ev = NewLog(slog.New(slog.DiscardHandler))
