@@ -11,9 +11,11 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/drover-lb/drover/internal/access"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/web/settings"
 )
 
@@ -87,11 +89,14 @@ func (s *Site) run(ctx context.Context, o *settings.Options) {
 
 // answer serves one address; keys is nil without TLS.
 func (s *Site) answer(ctx context.Context, a netip.AddrPort, o *settings.Options, keys *keys) {
-	logged := ""
+	logged, fault := "", "cannot serve the page and metrics at "+a.String()+"; retrying"
+	defer problem.DaemonFault.Log(s.Log, fault, nil)
 	for {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", a.String())
 		if err == nil {
 			s.Log.Info("serving the page and metrics", "address", a.String(), "tls", keys != nil)
+			logged = ""
+			problem.DaemonFault.Log(s.Log, fault, nil)
 			err = s.serve(ctx, l, o, keys)
 		}
 		if ctx.Err() != nil {
@@ -101,8 +106,10 @@ func (s *Site) answer(ctx context.Context, a netip.AddrPort, o *settings.Options
 			logged = err.Error()
 			if keys == nil && !o.Written {
 				s.Log.Warn("cannot serve the page and metrics at the default address: set another one with http: listen, or disable it; retrying", "error", err)
+			} else if errors.Is(err, syscall.EADDRNOTAVAIL) { // it may be a VIP that another director has
+				problem.Remark.Log(s.Log, fault, err)
 			} else {
-				s.Log.Error("cannot serve the page and metrics; retrying", "error", err)
+				problem.DaemonFault.Log(s.Log, fault, err)
 			}
 		}
 		select {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/internal/access/origin"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const (
@@ -90,10 +91,11 @@ const listenRetry = time.Second
 func ServeSocket(ctx context.Context, path string, log *slog.Logger, h http.Handler) (run func()) {
 	l, err := Listen(path)
 	return func() {
+		const unopened = "cannot open the status socket; retrying"
 		for logged := ""; err != nil; l, err = Listen(path) {
 			if logged != err.Error() {
 				logged = err.Error()
-				log.Error("cannot open the status socket; retrying", "error", err)
+				problem.Remark.Log(log, unopened, err)
 			}
 			select {
 			case <-ctx.Done():
@@ -101,8 +103,9 @@ func ServeSocket(ctx context.Context, path string, log *slog.Logger, h http.Hand
 			case <-time.After(listenRetry):
 			}
 		}
+		problem.Remark.Log(log, unopened, nil)
 		if err := Serve(ctx, l, h); err != nil {
-			log.Error("the status socket is closed", "error", err)
+			problem.DaemonFault.Log(log, "the status socket is closed", err)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/cmdline"
 	"github.com/drover-lb/drover/cmd/internal/hangup"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // Exit statuses.
@@ -56,7 +57,7 @@ func (d *Command) Run(args []string, stdout, stderr io.Writer) int {
 		usage = d.Name + " [--config FILE]\n" + d.Name + " --check [--strict] [--config FILE]"
 		examples = []string{d.Name + " --check --strict", d.Name + " --check --config new.yaml"}
 	}
-	queue, stop := newLogQueue(stderr), make(chan struct{})
+	queue, stop := newLogQueue(withPriorities(stderr)), make(chan struct{})
 	defer close(stop)
 	a := &cli.App{
 		Name:            d.Name,
@@ -94,7 +95,7 @@ func (d *Command) Run(args []string, stdout, stderr io.Writer) int {
 			}
 			go queue.run(stop, func(n uint64) { log.Warn("log lines were dropped because the log was blocked", "lines", n) })
 			stderr = queue
-			return d.serve(c, log, queue)
+			return d.serve(c, problem.Recording(log), queue)
 		},
 	}
 	cmdline.UseHelp()
