@@ -1,11 +1,12 @@
 package doctor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/drover-lb/drover/conf"
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 // invalidFiles reports the first error in each file.
@@ -38,13 +39,16 @@ func fileModes(f *Facts) (out []Finding) {
 }
 
 func scriptUsers(f *Facts) []Finding {
-	if f.Director == nil || !f.Director.Director.AnyUser() {
-		return nil
-	}
 	d := f.daemon(Director)
-	if d == nil {
+	if f.Director == nil || d == nil || !f.Director.Director.Scripts || f.Director.Director.ScriptCommands != "" {
 		return nil
 	}
-	return []Finding{{What: d.File + " has scripts: true without script_users", Breaks: spec.AnyUserWarning,
-		Command: "${EDITOR:-vi} " + quote(d.File) + "  # director: script_users: [nobody]"}}
+	users := cmp.Or(strings.Join(f.Director.Director.ScriptUsers.List(), " or "), "root")
+	x := Finding{What: d.File + " has scripts: true without script_commands",
+		Breaks:  "anyone with the cluster key or permission to change the specification can run any program as " + users + " on this director",
+		Command: "${EDITOR:-vi} " + quote(d.File) + "  # below director:, add the list that drover doctor prints on this host"}
+	if !f.Director.Unknown {
+		x.Private = f.Director.Spec.Commands().Format()
+	}
+	return []Finding{x}
 }

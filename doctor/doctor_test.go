@@ -284,7 +284,9 @@ func TestFaults(t *testing.T) {
 		},
 			"firewall-invalid: the firewall drops packets to 10.0.0.100 as INVALID, among them the end of each connection: real servers keep connections that clients have closed until they time out. Fix: iptables -t raw -I PREROUTING -d 10.0.0.100 -j CT --notrack"},
 		{goodDirector, func(f *Facts) { f.Director.Director.Scripts = true },
-			"script-users: /etc/drover/director.yaml has scripts: true without script_users: anyone with permission to change the specification can run programs as root on this director: list the users as which checks may run, such as script_users: [nobody]. Fix: ${EDITOR:-vi} /etc/drover/director.yaml  # director: script_users: [nobody]"},
+			"script-users: /etc/drover/director.yaml has scripts: true without script_commands: anyone with the cluster key or permission to " +
+				"change the specification can run any program as root on this director. Fix: ${EDITOR:-vi} /etc/drover/director.yaml  " +
+				"# below director:, add the list that drover doctor prints on this host"},
 		{goodDirector, func(f *Facts) {
 			web1(f).Refused, web1(f).Deaf = true, true
 			f.duplicates = []Answers{{VIP: web1(f).Address.Addr(), Others: []Host{{MAC: [6]byte{2}}, {MAC: [6]byte{4}}}}}

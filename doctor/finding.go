@@ -31,6 +31,8 @@ type Finding struct {
 	Lasting string `json:"lasting,omitempty"` // a command that preserves the fix across reboots
 	// HurtsClients is set if clients fail or are slowed down while this host serves them.
 	HurtsClients bool `json:"hurts_clients"`
+	// Private has lines for the fix that may contain passwords. Only root on this host may see them, and daemons pass the JSON on.
+	Private string `json:"-"`
 
 	repair repair
 	// The check can narrow the effect of its kind; see [Outage].

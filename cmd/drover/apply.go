@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/urfave/cli/v2"
 
@@ -121,6 +122,9 @@ func applyInput(ctx context.Context, c *cli.Context, d *api.Client, input specIn
 	}
 	if err := d.Do(ctx, "PUT", route, in, &out); err != nil {
 		return err
+	}
+	if f, ok := c.App.Writer.(*os.File); !ok || !isTerminal(f) { // the output may end up in the log of a pipeline
+		api.HideSecrets(&out)
 	}
 	if out.Verification == nil || out.Verification.Outcome != admin.Verifying {
 		return reportChange(c, &out, true)

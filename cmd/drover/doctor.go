@@ -169,7 +169,7 @@ func (e *examined) text(p output.Paint) string {
 	}
 	for _, x := range e.Findings {
 		line := x.String()
-		fmt.Fprintf(&b, "%s%s\n", p.With("31", x.ID), strings.TrimPrefix(line, x.ID))
+		fmt.Fprintf(&b, "%s%s\n%s", p.With("31", x.ID), strings.TrimPrefix(line, x.ID), x.Private)
 	}
 	return b.String()
 }

@@ -2,7 +2,6 @@ package apiserver
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/routes"
@@ -12,16 +11,8 @@ import (
 
 // hideSecrets removes the secrets from the response to a change, unless its user may read the specification. out may be nil.
 func hideSecrets(ctx context.Context, out *api.Changed) *api.Changed {
-	if out == nil || routes.Restricted(ctx) == nil {
-		return out
-	}
-	for i, line := range out.Changes {
-		out.Changes[i] = secrets.HideLines(line)
-	}
-	if out.Plan != nil {
-		var text string
-		_ = json.Unmarshal(out.Plan, &text) // an invalid plan becomes empty
-		out.Plan, _ = json.Marshal(secrets.HideLines(text))
+	if out != nil && routes.Restricted(ctx) != nil {
+		api.HideSecrets(out)
 	}
 	return out
 }

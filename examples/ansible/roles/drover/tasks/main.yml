@@ -27,12 +27,14 @@
     force: false
   diff: false
 
+# The files can contain secrets, such as the URL of a webhook.
 - name: Configure the daemons
   ansible.builtin.template:
     src: daemon.yaml.j2
     dest: /etc/drover/{{ item }}.yaml
-    mode: "0644"
+    mode: "0600"
     validate: drover validate --as {{ item }} %s
+  diff: false
   loop: "{{ drover_daemons }}"
   notify: Restart Drover
 
