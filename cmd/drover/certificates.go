@@ -23,10 +23,11 @@ func certificatesCommand() *cli.Command {
 		Name: "certificates", Usage: "show the distributor's certificates, or repeat failed orders",
 		UsageText: "drover certificates [-o FORMAT] [--socket PATH]\ndrover certificates --retry [--force] [--socket PATH] [NAME]",
 		Description: "Lists the certificates of the distributor on this host, and the state of its ACME orders. --retry repeats the " +
-			"failed order of NAME, or all failed orders, without waiting for the next attempt. In a cluster, it affects all distributors.",
+			"failed order of NAME, or all failed orders, without waiting for the next attempt. In a cluster, it affects all distributors. " +
+			"--retry --force NAME also replaces a valid certificate and its key, such as after a leak.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "retry", Usage: "repeat failed orders now"},
-			&cli.BoolFlag{Name: "force", Usage: "with --retry, even if the ACME server has asked to wait"},
+			&cli.BoolFlag{Name: "force", Usage: "with --retry, even if the ACME server has asked to wait, or NAME has a valid certificate"},
 			&cli.StringFlag{Name: "socket", Value: config.DefaultSocket, Usage: "connect to the distributor at `PATH`"},
 			output.OutputFlag,
 		},

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -74,6 +75,10 @@ func (l *Log) writeAll(ctx context.Context) {
 	follow := func() {
 		if path := l.path.Swap(nil); path != nil {
 			f.close()
+			if f.path != *path {
+				f.failed = false
+				problem.DaemonFault.Log(f.log, unwritable, nil)
+			}
 			f.path = *path
 			if f.path != "" && f.path != "-" {
 				f.write(nil) // logrotate needs the file of an idle site too, and a wrong path should show before lines are lost
@@ -124,6 +129,8 @@ type file struct {
 	failed bool // the last write failed, and the error was logged
 }
 
+const unwritable = "cannot write the access log"
+
 // write writes lines, and returns the length of those that were written completely.
 func (f *file) write(b []byte) (n int) {
 	var err error
@@ -140,9 +147,9 @@ func (f *file) write(b []byte) (n int) {
 	}
 	if err != nil {
 		f.close()
-		if !f.failed {
-			f.log.Error("cannot write the access log", "error", err)
-		}
+	}
+	if f.failed != (err != nil) {
+		problem.DaemonFault.Log(f.log, unwritable, err)
 	}
 	f.failed = err != nil
 	return n

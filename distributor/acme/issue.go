@@ -31,7 +31,7 @@ func (m *Manager) order(ctx context.Context, id string, w want) {
 	case err == nil && leaf != nil && issued.NotBefore.After(now.Add(maxClockSkew)) && now.Before(leaf.NotAfter):
 		m.failed(id, o, &before, fmt.Errorf("the new certificate is not valid before %s: correct the clock of this host", issued.NotBefore))
 	case err == nil:
-		early := advised && now.Before(remaining(leaf, renewFraction))
+		early := before.Replace && leaf != nil || advised && now.Before(remaining(leaf, renewFraction))
 		if next.Generation = before.Generation; early && !issued.NotAfter.After(leaf.NotAfter) {
 			next.Generation++
 		}

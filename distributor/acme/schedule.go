@@ -46,6 +46,9 @@ func (e *Entry) due(leaf *x509.Certificate, suggested time.Time, self string, no
 			at = suggested
 		}
 	}
+	if e.Replace {
+		at = now
+	}
 	at = later(at, e.Retry)
 	if len(nodes) > 0 && nodes[e.Failures%len(nodes)] != self {
 		return time.Time{}

@@ -26,6 +26,8 @@ type Entry struct {
 	Ordering time.Time `json:"ordering,omitzero"`
 	// Demanded is the end of a wait that the server has demanded. Retry is not before it.
 	Demanded time.Time `json:"demanded,omitzero"`
+	// Replace is set until the certificate is replaced, although it is not due.
+	Replace bool `json:"replace,omitempty"`
 
 	// Generation increases when the server has withdrawn a certificate or an account. A higher one wins, even if it expires earlier.
 	Generation int `json:"generation,omitempty"`

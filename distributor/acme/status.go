@@ -39,19 +39,21 @@ func (m *Manager) Status() []Status {
 var ErrDemandedWait = errors.New("the ACME server has postponed further orders")
 
 // Retry ends the pause after the failed order of a name, or of all names if it is empty, and returns the names. Unless force is true, it
-// skips those for which the server has demanded the pause, and returns an error for them.
+// skips those for which the server has demanded the pause, and returns an error for them. With a name and force, it also replaces
+// a valid certificate and its key.
 func (m *Manager) Retry(name string, force bool) (names []string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	replace := force && name != ""
 	for id, w := range m.wants {
 		e := m.state[id]
 		until := later(e.Demanded, m.holds[w.from.Directory])
 		switch {
-		case name != "" && name != w.name, e.Error == "", m.busy[id]:
+		case name != "" && name != w.name, e.Error == "" && !replace, m.busy[id]:
 		case time.Now().Before(until) && !force:
 			err = errors.Join(err, fmt.Errorf("%s: %w until %s UTC", w.name, ErrDemandedWait, until.UTC().Format(time.DateTime)))
 		default:
-			m.change(id, func(e *Entry) { e.Retry, e.Demanded = time.Time{}, time.Time{} })
+			m.change(id, func(e *Entry) { e.Retry, e.Demanded, e.Replace = time.Time{}, time.Time{}, e.Replace || replace })
 			delete(m.holds, w.from.Directory)
 			names = append(names, w.name)
 		}

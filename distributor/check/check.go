@@ -61,6 +61,9 @@ type state struct {
 	known  chan struct{} // closed when the state is no longer unknown
 	// added is set if a reload has added the server. It gets requests while its state is unknown, so its first failure decides.
 	added bool
+	// blocked is why the probes since blockedSince could not run; nil if the last one could.
+	blocked      error
+	blockedSince time.Time
 }
 
 // use is a configuration, and the callback that receives the state of its servers.
@@ -300,8 +303,10 @@ func (c *Checker) result(t target, s *state, began time.Time, err error) time.Du
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.exhausted(err) {
+		s.blocked, s.blockedSince = err, cmp.Or(s.blockedSince, began)
 		return t.check.Interval
 	}
+	s.blocked, s.blockedSince = nil, time.Time{}
 	s.reason, s.began, s.took = cmp.Or(reason, s.reason), began, time.Since(began)
 	fault := reason
 	if _, ok := errors.AsType[declinedError](err); ok {

@@ -21,6 +21,7 @@ type clientAuthorities struct {
 	id          []byte          // identifies them in session tickets
 	roots       map[string]bool // by their DER encoding
 	revocations clientcert.Revocations
+	list        []*x509.Certificate
 }
 
 // validUntil returns when the last of the verified chains of a client expires. It is zero if the authorities accept none of them.
@@ -64,7 +65,7 @@ func readClientAuthorities(auth config.ClientAuth) (*clientAuthorities, error) {
 		h.Write(c.Raw)
 		roots[string(c.Raw)] = true
 	}
-	return &clientAuthorities{certfile.Pool(list), h.Sum([]byte("client_auth ")), roots, revoked}, err
+	return &clientAuthorities{certfile.Pool(list), h.Sum([]byte("client_auth ")), roots, revoked, list}, err
 }
 
 // requestCertificates makes base, the configuration of a listener, request client certificates for the server names that need them.

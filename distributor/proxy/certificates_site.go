@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,6 +19,7 @@ type siteTLS struct {
 	pools     []*upstreamTLS                              // by index of the pool; nil for pools without TLS
 	clientCAs map[[2]string]*followed[*clientAuthorities] // by the paths of the CA file and the CRL file
 	callbacks []any                                       // see weakly
+	chains    map[*tls.Certificate][]*x509.Certificate    // parsed by the last call of expiries
 }
 
 // newSiteTLS reads the certificates and keys that f names. It uses the readable part of damaged files: see [DamagedFiles].

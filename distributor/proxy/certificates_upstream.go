@@ -13,12 +13,18 @@ import (
 
 // upstreamTLS has the TLS configurations for the real servers of a pool.
 type upstreamTLS struct {
-	byHost   map[string]*tls.Config    // by [config.Server.Host] if the pool has no server_name; "" for all other servers
-	roots    *followed[*x509.CertPool] // nil: the authorities of the host
+	byHost   map[string]*tls.Config       // by [config.Server.Host] if the pool has no server_name; "" for all other servers
+	roots    *followed[serverAuthorities] // nil: the authorities of the host
 	pair     *followed[tls.Certificate]
 	sessions sessionCache
 	// version identifies the files at the last reload. Connections that were made with others are not used again.
 	version string
+}
+
+// serverAuthorities is the content of the CA file of a pool.
+type serverAuthorities struct {
+	pool *x509.CertPool
+	list []*x509.Certificate
 }
 
 // newUpstreamTLS returns nil for a pool without TLS.
@@ -31,9 +37,9 @@ func newUpstreamTLS(p *config.Pool) (_ *upstreamTLS, err error) {
 	u.sessions.reset()
 	u.version = fmt.Sprint(stampsOf([]string{t.CA, t.Cert, t.Key}))
 	if t.CA != "" {
-		u.roots, err = followFiles(func() (*x509.CertPool, error) {
+		u.roots, err = followFiles(func() (serverAuthorities, error) {
 			list, err := certfile.Authorities(t.CA, false)
-			return certfile.Pool(list), err
+			return serverAuthorities{certfile.Pool(list), list}, err
 		}, t.CA)
 		if err != nil {
 			return nil, err
@@ -69,7 +75,7 @@ func (u *upstreamTLS) config(p *config.Pool, name string) *tls.Config {
 		c.VerifyConnection = func(state tls.ConnectionState) error {
 			var roots *x509.CertPool
 			if u.roots != nil {
-				roots = *u.roots.value.Load()
+				roots = u.roots.value.Load().pool
 			}
 			return certfile.VerifyServer(state.PeerCertificates, roots, name)
 		}

@@ -24,6 +24,7 @@ import (
 type issued struct {
 	certificates atomic.Pointer[map[string]*tls.Certificate] // by [config.ACME.ID]
 	challenges   atomic.Pointer[map[string]*tls.Certificate] // for tls-alpn-01, by name
+	demand       demand                                      // for all certificates, also from files
 	placeholder  func() (tls.Certificate, error)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certfile"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // servedCertificates are the certificates of an https listener. They can change at runtime.
@@ -107,7 +108,9 @@ func (s *servedCertificates) logFailure(log *slog.Logger, err error) {
 }
 
 func (s *servedCertificates) of(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	return s.current.Load().of(hello)
+	c, err := s.current.Load().of(hello)
+	s.issued.demand.record(c.Leaf, hello.ServerName)
+	return c, err
 }
 
 // reread reads changed files again, and replaces certificates that have expired.
@@ -126,6 +129,8 @@ type CertificateStatus struct {
 	Source   string // a file name, acme, or previous
 	Begins   time.Time
 	Expires  time.Time
+
+	pair *tls.Certificate
 }
 
 // Certificates returns the current certificates of all https listeners.
@@ -183,13 +188,16 @@ func (s *servedCertificates) status() (out []CertificateStatus) {
 
 func statusOf(l *config.Listener, source string, pair *tls.Certificate) CertificateStatus {
 	x := pair.Leaf
-	return CertificateStatus{Listener: l.Name, Names: certfile.Names(x), Source: source, Begins: x.NotBefore, Expires: x.NotAfter}
+	return CertificateStatus{Listener: l.Name, Names: certfile.Names(x), Source: source, Begins: x.NotBefore, Expires: x.NotAfter, pair: pair}
 }
 
 // Warning returns a warning about the validity of the certificate, or "" if it is valid for long enough.
 func (c *CertificateStatus) Warning(now time.Time) string {
-	what := fmt.Sprintf("listener %s: the certificate of %s (%s)", c.Listener, c.Names[0], c.Source)
-	return certfile.ValidityWarning(what, c.Begins, c.Expires, now)
+	return certfile.ValidityWarning(c.title()+" ("+c.Source+")", c.Begins, c.Expires, now)
+}
+
+func (c *CertificateStatus) title() string {
+	return "listener " + c.Listener + ": the certificate of " + c.Names[0]
 }
 
 // CertificateWarnings returns warnings for the certificates in a configuration that have expired or will expire soon, and for its
@@ -202,15 +210,8 @@ func CertificateWarnings(f *config.File, now time.Time) (out []string) {
 	}
 	slices.Sort(out)
 	out = slices.Compact(out)
-	for i := range f.Listeners {
-		l := &f.Listeners[i]
-		for _, files := range l.Certificates {
-			if pair, err := certfile.KeyPair(files.Cert, files.Key); certfile.IgnoreDamage(err) == nil {
-				if x := statusOf(l, files.Cert, &pair); x.Warning(now) != "" {
-					out = append(out, x.Warning(now))
-				}
-			}
-		}
+	if t, _ := newSiteTLS(f, newTicketKeys(), newIssued(), nil); t != nil { // Check reports the error
+		out = append(out, problem.Texts(t.expiries(f, now))...)
 	}
 	return out
 }

@@ -160,7 +160,11 @@ func TestReport(t *testing.T) {
 		if tc.want == "" && len(got) == 0 {
 			continue
 		}
-		if len(got) != 1 || !strings.Contains(got[0].Text, tc.want) || got[0].Notice != tc.notice {
+		count := 1
+		if strings.HasPrefix(name, "certificate") { // it is also the client_ca
+			count = 2
+		}
+		if len(got) != count || !strings.Contains(got[0].Text, tc.want) || got[0].Notice != tc.notice {
 			t.Errorf("%s: got %+v, want %q", name, got, tc.want)
 		}
 		if warnings, _, err := Check(f); err == nil && len(warnings) == 0 {

@@ -50,7 +50,7 @@ func (m *Monitor) SetReport(r *Report) {
 	for _, p := range r.Problems {
 		switch {
 		case old != nil && slices.Contains(old.Problems, p):
-		case m.OnProblem != nil:
+		case m.OnProblem != nil && p.Certificate == "": // the verdict has the events of certificates
 			m.OnProblem(p)
 		case p.Notice:
 			m.log.Warn("configuration warning", "warning", p.Text)

@@ -2,10 +2,12 @@ package access
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/internal/certfile"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 const (
@@ -22,6 +24,8 @@ type Problem struct {
 	Text string `json:"text"`
 	// Notice is set if all users still have the intended access.
 	Notice bool `json:"notice,omitempty"`
+	// Certificate identifies the certificate whose validity is the problem. That degrades the verdict even if Notice is set.
+	Certificate string `json:"certificate,omitempty"`
 }
 
 // Report is the state of the files of a TLS listener.
@@ -76,12 +80,14 @@ func (l *Loaded) failures() (out []Problem) {
 
 // warnings returns what has expired or will expire soon, and lines that cannot admit anybody.
 func (l *Loaded) warnings(now time.Time) (out []Problem) {
+	expiries := certfile.AuthorityExpiry("the API's client_ca", l.ClientCA, l.authorities, now)
 	if l.pair != nil {
-		c := l.pair.Leaf
-		what := fmt.Sprintf("the API's certificate for %s (%s)", certfile.Names(c)[0], l.Cert)
-		if text := certfile.ValidityWarning(what, c.NotBefore, c.NotAfter, now); text != "" {
-			out = append(out, Problem{Text: text, Notice: now.After(c.NotBefore) && now.Before(c.NotAfter)})
-		}
+		what := "the API's certificate for " + certfile.Names(l.pair.Leaf)[0]
+		expiries = slices.Concat(certfile.LeafExpiry(what, l.Cert, l.pair.Leaf, now),
+			certfile.ChainExpiry(what, l.Cert, certfile.Chain(l.pair), now), expiries)
+	}
+	for _, x := range expiries {
+		out = append(out, Problem{Text: x.Text, Notice: x.Is(problem.CertificateExpires), Certificate: x.Subject})
 	}
 	soon := now.Add(tokenWarning)
 	lasting := make(map[string]bool) // users that have already been given a successor

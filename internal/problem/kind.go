@@ -21,6 +21,8 @@ type Kind struct {
 	Grace time.Duration
 	// Undoes is set if the problem can fail a verification even if it is not critical.
 	Undoes bool
+	// Routine is set if the restart of a daemon causes the problem for a few seconds, so that its notification can wait.
+	Routine bool
 	// Manual describes the cause in docs/reference/problems.md.
 	Manual string
 }
@@ -75,4 +77,12 @@ func (k *Kind) Summarize(n int) string {
 		return k.Phrase
 	}
 	return plaintext.Plural(n, k.Noun) + " " + k.Phrase
+}
+
+// OfValidity returns the kind for a warning about a certificate that is still valid, or not.
+func OfValidity(valid bool) *Kind {
+	if valid {
+		return CertificateExpires
+	}
+	return CertificateExpired
 }

@@ -45,7 +45,8 @@ var (
 // Kinds of problems in which a part has failed, or the next failure would affect clients.
 var (
 	NoActive = define(Kind{Code: "no_active", Severity: Degraded, Phrase: "no active director",
-		Manual: "no director is active for a group without leased VIPs"})
+		Routine: true,
+		Manual:  "no director is active for a group without leased VIPs"})
 	Handover = define(Kind{Code: "handover", Severity: Degraded, Phrase: "handover in progress",
 		Manual: "a VIP is moving to another director, or a tracked program is starting"})
 	VIPClaimed = define(Kind{Code: "vip_claimed", Severity: Degraded, Noun: "VIP", Phrase: "claimed by another host",
@@ -53,9 +54,11 @@ var (
 	VIPStatic = define(Kind{Code: "vip_static", Severity: Degraded, Phrase: "a VIP cannot move", Grace: 15 * time.Second,
 		Manual: "another program has [added a VIP permanently](../troubleshooting.md#virtual-ips) on one of several directors"})
 	StandbyUnavailable = define(Kind{Code: "standby_unavailable", Severity: Degraded, Noun: "director", Phrase: "unable to take over",
-		Manual: "a configured director is down, in maintenance, or otherwise not eligible"})
+		Routine: true,
+		Manual:  "a configured director is down, in maintenance, or otherwise not eligible"})
 	QuorumAtRisk = define(Kind{Code: "quorum_at_risk", Severity: Degraded, Phrase: "no voter to spare",
-		Manual: "the failure of one more voter would end the majority"})
+		Routine: true,
+		Manual:  "the failure of one more voter would end the majority"})
 	FailoverAtRisk = define(Kind{Code: "failover_at_risk", Severity: Degraded, Phrase: "a failover would fail", Grace: 15 * time.Second,
 		Manual: "enough voters are alive, but the loss of one host would end the lease: a vote is ignored, blocked or routed through a VIP, " +
 			"or the voters would reject the standby"})
@@ -70,19 +73,22 @@ var (
 	RouterDown = define(Kind{Code: "router_down", Severity: Degraded, Noun: "BGP session", Phrase: "down",
 		Manual: "a BGP session is down"})
 	Routing = define(Kind{Code: "routing", Severity: Degraded, Phrase: "anycast routing impaired",
-		Manual: "a BGP session is unstable, a director is not preferred, or the tables of the directors differ"})
+		Routine: true,
+		Manual:  "a BGP session is unstable, a director is not preferred, or the tables of the directors differ"})
 	ServerDown = define(Kind{Code: "server_down", Severity: Degraded, Noun: "real server", Phrase: "out",
 		Manual: "a real server of a service has failed; it counts once. Drained servers, and members that have left their pool, do not " +
 			"count"})
 	NoRedundancy = define(Kind{Code: "no_redundancy", Severity: Degraded, Phrase: "too few real servers",
-		Manual: "only one of several real servers is in service, or fewer than `min_servers`"})
+		Routine: true,
+		Manual:  "only one of several real servers is in service, or fewer than `min_servers`"})
 	CheckUnproven = define(Kind{Code: "check_unproven", Severity: Degraded, Phrase: "a changed check has never passed", Undoes: true,
 		Manual: "a [changed check](../changes.md#change-a-check) or tracker has never passed"})
 	OldPath = define(Kind{Code: "old_path", Severity: Degraded, Noun: "service", Phrase: "still on the old path", Undoes: true,
 		Manual: "a real server stays on its old forwarding, tunnel or port, because the [new path](../networks.md#changing-the-forwarding) " +
 			"does not work"})
 	DistributorDown = define(Kind{Code: "distributor_down", Severity: Degraded, Noun: "distributor", Phrase: "down",
-		Manual: "a distributor is unreachable, or one on the host of a standby director was stopped"})
+		Routine: true,
+		Manual:  "a distributor is unreachable, or one on the host of a standby director was stopped"})
 	PoolImpaired = define(Kind{Code: "pool_impaired", Severity: Degraded, Noun: "real server", Phrase: "out",
 		Manual: "like `server_down`, in a pool of a distributor"})
 	RepliesLost = define(Kind{Code: "replies_lost", Severity: Degraded, Phrase: "direct replies are lost",
@@ -199,5 +205,5 @@ var (
 )
 
 // causes has the kinds that can explain other problems, each before its own consequences.
-var causes = []*Kind{NameConflict, Network, PacketsDropped, VIPStatic, Storage, TableUnreachable, ClientsDropped, CheckFilter,
+var causes = []*Kind{NameConflict, Network, PacketsDropped, VIPStatic, Storage, TableUnreachable, ClientsDropped, Host, CheckFilter,
 	ChecksCannotRun, LookupFails, OrderFailed, CertificateExpired}

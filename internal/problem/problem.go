@@ -45,6 +45,12 @@ type Problem struct {
 	Total bool `json:"total,omitempty"`
 }
 
+// Subjects that affect notifications.
+const (
+	ByDrain = "drain" // of [NoRedundancy]: real servers are out on purpose
+	OfTable = "table" // of [Routing]: the IPVS tables differ
+)
+
 // Details describes one occurrence of a [Kind], which supplies Code and Summary, and Severity unless it is set.
 type Details Problem
 
@@ -64,6 +70,11 @@ func (p *Problem) Key() Key {
 // Is reports whether p has the code of one of the kinds.
 func (p *Problem) Is(kinds ...*Kind) bool {
 	return slices.ContainsFunc(kinds, func(k *Kind) bool { return k.Code == p.Code })
+}
+
+// OfCertificate reports whether p is about the validity or the order of a certificate.
+func (p *Problem) OfCertificate() bool {
+	return p.Is(CertificateExpires, CertificateExpired, OrderFailed)
 }
 
 // Sort puts the most severe problems first, and among those, causes before their consequences. Otherwise it keeps their order.

@@ -164,3 +164,25 @@ tests:
           - {labels: '{alertname="DroverCritical", job="b"}', value: 1}
           - {labels: '{alertname="DroverPoolFails", job="a", pool="green", state="up"}', value: 1}
           - {labels: '{alertname="DroverRequestsFail", job="a", route="www"}', value: 1}
+  - interval: 1m
+    input_series:
+      # Standalone distributors. The first has a good certificate for 24 hours, and the last two are of release 0.7.
+      - {series: 'drover_distributor_certificate_expiry_timestamp_seconds{job="good", name="www"}', values: 86400x20}
+      - {series: 'drover_distributor_verdict{job="good"}', values: 0x20}
+      - {series: 'drover_distributor_verdict{job="soon"}', values: 1x20}
+      - {series: 'drover_distributor_problems{job="soon", severity="degraded", code="certificate_expires"}', values: 1x20}
+      - {series: 'drover_distributor_verdict{job="bad"}', values: 2x20}
+      - {series: 'drover_distributor_problems{job="bad", severity="critical", code="certificate_expired"}', values: 1x20}
+      - {series: 'drover_distributor_problems{job="bad", severity="degraded", code="certificate_order_failed"}', values: 2x20}
+      - {series: 'drover_distributor_verdict{job="old1"}', values: 1x20}
+      - {series: 'drover_distributor_verdict{job="old2"}', values: 2x20}
+    promql_expr_test:
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{alertname="DroverCertificateExpires", job="soon"}', value: 1}
+          - {labels: '{alertname="DroverCertificateExpires", job="bad"}', value: 1}
+          - {labels: '{alertname="DroverCritical", job="bad", code="certificate_expired"}', value: 1}
+          - {labels: '{alertname="DroverDegraded", job="bad", code="certificate_order_failed"}', value: 1}
+          - {labels: '{alertname="DroverDegraded", job="old1"}', value: 1}
+          - {labels: '{alertname="DroverCritical", job="old2"}', value: 1}

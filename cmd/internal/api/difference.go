@@ -22,4 +22,6 @@ type AccessProblem struct {
 	Text string `json:"text"`
 	// Notice is set if all users still have the intended access.
 	Notice bool `json:"notice,omitempty"`
+	// Certificate identifies the certificate whose validity is the problem. That degrades the verdict even if Notice is set.
+	Certificate string `json:"certificate,omitempty"`
 }

@@ -24,6 +24,8 @@ type Distributor struct {
 	Notices  []string `json:"notices,omitempty"` // problems that do not affect the verdict
 	// Failing has the routes and real servers whose requests fail.
 	Failing []Problem `json:"failing,omitempty"`
+	// Problems has certificates, checks that cannot run, and faults of the process. Warnings repeats their texts.
+	Problems []Problem `json:"problems,omitempty"`
 	// UnusedPools has the pools to which nothing sends requests.
 	UnusedPools []string `json:"unused_pools,omitempty"`
 	// Replaced are the IDs of earlier processes that still have connections after an upgrade.
@@ -121,7 +123,7 @@ type Order struct {
 // RetryOrders is the body of POST /v1/certificates/retry.
 type RetryOrders struct {
 	Name  string `json:"name,omitempty" doc:"The name in the certificate. Default: all whose last order has failed."`
-	Force bool   `json:"force,omitempty" doc:"Order even if the ACME server has asked to wait."`
+	Force bool   `json:"force,omitempty" doc:"Order even if the ACME server has asked to wait. With a name, also replace a valid certificate."`
 }
 
 // Retried is the response to [RetryOrders].

@@ -177,6 +177,7 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 		r.add(problem.PoolImpaired, p)
 	case lacksRedundancy(worst.Serving, worst.Servers, worst.MinServers):
 		p.Text = shortage("pool "+name, worst.Serving, worst.Servers, worst.MinServers) + where
+		p.Subject = drainSubject(worst.Serving < worst.Servers)
 		r.add(problem.NoRedundancy, p)
 	}
 	for _, server := range names {
@@ -231,8 +232,15 @@ func checkDistributor(r *report, d *api.Distributor) {
 				Fix:  "allow the VIP as a source address on the path from the servers to the clients, without NAT, or set return: relay"})
 		}
 	}
+	coded := make(map[string]bool)
+	for _, p := range d.Problems {
+		coded[Sentence(&p)] = true
+		r.add(r.kindOf(&p), problem.Details(p))
+	}
 	for _, text := range d.Warnings {
-		r.add(problem.Warning, problem.Details{Text: text})
+		if !coded[text] {
+			r.add(problem.Warning, problem.Details{Text: text})
+		}
 	}
 	for _, text := range d.Notices {
 		r.add(problem.Remark, problem.Details{Text: text})

@@ -10,10 +10,13 @@ import (
 func (s *Site) checkHostFiles(r *report) {
 	for _, x := range s.Cluster.Access {
 		k := problem.Access
-		if x.Notice {
+		p := problem.Details{Node: x.Node, Subject: x.Certificate, Text: x.Node + ": " + x.Text}
+		if x.Certificate != "" {
+			k, p.Severity = problem.OfValidity(x.Notice), problem.Degraded
+		} else if x.Notice {
 			k = problem.Remark
 		}
-		r.add(k, problem.Details{Node: x.Node, Text: x.Node + ": " + x.Text})
+		r.add(k, p)
 	}
 	for _, d := range s.Cluster.Differences {
 		variants := make([]string, len(d.Variants))
@@ -24,7 +27,7 @@ func (s *Site) checkHostFiles(r *report) {
 			}
 			variants[i] = strings.Join(names, ", ")
 		}
-		p := problem.Details{Text: "the directors differ in " + d.Subject, Cause: strings.Join(variants, " versus "),
+		p := problem.Details{Subject: d.Subject, Text: "the directors differ in " + d.Subject, Cause: strings.Join(variants, " versus "),
 			Fix: "make it the same on every director"}
 		if len(d.Variants) == 2 && len(d.Variants[0]) > 1 && len(d.Variants[1]) == 1 {
 			p.Node = d.Variants[1][0].Node

@@ -30,25 +30,20 @@ func OfDirector(node string, l *Local, hooks []api.Hook) []problem.Problem {
 				Text: "clients of service " + p.Service + " cannot be served", Cause: p.Text, Fix: p.Fix})
 		}
 	}
+	if l.SyncError != "" { // on the director itself, its kernel is not in the desired state
+		r.add(problem.Host, problem.Details{Text: "connections cannot be synchronised", Cause: l.SyncError})
+	}
 	if l.StateError != "" {
 		r.add(problem.Remark, problem.Details{Text: "the state of the director cannot be saved", Cause: l.StateError})
 	}
-	return r.reportedBy(node)
+	return problem.OnNode(node, r.problems)
 }
 
 // ReportOfDistributor returns the problems of a distributor that directors cannot derive from its pools.
 func ReportOfDistributor(node string, d *api.Distributor) []problem.Problem {
 	var r report
 	checkDistributor(&r, d)
-	return r.reportedBy(node)
-}
-
-// reportedBy returns the problems with the name of their node in the text, for other nodes.
-func (r *report) reportedBy(node string) []problem.Problem {
-	for i := range r.problems {
-		r.problems[i].Text = node + ": " + r.problems[i].Text
-	}
-	return r.problems
+	return problem.OnNode(node, r.problems)
 }
 
 // checkDetected adds the problems that the reporting director has found in its cluster.
@@ -58,7 +53,7 @@ func (s *Site) checkDetected(r *report) {
 		list = problem.Remark.Each(s.Cluster.Warnings...)
 	}
 	for _, p := range list {
-		if grace := p.Kind().Grace; grace > 0 && s.Now.Sub(p.Since) < grace {
+		if p.InGrace(s.Now) {
 			p.Severity = problem.Notice
 		}
 		r.add(r.kindOf(&p), problem.Details(p))

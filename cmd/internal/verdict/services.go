@@ -115,7 +115,8 @@ func (t *Tally) Add(svc *api.Service) {
 	}
 	t.addPaths(svc)
 	if down := t.addFailures(svc, serves); !down && lacksRedundancy(serving, notIdle(svc), svc.MinServers) {
-		r.add(problem.NoRedundancy, problem.Details{Service: svc.Name,
+		drained := slices.ContainsFunc(svc.Servers, func(d api.Server) bool { return d.Drain != nil || HasLeft(&d) })
+		r.add(problem.NoRedundancy, problem.Details{Service: svc.Name, Subject: drainSubject(drained),
 			Text: shortage("service "+svc.Name, serving, len(svc.Servers), svc.MinServers),
 			Fix:  undrainOf(svc)})
 	}
@@ -190,6 +191,13 @@ func HasLeft(d *api.Server) bool { return !d.Listed && reasonWith(d.Reasons, api
 // without others is not a problem, like a standalone director.
 func lacksRedundancy(serving, all, least int) bool {
 	return serving > 0 && (serving < least || serving == 1 && all > 1)
+}
+
+func drainSubject(drained bool) string {
+	if drained {
+		return problem.ByDrain
+	}
+	return ""
 }
 
 func shortage(subject string, serving, all, least int) string {

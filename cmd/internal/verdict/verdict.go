@@ -32,15 +32,20 @@ type Local struct {
 	FenceError  string                     `json:"fence_error"`
 	SysctlError string                     `json:"sysctl_error"`
 	StateError  string                     `json:"state_error"`
+	SyncError   string                     `json:"-"`
 }
 
 // LocalOf converts the status of a controller.
 func LocalOf(s *controller.Status) *Local {
-	return &Local{
+	l := &Local{
 		Version: s.Version, Ready: s.Ready, Healthy: s.Healthy, Summary: s.Summary, File: s.File, VIPs: s.VIPs,
 		Reconcile: s.Reconcile, Errors: s.Errors, Problems: s.Problems, Strangers: s.Strangers,
 		FenceError: s.FenceError, SysctlError: s.SysctlError, StateError: s.StateError,
 	}
+	if s.Sync != nil {
+		l.SyncError = s.Sync.Error
+	}
+	return l
 }
 
 // Site is everything that a director knows about its site.
@@ -102,6 +107,17 @@ func Text(v *api.Verdict) string {
 		return v.State
 	}
 	return v.State + ": " + v.Summary
+}
+
+// CountProblems counts the problems that affect a verdict, by code and severity.
+func CountProblems(v *api.Verdict) map[[2]string]float64 {
+	out := make(map[[2]string]float64)
+	for i := range v.Problems {
+		if p := &v.Problems[i]; p.Severity != api.Notice {
+			out[[2]string{p.Code, string(p.Severity)}]++
+		}
+	}
+	return out
 }
 
 // Color returns the ANSI colour of a state.

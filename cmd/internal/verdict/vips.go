@@ -213,7 +213,8 @@ func (s *Site) checkRouters(r *report) {
 			r.add(problem.Routing, problem.Details{Node: name, Text: "routers prefer other directors to " + name, Cause: x.Behind})
 		}
 		if x.Table != common {
-			r.add(problem.Routing, problem.Details{Node: name, Text: "the IPVS table of " + name + " differs from the others",
+			r.add(problem.Routing, problem.Details{Node: name, Subject: problem.OfTable,
+				Text:  "the IPVS table of " + name + " differs from the others",
 				Cause: "connections break if routers move them there", Fix: "run drover diff on " + name})
 		}
 		for _, router := range x.Routers {

@@ -3,6 +3,7 @@ package exhausted
 
 import (
 	"errors"
+	"net/netip"
 
 	"golang.org/x/sys/unix"
 )
@@ -29,4 +30,12 @@ func Is(err error) bool {
 		}
 	}
 	return false
+}
+
+// Explain returns the cause and the fix for such an error of a health check. bind is its source address, if it has one.
+func Explain(err error, bind netip.Addr) (cause, fix string) {
+	if bind.IsValid() && errors.Is(err, unix.EADDRNOTAVAIL) {
+		return "the host lacks the bind address " + bind.String() + ", or a free port at it", "remove bind, or use an address of that host"
+	}
+	return err.Error(), "check the addresses of that host, and its limits of file descriptors, memory and local ports"
 }

@@ -1,9 +1,8 @@
 package server
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,39 +13,28 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/distributor/acme"
 	"github.com/drover-lb/drover/distributor/proxy"
+	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
-	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
-// expiry holds the current warnings about certificates that have expired, will expire soon, or could not be issued, and about files.
-type expiry struct{ warnings []string }
-
-// log logs each warning once. Warnings about the remaining time change every day.
-func (e *expiry) log(log *slog.Logger, list []proxy.CertificateStatus, problems []acme.Problem, files []string) {
-	var now []string
-	add := func(text string) {
-		if text == "" || slices.Contains(now, text) || len(now) == gossip.MaxOut {
-			return
-		}
-		now = append(now, text)
-		if !slices.Contains(e.warnings, text) {
-			log.Warn("certificate warning", "warning", text)
-		}
-	}
-	for _, text := range files {
-		add(text)
-	}
-	for i := range list {
-		add(list[i].Warning(time.Now()))
-	}
-	for _, p := range problems {
+// certificateProblems returns the certificates that are not valid, expire soon, or could not be ordered.
+func (s *site) certificateProblems(now time.Time) []api.Problem {
+	out := s.proxy.CertificateProblems(now)
+	for _, p := range s.acme.Problems() {
 		next := "retrying"
 		if !p.Retry.IsZero() {
 			next = "next attempt at " + p.Retry.UTC().Format(time.DateTime+" MST")
 		}
-		add(fmt.Sprintf("failed to obtain a certificate for %s: %s; %s", p.Name, p.Error, next))
+		out = append(out, problem.OrderFailed.New(problem.Details{Subject: p.Name, Text: "failed to obtain a certificate for " + p.Name,
+			Cause: p.Error + "; " + next, Fix: "remove the cause, and run drover certificates --retry"}))
 	}
-	e.warnings = now
+	for _, p := range cmp.Or(s.monitor.Report(), &access.Report{}).Problems {
+		if p.Certificate != "" {
+			out = append(out, problem.OfValidity(p.Notice).New(problem.Details{Severity: problem.Degraded, Subject: p.Certificate, Text: p.Text}))
+		}
+	}
+	return out
 }
 
 // certificates is the collector for the expiry metric.

@@ -25,6 +25,7 @@ import (
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/requestwatch"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/web"
 )
@@ -53,7 +54,6 @@ type site struct {
 	requests        requestwatch.Watcher
 	keys            app.Signature // of the file with session ticket keys
 
-	expiry   expiry
 	acme     *acme.Manager
 	reporter *reporter
 
@@ -91,10 +91,12 @@ func (s *site) awaitNames() {
 	s.names.Await(ctx)
 }
 
+const staleServers = "failed to update the real servers of the pools; the previous ones stay in effect"
+
 // updateAddresses applies new addresses of host names.
 func (s *site) updateAddresses() {
 	if err := s.apply(); err != nil {
-		s.Log.Error("failed to update the addresses of real servers; the previous ones stay in effect", "error", err)
+		problem.DaemonFault.Log(s.Log, staleServers, err)
 	}
 }
 
@@ -127,6 +129,7 @@ func (s *site) apply() error {
 
 // applied passes the configuration of the proxy to the other components.
 func (s *site) applied(f *config.File) {
+	problem.DaemonFault.Log(s.Log, staleServers, nil)
 	set := s.proxy.SetUp()
 	s.checks.Use(f, func(pool, server int, up bool) {
 		set(pool, server, up)
@@ -227,7 +230,7 @@ func (s *site) learn(ctx context.Context) {
 	}
 	if changed {
 		if err := s.apply(); err != nil {
-			s.Log.Error("failed to update the members of the pools; the previous ones stay in effect", "error", err)
+			problem.DaemonFault.Log(s.Log, staleServers, err)
 		} else {
 			s.Log.Info("members of pools changed", "members", len(s.member.known))
 		}
@@ -236,7 +239,7 @@ func (s *site) learn(ctx context.Context) {
 	d := api.Distributing{Version: s.distribution.Load().Version, Error: s.rejected, Rejected: s.rejectedVersion,
 		Engine: string(s.proxy.Engine()), Sessions: map[string]time.Time{}}
 	failures, notices := s.reporter.accessProblems()
-	d.Certificates = slices.Concat(s.expiry.warnings, failures, notices)
+	d.Certificates = slices.Concat(s.reporter.lastObserved().fileWarnings(), failures, notices)
 	d.Requests = s.rates.at(time.Now(), func() []stats.Totals { return s.proxy.Stats().Read().Pools })
 	pools := s.reporter.pools()
 	d.PoolStates = poolStates(pools, s.rates.latency, s.reporter.view.Load().file.UnusedPools())
@@ -285,8 +288,7 @@ func (s *site) problems() []string {
 	if s.drainsError != "" {
 		out = append(out, s.drainsError)
 	}
-	notices := s.reporter.lastObserved().notices
-	return slices.DeleteFunc(append(out, s.expiry.warnings...), func(text string) bool { return slices.Contains(notices, text) })
+	return append(out, s.reporter.lastObserved().rejected...)
 }
 
 func (s *site) logListeners() {

@@ -43,6 +43,8 @@ var (
 	descVerdict = describe("verdict", "State of the distributor, as in drover status: 0 healthy, 1 degraded, 2 critical.")
 	descCheck   = describe("server_check_duration_seconds", "Duration of the last health check of a real server.", "pool", "server")
 
+	descProblems = describe("problems", "Current problems that affect the verdict, by code and severity (degraded, critical).", "code",
+		"severity")
 	descRouteFails = describe("route_failing", "1 while the requests of a route fail because of a critical problem, else 0.", "route")
 	descPoolFails  = describe("pool_failing", "1 while a pool that is in use has no available real server, else 0.", "pool")
 )
@@ -83,7 +85,8 @@ var serverMetrics = []serverMetric{
 
 // Describe implements [prometheus.Collector].
 func (p pools) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descServers, descActive, descQueued, descVerdict, descCheck, descRouteFails, descPoolFails} {
+	for _, d := range []*prometheus.Desc{descServers, descActive, descQueued, descVerdict, descCheck, descRouteFails, descPoolFails,
+		descProblems} {
 		ch <- d
 	}
 	for _, m := range serverMetrics {
@@ -99,6 +102,9 @@ func (p pools) Collect(ch chan<- prometheus.Metric) {
 	status, perServer := p.status(), !p.view.Load().file.HTTP.NoServerMetrics
 	v := verdict.OfDistributor(&status)
 	gauge(descVerdict, float64(v.Code()))
+	for kind, n := range verdict.CountProblems(&v) {
+		gauge(descProblems, n, kind[:]...)
+	}
 	routes, down := make(map[string]float64), make(map[string]float64)
 	for _, name := range p.lastObserved().routes {
 		routes[name] = 1

@@ -14,13 +14,24 @@ import (
 
 // observed is the result of [site.observe].
 type observed struct {
-	failing  []api.Problem
-	routes   []string // whose requests fail because of a critical problem
-	rejected []string // changes of certificates, passwords and revocation lists that are not in force
-	notices  []string
+	failing      []api.Problem
+	routes       []string // whose requests fail because of a critical problem
+	rejected     []string // changes of certificates, passwords and revocation lists that are not in force
+	notices      []string
+	certificates []api.Problem
+	faults       []api.Problem // of checks, lookups and other parts of the process
 }
 
 func (x *reporter) lastObserved() *observed { return cmp.Or(x.observed.Load(), new(observed)) }
+
+// fileWarnings returns the problems of certificates and files as texts, for the log and for directors up to release 0.7.
+func (x *observed) fileWarnings() []string {
+	out := slices.Concat(x.rejected, x.notices)
+	for i := range x.certificates {
+		out = append(out, verdict.Sentence(&x.certificates[i]))
+	}
+	return out[:min(len(out), gossip.MaxOut)]
+}
 
 // observe evaluates the recent requests, the certificates and the files that the configuration names.
 func (s *site) observe(now time.Time) {
@@ -38,14 +49,26 @@ func (s *site) observe(now time.Time) {
 	}
 	x.routes = s.requests.CriticalRoutes()
 	x.rejected, x.notices = s.proxy.FileWarnings(now)
-	s.expiry.log(s.Log, s.proxy.Certificates(), s.acme.Problems(), slices.Concat(x.rejected, x.notices))
+	x.certificates, x.faults = s.certificateProblems(now), slices.Concat(s.checks.Problems(now), s.lookupProblems(now), problem.Logged(s.Log))
+	for i := range x.faults {
+		if p := &x.faults[i]; slices.Contains(s.reporter.view.Load().file.UnusedPools(), p.Pool) {
+			p.Severity = problem.Notice
+		}
+	}
+	logged := s.reporter.lastObserved().fileWarnings()
+	for _, text := range x.fileWarnings() {
+		if !slices.Contains(logged, text) {
+			s.Log.Warn("certificate warning", "warning", text)
+		}
+	}
 	if s.proxy.Stats().Usage().Panics > 0 {
-		x.notices = append(x.notices, "internal errors have closed connections; please report them with the log of the distributor")
+		x.faults = append(x.faults,
+			problem.Remark.Newf("internal errors have closed connections; please report them with the log of the distributor"))
 	}
 	s.reporter.observed.Store(&x)
 }
 
-// reportProblems reports what only this distributor knows to the directors. A rejected specification and certificates are part of its
+// reportProblems reports what only this distributor knows to the directors. A rejected specification is part of its
 // announcement. access has the failures in the files of the API.
 func (s *site) reportProblems(access []string) {
 	name, seen := s.member.node.Name(), s.reporter.lastObserved()
@@ -66,6 +89,8 @@ func (s *site) reportProblems(access []string) {
 		pending = gossip.PendingKeys(s.member.settings, s.own.Cluster)
 	}
 	if err := errors.Join(gossip.Report(s.member.node, "distributor", list...),
+		gossip.Report(s.member.node, "certificates", problem.OnNode(name, slices.Clone(seen.certificates))...),
+		gossip.Report(s.member.node, "faults", problem.OnNode(name, slices.Clone(seen.faults))...),
 		gossip.ReportPending(s.member.node, pending, "run drover restart on the host of "+name)); err != nil {
 		s.Log.Warn("failed to report problems to the directors", "error", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/floor"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // reserves has the members that serve because their pools have too few servers, by pool and name; see [config.Reserve].
@@ -101,7 +102,7 @@ func (s *site) updateReserves() {
 		return
 	}
 	if err := s.apply(); err != nil {
-		s.Log.Error("failed to update the members of the pools; the previous ones stay in effect", "error", err)
+		problem.DaemonFault.Log(s.Log, staleServers, err)
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/drover-lb/drover/distributor/resolve"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -174,7 +175,7 @@ func (s *site) joinCluster() {
 	}
 	s.exclusive.start(func(ctx context.Context) {
 		if err := s.member.node.Run(ctx); err != nil {
-			s.Log.Error("cluster connection failed; the members of the pools no longer change", "error", err)
+			problem.DaemonFault.Log(s.Log, "cluster connection failed; the members of the pools no longer change", err)
 		}
 	})
 	s.exclusive.start(func(ctx context.Context) { s.member.watch(ctx, func() { wakeup.Signal(s.learned) }) })

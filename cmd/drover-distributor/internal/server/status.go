@@ -11,6 +11,7 @@ import (
 	"github.com/drover-lb/drover/cmd/drover-distributor/internal/upgrade"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/app"
+	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/distributor/balance"
 	"github.com/drover-lb/drover/distributor/check"
 	"github.com/drover-lb/drover/distributor/config"
@@ -86,9 +87,11 @@ func (x *reporter) accessProblems() (failures, notices []string) {
 		return nil, nil
 	}
 	for _, p := range cmp.Or(x.monitor.Report(), &access.Report{}).Problems {
-		if p.Notice {
+		switch {
+		case p.Certificate != "": // see certificateProblems
+		case p.Notice:
 			notices = append(notices, p.Text)
-		} else {
+		default:
 			failures = append(failures, p.Text)
 		}
 	}
@@ -108,6 +111,7 @@ func (x *reporter) status() api.Distributor {
 	}
 	seen := x.lastObserved()
 	out.Failing, out.Notices = seen.failing, append(out.Notices, seen.notices...)
+	addProblems(&out, slices.Concat(seen.certificates, seen.faults))
 	for _, old := range x.previous() {
 		out.Replaced = append(out.Replaced, old.PID)
 	}
@@ -140,6 +144,17 @@ func (x *reporter) status() api.Distributor {
 		}
 	}
 	return out
+}
+
+// addProblems adds problems to a status, also as the texts that earlier releases read.
+func addProblems(d *api.Distributor, list []api.Problem) {
+	for _, p := range list {
+		if p.Severity == api.Notice {
+			d.Notices = append(d.Notices, verdict.Sentence(&p))
+		} else {
+			d.Problems, d.Warnings = append(d.Problems, p), append(d.Warnings, verdict.Sentence(&p))
+		}
+	}
 }
 
 // flushLog flushes the access log once per second, until ctx ends.

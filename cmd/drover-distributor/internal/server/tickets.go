@@ -6,6 +6,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/internal/plaintext"
+	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/tickets"
 )
 
@@ -36,13 +37,18 @@ func (s *site) shareTickets() {
 
 // followTickets reads the key file again after it has changed.
 func (s *site) followTickets() {
+	const fault = "session ticket keys rejected, the previous ones stay in effect"
+	if s.own.TicketKeyFile == "" {
+		problem.DaemonFault.Log(s.Log, fault, nil)
+	}
 	now := app.SignatureOf(s.own.TicketKeyFile)
 	if now == s.keys || now == (app.Signature{}) || plaintext.BeingWritten(s.own.TicketKeyFile) {
 		return
 	}
 	s.keys = now
-	if err := s.proxy.ReadTicketKeys(); err != nil {
-		s.Log.Error("session ticket keys rejected, the previous ones stay in effect", "error", err)
+	err := s.proxy.ReadTicketKeys()
+	problem.DaemonFault.Log(s.Log, fault, err)
+	if err != nil {
 		return
 	}
 	s.Log.Info("session ticket keys read", "path", s.own.TicketKeyFile)
