@@ -81,7 +81,8 @@ func compareSpecs(node string, there, here gossip.Spec) []problem.Problem {
 		return problem.Remark.Each(node + ": " + there.Error)
 	case there.Hash == "":
 		return problem.Remark.Each(node + " has no specification, its IPVS table stays unchanged")
-	case there.Hash == here.Hash, here.Hash == "", known && there.SharedHash == here.SharedHash:
+	case there.Hash == here.Hash, here.Hash == "", known && there.SharedHash == here.SharedHash,
+		here.PortableHash != "" && there.PortableHash == here.PortableHash:
 		return nil
 	}
 	text := fmt.Sprintf("%s has a different specification: %.12s (%s), here %.12s (%s)", node, there.Hash, there.Source, here.Hash,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/drover-lb/drover/arp"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // announcer adapts package arp to the interface of the controller.
@@ -29,8 +30,9 @@ func (a *announcer) Set(claims []controller.Claim) {
 		}
 	}
 	a.epochs = epochs
-	if err := a.Announcer.Set(list); err != nil {
-		a.log.Error("failed to announce the VIPs", "error", err)
+	err := a.Announcer.Set(list)
+	problem.DaemonFault.Log(a.log, "failed to announce the VIPs", err)
+	if err != nil {
 		return
 	}
 	if len(again) > 0 {

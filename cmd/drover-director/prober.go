@@ -1,13 +1,16 @@
 package main
 
 import (
+	"context"
 	"log/slog"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/health/dnat"
 	"github.com/drover-lb/drover/controller/health/probe"
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 // nats opens the NAT for health checks.
@@ -51,4 +54,23 @@ func newPoller(p *probe.Prober, log *slog.Logger) health.Poller {
 		return nil
 	}
 	return poller
+}
+
+// guardedProber only runs the commands that the director's own file permits, however they have reached the specification. The poller
+// runs no scripts.
+type guardedProber struct {
+	next health.Prober
+	own  func() *spec.File
+}
+
+// Probe implements [health.Prober].
+func (g guardedProber) Probe(ctx context.Context, t health.Target, mark uint32) (weight int, err error) {
+	if t.Check.Kind == spec.CheckScript {
+		if err := g.own().Director.Permit(&t.Check.Script); err != nil {
+			return health.AsConfigured, err
+		}
+		// The address of a pool member comes from its agent, and an IPv6 zone would put any text into the environment.
+		t.Place.To = netip.AddrPortFrom(t.Place.To.Addr().WithZone(""), t.Place.To.Port())
+	}
+	return g.next.Probe(ctx, t, mark)
 }

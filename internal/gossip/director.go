@@ -122,6 +122,8 @@ type Spec struct {
 	Error   string `json:"error,omitempty"` // why a newer one is not in force
 	// SharedHash is like Hash, without the values that may differ between hosts; "" in releases up to 0.6.
 	SharedHash string `json:"shared_hash,omitempty"`
+	// PortableHash also omits the source addresses, marks, commands and files of checks; "" in releases up to 0.7.
+	PortableHash string `json:"portable_hash,omitempty"`
 }
 
 // SyncReport has the running daemons of the kernel's connection synchronization.

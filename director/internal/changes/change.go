@@ -226,6 +226,9 @@ func (s *Sequencer) validate(ctx context.Context, q *request, d *draft) (*admin.
 	if err := s.rejectNewKeys(q, d); err != nil {
 		return nil, err
 	}
+	if err := d.full.Director.PermitChange(s.store.Newest().Spec, &d.shared.Spec); err != nil {
+		return nil, admin.Refuse(http.StatusBadRequest, "%v", err)
+	}
 	if !q.Change.Force {
 		if err := s.protectSources(d); err != nil {
 			return nil, err
@@ -240,10 +243,26 @@ func (s *Sequencer) validate(ctx context.Context, q *request, d *draft) (*admin.
 	}
 	out.Warnings = append(out.Warnings, d.full.SyncConflicts()...)
 	out.Outages = s.undrainedInSources(&d.shared.Spec) // unlike Warnings, these are shown to every user
+	if s.store.Replicated() && len(s.o.Peers.Others()) > 0 && q.Drain == nil {
+		out.Outages = append(out.Outages, hostBoundChecks(&d.shared.Spec)...)
+	}
 	if err := s.review(q, d, out); err != nil {
 		return nil, err
 	}
 	return out, nil
+}
+
+// hostBoundChecks returns a warning for each source address of checks that is no VIP, so that only one director can have it.
+func hostBoundChecks(s *spec.Spec) (out []string) {
+	for i := range s.Services {
+		for _, c := range s.Services[i].Checks {
+			if c.Bind.IsValid() && !slices.ContainsFunc(s.VIPs, func(v spec.VIP) bool { return v.Prefix.Addr() == c.Bind }) {
+				out = append(out, fmt.Sprintf("checks with bind: %s cannot run on directors without that address: remove bind", c.Bind))
+			}
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
 }
 
 // awaitTurn waits until no other change is in progress, so that each is validated against its predecessor.

@@ -10,7 +10,10 @@ import (
 
 // sharedHash caches the hash of a specification without the values that may differ between hosts: the order of entries, the interfaces
 // and netmasks of VIPs, and the addresses of sorry servers, which often run on the directors.
-type sharedHash struct{ full, shared string }
+type sharedHash struct {
+	full, shared string
+	portable     string // also without the values of checks that belong to a host
+}
 
 // of returns the hash for s, whose complete hash is full.
 func (h *sharedHash) of(s *spec.Spec, full string) string {
@@ -31,5 +34,21 @@ func (h *sharedHash) of(s *spec.Spec, full string) string {
 	}
 	slices.SortFunc(shared.Services, func(a, b spec.Service) int { return cmp.Compare(a.Name, b.Name) })
 	h.full, h.shared = full, shared.Hash()
+	differs := false
+	for i := range shared.Services {
+		svc := &shared.Services[i]
+		svc.Checks = slices.Clone(svc.Checks)
+		for j := range svc.Checks {
+			c := &svc.Checks[j]
+			before := *c
+			c.Bind, c.Mark, c.Script.Command, c.Script.User = netip.Addr{}, 0, "", ""
+			c.TLS.CA, c.TLS.Cert, c.TLS.Key = "", "", ""
+			differs = differs || *c != before
+		}
+	}
+	h.portable = h.shared
+	if differs {
+		h.portable = shared.Hash()
+	}
 	return h.shared
 }

@@ -25,3 +25,18 @@ func TestSharedHashIgnoresHosts(t *testing.T) {
 		}
 	}
 }
+
+func TestPortableHashIgnoresSourcesOfChecks(t *testing.T) {
+	hash := func(keys string) string {
+		f, err := spec.ParseSpec("", []byte("vips: []\nservices: [{address: 10.0.0.9, port: 80, real_servers: [], checks: {"+keys+"}}]"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var h sharedHash
+		h.of(&f.Spec, keys)
+		return h.portable
+	}
+	if first := hash("type: tcp, bind: 10.0.0.1"); first != hash("type: tcp, bind: 10.0.0.2") || first == hash("type: http, bind: 10.0.0.1") {
+		t.Error("the hash must depend on the type of a check, but not on bind")
+	}
+}

@@ -185,6 +185,7 @@ func (s *Store) Source() gossip.Spec {
 	defer s.mu.Unlock()
 	source := s.source
 	source.SharedHash = s.sharedHash.of(&s.inForce.Spec, source.Hash)
+	source.PortableHash = s.sharedHash.portable
 	return source
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/director"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/notify"
 	"github.com/drover-lb/drover/notify/sink"
 )
@@ -26,11 +27,14 @@ type Log struct {
 
 	journal *journal // nil if events are not saved; used only by Save after Restore
 	stored  *routes.EventLog
-	mu      sync.Mutex // keeps notifications in the order of their events
+	mu      sync.Mutex         // keeps notifications in the order of their events, and guards warned
+	warned  map[[2]string]bool // see [Log.Warned]
+	roles   chan struct{}      // capacity 1
 }
 
 func NewLog(log *slog.Logger) *Log {
-	return &Log{log: log, repeats: repeats{log: log, bursts: make(map[string]*burst)}, stored: routes.NewEventLog()}
+	return &Log{log: log, repeats: repeats{log: log, bursts: make(map[string]*burst)}, stored: routes.NewEventLog(),
+		warned: make(map[[2]string]bool), roles: make(chan struct{}, 1)}
 }
 
 // Add stores and logs an event, and sends notifications.
@@ -50,10 +54,40 @@ func (e *Log) Put(x notify.Event, send bool) {
 	entry := e.stored.Add(api.Event{Kind: x.Kind, Level: notify.LevelWord(x.Level), Text: x.Text,
 		Group: x.Group, Service: x.Service, Server: x.Server, State: x.State, Sink: x.Sink})
 	x.Time = entry.When
+	e.remember(&x)
 	if send && e.notify != nil {
 		e.notify(entry.Seq, x)
 	}
 }
+
+// maxWarned limits the real servers that [Log.Warned] remembers, because those that are removed while they are down stay.
+const maxWarned = 1 << 17
+
+// remember records what the watcher of the verdict needs to know about an event. The caller holds mu.
+func (e *Log) remember(x *notify.Event) {
+	switch key := [2]string{x.Service, x.Server}; {
+	case x.Kind == sink.Role:
+		wakeup.Signal(e.roles)
+	case x.Kind != sink.Health || x.State == "":
+	case x.Level < slog.LevelWarn:
+		delete(e.warned, key)
+	default:
+		if len(e.warned) == maxWarned {
+			clear(e.warned)
+		}
+		e.warned[key] = true
+	}
+}
+
+// Warned reports whether the last event about the health of a real server was a warning.
+func (e *Log) Warned(service, server string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.warned[[2]string{service, server}]
+}
+
+// RoleChanged returns a channel for one receiver, which gets a value after events about the role of this director.
+func (e *Log) RoleChanged() <-chan struct{} { return e.roles }
 
 // After is like [routes.EventLog.After].
 func (e *Log) After(ctx context.Context, seq uint64) []api.Event { return e.stored.After(ctx, seq) }

@@ -78,7 +78,6 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 		if x.Name == o.Name && x.Spec != nil {
 			x.Sync, x.Conns = &now.Sync, now.Connections
 		}
-		out.Problems = append(out.Problems, problemsOf(x)...)
 	}
 	if o.Sync.Enabled {
 		f, _ := d.Specification.InForce()
@@ -115,6 +114,10 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 	}
 	s.rivals.mark(out.Groups, out.Members, o.Name, time.Now())
 	s.addVerdictInputs(ctx, out, &f.Spec)
+	for i := range out.Members {
+		out.Problems = append(out.Problems, problemsOf(&out.Members[i], out.Reported)...)
+	}
+	out.Problems = append(out.Problems, s.faults()...)
 	s.o.Files.AddTo(out)
 	removeFormerHolders(out.Members, out.Groups)
 	out.Problems = append(out.Problems, s.o.Tickets.Problems()...)
@@ -170,8 +173,8 @@ func (s *Reader) Named(v api.Spec) api.Spec {
 	return v
 }
 
-// problemsOf returns what a distributor reports about itself.
-func problemsOf(x *api.Member) (out []problem.Problem) {
+// problemsOf returns what a distributor announces about itself. Releases up to 0.7 report no problems for certificates.
+func problemsOf(x *api.Member, reported []gossip.Reported) (out []problem.Problem) {
 	if x.State != cluster.Alive.String() || x.Distributor == nil {
 		return nil
 	}
@@ -179,7 +182,10 @@ func problemsOf(x *api.Member) (out []problem.Problem) {
 		out = append(out, problem.Remark.New(problem.Details{Text: x.Name + ": " + x.Distributor.Error}))
 	}
 	for _, text := range x.Distributor.Certificates {
-		out = append(out, problem.Remark.New(problem.Details{Text: x.Name + ": " + text}))
+		text = x.Name + ": " + text
+		if !slices.ContainsFunc(reported, func(r gossip.Reported) bool { return strings.HasPrefix(text, r.Text) }) {
+			out = append(out, problem.Remark.New(problem.Details{Text: text}))
+		}
 	}
 	return out
 }

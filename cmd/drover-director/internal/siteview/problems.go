@@ -46,7 +46,7 @@ func (s *Reader) ownProblems(ctx context.Context) []problem.Problem {
 		return []problem.Problem{problem.DirectorHangs.New(problem.Details{
 			Text: name + " cannot apply changes to its kernel", Cause: err.Error(), Fix: "run drover restart on " + name})}
 	}
-	out := verdict.OfDirector(name, verdict.LocalOf(st), s.hooks())
+	out := append(verdict.OfDirector(name, verdict.LocalOf(st), s.hooks()), s.faults()...)
 	if s.o.Unfenced {
 		out = append(out, problem.Remark.New(problem.Details{Text: name + ": the lease is enforced by " + s.o.Fencing}))
 	}

@@ -35,8 +35,9 @@ type Options struct {
 	Clients       *clientwatch.Monitor  // nil for none
 	Files         *hostfiles.Sharer
 	Tickets       *keyshare.Director
-	Fencing       string // how leases are enforced
-	Unfenced      bool   // the director has a lease that its kernel does not enforce
+	Faults        func() []problem.Problem // of this process, as from [problem.Logged]; nil for none
+	Fencing       string                   // how leases are enforced
+	Unfenced      bool                     // the director has a lease that its kernel does not enforce
 }
 
 // Reader reads the state of a site. It is safe for concurrent use.

@@ -46,7 +46,8 @@ func (w *Watcher) OfferListing(listing []ipvs.ServiceEntry) {
 // surveySchedule decides when Watcher.Run evaluates the site.
 type surveySchedule struct {
 	listings <-chan []ipvs.ServiceEntry
-	borrowed bool // the last survey used a listing of the controller
+	hurry    <-chan struct{} // shortens the pause to verdictInterval
+	borrowed bool            // the last survey used a listing of the controller
 }
 
 // await waits until the next survey is due, and returns the listing for it; nil if the survey must list the table. At the maximum pause,
@@ -69,6 +70,10 @@ func (w *surveySchedule) await(ctx context.Context, pause time.Duration) (listin
 			return nil
 		case <-due:
 			return nil
+		case <-w.hurry:
+			if pause > 2*verdictInterval {
+				pause, due = verdictInterval, time.After(verdictInterval)
+			}
 		case <-listen:
 			offered = w.listings
 		case listing = <-offered:

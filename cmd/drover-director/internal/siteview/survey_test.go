@@ -114,7 +114,7 @@ func TestVerdictEventsIgnoreShortChanges(t *testing.T) {
 	} {
 		w, got := verdictWatch{reported: api.Healthy}, ""
 		for i, c := range tc.starting + tc.later {
-			if w.changed(states[c], i < len(tc.starting)) {
+			if w.step(&evaluation{verdict: &api.Verdict{State: states[c]}, starting: i < len(tc.starting)}) != nil {
 				got += string(c)
 			}
 		}

@@ -13,10 +13,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/internal/observe/hostwatch"
-	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
-	"github.com/drover-lb/drover/notify"
-	"github.com/drover-lb/drover/notify/sink"
 )
 
 const (
@@ -95,14 +92,18 @@ func NewWatcher(site *Reader, ev *events.Log, log *slog.Logger) *Watcher {
 	return &Watcher{site: site, events: ev, log: log, listings: make(chan []ipvs.ServiceEntry)}
 }
 
-// Run adds an event for each change of the verdict's state, and shares this director's part of it, until ctx ends.
+// Run adds events for the changes of the verdict and its problems, and shares this director's part of it, until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
 	var sharing sync.WaitGroup
 	defer sharing.Wait()
 	sharing.Go(func() { w.site.shareProblems(ctx, w.log) })
 	sharing.Go(func() { hostwatch.Run(ctx, w.site.director.Node, w.log, w.site.doctorSubject) })
-	states := verdictWatch{reported: api.Healthy}
-	schedule := surveySchedule{listings: w.listings}
+	watch := verdictWatch{reported: api.Healthy}
+	moves := takeovers{holders: make(map[string]string), planned: func(group string) bool {
+		role, _, _ := w.site.director.Roles.Of(group)
+		return role.Planned
+	}}
+	schedule := surveySchedule{listings: w.listings, hurry: w.events.RoleChanged()}
 	for pause := verdictInterval; ; {
 		listing := schedule.await(ctx, pause)
 		if ctx.Err() != nil {
@@ -112,55 +113,30 @@ func (w *Watcher) Run(ctx context.Context) {
 		if err != nil {
 			continue
 		}
-		v := verdict.Of(site)
-		if states.changed(v.State, time.Since(w.site.start) < startGrace) {
-			w.events.Put(verdictEvent(&v), reportsVerdict(site.Cluster))
+		v, c := new(verdict.Of(site)), site.Cluster
+		for _, x := range moves.events(c, v, site.Now) {
+			w.events.Put(x, true)
 		}
-		pause = states.pause(&v, servers)
+		e := evaluation{verdict: v, time: site.Now, starting: time.Since(w.site.start) < startGrace, sends: reportsVerdict(c),
+			hasEvent: func(p *api.Problem) bool { return hasOwnEvent(p, c, w.events.Warned) }}
+		if e.sends {
+			watch.repeatUnsent(site.Now.Add(-2 * usualPause(servers)))
+		}
+		if changed := watch.step(&e); changed != nil {
+			for _, x := range changed.events(v, c) {
+				w.events.Put(x, e.sends)
+			}
+		}
+		pause = watch.pause(v, servers)
+		if moves.pending {
+			pause = verdictInterval
+		}
 	}
-}
-
-// verdictWatch filters short changes of the verdict, such as a failover.
-type verdictWatch struct {
-	reported string // the state of the last event
-	last     string // the state at the previous evaluation
-	settled  bool   // the site has been healthy since the start
-}
-
-// pause returns the time until the next evaluation. It is short if that must confirm a change, or find out whether a VIP has arrived.
-func (w *verdictWatch) pause(v *api.Verdict, servers int) time.Duration {
-	if v.State != w.reported || slices.ContainsFunc(v.Problems, func(p api.Problem) bool { return p.Is(problem.Handover) && p.VIP != "" }) {
-		return verdictInterval
-	}
-	return min(verdictInterval+verdictPerServer*time.Duration(servers), maxVerdictInterval)
-}
-
-// changed reports whether a state must be reported: it is new, and was found twice in a row.
-func (w *verdictWatch) changed(state string, starting bool) bool {
-	confirmed := state == w.last
-	w.last, w.settled = state, w.settled || state == api.Healthy
-	if !confirmed || state == w.reported || state == api.Undetermined || starting && !w.settled {
-		return false
-	}
-	w.reported = state
-	return true
 }
 
 // reportsVerdict reports whether this director sends the notification: the one that is active for the first group, or all if none is.
 func reportsVerdict(c *api.Cluster) bool {
 	return len(c.Groups) == 0 || c.Groups[0].Active == "" || c.Groups[0].Active == c.Node
-}
-
-func verdictEvent(v *api.Verdict) notify.Event {
-	e := notify.Event{Kind: sink.Verdict, State: v.State, Level: slog.LevelInfo, Text: "the site is " + verdict.Text(v)}
-	if v.State == api.Healthy {
-		return e
-	}
-	e.Level, e.Text = slog.LevelWarn, e.Text+" ("+verdict.Sentence(&v.Problems[0])+")"
-	if v.State == api.Critical {
-		e.Level = slog.LevelError
-	}
-	return e
 }
 
 // rivalTimes records since when directors have announced groups for which another director is active, and since when

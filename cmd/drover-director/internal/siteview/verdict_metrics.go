@@ -44,10 +44,8 @@ func (s *Reader) collectVerdict(ctx context.Context, list lister, out *expositio
 	v := verdict.Of(site)
 	out.Add(descVerdict, "", float64(v.Code()))
 	problems := make(map[exposition.Labels]float64)
-	for _, p := range v.Problems {
-		if p.Severity != api.Notice {
-			problems[exposition.Label("code", p.Code).And(exposition.Label("severity", string(p.Severity)))]++
-		}
+	for kind, n := range verdict.CountProblems(&v) {
+		problems[exposition.Label("code", kind[0]).And(exposition.Label("severity", kind[1]))] = n
 	}
 	for _, labels := range slices.Sorted(maps.Keys(problems)) {
 		out.Add(descProblems, labels, problems[labels])

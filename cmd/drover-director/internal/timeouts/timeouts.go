@@ -59,6 +59,9 @@ func (k *Keeper) Run(ctx context.Context) {
 	for {
 		updated := k.spec.NextUpdate()
 		err := k.apply(ctx)
+		if ctx.Err() == nil { // few sinks select the event
+			problem.DaemonFault.Log(k.log, "cannot set the timeouts of connections", err)
+		}
 		if text := fmt.Sprint(err); err != nil && ctx.Err() == nil && text != failed {
 			failed = text
 			k.events.Add(slog.LevelError, sink.Timeouts, "failed to set the timeouts of connections: %v", err)
