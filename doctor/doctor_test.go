@@ -169,6 +169,10 @@ func TestFaults(t *testing.T) {
 			f.sorryServers = []verdictProblem{{Service: "web", Server: "10.0.0.99", Text: "TEXT", Cause: "CAUSE", Fix: "FIX"}}
 		}, `sorry-server: TEXT: CAUSE: clients of service "web" may get no response while too few real servers are up. ` +
 			`Fix on 10.0.0.99: ip -brief address; ss -lntu  # FIX`},
+		{goodDirector, func(f *Facts) { f.services()[0].Checks = []spec.Check{{Kind: spec.CheckUDP, Send: `\x23`}} },
+			`udp-send: the udp check of service "web" has a backslash in send, and sends it literally: ` +
+				`servers that expect other bytes do not reply, and are marked down. ` +
+				`Fix: drover checks  # write the check with steps: [{send: ..., expect: ...}], where \xHH is a byte and \\ a backslash`},
 		{goodDirector, func(f *Facts) { f.Modules[2].There = false },
 			`module: the kernel's module ip_vs_wlc is not loaded: service "web6" needs scheduler wlc, and cannot be created. Fix: modprobe ip_vs_wlc`},
 		{goodDirector, func(f *Facts) { f.Settings["net.ipv4.vs.conn_reuse_mode"] = "0" },

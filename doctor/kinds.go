@@ -43,6 +43,8 @@ func init() { // the checks refer to nothing here, but the compiler cannot know
 			false, indirectServers, hurts},
 		{"sorry-server", directors, "a sorry server lacks the virtual IP, is down, or does not listen on the port of the service",
 			false, unusableSorryServers, indirect},
+		{"udp-send", directors, "the `send` of a UDP check has a backslash, which is only an escape in `steps`",
+			false, literalBackslashes, indirect},
 		{"speaker", directors, "`drover-speaker` does not respond, so virtual IPs are not advertised", false, speakerDown, hurts},
 		{"router", directors, "a router that `bgp: peers` names has no session with this director", false, missingSessions, indirect},
 		{"vip-near", directors, "an anycast virtual IP is in a subnet of this director, whose hosts resolve it by ARP",

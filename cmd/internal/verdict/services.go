@@ -87,14 +87,13 @@ func (s *Site) checkServices(r *report) {
 	}
 }
 
-// Tally is the part of a verdict that follows from the services. It keeps none of their real servers, so a large site can be evaluated
-// one service at a time. The zero value has no services.
+// Tally is the part of a verdict that follows from the services. It keeps only the names of real servers, so a large site can be
+// evaluated one service at a time. The zero value has no services.
 type Tally struct {
 	report    report
 	endpoints []string // of all services
 	up        int      // services that serve their clients
-	serving   int      // real servers that get new connections and are not down
-	servers   int
+	servers   serverCount
 	unchecked bool // a service without checks serves its clients
 }
 
@@ -102,7 +101,7 @@ type Tally struct {
 func (t *Tally) Add(svc *api.Service) {
 	r, serves, serving := &t.report, Serves(svc), Serving(svc)
 	t.endpoints = append(t.endpoints, svc.Service)
-	t.serving, t.servers = t.serving+serving, t.servers+len(svc.Servers)
+	t.servers.add(svc)
 	if serves {
 		t.up++
 		t.unchecked = t.unchecked || !slices.ContainsFunc(svc.Servers, func(d api.Server) bool { return d.LastCheck != nil })

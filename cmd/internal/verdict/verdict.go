@@ -152,7 +152,7 @@ func ConcernsElection(p api.Problem) bool {
 
 // counts describes how much of the site works.
 func (s *Site) counts(vips []VIP) string {
-	held, up, serving, servers := 0, s.Tally.up, s.Tally.serving, s.Tally.servers
+	held, up, serving, servers := 0, s.Tally.up, s.Tally.servers.in(), len(s.Tally.servers)
 	for i := range vips {
 		if vips[i].Served() && vips[i].Outage == "" {
 			held++

@@ -61,7 +61,7 @@ scenario:
   - kill: web1/api
   - within: 20s
     until:
-      - run: {host: d1, command: [drover, status], output: 3 of 4 real servers in}
+      - run: {host: d1, command: [drover, status], output: 1 of 2 real servers in}
   - expect:
       - run: {host: r2, command: [ip, route, show, 198.51.100.0/24], output: 'via 10.0.2.5 '}
   - kill: web1/http

@@ -1,0 +1,29 @@
+package verdict
+
+import "github.com/drover-lb/drover/cmd/internal/api"
+
+// serverCount counts each real server once, by name, as the summary of a verdict does.
+type serverCount map[string]struct{ serves, failed bool }
+
+func (c *serverCount) add(svc *api.Service) {
+	if *c == nil {
+		*c = make(serverCount)
+	}
+	for i := range svc.Servers {
+		d := &svc.Servers[i]
+		x := (*c)[d.Name]
+		x.serves = x.serves || d.State == api.In && !Failing(d) && !HasOtherRole(d)
+		x.failed = x.failed || isOut(d)
+		(*c)[d.Name] = x
+	}
+}
+
+// in counts the servers that serve in some service, and have failed in none.
+func (c serverCount) in() (n int) {
+	for _, x := range c {
+		if x.serves && !x.failed {
+			n++
+		}
+	}
+	return n
+}
