@@ -12,7 +12,7 @@ type aloneState struct {
 	permitEnd time.Duration // see [Core.PermitAlone]
 	serving   bool          // the role is Active without a lease; candidacy.deadline is extended for as long as this node runs
 	extendAt  time.Duration // if serving
-	suspended bool          // a hang or a lost link has interrupted the service, which [Core.ResumeAlone] may continue
+	suspended bool          // a fault of this host has interrupted the service, which [Core.ResumeAlone] may continue
 	served    bool          // its releases must report that it has served without a lease
 }
 
@@ -63,13 +63,45 @@ func (c *Core) SetLinkLost(now time.Duration, group, reason string) Output {
 	c.begin(now)
 	g := c.group(group)
 	r := &c.candidacies[g]
-	if c.cfg.Mode == LeaseMode && (r.phase == active && r.offerEnd == 0 || r.alone.serving) {
+	if c.suspendable(g) {
 		r.incumbent = true
 		c.suspend(g, reason)
 	}
 	c.setEligible(g, false, reason)
 	r.linkLost = true
 	return c.finish()
+}
+
+// SetFaulty is like [Core.SetEligible] with false, but a holder may resume without a majority once it is eligible again. Unlike after
+// [Core.SetLinkLost], no other candidate waits for it.
+func (c *Core) SetFaulty(now time.Duration, group, reason string) Output {
+	c.begin(now)
+	g := c.group(group)
+	r := &c.candidacies[g]
+	if !r.linkLost || !r.alone.suspended { // otherwise this is a tracker that has failed with the link, and recovers after it
+		r.incumbent, r.linkLost = false, false
+	}
+	if c.suspendable(g) {
+		c.suspend(g, reason)
+	}
+	c.setEligible(g, false, reason)
+	return c.finish()
+}
+
+// SuspendAlone makes this node give up a group that it serves without a lease, until [Core.ResumeAlone]. It has no effect on a lease.
+func (c *Core) SuspendAlone(now time.Duration, group, why string) Output {
+	c.begin(now)
+	if g := c.group(group); c.candidacies[g].alone.serving {
+		c.candidacies[g].incumbent = false
+		c.suspend(g, why)
+	}
+	return c.finish()
+}
+
+// suspendable reports whether this node serves a group in LeaseMode, and is not stepping down.
+func (c *Core) suspendable(g int) bool {
+	r := &c.candidacies[g]
+	return c.cfg.Mode == LeaseMode && (r.phase == active && r.offerEnd == 0 || r.alone.serving)
 }
 
 // aloneUntil returns until when this node may serve a group without a majority.

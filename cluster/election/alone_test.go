@@ -56,6 +56,8 @@ func TestAloneEnds(t *testing.T) {
 		"reload":      {end: func(n *net, c *Core) Output { return c.SetKeep(n.now, false) }},
 		"restart":     {end: func(n *net, _ *Core) Output { return n.restart("d1").Tick(n.now) }},
 		"lost link":   {func(n *net, c *Core) Output { return c.SetLinkLost(n.now, "g", "no carrier") }, true},
+		"tracker":     {func(n *net, c *Core) Output { return c.SetFaulty(n.now, "g", "tracker") }, true},
+		"stray claim": {func(n *net, c *Core) Output { return c.SuspendAlone(n.now, "g", "claimed") }, true},
 		"hang":        {func(n *net, c *Core) Output { n.now += time.Second; return c.Tick(n.now) }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -72,6 +74,20 @@ func TestAloneEnds(t *testing.T) {
 				t.Errorf("error %v; want resumed = %t: %q", err, test.resumes, n.log)
 			}
 		})
+	}
+}
+
+func TestSuspendedHolderDelaysNoElection(t *testing.T) {
+	for seed := range 20 {
+		n := electedNet(t, seed, true)
+		d1 := n.core("d1")
+		n.do(d1, d1.SetFaulty(n.now, "g", "tracker"))
+		n.do(d1, d1.SetEligible(n.now, "g", true, ""))
+		n.wait(10 * ms)
+		n.want("g", "d2")
+		if d1.Status(n.now, "g").Suspended {
+			t.Fatal("d1 may still resume")
+		}
 	}
 }
 

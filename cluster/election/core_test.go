@@ -29,6 +29,8 @@ type net struct {
 	cut     bool           // all messages are lost
 	disks   map[string]Record
 	full    map[string]bool // nodes whose disk is full
+
+	lag map[string]func() time.Duration // further delay of the messages to a node
 }
 
 type letter struct {
@@ -112,7 +114,11 @@ func (n *net) do(c *Core, out Output) {
 		if err := m.UnmarshalBinary(b); err != nil {
 			n.t.Fatal(err)
 		}
-		n.mail = append(n.mail, letter{n.now + n.delay, c.cfg.Self, e.To, m})
+		at := n.now + n.delay
+		if lag := n.lag[e.To]; lag != nil {
+			at += lag()
+		}
+		n.mail = append(n.mail, letter{at, c.cfg.Self, e.To, m})
 	}
 	if out.Lists != nil {
 		n.do(c, c.VotersSaved(n.now, out.Lists))

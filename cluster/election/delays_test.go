@@ -263,15 +263,14 @@ func TestLeaseAfterStalls(t *testing.T) {
 		stalls        []time.Duration // 10 s apart
 		lease, normal time.Duration
 	}{
-		{"one of 175 ms", []time.Duration{175 * ms}, 700 * ms, 2 * time.Minute},
-		{"one of 3 s", []time.Duration{3 * time.Second}, 2800 * ms, 3 * time.Minute},
-		{"two of 175 ms", []time.Duration{175 * ms, 175 * ms}, 3920 * ms, 3 * time.Minute},
-		{"two of 3 s", []time.Duration{3 * time.Second, 3 * time.Second}, LongestLease, 4 * time.Minute},
+		{"one of 100 ms", []time.Duration{100 * ms}, 490 * ms, 30 * time.Second},
+		{"one of 175 ms", []time.Duration{175 * ms}, SteadyLease, 5 * time.Minute},
+		{"two of 3 s", []time.Duration{3 * time.Second, 3 * time.Second}, SteadyLease, 5 * time.Minute},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			cfgs := three()
 			for i := range cfgs {
-				cfgs[i].Lease, cfgs[i].Durable = 350*ms, true
+				cfgs[i].Lease, cfgs[i].Longest, cfgs[i].Durable = 350*ms, SteadyLease, true
 			}
 			n := newNet(t, cfgs...)
 			for _, d := range test.stalls {

@@ -26,11 +26,14 @@
 //
 // # Overloaded nodes
 //
-// Leases normally last [Config.Lease]. If nodes are starved of CPU, by other processes or by the hypervisor, leases of that length would
+// A paused machine looks like a failed one. A candidate for which a needless move is expensive therefore requests [SteadyLease] from the
+// start ([Core.SetSteady]).
+//
+// Other leases last [Config.Lease]. If nodes are starved of CPU, by other processes or by the hypervisor, leases of that length would
 // expire although no node has failed. Each node therefore measures how late it is scheduled, and reports that as a voter; each candidate
 // also measures how long voters take to respond. A candidate requests leases several times as long as the worst of these delays: its own,
-// and the worst in the least delayed majority of voters. Such leases last at most [Config.Longest] and shorten step by step once no more
-// delays occur. They shorten more slowly after a lease expired without a failure. Lost messages and unresponsive nodes do not lengthen
+// and the worst in the least delayed majority of voters. Such leases last at most [Config.Longest] and end 30 seconds after the last
+// delay. A delay of half a lease gives at least [SteadyLease] for five minutes. Lost messages and unresponsive nodes do not lengthen
 // leases, because waiting would not help. The renewal interval grows by only a tenth of the added lease time, so that most of it is left to
 // absorb delays. A candidate that is more delayed than another one lets that one take a free group first.
 //
@@ -41,7 +44,7 @@
 //   - A shorter grant does not shorten an earlier one: for the voter, the group is held until the latest expiry that it has granted to the holder.
 //   - A voter grants more than [Config.Lease] only while its record on disk permits it: leases up to a given length, until a given time
 //     ([Output.Record], [Core.Recorded]). After a restart it grants nothing until that time, or until a lease of that length has passed,
-//     whichever is first. A start therefore takes no longer than the leases that were granted. The disk is written every 30 seconds
+//     whichever is first. A start therefore takes no longer than the leases that were granted. The disk is written every 30 minutes
 //     or when leases get longer, and never delays a response. If the disk cannot be written, leases stay short.
 //   - On a graceful shutdown, a voter stores when its last grant expires ([Core.Promised]). Directors can therefore be restarted in
 //     sequence: the first one votes again by the time the second one stops.
@@ -119,7 +122,8 @@
 // # Priority mode
 //
 // This mode is for two hosts without a third voter: see [PriorityMode]. Two directors that cannot reach each other are
-// both active. If nodes are starved of CPU, a standby waits up to a second, instead of one lease, before it considers the active node failed.
-// When they reach each other again, the one with the higher priority stays active, unless it became active later and without having
-// received an advert.
+// both active, unless the caller sees the other one on the network ([Core.SetPeerServing]).
+// If nodes are starved of CPU, a standby with a short lease waits up to a second before it considers the active node failed.
+// When they reach each other again, the one with the higher priority stays active, unless it became active later, and either
+// within the last ten seconds or without having received any advert.
 package election

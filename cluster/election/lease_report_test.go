@@ -33,7 +33,7 @@ func TestLeaseLostByOneStall(t *testing.T) {
 	n.do(n.core("d1"), n.core("d1").Promote(n.now, "g", false))
 	n.run(n.now + time.Second)
 	n.want("g", "d1")
-	if st := n.core("d1").Status(n.now, "g"); st.Lease < 4*450*ms || st.Lease > 6*450*ms ||
+	if st := n.core("d1").Status(n.now, "g"); st.Lease < SteadyLease || st.Lease > SteadyLease*7/5 ||
 		!strings.HasPrefix(st.Strained, "this node was not scheduled for 450ms") {
 		t.Errorf("lease %v: %s", st.Lease, st.Strained)
 	}

@@ -58,7 +58,7 @@ const (
 
 	// FlagSaved in an Answer means that the sender has saved its list of voters on disk.
 	FlagSaved = FlagInformed
-	// flagTentative in Alive has contest.tentative. It shares its bit, because earlier releases reject unknown ones.
+	// flagTentative in Alive is set before contest.tentativeUntil. It shares its bit, because earlier releases reject unknown ones.
 	flagTentative = FlagNext
 
 	flagsKnown = FlagActive | FlagHeld | FlagForce | FlagNext

@@ -466,7 +466,7 @@ func TestPriorityModeHeals(t *testing.T) {
 			n.run(n.now + time.Duration(r.Int64N(int64(time.Second))))
 		}
 		n.cut, n.down = true, map[string]bool{}
-		n.run(n.now + 2*time.Second)
+		n.run(n.now + 2*time.Second + shortFault)
 		n.want("g", "d1 d2")
 		n.cut, n.event = false, nil
 		n.run(n.now + 200*ms)

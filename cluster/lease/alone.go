@@ -40,3 +40,13 @@ func (k *Keeper) EndAlone(ctx context.Context, group, why string) error {
 func (k *Keeper) SetLinkLost(ctx context.Context, group, reason string) error {
 	return k.callGroup(ctx, group, func(now time.Duration, c *election.Core) election.Output { return c.SetLinkLost(now, group, reason) })
 }
+
+// SetFaulty implements [election.Core.SetFaulty].
+func (k *Keeper) SetFaulty(ctx context.Context, group, reason string) error {
+	return k.callGroup(ctx, group, func(now time.Duration, c *election.Core) election.Output { return c.SetFaulty(now, group, reason) })
+}
+
+// SuspendAlone implements [election.Core.SuspendAlone].
+func (k *Keeper) SuspendAlone(ctx context.Context, group, why string) error {
+	return k.callGroup(ctx, group, func(now time.Duration, c *election.Core) election.Output { return c.SuspendAlone(now, group, why) })
+}

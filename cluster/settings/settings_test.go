@@ -25,13 +25,23 @@ func read(t *testing.T, kind Kind, content string) (*Options, error) {
 
 const three = "voters: [{name: d1, address: 10.0.0.1}, {name: d2, address: \"10.0.0.2:99\"}, {name: w, address: \"fd00::3\", director: false}]"
 
+func TestDefaultOfLongestLease(t *testing.T) {
+	for lease, want := range map[string]time.Duration{"default": 3 * time.Second, "350ms": 10 * time.Second, "20s": 20 * time.Second} {
+		o, err := read(t, Director, "cluster: {name: d2, key_file: /k, lease: "+lease+", "+three+"}")
+		if err != nil || o.LongestLease != want || o.ExplicitLease != (lease != "default") {
+			t.Errorf("lease %s: %+v, %v", lease, o, err)
+		}
+	}
+}
+
 func TestDefaults(t *testing.T) {
 	o, err := read(t, Director, "cluster: {name: d2, key_file: /k, "+three+"}")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if o.Address != netip.MustParseAddrPort("10.0.0.2:99") || o.Lease != DefaultLease || o.Mode != Lease || o.Priority != 100 ||
-		o.PreemptDelay >= 0 || o.LongestLease != 10*time.Second || !o.Sync.Enabled || o.Sync.Port != 8848 || o.Label != DefaultLabel || strings.Join(o.Names(), " ") != "d1 d2 w" {
+		o.PreemptDelay >= 0 || o.LongestLease != 3*time.Second || !o.Sync.Enabled || o.Sync.Port != 8848 ||
+		o.Label != DefaultLabel || strings.Join(o.Names(), " ") != "d1 d2 w" {
 		t.Errorf("got %+v", o)
 	}
 	if a, ok := o.Voter("w"); !ok || a != netip.MustParseAddrPort("[fd00::3]:7946") {
