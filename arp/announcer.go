@@ -38,6 +38,19 @@ var DefaultBurst = []time.Duration{0, 100 * time.Millisecond, 300 * time.Millise
 // DefaultRefresh is the interval between announcements after the burst.
 const DefaultRefresh = time.Minute
 
+// RouterRecovery is a value for [Options.Remind] that outlasts the convergence of spanning tree, and the restart of most switches.
+const RouterRecovery = 2 * time.Minute
+
+const (
+	// reminderInterval is the interval between announcements during [Options.Remind]. With over 100 claims, it is reminderSpacing for each.
+	reminderInterval = 5 * time.Second
+	reminderSpacing  = 50 * time.Millisecond
+	// A repetition that is over maxLateness late waits for resumeDelay. The process was suspended, and may be about to learn that another
+	// host has the address now.
+	maxLateness = 250 * time.Millisecond
+	resumeDelay = time.Second
+)
+
 // Claim is an address of this host on an interface.
 type Claim struct {
 	Interface string
@@ -49,6 +62,8 @@ type Options struct {
 	Burst   []time.Duration // in ascending order; default DefaultBurst
 	Refresh time.Duration   // default DefaultRefresh
 	Log     *slog.Logger    // default: no log
+	// Remind is for how long after the start of a burst a claim is repeated every 5 s, for routers that were unreachable during the burst.
+	Remind time.Duration
 	// Notify, if not nil, is called with the reason when an interface can no longer announce, and with nil
 	// when it can again. It must return quickly and must not call the Announcer.
 	Notify func(iface string, err error)
@@ -98,6 +113,7 @@ type schedule struct {
 	step  int       // completed or missed announcements of the burst
 	due   time.Time
 	sent  bool // at least one announcement has gone out
+	late  bool // the next announcement has been postponed by resumeDelay
 }
 
 // begin starts the burst at time now.
@@ -113,7 +129,15 @@ func (s *schedule) advance(now time.Time, burst []time.Duration, refresh time.Du
 			return
 		}
 	}
-	s.due = now.Add(refresh)
+	s.due, s.late = now.Add(refresh), false
+}
+
+// interval returns the time between two announcements of a claim after its burst. The caller must hold mu.
+func (a *Announcer) interval(s *schedule, now time.Time) time.Duration {
+	if now.Sub(s.start) >= a.opts.Remind {
+		return a.opts.Refresh
+	}
+	return min(a.opts.Refresh, max(reminderInterval, time.Duration(len(a.claims))*reminderSpacing))
 }
 
 // NewAnnouncer returns an Announcer; it sends nothing before Run.
@@ -329,6 +353,9 @@ func (a *Announcer) round(now time.Time) (next time.Time) {
 		if s.start.IsZero() {
 			s.begin(now, a.opts.Burst)
 		}
+		if s.step >= len(a.opts.Burst) && !s.late && now.Sub(s.due) > maxLateness {
+			s.due, s.late = now.Add(resumeDelay), true
+		}
 		switch due := !s.due.After(now); {
 		case due && s.step == 0:
 			first = append(first, c)
@@ -400,7 +427,7 @@ func (a *Announcer) announce(batch []Claim, now time.Time) (next time.Time, err 
 	err = a.send(batch)
 	for _, c := range batch {
 		s := a.claims[c]
-		s.advance(now, a.opts.Burst, a.opts.Refresh)
+		s.advance(now, a.opts.Burst, a.interval(s, now))
 		if next.IsZero() || s.due.Before(next) {
 			next = s.due
 		}

@@ -159,6 +159,44 @@ func TestBurstAndRefresh(t *testing.T) {
 	})
 }
 
+func TestRemindersFollowEachBurst(t *testing.T) {
+	for count, reminders := range map[int]int{1: 24, 400: 6} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newFakeWire(eth0)
+			a, stop := run(t, w, Options{Remind: RouterRecovery})
+			defer stop()
+			claims := []Claim{claim}
+			for len(claims) < count {
+				claims = append(claims, Claim{"eth0", claims[len(claims)-1].Addr.Next()})
+			}
+			set(t, a, claims...)
+			for range 2 {
+				sleep(3 * time.Minute)
+				if got := len(w.take())/count - len(DefaultBurst); got != reminders {
+					t.Errorf("%d claims: %d reminders each, want %d", count, got, reminders)
+				}
+				a.AnnounceNow()
+			}
+		})
+	}
+}
+
+// A process that resumes must learn whether it still has its addresses before it repeats them.
+func TestLateRepetitionIsPostponedOnce(t *testing.T) {
+	a, err := newAnnouncer(Options{Burst: []time.Duration{0}}, newFakeWire(eth0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.update(eth0)
+	set(t, a, claim)
+	for i, want := range []uint64{1, 1, 2} {
+		a.round(time.Now().Add(time.Duration(i) * time.Hour))
+		if got := a.Stats().Announcements; got != want {
+			t.Errorf("round %d: %d announcements, want %d", i, got, want)
+		}
+	}
+}
+
 func TestBurstOnlyForNewClaims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFakeWire(eth0)

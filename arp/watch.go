@@ -35,12 +35,17 @@ type Conflict struct {
 	MAC       frame.MAC
 	First     time.Time
 	Last      time.Time
-	Count     uint64 // frames
+	Count     uint64     // frames
+	Kind      frame.Kind // of the last frame
 }
 
 // Watcher detects other hosts that claim addresses of this one (RFC 5227, section 2.4). Its methods are safe for concurrent
 // use.
 type Watcher struct {
+	// Observe, if not nil, is called before notify, and also for claims that are only ready. It may be called for other addresses. It must
+	// be set before Run, and return quickly.
+	Observe func(c Claim, mac frame.MAC, kind frame.Kind)
+
 	log    *slog.Logger
 	notify func(Conflict)
 	wake   chan struct{} // capacity 1
@@ -271,13 +276,16 @@ func (w *Watcher) read(conn *packet.Conn, name string, own frame.MAC) {
 			return
 		}
 		if c, ok := frame.ParseClaim(buf[:n]); ok && c.MAC != own {
-			w.claimed(Claim{Interface: name, Addr: c.Addr}, c.MAC)
+			w.claimed(Claim{Interface: name, Addr: c.Addr}, c.MAC, c.Kind)
 		}
 	}
 }
 
 // claimed records that mac claims c, if c is watched.
-func (w *Watcher) claimed(c Claim, mac frame.MAC) {
+func (w *Watcher) claimed(c Claim, mac frame.MAC, kind frame.Kind) {
+	if w.Observe != nil {
+		w.Observe(c, mac, kind)
+	}
 	w.mu.Lock()
 	if _, watched := w.claims[c]; !watched {
 		w.mu.Unlock()
@@ -294,7 +302,7 @@ func (w *Watcher) claimed(c Claim, mac frame.MAC) {
 		w.found[k] = x
 	}
 	x.Count++
-	x.Last = time.Now()
+	x.Last, x.Kind = time.Now(), kind
 	told := *x
 	w.mu.Unlock()
 	w.notify(told)
