@@ -24,11 +24,13 @@ const (
 
 // openFence sets up lease fencing in the kernel, and describes how leases are enforced. Without fencing, only the lifetime of the addresses enforces them.
 func openFence(f *spec.File, log *slog.Logger) (*fence.Fence, string) {
+	drift := election.DefaultDrift(f.Cluster.Lease)
 	o := fence.Options{
-		Hold:  f.Director.VIPLifetime + time.Second,
-		Relay: min(election.DefaultDrift(f.Cluster.Lease), f.Director.VIPLifetime),
-		Stall: maxStall,
-		Log:   log.With("component", "fence"),
+		Hold:       f.Director.VIPLifetime + time.Second,
+		Relay:      min(drift, f.Director.VIPLifetime),
+		RelayShare: float64(drift) / float64(f.Cluster.Lease-drift),
+		Stall:      maxStall,
+		Log:        log.With("component", "fence"),
 	}
 	g, err := fence.Open(o)
 	for range fenceAttempts {

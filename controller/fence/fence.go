@@ -57,6 +57,8 @@ type Options struct {
 	// Relay is how long after its deadline packets for a group are still accepted, although ARP and neighbour solicitations are
 	// not answered: the time in which no other host has its addresses, as long as clocks are right. Less than Hold.
 	Relay time.Duration
+	// RelayShare lets Relay follow longer leases: it is at least this share of the time from [Fence.Extend] to the deadline.
+	RelayShare float64
 	// Stall is how much longer [Fence.Hush] lasts at most if this process does not run, and so cannot renew it.
 	Stall time.Duration
 	Log   *slog.Logger // nil: no logging
@@ -65,7 +67,8 @@ type Options struct {
 // Fence guards addresses in the network namespace in which it was opened. Its methods may be called from any goroutine; Extend, Drop and Lift do not
 // wait for the others.
 type Fence struct {
-	log *slog.Logger
+	log        *slog.Logger
+	relayShare float64
 
 	groupMap, countMap *ebpf.Map
 	result             atomic.Pointer[error] // see Err
@@ -120,7 +123,7 @@ func Open(opts Options) (*Fence, error) {
 		return nil, fmt.Errorf("relay (%s) must be between 0 and hold (%s)", opts.Relay, opts.Hold)
 	}
 	f := &Fence{
-		log: opts.Log, hold: opts.Hold, relay: opts.Relay, stall: max(opts.Stall, 0),
+		log: opts.Log, hold: opts.Hold, relay: opts.Relay, relayShare: opts.RelayShare, stall: max(opts.Stall, 0),
 		addrs: make(map[netip.Addr]uint32), half: make(map[int]error), groups: make(map[string]uint32), hushed: make(map[string]uint64),
 		ingress: tcfilter.Set{Filter: tcfilter.FenceIngress}, egress: tcfilter.Set{Filter: tcfilter.FenceEgress},
 	}
@@ -312,7 +315,8 @@ func (f *Fence) putLocked(group string, st groupState) error {
 func (f *Fence) Extend(group string, until time.Duration) error {
 	f.groupMu.Lock()
 	defer f.groupMu.Unlock()
-	st := groupState{Deadline: uint64(max(until, 0)), Relay: uint64(max(until+f.relay, 0)), Hush: f.hushed[group]}
+	relay := max(f.relay, time.Duration(f.relayShare*float64(until-Now())))
+	st := groupState{Deadline: uint64(max(until, 0)), Relay: uint64(max(until+relay, 0)), Hush: f.hushed[group]}
 	if f.hold > 0 {
 		st.Lapse = uint64(max(until+f.hold, 1))
 	}
