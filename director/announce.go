@@ -91,7 +91,7 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 		Sync:         &now.Sync,
 		Conns:        now.Connections,
 		TableError:   now.TableError,
-		MACs:         gossip.HardwareAddresses(),
+		MACs:         d.macs(),
 		DrainAges:    now.DrainAges,
 		Releases:     d.recall.Releases(),
 		Tunnels:      d.tunnels(&f.Spec),

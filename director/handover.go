@@ -102,7 +102,7 @@ func (r *Roles) promote(ctx context.Context, group string, force bool) error {
 			continue
 		}
 		st, _ := r.election.Status(context.WithoutCancel(ctx), group)
-		if !st.Eligible || st.Lacks != (election.Version{}) && !force {
+		if !st.Eligible || st.Blocked || st.Lacks != (election.Version{}) && !force {
 			return err
 		}
 		return stillPossible(err) // the election pursues the request for a few more leases

@@ -66,11 +66,3 @@ func (d *Director) announceIneligibility(ctx context.Context, out *gossip.Direct
 		}
 	}
 }
-
-// lostLink reports whether this director is ineligible for a group because of an interface. Trackers fail with the link and recover after
-// it, so they count as a part of that fault.
-func (d *Director) lostLink(ctx context.Context, group string) bool {
-	f := d.Eligibility.facts(time.Now())
-	st, _ := d.Election.Status(ctx, group)
-	return f.ineligibility(group).Code == gossip.HostFault && (f.linkFault(group) != "" || st.Suspended && !st.Eligible)
-}

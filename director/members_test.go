@@ -114,7 +114,7 @@ func TestVIPOwner(t *testing.T) {
 		if err := gossip.DirectorRecord.Publish(d1, gossip.Director{MACs: []string{"02:00:00:00:00:01", "02:00:00:00:00:02"}}); err != nil {
 			t.Fatal(err)
 		}
-		v := &vips{node: d1}
+		v := &vips{node: d1, remembered: func(string) string { return "" }}
 		for mac, want := range map[string]string{"02:00:00:00:00:02": "d1 (02:00:00:00:00:02)", "02:00:00:00:00:03": "an unknown host (02:00:00:00:00:03)"} {
 			if got := v.owner(mac); got != want {
 				t.Errorf("%s: %s, want %s", mac, got, want)

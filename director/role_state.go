@@ -24,6 +24,8 @@ type RoleState struct {
 	VIPs   []netip.Addr // of the group
 	// Repairs changes when a VIP or its interface was restored, which removes routes, while the director stays active.
 	Repairs uint64
+	// Splits changes when another director that was active too has given up or gone, while this one stays active.
+	Splits uint64
 }
 
 // AwaitRole waits until the role for a group satisfies accept, and returns it; ok is false if ctx ends first. It only considers a role that
@@ -73,7 +75,9 @@ func (d *Director) roleState(group string) (s RoleState, settled bool, changed <
 		if d.Settings.Standalone { // otherwise an interface that is down ends the role
 			s.Repairs += d.Eligibility.linkRepairs.Load()
 		}
-		return s, !f.Unknown && applied.Role == election.Active && applied.Epoch == now.Epoch, changed
+		var ending bool
+		s.Splits, ending = d.splits.Splits(group)
+		return s, !f.Unknown && !ending && applied.Role == election.Active && applied.Epoch == now.Epoch, changed
 	}
 	if why := d.Eligibility.facts(time.Now()).fault(group); why != "" {
 		s.Fault, s.Why = true, why

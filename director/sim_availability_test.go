@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/arp"
+	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/director/internal/alone"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -112,10 +113,20 @@ func TestServingAlone(t *testing.T) {
 		w.outage()
 		flap(func() {})
 		w.expectHolder("d1", time.Second)
+		w.director("d1").Eligibility.setTracker("reach", "it reaches no real server")
+		time.Sleep(5 * time.Second)
+		w.director("d1").Eligibility.setTracker("reach", "")
+		time.Sleep(2 * time.Second)
+		w.expectHolder("d1", 6*time.Second)
+		for kind, outage := range map[frame.Kind]time.Duration{frame.AskedAsOwner: 0, frame.Announced: time.Second} {
+			w.director("d1").vips.conflict(arp.Conflict{Interface: "eth0", Addr: simVIP, MAC: simMAC("w1"), Kind: kind, Count: 1})
+			time.Sleep(2 * time.Second)
+			w.expectHolder("d1", outage)
+		}
 		flap(func() { w.must(w.promoteAlone("d2", time.Hour)) })
 		w.expectHolder("d2", time.Second)
 
-		w.director("d2").vips.conflict(arp.Conflict{Interface: "eth0", Addr: simVIP, Count: 1})
+		w.director("d2").vips.conflict(arp.Conflict{Interface: "eth0", Addr: simVIP, MAC: simMAC("d1"), Count: 1})
 		time.Sleep(10 * time.Second)
 		if w.holder() != "" || strings.Contains(w.events(), "d2 announces") {
 			w.t.Fatalf("d2 has contested a claim, or %q has taken over by itself", w.holder())

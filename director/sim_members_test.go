@@ -251,6 +251,25 @@ func TestForgottenMemberReturns(t *testing.T) {
 	})
 }
 
+func TestNoMemberIsForgottenWithoutMajority(t *testing.T) {
+	simulate(t, func(w *world) {
+		p := newSimPool(w, "forget_after: 20s, without_majority: keep,")
+		p.join("m1", "web1")
+		gone := p.join("m2", "web2")
+		p.settle()
+		w.must(w.promote("d1", ""))
+		w.powerOff("d2")
+		w.powerOff("w1")
+		p.vanish(gone)
+		time.Sleep(time.Minute)
+		if !p.knows("d1", "web2") {
+			t.Fatal("web2 is forgotten")
+		}
+		w.boot("w1")
+		w.until(time.Minute, "web2 is forgotten", func() bool { return !p.knows("d1", "web2") })
+	})
+}
+
 func TestDeletedMemberStaysVoter(t *testing.T) {
 	simulate(t, func(w *world) {
 		p := newSimPool(w, "")

@@ -262,7 +262,7 @@ func TestDiscardedChange(t *testing.T) {
 		w.must(w.promote("d1", ""))
 		time.Sleep(time.Second)
 		w.partition("d1", "d2", "w1")
-		time.AfterFunc(time.Second, w.heal)
+		time.AfterFunc(3500*time.Millisecond, w.heal) // after the lease
 		err := w.edit("d1", func(text string) string { return text + "# lost\n" })
 		w.expect(err, "the change was not made: another director took over without version")
 		s := w.director("d1").Specification

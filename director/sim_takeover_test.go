@@ -165,7 +165,7 @@ func TestMissedTakeover(t *testing.T) {
 				w.powerOff("d2")
 				w.powerOff("w1")
 				w.boot("w1", "d1")
-				time.Sleep(3 * time.Second)
+				time.Sleep(5 * time.Second) // w1 first waits for the lease that it may have granted
 				if served := w.holder() == "d1"; served == changed {
 					w.t.Fatalf("%q holds the VIP: %s", w.holder(), w.waiting("d1"))
 				}

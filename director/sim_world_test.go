@@ -44,6 +44,7 @@ type world struct {
 	overlap  int // samples in which several hosts have answered for the VIP
 	gaps     int // samples in which none has
 	tolerant bool
+	lan      simLAN
 
 	prober health.Prober // nil: the directors run no checks
 }
@@ -238,8 +239,11 @@ func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Hos
 	o := Options{File: f, Path: filepath.Join(w.dir, h.name+".yaml"), DataDir: h.disk,
 		Controller: controller.Options{Kernel: h.kernel, StateDir: h.runDir()},
 		Health:     health.New(health.Options{}), Registry: h.registry,
-		Announce: func(vips ...netip.Addr) { w.logf("    %s announces %v again", h.name, vips) },
-		Log:      log, transport: transport}
+		Announce: func(vips ...netip.Addr) {
+			w.logf("    %s announces %v again", h.name, vips)
+			w.announce(h.name)
+		},
+		Log: log, transport: transport}
 	var d *Director
 	var checks []func(context.Context)
 	if w.prober != nil {
@@ -247,7 +251,8 @@ func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Hos
 			Viewed: func() { d.Viewed() }})
 		checks = append(checks, func(ctx context.Context) { _ = o.Health.Run(ctx) })
 	}
-	o.probe = w.proberOf(h.name)
+	o.probe, o.probePeer = w.proberOf(h.name), w.peerProberOf(h.name)
+	o.macs = func() []string { return []string{simMAC(h.name).String()} }
 	o.Event = func(e Event) {
 		w.mu.Lock()
 		current := h.lives == life

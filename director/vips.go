@@ -11,10 +11,13 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/arp"
+	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/alone"
+	"github.com/drover-lb/drover/director/internal/split"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/problem"
 )
@@ -28,6 +31,10 @@ type vips struct {
 	election    *lease.Keeper
 	watcher     *arp.Watcher // detects other hosts that claim the VIPs
 	reannouncer *reannouncer
+	alone       *alone.Starter
+	splits      *split.Tracker
+	arbiter     *split.Arbiter          // nil except in mode priority
+	remembered  func(mac string) string // the director that had a hardware address before this one started, or ""
 }
 
 // update passes the VIPs that this director holds to the watcher.
@@ -46,6 +53,19 @@ func claimsOf(f *spec.File, selected func(group string) bool) (out []arp.Claim) 
 	return out
 }
 
+// claimsOfGroup returns the VIPs of a group in the specification in force.
+func (d *Director) claimsOfGroup(group string) []arp.Claim {
+	f, _ := d.store.InForce()
+	return claimsOf(f, func(g string) bool { return g == group })
+}
+
+// announceGroup announces the VIPs of a group at once, if this director has leased it. It does not block.
+func (v *vips) announceGroup(group string) {
+	if list := v.leased(group); len(list) > 0 {
+		v.reannouncer.announce(list...)
+	}
+}
+
 // leased returns the VIPs that this director has leased, either all or only those in the given groups.
 func (v *vips) leased(groups ...string) (out []netip.Addr) {
 	f := v.served()
@@ -61,7 +81,7 @@ func (v *vips) leased(groups ...string) (out []netip.Addr) {
 	return out
 }
 
-// renew renews the leases of some VIPs, and returns those for which that has succeeded.
+// renew renews the leases of some VIPs, and returns those for which that has succeeded. Without a majority, it probes instead.
 func (v *vips) renew(wanted map[netip.Addr]bool) (out []netip.Addr) {
 	if v.roles.inherited() { // it serves them without a lease
 		return slices.Collect(maps.Keys(wanted))
@@ -70,7 +90,7 @@ func (v *vips) renew(wanted map[netip.Addr]bool) (out []netip.Addr) {
 	defer cancel()
 	for _, group := range v.roles.Active() {
 		held := slices.DeleteFunc(v.leased(group), func(a netip.Addr) bool { return !wanted[a] })
-		if len(held) > 0 && v.election.Renew(ctx, group) {
+		if len(held) > 0 && (v.election.Renew(ctx, group) || v.servesAlone(group) && v.alone.Unrivalled(ctx, group)) {
 			out = append(out, held...)
 		}
 	}
@@ -80,45 +100,74 @@ func (v *vips) renew(wanted map[netip.Addr]bool) (out []netip.Addr) {
 // conflict processes the claim of another host to a VIP that this director has leased, and announces the VIP again.
 func (v *vips) conflict(c arp.Conflict) {
 	// Claims that were queued while this process was suspended may date from a time at which it had no lease.
-	group, leased := v.leasedGroup(c.Addr)
-	if !leased || v.concede(c, group) {
+	group := v.groupOf(c.Addr)
+	if !v.election.Leased(group) || v.concede(c, group) {
 		return
 	}
 	if c.Count == 1 {
 		v.events.add(slog.LevelError, "conflict", "%s claims %s on %s, which this director has leased", v.owner(c.MAC.String()), c.Addr, c.Interface)
 	}
+	if c.Kind == frame.Announced && v.otherDirector(c.MAC.String()) != "" {
+		v.splits.Claimed(group)
+	}
+	if v.arbiter != nil && v.arbiter.Handles(c) {
+		return // the peer would respond in turn, and each round would reset the connections
+	}
 	v.reannouncer.reannounce(c.Addr)
 }
 
-// leasedGroup returns the election group of a VIP, and whether this director has leased it.
-func (v *vips) leasedGroup(a netip.Addr) (group string, leased bool) {
+// groupOf returns the election group of a VIP; "" for other addresses and anycast VIPs.
+func (v *vips) groupOf(a netip.Addr) string {
 	list := v.served().Spec.VIPs
 	for i := range list {
 		if x := &list[i]; x.Prefix.Addr() == a && !x.IsAnycast() {
-			group = v.roles.GroupOf(x.Group)
-			return group, v.election.Leased(group)
+			return v.roles.GroupOf(x.Group)
 		}
 	}
-	return "", false
+	return ""
 }
 
-// concede gives up the group of a claimed VIP if this director serves it without a majority, and reports whether it did.
+func (v *vips) servesAlone(group string) bool {
+	now, _, _ := v.roles.Of(group)
+	return now.Role == election.Active && now.Alone
+}
+
+// concede gives up the group of a claimed VIP if this director serves it without a majority, and reports whether it did. Unless the claim
+// is from a director, probes decide whether it resumes. A mere request from the VIP, as from a real server with a wrong arp_announce,
+// shows no other holder.
 func (v *vips) concede(c arp.Conflict, group string) bool {
-	if now, _, _ := v.roles.Of(group); now.Role != election.Active || !now.Alone {
+	mac := c.MAC.String()
+	if !v.servesAlone(group) || c.Kind == frame.AskedAsOwner || slices.Contains(gossip.HardwareAddresses(), mac) {
 		return false
 	}
-	why := fmt.Sprintf("%s claims %s on %s", v.owner(c.MAC.String()), c.Addr, c.Interface)
-	return !slices.Contains(gossip.HardwareAddresses(), c.MAC.String()) && v.election.EndAlone(context.Background(), group, why) == nil
+	giveUp := v.election.SuspendAlone
+	if v.otherDirector(mac) != "" {
+		giveUp = v.election.EndAlone
+	}
+	return giveUp(context.Background(), group, fmt.Sprintf("%s claims %s on %s", v.owner(mac), c.Addr, c.Interface)) == nil
 }
 
-// owner returns the name of the node with a hardware address, if it belongs to the cluster.
-func (v *vips) owner(mac string) string {
+// director returns the name of the director with a hardware address; "" if there is none.
+func (v *vips) director(mac string) string {
 	for r, who := range gossip.DirectorRecord.All(v.node) {
 		if slices.Contains(who.MACs, mac) {
-			return fmt.Sprintf("%s (%s)", r.Node, mac)
+			return r.Node
 		}
 	}
-	return "an unknown host (" + mac + ")"
+	return v.remembered(mac)
+}
+
+// otherDirector is like director, but returns "" for this one.
+func (v *vips) otherDirector(mac string) string {
+	if name := v.director(mac); name != v.node.Name() {
+		return name
+	}
+	return ""
+}
+
+// owner describes the host with a hardware address.
+func (v *vips) owner(mac string) string {
+	return fmt.Sprintf("%s (%s)", cmp.Or(v.director(mac), "an unknown host"), mac)
 }
 
 // problems returns the other hosts that claim VIPs.
@@ -132,30 +181,29 @@ func (v *vips) problems() (out []problem.Problem) {
 
 // contested processes the discovery that another director was also active for a group for which this one stays active.
 func (v *vips) contested(e election.Event) {
+	v.splits.Contested(e.Group)
 	if v.reannouncer.reannounce(v.leased(e.Group)...) {
 		v.events.add(slog.LevelWarn, "election",
-			"split brain is over: %s was active for group %s, too; this director has priority and announces the VIPs again", e.Peer, e.Group)
+			"split brain is over: %s was active for group %s, too; this director stays active and announces the VIPs again", e.Peer, e.Group)
 	}
 }
 
-// rejoined announces all VIPs that this director holds if a failed node is alive again without having restarted. In that case the network
-// was partitioned: the other side has not received the last announcements, or another host has claimed the VIPs there. lost contains the
-// failed nodes with their start times.
-func (v *vips) rejoined(lost map[string]uint64) {
-	healed := false
-	for _, x := range v.node.Members() {
-		start, was := lost[x.Name]
-		switch {
-		case x.State == cluster.Failed:
-			lost[x.Name] = x.Start
-		case was:
-			healed = healed || x.State == cluster.Alive && x.Start == start
-			delete(lost, x.Name)
-		}
+// rejoined announces all VIPs that this director holds if a failed node is alive again, or a director has started. The network may have
+// been partitioned: the other side has not received the last announcements, or another host has claimed the VIPs there. It compares the
+// members with an earlier list, and returns the current one.
+func (v *vips) rejoined(earlier []cluster.Member) []cluster.Member {
+	before, members := make(map[string]*cluster.Member, len(earlier)), v.node.Members()
+	for i := range earlier {
+		before[earlier[i].Name] = &earlier[i]
 	}
-	if healed {
+	if slices.ContainsFunc(members, func(m cluster.Member) bool {
+		was := cmp.Or(before[m.Name], &cluster.Member{State: cluster.Left})
+		started := m.Role == cluster.Director && m.Start != was.Start && m.Name != v.node.Name()
+		return m.State == cluster.Alive && (was.State == cluster.Failed || started)
+	}) {
 		v.reannouncer.reannounce(v.leased()...)
 	}
+	return members
 }
 
 // Withheld returns the VIPs that this director would serve now if no other one might hold them, with reasons.

@@ -27,6 +27,7 @@ import (
 	"github.com/drover-lb/drover/director/internal/reach"
 	"github.com/drover-lb/drover/director/internal/recall"
 	"github.com/drover-lb/drover/director/internal/roster"
+	"github.com/drover-lb/drover/director/internal/split"
 	"github.com/drover-lb/drover/director/internal/store"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -40,7 +41,10 @@ func New(o Options) (*Director, error) {
 		c = settings.NewStandalone()
 	}
 	d := &Director{Settings: c, log: o.Log, events: o.Event, fence: o.Fence, path: o.Path, replaced: o.Replaced, atStart: new(o.File.Director),
-		ready: make(chan struct{}), unannounced: make(chan struct{}, 1)}
+		ready: make(chan struct{}), unannounced: make(chan struct{}, 1), macs: gossip.HardwareAddresses}
+	if o.macs != nil {
+		d.macs = o.macs
+	}
 	if d.replaced == nil {
 		d.replaced = func(*spec.Spec) {}
 	}
@@ -81,12 +85,10 @@ func New(o Options) (*Director, error) {
 		return nil, err
 	}
 	d.buildSpecification(&o)
-	d.buildVIPs(o.Announce)
 	d.alone = alone.New(alone.Options{Election: d.Election, Probe: o.probe, Event: d.events.of("election"), Role: d.Roles.Of,
-		Claims: func(group string) []arp.Claim {
-			f, _ := d.store.InForce()
-			return claimsOf(f, func(g string) bool { return g == group })
-		}})
+		Claims: d.claimsOfGroup})
+	d.buildSplits(&o)
+	d.buildVIPs(&o)
 	d.quorum = quorum.New(quorum.Options{Settings: c, Node: d.Node, Election: d.Election, Directors: d.Directors, Log: o.Log,
 		VIPs: func(group string) iter.Seq[netip.Addr] { return d.eachVIP(d.served(), group) }})
 	d.floating = floating.New(floating.Options{Log: o.Log.With("component", "watch"), Served: d.served, Leased: d.leased,
@@ -244,7 +246,20 @@ func (d *Director) buildSpecification(o *Options) {
 	d.Specification = &Specification{store: d.store, follower: d.follower, changes: s, eligibility: d.Eligibility}
 }
 
-func (d *Director) buildVIPs(announce func(...netip.Addr)) {
+func (d *Director) buildSplits(o *Options) {
+	path := ""
+	if o.DataDir != "" && !d.Settings.Standalone {
+		path = filepath.Join(o.DataDir, "splits.json")
+	}
+	d.splitMemory = split.OpenMemory(path, o.Log)
+	d.splits = split.NewTracker(split.TrackerOptions{Settings: d.Settings, Node: d.Node, Peers: d.peers, Memory: d.splitMemory, Log: o.Log,
+		Announce: func(group string) { d.vips.announceGroup(group) },
+		Changed:  d.Eligibility.update, // which wakes up AwaitRole
+	})
+}
+
+func (d *Director) buildVIPs(o *Options) {
+	announce := o.Announce
 	switch {
 	case d.Settings.Standalone:
 	case d.Settings.Mode == settings.Priority:
@@ -252,9 +267,16 @@ func (d *Director) buildVIPs(announce func(...netip.Addr)) {
 	default:
 		announce = afterRenewal(func(vips map[netip.Addr]bool) []netip.Addr { return d.vips.renew(vips) }, announce)
 	}
-	d.vips = &vips{events: d.events, node: d.Node, served: d.served, roles: d.Roles, election: d.Election,
+	d.vips = &vips{events: d.events, node: d.Node, served: d.served, roles: d.Roles, election: d.Election, alone: d.alone,
+		splits: d.splits, remembered: d.splitMemory.Owner,
 		watcher:     arp.NewWatcher(d.log.With("component", "watch"), func(c arp.Conflict) { d.vips.conflict(c) }),
 		reannouncer: &reannouncer{announce: announce, vips: make(map[netip.Addr]*announcement)}}
+	if v := d.vips; d.Settings.Mode == settings.Priority && !d.Settings.Standalone {
+		v.arbiter = split.NewArbiter(split.ArbiterOptions{Settings: d.Settings, Election: d.Election, Peers: d.peers, Memory: d.splitMemory,
+			Tracker: d.splits, Claims: d.claimsOfGroup, GroupOf: v.groupOf, Probe: o.probePeer, Announce: v.announceGroup,
+			Defend: func(group string) { v.reannouncer.reannounce(v.leased(group)...) }})
+		v.watcher.Observe = v.arbiter.Observe
+	}
 }
 
 func (d *Director) buildAnycast(o *Options, inherited []spec.VIP) {

@@ -21,6 +21,7 @@ func PendingKeys(running, file *settings.Options) (keys []string) {
 		{"key_file", file.KeyFile == running.KeyFile},
 		{"voters", slices.Equal(file.Voters, running.Voters)},
 		{"join", slices.Equal(file.Join, running.Join)},
+		{"lease", file.ExplicitLease == running.ExplicitLease},
 		{"longest_lease", file.LongestLease == running.LongestLease},
 		{"priority", file.Priority == running.Priority},
 		{"preempt", file.PreemptDelay == running.PreemptDelay},

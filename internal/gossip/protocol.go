@@ -38,6 +38,7 @@ const (
 const (
 	DirectorRecord   Record[Director]   = "director"
 	HoldingRecord    Record[Holding]    = "holding"
+	ActivityRecord   Record[Activity]   = "activity"
 	QuorumRecord     Record[Quorum]     = "quorum"
 	TrackersRecord   Record[Trackers]   = "trackers"
 	TicketsRecord    Record[TicketKeys] = "tickets"

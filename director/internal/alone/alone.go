@@ -63,6 +63,12 @@ func (s *Starter) probe(ctx context.Context, group string) (validUntil time.Dura
 	return began + probeValidity, context.Cause(ctx)
 }
 
+// Unrivalled reports whether probes find no other host with a VIP of a group.
+func (s *Starter) Unrivalled(ctx context.Context, group string) bool {
+	validUntil, err := s.probe(ctx, group)
+	return err == nil && lease.Now() < validUntil
+}
+
 // Permit lets this director serve groups without a majority for a duration from now, and starts those for which it is standby. It returns
 // the result for each group.
 func (s *Starter) Permit(ctx context.Context, groups []string, d time.Duration) []error {
@@ -89,7 +95,7 @@ func (s *Starter) permit(ctx context.Context, group string, d time.Duration) err
 	}
 }
 
-// Run resumes a group whose service a hang or a lost link has interrupted, until ctx ends.
+// Run resumes a group whose service a passing fault has interrupted, until ctx ends.
 func (s *Starter) Run(ctx context.Context, group string) {
 	for reported := false; ctx.Err() == nil; {
 		_, _, changed := s.o.Role(group)

@@ -2,7 +2,6 @@
 package roster
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,19 +12,11 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
 	"github.com/drover-lb/drover/internal/wakeup"
-)
-
-const (
-	// writeInterval is the minimum time between two attempts to write the file.
-	writeInterval = time.Second
-	// writeGrace is how long a director that stops lets a running write continue.
-	writeGrace = 200 * time.Millisecond
 )
 
 // Memory stores the members of pools in a file. A stored member is remembered until the gossip has news of it or of its address. Other
@@ -115,45 +106,7 @@ func (m *Memory) encode() []byte {
 
 // Run writes the file whenever the members change, until ctx ends. It returns even if the disk stalls.
 func (m *Memory) Run(ctx context.Context) {
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		m.write(ctx)
-	}()
-	<-ctx.Done()
-	select {
-	case <-ended:
-	case <-time.After(writeGrace):
-	}
-}
-
-func (m *Memory) write(ctx context.Context) {
-	atomicfile.RemoveLeftovers(m.path)
-	written, err := os.ReadFile(m.path)
-	if err != nil {
-		written = []byte("{}") // a site without pools needs no file
-	}
-	for failing, last := false, false; !last; {
-		select {
-		case <-ctx.Done():
-		case <-m.changed:
-		}
-		last = ctx.Err() != nil
-		if content := m.encode(); !bytes.Equal(content, written) {
-			err := atomicfile.Write(m.path, content)
-			if err == nil {
-				written = content
-			} else if !failing {
-				m.log.Warn("cannot store the members of pools; retrying", "path", m.path, "error", err)
-			}
-			failing = err != nil
-		}
-		if failing {
-			wakeup.Signal(m.changed)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(writeInterval):
-		}
-	}
+	atomicfile.Mirror(ctx, m.path, m.changed, m.encode, func(err error) {
+		m.log.Warn("cannot store the members of pools; retrying", "path", m.path, "error", err)
+	})
 }

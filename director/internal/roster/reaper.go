@@ -84,12 +84,27 @@ func (r *Reaper) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(reapInterval):
-			r.reap(started, time.Now())
 		}
+		connected := r.reachesMajority()
+		if !connected {
+			started, r.failing = time.Now(), nil
+		}
+		r.reap(started, time.Now(), connected)
 	}
 }
 
-func (r *Reaper) reap(started, now time.Time) {
+// reachesMajority reports whether most voters are alive. Otherwise this director may be partitioned from members that serve.
+func (r *Reaper) reachesMajority() bool {
+	voters, alive := r.o.Voters(), 0
+	for _, name := range voters {
+		if m, ok := r.o.Node.Member(name); ok && m.State == cluster.Alive {
+			alive++
+		}
+	}
+	return 2*alive > len(voters)
+}
+
+func (r *Reaper) reap(started, now time.Time, mayForget bool) {
 	before, all, checks := r.failing, r.members(), sync.OnceValue(r.results)
 	r.failing = make(map[string]time.Time)
 	for i := range all {
@@ -106,6 +121,7 @@ func (r *Reaper) reap(started, now time.Time) {
 			r.failing[m.name] = since
 		}
 		switch {
+		case !mayForget:
 		case m.remembered && r.forgottenElsewhere(m.name, fails):
 			_ = r.forget(m, all) // an error means that it has just returned
 		case !r.o.Active():

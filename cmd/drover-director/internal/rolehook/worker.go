@@ -44,6 +44,7 @@ type call struct {
 	epoch   uint64
 	vips    string // only for active, which must act on each new VIP
 	repairs uint64 // likewise; see [director.RoleState]
+	splits  uint64 // likewise
 }
 
 // worker runs one hook for one group, one program at a time.
@@ -80,7 +81,7 @@ func (w *worker) snapshot() Status {
 func (w *worker) callFor(s director.RoleState, stopping bool) call {
 	switch {
 	case s.Active:
-		return call{active, s.Epoch, vipList(s), s.Repairs}
+		return call{active, s.Epoch, vipList(s), s.Repairs, s.Splits}
 	case stopping && w.hook.Stop != nil:
 		return call{phase: stop, epoch: s.Epoch}
 	case s.Fault && w.hook.Fault != nil:
