@@ -114,7 +114,7 @@ func (c *converter) clusterSettings() []string {
 	if preempt != "" {
 		lines = append(lines, "  preempt: "+preempt)
 	}
-	return slices.Concat(lines, c.syncSettings(), c.trackers())
+	return slices.Concat(lines, c.leaseSetting(), c.syncSettings(), c.trackers())
 }
 
 // voters returns the name of this host, and the lines that list the hosts in the file, or two if it uses multicast.

@@ -147,7 +147,7 @@ var syncGroup = merged(map[string]handling{
 
 var vrrpKeywords = merged(map[string]handling{
 	"state":                     exact("directors elect the active one"),
-	"advert_int":                similar("cluster: lease determines how fast another director takes over; default 350ms"),
+	"advert_int":                exact("cluster: lease"),
 	"virtual_router_id":         exact("cluster: label and key distinguish clusters"),
 	"authentication":            similar("cluster: key_file encrypts the messages of directors"),
 	"unicast_peer":              exact("cluster: voters lists the peers"),
