@@ -581,13 +581,20 @@ func setNetem(l netlink.Link, im Impairment) error {
 	q := netlink.NewNetem(netlink.QdiscAttrs{LinkIndex: l.Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT},
 		netlink.NetemQdiscAttrs{Loss: float32(im.Loss), Duplicate: float32(im.Duplicate), Limit: 10000,
 			Latency: uint32(im.Delay.Microseconds()), Jitter: uint32(im.Jitter.Microseconds()), Rate64: im.Rate / 8})
+	dropAll := &netlink.GenericQdisc{QdiscAttrs: q.QdiscAttrs, QdiscType: "blackhole"} // for kernels without netem
 	if im == (Impairment{}) {
-		if err := netlink.QdiscDel(q); err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EINVAL) {
-			return err
+		for _, old := range []netlink.Qdisc{q, dropAll} {
+			if err := netlink.QdiscDel(old); err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EINVAL) {
+				return err
+			}
 		}
 		return nil
 	}
-	return netlink.QdiscReplace(q)
+	err := netlink.QdiscReplace(q)
+	if errors.Is(err, unix.ENOENT) && im.Loss >= 100 {
+		return netlink.QdiscReplace(dropAll)
+	}
+	return err
 }
 
 // filterHandle identifies the filters for a pair of hosts, by the index of the sender.

@@ -1,31 +1,59 @@
 #!/bin/sh
 # Usage: availability.sh BUILD TEST [FLAG...]
 #
-# Runs the same events and clients with Drover, with Drover and "without_majority: keep", and with keepalived, each in a kernel of its
-# own. Prints a table with these three values in each cell, and keeps each trial and its timeline in BUILD/logs. Fails if Drover with the
-# key is down for longer than events_bench_test.go allows.
+# Runs the same events and clients with Drover and keepalived, both with their defaults and tuned. Prints a table, and keeps each trial and
+# its timeline in BUILD/logs. Fails if Drover is worse than its counterpart by more than events_bench_test.go allows.
+#
+# As root, floating addresses run in namespaces of this host. All other sites run in lab kernels, two at a time, as each needs a core.
 set -eu
-build=$1 status=0 jobs=
+build=$1 status=0
 shift
 mkdir -p "$build/logs"
 log=$build/logs/availability
-for system in default keep keepalived; do
-  "$build/drover" lab exec --memory 1536 --timeout 90m -- "$@" -programs "$build" -timeline -system $system \
-    >"$log-$system.log" 2>&1 </dev/null &
-  jobs="$jobs $!"
-done
-for job in $jobs; do wait "$job" || status=1; done
+rm -f "$log"-*.log
 
-echo '| event | site | outage, s | failed clients | broken connections | two holders, s |'
+# measure KERNEL 'SYSTEM...' COMMAND... runs the systems at the same time.
+measure() {
+  kernel=$1 systems=$2 jobs=
+  shift 2
+  for system in $systems; do
+    "$@" -programs "$build" -timeline -kernel "$kernel" -system "$system" >>"$log-$system.log" 2>&1 </dev/null &
+    jobs="$jobs $!"
+  done
+  for job in $jobs; do wait "$job" || status=1; done
+}
+
+rest=
+if [ "$(id -u)" = 0 ]; then
+  [ -d /etc/drover ] || trap 'rmdir /etc/drover 2>/dev/null || true' EXIT # a mount point
+  measure host 'default keepalived keep tuned-keepalived' unshare --net --mount --pid --kill-child --mount-proc "$@"
+  rest=lab
+fi
+for pair in 'default keepalived' 'keep tuned-keepalived'; do
+  measure "$rest" "$pair" "$build/drover" lab exec --memory 1536 --timeout 90m -- "$@"
+done
+
+echo '| event | site | Drover | keepalived | Drover, tuned | keepalived, tuned |'
 echo '|---|---|---|---|---|---|'
 awk -F '|' '
-  /--- FAIL/ { failed = failed FILENAME ":" $0 "\n" }
-  $1 != "row" { next }
-  { for (i = 5; i <= 8; i++) cell[$3, i] = cell[$3, i] ($2 == "default" ? "" : ", ") $i }
-  $2 == "keep" { outage[$3] = $5 }
-  $2 == "keepalived" {
-    print "| " $3 " | " $4 " | " cell[$3, 5] " | " cell[$3, 6] " | " cell[$3, 7] " | " cell[$3, 8] " |"
-    if (outage[$3] > $5 + $9) failed = failed "FAIL: " $3 ": over " $9 " s more than with keepalived\n"
+  function judge(n, own, peer,    i) {
+    if (value[n, own, 6] > value[n, peer, 6] + value[n, own, 11]) fail(n, own, "the outage is over " value[n, own, 11] " s longer")
+    for (i = 7; i <= 9; i++)
+      if (value[n, own, 12] == "true" && value[n, own, i] > value[n, peer, i]) fail(n, own, "more moves, hooks or broken connections")
+    return cell[n, own] " | " cell[n, peer]
   }
-  END { printf "%s", failed; exit failed != "" || !length(outage) }' "$log-default.log" "$log-keep.log" "$log-keepalived.log" || status=1
+  function fail(n, own, why) { failed = failed "FAIL: " name[n] ", " own ": " why " than with keepalived\n" }
+  /--- FAIL/ { failed = failed FILENAME ":" $0 "\n" }
+  $1 == "row" {
+    name[$3] = "`" $4 "` | " $5
+    if ($3 >= rows) rows = $3 + 1
+    for (i = 6; i <= NF; i++) value[$3, $2, i] = $i
+    cell[$3, $2] = $6 ($10 > 0 ? " (" $10 ")" : "") ($7 + $8 + $9 > 0 ? "; " $7 "/" $8 "/" $9 : "")
+  }
+  END {
+    for (n = 0; n < rows; n++)
+      if (n in name) print "| " name[n] " | " judge(n, "default", "keepalived") " | " judge(n, "keep", "tuned-keepalived") " |"
+    printf "\nEach cell: outage in seconds (seconds with two holders); moves/hooks/broken connections\n%s", failed
+    exit failed != "" || !rows
+  }' "$log"-*.log || status=1
 exit $status

@@ -14,8 +14,20 @@ import (
 )
 
 var (
-	rows  = flag.String("rows", "", "a regular expression that selects events of TestAvailability, or random-pairs")
-	pairs = flag.Int("pairs", 20, "the number of random pairs of events")
+	rows   = flag.String("rows", "", "a regular expression that selects events of TestAvailability, or random-pairs")
+	pairs  = flag.Int("pairs", 20, "the number of random pairs of events")
+	kernel = flag.String("kernel", "", "run only the events for the kernel of the host or of a lab, which must be the current one")
+)
+
+// The values of -kernel and -system.
+const (
+	hostKernel = "host"
+	labKernel  = "lab"
+
+	defaultDrover     = "default"
+	tunedDrover       = "keep"
+	defaultKeepalived = "keepalived"
+	tunedKeepalived   = "tuned-keepalived"
 )
 
 const (
@@ -27,7 +39,8 @@ const (
 // trial is the result of one event on a new site.
 type trial struct {
 	damage
-	twoHolders time.Duration
+	twoHolders   time.Duration
+	moves, hooks int
 }
 
 // TestAvailability prints the rows of one system for availability.sh.
@@ -35,15 +48,16 @@ type trial struct {
 //test:bench-availability
 func TestAvailability(t *testing.T) {
 	selected, err := regexp.Compile(*rows)
-	if err != nil || !slices.Contains([]string{"default", "keep", "keepalived"}, *system) {
-		t.Fatalf("-system must be default, keep or keepalived, and -rows a regular expression (%v)", err)
+	if err != nil || !slices.Contains([]string{defaultDrover, tunedDrover, defaultKeepalived, tunedKeepalived}, *system) {
+		t.Fatalf("-system must be default, keep, keepalived or tuned-keepalived, and -rows a regular expression (%v)", err)
 	}
+	runs := func(e event) bool { return selected.MatchString(e.name) && (*kernel == "" || *kernel == e.kernel()) }
 	for i, e := range availabilityEvents {
-		if selected.MatchString(e.name) {
+		if runs(e) {
 			measureRow(t, e, uint64(i), slices.Repeat([]event{e}, *rounds))
 		}
 	}
-	if row := (event{name: "random-pairs", site: dedicated}); selected.MatchString(row.name) {
+	if row := (event{name: "random-pairs", site: dedicated, needsMajority: true}); runs(row) {
 		measureRow(t, row, uint64(len(availabilityEvents)), randomPairs(rand.New(rand.NewPCG(*firstSeed, 0))))
 	}
 }
@@ -63,22 +77,26 @@ func randomPairs(rng *rand.Rand) (out []event) {
 	return out
 }
 
-// measureRow prints the medians of some events, and the sum of their failed clients.
+// measureRow prints the medians of some events, and how to judge them.
 func measureRow(t *testing.T, row event, number uint64, events []event) {
-	rng, failed := rand.New(rand.NewPCG(*firstSeed, 1+number)), 0
-	var outages, broken, splits []float64
+	rng := rand.New(rand.NewPCG(*firstSeed, 1+number))
+	var columns [5][]float64
 	for _, e := range events {
 		t.Run(e.name, func(t *testing.T) {
 			r := runTrial(t, e, rng.Uint64())
-			fmt.Printf("trial %s: outage %.1f s, %d of %d clients failed, %d broken, two holders for %.1f s\n", e.name, r.outage.Seconds(),
-				r.failed, r.clients, r.broken, r.twoHolders.Seconds())
-			outages, splits = append(outages, r.outage.Seconds()), append(splits, r.twoHolders.Seconds())
-			broken, failed = append(broken, float64(r.broken)), failed+r.failed
+			fmt.Printf("trial %s: outage %.1f s, %d of %d clients failed, %d moves, %d hooks, %d broken, two holders for %.1f s\n", e.name,
+				r.outage.Seconds(), r.failed, r.clients, r.moves, r.hooks, r.broken, r.twoHolders.Seconds())
+			for i, value := range []float64{r.outage.Seconds(), float64(r.moves), float64(r.hooks), float64(r.broken), r.twoHolders.Seconds()} {
+				columns[i] = append(columns[i], value)
+			}
 		})
 	}
-	if len(outages) > 0 {
-		fmt.Printf("row|%s|%s|%s|%.1f|%d|%.0f|%.1f|%g\n", *system, row.name, row.site, median(outages), failed, median(broken), median(splits),
-			cmp.Or(row.allowed, time.Second).Seconds())
+	if row.needsMajority && *system == defaultDrover {
+		row.allowed = byDesign
+	}
+	if len(columns[0]) > 0 {
+		fmt.Printf("row|%s|%d|%s|%s|%.1f|%.0f|%.0f|%.0f|%.1f|%g|%t\n", *system, number, row.name, row.site, median(columns[0]),
+			median(columns[1]), median(columns[2]), median(columns[3]), median(columns[4]), cmp.Or(row.allowed, time.Second).Seconds(), row.routine)
 	}
 }
 
@@ -93,7 +111,7 @@ func runTrial(t *testing.T, e event, seed uint64) (r trial) {
 	time.Sleep(3*time.Second + time.Duration(seed%1000)*time.Millisecond) // any phase of adverts and checks
 	s.await("the clients", clients.checkServed)
 	s.await("all real servers", s.checkServers)
-	began := s.log.now()
+	began, moves, hooks := s.log.now(), s.watches[vip].state().moves, s.hookRuns()
 	s.log.logf("fault", "%s begins; %s is active", e.name, s.active)
 	if e.inject(s); !e.brief {
 		time.Sleep(faultLength)
@@ -106,7 +124,7 @@ func runTrial(t *testing.T, e event, seed uint64) (r trial) {
 		t.Errorf("the site has not recovered: %v", err)
 	}
 	clients.stop()
-	r.damage = clients.damageSince(began)
+	r.damage, r.moves, r.hooks = clients.damageSince(began), s.watches[vip].state().moves-moves, s.hookRuns()-hooks
 	for _, split := range s.watches[vip].state().splits {
 		r.twoHolders += max(0, split.end-max(split.begin, began))
 	}

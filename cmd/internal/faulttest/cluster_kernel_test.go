@@ -79,12 +79,14 @@ type shape struct {
 	forwarding  forwarding // of that service
 	former      string     // the directory of the programs with which the daemons start, if they are upgraded later
 	// longestLease is also the minimum duration of a reboot. A real voter waits for its former grants from the start of its new clock, which
-	// the hosts here do not get.
+	// the hosts here do not get. If it is 0, the files set neither lease nor longest_lease.
 	longestLease time.Duration
 	persistent   bool // there is a persistent service
 	living       bool // there are services for the crowd
 	keeps        bool // without_majority: keep
 	agentsDrain  bool // when they stop
+	hooks        bool // directors log their roles with a hook
+	native       bool // the hosts share the kernel and the CPUs of this machine
 	noSpares     bool // two directors and three servers are enough
 	fillers      []filler
 }
@@ -234,7 +236,7 @@ func (c *cluster) build() {
 			h.addAgent()
 		}
 		for _, node := range h.nodes {
-			node.cgroup = c.newCgroup(filepath.Join(cgroups, node.name))
+			node.cgroup = c.newCgroup(filepath.Join(cgroups, filepath.Base(dir)+"-"+node.name))
 		}
 		c.must(c.world.PowerOff(h.name))
 		h.api, err = api.NewClient(h.path("socket"))
@@ -254,7 +256,9 @@ func (c *cluster) mountCgroups(dir string) (root string) {
 	c.must(os.Mkdir(root, 0o755))
 	c.must(unix.Mount("none", root, "cgroup2", 0, ""))
 	c.t.Cleanup(func() { _ = unix.Unmount(root, unix.MNT_DETACH) })
-	c.must(os.WriteFile(filepath.Join(root, "cgroup.subtree_control"), []byte("+cpu"), 0))
+	if !c.native {
+		c.must(os.WriteFile(filepath.Join(root, "cgroup.subtree_control"), []byte("+cpu"), 0))
+	}
 	return root
 }
 
@@ -262,7 +266,9 @@ func (c *cluster) mountCgroups(dir string) (root string) {
 // machines share one CPU: without control groups, they would starve each other, the test, its commands and the threads of the kernel.
 func (c *cluster) newCgroup(path string) *os.File {
 	c.must(os.MkdirAll(path, 0o755))
-	c.must(os.WriteFile(filepath.Join(path, "cpu.weight"), []byte("300"), 0)) // a thread of the test has 100
+	if !c.native {
+		c.must(os.WriteFile(filepath.Join(path, "cpu.weight"), []byte("300"), 0)) // a thread of the test has 100
+	}
 	dir, err := os.Open(path)
 	c.must(err)
 	c.t.Cleanup(func() {

@@ -23,6 +23,18 @@ type event struct {
 	overlaps   bool        // it can be combined with others on the dedicated site
 	// allowed is how much longer than with keepalived the outage may be; 0: a second.
 	allowed time.Duration
+	// needsMajority means that only "without_majority: keep" is judged: the default provably pays with an outage for having one holder.
+	needsMajority bool
+	// routine means that Drover may not move the VIP, run hooks or break connections more often than keepalived.
+	routine bool
+}
+
+// kernel returns where the event runs. Floating addresses need no IPVS, but block devices and swap would concern the whole machine.
+func (e *event) kernel() string {
+	if floats(e.site) && e.prepare == nil {
+		return hostKernel
+	}
+	return labKernel
 }
 
 // byDesign is allowed where only a weaker guarantee could avoid the outage.
@@ -30,6 +42,7 @@ const byDesign = time.Hour
 
 var availabilityEvents = []event{
 	{name: "holder-loses-power", site: quickStart, overlaps: true, inject: func(s *site) { s.losePower(s.active) }},
+	{name: "holder-loses-power", site: floating, inject: func(s *site) { s.losePower(s.active) }},
 	{name: "holder-cut-off", site: floating, overlaps: true, inject: func(s *site) { s.drop(100, s.active) }},
 	{name: "holder-hangs", site: quickStart, overlaps: true, inject: func(s *site) { s.freezeDaemons(s.active) }},
 	{name: "holder-killed", site: dedicated, overlaps: true, inject: func(s *site) { s.killDaemons(s.active) }},
@@ -37,31 +50,46 @@ var availabilityEvents = []event{
 	{name: "directors-killed", site: dedicated, allowed: byDesign, inject: func(s *site) { s.killDaemons(s.directors()...) }},
 	{name: "standalone-hangs", site: standalone, inject: func(s *site) { s.freezeDaemons(s.active) }},
 	{name: "standalone-killed", site: standalone, inject: func(s *site) { s.killDaemons(s.active) }},
-	{name: "last-director-restarts", site: floating, prepare: allowLongLeases, brief: true, inject: func(s *site) {
+	{name: "last-director-restarts", site: floating, brief: true, inject: func(s *site) {
 		s.stallAll(1, 300*time.Millisecond)
 		s.stopDaemons(s.standby)
 		time.Sleep(2 * time.Second)
 		s.restartDaemons(s.active)
 		s.awaitHolder(s.active)
 	}},
-	{name: "failover-after-stalls", site: floating, prepare: allowLongLeases, allowed: byDesign, inject: func(s *site) {
+	{name: "failover-after-stalls", site: floating, inject: func(s *site) {
 		s.stallAll(2, 2*time.Second)
 		s.losePower(s.active)
 	}},
 
-	{name: "other-voters-stop", site: floating, overlaps: true, inject: func(s *site) { s.stopDaemons(s.standby, s.witness) }},
+	{name: "holder-pauses", site: dedicated, brief: true, inject: pauseHolder},
+	{name: "holder-pauses", site: withHooks, brief: true, routine: true, inject: pauseHolder},
+	{name: "holder-pauses", site: floating, brief: true, routine: true, inject: pauseHolder},
+	{name: "other-voters-pause", site: floating, brief: true, routine: true, inject: func(s *site) { s.pause(s.standby, s.witness) }},
+	{name: "all-pause", site: floating, brief: true, routine: true, inject: pauseAll},
+
+	{name: "holder-loses-power", site: floatingPair, inject: func(s *site) { s.losePower(s.active) }},
+	{name: "holder-hangs", site: twoMachines, inject: func(s *site) { s.freezeDaemons(s.active) }},
+	{name: "holder-pauses", site: floatingPair, brief: true, routine: true, inject: pauseHolder},
+	{name: "all-pause", site: floatingPair, brief: true, routine: true, inject: pauseAll},
+	{name: "standby-cut-off", site: floatingPair, inject: func(s *site) { s.drop(100, s.standby) }},
+	{name: "port-blocked-on-standby", site: floatingPair, routine: true, inject: func(s *site) { s.blockCluster(s.standby) }},
+
+	{name: "other-voters-stop", site: floating, overlaps: true, needsMajority: true,
+		inject: func(s *site) { s.stopDaemons(s.standby, s.witness) }},
 	{name: "port-blocked-on-holder", site: dedicated, overlaps: true, inject: func(s *site) { s.blockCluster(s.active) }},
-	{name: "port-blocked-on-all", site: quickStart, overlaps: true, inject: func(s *site) { s.blockCluster(s.machines...) }},
+	{name: "port-blocked-on-all", site: dedicated, overlaps: true, needsMajority: true,
+		inject: func(s *site) { s.blockCluster(s.machines...) }},
 	{name: "failover-with-witness-behind-vip", site: floating, allowed: byDesign, inject: func(s *site) {
 		s.shell("cd /proc/sys/net/ipv4; echo 1 >ip_forward; for f in conf/*/send_redirects; do echo 0 >$f; done", s.directors()...)
 		s.shell(fmt.Sprintf("ip route add %s via %s", s.standby.address, vip), s.witness)
 		s.repairs = append(s.repairs, func() { s.shell("ip route flush via "+vip, s.witness) })
 		s.losePower(s.active)
 	}},
-	{name: "switch-pauses", site: floating, overlaps: true, brief: true, inject: func(s *site) {
+	{name: "switch-pauses", site: floating, overlaps: true, routine: true, brief: true, inject: func(s *site) {
 		s.briefly(600*time.Millisecond, func() { s.drop(100, s.machines...) })
 	}},
-	{name: "switch-fails", site: dedicated, inject: func(s *site) { s.drop(100, s.machines...) }},
+	{name: "switch-fails", site: dedicated, needsMajority: true, inject: func(s *site) { s.drop(100, s.machines...) }},
 	{name: "conntrack-full", site: dedicated, inject: func(s *site) {
 		s.shell("tc qdisc replace dev eth0 clsact; tc filter add dev eth0 ingress pref 99 protocol ip flower action ct commit", s.directors()...)
 		time.Sleep(2 * time.Second)
@@ -78,17 +106,17 @@ var availabilityEvents = []event{
 	{name: "failover-with-stalled-storage", site: floating, prepare: (*site).shareStorage, inject: func(s *site) {
 		s.stallStorage()
 		time.Sleep(2 * time.Second)
-		s.drop(100, s.active)
+		s.halt(s.active)
 	}},
 	{name: "failover-with-full-disks", site: floating, overlaps: true, inject: func(s *site) {
 		for _, h := range s.machines {
 			h.fillDisk()
 		}
-		s.drop(100, s.active)
+		s.losePower(s.active)
 	}},
 	{name: "failover-with-blocked-logs", site: floating, inject: func(s *site) {
 		s.blockLogs()
-		s.drop(100, s.active)
+		s.halt(s.active)
 	}},
 	{name: "failback-to-full-disk", site: floating, inject: func(s *site) { s.failBack(s.active.fillDisk) }},
 	{name: "failback-to-read-only-disk", site: floating, inject: func(s *site) {
@@ -118,7 +146,8 @@ var availabilityEvents = []event{
 	{name: "applications-restart-at-once", site: dedicated, brief: true, inject: func(s *site) { s.restartApps(s.backends...) }},
 }
 
-func allowLongLeases(s *site) { s.longestLease = 10 * time.Second }
+func pauseHolder(s *site) { s.pause(s.active) }
+func pauseAll(s *site)    { s.pause(s.machines...) }
 
 // stallAll freezes all daemons a number of times, which lengthens the leases.
 func (s *site) stallAll(times int, d time.Duration) {

@@ -4,18 +4,15 @@ package faulttest
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 	"unsafe"
 
-	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/lab/topology"
@@ -55,30 +52,37 @@ func (s *site) drop(percent float64, hosts ...*host) {
 
 // blockCluster drops the cluster ports and VRRP at the interfaces of hosts.
 func (s *site) blockCluster(hosts ...*host) {
-	const vrrp = 112
-	priority := uint16(100 + len(s.repairs))
-	for _, h := range slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return !h.machine.On() }) {
-		s.must(h.machine.Do(func() error {
-			link, err := netlink.LinkByName("eth0")
-			if err != nil {
-				return err
-			}
-			_ = netlink.QdiscAdd(&netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: link.Attrs().Index, Parent: netlink.HANDLE_CLSACT,
-				Handle: netlink.MakeHandle(0xffff, 0)}}) // it may exist
-			for _, hook := range []uint32{netlink.HANDLE_MIN_INGRESS, netlink.HANDLE_MIN_EGRESS} {
-				at := netlink.FilterAttrs{LinkIndex: link.Attrs().Index, Parent: hook, Priority: priority, Protocol: unix.ETH_P_IP}
-				for protocol, ports := range map[nl.IPProto][]uint16{nl.IPPROTO_TCP: {7946, 7947}, nl.IPPROTO_UDP: {7946, 7947}, vrrp: {0}} {
-					for _, port := range ports {
-						err = errors.Join(err, netlink.FilterAdd(&netlink.Flower{FilterAttrs: at, EthType: unix.ETH_P_IP, IPProto: &protocol, DestPort: port,
-							Actions: []netlink.Action{&netlink.GenericAction{ActionAttrs: netlink.ActionAttrs{Action: netlink.TC_ACT_SHOT}}}}))
-					}
-				}
-				h.whileOn(func() error {
-					return h.machine.Do(func() error { return netlink.FilterDel(&netlink.Flower{FilterAttrs: at}) })
-				})
-			}
-			return err
-		}))
+	const vrrp, drop, next = 112, 2, 1<<32 - 1
+	program, err := bpf.Assemble([]bpf.Instruction{ // not every kernel has the classifier flower
+		bpf.LoadAbsolute{Off: 23, Size: 1}, // the protocol
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: vrrp, SkipTrue: 3},
+		bpf.LoadAbsolute{Off: 36, Size: 2}, // the destination port
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: 7946, SkipTrue: 1},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: 7947, SkipTrue: 1},
+		bpf.RetConstant{Val: drop},
+		bpf.RetConstant{Val: next},
+	})
+	s.must(err)
+	code := fmt.Sprint(len(program))
+	for _, i := range program {
+		code += fmt.Sprintf(",%d %d %d %d", i.Op, i.Jt, i.Jf, i.K)
+	}
+	filters := fmt.Sprintf("for way in ingress egress; do tc filter %%s dev eth0 $way pref %d %%s; done", 100+len(s.repairs))
+	s.shell("tc qdisc replace dev eth0 clsact; "+fmt.Sprintf(filters, "add", "protocol ip bpf da bytecode '"+code+"'"), hosts...)
+	s.repairs = append(s.repairs, func() { s.shell(fmt.Sprintf(filters, "del", ""), hosts...) })
+}
+
+// pause stops whole machines five times, for 0.2 to 2 s, as snapshots and live migrations do.
+func (s *site) pause(machines ...*host) {
+	for _, ms := range []time.Duration{500, 200, 2000, 1000, 1500} {
+		end := time.Now().Add(ms * time.Millisecond)
+		s.drop(100, machines...)
+		for _, h := range machines {
+			s.freezeDaemons(h.nodes...)
+		}
+		time.Sleep(time.Until(end))
+		s.undo()
+		time.Sleep(1500 * time.Millisecond)
 	}
 }
 

@@ -97,15 +97,21 @@ func (h *host) configure() {
 		text = "pool: web\n"
 	}
 	if h.director {
-		text = fmt.Sprintf("director: {interface: eth0, socket: %s}\n", h.path("socket"))
+		text = fmt.Sprintf("director:\n  interface: eth0\n  socket: %s\n", h.path("socket"))
+	}
+	if h.director && h.c.hooks {
+		text += fmt.Sprintf("  role_hooks: [{user: root, script: [/bin/sh, -c, 'echo >>%s']}]\n", h.path("hooks"))
 	}
 	address := h.address.String()
 	if h != h.nodes[0] {
 		address += ":7947"
 	}
 	text += fmt.Sprintf("cluster:\n  name: %s\n  address: %s\n  key_file: cluster.key\n", h.name, address)
-	text += fmt.Sprintf("  mode: %s\n  lease: %s\n  groups: [%s]\n", h.c.mode, h.c.lease, strings.Join(h.c.groups, ", "))
-	if h.director {
+	text += fmt.Sprintf("  mode: %s\n  groups: [%s]\n", h.c.mode, strings.Join(h.c.groups, ", "))
+	if h.c.longestLease > 0 {
+		text += fmt.Sprintf("  lease: %s\n", h.c.lease)
+	}
+	if h.director && h.c.longestLease > 0 {
 		text += fmt.Sprintf("  longest_lease: %s\n", h.c.longestLease)
 	}
 	if h.director && h.c.keeps {

@@ -18,18 +18,27 @@ import (
 
 // The kinds of sites.
 const (
-	quickStart = "three machines"
-	dedicated  = "dedicated"
-	floating   = "floating"
-	standalone = "standalone"
+	quickStart   = "three machines"
+	dedicated    = "dedicated"
+	floating     = "floating"
+	standalone   = "standalone"
+	withHooks    = "dedicated, hooks"
+	floatingPair = "floating pair"
+	twoMachines  = "two machines"
 )
 
 var siteLayouts = map[string]layout{
-	quickStart: {directors: 2, servers: 1, votingAgents: 1, shared: true},
-	dedicated:  {directors: 2, servers: 3, votingAgents: 1},
-	floating:   {directors: 2, servers: 1, votingAgents: 1},
-	standalone: {directors: 1, servers: 2},
+	quickStart:   {directors: 2, servers: 1, votingAgents: 1, shared: true},
+	dedicated:    {directors: 2, servers: 3, votingAgents: 1},
+	floating:     {directors: 2, servers: 1, votingAgents: 1},
+	standalone:   {directors: 1, servers: 2},
+	withHooks:    {directors: 2, servers: 3, votingAgents: 1},
+	floatingPair: {directors: 2},
+	twoMachines:  {directors: 2, shared: true},
 }
+
+// floats reports whether a kind of site has a floating address, with role hooks.
+func floats(kind string) bool { return kind == floating || kind == floatingPair }
 
 // site runs Drover or keepalived, with default timers and equal checks. With keepalived, real servers and the witness have no daemon.
 type site struct {
@@ -43,20 +52,24 @@ type site struct {
 	active, standby, witness *host // before the first event
 }
 
-// newSite starts a site. It calls prepare, unless that is nil, before any host boots. Leases grow to at most a second: all hosts share
-// one CPU, so each start of a daemon is a stall of all others, after which long leases would hide most faults.
+// newSite starts a site. It calls prepare, unless that is nil, before any host boots.
 func newSite(t *testing.T, kind string, prepare func(*site)) *site {
-	c := newNetwork(t, shape{layout: siteLayouts[kind], mode: leaseMode, lease: "default", groups: []string{"default"},
-		longestLease: time.Second, keeps: *system == "keep", agentsDrain: true, noSpares: true})
+	c := newNetwork(t, shape{layout: siteLayouts[kind], mode: leaseMode, groups: []string{"default"}, keeps: *system == tunedDrover,
+		agentsDrain: true, noSpares: true, hooks: floats(kind) || kind == withHooks, native: *kernel == hostKernel})
 	s := &site{cluster: c, kind: kind, apps: make(map[*host]net.Listener)}
-	if *system == "keepalived" {
+	if *system == defaultKeepalived || *system == tunedKeepalived {
 		c.mode, s.keepalived = priorityMode, "/usr/sbin/keepalived"
 	}
 	for i := range c.layout.directors + c.layout.servers {
 		s.machines = append(s.machines, c.takeSpare(i < c.layout.directors))
 	}
-	c.voters, s.witness, s.backends = s.machines[:c.layout.directors+c.votingAgents], s.machines[c.layout.directors], c.servers()
-	if kind == floating {
+	c.voters, s.backends = s.machines[:c.layout.directors+c.votingAgents], c.servers()
+	if c.votingAgents > 0 {
+		s.witness = s.machines[c.layout.directors]
+	} else {
+		c.mode = priorityMode
+	}
+	if floats(kind) {
 		s.backends = c.directors()
 	}
 	if prepare != nil {
@@ -83,7 +96,7 @@ func (s *site) bootAll() {
 	key := s.newKey()
 	for _, h := range s.machines {
 		s.must(os.WriteFile(h.path("etc/cluster.key"), key, 0o600))
-		if h.server() != nil && s.kind != floating && !s.hasAgents() {
+		if h.server() != nil && !floats(s.kind) && !s.hasAgents() {
 			h.bootWithoutAgent()
 		} else {
 			h.powerOn()
@@ -109,7 +122,7 @@ func (s *site) hasAgents() bool { return s.keepalived == "" && s.kind != standal
 func (s *site) specification() string {
 	servers := "pool: web"
 	switch s.kind {
-	case floating:
+	case floating, floatingPair:
 		return "vips: [" + vip + "]\nservices: []\n"
 	case standalone:
 		servers = fmt.Sprintf("real_servers: [%s, %s]", s.backends[0].address, s.backends[1].address)
@@ -121,8 +134,14 @@ func (s *site) specification() string {
 func (s *site) keepalivedFile(h *host) string {
 	text := fmt.Sprintf("vrrp_instance VI {\n nopreempt\n interface eth0\n virtual_router_id 51\n priority %d\n",
 		150-20*slices.Index(s.machines, h))
+	if *system == tunedKeepalived {
+		text += " higher_prio_send_advert\n garp_master_refresh 5\n"
+	}
+	if s.hooks {
+		text += fmt.Sprintf(" notify \"/bin/sh -c 'echo >>%s'\" root\n", h.path("hooks"))
+	}
 	text += " virtual_ipaddress {\n  " + vip + "\n }\n}\n"
-	if s.kind == floating {
+	if floats(s.kind) {
 		return text
 	}
 	text += fmt.Sprintf("virtual_server %s %d {\n delay_loop 1\n lb_algo rr\n lb_kind DR\n protocol TCP\n", vip, crowdPort)
@@ -145,7 +164,10 @@ func (s *site) checkServers(ctx context.Context) error {
 			s.standby = h
 		}
 	}
-	if t, err := s.active.table(ctx); s.kind != floating && len(t.weights(crowdPort)) < len(s.backends) {
+	if floats(s.kind) {
+		return nil
+	}
+	if t, err := s.active.table(ctx); len(t.weights(crowdPort)) < len(s.backends) {
 		return fmt.Errorf("%s only uses %v (%v)", s.active, t.weights(crowdPort), err)
 	}
 	return nil
@@ -164,7 +186,9 @@ func (s *site) startDaemons(hosts ...*host) {
 				err = fmt.Errorf("%s is stopping", h)
 			case h.daemon != nil || !h.machine.On():
 			case h.director && s.keepalived != "":
-				h.setSysctls(map[string]string{"vs/backup_only": "1"})
+				if s.shared {
+					h.setSysctls(map[string]string{"vs/backup_only": "1"})
+				}
 				h.startKeepalived(s.keepalived)
 			case h.director || s.hasAgents():
 				h.start()
@@ -202,10 +226,26 @@ func (s *site) killDaemons(hosts ...*host) {
 
 // losePower also ends the children of keepalived, which powerOff would wait for.
 func (s *site) losePower(h *host) {
-	s.signalDaemons(syscall.SIGSTOP, h.nodes...)
-	s.must(s.world.Cut(h.name, ""))
+	s.halt(h)
 	s.killDaemons(h.nodes...)
 	h.powerOff()
+}
+
+// halt looks like losePower to all other hosts, but does not wait for the processes, which a stalled disk or log would block.
+func (s *site) halt(h *host) {
+	if h.machine.On() {
+		s.signalDaemons(syscall.SIGSTOP, h.nodes...)
+		s.must(s.world.Cut(h.name, ""))
+	}
+}
+
+// hookRuns returns how often role hooks have run on all hosts.
+func (s *site) hookRuns() (n int) {
+	for _, h := range s.directors() {
+		lines, _ := os.ReadFile(h.path("hooks")) // it is missing until the first run
+		n += len(lines)
+	}
+	return n
 }
 
 func (s *site) freezeDaemons(hosts ...*host) {

@@ -147,8 +147,10 @@ func (k keepalived) boot(h *host) {
 }
 
 func (h *host) startKeepalived(program string) {
-	h.setSysctls(map[string]string{"vs/sync_refresh_period": "10", "vs/sync_retries": "3"})
-	h.setSysctls(map[string]string{"vs/sync_threshold": "0 0"})
+	if !h.c.native {
+		h.setSysctls(map[string]string{"vs/sync_refresh_period": "10", "vs/sync_retries": "3"})
+		h.setSysctls(map[string]string{"vs/sync_threshold": "0 0"})
+	}
 	// By default, a stop removes the services before the VIP, which resets busy connections.
 	h.run(exec.Command(program, "--dont-release-ipvs", "--dont-fork", "--log-console", "--no-syslog",
 		"--use-file", h.path("etc/keepalived.conf")))
