@@ -33,7 +33,7 @@ func promoteCommand() *cli.Command {
 		Flags: []cli.Flag{cmdline.DirectorFlag, groupFlag, resultFlag,
 			&cli.DurationFlag{Name: "wait", Value: 30 * time.Second, Usage: "wait up to `TIME` until it has all connections"},
 			&cli.BoolFlag{Name: "break-connections", Usage: "promote it even if it lacks connections; without --wait, at once"},
-			&cli.BoolFlag{Name: "force", Usage: "promote it even if it lacks acknowledged changes, which are then lost"},
+			&cli.BoolFlag{Name: "force", Usage: "even if acknowledged changes are then lost, or an unreachable director still has the VIPs"},
 			&cli.BoolFlag{Name: "alone", Usage: "let this director serve without a majority"},
 			&cli.DurationFlag{Name: "for", DefaultText: "none", Usage: "with --alone: for `DURATION` from now, at most 168h"}},
 		Action: func(c *cli.Context) error {

@@ -198,6 +198,7 @@ var (
 	TrackerStarting          = Handover.variant("", "a program is starting")
 	StandbyTrackerFails      = TrackerFails.variant("tracker", "failing on the standby")
 	ServerFails              = ServerUnreachable.variant("", "a real server fails its clients")
+	PortBlocked              = StandbyUnavailable.variant("", "the cluster port is blocked")
 	VIPBypassed              = VIPClaimed.variant("", "a real server receives all clients")
 	DirectorHangs            = Host.variant("", "a director does not respond")
 	WrongInterface           = Network.variant("", "a VIP is on the wrong interface")

@@ -66,7 +66,7 @@ function showLeases(c, now) {
 				h("dl", { class: "facts" },
 					gone(c, g) && [h("dt", null, "Why"), h("dd", null, "it is unreachable, and its lease has not expired yet")],
 					g.active !== c.node && g.active ? null : [h("dt", null, "Why"), h("dd", null, g.why || "–", since(g.since, now, ", for "))],
-					g.lease_seconds > 0 && [h("dt", null, "Lease"), h("dd", null, seconds(g.lease_seconds), g.active === c.node && g.lease_seconds > c.lease_seconds && `; ${seconds(c.lease_seconds)} is configured: ${g.lease_because}`)],
+					g.lease_seconds > 0 && [h("dt", null, "Lease"), h("dd", null, seconds(g.lease_seconds), g.active === c.node && g.lease_seconds > c.lease_seconds && g.lease_because && `: ${g.lease_because}`)],
 					g.failure_cost_seconds > 0 && !gone(c, g) && !decides(c, g) && [h("dt", null, "If it failed"), h("dd", null, `clients would not be served for up to ${seconds(g.failure_cost_seconds)}`)],
 					g.successors?.length > 1 && [h("dt", null, "Successors"), h("dd", null, g.successors.join(", then "))],
 					g.votes?.length > 0 && [h("dt", null, "Voters"), h("dd", null, votes(g))],

@@ -74,8 +74,10 @@ type Group struct {
 	Since  time.Time `json:"since"`            // of Role
 	Epoch  uint64    `json:"epoch"`
 	Margin float64   `json:"margin_seconds"` // until the lease ends unless renewed
-	// Lease is the current duration of the active director's lease: longer than Cluster.Lease while nodes are starved of CPU.
+	// Lease is the current duration of the active director's lease: longer than BaseLease while nodes are starved of CPU.
 	Lease float64 `json:"lease_seconds,omitempty"`
+	// BaseLease is the lease that this director requests otherwise. It exceeds Cluster.Lease where a needless move would do harm.
+	BaseLease float64 `json:"base_lease_seconds,omitempty"`
 	// LeaseWhy is why this director requests longer leases, or waits longer in mode priority; empty if it does not.
 	LeaseWhy string `json:"lease_because,omitempty"`
 	// Cost is the maximum outage if the active director failed now; 0 if unknown, or if no other director could take over.
@@ -102,6 +104,8 @@ type Group struct {
 	AloneLeft float64 `json:"alone_left_seconds,omitempty"`
 	// Outdated is set if the reporting director knows of an acknowledged version that it lacks.
 	Outdated bool `json:"outdated,omitempty"`
+	// Blocked is set in mode priority if the active director answers ARP for the VIPs, but its messages do not arrive.
+	Blocked bool `json:"blocked,omitempty"`
 }
 
 // MoveTime is how long the VIPs of a group may be on no director during a handover before that counts as an outage.

@@ -45,6 +45,8 @@ type Claim struct {
 	VIP     string  `json:"vip"`
 	By      string  `json:"by"`
 	Seconds float64 `json:"seconds"` // since its last ARP packet or neighbour advertisement
+	// Director is the name of that host, if it is another director in mode priority.
+	Director string `json:"director,omitempty"`
 }
 
 // Tracker is the state of a tracker on one director.

@@ -46,7 +46,7 @@ func (s *Site) checkElection(r *report) {
 		}
 	}
 	for i := range s.Cluster.Members {
-		if m := &s.Cluster.Members[i]; m.Role == "director" && (m.Voter || !m.Leaving) {
+		if m := &s.Cluster.Members[i]; m.Role == "director" && (m.Voter || !m.Leaving) && !s.checkBlocked(r, m) {
 			s.checkStandby(r, m)
 		}
 	}
@@ -59,6 +59,9 @@ func (s *Site) checkStandby(r *report, m *api.Member) {
 	if m.State != alive {
 		if m.Voter || slices.Contains(s.Cluster.Directors, m.Name) { // otherwise it was removed from the cluster
 			p.Cause, p.Since, p.Fix = m.Absence(), m.Since, "start drover-director on "+m.Name+", or restore its network"
+			if s.Cluster.Mode == "priority" {
+				p.Fix += "; if it runs, " + portAdvice(m)
+			}
 			r.add(problem.StandbyUnavailable, p)
 		}
 		return

@@ -76,6 +76,7 @@ func (s *Site) leasedVIP(g *api.Group, address string, here *controller.VIPStatu
 		v.Director, v.State, v.Since, v.Remark = "none", notServed, vacantSince(g), g.WhyStandby(s.Cluster.Node)
 	case g.Active == s.Cluster.Node:
 		v.setLocal(here)
+	case g.Blocked: // its host answers for the VIPs
 	case holder != nil && holder.State != alive:
 		v.State, v.Since, v.Remark = notServed, holder.Since, g.Active+" is unreachable, and its lease has not expired yet"
 	case holder != nil && slices.Contains(holder.Unserved, address):
@@ -187,7 +188,7 @@ func (s *Site) checkVIPs(r *report, vips []VIP) {
 	for _, c := range s.Cluster.Claims {
 		if c.Seconds < claimTTL {
 			r.add(problem.VIPClaimed, problem.Details{VIP: c.VIP, Text: fmt.Sprintf("%s claims VIP %s", c.By, c.VIP),
-				Fix: "remove the address from that host"})
+				Fix: s.claimAdvice(&c)})
 		}
 	}
 }

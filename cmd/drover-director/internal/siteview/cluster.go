@@ -163,7 +163,7 @@ func (s *Reader) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 	c.UsedPorts = clientwatch.UsedPorts(s.director.Node)
 	c.Reported, c.MaintenancePersists = s.reported(), s.director.MaintenancePersists()
 	for _, x := range s.director.ForeignClaims() {
-		c.Claims = append(c.Claims, api.Claim{VIP: x.VIP.String(), By: x.By, Seconds: time.Since(x.Last).Seconds()})
+		c.Claims = append(c.Claims, api.Claim{VIP: x.VIP.String(), By: x.By, Director: x.Director, Seconds: time.Since(x.Last).Seconds()})
 	}
 }
 
@@ -278,7 +278,8 @@ func isMoving(st *election.Status, vips int, now time.Duration) bool {
 // groupOf returns the state of a group according to the election. why and since describe this director's role.
 func groupOf(st *election.Status, o *settings.Options, why string, since time.Time, now time.Duration) api.Group {
 	g := api.Group{Name: st.Group, Role: st.Role.String(), Active: st.Holder, Since: since, Epoch: st.Epoch, Why: why, Eligible: st.Eligible,
-		Lease: st.Lease.Seconds(), LeaseWhy: st.Strained, Voters: st.Voters.Names()}
+		Lease: st.Lease.Seconds(), BaseLease: st.BaseLease.Seconds(), LeaseWhy: cmp.Or(st.Strained, st.Steady), Voters: st.Voters.Names(),
+		Blocked: st.Blocked}
 	if st.Voters.Changing() {
 		g.FormerVoters = strings.Split(st.Voters.Old, ",")
 	}

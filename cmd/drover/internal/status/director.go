@@ -75,6 +75,7 @@ func (v *Director) Print(w io.Writer) error {
 	election := result.State == api.Undetermined || st.Spec.Hash == "" || slices.ContainsFunc(result.Problems, verdict.ConcernsElection)
 	if brief || !v.Wide && !election {
 		v.printOverview(t)
+		printLeases(t, st)
 		printPreemption(t, st, v.Now)
 		return t.Flush()
 	}
@@ -265,7 +266,11 @@ func nodeCounts(st *api.Cluster) string {
 
 // printSummary prints the state of the cluster as a whole.
 func printSummary(w io.Writer, st *api.Cluster) {
-	fmt.Fprintf(w, "%s; mode %s, lease %s\n", nodeCounts(st), st.Mode, output.Seconds(st.Lease))
+	lease := st.Lease
+	if len(st.Groups) > 0 {
+		lease = max(lease, st.Groups[0].BaseLease)
+	}
+	fmt.Fprintf(w, "%s; mode %s, lease %s\n", nodeCounts(st), st.Mode, output.Seconds(lease))
 	if st.ID != "" {
 		fmt.Fprintf(w, "cluster ID %s\n", st.ID)
 	}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -24,25 +25,16 @@ func printLeases(w io.Writer, st *api.Cluster) {
 func leaseText(st *api.Cluster, g *api.Group) string {
 	gone := slices.ContainsFunc(st.Members, func(m api.Member) bool { return m.Name == g.Active && m.State == "failed" })
 	switch {
+	case g.Active != "" && st.Mode == "priority" && g.BaseLease > 0 && (g.Cost == 0 || g.Blocked):
+		return lengthText(st, g)
 	case g.Active == "" || g.Lease == 0 && g.Cost == 0:
 		return ""
 	case gone && g.Cost > 0:
 		return fmt.Sprintf("%s has failed: another director takes over at most %s after the last heartbeat", g.Active, output.Seconds(g.Cost))
-	case st.Mode != "lease":
-		text := fmt.Sprintf("if %s failed now, its VIPs would be down for up to %s", g.Active, output.Seconds(g.Cost))
-		if g.LeaseWhy != "" {
-			text += ": " + g.LeaseWhy
-		}
-		return text
+	case st.Mode != "lease" && g.LeaseWhy != "" && g.BaseLease <= st.Lease: // only stalls have extended the wait
+		return fmt.Sprintf("if %s failed now, its VIPs would be down for up to %s: %s", g.Active, output.Seconds(g.Cost), g.LeaseWhy)
 	}
-	why := g.LeaseWhy // as reported by the director that requests it
-	if g.Active != st.Node || why == "" {
-		why = g.Active + " requested it; drover status there shows the reason"
-	}
-	text := "lease " + output.Seconds(g.Lease) + ", as configured"
-	if g.Lease > st.Lease {
-		text = fmt.Sprintf("lease %s instead of %s: %s", output.Seconds(g.Lease), output.Seconds(st.Lease), why)
-	}
+	text := lengthText(st, g)
 	switch {
 	case g.Cost == 0: // a warning explains it
 		return text
@@ -50,4 +42,23 @@ func leaseText(st *api.Cluster, g *api.Group) string {
 		return text + fmt.Sprintf("; if %s failed now, all others would keep serving, and another one would take over its decisions after up to %s", g.Active, output.Seconds(g.Cost))
 	}
 	return text + fmt.Sprintf("; if %s failed now, its VIPs would be down for up to %s", g.Active, output.Seconds(g.Cost))
+}
+
+// lengthText returns the length of a group's lease, with its reason. In mode priority, that is how long a standby waits for the holder.
+func lengthText(st *api.Cluster, g *api.Group) string {
+	length := cmp.Or(g.Lease, g.BaseLease, st.Lease)
+	text := "lease " + output.Seconds(length)
+	switch {
+	case length < g.BaseLease && g.Active == st.Node:
+		return fmt.Sprintf("%s instead of %s: most voters have not stored the longer lease on their disks", text, output.Seconds(g.BaseLease))
+	case g.LeaseWhy != "" && (g.Lease == 0 || length == g.BaseLease && length > st.Lease):
+		return text + ": " + g.LeaseWhy
+	case length <= st.Lease:
+		return text + ", as configured"
+	}
+	why := g.LeaseWhy // as reported by the director that requests it
+	if g.Active != st.Node || why == "" {
+		why = g.Active + " requested it; drover status there shows the reason"
+	}
+	return fmt.Sprintf("%s instead of %s: %s", text, output.Seconds(max(st.Lease, g.BaseLease)), why)
 }
