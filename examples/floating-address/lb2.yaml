@@ -5,7 +5,6 @@ director:
 cluster:
   name: lb2
   key_file: cluster.key # the lab generates it
-  lease: 2s # longer than the default, so that the address only moves as described in lab.yaml, even on a busy machine
   voters:
     - {name: lb1, address: 10.0.0.5}
     - {name: lb2, address: 10.0.0.6}

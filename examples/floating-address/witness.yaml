@@ -2,7 +2,6 @@ vips: [] # a witness only votes
 cluster:
   name: witness
   key_file: cluster.key
-  lease: 2s
   voters:
     - {name: lb1, address: 10.0.0.5}
     - {name: lb2, address: 10.0.0.6}

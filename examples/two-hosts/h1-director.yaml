@@ -5,7 +5,6 @@ cluster:
   name: h1
   key_file: cluster.key # the lab makes it
   mode: priority
-  lease: 1s # in this mode, both hosts answer for the VIP after a longer stall, as on a busy virtual machine
   priority: 150
   voters: [{name: h1, address: 10.0.0.5}, {name: h2, address: 10.0.0.6}]
 vips: [10.0.0.100]

@@ -5,7 +5,6 @@ cluster:
   name: h2
   key_file: cluster.key # the lab makes it
   mode: priority
-  lease: 1s
   priority: 50
   voters: [{name: h1, address: 10.0.0.5}, {name: h2, address: 10.0.0.6}]
 vips: [10.0.0.100]

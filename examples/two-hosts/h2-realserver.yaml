@@ -5,5 +5,4 @@ cluster:
   address: 10.0.0.6:7947
   key_file: cluster.key
   mode: priority
-  lease: 1s
   voters: [{name: h1, address: 10.0.0.5}, {name: h2, address: 10.0.0.6}]

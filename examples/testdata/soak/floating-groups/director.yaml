@@ -20,7 +20,6 @@ vips:
 services: []
 cluster:
   key_file: cluster.key
-  lease: 1s
   groups: [primary, replica, web]
   voters: [{name: h1, address: 10.0.0.5}, {name: h2, address: 10.0.0.6}, {name: h3, address: 10.0.0.7}]
   trackers:

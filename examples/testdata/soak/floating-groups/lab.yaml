@@ -83,7 +83,7 @@ scenario:
   - until:
       - run: {host: provider, command: *owner, output: "h[12]"}
   - expect:
-      - holders: {address: 10.0.0.100, since: frozen, max_gap: 3s}
+      - holders: {address: 10.0.0.100, since: frozen, max_gap: 3600ms}
   - resume: h3/drover
   - within: 60s
     until:
