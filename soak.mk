@@ -66,7 +66,7 @@ MODES ?= lease priority
 # The numbers of other connections in the tables. FAST=DIR selects another kernel, such as build/uml.
 ENTRIES ?= 0 95000 300000
 # The commit from which `make soak-upgrade` upgrades: the previous release.
-FORMER ?= 111f914a
+FORMER ?= 86274fb3
 
 FAULT_SEEDS = DROVER_UML=$(FAST) cmd/internal/faulttest/seeds.sh $(BUILD) '$(MODES)' $(SEED)
 
