@@ -55,11 +55,8 @@ func (p *Pool) eject(i int, f Fault, silent bool, now time.Duration) {
 	case c.AdaptiveEjection:
 		d = min(firstEjection<<(2*n), c.FailTimeout)
 	}
-	if until := time.Duration(s.until.Load()); until > now && (until <= now+d || !c.AdaptiveEjection) {
+	if p.ejected(s, now) {
 		return
-	}
-	if c.AdaptiveEjection && !s.trial.Load() && p.belowFloor(i, now) {
-		p.advanceTrials(now) // in a rolling restart, the previous server is back by now
 	}
 	s.until.Store(int64(now + d))
 	s.ejections.Store(n + 1)
@@ -95,7 +92,7 @@ func (p *Pool) restore(i int, now time.Duration) {
 	if p.config.AdaptiveEjection {
 		s.until.Store(0)
 		// Servers that fail together tend to return together, and the first one must not get the load of all.
-		if s.silent.Load() && p.belowFloor(i, now) {
+		if p.belowFloor(i, now) {
 			p.returningUntil.Store(int64(now + refusedInterval))
 			p.advanceTrials(now)
 		}

@@ -1,7 +1,6 @@
 package balance
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -162,7 +161,7 @@ func (p *Pool) Fail(server int, f Fault, a Attempt, now time.Duration) {
 	}
 	k := &s.streak
 	k.add(a, f != Doubtful)
-	if !p.reachesLimit(s, k.fails) || p.servesOthers(s, a.Began) || !k.certain && !p.answeredAfter(k.began) {
+	if !p.reachesLimit(s, k.fails) || s.servesOthers(a.Began) || !k.certain && !p.answeredAfter(k.began) {
 		return
 	}
 	silent := !s.responses.after(now - silence/time.Duration(k.fails))
@@ -172,17 +171,12 @@ func (p *Pool) Fail(server int, f Fault, a Attempt, now time.Duration) {
 }
 
 // servesOthers reports whether one client or URL explains the streak of a server at a time. The server's mu is held.
-func (p *Pool) servesOthers(s *server, at time.Duration) bool {
+func (s *server) servesOthers(at time.Duration) bool {
 	k, window := &s.streak, servingWindow
-	if k.fails >= manyFailures && k.covers(s.responses.lastOrigin()) && p.servedElsewhere(k) {
+	if k.fails >= manyFailures && k.covers(s.responses.lastOrigin()) {
 		window = busyWindow
 	}
 	return s.responses.explain(k, at-window)
-}
-
-// servedElsewhere reports whether another server answers the requests that fail in a streak.
-func (p *Pool) servedElsewhere(k *streak) bool {
-	return slices.ContainsFunc(p.servers, func(s *server) bool { return s.responses.after(k.began) && k.covers(s.responses.lastOrigin()) })
 }
 
 func (p *Pool) countFailure(server int) {

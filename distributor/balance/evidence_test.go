@@ -312,3 +312,50 @@ func TestRetryNeedsAnotherServerAndAnEmptyQueue(t *testing.T) {
 		t.Errorf("with a queue: %d; without: %d; without another server: %d", queued, free, alone)
 	}
 }
+
+// failRequests lets three requests of different clients and URLs fail at the current time.
+func (x *traffic) failRequests(server int, f Fault, age time.Duration) {
+	for i := range uint32(3) {
+		x.Fail(server, f, Attempt{Origin{i + 5, i + 5, i + 5}, x.now - age}, x.now)
+	}
+}
+
+func TestOldRequestsAreNoEvidence(t *testing.T) {
+	x := newTraffic(config.RoundRobin)
+	x.failRequests(0, Unanswered, time.Second) // it has responded since
+	x.failRequests(1, Refused, 0)
+	x.Answered(1, Attempt{Began: x.now - time.Second}, x.now) // it is shutting down
+	if got := picked(x.picker, x.now, 30); got[0] != 10 || got[1] != 0 {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestServerThatJustAnsweredRemainsUseful(t *testing.T) {
+	x := newTraffic(config.RoundRobin)
+	x.failRequests(0, Unanswered, 0)
+	if x.ejections != 1 || x.picker.Keep(x.now, 0) != Picked {
+		t.Error("the server must be ejected, but keep its sessions")
+	}
+	x.SetUp(1, false)
+	x.SetUp(2, false)
+	if got := picked(x.picker, x.now, 30); got[0] == 0 {
+		t.Errorf("below the floor, got %v", got)
+	}
+}
+
+func TestHungServerGetsNoExtraRequests(t *testing.T) {
+	x := newTraffic(config.RoundRobin)
+	x.now += time.Minute
+	x.failRequests(0, Unanswered, 0)
+	x.Overloaded(x.now)
+	if got := picked(x.picker, x.now, 30); got[0] != 0 {
+		t.Errorf("after one client has given up, got %v", got)
+	}
+	for i := range 3 {
+		x.failRequests(i+1, Refused, 0)
+	}
+	x.Accepted(1, x.now)
+	if got := picked(x.picker, x.now, 30); got[0] != 1 {
+		t.Errorf("after a restart of the others, got %v", got)
+	}
+}
