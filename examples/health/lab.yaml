@@ -2,7 +2,7 @@ title: Real servers fail in all ways that affect clients
 observe: |
   A client requests a page from the VIP ten times per second. The director checks each real server at the VIP as well, and
   through that server only, on the same path as the client's packets. A service hangs, a cable is cut, a server loses the
-  VIP, a service is killed, one listens on its own address only: each server is removed after two failed probes, "drover
+  VIP, a service is killed, one listens on its own address only: each server is out after two failed probes, "drover
   checks" shows the reason, and it returns automatically. When the director's own cable is cut, all servers seem to fail, and
   stay in the table.
   `drover list` shows nothing of how the director asks.
@@ -91,6 +91,7 @@ scenario:
             -A -t 10.0.0.100:80 -s rr
             -a -t 10.0.0.100:80 -r 10.0.0.11:80 -g -w 1
             -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 1
+            -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 0
   - start: web3/own
   - name: own
     wait: 2s # four intervals

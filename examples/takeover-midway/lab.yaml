@@ -118,7 +118,14 @@ scenario:
   - stop: [web1/http, web2/http, web3/http]
   - within: 20s
     until:
-      - table: {host: d2, equals: "-A -t 10.0.0.100:80 -s rr\n-a -t 10.0.0.100:80 -r 10.0.0.19:80 -g -w 1\n"}
+      - table:
+          host: d2
+          equals: |
+            -A -t 10.0.0.100:80 -s rr
+            -a -t 10.0.0.100:80 -r 10.0.0.11:80 -g -w 0
+            -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 0
+            -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 0
+            -a -t 10.0.0.100:80 -r 10.0.0.19:80 -g -w 1
   - name: sorry
     within: 20s
     until:

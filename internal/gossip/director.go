@@ -14,7 +14,7 @@ type Director struct {
 	Pools  map[string][]netip.Addr `json:"pools,omitempty"`
 	// Services has the services of each pool, such as "TCP 192.0.2.10:80".
 	Services map[string][]string `json:"services,omitempty"`
-	// Unchecked is like Services for those without checks. Agents report them in [Agent].Closed; those of earlier releases ignore them.
+	// Unchecked is like Services for services without checks. Agents report them in [Agent].Closed; older agents ignore them.
 	Unchecked map[string][]string `json:"unchecked,omitempty"`
 	// PortLists has, for each pool, its services with several ports. Each is the list of its single ports, in the form of Services.
 	PortLists map[string][][]string `json:"port_lists,omitempty"`

@@ -290,3 +290,17 @@ func TestVerificationOfUnchangedVersion(t *testing.T) {
 		})
 	}
 }
+
+func TestMistypedPool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const site = "{vips: [192.0.2.10], services: [{address: 192.0.2.10, port: 53, protocol: udp, "
+		r, m, _ := newRollout(t, new(clustertest.Network), func() []admin.Problem { return nil })
+		if _, err := m.Submit(t.Context(), "", admin.Change{Content: site + "real_servers: [10.0.0.1]}]}"}, ""); err != nil {
+			t.Fatal(err)
+		}
+		_, err := r.Apply(t.Context(), admin.Change{Content: site + "pool: wep}]}", VerifySeconds: 10}, false)
+		if err == nil || !strings.Contains(err.Error(), `no node is a member of pool "wep"`) {
+			t.Errorf("got %v", err)
+		}
+	})
+}

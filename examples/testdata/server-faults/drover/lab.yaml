@@ -64,13 +64,14 @@ scenario:
   - {wait: 500ms, wait_up_to: 1500ms} # whenever it is between two checks
   - name: killed
     kill: web1/http
-  - &without1
+  - &closed1
     within: 30s
     until:
       - table:
           host: d1
           equals: |
             -A -t 10.0.0.100:80 -s rr
+            -a -t 10.0.0.100:80 -r 10.0.0.11:80 -g -w 0
             -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 1
             -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 1
   - wait: 3500ms # until the last one has come to its end, and a second more
@@ -118,7 +119,14 @@ scenario:
   - {wait: 500ms, wait_up_to: 1500ms} # whenever it is between two checks
   - name: hung
     pause: web1/http
-  - *without1
+  - within: 30s
+    until:
+      - table:
+          host: d1
+          equals: |
+            -A -t 10.0.0.100:80 -s rr
+            -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 1
+            -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "service hung", since: hung, connections: client/web, misdirected: true,
               reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: the http check of [0-9.:]+ failed .[a-z,: ]*(no answer within 400ms)'}}
@@ -150,7 +158,7 @@ scenario:
   - name: own
     kill: web1/http
   - start: web1/own
-  - *without1
+  - *closed1
   - wait: 3500ms # until the last one has come to its end, and a second more
   - measure: {fault: "service at the real IP only", since: own, connections: client/web, misdirected: true, last_max: 200ms,
               reason: {host: d1, command: [drover, explain, web/web1], output: 'is down: its agent reports that (no process listens on TCP [0-9.:]+ any longer, only at [0-9.:]+)'}}
