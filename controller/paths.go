@@ -365,9 +365,9 @@ func (t *table) stepPaths(have plan.State) (changed bool) {
 // sharePaths passes the specification with its changes of path to the checks and the kernel settings.
 func (t *table) sharePaths() {
 	if h, ok := t.opts.Health.(pathProber); ok {
-		h.SetSpecWithPaths(&t.file.Spec, t.paths)
+		h.SetSpecWithPaths(checkedSpec(t.file), t.paths)
 	} else {
-		t.opts.Health.SetSpec(&t.file.Spec)
+		t.opts.Health.SetSpec(checkedSpec(t.file))
 	}
 	if t.needSettings != nil {
 		t.needSettings(t.paths.withOldPaths(t.file))

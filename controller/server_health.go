@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/controller/spec"
@@ -35,6 +37,23 @@ func (noHealth) Changed() <-chan struct{} { return nil }
 func (noHealth) View() health.View        { return nil }
 func (noHealth) Private() plan.State      { return plan.State{} }
 func (noHealth) Programmed(plan.State)    {}
+
+// checkedSpec returns the specification for the checks. Without the director's sysctls, persistent clients would never leave a server
+// with weight 0, so persistent services also remove the servers that reject connections.
+func checkedSpec(f *spec.File) *spec.Spec {
+	if f.Director.Sysctls {
+		return &f.Spec
+	}
+	out := f.Spec
+	out.Services = slices.Clone(out.Services)
+	for i := range out.Services {
+		if s := &out.Services[i]; s.Flags&ipvs.Persistent != 0 {
+			s.Health = s.Reaction()
+			s.Health.RemoveWritten = true
+		}
+	}
+	return &out
+}
 
 // wanted returns the desired table for the specification s, where old is the current specification and have the table in the kernel. Both
 // the loop and plans use it. [health.Facts.Weight] decides on each real server. If v is nil, all real servers are considered healthy.

@@ -167,3 +167,16 @@ func TestLeadOfGroupWithoutVIP(t *testing.T) {
 		}
 	})
 }
+
+func TestPersistentClientsLeaveWithoutSysctls(t *testing.T) {
+	f, err := spec.ParseSpec("", []byte(`{vips: [192.0.2.10], services: [
+  {address: 192.0.2.10, port: 80, pool: p, persistence: 1m}, {address: 192.0.2.10, port: 81, pool: p}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f.Director.Sysctls = range []bool{false, true} {
+		if s := checkedSpec(f).Services; s[0].KeepsRejecting() != f.Director.Sysctls || !s[1].KeepsRejecting() {
+			t.Errorf("sysctls: %v: %+v", f.Director.Sysctls, s)
+		}
+	}
+}

@@ -33,7 +33,7 @@ func (m *member) watchServices(ctx context.Context, cfg func() *realserver.Confi
 	}
 	tracker := listenerTracker{translations: local.EachTranslation}
 	var checked, unchecked, services []local.Service // services has both
-	next := time.Time{} // next heartbeat
+	next := time.Time{}                              // next heartbeat
 	ticking := false
 	for {
 		select {
