@@ -50,8 +50,8 @@ func TestSeverityOfExpiries(t *testing.T) {
 	} {
 		f, err := config.Parse("f.yaml", fmt.Appendf(nil, `listeners: [{address: 127.0.0.1, port: 443, protocol: https, certificates: [{%s}]%s}]
 pools:
-  - {name: app, real_servers: ["127.0.0.1:1"], tls: {server_name: app%s}}
-  - {name: unused, real_servers: ["127.0.0.1:1"], tls: {server_name: app%[3]s}}
+  - {name: app, protocol: https, real_servers: ["127.0.0.1:1"], tls: {server_name: app%s}}
+  - {name: unused, protocol: https, real_servers: ["127.0.0.1:1"], tls: {server_name: app%[3]s}}
 routes: [{pool: app}]`, row.listener, row.auth, row.pool))
 		if err != nil {
 			t.Fatal(err)

@@ -91,5 +91,7 @@ scenario:
   - kill: [d2/drover, web2/http]
   - within: 30s
     until:
-      - run: {host: d1, command: [sh, -c, "tail -n 2 /run/diary"], output: 'health: web: web2 is down: '}
+      - run: {host: d1, command: [sh, -c, "grep health: /run/diary | tail -n 1"], output: 'health: web: web2 is down: '}
+      - run: {host: d1, command: [cat, /run/diary], output: 'role: failover: d1 has taken over group default from d2'}
+  - run: {host: d2, command: [sh, -c, "! grep failover: /run/diary"]} # its takeover was planned
   - run: {host: d1, command: [cat, /run/diary]}

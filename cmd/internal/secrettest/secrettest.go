@@ -88,7 +88,7 @@ services:
     address: 192.0.2.10
     port: 83
     real_servers: [SERVER]
-    checks: [{type: script, command: [/bin/false, "@@"]` + quickly + `]
+    checks: [{type: script, command: [/bin/false, MARKER0000]` + quickly + `]
 `
 
 	// Distribution has a listener at PORT, with the error page PAGE. A request for /fail reaches a server that is down.
@@ -125,7 +125,7 @@ listeners:
 director:
   interface: eth0
   socket: ""
-  scripts: true
+  script_commands: [{command: [/bin/false, MARKER0000]}]
   notify:
     - {name: hook, events: all, webhook: "WEBHOOK/@@?key=@@", headers: ["Authorization: Bearer @@"]}
     - {name: script, events: all, script: [/bin/false, "@@"]}

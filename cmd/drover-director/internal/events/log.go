@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/routes"
@@ -25,16 +26,17 @@ type Log struct {
 	// notify receives each event that is worth a notification with its number, in order, and must not block. It is set before the first event.
 	notify func(uint64, notify.Event)
 
-	journal *journal // nil if events are not saved; used only by Save after Restore
-	stored  *routes.EventLog
-	mu      sync.Mutex         // keeps notifications in the order of their events, and guards warned
-	warned  map[[2]string]bool // see [Log.Warned]
-	roles   chan struct{}      // capacity 1
+	journal  *journal // nil if events are not saved; used only by Save after Restore
+	stored   *routes.EventLog
+	mu       sync.Mutex           // keeps notifications in the order of their events, and guards the maps
+	warnings map[string]time.Time // see [Log.LastWarning]
+	warned   map[[2]string]bool   // see [Log.Warned]
+	roles    chan struct{}        // capacity 1
 }
 
 func NewLog(log *slog.Logger) *Log {
 	return &Log{log: log, repeats: repeats{log: log, bursts: make(map[string]*burst)}, stored: routes.NewEventLog(),
-		warned: make(map[[2]string]bool), roles: make(chan struct{}, 1)}
+		warned: make(map[[2]string]bool), warnings: make(map[string]time.Time), roles: make(chan struct{}, 1)}
 }
 
 // Add stores and logs an event, and sends notifications.
@@ -65,6 +67,9 @@ const maxWarned = 1 << 17
 
 // remember records what the watcher of the verdict needs to know about an event. The caller holds mu.
 func (e *Log) remember(x *notify.Event) {
+	if x.Level >= slog.LevelWarn {
+		e.warnings[x.Kind] = x.Time
+	}
 	switch key := [2]string{x.Service, x.Server}; {
 	case x.Kind == sink.Role:
 		wakeup.Signal(e.roles)
@@ -84,6 +89,13 @@ func (e *Log) Warned(service, server string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.warned[[2]string{service, server}]
+}
+
+// LastWarning returns the time of the last warning or error of a kind; zero if there was none.
+func (e *Log) LastWarning(kind string) time.Time {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.warnings[kind]
 }
 
 // RoleChanged returns a channel for one receiver, which gets a value after events about the role of this director.

@@ -5,7 +5,9 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/drover-lb/drover/cmd/drover-director/internal/events"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/verdict"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -132,21 +134,24 @@ func hasFault(m *api.Member) bool {
 	return false
 }
 
-// hasOwnEvent reports whether the beginning of a problem needs no message, because the part that has found it sends a warning. warned
-// reports whether the last event of a real server was one.
-func hasOwnEvent(p *api.Problem, c *api.Cluster, warned func(service, server string) bool) bool {
+// hasOwnEvent reports whether the beginning of a problem needs no message, because the part that has found it sends a warning.
+func hasOwnEvent(p *api.Problem, c *api.Cluster, log *events.Log) bool {
+	// These events are not repeated if the same conflict returns.
+	recent := func(kind string) bool { return time.Since(log.LastWarning(kind)) < maxVerdictInterval+maxGathering }
 	switch {
 	case p.Is(problem.ServerDown):
-		return warned(p.Service, p.Server)
+		return log.Warned(p.Service, p.Server)
 	case p.Is(problem.Rejected, problem.Storage):
 		return isDirector(c, p.Node)
 	case p.Is(problem.StandbyUnavailable):
 		return hasFault(memberOf(c, p.Node))
 	case p.Is(problem.VIPClaimed): // those of real servers are found by echoes, which have no events
-		return p.Server == ""
+		return p.Server == "" && recent(sink.Conflict)
+	case p.Is(problem.NameConflict):
+		return recent(sink.Gossip)
 	case p.Is(problem.Routing):
 		return p.Subject != problem.OfTable
 	}
 	return p.Is(problem.Handover, problem.HookFailed, problem.TrackerFails, problem.CheckUnproven, problem.RouterDown, problem.Access,
-		problem.NameConflict, problem.WithoutMajority)
+		problem.WithoutMajority)
 }

@@ -41,7 +41,7 @@ func (s *pagedSite) run(seconds int, problems ...api.Problem) {
 	}
 	for end := s.now.Add(time.Duration(seconds) * time.Second); s.now.Before(end); s.now = s.now.Add(verdictInterval) {
 		e := evaluation{verdict: v, time: s.now, sends: !s.standby,
-			hasEvent: func(p *api.Problem) bool { return hasOwnEvent(p, c, s.log.Warned) }}
+			hasEvent: func(p *api.Problem) bool { return hasOwnEvent(p, c, s.log) }}
 		if changed := s.watch.step(&e); changed != nil && e.sends {
 			s.sent = append(s.sent, changed.events(v, c)...)
 		}
@@ -68,7 +68,7 @@ func poolProblem(name string, severity problem.Severity) api.Problem {
 
 func TestEveryCodePagesOnceWhileAnotherProblemLasts(t *testing.T) {
 	// The parts that find these send the one warning.
-	own := strings.Fields("access check_unproven hook_failed name_conflict router_down routing tracker_fails vip_claimed without_majority")
+	own := strings.Fields("access check_unproven hook_failed router_down routing tracker_fails without_majority")
 	for _, k := range problem.Kinds() {
 		if k.Severity == problem.Notice || k == problem.Handover {
 			continue

@@ -118,7 +118,7 @@ func (w *Watcher) Run(ctx context.Context) {
 			w.events.Put(x, true)
 		}
 		e := evaluation{verdict: v, time: site.Now, starting: time.Since(w.site.start) < startGrace, sends: reportsVerdict(c),
-			hasEvent: func(p *api.Problem) bool { return hasOwnEvent(p, c, w.events.Warned) }}
+			hasEvent: func(p *api.Problem) bool { return hasOwnEvent(p, c, w.events) }}
 		if e.sends {
 			watch.repeatUnsent(site.Now.Add(-2 * usualPause(servers)))
 		}
