@@ -137,7 +137,7 @@ NGINX_STREAM := usr/lib/nginx/modules/ngx_stream_module.so=libnginx-mod-stream
 
 # The programs that `make test` needs, and the additional ones of `make test-more`.
 TOOLS := bash=bash git=git curl=curl jq=jq openssl=openssl mount=mount setpriv=util-linux ip=iproute2 ipvsadm=ipvsadm \
-  arping=iputils-arping keepalived=keepalived bird=bird2
+  arping=iputils-arping keepalived=keepalived bird=bird2 socat=socat
 MORE_TOOLS := gcc=gcc usr/include/stdlib.h=libc6-dev zsh=zsh fish=fish script=bsdutils nginx=nginx-light $(NGINX_STREAM) haproxy=haproxy \
   apache2=apache2-bin redis-server=redis-server iptables-legacy=iptables promtool=prometheus \
   prometheus-alertmanager=prometheus-alertmanager

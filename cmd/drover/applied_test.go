@@ -2,6 +2,7 @@ package main
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -16,6 +17,19 @@ func TestChangeThatSomeDirectorsCannotUse(t *testing.T) {
 		t.Setenv("DROVER_DIRECTOR", newDirector(t, http.StatusOK, answer).url)
 		if status, out, errs := drover(t.Context(), "vips: []\nservices: []\n", "apply", "-f", "-"); status != 0 || out != want || errs != "" {
 			t.Errorf("%s: exit status %d, %q\ngot\n%s\nwant\n%s", answer, status, errs, out, want)
+		}
+	}
+}
+
+func TestApplyPrintsNoSecretIntoAPipe(t *testing.T) {
+	const line = `"+ web: check: {type: script, command: [/bin/check, hunter2]}"`
+	for _, answer := range []string{`{"version":"7.4","changes":[` + line + `]}`, `{"plan":` + line + `}`} {
+		t.Setenv("DROVER_DIRECTOR", newDirector(t, http.StatusOK, answer).url)
+		for _, format := range []string{"text", "json"} {
+			_, out, _ := drover(t.Context(), "vips: []\nservices: []\n", "apply", "-f", "-", "-o", format)
+			if strings.Contains(out, "hunter2") || !strings.Contains(out, "/bin/check") {
+				t.Errorf("the output is %s", out)
+			}
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package verdict
 
-import "github.com/drover-lb/drover/cmd/internal/api"
+import (
+	"fmt"
+	"github.com/drover-lb/drover/cmd/internal/api"
+)
 
 // serverCount counts each real server once, by name, as the summary of a verdict does.
 type serverCount map[string]struct{ serves, failed bool }
@@ -11,10 +14,14 @@ func (c *serverCount) add(svc *api.Service) {
 	}
 	for i := range svc.Servers {
 		d := &svc.Servers[i]
-		x := (*c)[d.Name]
+		name := d.Name
+		if name == "" { // like the summary, which merges no servers without a name
+			name = fmt.Sprint("#", len(*c))
+		}
+		x := (*c)[name]
 		x.serves = x.serves || d.State == api.In && !Failing(d) && !HasOtherRole(d)
 		x.failed = x.failed || isOut(d)
-		(*c)[d.Name] = x
+		(*c)[name] = x
 	}
 }
 

@@ -164,9 +164,7 @@ func (r *rivalTimes) mark(groups []api.Group, members []api.Member, self string,
 				continue
 			}
 			key := [2]string{g.Name, m.Name}
-			if since[key] = r.since[key]; since[key].IsZero() {
-				since[key] = now
-			}
+			since[key] = cmp.Or(r.since[key], now)
 			g.Rivals = append(g.Rivals, api.Rival{Name: m.Name, Seconds: now.Sub(since[key]).Seconds()})
 		}
 	}
