@@ -49,7 +49,7 @@ func initCommand() *cli.Command {
 			&cli.StringFlag{Name: "interface",
 				Usage: "`NAME` of the directors' interface for the VIPs (default: the one with their subnet if a director runs here, or eth0)"},
 			&cli.BoolFlag{Name: "add", Usage: "add --servers and --distributors to the existing files in DIR"},
-			&cli.StringFlag{Name: "pool", Value: "web", Usage: "name of the pool and its service; with --add, a `LIST` of pools for the real servers"},
+			&cli.StringFlag{Name: "pool", Value: "web", Usage: "name of the pool and its service; with --add, a `LIST` of pools for the servers"},
 			&cli.StringFlag{Name: "services", Usage: "with --add: `LIST` of services for the real servers, if these have no pool"},
 			&cli.StringFlag{Name: "distributors", Usage: "with --add: hosts for distributors: `LIST` of ADDRESS or NAME=ADDRESS"},
 			resultFlag,

@@ -123,7 +123,7 @@ func (e *Engine) withAgent(listener string, addr netip.Addr, x finding, now time
 			x.Since = now
 		}
 		x.State, x.cause, x.Reason = Down, CauseNotListening, "its agent reports that "+why
-	case a.Silent && x.State == Down && x.cause != CauseHostGone && x.cause != CauseListenerGone: // the reason may come from the active director
+	case a.Silent && x.State == Down && x.cause != CauseHostGone && x.cause != CauseListenerGone: // x may be from the active director
 		x.cause, x.Reason = CauseHostGone, hostGone(x.Reason)
 	}
 	return x

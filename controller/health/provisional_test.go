@@ -19,8 +19,8 @@ import (
 )
 
 // network is a Prober with a letter for each server: u is up, l is up but takes 500 ms, r replies with a failure, and s is silent until the
-// timeout. Servers that are up reject the path /typo, and do not reply to /filtered. c refuses connections, and n is like c with a report of
-// its agent; both still reply to pings. With g, only the agent of a service without checks reports that.
+// timeout. Servers that are up reject the path /typo, and do not reply to /filtered. c refuses connections, and n is like c with a report
+// of its agent; both still reply to pings. With g, only the agent of a service without checks reports that.
 type network struct {
 	mu     sync.Mutex
 	states string

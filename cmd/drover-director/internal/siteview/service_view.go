@@ -287,7 +287,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	}
 	d.Drain = v.drain(key, &d, &progress)
 	verdict, reasons := v.checkResult(svc, r)
-	if verdict.Rejecting && d.Weight == 0 && d.Drain == nil {
+	if verdict.Rejecting && d.Drain == nil {
 		d.State = api.Out
 	}
 	if x, ok := v.loads[svc.Key][r.DestKey]; ok {

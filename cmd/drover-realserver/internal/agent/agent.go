@@ -4,6 +4,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -65,12 +66,7 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	changed := func() {}
 	var addressTimeout <-chan struct{}
 	if cfg.Cluster != nil {
-		if _, votes := cfg.Cluster.Voter(cfg.Cluster.Name); votes { // otherwise the services of this host take precedence
-			app.LockProgram(o.Log)
-			if err := app.RaisePriority(); err != nil {
-				o.Log.Warn("failed to raise the priority of this process: on a busy CPU it may vote late", "error", err)
-			}
-		}
+		prioritiseVoter(cfg, o.Log)
 		if m, err = newMember(cfg.Cluster, cfg, o.Log); err != nil {
 			return err
 		}
@@ -101,13 +97,9 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 		return err
 	}
 
-	var settings []string
-	for _, row := range realserver.Settings {
-		path, err := sysctl.Path(row.Key)
-		if err != nil {
-			return err
-		}
-		settings = append(settings, path)
+	settings, err := settingPaths()
+	if err != nil {
+		return err
 	}
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
@@ -150,9 +142,6 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	helpers.Go(func() {
 		o.Follow(helpersCtx, ready, func(why string) {
 			err := reload(a, &current, changed, o, why)
-			if err != nil {
-				o.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
-			}
 			m.reportReload(cfg, current.Load(), err)
 		})
 	})
@@ -162,14 +151,7 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 		case <-helpersCtx.Done():
 			return
 		}
-		o.Notifier.Stopping()
-		if m != nil {
-			m.restarts.Store(restarts())
-			draining, drained := context.WithCancel(helpersCtx)
-			helpers.Go(func() { o.Notifier.Extend(draining) })
-			drain()
-			drained()
-		}
+		drainForStop(helpersCtx, m, o.Notifier, drain, restarts())
 		if restarts() {
 			o.Log.Info("restarting; VIPs and settings are kept for the next process")
 			exit()
@@ -178,6 +160,44 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 		stopHelpers()
 	})
 	return a.Run(helpersCtx)
+}
+
+// prioritiseVoter keeps a busy host from delaying the votes of its agent.
+func prioritiseVoter(cfg *realserver.Config, log *slog.Logger) {
+	if _, votes := cfg.Cluster.Voter(cfg.Cluster.Name); votes { // otherwise the services of this host take precedence
+		app.LockProgram(log)
+		if err := app.RaisePriority(); err != nil {
+			log.Warn("failed to raise the priority of this process: on a busy CPU it may vote late", "error", err)
+		}
+	}
+}
+
+// settingPaths returns the files of the kernel settings that the agent maintains.
+func settingPaths() ([]string, error) {
+	var settings []string
+	for _, row := range realserver.Settings {
+		path, err := sysctl.Path(row.Key)
+		if err != nil {
+			return nil, err
+		}
+		settings = append(settings, path)
+	}
+	return settings, nil
+}
+
+// drainForStop calls drain, and makes the supervisor wait for it. m is nil without a cluster.
+func drainForStop(ctx context.Context, m *member, n *app.Notifier, drain func(), restarts bool) {
+	n.Stopping()
+	if m == nil {
+		return
+	}
+	m.restarts.Store(restarts)
+	var extender sync.WaitGroup
+	defer extender.Wait()
+	draining, drained := context.WithCancel(ctx)
+	defer drained()
+	extender.Go(func() { n.Extend(draining) })
+	drain()
 }
 
 // closeWhenReady closes ready once the host is set up and, if it is a voter, votes again. m is nil without a cluster.
@@ -197,7 +217,12 @@ func closeWhenReady(ctx context.Context, ready chan<- struct{}, a *realserver.Ag
 }
 
 // reload applies the file after a change. If it is invalid, the old configuration stays in force.
-func reload(a *realserver.Agent, current *atomic.Pointer[realserver.Config], changed func(), o Options, why string) error {
+func reload(a *realserver.Agent, current *atomic.Pointer[realserver.Config], changed func(), o Options, why string) (err error) {
+	defer func() {
+		if err != nil {
+			o.Log.Error("configuration rejected, the previous one stays in effect", "why", why, "error", err)
+		}
+	}()
 	cfg, err := configcheck.Load(o.Config)
 	if err != nil {
 		return err
