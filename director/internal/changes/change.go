@@ -252,7 +252,7 @@ func (s *Sequencer) validate(ctx context.Context, q *request, d *draft) (*admin.
 	return out, nil
 }
 
-// hostBoundChecks returns a warning for each source address of checks that is no VIP, so that only one director can have it.
+// hostBoundChecks returns a warning for each source address of checks that is not a VIP: only one director can have it.
 func hostBoundChecks(s *spec.Spec) (out []string) {
 	for i := range s.Services {
 		for _, c := range s.Services[i].Checks {

@@ -114,10 +114,6 @@ func (s *Reader) ClusterWithoutChecks(ctx context.Context) (*api.Cluster, error)
 	}
 	s.rivals.mark(out.Groups, out.Members, o.Name, time.Now())
 	s.addVerdictInputs(ctx, out, &f.Spec)
-	for i := range out.Members {
-		out.Problems = append(out.Problems, problemsOf(&out.Members[i], out.Reported)...)
-	}
-	out.Problems = append(out.Problems, s.faults()...)
 	s.o.Files.AddTo(out)
 	removeFormerHolders(out.Members, out.Groups)
 	out.Problems = append(out.Problems, s.o.Tickets.Problems()...)
@@ -162,6 +158,10 @@ func (s *Reader) addVerdictInputs(ctx context.Context, c *api.Cluster, inForce *
 	}
 	c.UsedPorts = clientwatch.UsedPorts(s.director.Node)
 	c.Reported, c.MaintenancePersists = s.reported(), s.director.MaintenancePersists()
+	for i := range c.Members {
+		c.Problems = append(c.Problems, problemsOf(&c.Members[i], c.Reported)...)
+	}
+	c.Problems = append(c.Problems, s.faults()...)
 	for _, x := range s.director.ForeignClaims() {
 		c.Claims = append(c.Claims, api.Claim{VIP: x.VIP.String(), By: x.By, Director: x.Director, Seconds: time.Since(x.Last).Seconds()})
 	}
