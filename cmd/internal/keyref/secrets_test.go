@@ -69,6 +69,7 @@ var publicTexts = map[string]string{
 	"pool tls":              "server_name",
 	"realserver file":       "dummy",
 	"rewrite":               "regexp",
+	"listener":              "client_header",
 	"role hook":             "user",
 	"permitted command":     "user",
 	"route":                 "add_prefix listener strip_prefix",

@@ -305,12 +305,7 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 			Change: "add checks to the service, or take it out: drover server drain " + shellWord(a.name)})
 	}
 	d.Reasons = append(d.Reasons, reasons...)
-	if svc.Checked() {
-		d.Health, d.Failure = verdict.State.String(), verdict.Failure()
-	}
-	if verdict.State == health.Down {
-		d.Cause = verdict.Cause
-	}
+	setHealth(&d, svc, &verdict)
 	d.Reasons = append(d.Reasons, v.networkReasons(svc.Name, r.Name)...)
 	for _, f := range v.reasons {
 		d.Reasons = append(d.Reasons, f(svc, r)...)
@@ -325,6 +320,16 @@ func (v *view) server(s *api.Service, key string, svc *spec.Service, r *spec.Rea
 	}
 	d.Since = v.stateSince(svc, r, &d, &verdict, len(reasons) > 0)
 	return d
+}
+
+// setHealth copies the result of its checks to a real server.
+func setHealth(d *api.Server, svc *spec.Service, verdict *health.Verdict) {
+	if svc.Checked() {
+		d.Health, d.Failure = verdict.State.String(), verdict.Failure()
+	}
+	if verdict.State == health.Down {
+		d.Cause = verdict.Cause
+	}
 }
 
 // stateSince returns when a real server entered its state: at the latest of its possible causes; nil if that is unknown. byChecks is set
