@@ -308,8 +308,8 @@ func TestRetryNeedsAnotherServerAndAnEmptyQueue(t *testing.T) {
 	p.Leave()
 	free := p.PickRetry(0, 0, 0)
 	p.SetUp(1, false)
-	if alone := p.PickRetry(0, 0, 0); queued != -1 || free != 1 || alone != -1 {
-		t.Errorf("with a queue: %d; without: %d; without another server: %d", queued, free, alone)
+	if last := p.PickRetry(0, 0, 0); queued != -1 || free != 1 || last != -1 {
+		t.Errorf("with a queue: %d; without: %d; without another server: %d", queued, free, last)
 	}
 }
 

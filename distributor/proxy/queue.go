@@ -99,6 +99,15 @@ func (q *queue) countOutcome(wasted bool, now time.Duration) {
 	q.wasted = wasted
 }
 
+// countDeparture records that the client of x has left. If x is the oldest waiter, returning to the usual order would waste work again.
+func (q *queue) countDeparture(x *waiter, now time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if now < q.newestUntil && x.lane != nil && x.inLane.Prev() == nil {
+		q.newestUntil = max(q.newestUntil, now+newestTime/2)
+	}
+}
+
 // add gives x a place, and reports whether there was one. key refers to the pool from. If first is true, x is ahead of the other waiters of
 // its client.
 func (q *queue) add(x *waiter, key laneKey, from poolRef, first bool) bool {

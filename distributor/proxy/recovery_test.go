@@ -348,3 +348,16 @@ func TestClientsThatLeaveMoveNoKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheOldestDepartureProlongsNewestFirst(t *testing.T) {
+	t.Parallel()
+	q, l := &queue{newestUntil: time.Minute}, new(lane)
+	oldest, newest := &waiter{lane: l, inLane: l.waiters.PushBack(nil)}, &waiter{lane: l, inLane: l.waiters.PushBack(nil)}
+	q.countDeparture(newest, time.Minute-1)
+	q.countDeparture(oldest, time.Minute)
+	unchanged := q.newestUntil == time.Minute
+	q.countDeparture(oldest, time.Minute-1)
+	if !unchanged || q.newestUntil <= time.Minute {
+		t.Errorf("unchanged by the others: %t; now until %s", unchanged, q.newestUntil)
+	}
+}

@@ -76,6 +76,9 @@ func (a *attempt) stopWaiting() {
 	if a.waiter == nil {
 		return
 	}
+	if t, isRequest := a.owner.(*roundTrip); isRequest && t.left {
+		a.waiter.queue.countDeparture(a.waiter, a.client.w.Now())
+	}
 	if x := a.leaveQueue(); x.granted.site != nil {
 		x.granted.balancer().Cancel(x.member)
 		x.queue.dispatch(x.w)

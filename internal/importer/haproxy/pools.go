@@ -119,7 +119,7 @@ func (t *translator) retryOn(r *reader) (out []any) {
 	}
 	for _, x := range slices.Concat(t.front.inherited("http-request", "disable-l7-retry"), r.inherited("http-request", "disable-l7-retry")) {
 		if !unsafeMethods.MatchString(strings.Join(x.from(2), " ")) {
-			l.st.Omit("no request is repeated, because retry_on cannot exclude those of disable-l7-retry")
+			l.st.Omit("no request is repeated, because retry_on cannot exclude the requests of disable-l7-retry")
 			return nil
 		}
 	}

@@ -38,7 +38,7 @@ func LongestTimeout(list []WrittenTimeout, places string) (longest time.Duration
 	return longest
 }
 
-// SetListenerTimeouts sets the timeouts that only exist for all listeners together, from those of the places that serve HTTP.
+// SetListenerTimeouts sets the timeouts that only exist for all listeners together, from the timeouts of each HTTP server.
 func (s *Site) SetListenerTimeouts(request, keepAlive []WrittenTimeout) {
 	awaitsHello := func(l *Listener) bool { return l.Protocol == TLS || l.Protocol == TCP && l.Certificates != nil }
 	if slices.ContainsFunc(s.Listeners, awaitsHello) {
