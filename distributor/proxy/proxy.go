@@ -18,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/loop"
 	"github.com/drover-lb/drover/distributor/passwords"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // Proxy serves a configuration. Create one with New, and start it with Run.
@@ -205,7 +206,7 @@ func (p *Proxy) reload(f *config.File) (changed bool, err error) {
 			reread := s.files != w.site.files // otherwise only the servers have changed
 			w.use(s)
 			if err := w.open(fresh[i]); err != nil {
-				p.log.Error("failed to serve a listener", "error", err)
+				problem.DaemonFault.Log(p.log, "failed to serve a listener; run drover restart", err)
 			}
 			if reread {
 				w.readmitClients(changed)
