@@ -47,7 +47,7 @@ serve() {
 # logged prints what a server has sent to syslog.
 logged() {
   local -A tags=([dns]=unbound [smtp]=postfix [imap]=dovecot [ldap]=slapd [ssh]=sshd [syslog]=rsyslogd [ntp]=chronyd)
-  grep -a " ${tags[$1]:-$1}" /var/log/syslog
+  grep -ash " ${tags[$1]:-$1}" /var/log/syslog /var/log/auth.log
 }
 
 # request uses a service once.
