@@ -148,7 +148,7 @@ func (t *roundTrip) clientLeft() {
 	}
 }
 
-// reportWait reports to the queue whether the client of a request that has waited for its server is still there. Only the first call counts.
+// reportWait reports to the queue whether the client of a request that has waited is still there. Only the first call counts.
 func (t *roundTrip) reportWait() {
 	if t.queued == 0 || t.waitReported {
 		return

@@ -1,5 +1,3 @@
-//go:build soak
-
 package comparison
 
 import (
@@ -136,6 +134,7 @@ var (
 const allRetried = "200 9002, 200 9002, 200 9002, 200 9002"
 
 func TestNginxBehaviours(t *testing.T) {
+	skipUnlessRequested(t)
 	const one, two = "location / { proxy_pass http://127.0.0.1:9001; }", "location / { proxy_pass http://two; }"
 	push := "POST /size" + get + "Transfer-Encoding: chunked\r\n\r\n1100000\r\n" + strings.Repeat("x", 17<<20) + "\r\n0\r\n"
 	frame := "load_module " + streamModule + `; events {}
@@ -162,6 +161,7 @@ func TestNginxBehaviours(t *testing.T) {
 }
 
 func TestHAProxyBehaviours(t *testing.T) {
+	skipUnlessRequested(t)
 	const one, second = "server a 127.0.0.1:9001\n", "server b 127.0.0.1:9002\n"
 	const frame = "global\nmaxconn 100\ndefaults\ntimeout connect 5s\nlisten tcp\nbind :8081\ntimeout server 1s\n" + one +
 		"listen other\nmode http\nbind :8082\ntimeout client 1s\ntimeout http-keep-alive 1s\n" + one + "listen web\nmode http\nbind :8080\n%s\n"
@@ -191,11 +191,14 @@ func TestHAProxyBehaviours(t *testing.T) {
 	})
 }
 
+func skipUnlessRequested(t *testing.T) {
+	if !*behaviours || !isolated {
+		t.Skip("needs -behaviours and a network namespace")
+	}
+}
+
 // compareBehaviours runs each client against the old proxy, and then against the import. frame is the format of a configuration.
 func compareBehaviours(t *testing.T, p oldProxy, frame string, list []behaviour) {
-	if !isolated {
-		t.Skip("needs a network namespace")
-	}
 	serveBehaviours(t, "9001")
 	serveBehaviours(t, "9002")
 	for _, b := range list {

@@ -1,4 +1,4 @@
-//test:soak-import -configurations 1000
+//test:soak-import -configurations 1000 -behaviours
 //test:pure
 
 package comparison
@@ -17,6 +17,7 @@ import (
 
 var (
 	configurations = flag.Int("configurations", 40, "number of generated configurations for each proxy")
+	behaviours     = flag.Bool("behaviours", false, "also run the comparisons that wait for timeouts")
 	firstSeed      = flag.Uint64("seed", 1, "seed of the first configuration")
 )
 

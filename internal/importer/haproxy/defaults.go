@@ -21,6 +21,7 @@ func noteDefaults(s *site.Site) {
 	if s.ServesRequests() {
 		s.AddCaveat("all requests reuse idle connections to servers, as with http-reuse always")
 	}
-	s.AddCaveat("timeouts that are not written: " + site.DefaultTimeouts() + "; HAProxy uses timeout client or server instead, or has no limit")
+	s.AddCaveat("timeouts that are not written: " + site.DefaultTimeouts() +
+		"; HAProxy uses timeout client or server instead, or has no limit")
 	s.AddCaveat(site.KeepAliveCaveat)
 }

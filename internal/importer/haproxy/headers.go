@@ -184,7 +184,7 @@ func (r *rule) placeholder(x sample, s state) (_ string, ok bool) {
 		return r.fieldPlaceholder(x, s)
 	}
 	ok = len(x.converters) == 0
-	target := ok && !s.path.Changed() && !s.inResponse
+	target := ok && s.hasOriginalPath()
 	switch x.fetch {
 	case "src":
 		return "{client}", ok && !r.seesProxy(s)

@@ -84,7 +84,9 @@ var omitted = site.NewKeywords(map[string]string{
 	"ocsp-update.*":           "no OCSP responses are sent",
 	"email-alert":             "no mail is sent; notify: of the directors reports events",
 	"source":                  "the kernel selects the source address",
-	"maxconnrate maxsessrate maxsslrate rate-limit":                                      "new connections are accepted at once instead of at a limited rate",
+
+	"maxconnrate maxsessrate maxsslrate rate-limit": "new connections are accepted at once instead of at a limited rate",
+
 	"errorloc* errorfiles http-error":                                                    "clients get the distributor's own error responses",
 	"ignore-persist force-persist option:persist appsession persist":                     "clients stay on a server only while it is up",
 	"option:accept-invalid-http-request option:accept-unsafe-violations-in-http-request": "invalid requests always get 400",

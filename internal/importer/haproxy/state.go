@@ -88,3 +88,6 @@ func (s state) field(name string) (values []edit, original bool) {
 	}
 	return values, original
 }
+
+// hasOriginalPath reports whether samples return the path that the client has sent.
+func (s state) hasOriginalPath() bool { return !s.path.Changed() && !s.inResponse }

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/importer/importtest"
@@ -63,4 +64,11 @@ func TestSetSourceOpensNothing(t *testing.T) {
 			t.Errorf("%q: got %s, want %s\n%s", lines, got, want, r.Text)
 		}
 	}
+}
+
+func TestDamagedLines(t *testing.T) {
+	if testing.Short() {
+		t.Skip("imports hundreds of files")
+	}
+	importtest.Damage(t, Read, strings.ReplaceAll(writtenValues, "# named", ""))
 }

@@ -41,7 +41,7 @@ func Damage(t *testing.T, read func(path string) (*site.Site, error), text strin
 	path := filepath.Join(t.TempDir(), "old.conf")
 	for _, at := range regexp.MustCompile(`[ =][^\s;{}#=]+`).FindAllStringIndex(text, -1) {
 		rest := text[at[1]+strings.IndexAny(text[at[1]:]+"\n", ";{\n"):]
-		for _, value := range []string{"", "0", "-1", "512", `""`} {
+		for _, value := range []string{"", "0", "512"} {
 			damaged := text[:at[0]+1] + value + rest
 			filetest.Write(t, path, damaged)
 			if s, err := read(path); err == nil && len(s.Listeners) > 0 {

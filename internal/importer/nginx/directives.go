@@ -55,20 +55,23 @@ var differing = site.NewKeywords(map[string]string{
 	"keepalive_time": "the value of the default server applies to the whole port",
 	"preread_timeout proxy_protocol_timeout ssl_handshake_timeout": "timeouts: request applies instead",
 	"resolver_timeout": "the timeouts in /etc/resolv.conf apply",
-	"proxy_next_upstream_t* grpc_next_upstream_t*":          "up to three servers are tried for a connection, and at most two receive the request",
-	"proxy_ignore_client_abort":                             "a request is cancelled when its client leaves",
-	"proxy_half_close":                                      "each direction of a connection is closed separately",
-	"gzip_comp_level":                                       "the distributor's default applies; compression has a level",
-	"gzip_disable gzip_http_version gzip_vary gzip_proxied": "all clients that accept gzip get it, with Vary: Accept-Encoding",
-	"limit_conn_status":                                     "clients above the limit get 429",
-	"proxy_buffering":                                       "responses are not buffered, so a slow client occupies its server",
-	"chunked_transfer_encoding":                             "HTTP/1.1 responses without a length are chunked",
-	"proxy_buffer_size":                                     headerCeiling,
-	"proxy_http_version":                                    "servers get HTTP/1.1",
-	"http2 http2_*":                                         "HTTP/2 is always on, with the distributor's limits",
-	"merge_slashes":                                         "a path must match the same route with and without empty segments",
 
-	"server_name_in_redirect port_in_redirect absolute_redirect":                                                           "redirects to a path are relative",
+	"proxy_next_upstream_t* grpc_next_upstream_t*": "up to three servers are tried for a connection, and at most two receive the request",
+
+	"proxy_ignore_client_abort": "a request is cancelled when its client leaves",
+	"proxy_half_close":          "each direction of a connection is closed separately",
+	"gzip_comp_level":           "the distributor's default applies; compression has a level",
+	"gzip_disable gzip_http_version gzip_vary gzip_proxied": "all clients that accept gzip get it, with Vary: Accept-Encoding",
+	"limit_conn_status":         "clients above the limit get 429",
+	"proxy_buffering":           "responses are not buffered, so a slow client occupies its server",
+	"chunked_transfer_encoding": "HTTP/1.1 responses without a length are chunked",
+	"proxy_buffer_size":         headerCeiling,
+	"proxy_http_version":        "servers get HTTP/1.1",
+	"http2 http2_*":             "HTTP/2 is always on, with the distributor's limits",
+	"merge_slashes":             "a path must match the same route with and without empty segments",
+
+	"server_name_in_redirect port_in_redirect absolute_redirect": "redirects to a path are relative",
+
 	"ssl_session_* ssl_prefer_server_ciphers ssl_dhparam ssl_ciphers ssl_ecdh_curve ssl_early_data proxy_ssl_* grpc_ssl_*": site.OwnTLS,
 })
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -96,4 +97,11 @@ func TestLocationsForAccelRedirectAreNotExact(t *testing.T) {
 			t.Errorf("%s: want exact: %t\n%s", directives, want, r.Text)
 		}
 	}
+}
+
+func TestDamagedLines(t *testing.T) {
+	if testing.Short() {
+		t.Skip("imports hundreds of files")
+	}
+	importtest.Damage(t, Read, strings.ReplaceAll(writtenValues, "# named", ""))
 }
