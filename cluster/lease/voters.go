@@ -17,6 +17,7 @@ import (
 
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/internal/host/atomicfile"
+	"github.com/drover-lb/drover/internal/problem"
 )
 
 // VoterFile stores the lists of voters in force on disk. A node without the file is new or reinstalled, and gets the lists from the
@@ -153,14 +154,16 @@ func (k *Keeper) saveVoters(ctx context.Context) {
 		case <-retry:
 		}
 		retry = nil
+		const fault = "failed to save the voters in force; retrying"
 		if err := k.opts.Voters.write(m); err != nil {
 			if !failing {
-				k.log.Error("failed to save the voters in force; retrying", "error", err)
+				problem.DaemonFault.Log(k.log, fault, err)
 			}
 			failing, retry = true, time.After(time.Second)
 			continue
 		}
 		failing = false
+		problem.DaemonFault.Log(k.log, fault, nil)
 		_ = k.call(ctx, func(now time.Duration, c *election.Core) election.Output { // it fails only after Run has ended
 			if c.Identity().ID != m.Identity.ID {
 				return election.Output{} // the next write has the new one
