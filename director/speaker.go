@@ -31,7 +31,7 @@ func (d *Director) Speaks(ctx context.Context, service string, when time.Time, a
 		// The event was queued behind others while another director was active. That director has sent it, unless it died while active.
 		return len(before.claimants) > 0 || len(before.live) == 1
 	}
-	d.settle(ctx, group, when.Add(max(minSettle, 2*d.Settings.Lease)))
+	d.settle(ctx, group, when.Add(max(minSettle, 2*before.lease)))
 	return speaks(d.Settings.Name, before.active, d.holders(ctx, group))
 }
 
@@ -62,14 +62,15 @@ type holders struct {
 	active    string   // "" if none is known
 	claimants []string // directors that are active according to their last announcement: the active one, and those that died while active
 	live      []string // live directors, including this one
+	lease     time.Duration
 }
 
 func (d *Director) holders(ctx context.Context, group string) holders {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), minRoleTimeout)
 	defer cancel()
-	h := holders{live: append(d.peers.Live(), d.Settings.Name)}
+	h := holders{live: append(d.peers.Live(), d.Settings.Name), lease: d.Settings.Lease}
 	if st, err := d.Election.Status(ctx, group); err == nil {
-		h.active = st.Holder
+		h.active, h.lease = st.Holder, max(h.lease, st.Lease, st.BaseLease)
 		if st.Role == election.Active {
 			h.active = d.Settings.Name
 		}
