@@ -96,7 +96,9 @@ scenario:
       - run: {host: d1, command: [drover, events], output: the site is critical}
       - run:
           host: d2
-          command: [curl, -s, "http://127.0.0.1:9180/metrics"]
-          output: '(?s)server_up\{server="web2",service="web"\} 0.*service_up\{service="web"\} 0.*director_verdict 2'
+          command: &scrape [curl, -s, "http://127.0.0.1:9180/metrics"]
+          output: 'server_up\{server="web2",service="web"\} 0'
+      - run: {host: d2, command: *scrape, output: 'service_up\{service="web"\} 0'}
+      - run: {host: d2, command: *scrape, output: director_verdict 2}
   - start: [web1/http, web2/http]
   - *healthy
