@@ -218,7 +218,9 @@ func (h *host) start() {
 	if h.daemon != nil || !h.machine.On() {
 		return
 	}
-	h.run(exec.Command(filepath.Join(h.programs, "drover-"+h.program())))
+	cmd := exec.Command(filepath.Join(h.programs, "drover-"+h.program()))
+	cmd.Env = append(cmd.Environ(), "DROVER_RESTART_SIGNAL=SIGINT") // as in the unit of the agent
+	h.run(cmd)
 }
 
 // run starts a command as the daemon of the host.

@@ -211,6 +211,12 @@ func (s *site) stopDaemons(hosts ...*host) {
 }
 
 func (s *site) restartDaemons(hosts ...*host) {
+	for _, h := range hosts {
+		if !h.director && !h.stopping && h.daemon != nil {
+			h.signal(syscall.SIGINT) // RestartKillSignal in the unit of the agent
+			h.stopping = true
+		}
+	}
 	s.stopDaemons(hosts...)
 	s.startDaemons(hosts...)
 }
