@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/drover-lb/drover/conf"
@@ -38,13 +39,32 @@ func fileModes(f *Facts) (out []Finding) {
 	return out
 }
 
+// scriptUsersID identifies the findings and the advice about the programs that checks may run.
+const scriptUsersID = "script-users"
+
 func scriptUsers(f *Facts) []Finding {
+	if f.Director == nil || !f.Director.Director.AnyUser() {
+		return nil
+	}
+	return unlistedCommands(f)
+}
+
+// Advice returns recommendations for a host. Unlike the findings of [Examine], they are not problems.
+func Advice(f *Facts) []Finding {
+	if len(scriptUsers(f)) > 0 || len(f.reported) > 0 && !slices.Contains(f.reported, Director) {
+		return nil
+	}
+	return unlistedCommands(f)
+}
+
+// unlistedCommands reports a director that permits scripts without a list of commands.
+func unlistedCommands(f *Facts) []Finding {
 	d := f.daemon(Director)
 	if f.Director == nil || d == nil || !f.Director.Director.Scripts || f.Director.Director.ScriptCommands != "" {
 		return nil
 	}
 	users := cmp.Or(strings.Join(f.Director.Director.ScriptUsers.List(), " or "), "root")
-	x := Finding{What: d.File + " has scripts: true without script_commands",
+	x := Finding{ID: scriptUsersID, What: d.File + " has scripts: true without script_commands",
 		Breaks:  "anyone with the cluster key or permission to change the specification can run any program as " + users + " on this director",
 		Command: "${EDITOR:-vi} " + quote(d.File) + "  # below director:, add the list that drover doctor prints on this host"}
 	if !f.Director.Unknown {

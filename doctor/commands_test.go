@@ -24,7 +24,15 @@ director:
 		if err := f.Director.PermitChange(new(spec.Spec), &f.Spec); err != nil {
 			t.Error(err)
 		}
-		return scriptUsers(&Facts{Director: f, Daemons: []Daemon{{Role: Director}}})
+		facts := &Facts{Director: f, Daemons: []Daemon{{Role: Director}}}
+		problems := scriptUsers(facts)
+		if (len(problems) == 0) != strings.Contains(text, "script_users") {
+			t.Errorf("the problems are %v for:\n%s", problems, text)
+		}
+		return append(problems, Advice(facts)...)
+	}
+	if found := examine(strings.TrimSuffix(file, "  script_users: [root]\n")); len(found) != 1 || found[0].Private == "" {
+		t.Errorf("without script_users: %v", found)
 	}
 	found := examine(file)
 	if sent, _ := json.Marshal(found); len(found) != 1 || strings.Contains(string(sent), "hunter2") {

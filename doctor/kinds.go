@@ -37,7 +37,7 @@ func init() { // the checks refer to nothing here, but the compiler cannot know
 			true, enabledLRO, watched},
 		{"file-mode", allRoles, "other users can read a key, or write to a file or socket that controls the cluster",
 			true, fileModes, indirect},
-		{"script-users", directors, "checks may run any program on this director, because its file does not list the permitted commands",
+		{scriptUsersID, directors, "checks may run any program on this director, because its file does not list the permitted commands",
 			false, scriptUsers, indirect},
 		{"route", directors, "a real server in direct routing is behind a router, or cannot be reached at all",
 			false, indirectServers, hurts},

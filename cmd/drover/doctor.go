@@ -57,6 +57,8 @@ type examined struct {
 	Findings []doctor.Finding `json:"findings"`
 	Mended   []doctor.Finding `json:"mended,omitempty"`
 	Missed   []string         `json:"not_looked_at,omitempty"`
+
+	advice []doctor.Finding // only in the text, and without an effect on the exit status
 }
 
 func doctorAction(c *cli.Context) error {
@@ -92,7 +94,7 @@ func doctorAction(c *cli.Context) error {
 	} else if err != nil {
 		return cli.Exit(err, 2)
 	}
-	out := examined{changeReport: newChangeReport(""), Findings: doctor.Examine(f), Missed: f.Missed}
+	out := examined{changeReport: newChangeReport(""), Findings: doctor.Examine(f), Missed: f.Missed, advice: doctor.Advice(f)}
 	return out.repairAndPrint(ctx, c)
 }
 
@@ -170,6 +172,9 @@ func (e *examined) text(p output.Paint) string {
 	for _, x := range e.Findings {
 		line := x.String()
 		fmt.Fprintf(&b, "%s%s\n%s", p.With("31", x.ID), strings.TrimPrefix(line, x.ID), x.Private)
+	}
+	for _, x := range e.advice {
+		fmt.Fprintf(&b, "%s %s\n%s", p.With("33", "advice:"), x, x.Private)
 	}
 	return b.String()
 }
