@@ -186,3 +186,19 @@ tests:
           - {labels: '{alertname="DroverDegraded", job="bad", code="certificate_order_failed"}', value: 1}
           - {labels: '{alertname="DroverDegraded", job="old1"}', value: 1}
           - {labels: '{alertname="DroverCritical", job="old2"}', value: 1}
+  - interval: 1m
+    input_series:
+      # Of three certificates, one is in its last days, one has ten days left, and one is good for 24 hours.
+      - {series: 'drover_distributor_problems{job="a", severity="degraded", code="certificate_expires"}', values: 2x5}
+      - {series: 'drover_distributor_certificate_expiry_timestamp_seconds{job="a", name="last"}', values: 172800x5}
+      - {series: 'drover_distributor_certificate_lifetime_seconds{job="a", name="last"}', values: 7776000x5}
+      - {series: 'drover_distributor_certificate_expiry_timestamp_seconds{job="a", name="soon"}', values: 864000x5}
+      - {series: 'drover_distributor_certificate_lifetime_seconds{job="a", name="soon"}', values: 31536000x5}
+      - {series: 'drover_distributor_certificate_expiry_timestamp_seconds{job="a", name="good"}', values: 43200x5}
+      - {series: 'drover_distributor_certificate_lifetime_seconds{job="a", name="good"}', values: 86400x5}
+    promql_expr_test:
+      - expr: count by (severity, name) (ALERTS{alertname="DroverCertificateExpires", alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{severity="critical", name="last"}', value: 1}
+          - {labels: '{severity="warning"}', value: 1}

@@ -37,27 +37,34 @@ func (s *site) certificateProblems(now time.Time) []api.Problem {
 	return out
 }
 
-// certificates is the collector for the expiry metric.
+// certificates is the collector for the metrics of certificates.
 type certificates struct{ *proxy.Proxy }
 
 var descExpiry = prometheus.NewDesc("drover_distributor_certificate_expiry_timestamp_seconds", "Expiry time of a certificate of an https listener as a Unix timestamp, by its first name.",
 	[]string{"listener", "name"}, nil)
 
+var descLifetime = prometheus.NewDesc("drover_distributor_certificate_lifetime_seconds",
+	"Length of the validity period of a certificate of an https listener, by its first name.", []string{"listener", "name"}, nil)
+
 // Describe implements [prometheus.Collector].
-func (c certificates) Describe(ch chan<- *prometheus.Desc) { ch <- descExpiry }
+func (c certificates) Describe(ch chan<- *prometheus.Desc) {
+	ch <- descExpiry
+	ch <- descLifetime
+}
 
 // Collect implements [prometheus.Collector].
 func (c certificates) Collect(ch chan<- prometheus.Metric) {
 	type key struct{ listener, name string }
-	first := map[key]time.Time{} // a name can have both an RSA and an ECDSA certificate
+	first := map[key]proxy.CertificateStatus{} // a name can have both an RSA and an ECDSA certificate
 	for _, x := range c.Certificates() {
 		k := key{x.Listener, x.Names[0]}
-		if at, ok := first[k]; !ok || x.Expires.Before(at) {
-			first[k] = x.Expires
+		if other, ok := first[k]; !ok || x.Expires.Before(other.Expires) {
+			first[k] = x
 		}
 	}
-	for k, at := range first {
-		ch <- prometheus.MustNewConstMetric(descExpiry, prometheus.GaugeValue, float64(at.Unix()), k.listener, k.name)
+	for k, x := range first {
+		ch <- prometheus.MustNewConstMetric(descExpiry, prometheus.GaugeValue, float64(x.Expires.Unix()), k.listener, k.name)
+		ch <- prometheus.MustNewConstMetric(descLifetime, prometheus.GaugeValue, x.Expires.Sub(x.Begins).Seconds(), k.listener, k.name)
 	}
 }
 
