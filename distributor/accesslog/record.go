@@ -13,7 +13,7 @@ import (
 type Request struct {
 	Time     time.Time
 	Client   netip.AddrPort
-	Address  netip.Addr // client address reported by a trusted proxy; for the common and combined formats
+	Address  netip.Addr // client address reported by a trusted proxy
 	Listener string
 	Protocol string // such as HTTP/1.1 or tls
 
@@ -30,6 +30,10 @@ func (r *Request) Append(dst []byte) []byte {
 	dst = append(dst, `","client":"`...)
 	dst = r.Client.AppendTo(dst)
 	dst = append(dst, '"')
+	if r.Address.IsValid() && r.Address != r.Client.Addr() {
+		dst = append(dst, `,"forwarded_for":"`...)
+		dst = append(r.Address.WithZone("").AppendTo(dst), '"') // a zone can contain any character
+	}
 	dst = text(dst, "listener", r.Listener)
 	dst = text(dst, "protocol", r.Protocol)
 	dst = text(dst, "method", r.Method)
