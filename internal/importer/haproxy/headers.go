@@ -104,7 +104,14 @@ func removedNames(args []string) (string, error) {
 
 // forwarded adapts a change of a field that describes the client. A distributor removes the client's own, and sets four of them.
 func (t *translator) forwarded(e edit) edit {
-	if !site.IsForwarded(e.Name) || t.setSource != nil { // the fields of trusted proxies are kept
+	if !site.IsForwarded(e.Name) {
+		return e
+	}
+	if t.setSource != nil { // the fields of trusted proxies are kept
+		if e.Op == site.OpAdd && slices.ContainsFunc([]string{"X-Forwarded-Proto", "X-Forwarded-Host", "X-Forwarded-Port"}, e.Matches) {
+			e.Op = site.OpSet // otherwise the value would follow the distributor's own
+			t.setSource.st.Differs("add-header replaces the " + e.Name + " of these proxies")
+		}
 		return e
 	}
 	scheme := map[bool]string{false: "http", true: "https"}[t.bind.ssl]
@@ -133,6 +140,8 @@ func (t *translator) clientFields(s state) state {
 			}
 			if name := l.after("header"); name != "" {
 				set(name, "{client}")
+			} else if values, original := s.field("X-Forwarded-For"); t.setSource != nil && values == nil && !original {
+				set("X-Forwarded-For", "{client}") // a route that removes the field would also remove the distributor's own
 			}
 		}
 		if l := p.option("originalto"); l != nil {

@@ -350,6 +350,8 @@ func (t *translator) matchHeader(x sample, m matcher, s state, converted convers
 		return out.Or(site.Unknown(nil, site.ErrForwarded))
 	case x.isHost():
 		return out.Or(t.matchHost(m, s, converted.withoutPort))
+	case t.setSource != nil && s.line != t.setSource:
+		t.setSource.st.NoteHiddenField(x.arg, t.clientHeader())
 	}
 	return out.Or(m.text(func(values ...site.Value) site.Cond {
 		if x.fetch == "hdr" {

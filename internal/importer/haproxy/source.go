@@ -36,12 +36,18 @@ func (t *translator) trustProxies(to *site.Listener) {
 
 // applySource evaluates the rule that trustProxies has translated.
 func (r *rule) applySource(s state) site.Rules {
-	if added, original := s.field(lastAddress.FindStringSubmatch(r.word(2))[1]); added != nil || !original {
+	if added, original := s.field(r.clientHeader()); added != nil || !original {
 		return site.Close(r.st, errSetSource)
 	}
+	r.st.Differs(site.InvalidClient)
 	s.sourceSet = true
 	return r.next(s)
 }
 
 // seesProxy reports whether src is still the address of the proxy in front.
 func (t *translator) seesProxy(s state) bool { return t.setSource != nil && !s.sourceSet }
+
+// clientHeader returns the field that setSource reads.
+func (t *translator) clientHeader() string {
+	return lastAddress.FindStringSubmatch(t.setSource.word(2))[1]
+}

@@ -28,7 +28,7 @@ timeout http-keep-alive 9s
 option http-server-close # named
 http-reuse never # named
 option http-buffer-request # named
-http-request set-src hdr(X-Real-IP) if { src 10.0.0.0/8 }
+http-request set-src hdr(X-Real-IP) if { src 10.0.0.0/8 } # named
 http-request wait-for-body time 1s # named
 http-request disable-l7-retry if METH_POST
 balance source # named
@@ -71,4 +71,29 @@ func TestDamagedLines(t *testing.T) {
 		t.Skip("imports hundreds of files")
 	}
 	importtest.Damage(t, Read, strings.ReplaceAll(writtenValues, "# named", ""))
+}
+
+const behindProxy = "listen a\nmode http\nbind :80\nserver s 10.0.0.1:80\nhttp-request set-src hdr(CF-IP) if { src 10.0.0.0/8 }"
+
+func TestConditionOnClientHeaderIsNotExact(t *testing.T) {
+	for rest, want := range map[string]bool{
+		" { hdr(CF-IP) -m found }":                       true,
+		"\nhttp-request deny if { hdr(cf-ip) -m found }": false,
+		"\nhttp-request deny if { hdr(other) -m found }": true,
+	} {
+		if r := importtest.Import(t, Read, behindProxy+rest+"\n"); r.Exact() != want {
+			t.Errorf("%q: want exact: %t\n%s", rest, want, r.Text)
+		}
+	}
+}
+
+func TestForwardedFieldsBehindProxy(t *testing.T) {
+	for lines, want := range map[string]string{
+		"option forwardfor\nhttp-request del-header X-Forwarded-For": "set: {X-Forwarded-For: '{client}'}",
+		"http-request add-header X-Forwarded-Proto https":            "set: {X-Forwarded-Proto: https}",
+	} {
+		if r := importtest.Import(t, Read, behindProxy+"\n"+lines+"\n"); !strings.Contains(r.Text, want) {
+			t.Errorf("%q: want %s\n%s", lines, want, r.Text)
+		}
+	}
 }

@@ -70,6 +70,8 @@ func (t *translator) clients(l *site.Listener) {
 	case uniform && first.networks != "" && !slices.Contains([]string{"proxy_protocol", "forwarded", unknownProxies}, first.header):
 		l.ForwardedFrom, x.forwarded = strings.Fields(first.networks), true
 		l.ClientHeader = cmp.Or(x.servers[0].scope.last("real_ip_header").arg(0), defaultHeader)
+		x.clientHeader = first
+		cmp.Or(x.servers[0].scope.last("real_ip_header"), first.by).st.Differs(site.InvalidClient)
 	}
 	for _, s := range x.servers {
 		s.client = x.clientView(s, s.realIP(defaultHeader), uniform)

@@ -275,6 +275,7 @@ func (t *translator) matchHeader(variable string, values []site.Value) site.Cond
 	if site.IsForwarded(name) && !t.socket.forwarded {
 		return site.Unknown(nil, site.ErrForwarded)
 	}
+	t.socket.clientHeader.by.statement().NoteHiddenField(name, t.socket.clientHeader.header)
 	test := func(values ...site.Value) site.Cond {
 		c := t.testFirst(name, values)
 		if strings.Contains(variable, "_") && t.server.keepsUnderscores() {

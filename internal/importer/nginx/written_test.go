@@ -31,7 +31,7 @@ server {
 listen 80 so_keepalive=on; # named
 keepalive_timeout 1s; # named
 set_real_ip_from 10.0.0.0/8;
-real_ip_header CF-Connecting-IP;
+real_ip_header CF-Connecting-IP; # named
 location / {
 proxy_pass http://app;
 proxy_http_version 1.1;
@@ -104,4 +104,13 @@ func TestDamagedLines(t *testing.T) {
 		t.Skip("imports hundreds of files")
 	}
 	importtest.Damage(t, Read, strings.ReplaceAll(writtenValues, "# named", ""))
+}
+
+func TestConditionOnClientHeaderIsNotExact(t *testing.T) {
+	for field, want := range map[string]bool{"cf_ip": false, "x_forwarded_for": false, "other": true} {
+		directives := "set_real_ip_from 10.0.0.0/8; real_ip_header CF-IP; if ($http_" + field + ") { return 403; }"
+		if r := importtest.Import(t, Read, upstreams+"server {"+directives+app+"}"); r.Exact() != want {
+			t.Errorf("%s: want exact: %t\n%s", field, want, r.Text)
+		}
+	}
 }
