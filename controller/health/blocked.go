@@ -19,10 +19,20 @@ type BlockedCheck struct {
 	Since   time.Time
 }
 
-// cannotRun reports whether a probe failed because of this host, and records that. Such a failure does not change a known state.
+// SetupError means that this host lacks the program, the user or a file of a check. The probe fails, and is also a [BlockedCheck], so
+// that a standby reports it before it takes over.
+type SetupError struct{ Err error }
+
+func (e *SetupError) Error() string { return e.Err.Error() }
+
+func (e *SetupError) Unwrap() error { return e.Err }
+
+// cannotRun records whether a probe failed because of this host, and reports whether its result must be ignored.
 func (e *Engine) cannotRun(t *target, err error, now time.Time) bool {
 	_, forbidden := errors.AsType[*spec.ForbiddenError](err)
-	if err == nil || !forbidden && !exhausted.Is(err) {
+	_, missing := errors.AsType[*SetupError](err)
+	ignored := forbidden || err != nil && exhausted.Is(err)
+	if !ignored && !missing {
 		t.blocked.Store(nil)
 		return false
 	}
@@ -32,6 +42,9 @@ func (e *Engine) cannotRun(t *target, err error, now time.Time) bool {
 	}
 	t.blocked.Store(b)
 	e.everBlocked.Store(true)
+	if !ignored {
+		return false
+	}
 	if forbidden && t.track.State == Unknown && !t.Check.SelectsRole { // otherwise the service would have no servers after a reboot
 		t.track = Track{State: Up, Since: now}
 		for _, svc := range t.users {

@@ -162,7 +162,8 @@ var (
 		Manual: "the last ACME order for a name has failed"})
 	ChecksCannotRun = define(Kind{Code: "checks_cannot_run", Severity: Degraded, Phrase: "checks cannot run", Grace: 5 * time.Second,
 		Manual: "a director or distributor lacks the `bind` address of a check, file descriptors or local ports, or does not " +
-			"[permit its command](../security.md#permitted-commands). The real servers keep their state"})
+			"[permit its command](../security.md#permitted-commands). The real servers keep their state. " +
+			"A director also reports a missing program, user or TLS file of a check, which then fails"})
 	DaemonFault = define(Kind{Code: "daemon_fault", Severity: Degraded, Phrase: "a part of a daemon fails", Grace: 10 * time.Second,
 		Manual: "a daemon keeps failing at a task, such as announcing VIPs, writing the access log or serving its API"})
 	NotJoined = define(Kind{Code: "not_joined", Severity: Degraded, Phrase: "not in the cluster",

@@ -111,6 +111,8 @@ func (w *wire) result(ctx context.Context, err, tunnelErr error) error {
 	}
 	reason := w.withProgress(plain(ctx, err, c.Timeout))
 	switch {
+	case errors.As(err, new(*health.SetupError)):
+		return &health.SetupError{Err: reason}
 	case !w.replied(ctx, err):
 		return reason
 	case !broken(err):

@@ -20,12 +20,14 @@ func (w *wire) script(ctx context.Context) (weight int, err error) {
 	to := w.target.Place.To
 	cred, err := program.Credential(s.User, true)
 	if err != nil {
-		return health.AsConfigured, err
+		return health.AsConfigured, &health.SetupError{Err: err}
 	}
 	env := []string{"DROVER_RIP=" + to.Addr().String(), "DROVER_PORT=" + strconv.Itoa(int(to.Port())), "DROVER_VIP=" + w.target.Place.VIP()}
 	c := program.New(ctx, cred, env, argv...)
 	if err = c.Start(); err == nil {
 		err = c.Wait()
+	} else {
+		err = &health.SetupError{Err: err}
 	}
 	var exit *exec.ExitError
 	switch {

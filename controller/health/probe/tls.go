@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/certfile"
 	"github.com/drover-lb/drover/internal/plaintext"
 )
@@ -46,7 +47,7 @@ func (w *wire) tlsConfig(protocols ...string) (*tls.Config, error) {
 func (w *wire) dialTLS(ctx context.Context, protocols ...string) (net.Conn, error) {
 	config, err := w.tlsConfig(protocols...)
 	if err != nil {
-		return nil, err
+		return nil, &health.SetupError{Err: err}
 	}
 	plain, err := w.dial(ctx, "tcp")
 	if err != nil {

@@ -24,6 +24,8 @@ func (s *Reader) faults() (out []problem.Problem) {
 			Text: "the " + string(b.Check.Kind) + " checks of service " + b.Service.Name + " cannot run"}
 		if exhausted.Is(b.Err) {
 			p.Cause, p.Fix = exhausted.Explain(b.Err, b.Check.Bind)
+		} else if errors.As(b.Err, new(*health.SetupError)) {
+			p.Fix = "install the program, the user and the files of the check on that director"
 		}
 		out = append(out, problem.ChecksCannotRun.New(p))
 	}
