@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/controller/spec"
 )
 
 // indirectServers finds real servers behind a router, which cannot forward packets for a VIP to them.
@@ -72,17 +74,27 @@ func slowVoters(f *Facts) (out []Finding) {
 	if c == nil {
 		return nil
 	}
+	base := f.baseLease(c)
 	for _, n := range f.Nodes {
-		if n.RTT > c.Lease/4 {
+		if n.RTT > base/4 {
 			lease := "wan"
 			if n.RTT > settings.WANLease/4 {
-				lease = (5 * n.RTT).Truncate(time.Second).String()
+				lease = (4*n.RTT + max(n.RTT, time.Second)).Truncate(time.Second).String()
 			}
-			out = append(out, Finding{What: fmt.Sprintf("voter %s responds after %s, but leases last only %s", n.Name, n.RTT.Round(time.Millisecond), c.Lease), Breaks: "the virtual IPs move or become unavailable whenever a datagram is late",
+			out = append(out, Finding{What: fmt.Sprintf("voter %s responds after %s, but leases last only %s", n.Name, n.RTT.Round(time.Millisecond), base), Breaks: "the virtual IPs move or become unavailable whenever a datagram is late",
 				Command: "${EDITOR:-vi} " + quote(f.clusterFile()) + "  # cluster: {lease: " + lease + "}, on all nodes"})
 		}
 	}
 	return out
+}
+
+// baseLease returns the length of leases while no node is delayed. Only a director knows which default applies, so other hosts assume the
+// longer one.
+func (f *Facts) baseLease(c *settings.Options) time.Duration {
+	if d := f.Director; c.ExplicitLease || d != nil && spec.CostOfMove(c, &d.Spec, d.RoleHooks) == "" {
+		return c.Lease
+	}
+	return min(election.SteadyLease, c.LongestLease)
 }
 
 // clusterFile returns the file that contains the mapping `cluster`.

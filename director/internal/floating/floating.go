@@ -301,21 +301,3 @@ func balanced(s *spec.Spec, at netip.AddrPort) bool {
 	}
 	return false
 }
-
-// First returns the first leased VIP that has no service, and cannot have one through the user's own mark.
-func First(s *spec.Spec) (vip netip.Addr, ok bool) {
-	served, marked := make(map[netip.Addr]bool), make(map[ipvs.Family]bool)
-	for i := range s.Services {
-		if x := &s.Services[i]; x.VIP().IsValid() {
-			served[x.VIP()] = true
-		} else {
-			marked[x.Family] = true
-		}
-	}
-	for i := range s.VIPs {
-		if a := s.VIPs[i].Prefix.Addr(); !s.VIPs[i].IsAnycast() && !served[a] && !marked[ipvs.FamilyOf(a)] {
-			return a, true
-		}
-	}
-	return netip.Addr{}, false
-}

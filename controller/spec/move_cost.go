@@ -1,0 +1,44 @@
+package spec
+
+import (
+	"net/netip"
+
+	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/ipvs"
+	"github.com/drover-lb/drover/notify/sink"
+)
+
+// CostOfMove returns why a director requests steady leases; "" if it does not, or if the operator has chosen the lease.
+func CostOfMove(o *settings.Options, s *Spec, hooks []sink.Hook) string {
+	if o.ExplicitLease || o.Standalone {
+		return ""
+	}
+	if o.Mode == settings.Priority {
+		return "in mode priority, a takeover from a paused director would give two holders"
+	}
+	if vip, ok := firstFloating(s); ok {
+		return "a move would end the connections to the floating address " + vip.String()
+	}
+	if len(hooks) > 0 {
+		return "a move would run role hooks"
+	}
+	return ""
+}
+
+// firstFloating returns the first leased VIP that has no service, and cannot have one through the user's own mark.
+func firstFloating(s *Spec) (vip netip.Addr, ok bool) {
+	served, marked := make(map[netip.Addr]bool), make(map[ipvs.Family]bool)
+	for i := range s.Services {
+		if x := &s.Services[i]; x.VIP().IsValid() {
+			served[x.VIP()] = true
+		} else {
+			marked[x.Family] = true
+		}
+	}
+	for i := range s.VIPs {
+		if a := s.VIPs[i].Prefix.Addr(); !s.VIPs[i].IsAnycast() && !served[a] && !marked[ipvs.FamilyOf(a)] {
+			return a, true
+		}
+	}
+	return netip.Addr{}, false
+}
