@@ -95,5 +95,5 @@ func (x *electionEvents) leaseChanged(e election.Event) {
 		return
 	}
 	x.events.add(slog.LevelWarn, "late", "lease extended to %s instead of %s, so a failover takes longer: %s",
-		e.Lease.Round(time.Millisecond), x.o.Lease, e.Why)
+		e.Lease.Round(time.Millisecond), e.Base, e.Why)
 }

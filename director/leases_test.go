@@ -91,10 +91,10 @@ func TestOrdinaryWritesAreCounted(t *testing.T) {
 func TestLeaseChanged(t *testing.T) {
 	var events eventRecorder
 	d := &electionEvents{o: &settings.Options{Lease: settings.DefaultLease}, events: events.event}
-	d.leaseChanged(election.Event{Lease: 2800 * time.Millisecond, Why: "this node was not scheduled for 1s, 0s ago"})
+	d.leaseChanged(election.Event{Lease: 2800 * time.Millisecond, Base: time.Second, Why: "this node was not scheduled for 1s, 0s ago"})
 	d.leaseChanged(election.Event{Lease: d.o.Lease})
 	list := events.list
-	if len(list) != 2 || !strings.Contains(list[0].Text, "extended to 2.8s instead of") || !strings.Contains(list[0].Text, "not scheduled for 1s") || !strings.Contains(list[1].Text, "back at the configured") {
+	if len(list) != 2 || !strings.Contains(list[0].Text, "extended to 2.8s instead of 1s") || !strings.Contains(list[0].Text, "not scheduled for 1s") || !strings.Contains(list[1].Text, "back at the configured") {
 		t.Errorf("%+v", list)
 	}
 }

@@ -24,8 +24,12 @@ func (s *Site) checkBlocked(r *report, m *api.Member) bool {
 
 // claimAdvice returns the fix for another host's claim to a VIP.
 func (s *Site) claimAdvice(c *api.Claim) string {
-	if m := s.member(c.Director); m != nil && m.State != alive {
+	m := s.member(c.Director)
+	if m == nil {
+		return "remove the address from that host"
+	}
+	if m.State != alive {
 		return portAdvice(m)
 	}
-	return "remove the address from that host"
+	return "after a split brain, this warning ends by itself; if it persists, remove the address from that host"
 }
