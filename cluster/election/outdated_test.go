@@ -153,3 +153,19 @@ func TestOneWayLossLeavesOneHolder(t *testing.T) {
 	}
 	n.want("g", "d1")
 }
+
+func TestStandbyStartsDuringAPause(t *testing.T) {
+	n := contestants(t, "d1", "d2")
+	n.run(time.Second)
+	n.cut = true
+	n.run(n.now + 2*n.delay)
+	n.restart("d2")
+	d2 := n.core("d2")
+	n.do(d2, d2.SetEligible(n.now, "g", false, ""))
+	n.do(d2, d2.SetSteady(n.now, "a pair"))
+	n.do(d2, d2.SetEligible(n.now, "g", true, ""))
+	n.run(n.now + 2*time.Second)
+	n.want("g", "d1")
+	n.run(n.now + 2*time.Second)
+	n.want("g", "d1 d2")
+}
