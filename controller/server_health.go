@@ -38,10 +38,10 @@ func (noHealth) View() health.View        { return nil }
 func (noHealth) Private() plan.State      { return plan.State{} }
 func (noHealth) Programmed(plan.State)    {}
 
-// checkedSpec returns the specification for the checks. Without the director's sysctls, persistent clients would never leave a server
-// with weight 0, so persistent services also remove the servers that reject connections.
+// checkedSpec returns the specification for the checks. Where persistent clients may stay on a server with weight 0,
+// persistent services also remove the servers that reject connections.
 func checkedSpec(f *spec.File) *spec.Spec {
-	if f.Director.Sysctls {
+	if !keepsTemplates(&f.Director) {
 		return &f.Spec
 	}
 	out := f.Spec

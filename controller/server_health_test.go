@@ -179,4 +179,8 @@ func TestPersistentClientsLeaveWithoutSysctls(t *testing.T) {
 			t.Errorf("sysctls: %v: %+v", f.Director.Sysctls, s)
 		}
 	}
+	f.Director.KeepPersistent = true
+	if checkedSpec(f).Services[0].KeepsRejecting() {
+		t.Error("with drain_keeps_persistent, clients would stay on a rejecting server during a drain")
+	}
 }
