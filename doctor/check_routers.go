@@ -94,7 +94,7 @@ func missingSessions(f *Facts) (out []Finding) {
 			continue
 		case p.Cause == settings.CauseRoutes:
 			x.What, x.Breaks = fmt.Sprintf("router %s: %s", p.Address, p.Why), "drover-speaker needs more memory than necessary"
-		case p.Cause == settings.CauseBFD && !p.Unstable:
+		case p.Cause == settings.CauseBFD && !p.Unstable, p.Cause == settings.CauseBFDTaken:
 			x.What, x.Breaks = fmt.Sprintf("router %s: %s", p.Address, p.Why), "if this host fails, clients are interrupted for longer"
 		default:
 			x.What, x.Breaks = fmt.Sprintf("the BGP session with router %s is unstable: %s", p.Address, p.Why), "it often sends nothing to this director"
@@ -140,6 +140,8 @@ func (f *Facts) routerFix(p *Session) string {
 		return "less " + side + "this host must be a neighbor there"
 	case settings.CauseBFD:
 		return "less " + side + "bfd; or " + peer + "bfd: false in " + quote(f.daemon(Director).File)
+	case settings.CauseBFDTaken:
+		return edit(peer + "bfd: false; or vips: announce: none. 'ss -ulpn sport = 3784' shows the program")
 	case settings.CauseRoutes:
 		return "less " + side + "it should send directors no routes"
 	case settings.CauseRouter:

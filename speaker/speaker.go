@@ -78,6 +78,8 @@ type Route struct {
 	Prefix netip.Prefix `json:"prefix"`
 	// Behind makes this host the second choice: its path is longer, so that routers use it only if no other host advertises the VIP.
 	Behind bool `json:"behind,omitempty"`
+	// Leaving ranks a route with Behind after the others that have it. Older speakers ignore it.
+	Leaving bool `json:"leaving,omitempty"`
 }
 
 // Status is the state of a speaker.

@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/app"
 	"github.com/drover-lb/drover/cmd/internal/daemon"
 	"github.com/drover-lb/drover/cmd/internal/manpage"
+	"github.com/drover-lb/drover/internal/wakeup"
 	"github.com/drover-lb/drover/speaker"
 	"github.com/drover-lb/drover/speaker/sessions"
 	"github.com/drover-lb/drover/speaker/settings"
@@ -56,6 +57,7 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 	s := sessions.New(p.Log.With("component", "bgp"))
 	srv := speaker.NewServer(s, app.Version(), p.Log)
 	p.Notifier.Ready()
+	go feedWatchdog(ctx, s, p.Notifier)
 	err = app.Serve(ctx, l, srv.Handler())
 	// Without a notification, routers keep the paths for a while (graceful restart, RFC 4724): this may be an upgrade, and the kernel keeps
 	// forwarding. Without advertised routes, there is nothing to keep.
@@ -63,6 +65,15 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 		s.Close()
 	}
 	return err
+}
+
+// feedWatchdog notifies the watchdog for as long as the sessions respond, until ctx ends.
+func feedWatchdog(ctx context.Context, s speaker.Sessions, n *app.Notifier) {
+	for n.Heartbeat() > 0 && wakeup.Sleep(ctx, n.Heartbeat()) {
+		if _, err := s.Peers(ctx); err == nil {
+			n.Alive()
+		}
+	}
 }
 
 // listen opens the socket, or uses the one from systemd.

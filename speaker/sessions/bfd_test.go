@@ -2,11 +2,13 @@ package sessions
 
 import (
 	"net/netip"
+	"os/exec"
 	"testing"
 
 	"github.com/osrg/gobgp/v4/api"
 
 	"github.com/drover-lb/drover/speaker"
+	"github.com/drover-lb/drover/speaker/settings"
 )
 
 // A BFD session must not outlive its BGP session, because its timer would end the next one. GoBGP only shows a new BFD session by its
@@ -41,5 +43,25 @@ func TestLostSessionGetsNewBFD(t *testing.T) {
 			}
 			within(t, func() (bool, any) { return advertised() && sent() > 0, state(t, s) })
 		})
+	}
+}
+
+func TestBFDIsLeftToAnotherProgram(t *testing.T) {
+	other := exec.CommandContext(t.Context(), "socat", "-u", "UDP4-RECV:3784,reuseaddr", "/dev/null")
+	if err := other.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = other.Wait() }) // it is killed
+	within(t, func() (bool, any) { return foreignBFD(), "socat is not found at the port" })
+	r, s := router(t, ""), New(quit)
+	t.Cleanup(s.Close)
+	cfg := configuration(65001, 65000, "", speaker.Route{Prefix: vip})
+	cfg.BFD = 300
+	if err := s.Apply(t.Context(), cfg); err != nil {
+		t.Fatal(err)
+	}
+	within(t, func() (bool, any) { return len(paths(t, r)) == 1, state(t, s) })
+	if st := state(t, s); st.BFD != "" || st.Cause != settings.CauseBFDTaken || len(bfdSockets()) != 1 {
+		t.Errorf("%+v; sockets: %v", st, bfdSockets())
 	}
 }

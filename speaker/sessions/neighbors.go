@@ -27,6 +27,8 @@ type neighbor struct {
 	policy string // the name of its export policy
 	export export // contents of that policy
 	retry  int    // see [connectRetry]
+
+	idleSince time.Time // see [Sessions.limitIdle]
 }
 
 // link contains the settings that cannot be changed without a new session.
@@ -193,7 +195,7 @@ func peer(cfg *speaker.Config, p *speaker.Peer, policy string) *api.Peer {
 		Transport:   &api.Transport{RemotePort: uint32(p.Port)},
 		ApplyPolicy: &api.ApplyPolicy{ExportPolicy: exportBy("", policy)},
 		Timers: &api.Timers{Config: &api.TimersConfig{ConnectRetry: retry, HoldTime: uint64(hold), KeepaliveInterval: uint64(max(hold/3, 1)),
-			IdleHoldTimeAfterReset: retry}},
+			IdleHoldTimeAfterReset: idleAfterReset}},
 		// This may be a start after a crash, so the speaker always claims to have restarted. A router that has kept no routes ignores that.
 		GracefulRestart: &api.GracefulRestart{Enabled: true, RestartTime: uint32(cfg.Restart), DeferralTime: deferral, LocalRestarting: true},
 		TtlSecurity:     &api.TtlSecurity{Enabled: p.TTLSecurity, TtlMin: 255},

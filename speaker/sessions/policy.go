@@ -148,8 +148,11 @@ func (e *export) policy(name string) *api.Policy {
 	add(marked(markSet(e.mark)), &api.Actions{LargeCommunity: unmark})
 	add(marked(restrict), &api.Actions{RouteAction: api.RouteAction_ROUTE_ACTION_REJECT})
 	add(marked(lengthened), &api.Actions{LargeCommunity: unmark})
-	for rank := 1; rank <= lastRank && e.prepend != 0; rank++ {
-		add(&api.Conditions{MedEq: &api.MedEq{Value: uint32(rank * behindMED)}}, &api.Actions{AsPrepend: &api.AsPrependAction{Asn: e.prepend, Repeat: uint32(rank * behindHops)}})
+	for _, r := range []rank{rankBehind, rankLeaving, rankAbandoned} {
+		if e.prepend != 0 {
+			add(&api.Conditions{MedEq: &api.MedEq{Value: r.med}},
+				&api.Actions{AsPrepend: &api.AsPrependAction{Asn: e.prepend, Repeat: r.hops}})
+		}
 	}
 	if e.nextHop.IsValid() {
 		family := &api.Family{Afi: api.Family_AFI_IP, Safi: api.Family_SAFI_UNICAST}

@@ -14,16 +14,23 @@ import (
 	"github.com/drover-lb/drover/speaker/settings"
 )
 
-const (
-	// Routers distribute connections among routes of rank 0. Rank 1 is used if none is left, and rank 2 as a last resort.
-	lastRank = 2
+// rank is how a route asks routers to prefer other paths. The zero value is the first choice.
+type rank struct {
+	// hops lengthens the path for routers in other ASes. Five exceed a path through three providers to another site.
+	hops uint32
+	// med and preference establish the same order for routers in the same AS, which ignore the added path length.
+	med, preference uint32
+}
 
-	// behindHops is the number of ASes by which each rank lengthens the path for routers in other ASes. Five exceed a path through three providers to another site.
-	behindHops = 5
-	// behindMED and behindPreference establish the same order for routers in the same AS, which ignore the added path length.
-	behindMED        = 100
-	behindPreference = 50
-	usualPreference  = 100
+// Routers use a rank only if no route has an earlier one. Directors of different releases must agree on the values.
+var (
+	rankBehind    = rank{hops: 5, med: 100, preference: 50}
+	rankLeaving   = rank{hops: 7, med: 150, preference: 25}
+	rankAbandoned = rank{hops: 10, med: 200}
+)
+
+const (
+	usualPreference = 100
 
 	// gracefulShutdown makes routers prefer any other path, regardless of its length (RFC 8326).
 	gracefulShutdown = uint32(bgp.COMMUNITY_PLANNED_SHUT)
@@ -31,7 +38,7 @@ const (
 
 // attributes are the attributes of a route that are the same for all routers. The export policy of a session adds the others.
 type attributes struct {
-	rank        int
+	rank        rank
 	preference  uint32 // local preference
 	communities []uint32
 	large       [][3]uint32 // includes the marks for export policies
@@ -58,13 +65,15 @@ func (s *Sessions) attributesOf(cfg *speaker.Config, r speaker.Route) *attribute
 	}
 	switch {
 	case cfg.Abandoned():
-		out.rank = 2
+		out.rank = rankAbandoned
+	case r.Leaving:
+		out.rank = rankLeaving
 	case r.Behind:
-		out.rank = 1
+		out.rank = rankBehind
 	}
-	if out.rank > 0 {
+	if out.rank != (rank{}) {
 		out.communities = append(out.communities, gracefulShutdown)
-		out.preference = uint32(usualPreference - out.rank*behindPreference)
+		out.preference = out.rank.preference
 	}
 	slices.Sort(out.communities)
 	out.communities = slices.Compact(out.communities)
@@ -82,10 +91,11 @@ func summarize(cfg *speaker.Config) []speaker.Route {
 		}
 		// It is only the second choice if all of its VIPs are.
 		first := slices.ContainsFunc(cfg.Routes, func(r speaker.Route) bool { return in(r) && !r.Behind })
+		stays := slices.ContainsFunc(cfg.Routes, func(r speaker.Route) bool { return in(r) && !r.Leaving })
 		if a.SummaryOnly {
 			out = slices.DeleteFunc(out, in)
 		}
-		out = append(out, speaker.Route{Prefix: a.Prefix, Behind: !first})
+		out = append(out, speaker.Route{Prefix: a.Prefix, Behind: !first, Leaving: !stays})
 	}
 	return out
 }
@@ -135,8 +145,8 @@ func path(prefix netip.Prefix, a *attributes) (*apiutil.Path, error) {
 		return nil, fmt.Errorf("cannot announce %s: %w", prefix, err)
 	}
 	attrs := []bgp.PathAttributeInterface{bgp.NewPathAttributeOrigin(0), bgp.NewPathAttributeAsPath(nil)}
-	if a.rank > 0 {
-		attrs = append(attrs, bgp.NewPathAttributeMultiExitDisc(uint32(a.rank*behindMED)))
+	if a.rank != (rank{}) {
+		attrs = append(attrs, bgp.NewPathAttributeMultiExitDisc(a.rank.med))
 	}
 	attrs = append(attrs, bgp.NewPathAttributeLocalPref(a.preference))
 	out := &apiutil.Path{Family: bgp.RF_IPv4_UC, Nlri: nlri}

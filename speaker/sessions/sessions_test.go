@@ -129,6 +129,7 @@ func TestRoutersReceiveVIPs(t *testing.T) {
 	}{
 		{[]speaker.Route{{Prefix: vip}}, "65001"},
 		{[]speaker.Route{{Prefix: vip, Behind: true}}, "65001 65001 65001 65001 65001 65001"},
+		{[]speaker.Route{{Prefix: vip, Behind: true, Leaving: true}}, "65001" + strings.Repeat(" 65001", 7)},
 		{[]speaker.Route{{Prefix: vip}}, "65001"},
 		{nil, ""},
 	} {

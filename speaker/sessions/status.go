@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -67,6 +68,9 @@ func (s *Sessions) diagnose(p *speaker.Peer, x *speaker.PeerStatus) diagnosis {
 		return now
 	case x.State != speaker.Established:
 		return now
+	case slices.Contains(s.withoutBFD, p.Address):
+		return diagnosis{fmt.Sprintf("BFD is off, because another program on this host uses its ports: the router would not detect a "+
+			"failed host for %d s (hold_time)", holdTime(s.config, p)), settings.CauseBFDTaken}
 	case x.Received >= manyRoutes:
 		return diagnosis{fmt.Sprintf("the router sends %d routes, which this host rejects but must keep in memory: filter them on the router", x.Received), settings.CauseRoutes}
 	case x.BFD == "down" && time.Since(x.Since) > silence:

@@ -15,6 +15,7 @@ const (
 	CauseLimit        Cause = "limit"         // the router accepts fewer routes
 	CauseNeighbor     Cause = "neighbor"      // the router may not know this host
 	CauseBFD          Cause = "bfd"           // BFD is down
+	CauseBFDTaken     Cause = "bfd_taken"     // another program on this host uses BFD
 	CauseRoutes       Cause = "routes"        // the router sends routes
 	CauseRouter       Cause = "router"        // the router has its own reason
 	CauseUnreachable  Cause = "unreachable"   // no route to the router
