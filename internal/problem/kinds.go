@@ -199,6 +199,8 @@ var (
 	TrackerStarting          = Handover.variant("", "a program is starting")
 	StandbyTrackerFails      = TrackerFails.variant("tracker", "failing on the standby")
 	ServerFails              = ServerUnreachable.variant("", "a real server fails its clients")
+	AnycastTrackerFails      = TrackerFails.variant("tracker", "failing on another director")
+	AnycastPath              = StandbyPath.variant("", "a director cannot serve its share")
 	PortBlocked              = StandbyUnavailable.variant("", "the cluster port is blocked")
 	VIPBypassed              = VIPClaimed.variant("", "a real server receives all clients")
 	DirectorHangs            = Host.variant("", "a director does not respond")

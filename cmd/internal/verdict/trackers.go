@@ -30,7 +30,11 @@ func (s *Site) checkTrackers(r *report) {
 			r.add(problem.TrackerFails, p)
 		case t.Required, t.OtherRole:
 		case anyGroup(func(g *api.Group) bool { return t.Fails(g.Name) && !s.hasFitStandby(g) }):
-			r.add(problem.StandbyTrackerFails, p)
+			kind := problem.StandbyTrackerFails
+			if slices.ContainsFunc(s.Cluster.Members, func(m api.Member) bool { return m.Name == t.Director && m.Routing != nil }) {
+				kind = problem.AnycastTrackerFails
+			}
+			r.add(kind, p)
 		case anyGroup(func(g *api.Group) bool { return t.Fails(g.Name) }):
 			r.add(problem.Remark, p)
 		}

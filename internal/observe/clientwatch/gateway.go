@@ -102,9 +102,20 @@ func (s *site) neverReturned(r *echo.Result) bool {
 	return own != nil && !r.Rerouted() && own.Gateway == r.Gateway && (own.State == echo.Pending || own.State == echo.Unverified)
 }
 
+// seemsFiltered reports whether no echo has ever reached an anycast VIP, although the same gateway routes another one.
+func (c *pathCheck) seemsFiltered(r *echo.Result, states map[netip.Addr]echo.State) bool {
+	vip := r.VIP.Addr()
+	if r.Kind != echo.ToVIP || !c.index.anycast[vip] || states[vip] != echo.Unverified || c.servedByOthers(r.Target) {
+		return false
+	}
+	return slices.ContainsFunc(c.Results, func(o echo.Result) bool {
+		return o.Kind == echo.ToVIP && o.State == echo.OK && o.Gateway == r.Gateway && c.index.anycast[o.VIP.Addr()]
+	})
+}
+
 // checkUnwatched adds a notice for the paths of this director's VIPs whose echoes have never returned, or are lost without an effect.
 func (c *pathCheck) checkUnwatched() {
-	var paths []string
+	var paths, filtered []string
 	states := c.paths()
 	add := func(node string, r *echo.Result) {
 		vip := r.VIP.Addr()
@@ -113,18 +124,27 @@ func (c *pathCheck) checkUnwatched() {
 			return
 		}
 		switch {
+		case c.seemsFiltered(r, states):
+			filtered = append(filtered, vip.String())
 		case r.Kind == echo.ToVIP && r.Gateway.IsValid() && states[vip] != echo.OK:
 			paths = append(paths, fmt.Sprintf("from gateway %s to %s", r.Gateway, vip))
 		case r.Kind == echo.FromVIP && r.Gateway.IsValid():
 			paths = append(paths, fmt.Sprintf("from %s to gateway %s", vip, r.Gateway))
 		case r.Kind == echo.ToServer && c.servingAt(vip, r.Server) != nil:
-			paths = append(paths, "from standbys to "+r.Server.String())
+			paths = append(paths, "from other directors to "+r.Server.String())
 		}
 	}
 	for _, p := range append(slices.Collect(maps.Values(c.agents)), &c.peer) {
 		for i := range p.Results {
 			add(p.name, &p.Results[i])
 		}
+	}
+	if len(filtered) > 0 {
+		slices.Sort(filtered)
+		c.problems = append(c.problems, problem.NotWatched.New(problem.Details{
+			Text:  "the router may filter the route to " + joinNames(slices.Compact(filtered)),
+			Cause: "its echoes do not return, but those of another anycast VIP do",
+			Fix:   `check the router's prefix list; see "Established, but no packets arrive" in examples/routers/README.md`}))
 	}
 	if len(paths) > 0 {
 		slices.Sort(paths)

@@ -336,6 +336,16 @@ func (c *pathCheck) checkAgents(vip netip.Addr) {
 	}
 }
 
+// pathKind returns the kind of problem for another director's path. With an anycast VIP, that director is no standby.
+func (c *pathCheck) pathKind() *problem.Kind {
+	for _, anycast := range c.index.anycast {
+		if anycast {
+			return problem.AnycastPath
+		}
+	}
+	return problem.StandbyPath
+}
+
 // checkStandbyGateway reports a director whose echo through the gateway fails while this one's returns.
 func (c *pathCheck) checkStandbyGateway(d *peer) {
 	for i := range d.Results {
@@ -348,7 +358,7 @@ func (c *pathCheck) checkStandbyGateway(d *peer) {
 		if len(vips) == 0 || !c.confirmed(suspicionKey{d.name, r.Target}, standbyGrace, never) {
 			continue
 		}
-		p := problem.StandbyPath.New(problem.Details{
+		p := c.pathKind().New(problem.Details{
 			Text: d.name + " could not serve clients behind the gateway", Cause: describeLoss(d.name, r), Fix: fixLoss(d.name, r)})
 		filtered := d.Filters && !r.Gateway.IsValid() && r.VIP.Addr().Is4()
 		if (unrouted || r.Rerouted()) && !filtered && !slices.ContainsFunc(vips, c.repliesHere) { // it would only forward
@@ -380,7 +390,7 @@ func (c *pathCheck) checkStandbyServers(d *peer) {
 		}
 	}
 	if len(names) > 0 {
-		c.problems = append(c.problems, problem.StandbyPath.New(problem.Details{
+		c.problems = append(c.problems, c.pathKind().New(problem.Details{
 			Text:  fmt.Sprintf("%s cannot forward clients to %s", d.name, joinNames(names)),
 			Cause: fmt.Sprintf("packets for the VIP are answered there if %s sends them, but not if %s does", c.name, d.name),
 			Fix:   fmt.Sprintf("check the firewalls, routes and ARP entries between them; with a tunnel, the agent must accept %s", d.name)}))
