@@ -44,6 +44,9 @@ type placement struct{ group, iface string }
 func placementsOf(f *spec.File) (out []placement) {
 	for i := range f.Spec.VIPs {
 		v := &f.Spec.VIPs[i]
+		if v.Announce == spec.ByBGP {
+			continue // a session ends with its link, and those on other links still work
+		}
 		p := placement{v.Group, cmp.Or(v.Interface, f.Director.Interface)}
 		if v.IsAnycast() {
 			p = placement{controller.AnycastGroup, f.Director.Interface} // the interface that receives its packets

@@ -83,12 +83,12 @@ func (s *Single) update() (created *speaker.Updater) {
 		s.bgp = speaker.NewUpdater(self, s.Log.With("component", "bgp"))
 		created = s.bgp
 	}
-	here, conditions := onLoopback(), anycast.Conditions(s.Health.View(), &f.Spec)
+	here, conditions := onLoopback(), anycast.Conditions(s.Health.View(), &f.Spec, nil)
 	s.routes = nil
 	for i := range f.Spec.VIPs {
 		v := &f.Spec.VIPs[i]
-		if v.Announce == spec.ByBGP && here[v.Prefix.Addr()] && conditions[v.Prefix.Addr()] != anycast.Down {
-			s.routes = append(s.routes, speaker.Route{Prefix: v.Prefix, Behind: conditions[v.Prefix.Addr()] != anycast.Healthy})
+		if v.Announce == spec.ByBGP && here[v.Prefix.Addr()] && !conditions[v.Prefix.Addr()].Down {
+			s.routes = append(s.routes, speaker.Route{Prefix: v.Prefix, Behind: conditions[v.Prefix.Addr()].Impaired != ""})
 		}
 	}
 	s.bgp.Set(f.BGP, s.routes)

@@ -139,7 +139,7 @@ func (p *pool) step(h *spec.Health, inputs []Input, now time.Time, within time.D
 		p.reportedLost = p.lost
 		news = append(news, p.quorumNews(h, sum))
 	}
-	out.Panics, out.Sorry = p.panics, p.lost && h.Sorry.Addr.IsValid()
+	out.Panics, out.Sorry, out.BelowQuorum = p.panics, p.lost && h.Sorry.Addr.IsValid(), p.lost
 	p.last, p.adopted, p.members = out, nil, nil
 	return out, next, news
 }

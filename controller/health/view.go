@@ -18,6 +18,8 @@ type Service struct {
 	Servers map[ipvs.DestKey]Verdict
 	Panics  bool // too many servers went down at once
 	Sorry   bool // the sorry server is in use
+	// BelowQuorum is set if the available servers weigh less than the quorum.
+	BelowQuorum bool
 	// Unproven is set if servers stay in use although they fail a changed check, because it has never passed on any server.
 	Unproven bool
 	// Paths has the changes of path, at the steps that they can take.

@@ -58,6 +58,8 @@ type Routing struct {
 	VIPs []netip.Addr `json:"vips"` // VIPs that are served and advertised
 	// Behind is the reason why the routes have a lower preference than the routes of other directors; "" if they do not.
 	Behind string `json:"behind,omitempty"`
+	// Demoted has the VIPs for which the director is not the first choice. Older releases only announce Behind.
+	Demoted []Demotion `json:"demoted,omitempty"`
 	// Table is equal on directors whose tables assign each client to the same real server.
 	Table string `json:"table,omitempty"`
 	// Order has the real servers of services in the order in which they were added, if that differs from the order of their addresses.

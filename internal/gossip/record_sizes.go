@@ -133,6 +133,9 @@ func (d Director) Fit() *Director {
 	if d.Routing != nil {
 		order = d.Routing.Order
 		d.Routing.Order = compactOrder(order, maxOrderBytes)
+		if len(d.Routing.Demoted) > 0 && Size(d) > cluster.MaxValue {
+			d.Routing.summarizeDemoted()
+		}
 	}
 	for len(d.Unchecked) > 0 && Size(d) > cluster.MaxValue {
 		d.Unchecked = shortened(d.Unchecked)

@@ -210,8 +210,8 @@ func (s *Site) checkRouters(r *report) {
 		if x.Error != "" {
 			r.add(problem.Routing, problem.Details{Node: name, Text: name + " does not advertise its VIPs", Cause: x.Error})
 		}
-		if x.Behind != "" {
-			r.add(problem.Routing, problem.Details{Node: name, Text: "routers prefer other directors to " + name, Cause: x.Behind})
+		if why := x.OwnProblem(); why != "" {
+			r.add(problem.Routing, problem.Details{Node: name, Text: "routers prefer other directors to " + name, Cause: why})
 		}
 		if x.Table != common {
 			r.add(problem.Routing, problem.Details{Node: name, Subject: problem.OfTable,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -45,7 +46,7 @@ const (
 	quietInterval = 250 * time.Millisecond
 	// WithdrawDelay is how long packets can still arrive after the routes have been withdrawn.
 	WithdrawDelay = 500 * time.Millisecond
-	// hideDelay is how long this director announces that it is the second choice before it hides VIPs that another program advertises.
+	// hideDelay is how long this director announces that it is the second choice before it withdraws or hides a VIP for that.
 	// Several directors can become second choice at the same moment, and one of them must stay visible.
 	hideDelay = 3 * time.Second
 	// sharedResultsValid is how long the check results of the last active director stay valid. Afterwards, each director uses its own
@@ -94,9 +95,10 @@ type Anycast struct {
 
 	mu            sync.Mutex // guards what follows
 	leaving       bool
-	served        bool      // the VIPs are on this host, except those that the kernel rejects
-	behind        string    // why routers should prefer other directors; "" if they should not
-	since         time.Time // of behind
+	served        bool   // the VIPs are on this host, except those that the kernel rejects
+	behind        string // why routers should prefer other directors; "" if they should not
+	chooser       *chooser
+	demoted       []gossip.Demotion
 	here          []netip.Addr
 	routes        []speaker.Route
 	visible       []netip.Addr // VIPs that another program advertises
@@ -109,7 +111,8 @@ type Anycast struct {
 // New returns an Anycast that does not run yet.
 func New(o Options) *Anycast {
 	e := &Anycast{o: o, start: time.Now(), recheck: make(chan struct{}, 1), served: len(o.Inherited) > 0,
-		sessions: NewSessions(o.Event), bgp: speaker.NewUpdater(o.Settings.Address.Addr(), o.Log.With("component", "bgp"))}
+		chooser: newChooser(o.Settings.Name, o.Health), sessions: NewSessions(o.Event),
+		bgp: speaker.NewUpdater(o.Settings.Address.Addr(), o.Log.With("component", "bgp"))}
 	for _, v := range o.Inherited {
 		e.here = append(e.here, v.Prefix.Addr())
 	}
@@ -159,16 +162,11 @@ func (e *Anycast) evaluate(ctx context.Context) {
 	vips := slices.DeleteFunc(slices.Clone(f.Spec.VIPs), func(v spec.VIP) bool { return !v.IsAnycast() })
 	full := e.o.Spec()
 	e.expireSharedResults()
-	behind := e.evaluateBehind(ctx, full)
+	host := e.evaluateHost(ctx, full)
+	others := e.o.Peers.Others()
 	e.mu.Lock()
-	changed := (e.behind == "") != (behind == "")
-	if changed {
-		e.since = time.Now()
-	}
-	early := e.behind == "" || time.Since(e.since) < hideDelay
-	e.mu.Unlock()
-	routes, visible, hidden := e.classify(vips, full, behind, early)
-	e.mu.Lock()
+	chosen := e.chooser.step(vips, full, host, others, time.Now())
+	behind, routes, visible, hidden := host.why, chosen.routes, chosen.visible, chosen.hidden
 	e.hidden = hidden
 	known := slices.Equal(hidden, e.appliedHidden)
 	e.mu.Unlock()
@@ -187,7 +185,8 @@ func (e *Anycast) evaluate(ctx context.Context) {
 	visible = slices.DeleteFunc(visible, func(a netip.Addr) bool { return !present[a] })
 	e.mu.Lock()
 	news := served && e.served && e.behind != behind
-	changed = changed || !slices.Equal(e.routes, routes)
+	changed := !slices.Equal(e.routes, routes) || !reflect.DeepEqual(e.demoted, chosen.demoted)
+	e.demoted = chosen.demoted
 	e.served, e.here, e.behind, e.routes, e.visible = served, here, behind, routes, visible
 	e.mu.Unlock()
 	if changed {
@@ -205,39 +204,19 @@ func (e *Anycast) evaluate(ctx context.Context) {
 	}
 }
 
-// evaluateBehind is like whyBehind, but also tracks partitions, after which this director stays behind until it is ready again.
-func (e *Anycast) evaluateBehind(ctx context.Context, full *spec.Spec) string {
-	behind := e.whyBehind()
+// evaluateHost is like hostState, but also tracks partitions, after which this director stays impaired until it is ready again.
+func (e *Anycast) evaluateHost(ctx context.Context, full *spec.Spec) hostState {
+	host := e.hostState()
 	if reachable, n := e.reachable(); 2*reachable < n {
 		e.majorityLost = time.Now()
-	} else if !e.majorityLost.IsZero() && behind == "" {
+	} else if !e.majorityLost.IsZero() && host.why == "" {
 		if e.ready(ctx, full, e.majorityLost) {
 			e.majorityLost = time.Time{}
 		} else { // the first checks after the partition may find all real servers down
-			behind = "this director was partitioned and is still synchronising with the others"
+			host = hostState{why: "this director was partitioned and is still synchronising with the others", state: gossip.RouteImpaired}
 		}
 	}
-	return behind
-}
-
-// classify returns the routes for the speaker, and which of the other VIPs their program may see. early is set during hideDelay.
-func (e *Anycast) classify(vips []spec.VIP, full *spec.Spec, behind string,
-	early bool) (routes []speaker.Route, visible, hidden []netip.Addr) {
-	conditions, elsewhere := Conditions(e.o.Health.View(), full), sync.OnceValue(e.servedElsewhere)
-	for i := range vips {
-		a := vips[i].Prefix.Addr()
-		switch responds := conditions[a] != Down; {
-		case vips[i].Announce == spec.ByBGP && responds:
-			// If all real servers went down at once, they stay in service, but another site may still have healthy ones.
-			routes = append(routes, speaker.Route{Prefix: vips[i].Prefix, Behind: behind != "" || conditions[a] != Healthy})
-		case vips[i].Announce == spec.ByBGP:
-		case responds && (behind == "" || early || !elsewhere()[a]):
-			visible = append(visible, a)
-		default:
-			hidden = append(hidden, a)
-		}
-	}
-	return routes, visible, hidden
+	return host
 }
 
 // advertise passes the routes to the speaker, and announces the state of the sessions to the other directors if it has changed.
@@ -342,18 +321,6 @@ func (e *Anycast) withoutPremature(routes []speaker.Route, st *controller.Status
 	})
 }
 
-// servedElsewhere returns the VIPs for which routers have a route to another director that is preferred. If another program
-// advertises the VIP, this director cannot lower the preference of the route, and instead hides the VIP from that program.
-func (e *Anycast) servedElsewhere() map[netip.Addr]bool {
-	var vips []netip.Addr
-	for _, d := range e.o.Peers.Others() {
-		if r := d.Routing; r != nil && r.Behind == "" {
-			vips = append(vips, r.VIPs...)
-		}
-	}
-	return setOf(vips)
-}
-
 func setOf(vips []netip.Addr) map[netip.Addr]bool {
 	out := make(map[netip.Addr]bool, len(vips))
 	for _, a := range vips {
@@ -415,24 +382,28 @@ func (e *Anycast) ready(ctx context.Context, s *spec.Spec, since time.Time) bool
 	return e.o.Synchronised(ctx)
 }
 
-// whyBehind returns why routers should prefer other directors; "" if they should not.
-func (e *Anycast) whyBehind() string {
+// hostState returns why routers should prefer other directors for all VIPs.
+func (e *Anycast) hostState() hostState {
 	name := e.o.Settings.Name // other nodes show the text too
 	e.mu.Lock()
 	leaving := e.leaving
 	e.mu.Unlock()
 	if leaving {
-		return name + " is being stopped"
+		return hostState{why: name + " is being stopped", state: gossip.RouteLeaving}
 	}
 	if why := e.o.Ineligibility(); why.Text != "" {
-		return why.Sentence(name)
+		if why.Code == gossip.SpecificationNotInForce { // it still serves the previous one
+			return hostState{why: why.Sentence(name), state: gossip.RouteImpaired}
+		}
+		return hostState{why: why.Sentence(name), state: gossip.RouteLeaving, cannotServe: why.Code != gossip.InMaintenance}
 	}
 	// At least half of the voters must be reachable. The speakers of dead directors keep advertising for a while, and must not be preferred
 	// to this director.
 	if reachable, n := e.reachable(); 2*reachable < n {
-		return fmt.Sprintf("%s reaches only %d of %d voters and may miss decisions of the active director", name, reachable, n)
+		return hostState{state: gossip.RouteImpaired,
+			why: fmt.Sprintf("%s reaches only %d of %d voters and may miss decisions of the active director", name, reachable, n)}
 	}
-	return ""
+	return hostState{}
 }
 
 // reachable returns how many of the n voters this director reaches, including itself.
@@ -460,7 +431,7 @@ func (e *Anycast) Routing(table string) *gossip.Routing {
 	out := RoutingOf(f, e.bgp, e.routes)
 	if out != nil {
 		out.VIPs = append(out.VIPs, e.visible...)
-		out.Behind, out.Table = e.behind, table
+		out.Behind, out.Demoted, out.Table = e.behind, e.demoted, table
 		if e.noSource != nil {
 			out.Error = e.noSource.Error()
 		}

@@ -274,6 +274,9 @@ func anycastRoutes(directors map[string]gossip.Director) string {
 	for _, name := range slices.Sorted(maps.Keys(directors)) {
 		if x := directors[name].Routing; x != nil && len(x.VIPs) > 0 {
 			fmt.Fprintln(&b, name, x.VIPs, x.Behind == "")
+			for _, d := range x.Demoted {
+				fmt.Fprintln(&b, d.State, d.VIPs)
+			}
 			for _, router := range x.Routers {
 				fmt.Fprintln(&b, router.Address, router.State == speaker.Established)
 			}

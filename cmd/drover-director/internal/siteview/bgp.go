@@ -34,8 +34,12 @@ func (v *view) addRouting(s *api.Service, full *spec.Service) {
 	advertised := false
 	for _, name := range slices.Sorted(maps.Keys(v.routing)) {
 		r := v.routing[name]
-		why := r.Behind
-		if v.full.VIPs[i].Announce == spec.ByBGP {
+		choice := r.ChoiceOf(full.VIP())
+		why, withdrawn := choice.Why, choice.State == gossip.RouteWithdrawn && v.full.VIPs[i].Announce == spec.ByBGP
+		if why != "" && len(r.Demoted) > 0 {
+			why += " (its route is " + string(choice.State) + ")"
+		}
+		if v.full.VIPs[i].Announce == spec.ByBGP && !withdrawn {
 			if !slices.Contains(r.VIPs, full.VIP()) {
 				continue
 			}
@@ -45,7 +49,7 @@ func (v *view) addRouting(s *api.Service, full *spec.Service) {
 				advertised = true
 			}
 		}
-		if name != "" {
+		if name != "" && !withdrawn {
 			s.Directors = append(s.Directors, name)
 		}
 		if why != "" && name != "" {

@@ -361,8 +361,8 @@ func printRouting(t io.Writer, st *api.Cluster, now time.Time) {
 			table = "differs"
 		}
 		first := func(remark string) string {
-			if r.Behind != "" {
-				remark = strings.TrimPrefix(remark+"; not preferred ("+r.Behind+")", "; ")
+			if why := r.OwnProblem(); why != "" {
+				remark = strings.TrimPrefix(remark+"; not preferred ("+why+")", "; ")
 			}
 			if r.Error != "" {
 				remark = strings.TrimPrefix(remark+"; "+r.Error, "; ")
