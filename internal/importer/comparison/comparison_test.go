@@ -173,6 +173,9 @@ func (n *tally) check(t *testing.T, p oldProxy, file string, requests []request,
 		n.exact++
 	}
 	for i, r := range requests {
+		// An import rejects an invalid reported address at a rule on the proxy's network.
+		r.unusual = r.unusual || after[i].status == http.StatusBadRequest && slices.Contains(r.fields, "X-Who: mallory") &&
+			slices.ContainsFunc(s.Listeners, func(l *site.Listener) bool { return l.ClientHeader == "X-Who" })
 		if why := n.violation(r, before[i], after[i], differs, len(s.Closures) > 0); why != "" && !reportsRepeated(s, r) {
 			return fmt.Sprintf("%s\nrequest %+v\nbefore %+v\nafter  %+v\n%s", why, r, before[i], after[i], text)
 		}

@@ -77,6 +77,7 @@ type frontend struct {
 	pages     site.Fields
 	limits    map[*line]bool // rules that the listener enforces
 	setSource *line          // the rule that client_header replaces; may be nil
+	trusted   site.Proxies   // of setSource
 
 	// What the conditions have looked at.
 	readsHello, readsHostPort, readsHostCase bool

@@ -101,7 +101,7 @@ func (t *translator) retryOn(r *reader) (out []any) {
 	l := r.take("retry-on")
 	for _, word := range l.from(1) {
 		switch status, err := strconv.Atoi(word); {
-		case err == nil:
+		case err == nil && site.CanRetryOn(status):
 			out = append(out, status)
 		case word == "response-timeout":
 			out = append(out, "timeout")

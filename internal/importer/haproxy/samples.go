@@ -350,13 +350,15 @@ func (t *translator) matchHeader(x sample, m matcher, s state, converted convers
 		return out.Or(site.Unknown(nil, site.ErrForwarded))
 	case x.isHost():
 		return out.Or(t.matchHost(m, s, converted.withoutPort))
-	case t.setSource != nil && s.line != t.setSource:
-		t.setSource.st.NoteHiddenField(x.arg, t.clientHeader())
 	}
-	return out.Or(m.text(func(values ...site.Value) site.Cond {
+	c := m.text(func(values ...site.Value) site.Cond {
 		if x.fetch == "hdr" {
 			return t.testListItems(x.arg, values)
 		}
 		return site.Test(site.KeyHeader, x.arg, values...)
-	}))
+	})
+	if t.setSource != nil && s.line != t.setSource {
+		c = t.trusted.FieldCondition(x.arg, c)
+	}
+	return out.Or(c)
 }

@@ -31,12 +31,13 @@ func (t *translator) trustProxies(to *site.Listener) {
 	_, c = findCriterion(regexp.MustCompile(`^(?:req\.)?hdr\((?i:`+m[1]+`)\) -m found$`), c, state{proxy: t.front}) // that is implied
 	if networks := t.test(c, l, state{proxy: t.front}).Networks(); networks != nil {
 		to.ForwardedFrom, to.ClientHeader, t.setSource = networks, m[1], l
+		t.trusted = site.Proxies{Networks: networks, ClientHeader: m[1]}
 	}
 }
 
 // applySource evaluates the rule that trustProxies has translated.
 func (r *rule) applySource(s state) site.Rules {
-	if added, original := s.field(r.clientHeader()); added != nil || !original {
+	if added, original := s.field(r.trusted.ClientHeader); added != nil || !original {
 		return site.Close(r.st, errSetSource)
 	}
 	r.st.Differs(site.InvalidClient)
@@ -46,8 +47,3 @@ func (r *rule) applySource(s state) site.Rules {
 
 // seesProxy reports whether src is still the address of the proxy in front.
 func (t *translator) seesProxy(s state) bool { return t.setSource != nil && !s.sourceSet }
-
-// clientHeader returns the field that setSource reads.
-func (t *translator) clientHeader() string {
-	return lastAddress.FindStringSubmatch(t.setSource.word(2))[1]
-}

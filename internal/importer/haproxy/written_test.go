@@ -97,3 +97,31 @@ func TestForwardedFieldsBehindProxy(t *testing.T) {
 		}
 	}
 }
+
+func TestDenialsBehindProxy(t *testing.T) {
+	const byField, byNetwork = "hdr(cf-ip) 192.0.2.7", "src 10.1.0.0/16"
+	for _, row := range []struct{ rule, client, field, want string }{
+		{byField, "192.0.2.7", "CF-IP: 192.0.2.7", "403"},
+		{byField, "192.0.2.8", "CF-IP: 192.0.2.8", " /"},
+		{byField, "10.0.0.9", "", " /"},
+		{byField, "192.0.2.8", "", "501"}, // a direct client, whose field is hidden
+		{byNetwork, importtest.InvalidClient, "CF-IP: x", "400"},
+		{byNetwork, "10.1.0.9", "", "403"},
+		{byNetwork, "2001:db8::1", "", " /"},
+		{byNetwork, "192.0.2.8", "", " /"},
+		{"src 192.0.2.7", importtest.InvalidClient, "CF-IP: x", " /"},
+	} {
+		r := importtest.Import(t, Read, behindProxy+"\nhttp-request deny if { "+row.rule+" }\n")
+		got := r.Outcome(importtest.Request{Target: "/", Client: row.client, Fields: []string{row.field}})
+		if !strings.HasSuffix(got, row.want) || r.Exact() != (row.rule != byField) {
+			t.Errorf("%q: got %s, exact: %t\n%s", row, got, r.Exact(), r.Text)
+		}
+	}
+}
+
+func TestUnsupportedRetryStatusClosesNothing(t *testing.T) {
+	r := importtest.Import(t, Read, "listen a\nmode http\nbind :80\nserver s 10.0.0.1:80\nretry-on 0 503\n")
+	if got := r.Outcome(importtest.Request{Target: "/"}); got != "a /" || r.Exact() || !strings.Contains(r.Text, "retry_on: 503") {
+		t.Errorf("got %s, exact: %t\n%s", got, r.Exact(), r.Text)
+	}
+}

@@ -46,6 +46,9 @@ type Request struct {
 	Fields                                   []string // such as "Cookie: a=1"
 }
 
+// InvalidClient is the Client of a request for which a trusted proxy reports no valid address.
+const InvalidClient = "invalid"
+
 type fields []string
 
 func (f fields) Field(name string, n int) ([]byte, bool) {
@@ -69,7 +72,10 @@ func (r Result) Outcome(q Request) string {
 	if l < 0 {
 		return "closed"
 	}
-	x := route.Request{Listener: l, Client: netip.MustParseAddr(cmp.Or(q.Client, "192.0.2.1")), ServerName: []byte(q.ServerName)}
+	x := route.Request{Listener: l, ServerName: []byte(q.ServerName)}
+	if q.Client != InvalidClient {
+		x.Client = netip.MustParseAddr(cmp.Or(q.Client, "192.0.2.1"))
+	}
 	if host := cmp.Or(q.Host, "a.test"); q.Target != "" {
 		x.Method, x.Target, x.Host = []byte(cmp.Or(q.Method, "GET")), []byte(q.Target), []byte(host)
 		x.Fields = fields(append(q.Fields, "Host: "+host))

@@ -70,7 +70,7 @@ func (t *translator) clients(l *site.Listener) {
 	case uniform && first.networks != "" && !slices.Contains([]string{"proxy_protocol", "forwarded", unknownProxies}, first.header):
 		l.ForwardedFrom, x.forwarded = strings.Fields(first.networks), true
 		l.ClientHeader = cmp.Or(x.servers[0].scope.last("real_ip_header").arg(0), defaultHeader)
-		x.clientHeader = first
+		x.proxies = site.Proxies{Networks: l.ForwardedFrom, ClientHeader: l.ClientHeader}
 		cmp.Or(x.servers[0].scope.last("real_ip_header"), first.by).st.Differs(site.InvalidClient)
 	}
 	for _, s := range x.servers {

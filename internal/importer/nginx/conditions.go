@@ -275,7 +275,15 @@ func (t *translator) matchHeader(variable string, values []site.Value) site.Cond
 	if site.IsForwarded(name) && !t.socket.forwarded {
 		return site.Unknown(nil, site.ErrForwarded)
 	}
-	t.socket.clientHeader.by.statement().NoteHiddenField(name, t.socket.clientHeader.header)
+	if site.IsForwarded(name) && t.socket.proxies.ClientHeader == "" {
+		t.server.scope.last("real_ip_header").statement().Differs("conditions see " + name + " only in requests from trusted proxies")
+	}
+	return t.socket.proxies.FieldCondition(name, t.matchVisibleHeader(variable, values))
+}
+
+// matchVisibleHeader is matchHeader for a field that routes see.
+func (t *translator) matchVisibleHeader(variable string, values []site.Value) site.Cond {
+	name := fieldName(variable)
 	test := func(values ...site.Value) site.Cond {
 		c := t.testFirst(name, values)
 		if strings.Contains(variable, "_") && t.server.keepsUnderscores() {

@@ -23,8 +23,8 @@ type socket struct {
 	by            *site.Statement
 	causes        []site.Cause // why it gets no listener
 
-	forwarded    bool   // the listener has forwarded_from
-	clientHeader realIP // zero unless it also has client_header
+	forwarded bool         // the listener has forwarded_from
+	proxies   site.Proxies // zero unless it also has client_header
 
 	selected    *site.Cond // the result of selectedByName
 	namesDiffer string     // how that differs from nginx; "" if it is exact

@@ -67,7 +67,7 @@ func (l *leaf) retryOn(to target, timeout time.Duration) (out []any) {
 		case arg == "error", arg == "timeout" && limit > 0 && limit <= timeout:
 		case arg == "timeout":
 			out = append(out, arg)
-		case err == nil && to.prefix == "proxy_":
+		case err == nil && to.prefix == "proxy_" && site.CanRetryOn(status):
 			out = append(out, status)
 		default:
 			d.st.Approximate(arg + " causes no retry")

@@ -114,3 +114,32 @@ func TestConditionOnClientHeaderIsNotExact(t *testing.T) {
 		}
 	}
 }
+
+func TestDenialsBehindProxy(t *testing.T) {
+	const byField, byNetwork = "if ($http_cf_ip = 192.0.2.7) { return 403; }", "deny 10.1.0.0/16;"
+	for _, row := range []struct{ rule, client, field, want string }{
+		{byField, "192.0.2.7", "CF-IP: 192.0.2.7", "403"},
+		{byField, "192.0.2.8", "CF-IP: 192.0.2.8", " /"},
+		{byField, "10.0.0.9", "", " /"},
+		{byField, "192.0.2.8", "", "501"}, // a direct client, whose field is hidden
+		{byNetwork, importtest.InvalidClient, "CF-IP: x", "400"},
+		{byNetwork, "10.1.0.9", "", "403"},
+		{byNetwork, "2001:db8::1", "", " /"},
+		{byNetwork, "192.0.2.8", "", " /"},
+		{"deny 192.0.2.7;", importtest.InvalidClient, "CF-IP: x", " /"},
+	} {
+		r := importtest.Import(t, Read, upstreams+"server { set_real_ip_from 10.0.0.0/8; real_ip_header CF-IP;"+row.rule+app+"}")
+		got := r.Outcome(importtest.Request{Target: "/", Client: row.client, Fields: []string{row.field}})
+		if !strings.HasSuffix(got, row.want) || r.Exact() != (row.rule != byField) {
+			t.Errorf("%q: got %s, exact: %t\n%s", row, got, r.Exact(), r.Text)
+		}
+	}
+}
+
+func TestInvalidForwardedForEscapesNoDenial(t *testing.T) {
+	const directives = "set_real_ip_from 10.0.0.0/8; real_ip_header X-Forwarded-For; real_ip_recursive on; deny 10.0.0.0/8;"
+	r := importtest.Import(t, Read, upstreams+"server {"+directives+app+"}")
+	if got := r.Outcome(importtest.Request{Target: "/", Client: importtest.InvalidClient}); got != "400" || !r.Exact() {
+		t.Errorf("got %s, exact: %t\n%s", got, r.Exact(), r.Text)
+	}
+}

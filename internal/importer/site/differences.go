@@ -17,16 +17,8 @@ const (
 	RetriesOnce    = "a request that a server has received is repeated at most once, within a budget, and only if it is a GET, HEAD, " +
 		"OPTIONS or TRACE without a body or a sticky session; a new connection that breaks is not retried"
 	KeepsLocation = "Location stays as the server has sent it; rewrite_location of a route replaces a prefix"
-	InvalidClient = "if the field has no valid address, the request matches no network in an access rule, not even the proxy's"
+	InvalidClient = "if the field has no valid address, the proxy does not count as the client; rules on the proxy's network respond with 400"
 )
-
-// NoteHiddenField reports a condition on a field that only trusted proxies may send. s is the directive that lists the proxies for
-// clientHeader, or nil.
-func (s *Statement) NoteHiddenField(name, clientHeader string) {
-	if s != nil && (strings.EqualFold(name, clientHeader) || IsForwarded(name)) {
-		s.Approximate("conditions see " + name + " only in requests from these proxies, so a rule that denies by it admits other clients")
-	}
-}
 
 // KeepLocationField returns the changes without a removal of Location, whose replacement has no translation. Redirects need that field.
 func KeepLocationField(list []Header) []Header {

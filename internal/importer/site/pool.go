@@ -219,3 +219,6 @@ func (p *Pool) AddSlowStart(d time.Duration, by *Statement) {
 	}
 	p.SlowStart = min(max(p.SlowStart, d), time.Hour)
 }
+
+// CanRetryOn reports whether retry_on accepts a status.
+func CanRetryOn(status int) bool { return status >= 400 && status <= 599 }

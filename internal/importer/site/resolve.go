@@ -68,7 +68,8 @@ func (s *Site) mergedListeners() (out []*Listener) {
 func (s *Site) resolveRules(l *Listener, rules Rules) Rules {
 	rules = reachable(rules)
 	if l.requests() {
-		rules = slices.Concat(guardRefusals(rules, s.Refusals), guardAmbiguities(l, rules), s.guardSpellings(rules), rules)
+		rules = slices.Concat(guardRefusals(rules, s.Refusals), guardAmbiguities(l, rules), s.guardSpellings(rules),
+			guardInvalidClients(l, rules))
 	}
 	var parsed config.File
 	parsed.Listeners = []config.Listener{{Protocol: config.HTTPS}}
