@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -17,6 +18,7 @@ import (
 	"github.com/drover-lb/drover/conf"
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/route"
+	importsite "github.com/drover-lb/drover/internal/importer/site"
 )
 
 func routeCommand() *cli.Command {
@@ -91,6 +93,24 @@ func (f fieldLines) Field(name string, n int) ([]byte, bool) {
 	return nil, false
 }
 
+// identifyClient returns the client and the header fields that routes see in a request from an address.
+func identifyClient(l *config.Listener, from netip.Addr, lines fieldLines) (netip.Addr, fieldLines) {
+	if !slices.ContainsFunc(l.ForwardedFrom, func(p netip.Prefix) bool { return p.Contains(from.Unmap()) }) {
+		// Without client_header, --client can also stand for a client behind the proxy, so the fields are kept.
+		return from, slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
+			name, _, _ := strings.Cut(line, ":")
+			return l.ClientHeader != "" && (strings.EqualFold(name, l.ClientHeader) || importsite.IsForwarded(name))
+		})
+	}
+	final := false
+	for _, line := range slices.Backward(lines) {
+		if name, value, _ := strings.Cut(line, ":"); !final && strings.EqualFold(name, cmp.Or(l.ClientHeader, "X-Forwarded-For")) {
+			from, final = route.ReportedClient(l, []byte(strings.TrimSpace(value)), from)
+		}
+	}
+	return from, lines
+}
+
 type offered []string
 
 // Protocol implements [route.ALPN].
@@ -103,7 +123,7 @@ func (o offered) Protocol(n int) ([]byte, bool) {
 
 // requested returns the request that the command line describes. It splits the URL itself, as package url would normalise it.
 func requested(c *cli.Context, file *config.File) (*route.Request, error) {
-	r := &route.Request{Fields: fieldLines(c.StringSlice("header"))}
+	r := new(route.Request)
 	for _, line := range c.StringSlice("header") {
 		if name, value, found := strings.Cut(line, ":"); !found || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
 			return nil, fmt.Errorf("header %q is not of the form \"Name: value\"", line)
@@ -113,7 +133,6 @@ func requested(c *cli.Context, file *config.File) (*route.Request, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client %q is not an IP address", c.String("client"))
 	}
-	r.Client = client
 	scheme, rest, found := strings.Cut(c.Args().First(), "://")
 	if !found {
 		scheme, rest = "", c.Args().First()
@@ -132,6 +151,7 @@ func requested(c *cli.Context, file *config.File) (*route.Request, error) {
 		return nil, err
 	}
 	l := &file.Listeners[r.Listener]
+	r.Client, r.Fields = identifyClient(l, client, c.StringSlice("header"))
 	r.Decrypted = l.TerminatesTLS()
 	if l.Protocol == config.TLS || r.Decrypted {
 		name := authority

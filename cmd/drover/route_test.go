@@ -129,3 +129,23 @@ func TestRouteShowsServersByName(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestRouteBehindProxy(t *testing.T) {
+	path := filetest.Temp(t, "d.yaml", `distributor: {socket: ""}
+listeners:
+  - {address: 127.0.0.1, port: 80, forwarded_from: 10.0.0.0/8, client_header: CF-IP}
+  - {address: 127.0.0.1, port: 81, forwarded_from: 10.0.0.0/8}
+routes: [{client: 192.0.2.7, answer: 200}, {header: CF-IP, answer: 404}, {answer: 403}]`)
+	for args, want := range map[string]string{
+		"10.0.0.1 -H cf-ip:192.0.2.7 /":                  "1",
+		"10.0.0.1 -H CF-IP:192.0.2.7 -H CF-IP:unknown /": "2",
+		"192.0.2.1 -H CF-IP:192.0.2.7 /":                 "3",
+		"10.0.0.1 -H X-Forwarded-For:192.0.2.7 /":        "3",
+		"10.0.0.1 -H X-Forwarded-For:192.0.2.7 a:81/":    "1",
+	} {
+		_, out, errs := drover(t.Context(), "", append([]string{"route", "--config", path, "--client"}, strings.Fields(args)...)...)
+		if !strings.Contains(out, "route     "+want) {
+			t.Errorf("%s: want route %s\n%s%s", args, want, out, errs)
+		}
+	}
+}

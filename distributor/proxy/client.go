@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/internal/clientcert"
 	"github.com/drover-lb/drover/distributor/internal/message"
 	"github.com/drover-lb/drover/distributor/loop"
+	"github.com/drover-lb/drover/distributor/route"
 )
 
 // client is a connection from a client, with the state that outlives its requests. Its handler depends on the protocol.
@@ -116,25 +116,12 @@ func reportedAddress(h *message.Header, l *config.Listener, a netip.Addr) netip.
 		if !f.Is(cmp.Or(l.ClientHeader, "X-Forwarded-For")) {
 			continue
 		}
-		for list := f.Value; len(list) > 0; {
-			comma := bytes.LastIndexByte(list, ',')
-			a = forwardedAddress(string(message.TrimSpace(list[comma+1:])))
-			if !a.IsValid() || l.ClientHeader != "" || !within(l.ForwardedFrom, a) {
-				return a
-			}
-			list = list[:max(comma, 0)]
+		var final bool
+		if a, final = route.ReportedClient(l, f.Value, a); final {
+			break
 		}
 	}
 	return a
-}
-
-// forwardedAddress parses an element of X-Forwarded-For. Some proxies add the port of the client.
-func forwardedAddress(text string) netip.Addr {
-	if a, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
-		return a.Unmap()
-	}
-	a, _ := netip.ParseAddrPort(text)
-	return a.Addr().Unmap()
 }
 
 func within(networks []netip.Prefix, a netip.Addr) bool {

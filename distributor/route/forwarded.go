@@ -1,0 +1,34 @@
+package route
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/drover-lb/drover/distributor/config"
+)
+
+// ReportedClient returns the client that a trusted proxy reports in one line of the listener's client_header, or of X-Forwarded-For. The
+// result is invalid if the line has something other than an address there. Unless it is final, it is the proxy for the preceding line.
+func ReportedClient(l *config.Listener, list []byte, proxy netip.Addr) (client netip.Addr, final bool) {
+	client = proxy
+	for len(list) > 0 {
+		comma := bytes.LastIndexByte(list, ',')
+		client = forwardedAddress(string(bytes.Trim(list[comma+1:], " \t")))
+		if l.ClientHeader != "" || !slices.ContainsFunc(l.ForwardedFrom, func(p netip.Prefix) bool { return p.Contains(client) }) {
+			return client, true
+		}
+		list = list[:max(comma, 0)]
+	}
+	return client, false
+}
+
+// forwardedAddress parses an element of X-Forwarded-For. Some proxies add the port of the client.
+func forwardedAddress(text string) netip.Addr {
+	if a, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
+		return a.Unmap()
+	}
+	a, _ := netip.ParseAddrPort(text)
+	return a.Addr().Unmap()
+}
