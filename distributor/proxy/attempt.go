@@ -203,7 +203,7 @@ func (a *attempt) recordFailure(f failure, repeatable bool) (retry bool) {
 	if trial {
 		a.trials++
 	}
-	retry = repeatable && a.triesLeft() > 0
+	retry = repeatable && a.triesLeft() > 0 && (!a.pinned || f.cause != causeUnreachable)
 	a.blame(f, retry)
 	a.returnServer()
 	if w, p := a.client.w, a.poolRef; p.balancer().Waiting() > 0 {

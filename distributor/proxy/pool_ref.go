@@ -37,6 +37,7 @@ func (p poolRef) memberIn(to poolRef, member int) int {
 type preference struct {
 	keep     int           // server that has the client's session, or -1
 	avoid    int           // server that has failed last, or -1
+	pinned   bool          // only keep may be selected
 	failures uint8         // used elements of failed
 	failed   [attempts]int // servers that were unreachable
 }
@@ -52,10 +53,13 @@ func (p preference) translate(from, to poolRef) preference {
 
 // pick selects a server: the one that has the client's session, unless a server has failed the request.
 func (p *preference) pick(picker *balance.Picker, now time.Duration, key uint64, o balance.Origin) (int, balance.Outcome) {
-	if p.keep >= 0 && p.avoid < 0 && p.failures == 0 {
+	if p.keep >= 0 && (p.pinned || p.avoid < 0 && p.failures == 0) {
 		if outcome := picker.KeepFor(now, p.keep, o); outcome != balance.Down {
 			return p.keep, outcome
 		}
+	}
+	if p.pinned {
+		return -1, balance.Down
 	}
 	if p.failures == attempts-1 {
 		failed := p.failed

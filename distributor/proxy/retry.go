@@ -70,11 +70,9 @@ func (t *roundTrip) retryElsewhere(next retryState, f failure) bool {
 	t.release()
 	t.moveTo(current)
 	w.counts.Retried.Add(1)
-	// If the new server is unreachable, a discarded response needs another try, whereas a timeout can be reported.
-	t.retry, t.tries, t.trials, t.failures = next, attempts-2, 0, 0
-	if next == retriedTimeout {
-		t.tries, t.optional = attempts-1, true
-	}
+	// The second try is for an idle connection that the new server has just closed.
+	t.retry, t.tries, t.trials, t.optional = next, attempts-2, 0, true
+	t.preference = preference{keep: member, avoid: -1, pinned: true}
 	t.assign(member)
 	if !t.attempt.connect() {
 		t.try()

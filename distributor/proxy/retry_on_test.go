@@ -39,7 +39,7 @@ func TestRetryOn(t *testing.T) {
 		{"retry_on: 503", "503", "200", get + end, "200 second"},
 		{"retry_on: 503", "503", "200", "OPTIONS / HTTP/1.0\r\nContent-Length: 0\r\n" + end, "200 second"},
 		{"retry_on: 503", "503", "503", get + end, "503 second"},
-		{"retry_on: 503", "503", "closed", get + end, "503 first"},
+		{"retry_on: 503", "503", "closed", get + end, "502"},
 		{"retry_on: 503", "500", "200", get + end, "500 first"},
 		{"retry_on: 503", "hints", "200", "GET / HTTP/1.0\r\n" + end, "503 first"},
 		{"retry_on: 503", "503", "200", "DELETE / HTTP/1.0\r\n" + end, "503 first"},
@@ -94,5 +94,22 @@ func TestOnlyFailedRetriesUseUpTheBudget(t *testing.T) {
 	}
 	if n, s := received.Load(), p.Pools()[0].Servers; n != 260 || s[0].State != "up" || s[1].State != "up" {
 		t.Errorf("200 requests became %d; servers: %+v", n, s)
+	}
+}
+
+func TestRefusedRetryDoesNotReturnToTheFirstServer(t *testing.T) {
+	t.Parallel()
+	var received atomic.Int32
+	first := backend(t, func(w http.ResponseWriter, _ *http.Request) {
+		received.Add(1)
+		w.WriteHeader(http.StatusServiceUnavailable)
+	})
+	pool := fmt.Sprintf("{name: a, retry_on: 503, real_servers: ['127.0.0.1:%s', '127.0.0.1:%s']}", first, free(t))
+	_, at := oneLoop(t, "", pool, "{pool: a}")
+	for i := range 10 {
+		got := getOn(nettest.Dial(t, at), "/")
+		if n := received.Swap(0); n != 1 {
+			t.Errorf("request %d reached the first server %d times, and got %s", i, n, got)
+		}
 	}
 }
