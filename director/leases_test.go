@@ -94,7 +94,8 @@ func TestLeaseChanged(t *testing.T) {
 	d.leaseChanged(election.Event{Lease: 2800 * time.Millisecond, Base: time.Second, Why: "this node was not scheduled for 1s, 0s ago"})
 	d.leaseChanged(election.Event{Lease: d.o.Lease})
 	list := events.list
-	if len(list) != 2 || !strings.Contains(list[0].Text, "extended to 2.8s instead of 1s") || !strings.Contains(list[0].Text, "not scheduled for 1s") || !strings.Contains(list[1].Text, "back at the configured") {
+	if len(list) != 2 || !strings.Contains(list[0].Text, "extended to 2.8s instead of 1s") ||
+		!strings.Contains(list[0].Text, "not scheduled for 1s") || !strings.Contains(list[1].Text, "back at the configured") {
 		t.Errorf("%+v", list)
 	}
 }

@@ -81,7 +81,9 @@ func slowVoters(f *Facts) (out []Finding) {
 			if n.RTT > settings.WANLease/4 {
 				lease = (4*n.RTT + max(n.RTT, time.Second)).Truncate(time.Second).String()
 			}
-			out = append(out, Finding{What: fmt.Sprintf("voter %s responds after %s, but leases last only %s", n.Name, n.RTT.Round(time.Millisecond), base), Breaks: "the virtual IPs move or become unavailable whenever a datagram is late",
+			out = append(out, Finding{
+				What:    fmt.Sprintf("voter %s responds after %s, but leases last only %s", n.Name, n.RTT.Round(time.Millisecond), base),
+				Breaks:  "the virtual IPs move or become unavailable whenever a datagram is late",
 				Command: "${EDITOR:-vi} " + quote(f.clusterFile()) + "  # cluster: {lease: " + lease + "}, on all nodes"})
 		}
 	}

@@ -302,9 +302,11 @@ func (e *Anycast) inKernel(ctx context.Context) (served bool, here []netip.Addr,
 			if v.Unanswered && slices.Contains(before, v.Address.Addr()) {
 				here = append(here, v.Address.Addr())
 			}
+		case controller.VIPWaiting, controller.VIPNoInterface, controller.VIPDown, controller.VIPLeaving, controller.VIPStandby:
 		}
 	}
-	return slices.ContainsFunc(st.Groups, func(g controller.GroupStatus) bool { return g.Group == controller.AnycastGroup && g.Role == "active" }), here, st
+	active := func(g controller.GroupStatus) bool { return g.Group == controller.AnycastGroup && g.Role == "active" }
+	return slices.ContainsFunc(st.Groups, active), here, st
 }
 
 // withoutPremature removes the routes that it is too early to advertise. Until the first checks of a VIP's real servers have finished,
@@ -372,7 +374,8 @@ func (e *Anycast) ready(ctx context.Context, s *spec.Spec, since time.Time) bool
 			continue
 		}
 		v := view[svc.Key]
-		if v == nil || slices.ContainsFunc(svc.RealServers, func(r spec.RealServer) bool { return v.Servers[r.DestKey].State == health.Unknown }) {
+		unknown := func(r spec.RealServer) bool { return v.Servers[r.DestKey].State == health.Unknown }
+		if v == nil || slices.ContainsFunc(svc.RealServers, unknown) {
 			return false
 		}
 	}
