@@ -43,8 +43,10 @@ hosts:
 scenario:
   - within: 60s
     until:
+      - run: {host: d1, command: [drover, apply, -f, site.yaml]}
+  - within: 60s
+    until:
       - run: {host: d1, command: [drover, promote, d1]}
-  - run: {host: d1, command: [drover, apply, -f, site.yaml]}
   - within: 30s
     until:
       - run: {host: d1, command: [drover, list], output: '(?s)10.0.0.11:7 +Route +1 .*10.0.0.12:7 +Route +1 '}
