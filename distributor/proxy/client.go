@@ -117,7 +117,8 @@ func reportedAddress(h *message.Header, l *config.Listener, a netip.Addr) netip.
 			continue
 		}
 		var final bool
-		if a, final = route.ReportedClient(l, f.Value, a); final {
+		a, final = route.ReportedClient(l, f.Value, a)
+		if final {
 			break
 		}
 	}
