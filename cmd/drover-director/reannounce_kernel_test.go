@@ -75,7 +75,7 @@ func TestReannounceAfterSplitBrain(t *testing.T) {
 		h.write(fmt.Sprintf("director: {interface: eth0}\ncluster: {name: d%d, key_file: key, mode: priority, priority: %d, voters: [{name: d1, address: 192.0.2.1}, {name: d2, address: 192.0.2.2}]}\n"+
 			"vips: [192.0.2.10]\nservices: []\n", i+1, 150-50*i))
 	}
-	c.start(0, 1)
+	c.start(0)
 	var kernels [2]*netlink.Handle
 	for i := range kernels {
 		kernels[i] = must(netlink.NewHandleAt(c.hosts[i].ns))
@@ -86,7 +86,8 @@ func TestReannounceAfterSplitBrain(t *testing.T) {
 		return err == nil && slices.ContainsFunc(list, func(a netlink.Addr) bool { return a.IP.String() == "192.0.2.10" })
 	}
 	h := c.hosts[0]
-	h.eventually("one is active", time.Minute, func() bool { return holds(0) != holds(1) })
+	h.eventually("d1 is active", time.Minute, func() bool { return holds(0) }) // the holder stays after a short partition
+	c.start(1)
 	apart := func(yes bool) {
 		t.Helper()
 		for _, port := range []string{"port0", "port1"} {
@@ -107,6 +108,9 @@ func TestReannounceAfterSplitBrain(t *testing.T) {
 	h.eventually("only d1 is active", time.Minute, func() bool { return holds(0) && !holds(1) })
 	// Without a reason, it would announce the VIP once a minute.
 	h.eventually("the client knows", 15*time.Second, func() bool { return at() == 0 })
+	if strings.Contains(c.running[0].Log(), "cannot store") {
+		t.Error("d1 has not stored the address of its peer")
+	}
 }
 
 // Clients in the other partition have missed the announcements of the VIPs.

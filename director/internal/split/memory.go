@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 
@@ -66,6 +67,8 @@ func (m *Memory) Run(ctx context.Context) {
 		return
 	}
 	encode := func() []byte {
+		// Without a replicated specification, nothing else creates the directory. The write reports a failure.
+		_ = os.MkdirAll(filepath.Dir(m.path), 0o700)
 		content, _ := json.Marshal(m.snapshot()) // only a clock beyond the year 9999 could fail
 		return content
 	}
