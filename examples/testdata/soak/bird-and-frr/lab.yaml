@@ -68,6 +68,10 @@ scenario:
       - run: {host: r1, command: [ip, -6, route, show, "2001:db8:100::10"], output: 'via fd00::5 (.|\n)*via fd00::6 |via fd00::6 (.|\n)*via fd00::5 '}
       - run: {host: r2, command: [ip, route, show, 198.51.100.10], output: 'via 10.0.0.5 (.|\n)*via 10.0.0.6 |via 10.0.0.6 (.|\n)*via 10.0.0.5 '}
       - run: {host: r2, command: [ip, -6, route, show, "2001:db8:100::10"], output: 'via fd00::5 (.|\n)*via fd00::6 |via fd00::6 (.|\n)*via fd00::5 '}
+  - within: 20s
+    until:
+      - run: {host: r1, command: [birdc, -s, bird.ctl, show, bfd, sessions], output: '(?s)( Up .*){4}'}
+      - run: {host: r2, command: [vtysh, -c, show bfd peers brief], output: '(?s)( up\b.*){4}'}
   - name: calm
     start: [c1/web, c1/web6, c1/chat, c1/chat6, c2/web, c2/web6, c2/chat, c2/chat6]
   - within: 30s

@@ -54,6 +54,9 @@ scenario:
     until: &both
       - run: {host: router, command: [ip, route, show, 198.51.100.10], output: 'via 10.0.0.5 (.|\n)*via 10.0.0.6 |via 10.0.0.6 (.|\n)*via 10.0.0.5 '}
       - run: {host: router, command: [ip, -6, route, show, "2001:db8:100::10"], output: 'via fd00::5 (.|\n)*via fd00::6 |via fd00::6 (.|\n)*via fd00::5 '}
+  - within: 20s
+    until:
+      - run: {host: router, command: [birdc, -s, bird.ctl, show, bfd, sessions], output: '(?s)( Up .*){4}'}
   - name: begin
     start: [client/web, client/web6, client/chat, client/chat6]
   - within: 30s
