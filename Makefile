@@ -23,6 +23,7 @@
 #   make bench-watching  measure what watching the handshakes of clients adds to each packet; needs root
 #
 #   make soak       run all long tests; soak.mk describes their targets
+#   make release-check  run those that a release must pass, and print a table; a second run continues where the first has failed or ended
 #   make vuln       run govulncheck
 #
 # If Debian packages are missing, the targets install them as root or with sudo, or list them. The kernel for labs needs no root: its
@@ -140,7 +141,7 @@ TOOLS := bash=bash git=git curl=curl jq=jq openssl=openssl mount=mount setpriv=u
   arping=iputils-arping keepalived=keepalived bird=bird2 socat=socat
 MORE_TOOLS := gcc=gcc usr/include/stdlib.h=libc6-dev zsh=zsh fish=fish script=bsdutils nginx=nginx-light $(NGINX_STREAM) haproxy=haproxy \
   apache2=apache2-bin redis-server=redis-server iptables-legacy=iptables promtool=prometheus \
-  prometheus-alertmanager=prometheus-alertmanager
+  prometheus-alertmanager=prometheus-alertmanager named=bind9 systemd-analyze=systemd groff=groff-base
 
 test-tools:
 	$(call need,$(TOOLS))

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/notify/sink"
@@ -33,9 +34,10 @@ func runRecipe(t *testing.T, section, argument, url string) error {
 }
 
 func TestAlertmanagerRecipe(t *testing.T) {
-	if _, err := exec.LookPath("prometheus-alertmanager"); err != nil || testing.Short() {
+	if testing.Short() {
 		t.Skip("needs prometheus-alertmanager, which make test-more installs")
 	}
+	tooltest.Path(t, "prometheus-alertmanager")
 	address := nettest.Free(t).String()
 	cmd := exec.CommandContext(t.Context(), "prometheus-alertmanager", "--cluster.listen-address=", "--web.listen-address="+address,
 		"--storage.path="+t.TempDir(), "--config.file="+filetest.Temp(t, "a.yaml", "{route: {receiver: a}, receivers: [{name: a}]}"))

@@ -1,19 +1,17 @@
 package packaging
 
 import (
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 )
 
 // The units restrict the privileges of their daemons. docs/security.md lists the remaining exposure.
 func TestUnitsAreBounded(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip(err)
-	}
+	tooltest.Path(t, "systemd-analyze")
 	page := filetest.Read(t, "../docs/security.md")
 	version := regexp.MustCompile(`systemd \d+`)
 	same := version.FindString(run(t, "systemd-analyze", "--version")) == version.FindString(page)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
 	"sync"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/filetest"
 	"github.com/drover-lb/drover/internal/host/program"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/pages"
 )
 
@@ -83,9 +83,7 @@ func TestProviderRecipe(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, tool := range []string{"curl", "jq", "ip"} {
-				if _, err := exec.LookPath(tool); err != nil {
-					t.Skip(err)
-				}
+				tooltest.Path(t, tool)
 			}
 			server := httptest.NewServer(tc.api)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

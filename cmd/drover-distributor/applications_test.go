@@ -22,21 +22,13 @@ import (
 
 	"github.com/drover-lb/drover/internal/certtest"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/webdriver"
 )
 
 // The tests of Ghost, JupyterLab and Gitea install these applications below build/applications, run them behind the distributor and use them in Chromium.
 // Without micromamba or a network they are skipped, unless the variable CI is set. DROVER_PAGE_OUT names a directory for screenshots.
-
-// unavailable skips a test whose application cannot be installed.
-func unavailable(t *testing.T, format string, args ...any) {
-	t.Helper()
-	if os.Getenv("CI") != "" {
-		t.Fatalf(format, args...)
-	}
-	t.Skipf(format, args...)
-}
 
 // installed returns a directory below build/applications, which install has filled once.
 func installed(t *testing.T, name string, install func(dir string) error) string {
@@ -56,7 +48,7 @@ func installed(t *testing.T, name string, install func(dir string) error) string
 		t.Fatal(err)
 	}
 	if err := install(dir); err != nil {
-		unavailable(t, "cannot install %s: %v", name, err)
+		tooltest.Missing(t, "cannot install %s: %v", name, err)
 	}
 	filetest.Write(t, complete, "")
 	return dir

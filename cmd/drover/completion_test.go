@@ -15,6 +15,7 @@ import (
 
 	"github.com/drover-lb/drover/cmd/drover/internal/completion"
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 )
 
 type known struct{}
@@ -140,7 +141,7 @@ func TestShells(t *testing.T) {
 		}
 		path, err := exec.LookPath(shell)
 		if err != nil {
-			t.Logf("%s is not installed", shell)
+			t.Run(shell, func(t *testing.T) { tooltest.Missing(t, "%v", err) })
 			continue
 		}
 		status, script, _ := drover(t.Context(), "", "completion", shell)

@@ -31,7 +31,7 @@ var samples = flag.Bool("samples", false, "compare what the package of keepalive
 //test:soak-host-kernel -samples
 func TestKernelImportMatchesKeepalived(t *testing.T) {
 	if _, err := exec.LookPath("keepalived"); err != nil {
-		t.Skip("keepalived is not installed")
+		t.Fatal("keepalived is not installed")
 	}
 	files, _ := filepath.Glob("testdata/import/*.conf")
 	if len(files) == 0 {
@@ -64,7 +64,7 @@ func TestKernelImportMatchesLdirectord(t *testing.T) {
 		t.Skip("make soak runs it")
 	}
 	if _, err := exec.LookPath("ldirectord"); err != nil {
-		t.Skip("ldirectord is not installed")
+		t.Fatal("ldirectord is not installed")
 	}
 	text := filetest.Read(t, "testdata/import/ldirectord.cf")
 	sameTable(t, text, []string{"ldirectord"}, func(conf string) []string { return []string{"ldirectord", "-d", conf, "start"} })

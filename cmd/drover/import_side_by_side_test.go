@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/runtest"
 )
@@ -153,10 +154,7 @@ func TestImportMatchesOriginalProxy(t *testing.T) {
 	}
 	for _, tc := range sideBySide {
 		t.Run(tc.program, func(t *testing.T) {
-			program, err := exec.LookPath(tc.program)
-			if err != nil {
-				t.Skip(tc.program + " is not installed")
-			}
+			program := tooltest.Path(t, tc.program)
 			backend := httptest.NewServer(http.HandlerFunc(received))
 			defer backend.Close()
 			old, fresh := fmt.Sprint(nettest.Free(t).Port()), fmt.Sprint(nettest.Free(t).Port())

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 )
 
 // There is a page for each command, which lists all of its options and contains no accidental roff requests.
@@ -63,11 +64,7 @@ func TestManPages(t *testing.T) {
 	if want := "\\%services.checks.interval\\fR\nThe time between two probes."; !strings.Contains(page, want) {
 		t.Errorf("no %q in\n%s", want, page)
 	}
-	groff, err := exec.LookPath("groff")
-	if err != nil {
-		t.Log("groff is not installed")
-		return
-	}
+	groff := tooltest.Path(t, "groff")
 	if out, err := exec.CommandContext(t.Context(), groff, append([]string{"-man", "-ww", "-z"}, files...)...).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("groff: %v, %s", err, out)
 	}

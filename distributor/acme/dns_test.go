@@ -17,6 +17,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"
 )
@@ -24,12 +25,7 @@ import (
 // startBIND runs a name server for example.com, in which _acme-challenge.alias is an alias into the zone acme.example.net. It returns its
 // address, and the file of the key that may update both zones.
 func startBIND(t *testing.T) (address, keyFile string) {
-	program, err := exec.LookPath("named")
-	if err != nil {
-		if program, err = exec.LookPath("/usr/sbin/named"); err != nil {
-			t.Skip("needs named, from the package bind9")
-		}
-	}
+	program := tooltest.Path(t, "named")
 	dir, at := t.TempDir(), nettest.Free(t)
 	keyFile = filepath.Join(dir, "acme-tsig.key")
 	filetest.Write(t, keyFile, fmt.Sprintf("key \"acme-key\" {\n\talgorithm hmac-sha256;\n\tsecret %q;\n};\n", newSecret()))

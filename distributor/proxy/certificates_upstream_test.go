@@ -18,6 +18,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/certtest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/logtest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"
@@ -28,9 +29,7 @@ import (
 // response.
 func TestOldTLSServer(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("needs openssl")
-	}
+	tooltest.Path(t, "openssl")
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)

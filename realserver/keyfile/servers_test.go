@@ -18,6 +18,7 @@ import (
 
 	"github.com/drover-lb/drover/internal/certtest"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"
 	"github.com/drover-lb/drover/tickets"
@@ -161,10 +162,7 @@ func TestServersShareSessions(t *testing.T) {
 	for _, kind := range kinds {
 		t.Run(string(kind.format), func(t *testing.T) {
 			t.Parallel()
-			program, err := exec.LookPath("/usr/sbin/" + kind.command[0])
-			if err != nil {
-				t.Skip(err)
-			}
+			program := tooltest.Path(t, kind.command[0])
 			pair := certtest.New(t, &x509.Certificate{Subject: pkix.Name{CommonName: "site"}}, nil)
 			cert, key := certtest.PEM(&pair)
 			set := tickets.New(tickets.Version{}, tickets.DefaultPolicy, 0)

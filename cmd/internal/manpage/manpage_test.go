@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/drover-lb/drover/internal/host/tooltest"
 )
 
 // Text that looks like roff requests or escapes is printed literally.
@@ -32,11 +34,7 @@ func TestPage(t *testing.T) {
 // valid fails the test if groff reports warnings for a page.
 func valid(t *testing.T, page string) {
 	t.Helper()
-	groff, err := exec.LookPath("groff")
-	if err != nil {
-		t.Log("groff is not installed")
-		return
-	}
+	groff := tooltest.Path(t, "groff")
 	cmd := exec.CommandContext(t.Context(), groff, "-man", "-ww", "-z")
 	cmd.Stdin = strings.NewReader(page)
 	if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 )
 
 const folder = "../../../packaging/prometheus/"
@@ -55,10 +56,7 @@ func TestPromtool(t *testing.T) {
 	if testing.Short() {
 		t.Skip("promtool takes several seconds")
 	}
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("promtool is not installed: apt-get install prometheus")
-	}
+	tool := tooltest.Path(t, "promtool")
 	rules := "groups:\n  - name: dashboard\n    rules:\n"
 	for i, q := range questions(t) {
 		rules += fmt.Sprintf("      - {record: \"question:%d\", expr: %q}\n", i, q)

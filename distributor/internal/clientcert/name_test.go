@@ -9,12 +9,11 @@ import (
 
 	"github.com/drover-lb/drover/distributor/config"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 )
 
 func TestSubjectsAsOpenSSLPrintsThem(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("needs openssl")
-	}
+	tooltest.Path(t, "openssl")
 	openssl := func(args ...string) string {
 		out, err := exec.CommandContext(t.Context(), "openssl", args...).Output()
 		if err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/drover-lb/drover/distributor/proxy"
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/importer"
 	"github.com/drover-lb/drover/internal/importer/haproxy"
 	"github.com/drover-lb/drover/internal/importer/nginx"
@@ -74,8 +75,9 @@ func reportsRepeated(s *site.Site, r request) bool {
 // compare checks two properties. What the old proxy refuses is refused. And unless the report names a difference, each request has the
 // same outcome, or gets 501 if the report names a closure.
 func compare(t *testing.T, p oldProxy) {
-	if _, err := exec.LookPath(p.name); err != nil || !isolated {
-		t.Skip("needs " + p.name + " and a network namespace")
+	tooltest.Path(t, p.name)
+	if !isolated {
+		t.Skip("needs a network namespace")
 	}
 	startServers(t)
 	dir := t.TempDir()

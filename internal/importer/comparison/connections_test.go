@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/importer/haproxy"
 	"github.com/drover-lb/drover/internal/importer/nginx"
 )
@@ -23,7 +24,7 @@ func TestNginxStream(t *testing.T) {
 		t.Skip("compares with another program")
 	}
 	if _, err := os.Stat(streamModule); err != nil {
-		t.Skip("needs the package libnginx-mod-stream")
+		tooltest.Missing(t, "needs the package libnginx-mod-stream")
 	}
 	compare(t, oldProxy{"nginx", nginxArgs, nginx.Read, generateStream, true})
 }

@@ -2,11 +2,11 @@ package comparison
 
 import (
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/importer/haproxy"
 	"github.com/drover-lb/drover/internal/importer/nginx"
 )
@@ -34,9 +34,7 @@ func TestHeaderLimits(t *testing.T) {
 			[][3]int{{1, 14800, 1}, {1, 15400, 0}, {99, 149, 1}, {99, 20, 1}, {100, 20, 0}}},
 	} {
 		t.Run(c.proxy.name, func(t *testing.T) {
-			if _, err := exec.LookPath(c.proxy.name); err != nil {
-				t.Skip("needs " + c.proxy.name)
-			}
+			tooltest.Path(t, c.proxy.name)
 			file := filepath.Join(dir, c.proxy.name+".conf")
 			filetest.Write(t, file, c.text)
 			var requests []request

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/nettest"
 	"github.com/drover-lb/drover/internal/polltest"
 )
@@ -48,10 +49,7 @@ type database struct {
 }
 
 func startDatabase(t *testing.T, statusHost string) *database {
-	program, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("needs redis-server")
-	}
+	program := tooltest.Path(t, "redis-server")
 	at := nettest.Free(t)
 	cmd := exec.CommandContext(t.Context(), program,
 		"--bind", "127.0.0.1", "--port", fmt.Sprint(at.Port()), "--save", "", "--dir", t.TempDir())
