@@ -38,9 +38,9 @@ bench-connections: newest
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \
 	  -exec '$(CURDIR)/cmd/internal/faulttest/bench.sh $(BUILD) "$(SYSTEMS)" "$(SIZES)"' -events $(EVENTS) -lease $(LEASE) $(ARGS)
 
-# ROWS selects events by a regular expression, and SEED repeats a run. ARGS='-rounds 1 -pairs 5' shortens it.
-bench-availability: newest
-	$(call need,keepalived=keepalived ip=iproute2 dmsetup=dmsetup mkfs.ext4=e2fsprogs losetup=mount)
+# ROWS selects events by a regular expression for NAME@SITE, and SEED repeats a run. ARGS='-rounds 1 -pairs 5' shortens it.
+bench-availability: event-tools
+	$(call need,keepalived=keepalived)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench -timeout 0 \
 	  -exec '$(CURDIR)/cmd/internal/faulttest/availability.sh $(BUILD)' -seed $(SEED) -rows '$(ROWS)' $(ARGS)
 

@@ -33,8 +33,6 @@ for pair in 'default keepalived' 'keep tuned-keepalived'; do
   measure "$rest" "$pair" "$build/drover" lab exec --memory 1536 --timeout 90m -- "$@"
 done
 
-echo '| event | site | Drover | keepalived | Drover, tuned | keepalived, tuned |'
-echo '|---|---|---|---|---|---|'
 awk -F '|' '
   function judge(n, own, peer,    i) {
     if (value[n, own, 6] > value[n, peer, 6] + value[n, own, 11]) fail(n, own, "the outage is over " value[n, own, 11] " s longer")
@@ -50,10 +48,27 @@ awk -F '|' '
     for (i = 6; i <= NF; i++) value[$3, $2, i] = $i
     cell[$3, $2] = $6 ($10 > 0 ? " (" $10 ")" : "") ($7 + $8 + $9 > 0 ? "; " $7 "/" $8 "/" $9 : "")
   }
+  $1 == "anycast" {
+    routed[$3] = name[$3] = "`" $4 "` | " $5
+    if ($3 >= rows) rows = $3 + 1
+    lost[$3, $2] = $6 + $7
+    cell[$3, $2] = $6 "/" $7 "/" $8
+    by_design[$3] = $9 == "true"
+  }
   END {
+    print "| event | site | Drover | keepalived | Drover, tuned | keepalived, tuned |\n|---|---|---|---|---|---|"
     for (n = 0; n < rows; n++)
-      if (n in name) print "| " name[n] " | " judge(n, "default", "keepalived") " | " judge(n, "keep", "tuned-keepalived") " |"
-    printf "\nEach cell: outage in seconds (seconds with two holders); moves/hooks/broken connections\n%s", failed
+      if (n in name && !(n in routed))
+        print "| " name[n] " | " judge(n, "default", "keepalived") " | " judge(n, "keep", "tuned-keepalived") " |"
+    printf "\nEach cell: outage in seconds (seconds with two holders); moves/hooks/broken connections\n\n"
+    print "| event | site | Drover | keepalived with bird |\n|---|---|---|---|"
+    for (n = 0; n < rows; n++) {
+      if (!(n in routed)) continue
+      print "| " name[n] " | " cell[n, "default"] " | " cell[n, "keepalived"] " |"
+      own = lost[n, "default"]; peer = lost[n, "keepalived"] # chance explains two standard deviations of their difference
+      if (own - peer > 2 * sqrt(own + peer) && !by_design[n]) fail(n, "default", "more connections fail")
+    }
+    printf "\nEach cell: new connections that failed/established ones that broke/clients of the backup site\n%s", failed
     exit failed != "" || !rows
   }' "$log"-*.log || status=1
 exit $status

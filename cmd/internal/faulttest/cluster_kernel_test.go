@@ -88,6 +88,7 @@ type shape struct {
 	hooks        bool // directors log their roles with a hook
 	native       bool // the hosts share the kernel and the CPUs of this machine
 	noSpares     bool // two directors and three servers are enough
+	uplinks      int  // further networks of all hosts: 10.1.0.0/24 on eth1, and so on
 	fillers      []filler
 }
 
@@ -207,6 +208,10 @@ func (c *cluster) build() {
 	c.t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	c.must(os.MkdirAll("/etc/drover", 0o755))
 	var machines []topology.Host
+	networks := []topology.Network{{Name: "lan"}}
+	for n := 1; n <= c.uplinks; n++ {
+		networks = append(networks, topology.Network{Name: fmt.Sprint("uplink", n)})
+	}
 	all := []string{"d1", "d2", "d3", "d4", "d5", "web1", "web2", "web3", "web4", "client", "observer"}
 	if c.living {
 		all = append(all, agentless...)
@@ -218,13 +223,18 @@ func (c *cluster) build() {
 		address := netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
 		address6 := netip.MustParseAddr(fmt.Sprint("fd00::", i+1))
 		cable := topology.Interface{Network: "lan", Addresses: []netip.Prefix{netip.PrefixFrom(address, 16), netip.PrefixFrom(address6, 64)}}
-		machines = append(machines, topology.Host{Name: name, Interfaces: []topology.Interface{cable}})
+		cables := []topology.Interface{cable}
+		for n := 1; n <= c.uplinks; n++ {
+			prefix := netip.PrefixFrom(onLink(address, n), 24)
+			cables = append(cables, topology.Interface{Network: networks[n].Name, Addresses: []netip.Prefix{prefix}})
+		}
+		machines = append(machines, topology.Host{Name: name, Interfaces: cables})
 		if name != "client" && name != "observer" && !slices.Contains(agentless, name) {
 			c.spares = append(c.spares, &host{c: c, name: name, address: address, address6: address6, director: name[0] == 'd',
 				dir: filepath.Join(dir, name), programs: cmp.Or(c.former, c.programs)})
 		}
 	}
-	c.world, err = topology.New([]topology.Network{{Name: "lan"}}, machines, dir)
+	c.world, err = topology.New(networks, machines, dir)
 	c.must(err)
 	c.t.Cleanup(c.world.Close)
 	c.must(c.client().Do(shortenRetransmissions))
@@ -249,6 +259,11 @@ func (c *cluster) build() {
 			_ = unix.Unmount(h.path("disk"), unix.MNT_DETACH)
 		})
 	}
+}
+
+// onLink returns the address of a host on its nth interface, given the one on eth0.
+func onLink(a netip.Addr, n int) netip.Addr {
+	return netip.AddrFrom4([4]byte{10, byte(n), 0, a.As4()[3]})
 }
 
 func (c *cluster) mountCgroups(dir string) (root string) {

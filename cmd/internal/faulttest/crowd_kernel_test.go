@@ -162,7 +162,11 @@ type damage struct {
 }
 
 // damageSince counts the clients that have arrived since a time, and all broken connections.
-func (w *crowd) damageSince(since time.Duration) (d damage) {
+func (w *crowd) damageSince(since time.Duration) damage {
+	return w.damageIn(span{since, w.c.log.now()})
+}
+
+func (w *crowd) damageIn(period span) (d damage) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	slices.SortFunc(w.visits, func(a, b *visit) int { return cmp.Compare(a.began, b.began) })
@@ -170,10 +174,11 @@ func (w *crowd) damageSince(since time.Duration) (d damage) {
 		if v.broken {
 			d.broken++
 		}
-		if v.began >= since {
-			d.clients++
+		if v.began < period.begin || v.began >= period.end {
+			continue
 		}
-		if v.began >= since && !v.served {
+		d.clients++
+		if !v.served {
 			d.failed++
 			d.outage += w.visits[min(i+1, len(w.visits)-1)].began - v.began
 		}

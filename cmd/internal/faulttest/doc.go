@@ -46,7 +46,10 @@
 //
 // -entries fills the tables with other established connections before each round. Before Linux 6.14, the test then avoids listings, and
 // assumes that a director may have lacked any entry. There, and above 100,000 entries, the lease is 2 s. "make bench-connections"
-// measures single events with such tables and the default lease. "make bench-availability" compares outages with keepalived.
+// measures single events with such tables and the default lease.
+//
+// "make soak-events" checks the outage and the verdict for each row of a table of events, and "make bench-availability" compares the same
+// rows with keepalived (CONTRIBUTING.md#the-table-of-events).
 //
 // All hosts share one kernel and its clock. A reboot therefore empties /run and changes the boot ID, but does not reset CLOCK_BOOTTIME.
 package faulttest

@@ -52,16 +52,20 @@ func (s *site) drop(percent float64, hosts ...*host) {
 
 // blockCluster drops the cluster ports and VRRP at the interfaces of hosts.
 func (s *site) blockCluster(hosts ...*host) {
-	const vrrp, drop, next = 112, 2, 1<<32 - 1
-	program, err := bpf.Assemble([]bpf.Instruction{ // not every kernel has the classifier flower
+	const vrrp = 112
+	s.dropPackets([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: 23, Size: 1}, // the protocol
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: vrrp, SkipTrue: 3},
 		bpf.LoadAbsolute{Off: 36, Size: 2}, // the destination port
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: 7946, SkipTrue: 1},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: 7947, SkipTrue: 1},
-		bpf.RetConstant{Val: drop},
-		bpf.RetConstant{Val: next},
-	})
+	}, hosts...)
+}
+
+// dropPackets drops IPv4 packets at eth0 of hosts, unless match skips the instruction after its end. Not every kernel has flower.
+func (s *site) dropPackets(match []bpf.Instruction, hosts ...*host) {
+	const drop, next = 2, 1<<32 - 1
+	program, err := bpf.Assemble(append(match, bpf.RetConstant{Val: drop}, bpf.RetConstant{Val: next}))
 	s.must(err)
 	code := fmt.Sprint(len(program))
 	for _, i := range program {

@@ -50,6 +50,7 @@ type host struct {
 	outdated  bool                // the file has changed since the start of the daemon
 	joins     bool                // the host was added to an existing cluster
 	preempts  bool                // the director has a higher priority, and preempt
+	moreKeys  string              // the end of its file
 	listeners []net.Listener
 	offSince  time.Time
 }
@@ -97,7 +98,7 @@ func (h *host) configure() {
 		text = "pool: web\n"
 	}
 	if h.director {
-		text = fmt.Sprintf("director:\n  interface: eth0\n  socket: %s\n", h.path("socket"))
+		text = fmt.Sprintf("director:\n  interface: eth%d\n  socket: %s\n", min(h.c.uplinks, 1), h.path("socket"))
 	}
 	if h.director && h.c.hooks {
 		text += fmt.Sprintf("  role_hooks: [{user: root, script: [/bin/sh, -c, 'echo >>%s']}]\n", h.path("hooks"))
@@ -127,7 +128,7 @@ func (h *host) configure() {
 	for _, v := range h.c.voters {
 		text += fmt.Sprintf("    - {name: %s, address: %s, director: %t}\n", v.name, v.address, v.director)
 	}
-	h.c.must(renameio.WriteFile(h.path("etc/"+h.program()+".yaml"), []byte(text), 0o644))
+	h.c.must(renameio.WriteFile(h.path("etc/"+h.program()+".yaml"), []byte(text+h.moreKeys), 0o644))
 	h.outdated = true
 }
 

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/internal/filetest"
 )
 
 // The kinds of sites.
@@ -25,6 +27,9 @@ const (
 	withHooks    = "dedicated, hooks"
 	floatingPair = "floating pair"
 	twoMachines  = "two machines"
+	ownFiles     = "own files"
+	routed       = "router"
+	twoUplinks   = "two uplinks"
 )
 
 var siteLayouts = map[string]layout{
@@ -35,10 +40,16 @@ var siteLayouts = map[string]layout{
 	withHooks:    {directors: 2, servers: 3, votingAgents: 1},
 	floatingPair: {directors: 2},
 	twoMachines:  {directors: 2, shared: true},
+	ownFiles:     {directors: 2, servers: 2},
+	routed:       {directors: 3, servers: 2},
+	twoUplinks:   {directors: 3, servers: 2},
 }
 
 // floats reports whether a kind of site has a floating address, with role hooks.
 func floats(kind string) bool { return kind == floating || kind == floatingPair }
+
+// isAnycast reports whether all directors of a kind of site serve, behind a router.
+func isAnycast(kind string) bool { return kind == routed || kind == twoUplinks }
 
 // site runs Drover or keepalived, with default timers and equal checks. With keepalived, real servers and the witness have no daemon.
 type site struct {
@@ -48,6 +59,8 @@ type site struct {
 	machines   []*host
 	backends   []*host // that run the application
 	apps       map[*host]net.Listener
+	halted     []*host
+	*routing   // nil unless isAnycast
 
 	active, standby, witness *host // before the first event
 }
@@ -55,7 +68,8 @@ type site struct {
 // newSite starts a site. It calls prepare, unless that is nil, before any host boots.
 func newSite(t *testing.T, kind string, prepare func(*site)) *site {
 	c := newNetwork(t, shape{layout: siteLayouts[kind], mode: leaseMode, groups: []string{"default"}, keeps: *system == tunedDrover,
-		agentsDrain: true, noSpares: true, hooks: floats(kind) || kind == withHooks, native: *kernel == hostKernel})
+		agentsDrain: true, noSpares: !isAnycast(kind), hooks: floats(kind) || kind == withHooks, native: *kernel == hostKernel,
+		former: *former, uplinks: map[string]int{twoUplinks: 2}[kind]})
 	s := &site{cluster: c, kind: kind, apps: make(map[*host]net.Listener)}
 	if *system == defaultKeepalived || *system == tunedKeepalived {
 		c.mode, s.keepalived = priorityMode, "/usr/sbin/keepalived"
@@ -66,7 +80,7 @@ func newSite(t *testing.T, kind string, prepare func(*site)) *site {
 	c.voters, s.backends = s.machines[:c.layout.directors+c.votingAgents], c.servers()
 	if c.votingAgents > 0 {
 		s.witness = s.machines[c.layout.directors]
-	} else {
+	} else if !isAnycast(kind) {
 		c.mode = priorityMode
 	}
 	if floats(kind) {
@@ -75,7 +89,11 @@ func newSite(t *testing.T, kind string, prepare func(*site)) *site {
 	if prepare != nil {
 		prepare(s)
 	}
-	c.watchARP(vip, 100*time.Millisecond)
+	if isAnycast(kind) {
+		s.startRouting()
+	} else {
+		c.watchARP(vip, 100*time.Millisecond)
+	}
 	s.bootAll()
 	t.Cleanup(func() {
 		s.undo()
@@ -84,23 +102,29 @@ func newSite(t *testing.T, kind string, prepare func(*site)) *site {
 			h.powerOff()
 		}
 	})
-	if s.keepalived == "" && kind != standalone {
-		s.must(os.WriteFile(s.machines[0].path("site.yaml"), []byte(s.specification()), 0o600))
-		s.machines[0].insist("apply", "-f", s.machines[0].path("site.yaml"))
+	if s.replicates() {
+		s.apply(s.specification())
 	}
 	s.await("all real servers", s.checkServers)
 	return s
+}
+
+// replicates reports whether the site has a replicated specification.
+func (s *site) replicates() bool {
+	return s.keepalived == "" && s.kind != standalone && s.kind != ownFiles
+}
+
+func (s *site) apply(specification string) {
+	h := s.machines[0]
+	s.must(os.WriteFile(h.path("site.yaml"), []byte(specification), 0o600))
+	h.insist("apply", "-f", h.path("site.yaml"))
 }
 
 func (s *site) bootAll() {
 	key := s.newKey()
 	for _, h := range s.machines {
 		s.must(os.WriteFile(h.path("etc/cluster.key"), key, 0o600))
-		if h.server() != nil && !floats(s.kind) && !s.hasAgents() {
-			h.bootWithoutAgent()
-		} else {
-			h.powerOn()
-		}
+		s.powerOn(h)
 	}
 	for _, h := range s.members {
 		switch {
@@ -109,29 +133,68 @@ func (s *site) bootAll() {
 		case s.kind == standalone:
 			text := fmt.Sprintf("director: {interface: eth0, socket: %s}\n%s", h.path("socket"), s.specification())
 			s.must(os.WriteFile(h.path("etc/director.yaml"), []byte(text), 0o644))
+		case s.kind == ownFiles:
+			h.moreKeys = s.specification()
+			h.configure()
 		default:
 			h.configure()
 		}
 	}
-	s.startApps(s.backends...)
 	s.startDaemons(s.members...)
 }
 
-func (s *site) hasAgents() bool { return s.keepalived == "" && s.kind != standalone }
+// powerOn boots a machine with its application and its speaker, but without the other daemons.
+func (s *site) powerOn(h *host) {
+	switch {
+	case isAnycast(s.kind):
+		s.bootBehindRouter(h)
+	case h.server() != nil && !floats(s.kind) && !s.hasAgents():
+		h.bootWithoutAgent()
+	default:
+		h.powerOn()
+	}
+	for _, node := range h.nodes {
+		if slices.Contains(s.backends, node) {
+			s.startApps(node)
+		}
+	}
+}
+
+// restorePower boots the machines that an event has switched off or halted.
+func (s *site) restorePower() {
+	for _, h := range s.machines {
+		if slices.Contains(s.halted, h) {
+			s.losePower(h)
+			s.powerOn(h)
+			s.startDaemons(h.nodes...)
+		}
+	}
+	s.halted = nil
+}
+
+func (s *site) hasAgents() bool { return s.replicates() && !isAnycast(s.kind) }
 
 func (s *site) specification() string {
 	servers := "pool: web"
 	switch s.kind {
 	case floating, floatingPair:
 		return "vips: [" + vip + "]\nservices: []\n"
-	case standalone:
+	case routed, twoUplinks:
+		return s.anycastSpecification()
+	case standalone, ownFiles:
 		servers = fmt.Sprintf("real_servers: [%s, %s]", s.backends[0].address, s.backends[1].address)
 	}
 	return fmt.Sprintf("vips: [%s]\nservices: [{name: web, address: %[1]s, port: %d, scheduler: rr, checks: tcp, %s}]\n",
 		vip, crowdPort, servers)
 }
 
+// keepalivedTimers are like the defaults of Drover's checks.
+const keepalivedTimers = "   connect_timeout 1\n   retry 2\n   delay_before_retry 0.2\n"
+
 func (s *site) keepalivedFile(h *host) string {
+	if isAnycast(s.kind) {
+		return s.anycastKeepalivedFile()
+	}
 	text := fmt.Sprintf("vrrp_instance VI {\n nopreempt\n interface eth0\n virtual_router_id 51\n priority %d\n",
 		150-20*slices.Index(s.machines, h))
 	if *system == tunedKeepalived {
@@ -147,13 +210,16 @@ func (s *site) keepalivedFile(h *host) string {
 	text += fmt.Sprintf("virtual_server %s %d {\n delay_loop 1\n lb_algo rr\n lb_kind DR\n protocol TCP\n", vip, crowdPort)
 	for _, b := range s.backends {
 		text += fmt.Sprintf(" real_server %s %d {\n", b.address, crowdPort)
-		text += "  TCP_CHECK {\n   connect_timeout 1\n   retry 2\n   delay_before_retry 0.2\n  }\n }\n"
+		text += "  TCP_CHECK {\n" + keepalivedTimers + "  }\n }\n"
 	}
 	return "global_defs {\n lvs_sync_daemon eth0 VI id 51\n}\n" + text + "}\n"
 }
 
 // checkServers returns an error unless one director serves with all real servers. It records the roles.
 func (s *site) checkServers(ctx context.Context) error {
+	if isAnycast(s.kind) {
+		return s.checkAnycast(ctx)
+	}
 	replied := s.watches[vip].state().replied
 	if len(replied) != 1 {
 		return fmt.Errorf("%v answer for the VIP", replied)
@@ -167,8 +233,12 @@ func (s *site) checkServers(ctx context.Context) error {
 	if floats(s.kind) {
 		return nil
 	}
-	if t, err := s.active.table(ctx); len(t.weights(crowdPort)) < len(s.backends) {
-		return fmt.Errorf("%s only uses %v (%v)", s.active, t.weights(crowdPort), err)
+	return s.checkWeights(ctx, s.active)
+}
+
+func (s *site) checkWeights(ctx context.Context, h *host) error {
+	if t, err := h.table(ctx); len(t.weights(crowdPort)) < len(s.backends) {
+		return fmt.Errorf("%s only uses %v (%v)", h, t.weights(crowdPort), err)
 	}
 	return nil
 }
@@ -234,6 +304,9 @@ func (s *site) killDaemons(hosts ...*host) {
 func (s *site) losePower(h *host) {
 	s.halt(h)
 	s.killDaemons(h.nodes...)
+	if isAnycast(s.kind) {
+		s.speakers[h].kill()
+	}
 	h.powerOff()
 }
 
@@ -242,6 +315,7 @@ func (s *site) halt(h *host) {
 	if h.machine.On() {
 		s.signalDaemons(syscall.SIGSTOP, h.nodes...)
 		s.must(s.world.Cut(h.name, ""))
+		s.halted = append(s.halted, h)
 	}
 }
 
@@ -283,16 +357,38 @@ func (h *host) processes() (pids []int) {
 func (s *site) startApps(hosts ...*host) {
 	for _, h := range hosts {
 		s.apps[h] = h.serveCrowd()
+		if isAnycast(s.kind) {
+			s.apps[h] = s.serveHealth(h, s.apps[h])
+		}
 	}
 }
 
-// restartApps stops the application for a second, without a drain.
-func (s *site) restartApps(hosts ...*host) {
+// stopApps stops the application until the repair, without a drain.
+func (s *site) stopApps(hosts ...*host) {
 	for _, h := range hosts {
 		s.must(s.apps[h].Close())
 	}
-	time.Sleep(time.Second)
-	s.startApps(hosts...)
+	s.repairs = append(s.repairs, func() { s.startApps(hosts...) })
+}
+
+func (s *site) restartApps(hosts ...*host) { s.briefly(time.Second, func() { s.stopApps(hosts...) }) }
+
+// editFile replaces a text in the file of a daemon until the repair, and calls load after each change.
+func (s *site) editFile(h *host, from, to string, load func(...*host)) {
+	path := h.path("etc/" + h.program() + ".yaml")
+	write := func(text string) {
+		filetest.Replace(s.t, path, text)
+		load(h)
+	}
+	before := filetest.Read(s.t, path)
+	write(strings.Replace(before, from, to, 1))
+	s.repairs = append(s.repairs, func() { write(before) })
+}
+
+func reloadDaemons(hosts ...*host) {
+	for _, h := range hosts {
+		h.signal(syscall.SIGHUP)
+	}
 }
 
 // undo ends the faults, except that daemons and hosts stay off.
