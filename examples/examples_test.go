@@ -83,8 +83,10 @@ var longLabs = []string{
 }
 
 //test:essential
+//test:soak-examples
 func TestEssentialExamples(t *testing.T) { runExamples(t, essentialLabs) }
 
+//test:soak-examples
 func TestExamples(t *testing.T) {
 	runExamples(t, slices.DeleteFunc(folders(t), func(name string) bool {
 		return slices.Contains(essentialLabs, name) || slices.Contains(longLabs, name)
@@ -92,6 +94,7 @@ func TestExamples(t *testing.T) {
 }
 
 //test:long
+//test:soak-examples
 func TestLongExamples(t *testing.T) { runExamples(t, longLabs) }
 
 // runExamples starts labs in the given order, which parallel subtests would not keep.

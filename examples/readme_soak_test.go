@@ -11,7 +11,7 @@ import (
 
 // Every lab in the README runs in a fresh clone, with the commands and in the order given there.
 //
-//test:soak-labs
+//test:soak-recipes
 func TestReadmeLabs(t *testing.T) {
 	page, err := pages.Read("../README.md")
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 // The recipes, which are the sections with a block marked "sh", work as typed on the cluster of the quick start.
 // testdata/recipes/play.sh builds the machines and checks the results.
 //
-//test:soak-labs
+//test:soak-recipes
 func TestRecipes(t *testing.T) {
 	dir := t.TempDir()
 	quickStart, err := pages.Read("../docs/quick-start.md")
@@ -52,7 +52,7 @@ func TestRecipes(t *testing.T) {
 
 // The recovery procedures work with the commands in the manual.
 //
-//test:soak-labs
+//test:soak-recipes
 func TestEmergencies(t *testing.T) {
 	manual := filetest.Temp(t, "operations.md", filetest.Read(t, "../docs/operations.md"))
 	for _, name := range []string{"backup", "majority"} {
@@ -113,4 +113,11 @@ func recipeScript(section string) string {
 		}
 	}
 	return b.String()
+}
+
+// These labs run the files of routers/README.md.
+//
+//test:soak-recipes
+func TestRouterRecipes(t *testing.T) {
+	runExamples(t, []string{"testdata/soak/bird-and-frr", "testdata/soak/bird-on-directors"})
 }

@@ -56,12 +56,15 @@ image:
 	  rm -r $$dir; \
 	done
 
+# The name under which the chart expects the image.
+IMAGE_NAME ?= localhost/drover
+
 # The chart in the source tree also refers to the image that was built last.
 image: kubernetes/chart/image.txt
 
 .PHONY: kubernetes/chart/image.txt
 kubernetes/chart/image.txt:
-	echo 'localhost/drover:$(subst +,-,$(VERSION))' >$@
+	echo '$(IMAGE_NAME):$(subst +,-,$(VERSION))' >$@
 
 chart: kubernetes/chart/image.txt
 	rm -rf $(BUILD)/chart && mkdir -p $(BUILD)/chart && cp -r kubernetes/chart $(BUILD)/chart/drover

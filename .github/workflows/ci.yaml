@@ -11,19 +11,19 @@ permissions:
 
 jobs:
   test:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container:
-      image: golang:1-bookworm
+      image: golang:1.26.8-bookworm
       options: --privileged --shm-size 4g # tests create network namespaces, and labs keep their memory in /dev/shm
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v4.2.2
         with:
           fetch-depth: 0 # make lint compares with an earlier commit
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
       - if: failure() || cancelled()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v4.6.2
         with:
           name: logs
           path: build/logs

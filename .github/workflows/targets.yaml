@@ -1,0 +1,59 @@
+name: Targets
+
+on:
+  workflow_call:
+    inputs:
+      list:
+        description: The make target that prints the targets, each of which runs as a job
+        type: string
+        required: true
+      minutes:
+        description: The time limit of each job
+        type: number
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    outputs:
+      targets: ${{ steps.list.outputs.targets }}
+    steps:
+      - uses: actions/checkout@v4.2.2
+      - uses: actions/setup-go@v5.5.0
+        with:
+          go-version-file: go.mod
+      - id: list
+        shell: bash
+        run: make -s ${{ inputs.list }} | jq -Rr '"targets=\(split(" "))"' >>"$GITHUB_OUTPUT"
+
+  make:
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        target: ${{ fromJSON(needs.list.outputs.targets) }}
+    runs-on: ubuntu-24.04
+    container:
+      image: golang:1.26.8-bookworm
+      options: --privileged --shm-size 6g # tests create network namespaces, and labs keep their memory in /dev/shm
+    timeout-minutes: ${{ inputs.minutes }}
+    steps:
+      - uses: actions/checkout@v4.2.2
+        with:
+          fetch-depth: 0 # some targets build earlier releases
+      - uses: mamba-org/setup-micromamba@v2.0.5
+        with:
+          micromamba-version: 2.9.0-0
+          init-shell: none
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make ${{ matrix.target }}
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v4.6.2
+        with:
+          name: logs-${{ matrix.target }}
+          path: build/logs
+          retention-days: 14

@@ -1,0 +1,106 @@
+#!/bin/bash
+# Usage: names.sh SOURCE OLD NEW
+#
+# Compares a release, with its tree in SOURCE and its programs in OLD, with the current directory and the programs in NEW. Prints each
+# exported Go name, configuration file, command, flag, route, field, key and metric that no longer works, and fails if there is one.
+set -eu
+here=$(cd "$(dirname "$0")" && pwd) source=$1 old=$2 new=$3 files=0 names=0
+module=github.com/drover-lb/drover
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# compare KIND reports the lines of $work/old that $work/new lacks.
+compare() {
+  names=$((names + $(sort -u "$work/old" | wc -l)))
+  comm -23 <(sort -u "$work/old") <(sort -u "$work/new") | sed "s|^|removed: $1: |"
+}
+
+check_go_api() {
+  if ! (cd "$source" && apidiff -m -w "$work/api" $module) 2>"$work/log" || ! apidiff -m -incompatible "$work/api" $module 2>"$work/log"; then
+    echo "apidiff has failed: $(tail -n 5 "$work/log")"
+  fi
+}
+
+# check_file FILE PROGRAM ARGUMENT... reports a file that only the release accepts.
+check_file() {
+  local out
+  env -C "${1%/*}" "$old/$2" "${@:3}" "$1" >/dev/null 2>&1 || return 0
+  files=$((files + 1))
+  out=$(env -C "${1%/*}" "$new/$2" "${@:3}" "$1" 2>&1) || echo "rejected: ${*:2} ${1#"$source"/}: $out"
+}
+
+check_files() {
+  local file daemon
+  while read -r file; do
+    check_file "$file" drover validate
+    grep -qE '^(director|cluster|vips|pools?|services|listeners):' "$file" || continue
+    for daemon in director realserver distributor; do check_file "$file" drover-$daemon --check --config; done
+  done < <(find "$source/packaging" "$source/examples" -name '*.yaml')
+  [ $files -gt 0 ] || echo "the release accepts none of its own files"
+}
+
+# list_commands PROGRAM [COMMAND...] prints the flags and subcommands in the help texts, down to the second level.
+list_commands() {
+  local word
+  { "$@" --help || true; if "$1" --help | grep -q -- --help-all; then "$@" --help-all; fi; } 2>/dev/null </dev/null |
+    awk -v program="${1##*/}" '
+      /^[A-Z]/ { section = $0 }
+      program == "drover-kubernetes" && /^ +--/ { print $1 } # its help has no headings
+      section ~ /OPTIONS/ && /^ +-/ {
+        n = split($0, words, /[ ,]+/)
+        for (i = 1; i <= n; i++) if (words[i] ~ /^--?[a-zA-Z]/) { sub(/[=\[].*/, "", words[i]); print words[i] }
+      }
+      section ~ /COMMANDS/ && /^ +[a-z]/ { sub(/,$/, "", $1); if ($1 != "help") print $1 }' | sort -u |
+    while read -r word; do
+      echo "${*:2} $word"
+      if [[ $word != -* && $# -lt 3 ]]; then list_commands "$@" "$word"; fi
+    done
+}
+
+check_commands() {
+  local program
+  for program in "$old"/drover*; do
+    [ -x "$new/${program##*/}" ] || echo "removed: the program ${program##*/}"
+    list_commands "$program" >"$work/old"
+    list_commands "$new/${program##*/}" >"$work/new"
+    compare "${program##*/}"
+  done
+}
+
+search() { grep -srhoEI --exclude='*_test.go' --exclude-dir=build --exclude-dir=.git "$@" || true; }
+
+# check_pattern KIND PATTERN OLD_PATH NEW_PATH compares the matches in both trees.
+check_pattern() {
+  search "$2" "$source/$3" >"$work/old"
+  search "$2" "$4" >"$work/new"
+  compare "$1"
+}
+
+# check_documents DIRECTORY FILTER compares the JSON documents in a directory.
+check_documents() {
+  local file
+  [ -d "$source/$1" ] || return 0
+  for file in "$source/$1"/*.json; do
+    jq -r -f "$here/$2" "$file" >"$work/old"
+    jq -r -f "$here/$2" "${file#"$source"/}" >"$work/new"
+    compare "${file#"$source"/}"
+  done
+}
+
+{
+  check_go_api
+  check_files
+  check_commands
+  check_pattern route '"(GET|POST|PUT|DELETE|PATCH) /[^"]*"' cmd .
+  check_pattern field 'json:"[A-Za-z_]+' cmd/internal/api .
+  check_pattern field 'json:"[A-Za-z_]+' internal/admin .
+  check_pattern 'field of the client' 'json:"[A-Za-z_]+' client client
+  check_pattern metric 'drover_[a-z_]+' docs/metrics.md docs
+  check_pattern 'key of kubernetes.yaml' 'yaml:"[a-z_]+' kubernetes/internal/config .
+  check_pattern 'name in Kubernetes' 'drover-lb\.github\.io/[a-z-]+' kubernetes .
+  check_pattern 'value of the chart' '^ *[A-Za-z]+:' kubernetes/chart/values.yaml kubernetes/chart/values.yaml
+  check_documents docs/openapi openapi.jq
+  check_documents packaging/schema schema.jq
+} >"$work/broken"
+if grep . "$work/broken"; then exit 1; fi
+echo "ok: the Go API, $files checks of configuration files, and $names other names"
