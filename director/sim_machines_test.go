@@ -37,7 +37,7 @@ const poolSite = "vips: [192.0.2.100]\nservices:\n  - {name: web, address: 192.0
 
 func newSimPool(w *world, keys string) *simPool {
 	p := &simPool{world: w, live: make(map[string]*machine), drained: make(map[string]bool)}
-	w.prober = p
+	w.prober = func(string) health.Prober { return p }
 	w.found([]string{"d1", "d2", "w1"}, "lease: 3s, "+keys, spec.DefaultGroup)
 	p.replaceSpec(poolSite)
 	return p

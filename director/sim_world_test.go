@@ -46,7 +46,7 @@ type world struct {
 	tolerant bool
 	lan      simLAN
 
-	prober health.Prober // nil: the directors run no checks
+	prober func(director string) health.Prober // nil: the directors run no checks
 }
 
 // simHost is a director if its name starts with d, and a witness otherwise.
@@ -247,9 +247,9 @@ func (w *world) newDirector(h *simHost, f *spec.File, transport *clustertest.Hos
 	var d *Director
 	var checks []func(context.Context)
 	if w.prober != nil {
-		o.Health = health.New(health.Options{Prober: w.prober, Marks: spec.DefaultCheckMark, Direct: func() bool { return true },
+		o.Health = health.New(health.Options{Prober: w.prober(h.name), Marks: spec.DefaultCheckMark, Direct: func() bool { return true },
 			Viewed: func() { d.Viewed() }})
-		checks = append(checks, func(ctx context.Context) { _ = o.Health.Run(ctx) })
+		checks = append(checks, func(ctx context.Context) { _ = o.Health.Run(ctx) }, func(ctx context.Context) { d.FollowTrackers(ctx) })
 	}
 	o.probe, o.probePeer = w.proberOf(h.name), w.peerProberOf(h.name)
 	o.macs = func() []string { return []string{simMAC(h.name).String()} }

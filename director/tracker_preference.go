@@ -55,7 +55,7 @@ type preferenceOptions struct {
 	candidates  func(group, except string) []candidate
 }
 
-// preference applies the optional trackers to one group.
+// preference applies the optional trackers and blindness to one group.
 //
 // A failing optional tracker never makes a director ineligible, because the group would then be without a director until gossip noticed the
 // failure of the better one. Instead, the better director requests a handover, like drover promote.
@@ -63,6 +63,7 @@ type preference struct {
 	preferenceOptions
 	group     string
 	deferring bool // as last set in the election
+	undecided bool // this director may be blind
 
 	since     time.Time     // when the active director was first seen with a higher penalty; zero if it has none
 	requested time.Time     // of the last request after since
@@ -90,11 +91,14 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 		trackers, others := d.peers.Trackers(), d.peers.Others()
 		d.Eligibility.configured.SetProven(trackers)
 		own, trials := d.ownTrackers(), d.Eligibility.configured.TrialProblems(d.Settings.Name)
-		if err := errors.Join(gossip.TrackersRecord.Publish(d.Node, own), gossip.Report(d.Node, "trackers", trials...)); err != nil {
+		problems := append(trials, blindProblems(d.Settings.Name, d.crossCheck.Findings())...)
+		if err := errors.Join(gossip.TrackersRecord.Publish(d.Node, own), gossip.Report(d.Node, "trackers", problems...)); err != nil {
 			d.log.Warn("failed to publish the state of the trackers", "error", err)
 		}
 		var poll <-chan time.Time
+		_, undecided := d.blindness()
 		for i := range groups {
+			groups[i].undecided = undecided[groups[i].group]
 			if groups[i].evaluate(ctx, own, trackers, others) {
 				poll = time.After(claimPoll)
 			}
@@ -104,6 +108,7 @@ func (d *Director) FollowTrackers(ctx context.Context) {
 			return
 		case <-updated:
 			d.announceSoon() // the announcement has the eligibility
+		case <-d.compared:
 		case <-records:
 		case <-members:
 		case <-poll:
@@ -131,6 +136,8 @@ func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	deferring, holder := p.comparePenalty(own.Penalty(p.group))
+	// Preemption would not wait for the comparison of the checks.
+	deferring = deferring || own.Preempts && p.undecided
 	if deferring != p.deferring {
 		if p.election.Defer(ctx, p.group, deferring) != nil {
 			return true
@@ -145,6 +152,11 @@ func (p *preference) evaluate(ctx context.Context, own gossip.Trackers, trackers
 		p.since = time.Now()
 		p.eligibility.configured.RerunOptional(p.group)
 	}
+	// The blindness of the holder only counts if the probes of this director have proven it.
+	if theirs := trackers[holder.name]; p.undecided || !slices.Contains(theirs.Blind[p.group], p.name) {
+		holder.penalty -= theirs.BlindPenalty(p.group)
+	}
+	holder.penalty -= own.BlindPenalty(p.group)
 	if p.due(holder.name) && p.mayRequest(ctx, holder, others[holder.name].Spec) {
 		p.request(ctx, holder.name, trackers[holder.name])
 	}
@@ -189,6 +201,9 @@ func (p *preference) request(ctx context.Context, holder string, theirs gossip.T
 			names = append(names, t.Name)
 		}
 	}
-	p.events.add(slog.LevelInfo, sink.Tracker, "group %s: requesting a handover from %s, whose trackers fail: %s", p.group, holder,
-		strings.Join(names, ", "))
+	why := "trackers fail: " + strings.Join(names, ", ")
+	if theirs.BlindPenalty(p.group) > 0 {
+		why = "checks of a service fail for all real servers, although they pass here"
+	}
+	p.events.add(slog.LevelInfo, sink.Tracker, "group %s: requesting a handover from %s, whose %s", p.group, holder, why)
 }

@@ -38,7 +38,9 @@ func (d *Director) Trackers() []TrackerStatus {
 }
 
 func (d *Director) ownTrackers() gossip.Trackers {
-	return gossip.Trackers{Priority: d.Settings.Priority, Preempts: d.Settings.PreemptDelay >= 0, List: d.Eligibility.configured.States()}
+	blind, _ := d.blindness()
+	return gossip.Trackers{Priority: d.Settings.Priority, Preempts: d.Settings.PreemptDelay >= 0, List: d.Eligibility.configured.States(),
+		Blind: blind}
 }
 
 // activation returns the epoch in which this director serves a group; 0 if it does not, or if role hooks do not run yet.

@@ -102,6 +102,7 @@ func New(o Options) (*Director, error) {
 	d.heartbeats = newHeartbeats(o.Health, d.Node.Join, func(name string) map[string]string {
 		return gossip.AgentRecord.Of(d.Node, name).Down
 	})
+	d.buildCrossCheck(o.Health)
 	d.buildAnycast(&o, left)
 	d.Roles.extendInherited() // before the controller attaches the fence
 
@@ -283,7 +284,7 @@ func (d *Director) buildAnycast(o *Options, inherited []spec.VIP) {
 	d.anycast = anycast.New(anycast.Options{Settings: d.Settings, Node: d.Node, Peers: d.peers, Election: d.Election, Store: d.store,
 		Controller: d.Controller, Table: o.Controller.Kernel, Health: o.Health, Inherited: inherited, Leading: d.Roles.leading(),
 		Log: d.log, Event: d.events.of("bgp"), Served: d.served, Spec: d.spec, IsActive: d.Roles.isActive, Synchronised: d.synchronised,
-		SwapExpired: d.sharing.expired.Swap, Changed: d.announceSoon, Publish: d.publishNow,
+		SwapExpired: d.sharing.expired.Swap, Changed: d.announceSoon, Publish: d.publishNow, Findings: d.crossCheck.Findings,
 		Ineligibility: func() gossip.Ineligibility {
 			return d.Eligibility.facts(time.Now()).ineligibility(controller.AnycastGroup)
 		}})

@@ -25,7 +25,7 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 	}
 	for t := range e.targets.all() {
 		clear(t.users)
-		t.users, t.newPath = t.users[:0], false
+		t.users, t.newPath, t.anycast = t.users[:0], false, false
 	}
 	before, twins := e.services, make(twinIndex)
 	e.services, e.follows = make(map[ipvs.Key]*service, len(before)), false
@@ -98,7 +98,7 @@ func (svc *service) register() {
 	for _, targets := range all {
 		for _, t := range targets {
 			if n := len(t.users); n == 0 || t.users[n-1] != svc {
-				t.users = append(t.users, svc)
+				t.users, t.anycast = append(t.users, svc), t.anycast || svc.spec.Everywhere
 			}
 		}
 	}

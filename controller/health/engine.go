@@ -82,6 +82,7 @@ type Engine struct {
 	views   atomic.Uint64
 	adapted atomic.Pointer[Adapted]
 	checked atomic.Pointer[checked]
+	vouched atomic.Pointer[Vouched]
 
 	everBlocked atomic.Bool // a probe could not run; see [Engine.Blocked]
 
@@ -154,6 +155,7 @@ type target struct {
 	last   atomic.Pointer[lastResult]
 
 	blocked atomic.Pointer[BlockedCheck] // nil if the last probe could run
+	mark    atomic.Uint32                // of the last probe
 
 	cause   Cause // of the last result
 	faults  uint8 // consecutive failures without a reply, while cause is CauseOtherRole
@@ -162,6 +164,7 @@ type target struct {
 	slow    bool  // the agent is silent, but the last reply took longer than [silentTimeout] allows
 	awaited bool  // the next result may confirm the failure of a server, or show where its load has moved
 	newPath bool  // it probes a path to which a server is yet to switch
+	anycast bool  // this director forwards to the server even if it is not active
 	limited bool  // see [probeBudget]
 	idle    bool  // it assigns weight 0, and other servers serve; only valid while the limit applies
 	history history
@@ -407,7 +410,7 @@ func (e *Engine) start(ctx context.Context, running *sync.WaitGroup) time.Durati
 // interval returns the time between the starts of two probes.
 func (e *Engine) interval(t *target) time.Duration {
 	switch {
-	case !e.leads && e.others != nil:
+	case !e.leads && e.others != nil && !t.anycast:
 		return t.Check.Interval * max(standbyPace, e.budget.factor(t))
 	case t.track.Changing(), t.newPath:
 		return t.Check.Fast
@@ -450,13 +453,15 @@ func (e *Engine) result(r result) {
 		e.enqueue(t)
 		return
 	}
-	reason := ""
-	if r.err != nil {
+	own, reason := r, ""
+	if r.err != nil && e.isVouched(t, r.err) {
+		r.err, r.weight = nil, t.weight
+	} else if r.err != nil {
 		reason = r.err.Error()
 	}
 	was := t.track.Changing()
 	changed := t.add(&r, reason, now)
-	t.record(&r, now, changed && t.track.State == Down)
+	t.record(&own, now, changed && t.track.State == Down, own.err != nil && e.onTrial(t))
 	if reason != "" && !was && e.byTable(&t.Place) {
 		wakeup.Signal(e.changed) // another program may have deleted private services
 	}

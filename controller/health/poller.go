@@ -54,6 +54,7 @@ func (e *Engine) signal() {
 // launch starts a probe of t.
 func (e *Engine) launch(ctx context.Context, running *sync.WaitGroup, t *target, mark uint32) {
 	t.began = time.Now()
+	t.mark.Store(mark)
 	var p *Polled
 	if n := len(e.spare); n > 0 {
 		p, e.spare = e.spare[n-1], e.spare[:n-1]

@@ -72,11 +72,7 @@ func (e *Engine) LastChecksAt(selected func(netip.Addr) bool) map[ipvs.Key]map[i
 // LastChecksOf is like [Engine.LastChecksAt] for one service, and builds no maps. If selected is nil, it returns all real servers.
 func (e *Engine) LastChecksOf(service ipvs.Key, selected func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, LastCheck] {
 	return func(yield func(ipvs.DestKey, LastCheck) bool) {
-		all := e.checked.Load()
-		if all == nil {
-			return
-		}
-		svc := (*all)[service]
+		svc := e.published(service)
 		for j, targets := range svc.targets {
 			server := svc.spec.RealServers[j].DestKey
 			if selected != nil && !selected(server.Addr) {
@@ -97,6 +93,8 @@ type lastResult struct {
 	failures int32
 	replied  bool
 	stalled  bool
+
+	otherRole, onTrial bool // see [OwnResults]
 }
 
 // resultTexts are the fields of a [LastCheck] that rarely change.
@@ -128,12 +126,13 @@ func lastOf(targets []*target) (out LastCheck, ok bool) {
 }
 
 // record stores a result for LastChecks; down is set if it marked the server down.
-func (t *target) record(r *result, now time.Time, down bool) {
+func (t *target) record(r *result, now time.Time, down, onTrial bool) {
 	x := &lastResult{when: now, took: now.Sub(r.began), texts: noTexts, replied: r.err == nil || isReply(r.err)}
 	if before := t.last.Load(); before != nil {
 		x.failures, x.texts = before.failures, before.texts
 	}
 	_, x.stalled = errors.AsType[*StalledError](r.err)
+	x.otherRole, x.onTrial = t.Check.SelectsRole && Declined(r.err), onTrial
 	if r.reply == NoReply {
 		x.took = 0
 	}
@@ -157,4 +156,12 @@ func (e *Engine) publish() {
 		all[k] = checkedService{svc.spec, svc.targets}
 	}
 	e.checked.Store(&all)
+}
+
+// published returns a service with its targets; zero if it is unknown.
+func (e *Engine) published(k ipvs.Key) checkedService {
+	if all := e.checked.Load(); all != nil {
+		return (*all)[k]
+	}
+	return checkedService{}
 }

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"iter"
 	"net/netip"
 
 	"github.com/drover-lb/drover/cluster/settings"
@@ -16,8 +17,8 @@ func CostOfMove(o *settings.Options, s *Spec, hooks []sink.Hook) string {
 	if o.Mode == settings.Priority {
 		return "in mode priority, a takeover from a paused director would give two holders"
 	}
-	if vip, ok := firstFloating(s); ok {
-		return "a move would end the connections to the floating address " + vip.String()
+	for v := range s.FloatingVIPs() {
+		return "a move would end the connections to the floating address " + v.Prefix.Addr().String()
 	}
 	if len(hooks) > 0 {
 		return "a move would run role hooks"
@@ -25,8 +26,8 @@ func CostOfMove(o *settings.Options, s *Spec, hooks []sink.Hook) string {
 	return ""
 }
 
-// firstFloating returns the first leased VIP that has no service, and cannot have one through the user's own mark.
-func firstFloating(s *Spec) (vip netip.Addr, ok bool) {
+// FloatingVIPs returns the leased VIPs that have no service, and cannot have one through the user's own mark.
+func (s *Spec) FloatingVIPs() iter.Seq[*VIP] {
 	served, marked := make(map[netip.Addr]bool), make(map[ipvs.Family]bool)
 	for i := range s.Services {
 		if x := &s.Services[i]; x.VIP().IsValid() {
@@ -35,10 +36,11 @@ func firstFloating(s *Spec) (vip netip.Addr, ok bool) {
 			marked[x.Family] = true
 		}
 	}
-	for i := range s.VIPs {
-		if a := s.VIPs[i].Prefix.Addr(); !s.VIPs[i].IsAnycast() && !served[a] && !marked[ipvs.FamilyOf(a)] {
-			return a, true
+	return func(yield func(*VIP) bool) {
+		for i := range s.VIPs {
+			if a := s.VIPs[i].Prefix.Addr(); !s.VIPs[i].IsAnycast() && !served[a] && !marked[ipvs.FamilyOf(a)] && !yield(&s.VIPs[i]) {
+				return
+			}
 		}
 	}
-	return netip.Addr{}, false
 }

@@ -18,6 +18,7 @@ const (
 	KindSourceChange  byte = 12 // like KindChange, for a source: releases without sources would take it for the specification
 	KindConnections   byte = 13 // requests for a stream of the connections in the kernel of a director, JSON of TableRequest
 	KindReach         byte = 14 // requests that a director try real servers now, without a payload; the response is JSON of Reach
+	KindCrossCheck    byte = 15 // requests that a director probe real servers whose checks fail on another one
 	KindPreview       byte = 20 // requests that a distributor or an agent check a change
 	KindDrain         byte = 21 // like KindChange, for a drain without content: earlier releases would take it for an empty specification
 	KindDoctor        byte = 22 // requests of directors for the findings of drover doctor on a host, without a payload

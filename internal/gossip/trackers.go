@@ -7,6 +7,16 @@ type Trackers struct {
 	Priority uint8     `json:"priority"` // of the director; breaks ties between directors that could take over
 	Preempts bool      `json:"preempts,omitempty"`
 	List     []Tracker `json:"list,omitempty"`
+	// Blind has the groups with a service whose checks all fail on this director, and the directors on which they have last passed.
+	Blind map[string][]string `json:"blind,omitempty"`
+}
+
+// BlindPenalty returns the part of [Trackers.Penalty] that is due to blindness, which counts like a tracker of weight 1.
+func (t Trackers) BlindPenalty(group string) int {
+	if _, blind := t.Blind[group]; blind {
+		return 1
+	}
+	return 0
 }
 
 // TrackerState is the result of a tracker, after rise and fall.
@@ -58,5 +68,5 @@ func (t Trackers) Penalty(group string) (sum int) {
 			sum += t.List[i].Weight
 		}
 	}
-	return sum
+	return sum + t.BlindPenalty(group)
 }

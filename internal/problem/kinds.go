@@ -164,6 +164,9 @@ var (
 		Manual: "a director or distributor lacks the `bind` address of a check, file descriptors or local ports, or does not " +
 			"[permit its command](../security.md#permitted-commands). The real servers keep their state. " +
 			"A director also reports a missing program, user or TLS file of a check, which then fails"})
+	DirectorBlind = define(Kind{Code: "director_blind", Severity: Degraded, Phrase: "checks fail on one director only",
+		Manual: "the checks of a service fail for all real servers on a [blind director](../services.md#checks-in-a-cluster), but pass on " +
+			"another one"})
 	DaemonFault = define(Kind{Code: "daemon_fault", Severity: Degraded, Phrase: "a part of a daemon fails", Grace: 10 * time.Second,
 		Manual: "a daemon keeps failing at a task, such as announcing VIPs, writing the access log or serving its API"})
 	NotJoined = define(Kind{Code: "not_joined", Severity: Degraded, Phrase: "not in the cluster",
@@ -210,4 +213,4 @@ var (
 
 // causes has the kinds that can explain other problems, each before its own consequences.
 var causes = []*Kind{NameConflict, Network, PacketsDropped, VIPStatic, Storage, TableUnreachable, ClientsDropped, Host, CheckFilter,
-	ChecksCannotRun, LookupFails, OrderFailed, CertificateExpired}
+	ChecksCannotRun, DirectorBlind, LookupFails, OrderFailed, CertificateExpired}

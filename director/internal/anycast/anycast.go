@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/crosscheck"
 	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/director/internal/store"
 	"github.com/drover-lb/drover/internal/controller/worktime"
@@ -71,6 +72,7 @@ type Options struct {
 
 	Served        func() *spec.File // the specification with the VIPs that this director may hold
 	Spec          func() *spec.Spec // in force, with the members of pools
+	Findings      func() []crosscheck.Finding
 	IsActive      func(group string) bool
 	Ineligibility func() gossip.Ineligibility // for anycast VIPs
 	Synchronised  func(context.Context) bool  // this director has the table and the connections of the others
@@ -163,9 +165,9 @@ func (e *Anycast) evaluate(ctx context.Context) {
 	full := e.o.Spec()
 	e.expireSharedResults()
 	host := e.evaluateHost(ctx, full)
-	others := e.o.Peers.Others()
+	others, paths := e.o.Peers.Others(), evidence{e.o.Findings(), lostEchoes(e.o.Node)}
 	e.mu.Lock()
-	chosen := e.chooser.step(vips, full, host, others, time.Now())
+	chosen := e.chooser.step(vips, full, host, paths, others, time.Now())
 	behind, routes, visible, hidden := host.why, chosen.routes, chosen.visible, chosen.hidden
 	e.hidden = hidden
 	known := slices.Equal(hidden, e.appliedHidden)
@@ -323,9 +325,9 @@ func (e *Anycast) withoutPremature(routes []speaker.Route, st *controller.Status
 	})
 }
 
-func setOf(vips []netip.Addr) map[netip.Addr]bool {
-	out := make(map[netip.Addr]bool, len(vips))
-	for _, a := range vips {
+func setOf[T comparable](list []T) map[T]bool {
+	out := make(map[T]bool, len(list))
+	for _, a := range list {
 		out[a] = true
 	}
 	return out

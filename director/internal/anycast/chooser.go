@@ -6,10 +6,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/speaker"
 )
+
+// checks are the shared verdicts on real servers, and the results of this director's own probes. [health.Engine] implements it.
+type checks interface {
+	View() health.View
+	OwnResults(ipvs.Key) health.OwnResults
+}
 
 // chooser collects the facts for [choose], and remembers those that depend on the past.
 type chooser struct {
@@ -17,7 +25,6 @@ type chooser struct {
 	checks checks
 
 	hadServers map[string]bool
-	doubts     doubts
 	demoted    map[netip.Addr]time.Time // since when this director is not the first choice
 	offers     map[offer]time.Time      // since when
 }
@@ -37,19 +44,20 @@ type choices struct {
 }
 
 func newChooser(self string, c checks) *chooser {
-	return &chooser{self: self, checks: c, doubts: make(doubts)}
+	return &chooser{self: self, checks: c}
 }
 
 // step returns the states of the routes to the anycast VIPs at now.
-func (c *chooser) step(vips []spec.VIP, s *spec.Spec, host hostState, others map[string]gossip.Director, now time.Time) (out choices) {
+func (c *chooser) step(vips []spec.VIP, s *spec.Spec, host hostState, paths evidence, others map[string]gossip.Director,
+	now time.Time) (out choices) {
 	c.rememberServices(s, others)
-	conditions, unreached := Conditions(c.checks.View(), s, c.hadServers), c.doubts.update(s, c.checks, c.self)
+	conditions, unreached := c.conditions(s), unreachedServers(paths.checks, c.checks.View(), c.self)
 	elsewhere, demoted := c.alternatives(vips, others, now), make(map[netip.Addr]time.Time)
 	for i := range vips {
 		a := vips[i].Prefix.Addr()
 		since := cmp.Or(c.demoted[a], now)
-		x := choose(&routeFacts{host: host, services: conditions[a], unreached: unreached[a], external: vips[i].Announce != spec.ByBGP,
-			announced: now.Sub(since) >= hideDelay, others: elsewhere[i]})
+		x := choose(&routeFacts{host: host, services: conditions[a], unreached: cmp.Or(unreached[a], paths.echoes),
+			external: vips[i].Announce != spec.ByBGP, announced: now.Sub(since) >= hideDelay, others: elsewhere[i]})
 		if x.State != gossip.RouteFirstChoice {
 			demoted[a] = since
 		}
@@ -59,6 +67,19 @@ func (c *chooser) step(vips []spec.VIP, s *spec.Spec, host hostState, others map
 		out.demoted[0].VIPs = nil
 	}
 	c.demoted = demoted
+	return out
+}
+
+// conditions returns the condition of each VIP. A VIP is only down if the probes of this director agree.
+func (c *chooser) conditions(s *spec.Spec) map[netip.Addr]Condition {
+	out := Conditions(c.checks.View(), s, c.hadServers)
+	for i := range s.Services {
+		svc := &s.Services[i]
+		if x := out[svc.VIP()]; x.Down && len(c.checks.OwnResults(svc.Key).Passing) > 0 {
+			x.Down = false
+			out[svc.VIP()] = x
+		}
+	}
 	return out
 }
 

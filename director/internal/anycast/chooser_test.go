@@ -3,7 +3,6 @@ package anycast
 import (
 	"cmp"
 	"fmt"
-	"iter"
 	"maps"
 	"net/netip"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/crosscheck"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/speaker"
@@ -32,18 +32,21 @@ type testDirector struct {
 	chooser *chooser
 	host    hostState
 	session string
-	failing bool      // its probes of the first real server
-	failed  time.Time // when its last probe failed
+	failing bool // its probes of the first real server
+	echoes  string
+	own     health.OwnResults
 }
 
 func (d *testDirector) View() health.View { return d.site.view }
 
-func (d *testDirector) LastChecksOf(ipvs.Key, func(netip.Addr) bool) iter.Seq2[ipvs.DestKey, health.LastCheck] {
-	out := make(map[ipvs.DestKey]health.LastCheck)
-	if d.failing {
-		out[d.site.spec.Services[0].RealServers[0].DestKey] = health.LastCheck{Error: "timeout", When: cmp.Or(d.failed, d.site.now)}
+func (d *testDirector) OwnResults(ipvs.Key) health.OwnResults { return d.own }
+
+func (d *testDirector) evidence() evidence {
+	out := evidence{echoes: d.echoes}
+	if svc := &d.site.spec.Services[0]; d.failing {
+		out.checks = []crosscheck.Finding{{Service: svc, Unreached: []ipvs.DestKey{svc.RealServers[0].DestKey}}}
 	}
-	return maps.All(out)
+	return out
 }
 
 func newTestSite(t *testing.T, announce string) *testSite {
@@ -91,7 +94,7 @@ func (s *testSite) after(seconds int, want string) {
 		for i, d := range s.d {
 			others := maps.Clone(s.announced)
 			delete(others, d.chooser.self)
-			x := d.chooser.step(s.spec.VIPs, s.spec, d.host, others, s.now)
+			x := d.chooser.step(s.spec.VIPs, s.spec, d.host, d.evidence(), others, s.now)
 			r := &gossip.Routing{Behind: d.host.why, Demoted: x.demoted, Routers: []gossip.Router{{State: d.session}}}
 			if len(x.routes)+len(x.visible) > 0 {
 				r.VIPs, routed = []netip.Addr{vip}, true
@@ -145,13 +148,20 @@ func TestFaultyDirectorWithdrawsOnlyBesideAFirstChoice(t *testing.T) {
 func TestHalfOfTheDirectorsStepBack(t *testing.T) {
 	for announce, back := range map[string]string{"bgp": "impaired", "none": "withdrawn"} {
 		s := newTestSite(t, announce)
-		s.d[3].failing, s.d[3].failed = true, s.now // a single probe
-		s.after(30, "first first first first")
-		s.d[3].failed = time.Time{}
+		s.d[3].echoes = "d3 cannot forward clients to web1"
+		s.after(30, "first first first "+back)
+		s.d[3].failing, s.d[3].echoes = true, ""
 		s.after(30, "first first first "+back)
 		s.d[1].failing, s.d[2].failing = true, true
 		s.after(30, "first "+back+" "+back+" first")
 		s.set(0, health.Down, health.Up) // the active director agrees
 		s.after(1, "first first first first")
 	}
+}
+
+func TestWithdrawalNeedsTheOwnChecks(t *testing.T) {
+	s := newTestSite(t, "bgp")
+	s.set(0, health.Down, health.Down)
+	s.d[2].own.Passing = make([]ipvs.DestKey, 1)
+	s.after(10, "withdrawn withdrawn impaired withdrawn")
 }

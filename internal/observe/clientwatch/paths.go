@@ -371,6 +371,7 @@ func (c *pathCheck) checkStandbyGateway(d *peer) {
 // checkStandbyServers reports the real servers that reply to the echoes of this director, but not to another director.
 func (c *pathCheck) checkStandbyServers(d *peer) {
 	var names []string
+	subject := "" // makes that director step back
 	grace := standbyGrace + echo.Pause(len(d.Results))
 	for i := range d.Results {
 		r := &d.Results[i]
@@ -385,12 +386,18 @@ func (c *pathCheck) checkStandbyServers(d *peer) {
 		if server == nil || server.Forward == ipvs.Masq && r.State != echo.Lost {
 			continue
 		}
-		if c.confirmed(suspicionKey{d.name, r.Target}, grace, never) && !slices.Contains(names, server.Name) {
+		if !c.confirmed(suspicionKey{d.name, r.Target}, grace, never) {
+			continue
+		}
+		if c.index.anycast[r.VIP.Addr()] {
+			subject = d.name
+		}
+		if !slices.Contains(names, server.Name) {
 			names = append(names, server.Name)
 		}
 	}
 	if len(names) > 0 {
-		c.problems = append(c.problems, c.pathKind().New(problem.Details{
+		c.problems = append(c.problems, c.pathKind().New(problem.Details{Subject: subject,
 			Text:  fmt.Sprintf("%s cannot forward clients to %s", d.name, joinNames(names)),
 			Cause: fmt.Sprintf("packets for the VIP are answered there if %s sends them, but not if %s does", c.name, d.name),
 			Fix:   fmt.Sprintf("check the firewalls, routes and ARP entries between them; with a tunnel, the agent must accept %s", d.name)}))
