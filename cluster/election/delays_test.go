@@ -259,18 +259,19 @@ func TestConfirmsWhenLeasesGetShorter(t *testing.T) {
 // These are the figures in docs/guarantees.md#longer-leases: the lease after stalls of all nodes, and when it is normal again.
 func TestLeaseAfterStalls(t *testing.T) {
 	for _, test := range []struct {
-		name          string
-		stalls        []time.Duration // 10 s apart
-		lease, normal time.Duration
+		name                   string
+		stalls                 []time.Duration // 10 s apart
+		longest, lease, normal time.Duration
 	}{
-		{"one of 100 ms", []time.Duration{100 * ms}, 490 * ms, 30 * time.Second},
-		{"one of 175 ms", []time.Duration{175 * ms}, SteadyLease, 5 * time.Minute},
-		{"two of 3 s", []time.Duration{3 * time.Second, 3 * time.Second}, SteadyLease, 5 * time.Minute},
+		{"one of 100 ms", []time.Duration{100 * ms}, SteadyLease, 490 * ms, 30 * time.Second},
+		{"one of 175 ms", []time.Duration{175 * ms}, SteadyLease, SteadyLease, 5 * time.Minute},
+		{"two of 3 s", []time.Duration{3 * time.Second, 3 * time.Second}, SteadyLease, SteadyLease, 5 * time.Minute},
+		{"two of 3 s with an explicit lease", []time.Duration{3 * time.Second, 3 * time.Second}, LongestLease, LongestLease, 5 * time.Minute},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			cfgs := three()
 			for i := range cfgs {
-				cfgs[i].Lease, cfgs[i].Longest, cfgs[i].Durable = 350*ms, SteadyLease, true
+				cfgs[i].Lease, cfgs[i].Longest, cfgs[i].Durable = 350*ms, test.longest, true
 			}
 			n := newNet(t, cfgs...)
 			for _, d := range test.stalls {
