@@ -77,16 +77,23 @@ var (
 
 // failure describes a failed attempt.
 type failure struct {
-	cause cause
-	err   error             // for the log
-	code  message.ResetCode // of causeReset
+	cause  cause
+	err    error             // for the log
+	code   message.ResetCode // of causeReset
+	status int16             // replaces that of the cause, unless it is 0
 	// excused is true if the distributor has caused the failure, or if another request has already reported the same event.
 	excused bool
 	// doubtful is true if the client may have provoked the failure.
 	doubtful bool
 }
 
-func (f failure) refusal() *refusal { return &refusals[f.cause] }
+func (f failure) refusal() *refusal {
+	r := &refusals[f.cause]
+	if f.status != 0 {
+		return &refusal{int(f.status), r.why, "one server responded with this status, and another one did not respond"}
+	}
+	return r
+}
 
 // resetCode returns the code for a client whose response remains incomplete.
 func (f failure) resetCode() message.ResetCode {

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"math/rand/v2"
+	"net/http"
 	"slices"
 
 	"github.com/drover-lb/drover/distributor/internal/message"
@@ -15,8 +16,7 @@ type retryState uint8
 const (
 	retryForbidden retryState = iota
 	retryAllowed
-	retriedStatus
-	retriedTimeout
+	retried
 )
 
 // allowRetry decides whether retry_on applies to a request.
@@ -31,7 +31,7 @@ func (t *roundTrip) allowRetry(r *message.Request) {
 func (t *roundTrip) retryStatus(status int) bool {
 	on := t.config().RetryOn
 	if on != nil && slices.Contains(on.Statuses, status) {
-		return t.retryElsewhere(retriedStatus, failure{excused: true})
+		return t.retryElsewhere(failure{cause: causeUnreachable, status: int16(status), excused: true})
 	}
 	t.endRetry()
 	return false
@@ -39,20 +39,25 @@ func (t *roundTrip) retryStatus(status int) bool {
 
 // endRetry is called when the client gets a response that retry_on does not list.
 func (t *roundTrip) endRetry() {
-	if t.retry >= retriedStatus {
+	if t.retry == retried {
 		t.balancer().RetrySucceeded()
 	}
 }
 
-// retryTimeout is called after a timeout, and reports whether another server gets the request.
-func (t *roundTrip) retryTimeout(f failure) bool {
+// retryFailure is called for a failure without a response, and reports whether another server gets the request. A connection that ends
+// before the response counts as the 502 that the client would get.
+func (t *roundTrip) retryFailure(f failure) bool {
 	on := t.config().RetryOn
-	return on != nil && on.Timeout && f.cause == causeSlowServer && t.retryElsewhere(retriedTimeout, f)
+	if on == nil {
+		return false
+	}
+	broken := f.cause == causeBrokenOff && !t.mayRetry(f.cause) && slices.Contains(on.Statuses, http.StatusBadGateway)
+	return (broken || on.Timeout && f.cause == causeSlowServer) && t.retryElsewhere(f)
 }
 
 // retryElsewhere sends the request to another server, or changes nothing and returns false. A request stays with the server that has its
 // session, because another one would replace the application's cookie.
-func (t *roundTrip) retryElsewhere(next retryState, f failure) bool {
+func (t *roundTrip) retryElsewhere(f failure) bool {
 	if t.retry != retryAllowed || !t.repeatable || t.left || t.keep == t.member {
 		return false
 	}
@@ -66,12 +71,13 @@ func (t *roundTrip) retryElsewhere(next retryState, f failure) bool {
 		return false
 	}
 	t.abortUpstream()
-	t.blame(f, true)
+	t.blame(f, false) // the server has failed the request, even if the client will not notice
 	t.release()
 	t.moveTo(current)
 	w.counts.Retried.Add(1)
+	t.firstCause, t.firstStatus = f.cause, f.status
 	// The second try is for an idle connection that the new server has just closed.
-	t.retry, t.tries, t.trials, t.optional = next, attempts-2, 0, true
+	t.retry, t.tries, t.trials, t.optional = retried, attempts-2, 0, true
 	t.preference = preference{keep: member, avoid: -1, pinned: true}
 	t.assign(member)
 	if !t.attempt.connect() {

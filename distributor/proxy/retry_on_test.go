@@ -24,6 +24,8 @@ func TestRetryOn(t *testing.T) {
 			switch behaviour {
 			case "hangs":
 				<-r.Context().Done()
+			case "dies":
+				_ = r.Context().Value(http.ServerContextKey).(*http.Server).Close()
 			case "hints":
 				w.WriteHeader(http.StatusEarlyHints)
 				w.WriteHeader(http.StatusServiceUnavailable)
@@ -39,7 +41,9 @@ func TestRetryOn(t *testing.T) {
 		{"retry_on: 503", "503", "200", get + end, "200 second"},
 		{"retry_on: 503", "503", "200", "OPTIONS / HTTP/1.0\r\nContent-Length: 0\r\n" + end, "200 second"},
 		{"retry_on: 503", "503", "503", get + end, "503 second"},
-		{"retry_on: 503", "503", "closed", get + end, "502"},
+		{"retry_on: 503", "503", "closed", get + end, "503"},
+		{"retry_on: 502", "dies", "200", get + end, "200 second"},
+		{"retry_on: 503", "dies", "200", get + end, "502"},
 		{"retry_on: 503", "500", "200", get + end, "500 first"},
 		{"retry_on: 503", "hints", "200", "GET / HTTP/1.0\r\n" + end, "503 first"},
 		{"retry_on: 503", "503", "200", "DELETE / HTTP/1.0\r\n" + end, "503 first"},

@@ -16,12 +16,14 @@ type roundTrip struct {
 	requester requester
 	up        upstream // non-nil while the attempt has a server, until the response is complete
 
-	live       *message.Request // the request during start
-	header     []byte           // packed request, while it must still be sent or can be repeated
-	body       spool            // the body so far, likewise
-	repeatable bool             // header and body are complete copies of what was sent
-	retry      retryState
-	active     time.Duration // when either side last made progress, not counting bytes that were merely sent
+	live        *message.Request // the request during start
+	header      []byte           // packed request, while it must still be sent or can be repeated
+	body        spool            // the body so far, likewise
+	repeatable  bool             // header and body are complete copies of what was sent
+	retry       retryState
+	firstCause  cause         // of the failure that was retried
+	firstStatus int16         // likewise
+	active      time.Duration // when either side last made progress, not counting bytes that were merely sent
 
 	safe, toHead   bool // of the method
 	chunked        bool // the request body has no length
@@ -379,8 +381,10 @@ func (t *roundTrip) upstreamFailed(f failure) {
 		t.exclusive = t.exclusive || t.triesLeft() == 1
 	default:
 	}
-	t.abortUpstream()
-	t.fail(f, t.mayRetry(f.cause))
+	if !t.retryFailure(f) {
+		t.abortUpstream()
+		t.fail(f, t.mayRetry(f.cause))
+	}
 }
 
 func (t *roundTrip) abortUpstream() {
@@ -400,8 +404,8 @@ func (t *roundTrip) mayRetry(c cause) bool {
 
 // giveUp implements [attemptOwner].
 func (t *roundTrip) giveUp(f failure) {
-	if t.retry == retriedTimeout && !t.answered { // the first result
-		f = failure{cause: causeSlowServer}
+	if t.retry == retried && !t.answered {
+		f = failure{cause: t.firstCause, status: t.firstStatus}
 	}
 	t.detach()
 	t.requester.roundTripFailed(f)
@@ -478,7 +482,5 @@ func (t *roundTrip) timerExpired() {
 		impatient := t.overrides.Server > 0 && t.overrides.Server < t.config().Timeout
 		f.doubtful = t.streams || t.left || impatient || multiplexed && s.starved()
 	}
-	if !t.retryTimeout(f) {
-		t.upstreamFailed(f)
-	}
+	t.upstreamFailed(f)
 }

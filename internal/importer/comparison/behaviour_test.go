@@ -74,6 +74,10 @@ func serveBehaviours(t *testing.T, port string) *http.Server {
 			fmt.Fprint(w, r.Header["X-Forwarded-For"])
 		case path == "/lf":
 			raw("HTTP/1.1 200 OK\nContent-Length: 2\n\nok")
+		case path == "/dies" && port == "9001":
+			raw("")
+		case path == "/scheme":
+			fmt.Fprint(w, r.Header["X-Forwarded-Proto"])
 		case path == "/once":
 			raw("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
 		default:
@@ -153,6 +157,7 @@ func TestNginxBehaviours(t *testing.T) {
 		{"repeated server", two, takesTurns, "200 9001, 200 9002, 200 9002"},
 		{"retry", "proxy_read_timeout 1s; proxy_next_upstream timeout http_503;" + two,
 			sends(slices.Repeat([]string{"GET /busy" + get, "GET /hang" + get}, 3)...), allRetried + ", 200 9002, 200 9002"},
+		{"retry after a close", "proxy_next_upstream error http_502;" + two, sends(slices.Repeat([]string{"GET /dies" + get}, 4)...), allRetried},
 		{"client's address", "set_real_ip_from 127.0.0.1; real_ip_header CF-Connecting-IP; deny 192.0.2.1;" +
 			"proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;" + one, usesCDN, "200 [192.0.2.2], 403"},
 		{"Location", "proxy_hide_header Location; add_header Location $upstream_http_location;" + one,
@@ -185,6 +190,10 @@ func TestHAProxyBehaviours(t *testing.T) {
 		{"retry", one + second + "timeout server 1s\noption redispatch 1\nretry-on 503 response-timeout", needsRetry, allRetried},
 		{"client's address", one + "option forwardfor\nhttp-request set-src hdr(CF-Connecting-IP) if { src 127.0.0.1 }\n" +
 			"http-request deny if { src 192.0.2.1 }", usesCDN, "200 [192.0.2.2], 403"},
+		{"fields behind a proxy", one + "option forwardfor\nhttp-request set-src hdr(CF-Connecting-IP) if { src 127.0.0.1 }\n" +
+			"http-request del-header X-Forwarded-For\nhttp-request add-header X-Forwarded-Proto https",
+			sends("GET /scheme"+get, "GET /client"+get+"CF-Connecting-IP: 192.0.2.2\r\nX-Forwarded-For: 192.0.2.9\r\n"),
+			"200 [192.0.2.2], 200 [https]"},
 		{"Location", one + `http-response replace-header Location ^http:(.*) https:\1`, sends("GET /moved" + get), "302 https://b.test/"},
 		{"OPTIONS *", "option httpchk OPTIONS *\nserver a 127.0.0.1:9001 check", pausesBetweenRequests, "200 9001"},
 		{"restart", "server a 127.0.0.1:9003 check", func(t *testing.T) string { pausesBetweenRequests(t); return meetsRestart(t) }, "200 9003"},
