@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
+	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/runtest"
 )
@@ -209,4 +210,19 @@ func TestEligibilityIsRetried(t *testing.T) {
 			t.Errorf("%d updates, want 3: the first two failed", got)
 		}
 	})
+}
+
+// A BGP session ends with its link, so the routes on another uplink must stay as they are.
+func TestLostUplink(t *testing.T) {
+	for announce, affected := range map[string]bool{"bgp": false, "none": true} {
+		file, err := spec.Parse("director.yaml", []byte("director: {interface: eth0}\nservices: []\n"+
+			"bgp: {as: 65001, peers: [{address: 10.0.0.1, as: 65000}]}\nvips: [{address: 198.51.100.10, announce: "+announce+"}]"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		f := facts{vips: placementsOf(file), interfaces: map[string]string{"eth0": "interface eth0 has no carrier"}}
+		if why := f.ineligible(controller.AnycastGroup); (why != "") != affected {
+			t.Errorf("announce: %s: the reason is %q", announce, why)
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/crosscheck"
 	"github.com/drover-lb/drover/director/internal/peers/peerstest"
 	"github.com/drover-lb/drover/internal/gossip"
 )
@@ -24,6 +25,7 @@ func withPeer(t *testing.T, f func(t *testing.T, d *Director, announce func(goss
 		useFile(t, d, &spec.File{})
 		d.buildRoles()
 		d.buildFollower()
+		d.crossCheck = crosscheck.New(crosscheck.Options{})
 		d.Eligibility = newEligibility(eligibilityOptions{Groups: d.Settings.Groups, Specification: d.store.WithoutSources,
 			SetEligible: d.Election.SetEligible, Substitute: d.successor, Event: d.events, Log: d.log})
 		d.connections = &connections{o: d.Settings, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/urfave/cli/v2"
@@ -57,7 +58,7 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 	s := sessions.New(p.Log.With("component", "bgp"))
 	srv := speaker.NewServer(s, app.Version(), p.Log)
 	p.Notifier.Ready()
-	go feedWatchdog(ctx, s, p.Notifier)
+	go feedWatchdog(ctx, s, p.Notifier.Heartbeat(), p.Notifier.Alive)
 	err = app.Serve(ctx, l, srv.Handler())
 	// Without a notification, routers keep the paths for a while (graceful restart, RFC 4724): this may be an upgrade, and the kernel keeps
 	// forwarding. Without advertised routes, there is nothing to keep.
@@ -68,10 +69,10 @@ func serve(ctx context.Context, c *cli.Context, p *daemon.Process) error {
 }
 
 // feedWatchdog notifies the watchdog for as long as the sessions respond, until ctx ends.
-func feedWatchdog(ctx context.Context, s speaker.Sessions, n *app.Notifier) {
-	for n.Heartbeat() > 0 && wakeup.Sleep(ctx, n.Heartbeat()) {
+func feedWatchdog(ctx context.Context, s speaker.Sessions, interval time.Duration, alive func()) {
+	for interval > 0 && wakeup.Sleep(ctx, interval) {
 		if _, err := s.Peers(ctx); err == nil {
-			n.Alive()
+			alive()
 		}
 	}
 }

@@ -33,6 +33,9 @@ type Reported struct {
 	Problem
 }
 
+// ClientsTopic has the problems that follow from the handshakes of clients and from echoes.
+const ClientsTopic = "clients"
+
 // ProblemsRecord returns the record with the problems of a topic.
 func ProblemsRecord(topic string) Record[[]Problem] { return Record[[]Problem](problemsPrefix + topic) }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/director/internal/crosscheck"
 	"github.com/drover-lb/drover/director/internal/peers/peerstest"
 	"github.com/drover-lb/drover/director/internal/store"
 	"github.com/drover-lb/drover/internal/gossip"
@@ -41,6 +42,7 @@ func newServing(t *testing.T, p *peerstest.Pair, text string) (e *Anycast) {
 	e = New(Options{Settings: p.Settings, Node: p.Node, Peers: p.Peers, Election: p.Election, Store: st, Controller: c, Table: k,
 		Health: engine, Leading: "default", Log: slog.New(slog.DiscardHandler), Event: func(slog.Level, string, ...any) {},
 		Served: st.Written, Spec: func() *spec.Spec { return &f.Spec }, IsActive: func(string) bool { return false },
+		Findings:      func() []crosscheck.Finding { return nil },
 		Ineligibility: func() gossip.Ineligibility { return gossip.Ineligibility{} },
 		Synchronised:  func(context.Context) bool { return true }, SwapExpired: new(atomic.Bool).Swap, Changed: func() {}})
 	go func() { _ = c.Run(t.Context()) }()

@@ -8,7 +8,6 @@ import (
 	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/director/internal/crosscheck"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/observe/clientwatch"
 	"github.com/drover-lb/drover/internal/problem"
 )
 
@@ -38,7 +37,7 @@ func unreachedServers(findings []crosscheck.Finding, view health.View, self stri
 
 // lostEchoes returns the report of another director that this one cannot forward to real servers of an anycast VIP; "" if there is none.
 func lostEchoes(n *cluster.Node) string {
-	for _, problems := range gossip.ProblemsRecord(clientwatch.Topic).Alive(n, n.Name()) {
+	for _, problems := range gossip.ProblemsRecord(gossip.ClientsTopic).Alive(n, n.Name()) {
 		for i := range problems {
 			if p := &problems[i]; p.Code == problem.AnycastPath.Code && p.Subject == n.Name() {
 				return p.Text

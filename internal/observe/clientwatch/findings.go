@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/observe/handshake"
 	"github.com/drover-lb/drover/internal/plaintext"
@@ -17,7 +18,7 @@ import (
 )
 
 // Topic is the topic of the problems that a [Monitor] reports.
-const Topic = "clients"
+const Topic = gossip.ClientsTopic
 
 // maxNames limits the real servers that a message lists.
 const maxNames = 4
