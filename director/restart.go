@@ -24,6 +24,11 @@ func (d *Director) AwaitRestart(ctx context.Context) (gossip.RestartTurn, error)
 	return gossip.AwaitRestart(ctx, d.Node, d.Voters())
 }
 
+// AwaitSpeakerRestart waits until the speakers of the other directors have their sessions, so that routers keep a path.
+func (d *Director) AwaitSpeakerRestart(ctx context.Context) (gossip.RestartTurn, error) {
+	return d.anycast.AwaitSpeakerRestart(ctx)
+}
+
 // restartLeft returns how long the VIPs must stay on this host for an expected restart.
 func (d *Director) restartLeft() time.Duration {
 	return max(time.Duration(d.restarting.Load())-lease.Now(), 0)

@@ -37,7 +37,8 @@ func restartCommand() *cli.Command {
 		Name: "restart", Usage: "restart the daemons of this host without losing connections",
 		UsageText: "drover restart [--force] [options] [director|speaker|realserver|distributor...]",
 		Description: "Restarts the named daemons, or all that are running. An active director first hands its VIPs over. If no other director has its " +
-			"connections, the kernel keeps forwarding during the restart, and routers keep their routes. Voters of a cluster restart one at a time, even if this command runs on all " +
+			"connections, the kernel keeps forwarding during the restart, and routers keep their routes. " +
+			"The voters and speakers of a cluster restart one at a time, even if this command runs on all " +
 			"hosts at once. Needs systemd and root.\n\nA daemon keeps running if the installed program rejects its file, and so do the " +
 			"last director of a cluster while the others are down, and a voter without which the lease would end.\n\n" +
 			"A new distributor takes over the listeners, and the old one keeps its " +
@@ -149,10 +150,8 @@ func restartDaemon(c *cli.Context, daemon string) error {
 		return restartDistributor(c)
 	}
 	unit := "drover-" + daemon
-	if daemon != "speaker" { // which has neither a file nor a vote
-		if err := prepareRestart(c, daemon); err != nil {
-			return fmt.Errorf("%s keeps running: %w", unit, err)
-		}
+	if err := prepareRestart(c, daemon); err != nil {
+		return fmt.Errorf("%s keeps running: %w", unit, err)
 	}
 	if daemon == "realserver" || daemon == "director" && !handOver(c) {
 		// SIGKILL keeps the state that a graceful shutdown would undo.
@@ -168,11 +167,17 @@ func restartDaemon(c *cli.Context, daemon string) error {
 	return err
 }
 
-// prepareRestart returns once a director or an agent may be ended.
+// prepareRestart returns once a director, a speaker or an agent may be ended.
 func prepareRestart(c *cli.Context, daemon string) error {
 	socket := c.String("director")
-	if daemon == "realserver" {
+	switch daemon {
+	case "realserver":
 		socket = agentSocket
+	case "speaker": // which has neither a file nor a vote
+		if c.Bool("force") {
+			return nil
+		}
+		return cmp.Or(awaitTurn(c, socket, "/v1/restart/speaker", false), c.Context.Err())
 	}
 	next, found := nextInvocation(daemon, socket)
 	// The file of a director that leaves its cluster only becomes valid with its turn.
@@ -183,7 +188,8 @@ func prepareRestart(c *cli.Context, daemon string) error {
 			return err
 		}
 	}
-	if err := awaitTurn(c, socket, found && daemon == "director" && len(next.directors()) == 0); err != nil && !c.Bool("force") {
+	standalone := found && daemon == "director" && len(next.directors()) == 0
+	if err := awaitTurn(c, socket, "/v1/restart?drained_members=true", standalone); err != nil && !c.Bool("force") {
 		return err
 	}
 	if found && daemon == "director" && !c.Bool("force") {
@@ -200,7 +206,7 @@ func prepareRestart(c *cli.Context, daemon string) error {
 // awaitTurn waits while other voters of the cluster restart: packages are often upgraded on all hosts at once, and a majority of the voters must stay
 // up. A daemon that does not vote, or whose version does not coordinate restarts, restarts at once. A director that will be standalone
 // needs no majority.
-func awaitTurn(c *cli.Context, socket string, standalone bool) error {
+func awaitTurn(c *cli.Context, socket, path string, standalone bool) error {
 	client, err := api.NewClient(socket)
 	if err != nil {
 		return err
@@ -210,7 +216,7 @@ func awaitTurn(c *cli.Context, socket string, standalone bool) error {
 	for end := time.Now().Add(restartWait); time.Now().Before(end); {
 		ctx, cancel := context.WithTimeout(c.Context, cmdline.ClusterTimeout)
 		turn = api.RestartTurn{}
-		err := client.Do(ctx, "POST", "/v1/restart?drained_members=true", nil, &turn)
+		err := client.Do(ctx, "POST", path, nil, &turn)
 		cancel()
 		if turn.Refusal != "" && !standalone {
 			return errors.New(turn.Refusal)

@@ -16,6 +16,8 @@ import (
 type Restart struct {
 	Start uint64 `json:"start,omitempty"` // start of the process that will end
 	Begun bool   `json:"begun,omitempty"` // the restart is in progress, and no other voter restarts
+	// Speaker is set if only the speaker of a director restarts.
+	Speaker bool `json:"speaker,omitempty"`
 }
 
 // RestartTurn is the response to a request to restart a daemon.
@@ -38,6 +40,26 @@ const (
 // AwaitRestart waits until no other voter restarts, and then announces the restart of this one. On a timeout, it returns the voters for which
 // it still waits. If several wait, the first one by name is next. It does not prevent daemons from being restarted without a request.
 func AwaitRestart(ctx context.Context, n *cluster.Node, voters []string) (RestartTurn, error) {
+	return awaitTurn(ctx, n, voters, nil)
+}
+
+// AwaitSpeakerRestart is like [AwaitRestart] for the speaker of a director. The turn ends once back returns true.
+func AwaitSpeakerRestart(ctx context.Context, n *cluster.Node, directors []string, back func() bool) (RestartTurn, error) {
+	return awaitTurn(ctx, n, directors, back)
+}
+
+// endTurn withdraws the announcement of a restart when no time is left, or once back, which may be nil, returns true.
+func endTurn(n *cluster.Node, turn Restart, left time.Duration, back func() bool) {
+	switch {
+	case RestartRecord.Of(n, n.Name()) != turn: // a later request has replaced it
+	case left <= 0 || back != nil && back():
+		_ = RestartRecord.Publish(n, Restart{}) // which only fails for a large record
+	default:
+		time.AfterFunc(restartSpread/2, func() { endTurn(n, turn, left-restartSpread/2, back) })
+	}
+}
+
+func awaitTurn(ctx context.Context, n *cluster.Node, voters []string, speakerBack func() bool) (RestartTurn, error) {
 	self, ok := n.Member(n.Name())
 	if !ok || !slices.Contains(voters, n.Name()) {
 		return RestartTurn{}, nil
@@ -60,14 +82,16 @@ func AwaitRestart(ctx context.Context, n *cluster.Node, voters []string) (Restar
 			if time.Now().After(end) {
 				return RestartTurn{WaitsFor: before}, RestartRecord.Publish(n, Restart{})
 			}
-		case refusal != "":
+		case refusal != "" && speakerBack == nil:
 			refusals++
 			if refusals == restartRefusals {
 				return RestartTurn{Refusal: refusal}, RestartRecord.Publish(n, Restart{})
 			}
 		default:
-			time.AfterFunc(restartWithin, func() { _ = RestartRecord.Publish(n, Restart{}) }) // in case this process is still running then
-			return RestartTurn{}, RestartRecord.Publish(n, Restart{Start: self.Start, Begun: true})
+			turn := Restart{Start: self.Start, Begun: true, Speaker: speakerBack != nil}
+			err := RestartRecord.Publish(n, turn)
+			endTurn(n, turn, restartWithin, speakerBack)
+			return RestartTurn{}, err
 		}
 	}
 }

@@ -69,3 +69,22 @@ func TestVotersRestartInTurn(t *testing.T) {
 		}
 	})
 }
+
+func TestSpeakersRestartInTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var net clustertest.Network
+		a, _ := gossiptest.Join(t, &net, "a", cluster.Director)
+		b, _ := gossiptest.Join(t, &net, "b", cluster.Director, a.Address().String())
+		time.Sleep(time.Second)
+		back := time.Now().Add(12 * time.Second)
+		for i, step := range []struct {
+			node     *cluster.Node
+			waitsFor []string
+		}{{b, nil}, {a, []string{"b"}}, {a, nil}} {
+			turn, err := gossip.AwaitSpeakerRestart(t.Context(), step.node, []string{"a", "b"}, func() bool { return time.Now().After(back) })
+			if err != nil || !slices.Equal(turn.WaitsFor, step.waitsFor) {
+				t.Fatalf("request %d waits for %v, %v", i, turn.WaitsFor, err)
+			}
+		}
+	})
+}

@@ -61,6 +61,7 @@ func TestOpenAPI(t *testing.T) {
 	c.Send("POST /v1/page", "", 200)
 	c.Send("POST /v1/maintenance", `{"on": false}`, 200)
 	c.Send("POST /v1/restart", "", 200)
+	c.Send("POST /v1/restart/speaker", "", 200)
 	c.Send("POST /v1/handover", "{}", 422)
 	c.Send("POST /v1/keys", `{"op": "list"}`, 422)
 	c.Send("GET /v1/doctor?node=other", "", 404)
