@@ -52,6 +52,8 @@ type Facts struct {
 	InKernel *ipvs.Destination
 	// LastResort is set if the service has no servers other than those that their agents drain.
 	LastResort bool
+	// onlyTerminating is the result of [lacksReadyPods].
+	onlyTerminating bool
 }
 
 // Weight returns the weight of a real server in the kernel's table; in is false if the server must not be in the table. Both the reconcile
@@ -63,6 +65,7 @@ type Facts struct {
 //   - A server that only rejects new connections has weight 0, even if the kernel lacks it; see [spec.Service.KeepsRejecting].
 //   - A drained server has weight 0. It is removed at the end of the drain, unless it must be kept.
 //   - As the last resort, a server that only its agent drains keeps its weight while it passes its checks.
+//   - While no node of a Kubernetes Service has a ready pod, the last ones keep their weights.
 //   - A remembered member has no weight until it has been up.
 //   - While the sorry server is in use, all others have weight 0, or are removed if the scheduler would still select them.
 func (f *Facts) Weight() (weight uint32, in bool) {
@@ -86,6 +89,8 @@ func (f *Facts) Weight() (weight uint32, in bool) {
 func (f *Facts) evaluated() (weight uint32, in bool) {
 	v := &f.Verdict
 	switch {
+	case v.Idle() && f.onlyTerminating && f.InKernel != nil && f.InKernel.Weight > 0:
+		return f.InKernel.Weight, true
 	case v.Idle() && f.Service.Protocol == ipvs.UDP && weighsByHeader(f.Service): // like a server that is down
 		return 0, false
 	case f.Server.Remembered && (v.State == Unknown || v.Kept && v.Memory.Unfit):
@@ -170,12 +175,12 @@ func (t *Table) Wanted() plan.State {
 				f.Service.Flags |= ipvs.Sched1
 			}
 		}
-		f.LastResort = needsLastResort(f, results, listed)
+		f.LastResort, f.onlyTerminating = needsLastResort(f, results, listed), lacksReadyPods(svc, results)
 		for j := range svc.RealServers {
 			d := svc.RealServers[j].Destination
 			f.Server, f.Verdict, f.InKernel = &svc.RealServers[j], results.Servers[d.DestKey], nil
 			f.Released = t.Released != nil && t.Released(svc.Key, d.DestKey)
-			if listed != nil && f.Verdict.State != Up { // otherwise it has no effect
+			if listed != nil && (f.Verdict.State != Up || f.onlyTerminating) { // otherwise it has no effect
 				f.InKernel = listed.Find(d.DestKey)
 			}
 			if weight, in := f.Weight(); in {
