@@ -58,7 +58,7 @@ scenario:
   # A drain survives an apply and a restore, and never lists the member.
   - run: {host: d1, command: [drover, server, drain, web3, --wait, 30s], output: "web/web3 gets no new connections"}
   - run: {host: d1, command: [drover, apply, -f, site.yaml]}
-  - run: {host: d1, command: [curl, -sXPOST, --unix-socket, /run/drover/director.sock, "http://d/v1/restart"], output: "cannot read this drain"}
+  - run: {host: d1, command: [curl, -sXPOST, --unix-socket, /run/drover/director.sock, "http://d/v1/restart"], output: "\\{\\}"}
   - run: {host: d1, command: [drover, diff, site.yaml]}
   - run: {host: d1, command: [sh, -c, "drover save > backup; grep drained_members backup && ! grep real_servers backup"]}
   - run: {host: d1, command: [sh, -c, "drover save --without-drains | diff - site.yaml"]}
