@@ -17,6 +17,7 @@ const (
 | [Kubernetes](kubernetes.md), [Labs](lab.md) | the keys of kubernetes.yaml and lab.yaml, which are not in the index below |
 | [Problem codes](problems.md) | the codes of the verdict, and the findings of drover doctor |
 | [Failures](failures.md) | timers and exceptions of failovers |
+| [Limits](limits.md) | the number of VIPs, and special cases of normal operation |
 | [Events](events.md) | their kinds, fields and delivery |
 | [Commands](commands.md) | details of edits, drains, verification and JSON results; differences from ipvsadm |
 | [HTTP](http.md) | protocol rules and fixed limits of the distributor |
