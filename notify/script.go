@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/drover-lb/drover/internal/host/program"
 	"github.com/drover-lb/drover/internal/plaintext"
 	"github.com/drover-lb/drover/notify/sink"
@@ -50,8 +48,6 @@ func (s *script) send(ctx context.Context, list []*Event) error {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("cannot be run: %w", err)
 	}
-	// A director in a cluster has a higher scheduling priority for the election. Its child processes must not inherit it.
-	_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, 0)
 	if err := cmd.Wait(); err != nil {
 		if output := cmd.Words(); output != "" {
 			return fmt.Errorf("%w: %s", err, output)

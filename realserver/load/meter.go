@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/drover-lb/drover/internal/config/secrets"
 	"github.com/drover-lb/drover/internal/host/program"
 )
@@ -101,8 +99,6 @@ func run(ctx context.Context, cred *syscall.Credential, command []string) (float
 	if err := cmd.Start(); err != nil {
 		return 0, fmt.Errorf("cannot run the script: %w", err)
 	}
-	// This process may have an increased priority for leader election, which its children must not inherit.
-	_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, 0)
 	if err := cmd.Wait(); err != nil {
 		return 0, fmt.Errorf("the script failed with %w: %s", err, cmd.Words())
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/internal/host/program"
 )
@@ -23,8 +21,6 @@ func runScript(ctx context.Context, t *settings.Tracker) error {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("cannot be run: %w", err)
 	}
-	// This process has a higher scheduling priority for the election; its child processes must not inherit it.
-	_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, 0)
 	if err = cmd.Wait(); err == nil {
 		return nil
 	}
