@@ -39,15 +39,12 @@ func (d *Director) announce(ctx context.Context) {
 	}
 }
 
-// evaluate compares the kernel state of this director with the others. It decides whether this one can be active, whether it may preempt,
-// and whether it must send its connections to others.
+// evaluate compares the kernel state of this director with the others. It decides whether this one can be active, and whether it may
+// preempt.
 func (d *Director) evaluate(ctx context.Context, now *KernelReport) {
 	d.Eligibility.setTracker("ipvs", d.peers.TableProblem(now.TableError))
 	d.makeWay(ctx)
 	d.connections.delayPreemption(ctx, now.Connections, !d.recall.Lacks())
-	if len(d.Roles.Active()) > 0 && !d.recall.Recovering() && d.connections.mustSendAll(now.Connections, time.Now()) {
-		d.Controller.Introduce()
-	}
 }
 
 // announceSoon signals that there are changes to announce. It does not block.

@@ -3,23 +3,17 @@ package director
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/lease"
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/director/internal/peers"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/ipvs"
 )
 
 const (
 	// maxSyncWait limits how long a director of higher priority waits for the connections of the active one.
 	maxSyncWait = 2 * time.Minute
-	// resendWithin is how long after its start a director can be sent all connections, repeatedly if necessary. Later, it may have fewer
-	// connections for other reasons.
-	resendWithin = 15 * time.Second
 )
 
 // connections compares the number of connections on the directors, because a successor should have all of them. Only the goroutine that
@@ -28,12 +22,10 @@ type connections struct {
 	o        *settings.Options
 	log      *slog.Logger
 	events   events
-	node     *cluster.Node
 	peers    *peers.Peers
 	election *lease.Keeper
-	start    time.Time         // of this director
-	held     bool              // this director does not preempt yet
-	sent     map[string]uint64 // the recent starts of other directors after which all connections were sent; see [cluster.Member].Start
+	start    time.Time // of this director
+	held     bool      // this director does not preempt yet
 }
 
 // caughtUp reports whether a director with the connections own has nearly all connections of the active directors.
@@ -67,20 +59,4 @@ func (c *connections) delayPreemption(ctx context.Context, own *gossip.Conns, co
 		c.events.add(slog.LevelInfo, "sync", "this director requests the VIPs only after it has received the connections of the active one")
 	}
 	c.held = hold
-}
-
-// mustSendAll reports whether this director must send its connections, own, to a director that started recently: once after each start, and
-// again as long as that director lacks them. Since release 0.6, directors fetch them instead.
-func (c *connections) mustSendAll(own *gossip.Conns, now time.Time) (found bool) {
-	sent := make(map[string]uint64)
-	for name, d := range c.peers.Others() {
-		x, _ := c.node.Member(name)
-		if d.Sync == nil || d.Sync.Table != nil || !slices.Contains(d.Sync.Roles, ipvs.Backup.String()) || now.Sub(x.Since) >= resendWithin {
-			continue
-		}
-		sent[name] = x.Start
-		found = found || c.sent[name] != x.Start || !KnowsConnections(d.Conns, own)
-	}
-	c.sent = sent
-	return found
 }

@@ -174,7 +174,7 @@ func nextStep(h *gossip.Handover, st *election.Status, self, group, noSuccessor 
 // forwarded is a handover request for another director.
 type forwarded struct {
 	gossip.Handover
-	// Outcomes asks for an unknown outcome as a response with its text. Release 0.5 would take that for a success.
+	// Outcomes asks for an unknown outcome as a response with its text. Only releases up to 0.7 read it.
 	Outcomes bool `json:"outcomes,omitempty"`
 }
 
@@ -219,7 +219,7 @@ func (r *Roles) serveHandover(ctx context.Context, from string, h forwarded) ([]
 		defer cancel()
 	}
 	err := r.Handover(ctx, h.Handover)
-	if e, ok := errors.AsType[*admin.Error](err); ok && e.Outcome == admin.Unknown && h.Outcomes {
+	if e, ok := errors.AsType[*admin.Error](err); ok && e.Outcome == admin.Unknown {
 		return []byte(e.Text), nil
 	}
 	return nil, err

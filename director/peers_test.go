@@ -28,7 +28,7 @@ func withPeer(t *testing.T, f func(t *testing.T, d *Director, announce func(goss
 		d.crossCheck = crosscheck.New(crosscheck.Options{})
 		d.Eligibility = newEligibility(eligibilityOptions{Groups: d.Settings.Groups, Specification: d.store.WithoutSources,
 			SetEligible: d.Election.SetEligible, Substitute: d.successor, Event: d.events, Log: d.log})
-		d.connections = &connections{o: d.Settings, log: d.log, events: d.events, node: d.Node, peers: d.peers, election: d.Election,
+		d.connections = &connections{o: d.Settings, log: d.log, events: d.events, peers: d.peers, election: d.Election,
 			start: time.Now()}
 		f(t, d, p.Announce, p.Leave)
 	})

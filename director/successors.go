@@ -45,7 +45,7 @@ func (d *Director) candidates(group, except string) (out []candidate) {
 		c := candidate{leaving: m.Leaving(r.Node) || m.Excluded(r.Node), outdated: !d.follower.CopiedTo(x), incomplete: fewer,
 			standing: standing{name: r.Node, penalty: t.Penalty(group), priority: cmp.Or(t.Priority, settings.DefaultPriority),
 				preempts: t.Preempts, active: slices.Contains(x.Active, group)}}
-		if table := x.TableReport(); table != nil { // release 0.5 only has counts
+		if table := x.TableReport(); table != nil {
 			member, _ := d.Node.Member(r.Node) // a restarted director is alive before its first report arrives
 			c.blocked, c.incomplete = len(table.SilentHolders) > 0, !table.Complete || r.Version.Epoch < member.Start
 		}

@@ -98,7 +98,7 @@ func New(o Options) (*Director, error) {
 		Report: func(why string) { d.Eligibility.setTracker("reach", why) }})
 	d.sharing = &sharing{log: o.Log, node: d.Node, peers: d.peers, health: o.Health, spec: d.spec, roles: d.Roles,
 		changed: make(chan struct{}, 1)}
-	d.connections = &connections{o: c, log: o.Log, events: d.events, node: d.Node, peers: d.peers, election: d.Election, start: time.Now()}
+	d.connections = &connections{o: c, log: o.Log, events: d.events, peers: d.peers, election: d.Election, start: time.Now()}
 	d.heartbeats = newHeartbeats(o.Health, d.Node.Join, func(name string) map[string]string {
 		return gossip.AgentRecord.Of(d.Node, name).Down
 	})

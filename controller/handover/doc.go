@@ -9,7 +9,7 @@
 //   - In a graceful handover, the director that gives up a group forwards packets that still arrive ([Handover.Relay]).
 //   - The new director corrects its table with the lists of the real servers and the table of the last one ([Handover.Table]). If it is of
 //     a version that does not, the last director sends it the newest connections ([Handover.HandOff]).
-//   - A director that starts later fetches all connections. One of release 0.5 is sent them ([Handover.Introduce]).
+//   - A director that starts later fetches all connections.
 //
 // Its owner calls one method at a time, except while a method waits in [Loop].Await.
 package handover

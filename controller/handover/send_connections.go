@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// sendTimeout limits the time to send the newest connections to a successor of release 0.4.
+	// sendTimeout limits the time to send the newest connections to a successor that does not fetch them.
 	sendTimeout = 2 * time.Second
 	// quickListing is the number of connections up to which a successor is expected to get the newest ones from this process, before the
 	// kernel would have sent them. With more, the master daemon runs until it has.

@@ -3,7 +3,6 @@ package health
 import (
 	"cmp"
 	"errors"
-	"strings"
 	"syscall"
 	"time"
 
@@ -50,19 +49,6 @@ func causeOf(err error, at *spec.Place) Cause {
 		return CauseTimeout
 	}
 	return CauseError
-}
-
-// legacyCause derives the cause from the reason that a director of a release without causes has sent.
-func legacyCause(reason string) Cause {
-	switch {
-	case strings.HasPrefix(reason, "host gone: "):
-		return CauseHostGone
-	case strings.HasPrefix(reason, "service down: "):
-		return CauseNotListening
-	case strings.Contains(reason, "connection refused"):
-		return CauseRefused
-	}
-	return ""
 }
 
 // finding is the state of a real server according to all its checks.

@@ -228,7 +228,7 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 				checks = stateWords[one.Checks]
 			}
 			out.Servers[k] = Verdict{State: state, Since: when(one.Since), Reason: one.Reason, Rejecting: one.Rejecting,
-				Cause: cmp.Or(one.Cause, legacyCause(one.Reason)), Portion: one.portion(), Kept: one.Kept, Provisional: one.Provisional,
+				Cause: one.Cause, Portion: one.portion(), Kept: one.Kept, Provisional: one.Provisional,
 				Memory: Memory{Checks: checks, Flaps: min(max(one.Flaps, 0), 1000), Fell: when(one.Fell), Hold: when(one.Hold), Ramp: when(one.Ramp),
 					Factor: float64(one.Factor) / 1000, Replied: one.Replied, Unfit: one.Unfit, Spared: one.Spared}}
 		}

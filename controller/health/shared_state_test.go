@@ -95,16 +95,14 @@ func TestReasonIsNotRepeated(t *testing.T) {
 	svc := &s.Services[0]
 	server := svc.RealServers[0].DestKey
 	now := time.Now()
-	// Releases without causes only send the text.
-	for cause, text := range map[Cause]string{CauseHostGone: "in other words", "": "host gone: no heartbeats from its agent; tcp: refused"} {
-		verdict := Verdict{State: Down, Reason: text, Kept: true, Cause: cause, Memory: Memory{Checks: Down}}
-		remote := Share(s, View{svc.Key: &Service{Servers: map[ipvs.DestKey]Verdict{server: verdict}}}, now)
-		x := remote.View(s, now)[svc.Key].Servers[server]
-		e := &Engine{known: map[netip.Addr]Agent{server.Addr: {Silent: true}}}
-		found := finding{Track{State: x.State, Reason: x.Reason}, x.Cause}
-		if got := e.withAgent(svc.ListenerKey(), server.Addr, found, now).Reason; got != text {
-			t.Errorf("%q", got)
-		}
+	const text = "in other words"
+	verdict := Verdict{State: Down, Reason: text, Kept: true, Cause: CauseHostGone, Memory: Memory{Checks: Down}}
+	remote := Share(s, View{svc.Key: &Service{Servers: map[ipvs.DestKey]Verdict{server: verdict}}}, now)
+	x := remote.View(s, now)[svc.Key].Servers[server]
+	e := &Engine{known: map[netip.Addr]Agent{server.Addr: {Silent: true}}}
+	found := finding{Track{State: x.State, Reason: x.Reason}, x.Cause}
+	if got := e.withAgent(svc.ListenerKey(), server.Addr, found, now).Reason; got != text {
+		t.Errorf("%q", got)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 // ChunkSize is the number of connections after which a chunk of a stream is sent.
 const ChunkSize = 2048
 
-// A chunk of connections starts with a zero byte, which distinguishes it from the JSON of release 0.5. Then follow the other fields of the
+// A chunk of connections starts with a zero byte. Then follow the other fields of the
 // response as a string with JSON, and one record for each connection. Numbers are varints, strings start with their length, and an
 // endpoint is its address as a string, and its port.
 //
@@ -55,11 +55,8 @@ func readChunk(b []byte, fields any) (r chunkReader) {
 	if len(b) == 0 {
 		return r
 	}
-	if b[0] == 0 {
-		r.rest = b[1:]
-		b = r.bytes()
-	}
-	if err := json.Unmarshal(b, fields); err != nil {
+	r.rest = b[1:]
+	if err := json.Unmarshal(r.bytes(), fields); err != nil {
 		return chunkReader{err: err}
 	}
 	return r

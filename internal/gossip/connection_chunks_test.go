@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"encoding/json"
 	"net/netip"
 	"reflect"
 	"testing"
@@ -23,17 +22,12 @@ type chunked interface {
 
 func TestConnectionChunks(t *testing.T) {
 	for want, got := range map[chunked]chunked{&someSockets: new(Recalled), &someEntries: new(TableResponse)} {
-		old, err := json.Marshal(want)
-		if err != nil {
-			t.Fatal(err)
+		b := want.Chunk()
+		if err := got.SetChunk(b); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %+v, %v", b, got, err)
 		}
-		for _, b := range [][]byte{want.Chunk(), old} {
-			if err := got.SetChunk(b); err != nil || !reflect.DeepEqual(got, want) {
-				t.Errorf("%q: got %+v, %v", b, got, err)
-			}
-			if got.SetChunk(b[:len(b)-1]) == nil {
-				t.Errorf("%q is accepted without its last byte", b)
-			}
+		if got.SetChunk(b[:len(b)-1]) == nil {
+			t.Errorf("%q is accepted without its last byte", b)
 		}
 	}
 }

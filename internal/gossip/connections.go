@@ -18,15 +18,12 @@ type Recall struct {
 // Recalled is the response to a Recall.
 type Recalled struct {
 	Connections []Connection `json:"connections"`
-	More        int          `json:"more,omitempty"`       // number of connections beyond the limit of a response
+	More        int          `json:"more,omitempty"`       // positive if the list may be incomplete
 	Translated  []Connection `json:"translated,omitempty"` // see [Recall]
 	// Ports has the ports of the VIPs on which the host listens, or which it translates for containers. Connections to others may exist
 	// without the agent seeing them.
 	Ports []uint16 `json:"ports,omitempty"`
 }
-
-// MaxUnstreamed limits the connections in a response to a director of release 0.5, which requests no stream.
-const MaxUnstreamed = 100_000
 
 // Connection is a TCP connection of a real server. The JSON names are short because there may be many connections.
 type Connection struct {

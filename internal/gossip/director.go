@@ -136,7 +136,7 @@ type SyncReport struct {
 	Error   string   `json:"error,omitempty"`
 	// Subnets are the subnets of the interface on which the daemons run.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
-	// Table is nil without synchronisation, and for release 0.5.
+	// Table is nil without synchronisation.
 	Table *TableReport `json:"table,omitempty"`
 }
 

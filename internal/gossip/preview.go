@@ -24,7 +24,4 @@ type Previewed struct {
 	RejectsPresent bool `json:"rejects_present,omitempty"`
 	// Uncovered has the routed hosts that would lose their certificate, by listener.
 	Uncovered map[string][]string `json:"uncovered,omitempty"`
-	// Accepted has the connections that the listeners of a distributor have accepted so far, by each of their addresses.
-	// Only directors of release 0.5 read it.
-	Accepted map[netip.AddrPort]uint64 `json:"accepted,omitempty"`
 }

@@ -3,11 +3,9 @@ package reach
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/internal/gossip"
 )
 
@@ -44,11 +42,11 @@ func (r *Checker) findBetter(ctx context.Context, confirmed string) peerReach {
 	others := r.o.Others()
 	maps.DeleteFunc(others, func(_ string, d gossip.Director) bool { return d.Reach == nil || d.Reach.Reached == 0 })
 	if d, ok := others[confirmed]; ok {
-		return peerReach{confirmed, result{Reach: *d.Reach, Servers: r.ask(ctx, confirmed, *d.Reach).Servers}}
+		return peerReach{confirmed, result{Reach: *d.Reach, Servers: r.ask(ctx, confirmed).Servers}}
 	}
 	results := make(chan peerReach, len(others))
-	for name, d := range others {
-		go func() { results <- peerReach{name, r.ask(ctx, name, *d.Reach)} }()
+	for name := range others {
+		go func() { results <- peerReach{name, r.ask(ctx, name)} }()
 	}
 	for range others {
 		if p := <-results; p.Reached > 0 {
@@ -58,13 +56,9 @@ func (r *Checker) findBetter(ctx context.Context, confirmed string) peerReach {
 	return peerReach{}
 }
 
-// ask returns what another director reaches now; zero if it does not respond. Earlier releases reject the request, which at least shows
-// that they are alive, so their announcement applies.
-func (r *Checker) ask(ctx context.Context, name string, announced gossip.Reach) result {
+// ask returns what another director reaches now; zero if it does not respond.
+func (r *Checker) ask(ctx context.Context, name string) result {
 	b, err := r.o.Request(ctx, name, gossip.KindReach, nil)
-	if _, rejected := errors.AsType[*cluster.RemoteError](err); rejected {
-		return result{Reach: announced}
-	}
 	var now result
 	if err != nil || json.Unmarshal(b, &now) != nil {
 		return result{}

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/ipvs"
@@ -29,8 +28,6 @@ func silent(ctx context.Context) ([]byte, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
-
-func earlierRelease(context.Context) ([]byte, error) { return nil, &cluster.RemoteError{Node: "d2"} }
 
 // runIsolated starts a Checker that reaches no server. The result replaces its peers, and returns its report after several rounds.
 func runIsolated(t *testing.T) func(map[string]peer) string {
@@ -89,7 +86,6 @@ func TestYieldsOnlyAfterConfirmation(t *testing.T) {
 		{"peer has died since its announcement", map[string]peer{"d2": {2, silent}}, ""},
 		{"peer has lost the servers since its announcement", map[string]peer{"d2": {2, reaches(0)}}, ""},
 		{"dead peer and working peer", map[string]peer{"d0": {3, silent}, "d2": {2, reaches(2)}}, yieldsToD2},
-		{"peer of an earlier release", map[string]peer{"d2": {2, earlierRelease}}, yieldsToD2},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -189,7 +189,7 @@ func (r *Recall) Recovering() bool {
 	return r.answered.Before(r.movedAt)
 }
 
-// Fetched reports whether all other directors fetch the table of this one when they take over. Earlier versions do not.
+// Fetched reports whether all other directors fetch the table of this one when they take over. Those without sync do not.
 func (r *Recall) Fetched() bool { return r.fetched.Load() }
 
 // held returns the groups that this director holds, and since when.

@@ -188,7 +188,8 @@ func (s *site) agent(name, address string, respond func(context.Context) (gossip
 			if err != nil {
 				return nil, err
 			}
-			return json.Marshal(a)
+			const lastChunk = 2
+			return append([]byte{lastChunk}, a.Chunk()...), nil
 		})
 	}, s.seeds...)
 	a := gossip.Agent{Address: netip.MustParseAddr(address), VIPs: []gossip.AgentVIP{{Address: vip.Addr()}}}
@@ -465,8 +466,8 @@ func TestCountsDiffer(t *testing.T) {
 	})
 }
 
-// A director of an earlier version does not fetch tables, so the last holder must send its newest connections.
-func TestEarlierVersion(t *testing.T) {
+// A director without sync does not fetch tables, so the last holder must send its newest connections.
+func TestDirectorWithoutSync(t *testing.T) {
 	simulate(t, func(s *site) {
 		d1, d2 := s.director("d1"), s.director("d2")
 		if err := gossip.DirectorRecord.Publish(d2.node, gossip.Director{}); err != nil {
@@ -517,50 +518,24 @@ func TestManyAgentsAfterMove(t *testing.T) {
 
 // The counts of a large site always differ. Its table is not requested again and again if it cannot be sent.
 func TestCountsOfLargeTable(t *testing.T) {
-	for name, tc := range map[string]struct {
-		inactive uint64
-		requests int
-	}{
-		"too large for release 0.5": {gossip.MaxUnstreamed, 0},
-		"the request fails":         {0, 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(s *site) {
-				d1, d2 := s.director("d1"), s.director("d2")
-				var requests atomic.Int32
-				d1.SetRole("default", true, 1)
-				d1.announce(gossip.Director{Active: []string{"default"}})
-				time.Sleep(time.Minute) // d2 becomes complete
-				d1.set(func() {
-					d1.listing = func(context.Context, func([]conntable.Entry) error) error {
-						requests.Add(1)
-						time.Sleep(time.Second)
-						return errors.New("timed out")
-					}
-				})
-				d1.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 41, Inactive: tc.inactive}})
-				d2.announce(gossip.Director{Conns: &gossip.Conns{Active: 40}})
-				time.Sleep(time.Minute)
-				if n := int(requests.Load()); n != tc.requests {
-					s.t.Errorf("%d requests, want %d", n, tc.requests)
-				}
-			})
-		})
-	}
-}
-
-// A table that can be listed may still exceed the limit of a message. Its open connections are sent first.
-func TestTableBeyondMessageLimit(t *testing.T) {
 	simulate(t, func(s *site) {
-		d := s.director("d1")
-		d.SetRole("default", true, 1)
+		d1, d2 := s.director("d1"), s.director("d2")
+		var requests atomic.Int32
+		d1.SetRole("default", true, 1)
+		d1.announce(gossip.Director{Active: []string{"default"}})
+		time.Sleep(time.Minute) // d2 becomes complete
+		d1.set(func() {
+			d1.listing = func(context.Context, func([]conntable.Entry) error) error {
+				requests.Add(1)
+				time.Sleep(time.Second)
+				return errors.New("timed out")
+			}
+		})
+		d1.announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{Active: 41}})
+		d2.announce(gossip.Director{Conns: &gossip.Conns{Active: 40}})
 		time.Sleep(time.Minute)
-		long := netip.MustParseAddrPort("[2001:db8:1111:2222:3333:4444:5555:6666]:40000")
-		e := conntable.Entry{Protocol: ipvs.TCP, Client: long, Virtual: long, Destination: long, State: "FIN_WAIT", Last: time.Now()}
-		d.entries = append(slices.Repeat([]conntable.Entry{e}, gossip.MaxUnstreamed-1), d.entries...)
-		b, err := d.Handler(d)(s.t.Context(), "d1", []byte("{}"))
-		if err != nil || len(b) > cluster.MaxMessage || !strings.Contains(string(b), client.String()) || strings.Contains(string(b), "held_ms") {
-			s.t.Errorf("%d bytes, %v", len(b), err)
+		if n := requests.Load(); n != 1 {
+			s.t.Errorf("%d requests, want 1", n)
 		}
 	})
 }

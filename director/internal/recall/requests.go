@@ -114,7 +114,7 @@ func (r *Recall) askAgent(ctx context.Context, n node, need conntable.Need, rece
 		for _, port := range a.Ports {
 			seen[port] = true
 		}
-		for _, c := range a.Connections { // all that an agent of an earlier version reveals
+		for _, c := range a.Connections { // they may outlast their listener
 			seen[c.Virtual.Port()] = true
 		}
 		buffer.sockets, buffer.translated = sockets(buffer.sockets[:0], a.Connections), sockets(buffer.translated[:0], a.Translated)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
@@ -36,10 +35,6 @@ func (r *Recall) Handler(t Table) cluster.RequestFunc {
 			return nil, fmt.Errorf("%s is not a director of this cluster", from)
 		}
 		asked := time.Now()
-		if q.Stream == nil {
-			defer r.recordReceived(q.Received, asked)
-			return r.tableAtOnce(ctx, t, &q)
-		}
 		return r.streams.Respond(ctx, q.Stream, func(ctx context.Context, emit func([]byte) error) ([]byte, error) {
 			go r.endWithPeer(ctx, from, q.Stream.ID)
 			emitted := time.Now()
@@ -76,7 +71,7 @@ func (r *Recall) listTable(ctx context.Context, t Table, q *gossip.TableRequest,
 	for _, v := range r.o.Spec().VIPs {
 		anycast[v.Prefix.Addr()] = v.IsAnycast()
 	}
-	out.Inexact, err = t.EachConnection(ctx, q.Urgent || q.Stream == nil, func(entries []conntable.Entry) error {
+	out.Inexact, err = t.EachConnection(ctx, q.Urgent, func(entries []conntable.Entry) error {
 		now := time.Now()
 		for i := range entries {
 			e := &entries[i]
@@ -92,38 +87,6 @@ func (r *Recall) listTable(ctx context.Context, t Table, q *gossip.TableRequest,
 		return out, errors.New("this director is being stopped")
 	}
 	return out, err
-}
-
-var errFull = errors.New("the table does not fit into one message")
-
-// tableAtOnce returns the response for a director of release 0.5, which ignores it if its own table is large.
-func (r *Recall) tableAtOnce(ctx context.Context, t Table, q *gossip.TableRequest) ([]byte, error) {
-	if r.o.Directors()[r.o.Name].Conns.Total() > gossip.MaxUnstreamed {
-		return encodeTable(new(gossip.TableResponse))
-	}
-	out, err := r.listTable(ctx, t, q, func(a *gossip.TableResponse) error {
-		if len(a.Entries) > 2*gossip.MaxUnstreamed { // the announcement is outdated
-			return errFull
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	return encodeTable(&out)
-}
-
-// encodeTable returns a response that fits into a message. If entries must be omitted, as with long IPv6 addresses, established connections
-// come first, and the table is no longer complete.
-func encodeTable(t *gossip.TableResponse) ([]byte, error) {
-	b, err := json.Marshal(t)
-	for err == nil && len(b) > cluster.MaxMessage {
-		open := slices.DeleteFunc(slices.Clone(t.Entries), func(e gossip.TableEntry) bool { return e.State != "ESTABLISHED" })
-		rest := slices.DeleteFunc(t.Entries, func(e gossip.TableEntry) bool { return e.State == "ESTABLISHED" })
-		t.Entries, t.HeldMS = append(open, rest...)[:len(t.Entries)*3/4], nil
-		b, err = json.Marshal(t)
-	}
-	return b, err
 }
 
 // completeGroups returns the value for [gossip.TableResponse].HeldMS. A list withoutTCP ends no connection, so it need not wait for those

@@ -156,7 +156,7 @@ func (r *Recall) followHolders(ctx context.Context, t Table) {
 		s.alive = directors
 		wait := s.wait(&c)
 		busy := fetching != nil || recovering && !c.lost.IsZero() || c.complete() && r.moving.Load() // each comparison needs memory
-		if wait <= 0 && !busy && len(holders) > 0 && !slices.ContainsFunc(holders, node.cannotSend) {
+		if wait <= 0 && !busy && len(holders) > 0 {
 			done, began, withTCP := make(chan func(), 1), time.Now(), s.needsTCP(&c)
 			fetching, s.missed = done, s.missed && !withTCP
 			go func() {
@@ -194,11 +194,6 @@ func (n node) idle() bool {
 
 func (n node) servesAnycast() bool {
 	return n.director.Routing != nil && len(n.director.Routing.VIPs) > 0
-}
-
-// cannotSend reports whether a director is of release 0.5, and has more connections than that sends.
-func (n node) cannotSend() bool {
-	return n.director.TableReport() == nil && n.director.Conns.Total() > gossip.MaxUnstreamed
 }
 
 // fetchTables corrects the table with those of the holders, and reports whether it has succeeded. Anything more urgent ends it.

@@ -42,6 +42,9 @@ type transfer struct {
 
 // Respond returns the response to a request. The first one of a transfer starts produce in a goroutine.
 func (s *Server) Respond(ctx context.Context, c *Cursor, produce Producer) ([]byte, error) {
+	if c == nil {
+		return nil, errors.New("the request has no cursor")
+	}
 	t, err := s.find(c, produce)
 	if err != nil {
 		return nil, err

@@ -1,8 +1,7 @@
 // Package stream transfers a list of any length between nodes, in chunks that the receiver requests one after the other. Neither side holds
 // more than a few chunks, and a transfer has no deadline as long as both respond.
 //
-// A request is an ordinary one with a [Cursor] in it. Nodes of release 0.5 ignore that, and respond with one JSON object, which is then
-// the only chunk. Any other response is a status byte, followed by the chunk.
+// A request is an ordinary one with a [Cursor] in it. A response is a status byte, followed by the chunk.
 package stream
 
 import (
@@ -16,9 +15,8 @@ import (
 
 // Status bytes of a response.
 const (
-	more   = 1
-	last   = 2
-	legacy = '{'
+	more = 1
+	last = 2
 )
 
 const (
@@ -47,10 +45,8 @@ func Fetch(ctx context.Context, request func(context.Context, *Cursor) ([]byte, 
 			failures++
 			continue
 		case err != nil:
-		case len(b) == 0:
-			err = errors.New("the response is empty")
-		case b[0] == legacy:
-			return receive(b, false)
+		case len(b) == 0 || b[0] > last:
+			err = errors.New("the response is not a chunk")
 		case b[0] == last:
 			return receive(b[1:], false)
 		default:

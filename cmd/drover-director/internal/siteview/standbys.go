@@ -37,7 +37,7 @@ func markBehind(members []api.Member, inForce *spec.Spec) {
 	}
 }
 
-// compareTables records what x lacks of a holder's entries. With a director of release 0.5, only the counts can show that.
+// compareTables records what x lacks of a holder's entries. If either has no sync, only the counts can show that.
 func compareTables(x, holder *api.Member, inForce *spec.Spec) {
 	var own, other *gossip.TableReport
 	if holder.Sync != nil && holder.Sync.Table != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -38,7 +37,6 @@ func (s *site) servePreview(ctx context.Context, from string, q gossip.Preview) 
 	if !out.Follows {
 		return out, nil
 	}
-	out.Accepted = s.accepted(running)
 	if next, err := check(q.Next.Distribution); err != nil {
 		public := []error{fs.ErrNotExist, fs.ErrPermission, unix.EADDRINUSE, unix.EADDRNOTAVAIL}
 		out.Error, out.Private = err.Error(), !slices.ContainsFunc(public, func(e error) bool { return errors.Is(err, e) })
@@ -90,19 +88,6 @@ func (s *site) filesFor(ctx context.Context, from string) (_, _ *config.File, _ 
 		return nil, nil, errors.New("only directors may request a preview or the counts of clients")
 	}
 	return own, running, nil
-}
-
-// accepted returns the number of connections that each listener of f has accepted, by its addresses.
-func (s *site) accepted(f *config.File) map[netip.AddrPort]uint64 {
-	out := make(map[netip.AddrPort]uint64)
-	for _, l := range s.proxy.Stats().Read().Listeners {
-		if i := slices.IndexFunc(f.Listeners, func(c config.Listener) bool { return c.Name == l.Name }); i >= 0 {
-			for _, at := range f.Listeners[i].Addresses() {
-				out[at] = l.Accepted
-			}
-		}
-	}
-	return out
 }
 
 // parseShared parses the distributors' part of a specification, and reads the files that it names.

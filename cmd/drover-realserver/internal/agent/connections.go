@@ -22,9 +22,6 @@ func (m *member) serveRecall(ctx context.Context, from string, request []byte) (
 	if !m.isDirector(from) {
 		return nil, fmt.Errorf("%s is not a director of this cluster", from)
 	}
-	if q.Stream == nil {
-		return m.recallAtOnce(&q)
-	}
 	return m.streams.Respond(ctx, q.Stream, func(_ context.Context, emit func([]byte) error) ([]byte, error) {
 		var failed error
 		rest, err := m.recall(&q, gossip.ChunkSize, func(a *gossip.Recalled) {
@@ -35,24 +32,6 @@ func (m *member) serveRecall(ctx context.Context, from string, request []byte) (
 		})
 		return rest.Chunk(), cmp.Or(failed, err)
 	})
-}
-
-// recallAtOnce returns the response for a director of release 0.5: the most recently active connections that fit into one message.
-func (m *member) recallAtOnce(q *gossip.Recall) ([]byte, error) {
-	trim := func(a *gossip.Recalled) {
-		room := gossip.MaxUnstreamed
-		for _, list := range []*[]gossip.Connection{&a.Connections, &a.Translated} {
-			slices.SortFunc(*list, func(x, y gossip.Connection) int { return cmp.Compare(x.HeardMS, y.HeardMS) })
-			kept := min(len(*list), room)
-			a.More, *list, room = a.More+len(*list)-kept, (*list)[:kept], room-kept
-		}
-	}
-	out, err := m.recall(q, 2*gossip.MaxUnstreamed, trim)
-	if err != nil {
-		return nil, err
-	}
-	trim(&out)
-	return json.Marshal(out)
 }
 
 // recall lists the requested connections, including those of containers. Whenever the response has limit of them, shorten must remove some.

@@ -1,12 +1,14 @@
 package agent
 
 import (
-	"encoding/json"
+	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"testing"
 
 	"github.com/drover-lb/drover/internal/gossip"
+	"github.com/drover-lb/drover/internal/gossip/stream"
 	"github.com/drover-lb/drover/internal/nettest"
 )
 
@@ -17,10 +19,9 @@ func TestServeRecall(t *testing.T) {
 	m := &member{directorNames: []string{"d1"}}
 	ask := func(from, request string) (out gossip.Recalled, err error) {
 		t.Helper()
-		b, err := m.serveRecall(t.Context(), from, []byte(request))
-		if err == nil {
-			err = json.Unmarshal(b, &out)
-		}
+		err = stream.Fetch(t.Context(), func(ctx context.Context, c *stream.Cursor) ([]byte, error) {
+			return m.serveRecall(ctx, from, fmt.Appendf(nil, `{"stream": {"id": %d, "chunk": %d}, %s`, c.ID, c.Chunk, request[1:]))
+		}, func(chunk []byte, _ bool) error { return out.SetChunk(chunk) })
 		return out, err
 	}
 	got, err := ask("d1", `{"vips": ["127.0.0.10"]}`)
