@@ -69,10 +69,9 @@ func convertNode(n *corev1.Node, selector labels.Selector) plan.Node {
 	if set, err := strconv.ParseBool(value); err == nil {
 		excluded = set
 	}
-	out.Leaving = excluded || n.DeletionTimestamp != nil ||
-		slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == autoscalerTaint })
-	out.Starting = slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionFalse
+	out.Leaving = excluded || beingDeleted(n)
+	out.Unready = slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
 	})
 	for _, a := range n.Status.Addresses {
 		switch a.Type {
@@ -84,6 +83,10 @@ func convertNode(n *corev1.Node, selector labels.Selector) plan.Node {
 		}
 	}
 	return out
+}
+
+func beingDeleted(n *corev1.Node) bool {
+	return n.DeletionTimestamp != nil || slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == autoscalerTaint })
 }
 
 // appendAddresses appends the texts that are valid addresses.

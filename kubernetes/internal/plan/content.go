@@ -130,15 +130,30 @@ func (c *content) servers() map[string]map[netip.Addr]bool {
 	return out
 }
 
-var ping = check{Type: "icmp", Path: "rip"}
+// KubeletPort is the port of the kubelet's API. On k3s, the same process runs kube-proxy.
+const KubeletPort = 10250
+
+var (
+	ping    = check{Type: "icmp", Path: "rip"}
+	kubelet = check{Type: "tcp", Path: "rip", Port: KubeletPort}
+	// substitutes describes the checks that a node can pass without a working kube-proxy.
+	substitutes = map[check]string{ping: "ping the nodes", kubelet: "check the kubelets of the nodes"}
+)
 
 // nodeCheck returns the check for the policy Cluster. Some distributions, such as k3s, bind the health port of kube-proxy to loopback.
 func nodeCheck(in *Input, current *content) check {
-	pinged := slices.ContainsFunc(current.Services, func(s service) bool { return s.Checks[0] == ping })
-	if in.Settings.HealthPort == 0 || in.HealthPort == PortClosed || in.HealthPort == PortUnknown && pinged {
-		return ping
+	uses := func(c check) bool {
+		return slices.ContainsFunc(current.Services, func(s service) bool { return s.Checks[0] == c })
 	}
-	return check{Type: "http", Path: "rip", Port: in.Settings.HealthPort, URI: "/healthz"}
+	switch {
+	case in.Settings.HealthPort == 0:
+		return ping
+	case in.HealthPort == PortOpen || in.HealthPort == PortUnknown && !uses(ping) && !uses(kubelet):
+		return check{Type: "http", Path: "rip", Port: in.Settings.HealthPort, URI: "/healthz"}
+	case in.KubeletPort == PortOpen || in.KubeletPort == PortUnknown && uses(kubelet):
+		return kubelet
+	}
+	return ping
 }
 
 // addEntries adds a service for each served address and each port.

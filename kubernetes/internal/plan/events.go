@@ -13,6 +13,7 @@ const (
 	SyncFailed  = "SyncLoadBalancerFailed"
 	Unavailable = "UnAvailableLoadBalancer"
 	NodeSkipped = "LoadBalancerNodeSkipped"
+	Redundant   = "Redundant" // of the chart's DaemonSet
 )
 
 // Event describes the state of an object.
@@ -22,7 +23,9 @@ type Event struct {
 }
 
 // Confirms reports whether the event reports a success. All others are warnings.
-func (e Event) Confirms() bool { return e.Reason == Ensured || e.Reason == Deleted }
+func (e Event) Confirms() bool {
+	return e.Reason == Ensured || e.Reason == Deleted || e.Reason == Redundant
+}
 
 // Outage is why no node is known to serve a service of the source.
 type Outage struct {
@@ -46,6 +49,8 @@ func (c *claim) events(in *Input, servers map[Family][]realServer, probe check) 
 				"not be excluded from load balancers", f)
 		case outage.Checking || in.Outages != nil && !slices.ContainsFunc(c.running, s.equal):
 			observed = false
+		case outage.Idle && c.HealthPort == 0: // the director has not applied the end of a drain yet
+			observed = false
 		case outage.Idle:
 			why = "externalTrafficPolicy is Local, and no ready pod is on a node that the directors use"
 		case down && c.HealthPort != 0:
@@ -67,8 +72,8 @@ func (c *claim) events(in *Input, servers map[Family][]realServer, probe check) 
 	}
 	if len(outages) == 0 && observed && len(served) > 0 {
 		text := "the directors forward " + strings.Join(slices.Compact(served), " and ")
-		if probe.Type == ping.Type && c.HealthPort == 0 && in.Settings.HealthPort != 0 {
-			text += fmt.Sprintf("; they ping the nodes, because port %d of kube-proxy is closed on all of them", in.Settings.HealthPort)
+		if how := substitutes[probe]; how != "" && c.HealthPort == 0 && in.Settings.HealthPort != 0 {
+			text += fmt.Sprintf("; they %s, because port %d of kube-proxy is closed on all of them", how, in.Settings.HealthPort)
 		}
 		out = append(out, Event{c.Object, Ensured, text})
 	}

@@ -20,10 +20,12 @@ func selectNodes(in *Input, current *content, probe check) (map[Family][]realSer
 	})
 	servers, listed, seen := make(map[Family][]realServer), current.servers(), make(map[netip.Addr]bool)
 	var events []Event
+	// If no node is ready, the control plane is more likely at fault than all of them.
+	anyReady := slices.ContainsFunc(nodes, func(n Node) bool { return n.ReadyAddress(in.Networks).IsValid() })
 	for _, n := range nodes {
-		name, drain := shortName(n.Name), n.Leaving || !n.Selected
-		// A node replies to pings before it can serve.
-		if len(listed[name]) == 0 && (!n.Selected || n.Starting && probe == ping) {
+		unproven := n.Unready && substitutes[probe] != ""
+		name, drain := shortName(n.Name), n.Leaving || !n.Selected || unproven && anyReady
+		if len(listed[name]) == 0 && (!n.Selected || unproven) {
 			continue
 		}
 		for _, f := range []Family{IPv4, IPv6} {
@@ -43,6 +45,15 @@ func selectNodes(in *Input, current *content, probe check) (map[Family][]realSer
 		slices.SortFunc(list, func(a, b realServer) int { return a.Address.Compare(b.Address) })
 	}
 	return servers, events
+}
+
+// ReadyAddress returns the first address of a node within some networks; the zero value unless the node is ready and should get traffic.
+func (n *Node) ReadyAddress(networks []netip.Prefix) netip.Addr {
+	own := slices.Concat(n.Internal, n.External)
+	if i := reachable(own, networks, nil); i >= 0 && n.Selected && !n.Leaving && !n.Unready {
+		return own[i]
+	}
+	return netip.Addr{}
 }
 
 // candidates returns the addresses of a family at which a node may get traffic, the preferred one first. listed has those in the source.

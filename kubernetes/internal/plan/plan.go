@@ -68,7 +68,7 @@ type Node struct {
 	External []netip.Addr
 	Selected bool // it matches node_selector
 	Leaving  bool // it is excluded from load balancers, or is about to be deleted
-	Starting bool // its kubelet reports that it is not ready
+	Unready  bool // its kubelet reports that it is not ready, or no longer reports
 }
 
 // Input is the state of the cluster and of the director.
@@ -88,9 +88,10 @@ type Input struct {
 	Directors []netip.Addr
 	Networks  []netip.Prefix // that the director reaches on layer 2
 
-	Settings   Settings
-	HealthPort PortState // of kube-proxy on the nodes
-	Cache      *Cache    // may be nil
+	Settings    Settings
+	HealthPort  PortState // of kube-proxy on the nodes
+	KubeletPort PortState // open if all ready nodes accept connections, and closed if a firewall prevents that
+	Cache       *Cache    // may be nil
 }
 
 // PortState is whether a port accepts connections.

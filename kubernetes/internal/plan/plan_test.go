@@ -337,12 +337,16 @@ func TestEventsFollowHealth(t *testing.T) {
 		{"served", map[string]Outage{}, "[{default/a EnsuredLoadBalancer the directors forward 10.0.0.128}]"},
 		{"not checked yet", map[string]Outage{"default.a.tcp-80": {Checking: true}}, "[]"},
 		{"no pods", map[string]Outage{"default.a.tcp-80": {Idle: true}}, "UnAvailableLoadBalancer no node can serve 10.0.0.128: external"},
+		{"the end of a drain, with the policy Cluster", map[string]Outage{"default.a.tcp-80": {Idle: true}}, "[]"},
 		{"checks fail", map[string]Outage{"default.a.tcp-80": {Failure: "n1: timeout"}}, "none passes its check: n1: timeout}]"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			in := site()
 			in.add("a", "")
 			in.Outages = x.outages
+			if x.name == "no pods" {
+				in.Services[0].HealthPort = 30000
+			}
 			if first := Make(in).Events; slices.ContainsFunc(first, Event.Confirms) {
 				t.Errorf("confirmed before the source has it: %v", first)
 			}
@@ -357,12 +361,36 @@ func TestEventsFollowHealth(t *testing.T) {
 	}
 }
 
+func TestRebootWithoutHealthPort(t *testing.T) {
+	in := site()
+	in.add("a", "")
+	in.Nodes, in.HealthPort = append(in.Nodes, node("n2", "10.0.0.12")), PortClosed
+	for _, x := range []struct {
+		name    string
+		kubelet PortState
+		unready [2]bool
+		want    string
+	}{
+		{"a firewall on one node", PortUnknown, [2]bool{}, "icmp false false"},
+		{"no firewall", PortOpen, [2]bool{}, "tcp false false"},
+		{"a reboot", PortUnknown, [2]bool{}, "tcp false false"},
+		{"a reboot behind a firewall", PortClosed, [2]bool{false, true}, "icmp false true"},
+		{"no node is ready", PortClosed, [2]bool{true, true}, "icmp false false"},
+	} {
+		in.KubeletPort, in.Nodes[0].Unready, in.Nodes[1].Unready = x.kubelet, x.unready[0], x.unready[1]
+		s := parseContent(settle(t, in).Content).Services[0]
+		if got := fmt.Sprint(s.Checks[0].Type, " ", s.RealServers[0].Drain, s.RealServers[1].Drain); got != x.want {
+			t.Errorf("%s: got %s, want %s", x.name, got, x.want)
+		}
+	}
+}
+
 func TestClosedHealthPort(t *testing.T) {
 	in := site()
 	in.add("a", "")
 	settle(t, in)
 	in.Nodes = append(in.Nodes, node("joining", "10.0.0.12"))
-	in.Nodes[0].Starting, in.Nodes[1].Starting = true, true
+	in.Nodes[0].Unready, in.Nodes[1].Unready = true, true
 	for _, x := range []struct {
 		name  string
 		state PortState

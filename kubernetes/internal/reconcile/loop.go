@@ -42,6 +42,9 @@ var ErrListing = errors.New("waiting for the API server")
 // ErrStale is returned for the status of a Service that was changed or deleted after the snapshot.
 var ErrStale = errors.New("the Service has changed")
 
+// ErrSettingsPending is the error of a loop that works with the previous settings.
+var ErrSettingsPending = errors.New("its settings are not in force until all directors run it with the same ones")
+
 // Cluster is the API server.
 type Cluster interface {
 	// Identify returns a value that differs between clusters.
@@ -89,6 +92,7 @@ type term struct {
 	rejected map[plan.Object]rejection
 	recorded map[plan.Event]time.Time
 	port     portProbe
+	kubelets kubeletProbe
 	cache    plan.Cache
 }
 
@@ -178,8 +182,7 @@ func chooseSettings(own plan.Settings, source *client.Source, feedback *client.S
 		return recorded, fmt.Errorf("source %s belongs to another cluster, and is not changed until the kubeconfig leads to the same "+
 			"cluster on all directors; a second cluster needs a source of its own", source.Name)
 	}
-	return recorded, fmt.Errorf("its settings are not in force until all directors run it with the same ones; source %s keeps %.300s",
-		source.Name, recorded)
+	return recorded, fmt.Errorf("%w; source %s keeps %.300s", ErrSettingsPending, source.Name, recorded)
 }
 
 func (l *Loop) beginTerm(ctx context.Context, epoch uint64, settings plan.Settings) {

@@ -39,6 +39,9 @@ func (l *Loop) pass(ctx context.Context, s *client.Source, f *client.SourceFeedb
 	in := &plan.Input{Services: services, Nodes: nodes, Source: l.Source, Content: s.Content, Ranges: s.Addresses, Reserved: s.Reserved,
 		Skipped: s.Skipped, Directors: s.Directors, Networks: s.Networks, Settings: t.settings, Rejected: t.rejections(services), Cache: &t.cache}
 	in.HealthPort = t.port.state(ctx, l.Connect, nodes, t.settings.HealthPort)
+	if in.HealthPort != plan.PortOpen && t.settings.HealthPort != 0 {
+		in.KubeletPort = t.kubelets.state(ctx, l.Connect, in, time.Now())
+	}
 	addFeedback(in, f)
 	w := &writer{loop: l, in: in, version: s.Version}
 	p, err := w.write(ctx)
