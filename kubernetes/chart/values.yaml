@@ -1,11 +1,15 @@
 # Unused addresses in the network of the nodes: a prefix, a range FIRST-LAST, or a list of these. Required.
 addresses: []
-# The nodes that run a director. Default: up to three ready nodes, chosen at the installation.
+# The labels of the nodes that get a pod, and may therefore run a director. Default: all nodes.
+nodeSelector: {}
+# The names of the nodes that run a director. Default: the pods choose up to three, and replace those that are lost or deleted.
 nodes: []
 # Addresses for the directors, in the same forms. Default: the highest ones of addresses that are free.
 directorAddresses: []
 # The duration of a failover after a crash. Nodes are often busy, so it is longer than on a dedicated director.
 lease: 1s
+# What the active director does if most directors are unreachable: release the addresses, or keep them at the risk of two holders.
+without_majority: release
 
 # Default: the image of "make image", localhost/drover:VERSION.
 image: ""
@@ -14,9 +18,15 @@ imagePullSecrets: []
 podAnnotations: {}
 # The port for probes and metrics, at the address of the node.
 port: 9181
+# A PodMonitor for the Prometheus Operator, which must be installed.
+podMonitor:
+  enabled: false
+  labels: {}
+  interval: 30s
+# Of the director's container, in every pod. On busy nodes, request more CPU, and limit the pods with nodeSelector.
 # Set no CPU limit: a director that is throttled loses its lease.
 resources:
-  requests: {cpu: 250m, memory: 64Mi}
+  requests: {cpu: 50m, memory: 64Mi}
 
 # Keys of kubernetes.yaml: class, default, node_selector, health_port and ranges.
 settings:

@@ -1,30 +1,26 @@
 {{/* A list from a list, or from a text with commas. */}}
 {{- define "drover.list" -}}
-{{ (kindIs "string" . | ternary (splitList "," (toString .)) .) | default list | compact | toJson }}
+{{ (kindIs "slice" . | ternary . (splitList "," (toString (default "" .)))) | compact | toJson }}
 {{- end }}
 
-{{/* The nodes that are to be directors: those in the values, those of the previous revision, or the first ready ones. */}}
-{{- define "drover.nodes" -}}
-{{- $nodes := include "drover.list" .Values.nodes | fromJsonArray }}
-{{- if not $nodes }}{{ $nodes = include "drover.previousNodes" . | fromJsonArray }}{{ end }}
-{{- if not $nodes }}
-  {{- range (lookup "v1" "Node" "" "").items }}
-    {{- if and (include "drover.ready" .) (ne (dig "metadata" "labels" "kubernetes.io/os" "" .) "windows") }}
-      {{- $nodes = append $nodes .metadata.name }}
-    {{- end }}
-  {{- end }}
-  {{- if gt (len $nodes) 3 }}{{ $nodes = slice $nodes 0 3 }}{{ end }}
+{{/* The names of the values that the chart does not know. Parent charts add global and enabled. */}}
+{{- define "drover.unknown" -}}
+{{- $names := keys (omit .Values "addresses" "nodes" "nodeSelector" "directorAddresses" "lease" "without_majority" "image" "imagePullPolicy"
+  "imagePullSecrets" "podAnnotations" "podMonitor" "port" "resources" "settings" "global" "enabled") }}
+{{- range keys (omit (.Values.podMonitor | default dict) "enabled" "labels" "interval") }}
+  {{- $names = append $names (print "podMonitor." .) }}
 {{- end }}
-{{- $nodes | toStrings | uniq | sortAlpha | toJson }}
+{{- $settings := include "drover.settings" . | fromYaml }}
+{{- range keys (.Values.settings | default dict) }}
+  {{- if not (hasKey $settings .) }}{{ $names = append $names (print "settings." .) }}{{ end }}
 {{- end }}
-
-{{- define "drover.previousNodes" -}}
-{{ (lookup "v1" "ConfigMap" .Release.Namespace .Release.Name | dig "data" "values.json" "{}" | fromJson).nodes | default list | toJson }}
+{{- $names | sortAlpha | toJson }}
 {{- end }}
 
-{{/* Not empty for a Node that is ready. */}}
-{{- define "drover.ready" -}}
-{{ range dig "status" "conditions" list . }}{{ if and (eq .type "Ready") (eq .status "True") }}true{{ end }}{{ end }}
+{{/* The content of kubernetes.yaml. */}}
+{{- define "drover.settings" -}}
+{{ pick (.Values.settings | default dict) "class" "default" "node_selector" "health_port" "ranges" "source" "api_servers"
+  | merge (dict "listen" (print ":" .Values.port)) | toYaml }}
 {{- end }}
 
 {{- define "drover.labels" -}}

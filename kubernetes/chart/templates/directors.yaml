@@ -1,20 +1,21 @@
 {{- $addresses := include "drover.list" .Values.addresses | fromJsonArray }}
-{{- $nodes := include "drover.nodes" . | fromJsonArray }}
 {{- $_ := required "set addresses, such as --set addresses=192.168.1.240/28" (join "," $addresses) }}
-{{- $_ := required "no ready node was found, or this tool cannot look nodes up: name them, such as --set 'nodes={a,b,c}'" (join "," $nodes) }}
-{{- $values := dict "namespace" .Release.Namespace "secret" .Release.Name "addresses" $addresses "nodes" $nodes
-  "directorAddresses" (include "drover.list" .Values.directorAddresses | fromJsonArray) "lease" (toString .Values.lease) | toJson }}
-{{- $settings := merge (dict "listen" (print ":" .Values.port)) .Values.settings | toYaml }}
-{{- /* A removed node keeps its pod until the next upgrade, so that the former voters have a majority while the others restart. */}}
-{{- $hosts := $nodes }}
-{{- range include "drover.previousNodes" . | fromJsonArray }}
-  {{- if and (not (has . $nodes)) (include "drover.ready" (lookup "v1" "Node" "" .)) }}{{ $hosts = append $hosts . }}{{ end }}
-{{- end }}
-# The pods add the key of the cluster and the addresses of the directors.
+{{- /* With --reuse-values, the values that an earlier chart lacked have no defaults. */}}
+{{- $selector := dict }}
+{{- range $label, $value := .Values.nodeSelector }}{{ $_ := set $selector $label (toString $value) }}{{ end }}
+{{- $nodes := include "drover.list" .Values.nodes | fromJsonArray | toStrings | uniq | sortAlpha }}
+{{- if gt (len $nodes) 15 }}{{ fail "nodes must have at most 15 names; three are enough for most clusters" }}{{ end }}
+{{- $values := dict "namespace" .Release.Namespace "secret" .Release.Name "addresses" (toStrings $addresses) "directorNodes" $nodes
+  "nodeSelector" $selector "directorAddresses" (include "drover.list" .Values.directorAddresses | fromJsonArray | toStrings)
+  "lease" (toString .Values.lease) "without_majority" (.Values.without_majority | default "release" | toString) "port" (int .Values.port)
+  "unknown" (include "drover.unknown" . | fromJsonArray) | toJson }}
+{{- $settings := include "drover.settings" . }}
+# The pods keep their key, addresses and voters in a Secret of this name. Kubernetes deletes that together with this ConfigMap.
 apiVersion: v1
-kind: Secret
-metadata: {name: {{ .Release.Name | quote }}, namespace: {{ .Release.Namespace | quote }}}
+kind: ConfigMap
+metadata: {name: "{{ .Release.Name }}-directors", namespace: {{ .Release.Namespace | quote }}}
 ---
+# The pods apply changes without a restart.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: {{ .Release.Name | quote }}, namespace: {{ .Release.Namespace | quote }}}
@@ -39,7 +40,7 @@ spec:
       labels: {{- include "drover.labels" . | nindent 8 }}
       annotations:
         kubectl.kubernetes.io/default-container: director
-        checksum/configuration: {{ print $values $settings | sha256sum | quote }}
+        checksum/api-servers: {{ (fromYaml $settings).api_servers | toJson | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       serviceAccountName: {{ .Release.Name | quote }}
@@ -49,18 +50,21 @@ spec:
       priorityClassName: system-node-critical
       tolerations: [{operator: Exists}]
       securityContext: {runAsUser: 0, runAsGroup: 0}
+      # The director of a node that no longer matches nodeSelector votes until it is replaced.
+      terminationGracePeriodSeconds: 120
+      {{- with $selector }}
+      nodeSelector: {{ toJson . }}
+      {{- end }}
       affinity:
         nodeAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             nodeSelectorTerms:
-              {{- range $hosts | default (list "none") }}
-              - matchFields: [{key: metadata.name, operator: In, values: [{{ quote . }}]}]
-              {{- end }}
+              - matchExpressions: [{key: kubernetes.io/os, operator: NotIn, values: [windows]}]
       initContainers:
         - name: prepare
           command: [/usr/sbin/drover-kubernetes, --container, prepare]
           {{- include "drover.container" . | nindent 10 }}
-          securityContext: {capabilities: {drop: [ALL], add: [NET_RAW]}, readOnlyRootFilesystem: true, allowPrivilegeEscalation: false}
+          securityContext: {capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true, allowPrivilegeEscalation: false}
           volumeMounts:
             - {name: configuration, mountPath: /etc/drover}
             - {name: run, mountPath: /run/drover}
@@ -78,7 +82,7 @@ spec:
           command: [/usr/sbin/drover-kubernetes, --container, controller]
           {{- include "drover.container" . | nindent 10 }}
           securityContext: {capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true, allowPrivilegeEscalation: false}
-          resources: {requests: {cpu: 20m, memory: 32Mi}}
+          resources: {requests: {cpu: 10m, memory: 32Mi}}
           ports: [{name: metrics, containerPort: {{ .Values.port }}}]
           readinessProbe: {httpGet: {port: metrics, path: /pod/readyz}, periodSeconds: 3, timeoutSeconds: 10, failureThreshold: 20}
           livenessProbe: {httpGet: {port: metrics, path: /healthz}, periodSeconds: 30, timeoutSeconds: 10, failureThreshold: 5}

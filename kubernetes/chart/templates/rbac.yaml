@@ -20,8 +20,11 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: {{ .Release.Name | quote }}, namespace: {{ .Release.Namespace | quote }}}
 rules:
-  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ .Release.Name | quote }}], verbs: [get, patch]}
-  - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ .Release.Name | quote }}], verbs: [get]}
+  {{- $names := list .Release.Name (print .Release.Name "-directors") | toJson }}
+  - {apiGroups: [""], resources: [secrets], verbs: [create]} # Kubernetes cannot limit this verb to a name
+  - {apiGroups: [""], resources: [secrets], resourceNames: {{ $names }}, verbs: [get, patch]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: {{ $names }}, verbs: [get]}
+  - {apiGroups: [apps], resources: [daemonsets], resourceNames: [{{ .Release.Name | quote }}], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -38,7 +38,7 @@ func serveHTTP(ctx context.Context, address string, h http.Handler, log *slog.Lo
 }
 
 // newHandler returns the metrics and probes of a loop.
-func newHandler(state func() reconcile.State) *http.ServeMux {
+func newHandler(state func() reconcile.State, more ...prometheus.Collector) *http.ServeMux {
 	mux := http.NewServeMux()
 	handleProbe(mux, "/healthz", func(context.Context) error {
 		if s := state(); !s.Stepped.IsZero() && time.Since(s.Stepped) > stuckAfter {
@@ -47,7 +47,9 @@ func newHandler(state func() reconcile.State) *http.ServeMux {
 		return nil
 	})
 	handleProbe(mux, "/readyz", func(context.Context) error { return readiness(state()) })
-	mux.Handle("GET /metrics", promhttp.HandlerFor(newMetrics(state), promhttp.HandlerOpts{}))
+	registry := newMetrics(state)
+	registry.MustRegister(more...)
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	return mux
 }
 

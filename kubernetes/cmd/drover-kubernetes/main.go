@@ -69,6 +69,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return 0
 	}
 	c, err := config.Load(*path)
+	if err != nil && *container != "" && !*check { // a pod reports that, and uses the last valid settings
+		c, err = new(config.Config), nil
+	}
 	var kubernetes *cluster.Client
 	if err == nil && *container == "" {
 		kubernetes, err = cluster.New(c, version)

@@ -154,6 +154,9 @@ func (c *Client) Record(ctx context.Context, e plan.Event) error {
 		Reason: e.Reason, Message: e.Message, Type: corev1.EventTypeWarning, Count: 1, FirstTimestamp: now, LastTimestamp: now,
 		Source: corev1.EventSource{Component: component, Host: host},
 	}
+	if e.Object.Kind == "DaemonSet" {
+		event.InvolvedObject.APIVersion = "apps/v1"
+	}
 	if e.Confirms() {
 		event.Type = corev1.EventTypeNormal
 	}

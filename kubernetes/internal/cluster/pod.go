@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,33 +12,48 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 
 	"github.com/drover-lb/drover/kubernetes/internal/plan"
 	"github.com/drover-lb/drover/kubernetes/internal/pod"
 )
 
+func (c *Client) get(ctx context.Context, namespace, resource, name string) rest.Result {
+	return c.rest.Get().Timeout(requestTimeout).Namespace(namespace).Resource(resource).Name(name).Do(ctx)
+}
+
 // Secret implements [pod.Cluster].
 func (c *Client) Secret(ctx context.Context, namespace, name string) (*pod.Secret, error) {
 	var s corev1.Secret
-	if err := c.rest.Get().Timeout(requestTimeout).Namespace(namespace).Resource("secrets").Name(name).Do(ctx).Into(&s); err != nil {
+	if err := c.get(ctx, namespace, "secrets", name).Into(&s); err != nil && !apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("failed to read Secret %s: %w", name, err)
 	}
-	out := &pod.Secret{UID: string(s.UID), ResourceVersion: s.ResourceVersion, Data: make(map[string][]byte)}
-	maps.Copy(out.Data, s.Data)
-	return out, nil
+	return &pod.Secret{UID: string(s.UID), ResourceVersion: s.ResourceVersion, Data: s.Data, Owned: len(s.OwnerReferences) > 0}, nil
 }
 
 // SetSecret implements [pod.Cluster].
 func (c *Client) SetSecret(ctx context.Context, namespace, name string, s *pod.Secret) error {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": s.ResourceVersion}, "data": s.Data})
-	if err != nil {
-		return err
+	object := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name, ResourceVersion: s.ResourceVersion}, Data: s.Data}
+	if s.Owned {
+		var owner corev1.ConfigMap
+		if err := c.get(ctx, namespace, "configmaps", name).Into(&owner); err != nil {
+			return fmt.Errorf("failed to read ConfigMap %s: %w", name, err)
+		}
+		object.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: name, UID: owner.UID}}
 	}
-	err = c.rest.Patch(types.MergePatchType).Timeout(requestTimeout).Namespace(namespace).Resource("secrets").Name(name).Body(patch).
-		Do(ctx).Error()
-	if apierrors.IsConflict(err) {
+	request := c.rest.Post().Body(object)
+	if s.UID != "" {
+		patch, err := json.Marshal(object)
+		if err != nil {
+			return err
+		}
+		request = c.rest.Patch(types.MergePatchType).Name(name).Body(patch)
+	}
+	err := request.Timeout(requestTimeout).Namespace(namespace).Resource("secrets").Do(ctx).Error()
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 		return pod.ErrConflict
 	} else if err != nil {
 		return fmt.Errorf("failed to write Secret %s: %w", name, err)
@@ -45,13 +61,62 @@ func (c *Client) SetSecret(ctx context.Context, namespace, name string, s *pod.S
 	return nil
 }
 
-// Values implements [pod.Cluster].
-func (c *Client) Values(ctx context.Context, namespace, name string) ([]byte, error) {
+// ConfigMap implements [pod.Cluster].
+func (c *Client) ConfigMap(ctx context.Context, namespace, name string) (map[string]string, error) {
 	var m corev1.ConfigMap
-	if err := c.rest.Get().Timeout(requestTimeout).Namespace(namespace).Resource("configmaps").Name(name).Do(ctx).Into(&m); err != nil {
+	if err := c.get(ctx, namespace, "configmaps", name).Into(&m); err != nil {
 		return nil, fmt.Errorf("failed to read ConfigMap %s: %w", name, err)
 	}
-	return []byte(m.Data["values.json"]), nil
+	return m.Data, nil
+}
+
+// Node implements [pod.Cluster]. It lists the Node, so that no error page of a proxy can pass for a deletion.
+func (c *Client) Node(ctx context.Context, name string, selector map[string]string) (pod.Node, error) {
+	list, err := c.listNodes(ctx, "fieldSelector", "metadata.name="+name)
+	if err != nil || len(list.Items) == 0 {
+		return pod.Node{}, err
+	}
+	n := convertNode(&list.Items[0], labels.SelectorFromSet(selector))
+	return pod.Node{Exists: true, Ready: !n.Unready, Selected: n.Selected, Leaving: beingDeleted(&list.Items[0]),
+		Address: cmp.Or(slices.Concat(n.Internal, n.External)...)}, nil
+}
+
+// CountNodes implements [pod.Cluster].
+func (c *Client) CountNodes(ctx context.Context) (int, error) {
+	list, err := c.listNodes(ctx, "limit", "1")
+	return len(list.Items) + int(valueOf(list.RemainingItemCount)), err
+}
+
+func (c *Client) listNodes(ctx context.Context, parameter, value string) (list corev1.NodeList, err error) {
+	if err := c.rest.Get().Timeout(requestTimeout).Resource("nodes").Param(parameter, value).Do(ctx).Into(&list); err != nil {
+		return list, fmt.Errorf("failed to list the Nodes: %w", err)
+	}
+	return list, nil
+}
+
+// DaemonSet implements [pod.Recorder].
+func (c *Client) DaemonSet(ctx context.Context, namespace, name string) (plan.Object, error) {
+	body, err := c.rest.Get().Timeout(requestTimeout).AbsPath("/apis/apps/v1/namespaces", namespace, "daemonsets", name).DoRaw(ctx)
+	if err != nil {
+		return plan.Object{}, fmt.Errorf("failed to read DaemonSet %s: %w", name, err)
+	}
+	var object metav1.PartialObjectMetadata
+	err = json.Unmarshal(body, &object)
+	return plan.Object{Kind: object.Kind, Namespace: namespace, Name: name, UID: string(object.UID)}, err
+}
+
+// ManagedServices implements [pod.Recorder].
+func (c *Client) ManagedServices(ctx context.Context, s plan.Settings) (out []plan.Object, err error) {
+	services := newMirror(c.listWatch("services"), func(x *corev1.Service) plan.Service { return convertService(x, &s) }, func() {})
+	if _, err := services.list(ctx); err != nil {
+		return nil, fmt.Errorf("failed to list the Services: %w", err)
+	}
+	for _, service := range services.values {
+		if service.Managed {
+			out = append(out, service.Object)
+		}
+	}
+	return out, nil
 }
 
 // UsedAddresses implements [pod.Cluster].

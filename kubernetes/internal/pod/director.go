@@ -4,59 +4,43 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"net/http"
+	"net/netip"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/controller/spec/edit"
 	"github.com/drover-lb/drover/internal/admin"
 	"github.com/drover-lb/drover/internal/admin/apiconn"
+	"github.com/drover-lb/drover/internal/config/iprange"
 )
 
-const requestTimeout = 30 * time.Second
+const (
+	requestTimeout = 30 * time.Second
+	// idleTimeout exceeds the two hours after which TCP sends its first keepalive by default.
+	idleTimeout = 3 * time.Hour
+)
 
-// Director is the director in this pod.
-type Director struct {
-	conn     *apiconn.Conn
-	values   Values
-	start    start
-	wasReady atomic.Bool
+// director is the API of the director in this pod.
+type director struct{ conn *apiconn.Conn }
+
+func newDirector() (*director, error) {
+	conn, err := apiconn.New([]string{SocketPath}, "the director", apiconn.Credentials{})
+	return &director{conn}, err
 }
 
-// NewDirector reads the files of the pod. It does not connect.
-func NewDirector(socket string) (*Director, error) {
-	conn, err := apiconn.New([]string{socket}, "the director", apiconn.Credentials{})
-	d := &Director{conn: conn}
-	return d, errors.Join(err, readJSON(valuesPath, &d.values), readJSON(startPath, &d.start))
-}
-
-func (d *Director) get(ctx context.Context, path string, out any) error {
+// declare applies [declareSource] to the specification.
+func (d *director) declare(ctx context.Context, source string, ranges []netip.Prefix, keep bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return d.conn.Do(ctx, apiconn.Request{Method: http.MethodGet, Path: path}, out)
-}
-
-// Declare gives a source the addresses in the values of the chart. It changes nothing else in the specification.
-func (d *Director) Declare(ctx context.Context, source string) error {
-	ranges, err := parseRanges(d.values.Addresses)
-	if err != nil {
-		return fmt.Errorf("addresses: %w", err)
-	}
 	var current struct{ Content, Version string }
-	if err := d.get(ctx, "/v1/spec", &current); err != nil {
+	if err := d.conn.Do(ctx, apiconn.Request{Method: http.MethodGet, Path: "/v1/spec"}, &current); err != nil {
 		return err
 	}
-	changed := true
+	changed := false
 	next, err := edit.Apply([]byte(current.Content), func(s *spec.Spec) error {
-		if declared := s.Source(source); declared != nil {
-			changed, declared.Addresses = !slices.Equal(declared.Addresses, ranges), ranges
-		} else {
-			s.Sources = append(s.Sources, spec.Source{Name: source, Addresses: ranges, Group: spec.DefaultGroup})
-		}
+		changed = declareSource(s, source, ranges, keep)
 		return nil
 	})
 	if err != nil || !changed {
@@ -68,50 +52,53 @@ func (d *Director) Declare(ctx context.Context, source string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	return d.conn.Do(ctx, apiconn.Request{Method: http.MethodPut, Path: "/v1/spec", Body: body, Change: true}, nil)
 }
 
-// Ready returns why the next pod must not be replaced yet. check returns the first problem of the director or the controller.
-//
-// A pod stays ready once it has been. A rolling update deletes all pods that are not ready at once, so a brief loss of the majority or of
-// the API server would otherwise restart all directors together.
-func (d *Director) Ready(ctx context.Context, check func(context.Context) error) error {
-	if d.wasReady.Load() {
-		return nil
+// declareSource gives a source its ranges, and TCP connections a timeout unless they have one. With keep, it removes no addresses: an
+// unusable range may be a mistyped one that Services use.
+func declareSource(s *spec.Spec, source string, ranges []netip.Prefix, keep bool) (changed bool) {
+	switch declared := s.Source(source); {
+	case len(ranges) == 0:
+	case declared == nil:
+		s.Sources, changed = append(s.Sources, spec.Source{Name: source, Addresses: ranges, Group: spec.DefaultGroup}), true
+	default:
+		if keep {
+			ranges = slices.Concat(declared.Addresses, iprange.Subtract(ranges, declared.Addresses))
+		}
+		changed, declared.Addresses = !slices.Equal(declared.Addresses, ranges), ranges
 	}
-	if d.start.Leaving && d.values.priorityMode() { // its director does not run
-		return nil
+	if s.Timeouts.TCP == 0 {
+		s.Timeouts.TCP, changed = idleTimeout, true
 	}
-	c, err := d.cluster(ctx)
-	if err == nil && !d.start.Leaving {
-		err = cmp.Or(c.joined(&d.values), check(ctx))
-	}
-	d.wasReady.CompareAndSwap(false, err == nil)
-	return err
+	return changed
 }
 
 // awaitRestart waits while other voters restart. After an error, a restart is still better than an outdated file.
-func (d *Director) awaitRestart(ctx context.Context) {
-	poll(ctx, stepTimeout, func(ctx context.Context) bool {
+func (d *director) awaitRestart(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for {
 		var turn struct {
 			WaitsFor []string `json:"waits_for"`
 		}
 		request := apiconn.Request{Method: http.MethodPost, Path: "/v1/restart?drained_members=true"}
-		return d.conn.Do(ctx, request, &turn) != nil || len(turn.WaitsFor) == 0
-	})
+		if d.conn.Do(ctx, request, &turn) != nil || len(turn.WaitsFor) == 0 {
+			return
+		}
+	}
 }
 
-// clusterState has the fields of /v1/cluster that pods need.
+// clusterState has the fields of /v1/cluster that pods need. The zero value is a director that does not respond.
 type clusterState struct {
-	Node    string
-	Groups  []groupState
-	Members []memberState
+	Node, Mode string
+	Groups     [1]groupState
+	Members    []memberState
 }
 
 type groupState struct {
-	Active       string
+	Role, Active string
+	Alone        bool
 	Voters       []string
 	FormerVoters []string `json:"former_voters"`
 }
@@ -119,31 +106,42 @@ type groupState struct {
 type memberState struct {
 	Name, State string
 	Behind      bool
+	Unfit       map[string]string
 }
 
-func (d *Director) cluster(ctx context.Context) (*clusterState, error) {
+func (d *director) state(ctx context.Context) *clusterState {
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+	defer cancel()
 	c := new(clusterState)
-	return c, d.get(ctx, "/v1/cluster?tables=false", c)
-}
-
-func (c *clusterState) hasActive() bool {
-	return !slices.ContainsFunc(c.Groups, func(g groupState) bool { return g.Active == "" })
-}
-
-// hasOthersThan reports whether a live member is not one of some directors.
-func (c *clusterState) hasOthersThan(directors []string) bool {
-	return slices.ContainsFunc(c.Members, func(m memberState) bool { return m.State == "alive" && !slices.Contains(directors, m.Name) })
-}
-
-// joined returns an error unless the nodes in the values are the voters in force, and this director has the connections of the active one.
-func (c *clusterState) joined(v *Values) error {
-	for _, g := range c.Groups {
-		if want := v.directors(); !v.priorityMode() && (!slices.Equal(g.Voters, want) || len(g.FormerVoters) > 0) {
-			return fmt.Errorf("the voters in force are not %v yet: see drover status", want)
-		}
+	if d.conn.Do(ctx, apiconn.Request{Method: http.MethodGet, Path: "/v1/cluster?tables=false"}, c) != nil {
+		return new(clusterState)
 	}
-	if slices.ContainsFunc(c.Members, func(m memberState) bool { return m.Name == c.Node && m.Behind }) {
-		return errors.New("the director does not have all connections yet")
-	}
-	return nil
+	return c
+}
+
+// active reports whether this director serves, with or without a majority.
+func (c *clusterState) active() bool { return c.Groups[0].Role == "active" }
+
+func (c *clusterState) leads() bool { return c.active() && !c.Groups[0].Alone }
+
+func (c *clusterState) hasLeader() bool { return c.Groups[0].Active != "" && !c.Groups[0].Alone }
+
+func (c *clusterState) priorityMode() bool { return c.Mode == "priority" }
+
+func (c *clusterState) reaches(node string) bool {
+	return slices.ContainsFunc(c.Members, func(m memberState) bool { return m.Name == directorName(node) && m.State == "alive" })
+}
+
+// hasVoters reports whether the directors on some nodes are the only voters in force.
+func (c *clusterState) hasVoters(nodes []string) bool {
+	g := &c.Groups[0]
+	return len(g.FormerVoters) == 0 && len(g.Voters) == len(nodes) &&
+		!slices.ContainsFunc(nodes, func(node string) bool { return !slices.Contains(g.Voters, directorName(node)) })
+}
+
+// redundant reports whether a director would serve after the loss of any one node.
+func (c *clusterState) redundant() bool {
+	g := &c.Groups[0]
+	standby := slices.ContainsFunc(c.Members, func(m memberState) bool { return m.State == "alive" && m.Name != g.Active && len(m.Unfit) == 0 })
+	return standby && (c.priorityMode() || 2*(len(filter(g.Voters, c.reaches))-1) > len(g.Voters))
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -57,11 +58,16 @@ func findUplink() (*uplink, error) {
 	}
 	u, index := new(uplink), 0
 	for text := range strings.SplitSeq(os.Getenv("NODE_IPS"), ",") {
-		for _, x := range list {
-			bits, _ := x.Mask.Size()
-			if p := netip.PrefixFrom(addrOf(x.IP), bits); p.Addr().String() == text && !p.IsSingleIP() && (index == 0 || index == x.LinkIndex) {
-				u.addresses, index = append(u.addresses, p), x.LinkIndex
-			}
+		a, _ := netip.ParseAddr(text) // the zero value matches nothing
+		i := slices.IndexFunc(list, func(x netlink.Addr) bool {
+			// The address itself may lack a subnet, such as the VIP of kube-vip.
+			bits, all := x.Mask.Size()
+			return bits < all && x.Contains(a.AsSlice()) && (index == 0 || index == x.LinkIndex) &&
+				slices.ContainsFunc(list, func(y netlink.Addr) bool { return y.LinkIndex == x.LinkIndex && addrOf(y.IP) == a })
+		})
+		if i >= 0 {
+			bits, _ := list[i].Mask.Size()
+			u.addresses, index = append(u.addresses, netip.PrefixFrom(a, bits)), list[i].LinkIndex
 		}
 	}
 	if index == 0 {
@@ -104,64 +110,129 @@ func resolve(ctx context.Context, link string, a netip.Addr) (string, error) {
 	return result.Answers[0].MAC.String(), nil
 }
 
-// enterNetwork moves the calling thread to a new namespace with some addresses on the network of the node.
-func enterNetwork(ctx context.Context, addresses []netip.Addr) (*network, error) {
+// observeSite returns the network of this node. It has no subnets while the node lacks its address.
+func observeSite(ctx context.Context) *site {
+	u, err := findUplink()
+	if err != nil {
+		return &site{answered: func(netip.Addr) (bool, error) { return false, err }}
+	}
+	s := &site{answered: func(a netip.Addr) (bool, error) {
+		mac, err := resolve(ctx, u.name(), a)
+		return mac != "", err
+	}}
+	for _, p := range u.addresses {
+		s.networks = append(s.networks, p.Masked())
+	}
+	return s
+}
+
+// match returns the addresses of a director that are in the subnets of the node, and the node's addresses in those subnets.
+func (u *uplink) match(addresses []netip.Addr) (own, node []netip.Prefix) {
+	for _, a := range addresses {
+		if i := slices.IndexFunc(u.addresses, func(p netip.Prefix) bool { return p.Contains(a) }); i >= 0 {
+			own, node = append(own, netip.PrefixFrom(a, u.addresses[i].Bits())), append(node, single(u.addresses[i].Addr()))
+		}
+	}
+	return own, node
+}
+
+// newNetwork creates a namespace with some addresses on the network of the node. It has no name, so its links disappear with the container.
+func newNetwork(ctx context.Context, addresses []netip.Addr) (*network, error) {
 	u, err := findUplink()
 	if err != nil {
 		return nil, err
 	}
-	var own, node []netip.Prefix
-	for _, p := range u.addresses {
-		if i := slices.IndexFunc(addresses, p.Contains); i >= 0 {
-			own, node = append(own, netip.PrefixFrom(addresses[i], p.Bits())), append(node, single(p.Addr()))
-		}
-	}
-	if len(own) == 0 {
+	n := &network{uplink: u}
+	n.own, n.node = u.match(addresses)
+	if len(n.own) == 0 {
 		return nil, fmt.Errorf("the director's addresses %v are outside of this node's network, %v: all nodes must share one",
 			addresses, u.addresses)
 	}
-	gateway, gatewayMAC := u.gateway(own[0].Addr()), ""
+	gateway, gatewayMAC := u.gateway(n.own[0].Addr()), ""
 	if gateway.IsValid() {
 		gatewayMAC, _ = resolve(ctx, u.name(), gateway) // without a reply, the test below is skipped
 	}
-	inside, err := newNamespace()
-	if err != nil {
+	if err := restoreNamespaceAfter(n.createNamespace); err != nil {
 		return nil, fmt.Errorf("failed to create a network namespace (the container must be privileged): %w", err)
 	}
-	defer func() { _ = inside.Close() }()
-	if err := createLinks(u, inside, own, node); err != nil {
-		return nil, err
+	err = createLinks(u, n.namespace, n.own, n.node)
+	if err == nil {
+		err = n.within(func() error { return configureLinks(ctx, u, n.own, n.node) })
 	}
-	if err := netns.Set(inside); err != nil {
-		return nil, fmt.Errorf("failed to enter the network namespace: %w", err)
+	if err == nil && gatewayMAC != "" {
+		err = n.within(func() error { return checkGateway(ctx, u, gateway) })
 	}
-	if err := configureLinks(ctx, u, own, node); err != nil {
-		return nil, err
-	}
-	if gatewayMAC != "" {
-		if err := checkGateway(ctx, u, gateway); err != nil {
-			return nil, err
-		}
-	}
-	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
-		return nil, fmt.Errorf("failed to open a netlink socket: %w", err)
+		n.close()
+		return nil, err
 	}
-	return &network{uplink: u, inside: h, own: own, node: node}, h.SetSocketTimeout(linkTimeout)
+	return n, nil
 }
 
-// newNamespace creates a namespace without leaving the thread in it.
-func newNamespace() (netns.NsHandle, error) {
+// createNamespace leaves the thread in the new namespace.
+func (n *network) createNamespace() (err error) {
+	n.namespace, err = netns.New()
+	if err != nil {
+		return err
+	}
+	n.inside, err = netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return errors.Join(err, n.namespace.Close())
+	}
+	return n.inside.SetSocketTimeout(linkTimeout)
+}
+
+// extend adds the address of a further family.
+func (n *network) extend(ctx context.Context, addresses []netip.Addr) error {
+	own, node := n.uplink.match(slices.DeleteFunc(slices.Clone(addresses), func(a netip.Addr) bool {
+		return slices.ContainsFunc(n.own, func(p netip.Prefix) bool { return p.Addr() == a })
+	}))
+	if len(own) == 0 {
+		return nil
+	}
+	err := errors.Join(configure(vethName(n.own), node, own), n.within(func() error { return configureLinks(ctx, n.uplink, own, node) }))
+	if err == nil {
+		n.own, n.node = append(n.own, own...), append(n.node, node...)
+	}
+	return err
+}
+
+// close removes the links at once. The kernel would keep them until the last socket of the namespace has timed out.
+func (n *network) close() {
+	for _, name := range []string{linkName, nodeLinkName} {
+		if link, err := n.inside.LinkByName(name); err == nil {
+			_ = n.inside.LinkDel(link) // it then disappears with the namespace
+		}
+	}
+	n.inside.Close()
+	_ = n.namespace.Close()
+}
+
+// within calls f in the director's namespace. The sockets and processes that f creates stay there.
+func (n *network) within(f func() error) error {
+	return restoreNamespaceAfter(func() error {
+		if err := netns.Set(n.namespace); err != nil {
+			return fmt.Errorf("failed to enter the network namespace: %w", err)
+		}
+		return f()
+	})
+}
+
+// restoreNamespaceAfter calls a function that changes the network namespace of its thread.
+func restoreNamespaceAfter(f func() error) error {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
 	outside, err := netns.Get()
 	if err != nil {
-		return netns.None(), err
+		return err
 	}
-	defer func() { _ = outside.Close() }()
-	inside, err := netns.New()
-	if err != nil {
-		return netns.None(), err
+	defer outside.Close()
+	err = f()
+	// A container without privileges has not left.
+	if err := netns.Set(outside); err != nil && !errors.Is(err, unix.EPERM) {
+		panic("pod: cannot return to the node's network namespace: " + err.Error())
 	}
-	return inside, netns.Set(outside)
+	return err
 }
 
 // createLinks creates a macvlan to the network, and a veth to the node, because a macvlan cannot reach its own parent. A second macvlan

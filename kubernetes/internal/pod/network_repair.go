@@ -1,14 +1,13 @@
 package pod
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netns"
 
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
@@ -19,24 +18,8 @@ var errNetworkLost = errors.New("the container must restart to connect the direc
 type network struct {
 	uplink    *uplink         // as last applied
 	inside    *netlink.Handle // of the director's namespace
+	namespace netns.NsHandle
 	own, node []netip.Prefix
-}
-
-// maintain repairs the network until ctx ends, or only a new container can. The error is then errNetworkLost.
-func (n *network) maintain(ctx context.Context, log *slog.Logger) error {
-	logged := ""
-	for pause(ctx, followInterval) {
-		switch err := n.reconcile(); {
-		case errors.Is(err, errNetworkLost):
-			return err
-		case err == nil:
-			logged = ""
-		case err.Error() != logged:
-			logged = err.Error()
-			log.Warn("cannot repair the director's network yet; retrying", "error", err)
-		}
-	}
-	return nil
 }
 
 // reconcile undoes the changes of udev and network managers, and follows the gateways and the MTU of the node.

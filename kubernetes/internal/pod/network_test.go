@@ -2,10 +2,13 @@ package pod
 
 import (
 	"errors"
+	"net"
 	"net/netip"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/vishvananda/netns"
@@ -31,13 +34,13 @@ func newNode(t *testing.T) (n *network, sh func(string) string) {
 		}
 		return string(out)
 	}
-	sh(addUplink)
-	t.Setenv("NODE_IPS", "10.0.0.11")
-	n, err = enterNetwork(t.Context(), []netip.Addr{own})
-	if err := errors.Join(err, netns.Set(node)); err != nil {
+	sh(addUplink + "; ip address add fd00::11/64 dev eth0 nodad")
+	t.Setenv("NODE_IPS", "10.0.0.11,fd00::11")
+	n, err = newNetwork(t.Context(), []netip.Addr{own})
+	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(n.inside.Close)
+	t.Cleanup(n.close)
 	return n, sh
 }
 
@@ -76,5 +79,38 @@ func TestContainerRestartsIfThatHelps(t *testing.T) {
 				t.Errorf("%v, want a restart: %t", err, tc.restart)
 			}
 		})
+	}
+}
+
+func TestConnectFromTheDirectorsAddresses(t *testing.T) {
+	n, _ := newNode(t)
+	own := []netip.Addr{n.own[0].Addr(), netip.MustParseAddr("fd00::254")}
+	c, path := &connector{network: n}, filepath.Join(t.TempDir(), "s")
+	if err := errors.Join(n.extend(t.Context(), own), c.listen(t.Context(), path)); err != nil {
+		t.Fatal(err)
+	}
+	if hop, err := hostaddr.NextHop(n.inside, n.node[1].Addr(), netip.Addr{}); err != nil {
+		t.Errorf("the route of the added family: %+v, %v", hop, err)
+	}
+	target := netip.MustParseAddrPort("10.0.0.11:10250")
+	if err := connectThrough(t.Context(), path, target); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("a closed port: %v", err)
+	}
+	l, err := net.Listen("tcp", target.String())
+	if err := errors.Join(err, connectThrough(t.Context(), path, target)); err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if conn, err := l.Accept(); err != nil || !strings.HasPrefix(conn.RemoteAddr().String(), "10.0.0.254:") {
+		t.Errorf("the connection is not from the director: %v", err)
+	}
+}
+
+func TestNodeAddressWithoutSubnet(t *testing.T) {
+	_, sh := newNode(t)
+	sh("ip address add 10.0.0.9/32 dev eth0")
+	t.Setenv("NODE_IPS", "10.0.0.9")
+	if u, err := findUplink(); err != nil || u.addresses[0].String() != "10.0.0.9/24" {
+		t.Errorf("got %v, %v", u, err)
 	}
 }

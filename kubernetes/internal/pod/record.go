@@ -1,153 +1,185 @@
-// Package pod runs a director inside the cluster, in the pods of the Helm chart.
-//
-// An init container calls [Prepare], which needs the API server. It agrees with the other pods on the addresses of the directors, and
-// writes the files of this one. The director's container calls [RunDirector], and the controller's [NewDirector].
 package pod
 
 import (
+	"cmp"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
+	"path/filepath"
 	"slices"
+	"strings"
 
-	"github.com/drover-lb/drover/internal/config/iprange"
+	"github.com/drover-lb/drover/controller/spec"
 )
 
-// maxCandidates limits the addresses that are probed for one director.
-const maxCandidates = 256
+// Keys in the Secret.
+const (
+	recordKey  = "record"
+	clusterKey = "cluster.key"
+)
 
-// Values are the values of the chart that the pods read.
-type Values struct {
-	Namespace string   `json:"namespace"`
-	Secret    string   `json:"secret"` // has the record
-	Addresses []string `json:"addresses"`
-	Nodes     []string `json:"nodes"` // the nodes that should run directors
-	// DirectorAddresses has the addresses for the directors that have none yet. By default, they are taken from Addresses.
-	DirectorAddresses []string `json:"directorAddresses"`
-	Lease             string   `json:"lease"`
+const (
+	linkName     = "lb0" // the director's interface
+	maxNodeName  = 63    // of a director
+	defaultLease = "1s"
+)
+
+// record is what the pods have agreed on. All names are those of nodes, and all lists are sorted.
+type record struct {
+	ID       string `json:"id"`       // names the data directory
+	Revision int64  `json:"revision"` // increases with each change
+	// Generation increases when the voters start a new election. Each director then discards its stored list of voters.
+	Generation int64             `json:"generation"`
+	Members    map[string]member `json:"members"`
+	Voters     []string          `json:"voters"`    // in the files of the directors; each is a member
+	InForce    []string          `json:"in_force"`  // after the last complete change; empty until this generation has elected a director
+	Priority   bool              `json:"priority"`  // the mode; the voters never change while it is set
+	HadThree   bool              `json:"had_three"` // voters, so only the value nodes can select mode priority
+	Legacy     bool              `json:"legacy"`    // release 0.7 has installed the cluster
+
+	// These are the last valid values.
+	Lease           string `json:"lease"`
+	WithoutMajority string `json:"without_majority"`
+	Settings        string `json:"settings"`
+
+	key []byte
 }
 
-// priorityMode reports whether the directors use mode priority, because two voters have no majority after a failure.
-func (v *Values) priorityMode() bool { return len(v.Nodes) == 2 }
-
-// directors returns the sorted names of the directors on the nodes.
-func (v *Values) directors() (names []string) {
-	for _, node := range v.Nodes {
-		names = append(names, directorName(node))
-	}
-	slices.Sort(names)
-	return names
-}
-
-// record is what the pods have agreed on, by the names of the nodes. It only changes with the list of nodes, so a new range moves no
-// director.
-type record map[string]member
-
+// member is a node that has the addresses of a director.
 type member struct {
-	Addresses []netip.Addr `json:"addresses"` // one for each family; directors talk to each other at the first
-	Added     bool         `json:"added"`     // after the cluster was founded
-	Voters    []string     `json:"voters"`    // the nodes with which its director last started
+	Addresses []netip.Addr `json:"addresses"`          // one for each family; directors talk to each other at the first
+	Connected bool         `json:"connected,omitzero"` // its pod follows this record, and has connected to the network
+	Votes     bool         `json:"votes,omitzero"`     // it may be in a list in force, so its director must run
+	Lost      bool         `json:"lost,omitzero"`      // the active director has not reached it for lostAfter
+	Blank     bool         `json:"blank,omitzero"`     // it votes, but its disk has no list of voters
+	Retired   bool         `json:"retired,omitzero"`   // its pod has ended, and nodeSelector prevents another one
 }
 
-// site is what a pod knows about the network of its node.
-type site struct {
-	networks []netip.Prefix      // of the node's addresses, the primary one first
-	used     map[netip.Addr]bool // by Services and Nodes
-	// answered reports whether a host answers for an address.
-	answered func(netip.Addr) (bool, error)
+func newRecord() *record {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // never fails
+	return &record{ID: rand.Text(), Members: make(map[string]member), key: []byte(base64.StdEncoding.EncodeToString(key) + "\n")}
 }
 
-func parseRanges(texts []string) (out []netip.Prefix, err error) {
-	for _, text := range texts {
-		prefixes, err := iprange.Parse(text)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, prefixes...)
+func parseRecord(s *Secret) (*record, error) {
+	r := &record{key: s.Data[clusterKey]}
+	if err := json.Unmarshal(s.Data[recordKey], r); err != nil {
+		return nil, err
 	}
-	return out, nil
+	return r, r.validate()
 }
 
-// complete gives an address to each node that lacks one. reserved has the parts of the range that are only assigned on request.
-func (r record) complete(v *Values, reserved []netip.Prefix, s *site) error {
-	ranges, err := parseRanges(v.Addresses)
-	if err != nil {
-		return fmt.Errorf("addresses: %w", err)
+func (r *record) validate() error {
+	if r.Members == nil || len(r.key) == 0 || !filepath.IsLocal(r.ID) {
+		return errors.New("it must have members, an id and a key")
 	}
-	named, err := parseRanges(v.DirectorAddresses)
-	if err != nil {
-		return fmt.Errorf("directorAddresses: %w", err)
-	}
-	if outside := iprange.Subtract(ranges, s.networks); len(outside) > 0 {
-		return fmt.Errorf("addresses: %s is outside of the network of the nodes, %v: choose unused addresses of that network", outside[0],
-			s.networks)
-	}
-	candidates := named
-	if len(named) == 0 {
-		candidates = iprange.Subtract(ranges, reserved)
-	}
-	founded := len(r) > 0
-	for _, node := range v.Nodes {
-		m, known := r[node]
-		m.Added = m.Added || founded && !known
-		for _, network := range s.networks {
-			inNetwork := func(p netip.Prefix) bool { return p.Overlaps(network) }
-			if slices.ContainsFunc(m.Addresses, network.Contains) || !slices.ContainsFunc(ranges, inNetwork) {
-				continue
-			}
-			a, err := r.findFree(iprange.Intersect(candidates, []netip.Prefix{network}), network, s)
-			if err != nil {
-				return fmt.Errorf("the director on node %s needs an address in %s: %w", node, network, err)
-			}
-			m.Addresses = append(m.Addresses, a)
-			r[node] = m
+	for _, node := range slices.AppendSeq(slices.Clone(r.Voters), maps.Keys(r.Members)) {
+		if len(r.Members[node].Addresses) == 0 {
+			return fmt.Errorf("node %s has no address", node)
 		}
 	}
 	return nil
 }
 
-// findFree returns the highest address that nothing uses.
-func (r record) findFree(candidates []netip.Prefix, network netip.Prefix, s *site) (netip.Addr, error) {
-	taken := maps.Clone(s.used)
-	taken[network.Addr()], taken[iprange.Last(network)] = true, true
-	for _, m := range r {
-		for _, a := range m.Addresses {
-			taken[a] = true
-		}
-	}
-	probes := 0
-	for _, p := range slices.Backward(candidates) {
-		for a := iprange.Last(p); p.Contains(a) && probes < maxCandidates; a = a.Prev() {
-			if taken[a] {
-				continue
-			}
-			probes++
-			if answered, err := s.answered(a); err != nil || !answered {
-				return a, err
-			}
-			s.used[a] = true
-		}
-	}
-	return netip.Addr{}, errors.New("none is free: extend addresses, or name unused ones in directorAddresses")
+// clone returns a copy. It shares the slices, which are only ever replaced.
+func (r *record) clone() *record {
+	out := *r
+	out.Members = maps.Clone(r.Members)
+	return &out
 }
 
-// joins reports whether the values list a node that has not started as a director yet.
-func (r record) joins(v *Values, node string) bool {
-	return slices.Contains(v.Nodes, node) && !slices.Contains(r[node].Voters, node)
+// supersedes reports whether r must replace a stored record, because that was deleted or is from a backup.
+func (r *record) supersedes(stored *record) bool {
+	return stored.ID == r.ID && stored.Revision < r.Revision || stored.ID != r.ID && len(stored.Voters) == 0
 }
 
-// listedByAll reports whether all directors that remain list a node.
-func (r record) listedByAll(v *Values, node string) bool {
-	return !slices.ContainsFunc(v.Nodes, func(other string) bool { return !r.joins(v, other) && !slices.Contains(r[other].Voters, node) })
+// members returns the members for which a condition is true.
+func (r *record) members(condition func(node string) bool) []string {
+	return filter(slices.Sorted(maps.Keys(r.Members)), condition)
 }
 
-// forget removes the nodes that no pod lists any longer, which frees their addresses.
-func (r record) forget(v *Values, self string) {
-	listed := func(node string) bool {
-		return node == self || slices.Contains(v.Nodes, node) ||
-			slices.ContainsFunc(v.Nodes, func(voter string) bool { return slices.Contains(r[voter].Voters, node) })
+func filter(nodes []string, condition func(node string) bool) []string {
+	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return !condition(node) })
+}
+
+// edit changes a node if it is a member.
+func (r *record) edit(node string, change func(*member)) {
+	if m, ok := r.Members[node]; ok {
+		change(&m)
+		r.Members[node] = m
 	}
-	// A removed director runs, with the current list, until the next upgrade.
-	maps.DeleteFunc(r, func(node string, m member) bool { return !listed(node) && !slices.Equal(m.Voters, v.Nodes) })
+}
+
+// setVoters starts a change of the voters.
+func (r *record) setVoters(nodes []string) {
+	r.Voters = nodes
+	for _, node := range nodes {
+		r.edit(node, func(m *member) { m.Votes = true })
+	}
+}
+
+// settle completes a change of the voters, which releases the former ones.
+func (r *record) settle() {
+	r.InForce, r.HadThree = r.Voters, r.HadThree || len(r.Voters) >= defaultVoters
+	for node := range r.Members {
+		r.edit(node, func(m *member) { m.Votes = slices.Contains(r.Voters, node) })
+	}
+}
+
+// acceptValues copies the values that are valid, and returns an error about the others. All directors restart with them, so unlike a
+// rolling update, a mistake would not end at the first one.
+func (r *record) acceptValues(v *Values) error {
+	trial := record{Lease: v.Lease, WithoutMajority: v.WithoutMajority, Voters: []string{"node"},
+		Members: map[string]member{"node": {Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}}}
+	_, directorErr := spec.Parse("values", trial.directorFile("node", false))
+	if directorErr == nil {
+		r.Lease, r.WithoutMajority = v.Lease, v.WithoutMajority
+	}
+	_, settingsErr := ParseSettings(v.settings)
+	if settingsErr == nil {
+		r.Settings = v.settings
+	}
+	if err := errors.Join(directorErr, settingsErr); err != nil {
+		return fmt.Errorf("invalid values are ignored: %w", err)
+	}
+	return nil
+}
+
+type voter struct {
+	Name    string     `json:"name"`
+	Address netip.Addr `json:"address"`
+}
+
+func (r *record) voterList() (out []voter) {
+	for _, node := range r.Voters {
+		out = append(out, voter{directorName(node), r.Members[node].Addresses[0]})
+	}
+	return out
+}
+
+// directorFile returns the configuration of the director on a node. Unless existing is set, that director may found a cluster.
+func (r *record) directorFile(node string, existing bool) []byte {
+	type mapping = map[string]any
+	cluster := mapping{"name": directorName(node), "address": r.Members[node].Addresses[0], "key_file": keyPath, "voters": r.voterList(),
+		"lease": cmp.Or(r.Lease, defaultLease), "existing": existing}
+	if r.Priority {
+		cluster["mode"] = "priority"
+	} else if r.WithoutMajority != "" {
+		cluster["without_majority"] = r.WithoutMajority
+	}
+	return marshal(mapping{"director": mapping{"interface": linkName}, "cluster": cluster})
+}
+
+// directorName returns the name of a node, or a unique abbreviation if that is not a valid name of a director.
+func directorName(node string) string {
+	if len(node) <= maxNodeName && !strings.Contains(node, ".") {
+		return node
+	}
+	host, _, _ := strings.Cut(node, ".")
+	return fmt.Sprintf("%.*s-%.3x", maxNodeName-7, host, sha256.Sum256([]byte(node)))
 }

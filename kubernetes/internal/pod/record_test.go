@@ -1,11 +1,12 @@
 package pod
 
 import (
-	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
 )
@@ -13,7 +14,9 @@ import (
 // testSite has a Service at 10.0.0.254, and another host at 10.0.0.252.
 func testSite() *site {
 	return &site{networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24"), netip.MustParsePrefix("fd00::/64")},
-		used:     map[netip.Addr]bool{netip.MustParseAddr("10.0.0.254"): true},
+		used: func() (map[netip.Addr]bool, error) {
+			return map[netip.Addr]bool{netip.MustParseAddr("10.0.0.254"): true}, nil
+		},
 		answered: func(a netip.Addr) (bool, error) { return a.String() == "10.0.0.252", nil }}
 }
 
@@ -25,50 +28,78 @@ func TestAddressesOfDirectors(t *testing.T) {
 		{"named ones", "10.0.0.240/28", "10.0.0.5 10.0.0.6", "", "[10.0.0.6] [10.0.0.5]"},
 		{"too few", "10.0.0.252/30", "", "", "node b needs an address in 10.0.0.0/24: none is free"},
 		{"another network", "192.0.2.0/28", "", "", "outside of the network of the nodes"},
+		{"unusable ranges are skipped", "192.0.2.0/28 x 10.0.0.240/28", "", "", "[10.0.0.253] [10.0.0.251] <nil>"},
 		{"a typing error", "10.0.0.240-250", "", "", "addresses: "},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			r, v := make(record), &Values{Addresses: strings.Fields(x.addresses), DirectorAddresses: strings.Fields(x.named)}
-			v.Nodes = []string{"a", "b"}
-			reserved, _ := parseRanges(strings.Fields(x.reserved))
-			err := r.complete(v, reserved, testSite())
-			if got := fmt.Sprint(r["a"].Addresses, r["b"].Addresses, err); !strings.Contains(got, x.want) {
+			p := testPlanner("", "a b")
+			clear(p.Members)
+			p.values = &Values{Addresses: strings.Fields(x.addresses), DirectorAddresses: strings.Fields(x.named)}
+			if x.reserved != "" {
+				p.Settings = "ranges: [{name: r, auto_assign: false, addresses: [" + x.reserved + "]}]"
+			}
+			err := errors.Join(p.assignAddresses("a"), p.assignAddresses("b"))
+			if got := fmt.Sprint(p.Members["a"].Addresses, p.Members["b"].Addresses, err); !strings.Contains(got, x.want) {
 				t.Errorf("got %s, want %s", got, x.want)
 			}
 		})
 	}
 }
 
-// Each step starts the pod of one node.
-func TestChangesOfNodes(t *testing.T) {
-	secret, r := &Secret{Data: make(map[string][]byte)}, make(record)
-	for _, x := range []struct{ name, node, nodes, addresses, want string }{
-		{"the first pod", "a", "a b", "10.0.0.16/28", "10.0.0.31 priority existing=false leaving=false"},
-		{"a new range moves no director", "b", "a b", "10.0.0.32/28", "10.0.0.30 priority existing=false leaving=false"},
-		{"a node is added", "c.example", "a b c.example", "10.0.0.32/28", "10.0.0.47 lease existing=true leaving=false"},
-		{"the others follow", "a", "a b c.example", "10.0.0.32/28", "10.0.0.31 lease existing=false leaving=false"},
-		{"the last one follows", "b", "a b c.example", "10.0.0.32/28", "10.0.0.30 lease existing=false leaving=false"},
-		{"a later restart", "a", "a b c.example", "10.0.0.32/28", "10.0.0.31 lease existing=false leaving=false"},
-		{"a replacement", "d", "a b d", "10.0.0.32/28", "10.0.0.46 lease existing=true leaving=false"},
-		{"the replaced node", "c.example", "a b d", "10.0.0.32/28", "10.0.0.47 lease existing=true leaving=true"},
+func TestNewRangeMovesNoDirector(t *testing.T) {
+	for addresses, want := range map[string]string{"10.0.0.32/28": "[10.0.0.97]", "x": "[10.0.0.97]", "fd00::/120": "[10.0.0.97 fd00::ff]"} {
+		p := testPlanner("a", "")
+		p.values.Addresses = []string{addresses}
+		if err := p.assignAddresses("a"); err != nil || fmt.Sprint(p.Members["a"].Addresses) != want {
+			t.Errorf("%s: got %v, %v, want %s", addresses, p.Members["a"].Addresses, err, want)
+		}
+	}
+}
+
+func TestInvalidValuesStopNoDirector(t *testing.T) {
+	for _, row := range []struct {
+		values Values
+		want   string
+	}{
+		{Values{Lease: "2"}, "lease"},
+		{Values{Lease: "1ms"}, "lease"},
+		{Values{WithoutMajority: "yes"}, "without_majority"},
+		{Values{settings: "ranges: [{name: a, addresses: [x]}]"}, "addresses"},
+		{Values{settings: "node_selector: a in"}, "node_selector"},
 	} {
-		v := &Values{Addresses: []string{x.addresses}, Nodes: strings.Fields(x.nodes), Lease: "1s"}
-		key := string(secret.Data[clusterKey])
-		files, err := r.join(secret, v, x.node, nil, testSite())
-		if err != nil {
-			t.Fatalf("%s: %v", x.name, err)
+		r := testPlanner("a b c", "").record
+		before := string(marshal(r))
+		if err := r.acceptValues(&row.values); err == nil || !strings.Contains(err.Error(), row.want) || string(marshal(r)) != before {
+			t.Errorf("%+v: got %v and %s", row.values, err, marshal(r))
 		}
-		if key != "" && key != string(files[keyPath]) {
-			t.Errorf("%s: the key has changed", x.name)
+	}
+}
+
+func TestDirectorFile(t *testing.T) {
+	r := testPlanner("a b c.example", "").record
+	r.WithoutMajority = "keep"
+	file := r.directorFile("c.example", r.launch("c.example").Existing)
+	if f, err := spec.Parse(directorPath, file); err != nil || !f.Cluster.Existing || !strings.Contains(string(file), `"keep"`) {
+		t.Errorf("%v: %s", err, file)
+	}
+}
+
+func TestDeclaredTimeout(t *testing.T) {
+	for own, want := range map[time.Duration]time.Duration{0: 3 * time.Hour, time.Minute: time.Minute} {
+		var s spec.Spec
+		s.Timeouts.TCP = own
+		ranges := testSite().networks
+		if !declareSource(&s, "k8s", ranges, false) || declareSource(&s, "k8s", ranges[:1], true) || s.Timeouts.TCP != want {
+			t.Errorf("with %s: got %+v", own, s)
 		}
-		var st start
-		f, err := spec.Parse(directorPath, files[directorPath])
-		if err != nil || json.Unmarshal(files[startPath], &st) != nil {
-			t.Fatalf("%s: %v", x.name, err)
-		}
-		got := fmt.Sprintf("%s %s existing=%t leaving=%t", st.Addresses[0], f.Cluster.Mode, f.Cluster.Existing, st.Leaving)
-		if got != x.want {
-			t.Errorf("%s: got %s, want %s", x.name, got, x.want)
-		}
+	}
+}
+
+func TestImportIgnoresTheListOfADeadNode(t *testing.T) {
+	r, err := importRecord(&Secret{UID: "uid", Data: map[string][]byte{clusterKey: []byte("key"), legacyKey: []byte(`{
+		"a": {"addresses": ["10.0.0.1"], "voters": ["a", "b"]}, "b": {"addresses": ["10.0.0.2"], "voters": ["b", "c"]},
+		"c": {"addresses": ["10.0.0.3"], "voters": ["b", "c"], "added": true}}`)}})
+	if err != nil || fmt.Sprintf("%s %s %v %t", r.ID, r.key, r.Voters, r.Priority) != "uid key [b c] true" {
+		t.Errorf("got %+v, %v", r, err)
 	}
 }

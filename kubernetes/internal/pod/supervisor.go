@@ -1,238 +1,304 @@
 package pod
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
-	"os/exec"
-	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
-
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 const (
-	directorProgram = "/usr/sbin/drover-director"
-	followInterval  = 2 * time.Second // between two reads of the values
-	// stepTimeout limits each wait for other directors during a restart.
-	stepTimeout = 30 * time.Second
+	followInterval = 2 * time.Second        // between two passes of a member
+	changeInterval = 500 * time.Millisecond // replaces it for changeTime after a change of the record
+	changeTime     = 15 * time.Second
+	// A spare waits a second for each node of the cluster, up to maxSpareInterval, which limits the load on the API server.
+	maxSpareInterval = 30 * time.Second
+	retryPasses      = 3
+	// departTimeout limits how long an ending pod votes for its successors. It must be less than the chart's grace period.
+	departTimeout = 90 * time.Second
 )
 
-// supervisor restarts the director of a pod when the nodes or the lease change.
+// supervisor starts, restarts and stops the director of a pod as the record requires.
 //
-// A rolling update cannot do that: while a director is dead, no other pod may be absent for the time that its replacement takes. A new
-// process in the same namespace adopts the table and the connections in the kernel.
+// A rolling update cannot do that: while a director is dead, no other pod may be absent for the time that its replacement takes.
 type supervisor struct {
 	cluster  Cluster
-	director *Director
+	director *director
 	node     string
 	log      *slog.Logger
-	path     string // of the director's file
-	// restart replaces the director's process, and returns once the previous one has ended.
-	restart func(ctx context.Context, stop syscall.Signal)
 
-	applied []byte // the values that the file and the record reflect
+	network   *network // nil unless this pod is a member
+	connector connector
+	process   process
+	declared  string // the source and addresses that the director has accepted while it was active
+
+	// These are the last observations.
+	values   *Values
+	record   *record // nil until the API server has responded
+	nodes    map[string]Node
+	site     *site
+	state    *clusterState
+	problems []problem
+
+	watch         stopwatch
+	changed       time.Time // when the record last changed
+	spareInterval time.Duration
+	obstacle      error     // why this pod lacks an address or a network
+	retryAt       time.Time // after an obstacle
+
+	joining   bool // this pod is about to become a voter, or to change its mode
+	departing bool // this node will have no further pod
+	stopping  bool // the container is ending
+	retired   bool // the director has stopped for good
 }
 
-// RunDirector runs the director in a new network namespace until ctx ends, or the director or its network fails. The namespace has no
-// name, so its links disappear with the container.
-func RunDirector(ctx context.Context, c Cluster, d *Director, log *slog.Logger) error {
-	runtime.LockOSThread() // forever: only this thread and the processes that it starts are in the namespace
-	n, err := enterNetwork(ctx, d.start.Addresses)
+// RunDirector runs a director whenever this node is a voter, until ctx ends, or the director or its network fails.
+func RunDirector(ctx context.Context, c Cluster, v *Values, log *slog.Logger) error {
+	d, err := newDirector()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	lost := make(chan error, 1)
-	go func() {
-		lost <- n.maintain(ctx, log)
-		cancel()
-	}()
-	stops, stopped := make(chan syscall.Signal), make(chan struct{}, 1)
-	s := &supervisor{cluster: c, director: d, node: os.Getenv("NODE_NAME"), log: log, path: directorPath}
-	s.restart = func(ctx context.Context, stop syscall.Signal) {
-		select {
-		case stops <- stop:
-			<-stopped
-		case <-ctx.Done():
-		}
+	s := &supervisor{cluster: c, director: d, node: os.Getenv("NODE_NAME"), log: log, values: v, spareInterval: followInterval}
+	if err := s.connector.listen(ctx, connectPath); err != nil {
+		log.Warn("the controller cannot probe the nodes from the director's address", "error", err)
 	}
-	go s.run(ctx)
-	for ctx.Err() == nil {
-		if err := runProcess(ctx, d.start.DataDir, stops, stopped); err != nil {
-			return fmt.Errorf("%s: %w", directorProgram, err)
-		}
-	}
-	return <-lost
-}
-
-// runProcess runs the director, unless its file is empty, until ctx ends or a signal arrives on stops. It confirms the latter on stopped.
-func runProcess(ctx context.Context, dataDir string, stops <-chan syscall.Signal, stopped chan<- struct{}) error {
-	file, err := os.ReadFile(directorPath)
-	if err != nil {
-		return err
-	}
-	// The runtime state describes the namespace, so it must not outlive the container.
-	cmd := exec.Command(directorProgram, "--config", directorPath, "--data-dir", dataDir, "--state-dir", "/tmp/state")
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	ended := make(chan error, 1)
-	if len(file) > 0 {
-		if err := cmd.Start(); err != nil {
+	defer s.disconnect()
+	for {
+		if err := s.pass(ctx); err != nil {
 			return err
 		}
-		go func() { ended <- cmd.Wait() }()
-	}
-	stop := func(signal syscall.Signal) error {
-		if cmd.Process == nil {
-			return nil
+		select {
+		case err := <-s.process.ended:
+			s.process = process{}
+			return errors.Join(errors.New(directorProgram+" has exited"), err, updateFile(crashedPath, nil))
+		case <-ctx.Done():
+			return s.depart(context.WithoutCancel(ctx))
+		case <-time.After(s.interval(ctx)):
 		}
-		_ = cmd.Process.Signal(signal) // it may have ended already
-		return <-ended
 	}
-	select {
-	case err := <-ended:
-		return errors.Join(errors.New("has exited"), err)
-	case <-ctx.Done():
-		return stop(syscall.SIGTERM)
-	case signal := <-stops:
-		_ = stop(signal) // the status only repeats the signal
-		stopped <- struct{}{}
+}
+
+func (s *supervisor) interval(ctx context.Context) time.Duration {
+	switch {
+	case (s.network != nil || s.joining) && time.Since(s.changed) < changeTime:
+		return changeInterval
+	case s.network != nil || s.record == nil || s.record.Members[s.node].Votes:
+		return followInterval
+	}
+	if n, err := s.cluster.CountNodes(ctx); err == nil {
+		s.spareInterval = min(max(time.Duration(n)*time.Second, followInterval), maxSpareInterval)
+	}
+	return s.spareInterval
+}
+
+// depart lets the director of a node that gets no further pod vote until it is replaced. Kubernetes ends all such pods at once.
+func (s *supervisor) depart(ctx context.Context) error {
+	s.stopping = true
+	for end := time.Now().Add(departTimeout); s.network != nil && time.Now().Before(end); time.Sleep(changeInterval) {
+		if err := s.pass(ctx); err != nil || !s.departing {
+			return err
+		}
+	}
+	if s.network == nil {
 		return nil
 	}
-}
-
-func (s *supervisor) run(ctx context.Context) {
-	logged := ""
-	for pause(ctx, followInterval) {
-		if err := s.follow(ctx); err == nil {
-			logged = ""
-		} else if err.Error() != logged && ctx.Err() == nil {
-			logged = err.Error()
-			s.log.Warn("cannot follow changes of the nodes yet; retrying", "error", err)
+	s.disconnect()
+	s.retired = true
+	for {
+		if _, err := s.agree(ctx); !errors.Is(err, ErrConflict) {
+			return errors.Join(err, os.RemoveAll(startPath))
 		}
 	}
 }
 
-// follow applies the current values of the chart to the director.
-func (s *supervisor) follow(ctx context.Context) error {
-	own := &s.director.values
-	text, err := s.cluster.Values(ctx, own.Namespace, own.Secret)
-	if err != nil || bytes.Equal(text, s.applied) {
+// pass observes the cluster, updates the record, and applies it. It only returns errors that need a new container.
+func (s *supervisor) pass(ctx context.Context) error {
+	logged := s.problems
+	s.problems = nil
+	if err := s.observe(ctx); err != nil {
 		return err
 	}
-	var v Values
-	if err := json.Unmarshal(text, &v); err != nil {
-		return fmt.Errorf("ConfigMap %s: %w", own.Secret, err)
+	switch r, err := s.agree(ctx); {
+	case ctx.Err() != nil, errors.Is(err, ErrConflict):
+		s.changed, s.problems = time.Now(), logged
+		return nil
+	case err != nil:
+		s.report(directorFailed, fmt.Errorf("the pod on node %s cannot follow changes: %w", s.node, err))
+		s.report(directorFailed, s.resume(ctx))
+	default:
+		if s.record == nil || s.record.Revision != r.Revision {
+			s.changed = time.Now()
+		}
+		s.record = r
+		s.report(directorFailed, s.apply(ctx))
+		s.report(directorFailed, s.obstacle)
+		s.lead(ctx)
 	}
-	_, r, err := readRecord(ctx, s.cluster, own)
-	if err != nil {
-		return err
-	}
-	for _, node := range append([]string{s.node}, v.Nodes...) {
-		if len(r[node].Addresses) == 0 {
-			return fmt.Errorf("the director on node %s has no address until its pod starts", node)
+	s.report(directorFailed, updateFile(statusPath, marshal(s.status())))
+	for _, p := range s.problems {
+		if !slices.Contains(logged, p) {
+			s.log.Warn(p.Message)
 		}
 	}
-	if err := r.validate(&v); err != nil {
-		return fmt.Errorf("ConfigMap %s has invalid values, so the director keeps its configuration: %w", own.Secret, err)
-	}
-	if v.priorityMode() && r.joins(&v, s.node) && !r.listedByAll(&v, s.node) {
-		return errors.New("the other director does not list this one yet")
-	}
-	if err := s.replaceFile(ctx, &v, r.directorFile(&v, s.node)); err != nil {
-		return err
-	}
-	// After a conflict, the next call finds the file unchanged and only repeats this part.
-	secret, r, err := readRecord(ctx, s.cluster, own)
-	if err != nil {
-		return err
-	}
-	if self, known := r[s.node]; known && !slices.Equal(self.Voters, v.Nodes) {
-		self.Voters = v.Nodes
-		r[s.node] = self
-		secret.Data[recordKey] = marshal(r)
-		if err := s.cluster.SetSecret(ctx, own.Namespace, own.Secret, secret); err != nil {
-			return err
-		}
-	}
-	s.applied = text
 	return nil
 }
 
-// validate returns an error unless the directors can start with some values. Unlike a rolling update, their restarts would not end at the
-// first one that fails.
-func (r record) validate(v *Values) error {
-	if len(v.Nodes) == 0 {
-		return errors.New("nodes is empty")
+func (s *supervisor) report(reason string, err error) {
+	if err != nil {
+		s.problems = append(s.problems, problem{reason, strings.ReplaceAll(err.Error(), "\n", "; ")})
 	}
-	_, err := spec.Parse(directorPath, r.directorFile(v, v.Nodes[0]))
+}
+
+// observe queries the director and the node's network, and repairs the director's.
+func (s *supervisor) observe(ctx context.Context) error {
+	s.state = new(clusterState)
+	if s.process.running() {
+		s.state = s.director.state(ctx)
+	}
+	if s.state.hasLeader() {
+		s.report(directorFailed, os.RemoveAll(crashedPath))
+	}
+	s.site = observeSite(ctx)
+	s.site.used = func() (map[netip.Addr]bool, error) { return s.cluster.UsedAddresses(ctx) }
+	if s.network == nil {
+		return nil
+	}
+	if err := s.network.reconcile(); errors.Is(err, errNetworkLost) {
+		return err
+	} else if err != nil {
+		s.report(directorFailed, fmt.Errorf("cannot repair the network of the director on node %s: %w", s.node, err))
+	}
+	return nil
+}
+
+// resume starts the director with the files of the previous container, if there are any.
+func (s *supervisor) resume(ctx context.Context) error {
+	l := new(launch)
+	if s.process.running() || readJSON(startPath, l) != nil {
+		return nil
+	}
+	if err := s.connect(ctx, l.Addresses); err != nil {
+		return err
+	}
+	return s.process.start(s.network, l)
+}
+
+// apply gives this pod the network and the director that the record requires.
+func (s *supervisor) apply(ctx context.Context) error {
+	m, isMember := s.record.Members[s.node]
+	if m.Votes && !m.Retired {
+		err := s.connect(ctx, m.Addresses)
+		if s.network != nil {
+			err = errors.Join(err, s.runDirector(ctx))
+		}
+		return err
+	}
+	err := os.RemoveAll(startPath)
+	s.process.stop(syscall.SIGTERM)
+	if !isMember || m.Retired {
+		s.disconnect()
+	} else if err := s.connect(ctx, m.Addresses); err != nil {
+		s.postpone(err)
+	}
 	return err
 }
 
-// replaceFile restarts the director if its file changes, and waits until a director is active again.
-//
-// In mode priority, directors ignore those that their files do not list, and would be active next to them. A removed director therefore
-// stops first, the remaining one restarts next, and [Prepare] delays a new one until then.
-func (s *supervisor) replaceFile(ctx context.Context, v *Values, file []byte) error {
-	current, err := os.ReadFile(s.path)
-	if err != nil || bytes.Equal(current, file) {
-		return err
+func (s *supervisor) connect(ctx context.Context, addresses []netip.Addr) (err error) {
+	if s.network != nil && !slices.Contains(addresses, s.network.own[0].Addr()) {
+		s.disconnect()
 	}
-	stop := syscall.SIGTERM // hands the VIPs over
-	if len(file) > 0 {
-		stop = syscall.SIGKILL // keeps what a graceful shutdown would remove from the kernel
-		if v.priorityMode() {
-			s.await(ctx, "the removed directors have stopped", func(c *clusterState) bool { return !c.hasOthersThan(v.directors()) })
-		}
+	if s.network == nil {
+		s.network, err = newNetwork(ctx, addresses)
+		s.connector.use(s.network)
+	} else {
+		err = s.network.extend(ctx, addresses)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot connect the director on node %s: %w", s.node, err)
+	}
+	return nil
+}
+
+func (s *supervisor) disconnect() {
+	s.process.stop(syscall.SIGTERM)
+	if s.network != nil {
+		s.connector.use(nil)
+		s.network.close()
+		s.network = nil
+		s.report(directorFailed, os.RemoveAll(stateDir))
+	}
+}
+
+// runDirector writes the files of the director, and starts a new process unless a reload applies them.
+func (s *supervisor) runDirector(ctx context.Context) error {
+	l := s.record.launch(s.node)
+	if s.process.runsWith(l) {
+		l.Existing = s.process.launch.Existing
+		return errors.Join(updateFile(directorPath, s.record.directorFile(s.node, l.Existing)), updateFile(startPath, marshal(l)))
+	}
+	// Without a vote to spare, all directors restart at once, which gives one pause instead of one for each.
+	stop := syscall.SIGKILL // keeps what a graceful shutdown would remove from the kernel
+	if s.process.running() && s.process.launch.sameElection(l) && s.state.redundant() {
 		s.director.awaitRestart(ctx)
-	}
-	if err := os.WriteFile(s.path, file, 0o600); err != nil {
-		return err
-	}
-	s.log.Info("the nodes or the lease have changed; ending the director's process", "nodes", v.Nodes, "restart", len(file) > 0)
-	s.restart(ctx, stop)
-	if len(file) > 0 {
-		s.await(ctx, "a director is active", (*clusterState).hasActive)
-	}
-	return ctx.Err()
-}
-
-// await waits for a state of the cluster, for at most stepTimeout.
-func (s *supervisor) await(ctx context.Context, state string, reached func(*clusterState) bool) {
-	done := poll(ctx, stepTimeout, func(ctx context.Context) bool {
-		c, err := s.director.cluster(ctx)
-		return err == nil && reached(c)
-	})
-	if !done && ctx.Err() == nil {
-		s.log.Warn("continuing after a timeout", "awaited", state)
-	}
-}
-
-// poll reports whether a condition has become true within a time.
-func poll(ctx context.Context, limit time.Duration, done func(context.Context) bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for !done(ctx) {
-		if !pause(ctx, 500*time.Millisecond) {
-			return false
+		if s.director.state(ctx).leads() {
+			stop = syscall.SIGTERM // hands the VIPs over
 		}
 	}
-	return true
+	err := errors.Join(updateFile(keyPath, s.record.key), updateFile(directorPath, s.record.directorFile(s.node, l.Existing)))
+	if err != nil {
+		return err // a director with outdated voters is better than none
+	}
+	s.log.Info("starting the director", "voters", s.record.Voters, "priority", l.Priority, "lease", l.Lease)
+	s.process.stop(stop)
+	s.state = new(clusterState)
+	if err := l.discardStaleVoters(s.node); err != nil {
+		return errors.Join(err, os.RemoveAll(startPath))
+	}
+	return errors.Join(updateFile(startPath, marshal(l)), s.process.start(s.network, l))
 }
 
-// pause reports whether a time has passed before ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
+// lead does the work that only the pod of the active director does.
+func (s *supervisor) lead(ctx context.Context) {
+	settings, err := ParseSettings(s.record.Settings)
+	if !s.state.leads() || err != nil {
+		s.declared = ""
+		return
 	}
+	v := s.values
+	ranges, skipped := usableRanges("addresses", v.Addresses, s.site.networks)
+	s.report(invalidValues, skipped)
+	if want := fmt.Sprint(settings.Source, ranges, skipped); want != s.declared {
+		if err := s.director.declare(ctx, settings.Source, ranges, skipped != nil); err != nil {
+			s.report(invalidValues, fmt.Errorf("addresses is not in force yet: %w", err))
+		} else {
+			s.declared = want
+		}
+	}
+	_, skipped = usableRanges("directorAddresses", v.DirectorAddresses, s.site.networks)
+	s.report(invalidValues, skipped)
+	if len(v.Unknown) > 0 {
+		s.report(invalidValues, fmt.Errorf("the chart ignores these unknown values: %s", strings.Join(v.Unknown, ", ")))
+	}
+	if absent := filter(v.Nodes, func(node string) bool { return !s.nodes[node].Exists }); len(absent) > 0 {
+		s.report(invalidValues, fmt.Errorf("nodes lists %s, where no director runs: check the names, nodeSelector and the pods",
+			strings.Join(absent, ", ")))
+	}
+	if s.record.Legacy && len(v.LegacyNodes) == 0 {
+		s.report(directorFailed, s.exportRecord(ctx, s.record))
+	}
+}
+
+func (s *supervisor) status() *status {
+	st := &status{Director: s.process.running(), Joining: s.joining, Problems: s.problems, Interval: s.spareInterval}
+	if r := s.record; r != nil {
+		st.Director = r.Members[s.node].Votes
+		st.Known, st.Voters, st.Nodes, st.Settings = true, r.Voters, s.nodes, r.Settings
+	}
+	return st
 }

@@ -1,0 +1,18 @@
+# Release 0.7 keeps its key and addresses here. Without this entry, an upgrade would delete them, and a rollback would lose the stored
+# specification. In a new installation, it stays empty.
+apiVersion: v1
+kind: Secret
+metadata: {name: {{ .Release.Name | quote }}, namespace: {{ .Release.Namespace | quote }}}
+{{- $previous := lookup "v1" "ConfigMap" .Release.Namespace .Release.Name | dig "data" "values.json" "{}" | fromJson }}
+{{- $secret := lookup "v1" "Secret" .Release.Namespace .Release.Name }}
+{{- if and $previous.nodes $secret.data }}
+---
+# The pods can import that Secret themselves, but --force-replace empties it before they start. A hook is not part of the release.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: "{{ .Release.Name }}-directors"
+  namespace: {{ .Release.Namespace | quote }}
+  annotations: {helm.sh/hook: pre-upgrade}
+data: {{ merge (dict "id" (b64enc $secret.metadata.uid) "lease" (b64enc $previous.lease)) $secret.data | toJson }}
+{{- end }}

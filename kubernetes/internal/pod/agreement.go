@@ -1,0 +1,129 @@
+package pod
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// agree returns the record after this pod's changes to it.
+func (s *supervisor) agree(ctx context.Context) (*record, error) {
+	reading, cancel := context.WithTimeout(ctx, apiTimeout)
+	defer cancel()
+	// In this order, the values are never older than the record that they change.
+	secret, secretErr := s.cluster.Secret(reading, s.values.Namespace, s.values.recordName())
+	values, err := s.values.current(reading, s.cluster)
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.Equal(marshal(values), marshal(s.values)) {
+		s.retryAt = time.Time{}
+	}
+	s.values = values
+	if len(values.LegacyNodes) > 0 {
+		return s.followLegacyChart(ctx)
+	} else if secretErr != nil {
+		return nil, secretErr
+	}
+	p, err := s.newPlanner(reading, secret)
+	if err != nil {
+		return nil, err
+	}
+	s.plan(p)
+	if secret.Owned && bytes.Equal(marshal(p.record), secret.Data[recordKey]) {
+		return p.record, nil
+	}
+	p.Revision++
+	secret.Data, secret.Owned = map[string][]byte{recordKey: marshal(p.record), clusterKey: p.key}, true
+	return p.record, s.cluster.SetSecret(ctx, values.Namespace, values.recordName(), secret)
+}
+
+// readRecord returns the record in a Secret, otherwise that of release 0.7, otherwise a new one.
+func (s *supervisor) readRecord(ctx context.Context, secret *Secret) (r *record, err error) {
+	if len(secret.Data[recordKey]) > 0 {
+		return parseRecord(secret)
+	}
+	if len(secret.Data[legacyKey]) == 0 {
+		secret, err = s.cluster.Secret(ctx, s.values.Namespace, s.values.Release)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return importRecord(secret)
+}
+
+func (s *supervisor) newPlanner(ctx context.Context, secret *Secret) (*planner, error) {
+	r, err := s.readRecord(ctx, secret)
+	if err != nil {
+		return nil, fmt.Errorf("the record in Secret %s: %w", s.values.recordName(), err)
+	}
+	if s.record != nil && s.record.Members[s.node].Votes && s.record.supersedes(r) {
+		r = s.record.clone()
+	}
+	p := &planner{record: r, self: s.node, values: s.values, nodes: make(map[string]Node), director: new(clusterState), site: s.site,
+		watch: &s.watch}
+	for _, name := range slices.AppendSeq([]string{s.node}, maps.Keys(r.Members)) {
+		if _, known := p.nodes[name]; known {
+			continue
+		}
+		p.nodes[name], err = s.cluster.Node(ctx, name, s.values.NodeSelector)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if s.process.runsWith(r.launch(s.node)) {
+		p.director = s.state
+	}
+	return p, nil
+}
+
+// plan makes this pod's changes to the record.
+func (s *supervisor) plan(p *planner) {
+	s.watch.beginPass(time.Now())
+	s.nodes, s.departing = p.nodes, !p.nodes[s.node].Selected
+	lease := p.Lease
+	s.report(invalidValues, p.acceptValues(s.values))
+	if p.upgrading() {
+		p.Lease = cmp.Or(lease, p.Lease)
+	}
+	s.updateMembership(p)
+	if !s.retired {
+		p.advance()
+	}
+	s.joining = p.fit(s.node) && p.needed() && s.obstacle == nil && (!p.isVoter(s.node) || p.wantsPriority()) && !p.upgrading()
+}
+
+// updateMembership adds this pod to the members, updates its entry, or removes it.
+func (s *supervisor) updateMembership(p *planner) {
+	if p.inherited(s.node) {
+		return // until the successor has replaced it
+	}
+	p.edit(s.node, func(m *member) {
+		m.Connected, m.Retired = m.Votes || s.network != nil, s.retired
+		m.Blank = m.Votes && !p.Priority && !exists(p.launch(s.node).votersPath(s.node))
+	})
+	switch m := p.Members[s.node]; {
+	case m.Lost && !m.Votes && s.process.running():
+		s.postpone(fmt.Errorf("the director on node %s was replaced, because the active one did not reach it", s.node))
+		delete(p.Members, s.node)
+	case !p.needed() || s.stopping && !m.Votes:
+		s.obstacle = nil
+		delete(p.Members, s.node)
+	case time.Now().After(s.retryAt):
+		s.postpone(p.assignAddresses(s.node))
+	case !m.Connected:
+		delete(p.Members, s.node) // leaves the vacancy to another pod
+	}
+}
+
+// postpone delays the next attempt to get addresses after an error. Each attempt lists all Services.
+func (s *supervisor) postpone(err error) {
+	s.obstacle = err
+	if err != nil {
+		s.retryAt = time.Now().Add(retryPasses * s.spareInterval)
+	}
+}
