@@ -5,6 +5,7 @@
 #   in $PATH     from Debian: containerd, crun, busybox-static, iptables, socat, jq, curl, openssl, iputils-ping, python3
 #   $CNI         directory of Debian's containernetworking-plugins (default /usr/lib/cni)
 #   $IMAGE       the archive of "make image"
+#   $FORMER      directory with that archive and the chart of the previous release
 #   $NODES       1 to 3 (default 3); $KEEP=DIR keeps the logs there
 #   $IPV6        1 for a dual-stack cluster, at fd00::/64
 #
@@ -90,7 +91,7 @@ start_control_plane() {
 
 make_images() {
 	"$PYTHON" "$RIG/image.py" "$W/busybox.oci.tar" "$(command -v busybox)"
-	cp "$IMAGE" "$W/drover.oci.tar"
+	cp "$IMAGE" "$W/drover.oci.tar"; cp "$FORMER"/*.oci.tar "$W/former.oci.tar"
 }
 
 start_nodes() {
@@ -118,7 +119,8 @@ address() { api "/api/v1/namespaces/default/services/$1" | jq -r ".status.loadBa
 pod() { api "/api/v1/namespaces/drover/pods?fieldSelector=spec.nodeName=$1" | jq -r '.items[0].metadata.name'; }
 drover() { kubectl -n drover exec "$(pod "${N:-n1}")" -c director -- drover "$@"; }
 directors() {
-	api /api/v1/namespaces/drover/secrets/drover | jq -r '.data.directors | @base64d | fromjson | to_entries[] | "\(.key)=\(.value.addresses[0])"'
+	api /api/v1/namespaces/drover/secrets | jq -r '[.items[].data] | map(.record // empty)[0] // map(.directors // empty)[0] | @base64d | fromjson |
+		.members // . | to_entries[] | "\(.key)=\(.value.addresses[0])"'
 }
 # active prints the node whose director has an address. The last byte of a director's MAC address is that of its own address.
 active() {

@@ -85,7 +85,7 @@ func (r *rig) startAPIServer() {
 	r.start("api", kubeProgram("kube-apiserver"), "--etcd-servers=http://127.0.0.1:2379", "--feature-gates=WatchList=false",
 		"--cert-dir="+r.dir, "--service-account-key-file="+key, "--service-account-signing-key-file="+key,
 		"--service-account-issuer=https://rig.test", "--token-auth-file="+r.path("tokens"), "--authorization-mode=RBAC",
-		"--advertise-address=10.0.0.1", "--service-cluster-ip-range=10.96.0.0/16,fd96::/112")
+		"--allow-privileged", "--advertise-address=10.0.0.1", "--service-cluster-ip-range=10.96.0.0/16,fd96::/112")
 }
 
 func (r *rig) awaitAPIServer() {

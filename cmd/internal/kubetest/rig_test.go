@@ -37,8 +37,21 @@ type rig struct {
 	pods       map[string]*pod
 }
 
-// withRig runs the current test again in new namespaces, where it starts a rig and calls scenario.
+// withRig starts a rig, and calls scenario.
 func withRig(t *testing.T, scenario func(*rig)) {
+	withNetwork(t, func(r *rig) {
+		r.startEtcd()
+		r.startAPIServer()
+		r.startDirectors()
+		r.awaitAPIServer()
+		r.startNodes()
+		r.promote("d1")
+		scenario(r)
+	})
+}
+
+// withNetwork runs the current test again in new namespaces, where it creates the network and calls scenario.
+func withNetwork(t *testing.T, scenario func(*rig)) {
 	dir := os.Getenv(envDir)
 	if dir == "" {
 		isolate(t)
@@ -47,12 +60,6 @@ func withRig(t *testing.T, scenario func(*rig)) {
 	r := &rig{T: t, top: t, dir: dir, processes: make(map[string]*exec.Cmd), pods: make(map[string]*pod)}
 	defer r.printLogsOnFailure()
 	r.startNetwork()
-	r.startEtcd()
-	r.startAPIServer()
-	r.startDirectors()
-	r.awaitAPIServer()
-	r.startNodes()
-	r.promote("d1")
 	scenario(r)
 }
 
