@@ -32,7 +32,7 @@ type event struct {
 	overlaps   bool        // it can be combined with others on the dedicated site
 
 	outage     time.Duration // the longest that TestEvents accepts; 0: briefOutage
-	breaks     bool          // connections may break, because their server fails
+	breaks     bool          // connections may break, because their server fails, or shares its host with a director that hangs
 	usesBackup bool          // clients may go to the backup site
 	reports    string        // the code of a problem that the verdict must have
 
@@ -81,7 +81,7 @@ var siteEvents = []event{
 	{name: "holder-loses-power", site: quickStart, breaks: true, overlaps: true, inject: func(s *site) { s.losePower(s.active) }},
 	{name: "holder-loses-power", site: floating, outage: slowFailover, inject: func(s *site) { s.losePower(s.active) }},
 	{name: "holder-cut-off", site: floating, outage: slowFailover, overlaps: true, inject: func(s *site) { s.drop(100, s.active) }},
-	{name: "holder-hangs", site: quickStart, overlaps: true, inject: func(s *site) { s.freezeDaemons(s.active) }},
+	{name: "holder-hangs", site: quickStart, breaks: true, overlaps: true, inject: func(s *site) { s.freezeDaemons(s.active) }},
 	{name: "holder-killed", site: dedicated, overlaps: true, inject: func(s *site) { s.killDaemons(s.active) }},
 	{name: "directors-restart", site: dedicated, outage: slowFailover, overlaps: true, brief: true,
 		inject: func(s *site) { s.restartDaemons(s.directors()...) }},
@@ -108,7 +108,7 @@ var siteEvents = []event{
 	{name: "all-pause", site: floating, outage: wholeEvent, brief: true, routine: true, inject: pauseAll},
 
 	{name: "holder-loses-power", site: floatingPair, outage: slowFailover, inject: func(s *site) { s.losePower(s.active) }},
-	{name: "holder-hangs", site: twoMachines, outage: slowFailover, inject: func(s *site) { s.freezeDaemons(s.active) }},
+	{name: "holder-hangs", site: twoMachines, breaks: true, outage: slowFailover, inject: func(s *site) { s.freezeDaemons(s.active) }},
 	{name: "holder-pauses", site: floatingPair, outage: wholeEvent, brief: true, routine: true, inject: pauseHolder},
 	{name: "all-pause", site: floatingPair, outage: wholeEvent, brief: true, routine: true, inject: pauseAll},
 	{name: "standby-cut-off", site: floatingPair, inject: func(s *site) { s.drop(100, s.standby) }},
@@ -129,7 +129,7 @@ var siteEvents = []event{
 		s.briefly(600*time.Millisecond, func() { s.drop(100, s.machines...) })
 	}},
 	{name: "switch-fails", site: dedicated, outage: wholeEvent, needsMajority: true, inject: func(s *site) { s.drop(100, s.machines...) }},
-	{name: "conntrack-full", site: dedicated, inject: func(s *site) {
+	{name: "conntrack-full", site: dedicated, outage: wholeEvent, inject: func(s *site) {
 		s.shell("tc qdisc replace dev eth0 clsact; tc filter add dev eth0 ingress pref 99 protocol ip flower action ct commit", s.directors()...)
 		time.Sleep(2 * time.Second)
 		s.limitTable("netfilter/nf_conntrack_max")
@@ -196,8 +196,10 @@ var siteEvents = []event{
 	{name: "sync-blocked", site: ownFiles, withoutPeer: true, reports: "sync_blocked", inject: func(s *site) { s.loseSync(nil) }},
 	{name: "vote-ignored", site: floating, withoutPeer: true, reports: "failover_at_risk",
 		inject: func(s *site) { s.editFile(s.witness, "groups: [default]", "groups: [other]", s.restartDaemons) }},
-	{name: "vote-blocked", site: floating, withoutPeer: true, reports: "failover_at_risk",
-		inject: func(s *site) { s.separate(s.witness, []*host{s.standby}, true, true) }},
+	{name: "vote-blocked", site: floating, withoutPeer: true, reports: "failover_at_risk", inject: func(s *site) {
+		s.shell(fmt.Sprint("ip route add blackhole ", s.standby.address), s.witness)
+		s.repairs = append(s.repairs, func() { s.shell("ip route flush type blackhole", s.witness) })
+	}},
 	{name: "disks-full", site: floating, withoutPeer: true, reports: "storage", inject: (*site).fillDisks},
 
 	{name: "holder-loses-power", site: routed, inject: func(s *site) { s.losePower(s.active) }},

@@ -45,6 +45,7 @@ func checkEvent(t *testing.T, e event) {
 	s := newSite(t, e.site, e.prepare)
 	s.await("a healthy site before the event", s.checkHealthy)
 	r := s.beginTrial(*firstSeed)
+	e.outage = cmp.Or(e.outage, briefOutage) + s.leaseExtension()
 	r.inject(e)
 
 	// The event lasts longer for the checks of the verdict. That time does not count as its outage.
@@ -81,9 +82,24 @@ func checkEvent(t *testing.T, e event) {
 	e.checkImpact(t, got)
 }
 
+// leaseExtension returns by how much stalls of this machine have extended the lease, and thus a failover.
+func (s *site) leaseExtension() time.Duration {
+	if s.kind == standalone || isAnycast(s.kind) {
+		return 0
+	}
+	st, err := s.active.api.Cluster(s.ctx)
+	s.must(err)
+	g := st.Groups[0]
+	extra := time.Duration(max(0, g.Lease-cmp.Or(g.BaseLease, st.Lease)) * float64(time.Second))
+	if extra > 0 {
+		s.t.Logf("the outage may be %s longer, because the lease is extended: %s", extra, g.LeaseWhy)
+	}
+	return extra
+}
+
 func (e event) checkImpact(t *testing.T, got impact) {
-	if limit := cmp.Or(e.outage, briefOutage); got.outage > limit {
-		t.Errorf("the outage of %.1f s exceeds %s", got.outage.Seconds(), limit)
+	if got.outage > e.outage {
+		t.Errorf("the outage of %.1f s exceeds %s", got.outage.Seconds(), e.outage)
 	}
 	if movedApp := floats(e.site) && got.moves > 0; got.broken > 0 && !e.breaks && !movedApp {
 		t.Errorf("%d connections broke", got.broken)
