@@ -187,7 +187,7 @@ var siteEvents = []event{
 	{name: "files-differ", site: ownFiles, withoutPeer: true, reports: "directors_differ",
 		inject: func(s *site) { s.editFile(s.standby, "port: 80", "port: 8000", reloadDaemons) }},
 	{name: "restart-pending", site: dedicated, withoutPeer: true, reports: "restart_pending",
-		inject: func(s *site) { s.editFile(s.standby, "cluster:\n", "cluster:\n  label: other\n", reloadDaemons) }},
+		inject: func(s *site) { s.editFile(s.standby, "cluster:\n", "cluster:\n  priority: 90\n", reloadDaemons) }},
 	{name: "checks-cannot-run", site: ownFiles, withoutPeer: true, reports: "checks_cannot_run", inject: func(s *site) {
 		for _, h := range s.directors() {
 			s.editFile(h, "checks: tcp", fmt.Sprintf("checks: [{type: tcp, bind: %s}]", s.active.address), reloadDaemons)
