@@ -76,10 +76,11 @@ type Controller struct {
 
 // input is a new file, or the reason for its rejection.
 type input struct {
-	file  *spec.File
-	path  string
-	err   error
-	taken chan struct{}
+	file    *spec.File
+	path    string
+	err     error
+	derived bool // see Update
+	taken   chan struct{}
 }
 
 // New returns a controller for an initial file. path is its origin, for the status.
@@ -154,6 +155,13 @@ func (c *Controller) SetFile(ctx context.Context, f *spec.File, path string) err
 	return c.send(ctx, input{file: f, path: path})
 }
 
+// Update is like [Controller.SetFile] for a change that does not come from the file, such as a new member of a pool. The status still
+// reports a rejected file.
+func (c *Controller) Update(ctx context.Context, f *spec.File, path string) error {
+	c.table.expectFile()
+	return c.send(ctx, input{file: f, path: path, derived: true})
+}
+
 // Reject reports in the status that a newer file was rejected, and the reason.
 func (c *Controller) Reject(ctx context.Context, why error) error {
 	return c.send(ctx, input{err: why})
@@ -198,12 +206,10 @@ func (c *Controller) setFile(f *spec.File, path string) {
 		c.hash = "" // calculated for the next status
 	}
 	c.file, c.path, c.loaded = f, path, time.Now()
-	c.rejected, c.rejectAt = nil, time.Time{}
 	// The table first: the services of a VIP must be known before the VIP is added.
 	c.table.setFile(f)
 	c.groups.setFile(f)
 	c.summary.setTable(c.table)
-	c.summary.setRejected(false)
 }
 
 // Run reconciles until ctx ends, and then applies on_stop, unless the cause is [ErrAbandoned]. It returns an error only if on_stop failed.
@@ -310,7 +316,11 @@ func (c *Controller) input(in input) {
 		c.metrics.reload(false)
 		return
 	}
-	c.metrics.reload(true)
+	if !in.derived || c.rejected == nil {
+		c.rejected, c.rejectAt = nil, time.Time{}
+		c.summary.setRejected(false)
+		c.metrics.reload(true)
+	}
 	if interval := in.file.Director.ReconcileInterval; interval != c.file.Director.ReconcileInterval {
 		c.tick.Reset(interval)
 	}

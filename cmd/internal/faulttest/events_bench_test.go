@@ -188,6 +188,11 @@ var siteEvents = []event{
 		inject: func(s *site) { s.editFile(s.standby, "port: 80", "port: 8000", reloadDaemons) }},
 	{name: "restart-pending", site: dedicated, withoutPeer: true, reports: "restart_pending",
 		inject: func(s *site) { s.editFile(s.standby, "cluster:\n", "cluster:\n  priority: 90\n", reloadDaemons) }},
+	{name: "file-rejected", site: floating, withoutPeer: true, reports: "configuration_rejected", inject: func(s *site) {
+		s.editFile(s.standby, "cluster:\n", "cluster:\n  label: other\n", reloadDaemons)
+		time.Sleep(2 * time.Second) // until the director has also seen the file change
+		s.apply("# another change\n" + s.specification())
+	}},
 	{name: "checks-cannot-run", site: ownFiles, withoutPeer: true, reports: "checks_cannot_run", inject: func(s *site) {
 		for _, h := range s.directors() {
 			s.editFile(h, "checks: tcp", fmt.Sprintf("checks: [{type: tcp, bind: %s}]", s.active.address), reloadDaemons)
