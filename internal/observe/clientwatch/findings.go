@@ -36,6 +36,7 @@ func (l *ledger) evaluate(s *site, now time.Time) findings {
 	out := findings{convicted: make(map[*endpoint][]conviction)}
 	for _, a := range slices.SortedFunc(maps.Keys(l.endpoints), netip.AddrPort.Compare) {
 		e := l.endpoints[a]
+		e.followRoute(s.steppedBack(a.Addr()), now)
 		for stage := range handshake.Stages {
 			if !e.troubled(stage) {
 				continue

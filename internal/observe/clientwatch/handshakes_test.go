@@ -325,3 +325,16 @@ func TestClientsThatGiveUp(t *testing.T) {
 		}
 	}
 }
+
+func TestAlarmEndsWhenAnotherDirectorGetsTheClients(t *testing.T) {
+	m := newSimulation(t, threeServers)
+	m.run(60, visits(0, 60, 8, all(served)))
+	failing := visits(0, 60, 8, all(noHandshake))
+	m.expect(clientsFail, 6, failing)
+	for a := range m.held {
+		m.index.anycast[a] = true
+	}
+	m.routing = map[string]*gossip.Routing{"d1": {Behind: "it reaches no real server"}, "d2": {}}
+	m.expect("", 1)
+	m.expect(clientsFail, 10, failing) // the router ignores the preference
+}

@@ -75,6 +75,8 @@ type endpoint struct {
 	history []entry // ordered by decided
 	total   uint64  // completed handshakes
 	tally   tally
+	// steppedBack is when routers began to prefer another director; zero if they do not.
+	steppedBack time.Time
 	// lastSeen is when the last connection of a voter was decided, and lastRate the number of handshakes in the history when its silence
 	// was noticed.
 	lastSeen time.Time
@@ -241,6 +243,23 @@ func (l *ledger) remember(e *endpoint, v voter, c client) {
 		}
 	}
 	e.known[v] = c
+}
+
+// followRoute forgets the clients from before routers began to prefer another director, as no later ones would end their alarm. Clients
+// that still arrive here count.
+func (e *endpoint) followRoute(steppedBack bool, now time.Time) {
+	const routerDelay = time.Second
+	if !steppedBack {
+		e.steppedBack = time.Time{}
+		return
+	}
+	if e.steppedBack.IsZero() {
+		e.steppedBack = now
+	}
+	e.history = slices.DeleteFunc(e.history, func(x entry) bool { return x.start.Sub(e.steppedBack) < routerDelay })
+	if len(e.history) == 0 {
+		e.alarms, e.lastSeen = [handshake.Stages]time.Time{}, time.Time{}
+	}
 }
 
 // update discards old outcomes and those for VIPs that this director no longer serves, and follows the real servers in service.

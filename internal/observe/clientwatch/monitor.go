@@ -230,6 +230,12 @@ func (m *Monitor) site() *site {
 		}
 	}
 	m.addAgents(s, agents)
+	s.routing = make(map[string]*gossip.Routing)
+	for name, d := range gossip.DirectorRecord.Alive(m.o.Node) {
+		if d.Routing != nil {
+			s.routing[name] = d.Routing
+		}
+	}
 	return s
 }
 
