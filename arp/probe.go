@@ -140,7 +140,7 @@ func errNoHostAddr(addr netip.Addr) error {
 // listenForClaims opens a socket for the frames that can claim the addresses of results, which have the same family, and selects the
 // source addresses of their requests. mac is the interface's.
 func listenForClaims(iface string, results ...*Result) (conn *packet.Conn, mac frame.MAC, err error) {
-	ifi, err := net.InterfaceByName(iface)
+	ifi, err := hostaddr.Interface(iface)
 	if err != nil {
 		return nil, mac, fmt.Errorf("interface %q: %w", iface, err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"golang.org/x/net/bpf"
 
 	"github.com/drover-lb/drover/arp/frame"
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -219,7 +219,7 @@ func (s *listeners) listen(ctx context.Context, e socketID, addrs []netip.Addr) 
 
 // openListener opens a socket for the frames of one protocol that can contain claims; for ARP, only claims of addrs.
 func openListener(name string, proto frame.EtherType, addrs []netip.Addr) (*packet.Conn, frame.MAC, error) {
-	ifi, err := net.InterfaceByName(name)
+	ifi, err := hostaddr.Interface(name)
 	if err != nil {
 		return nil, frame.MAC{}, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/linkwatch"
 )
 
@@ -112,7 +113,7 @@ func flagsProblem(name string, flags uint32) string {
 
 // linkProblem returns the reason why an interface currently cannot be used; "" if it can.
 var linkProblem = func(name string) string {
-	ifi, err := net.InterfaceByName(name)
+	ifi, err := hostaddr.Interface(name)
 	switch {
 	case err != nil:
 		return "interface " + name + " does not exist"

@@ -1,16 +1,15 @@
 package ipvs
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/binary"
-	"fmt"
-	"io"
-	"math"
+	"cmp"
 	"net/netip"
 	"os"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/drover-lb/drover/internal/host/udpsockets"
 )
 
 // SyncCounters describe the load of the sync daemons.
@@ -35,49 +34,39 @@ func (c *Client) SyncCounters(d Daemon) (out SyncCounters, err error) {
 				out.Scheduled += n
 			}
 		}
-		sockets, err := openUDPSockets(d.Group)
+		sockets, err := udpsockets.Open(netip.AddrPortFrom(d.Group, d.Port))
 		if err != nil {
 			return err
 		}
 		defer sockets.Close()
-		b := findBackupSocket(sockets, netip.AddrPortFrom(d.Group, d.Port))
-		out.Socket, out.Dropped = b.inode, b.dropped
+		b := findBackupSocket(sockets, interfaceIndex(d.Interface))
+		out.Socket, out.Dropped = b.Inode, b.Dropped
 		return nil
 	})
 	return out, err
 }
 
-// backupSocket is the state of the socket of a backup daemon; the zero value if there is none.
-type backupSocket struct{ inode, backlog, dropped uint64 }
-
-func openUDPSockets(group netip.Addr) (*os.File, error) {
-	if group.Is6() {
-		return os.Open("/proc/thread-self/net/udp6")
+// findBackupSocket returns the socket of the backup daemon, which is probably bound to link. sockets may be nil.
+func findBackupSocket(sockets *udpsockets.Table, link int) udpsockets.Socket {
+	if sockets == nil {
+		return udpsockets.Socket{}
 	}
-	return os.Open("/proc/thread-self/net/udp")
+	if s := sockets.Receiver(link); s.Inode != 0 {
+		return s
+	}
+	return cmp.Or(sockets.All()...)
 }
 
-// findBackupSocket searches a list of UDP sockets, which may be nil (udp4_format_sock in net/ipv4/udp.c).
-func findBackupSocket(sockets *os.File, at netip.AddrPort) (b backupSocket) {
-	if sockets == nil {
-		return b
+// interfaceIndex returns the index of an interface without listing the others; 0 after an error.
+func interfaceIndex(name string) int {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return 0
 	}
-	local := []byte(": ")
-	for a := at.Addr().Unmap().AsSlice(); len(a) > 0; a = a[4:] {
-		local = fmt.Appendf(local, "%08X", binary.NativeEndian.Uint32(a))
+	defer unix.Close(fd)
+	request, err := unix.NewIfreq(name)
+	if err != nil || unix.IoctlIfreq(fd, unix.SIOCGIFINDEX, request) != nil {
+		return 0
 	}
-	local = fmt.Appendf(local, ":%04X ", at.Port())
-	for s := bufio.NewScanner(io.NewSectionReader(sockets, 0, math.MaxInt64)); s.Scan(); {
-		if !bytes.Contains(s.Bytes(), local) {
-			continue
-		}
-		if fields := strings.Fields(s.Text()); len(fields) >= 13 {
-			_, received, _ := strings.Cut(fields[4], ":")
-			b.backlog, _ = strconv.ParseUint(received, 16, 64)
-			b.inode, _ = strconv.ParseUint(fields[9], 10, 64)
-			b.dropped, _ = strconv.ParseUint(fields[12], 10, 64)
-			return b
-		}
-	}
-	return b
+	return int(request.Uint32())
 }

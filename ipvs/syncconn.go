@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"time"
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
+
+	"github.com/drover-lb/drover/internal/host/udpsockets"
 )
 
 // Synced is a connection that the sync daemon of a director sends to other directors, or a persistence template if its client has port 0.
@@ -32,8 +33,9 @@ type SyncConn struct {
 	conn *net.UDPConn
 	to   *net.UDPAddr
 	id   uint8
-	// sockets lists the UDP sockets of the network namespace, if the backup of this host receives the messages.
-	sockets *os.File
+	link int
+	// sockets finds the socket of the backup of this host, if that receives the messages.
+	sockets *udpsockets.Table
 	self    *net.UDPAddr // of conn on the loopback interface; likewise
 }
 
@@ -51,9 +53,9 @@ func dialSync(d Daemon, loop bool) (*SyncConn, error) {
 	if !d.Group.IsMulticast() {
 		return nil, fmt.Errorf("group (%s) must be a multicast address", d.Group)
 	}
-	ifi, err := net.InterfaceByName(d.Interface)
-	if err != nil {
-		return nil, fmt.Errorf("failed to find interface %q: %w", d.Interface, err)
+	ifi := &net.Interface{Index: interfaceIndex(d.Interface), Name: d.Interface}
+	if ifi.Index == 0 {
+		return nil, fmt.Errorf("failed to find interface %q", d.Interface)
 	}
 	conn, err := net.ListenUDP(udpNetwork(d.Group), nil)
 	if err != nil {
@@ -70,9 +72,9 @@ func dialSync(d Daemon, loop bool) (*SyncConn, error) {
 		conn.Close()
 		return nil, fmt.Errorf("failed to set up multicast on %q: %w", d.Interface, err)
 	}
-	s := &SyncConn{conn: conn, to: &net.UDPAddr{IP: d.Group.AsSlice(), Port: int(d.Port)}, id: d.SyncID}
+	s := &SyncConn{conn: conn, to: &net.UDPAddr{IP: d.Group.AsSlice(), Port: int(d.Port)}, id: d.SyncID, link: ifi.Index}
 	if own, ok := conn.LocalAddr().(*net.UDPAddr); ok && loop {
-		s.sockets, _ = openUDPSockets(d.Group) // without it, Tell pauses
+		s.sockets, _ = udpsockets.Open(s.to.AddrPort()) // without it, Tell pauses
 		s.self = &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: own.Port}
 		if d.Group.Is6() {
 			s.self.IP = net.IPv6loopback
@@ -92,7 +94,7 @@ func (s *SyncConn) Close() error {
 // Tell sends the connections. Backups do not acknowledge them, and messages that do not fit into a backup's buffer are lost; Tell therefore pauses
 // after every few messages. If the backup of this host receives them, Tell waits for it instead, and repeats what it may have dropped.
 func (s *SyncConn) Tell(ctx context.Context, list []Synced) error {
-	before := findBackupSocket(s.sockets, s.to.AddrPort())
+	before := findBackupSocket(s.sockets, s.link)
 	for burst := syncBurst; len(list) > 0; {
 		rest := list
 		for i := 0; i < burst && len(rest) > 0; i++ {
@@ -103,13 +105,13 @@ func (s *SyncConn) Tell(ctx context.Context, list []Synced) error {
 			}
 		}
 		after, err := s.awaitBackup(ctx)
-		if err == nil && after.inode == 0 && len(rest) > 0 {
+		if err == nil && after.Inode == 0 && len(rest) > 0 {
 			err = pause(ctx, syncPause)
 		}
 		if err != nil {
 			return err
 		}
-		if after.dropped > before.dropped {
+		if after.Dropped > before.Dropped {
 			burst = max(burst/2, 1)
 		} else {
 			list = rest
@@ -120,12 +122,12 @@ func (s *SyncConn) Tell(ctx context.Context, list []Synced) error {
 }
 
 // awaitBackup waits until the backup daemon of this host has read its messages. If others keep it busy, a short backlog is enough.
-func (s *SyncConn) awaitBackup(ctx context.Context) (backupSocket, error) {
+func (s *SyncConn) awaitBackup(ctx context.Context) (udpsockets.Socket, error) {
 	s.awaitDelivery()
 	for wait := syncPause / 16; ; wait *= 2 {
-		b := findBackupSocket(s.sockets, s.to.AddrPort())
+		b := findBackupSocket(s.sockets, s.link)
 		wait = min(wait, 16*syncPause)
-		if b.backlog == 0 || wait == 16*syncPause && b.backlog < syncBacklog {
+		if b.Backlog == 0 || wait == 16*syncPause && b.Backlog < syncBacklog {
 			return b, context.Cause(ctx)
 		}
 		if err := pause(ctx, wait); err != nil {

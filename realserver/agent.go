@@ -159,6 +159,7 @@ type Agent struct {
 	failures  map[string]string // last logged error of each operation that still fails
 	links     map[int]string    // names of the links on which VIPs are proven, by index
 	answering string            // why the settings of a link make this host answer; "" if they do not
+	batch     int               // see checkLinkSettings
 	repairs   []Repair
 	tunnels   TunnelReport
 	former    formerTunnels
@@ -613,10 +614,22 @@ func (a *Agent) refreshLinks(snap *kernel.Snapshot) {
 			break
 		}
 	}
+	a.checkLinkSettings(now)
 	a.links = now
-	a.answering = ""
-	for _, index := range slices.Sorted(maps.Keys(now)) {
-		a.answering = cmp.Or(a.answering, a.ignores(now[index]))
+}
+
+// linksPerPass is the size of a batch of links whose settings a pass reads.
+const linksPerPass = 64
+
+// checkLinkSettings searches for a link whose settings make this host answer. A host of containers has thousands, so a pass only reads
+// the oldest links, new ones, and one further batch in turn. After a finding, it reads all.
+func (a *Agent) checkLinkSettings(links map[int]string) {
+	all := a.answering != ""
+	a.answering, a.batch = "", a.batch%max((len(links)-1)/linksPerPass, 1)+1
+	for i, index := range slices.Sorted(maps.Keys(links)) {
+		if all || i < linksPerPass || i/linksPerPass == a.batch || a.links[index] != links[index] {
+			a.answering = cmp.Or(a.answering, a.ignores(links[index]))
+		}
 	}
 }
 

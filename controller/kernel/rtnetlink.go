@@ -205,6 +205,9 @@ func (r *rtnetlink) accept(ctx context.Context, a netip.Addr, on bool) error {
 func (r *rtnetlink) accepted(ctx context.Context) (out []netip.Addr, err error) {
 	var routes []netlink.Route
 	err = r.do(ctx, func() (err error) {
+		if r.h.SetStrictCheck(true) == nil { // otherwise the kernel ignores the filter, and sends the routes of all tables
+			defer func() { err = errors.Join(err, r.h.SetStrictCheck(false)) }()
+		}
 		routes, err = dump.All(func() ([]netlink.Route, error) {
 			return r.h.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{Table: unix.RT_TABLE_LOCAL, Protocol: acceptProtocol}, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
 		})

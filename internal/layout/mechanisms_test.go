@@ -22,6 +22,8 @@ var mechanisms = []struct {
 	{`\.AddrList\(|\.InterfaceAddrs\b|\.Addrs\(\)`, "internal/host/hostaddr",
 		[]string{"realserver/kernel", "lab/topology", "controller/health/probe/dropped.go"}},
 	{`\.LinkSubscribe`, "internal/host/linkwatch", nil},
+	{`\.LinkList\b`, "internal/host/linkwatch", []string{"lab"}},
+	{`/net/udp`, "internal/host/udpsockets", nil},
 	{`\.Sync\(\)|\.Fsync\(`, "internal/host/atomicfile", []string{"cmd/drover/token.go", "lab/uml"}},
 	{`%s,? and %d more|"%d more"`, "internal/plaintext", nil},
 	{`\b(gossip|admin|api|problem)\.Problem\{[{\s]*\w+:|return Problem\(d\)`, "internal/problem", nil},

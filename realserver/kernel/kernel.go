@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
-	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/linkwatch"
 	"github.com/drover-lb/drover/realserver/proof"
 )
 
@@ -60,6 +60,7 @@ func (l Link) Proof(name string) proof.Interface {
 // Kernel is a connection to the network namespace in which it was opened. It is safe for concurrent use.
 type Kernel struct {
 	h       *netlink.Handle
+	links   func() ([]netlink.Link, error)
 	changed chan struct{}
 }
 
@@ -73,14 +74,14 @@ func Open() (*Kernel, error) {
 		h.Close()
 		return nil, fmt.Errorf("failed to set a timeout for netlink calls: %w", err)
 	}
-	return &Kernel{h: h, changed: make(chan struct{}, 1)}, nil
+	return &Kernel{h: h, links: linkwatch.Lister(h), changed: make(chan struct{}, 1)}, nil
 }
 
 func (k *Kernel) Close() { k.h.Close() }
 
 // Snapshot reads the network configuration.
 func (k *Kernel) Snapshot() (*Snapshot, error) {
-	links, err := dump.All(k.h.LinkList)
+	links, err := k.links()
 	if err != nil {
 		return nil, fmt.Errorf("failed to list the interfaces: %w", err)
 	}

@@ -2,12 +2,15 @@ package local
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -155,6 +158,30 @@ func TestListenerIndex(t *testing.T) {
 					t.Errorf("%v and %v take %s: %t", a, b, s, got)
 				}
 			}
+		}
+	}
+}
+
+func TestLookupsReplaceSlowListings(t *testing.T) {
+	tcp := nettest.Listen(t, "tcp", ":0") // dual-stack
+	udp, err := net.ListenPacket("udp4", "127.0.0.1:0")
+	sockets, openErr := OpenSockets()
+	if err := errors.Join(err, openErr); err != nil {
+		t.Fatal(err)
+	}
+	defer sockets.Close()
+	at := udp.LocalAddr().(*net.UDPAddr).AddrPort()
+	for s, socket := range map[Service]io.Closer{
+		{UDP, at}: udp, {TCP, netip.AddrPortFrom(at.Addr(), tcp.Addr().(*net.TCPAddr).AddrPort().Port())}: tcp,
+	} {
+		sockets.last[s.Protocol] = listing{at: time.Now(), cost: time.Second, missing: []Service{s}}
+		got, err := sockets.Listeners([]Service{s})
+		if err != nil || !s.Served(got) || sockets.last[s.Protocol].cost != time.Second {
+			t.Errorf("%s is not found without a listing: %v, %v", s, got, err)
+		}
+		socket.Close()
+		if got, err := sockets.Listeners([]Service{s}); err != nil || s.Served(got) {
+			t.Errorf("%s after it was closed: %v, %v", s, got, err)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -27,7 +26,9 @@ const (
 
 // Sockets lists the sockets of the network namespace in which it was opened. It is not safe for concurrent use.
 type Sockets struct {
-	conn *sockdiag.Conn
+	conn    *sockdiag.Conn
+	last    map[Protocol]listing
+	crowded bool // a listing has exceeded maxUnrelated
 }
 
 // OpenSockets opens a connection to the kernel. Each call has a time limit of one second.
@@ -36,38 +37,112 @@ func OpenSockets() (*Sockets, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Sockets{c}, nil
+	return &Sockets{conn: c, last: make(map[Protocol]listing)}, nil
 }
 
 func (s *Sockets) Close() { s.conn.Close() }
 
-// Listeners lists the sockets that accept connections or datagrams for the services from any client. It is called ten times per second, so
-// it does as little as possible: it lists only IPv4 sockets if all services use IPv4, and for TCP the kernel visits only listening sockets,
-// regardless of the number of connections.
+// lookupCost is about the time in which the kernel finds the listener of one service.
+const lookupCost = 20 * time.Microsecond
+
+// Listeners returns sockets that accept connections or datagrams from any client: at least one for each service that has any, and
+// otherwise those on its port. It is called ten times per second, so it looks the services up one by one if that is faster than a listing.
 func (s *Sockets) Listeners(services []Service) (out []Listener, err error) {
-	for _, p := range []struct {
-		protocol Protocol
-		states   uint32
-	}{{TCP, stateListen}, {UDP, stateUnbound}} {
-		for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-			index := sync.OnceValue(func() listenerIndex { return indexListeners(out) })
-			if !slices.ContainsFunc(services, func(x Service) bool { return x.Protocol == p.protocol && !index().takes(x) }) {
-				continue
-			}
-			out, err = s.list(out, sockdiag.Query{Family: family, Protocol: uint8(p.protocol), States: p.states})
-			if err != nil {
-				return nil, err
-			}
+	for _, q := range []sockdiag.Query{{Protocol: uint8(TCP), States: stateListen}, {Protocol: uint8(UDP), States: stateUnbound}} {
+		wanted := slices.DeleteFunc(slices.Clone(services), func(x Service) bool { return uint8(x.Protocol) != q.Protocol })
+		found, err := s.listenersOf(wanted, q)
+		if err != nil {
+			return nil, err
 		}
+		out = append(out, found...)
 	}
 	return out, nil
+}
+
+// listing is a search of all listeners of a protocol.
+type listing struct {
+	at      time.Time
+	cost    time.Duration
+	missing []Service // the services that it was made for, if none of them had a listener
+	found   []Listener
+}
+
+// A listing that takes longer than slowListing is only repeated after listingShare times its duration, or after maxListingAge, unless the
+// lookups show a change. It then only serves to find listeners on other addresses, and those that are bound to an interface.
+const (
+	slowListing   = 2 * time.Millisecond
+	listingShare  = 200
+	maxListingAge = 10 * time.Second
+)
+
+// listenersOf implements Listeners for the services of one protocol.
+func (s *Sockets) listenersOf(services []Service, q sockdiag.Query) (out []Listener, err error) {
+	protocol := Protocol(q.Protocol)
+	last := s.last[protocol]
+	if time.Duration(len(services))*lookupCost < last.cost {
+		services = slices.DeleteFunc(services, func(x Service) bool {
+			m, found := s.conn.Receiver(q, x.At, 0)
+			l := decodeListener(&m, protocol)
+			if !found || !l.takes(x) {
+				return false
+			}
+			out = append(out, l)
+			return true
+		})
+		recent := last.cost > slowListing && time.Since(last.at) < min(listingShare*last.cost, maxListingAge)
+		if recent && len(services) > 0 && slices.Equal(services, last.missing) {
+			return append(out, last.found...), nil
+		}
+	}
+	if len(services) == 0 {
+		s.last[protocol] = listing{cost: last.cost}
+		return out, nil
+	}
+	last = listing{at: time.Now(), cost: last.cost}
+	last.found, err = s.listPorts(services, q)
+	if err != nil {
+		return nil, err
+	}
+	last.cost = min(time.Since(last.at), 2*last.cost+lookupCost)          // a stall of this process says nothing about the next listing
+	if !slices.ContainsFunc(services, indexListeners(last.found).takes) { // otherwise only a listing may show that the listener closes
+		last.missing = services
+	}
+	s.last[protocol] = last
+	return append(out, last.found...), nil
+}
+
+// maxUnrelated limits the listeners on other ports than those of the services.
+const maxUnrelated = 1000
+
+// listPorts lists the listeners on the ports of the services, and others unless this host has many.
+// It omits IPv6 sockets if IPv4 sockets serve all.
+func (s *Sockets) listPorts(services []Service, q sockdiag.Query) (out []Listener, err error) {
+	ports, seen := make(map[uint16]bool), 0
+	for _, x := range services {
+		ports[x.At.Port()] = true
+	}
+	if len(ports) == 1 && s.crowded {
+		q.Port = services[0].At.Port()
+	}
+	for _, q.Family = range []uint8{unix.AF_INET, unix.AF_INET6} {
+		out, err = s.list(out, q, func(port uint16) bool {
+			seen++
+			s.crowded = s.crowded || seen > maxUnrelated
+			return ports[port] || !s.crowded
+		})
+		index := indexListeners(out)
+		if err != nil || !slices.ContainsFunc(services, func(x Service) bool { return !index.takes(x) }) {
+			break
+		}
+	}
+	return out, err
 }
 
 // ListeningPorts returns the TCP ports on which sockets accept connections to any of the addresses.
 func (s *Sockets) ListeningPorts(addrs []netip.Addr) (ports []uint16, err error) {
 	var all []Listener
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		all, err = s.list(all, sockdiag.Query{Family: family, Protocol: uint8(TCP), States: stateListen})
+		all, err = s.list(all, sockdiag.Query{Family: family, Protocol: uint8(TCP), States: stateListen}, func(uint16) bool { return true })
 		if err != nil {
 			return nil, err
 		}
@@ -80,8 +155,12 @@ func (s *Sockets) ListeningPorts(addrs []netip.Addr) (ports []uint16, err error)
 	return ports, nil
 }
 
-func (s *Sockets) list(out []Listener, q sockdiag.Query) ([]Listener, error) {
-	err := s.conn.List(q, func(m sockdiag.Message) { out = append(out, decodeListener(&m, Protocol(q.Protocol))) })
+func (s *Sockets) list(out []Listener, q sockdiag.Query, wanted func(port uint16) bool) ([]Listener, error) {
+	err := s.conn.List(q, func(m sockdiag.Message) {
+		if wanted(m.Local().Port()) {
+			out = append(out, decodeListener(&m, Protocol(q.Protocol)))
+		}
+	})
 	if err != nil {
 		return nil, fmt.Errorf("failed to list listening sockets: %w", err)
 	}

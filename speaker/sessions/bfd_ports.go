@@ -1,10 +1,13 @@
 package sessions
 
 import (
+	"fmt"
+	"net/netip"
 	"os"
 	"slices"
-	"strings"
+	"time"
 
+	"github.com/drover-lb/drover/internal/host/udpsockets"
 	"github.com/drover-lb/drover/speaker"
 )
 
@@ -14,7 +17,7 @@ import (
 func (s *Sessions) yieldBFD(cfg *speaker.Config) {
 	s.withoutBFD = nil
 	wanted := slices.ContainsFunc(cfg.Peers, func(p speaker.Peer) bool { return bfdInterval(cfg, &p) > 0 })
-	if wanted && !s.bfdTaken && foreignBFD() {
+	if wanted && !s.bfdTaken && s.bfdSearch.due() && foreignBFD() {
 		s.bfdTaken = true
 		s.log.Warn("another program on this host uses BFD: the BGP sessions run without it")
 	}
@@ -23,6 +26,27 @@ func (s *Sessions) yieldBFD(cfg *speaker.Config) {
 			p.BFD, s.withoutBFD = -1, append(s.withoutBFD, p.Address)
 		}
 	}
+}
+
+// bfdSearchInterval is how often the sockets are searched although the same ones receive BFD packets. Another program may use only one
+// interface.
+const bfdSearchInterval = 30 * time.Second
+
+// bfdSearch limits the calls of foreignBFD, whose cost grows with the sockets of this host.
+type bfdSearch struct {
+	last      time.Time
+	receivers []uint64 // inodes
+}
+
+// due reports whether a search is necessary, and assumes that the caller then makes it.
+func (b *bfdSearch) due() bool {
+	var receivers []uint64
+	eachBFDTable(func(t *udpsockets.Table) { receivers = append(receivers, t.Receiver(0).Inode) })
+	if slices.Equal(receivers, b.receivers) && time.Since(b.last) < bfdSearchInterval {
+		return false
+	}
+	b.last, b.receivers = time.Now(), receivers
+	return true
 }
 
 // foreignBFD reports whether another process listens for BFD on all addresses; false if that is unknown.
@@ -41,21 +65,22 @@ func foreignBFD() bool {
 	return slices.ContainsFunc(sockets, func(s string) bool { return slices.Contains(bfdSockets(), s) })
 }
 
-// bfdSockets returns the sockets at UDP ports 3784 and 4784, named as in /proc/self/fd. It omits those that are bound to one address,
-// because they keep their packets.
+// bfdSockets returns the sockets for BFD, named as in /proc/self/fd.
 func bfdSockets() (out []string) {
-	const address, inode = 1, 9 // columns
-	for _, name := range []string{"/proc/self/net/udp", "/proc/self/net/udp6"} {
-		table, err := os.ReadFile(name)
-		if err != nil {
-			continue // a host without IPv6
+	eachBFDTable(func(t *udpsockets.Table) {
+		for _, s := range t.All() {
+			out = append(out, fmt.Sprintf("socket:[%d]", s.Inode))
 		}
-		for line := range strings.Lines(string(table)) {
-			f := strings.Fields(line)
-			if len(f) > inode && slices.Contains([]string{":0EC8", ":12B0"}, strings.TrimLeft(f[address], "0")) {
-				out = append(out, "socket:["+f[inode]+"]")
-			}
+	})
+	return out
+}
+
+// eachBFDTable calls f for the ports of BFD. It omits sockets that are bound to one address, because they keep their packets.
+func eachBFDTable(f func(*udpsockets.Table)) {
+	for _, at := range []string{"0.0.0.0:3784", "0.0.0.0:4784", "[::]:3784", "[::]:4784"} {
+		if t, err := udpsockets.Open(netip.MustParseAddrPort(at)); err == nil { // a host may lack IPv6
+			f(t)
+			t.Close()
 		}
 	}
-	return out
 }

@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"net"
 	"net/netip"
 	"os/exec"
 	"testing"
@@ -63,5 +64,18 @@ func TestBFDIsLeftToAnotherProgram(t *testing.T) {
 	within(t, func() (bool, any) { return len(paths(t, r)) == 1, state(t, s) })
 	if st := state(t, s); st.BFD != "" || st.Cause != settings.CauseBFDTaken || len(bfdSockets()) != 1 {
 		t.Errorf("%+v; sockets: %v", st, bfdSockets())
+	}
+}
+
+func TestBFDSearchWaitsForANewSocket(t *testing.T) {
+	var search bfdSearch
+	within(t, func() (bool, any) { return !search.due(), "the search is repeated" })
+	conn, err := net.ListenPacket("udp4", ":4784")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if !search.due() {
+		t.Error("a new socket causes no search")
 	}
 }

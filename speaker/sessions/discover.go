@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv6"
+
+	"github.com/drover-lb/drover/internal/host/hostaddr"
 )
 
 const (
@@ -71,7 +73,7 @@ func (d *discovery) run() {
 
 // exchange advertises this host and processes packets from routers, until an error occurs or the discovery ends.
 func (d *discovery) exchange() error {
-	link, err := net.InterfaceByName(d.link)
+	link, err := hostaddr.Interface(d.link)
 	if err != nil {
 		return fmt.Errorf("interface %s does not exist", d.link)
 	}

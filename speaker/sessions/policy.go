@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"github.com/osrg/gobgp/v4/pkg/server"
 
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/linkwatch"
 	"github.com/drover-lb/drover/speaker"
 	"github.com/drover-lb/drover/speaker/settings"
 )
@@ -118,19 +120,21 @@ func otherAddress(p *speaker.Peer) (netip.Addr, error) {
 		own = c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 		c.Close()
 	}
-	links, err := net.Interfaces()
-	if err != nil {
+	links, err := linkwatch.List()
+	addrs, addrErr := hostaddr.ByLink()
+	if err := errors.Join(err, addrErr); err != nil {
 		return own, fmt.Errorf("failed to list interfaces: %w", err)
 	}
-	for i := range links {
-		list, err := hostaddr.Of(&links[i])
-		if err != nil || !hostaddr.Has(list, own) {
+	for _, l := range links {
+		list := addrs[l.Attrs().Index]
+		if !hostaddr.Has(list, own) {
 			continue
 		}
 		if i := slices.IndexFunc(list, func(p netip.Prefix) bool { return p.Addr().Is4() != own.Is4() && p.Addr().IsGlobalUnicast() }); i >= 0 {
 			return list[i].Addr(), nil
 		}
-		return netip.Addr{}, fmt.Errorf("%s, the interface towards the router, has no address of the other family for dual_stack: add one, or set next_hop", links[i].Name)
+		return netip.Addr{}, fmt.Errorf("%s, the interface towards the router, has no address of the other family for dual_stack: "+
+			"add one, or set next_hop", l.Attrs().Name)
 	}
 	return netip.Addr{}, fmt.Errorf("local_address %s is not an address of this host", own)
 }

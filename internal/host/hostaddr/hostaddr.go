@@ -3,7 +3,6 @@ package hostaddr
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"net"
 	"net/netip"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/internal/host/dump"
+	"github.com/drover-lb/drover/internal/host/sockdiag"
 )
 
 // Prefixes returns the addresses with their prefix lengths.
@@ -24,10 +24,23 @@ func Of(i *net.Interface) ([]netip.Prefix, error) { return read(i.Index) }
 
 // On returns the addresses of the named interface; none if it does not exist or cannot be read.
 func On(name string) (list []netip.Prefix) {
-	if i, err := net.InterfaceByName(name); err == nil {
+	if i, err := Interface(name); err == nil {
 		list, _ = Of(i)
 	}
 	return list
+}
+
+// Interface is like [net.InterfaceByName], but does not list all interfaces.
+func Interface(name string) (*net.Interface, error) {
+	l, err := new(netlink.Handle).LinkByName(name)
+	if errors.As(err, new(netlink.LinkNotFoundError)) || err == nil && l.Attrs().Name != name { // the latter is an alternative name
+		err = errors.New("no such network interface")
+	}
+	if err != nil {
+		return nil, err
+	}
+	a := l.Attrs()
+	return &net.Interface{Index: a.Index, MTU: a.MTU, Name: a.Name, HardwareAddr: a.HardwareAddr, Flags: a.Flags}, nil
 }
 
 // Has reports whether a is one of the addresses, as opposed to being in one of their subnets.
@@ -40,36 +53,41 @@ func Details(h *netlink.Handle) ([]netlink.Addr, error) {
 	return dump.All(func() ([]netlink.Addr, error) { return cmp.Or(h, &netlink.Handle{}).AddrList(nil, netlink.FAMILY_ALL) })
 }
 
+// ByLink returns the addresses by the index of their interface.
+func ByLink() (map[int][]netip.Prefix, error) {
+	out := make(map[int][]netip.Prefix)
+	return out, each(0, func(link int, p netip.Prefix) { out[link] = append(out[link], p) })
+}
+
 // read lists the addresses of the interface with an index, or of all for 0. It has the result of [net.Interface.Addrs], which needs
-// several times the system calls and memory. Like that, it accepts a listing that a change has interrupted.
-func read(index int) ([]netip.Prefix, error) {
-	request := nl.NewNetlinkRequest(unix.RTM_GETADDR, unix.NLM_F_DUMP)
-	request.AddData(nl.NewIfAddrmsg(unix.AF_UNSPEC))
-	messages, err := request.Execute(unix.NETLINK_ROUTE, unix.RTM_NEWADDR)
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
+// several times the system calls and memory.
+func read(index int) (out []netip.Prefix, err error) {
+	if err := each(index, func(_ int, p netip.Prefix) { out = append(out, p) }); err != nil {
 		return nil, err
-	}
-	out := make([]netip.Prefix, 0, len(messages))
-	for _, m := range messages {
-		header := nl.DeserializeIfAddrmsg(m)
-		if a := localAddress(m[unix.SizeofIfAddrmsg:]); a.IsValid() && (index == 0 || int(header.Index) == index) {
-			out = append(out, netip.PrefixFrom(a, int(header.Prefixlen)))
-		}
 	}
 	return out, nil
 }
 
+// each calls f for the addresses that read returns. Like package net, it accepts a listing that a change has interrupted.
+func each(index int, f func(link int, p netip.Prefix)) error {
+	err := dump.Each(unix.RTM_GETADDR, func(m []byte) bool {
+		header := nl.DeserializeIfAddrmsg(m)
+		if a := localAddress(m[unix.SizeofIfAddrmsg:]); a.IsValid() && (index == 0 || int(header.Index) == index) {
+			f(int(header.Index), netip.PrefixFrom(a, int(header.Prefixlen)))
+		}
+		return true
+	}, &nl.IfAddrmsg{IfAddrmsg: unix.IfAddrmsg{Index: uint32(index)}})
+	if errors.Is(err, netlink.ErrDumpInterrupted) || errors.Is(err, unix.ENODEV) {
+		return nil
+	}
+	return err
+}
+
 // localAddress returns the host's address in the attributes of RTM_NEWADDR. IFA_ADDRESS is a peer's if IFA_LOCAL exists.
-func localAddress(attrs []byte) (a netip.Addr) {
-	for len(attrs) >= unix.SizeofRtAttr {
-		size, kind := int(binary.NativeEndian.Uint16(attrs)), binary.NativeEndian.Uint16(attrs[2:])
-		if size < unix.SizeofRtAttr || size > len(attrs) {
-			break
-		}
-		if kind == unix.IFA_LOCAL || kind == unix.IFA_ADDRESS && !a.IsValid() {
-			a, _ = netip.AddrFromSlice(attrs[unix.SizeofRtAttr:size])
-		}
-		attrs = attrs[min((size+3)&^3, len(attrs)):]
+func localAddress(attrs []byte) netip.Addr {
+	a, found := netip.AddrFromSlice(sockdiag.Attribute(attrs, unix.IFA_LOCAL))
+	if !found {
+		a, _ = netip.AddrFromSlice(sockdiag.Attribute(attrs, unix.IFA_ADDRESS))
 	}
 	return a
 }

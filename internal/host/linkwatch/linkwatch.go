@@ -6,8 +6,6 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
-
-	"github.com/drover-lb/drover/internal/host/dump"
 )
 
 // Subscribe returns the interfaces of the caller's network namespace, and their later changes, as converted by describe. The channel is
@@ -24,7 +22,7 @@ func Subscribe[T any](stop <-chan struct{}, describe func(l netlink.Link, remove
 		}
 	}
 	// The list is read after the subscription has started, so that no change is missed.
-	list, err := dump.All(netlink.LinkList)
+	list, err := List()
 	if err != nil {
 		go unsubscribe()
 		return nil, nil, fmt.Errorf("failed to list the interfaces: %w", err)

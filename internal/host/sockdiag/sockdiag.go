@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
 
 	"github.com/vishvananda/netlink/nl"
@@ -18,8 +19,11 @@ const (
 	MessageSize = 72
 	offID       = 4 // of its struct inet_diag_sockid
 	idSize      = 48
+	offQueued   = 56
+	offInode    = 68
 	// Offsets in struct inet_diag_sockid.
 	offPort, offPeerPort, offAddr, offPeerAddr = 0, 2, 4, 20
+	offLink, offCookie                         = 36, 40
 )
 
 // Query selects sockets.
@@ -27,6 +31,7 @@ type Query struct {
 	Family, Protocol uint8
 	Attributes       uint8  // bit n-1 requests attribute n; the kernel always sends some others
 	States           uint32 // bit n selects state n of include/net/tcp_states.h
+	Port             uint16 // the local port; 0 for any
 }
 
 // ID identifies a socket. It includes a cookie, which distinguishes it from a later one with the same addresses.
@@ -56,6 +61,8 @@ func Unmap(at netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(at.Addr
 type Message struct {
 	ID
 	State, Retransmissions uint8
+	Queued                 uint32 // received bytes that have not been read
+	Inode                  uint32
 
 	attributes []byte
 }
@@ -65,7 +72,8 @@ func Parse(b []byte) (m Message, ok bool) {
 	if len(b) < MessageSize || b[0] != unix.AF_INET && b[0] != unix.AF_INET6 {
 		return m, false
 	}
-	return Message{ID: ID{b[0], [idSize]byte(b[offID:])}, State: b[1], Retransmissions: b[3], attributes: b[MessageSize:]}, true
+	return Message{ID: ID{b[0], [idSize]byte(b[offID:])}, State: b[1], Retransmissions: b[3], attributes: b[MessageSize:],
+		Queued: binary.NativeEndian.Uint32(b[offQueued:]), Inode: binary.NativeEndian.Uint32(b[offInode:])}, true
 }
 
 // Attribute returns the value of an attribute, or nil if it is missing.
@@ -123,7 +131,33 @@ func (c *Conn) Close() { c.handle.Close() }
 
 // List calls f for each socket that q selects. f must not retain attributes.
 func (c *Conn) List(q Query, f func(Message)) error {
-	return c.execute(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP, request{Query: q}, f)
+	r := request{Query: q}
+	binary.BigEndian.PutUint16(r.id[offPort:], q.Port)
+	return c.execute(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP, r, f)
+}
+
+// Receiver returns the socket that would get a packet of a new client to an address, on an interface or on none in particular (0). Unlike
+// a listing, it takes the same time with any number of sockets. It only uses the protocol and attributes of q. found is false after errors.
+func (c *Conn) Receiver(q Query, at netip.AddrPort, link int) (m Message, found bool) {
+	r, addr, port := request{Query: q}, offAddr, offPort
+	r.Family = Family(at.Addr())
+	if q.Protocol == unix.IPPROTO_UDP { // udp_dump_one in net/ipv4/udp_diag.c swaps the ends
+		addr, port = offPeerAddr, offPeerPort
+	}
+	copy(r.id[addr:], at.Addr().AsSlice())
+	binary.BigEndian.PutUint16(r.id[port:], at.Port())
+	binary.NativeEndian.PutUint32(r.id[offLink:], uint32(link))
+	binary.NativeEndian.PutUint64(r.id[offCookie:], math.MaxUint64) // INET_DIAG_NOCOOKIE
+	_ = c.execute(nl.SOCK_DIAG_BY_FAMILY, 0, r, func(x Message) { m, found = x, true })
+	return m, found
+}
+
+// Family returns the family of an address.
+func Family(a netip.Addr) uint8 {
+	if a.Is4() {
+		return unix.AF_INET
+	}
+	return unix.AF_INET6
 }
 
 // Destroy closes a TCP socket. It needs CAP_NET_ADMIN.

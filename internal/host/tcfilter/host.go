@@ -11,8 +11,8 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/linkwatch"
 )
 
 const callTimeout = 5 * time.Second // the kernel may need to load a module
@@ -22,6 +22,7 @@ type Host struct {
 	*netlink.Handle
 	Links []netlink.Link // at the last call of Refresh
 
+	list func() ([]netlink.Link, error)
 	ns   netns.NsHandle // not open without /proc
 	made map[int]bool   // interfaces to which this Host has added clsact
 }
@@ -37,7 +38,7 @@ func Connect() (*Host, error) {
 		return nil, fmt.Errorf("failed to set the timeout of the rtnetlink socket: %w", err)
 	}
 	ns, _ := netns.GetFromPath(threadNamespace)
-	return &Host{Handle: h, ns: ns, made: make(map[int]bool)}, nil
+	return &Host{Handle: h, list: linkwatch.Lister(h), ns: ns, made: make(map[int]bool)}, nil
 }
 
 // Open is like Connect, and lists the interfaces.
@@ -55,7 +56,7 @@ func Open() (*Host, error) {
 
 // Refresh lists the interfaces.
 func (h *Host) Refresh() (err error) {
-	h.Links, err = dump.All(h.LinkList)
+	h.Links, err = h.list()
 	if err != nil {
 		return fmt.Errorf("failed to list the interfaces: %w", err)
 	}
@@ -96,11 +97,16 @@ func (h *Host) Uplinks() ([]netlink.Link, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to list the addresses: %w", err)
 	}
+	addressed := make(map[int]bool)
+	for i := range addrs {
+		if addrs[i].IP.IsGlobalUnicast() {
+			addressed[addrs[i].LinkIndex] = true
+		}
+	}
 	return slices.DeleteFunc(slices.Clone(h.Links), func(l netlink.Link) bool {
 		a := l.Attrs()
-		addressed := slices.ContainsFunc(addrs, func(x netlink.Addr) bool { return x.LinkIndex == a.Index && x.IP.IsGlobalUnicast() })
 		unnumbered := a.MasterIndex == 0 && (l.Type() == "device" || l.Type() == "bond")
-		return a.RawFlags&unix.IFF_LOOPBACK != 0 || l.Type() == "dummy" || !addressed && !unnumbered
+		return a.RawFlags&unix.IFF_LOOPBACK != 0 || l.Type() == "dummy" || !addressed[a.Index] && !unnumbered
 	}), nil
 }
 

@@ -3,7 +3,6 @@ package echo
 import (
 	"math/rand/v2"
 	"net/netip"
-	"sync"
 	"time"
 )
 
@@ -64,7 +63,8 @@ func (p *Prober) Round(probes []Probe) ([]Result, error) {
 	}
 	p.round++
 	p.wire.receive(p.replies)
-	routes, neighbours := make(routeCache), sync.OnceValue(p.wire.neighbours)
+	p.wire.expireNeighbours()
+	routes := make(routeCache)
 	pause, changed := uint64(Pause(len(probes))/Interval), p.wire.changedLinks()
 	tracks, results := make(map[Target]*track, len(probes)), make([]Result, 0, len(probes))
 	for i := range probes {
@@ -77,7 +77,7 @@ func (p *Prober) Round(probes []Probe) ([]Result, error) {
 			t.answeredBy = nil
 		}
 		if t.Exclusive && got.reply == answered {
-			t.answeredBy = addressesOf(neighbours(), got.sender, t.VIP.Addr())
+			t.answeredBy = p.wire.addressesOf(got.sender, t.VIP.Addr())
 		}
 		t.settle(got.reply, p.round, pause)
 		if t.verified && t.Kind != FirstHop {

@@ -14,8 +14,10 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/linkwatch"
+	"github.com/drover-lb/drover/internal/host/sockdiag"
 	"github.com/drover-lb/drover/internal/host/tap"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -40,6 +42,9 @@ type wire struct {
 	routes  *netlink.Handle
 	links   <-chan int // indexes of changed interfaces; nil without a subscription
 	closed  chan struct{}
+
+	neighbours     map[string][]netip.Addr // by link address
+	neighboursRead int                     // entries that expireNeighbours has yet to account for
 }
 
 func openWire(port uint16, prefix uint32) (*wire, error) {
@@ -121,20 +126,32 @@ type arrival struct {
 // maxAddresses limits the result of addressesOf.
 const maxAddresses = 4
 
-func (w *wire) neighbours() []netlink.Neigh {
-	list, _ := w.routes.NeighList(0, netlink.FAMILY_ALL) // after an error, senders are unknown
-	return list
+// neighboursPerRound is how many entries of the neighbour table are read per round, on average.
+const neighboursPerRound = 2000
+
+// expireNeighbours starts a round. It keeps the results of searches in a large table for several rounds.
+func (w *wire) expireNeighbours() {
+	w.neighboursRead = max(w.neighboursRead-neighboursPerRound, 0)
+	if w.neighboursRead == 0 {
+		w.neighbours = make(map[string][]netip.Addr)
+	}
 }
 
 // addressesOf returns the addresses of a neighbour in the family of a VIP, apart from that.
-func addressesOf(neighbours []netlink.Neigh, link net.HardwareAddr, vip netip.Addr) (out []netip.Addr) {
-	for i := range neighbours {
-		a, _ := netip.AddrFromSlice(neighbours[i].IP)
-		a = a.Unmap()
-		if len(link) > 0 && bytes.Equal(neighbours[i].HardwareAddr, link) && a.IsGlobalUnicast() && a.Is4() == vip.Is4() && a != vip {
-			out = append(out, a)
-		}
+func (w *wire) addressesOf(link net.HardwareAddr, vip netip.Addr) []netip.Addr {
+	all, known := w.neighbours[string(link)]
+	if !known && len(link) > 0 {
+		_ = dump.Each(unix.RTM_GETNEIGH, func(m []byte) bool { // after an error, the sender is unknown
+			if attrs := m[unix.SizeofNdMsg:]; bytes.Equal(sockdiag.Attribute(attrs, unix.NDA_LLADDR), link) {
+				a, _ := netip.AddrFromSlice(sockdiag.Attribute(attrs, unix.NDA_DST))
+				all = append(all, a)
+			}
+			w.neighboursRead++
+			return true
+		}, &netlink.Ndmsg{})
+		w.neighbours[string(link)] = all
 	}
+	out := slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return !a.IsGlobalUnicast() || a.Is4() != vip.Is4() || a == vip })
 	slices.SortFunc(out, netip.Addr.Compare)
 	return out[:min(len(out), maxAddresses)]
 }

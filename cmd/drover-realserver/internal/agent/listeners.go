@@ -12,6 +12,9 @@ import (
 const (
 	// translationInterval is how often the connection tracking is searched while a service has no listener.
 	translationInterval = time.Second
+	// The interval grows up to maxTranslationInterval, so that searches take 1/translationShare of the time.
+	maxTranslationInterval = 10 * time.Second
+	translationShare       = 200
 	// translationGrace is how long a service that was recently reached through destination NAT may lack both a listener and new flows.
 	translationGrace = 3 * time.Second
 )
@@ -22,6 +25,8 @@ type listenerTracker struct {
 	local.Tracker
 	translations func([]netip.Addr, func(local.Translated)) error
 	searched     time.Time
+	cost         time.Duration // of that search
+	changed      time.Time     // when a listener was last lost or found
 	lost         map[local.Service]lostListener
 	down         map[local.Service]string
 }
@@ -36,8 +41,14 @@ type lostListener struct {
 func (t *listenerTracker) step(services []local.Service, listeners []local.Listener, own netip.Addr) (map[local.Service]string, bool) {
 	now := time.Now()
 	down, changed := t.Step(services, listeners)
-	if changed || len(down) > 0 && now.Sub(t.searched) >= translationInterval {
+	if changed {
+		t.changed = now
+	}
+	// The kernel visits every tracked connection, so searches of a large table become rarer while a service stays down.
+	pause := max(translationInterval, min(translationShare*t.cost, now.Sub(t.changed)/4, maxTranslationInterval))
+	if changed || len(down) > 0 && now.Sub(t.searched) >= pause {
 		t.search(down, own, now)
+		t.cost = time.Since(now)
 		down, _ = t.Step(services, listeners)
 	}
 	down = maps.Clone(down)
