@@ -146,20 +146,26 @@ func wrongSettings(f *Facts) (out []Finding) {
 var perLink = []string{"arp_ignore", "rp_filter"}
 
 // settingKeys returns the keys of all settings that the checks read.
-func (f *Facts) settingKeys() (out []string) {
-	out = append(out, portRange, tracked, mayTracked, ipvsConntrack)
+func (f *Facts) settingKeys() []string {
+	out := append(watchedSettingKeys(f.Links), portRange)
 	for _, r := range f.neededSettings() {
 		out = append(out, r.Key)
-	}
-	for _, name := range perLink {
-		out = append(out, sysctl.Interface("ipv4", "conf", "all", name))
-		for _, l := range f.Links {
-			out = append(out, sysctl.Interface("ipv4", "conf", l.Name, name))
-		}
 	}
 	for _, l := range f.Links {
 		for _, name := range []string{"disable_ipv6", "accept_ra", "forwarding"} {
 			out = append(out, sysctl.Interface("ipv6", "conf", l.Name, name))
+		}
+	}
+	return out
+}
+
+// watchedSettingKeys returns the keys of the settings that the checks of daemons read, for some interfaces.
+func watchedSettingKeys(links []Link) []string {
+	out := []string{tracked, mayTracked, ipvsConntrack}
+	for _, name := range perLink {
+		out = append(out, sysctl.Interface("ipv4", "conf", "all", name))
+		for i := range links {
+			out = append(out, sysctl.Interface("ipv4", "conf", links[i].Name, name))
 		}
 	}
 	return out
@@ -224,7 +230,7 @@ func rpFilter(f *Facts) (out []Finding) {
 			reported[l.Name] = true
 			out = append(out, Finding{What: fmt.Sprintf("%s is 1 and should be 0 or 2, as the default route uses %s", key, way),
 				Breaks: fmt.Sprintf("packets from clients behind a router to %s arrive on %s, and are dropped", v.prefix.Addr(), l.Name),
-				repair: setSysctl{sysctl.Interface("ipv4", "conf", l.Name, "rp_filter"), "2"}, routed: true})
+				repair: setSysctl{sysctl.Interface("ipv4", "conf", l.Name, "rp_filter"), "2"}, routed: true, link: l.Index})
 		}
 	}
 	return out

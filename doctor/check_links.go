@@ -86,11 +86,23 @@ func disabledARP(f *Facts) (out []Finding) {
 	return out
 }
 
-// enabledLRO checks the interfaces of VIPs or of a distributor with direct return, the interfaces below them, and the ports of bonds.
 func enabledLRO(f *Facts) (out []Finding) {
-	var todo, seen []int
+	for _, l := range f.forwardingLinks() {
+		if l.LRO {
+			out = append(out, Finding{What: fmt.Sprintf("large receive offload is enabled on interface %s", l.Name),
+				Breaks: "it merges packets into ones that are too large to be forwarded, so uploads are slow or stall", repair: stopLRO{l.Name}})
+		}
+	}
+	return out
+}
+
+// forwardingLinks returns the interfaces of VIPs or of a distributor with direct return, the interfaces below them, and the ports of bonds.
+func (f *Facts) forwardingLinks() (out []Link) {
+	var todo []int
+	unseen, ports := make(map[int]*Link, len(f.Links)), make(map[int][]int)
 	direct := f.Distributor != nil && slices.ContainsFunc(f.Distributor.Pools, func(p config.Pool) bool { return p.DirectReturn })
-	for _, l := range f.Links {
+	for i, l := range f.Links {
+		unseen[l.Index], ports[l.Master] = &f.Links[i], append(ports[l.Master], l.Index)
 		if direct && l.Ethernet && len(l.Addrs) > 0 {
 			todo = append(todo, l.Index)
 		}
@@ -100,27 +112,10 @@ func enabledLRO(f *Facts) (out []Finding) {
 			todo = append(todo, l.Index)
 		}
 	}
-	for len(todo) > 0 {
-		index := todo[0]
-		todo = todo[1:]
-		if slices.Contains(seen, index) {
-			continue
-		}
-		seen = append(seen, index)
-		for _, l := range f.Links {
-			if l.Master == index {
-				todo = append(todo, l.Index)
-			}
-			if l.Index != index {
-				continue
-			}
-			if l.Parent != 0 {
-				todo = append(todo, l.Parent)
-			}
-			if l.LRO {
-				out = append(out, Finding{What: fmt.Sprintf("large receive offload is enabled on interface %s", l.Name),
-					Breaks: "it merges packets into ones that are too large to be forwarded, so uploads are slow or stall", repair: stopLRO{l.Name}})
-			}
+	for ; len(todo) > 0; todo = todo[1:] {
+		if l := unseen[todo[0]]; l != nil {
+			delete(unseen, l.Index)
+			out, todo = append(out, *l), append(append(todo, ports[l.Index]...), l.Parent)
 		}
 	}
 	return out

@@ -38,6 +38,7 @@ type Facts struct {
 	Firewall []Chain
 	// FirewallUnknown is set if some rules could not be read.
 	FirewallUnknown bool
+	firewallSize    int // bytes of the listings
 
 	Table       Table
 	Problems    []controller.Problem // as reported by the director; only read with masquerading

@@ -38,6 +38,7 @@ type Finding struct {
 	// The check can narrow the effect of its kind; see [Outage].
 	vip                           netip.Addr
 	certain, routed, betweenNodes bool
+	link                          int // the index of the interface whose routes it depends on
 }
 
 // String returns the finding as one line.
@@ -66,6 +67,7 @@ const (
 	indirect effect = iota // it concerns redundancy, security or operation
 	hurts                  // daemons have other evidence for it, or would have to send packets
 	watched                // it hurts, and daemons check it regularly
+	traced                 // like watched, for checks that trace packets through the firewall; see firewallInputs and tracedAddresses
 )
 
 // Kinds returns all kinds of findings in the order of the output, in which causes precede their consequences.

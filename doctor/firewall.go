@@ -26,11 +26,12 @@ type Chain struct {
 type Rule struct {
 	matches    []match
 	action     action
-	target     string      // of jumps
-	diverts    string      // the target that sends the packet elsewhere, such as DNAT; "" for none
-	mark       *markChange // nil if the mark stays
-	translates bool        // it rewrites the source address
-	forIPVS    bool        // a condition refers to IPVS, or to the original destination
+	target     string         // of jumps
+	diverts    string         // the target that sends the packet elsewhere, such as DNAT; "" for none
+	mark       *markChange    // nil if the mark stays
+	translates bool           // it rewrites the source address
+	forIPVS    bool           // a condition refers to IPVS, or to the original destination
+	networks   []netip.Prefix // one of them must contain an address of the packet; nil if there is no such condition
 }
 
 type action uint8
@@ -121,9 +122,12 @@ func trace(chains []Chain, p *packet) *Chain {
 	if hooks == nil {
 		hooks = []string{"prerouting", "input"}
 	}
-	base := slices.DeleteFunc(slices.Clone(chains), func(c Chain) bool {
-		return !slices.Contains(hooks, c.Hook) || c.Family != "inet" && c.Family != p.family()
-	})
+	var base []Chain
+	for i := range chains {
+		if c := &chains[i]; slices.Contains(hooks, c.Hook) && (c.Family == "inet" || c.Family == p.family()) {
+			base = append(base, *c)
+		}
+	}
 	slices.SortStableFunc(base, func(a, b Chain) int {
 		return cmp.Or(slices.Index(hooks, a.Hook)-slices.Index(hooks, b.Hook), cmp.Compare(a.Priority, b.Priority))
 	})
@@ -139,7 +143,8 @@ func trace(chains []Chain, p *packet) *Chain {
 
 // evaluate returns accept, drop, or undecided if no rule decides.
 func evaluate(chains []Chain, c *Chain, p *packet, depth int) action {
-	for _, r := range c.Rules {
+	for i := range c.Rules {
+		r := &c.Rules[i]
 		if p.rules++; p.rules > maxRules {
 			return accept
 		}
@@ -151,7 +156,7 @@ func evaluate(chains []Chain, c *Chain, p *packet, depth int) action {
 			continue
 		}
 		if fits == yes && p.doubts == 0 {
-			p.observe(c, &r)
+			p.observe(c, r)
 		}
 		switch r.action {
 		case accept:
@@ -169,7 +174,7 @@ func evaluate(chains []Chain, c *Chain, p *packet, depth int) action {
 				p.state = "untracked"
 			}
 		case jump, move:
-			if verdict, final := follow(chains, c, &r, p, fits, depth); final {
+			if verdict, final := follow(chains, c, r, p, fits, depth); final {
 				return verdict
 			}
 		}

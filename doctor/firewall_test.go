@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"bytes"
 	"net/netip"
+	"strings"
 	"testing"
 )
 
@@ -105,4 +107,17 @@ func FuzzFirewall(f *testing.F) {
 			droppingChain(chains, p)
 		}
 	})
+}
+
+func parseIPTables(text string, is6 bool) []Chain {
+	var s ruleset
+	family := map[bool]string{false: "ip", true: "ip6"}[is6]
+	_ = s.readIPTables(strings.NewReader(text), family+"tables", family) // only fails for very long lines
+	return s.chains
+}
+
+func parseNFTables(text []byte) ([]Chain, error) {
+	var s ruleset
+	err := s.readNFTables(bytes.NewReader(text))
+	return s.chains, err
 }

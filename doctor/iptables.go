@@ -1,6 +1,8 @@
 package doctor
 
 import (
+	"bufio"
+	"io"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -10,16 +12,12 @@ import (
 // priorities of the tables of iptables (include/uapi/linux/netfilter_ipv4.h).
 var priorities = map[string]int{"raw": -300, "mangle": -150, "nat": -100, "filter": 0, "security": 50}
 
-// parseIPTables parses the output of iptables-save or ip6tables-save.
-func parseIPTables(text string, is6 bool) []Chain {
-	tool, family := "iptables", "ip"
-	if is6 {
-		tool, family = "ip6tables", "ip6"
-	}
-	var out []Chain
-	table := ""
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
+// readIPTables parses the output of iptables-save or ip6tables-save. tool is the program that changes these rules.
+func (s *ruleset) readIPTables(r io.Reader, tool, family string) error {
+	table, lines := "", bufio.NewScanner(r)
+	for lines.Scan() {
+		line := strings.TrimSpace(lines.Text())
+		s.foreign = s.foreign || strings.Contains(line, "use 'nft' tool")
 		words := split(line)
 		switch {
 		case strings.HasPrefix(line, "*"):
@@ -29,15 +27,12 @@ func parseIPTables(text string, is6 bool) []Chain {
 			if slices.Contains([]string{"PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"}, c.Name) {
 				c.Hook = strings.ToLower(c.Name)
 			}
-			out = append(out, c)
+			s.addChain(c)
 		case len(words) > 2 && words[0] == "-A":
-			i := slices.IndexFunc(out, func(c Chain) bool { return c.Table == table && c.Name == words[1] })
-			if i >= 0 {
-				out[i].Rules = append(out[i].Rules, parseIPTablesRule(words[2:]))
-			}
+			s.addRules(chainName{family, table, words[1]}, parseIPTablesRule(words[2:]))
 		}
 	}
-	return out
+	return lines.Err()
 }
 
 var targets = map[string]action{"ACCEPT": accept, "DROP": drop, "REJECT": drop, "RETURN": leave, "NOTRACK": notrack}
@@ -73,10 +68,9 @@ func parseIPTablesRule(words []string) (r Rule) {
 			add(ofProtocol(not, []string{value}))
 		case "-i":
 			add(ofLink(not, []string{value}))
-		case "-s":
-			add(ofAddr(false, not, prefixes(value)))
-		case "-d":
-			add(ofAddr(true, not, prefixes(value)))
+		case "-s", "-d":
+			r.requireNetworks(not, value)
+			add(ofAddr(words[i] == "-d", not, prefixes(value)))
 		case "--ctstate", "--state":
 			add(ofState(not, strings.Split(strings.ToLower(value), ",")))
 		case "--dport", "--dports":

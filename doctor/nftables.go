@@ -3,6 +3,7 @@ package doctor
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"net/netip"
 	"slices"
@@ -12,10 +13,16 @@ import (
 // expression is part of a rule, as described in libnftables-json(5): an object with one field.
 type expression = map[string]json.RawMessage
 
-// parseNFTables parses the output of "nft -j list ruleset".
-func parseNFTables(text []byte) ([]Chain, error) {
-	var doc struct {
-		Objects []struct {
+// readNFTables parses the output of "nft -j list ruleset", one object at a time.
+func (s *ruleset) readNFTables(r io.Reader) error {
+	d := json.NewDecoder(r)
+	for _, want := range []json.Token{json.Delim('{'), "nftables", json.Delim('[')} {
+		if got, _ := d.Token(); got != want {
+			return fmt.Errorf("expected %v, found %v", want, got)
+		}
+	}
+	for d.More() {
+		var o struct {
 			Chain *struct {
 				Family, Table, Name, Hook, Policy string
 				Prio                              int
@@ -24,26 +31,19 @@ func parseNFTables(text []byte) ([]Chain, error) {
 				Family, Table, Chain string
 				Expr                 []expression
 			}
-		} `json:"nftables"`
-	}
-	if err := json.Unmarshal(text, &doc); err != nil {
-		return nil, fmt.Errorf("failed to parse the output of nft: %w", err)
-	}
-	var out []Chain
-	for _, o := range doc.Objects {
+		}
+		if err := d.Decode(&o); err != nil {
+			return err
+		}
 		if c := o.Chain; c != nil {
-			x := Chain{Tool: "nft", Family: c.Family, Table: c.Table, Name: c.Name, Priority: c.Prio, Drop: c.Policy == "drop"}
-			x.Hook = c.Hook
-			out = append(out, x)
+			s.addChain(Chain{Tool: "nft", Family: c.Family, Table: c.Table, Name: c.Name, Hook: c.Hook, Priority: c.Prio, Drop: c.Policy == "drop"})
 		}
 		if r := o.Rule; r != nil {
-			i := slices.IndexFunc(out, func(c Chain) bool { return c.Family == r.Family && c.Table == r.Table && c.Name == r.Chain })
-			if i >= 0 {
-				out[i].Rules = append(out[i].Rules, parseNFTablesRule(r.Expr)...)
-			}
+			s.addRules(chainName{r.Family, r.Table, r.Chain}, parseNFTablesRule(r.Expr)...)
 		}
 	}
-	return out, nil
+	_, err := d.Token() // fails if the list is incomplete
+	return err
 }
 
 // parseNFTablesRule returns several rules for a rule with a verdict map.
@@ -87,10 +87,16 @@ func parseNFTablesRule(list []expression) []Rule {
 
 // readNFTablesCondition adds a comparison.
 func (r *Rule) readNFTablesCondition(left json.RawMessage, not bool, values []string) {
-	var l struct{ CT struct{ Key, Dir string } }
+	var l struct {
+		CT      struct{ Key, Dir string }
+		Payload struct{ Field string }
+	}
 	if json.Unmarshal(left, &l) == nil && l.CT.Dir == "original" && strings.HasSuffix(l.CT.Key, "daddr") && values != nil {
 		r.matches, r.forIPVS = append(r.matches, ofOriginalDest(not, prefixes(strings.Join(values, ",")))), true
 		return
+	}
+	if l.Payload.Field == "saddr" || l.Payload.Field == "daddr" {
+		r.requireNetworks(not, values...)
 	}
 	r.matches = append(r.matches, condition(left, not, values))
 }

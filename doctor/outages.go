@@ -18,27 +18,50 @@ type Outage struct {
 	Routed bool
 }
 
-// Outages examines the interfaces, the firewall and the kernel settings of this host, for a daemon that runs it regularly. It
-// sends no packets. f must only have Director, or RealServer and Tunnels.
-func Outages(ctx context.Context, f *Facts) []Outage {
+// Outages is [Watcher.Outages] for a single examination.
+func Outages(ctx context.Context, f *Facts) []Outage { return new(Watcher).Outages(ctx, f) }
+
+// Watcher examines this host for a daemon that does so regularly. It only reads what its findings depend on, so that large tables of the
+// kernel cost little. The zero value is ready for use. It is not safe for concurrent use.
+type Watcher struct{ firewall firewallWatch }
+
+// Outages examines the interfaces, the firewall and the kernel settings of this host. It sends no packets. f must only have Director, or
+// RealServer and Tunnels, whose values must not be modified later.
+func (w *Watcher) Outages(ctx context.Context, f *Facts) []Outage {
 	f.run(ctx, reader{"the interfaces", readLinks})
-	readers := []reader{{"settings of the kernel", readSettings(f.settingKeys())}}
-	if f.Director != nil || len(f.Tunnels) > 0 {
-		readers = append(readers, reader{"the rules of the firewall", readFirewall})
+	f.run(ctx, reader{"settings of the kernel", readSettings(watchedSettingKeys(f.vipLinks()))},
+		reader{"the interfaces", readLRO(f.forwardingLinks())})
+	for _, suspect := range rpFilter(f) {
+		f.run(ctx, reader{"the routes", readRouted(suspect.link)})
 	}
-	f.run(ctx, readers...)
-	return f.outages()
+	if f.Director == nil && len(f.Tunnels) == 0 {
+		return f.outagesWith(nil)
+	}
+	return f.outagesWith(w.firewall.findings(ctx, f))
 }
 
-func (f *Facts) outages() (out []Outage) {
-	if f.FirewallUnknown {
-		f.Firewall = nil
+// vipLinks returns the interfaces on which packets for VIPs arrive.
+func (f *Facts) vipLinks() (out []Link) {
+	names := make(map[string]bool)
+	for _, v := range append(f.directorVIPs(), f.realServerVIPs()...) {
+		names[v.link] = true
 	}
-	for _, k := range kinds {
-		if k.effect != watched {
-			continue
+	for i := range f.Links {
+		if names[f.Links[i].Name] {
+			out = append(out, f.Links[i])
 		}
-		for _, x := range k.find(f) {
+	}
+	return out
+}
+
+// outagesWith returns the outages, given the result of firewallFindings.
+func (f *Facts) outagesWith(firewall map[string][]Finding) (out []Outage) {
+	for _, k := range kinds {
+		found := firewall[k.ID]
+		if k.effect == watched {
+			found = k.find(f)
+		}
+		for _, x := range found {
 			repeated := x.vip.IsValid() && slices.ContainsFunc(out, func(o Outage) bool { return o.VIP == x.vip })
 			if x.HurtsClients && !repeated {
 				out = append(out, Outage{Finding: x, VIP: x.vip, Certain: x.certain, Routed: x.routed})

@@ -31,3 +31,5 @@ func TestOutages(t *testing.T) {
 		})
 	}
 }
+
+func (f *Facts) outages() []Outage { return f.outagesWith(f.firewallFindings()) }

@@ -50,12 +50,13 @@ func Read(ctx context.Context, o Options) (*Facts, error) {
 		return nil, err
 	}
 	f.run(ctx, reader{"the specification of the cluster", readSpec(f, o.Ask)}, reader{"the interfaces", readLinks})
+	f.run(ctx, reader{"the interfaces", readLRO(f.Links)}, reader{"the routes", readRouted(0)})
 	f.run(ctx,
 		reader{"settings of the kernel", readSettings(f.settingKeys())},
 		reader{"modules of the kernel", readModules(f.wanted())},
 		reader{"files", readFiles(f.files())},
 		reader{"routes to real servers", readRoutes(f)},
-		reader{"the rules of the firewall", readFirewall},
+		reader{"the rules of the firewall", readFirewall(nil)},
 		reader{"the IPVS table", readTable(f)},
 		reader{"the status of the director", readProblems(f, o.Ask)},
 		reader{"the sorry servers", readSorryServers(f, o.Ask)},

@@ -1,9 +1,12 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,48 +16,52 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readFirewall lists the rules with the programs of the firewalls that the kernel has loaded.
-func readFirewall(ctx context.Context) (func(*Facts), error) {
-	var out []Chain
-	var errs []error
-	foreign := false
-	tables := func(is6 bool, variant, file string, programs ...string) {
-		// file lists the tables of the legacy variant that are in use. It only exists if the module is loaded.
-		if file != "" {
-			if b, err := os.ReadFile(file); err != nil || len(b) == 0 {
-				return
-			}
-		}
-		text, err := firstOf(ctx, programs...)
-		chains := parseIPTables(text, is6)
-		for i := range chains {
-			chains[i].Tool = iptables(chains[i].Tool, variant)
-		}
-		out, errs = append(out, chains...), append(errs, err)
-		foreign = foreign || strings.Contains(text, "use 'nft' tool") // another program has created tables with the names that iptables uses
+// These files list the tables of the legacy variant of iptables that are in use. They only exist if the module is loaded.
+const (
+	legacyTables4 = "/proc/net/ip_tables_names"
+	legacyTables6 = "/proc/net/ip6_tables_names"
+)
+
+func hasLegacyTables(file string) bool {
+	b, _ := os.ReadFile(file)
+	return len(b) > 0
+}
+
+// readFirewall reads the rules; see [ruleset] for traced.
+func readFirewall(traced []netip.Addr) func(context.Context) (func(*Facts), error) {
+	return func(ctx context.Context) (func(*Facts), error) {
+		s := ruleset{traced: traced}
+		err := s.list(ctx)
+		return func(f *Facts) { f.Firewall, f.FirewallUnknown, f.firewallSize = s.chains, err != nil, s.size }, err
 	}
-	tables(false, "legacy", "/proc/net/ip_tables_names", "iptables-legacy-save", "iptables-save")
-	tables(true, "legacy", "/proc/net/ip6_tables_names", "ip6tables-legacy-save", "ip6tables-save")
+}
+
+// list lists the rules with the programs of the firewalls that the kernel has loaded.
+func (s *ruleset) list(ctx context.Context) error {
+	var errs []error
+	tables := func(family, variant string, programs ...string) {
+		parse := func(r io.Reader) error { return s.readIPTables(r, iptables(family+"tables", variant), family) }
+		errs = append(errs, s.runFirst(ctx, parse, programs...))
+	}
+	if hasLegacyTables(legacyTables4) {
+		tables("ip", "legacy", "iptables-legacy-save", "iptables-save")
+	}
+	if hasLegacyTables(legacyTables6) {
+		tables("ip6", "legacy", "ip6tables-legacy-save", "ip6tables-save")
+	}
 	ofIPTables, native, err := nftables()
 	errs = append(errs, err)
 	if _, err := exec.LookPath("iptables-nft-save"); ofIPTables && err == nil {
 		// These tables are changed with iptables, and nft shows them only in part.
-		tables(false, "nft", "", "iptables-nft-save")
-		tables(true, "nft", "", "ip6tables-nft-save")
+		tables("ip", "nft", "iptables-nft-save")
+		tables("ip6", "nft", "ip6tables-nft-save")
 	} else if ofIPTables {
 		native = true
 	}
-	if native || foreign {
-		text, err := firstOf(ctx, "nft -j list ruleset")
-		if err == nil {
-			var chains []Chain
-			chains, err = parseNFTables([]byte(text))
-			out = append(out, chains...)
-		}
-		errs = append(errs, err)
+	if native || s.foreign {
+		errs = append(errs, s.runFirst(ctx, s.readNFTables, "nft -j list ruleset"))
 	}
-	err = errors.Join(errs...)
-	return func(f *Facts) { f.Firewall, f.FirewallUnknown = out, err != nil }, err
+	return errors.Join(errs...)
 }
 
 // iptables returns the name of the program for a variant of iptables or ip6tables. The plain name can refer to either variant.
@@ -72,8 +79,8 @@ func iptables(name, variant string) string {
 	return name
 }
 
-// firstOf runs the first of the commands that is installed, and returns its output.
-func firstOf(ctx context.Context, commands ...string) (string, error) {
+// runFirst runs the first of the commands that is installed, and passes its output to parse. After an error, it adds no chains.
+func (s *ruleset) runFirst(ctx context.Context, parse func(io.Reader) error, commands ...string) error {
 	for _, command := range commands {
 		args := strings.Fields(command)
 		path, err := exec.LookPath(args[0])
@@ -83,29 +90,45 @@ func firstOf(ctx context.Context, commands ...string) (string, error) {
 		c := exec.CommandContext(ctx, path, args[1:]...)
 		var stderr strings.Builder
 		c.Stderr = &stderr
-		b, err := c.Output()
-		if err != nil {
-			return "", fmt.Errorf("%s: %w: %s", command, err, strings.TrimSpace(stderr.String()))
+		output, err := c.StdoutPipe()
+		if err == nil {
+			err = c.Start()
 		}
-		return string(b), nil
+		complete := len(s.chains)
+		if err == nil {
+			err = parse(io.TeeReader(output, s))
+			_, _ = io.Copy(s, output) // otherwise the program could not end
+			err = cmp.Or(c.Wait(), err)
+		}
+		if err != nil {
+			s.chains, s.index = s.chains[:complete], nil
+			return fmt.Errorf("%s: %w: %s", command, err, strings.TrimSpace(stderr.String()))
+		}
+		return nil
 	}
 	program, _, _ := strings.Cut(commands[0], " ")
-	return "", fmt.Errorf("rules exist, but the program %s that lists them is missing", program)
+	return fmt.Errorf("rules exist, but the program %s that lists them is missing", program)
+}
+
+// askNFTables sends a request to nftables. There is no reply if the kernel has not loaded it.
+func askNFTables(command, flags int) ([][]byte, error) {
+	_, err := os.Stat("/proc/modules")
+	modular, present := err == nil, inKernel("nf_tables")
+	if modular && !present { // the query would load the module
+		return nil, nil
+	}
+	r := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|command, flags)
+	r.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
+	list, err := r.Execute(unix.NETLINK_NETFILTER, 0)
+	if !present && (errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT)) { // built without nftables, or without nfnetlink
+		return nil, nil
+	}
+	return list, err
 }
 
 // nftables reports whether this network namespace has nftables tables with the names that iptables uses, and whether it has others.
 func nftables() (ofIPTables, native bool, err error) {
-	_, err = os.Stat("/proc/modules")
-	modular, present := err == nil, inKernel("nf_tables")
-	if modular && !present { // the query would load the module
-		return false, false, nil
-	}
-	r := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETTABLE, unix.NLM_F_DUMP)
-	r.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
-	list, err := r.Execute(unix.NETLINK_NETFILTER, 0)
-	if !present && (errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT)) { // built without nftables, or without nfnetlink
-		return false, false, nil
-	}
+	list, err := askNFTables(unix.NFT_MSG_GETTABLE, unix.NLM_F_DUMP)
 	if err != nil {
 		return false, false, fmt.Errorf("the tables of nftables: %w", err)
 	}

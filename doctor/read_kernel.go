@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,13 +13,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/drover-lb/drover/arp/frame"
 	"github.com/drover-lb/drover/internal/config/kernelfeatures"
-	"github.com/drover-lb/drover/internal/host/dump"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
+	"github.com/drover-lb/drover/internal/host/linkwatch"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/sysctl"
 )
@@ -115,53 +115,67 @@ func readFeatures(f *Facts) func(context.Context) (func(*Facts), error) {
 	}
 }
 
+// readLinks reads the interfaces, without LRO and Routed.
 func readLinks(context.Context) (func(*Facts), error) {
-	links, err := dump.All(netlink.LinkList)
-	if err != nil {
+	links, err := linkwatch.List()
+	addrs, addrErr := hostaddr.ByLink()
+	defaults, routeErr := hostaddr.DefaultHops(unix.AF_INET)
+	if err := cmp.Or(err, addrErr, routeErr); err != nil {
 		return nil, err
 	}
-	addrs, err := hostaddr.Details(nil)
-	if err != nil {
-		return nil, err
-	}
-	routes, err := dump.All(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_V4) })
-	if err != nil {
-		return nil, err
-	}
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return nil, os.NewSyscallError("socket", err)
-	}
-	defer unix.Close(fd)
-	var out []Link
+	out := make([]Link, 0, len(links))
 	for _, x := range links {
 		a := x.Attrs()
 		_, ethernet := frame.Ethernet(&net.Interface{HardwareAddr: a.HardwareAddr, Flags: a.Flags})
-		if a.NetNsID >= 0 { // the interface below is in another namespace
-			a.ParentIndex = 0
+		l := Link{Name: a.Name, Index: a.Index, Master: a.MasterIndex, MTU: a.MTU, Ethernet: ethernet, Addrs: addrs[a.Index], kind: x.Type(),
+			Up: a.Flags&net.FlagUp != 0, Carrier: a.RawFlags&unix.IFF_LOWER_UP != 0, ARP: a.RawFlags&unix.IFF_NOARP == 0}
+		if a.NetNsID < 0 { // otherwise the interface below is in another namespace
+			l.Parent = a.ParentIndex
 		}
-		l := Link{Name: a.Name, Index: a.Index, Parent: a.ParentIndex, Master: a.MasterIndex, MTU: a.MTU, Ethernet: ethernet,
-			Up: a.Flags&net.FlagUp != 0, Carrier: a.RawFlags&unix.IFF_LOWER_UP != 0, ARP: a.RawFlags&unix.IFF_NOARP == 0, LRO: hasLRO(fd, a.Name)}
-		l.kind = x.Type()
-		for _, y := range addrs {
-			if ip, ok := netip.AddrFromSlice(y.IP); ok && y.LinkIndex == a.Index {
-				bits, _ := y.Mask.Size()
-				l.Addrs = append(l.Addrs, netip.PrefixFrom(ip.Unmap(), bits))
-			}
-		}
-		for _, r := range routes {
-			bits := 0
-			if r.Dst != nil {
-				bits, _ = r.Dst.Mask.Size()
-			}
-			for _, hop := range hostaddr.Hops(&r) {
-				l.Default = l.Default || hop.Link == a.Index && bits == 0
-				l.Routed = l.Routed || hop.Link == a.Index && hop.Gateway.IsValid() && bits > 0
-			}
-		}
+		l.Default = slices.ContainsFunc(defaults, func(hop hostaddr.Hop) bool { return hop.Link == a.Index })
 		out = append(out, l)
 	}
 	return func(f *Facts) { f.Links = out }, nil
+}
+
+// readLRO sets LRO for some interfaces.
+func readLRO(links []Link) func(context.Context) (func(*Facts), error) {
+	return func(context.Context) (func(*Facts), error) {
+		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+		if err != nil {
+			return nil, os.NewSyscallError("socket", err)
+		}
+		defer unix.Close(fd)
+		enabled := make(map[int]bool)
+		for i := range links {
+			enabled[links[i].Index] = hasLRO(fd, links[i].Name)
+		}
+		return func(f *Facts) {
+			for i := range f.Links {
+				f.Links[i].LRO = enabled[f.Links[i].Index]
+			}
+		}, nil
+	}
+}
+
+// readRouted sets Routed for the interface with an index, or for all with 0. After an error, they count as routed, which causes no finding.
+func readRouted(index int) func(context.Context) (func(*Facts), error) {
+	return func(context.Context) (func(*Facts), error) {
+		routed := make(map[int]bool)
+		err := hostaddr.EachHop(unix.AF_INET, index, func(to netip.Prefix, hop hostaddr.Hop) bool {
+			if to.Bits() > 0 && hop.Gateway.IsValid() {
+				routed[hop.Link] = true
+			}
+			return index == 0 || !routed[index]
+		})
+		return func(f *Facts) {
+			for i := range f.Links {
+				if l := &f.Links[i]; index == 0 || l.Index == index {
+					l.Routed = routed[l.Index] || err != nil
+				}
+			}
+		}, err
+	}
 }
 
 // maxServers limits the number of real servers whose routes are looked up.

@@ -25,6 +25,7 @@ const (
 
 // Run examines this host regularly, until ctx ends. subject returns the argument for [doctor.Outages], or nil if there is nothing to serve.
 func Run(ctx context.Context, node *cluster.Node, log *slog.Logger, subject func() *doctor.Facts) {
+	var watcher doctor.Watcher
 	var before []doctor.Outage
 	for pause := interval; ; {
 		select {
@@ -35,7 +36,7 @@ func Run(ctx context.Context, node *cluster.Node, log *slog.Logger, subject func
 		began := time.Now()
 		var now []doctor.Outage
 		if f := subject(); f != nil {
-			now = doctor.Outages(ctx, f)
+			now = watcher.Outages(ctx, f)
 		}
 		pause = min(max(interval, share*time.Since(began)), maxInterval)
 		var problems []problem.Problem
