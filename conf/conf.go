@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -162,16 +163,28 @@ type Reader struct {
 // Load decodes the YAML file at path into raw, a pointer to a struct. If the content is invalid, the error is of type [Errors]; other errors
 // are from the file system.
 func Load(path string, raw any) (*Reader, error) {
+	b, err := ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return Parse(path, b, raw)
+}
+
+// ReadFile returns the content of a file for [Parse]. It stops one byte after [MaxFileSize], so that Parse reports the limit.
+func ReadFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, MaxFileSize+1))
-	if err != nil {
+	var b bytes.Buffer
+	if info, err := f.Stat(); err == nil {
+		b.Grow(int(min(info.Size(), MaxFileSize)) + bytes.MinRead)
+	}
+	if _, err := b.ReadFrom(io.LimitReader(f, MaxFileSize+1)); err != nil {
 		return nil, fmt.Errorf("failed to read %q: %w", path, err)
 	}
-	return Parse(path, b, raw)
+	return b.Bytes(), nil
 }
 
 // Parse is like Load for content in memory; errors refer to it by name. It accepts UTF-8, and UTF-16 with a byte order mark, with Unix or

@@ -331,6 +331,7 @@ func (t *table) stepPaths(have plan.State) (changed bool) {
 		return false
 	}
 	view, next := t.opts.Health.View(), make(paths)
+	const shortList = 16                  // real servers that are compared faster than the result is stored
 	settled := make(map[serverLists]bool) // services of a source share their lists
 	for i := range t.file.Spec.Services {
 		s := &t.file.Spec.Services[i]
@@ -343,14 +344,16 @@ func (t *table) stepPaths(have plan.State) (changed bool) {
 			in.tables[0] = t.want.Find(s.Key)
 		}
 		in.tables[1] = have.Find(s.Key)
-		lists := in.lists()
-		if settled[lists] && in.before == nil && in.checked == nil {
+		lists, long := in.lists(), len(s.RealServers) > shortList
+		if long && settled[lists] && in.before == nil && in.checked == nil {
 			continue
 		}
 		if changes := in.next(); changes != nil {
 			next[s.Key] = changes
 		}
-		settled[lists] = !in.moved
+		if long {
+			settled[lists] = !in.moved
+		}
 	}
 	changed = !next.equal(t.paths, false)
 	if !next.equal(t.paths, true) {

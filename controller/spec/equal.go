@@ -53,3 +53,13 @@ func (s *Spec) Hash() string {
 	w.flush()
 	return hex.EncodeToString(w.digest.Sum(nil))
 }
+
+// FormatAndHash returns the results of [Spec.Format] and [Spec.Hash], in about the time of one.
+func (s *Spec) FormatAndHash() (text []byte, hash string) {
+	w := writerFor(s)
+	w.director(new(Options))
+	settings := len(w.b)
+	w.spec(s)
+	sum := sha256.Sum256(w.b)
+	return w.b[settings:], hex.EncodeToString(sum[:])
+}

@@ -20,7 +20,11 @@ func (f *File) Format() []byte {
 }
 
 func (w *writer) file(f *File) {
-	d := &f.Director
+	w.director(&f.Director)
+	w.spec(&f.Spec)
+}
+
+func (w *writer) director(d *Options) {
 	w.line(0, "director:")
 	if d.Interface != "" {
 		w.line(1, "interface: %s", scalar(d.Interface))
@@ -52,8 +56,6 @@ func (w *writer) file(f *File) {
 	}
 	w.line(1, "check_mark: %d", d.CheckMark)
 	w.line(1, "socket: %s", scalar(d.Socket))
-
-	w.spec(&f.Spec)
 }
 
 // Format returns s as a document that ParseSpec parses to the same values.
@@ -156,10 +158,11 @@ func (w *writer) list(depth int, key string, n int) {
 }
 
 func (w *writer) service(s *Service) {
-	first := "- "
+	first := "  - "
 	field := func(format string, args ...any) {
-		w.line(1, first+format, args...)
-		first = "  "
+		w.b = append(w.b, first...)
+		w.line(0, format, args...)
+		first = "    "
 	}
 	if s.Name != s.Endpoint() {
 		field("name: %s", scalar(s.Name))

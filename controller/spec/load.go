@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,21 +52,7 @@ const (
 
 // Load reads a director's file. If the content is invalid, the error is of type [conf.Errors] and lists all problems in the order of the
 // file. Other errors are from the file system.
-func Load(path string) (*File, error) {
-	var raw rawFile
-	r, err := conf.Load(path, &raw)
-	if err != nil {
-		return nil, err
-	}
-	f, err := read(path, r, &raw)
-	if f.servers() >= 1000 {
-		// The syntax tree of a file needs a hundred times the memory of its values. Release it now: a director that allocates little would
-		// otherwise keep it for minutes.
-		raw = rawFile{}
-		debug.FreeOSMemory()
-	}
-	return f, err
-}
+func Load(path string) (*File, error) { return new(Loader).Load(path) }
 
 // servers returns the total number of real servers; f may be nil.
 func (f *File) servers() int {

@@ -27,7 +27,7 @@ services:
 	f.Add(uint8(255), uint8(0), "  - {address: 192.0.2.10, port: 84, pool: web}\n")
 	f.Fuzz(func(t *testing.T, at, removed uint8, inserted string) {
 		text := []byte(before[:min(int(at), len(before))] + inserted + before[min(int(at)+int(removed), len(before)):])
-		got := parseChanged("f", text, old, []byte(before))
+		got := parseChanged(ParseSpec, "f", text, old, []byte(before))
 		if got == nil {
 			return
 		}

@@ -69,7 +69,7 @@ func TestReparseEqualsParseSpec(t *testing.T) {
 			text := fmt.Appendf(nil, frame, strings.Join(next, ""))
 			want, err := ParseSpec("new", text)
 			if old != nil {
-				if got := parseChanged("new", text, old, oldText); got != nil {
+				if got := parseChanged(ParseSpec, "new", text, old, oldText); got != nil {
 					if !reflect.DeepEqual(got, want) {
 						t.Fatalf("from\n%s\nto\n%s\ngot  %+v\nwant %+v, %v", oldText, text, got, want, err)
 					}

@@ -79,8 +79,9 @@ func (s *Store) adoptEdits() error {
 		}
 	}
 	if before == own || f == own || !f.Spec.Equal(&before.Spec) { // each edit arrives twice: when it is stored, and when it is acknowledged
-		s.recordServed(f)
-		hash = f.Spec.Hash()
+		var text []byte
+		text, hash = f.Spec.FormatAndHash()
+		s.recordServed(f, text)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

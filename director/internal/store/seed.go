@@ -49,10 +49,10 @@ func (d *seed) serving() bool { return d != nil && d.inherited.Load() }
 // ServesSeed reports whether this director serves its former standalone specification without a lease.
 func (s *Store) ServesSeed() bool { return s.seed.serving() }
 
-// recordServed stores the specification of a standalone director for a later start in a cluster.
-func (s *Store) recordServed(f *spec.File) {
+// recordServed stores the specification of a standalone director for a later start in a cluster. content is its formatted text.
+func (s *Store) recordServed(f *spec.File, content []byte) {
 	dir := filepath.Dir(s.edits.path)
-	path, content := filepath.Join(dir, servedFile), f.Spec.Format()
+	path := filepath.Join(dir, servedFile)
 	endLeaving(filepath.Dir(dir), f)
 	_ = os.Remove(filepath.Join(dir, joiningFile)) // it only exists after an attempt to join
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {

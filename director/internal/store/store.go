@@ -184,6 +184,10 @@ func (s *Store) Source() gossip.Spec {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	source := s.source
+	if s.edits != nil { // a standalone director compares them with nobody
+		source.SharedHash, source.PortableHash = source.Hash, source.Hash
+		return source
+	}
 	source.SharedHash = s.sharedHash.of(&s.inForce.Spec, source.Hash)
 	source.PortableHash = s.sharedHash.portable
 	return source

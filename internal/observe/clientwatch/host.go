@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/sysctl"
@@ -82,8 +84,15 @@ func enabled(key string) bool {
 	if err != nil {
 		return false
 	}
-	b, err := os.ReadFile(filepath.Join(sysctl.DefaultRoot, path))
-	return err == nil && string(bytes.TrimSpace(b)) != "0"
+	// This runs several times per second, and package os needs three times the system calls.
+	fd, err := unix.Open(filepath.Join(sysctl.DefaultRoot, path), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	var b [16]byte
+	n, err := unix.Read(fd, b[:])
+	return err == nil && string(bytes.TrimSpace(b[:n])) != "0"
 }
 
 // filtersReversePath reports whether rp_filter applies to an interface.

@@ -24,7 +24,7 @@ const (
 func MissingOnHost(f *spec.File) []string {
 	out := missingInterfaces(f)
 	for _, c := range Claims(f) {
-		if defaultGateways()[c.Addr] {
+		if defaultGateways(true)[c.Addr] {
 			out = append(out, fmt.Sprintf("VIP %s is the default gateway of this host: other hosts could no longer reach it", c.Addr))
 		}
 	}
