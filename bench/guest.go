@@ -28,11 +28,14 @@ import (
 // daemonTimeout limits how long a daemon may take to start or to exit.
 const daemonTimeout = time.Minute
 
-// sections are the tables that are measured inside the lab's kernel, in the order of the output.
-var sections = []struct {
+// measurement produces a section.
+type measurement struct {
 	name    string
 	measure func(context.Context, *guest) (Section, error)
-}{
+}
+
+// sections are the tables that are measured inside the lab's kernel, in the order of the output.
+var sections = []measurement{
 	{"programming", programming},
 	{"reload", reload},
 	{"listing", listing},
@@ -54,7 +57,6 @@ type guest struct {
 	ipvsadm string
 	dir     string // for temporary files, in memory
 	log     io.Writer
-	names   int
 }
 
 func inGuest(ctx context.Context, o options, stderr io.Writer) error {
@@ -80,8 +82,18 @@ func inGuest(ctx context.Context, o options, stderr io.Writer) error {
 			return err
 		}
 	}
-	for _, s := range sections {
-		if o.only.MatchString(s.name) {
+	g.measure(ctx, &r, sections)
+	b, err := json.Marshal(&r)
+	if err != nil {
+		return err
+	}
+	return renameio.WriteFile(filepath.Join(o.share, resultFile), b, 0o644)
+}
+
+// measure adds the selected sections to r.
+func (g *guest) measure(ctx context.Context, r *Report, list []measurement) {
+	for _, s := range list {
+		if g.only.MatchString(s.name) {
 			began := time.Now()
 			fmt.Fprintf(g.log, "measuring: %s\n", s.name)
 			t, err := s.measure(ctx, g)
@@ -90,11 +102,13 @@ func inGuest(ctx context.Context, o options, stderr io.Writer) error {
 			fmt.Fprintf(g.log, "measuring: %s took %s\n", s.name, time.Since(began).Round(time.Second))
 		}
 	}
-	b, err := json.Marshal(&r)
-	if err != nil {
-		return err
-	}
-	return renameio.WriteFile(filepath.Join(o.share, resultFile), b, 0o644)
+}
+
+// withBaseline returns a guest that runs the programs of the baseline.
+func (g *guest) withBaseline() *guest {
+	other := *g
+	other.programs = g.baseline
+	return &other
 }
 
 func release() (string, error) {
@@ -117,11 +131,7 @@ func findIpvsadm() (string, error) {
 func (g *guest) program(name string) string { return filepath.Join(g.programs, name) }
 
 // folder creates a new directory.
-func (g *guest) folder() (string, error) {
-	g.names++
-	dir := filepath.Join(g.dir, fmt.Sprint(g.names))
-	return dir, os.Mkdir(dir, 0o755)
-}
+func (g *guest) folder() (string, error) { return os.MkdirTemp(g.dir, "") }
 
 // write creates a new file.
 func (g *guest) write(content []byte) (string, error) {

@@ -4,7 +4,8 @@
 //
 // It boots the lab's kernel with `drover lab exec` and runs itself inside. Only the ratios are meaningful: both contenders run in the same
 // boot, in turn, each repetition has its own network namespace, and a figure is the median of all repetitions. Absolute times of user-mode
-// Linux are not: a system call costs about twenty times as much as on real hardware.
+// Linux are not: a system call costs about twenty times as much as on real hardware. The sections whose names start with "native" run on
+// the host's kernel instead, and need root.
 //
 // The exit status is 0 even if targets are missed, because the results vary with the load of the machine, and 1 if a measurement failed.
 package main
@@ -28,13 +29,14 @@ import (
 )
 
 // hostTimeout limits the run time of the whole benchmark.
-const hostTimeout = 90 * time.Minute
+const hostTimeout = 3 * time.Hour
 
 // resultFile is the name of the result in the directory that the guest shares with the host.
 const resultFile = "bench.json"
 
 type options struct {
 	programs string // directory of drover, drover-director and drover-realserver
+	baseline string // likewise, of another version; "" for none
 	out      string
 	runs     int
 	only     *regexp.Regexp
@@ -49,8 +51,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	flags.StringVar(&o.programs, "programs", "build", "measure the programs in `DIR`")
+	flags.StringVar(&o.baseline, "baseline", "", "also measure reloads, idle daemons and large hosts with the programs in `DIR`")
 	flags.StringVar(&o.out, "out", "build/bench.json", "write the figures, with every sample, to `FILE`")
-	flags.IntVar(&o.runs, "runs", 5, "take the median of `N` repetitions, 1 to 99")
+	flags.IntVar(&o.runs, "runs", 9, "take the median of `N` repetitions, 1 to 99")
 	only := flags.String("only", "", "measure the sections whose name matches `REGEXP`")
 	flags.StringVar(&o.share, "share", "", "inside the lab's kernel: write the figures to `DIR`")
 	o.traffic.flags(flags)
@@ -95,6 +98,12 @@ func (o *options) check(rest []string, only string) (err error) {
 	if o.only, err = regexp.Compile(only); err != nil {
 		return fmt.Errorf("only: %w", err)
 	}
+	if o.baseline != "" {
+		o.baseline, err = filepath.Abs(o.baseline)
+		if err != nil {
+			return err
+		}
+	}
 	o.programs, err = filepath.Abs(o.programs)
 	return err
 }
@@ -115,7 +124,7 @@ func onHost(ctx context.Context, o options, only string, stdout, stderr io.Write
 		return err
 	}
 	cmd := exec.CommandContext(ctx, filepath.Join(o.programs, "drover"), "lab", "exec", "--memory", "1536", "--timeout", hostTimeout.String(), "--share", share, "--",
-		self, "-share", share, "-programs", o.programs, "-runs", strconv.Itoa(o.runs), "-only", only)
+		self, "-share", share, "-programs", o.programs, "-baseline", o.baseline, "-runs", strconv.Itoa(o.runs), "-only", only)
 	cmd.Stdout, cmd.Stderr = stderr, stderr
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("failed to run the measurements in the lab's kernel: %w", err)
@@ -129,6 +138,7 @@ func onHost(ctx context.Context, o options, only string, stdout, stderr io.Write
 		return fmt.Errorf("failed to read the figures of the guest: %w", err)
 	}
 	r.Load = strings.Join(strings.Fields(string(load))[:3], " ")
+	(&guest{options: o, dir: share, log: stderr}).measure(ctx, &r, nativeSections())
 	if o.only.MatchString("binaries") {
 		s, err := binaries(o.programs)
 		r.add(s, err)

@@ -103,6 +103,25 @@ type Row struct {
 	Drover Figure
 	Peer   Figure // the same measurement for the peer of the section, if it supports it
 	Target Target
+
+	baseline Figure // see withBaseline
+}
+
+// withBaseline returns the row and, if a baseline was measured, rows for that and for the quotient, which has a target.
+func (r *Row) withBaseline(quotient Target) []Row {
+	if !r.baseline.Measured() || !r.Drover.Measured() {
+		return []Row{*r}
+	}
+	return []Row{*r, {What: "  baseline", Drover: r.baseline}, quotientRow("  divided by the baseline", r.Drover, r.baseline, quotient)}
+}
+
+// quotientRow returns a row with the quotient of two medians.
+func quotientRow(what string, a, b Figure, t Target) Row {
+	r := Row{What: what, Target: t}
+	if b.Median() > 0 {
+		r.Drover.counted(Count, math.Round(100*a.Median()/b.Median())/100)
+	}
+	return r
 }
 
 // Ratio returns the peer's figure divided by Drover's figure; NaN if one is missing.

@@ -74,11 +74,13 @@ func (w workload) keepalivedConf(weight int) []byte {
 type contender struct {
 	*daemon
 	workload
-	isPeer    bool
-	weight    int // of the first real server after the last edit
-	world     *topology.World
-	listeners []net.Listener
-	probes    atomic.Int64 // connections that the real servers have accepted
+	isPeer     bool
+	isBaseline bool
+	addedVIPs  int // by edits
+	weight     int // of the first real server after the last edit
+	world      *topology.World
+	listeners  []net.Listener
+	probes     atomic.Int64 // connections that the real servers have accepted
 }
 
 // contend starts both programs, drover-director first, calls measure when their tables are complete, and stops them.
@@ -91,6 +93,21 @@ func (g *guest) contend(ctx context.Context, w workload, measure func(drover, ke
 		}
 	}
 	return measure(pair[0], pair[1])
+}
+
+// contendAll is like contend, and adds the baseline as a third contender if there is one.
+func (g *guest) contendAll(ctx context.Context, w workload, measure func([]*contender) error) error {
+	return g.contend(ctx, w, func(drover, keepalived *contender) error {
+		if g.baseline == "" {
+			return measure([]*contender{drover, keepalived})
+		}
+		c := &contender{workload: w, isBaseline: true}
+		err := c.start(ctx, g.withBaseline())
+		if err == nil {
+			err = measure([]*contender{drover, keepalived, c})
+		}
+		return errors.Join(err, c.stop())
+	})
 }
 
 func (c *contender) start(ctx context.Context, g *guest) error {
@@ -240,6 +257,9 @@ func readPID(path string) (int, error) {
 func (c *contender) figure(r *Row) *Figure {
 	if c.isPeer {
 		return &r.Peer
+	}
+	if c.isBaseline {
+		return &r.baseline
 	}
 	return &r.Drover
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -66,29 +67,60 @@ func versusEdit(ctx context.Context, g *guest) (Section, error) {
 		Notes: []string{
 			"by command: from the start of `drover server edit` until it has ended and the kernel has the weight; the change is stored on disk",
 			"otherwise, for both programs: from SIGHUP until the kernel has the weight; the file was changed just before",
+			"CPU: from the signal until the program is idle again",
+			"with a new VIP: the whole file is parsed, and the director waits 300 ms for other hosts that have the address",
 		},
 	}
-	small, large := Row{What: "100 real servers"}, Row{What: "10,000 real servers"}
+	small, large := Row{What: "100 real servers", Target: Target{Ratio: 0.25}}, Row{What: "10,000 real servers", Target: Target{Ratio: 1}}
+	cpu, whole := Row{What: "10,000 real servers, CPU"}, Row{What: "10,000 real servers, with a new VIP"}
 	smallCommand, largeCommand := Row{What: "100 real servers, by command"}, Row{What: "10,000 real servers, by command"}
-	err := g.contend(ctx, workload{shape: shape{10, 10}}, func(a, b *contender) error {
-		return g.contend(ctx, workload{shape: wide}, func(c, d *contender) error {
-			reload := func(x *contender, row *Row) func() error { return g.editor(ctx, x, row, true) }
-			return errors.Join(g.repeat(reload(a, &small), reload(b, &small), reload(c, &large), reload(d, &large)),
-				g.repeat(g.editor(ctx, a, &smallCommand, false), g.editor(ctx, c, &largeCommand, false)))
-		})
+	err := g.contendAll(ctx, workload{shape: shape{10, 10}}, func(all []*contender) error {
+		return errors.Join(g.repeatEach(all, func(c *contender) error { return g.edit(ctx, c, &small, new(Row), true) }),
+			g.repeat(func() error { return g.edit(ctx, all[0], &smallCommand, new(Row), false) }))
 	})
-	s.Rows = []Row{small, large, smallCommand, largeCommand}
-	if err != nil {
-		return s, err
+	err = errors.Join(err, g.contendAll(ctx, workload{shape: wide}, func(all []*contender) error {
+		addVIP := func(c *contender) error {
+			c.addedVIPs++
+			return g.edit(ctx, c, &whole, new(Row), true)
+		}
+		return errors.Join(g.repeatEach(all, func(c *contender) error { return g.edit(ctx, c, &large, &cpu, true) }),
+			g.repeatEach(slices.Concat(all[:1], all[2:]), addVIP),
+			g.repeat(func() error { return g.edit(ctx, all[0], &largeCommand, new(Row), false) }))
+	}))
+	s.Rows = slices.Concat(small.withBaseline(Target{}), large.withBaseline(Target{}), cpu.withBaseline(atMost(0.2)),
+		whole.withBaseline(Target{}), []Row{smallCommand, largeCommand})
+	if err == nil {
+		s.Rows = append(s.Rows, quotientRow("10,000 divided by 100, by command", largeCommand.Drover, smallCommand.Drover, atMost(3)))
 	}
-	growth := Row{What: "10,000 divided by 100, by command", Target: atMost(3)}
-	growth.Drover.counted(Count, math.Round(10*largeCommand.Drover.Median()/smallCommand.Drover.Median())/10)
-	s.Rows = append(s.Rows, growth)
-	return s, nil
+	return s, err
 }
 
-// editor returns a function that gives the first real server another weight, and records the time in a row.
-func (g *guest) editor(ctx context.Context, c *contender, row *Row, bySignal bool) func() error {
+// repeatEach is like repeat, with one function for all contenders.
+func (g *guest) repeatEach(all []*contender, f func(*contender) error) error {
+	var calls []func() error
+	for _, c := range all {
+		calls = append(calls, func() error { return f(c) })
+	}
+	return g.repeat(calls...)
+}
+
+// awaitIdle waits until the program has finished its work in the background, and returns all CPU time that it has used.
+func (c *contender) awaitIdle(ctx context.Context) (time.Duration, error) {
+	const period = 300 * time.Millisecond // longer than the delay after which drover-director notices a changed file
+	for before := -period; ; {
+		now, err := c.counters()
+		if err != nil || now.cpu-before < period/10 {
+			return now.cpu, err
+		}
+		before = now.cpu
+		if err := sleep(ctx, period); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// edit gives the first real server another weight, and records the time and the CPU time.
+func (g *guest) edit(ctx context.Context, c *contender, row, cpu *Row, bySignal bool) error {
 	edit := func() error {
 		client, err := ipvs.Dial(ctx, ipvs.Config{})
 		if err != nil {
@@ -112,18 +144,20 @@ func (g *guest) editor(ctx context.Context, c *contender, row *Row, bySignal boo
 		}
 		return err
 	}
-	return func() error {
-		c.weight = max(c.weight, 1) + 1
-		if err := sleep(ctx, time.Second); err != nil { // until the previous contender has finished its work in the background
-			return err
-		}
-		if bySignal { // after the pause, in which drover-director would notice the file by itself
-			if err := c.writeWeight(); err != nil {
-				return err
-			}
-		}
-		return c.host().Do(edit)
+	c.weight = max(c.weight, 1) + 1
+	before, err := c.awaitIdle(ctx)
+	if err == nil && bySignal { // after the pause, in which drover-director would notice the file by itself
+		err = c.writeWeight()
 	}
+	if err == nil {
+		err = c.host().Do(edit)
+	}
+	if err != nil {
+		return err
+	}
+	after, err := c.awaitIdle(ctx)
+	c.figure(cpu).took(after - before)
+	return err
 }
 
 // writeWeight writes the file of the program with the current weight.
@@ -134,6 +168,9 @@ func (c *contender) writeWeight() error {
 	first := checkedServer(0)
 	text := strings.Replace(string(c.workload.yaml(c.dir)), fmt.Sprintf("- %s\n", first),
 		fmt.Sprintf("- {address: %s, weight: %d}\n", first, c.weight), 1)
+	for i := range c.addedVIPs {
+		text = strings.Replace(text, "vips: [", fmt.Sprintf("vips: [10.0.200.%d, ", 1+i), 1)
+	}
 	return renameio.WriteFile(filepath.Join(c.dir, "director.yaml"), []byte(text), 0o644)
 }
 
@@ -161,11 +198,11 @@ func versusIdle(ctx context.Context, g *guest) (Section, error) {
 		return nil
 	}
 	err := g.contend(ctx, workload{shape: shape{1, 2}}, func(a, b *contender) error {
-		return g.contend(ctx, workload{shape: wide}, func(c, d *contender) error {
-			return g.repeat(func() error { return observe(ctx, time.Minute, []*contender{a, b, c, d}, record) })
+		return g.contendAll(ctx, workload{shape: wide}, func(large []*contender) error {
+			return g.repeat(func() error { return observe(ctx, time.Minute, append(large, a, b), record) })
 		})
 	})
-	s.Rows = []Row{memory, cpu, wakeups}
+	s.Rows = slices.Concat(memory.withBaseline(Target{}), cpu.withBaseline(atMost(0.75)), []Row{wakeups})
 	return s, err
 }
 

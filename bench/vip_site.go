@@ -23,11 +23,12 @@ const serversPerVIP = 10
 
 // vipSite is a cluster of Drover, or a pair of keepalived, with many VIPs.
 type vipSite struct {
-	g       *guest
-	vips    int
-	dir     string
-	world   *topology.World
-	daemons []*daemon // in the order of vipHosts
+	g        *guest
+	vips     int
+	floating bool // the VIPs have no services, and the agent has a VIP of its own
+	dir      string
+	world    *topology.World
+	daemons  []*daemon // in the order of vipHosts
 }
 
 func nthVIP(i int) netip.Addr {
@@ -94,6 +95,8 @@ func (s *vipSite) startDrover(ctx context.Context, settings string) error {
 		if host != "h3" {
 			file = fmt.Sprintf("director: {interface: eth0, socket: %s/director.sock}\n%s, %s", dir, file, settings)
 			argv = []string{s.g.program("drover-director"), "--state-dir", dir + "/state"}
+		} else if s.floating {
+			file = fmt.Sprintf("vips: [%s]\n%s, %s", nthVIP(s.vips), file, settings)
 		}
 		return file + "}\n", append(argv, "--config", dir+"/file", "--data-dir", dir+"/data")
 	}
@@ -137,6 +140,9 @@ func (s *vipSite) apply(ctx context.Context, director, weight int) error {
 		for j := 2; j <= serversPerVIP; j++ {
 			services = fmt.Appendf(services, "  - %s\n", server(j))
 		}
+	}
+	if s.floating {
+		services = []byte("services: []\n")
 	}
 	file, err := s.g.write(append(vips, services...))
 	if err != nil {
