@@ -29,7 +29,9 @@ var hostTables = []hostTable{
 	{"rules", "100,000 firewall rules", batch("nft -f -", "table ip t { chain c { type filter hook forward priority 0; }; }",
 		tableEntries, "add rule ip t c ip saddr %[1]s drop")},
 	{"tracked", "100,000 tracked connections", trackConnections},
-	{"interfaces", "5,000 interfaces", batch("ip -batch -", "", 2500, "link add a%[2]d up type veth peer name b%[2]d\nlink set b%[2]d up")},
+	// Without ARP, like the ports of a bridge. Otherwise the agent would spend the first minutes testing each of them.
+	{"interfaces", "5,000 interfaces", batch("ip -batch -", "", 2500,
+		"link add a%[2]d up arp off type veth peer name b%[2]d\nlink set b%[2]d up arp off")},
 }
 
 func nthAddress(network byte, i int) [4]byte {

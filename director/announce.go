@@ -9,11 +9,9 @@ import (
 
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller"
-	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director/internal/custody"
 	"github.com/drover-lb/drover/internal/config/speckeys"
 	"github.com/drover-lb/drover/internal/gossip"
-	"github.com/drover-lb/drover/internal/host/linkwatch"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -90,7 +88,7 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 		Sync:         &now.Sync,
 		Conns:        now.Connections,
 		TableError:   now.TableError,
-		MACs:         announcedMACs(d.macs(), f),
+		MACs:         d.macs(),
 		DrainAges:    now.DrainAges,
 		Releases:     d.recall.Releases(),
 		Tunnels:      d.tunnels(&f.Spec),
@@ -160,27 +158,4 @@ func (d *Director) Routing(ctx context.Context) *gossip.Routing {
 		out.Table = d.Report(ctx).Shape.Sum
 	}
 	return out
-}
-
-// maxMACs limits the MACs in the record of a director, apart from those of the interfaces with VIPs. A host of containers has thousands.
-const maxMACs = 64
-
-// announcedMACs selects the MACs by which other nodes recognise this host. all starts with the oldest interfaces.
-func announcedMACs(all []string, f *spec.File) []string {
-	if len(all) <= maxMACs {
-		return all
-	}
-	used := map[string]bool{f.Director.Interface: true}
-	for i := range f.Spec.VIPs {
-		used[f.Spec.VIPs[i].Interface] = true
-	}
-	out := slices.Clone(all[:maxMACs])
-	links, _ := linkwatch.List() // after an error, the next announcement adds them
-	for _, l := range links {
-		if a := l.Attrs(); used[a.Name] && len(a.HardwareAddr) == 6 {
-			out = append(out, a.HardwareAddr.String())
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
 }

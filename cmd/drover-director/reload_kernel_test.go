@@ -3,10 +3,14 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/internal/filetest"
 )
 
 // A director that receives SIGHUP while its packages are being initialised survives, and reloads its file once it runs.
@@ -22,4 +26,18 @@ func TestReloadAtStart(t *testing.T) {
 	if text := p.Log(); strings.Index(text, "/internal/hangup ") > strings.Index(text, "init net/http ") {
 		t.Errorf("the handler for SIGHUP is installed too late:\n%s", text)
 	}
+}
+
+func TestReloadReadsTheFilesOfUnchangedServices(t *testing.T) {
+	h, ca := newHost(t), filepath.Join(t.TempDir(), "ca.pem")
+	filetest.Write(t, ca, "certificate")
+	h.write(strings.Replace(small, "scheduler: rr", "checks: [{type: tls, tls: {ca: "+ca+"}}]", 1))
+	p := h.start()
+	p.Ready()
+	warned := func() bool { return strings.Contains(p.Log(), `\": check: `) }
+	if err := os.Remove(ca); err != nil || warned() {
+		t.Fatalf("%v\n%s", err, p.Log())
+	}
+	p.Signal(syscall.SIGHUP)
+	h.eventually("the missing file is reported", 20*time.Second, warned)
 }

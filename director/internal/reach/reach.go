@@ -140,7 +140,10 @@ type result struct {
 // try runs one round. A server whose check has received a reply within maxAge is not tried.
 func (r *Checker) try(ctx context.Context, maxAge time.Duration) result {
 	s := r.o.Spec()
-	own, _ := hostaddr.Set() // after an error, servers on this host are tried too
+	var own map[netip.Addr]bool
+	if len(s.Services) > 0 {
+		own, _ = hostaddr.Set() // after an error, servers on this host are tried too
+	}
 	r.mu.Lock()
 	list := r.chosen.update(s, own)
 	r.mu.Unlock()
