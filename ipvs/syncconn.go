@@ -53,9 +53,9 @@ func dialSync(d Daemon, loop bool) (*SyncConn, error) {
 	if !d.Group.IsMulticast() {
 		return nil, fmt.Errorf("group (%s) must be a multicast address", d.Group)
 	}
-	ifi := &net.Interface{Index: interfaceIndex(d.Interface), Name: d.Interface}
-	if ifi.Index == 0 {
-		return nil, fmt.Errorf("failed to find interface %q", d.Interface)
+	ifi, err := net.InterfaceByName(d.Interface)
+	if err != nil {
+		return nil, fmt.Errorf("failed to find interface %q: %w", d.Interface, err)
 	}
 	conn, err := net.ListenUDP(udpNetwork(d.Group), nil)
 	if err != nil {

@@ -31,7 +31,7 @@ func TestReloadAtStart(t *testing.T) {
 func TestReloadReadsTheFilesOfUnchangedServices(t *testing.T) {
 	h, ca := newHost(t), filepath.Join(t.TempDir(), "ca.pem")
 	filetest.Write(t, ca, "certificate")
-	h.write(strings.Replace(small, "scheduler: rr", "checks: [{type: tls, tls: {ca: "+ca+"}}]", 1))
+	h.write(strings.Replace(small, "scheduler: rr", "checks: [{type: tls, server_name: a, ca: "+ca+"}]", 1))
 	p := h.start()
 	p.Ready()
 	warned := func() bool { return strings.Contains(p.Log(), `\": check: `) }
