@@ -85,7 +85,7 @@ func (k *Keeper) apply(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, timeoutsInterval)
 	defer cancel()
 	have, err := k.kernel.Timeouts(ctx)
-	if err != nil && wanted == (ipvs.Timeouts{}) {
+	if err != nil && (wanted == (ipvs.Timeouts{}) || f.NoIPVS != nil) {
 		return nil // a floating address needs no IPVS
 	} else if err != nil {
 		return err
