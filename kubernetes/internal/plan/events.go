@@ -71,13 +71,18 @@ func (c *claim) events(in *Input, servers map[Family][]realServer, probe check) 
 		out = append(out, Event{c.Object, Unavailable, text})
 	}
 	if len(outages) == 0 && observed && len(served) > 0 {
-		text := "the directors forward " + strings.Join(slices.Compact(served), " and ")
-		if how := substitutes[probe]; how != "" && c.HealthPort == 0 && in.Settings.HealthPort != 0 {
-			text += fmt.Sprintf("; they %s, because port %d of kube-proxy is closed on all of them", how, in.Settings.HealthPort)
-		}
+		text := "the directors forward " + strings.Join(slices.Compact(served), " and ") + c.checkRemark(in, probe)
 		out = append(out, Event{c.Object, Ensured, text})
 	}
 	return out
+}
+
+// checkRemark explains why the nodes have another check than the settings request; "" if they do not.
+func (c *claim) checkRemark(in *Input, probe check) string {
+	if substitutes[probe] == "" || c.HealthPort != 0 || in.Settings.HealthPort == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; they %s, because port %d of kube-proxy is closed on all of them", substitutes[probe], in.Settings.HealthPort)
 }
 
 // release adds what the Services need that are no longer served, because of their type, their class or their deletion.

@@ -25,7 +25,7 @@ type site struct {
 func (p *planner) assignAddresses(node string) error {
 	ranges, skipped := usableRanges("addresses", p.values.Addresses, p.site.networks)
 	var own []netip.Addr
-	for _, network := range p.orderedNetworks(ranges) {
+	for _, network := range p.orderedNetworks(node, ranges) {
 		m := p.Members[node]
 		if i := slices.IndexFunc(m.Addresses, network.Contains); i >= 0 {
 			own = append(own, m.Addresses[i])
@@ -40,25 +40,31 @@ func (p *planner) assignAddresses(node string) error {
 		p.Members[node] = m
 	}
 	if len(p.Members[node].Addresses) == 0 {
-		return errors.Join(fmt.Errorf("node %s cannot run a director, because it is not in the network of addresses", node), skipped)
+		return errors.Join(fmt.Errorf("node %s cannot run a director, because it is outside of the directors' network", node), skipped)
 	}
 	return nil
 }
 
 // orderedNetworks returns the networks of this node in which a director needs an address, first the one in which directors communicate.
-func (p *planner) orderedNetworks(ranges []netip.Prefix) (out []netip.Prefix) {
+// A node outside of that one gets none, even if it has a range: its director could not serve the others.
+func (p *planner) orderedNetworks(node string, ranges []netip.Prefix) (out []netip.Prefix) {
+	peers := p.members(func(other string) bool { return !p.gone(other) })
+	admitted := len(peers) == 0 || slices.Contains(peers, node)
 	for _, network := range p.site.networks {
-		if len(p.members(func(node string) bool { return network.Contains(p.Members[node].Addresses[0]) })) > 0 {
-			out = slices.Insert(out, 0, network)
+		if slices.ContainsFunc(peers, func(peer string) bool { return network.Contains(p.Members[peer].Addresses[0]) }) {
+			out, admitted = slices.Insert(out, 0, network), true
 		} else if slices.ContainsFunc(ranges, network.Overlaps) {
 			out = append(out, network)
 		}
 	}
+	if !admitted {
+		return nil
+	}
 	return out
 }
 
-// candidateRanges returns the addresses that directors may take, in the order of increasing preference. Those of deleted nodes come
-// first, so that a replacement needs no spare address.
+// candidateRanges returns the addresses that directors may take, in the order of increasing preference. Addresses of deleted nodes
+// come first, so that a replacement needs no spare address.
 func (p *planner) candidateRanges(ranges []netip.Prefix) (out []netip.Prefix) {
 	for _, node := range p.members(p.gone) {
 		for _, a := range p.Members[node].Addresses {

@@ -42,7 +42,7 @@ func (s *supervisor) agree(ctx context.Context) (*record, error) {
 	return p.record, s.cluster.SetSecret(ctx, values.Namespace, values.recordName(), secret)
 }
 
-// readRecord returns the record in a Secret, otherwise that of release 0.7, otherwise a new one.
+// readRecord returns the record in a Secret, otherwise the record of release 0.7, otherwise a new one.
 func (s *supervisor) readRecord(ctx context.Context, secret *Secret) (r *record, err error) {
 	if len(secret.Data[recordKey]) > 0 {
 		return parseRecord(secret)
@@ -107,8 +107,9 @@ func (s *supervisor) updateMembership(p *planner) {
 		m.Blank = m.Votes && !p.Priority && !exists(p.launch(s.node).votersPath(s.node))
 	})
 	switch m := p.Members[s.node]; {
-	case m.Lost && !m.Votes && s.process.running():
-		s.postpone(fmt.Errorf("the director on node %s was replaced, because the active one did not reach it", s.node))
+	case m.Lost && !m.Votes && s.process.running() && !s.hasJoined:
+		s.obstacle = fmt.Errorf("the director on node %s was replaced, because it did not reach the active one", s.node)
+		s.retryAt = time.Now().Add(rejoinDelay)
 		delete(p.Members, s.node)
 	case !p.needed() || s.stopping && !m.Votes:
 		s.obstacle = nil
@@ -123,7 +124,9 @@ func (s *supervisor) updateMembership(p *planner) {
 // postpone delays the next attempt to get addresses after an error. Each attempt lists all Services.
 func (s *supervisor) postpone(err error) {
 	s.obstacle = err
-	if err != nil {
+	if err != nil && s.process.running() {
+		s.retryAt = time.Now().Add(maxSpareInterval)
+	} else if err != nil {
 		s.retryAt = time.Now().Add(retryPasses * s.spareInterval)
 	}
 }

@@ -19,7 +19,7 @@ const (
 )
 
 // connector tests TCP ports from the director's network for the controller's container, because a firewall may admit the address of the
-// node, but not that of its director. A request is a line with the target, and its response the error number, or 0.
+// node, but not its director's. A request is a line with the target, and its response the error number, or 0.
 type connector struct {
 	mu      sync.RWMutex // guards network, and keeps it open
 	network *network

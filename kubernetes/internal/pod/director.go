@@ -142,6 +142,8 @@ func (c *clusterState) hasVoters(nodes []string) bool {
 // redundant reports whether a director would serve after the loss of any one node.
 func (c *clusterState) redundant() bool {
 	g := &c.Groups[0]
-	standby := slices.ContainsFunc(c.Members, func(m memberState) bool { return m.State == "alive" && m.Name != g.Active && len(m.Unfit) == 0 })
+	standby := slices.ContainsFunc(c.Members, func(m memberState) bool {
+		return m.State == "alive" && m.Name != g.Active && len(m.Unfit) == 0
+	})
 	return standby && (c.priorityMode() || 2*(len(filter(g.Voters, c.reaches))-1) > len(g.Voters))
 }

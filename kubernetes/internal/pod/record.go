@@ -29,7 +29,7 @@ const (
 	defaultLease = "1s"
 )
 
-// record is what the pods have agreed on. All names are those of nodes, and all lists are sorted.
+// record is what the pods have agreed on. Names refer to nodes, and all lists are sorted.
 type record struct {
 	ID       string `json:"id"`       // names the data directory
 	Revision int64  `json:"revision"` // increases with each change

@@ -103,3 +103,11 @@ func TestImportIgnoresTheListOfADeadNode(t *testing.T) {
 		t.Errorf("got %+v, %v", r, err)
 	}
 }
+
+func TestNodeInAnotherNetworkStaysSpare(t *testing.T) {
+	p := testPlanner("b", "")
+	p.values.Addresses, p.site.networks = []string{"10.0.0.32/28", "10.9.0.32/28"}, []netip.Prefix{netip.MustParsePrefix("10.9.0.0/24")}
+	if err := p.assignAddresses("a"); err == nil || len(p.Members) != 1 {
+		t.Errorf("got %v, %v", p.Members, err)
+	}
+}

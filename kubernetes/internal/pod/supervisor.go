@@ -20,6 +20,8 @@ const (
 	// A spare waits a second for each node of the cluster, up to maxSpareInterval, which limits the load on the API server.
 	maxSpareInterval = 30 * time.Second
 	retryPasses      = 3
+	// rejoinDelay keeps directors that cannot work from replacing each other every minute.
+	rejoinDelay = 10 * time.Minute
 	// departTimeout limits how long an ending pod votes for its successors. It must be less than the chart's grace period.
 	departTimeout = 90 * time.Second
 )
@@ -52,6 +54,7 @@ type supervisor struct {
 	obstacle      error     // why this pod lacks an address or a network
 	retryAt       time.Time // after an obstacle
 
+	hasJoined bool // the director has seen an active one
 	joining   bool // this pod is about to become a voter, or to change its mode
 	departing bool // this node will have no further pod
 	stopping  bool // the container is ending
@@ -67,6 +70,9 @@ func RunDirector(ctx context.Context, c Cluster, v *Values, log *slog.Logger) er
 	s := &supervisor{cluster: c, director: d, node: os.Getenv("NODE_NAME"), log: log, values: v, spareInterval: followInterval}
 	if err := s.connector.listen(ctx, connectPath); err != nil {
 		log.Warn("the controller cannot probe the nodes from the director's address", "error", err)
+	}
+	if exists(crashedPath) {
+		s.retryAt = time.Now().Add(rejoinDelay)
 	}
 	defer s.disconnect()
 	for {
@@ -162,6 +168,7 @@ func (s *supervisor) observe(ctx context.Context) error {
 		s.state = s.director.state(ctx)
 	}
 	if s.state.hasLeader() {
+		s.hasJoined = true
 		s.report(directorFailed, os.RemoveAll(crashedPath))
 	}
 	s.site = observeSite(ctx)

@@ -31,7 +31,7 @@ func (p *planner) size() int { return cmp.Or(len(p.values.Nodes), defaultVoters)
 
 func (p *planner) isVoter(node string) bool { return slices.Contains(p.Voters, node) }
 
-// gone reports whether a node will not run its director again. Being unreachable is no evidence of that.
+// gone reports whether a node will not run its director again. An unreachable node may still run it.
 func (p *planner) gone(node string) bool { return !p.nodes[node].Exists || p.Members[node].Retired }
 
 // wanted reports whether the values permit a director on a node.
