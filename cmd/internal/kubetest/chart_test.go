@@ -187,6 +187,9 @@ func testFormerRelease(t *testing.T, directors int, limit time.Duration) {
 			return strings.Join(slices.Insert(found, 0, c.read("run-k1/cluster.key")), " ")
 		}
 		before := identity()
+		if directors == 1 {
+			c.operation("the new chart with the previous image", limit, func() { c.upgrade(""); c.awaitRollout() })
+		}
 		for len(c.nodes) <= max(directors, 2) {
 			c.join()
 		}

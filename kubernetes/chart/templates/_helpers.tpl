@@ -23,6 +23,12 @@
   | merge (dict "listen" (print ":" .Values.port)) | toYaml }}
 {{- end }}
 
+{{/* During an upgrade from release 0.7, its voters. Its pods need them to start until they are replaced. */}}
+{{- define "drover.legacyNodes" -}}
+{{- $previous := lookup "v1" "ConfigMap" .Release.Namespace .Release.Name | dig "data" "values.json" "{}" | fromJson }}
+{{- hasKey $previous "directorNodes" | ternary list $previous.nodes | default list | toJson }}
+{{- end }}
+
 {{- define "drover.labels" -}}
 app.kubernetes.io/name: drover
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

@@ -3,9 +3,8 @@
 apiVersion: v1
 kind: Secret
 metadata: {name: {{ .Release.Name | quote }}, namespace: {{ .Release.Namespace | quote }}}
-{{- $previous := lookup "v1" "ConfigMap" .Release.Namespace .Release.Name | dig "data" "values.json" "{}" | fromJson }}
 {{- $secret := lookup "v1" "Secret" .Release.Namespace .Release.Name }}
-{{- if and $previous.nodes $secret.data }}
+{{- if and (include "drover.legacyNodes" . | fromJsonArray) $secret.data }}
 ---
 # The pods can import that Secret themselves, but --force-replace empties it before they start. A hook is not part of the release.
 apiVersion: v1
@@ -14,5 +13,5 @@ metadata:
   name: "{{ .Release.Name }}-directors"
   namespace: {{ .Release.Namespace | quote }}
   annotations: {helm.sh/hook: pre-upgrade}
-data: {{ merge (dict "id" (b64enc $secret.metadata.uid) "lease" (b64enc $previous.lease)) $secret.data | toJson }}
+data: {{ merge (dict "id" (b64enc $secret.metadata.uid)) $secret.data | toJson }}
 {{- end }}

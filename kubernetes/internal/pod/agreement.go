@@ -2,7 +2,6 @@ package pod
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -24,7 +23,7 @@ func (s *supervisor) agree(ctx context.Context) (*record, error) {
 		s.retryAt = time.Time{}
 	}
 	s.values = values
-	if len(values.LegacyNodes) > 0 {
+	if values.legacyChart() {
 		return s.followLegacyChart(ctx)
 	} else if secretErr != nil {
 		return nil, secretErr
@@ -85,11 +84,7 @@ func (s *supervisor) newPlanner(ctx context.Context, secret *Secret) (*planner, 
 func (s *supervisor) plan(p *planner) {
 	s.watch.beginPass(time.Now())
 	s.nodes, s.departing = p.nodes, !p.nodes[s.node].Selected
-	lease := p.Lease
 	s.report(invalidValues, p.acceptValues(s.values))
-	if p.upgrading() {
-		p.Lease = cmp.Or(lease, p.Lease)
-	}
 	s.updateMembership(p)
 	if !s.retired {
 		p.advance()

@@ -141,7 +141,7 @@ func TestChart(t *testing.T) {
 			data := objects["ConfigMap/lb"].(*corev1.ConfigMap).Data
 			v, decoder := &Values{settings: data["kubernetes.yaml"]}, json.NewDecoder(strings.NewReader(data["values.json"]))
 			decoder.DisallowUnknownFields()
-			if err := errors.Join(decoder.Decode(v), newRecord().acceptValues(v)); err != nil {
+			if err := errors.Join(decoder.Decode(v), newRecord().acceptValues(v)); err != nil || v.legacyChart() {
 				t.Errorf("the pods reject the values: %v", err)
 			}
 			compareWithHelm(t, required+row.values, objects)

@@ -35,7 +35,7 @@ func importRecord(s *Secret) (*record, error) {
 	if len(members) == 0 {
 		return r, err
 	}
-	r.ID, r.key, r.Lease, r.Legacy = cmp.Or(string(s.Data["id"]), s.UID), s.Data[clusterKey], string(s.Data["lease"]), true
+	r.ID, r.key, r.Legacy = cmp.Or(string(s.Data["id"]), s.UID), s.Data[clusterKey], true
 	names, best := slices.Sorted(maps.Keys(members)), 0.0
 	for _, node := range names {
 		m := members[node]
