@@ -19,7 +19,7 @@ mutate() {
   go build -buildvcs=false -tags urfave_cli_no_docs -ldflags '-s -w' -overlay "$dir/overlay.json" -o "$dir/" ./cmd/drover-director
   log=$build/logs/mutation-$2.log
   if ! "$dir/drover" lab exec --memory 1536 -- "$dir/faulttest" -test.v -test.run TestEvents -programs "$dir" -rows "^$4@" >"$log" 2>&1 </dev/null &&
-    grep -- "$5" "$log"; then
+    grep "^ *judges_bench_test.go:.*$5" "$log"; then
     echo "ok: $4 fails without $2"
   else
     echo "FAIL: $4 does not notice that $2 is disabled; see $log"
