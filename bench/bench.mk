@@ -4,11 +4,13 @@
 
 # Cluster sizes to measure, in agents.
 AGENTS ?= 10 100 1000
+# A directory with the programs of another version, which `make bench` measures in the same run.
+BASELINE ?=
 
 bench: kernel bench-distributor bench-files
-	$(call need,ipvsadm=ipvsadm keepalived=keepalived)
+	$(call need,ipvsadm=ipvsadm keepalived=keepalived ip=iproute2 nft=nftables)
 	$(GO) build -o $(BUILD)/bench ./bench
-	$(BUILD)/bench --programs $(BUILD) --out $(BUILD)/bench.json
+	$(BUILD)/bench --programs $(BUILD) --baseline '$(BASELINE)' --out $(BUILD)/bench.json
 	DROVER_SCALE="$(AGENTS)" DROVER_SCALE_OUT=$(BUILD)/scale.json $(call tests,bench-agents) -count=1 -tags bench -timeout 30m
 	$(MAKE) bench-watching
 	$(MAKE) bench-buckets
