@@ -7,7 +7,7 @@ import (
 	"github.com/drover-lb/drover/internal/host/linkwatch"
 )
 
-// maxMACs limits the MACs in the record of a director, apart from those of the interfaces with VIPs. A host of containers has thousands.
+// maxMACs limits the MACs in the record of a director; interfaces with VIPs do not count. A host of containers has thousands.
 const maxMACs = 64
 
 // announcedMACs selects the MACs by which other nodes recognise this host. all starts with the oldest interfaces.

@@ -86,8 +86,10 @@ func manualDirectory() string {
 }
 
 // run runs readers concurrently. It ignores the results of those that exceed the time limit.
-func (f *Facts) run(ctx context.Context, list ...reader) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+func (f *Facts) run(ctx context.Context, list ...reader) { f.runWithin(ctx, stepTimeout, list...) }
+
+func (f *Facts) runWithin(ctx context.Context, timeout time.Duration, list ...reader) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	type result struct {
 		enter func(*Facts)
@@ -101,13 +103,13 @@ func (f *Facts) run(ctx context.Context, list ...reader) {
 			results[i] <- result{enter, err}
 		}()
 	}
-	late := time.After(stepTimeout + quiet) // readers that honour ctx have ended by then
+	late := time.After(timeout + quiet) // readers that honour ctx have ended by then
 	for i, r := range list {
 		var got result
 		select {
 		case got = <-results[i]:
 		case <-late:
-			got.err = fmt.Errorf("not done after %s", stepTimeout)
+			got.err = fmt.Errorf("not done after %s", timeout)
 			late = time.After(0)
 			if len(results[i]) > 0 { // only an earlier reader was late
 				got = <-results[i]

@@ -23,6 +23,8 @@ const (
 	pausePerByte = 20 * time.Microsecond
 	// maxPauseWithFindings limits that time while an operator may be waiting for a finding to disappear.
 	maxPauseWithFindings = time.Minute
+	// firewallTimeout lets a busy host complete the listing of many rules, which it would otherwise keep repeating.
+	firewallTimeout = time.Minute
 )
 
 // firewallWatch reuses the findings about the firewall until the rules or the traced packets change. It does not keep the rules.
@@ -48,7 +50,7 @@ func (w *firewallWatch) findings(ctx context.Context, f *Facts) map[string][]Fin
 	}
 	generation, known := firewallGeneration()
 	inputs := &firewallInputs{generation: generation, director: f.Director, tunnels: f.Tunnels, conntrack: f.Settings[ipvsConntrack]}
-	for _, l := range f.Links { // without those of containers, which come and go
+	for _, l := range f.Links { // without the interfaces of containers, which come and go
 		if l.Default || slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return !p.Addr().IsLinkLocalUnicast() }) {
 			inputs.links = append(inputs.links, l)
 		}
@@ -58,7 +60,7 @@ func (w *firewallWatch) findings(ctx context.Context, f *Facts) map[string][]Fin
 		return w.found
 	}
 	f.FirewallUnknown = true // unless the reader ends in time
-	f.run(ctx, reader{"the rules of the firewall", readFirewall(f.tracedAddresses())})
+	f.runWithin(ctx, firewallTimeout, reader{"the rules of the firewall", readFirewall(f.tracedAddresses())})
 	if !known || f.FirewallUnknown {
 		inputs = nil
 	}

@@ -103,7 +103,7 @@ func (s *Sockets) listenersOf(services []Service, q sockdiag.Query) (out []Liste
 	if err != nil {
 		return nil, err
 	}
-	last.cost = min(time.Since(last.at), 2*last.cost+lookupCost)          // a stall of this process says nothing about the next listing
+	last.cost = min(time.Since(last.at), 2*last.cost+lookupCost)          // a stall of this process does not predict the next listing
 	if !slices.ContainsFunc(services, indexListeners(last.found).takes) { // otherwise only a listing may show that the listener closes
 		last.missing = services
 	}
@@ -111,7 +111,7 @@ func (s *Sockets) listenersOf(services []Service, q sockdiag.Query) (out []Liste
 	return append(out, last.found...), nil
 }
 
-// maxUnrelated limits the listeners on other ports than those of the services.
+// maxUnrelated limits the listeners on ports without a service.
 const maxUnrelated = 1000
 
 // listPorts lists the listeners on the ports of the services, and others unless this host has many.

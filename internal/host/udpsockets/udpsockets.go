@@ -21,7 +21,7 @@ import (
 	"github.com/drover-lb/drover/internal/host/sockdiag"
 )
 
-// Socket is the state of a socket; the zero value stands for none.
+// Socket is the state of a socket; the zero value means none.
 type Socket struct {
 	Inode   uint64
 	Backlog uint64 // received bytes that have not been read
