@@ -16,7 +16,7 @@ import (
 
 const (
 	// nativeSettle covers the start of a cluster and the first examination of its hosts, whose memory counts, but not their CPU time.
-	nativeSettle = 30 * time.Second
+	nativeSettle = 75 * time.Second
 	nativePeriod = 10 * time.Second
 )
 
