@@ -88,7 +88,7 @@ func (d *Director) announcement(ctx context.Context, now *KernelReport) *gossip.
 		Sync:         &now.Sync,
 		Conns:        now.Connections,
 		TableError:   now.TableError,
-		MACs:         d.macs(),
+		MACs:         announcedMACs(d.macs(), f),
 		DrainAges:    now.DrainAges,
 		Releases:     d.recall.Releases(),
 		Tunnels:      d.tunnels(&f.Spec),
