@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
@@ -90,6 +91,7 @@ type Anycast struct {
 	states   string // of the sessions, as last announced to the other directors; used only by the goroutine of evaluate
 	start    time.Time
 	recheck  chan struct{} // capacity 1: the requirements or routes may have changed
+	hasVIPs  atomic.Bool   // as of the last evaluation
 
 	// Only the goroutine of evaluate uses these.
 	majorityLost time.Time // when too few voters were last reachable; zero once this director is up to date again
@@ -124,6 +126,13 @@ func New(o Options) *Anycast {
 // Recheck signals that the specification has changed. It does not block.
 func (e *Anycast) Recheck() { wakeup.Signal(e.recheck) }
 
+// Viewed signals new verdicts on real servers. It does not block.
+func (e *Anycast) Viewed() {
+	if e.hasVIPs.Load() {
+		e.Recheck()
+	}
+}
+
 // UpdateSpeaker passes the routes to the speaker until ctx ends, which must be after [Anycast.Leave].
 func (e *Anycast) UpdateSpeaker(ctx context.Context) { e.bgp.Run(ctx) }
 
@@ -132,7 +141,9 @@ func (e *Anycast) follow(ctx context.Context) {
 	tick := time.NewTicker(EvaluateInterval)
 	defer tick.Stop()
 	for {
+		began := time.Now()
 		e.evaluate(ctx)
+		wakeup.Sleep(ctx, min(4*time.Since(began), EvaluateInterval)) // the verdicts of a large site change all the time
 		var next <-chan time.Time
 		if !e.unused() {
 			next = tick.C
@@ -162,6 +173,7 @@ func (e *Anycast) evaluate(ctx context.Context) {
 		return // the previous routes stay advertised
 	}
 	vips := slices.DeleteFunc(slices.Clone(f.Spec.VIPs), func(v spec.VIP) bool { return !v.IsAnycast() })
+	e.hasVIPs.Store(len(vips) > 0)
 	full := e.o.Spec()
 	e.expireSharedResults()
 	host := e.evaluateHost(ctx, full)
