@@ -57,19 +57,19 @@ func checkEvent(t *testing.T, e event) {
 		s.commands.Wait()
 	}
 	if healthy {
-		r.requireService(alarmLength, "a director says healthy")
+		r.requireService(alarmLength, "a director reports healthy")
 	}
 	broken, failsAgain := r.crowd.damageSince(0).broken, healthy && e.site != standalone
 	if failsAgain {
 		s.injectNextFailure()
-		r.requireService(maxRecovery, "a director said healthy before the next failure")
+		r.requireService(maxRecovery, "a director reported healthy before the next failure")
 	}
 	extension.end = s.log.now()
 
 	r.repair()
 	s.restorePower()
 	s.await("a healthy site after the repair", s.checkHealthy)
-	r.requireService(alarmLength, "all directors say healthy after the repair")
+	r.requireService(alarmLength, "all directors report healthy after the repair")
 	if changed {
 		s.await("the acknowledged change", s.checkChanged)
 	}
@@ -131,7 +131,7 @@ func (s *site) verdicts() map[*host]*api.Verdict {
 	return out
 }
 
-// checkHealthy returns an error unless all directors say healthy.
+// checkHealthy returns an error unless all directors report healthy.
 func (s *site) checkHealthy(context.Context) error {
 	verdicts := s.verdicts()
 	for _, h := range s.directors() {
@@ -167,7 +167,7 @@ func (s *site) awaitProblem(code string) {
 	}
 }
 
-// awaitAlarm reports whether all directors stop saying healthy within the grace period.
+// awaitAlarm reports whether all directors stop reporting healthy within the grace period.
 func (s *site) awaitAlarm() bool {
 	began := time.Now()
 	for lastHealthy := began; lastHealthy.Sub(began) < verdictGrace; time.Sleep(time.Second) {
@@ -187,7 +187,7 @@ func (s *site) awaitAlarm() bool {
 // injectNextFailure stops a real server if the site can spare one, and then cuts the power of the active director.
 func (s *site) injectNextFailure() {
 	holder := cmp.Or(s.holder(vip), s.active)
-	s.log.logf("fault", "the site says healthy, so %s fails next", holder)
+	s.log.logf("fault", "the site reports healthy, so %s fails next", holder)
 	if last := s.backends[len(s.backends)-1]; !last.nodes[0].director {
 		s.stopApps(last)
 	}

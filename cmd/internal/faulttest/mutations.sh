@@ -28,8 +28,8 @@ mutate() {
 }
 
 mutate director/internal/store/disk.go watchDisk '' storage-stalls 'no director reports storage'
-mutate director/warnings.go compareSpecs nil files-differ 'said healthy before the next failure'
+mutate director/warnings.go compareSpecs nil files-differ 'reported healthy before the next failure'
 mutate director/sync_subnets.go blockedSync nil sync-blocked 'no director reports sync_blocked'
-mutate director/internal/quorum/quorum.go evaluate nil vote-blocked 'said healthy before the next failure'
+mutate director/internal/quorum/quorum.go evaluate nil vote-blocked 'reported healthy before the next failure'
 mutate cmd/internal/app/lock_program.go LockProgram '' failover-with-stalled-storage 'the outage of .* exceeds'
 exit $status
