@@ -38,7 +38,7 @@ served "... and are served"
 ((NODES == 1)) || begin "$CLUSTER"
 once "helm upgrade to this release" successfully upgrade --set "image=$IMAGE_NAME"
 ((NODES == 1)) || result "... and no connection breaks (Cluster)" "$WHOLE"
-check "... and idle connections outlast the keepalive" ' 10800 ' drover ipvsadm -L --timeout
+check "... and idle connections outlast the keepalive" '3h|10800' drover timeouts
 served "Local: all nodes serve, also that of the active director"
 check "Cluster" '^(n[1-3]=[0-9]+ )+$' count "$CLUSTER" 12
 HELD=$LOCAL

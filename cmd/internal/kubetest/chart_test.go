@@ -92,8 +92,10 @@ func TestChartGrowsAndShrinks(t *testing.T) {
 			c.powerOn(bare)
 		})
 		change("nodes names two", maxPause, "k3 k4 priority", func() { c.upgrade("--set 'nodes={k3,k4}'") })
-		change("nodes names another one", maxPause, "k5", func() { c.upgrade("--set 'nodes={k5}'") })
-		change("nodes names a deleted one", maxPause, "k5", func() { c.upgrade("--set 'nodes={k1}'"); c.awaitEvent("drover", "nodes lists k1") })
+		change("nodes replaces one of them", maxPause, "k4 k5 priority", func() { c.upgrade("--set 'nodes={k4,k5}'") })
+		change("nodes replaces the other", maxPause, "k3 k5 priority", func() { c.upgrade("--set 'nodes={k3,k5}'") })
+		change("nodes names another one", maxPause, "k4", func() { c.upgrade("--set 'nodes={k4}'") })
+		change("nodes names a deleted one", maxPause, "k4", func() { c.upgrade("--set 'nodes={k1}'"); c.awaitEvent("drover", "nodes lists k1") })
 		change("a rollback", maxPause, "k3 k4 k5", func() { c.shell("helm rollback drover 1 -n drover") })
 		change("a selector leaves one", outage, "k3", func() {
 			c.shell("kubectl label node k3 edge=true")

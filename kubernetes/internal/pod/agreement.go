@@ -89,7 +89,7 @@ func (s *supervisor) plan(p *planner) {
 	if !s.retired {
 		p.advance()
 	}
-	s.joining = p.fit(s.node) && p.needed() && s.obstacle == nil && (!p.isVoter(s.node) || p.wantsPriority()) && !p.upgrading()
+	s.joining = p.fit(s.node) && p.needed() && s.obstacle == nil && (!p.Members[s.node].Votes || p.wantsPriority()) && !p.upgrading()
 }
 
 // updateMembership adds this pod to the members, updates its entry, or removes it.
@@ -98,10 +98,11 @@ func (s *supervisor) updateMembership(p *planner) {
 		return // until the successor has replaced it
 	}
 	p.edit(s.node, func(m *member) {
-		m.Connected, m.Retired = m.Votes || s.network != nil, s.retired
+		m.Connected, m.Retired = m.Votes || p.isVoter(s.node) || s.network != nil, s.retired
 		m.Blank = m.Votes && !p.Priority && !exists(p.launch(s.node).votersPath(s.node))
 	})
 	switch m := p.Members[s.node]; {
+	case p.isVoter(s.node) && !m.Votes: // see [planner.changePair]
 	case m.Lost && !m.Votes && s.process.running() && !s.hasJoined:
 		s.obstacle = fmt.Errorf("the director on node %s was replaced, because it did not reach the active one", s.node)
 		s.retryAt = time.Now().Add(rejoinDelay)

@@ -132,6 +132,12 @@ func (c *clusterState) reaches(node string) bool {
 	return slices.ContainsFunc(c.Members, func(m memberState) bool { return m.Name == directorName(node) && m.State == "alive" })
 }
 
+func (c *clusterState) reachesOthersThan(nodes []string) bool {
+	return slices.ContainsFunc(c.Members, func(m memberState) bool {
+		return m.State == "alive" && !slices.ContainsFunc(nodes, func(node string) bool { return directorName(node) == m.Name })
+	})
+}
+
 // hasVoters reports whether the directors on some nodes are the only voters in force.
 func (c *clusterState) hasVoters(nodes []string) bool {
 	g := &c.Groups[0]

@@ -38,7 +38,7 @@ type record struct {
 	Members    map[string]member `json:"members"`
 	Voters     []string          `json:"voters"`    // in the files of the directors; each is a member
 	InForce    []string          `json:"in_force"`  // after the last complete change; empty until this generation has elected a director
-	Priority   bool              `json:"priority"`  // the mode; the voters never change while it is set
+	Priority   bool              `json:"priority"`  // the mode
 	HadThree   bool              `json:"had_three"` // voters, so only the value nodes can select mode priority
 	Legacy     bool              `json:"legacy"`    // release 0.7 has installed the cluster
 

@@ -249,6 +249,9 @@ func (s *supervisor) runDirector(ctx context.Context) error {
 		l.Existing = s.process.launch.Existing
 		return errors.Join(updateFile(directorPath, s.record.directorFile(s.node, l.Existing)), updateFile(startPath, marshal(l)))
 	}
+	if l.Priority && s.state.priorityMode() && s.state.reachesOthersThan(s.record.Voters) {
+		return nil // see [planner.changePair]
+	}
 	// Without a vote to spare, all directors restart at once, which gives one pause instead of one for each.
 	stop := syscall.SIGKILL // keeps what a graceful shutdown would remove from the kernel
 	if s.process.running() && s.process.launch.sameElection(l) && s.state.redundant() {

@@ -52,7 +52,7 @@ func (p *planner) needed() bool {
 	if isMember {
 		others = filter(others, p.isVoter)
 	}
-	return m.Votes || p.fit(p.self) && len(others) < p.size()
+	return m.Votes || p.isVoter(p.self) || p.fit(p.self) && len(others) < p.size()
 }
 
 // upgrading reports whether a voter may still run release 0.7, which does not follow the record.
@@ -84,7 +84,7 @@ func (p *planner) advance() {
 	case len(p.Voters) == 0:
 		p.newGeneration(next)
 	case p.Priority:
-		p.leavePriority()
+		p.changePair(next)
 	case len(p.InForce) > 0 && (leads || slices.Equal(next, p.values.Nodes)): // the latter prepares for drover voters force
 		p.setVoters(next)
 	}
@@ -92,7 +92,7 @@ func (p *planner) advance() {
 
 // recordProgress records what the active director knows.
 func (p *planner) recordProgress() {
-	if p.director.hasVoters(p.Voters) {
+	if p.Priority || p.director.hasVoters(p.Voters) {
 		p.settle()
 	}
 	for node, m := range p.Members {
@@ -122,7 +122,7 @@ func (p *planner) choose() []string {
 		case p.fit(node) || p.inherited(node) || !slices.Contains(p.InForce, node):
 			return false
 		case p.gone(node):
-			return len(p.Voters) >= defaultVoters && !p.director.reaches(node)
+			return (len(p.Voters) >= defaultVoters || p.Priority && !p.Members[node].Lost) && !p.director.reaches(node)
 		}
 		return p.nodes[node].Selected // otherwise its pod is ending
 	})
@@ -141,11 +141,20 @@ func (p *planner) wantsPriority() bool {
 	return permitted && !p.Priority && len(p.Voters) == 2 && slices.Equal(p.members(p.fit), p.Voters)
 }
 
-// leavePriority returns a pair to mode lease, in which its voters can change safely. A peer that is merely unreachable may be serving, so
-// it prevents that.
-func (p *planner) leavePriority() {
+// changePair changes the voters in mode priority. A peer that is merely unreachable may be serving, so it prevents that.
+//
+// Directors in that mode ignore those that their files do not list. To replace one, it therefore stops first, the other one restarts next,
+// and its successor starts last. For any other change, the pair returns to mode lease.
+func (p *planner) changePair(next []string) {
 	remaining := filter(p.Voters, func(node string) bool { return p.director.reaches(node) || p.wanted(node) })
-	if p.director.leads() && slices.Equal(remaining, filter(p.Voters, p.director.reaches)) {
+	kept := filter(next, p.isVoter)
+	switch {
+	case !p.director.leads() || !slices.Equal(remaining, filter(p.Voters, p.director.reaches)):
+	case len(next) == 2 && len(kept) == 1 && p.director.reaches(kept[0]):
+		p.Voters = kept
+		p.settle()
+		p.Voters = next
+	default:
 		p.newGeneration(remaining)
 	}
 }

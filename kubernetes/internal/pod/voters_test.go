@@ -66,7 +66,9 @@ func TestVotersFollowTheNodes(t *testing.T) {
 		{"two of three by name", "a b", "", "a b", "had three", "a b anew priority"},
 		{"a pair grows", "a b", "c", "", "priority", "a b anew"},
 		{"an unreachable peer", "a b:off", "c d", "", "priority", "a b priority"},
-		{"a deleted peer", "a b:deleted", "c", "", "priority", "a anew"},
+		{"a deleted peer", "a b:deleted", "c", "", "priority", "a c priority"},
+		{"a deleted peer without a successor", "a b:deleted", "", "", "priority", "a anew"},
+		{"another peer", "a b", "c", "b c", "priority", "b c priority"},
 	} {
 		p := testPlanner(row.voters, row.candidates)
 		p.values.Nodes = strings.Fields(row.nodes)
