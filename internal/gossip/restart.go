@@ -48,6 +48,15 @@ func AwaitSpeakerRestart(ctx context.Context, n *cluster.Node, directors []strin
 	return awaitTurn(ctx, n, directors, back)
 }
 
+// PostponeRestart answers a request that must wait for another daemon of this host. It pauses, because clients repeat a request at once.
+func PostponeRestart(ctx context.Context, daemon string) (RestartTurn, error) {
+	select {
+	case <-time.After(restartSpread):
+	case <-ctx.Done():
+	}
+	return RestartTurn{WaitsFor: []string{daemon}}, context.Cause(ctx)
+}
+
 // endTurn withdraws the announcement of a restart when no time is left, or once back, which may be nil, returns true.
 func endTurn(n *cluster.Node, turn Restart, left time.Duration, back func() bool) {
 	switch {
@@ -63,6 +72,10 @@ func awaitTurn(ctx context.Context, n *cluster.Node, voters []string, speakerBac
 	self, ok := n.Member(n.Name())
 	if !ok || !slices.Contains(voters, n.Name()) {
 		return RestartTurn{}, nil
+	}
+	// A request for the director would replace the turn of its speaker, and let others restart before the sessions are back.
+	if own := RestartRecord.Of(n, n.Name()); own.Speaker && own.Start == self.Start && speakerBack == nil {
+		return PostponeRestart(ctx, "the speaker of "+n.Name())
 	}
 	if err := RestartRecord.Publish(n, Restart{Start: self.Start}); err != nil {
 		return RestartTurn{}, err

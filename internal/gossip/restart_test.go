@@ -88,3 +88,21 @@ func TestSpeakersRestartInTurn(t *testing.T) {
 		}
 	})
 }
+
+func TestDirectorWaitsForItsOwnSpeaker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var net clustertest.Network
+		a, _ := gossiptest.Join(t, &net, "a", cluster.Director)
+		time.Sleep(time.Second)
+		voters, back := []string{"a"}, time.Now().Add(5*time.Second)
+		if _, err := gossip.AwaitSpeakerRestart(t.Context(), a, voters, func() bool { return time.Now().After(back) }); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range [][]string{{"the speaker of a"}, nil} {
+			if turn, err := gossip.AwaitRestart(t.Context(), a, voters); err != nil || !slices.Equal(turn.WaitsFor, want) {
+				t.Fatalf("waits for %v, want %v; %v", turn.WaitsFor, want, err)
+			}
+			time.Sleep(5 * time.Second)
+		}
+	})
+}

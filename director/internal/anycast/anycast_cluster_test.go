@@ -72,3 +72,16 @@ func TestStartWithoutMajority(t *testing.T) {
 		}
 	})
 }
+
+// Until a new director has contacted its speaker, it cannot know that there are no sessions to protect.
+func TestSpeakerRestartWaitsForTheFirstStatus(t *testing.T) {
+	peerstest.Run(t, func(t *testing.T, p *peerstest.Pair) {
+		e := newServing(t, p, announcedByOthers+"bgp: {as: 65001, peers: [{address: 10.0.0.1, as: 65000}]}\n")
+		for _, want := range []int{1, 0} {
+			if turn, err := e.AwaitSpeakerRestart(t.Context()); err != nil || len(turn.WaitsFor) != want {
+				t.Fatalf("after %s, it waits for %v; %v", time.Since(e.start), turn.WaitsFor, err)
+			}
+			time.Sleep(joinTimeout)
+		}
+	})
+}

@@ -11,7 +11,11 @@ import (
 
 // AwaitSpeakerRestart waits for the turn of this host's speaker to restart. The turn lasts until the next speaker has its sessions back.
 func (e *Anycast) AwaitSpeakerRestart(ctx context.Context) (gossip.RestartTurn, error) {
-	before, _ := e.bgp.Status()
+	before, err := e.bgp.Status()
+	// drover restart asks right after the start of the director, which may not have contacted the speaker yet; see [Anycast.Run].
+	if before == nil && err == nil && !e.o.Settings.Standalone && e.o.Store.Own().BGP != nil && time.Since(e.start) < joinTimeout {
+		return gossip.PostponeRestart(ctx, "the director of "+e.o.Settings.Name)
+	}
 	if before == nil || e.o.Settings.Standalone { // it has no routes to lose, or nobody to wait for
 		return gossip.RestartTurn{}, nil
 	}
