@@ -574,3 +574,11 @@ func TestSocketGroup(t *testing.T) {
 		t.Errorf("a socket with mode 0600: got %q", got)
 	}
 }
+
+func TestExplainWithdrawnRoutes(t *testing.T) {
+	s := api.Service{Name: "web", State: api.Out, Announce: "bgp", Behind: map[string]string{"d1": "all servers are down"}}
+	_, got, _ := strings.Cut(services.Explain([]api.Service{s}, output.Paint{}, now), "\n")
+	if want := "  - d1 does not advertise it over BGP: all servers are down\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

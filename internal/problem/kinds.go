@@ -164,7 +164,7 @@ var (
 		Manual: "a director or distributor lacks the `bind` address of a check, file descriptors or local ports, or does not " +
 			"[permit its command](../security.md#permitted-commands). The real servers keep their state. " +
 			"A director also reports a missing program, user or TLS file of a check, which then fails"})
-	DirectorBlind = define(Kind{Code: "director_blind", Severity: Degraded, Phrase: "checks fail on one director only",
+	DirectorBlind = define(Kind{Code: "director_blind", Severity: Degraded, Phrase: "checks differ between directors",
 		Manual: "the checks of a service fail for all real servers on a [blind director](../services.md#checks-in-a-cluster), but pass on " +
 			"another one"})
 	DaemonFault = define(Kind{Code: "daemon_fault", Severity: Degraded, Phrase: "a part of a daemon fails", Grace: 10 * time.Second,

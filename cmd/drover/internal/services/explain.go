@@ -91,6 +91,11 @@ func explainRouters(b *strings.Builder, s *api.Service) {
 		b.WriteString("  - all directors serve it at the same time; another program advertises it to the routers (announce: none)\n")
 	case len(s.Directors) > 1:
 		b.WriteString("  - all directors serve it at the same time, and routers share its connections among them (announce: bgp)\n")
+	case len(s.Directors) == 0 && len(s.Behind) > 0: // all have withdrawn their routes
+		for _, name := range output.SortedKeys(s.Behind) {
+			fmt.Fprintf(b, "  - %s does not advertise it over BGP: %s\n", name, s.Behind[name])
+		}
+		return
 	default:
 		b.WriteString("  - it is advertised to routers over BGP (announce: bgp)\n")
 	}
