@@ -60,7 +60,7 @@ func (l Link) Proof(name string) proof.Interface {
 // Kernel is a connection to the network namespace in which it was opened. It is safe for concurrent use.
 type Kernel struct {
 	h       *netlink.Handle
-	links   func() ([]netlink.Link, error)
+	links   linkwatch.Lister
 	changed chan struct{}
 }
 
@@ -74,14 +74,14 @@ func Open() (*Kernel, error) {
 		h.Close()
 		return nil, fmt.Errorf("failed to set a timeout for netlink calls: %w", err)
 	}
-	return &Kernel{h: h, links: linkwatch.Lister(h), changed: make(chan struct{}, 1)}, nil
+	return &Kernel{h: h, links: linkwatch.NewLister(h), changed: make(chan struct{}, 1)}, nil
 }
 
 func (k *Kernel) Close() { k.h.Close() }
 
 // Snapshot reads the network configuration.
 func (k *Kernel) Snapshot() (*Snapshot, error) {
-	links, err := k.links()
+	links, err := k.links.List()
 	if err != nil {
 		return nil, fmt.Errorf("failed to list the interfaces: %w", err)
 	}

@@ -27,8 +27,8 @@ const (
 // Sockets lists the sockets of the network namespace in which it was opened. It is not safe for concurrent use.
 type Sockets struct {
 	conn    *sockdiag.Conn
-	last    map[Protocol]listing
-	crowded bool // a listing has exceeded maxUnrelated
+	last    *[UDP + 1]listing // by protocol; a map would make this type incomparable
+	crowded bool              // a listing has exceeded maxUnrelated
 }
 
 // OpenSockets opens a connection to the kernel. Each call has a time limit of one second.
@@ -37,7 +37,7 @@ func OpenSockets() (*Sockets, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Sockets{conn: c, last: make(map[Protocol]listing)}, nil
+	return &Sockets{conn: c, last: new([UDP + 1]listing)}, nil
 }
 
 func (s *Sockets) Close() { s.conn.Close() }

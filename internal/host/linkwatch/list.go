@@ -55,15 +55,21 @@ func List() ([]netlink.Link, error) {
 	return links, err
 }
 
-// Lister returns a function like [List] for the namespace of a handle that the calling thread has just opened.
-func Lister(h *netlink.Handle) func() ([]netlink.Link, error) {
-	home := namespace()
-	return func() ([]netlink.Link, error) {
-		if home != 0 && home == namespace() {
-			return List()
-		}
-		return dump.All(h.LinkList)
+// Lister lists the interfaces in the namespace of a handle.
+type Lister struct {
+	handle *netlink.Handle
+	home   uint64
+}
+
+// NewLister returns the Lister for a handle that the calling thread has just opened.
+func NewLister(h *netlink.Handle) Lister { return Lister{h, namespace()} }
+
+// List is like [List].
+func (l Lister) List() ([]netlink.Link, error) {
+	if l.home != 0 && l.home == namespace() {
+		return List()
 	}
+	return dump.All(l.handle.LinkList)
 }
 
 // namespace identifies the network namespace of the calling thread; 0 without /proc.

@@ -38,7 +38,7 @@ func Connect() (*Host, error) {
 		return nil, fmt.Errorf("failed to set the timeout of the rtnetlink socket: %w", err)
 	}
 	ns, _ := netns.GetFromPath(threadNamespace)
-	return &Host{Handle: h, list: linkwatch.Lister(h), ns: ns, made: make(map[int]bool)}, nil
+	return &Host{Handle: h, list: linkwatch.NewLister(h).List, ns: ns, made: make(map[int]bool)}, nil
 }
 
 // Open is like Connect, and lists the interfaces.
