@@ -68,7 +68,9 @@ func (s *checkedSite) setRule(rule func(string, *health.Target) error) {
 }
 
 func (s *checkedSite) deny(err error, directors ...string) {
-	s.setRule(func(director string, _ *health.Target) error { return failIf(slices.Contains(directors, director), err) })
+	s.setRule(func(director string, _ *health.Target) error {
+		return failIf(slices.Contains(directors, director), err)
+	})
 }
 
 func failIf(fails bool, err error) error {
@@ -176,7 +178,9 @@ func TestRolesAndTrialsMoveNothing(t *testing.T) {
 		s.expectHolders(15*time.Second, "d1", 0)
 	}, "type: http", "type: http, selects_role: true")
 	simulateChecks(t, func(s *checkedSite) {
-		s.setRule(func(director string, t *health.Target) error { return failIf(director == "d1" && t.Check.Port == 81, errDenied) })
+		s.setRule(func(director string, t *health.Target) error {
+			return failIf(director == "d1" && t.Check.Port == 81, errDenied)
+		})
 		s.replaceSpec(strings.Replace(checkedText, "type: http", "type: http, port: 81", 1))
 		s.expectHolders(15*time.Second, "d1", 2)
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
@@ -237,7 +238,7 @@ func (c *pathCheck) whyUnreachable(own *echo.Result) (cause, fix string) {
 	answered, unanswered, cutOff := c.standbyEchoes(own)
 	ownGateway := c.lost(gateway)
 	switch {
-	case c.servedByOthers(own.Target):
+	case c.servedByOthers(own.Target), c.route(own.VIP.Addr()) == gossip.RouteWithdrawn:
 	case len(own.AnsweredBy) > 0:
 		return fmt.Sprintf("echoes that %s sends to it through gateway %s are reset by %s instead", c.name, own.Gateway, own.AnsweredBy[0]),
 			fmt.Sprintf("check whether %s has the VIP or rejects packets for it, and the gateway's ARP entry or route", own.AnsweredBy[0])

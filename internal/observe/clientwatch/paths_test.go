@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/internal/gossip"
 	"github.com/drover-lb/drover/internal/observe/echo"
 	"github.com/drover-lb/drover/internal/problem"
 	"github.com/drover-lb/drover/ipvs"
@@ -187,6 +188,8 @@ func TestAnycastIsUnreachableIfNoEchoReturns(t *testing.T) {
 	m.expect("", 0)
 	m.setEchoes("gateway=ok to=lost", "gateway=ok to=lost")
 	m.expect("critical vip_unreachable", 3)
+	m.routing = map[string]*gossip.Routing{"d1": {Demoted: []gossip.Demotion{{RouteChoice: gossip.RouteChoice{State: gossip.RouteWithdrawn}}}}}
+	m.expect("", 0) // the gateway is not at fault
 }
 
 func TestSuccessorKnowsThatTheGatewayReturnsNothing(t *testing.T) {
