@@ -225,7 +225,9 @@ func TestFaults(t *testing.T) {
 			"vip-elsewhere: 10.0.0.100 is on interface lo: this director answers for it even while another one is active. Fix: ip address del 10.0.0.100/32 dev lo"},
 		{goodRouted, func(f *Facts) { f.Speaker.Failed = "connection refused" },
 			"speaker: drover-speaker does not respond at /run/drover/speaker.sock: connection refused: the virtual IPs are not advertised, so routers send nothing to this director. Fix: systemctl restart drover-speaker.socket drover-speaker"},
-		{goodRouted, func(f *Facts) { f.Speaker.Peers[0].Why, f.Speaker.Peers[0].Cause = "another program uses BFD", settings.CauseBFDTaken },
+		{goodRouted, func(f *Facts) {
+			f.Speaker.Peers[0].Why, f.Speaker.Peers[0].Cause = "another program uses BFD", settings.CauseBFDTaken
+		},
 			"router: router 10.0.0.1: another program uses BFD: if this host fails, clients are interrupted for longer. " +
 				"Fix: ${EDITOR:-vi} /etc/drover/director.yaml  # bgp: peers: 10.0.0.1: bfd: false; or vips: announce: none. " +
 				"'ss -ulpn sport = 3784' shows the program"},
