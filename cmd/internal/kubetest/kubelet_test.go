@@ -41,7 +41,7 @@ type chartPod struct {
 	Spec     struct {
 		NodeName                      string
 		InitContainers, Containers    []chartContainer
-		TerminationGracePeriodSeconds time.Duration
+		TerminationGracePeriodSeconds int
 		Affinity                      struct {
 			NodeAffinity struct {
 				Required struct {
@@ -106,7 +106,7 @@ func (k *kubelets) run() {
 func (k *kubelets) sync(p *podRuntime) (ended bool) {
 	value, _ := k.machines.Load(p.Spec.NodeName)
 	m, on := value.(machine)
-	overdue := !p.terminated.IsZero() && time.Since(p.terminated) > p.Spec.TerminationGracePeriodSeconds*time.Second
+	overdue := !p.terminated.IsZero() && time.Since(p.terminated) > time.Duration(p.Spec.TerminationGracePeriodSeconds)*time.Second
 	p.reap(m != p.machine || overdue)
 	p.machine = m
 	path := chartNamespace + "/pods/" + p.Metadata.Name
