@@ -60,8 +60,8 @@ func (s *supervisor) newPlanner(ctx context.Context, secret *Secret) (*planner, 
 	if err != nil {
 		return nil, fmt.Errorf("the record in Secret %s: %w", s.values.recordName(), err)
 	}
-	if s.record != nil && s.record.Members[s.node].Votes && s.record.supersedes(r) {
-		r = s.record.clone()
+	if s.record != nil {
+		r = s.record.restore(r, s.node)
 	}
 	p := &planner{record: r, self: s.node, values: s.values, nodes: make(map[string]Node), director: new(clusterState), site: s.site,
 		watch: &s.watch}

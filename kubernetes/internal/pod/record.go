@@ -93,9 +93,19 @@ func (r *record) clone() *record {
 	return &out
 }
 
-// supersedes reports whether r must replace a stored record, because that was deleted or is from a backup.
-func (r *record) supersedes(stored *record) bool {
-	return stored.ID == r.ID && stored.Revision < r.Revision || stored.ID != r.ID && len(stored.Voters) == 0
+// restore returns the stored record, unless that was deleted or is from a backup. It then returns a copy of r, which the pod on a node
+// has last seen. Spares restore a deleted record too, or they would found a second cluster while the voters cannot reach the API server.
+func (r *record) restore(stored *record, node string) *record {
+	deleted, outdated := stored.ID != r.ID && len(stored.Voters) == 0, stored.ID == r.ID && stored.Revision < r.Revision
+	switch {
+	case r.Members[node].Votes && (deleted || outdated):
+		return r.clone()
+	case deleted && len(r.Voters) > 0:
+		out := r.clone()
+		out.Revision = 0 // a spare reads less often, so the copy of a voter replaces this one
+		return out
+	}
+	return stored
 }
 
 // members returns the members for which a condition is true.

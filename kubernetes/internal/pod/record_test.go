@@ -111,3 +111,21 @@ func TestNodeInAnotherNetworkStaysSpare(t *testing.T) {
 		t.Errorf("got %v, %v", p.Members, err)
 	}
 }
+
+func TestSpareRestoresDeletedRecord(t *testing.T) {
+	seen := testPlanner("a b c", "").record
+	seen.Revision = 7
+	stored := seen.restore(newRecord(), "spare")
+	if stored.ID != seen.ID || string(stored.key) != string(seen.key) || len(stored.Voters) != 3 {
+		t.Fatalf("the spare founds another cluster: %+v", stored)
+	}
+	stored.Revision++
+	later := seen.clone()
+	later.Revision, later.Lease = 8, "2s"
+	if got := later.restore(stored, "a"); got.Lease != later.Lease {
+		t.Errorf("the spare's copy undoes a change: %+v", got)
+	}
+	if other := testPlanner("d", "").record; seen.restore(other, "spare") != other {
+		t.Error("the spare replaces the record of a running cluster")
+	}
+}
