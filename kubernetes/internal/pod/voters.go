@@ -180,7 +180,11 @@ func (p *planner) majorityIsGone() bool {
 	if slices.ContainsFunc(voting, func(node string) bool { return p.gone(node) == p.director.reaches(node) }) {
 		return false
 	}
-	return p.watch.lasts("no majority", gatherTime) && !slices.ContainsFunc(filter(voting, p.gone), func(node string) bool {
+	wait := gatherTime
+	if !p.Members[p.self].Votes && slices.ContainsFunc(voting, func(node string) bool { return p.nodes[node].Selected }) {
+		wait = lostAfter // a voter has a pod, or gets one after a correction of nodeSelector, and may have the specification
+	}
+	return p.watch.lasts("no majority", wait) && !slices.ContainsFunc(filter(voting, p.gone), func(node string) bool {
 		answered, err := p.site.answered(p.Members[node].Addresses[0])
 		return err != nil || answered && !p.inherited(node)
 	})

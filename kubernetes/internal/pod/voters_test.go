@@ -17,6 +17,8 @@ func testPlanner(voters, candidates string) *planner {
 		m := member{Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, name[0]})}, Connected: state != "old", Blank: state == "blank"}
 		switch state {
 		case "deleted":
+		case "retired", "reselected":
+			m.Retired, p.nodes[name] = true, Node{Exists: true, Selected: state == "reselected"}
 		case "answers": // although its Node is deleted
 			m.Addresses[0] = netip.MustParseAddr("10.0.0.252")
 		default:
@@ -57,6 +59,9 @@ func TestVotersFollowTheNodes(t *testing.T) {
 		{"empty disks", "a:blank b:blank c:blank", "", "", "", "a anew"},
 		{"the last disk is unreachable", "a:blank b:blank c:off", "", "", "", "a b c"},
 		{"a selector", "a b:unselected c:unselected", "", "", "", "a"},
+		{"a selector for other nodes", "b:retired c:retired d:retired", "a", "", "briefly", "a anew"},
+		{"a corrected selector", "b:reselected c:retired d:retired", "a", "", "briefly", "b c d"},
+		{"a corrected selector without a pod", "b:reselected c:retired d:retired", "a", "", "", "a anew"},
 		{"an upgrade", "a b:old c:deleted", "d", "", "", "a b c"},
 		{"fewer names", "a b c", "", "b", "", "b"},
 		{"other names", "a b c", "d e f", "d e f", "", "d e f"},
