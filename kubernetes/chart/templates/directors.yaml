@@ -2,7 +2,9 @@
 {{- $_ := required "set addresses, such as --set addresses=192.168.1.240/28" (join "," $addresses) }}
 {{- /* With --reuse-values, the values that an earlier chart lacked have no defaults. */}}
 {{- $selector := dict }}
-{{- range $label, $value := .Values.nodeSelector }}{{ $_ := set $selector $label (toString $value) }}{{ end }}
+{{- range $label, $value := .Values.nodeSelector }}
+  {{- if not (kindIs "invalid" $value) }}{{ $_ := set $selector $label (toString $value) }}{{ end }}
+{{- end }}
 {{- $nodes := include "drover.list" .Values.nodes | fromJsonArray | toStrings | uniq | sortAlpha }}
 {{- if gt (len $nodes) 15 }}{{ fail "nodes must have at most 15 names; three are enough for most clusters" }}{{ end }}
 {{- $values := dict "namespace" .Release.Namespace "secret" .Release.Name "addresses" (toStrings $addresses) "directorNodes" $nodes

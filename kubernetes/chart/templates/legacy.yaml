@@ -4,7 +4,8 @@ apiVersion: v1
 kind: Secret
 metadata: {name: {{ .Release.Name | quote }}, namespace: {{ .Release.Namespace | quote }}}
 {{- $secret := lookup "v1" "Secret" .Release.Namespace .Release.Name }}
-{{- if and (include "drover.legacyNodes" . | fromJsonArray) $secret.data }}
+{{- $previous := include "drover.previous" . | fromJson }}
+{{- if and $secret.data $previous.nodes (not (hasKey $previous "directorNodes")) }}
 ---
 # The pods can import that Secret themselves, but --force-replace empties it before they start. A hook is not part of the release.
 apiVersion: v1

@@ -35,7 +35,8 @@ type noFiles struct{}
 func (noFiles) Get(string) string { return "" }
 
 // renderChart returns the manifests and the notes. It uses Helm's template libraries, because Helm itself takes minutes to compile.
-func renderChart(t *testing.T, overrides string) (manifests, notes string) {
+// installed has the objects that lookup finds, by kind.
+func renderChart(t *testing.T, overrides string, installed map[string]mapping) (manifests, notes string) {
 	values, err := decodeYAML[mapping](filetest.Read(t, chartDir+"/values.yaml") + overrides) // the later of two keys applies
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +49,7 @@ func renderChart(t *testing.T, overrides string) (manifests, notes string) {
 	}
 	template.Must(chart.Funcs(template.FuncMap{
 		"include":       include,
-		"lookup":        func(...string) mapping { return mapping{} },
+		"lookup":        func(_, kind, _, _ string) mapping { return installed[kind] },
 		"fromYaml":      decodeYAML[mapping],
 		"fromJsonArray": decodeYAML[[]any],
 		"toYaml": func(v any) (string, error) {
@@ -113,7 +114,7 @@ func compareWithHelm(t *testing.T, overrides string, objects mapping) {
 
 func TestChart(t *testing.T) {
 	const required = "image: drover\naddresses: 10.0.0.128/28\n"
-	manifests, _ := renderChart(t, required)
+	manifests, _ := renderChart(t, required, nil)
 	defaults := lintManifests(t, manifests)
 	for _, row := range []struct {
 		name, values, want string
@@ -125,12 +126,13 @@ func TestChart(t *testing.T) {
 		{name: "a named range", values: "settings: {default: true, ranges: [{name: public, addresses: [10.0.0.129]}]}", want: "public"},
 		{name: "the election", values: "nodes: [b, 1, b]\nlease: 2s\nwithout_majority: keep", want: `[\"1\",\"b\"]`},
 		{name: "a selector", values: "nodeSelector: {edge: true}", want: `nodeSelector: {"edge":"true"}`, restarts: true},
+		{name: "a removed label", values: "nodeSelector: {edge: null}", want: `\"nodeSelector\":{}`},
 		{name: "a monitor", values: "podMonitor: {enabled: true, labels: {release: prometheus}}", want: "path: /director/metrics"},
 		{name: "an unknown value", values: "replicas: 2", want: "unknown value replicas", warns: true},
 		{name: "an unknown setting", values: "settings: {default: true, clas: x}", want: "unknown value settings.clas", warns: true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			manifests, notes := renderChart(t, required+row.values)
+			manifests, notes := renderChart(t, required+row.values, nil)
 			if !strings.Contains(manifests+notes, row.want) || strings.Contains(notes, "WARNING") != row.warns {
 				t.Errorf("want %s, and a warning: %t\n%s%s", row.want, row.warns, manifests, notes)
 			}
@@ -146,5 +148,27 @@ func TestChart(t *testing.T) {
 			}
 			compareWithHelm(t, required+row.values, objects)
 		})
+	}
+}
+
+func TestChartKeepsVotersForFormerPods(t *testing.T) {
+	for _, row := range []struct {
+		name, previous string
+		updated        int
+		voters, hook   bool
+	}{
+		{"the first upgrade", `{"nodes": ["a"]}`, 3, true, true},
+		{"a stalled rollout", `{"nodes": ["a"], "directorNodes": []}`, 1, true, false},
+		{"a complete rollout", `{"nodes": ["a"], "directorNodes": []}`, 3, false, false},
+	} {
+		manifests, _ := renderChart(t, "image: drover\naddresses: 10.0.0.128/28\n", map[string]mapping{
+			"ConfigMap": {"data": mapping{"values.json": row.previous}},
+			"Secret":    {"metadata": mapping{"uid": "uid"}, "data": mapping{clusterKey: "a2V5"}},
+			"DaemonSet": {"status": mapping{"desiredNumberScheduled": 3, "updatedNumberScheduled": row.updated}},
+		})
+		_, hook := lintManifests(t, manifests)["Secret/lb-directors"]
+		if voters := strings.Contains(manifests, `\"nodes\":[\"a\"]`); voters != row.voters || hook != row.hook {
+			t.Errorf("%s: got voters %t and a hook %t, want %t and %t", row.name, voters, hook, row.voters, row.hook)
+		}
 	}
 }
