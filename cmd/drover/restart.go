@@ -203,9 +203,9 @@ func prepareRestart(c *cli.Context, daemon string) error {
 	return c.Context.Err()
 }
 
-// awaitTurn waits while other voters of the cluster restart: packages are often upgraded on all hosts at once, and a majority of the voters must stay
-// up. A daemon that does not vote, or whose version does not coordinate restarts, restarts at once. A director that will be standalone
-// needs no majority.
+// awaitTurn waits while other voters or speakers of the cluster restart: packages are often upgraded on all hosts at once, and a majority
+// of the voters must stay up. An agent that does not vote, or a daemon whose version does not coordinate restarts, restarts at once. A
+// director that will be standalone needs no majority.
 func awaitTurn(c *cli.Context, socket, path string, standalone bool) error {
 	client, err := api.NewClient(socket)
 	if err != nil {
