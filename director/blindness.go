@@ -53,7 +53,7 @@ func (d *Director) blindness() (blind map[string][]string, undecided map[string]
 }
 
 // movableGroups returns, for each VIP, the group whose holder decides about its real servers. It omits the groups with a floating address,
-// whose connections a move would end. The zero address stands for services by the user's own mark.
+// whose connections a move would end. The zero address represents services with the user's own mark.
 func movableGroups(s *spec.Spec, leading string) map[netip.Addr]string {
 	floating, out := make(map[string]bool), make(map[netip.Addr]string)
 	for v := range s.FloatingVIPs() {

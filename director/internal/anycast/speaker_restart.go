@@ -16,7 +16,7 @@ func (e *Anycast) AwaitSpeakerRestart(ctx context.Context) (gossip.RestartTurn, 
 	if before == nil && err == nil && !e.o.Settings.Standalone && e.o.Store.Own().BGP != nil && time.Since(e.start) < joinTimeout {
 		return gossip.PostponeRestart(ctx, "the director of "+e.o.Settings.Name)
 	}
-	if before == nil || e.o.Settings.Standalone { // it has no routes to lose, or nobody to wait for
+	if before == nil || e.o.Settings.Standalone { // it has no routes to lose, or there are no other speakers
 		return gossip.RestartTurn{}, nil
 	}
 	return gossip.AwaitSpeakerRestart(ctx, e.o.Node, append(e.o.Peers.All(), e.o.Settings.Name), func() bool {

@@ -1,5 +1,5 @@
-// Package crosscheck compares the failed checks of this director with those of the others, to tell its own faults from those of the real
-// servers. A director is blind for a service if its checks fail for all real servers while another director's pass.
+// Package crosscheck distinguishes the faults of a director from the faults of real servers, by repeating its failed probes on the other
+// directors. A director is blind for a service if its checks fail for all real servers while another director's pass.
 package crosscheck
 
 import (
