@@ -323,7 +323,7 @@ func TestProbeErrorsAndCancel(t *testing.T) {
 			t.Errorf("cancelled: %+v, %v after %s", r, err, time.Since(start))
 		}
 		for iface, want := range map[string]string{
-			"eth9": `interface "eth9": route ip+net: no such network interface`,
+			"eth9": `interface "eth9": no such network interface`,
 			"lo":   `interface "lo": the interface is not an Ethernet interface`,
 		} {
 			if _, err := Probe(context.Background(), iface, vip, time.Second); err == nil || err.Error() != want {
