@@ -361,7 +361,7 @@ func TestNoIPVS(t *testing.T) {
 	h := newHost(t)
 	removeIPVS(h)
 	h.write(small)
-	p := h.startAs([]string{"env", "PATH=/nonexistent"})
+	p := h.startAs(withoutModprobe(t))
 	if code := p.Wait(); code != exitFailed || !strings.Contains(p.Log(), "ip_vs") || strings.Count(p.Log(), "\n") != 1 {
 		t.Errorf("exit status %d:\n%s", code, p.Log())
 	}

@@ -37,6 +37,15 @@ func removeIPVS(h *host) (restore func()) {
 	return restore
 }
 
+// withoutModprobe returns the prefix for a command whose modprobe fails. With an empty PATH, it would use the host's /sbin/modprobe.
+func withoutModprobe(t *testing.T) []string {
+	dir := t.TempDir()
+	if err := os.Symlink("/bin/false", filepath.Join(dir, "modprobe")); err != nil {
+		t.Fatal(err)
+	}
+	return []string{"env", "PATH=" + dir}
+}
+
 func modprobeRuns() bool {
 	paths, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
 	return slices.ContainsFunc(paths, func(path string) bool {
@@ -55,7 +64,7 @@ func TestFloatingAddressWithoutIPVS(t *testing.T) {
 	file := "director: {interface: eth0, role_hooks: [{user: root, script: [/bin/sh, -c, " +
 		"'echo $DROVER_EVENT_STATE $DROVER_EVENT_VIPS $(ip -o address show to 192.0.2.10/31 | wc -l) >>" + roles + "']}]}\nvips: [192.0.2.10]\n"
 	h.write(file + "services: []\n")
-	p := h.startAs([]string{"env", "PATH=/nonexistent"})
+	p := h.startAs(withoutModprobe(t))
 	polltest.Until(t, "the hook has run", func() bool { return filetest.Read(t, roles) != "" })
 	polltest.Until(t, "it reports its mode", func() bool { return strings.Contains(p.Log(), "running without IPVS") })
 	if log := p.Log(); strings.Contains(log, "level=ERROR") {
@@ -90,7 +99,7 @@ func TestIPVSBecomesAvailable(t *testing.T) {
 	p.Stop(unix.SIGTERM)
 
 	restore := removeIPVS(h)
-	p = h.startAs([]string{"env", "PATH=/nonexistent"}, "--data-dir", data).Ready()
+	p = h.startAs(withoutModprobe(t), "--data-dir", data).Ready()
 	polltest.Until(t, "the missing IPVS is reported", func() bool { return strings.Contains(p.Log(), "requires IPVS") })
 	restore()
 	if code := p.Wait(); code != exitFailed || !strings.Contains(p.Log(), errIPVSAvailable.Error()) {
