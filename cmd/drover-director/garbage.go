@@ -1,7 +1,6 @@
 package main
 
 import (
-	"slices"
 	"sync/atomic"
 
 	"github.com/drover-lb/drover/cmd/internal/app"
@@ -25,7 +24,7 @@ func tuneCollector() { app.Garbage{Bytes: 4 << 20, Percent: 25, Floor: &heapFloo
 func allowSourceGarbage(s *spec.Spec) {
 	var bytes uint64
 	for i := range s.Services {
-		if slices.ContainsFunc(s.Sources, func(x spec.Source) bool { return x.Contains(s.Services[i].Addr) }) {
+		if s.InSource(s.Services[i].Addr) {
 			bytes += heapPerService
 		}
 	}

@@ -43,7 +43,7 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 		if shareable {
 			twins[key] = svc
 		}
-		svc.spec, svc.sourced = s, inSource(e.current, s)
+		svc.spec, svc.sourced = s, e.current.InSource(s.Addr)
 		svc.register()
 		e.services[s.Key], e.follows = svc, e.follows || s.Adaptive.On
 	}

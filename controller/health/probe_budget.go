@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/drover-lb/drover/controller/spec"
 )
 
 const (
@@ -46,10 +44,6 @@ type probeBudget struct {
 	load      ProbeLoad
 	updated   time.Time
 	published atomic.Pointer[ProbeLoad]
-}
-
-func inSource(s *spec.Spec, svc *spec.Service) bool {
-	return slices.ContainsFunc(s.Sources, func(x spec.Source) bool { return x.Contains(svc.Addr) })
 }
 
 // reset selects the targets that only sources use.

@@ -65,6 +65,11 @@ func (s *Spec) Source(name string) *Source {
 	return nil
 }
 
+// InSource reports whether an address belongs to any source.
+func (s *Spec) InSource(a netip.Addr) bool {
+	return slices.ContainsFunc(s.Sources, func(x Source) bool { return x.Contains(a) })
+}
+
 func cloneSources(list []Source) []Source {
 	list = slices.Clone(list)
 	for i := range list {

@@ -5,7 +5,6 @@ package crosscheck
 import (
 	"context"
 	"reflect"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -128,7 +127,7 @@ func (c *Checker) scan(start func(*inquiry, round)) {
 	for i := range s.Services {
 		svc := &s.Services[i]
 		// The users of a source must not be able to move a group.
-		if len(svc.Checks) == 0 || slices.ContainsFunc(s.Sources, func(x spec.Source) bool { return x.Contains(svc.Addr) }) {
+		if len(svc.Checks) == 0 || s.InSource(svc.Addr) {
 			continue
 		}
 		own, x := c.o.Checks.OwnResults(svc.Key), before[svc.Key]

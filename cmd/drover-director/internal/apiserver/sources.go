@@ -14,7 +14,6 @@ import (
 	"github.com/drover-lb/drover/cmd/drover-director/internal/sourcereport"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/routes"
-	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director"
 	"github.com/drover-lb/drover/internal/access"
 	"github.com/drover-lb/drover/internal/admin"
@@ -137,7 +136,7 @@ func (s *Server) addTopology(out *api.Source) {
 	vips := f.Spec.Addresses()
 	for _, p := range hostaddr.On(f.Director.Interface) {
 		// The VIP of a source stays on the interface briefly after its removal.
-		removed := p.IsSingleIP() && slices.ContainsFunc(f.Spec.Sources, func(x spec.Source) bool { return x.Contains(p.Addr()) })
+		removed := p.IsSingleIP() && f.Spec.InSource(p.Addr())
 		if !vips[p.Addr()] && !removed && !p.Addr().IsLinkLocalUnicast() {
 			out.Directors, out.Networks = append(out.Directors, p.Addr()), append(out.Networks, p.Masked())
 		}
