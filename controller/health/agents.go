@@ -50,13 +50,14 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 		return
 	}
 	for k, svc := range e.services {
+		listener := svc.spec.ListenerKey()
 		for j := range svc.spec.RealServers {
 			a := svc.spec.RealServers[j].Addr
 			was, is := e.known[a], agents[a]
 			if !maps.Equal(was.Down, is.Down) || was.Silent != is.Silent {
 				e.dirty[k] = true
 			}
-			listensAgain := len(was.Down) > 0 && was.Down[svc.spec.ListenerKey()] != "" && is.Down[svc.spec.ListenerKey()] == ""
+			listensAgain := was.Down[listener] != "" && is.Down[listener] == ""
 			for _, t := range svc.targets[j] {
 				t.silent, t.fenced, t.slack = is.Silent, is.Fenced && !is.Silent, is.Slack
 				if is.overdue() && !was.overdue() || is.Fenced && !was.Fenced || listensAgain {
