@@ -11,7 +11,7 @@ import (
 func (d *Director) fencedHosts() map[netip.Addr]bool {
 	out := make(map[netip.Addr]bool)
 	for _, group := range d.Roles.Active() {
-		if _, since, _ := d.Roles.Of(group); time.Since(since) > d.Roles.lifetime()+time.Second {
+		if _, since, _ := d.Roles.Of(group); time.Since(since) > d.store.Own().Director.FenceHold() {
 			continue
 		}
 		for r, x := range d.peers.Announcements {

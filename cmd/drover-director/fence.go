@@ -26,7 +26,7 @@ const (
 func openFence(f *spec.File, log *slog.Logger) (*fence.Fence, string) {
 	drift := election.DefaultDrift(f.Cluster.Lease)
 	o := fence.Options{
-		Hold:       f.Director.VIPLifetime + time.Second,
+		Hold:       f.Director.FenceHold(),
 		Relay:      min(drift, f.Director.VIPLifetime),
 		RelayShare: float64(drift) / float64(f.Cluster.Lease-drift),
 		Stall:      maxStall,

@@ -144,6 +144,9 @@ type Options struct {
 	ScriptCommands Commands
 }
 
+// FenceHold returns how long the kernel drops the packets of a VIP after its lease has ended: until its address has surely expired.
+func (o *Options) FenceHold() time.Duration { return o.VIPLifetime + time.Second }
+
 // SetsLifetime reports whether VIPLifetime is explicit. Otherwise it does not apply to a standalone director.
 func (o *Options) SetsLifetime() bool {
 	return o.VIPLifetime != DefaultVIPLifetime || o.DefaultLifetimeSet
