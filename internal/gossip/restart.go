@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cluster"
+	"github.com/drover-lb/drover/internal/wakeup"
 )
 
 // Restart is announced by a voter in a replicated record before its daemon is restarted. It makes voters restart in sequence, because
@@ -50,10 +51,7 @@ func AwaitSpeakerRestart(ctx context.Context, n *cluster.Node, directors []strin
 
 // PostponeRestart answers a request that must wait for another daemon of this host. It pauses, because clients repeat a request at once.
 func PostponeRestart(ctx context.Context, daemon string) (RestartTurn, error) {
-	select {
-	case <-time.After(restartSpread):
-	case <-ctx.Done():
-	}
+	wakeup.Sleep(ctx, restartSpread)
 	return RestartTurn{WaitsFor: []string{daemon}}, context.Cause(ctx)
 }
 

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 
@@ -67,8 +66,6 @@ func (m *Memory) Run(ctx context.Context) {
 		return
 	}
 	encode := func() []byte {
-		// Without a replicated specification, nothing else creates the directory. The write reports a failure.
-		_ = os.MkdirAll(filepath.Dir(m.path), 0o700)
 		content, _ := json.Marshal(m.snapshot()) // only a clock beyond the year 9999 could fail
 		return content
 	}

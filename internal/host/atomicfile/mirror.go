@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -44,6 +45,7 @@ func mirror(ctx context.Context, path string, changed chan struct{}, encode func
 		}
 		last = ctx.Err() != nil
 		if content := encode(); !bytes.Equal(content, written) {
+			_ = os.MkdirAll(filepath.Dir(path), 0o700) // Write reports a failure
 			err := Write(path, content)
 			if err == nil {
 				written = content
