@@ -32,7 +32,7 @@ type event struct {
 	overlaps   bool        // it can be combined with others on the dedicated site
 
 	outage     time.Duration // the longest that TestEvents accepts; 0: briefOutage
-	breaks     bool          // connections may break, because their server fails, or shares its host with a director that hangs
+	breaks     bool          // connections may break, because their server fails
 	usesBackup bool          // clients may go to the backup site
 	reports    string        // the code of a problem that the verdict must have
 
@@ -81,7 +81,7 @@ var siteEvents = []event{
 	{name: "holder-loses-power", site: quickStart, breaks: true, overlaps: true, inject: func(s *site) { s.losePower(s.active) }},
 	{name: "holder-loses-power", site: floating, outage: slowFailover, inject: func(s *site) { s.losePower(s.active) }},
 	{name: "holder-cut-off", site: floating, outage: slowFailover, overlaps: true, inject: func(s *site) { s.drop(100, s.active) }},
-	{name: "holder-hangs", site: quickStart, breaks: true, overlaps: true, inject: func(s *site) { s.freezeDaemons(s.active) }},
+	{name: "holder-hangs", site: quickStart, overlaps: true, inject: func(s *site) { s.freezeDaemons(s.active) }},
 	{name: "holder-killed", site: dedicated, overlaps: true, inject: func(s *site) { s.killDaemons(s.active) }},
 	{name: "directors-restart", site: dedicated, outage: slowFailover, overlaps: true, brief: true,
 		inject: func(s *site) { s.restartDaemons(s.directors()...) }},
@@ -108,7 +108,7 @@ var siteEvents = []event{
 	{name: "all-pause", site: floating, outage: wholeEvent, brief: true, routine: true, inject: pauseAll},
 
 	{name: "holder-loses-power", site: floatingPair, outage: slowFailover, inject: func(s *site) { s.losePower(s.active) }},
-	{name: "holder-hangs", site: twoMachines, breaks: true, outage: slowFailover, inject: func(s *site) { s.freezeDaemons(s.active) }},
+	{name: "holder-hangs", site: twoMachines, outage: slowFailover, inject: func(s *site) { s.freezeDaemons(s.active) }},
 	{name: "holder-pauses", site: floatingPair, outage: wholeEvent, brief: true, routine: true, inject: pauseHolder},
 	{name: "all-pause", site: floatingPair, outage: wholeEvent, brief: true, routine: true, inject: pauseAll},
 	{name: "standby-cut-off", site: floatingPair, inject: func(s *site) { s.drop(100, s.standby) }},
