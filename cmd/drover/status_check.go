@@ -63,7 +63,7 @@ func checkLine(v *api.Verdict) string {
 	if v.Counts != "" {
 		text += "; " + v.Counts
 	}
-	return strings.NewReplacer("\n", " ", "|", "/").Replace(text) // a bar would start the performance data
+	return strings.NewReplacer("\n", "; ", "|", "/").Replace(text) // a bar would start the performance data
 }
 
 // fetchVerdict returns the verdict of the director, or of the other daemons on a host without one.

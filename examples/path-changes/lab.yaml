@@ -92,8 +92,9 @@ scenario:
     until: &held
       - run: {host: d1, command: &table [drover, list], output: &mixed '(?s)11:7 +Tunnel +1 .*12:7 +Route +1 .*21:8007 +Masq +1 .*11\]:0 +Tunnel +1 .*12\]:0 +Route +1 '}
       - run: {host: d2, command: *table, output: *mixed}
-      - run: {host: d1, command: [drover, status, --check], exit: 1, output: 'web2 still uses direct routing, because gue tunnel on port 6080 does not work'}
-      - run: {host: d2, command: [drover, status, --check], exit: 1, output: 'web2 still uses direct routing'}
+      - run: {host: d1, command: [drover, status, -o, json], output: 'web2 still uses direct routing, because gue tunnel on port 6080 does not work'}
+      - run: &cause {host: d1, command: [drover, status, --check], exit: 1, output: '2 services still on the old path.* web2 .*failed to open UDP port 6080'}
+      - run: {<<: *cause, host: d2}
   - start: [client/gue4, client/gue6, client/app-8007]
   # No agent can recover a NAT connection, so both directors must have it: on a busy machine, either may be active by now.
   - within: 30s
