@@ -62,8 +62,8 @@ scenario:
   - start: [h1/udp, h2/udp, web3/udp]
   - within: 60s
     until: &healthy
-      - run: {host: h1, command: [drover, status, --check], output: "21 of 21 real"}
-      - run: {host: h2, command: [drover, status, --check], output: "21 of 21 real"}
+      - run: {host: h1, command: [drover, status, --check], output: "7 of 7 services in, 3 of 3 real"}
+      - run: {host: h2, command: [drover, status, --check], output: "7 of 7 services in, 3 of 3 real"}
       - run: {host: h1, command: [drover, diff]}
       - run: {host: h2, command: [drover, diff]}
   - name: split

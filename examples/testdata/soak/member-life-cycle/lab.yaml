@@ -53,7 +53,7 @@ scenario:
   - run: {host: d1, command: [drover, server, delete, former]}
   - within: 40s
     until:
-      - run: {host: d1, command: [drover, status, --check], output: "6 of 6"}
+      - run: {host: d1, command: [drover, status, --check], output: "3 of 3 real"}
 
   # A drain survives an apply and a restore, and never lists the member.
   - run: {host: d1, command: [drover, server, drain, web3, --wait, 30s], output: "web/web3 gets no new connections"}
@@ -82,7 +82,7 @@ scenario:
       - run: {host: d1, command: [drover, server, delete, web, web2]}
   - within: 20s
     until:
-      - run: {host: d1, command: [drover, status, --check], output: "2 of 2"}
+      - run: {host: d1, command: [drover, status, --check], output: "1 of 1 real"}
 
   - start: [client/web, client/edge, client/chat]
   - name: last
