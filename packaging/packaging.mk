@@ -39,6 +39,7 @@ packages: man
 # DEBIAN=trixie selects another release than the one of this host, and BEFORE=DIR the packages of an earlier version to upgrade from.
 packages-test: newest
 	$(call need,mmdebstrap=mmdebstrap rpm=rpm pgrep=procps nsenter=util-linux bird=bird2 openssl=openssl lintian=lintian rpmlint=rpmlint)
+	$(call need,ip=iproute2)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags soak -timeout 60m
 
 # An OCI archive with all daemons for each of ARCHS. Like the packages, it is reproducible.
@@ -79,5 +80,5 @@ image-test: newest
 
 # Installs a cluster with examples/ansible on three fresh Debian systems, and deploys to it under traffic.
 ansible-test: newest
-	$(call need,mmdebstrap=mmdebstrap ansible-playbook=ansible-core ssh=openssh-client pgrep=procps nsenter=util-linux curl=curl)
+	$(call need,mmdebstrap=mmdebstrap ansible-playbook=ansible-core ssh=openssh-client pgrep=procps nsenter=util-linux curl=curl ip=iproute2)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags soak -timeout 60m
