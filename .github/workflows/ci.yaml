@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: golang:1.26.8-bookworm
-      options: --privileged --shm-size 4g # tests create network namespaces, and labs keep their memory in /dev/shm
+      options: --init --privileged --shm-size 4g # tests leave orphans and create network namespaces, and labs keep their memory in /dev/shm
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4.2.2

@@ -39,7 +39,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: golang:1.26.8-bookworm
-      options: --privileged --shm-size 6g # tests create network namespaces, and labs keep their memory in /dev/shm
+      options: --init --privileged --shm-size 6g # tests leave orphans and create network namespaces, and labs keep their memory in /dev/shm
     timeout-minutes: ${{ inputs.minutes }}
     steps:
       - uses: actions/checkout@v4.2.2
@@ -50,6 +50,7 @@ jobs:
           micromamba-version: 2.9.0-0
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: apt-get -qq update # the image has no package lists, in which make newest finds the mirror
       - run: make ${{ matrix.target }}
       - if: failure() || cancelled()
         uses: actions/upload-artifact@v4.6.2
