@@ -8,9 +8,21 @@ permissions:
   contents: read
 
 jobs:
+  tag:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: actions/checkout@v4.2.2
+      - name: Compare the tag with the changelog
+        run: |
+          heading=$(grep -m 1 '^## [0-9]' CHANGELOG.md)
+          expected="## ${GITHUB_REF_NAME#v}"
+          [[ $heading == "$expected ("????-??-??")" ]] || { echo "CHANGELOG.md: expected '$expected (YYYY-MM-DD)', found '$heading'"; exit 1; }
   test:
+    needs: tag
     uses: ./.github/workflows/ci.yaml
   release-check:
+    needs: tag
     uses: ./.github/workflows/targets.yaml
     with:
       list: release-list
@@ -31,8 +43,6 @@ jobs:
       - uses: actions/setup-go@v5.5.0
         with:
           go-version-file: go.mod
-      - name: Compare the tag with the changelog
-        run: test "$GITHUB_REF_NAME" = "$(sed -n 's/^## \([0-9][0-9.]*\).*/v\1/p' CHANGELOG.md | head -n 1)"
       - run: make packages image chart ARCHS="amd64 arm64"
       - run: mkdir build/release && cp build/packages/*.deb build/packages/*.rpm build/image/*.oci.tar build/chart/*.tgz build/release/
       - run: sha256sum -- drover* > SHA256SUMS
