@@ -6,6 +6,12 @@
 set -euo pipefail
 export CI=true # a missing program fails a test
 git() { command git -c safe.directory="$PWD" "$@"; }
+reject() { echo "release-check.sh: $1" >&2; exit 2; }
+
+[ $# -ge 2 ] || reject "expected a directory and at least one target; run make release-check, and name targets in PARTS or omit it"
+# These would record a pass that the next run relies on.
+[[ ! ${MAKEFLAGS:-} =~ ^[a-zA-Z]*i ]] || reject "make -i hides failures; omit it, because the check continues after a failure anyway"
+[ -z "${ROWS:-}" ] || reject "a release needs all rows; unset ROWS, or run make soak-events"
 
 # Prints the commit, with a hash of any uncommitted changes.
 identify_sources() {
