@@ -74,6 +74,7 @@ func prepareQuickStart(t *testing.T) string {
 // earlier version.
 //
 //test:packages-test
+//test:soak-package-upgrade
 func TestPackageLifecycle(t *testing.T) {
 	share := prepareQuickStart(t)
 	runInLab(t, share, "lifecycle", "BEFORE="+os.Getenv("BEFORE"))
@@ -90,6 +91,7 @@ func TestPackageLifecycle(t *testing.T) {
 // With BEFORE, the machines are first upgraded from the packages in that directory.
 //
 //test:packages-test
+//test:soak-package-upgrade
 func TestReboots(t *testing.T) {
 	runInLab(t, prepareQuickStart(t), "reboots")
 }

@@ -37,7 +37,7 @@ packages: man
 
 # Runs the quick start on three fresh Debian systems with systemd, upgrades them under traffic, and checks what a removal leaves behind.
 # DEBIAN=trixie selects another release than the one of this host, and BEFORE=DIR the packages of an earlier version to upgrade from.
-packages-test: newest
+packages-test soak-package-upgrade: newest
 	$(call need,mmdebstrap=mmdebstrap rpm=rpm pgrep=procps nsenter=util-linux bird=bird2 openssl=openssl lintian=lintian rpmlint=rpmlint)
 	$(call need,ip=iproute2)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags soak -timeout 60m
