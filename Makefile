@@ -141,7 +141,7 @@ TOOLS := bash=bash git=git curl=curl jq=jq openssl=openssl mount=mount setpriv=u
   arping=iputils-arping keepalived=keepalived bird=bird2 socat=socat
 MORE_TOOLS := gcc=gcc usr/include/stdlib.h=libc6-dev zsh=zsh fish=fish script=bsdutils nginx=nginx-light $(NGINX_STREAM) haproxy=haproxy \
   apache2=apache2-bin redis-server=redis-server iptables-legacy=iptables promtool=prometheus \
-  prometheus-alertmanager=prometheus-alertmanager named=bind9 systemd-analyze=systemd groff=groff-base
+  prometheus-alertmanager=prometheus-alertmanager named=bind9 systemd-analyze=systemd groff=groff-base nft=nftables
 
 test-tools:
 	$(call need,$(TOOLS))

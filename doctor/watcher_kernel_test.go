@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/internal/host/tooltest"
 )
 
 // inOwnNamespace repeats the test in a process with a new network namespace, because readers run on any thread. In that process, it
@@ -69,8 +71,9 @@ func TestWatcherOnALargeHost(t *testing.T) {
 }
 
 func TestWatcherListsOnlyChangedRules(t *testing.T) {
+	tooltest.Path(t, "nft")
 	if out, err := exec.CommandContext(t.Context(), "unshare", "--net", "nft", "add table ip t").CombinedOutput(); err != nil {
-		t.Skipf("nftables is not available: %v: %s", err, out)
+		t.Skipf("this kernel has no nftables: %v: %s", err, out)
 	}
 	step := inOwnNamespace(t)
 	if step == nil {

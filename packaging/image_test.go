@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 )
 
 const imageTag = "localhost/drover:0.0.1"
@@ -57,7 +58,7 @@ func documentedPrivileges(t *testing.T) string {
 //test:image-test
 func TestImageRuns(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("unpacking an image with its owners needs root")
+		tooltest.Missing(t, "unpacking an image with its owners needs root")
 	}
 	archive, share := buildImage(t, ".."), buildPath(t, "image-test")
 	run(t, "sh", "-c", `rm -rf "$1" && mkdir "$1"`, "sh", share)

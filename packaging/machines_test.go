@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/drover-lb/drover/internal/filetest"
+	"github.com/drover-lb/drover/internal/host/tooltest"
 )
 
 // buildPath returns the absolute path of a file in the build directory.
@@ -28,7 +29,7 @@ func buildPath(t *testing.T, name string) string {
 func debianRoot(t *testing.T, name, packages string) string {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("making a Debian root needs root")
+		tooltest.Missing(t, "making a Debian root needs root")
 	}
 	suite := os.Getenv("DEBIAN")
 	if suite == "" {

@@ -9,10 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/ipvs/ipvstest"
 )
 
 func TestTranslatedConnection(t *testing.T) {
+	tooltest.Path(t, "iptables-legacy")
 	ipvstest.NewNamespace(t)
 	l, err := net.Listen("tcp", "10.0.0.1:8080")
 	if err != nil {

@@ -92,7 +92,7 @@ func lintManifests(t *testing.T, manifests string) mapping {
 	return objects
 }
 
-// compareWithHelm runs Helm too if it is installed.
+// compareWithHelm runs Helm too if it is installed, as in make soak-chart.
 func compareWithHelm(t *testing.T, overrides string, objects mapping) {
 	if _, err := exec.LookPath("helm"); err != nil {
 		return
@@ -112,6 +112,7 @@ func compareWithHelm(t *testing.T, overrides string, objects mapping) {
 	}
 }
 
+//test:soak-chart
 func TestChart(t *testing.T) {
 	const required = "image: drover\naddresses: 10.0.0.128/28\n"
 	manifests, _ := renderChart(t, required, nil)
