@@ -71,7 +71,7 @@ func prepareQuickStart(t *testing.T) string {
 
 // TestPackageLifecycle follows the quick start on three fresh machines with systemd. It then upgrades the package on each machine under
 // traffic, and removes it. DEBIAN selects another Debian release than the one of this host, and BEFORE a directory with packages of an
-// earlier version.
+// earlier version, to which one machine is also downgraded.
 //
 //test:packages-test
 //test:soak-package-upgrade

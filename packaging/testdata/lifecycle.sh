@@ -94,15 +94,25 @@ ip netns exec client "$drover" lab probe connect --target 10.0.0.13:8080 --every
 takeover=$!
 
 for m in one two three; do cp -rp /run/machines/$m/root/etc/drover "/run/$m.before"; done
-for m in three two one; do
-  say "upgrade of $m"
-  deliver 2 $m
-  on $m sh -c 'apt-get install -y /tmp/drover_*_amd64.deb' | tail -n 8
+# replace VERSION NAME installs another version of the package on a machine
+replace() {
+  m=$2
+  say "version $1 on $m"
+  deliver $1 $m
+  on $m sh -c 'apt-get install -y --allow-downgrades /tmp/drover_*_amd64.deb' | tail -n 8
   until_ok on $m sh -c 'test "$(systemctl is-active drover-realserver)" = active'
   until_ok on one sh -c 'drover status >/tmp/s && ! grep -q behind /tmp/s'
   until_ok all_in
   diff -r "/run/$m.before" /run/machines/$m/root/etc/drover
-done
+}
+for m in three two one; do replace 2 $m; done
+if [ -n "$BEFORE" ]; then
+  say "a downgrade of the active director"
+  until_ok on one drover promote director2
+  replace 1 two
+  until_ok on one drover promote director2
+  replace 2 two
+fi
 sleep 5
 kill -INT $connect $takeover
 wait $connect $takeover || true
