@@ -41,7 +41,7 @@ type event struct {
 	allowed time.Duration
 	// needsMajority means that only "without_majority: keep" is judged: the default provably pays with an outage for having one holder.
 	needsMajority bool
-	// routine means that Drover may not move the VIP, run hooks or break connections more often than keepalived.
+	// routine means that Drover may neither move the VIP nor run hooks, and may break no more connections than keepalived.
 	routine bool
 }
 

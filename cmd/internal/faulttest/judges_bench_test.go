@@ -59,7 +59,7 @@ func checkEvent(t *testing.T, e event) {
 	if healthy {
 		r.requireService(alarmLength, "a director reports healthy")
 	}
-	broken, failsAgain := r.crowd.damageSince(0).broken, healthy && e.site != standalone
+	ofEvent, failsAgain := r.measure(), healthy && e.site != standalone
 	if failsAgain {
 		s.injectNextFailure()
 		r.requireService(maxRecovery, "a director reported healthy before the next failure")
@@ -76,7 +76,7 @@ func checkEvent(t *testing.T, e event) {
 	got := r.finish()
 	got.outage -= r.crowd.damageIn(extension).outage
 	if failsAgain {
-		got.broken = broken
+		got.broken, got.moves, got.hooks = ofEvent.broken, ofEvent.moves, ofEvent.hooks
 	}
 	t.Logf("result: %s; change acknowledged: %t; next failure: %t", got, changed, failsAgain)
 	e.checkImpact(t, got)
@@ -103,6 +103,9 @@ func (e event) checkImpact(t *testing.T, got impact) {
 	}
 	if movedApp := floats(e.site) && got.moves > 0; got.broken > 0 && !e.breaks && !movedApp {
 		t.Errorf("%d connections broke", got.broken)
+	}
+	if e.routine && got.moves+got.hooks > 0 {
+		t.Errorf("routine work moved the VIP %d times, and ran %d hooks", got.moves, got.hooks)
 	}
 	if got.elsewhere > 0 && !e.usesBackup {
 		t.Errorf("%d clients went to the backup site", got.elsewhere)

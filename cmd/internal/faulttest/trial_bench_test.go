@@ -69,6 +69,11 @@ func (r *trial) repair() {
 // finish stops the clients.
 func (r *trial) finish() impact {
 	r.crowd.stop()
+	return r.measure()
+}
+
+// measure returns the impact so far.
+func (r *trial) measure() impact {
 	seen := r.watches[vip].state()
 	e := impact{damage: r.crowd.damageSince(r.began), moves: seen.moves - r.before.moves, hooks: r.hookRuns() - r.before.hooks,
 		elsewhere: r.backupClients() - r.before.elsewhere}
