@@ -44,7 +44,7 @@ test "$(on one systemctl is-active drover-speaker)" = inactive # not needed here
 until_ok all_in
 confined() {
   for unit in drover-director drover-realserver drover-distributor; do
-    on one systemd-analyze security --no-pager --threshold=51 $unit | tail -n 1
+    last_lines 1 on one systemd-analyze security --no-pager --threshold=51 $unit
   done
 }
 diagnosed() { on "$1" drover doctor >/run/doctor 2>&1 && ! grep . /run/doctor || { cat /run/doctor; return 1; }; }
@@ -99,7 +99,7 @@ replace() {
   m=$2
   say "version $1 on $m"
   deliver $1 $m
-  on $m sh -c 'apt-get install -y --allow-downgrades /tmp/drover_*_amd64.deb' | tail -n 8
+  last_lines 8 on $m sh -c 'apt-get install -y --allow-downgrades /tmp/drover_*_amd64.deb'
   until_ok on $m sh -c 'test "$(systemctl is-active drover-realserver)" = active'
   until_ok on one sh -c 'drover status >/tmp/s && ! grep -q behind /tmp/s'
   until_ok all_in
@@ -136,7 +136,7 @@ confined
 ip netns exec client timeout 2 "$drover" lab probe connect --target 10.0.0.13:8080 --every 100ms >"$share/distributor.json" || true
 
 say "purge"
-on two apt-get purge -y drover | tail -n 5
+last_lines 5 on two apt-get purge -y drover
 traces two >"$share/after"
 test "$(on two sh -c 'ip -o address show; cat /proc/net/ip_vs' | grep -ciE '10.0.0.100|0A000064')" = 0 # neither address nor service
 diff "$share/before" "$share/after"

@@ -51,7 +51,7 @@ until_ok says two '10.0.0.100]?:7' ss -Htn state established
 say "upgrades, crashes and restarts of units start no drain"
 for m in three two one; do
   deliver 2 $m
-  on $m sh -c 'apt-get install -y /tmp/drover_*_amd64.deb' | tail -n 3
+  last_lines 3 on $m sh -c 'apt-get install -y /tmp/drover_*_amd64.deb'
   until_ok settled
 done
 on two systemctl is-active drover-drain
@@ -129,6 +129,6 @@ for f in "$share/stream.json" "$share/reboot.json"; do
 done
 
 say "a removal leaves no unit"
-on two apt-get purge -y drover | tail -n 1
+last_lines 1 on two apt-get purge -y drover
 test -z "$(on two systemctl list-units --no-legend 'drover-*')"
 say "done"

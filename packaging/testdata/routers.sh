@@ -25,7 +25,7 @@ established() { on two drover status | grep -E "10\.0\.0\.1 +established "; } # 
 speaker() { on two systemctl show --property MainPID --value drover-speaker; }
 
 deliver 1 two
-on two sh -c 'apt-get install -y /tmp/drover_*_amd64.deb' | tail -n 2
+last_lines 2 on two sh -c 'apt-get install -y /tmp/drover_*_amd64.deb'
 cat >/run/machines/two/root/etc/drover/director.yaml <<'Y'
 vips: []
 services: []
@@ -40,14 +40,14 @@ services: [{name: web, address: 198.51.100.10, port: 80, checks: [tcp], real_ser
 Y
 until_ok path
 until_ok established
-[ -n "$BEFORE" ] || on two systemd-analyze security --no-pager --threshold=49 drover-speaker | tail -n 1
+[ -n "$BEFORE" ] || last_lines 1 on two systemd-analyze security --no-pager --threshold=49 drover-speaker
 ip -n router monitor route >"$share/paths" &
 monitor=$!
 ip netns exec router "$drover" lab probe connect --target 198.51.100.10:80 --every 50ms --timeout 5s >"$share/routed.json" &
 connect=$!
 before=$(speaker)
 deliver 2 two
-on two sh -c 'apt-get install -y /tmp/drover_*_amd64.deb' | tail -n 4
+last_lines 4 on two sh -c 'apt-get install -y /tmp/drover_*_amd64.deb'
 test "$(speaker)" != "$before"
 until_ok established
 sleep 5 # the router removes routes that the new speaker does not advertise
@@ -61,7 +61,7 @@ if grep "198.51.100.10" "$share/paths"; then
 fi
 on two drover status
 
-on two apt-get purge -y drover | tail -n 2
+last_lines 2 on two apt-get purge -y drover
 until_ok pathless
 test "$(on two sh -c 'cat /proc/[0-9]*/comm' | grep -c drover)" = 0
 test "$(on two systemctl is-active drover-speaker.socket)" = inactive

@@ -13,3 +13,11 @@ until_ok() {
   cat /run/last
   exit 1
 }
+
+# last_lines N COMMAND...: print the end of the output of a command, or all of it if the command fails. A pipe would hide that failure.
+last_lines() (
+  count=$1
+  shift
+  "$@" >/run/output || { cat /run/output; exit 1; }
+  tail -n "$count" /run/output
+)
