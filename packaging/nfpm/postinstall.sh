@@ -11,7 +11,11 @@ if command -v systemd-sysusers >/dev/null; then
   systemd-sysusers drover.conf
   systemd-tmpfiles --create drover.conf || true # fails in a chroot without /proc; then systemd does it at boot
 fi
-[ ! -d /run/systemd/system ] || systemctl daemon-reload
+# The reload can time out on a busy host. A failed script would leave the package unconfigured, and stop the upgrade of other packages.
+if [ -d /run/systemd/system ] && ! systemctl daemon-reload; then
+  echo "drover: systemd has not read the new units. Run: systemctl daemon-reload${before:+ && drover restart}" >&2
+  [ -z "$before" ] || exit 0
+fi
 if [ -z "$before" ]; then
   for f in /usr/share/drover/*.yaml; do # of the deb; the rpm has them below /etc
     [ ! -e "$f" ] || [ -e "/etc/drover/${f##*/}" ] || cp -p "$f" /etc/drover/

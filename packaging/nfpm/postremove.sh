@@ -12,4 +12,4 @@ purge)
 remove | [0-9]*) ;; # rpm removes the files of the previous version after an upgrade, too
 *) exit 0 ;;
 esac
-[ ! -d /run/systemd/system ] || systemctl daemon-reload
+[ ! -d /run/systemd/system ] || systemctl daemon-reload || true # it can time out on a busy host

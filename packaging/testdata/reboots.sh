@@ -128,6 +128,16 @@ for f in "$share/stream.json" "$share/reboot.json"; do
   if grep -E '"kind":"(fail|broken)"' "$f"; then exit 1; fi
 done
 
+say "if systemd cannot reload, an upgrade succeeds, restarts nothing, and prints the remaining steps"
+printf '#!/bin/sh\n[ "$1" != daemon-reload ] && exec /bin/systemctl "$@"\n' >"$(root two)/usr/local/sbin/systemctl"
+chmod 755 "$(root two)/usr/local/sbin/systemctl"
+director=$(on two systemctl show -P MainPID drover-director)
+on two /var/lib/dpkg/info/drover.postinst configure 0.0.1 2>/run/said
+grep 'systemctl daemon-reload && drover restart' /run/said
+test "$(on two systemctl show -P MainPID drover-director)" = "$director"
+on two /var/lib/dpkg/info/drover.postrm remove
+rm "$(root two)/usr/local/sbin/systemctl"
+
 say "a removal leaves no unit"
 last_lines 1 on two apt-get purge -y drover
 test -z "$(on two systemctl list-units --no-legend 'drover-*')"
