@@ -70,7 +70,8 @@ scenario:
       command: [sh, bad.sh, "s/^vips: .*/vips: [10.0.0.100, 'fd00::100']/; s/^services:/&\\n  - {address: 'fd00::100', port: 80, pool: distributors}/"]
       output: 'not made: rejected by agent l2: cannot add fd00::100: IPv6 is disabled'
 
-  # Nor is a change that closes an address with clients.
+  # Nor is a change that closes an address with clients, or names a pool without members.
+  - run: {host: d2, command: [sh, bad.sh, "s/pool: distributors/pool: typo/"], output: 'not made: .* no node is a member of pool "typo"'}
   - run: {host: d2, command: [sh, bad.sh, "/name: web/s/port: 80/port: 88/"], output: 'not made: clients are using TCP 10.0.0.100:80'}
   - run: {host: d1, command: [sh, bad.sh, "s/0.0.0.0, port: 80/0.0.0.0, port: 88/"], output: 'not made: clients are using 0.0.0.0:80'}
   - expect:
@@ -83,7 +84,7 @@ scenario:
   - *served
   - {within: 40s, run: {host: d1, command: [sh, bad.sh, "s/{pool: app}/{path: \\/app, pool: app}\\n  - {pool: old}/"], output: 'pool old has no .* restored'}}
   - *served
-  - {within: 40s, run: {host: d2, command: [sh, bad.sh, "s/pool: distributors/pool: typo/"], output: 'service web serves no clients.* restored'}}
+  - {within: 40s, run: {host: d2, command: [sh, bad.sh, "s/pool: distributors/real_servers: [10.0.0.99]/"], output: 'service web serves no clients.* restored'}}
   - *served
 
   # The command is killed, and a server is drained in the meantime.
