@@ -75,7 +75,7 @@ scenario:
   - within: 40s
     until:
       - run: {host: d1, command: [drover, tickets, list], output: '(?s)proxies .* 10s +20s.*h1 .*has them.*h2 .*has them.*h3 .*has them'}
-  - run: {host: h3, command: [sh, -c, "for p in tcp udp; do iptables-legacy -A INPUT -p $p --dport 7946 -j DROP && iptables-legacy -A OUTPUT -p $p --dport 7946 -j DROP; done"]}
+  - run: {host: h3, command: [sh, -ec, "ip rule add pref 10 table local; ip rule del pref 0; ip rule add pref 5 dport 7946 blackhole"]}
   - within: 30s
     until:
       - run: {host: d1, command: [drover, tickets, list], output: 'h3 .*the agent has failed'}
