@@ -77,7 +77,9 @@ scenario:
   - run: {host: web1, command: [sh, -c, 'for p in $(pgrep -x drover-realserv); do [ /proc/$p/ns/net -ef /proc/self/ns/net ] && kill $p; done']}
   - within: 30s
     until:
-      - run: {host: d1, command: [drover, list], output: 'Tunnel +0 '}
+      - run: {host: d1, command: [drover, explain, web1], output: no other server is available}
+  - expect:
+      - log: {process: web1/drover, lacks: msg=drained}
   - reload: client/upload
   - within: 90s
     until:
