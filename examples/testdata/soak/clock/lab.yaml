@@ -30,7 +30,7 @@ scenario:
   - apply: {host: d1, from: drained.yaml, to: director.yaml}
   - within: 10s
     until: &draining
-      - run: {host: d1, command: [drover, status], output: 'draining +\d+m?\d*s .*is draining \(1 connection, (1[01]\d\d|[89]\d\d) s left'}
+      - run: {host: d1, command: [drover, status], output: 'draining +\d+m?\d*s .*is draining \(1 recent UDP flow, (1[01]\d\d|[89]\d\d) s left'}
   - run: {host: d1, command: [date, -s, +1 hour]}
   - {within: 10s, until: *draining}
   - run: {host: d1, command: [date, -s, -3 hours]}
