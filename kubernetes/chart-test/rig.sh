@@ -113,7 +113,11 @@ pods() {
 start_cluster() { start_network; make_images; start_control_plane; start_nodes; need 300 "^$NODES $" ready_nodes; say "$NODES nodes are ready"; }
 
 count() { on client "$PYTHON" -S "$RIG/client.py" count "$@"; }
-begin() { on client "$PYTHON" -S "$RIG/client.py" hold "$1" "$W/hold" >"$W/held" 2>&1 & HOLD=$!; need 60 'hold ' ls "$W"; sleep 4; } # synchronised within 3 s
+begin() {
+	on client "$PYTHON" -S "$RIG/client.py" hold "$1" "$W/hold" >"$W/held" 2>&1 & HOLD=$!
+	await 60 'hold ' ls "$W" || { echo "FAIL: the client has not connected to $1: $(<"$W/held")"; save_logs; exit 1; }
+	sleep 4 # connections are synchronised within 3 s
+}
 result() { rm -f "$W/hold"; wait $HOLD; once "$1" "$2" cat "$W/held"; }
 address() { api "/api/v1/namespaces/default/services/$1" | jq -r ".status.loadBalancer.ingress[${2:-0}].ip"; } # address SERVICE [INDEX]
 pod() { api "/api/v1/namespaces/drover/pods?fieldSelector=spec.nodeName=$1" | jq -r '.items[0].metadata.name'; }

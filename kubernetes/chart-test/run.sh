@@ -35,6 +35,7 @@ once "... at addresses that nothing uses" '^(n[1-3]=10.0.0.15[5-7] )+$' director
 check "the Services get addresses" '^10[0-9.]+ 10.0.0.158 $' eval 'address local; address cluster'
 LOCAL=$(address local) CLUSTER=$(address cluster) DIRECTORS=$(directors)
 served "... and are served"
+check "... with both policies" '^(n[1-3]=[0-9]+ )+$' count "$CLUSTER" 12
 ((NODES == 1)) || begin "$CLUSTER"
 once "helm upgrade to this release" successfully upgrade --set "image=$IMAGE_NAME"
 ((NODES == 1)) || result "... and no connection breaks (Cluster)" "$WHOLE"
