@@ -21,7 +21,7 @@ func TestStatusCheck(t *testing.T) {
 		{newDirector(t, http.StatusOK, `{"state": "healthy", "counts": "1 of 1"}`).url, 0, "OK - healthy; 1 of 1\n"},
 		{newDirector(t, http.StatusOK, `{"state": "degraded", "summary": "draining"}`).url, 1, "WARNING - degraded: draining\n"},
 		{newDirector(t, http.StatusOK, `{"state": "critical", `+problem+`}`).url, 2,
-			"CRITICAL - critical (service web serves no clients: a/b c)"},
+			"CRITICAL - critical (service web serves no clients: a/b; c)"},
 		{standaloneDirector(t, true), 2, "CRITICAL - 1 VIP not served"}, // an earlier version
 		{newDirector(t, http.StatusInternalServerError, `{"error": "broken"}`).url, 3, "UNKNOWN - broken\n"},
 		{filepath.Join(t.TempDir(), "missing.sock"), 3, "UNKNOWN - "},
