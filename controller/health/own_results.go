@@ -18,7 +18,7 @@ type OwnResults struct {
 	Failed time.Time
 	// Pending counts the real servers whose first probes have not ended.
 	Pending int
-	// Inconclusive counts those whose results are no evidence about this director: their checks cannot run, are on trial, or need no reply.
+	// Inconclusive counts the servers that cannot show a fault of this director: their checks cannot run, are on trial, or need no reply.
 	Inconclusive int
 	// OtherRole counts those that reply to a check with selects_role that they have another role.
 	OtherRole int
