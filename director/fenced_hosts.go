@@ -6,12 +6,17 @@ import (
 	"time"
 )
 
+// restartTime is ample for a service manager to replace a hung director. A host whose director stays away for longer may have rebooted
+// without it.
+const restartTime = time.Minute
+
 // fencedHosts returns the addresses of the directors that still announce a group which this one has just taken over. If they hang, their
-// fences block its VIPs until those have expired, also for a real server on the same host.
+// fences block its VIPs until those have expired, also for a real server on the same host. After that, their IPVS tables balance the
+// clients of that server a second time.
 func (d *Director) fencedHosts() map[netip.Addr]bool {
 	out := make(map[netip.Addr]bool)
 	for _, group := range d.Roles.Active() {
-		if _, since, _ := d.Roles.Of(group); time.Since(since) > d.store.Own().Director.FenceHold() {
+		if _, since, _ := d.Roles.Of(group); time.Since(since) > d.store.Own().Director.FenceHold()+restartTime {
 			continue
 		}
 		for r, x := range d.peers.Announcements {

@@ -15,8 +15,9 @@ type Agent struct {
 	Late bool
 	// Silent is set if heartbeats have stopped. This alone does not mark a server down, but a single failed probe does.
 	Silent bool
-	// Fenced is set while the fence of a hung director on that host may block the VIPs. Its services are probed immediately, and a single
-	// timeout marks them down. Further ones do not confirm that, so established connections outlast the fence.
+	// Fenced is set while a hung director on that host may block the VIPs, or forward their packets to other servers. Its services are probed
+	// immediately, and a single timeout marks them down. Further ones do not confirm that, so established connections outlast the hang.
+	// Passed probes may have reached another server, so they only bring it back to a service that is below its floor.
 	Fenced bool
 	// Slack is the delay with which heartbeats have arrived at times, for example on a busy host: replies to probes may be equally late.
 	Slack time.Duration
@@ -50,27 +51,38 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 		return
 	}
 	for k, svc := range e.services {
-		listener := svc.spec.ListenerKey()
+		listener := ""
 		for j := range svc.spec.RealServers {
 			a := svc.spec.RealServers[j].Addr
 			was, is := e.known[a], agents[a]
-			if !maps.Equal(was.Down, is.Down) || was.Silent != is.Silent {
+			if !maps.Equal(was.Down, is.Down) || was.Silent != is.Silent || was.Fenced != is.Fenced {
 				e.dirty[k] = true
+			}
+			if listener == "" && len(was.Down) > 0 {
+				listener = svc.spec.ListenerKey()
 			}
 			listensAgain := was.Down[listener] != "" && is.Down[listener] == ""
 			for _, t := range svc.targets[j] {
-				t.silent, t.fenced, t.slack = is.Silent, is.Fenced && !is.Silent, is.Slack
-				if is.overdue() && !was.overdue() || is.Fenced && !was.Fenced || listensAgain {
+				e.followAgent(t, &was, &is, now)
+				if listensAgain {
 					e.hurry(t, now)
-				}
-				if is.Silent && !was.Silent {
-					e.press(t, now)
 				}
 			}
 		}
 	}
 	e.known = agents
 	e.evaluated = time.Time{}
+}
+
+// followAgent applies the new status of an agent to a target on its host.
+func (e *Engine) followAgent(t *target, was, is *Agent, now time.Time) {
+	t.silent, t.fenced, t.slack = is.Silent, is.Fenced && !is.Silent, is.Slack
+	if is.overdue() && !was.overdue() || is.Fenced && !was.Fenced {
+		e.hurry(t, now)
+	}
+	if is.Silent && !was.Silent {
+		e.press(t, now)
+	}
 }
 
 // hurry starts a probe of a target now, unless one is running.

@@ -23,6 +23,7 @@ const (
 	CauseListenerGone Cause = "listener_gone"  // the same, for a service without checks
 	CauseHostGone     Cause = "host_gone"      // probes fail, and the heartbeats of the agent have stopped
 	CauseHeldDown     Cause = "held_down"      // probes succeed again, but flap_hold has not passed
+	CauseDirectorHung Cause = "director_hung"  // probes succeed again, but the table of a hung director on its host still forwards
 	CauseEjected      Cause = "ejected"        // probes succeed, but its clients have failed
 	CauseOtherRole    Cause = "other_role"     // only checks that select a role fail, and the server replies to them
 )
@@ -87,5 +88,5 @@ func worst(targets []*target) finding {
 // lostRole reports whether a server that was down because it had another role has now failed.
 func lostRole(before, now *Verdict) bool {
 	return before.State == Down && now.State == Down && before.Cause == CauseOtherRole && now.Cause != CauseOtherRole &&
-		now.Cause != CauseHeldDown
+		now.Cause != CauseHeldDown && now.Cause != CauseDirectorHung
 }

@@ -106,6 +106,8 @@ func (r *round) evaluate(svc *service) []Event {
 		weight, given := e.weight(svc, j)
 		svc.inputs[j] = Input{Key: d.DestKey, Name: d.Name, Weight: weight, Given: given, State: x.State, Since: x.Since, Reason: x.Reason,
 			Cause: x.cause, Factor: svc.factor(d.DestKey)}
+		// Only this director knows of the hang, but all must have equal tables for an anycast VIP.
+		svc.inputs[j].fenced = !svc.spec.Everywhere && slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.fenced })
 		if x.State == Down {
 			svc.inputs[j].Replied, svc.inputs[j].Spared = e.cause(svc, j)
 			svc.inputs[j].Unconfirmed = !svc.inputs[j].Replied || e.known[d.Addr].Silent

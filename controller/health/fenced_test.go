@@ -35,3 +35,30 @@ func TestFencedServer(t *testing.T) {
 		expect("if it stays silent", Down, false)
 	})
 }
+
+// After the fence, the table of the hung director forwards probes and clients to other servers.
+func TestFencedServerPassesChecks(t *testing.T) {
+	for servers, during := range map[string]State{"mmm": Down, "mm": Down, "m": Up} {
+		run(t, Options{}, func(e *Engine, w *world) {
+			s := poolOf(t, "checks: "+fast, servers)
+			first := s.Services[0].RealServers[0].DestKey
+			verdictAfter := func(d time.Duration) Verdict {
+				time.Sleep(d)
+				return e.View().of(s.Services[0].Key, first)
+			}
+			e.SetSpec(s)
+			time.Sleep(3 * time.Second)
+			w.set("10.0.0.1", &TimeoutError{})
+			e.SetAgents(map[netip.Addr]Agent{first.Addr: {Fenced: true}})
+			time.Sleep(5 * time.Second)
+			w.set("10.0.0.1", nil)
+			if v := verdictAfter(10 * time.Second); v.State != during || during == Down && (!v.Provisional || v.Cause != CauseDirectorHung) {
+				t.Errorf("%d servers, during the hang: %+v", len(servers), v)
+			}
+			e.SetAgents(map[netip.Addr]Agent{first.Addr: {}})
+			if v := verdictAfter(100 * time.Millisecond); v.State != Up {
+				t.Errorf("%d servers, after the hang: %+v", len(servers), v)
+			}
+		})
+	}
+}

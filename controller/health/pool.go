@@ -26,6 +26,8 @@ type Input struct {
 	Replied, Spared bool
 	// Unconfirmed is set if State is Down, but the failure only counts as a flap once it is no longer provisional.
 	Unconfirmed bool
+
+	fenced bool // see [Agent]
 }
 
 // pool has the state of a service's servers. It is only changed by its step function, which receives the current time.
@@ -184,6 +186,8 @@ func (m *member) verdict(h *spec.Health, in *Input, scale uint32, coarse bool, n
 	switch {
 	case m.Spared, m.suspect:
 		v.Kept = true
+	case m.state == Down && in.State == Up && in.fenced:
+		v.Cause, v.Reason = CauseDirectorHung, "the director on its host hangs or was killed, so its IPVS table would balance new clients again"
 	case m.state == Down && in.State == Up:
 		v.Cause = CauseHeldDown
 		v.Reason = fmt.Sprintf("it is held down for another %s, because it has failed %d times", m.Hold.Sub(now).Round(time.Second), m.Flaps)
@@ -223,10 +227,7 @@ func (p *pool) release(h *spec.Health, inputs []Input, now time.Time) {
 	}
 	for i := range inputs {
 		if m := &p.members[i]; inputs[i].Weight > 0 && m.Checks == Up {
-			hold := m.Hold
-			m.Hold = now
 			m.enter(h, &inputs[i], now, true)
-			m.Hold = hold // for the reason; it has no effect on a server that is up
 		}
 	}
 }
@@ -257,7 +258,14 @@ func (m *member) damp(h *spec.Health, in *Input, now time.Time, late bool) {
 			m.Hold = now.Add(hold)
 		}
 	}
-	m.enter(h, in, now, late)
+	if !m.isHeld(in, now) {
+		m.enter(h, in, now, late)
+	}
+}
+
+// isHeld reports whether a server stays down although it passes its checks.
+func (m *member) isHeld(in *Input, now time.Time) bool {
+	return in.State == Up && m.state == Down && (in.fenced || now.Before(m.Hold))
 }
 
 // countFlap counts the current failure, unless that was done before.
@@ -267,12 +275,9 @@ func (m *Memory) countFlap() {
 	}
 }
 
-// enter changes a server to the state of its checks, unless it is held down.
+// enter changes a server to the state of its checks.
 func (m *member) enter(h *spec.Health, in *Input, now time.Time, late bool) {
 	state := in.State
-	if state == Up && m.state == Down && now.Before(m.Hold) {
-		state = Down
-	}
 	if state == m.state {
 		return
 	}
@@ -283,7 +288,7 @@ func (m *member) enter(h *spec.Health, in *Input, now time.Time, late bool) {
 		m.Fell = now
 	}
 	m.state, m.since = state, now
-	if state == in.State && !in.Since.IsZero() {
+	if !in.Since.IsZero() {
 		m.since = in.Since
 	}
 }

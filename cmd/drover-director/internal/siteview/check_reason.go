@@ -64,6 +64,8 @@ func (v *view) remedy(svc *spec.Service, r *spec.RealServer, cause health.Cause)
 		return fmt.Sprintf("check the firewall of %s and its route to clients; it is tried again after 30 s or more", r.Name)
 	case cause == health.CauseHeldDown:
 		return "wait, or lower flap_hold"
+	case cause == health.CauseDirectorHung:
+		return "restart drover-director on " + r.Name
 	case cause == health.CauseHostGone:
 		return fmt.Sprintf("start %s, or restore its network", r.Name)
 	case last.Stalled:
