@@ -98,8 +98,7 @@ for m in one two three; do cp -rp /run/machines/$m/root/etc/drover "/run/$m.befo
 replace() {
   m=$2
   say "version $1 on $m"
-  deliver $1 $m
-  last_lines 8 on $m sh -c 'apt-get install -y --allow-downgrades /tmp/drover_*_amd64.deb'
+  install_release $1 $m
   until_ok on $m sh -c 'test "$(systemctl is-active drover-realserver)" = active'
   until_ok on one sh -c 'drover status >/tmp/s && ! grep -q behind /tmp/s'
   until_ok all_in

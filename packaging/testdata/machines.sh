@@ -83,5 +83,11 @@ deliver() {
   for f in "$share/$1"/drover_*.deb; do on "$2" sh -c 'cat >"$1"' sh "/tmp/${f##*/}" <"$f"; done
 }
 
+# install_release RELEASE NAME: deliver that version and install it
+install_release() {
+  deliver "$1" "$2"
+  last_lines 8 on "$2" sh -c 'apt-get install -y --allow-downgrades /tmp/drover_*_amd64.deb'
+}
+
 # all_in: all three real servers are in service; on a busy machine, one may be marked down for some time.
 all_in() { on one sh -c 'test "$(drover service list web | grep -cE ":80 +in ")" = 3'; }

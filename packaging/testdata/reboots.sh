@@ -50,8 +50,7 @@ until_ok says two '10.0.0.100]?:7' ss -Htn state established
 
 say "upgrades, crashes and restarts of units start no drain"
 for m in three two one; do
-  deliver 2 $m
-  last_lines 3 on $m sh -c 'apt-get install -y /tmp/drover_*_amd64.deb'
+  install_release 2 $m
   until_ok settled
 done
 on two systemctl is-active drover-drain

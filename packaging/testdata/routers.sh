@@ -24,8 +24,7 @@ pathless() { ! path; }
 established() { on two drover status | grep -E "10\.0\.0\.1 +established "; } # earlier versions have other columns
 speaker() { on two systemctl show --property MainPID --value drover-speaker; }
 
-deliver 1 two
-last_lines 2 on two sh -c 'apt-get install -y /tmp/drover_*_amd64.deb'
+install_release 1 two
 cat >/run/machines/two/root/etc/drover/director.yaml <<'Y'
 vips: []
 services: []
@@ -46,8 +45,7 @@ monitor=$!
 ip netns exec router "$drover" lab probe connect --target 198.51.100.10:80 --every 50ms --timeout 5s >"$share/routed.json" &
 connect=$!
 before=$(speaker)
-deliver 2 two
-last_lines 4 on two sh -c 'apt-get install -y /tmp/drover_*_amd64.deb'
+install_release 2 two
 test "$(speaker)" != "$before"
 until_ok established
 sleep 5 # the router removes routes that the new speaker does not advertise
