@@ -68,7 +68,7 @@ func Table(table []ipvs.ServiceEntry, host string) *importer.Result {
 	for i := range table {
 		s := service(table[i].Service, importer.Place{File: host, Line: i + 1}, table[i].Key.String())
 		for _, d := range table[i].Destinations {
-			addServer(&s.Service, d.Destination)
+			t.addServer(&s.Service, d.Destination)
 		}
 		t.add(s)
 	}

@@ -18,14 +18,21 @@ import (
 type table struct {
 	services []importer.Service
 	index    map[ipvs.Key]int // in services
+	// added has the real servers that were ever added, so that a new one needs no search in its service.
+	added    map[serverKey]bool
 	report   importer.Report
 	timeouts ipvs.Timeouts
+}
+
+type serverKey struct {
+	service ipvs.Key
+	server  ipvs.DestKey
 }
 
 // errSyncOptions describes a command that is not translated, but succeeds in a script.
 var errSyncOptions = errors.New("directors synchronise connections with their defaults: write these options in cluster: sync")
 
-func newTable() *table { return &table{index: map[ipvs.Key]int{}} }
+func newTable() *table { return &table{index: map[ipvs.Key]int{}, added: map[serverKey]bool{}} }
 
 func (t *table) result() *importer.Result {
 	return &importer.Result{Services: t.services, Report: t.report, Timeouts: t.timeouts}
@@ -117,12 +124,15 @@ func (t *table) changeServer(a dropin.Action, c *ipvs.Command) error {
 	}
 	s := &t.services[i].Service
 	c.Dest.Port = importer.ServerPort(c.Dest.Port, s, c.Dest.Forward)
-	j := slices.IndexFunc(s.RealServers, func(d spec.RealServer) bool { return d.DestKey == c.Dest.DestKey })
+	j := -1
+	if t.added[serverKey{s.Key, c.Dest.DestKey}] {
+		j = slices.IndexFunc(s.RealServers, func(d spec.RealServer) bool { return d.DestKey == c.Dest.DestKey })
+	}
 	switch {
 	case a == dropin.AddServer && j >= 0:
 		return fmt.Errorf("%s has %s already", c.Service.Key, c.Dest.DestKey)
 	case a == dropin.AddServer:
-		addServer(s, c.Dest)
+		t.addServer(s, c.Dest)
 	case j < 0:
 		return fmt.Errorf("%s has no real server %s", c.Service.Key, c.Dest.DestKey)
 	case a == dropin.EditServer:
@@ -152,8 +162,9 @@ func service(s ipvs.Service, at importer.Place, title string) importer.Service {
 	return out
 }
 
-func addServer(s *spec.Service, d ipvs.Destination) {
+func (t *table) addServer(s *spec.Service, d ipvs.Destination) {
 	d.Port = importer.ServerPort(d.Port, s, d.Forward)
+	t.added[serverKey{s.Key, d.DestKey}] = true
 	name := d.Addr.String()
 	if d.Port != s.Port {
 		name = d.DestKey.String()
