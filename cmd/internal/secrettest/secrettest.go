@@ -135,6 +135,7 @@ director:
 cluster:
   name: d1
   key_file: key
+  lease: 2s
   voters: [{name: d1, address: "GOSSIP"}]
   trackers:
     - {name: command, required: false, command: [/bin/false, "@@"]}

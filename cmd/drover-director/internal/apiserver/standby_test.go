@@ -34,8 +34,8 @@ routes: [{host: shop.example, pool: shop}, {pool: web}]
 	key := t.TempDir() + "/key"
 	clustertest.WriteKey(t, key)
 	var sites []*site
-	for i := range 2 {
-		sites = append(sites, startSite(t, fmt.Sprintf("cluster: {name: d%d, key_file: %s, voters: %s}\n", i, key, voters)))
+	for i := range 2 { // a stall must not change the roles, and without gossip.NotesDir it does not extend the lease
+		sites = append(sites, startSite(t, fmt.Sprintf("cluster: {name: d%d, key_file: %s, lease: 3s, voters: %s}\n", i, key, voters)))
 	}
 	standby := -1
 	polltest.Until(t, "the specification is applied at a standby", func() bool {
