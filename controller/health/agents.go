@@ -17,7 +17,7 @@ type Agent struct {
 	Silent bool
 	// Fenced is set while a hung director on that host may block the VIPs, or forward their packets to other servers. Its services are probed
 	// immediately, and a single timeout marks them down. Further ones do not confirm that, so established connections outlast the hang.
-	// Passed probes may have reached another server, so they only bring it back to a service that is below its floor.
+	// Passed probes may have reached another server, so they only bring it back to a service that is below its floor or quorum.
 	Fenced bool
 	// Slack is the delay with which heartbeats have arrived at times, for example on a busy host: replies to probes may be equally late.
 	Slack time.Duration

@@ -106,8 +106,6 @@ func (r *round) evaluate(svc *service) []Event {
 		weight, given := e.weight(svc, j)
 		svc.inputs[j] = Input{Key: d.DestKey, Name: d.Name, Weight: weight, Given: given, State: x.State, Since: x.Since, Reason: x.Reason,
 			Cause: x.cause, Factor: svc.factor(d.DestKey)}
-		// Only this director knows of the hang, but all must have equal tables for an anycast VIP.
-		svc.inputs[j].fenced = !svc.spec.Everywhere && slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.fenced })
 		if x.State == Down {
 			svc.inputs[j].Replied, svc.inputs[j].Spared = e.cause(svc, j)
 			svc.inputs[j].Unconfirmed = !svc.inputs[j].Replied || e.known[d.Addr].Silent
@@ -115,6 +113,7 @@ func (r *round) evaluate(svc *service) []Event {
 	}
 	e.keepFloor(svc)
 	rules := svc.spec.Reaction()
+	svc.markFenced(&rules)
 	r.members = slices.Grow(r.members, n)
 	svc.pool.fine, svc.pool.coarse, svc.pool.members = svc.fine(), svc.spec.Everywhere, r.members
 	svc.pool.minServers = svc.spec.MinServers

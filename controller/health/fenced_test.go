@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // A server behind the fence of a hung director gets no new clients after one timeout, and keeps its connections while the fence lasts.
@@ -38,10 +40,23 @@ func TestFencedServer(t *testing.T) {
 
 // After the fence, the table of the hung director forwards probes and clients to other servers.
 func TestFencedServerPassesChecks(t *testing.T) {
-	for servers, during := range map[string]State{"mmm": Down, "mm": Down, "m": Up} {
+	for _, tc := range []struct {
+		servers, keys string
+		masquerade    bool
+		during        State
+	}{
+		{"mmm", "", false, Down},
+		{"mm", "", false, Down},
+		{"m", "", false, Up},
+		{"mmm", ", health: {quorum: 3}", false, Up},
+		{"mmm", "", true, Up},
+	} {
 		run(t, Options{}, func(e *Engine, w *world) {
-			s := poolOf(t, "checks: "+fast, servers)
+			s := poolOf(t, "checks: "+fast+tc.keys, tc.servers)
 			first := s.Services[0].RealServers[0].DestKey
+			if tc.masquerade {
+				s.Services[0].RealServers[0].Forward = ipvs.Masq
+			}
 			verdictAfter := func(d time.Duration) Verdict {
 				time.Sleep(d)
 				return e.View().of(s.Services[0].Key, first)
@@ -52,13 +67,31 @@ func TestFencedServerPassesChecks(t *testing.T) {
 			e.SetAgents(map[netip.Addr]Agent{first.Addr: {Fenced: true}})
 			time.Sleep(5 * time.Second)
 			w.set("10.0.0.1", nil)
-			if v := verdictAfter(10 * time.Second); v.State != during || during == Down && (!v.Provisional || v.Cause != CauseDirectorHung) {
-				t.Errorf("%d servers, during the hang: %+v", len(servers), v)
+			if v := verdictAfter(10 * time.Second); v.State != tc.during || v.State == Down && (!v.Provisional || v.Cause != CauseDirectorHung) {
+				t.Errorf("%v, during the hang: %+v", tc, v)
 			}
 			e.SetAgents(map[netip.Addr]Agent{first.Addr: {}})
 			if v := verdictAfter(100 * time.Millisecond); v.State != Up {
-				t.Errorf("%d servers, after the hang: %+v", len(servers), v)
+				t.Errorf("%v, after the hang: %+v", tc, v)
 			}
 		})
 	}
+}
+
+func TestStandbyHoldsFencedServer(t *testing.T) {
+	run(t, Options{}, func(e *Engine, _ *world) {
+		s := poolOf(t, "checks: "+fast, "mmm")
+		service, first := s.Services[0].Key, s.Services[0].RealServers[0].DestKey
+		e.SetSpec(s)
+		e.SetLead(false)
+		time.Sleep(time.Minute)
+		for _, reported := range []Verdict{{State: Down, Cause: CauseDirectorHung}, {State: Up}} {
+			reported.Memory.Checks = Up
+			e.SetShared(View{service: {Servers: map[ipvs.DestKey]Verdict{first: reported}}})
+			time.Sleep(time.Second)
+			if v := e.View().of(service, first); v.State != reported.State || v.Cause != reported.Cause {
+				t.Errorf("the active director reports %s, but the standby has %+v", reported.State, v)
+			}
+		}
+	})
 }
