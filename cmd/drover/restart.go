@@ -25,8 +25,6 @@ import (
 const (
 	// restartWait limits the start of a daemon, which may have to wait for others of its cluster.
 	restartWait = 2 * time.Minute
-	// successorWait is how long a restart waits for a standby director that does not know the connections yet.
-	successorWait = 10 * time.Second
 )
 
 // daemons lists the daemons that can restart without losing connections.
@@ -232,13 +230,15 @@ func awaitTurn(c *cli.Context, socket, path string, standalone bool) error {
 	return fmt.Errorf("%s did not restart within %s: find out why, or use --force", waitingFor, restartWait)
 }
 
+// successorWait is how long a restart waits for a standby director that does not know the connections yet. Tests shorten it.
+var successorWait = 10 * time.Second
+
 // handOver transfers the groups for which this host's director is active to directors that are ready for them. It reports whether the cluster can do
 // without this director; it cannot while the director serves anycast VIPs. A failed handover is reported, and interrupts service for the duration of a
 // lease.
 func handOver(c *cli.Context) (free bool) {
 	err := connect.WithDirector(c, func(ctx context.Context, c *cli.Context, d *api.Client) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, successorWait, errors.New("no other director has the complete connection table yet"))
-		defer cancel()
+		expired := time.After(successorWait)
 		refused := make(map[string]error) // by director, such as one in maintenance
 		for {
 			var st api.Cluster
@@ -269,6 +269,8 @@ func handOver(c *cli.Context) (free bool) {
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
+			case <-expired:
+				return errors.New("no other director has the complete connection table yet")
 			case <-time.After(200 * time.Millisecond):
 			}
 		}

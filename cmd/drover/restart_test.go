@@ -154,6 +154,23 @@ func TestRestartWithoutSuccessor(t *testing.T) {
 	}
 }
 
+// The end of the wait for a standby does not abort a request, which would look like a director that does not respond.
+func TestRestartWithIncompleteSuccessor(t *testing.T) {
+	units(t, "drover-director")
+	wait := successorWait
+	successorWait = 0
+	t.Cleanup(func() { successorWait = wait })
+	cluster, err := json.Marshal(api.Cluster{Node: "d1", Groups: []api.Group{{Name: "default", Active: "d1"}},
+		Members: []api.Member{{Name: "d2", Role: "director", State: "alive", Behind: true}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	status, _, errs := drover(t.Context(), "", "restart", "--director", newDirector(t, 200, string(cluster)).url, "director")
+	if status != 0 || errs != "drover: restart: no handover: no other director has the complete connection table yet\n" {
+		t.Errorf("%d, %q", status, errs)
+	}
+}
+
 func TestRestartRefused(t *testing.T) {
 	log := units(t, "drover-realserver")
 	for _, x := range []struct {
