@@ -72,8 +72,9 @@ func TestWatcherOnALargeHost(t *testing.T) {
 
 func TestWatcherListsOnlyChangedRules(t *testing.T) {
 	tooltest.Path(t, "nft")
-	if out, err := exec.CommandContext(t.Context(), "unshare", "--net", "nft", "add table ip t").CombinedOutput(); err != nil {
-		t.Skipf("this kernel has no nftables: %v: %s", err, out)
+	const chain = "table ip t { chain c { type filter hook input priority 0; }; }" // Linux 5.10 accepts an empty table of any family
+	if out, err := exec.CommandContext(t.Context(), "unshare", "--net", "nft", chain).CombinedOutput(); err != nil {
+		t.Skipf("this kernel has no nftables for IPv4: %v: %s", err, out)
 	}
 	step := inOwnNamespace(t)
 	if step == nil {
