@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -80,9 +81,9 @@ func TestPackageLifecycle(t *testing.T) {
 	runInLab(t, share, "lifecycle", "BEFORE="+os.Getenv("BEFORE"))
 	for name, want := range map[string]int{"connect.json": 200, "distributor.json": 5, "routed.json": 200} {
 		b := filetest.Read(t, filepath.Join(share, name))
-		failed := strings.Count(b, `"kind":"fail"`) + strings.Count(b, `"kind":"broken"`)
-		if ok := strings.Count(b, `"kind":"ok"`); failed > 0 || ok < want {
-			t.Errorf("%s: %d failed, %d answered", name, failed, ok)
+		failed := regexp.MustCompile(`.*"kind":"(fail|broken)".*`).FindAllString(b, -1)
+		if ok := strings.Count(b, `"kind":"ok"`); len(failed) > 0 || ok < want {
+			t.Errorf("%s: %d failed, %d answered\n%s", name, len(failed), ok, strings.Join(failed[:min(len(failed), 10)], "\n"))
 		}
 	}
 }
