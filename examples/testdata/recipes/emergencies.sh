@@ -49,7 +49,8 @@ majority)
 	eventually on 11 "$(head -n 1 $WORK/commands)" # rejected until the lease of director2 has expired
 	eventually on 11 'ip address show dev eth0 | grep 10.0.0.100/'
 	eventually serves $web 11
-	on 11 "sed -i '/- {name: \(director2\|web3\),/d' /etc/drover/director.yaml; $(tail -n +2 $WORK/commands)"
+	on 11 "sed -i '/- {name: \(director2\|web3\),/d' /etc/drover/director.yaml; $(sed -n 2p $WORK/commands)"
+	eventually on 11 "$(tail -n +3 $WORK/commands)" # rejected until gossip has noticed the loss
 	eventually on 11 drover service edit web -s rr # changes need a majority
 	eventually serves $web 11
 	;;
