@@ -94,11 +94,11 @@ ip netns exec client "$drover" lab probe connect --target 10.0.0.13:8080 --every
 takeover=$!
 
 for m in one two three; do cp -rp /run/machines/$m/root/etc/drover "/run/$m.before"; done
-# replace VERSION NAME installs another version of the package on a machine
+# replace VERSION NAME [FLAG] installs another version of the package on a machine
 replace() {
   m=$2
   say "version $1 on $m"
-  install_release $1 $m
+  install_release "$@"
   until_ok on $m sh -c 'test "$(systemctl is-active drover-realserver)" = active'
   until_ok on one sh -c 'drover status >/tmp/s && ! grep -q behind /tmp/s'
   until_ok all_in
@@ -108,7 +108,7 @@ for m in three two one; do replace 2 $m; done
 if [ -n "$BEFORE" ]; then
   say "a downgrade of the active director"
   until_ok on one drover promote director2
-  replace 1 two
+  replace 1 two --allow-downgrades
   until_ok on one drover promote director2
   replace 2 two
 fi

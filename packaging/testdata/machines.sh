@@ -83,10 +83,10 @@ deliver() {
   for f in "$share/$1"/drover_*.deb; do on "$2" sh -c 'cat >"$1"' sh "/tmp/${f##*/}" <"$f"; done
 }
 
-# install_release RELEASE NAME: deliver that version and install it
+# install_release RELEASE NAME [FLAG]: deliver that version and install it, with a flag for apt-get
 install_release() {
   deliver "$1" "$2"
-  last_lines 8 on "$2" sh -c 'apt-get install -y --allow-downgrades /tmp/drover_*_amd64.deb'
+  last_lines 8 on "$2" sh -c "apt-get install -y ${3:-} /tmp/drover_*_amd64.deb"
 }
 
 # all_in: all three real servers are in service; on a busy machine, one may be marked down for some time.
