@@ -64,6 +64,9 @@ type Options struct {
 	Log     *slog.Logger    // default: no log
 	// Remind is for how long after the start of a burst a claim is repeated every 5 s, for routers that were unreachable during the burst.
 	Remind time.Duration
+	// Confirm, if not nil, is called with the addresses whose repetition after the burst is due. Only those that it passes to
+	// [Announcer.Repeat], at once or later, are repeated. It must return quickly.
+	Confirm func(...netip.Addr)
 	// Notify, if not nil, is called with the reason when an interface can no longer announce, and with nil
 	// when it can again. It must return quickly and must not call the Announcer.
 	Notify func(iface string, err error)
@@ -114,6 +117,8 @@ type schedule struct {
 	due   time.Time
 	sent  bool // at least one announcement has gone out
 	late  bool // the next announcement has been postponed by resumeDelay
+
+	confirmed bool // by Repeat, for the next round
 }
 
 // begin starts the burst at time now.
@@ -200,6 +205,21 @@ func (a *Announcer) Set(claims []Claim) error {
 
 // AnnounceNow restarts the burst for the given addresses, or for all if none are given. Call it after adding an address to an interface.
 func (a *Announcer) AnnounceNow(addrs ...netip.Addr) {
+	a.reschedule(addrs, func(s *schedule) { s.start = time.Time{} })
+}
+
+// Repeat announces the given addresses once, or all if none are given, unless their burst is in progress.
+func (a *Announcer) Repeat(addrs ...netip.Addr) {
+	now := time.Now()
+	a.reschedule(addrs, func(s *schedule) {
+		if s.step >= len(a.opts.Burst) {
+			s.due, s.confirmed = now, true
+		}
+	})
+}
+
+// reschedule changes the schedules of some addresses, or of all if there are none.
+func (a *Announcer) reschedule(addrs []netip.Addr, change func(*schedule)) {
 	wanted := make(map[netip.Addr]bool, len(addrs))
 	for _, addr := range addrs {
 		wanted[addr] = true
@@ -207,7 +227,7 @@ func (a *Announcer) AnnounceNow(addrs ...netip.Addr) {
 	a.mu.Lock()
 	for c, s := range a.claims {
 		if len(addrs) == 0 || wanted[c.Addr] {
-			s.start = time.Time{}
+			change(s)
 		}
 	}
 	a.mu.Unlock()
@@ -343,19 +363,24 @@ func (a *Announcer) restart(iface string) {
 	}
 }
 
-// round sends all announcements that are due, and returns when the next one is due. The first announcement of a burst precedes all
-// repetitions, because clients wait for it.
-func (a *Announcer) round(now time.Time) (next time.Time) {
+// collectDue returns the claims whose burst begins, those to repeat, the addresses for [Options.Confirm], and when another claim is due.
+func (a *Announcer) collectDue(now time.Time) (first, repeats []Claim, unconfirmed []netip.Addr, next time.Time) {
 	next = now.Add(a.opts.Refresh)
 	a.mu.Lock()
-	var first, repeats []Claim
+	defer a.mu.Unlock()
 	for c, s := range a.claims {
 		if s.start.IsZero() {
 			s.begin(now, a.opts.Burst)
 		}
-		if s.step >= len(a.opts.Burst) && !s.late && now.Sub(s.due) > maxLateness {
+		switch {
+		case s.step < len(a.opts.Burst) || s.due.After(now):
+		case !s.late && now.Sub(s.due) > maxLateness:
 			s.due, s.late = now.Add(resumeDelay), true
+		case a.opts.Confirm != nil && !s.confirmed:
+			s.due = now.Add(a.interval(s, now))
+			unconfirmed = append(unconfirmed, c.Addr)
 		}
+		s.confirmed = false
 		switch due := !s.due.After(now); {
 		case due && s.step == 0:
 			first = append(first, c)
@@ -365,7 +390,13 @@ func (a *Announcer) round(now time.Time) (next time.Time) {
 			next = s.due
 		}
 	}
-	a.mu.Unlock()
+	return first, repeats, unconfirmed, next
+}
+
+// round sends all announcements that are due, and returns when the next one is due. The first announcement of a burst precedes all
+// repetitions, because clients wait for it.
+func (a *Announcer) round(now time.Time) time.Time {
+	first, repeats, unconfirmed, next := a.collectDue(now)
 	failed := make(map[string]error)
 	tried := make(map[string]bool)
 	batches := batchesOf(first)
@@ -387,6 +418,9 @@ func (a *Announcer) round(now time.Time) (next time.Time) {
 		a.report(name, failed[name])
 	}
 	a.forget()
+	if len(unconfirmed) > 0 {
+		a.opts.Confirm(unconfirmed...)
+	}
 	return next
 }
 

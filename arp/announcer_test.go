@@ -197,6 +197,26 @@ func TestLateRepetitionIsPostponedOnce(t *testing.T) {
 	}
 }
 
+func TestOnlyConfirmedAddressesAreRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, asked := newFakeWire(eth0), make(chan []netip.Addr, 10)
+		a, stop := run(t, w, Options{Remind: RouterRecovery, Confirm: func(addrs ...netip.Addr) { asked <- addrs }})
+		defer stop()
+		set(t, a, claim, Claim{"eth0", claim.Addr.Next()})
+		want := 2 * len(DefaultBurst)
+		for i, confirmed := range []int{0, 1, 0, 2, 2, 0} {
+			due := <-asked
+			if got := len(w.take()); got != want || len(due) != 2 {
+				t.Fatalf("request %d: %v after %d announcements, want both addresses after %d", i, due, got, want)
+			}
+			want = confirmed
+			if confirmed > 0 {
+				a.Repeat(due[:confirmed]...)
+			}
+		}
+	})
+}
+
 func TestBurstOnlyForNewClaims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFakeWire(eth0)

@@ -2,7 +2,9 @@ package director
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,6 +25,35 @@ func TestClaimIsAnsweredOnlyAfterRenewal(t *testing.T) {
 			w.expect(w.events(), "which this director has leased")
 			if got := strings.Contains(w.events(), "d1 announces"); got != reachable {
 				w.t.Errorf("voters reachable: %t, announced: %t", reachable, got)
+			}
+		})
+	}
+}
+
+func TestRepetitionsNeedARenewalOnlyWithALease(t *testing.T) {
+	for _, test := range []struct {
+		keys     string
+		isolated time.Duration // before the repetition is due; 0: not at all
+		want     bool
+	}{
+		{"", 0, true},
+		{"", time.Millisecond, false}, // the lease still looks valid
+		{"mode: priority,", time.Millisecond, true},
+		{"without_majority: keep,", 5 * time.Second, true},
+	} {
+		simulate(t, func(w *world) {
+			w.found([]string{"d1", "d2", "w1"}, test.keys, "default")
+			w.must(w.promote("d1", "default"))
+			if test.isolated > 0 {
+				w.allowSplitBrain()
+				w.isolateAll()
+				time.Sleep(test.isolated)
+			}
+			var repeated atomic.Bool
+			w.director("d1").GuardRepetitions(func(...netip.Addr) { repeated.Store(true) })(simVIP)
+			time.Sleep(5 * time.Second)
+			if repeated.Load() != test.want {
+				w.t.Errorf("%+v: repeated: %t", test, repeated.Load())
 			}
 		})
 	}

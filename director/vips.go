@@ -15,6 +15,7 @@ import (
 	"github.com/drover-lb/drover/cluster"
 	"github.com/drover-lb/drover/cluster/election"
 	"github.com/drover-lb/drover/cluster/lease"
+	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/director/internal/alone"
 	"github.com/drover-lb/drover/director/internal/split"
@@ -81,8 +82,9 @@ func (v *vips) leased(groups ...string) (out []netip.Addr) {
 	return out
 }
 
-// renew renews the leases of some VIPs, and returns those for which that has succeeded. Without a majority, it probes instead.
-func (v *vips) renew(wanted map[netip.Addr]bool) (out []netip.Addr) {
+// renew renews the leases of some VIPs, and returns those for which that has succeeded. A group that is served without a majority
+// needs no renewal, but if probe is set, no other host must answer for it.
+func (v *vips) renew(wanted map[netip.Addr]bool, probe bool) (out []netip.Addr) {
 	if v.roles.inherited() { // it serves them without a lease
 		return slices.Collect(maps.Keys(wanted))
 	}
@@ -90,11 +92,20 @@ func (v *vips) renew(wanted map[netip.Addr]bool) (out []netip.Addr) {
 	defer cancel()
 	for _, group := range v.roles.Active() {
 		held := slices.DeleteFunc(v.leased(group), func(a netip.Addr) bool { return !wanted[a] })
-		if len(held) > 0 && (v.election.Renew(ctx, group) || v.servesAlone(group) && v.alone.Unrivalled(ctx, group)) {
+		if len(held) > 0 && (v.election.Renew(ctx, group) || v.servesAlone(group) && (!probe || v.alone.Unrivalled(ctx, group))) {
 			out = append(out, held...)
 		}
 	}
 	return out
+}
+
+// GuardRepetitions returns a function that passes VIPs to repeat, unless the voters may have given them to another director. It does not
+// block. Directors without a lease always repeat their announcements, because that is how a rival notices them.
+func (d *Director) GuardRepetitions(repeat func(...netip.Addr)) func(...netip.Addr) {
+	if d.Settings.Standalone || d.Settings.Mode == settings.Priority {
+		return repeat
+	}
+	return afterRenewal(func(vips map[netip.Addr]bool) []netip.Addr { return d.vips.renew(vips, false) }, repeat)
 }
 
 // conflict processes the claim of another host to a VIP that this director has leased, and announces the VIP again.

@@ -266,7 +266,7 @@ func (d *Director) buildVIPs(o *Options) {
 	case d.Settings.Mode == settings.Priority:
 		announce = reclaiming(d.recall, d.Controller, announce)
 	default:
-		announce = afterRenewal(func(vips map[netip.Addr]bool) []netip.Addr { return d.vips.renew(vips) }, announce)
+		announce = afterRenewal(func(vips map[netip.Addr]bool) []netip.Addr { return d.vips.renew(vips, true) }, announce)
 	}
 	d.vips = &vips{events: d.events, node: d.Node, served: d.served, roles: d.Roles, election: d.Election, alone: d.alone,
 		splits: d.splits, remembered: d.splitMemory.Owner,
