@@ -226,9 +226,18 @@ func (b *batch) mergeSocket(rec *record, e Entry, s *Socket, l *ServerList) {
 	case s.Closed || s.Idle == 0:
 	case same && (own.State == established || own.mayBeOpen() || own.Last.Before(l.Asked)):
 		b.put(rec, e, established)
-	case !same && own.Last.Before(e.Last) && (own.State != established || rec.flags&sent != 0 && b.socketOf(rec)):
-		b.put(rec, e, established) // own is an earlier connection from that port
+	case !same && b.precedes(rec, &own, &e):
+		b.put(rec, e, established)
 	}
+}
+
+// precedes reports whether own is an earlier connection from the port of an open socket at another server.
+func (b *batch) precedes(rec *record, own, socket *Entry) bool {
+	if own.Last.Before(socket.Last) {
+		return own.State != established || rec.flags&sent != 0 && b.socketOf(rec)
+	}
+	// The client's retransmissions refresh the earlier entry instead of reaching the socket.
+	return own.closed() && !b.socketOf(rec) && own.Last.Before(socket.Last.Add(staleAfter))
 }
 
 func (b *batch) addSocket(rec *record, e Entry, s *Socket, need Need) {
