@@ -223,7 +223,11 @@ func (b *batch) mergeSocket(rec *record, e Entry, s *Socket, l *ServerList) {
 	switch {
 	case !exists:
 		b.addSocket(rec, e, s, l.Need)
-	case s.Closed || s.Idle == 0:
+	case s.Idle == 0:
+	case s.Closed:
+		if !same && own.Last.Before(e.Last) && b.followsSocket(rec) {
+			b.put(rec, e, halfClosed)
+		}
 	case same && (own.State == established || own.mayBeOpen() || own.Last.Before(l.Asked)):
 		b.put(rec, e, established)
 	case !same && b.precedes(rec, &own, &e):
@@ -231,10 +235,13 @@ func (b *batch) mergeSocket(rec *record, e Entry, s *Socket, l *ServerList) {
 	}
 }
 
+// followsSocket reports whether this comparison has given an entry to a server that has its socket. A newer socket can still take it.
+func (b *batch) followsSocket(rec *record) bool { return rec.flags&sent != 0 && b.socketOf(rec) }
+
 // precedes reports whether own is an earlier connection from the port of an open socket at another server.
 func (b *batch) precedes(rec *record, own, socket *Entry) bool {
 	if own.Last.Before(socket.Last) {
-		return own.State != established || rec.flags&sent != 0 && b.socketOf(rec)
+		return own.State != established || b.followsSocket(rec)
 	}
 	// The client's retransmissions refresh the earlier entry instead of reaching the socket.
 	return own.closed() && !b.socketOf(rec) && own.Last.Before(socket.Last.Add(staleAfter))

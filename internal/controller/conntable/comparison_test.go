@@ -99,6 +99,42 @@ func TestAddingNeedsNoReading(t *testing.T) {
 	})
 }
 
+// The entry is half closed, and belongs to the first server. A second server has an open socket for the same client port.
+func TestHalfClosedEntryGoesToTheNewerSocket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, second := server.Addr(), server.Addr().Next()
+		list := func(at netip.Addr, idle time.Duration) *Evidence {
+			ev := socketIdleFor(idle)
+			ev.Servers[0].Addresses[0], ev.Servers[0].Sockets[0].Closed = at, at == first
+			return ev
+		}
+		downloading, over, open := list(first, time.Millisecond), list(first, time.Minute), list(second, 8*time.Second)
+		for name, tc := range map[string]struct {
+			lists []*Evidence
+			want  netip.Addr
+		}{
+			"a download":            {[]*Evidence{downloading, open}, first},
+			"in the other order":    {[]*Evidence{open, downloading}, first},
+			"with further lists":    {[]*Evidence{open, downloading, open}, first},
+			"an earlier connection": {[]*Evidence{open, over}, second},
+		} {
+			k := new(recorder)
+			k.entries = []ipvs.Connection{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server,
+				State: halfClosed, Expires: DefaultTimeouts.TCPFin}}
+			c := compare(t, tableOf(k, Route{Forward: ipvs.DirectRoute}))
+			for _, ev := range tc.lists {
+				add(t, c, ev)
+				for _, x := range k.told {
+					k.entries[0] = x.Connection
+				}
+			}
+			if got := k.entries[0].Destination.Addr(); got != tc.want {
+				t.Errorf("%s: got %s, want %s; sent %+v", name, got, tc.want, k.told)
+			}
+		}
+	})
+}
+
 // Only a complete list ends connections, and exactly those that none of its chunks has.
 func TestListInChunks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
