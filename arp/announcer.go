@@ -390,7 +390,23 @@ func (a *Announcer) collectDue(now time.Time) (first, repeats []Claim, unconfirm
 			next = s.due
 		}
 	}
+	if len(unconfirmed) > 0 {
+		unconfirmed = append(unconfirmed, a.dueSoon(now)...)
+	}
 	return first, repeats, unconfirmed, next
+}
+
+// dueSoon brings forward the repetitions that have waited for half of their interval, so that addresses share a confirmation even if they
+// were added one by one. The caller must hold mu.
+func (a *Announcer) dueSoon(now time.Time) (addrs []netip.Addr) {
+	for c, s := range a.claims {
+		interval := a.interval(s, now)
+		if s.step >= len(a.opts.Burst) && !s.late && s.due.After(now) && s.due.Sub(now) < interval/2 {
+			s.due = now.Add(interval)
+			addrs = append(addrs, c.Addr)
+		}
+	}
+	return addrs
 }
 
 // round sends all announcements that are due, and returns when the next one is due. The first announcement of a burst precedes all

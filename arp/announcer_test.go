@@ -217,6 +217,34 @@ func TestOnlyConfirmedAddressesAreRepeated(t *testing.T) {
 	})
 }
 
+func TestAddressesShareConfirmations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const addresses = 50
+		asked := make(chan []netip.Addr, 10*addresses)
+		a, stop := run(t, newFakeWire(eth0), Options{Confirm: func(addrs ...netip.Addr) { asked <- addrs }})
+		defer stop()
+		var claims []Claim
+		for addr := claim.Addr; len(claims) < addresses; addr = addr.Next() {
+			claims = append(claims, Claim{"eth0", addr})
+			set(t, a, claims...)
+			sleep(time.Second)
+		}
+		for round := range 3 {
+			began, seen := time.Now(), make(map[netip.Addr]bool)
+			for range 2 {
+				due := <-asked
+				a.Repeat(due...)
+				for _, addr := range due {
+					seen[addr] = true
+				}
+			}
+			if len(seen) != addresses || time.Since(began) > DefaultRefresh {
+				t.Errorf("round %d: two requests in %s had %d of %d addresses", round, time.Since(began), len(seen), addresses)
+			}
+		}
+	})
+}
+
 func TestBurstOnlyForNewClaims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFakeWire(eth0)
