@@ -1,8 +1,8 @@
 title: A server with half the CPU power gets half the load
 observe: |
-  A page keeps a worker busy for 80 ms, and one of the two real servers has half as many workers: together they can serve 50
-  and 25 pages per second. A client opens a connection every 18 ms, regardless of earlier responses: 56 per second. With
-  equal weights the small server gets 28 of them, and its queue grows. Then the weights follow the loads that the services
+  A page keeps a worker busy for 160 ms, and one of the two real servers has half as many workers: together they can serve 25
+  and 12.5 pages per second. A client opens a connection every 36 ms, regardless of earlier responses: 28 per second. With
+  equal weights the small server gets 14 of them, and its queue grows. Then the weights follow the loads that the services
   report: the queue disappears, and the 99th percentile of the response time is compared with the one before. "drover
   explain" shows the loads. Finally the active director is killed, and the other one continues with the same weights.
 timeout: 270s
@@ -13,7 +13,7 @@ hosts:
     role: client
     addresses: [10.0.0.2]
     run:
-      - {name: web, probe: connect, target: "10.0.0.100:80", every: 18ms, timeout: 30s, start: manual}
+      - {name: web, probe: connect, target: "10.0.0.100:80", every: 36ms, timeout: 30s, start: manual}
   - name: d1
     role: director
     addresses: [10.0.0.5]
@@ -29,13 +29,13 @@ hosts:
     addresses: [10.0.0.11]
     run:
       - {name: drover, command: [drover-realserver, --config, web1.yaml], ready: {notify: true}}
-      - {name: http, probe: http, listen: 0.0.0.0:80, service_time: 80ms, workers: 4}
+      - {name: http, probe: http, listen: 0.0.0.0:80, service_time: 160ms, workers: 4}
   - name: web2
     role: real-server
     addresses: [10.0.0.12]
     run:
       - {name: drover, command: [drover-realserver, --config, web2.yaml], ready: {notify: true}}
-      - {name: http, probe: http, listen: 0.0.0.0:80, service_time: 80ms, workers: 2}
+      - {name: http, probe: http, listen: 0.0.0.0:80, service_time: 160ms, workers: 2}
 
 scenario:
   - within: 20s
