@@ -17,6 +17,7 @@ import (
 	"github.com/drover-lb/drover/cmd/internal/exposition"
 	"github.com/drover-lb/drover/cmd/internal/metricstest"
 	"github.com/drover-lb/drover/controller"
+	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/controller/kernel/kerneltest"
 	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/access"
@@ -94,6 +95,39 @@ services:
 	} {
 		if v, there := got[name]; !there || v != want {
 			t.Errorf("%s: got %v, want %v", name, v, want)
+		}
+	}
+}
+
+type failingProber struct{}
+
+func (failingProber) Probe(context.Context, health.Target, uint32) (int, error) {
+	return 0, &health.ReplyError{Err: io.EOF}
+}
+
+func TestFailedServerWithWeightZeroCountsAsOut(t *testing.T) {
+	const text = `{director: {interface: eth0}, vips: [192.0.2.10], services: [{name: web, address: 192.0.2.10, port: 80, checks: tcp,
+  real_servers: [10.0.0.11, {address: 10.0.0.12, weight: 0}]}]}`
+	d := standalone(t, text)
+	_, wanted := d.Specifications()
+	svc := &wanted.Services[0]
+	e := ipvs.ServiceEntry{Service: svc.Service}
+	d.o.Health = health.New(health.Options{Prober: failingProber{}})
+	d.o.Health.SetSpec(wanted)
+	t.Cleanup(runtest.Start(t, d.o.Health.Run))
+	for _, r := range svc.RealServers {
+		e.Destinations = append(e.Destinations, ipvs.DestinationEntry{Destination: ipvs.Destination{DestKey: r.DestKey}})
+		for v := d.o.Health.View()[svc.Key]; v == nil || v.Servers[r.DestKey].State != health.Down; v = d.o.Health.View()[svc.Key] {
+			<-d.o.Health.Changed()
+		}
+	}
+	traffic := func(_ context.Context, out *exposition.Set) {
+		d.collectTraffic(func() ([]ipvs.ServiceEntry, error) { return []ipvs.ServiceEntry{e}, nil }, out)
+	}
+	got := valuesOf(metricstest.Parse(t, exposition.Handler(prometheus.NewRegistry(), traffic, func() time.Duration { return time.Minute })))
+	for _, state := range []string{"out", "drained"} {
+		if n := got["drover_director_service_real_servers web "+state]; n != 1 {
+			t.Errorf("%s: got %v, want 1", state, n)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/drover-lb/drover/cluster/settings"
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/exposition"
+	"github.com/drover-lb/drover/controller/health"
 	"github.com/drover-lb/drover/internal/controller/worktime"
 	"github.com/drover-lb/drover/ipvs"
 )
@@ -40,7 +41,8 @@ var stateActive, stateInactive = exposition.Label("state", "active"), exposition
 
 var (
 	descServers = serviceDesc("service_real_servers",
-		"Real servers of a service, by state in this director's IPVS table (in, drained: weight 0, out).", "state")
+		"Real servers of a service, by state in this director's IPVS table (in; drained: weight 0; out: absent, or failed with weight 0).",
+		"state")
 	descNow = serviceDesc("service_connections",
 		"Connections of a service in this director's IPVS table, by state (active, inactive).", "state")
 	descAccepted = serviceDesc("service_connections_total", "Connections that this director has forwarded to the real servers of a service.")
@@ -77,6 +79,7 @@ func (s *Reader) collectTraffic(list lister, out *exposition.Set) {
 		have[table[i].Key] = &table[i]
 	}
 	_, wanted := s.Specifications()
+	verdicts := s.o.Health.View()
 	for i := range wanted.Services[:min(len(wanted.Services), maxServiceMetrics)] {
 		s := &wanted.Services[i]
 		service := exposition.Label("service", s.Name)
@@ -92,12 +95,14 @@ func (s *Reader) collectTraffic(list lister, out *exposition.Set) {
 			now.Inactive += uint64(d.Counts.Inactive)
 			in[d.DestKey] = d.Weight > 0
 		}
-		states := make(map[string]uint64)
+		states, checked := make(map[string]uint64), verdicts[s.Key]
 		for j := range s.RealServers {
-			switch serves, there := in[s.RealServers[j].DestKey]; {
+			r := &s.RealServers[j]
+			failed := checked != nil && checked.Servers[r.DestKey].State == health.Down && r.InForce() > 0
+			switch serves, there := in[r.DestKey]; {
 			case serves:
 				states[api.In]++
-			case there:
+			case there && !failed:
 				states[api.Drained]++
 			default:
 				states[api.Out]++
