@@ -70,8 +70,8 @@ kubernetes/chart/image.txt:
 chart: kubernetes/chart/image.txt
 	rm -rf $(BUILD)/chart && mkdir -p $(BUILD)/chart && cp -r kubernetes/chart $(BUILD)/chart/drover
 	sed -i 's/^\(version\|appVersion\): .*/\1: $(VERSION)/' $(BUILD)/chart/drover/Chart.yaml
-	cd $(BUILD)/chart && tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --exclude='.*ignore' -cf - drover | \
-	  gzip -9n >drover-chart_$(VERSION).tgz && rm -r drover
+	cd $(BUILD)/chart && tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --mode=a=rX,u+w --exclude='.*ignore' \
+	  -cf - drover | gzip -9n >drover-chart_$(VERSION).tgz && rm -r drover
 
 # Runs every daemon from the image with runc, with the capabilities that docs/where-it-runs.md#containers lists.
 image-test: newest

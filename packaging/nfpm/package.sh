@@ -2,6 +2,7 @@
 # package.sh DIR MAN TARGET: build a deb and an rpm of each package in TARGET, with the programs in DIR and the manual pages in MAN. The environment has the
 # nfpm command (NFPM), the version (PACKAGE, RELEASE), its date (SOURCE_DATE_EPOCH) and the architecture (ARCH).
 set -eu
+umask 022 # nfpm copies the modes of the files
 cd "$(dirname "$0")/../.."
 dir=$1 man=$2 target=$3
 root=$dir/root
