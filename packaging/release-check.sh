@@ -12,6 +12,7 @@ reject() { echo "release-check.sh: $1" >&2; exit 2; }
 # These would record a pass that the next run relies on.
 [[ ! ${MAKEFLAGS:-} =~ ^[a-zA-Z]*i ]] || reject "make -i hides failures; omit it, because the check continues after a failure anyway"
 [ -z "${ROWS:-}" ] || reject "a release needs all rows; unset ROWS, or run make soak-events"
+[ -z "${FORMER+set}${RELEASES+set}" ] || reject "a release must work with those in packaging/compat/releases.txt; unset FORMER and RELEASES"
 
 # Prints the commit, with a hash of any uncommitted changes.
 identify_sources() {
