@@ -40,3 +40,19 @@ func TestReleaseCheckContinues(t *testing.T) {
 		}
 	}
 }
+
+// Each of these settings would record a pass for less than the whole part.
+func TestReleaseCheckRejectsPartialRuns(t *testing.T) {
+	for setting, advice := range map[string]string{
+		"MAKEFLAGS=i": "make -i hides failures",
+		"ROWS=holder": "unset ROWS",
+		"FORMER=HEAD": "unset FORMER",
+		"RELEASES=":   "unset FORMER and RELEASES",
+	} {
+		cmd := exec.CommandContext(t.Context(), "./release-check.sh", t.TempDir(), "unknown-target")
+		cmd.Env = append(cmd.Environ(), "MAKEFLAGS=", "ROWS=", setting)
+		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 2 || !strings.Contains(string(out), advice) {
+			t.Errorf("%s: got %v and %q, want exit status 2 and %q", setting, err, out, advice)
+		}
+	}
+}
