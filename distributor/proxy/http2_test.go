@@ -18,6 +18,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
+	"github.com/drover-lb/drover/internal/host/tooltest"
 	"github.com/drover-lb/drover/internal/nettest"
 )
 
@@ -91,11 +92,10 @@ func TestHTTP2(t *testing.T) {
 			return nil
 		})
 	}
-	if curl, err := exec.LookPath("curl"); err == nil {
-		out, err := exec.Command(curl, "--http2", "-ksS", "--max-time", "20", "-w", " %{http_version} %{http_code}", "-d", "hello", "https://"+at+"/grpc").CombinedOutput()
-		if err != nil || string(out) != "hello 2 200" {
-			t.Errorf("curl --http2: %v, %q", err, out)
-		}
+	out, err := exec.CommandContext(t.Context(), tooltest.Path(t, "curl"), "--http2", "-ksS", "--max-time", "20",
+		"-w", " %{http_version} %{http_code}", "-d", "hello", "https://"+at+"/grpc").CombinedOutput()
+	if err != nil || string(out) != "hello 2 200" {
+		t.Errorf("curl --http2: %v, %q", err, out)
 	}
 }
 
