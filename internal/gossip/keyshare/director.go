@@ -333,6 +333,7 @@ func (d *Director) List() []admin.TicketPool {
 	for pool, s := range d.sets {
 		p := get(pool)
 		p.Version, p.Key = s.Version.String(), s.Step
+		p.Rotate, p.Lifetime = s.Policy.Rotate.Seconds(), s.Policy.Lifetime.Seconds() // an edit of the policy applies later
 		p.Since = clock.Add(s.Since - now).UTC().Truncate(time.Second)
 		p.Next = clock.Add(s.Since - now + s.Policy.Rotate).UTC().Truncate(time.Second)
 	}

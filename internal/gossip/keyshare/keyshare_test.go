@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -100,8 +101,8 @@ type world struct {
 	net       clustertest.Network
 	start     time.Time
 	seed      string
-	policy    tickets.Policy
 	mu        sync.Mutex
+	policy    tickets.Policy
 	active    string
 	epoch     uint64
 	events    []string
@@ -156,7 +157,11 @@ func (w *world) director(name string) {
 				defer w.mu.Unlock()
 				return w.epoch, w.active == name
 			},
-			Policy: func(string) tickets.Policy { return w.policy },
+			Policy: func(string) tickets.Policy {
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				return w.policy
+			},
 			Event: func(_ slog.Level, _, text string) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
@@ -287,6 +292,28 @@ func TestPartitionedForPeriods(t *testing.T) {
 		w.net.Cut(nil)
 		time.Sleep(2 * time.Minute)
 		w.common("it is back again")
+	})
+}
+
+// Once the list shows a new policy with current members, they follow that policy even without a director.
+func TestListShowsPolicyInForce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, time.Hour)
+		time.Sleep(20 * time.Second)
+		w.mu.Lock()
+		w.policy = tickets.Policy{Rotate: rotate, Lifetime: 2 * rotate}
+		w.mu.Unlock()
+		pending := func(p admin.TicketPool) bool { return p.Rotate != rotate.Seconds() || len(lateMembers(&p)) > 0 }
+		for began := time.Now(); slices.ContainsFunc(w.directors["d1"].List(), pending); time.Sleep(10 * time.Millisecond) {
+			if time.Since(began) > time.Minute {
+				t.Fatalf("the policy is not in force: %+v", w.directors["d1"].List())
+			}
+		}
+		w.net.Split("w3")
+		time.Sleep(2 * rotate)
+		if !accepts(w.servers["w3"].keys(), w.servers["w1"].keys().Current) {
+			t.Error("w3 has kept the former policy")
+		}
 	})
 }
 
