@@ -119,14 +119,23 @@ func (b *beacon) use(key []byte, l *launch) {
 	b.key, b.launch = key, l
 }
 
-// watch reports whether a later generation has replied, and calls interrupt when one does. A nil interrupt ends the queries. b may be nil.
-func (b *beacon) watch(interrupt context.CancelFunc) (superseded bool) {
+// watch asks for a later generation, whose reply calls interrupt. A nil interrupt ends the queries, and discards such a reply. b may be nil.
+func (b *beacon) watch(interrupt context.CancelFunc) {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.interrupt, b.superseded = interrupt, b.superseded && interrupt != nil
+}
+
+// isSuperseded reports whether a later generation has replied. b may be nil.
+func (b *beacon) isSuperseded() bool {
 	if b == nil {
 		return false
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.interrupt, b.superseded = interrupt, b.superseded && interrupt != nil
 	return b.superseded
 }
 
@@ -137,12 +146,12 @@ func (b *beacon) close() {
 	}
 }
 
-// superseded reports whether this pod cannot follow the record, and a later generation has replied. Such a reply also calls interrupt.
-func (s *supervisor) superseded(interrupt context.CancelFunc) bool {
+// watchBeacon lets the reply of a later generation call interrupt, but only while this pod cannot follow the record.
+func (s *supervisor) watchBeacon(interrupt context.CancelFunc) {
 	if s.recordErr == nil {
 		interrupt = nil
 	}
-	return s.beacon.watch(interrupt)
+	s.beacon.watch(interrupt)
 }
 
 // startBeacon starts or updates the beacon of the director.

@@ -23,7 +23,7 @@ func TestOnlyALaterGenerationSupersedes(t *testing.T) {
 	b, key := testBeacon(t, 5, netip.AddrPort{}), []byte("key")
 	b.watch(func() {})
 	for _, message := range [][]byte{nil, sign(key, "a", 5), sign(key, "b", 4), sign([]byte("other"), "a", 6), sign(key, "a", 6)[:9]} {
-		if b.accept(message) != nil || b.watch(func() {}) {
+		if b.accept(message) != nil || b.isSuperseded() {
 			t.Fatalf("%x is accepted", message)
 		}
 	}
@@ -34,19 +34,20 @@ func TestPodWithoutTheRecordAsksForALaterGeneration(t *testing.T) {
 	s := &supervisor{beacon: testBeacon(t, 5, netip.MustParseAddrPort(later.conn.LocalAddr().String()))}
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	s.superseded(interrupt)
+	s.watchBeacon(interrupt)
 	s.beacon.accept(sign([]byte("key"), "a", 6))
-	if s.beacon.query() != nil || s.superseded(interrupt) {
+	if s.beacon.query() != nil || s.beacon.isSuperseded() {
 		t.Fatal("a pod that follows the record uses its beacon")
 	}
 	s.recordErr = errors.New("timeout")
-	s.superseded(interrupt)
+	s.watchBeacon(interrupt)
 	<-ctx.Done()
-	if !s.superseded(interrupt) {
+	if !s.beacon.isSuperseded() {
 		t.Error("the pass is interrupted, but the director is not superseded")
 	}
 	s.recordErr = nil
-	if s.superseded(interrupt) {
+	s.watchBeacon(interrupt)
+	if s.beacon.isSuperseded() {
 		t.Error("the reply still counts although the pod has read the record since")
 	}
 }

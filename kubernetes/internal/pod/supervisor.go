@@ -95,7 +95,8 @@ func RunDirector(ctx context.Context, c Cluster, v *Values, log *slog.Logger) er
 func (s *supervisor) step(ctx context.Context) error {
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
-	if s.superseded(interrupt) {
+	s.watchBeacon(interrupt)
+	if s.beacon.isSuperseded() {
 		s.log.Warn("the other nodes have continued without this director; stopping it")
 		s.process.stop(syscall.SIGKILL) // a graceful shutdown would hand the VIPs to another director of its generation
 		s.record = nil
@@ -106,7 +107,7 @@ func (s *supervisor) step(ctx context.Context) error {
 	if err := s.pass(ctx); err != nil {
 		return err
 	}
-	s.superseded(interrupt) // the pass may have started the beacon, or changed recordErr
+	s.watchBeacon(interrupt) // the pass may have started the beacon, or changed recordErr
 	select {
 	case err := <-s.process.ended:
 		s.process = process{}
