@@ -158,8 +158,10 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	if slices.ContainsFunc(nodes, func(n string) bool { return states[n].Serving != worst.Serving }) {
 		where = " on distributor " + node
 	}
-	p := problem.Details{Pool: name, Node: node,
-		Fix: "make the real servers pass their checks; drover explain " + name + " shows why they fail"}
+	p := problem.Details{Pool: name, Node: node, Fix: "restore its real servers; drover explain " + name + " shows why they are out"}
+	if len(down) > 0 || worst.Down > 0 {
+		p.Fix = "make the real servers pass their checks; drover explain " + name + " shows why they fail"
+	}
 	names := slices.Sorted(maps.Keys(down))
 	if len(down) > 0 {
 		p.Cause = "checks or requests fail for " + plaintext.List(names, maxNamed)

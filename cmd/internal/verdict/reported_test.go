@@ -104,3 +104,22 @@ func TestUnusedPoolIsANotice(t *testing.T) {
 		t.Errorf("with the same server in a used pool: got %q", got)
 	}
 }
+
+func TestOnlyAPoolWithFailuresIsAdvisedToPassChecks(t *testing.T) {
+	for name, c := range map[string]struct {
+		state gossip.PoolState
+		down  map[string]string
+		want  string
+	}{
+		"one server is drained":    {gossip.PoolState{Servers: 2, Serving: 1}, nil, "restore its real servers"},
+		"all are drained":          {gossip.PoolState{Servers: 2}, nil, "restore its real servers"},
+		"an unnamed one fails":     {gossip.PoolState{Servers: 2, Serving: 1, Down: 1}, nil, "pass their checks"},
+		"one fails somewhere else": {gossip.PoolState{Servers: 2}, map[string]string{"a": "timeout"}, "pass their checks"},
+	} {
+		var r report
+		checkPool(&r, "blue", map[string]gossip.PoolState{"edge": c.state}, c.down)
+		if got := r.problems[0].Fix; !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
