@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/drover-lb/drover/ipvs"
 )
 
 // maxStay limits the visits of the random test, so that drains end soon.
@@ -121,14 +123,36 @@ func (c *cluster) checkLivingDrains(list []target) {
 			if t.drained == "" {
 				t.drained = c.servers()[0].name
 			}
-			c.await("the "+verb[0]+" in "+t.name, func(context.Context) error {
+			c.await("the "+verb[0]+" in "+t.name, func(ctx context.Context) error {
 				if status, text := c.change(c.directors()[0], slices.Concat([]string{"server"}, verb, []string{t.name, t.drained})...); status != 0 {
-					return errors.New(text)
+					return fmt.Errorf("%s\nactive entries: %s", text, c.describeActive(ctx, t))
 				}
 				return nil
 			})
 		}
 	}
+}
+
+// describeActive lists the entries of a target that can delay a drain, for each director. It only serves to explain a failure.
+func (c *cluster) describeActive(ctx context.Context, t target) string {
+	if c.fillers != nil {
+		return "too many to list"
+	}
+	var out []string
+	for _, h := range c.directors() {
+		err := h.withIPVS(ctx, func(conn *ipvs.Client) error {
+			return conn.Connections(ctx, func(x ipvs.Connection) error {
+				if x.Virtual.Port() == t.port && (x.State == "ESTABLISHED" || x.State == "SYN_RECV") {
+					out = append(out, fmt.Sprintf("%s: %s to %s is %s for %s", h, x.Client, x.Destination.Addr(), x.State, x.Expires))
+				}
+				return nil
+			})
+		})
+		if err != nil {
+			out = append(out, fmt.Sprintf("%s: %v", h, err))
+		}
+	}
+	return strings.Join(out, "; ")
 }
 
 // checkRest waits for ten seconds in which all standbys are complete, and no director lists its table for more than a fifth of the time.
