@@ -171,10 +171,10 @@ var siteEvents = append([]event{
 	}},
 	{name: "agents-restart-at-once", site: dedicated, outage: slowFailover, brief: true, allowed: 2 * time.Second,
 		inject: func(s *site) { s.restartDaemons(s.servers()...) }},
-	{name: "directors-restart-without-agents", site: dedicated, outage: slowFailover, inject: func(s *site) {
-		s.blockCluster(s.servers()...)
-		s.restartDaemons(s.directors()...)
-	}},
+	// Only the agents still know the connections, and a director waits for them for 15 s.
+	{name: "directors-restart-without-agents", site: dedicated, breaks: true, outage: slowFailover, inject: restartWithoutAgents},
+	{name: "directors-restart-agents-return", site: dedicated, outage: slowFailover, brief: true,
+		inject: func(s *site) { s.briefly(5*time.Second, func() { restartWithoutAgents(s) }) }},
 	{name: "applications-restart-in-turn", site: dedicated, breaks: true, outage: wholeEvent, brief: true, inject: func(s *site) {
 		for i := range 3 * len(s.backends) {
 			s.restartApps(s.backends[i%len(s.backends)])
@@ -272,4 +272,9 @@ func (s *site) failBack(breakDisk func()) {
 	s.startDaemons(s.active)
 	time.Sleep(max(3*time.Second, time.Until(end)))
 	s.losePower(s.standby)
+}
+
+func restartWithoutAgents(s *site) {
+	s.blockCluster(s.servers()...)
+	s.restartDaemons(s.directors()...)
 }
