@@ -68,15 +68,24 @@ func (c *causes) keyOf(e *entry, blind bool) string {
 // mergeWaves makes one incident of those that begin together in such numbers that they have a common cause.
 func (t *Tracker) mergeWaves(now time.Time) {
 	waves := make(map[string][]*incident)
+	explained := make(map[string]string) // for a service without servers, the incident of another cause
 	for _, in := range t.beginning() {
 		if e := in.entries[0]; e.isServer() {
 			key := limitKey(serviceKey(&e.Problem))
 			waves[key] = append(waves[key], in)
+			continue
+		}
+		for _, e := range in.entries {
+			if e.isOutage() {
+				explained[limitKey(serviceKey(&e.Problem))] = in.key
+			}
 		}
 	}
 	for key, list := range waves {
 		least := minWave
-		if slices.ContainsFunc(list, (*incident).hasOutage) {
+		if cause, ok := explained[key]; ok {
+			key, least = cause, 1
+		} else if slices.ContainsFunc(list, (*incident).hasOutage) {
 			least--
 		}
 		t.merge(list, key, least, now)
@@ -84,9 +93,9 @@ func (t *Tracker) mergeWaves(now time.Time) {
 	t.merge(t.beginning(), floodKey, minFlood, now)
 }
 
-func (in *incident) hasOutage() bool {
-	return slices.ContainsFunc(in.entries, func(e *entry) bool { return e.Is(problem.ServiceDown, problem.PoolDown) })
-}
+func (e *entry) isOutage() bool { return e.Is(problem.ServiceDown, problem.PoolDown) }
+
+func (in *incident) hasOutage() bool { return slices.ContainsFunc(in.entries, (*entry).isOutage) }
 
 // beginning returns the incidents that are due for their first message.
 func (t *Tracker) beginning() (out []*incident) {

@@ -328,3 +328,14 @@ func TestHandoverTime(t *testing.T) {
 		}
 	}
 }
+
+// A cause can take the outage and one server into its incident, and so leave too few servers for a wave.
+func TestServersJoinTheCauseOfTheirOutage(t *testing.T) {
+	s := newSite(t)
+	dropped := problem.PacketsDropped.New(problem.Details{Node: "web3", Text: "web3 does not accept all packets"})
+	unrelated := problem.ServerDown.New(problem.Details{Service: "mail", Server: "mx1", Text: "mx1 is down"})
+	s.run(60, dropped, outage, down("web1"), down("web2"), down("web3"), unrelated)
+	s.expect("d1 open warn host/mx1", "d1 open error packets_dropped")
+	s.run(60, unrelated)
+	s.expect("d1 resolved info packets_dropped")
+}
