@@ -119,7 +119,7 @@ func (b *beacon) use(key []byte, l *launch) {
 	b.key, b.launch = key, l
 }
 
-// watch asks for a later generation, whose reply calls interrupt. A nil interrupt ends the queries, and discards such a reply. b may be nil.
+// watch asks for a later generation, whose reply calls interrupt. A nil interrupt ends the queries, and discards a reply. b may be nil.
 func (b *beacon) watch(interrupt context.CancelFunc) {
 	if b == nil {
 		return
