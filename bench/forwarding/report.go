@@ -30,6 +30,8 @@ func (r result) check() error {
 	switch {
 	case r.sent == 0:
 		return errors.New("it was not measured")
+	case r.instructions <= 0:
+		return fmt.Errorf("%d instructions are impossible", r.instructions)
 	case r.arrived != r.sent || r.moved > 0:
 		return fmt.Errorf("%d of %d packets have arrived, %d of them at another server than before", r.arrived, r.sent, r.moved)
 	case r.traffic == "uploads" && 2*r.frames > r.sent:

@@ -17,6 +17,7 @@ func TestReport(t *testing.T) {
 	for want, change := range map[string]func(*result){
 		"<nil>":               func(r *result) { r.instructions = 514 },
 		"misses the target":   func(r *result) { r.instructions = 516 },
+		"are impossible":      func(r *result) { r.instructions = -1 },
 		"9 of 10 packets":     func(r *result) { r.arrived = 9 },
 		"1 of them at":        func(r *result) { r.moved = 1 },
 		"has not merged":      func(r *result) { r.frames = 10 },

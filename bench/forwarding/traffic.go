@@ -161,11 +161,15 @@ func (c *cable) measure(name string) (result, error) {
 		c.pump(100 * time.Millisecond)
 	}
 	repeat(t.warm)
-	c.tally = tally{}
-	syncBefore := syncTime()
-	repeat(t.measured)
+	syncing, err := syncTimeDuring(func() {
+		c.tally = tally{}
+		repeat(t.measured)
+	})
+	if err != nil {
+		return result{}, err
+	}
 	r := result{traffic: name, sent: c.sent, arrived: c.arrived, moved: c.moved, frames: c.frames,
-		instructions: int(c.spent+syncTime()-syncBefore)/c.sent - c.generator[t.size]}
+		instructions: int(c.spent+syncing)/c.sent - c.generator[t.size]}
 	c.send(t.connections, time.Millisecond, func(f flow) []byte { return f.tcp(rst, 101, 0, 0) })
 	return r, nil
 }
@@ -188,8 +192,22 @@ func (c *cable) calibrate() {
 	}
 }
 
-// syncTime returns the CPU time of the threads that send connections to the standby.
-func syncTime() (sum time.Duration) {
+// syncTimeDuring returns what [syncTime] gains during a measurement. It repeats one in which the director has replaced the threads, as it
+// does to change the length of their messages: the time of a thread ends with it.
+func syncTimeDuring(measure func()) (time.Duration, error) {
+	const attempts = 5
+	for range attempts {
+		before, threads := syncTime()
+		measure()
+		if after, remaining := syncTime(); slices.Equal(threads, remaining) {
+			return after - before, nil
+		}
+	}
+	return 0, fmt.Errorf("the sync daemon was restarted in each of %d measurements", attempts)
+}
+
+// syncTime returns the CPU time of the threads that send connections to the standby, and their files in /proc.
+func syncTime() (sum time.Duration, threads []string) {
 	names, _ := filepath.Glob("/proc/[0-9]*/comm")
 	for _, name := range names {
 		if comm, _ := os.ReadFile(name); !strings.HasPrefix(string(comm), "ipvs-m") {
@@ -198,7 +216,7 @@ func syncTime() (sum time.Duration) {
 		stat, _ := os.ReadFile(filepath.Dir(name) + "/schedstat")
 		first, _, _ := strings.Cut(string(stat), " ")
 		n, _ := strconv.Atoi(first)
-		sum += time.Duration(n)
+		sum, threads = sum+time.Duration(n), append(threads, name)
 	}
-	return sum
+	return sum, threads
 }
