@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"net/http"
+	"runtime"
 	"time"
 
 	"github.com/drover-lb/drover/distributor/config"
@@ -75,7 +76,7 @@ func (x *exchange) rewrite() verdict {
 // Time that regular expressions may take for one step of a request.
 const (
 	matchOnLoop       = 500 * time.Microsecond // then they start again in the background
-	matchInBackground = time.Second            // then the request gets 414
+	matchInBackground = time.Second            // of CPU time; then the request gets 414
 )
 
 // evaluator is a computation that runs regular expressions. It may run on another goroutine, so it must only use its arguments. space is
@@ -132,7 +133,9 @@ func (x *exchange) evaluateInBackground(f evaluator) {
 			}
 		}()
 		q.Parse()
-		q.LimitTime(matchInBackground)
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		q.LimitCPUTime(matchInBackground)
 		var result any = f(q, site, rt, nil)
 		if q.Overrun() {
 			result = refusalSlowMatch
