@@ -266,13 +266,10 @@ func (h *host) countStates(ctx context.Context, s *service, server *host) map[st
 		return nil
 	}
 	out := map[string]int{}
-	_ = h.withIPVS(ctx, func(conn *ipvs.Client) error {
-		return conn.Connections(ctx, func(x ipvs.Connection) error {
-			if x.Virtual == s.address() && x.Destination.Addr() == server.addressFor(s) {
-				out[x.Client.Addr().String()+" "+x.State]++
-			}
-			return nil
-		})
+	_ = h.eachEntry(ctx, func(x ipvs.Connection) {
+		if x.Virtual == s.address() && x.Destination.Addr() == server.addressFor(s) {
+			out[x.Client.Addr().String()+" "+x.State]++
+		}
 	})
 	return out
 }

@@ -364,11 +364,18 @@ func (t table) weights(port uint16) state {
 // entries returns the kernel's entries for the connections of the client, by the client's port.
 func (h *host) entries(ctx context.Context) (map[uint16]ipvs.Connection, error) {
 	out := map[uint16]ipvs.Connection{}
-	return out, h.withIPVS(ctx, func(conn *ipvs.Client) error {
+	return out, h.eachEntry(ctx, func(x ipvs.Connection) {
+		if h.c.isClient(x.Client.Addr()) {
+			out[x.Client.Port()] = x
+		}
+	})
+}
+
+// eachEntry calls visit for each entry in the kernel's table of connections.
+func (h *host) eachEntry(ctx context.Context, visit func(ipvs.Connection)) error {
+	return h.withIPVS(ctx, func(conn *ipvs.Client) error {
 		return conn.Connections(ctx, func(x ipvs.Connection) error {
-			if h.c.isClient(x.Client.Addr()) {
-				out[x.Client.Port()] = x
-			}
+			visit(x)
 			return nil
 		})
 	})

@@ -123,12 +123,15 @@ func (c *cluster) checkLivingDrains(list []target) {
 			if t.drained == "" {
 				t.drained = c.servers()[0].name
 			}
-			c.await("the "+verb[0]+" in "+t.name, func(ctx context.Context) error {
+			err := c.poll(*patience, func(context.Context) error {
 				if status, text := c.change(c.directors()[0], slices.Concat([]string{"server"}, verb, []string{t.name, t.drained})...); status != 0 {
-					return fmt.Errorf("%s\nactive entries: %s", text, c.describeActive(ctx, t))
+					return errors.New(text)
 				}
 				return nil
 			})
+			if err != nil {
+				c.fail("timed out waiting for the %s in %s: %v\nactive entries: %s", verb[0], t.name, err, c.describeActive(c.ctx, t))
+			}
 		}
 	}
 }
@@ -140,13 +143,10 @@ func (c *cluster) describeActive(ctx context.Context, t target) string {
 	}
 	var out []string
 	for _, h := range c.directors() {
-		err := h.withIPVS(ctx, func(conn *ipvs.Client) error {
-			return conn.Connections(ctx, func(x ipvs.Connection) error {
-				if x.Virtual.Port() == t.port && (x.State == "ESTABLISHED" || x.State == "SYN_RECV") {
-					out = append(out, fmt.Sprintf("%s: %s to %s is %s for %s", h, x.Client, x.Destination.Addr(), x.State, x.Expires))
-				}
-				return nil
-			})
+		err := h.eachEntry(ctx, func(x ipvs.Connection) {
+			if x.Virtual.Port() == t.port && (x.State == "ESTABLISHED" || x.State == "SYN_RECV") {
+				out = append(out, fmt.Sprintf("%s: %s to %s is %s for %s", h, x.Client, x.Destination.Addr(), x.State, x.Expires))
+			}
 		})
 		if err != nil {
 			out = append(out, fmt.Sprintf("%s: %v", h, err))
