@@ -158,7 +158,7 @@ func checkPool(r *report, name string, states map[string]gossip.PoolState, down 
 	if slices.ContainsFunc(nodes, func(n string) bool { return states[n].Serving != worst.Serving }) {
 		where = " on distributor " + node
 	}
-	p := problem.Details{Pool: name, Node: node, Fix: "restore its real servers; drover explain " + name + " shows why they are out"}
+	p := problem.Details{Pool: name, Node: node, Fix: restoreServers(name)}
 	if len(down) > 0 || worst.Down > 0 {
 		p.Fix = "make the real servers pass their checks; drover explain " + name + " shows why they fail"
 	}

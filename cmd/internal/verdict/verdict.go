@@ -139,6 +139,11 @@ func Sentence(p *api.Problem) string {
 	return p.Text + ": " + p.Cause
 }
 
+// restoreServers is the fix for a service or a pool whose real servers are out of service for any reason.
+func restoreServers(name string) string {
+	return "restore its real servers; drover explain " + name + " shows why they are out"
+}
+
 // FixOf returns what to do about a problem; "" if that is unknown. It completes the fixes that only say where to look, or are missing.
 func FixOf(p *api.Problem) string {
 	switch vague := p.Fix == "" || p.Fix == api.SeeChecks; {
@@ -149,7 +154,7 @@ func FixOf(p *api.Problem) string {
 	case p.Fix != "":
 		return p.Fix
 	case p.Is(problem.ServiceDown, problem.NoRedundancy) && p.Service != "":
-		return "restore its real servers; drover explain " + p.Service + " shows why they are out"
+		return restoreServers(p.Service)
 	case p.Is(problem.RouterDown):
 		return "check the link to the router, and the BGP settings on both sides"
 	case p.Is(problem.VIPNotReady):
