@@ -61,6 +61,10 @@ scenario:
       command: [sh, -c, "iptables-legacy -I INPUT -s 10.0.0.100/30 -j ACCEPT; ip6tables-legacy -I INPUT -s fd00::100/126 -j ACCEPT;
         ip6tables-legacy -t mangle -F; true"]
   - run: {<<: *accept, host: d2}
+  # Otherwise a stall of the machine could make d2 take over, and ask the agents for connections, before d1 loses its power.
+  - within: 30s
+    until:
+      - run: {host: d2, command: [drover, maintenance, "on"]}
   - within: 30s
     until:
       - run: {host: d1, command: [drover, apply, -f, site.yaml]}
@@ -70,8 +74,7 @@ scenario:
       - run: {host: d1, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
       - run: {host: d2, command: [drover, list], output: '(?s)(Tunnel +1 .*){14}'}
   # The standby receives three connections. The sync datagrams of the others are lost, and it cannot fetch the table of d1, so it must
-  # recover them from the agents. Meanwhile it is in maintenance, or a stall of the machine could make it take over too early.
-  - run: {host: d2, command: [drover, maintenance, "on"]}
+  # recover them from the agents.
   - start: [client/ipip4, client/gue6, client/gre4]
   - within: 30s
     until:
