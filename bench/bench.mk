@@ -29,12 +29,12 @@ bench-forwarding: newest
 	$(GO) build -o $(BUILD)/bench-forwarding ./bench/forwarding
 	bench/forwarding/run.sh $(BUILD) $(BUILD)/forwarding
 	DROVER_UML=$(FAST) $(call tests,$@-listing) -count=1 -v -tags kernel,bench $(IN_KERNEL)
-	$(call tests,$@) -count=1 -v -tags kernel,bench
+	$(call tests,$@) -count=1 -v -timeout 1h -tags kernel,bench
 
 bench-watching: newest
 	$(call need,ipvsadm=ipvsadm ip=iproute2)
 	DROVER_UML=$(FAST) $(call tests,$@) -count=1 -v -tags kernel,bench $(IN_KERNEL)
-	$(call tests,$@) -count=1 -v -tags kernel,bench
+	$(call tests,$@) -count=1 -v -timeout 1h -tags kernel,bench
 
 # Settings of `make bench-connections`; cmd/internal/faulttest/bench.sh explains its table. FAST=DIR selects another kernel, such as build/uml.
 SYSTEMS ?= agents no-agents keepalived
@@ -62,7 +62,7 @@ bench-buckets: newest
 	    -exec "$(LAB) exec --module 'ip_vs conn_tab_bits=$${run%:*}' --" -entries $${run#*:} || exit 1; done
 
 bench-files:
-	$(call tests,$@) -count=1 -v
+	$(call tests,$@) -count=1 -v -timeout 1h
 
 bench-distributor: build
 	$(call need,haproxy=haproxy nginx=nginx-light h2load=nghttp2-client)
