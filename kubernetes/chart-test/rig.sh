@@ -14,7 +14,7 @@
 set -u
 if [ -z "${W:-}" ]; then
 	W=$(mktemp -d); trap '[ -z "${KEEP:-}" ] || cp -r "$W"/*.log "$W"/n[0-9] "$KEEP"; rm -rf "$W"' EXIT
-	W=$W timeout --foreground -s KILL "${LIMIT:-1800}" unshare --net --mount-proc --pid --kill-child bash "$0" "$@"
+	W=$W timeout --foreground -k 1 -s KILL "${LIMIT:-1800}" unshare --net --mount-proc --pid --kill-child bash "$0" "$@"
 	status=$?; ((status == 137)) && echo "FAIL: not finished after ${LIMIT:-1800} s"
 	exit $status
 fi
