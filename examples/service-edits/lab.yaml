@@ -65,6 +65,8 @@ scenario:
             -A -t 10.0.0.100:80 -s rr
             -a -t 10.0.0.100:80 -r 10.0.0.11:80 -g -w 1
             -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 1
+  # IPVS sends a recently used port to its previous server, so shares are measured with unused ports.
+  - run: {host: client, command: [sh, -c, echo 10000 29999 >/proc/sys/net/ipv4/ip_local_port_range]}
   - name: shared
     within: 30s
     until:

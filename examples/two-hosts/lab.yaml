@@ -86,6 +86,8 @@ scenario:
     until:
       - address: {host: h1, interface: eth0, address: 10.0.0.100}
       - connections: {probe: client/web, since: stopped, min_ok: 40}
+  # IPVS sends a recently used port to its previous server, so shares are measured with unused ports.
+  - run: {host: client, command: [sh, -c, echo 10000 19999 >/proc/sys/net/ipv4/ip_local_port_range]}
   - name: h2-down
     until:
       - connections: {probe: client/web, since: h2-down, min_ok: 40}
@@ -108,6 +110,7 @@ scenario:
   - within: 20s
     until:
       - run: {host: h1, command: [drover, status, -o, wide], output: "h2 +alive .* (backup|master) "}
+  - run: {host: client, command: [sh, -c, echo 20000 29999 >/proc/sys/net/ipv4/ip_local_port_range]}
   - name: whole
     within: 20s
     until:
