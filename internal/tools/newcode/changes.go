@@ -17,9 +17,10 @@ var hunkHeader = regexp.MustCompile(`^@@ \S+ \+(\d+)(?:,(\d+))? @@`)
 
 // newLines returns the added and changed lines of each Go file.
 func newLines(commit string) (map[string][]lineRange, error) {
-	diff, err := git("diff", "--no-color", "--no-ext-diff", "--no-prefix", "--find-renames", "--unified=0", commit, "--", "*.go")
+	diff, err := git("diff", "--no-color", "--no-ext-diff", "--no-prefix", "--find-renames", "--unified=0", "--inter-hunk-context=0",
+		commit, "--", "*.go")
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("cannot compare with commit %s; in a shallow clone, run git fetch --unshallow: %w", commit, err)
 	}
 	changed, file := map[string][]lineRange{}, ""
 	for line := range strings.Lines(diff) {
@@ -38,8 +39,13 @@ func newLines(commit string) (map[string][]lineRange, error) {
 	return changed, err
 }
 
+// git runs git in the current directory, which may belong to another user, and returns its output with unquoted file names.
 func git(args ...string) (string, error) {
-	cmd := exec.Command("git", args...)
+	dir, err := os.Getwd()
+	if err != nil {
+		return "", err
+	}
+	cmd := exec.Command("git", append([]string{"-c", "safe.directory=" + dir, "-c", "core.quotePath=false"}, args...)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

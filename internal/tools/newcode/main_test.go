@@ -12,11 +12,9 @@ import (
 	"github.com/drover-lb/drover/internal/filetest"
 )
 
-func TestOnlyNewAssignmentsAreReported(t *testing.T) {
-	t.Chdir(t.TempDir())
-	const head = "package p\nfunc f(n int) {\nif n = 1; n > 0 {}\n"
-	filetest.Write(t, "changed.go", head+"}\n")
-	filetest.Write(t, "deleted.go", "package q\n")
+// commitAll makes the current directory a repository with one commit.
+func commitAll(t *testing.T) {
+	t.Helper()
 	for _, args := range [][]string{
 		{"init", "-q"},
 		{"add", "."},
@@ -26,6 +24,14 @@ func TestOnlyNewAssignmentsAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+func TestOnlyNewAssignmentsAreReported(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const head = "package p\nfunc f(n int) {\nif n = 1; n > 0 {}\n"
+	filetest.Write(t, "changed.go", head+"}\n")
+	filetest.Write(t, "deleted.go", "package q\n")
+	commitAll(t)
 	if err := os.Remove("deleted.go"); err != nil {
 		t.Fatal(err)
 	}
@@ -38,8 +44,25 @@ func TestOnlyNewAssignmentsAreReported(t *testing.T) {
 	if got, want := fmt.Sprint(found), "[changed.go:5:11 changed.go:6:4 untracked.go:3:4]"; err != nil || got != want {
 		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
-	if _, err := findNew(checkAssignments, "unknown"); err == nil {
-		t.Error("an unknown commit is accepted")
+	if _, err := findNew(checkAssignments, "unknown"); err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
+		t.Errorf("an unknown commit: %v", err)
+	}
+}
+
+// The settings and the owner of a clone do not change the result.
+func TestUnusualClone(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const old = "var x = a && b || c\n"
+	filetest.Write(t, "größe.go", "package p\n"+old)
+	commitAll(t)
+	if _, err := git("config", "diff.interHunkContext", "10"); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GIT_TEST_ASSUME_DIFFERENT_OWNER", "true")
+	filetest.Write(t, "größe.go", "package p\nvar w int\n"+old+"var y = a || b && c\n")
+	found, err := findNew(checkConditions, "HEAD")
+	if err != nil || len(found) != 1 || !strings.HasPrefix(found[0], "größe.go:4:") {
+		t.Errorf("got %q, %v; want only line 4", found, err)
 	}
 }
 
