@@ -161,7 +161,7 @@ func (c *cable) measure(name string) (result, error) {
 		c.pump(100 * time.Millisecond)
 	}
 	repeat(t.warm)
-	syncing, err := syncTimeDuring(func() {
+	syncing, err := syncTimeDuring(syncTime, func() {
 		c.tally = tally{}
 		repeat(t.measured)
 	})
@@ -192,14 +192,14 @@ func (c *cable) calibrate() {
 	}
 }
 
-// syncTimeDuring returns what [syncTime] gains during a measurement. It repeats one in which the director has replaced the threads, as it
-// does to change the length of their messages: the time of a thread ends with it.
-func syncTimeDuring(measure func()) (time.Duration, error) {
+// syncTimeDuring returns what read, such as [syncTime], gains during a measurement. It repeats one in which the director has replaced the
+// threads, as it does to change the length of their messages: the time of a thread ends with it.
+func syncTimeDuring(read func() (time.Duration, []string), measure func()) (time.Duration, error) {
 	const attempts = 5
 	for range attempts {
-		before, threads := syncTime()
+		before, threads := read()
 		measure()
-		if after, remaining := syncTime(); slices.Equal(threads, remaining) {
+		if after, remaining := read(); slices.Equal(threads, remaining) {
 			return after - before, nil
 		}
 	}
