@@ -50,6 +50,7 @@ type reconciled struct {
 	director   *knowledge // nil: it has not responded
 	held       bool       // that director has held the VIP until now
 	agent      *knowledge // nil: it has not responded
+	firstLacks bool       // the agent of the first server has already responded, without the socket
 	unseen     bool       // the agent cannot see the connections to this port
 	translated bool       // its socket has the server's own address
 	want       string     // states after the first and the second reconciliation; "*": counts as active, "2": at the second server
@@ -85,6 +86,10 @@ func (r *reconciled) evidence(client uint16, asked time.Time) (ev conntable.Evid
 			l.Held[e.Virtual.Addr()] = asked
 		}
 		ev.Directors = append(ev.Directors, l)
+	}
+	if r.firstLacks {
+		first := reconciled{agent: &knowledge{}}
+		ev.Servers = first.evidence(client, asked).Servers
 	}
 	if k := r.agent; k != nil {
 		e := r.entry(client, k)
@@ -129,6 +134,8 @@ func TestReconcileConnections(t *testing.T) {
 			want: "ESTABLISHED*2 ESTABLISHED*2"},
 		"a reused port whose client retransmits": {own: knowledge{state: "FIN_WAIT"},
 			agent: &knowledge{state: "open", idle: 3 * time.Second, second: true}, want: "ESTABLISHED*2 ESTABLISHED*2"},
+		"a handshake from a reused port": {own: knowledge{state: "FIN_WAIT"}, firstLacks: true,
+			agent: &knowledge{state: "open", second: true}, want: "SYN_RECV2 SYN_RECV2"},
 		"an abandoned socket at another server": {own: knowledge{state: "FIN_WAIT"},
 			agent: &knowledge{state: "open", idle: long, second: true}, want: "FIN_WAIT FIN_WAIT"},
 		"a socket at another server": {own: established, agent: &knowledge{state: "open", idle: time.Second, second: true},

@@ -57,9 +57,9 @@ func (b *batch) put(rec *record, e Entry, state string) {
 	if !ok {
 		return
 	}
-	blind := !exists && !b.covers(&e)
-	m := e.message(r, b.timeouts, blind && b.Holds(r.VIP))
 	moves := exists && own.Destination != e.Destination
+	blind := (!exists || moves) && !b.covers(&e)
+	m := e.message(r, b.timeouts, blind && b.Holds(r.VIP))
 	if moves && m.Tentative {
 		b.out = append(b.out, replacing(m))
 	}
@@ -223,7 +223,10 @@ func (b *batch) mergeSocket(rec *record, e Entry, s *Socket, l *ServerList) {
 	switch {
 	case !exists:
 		b.addSocket(rec, e, s, l.Need)
-	case s.Idle == 0:
+	case s.Idle == 0: // a handshake, which cannot complete while the entry of an earlier connection leads to another server
+		if !same && b.isFinished(rec, &own) {
+			b.addSocket(rec, e, s, l.Need)
+		}
 	case s.Closed:
 		if !same && own.Last.Before(e.Last) && b.followsSocket(rec) {
 			b.put(rec, e, halfClosed)
@@ -233,6 +236,15 @@ func (b *batch) mergeSocket(rec *record, e Entry, s *Socket, l *ServerList) {
 	case !same && b.precedes(rec, &own, &e):
 		b.put(rec, e, established)
 	}
+}
+
+// isFinished reports whether an entry is closed, and a complete list of its server lacks the socket. The state alone could also be that of
+// a download whose client has closed its side.
+func (b *batch) isFinished(rec *record, own *Entry) bool {
+	l, listed := b.servers[own.Destination.Addr()]
+	visible := listed && l.sees(own.Virtual)
+	mayHaveSocket := b.socketOf(rec) || rec.flags&ambiguous != 0
+	return own.closed() && visible && !mayHaveSocket
 }
 
 // followsSocket reports whether this comparison has given an entry to a server that has its socket. A newer socket can still take it.
