@@ -203,6 +203,9 @@ func (b *batch) markSocket(rec *record, server uint16, list uint8, closed bool) 
 	switch {
 	case rec.server == server:
 	case rec.state != 0:
+		if rec.flags&unread != 0 { // the kernel may have ignored the correction, and kept its entry for this server
+			rec.flags |= ambiguous
+		}
 		return
 	case rec.flags&hasSocket != 0:
 		rec.flags |= ambiguous
@@ -243,7 +246,7 @@ func (b *batch) mergeSocket(rec *record, e Entry, s *Socket, l *ServerList) {
 func (b *batch) isFinished(rec *record, own *Entry) bool {
 	l, listed := b.servers[own.Destination.Addr()]
 	visible := listed && l.sees(own.Virtual)
-	mayHaveSocket := b.socketOf(rec) || rec.flags&ambiguous != 0
+	mayHaveSocket := b.socketOf(rec) || b.translatedSocketOf(own) || rec.flags&ambiguous != 0
 	return own.closed() && visible && !mayHaveSocket
 }
 

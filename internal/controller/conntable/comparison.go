@@ -249,6 +249,11 @@ func (c *Comparison) socketOf(r *record) bool {
 	return r != nil && r.flags&hasSocket != 0 && r.list-c.servers[c.known.servers[r.server].Addr()].number <= 1
 }
 
+// translatedSocketOf is like socketOf for a socket with the server's own address, which was opened with NAT, before a change of forwarding.
+func (c *Comparison) translatedSocketOf(e *Entry) bool {
+	return c.socketOf(c.known.find(key{e.Protocol, e.Client, e.Destination}, false))
+}
+
 func (c *Comparison) recount() error {
 	c.acquire()
 	lists := maps.Clone(c.servers)

@@ -69,7 +69,7 @@ func (l *ServerList) addressFor(vip netip.Addr) netip.Addr {
 type Socket struct {
 	Client, Local netip.AddrPort
 	Closed        bool          // by the client, which sends no more data
-	Idle          time.Duration // since the client's last packet; 0 during the handshake
+	Idle          time.Duration // since the client's last packet; 0 during the handshake, and can be 0 after the server has closed
 }
 
 // Balanced reports whether a director may still have to forward packets of a socket of a server: the client is another host, and an entry

@@ -19,6 +19,9 @@ func TestHandshakeReplacesAFinishedConnection(t *testing.T) {
 		stillSends = func(l *ServerList) { l.Sockets[0].Closed = true }
 		incomplete = func(l *ServerList) { l.Sockets, l.More = nil, true }
 		cannotSee  = func(l *ServerList) { l.Sockets, l.Sees = nil, func(netip.AddrPort) bool { return false } }
+		translated = func(l *ServerList) {
+			l.Sockets, l.Translated = nil, []Socket{{Client: client, Local: server, Closed: true}}
+		}
 	)
 	const moved = "SYN_RECV at 10.0.0.12:80 for "
 	for name, tc := range map[string]struct {
@@ -34,6 +37,7 @@ func TestHandshakeReplacesAFinishedConnection(t *testing.T) {
 		"the same in a routine list":  {earlier: lacksIt, part: Part{Continued: true}},
 		"established":                 {state: established, earlier: lacksIt},
 		"a half-closed download":      {earlier: stillSends},
+		"the same, opened with NAT":   {earlier: translated},
 		"an incomplete list":          {earlier: incomplete},
 		"a port that it cannot see":   {earlier: cannotSee},
 		"at the same server":          {earlier: lacksIt, sameServer: true},
@@ -81,6 +85,31 @@ func TestAbandonedHandshakeLeavesADownloadAlone(t *testing.T) {
 		add(t, c, handshake)
 		if len(k.told) != 0 {
 			t.Errorf("the kernel got %+v", k.told)
+		}
+	})
+}
+
+// The kernel ignores the correction for a handshake that is reported before the table is read. The download's list must still count.
+func TestIgnoredHandshakeLeavesADownloadAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := &recorder{listing: listing{entries: []ipvs.Connection{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server,
+			State: halfClosed, Expires: DefaultTimeouts.TCPFin}}}}
+		c := compare(t, tableOf(k, Route{Forward: ipvs.DirectRoute}))
+		handshake, download := socketIdleFor(0), socketIdleFor(50*time.Millisecond)
+		handshake.Servers[0].Addresses[0] = server.Addr().Next()
+		download.Servers[0].Sockets[0].Closed = true
+		for _, ev := range []*Evidence{handshake, download} {
+			ev.Servers[0].Part = Part{Need: Urgent, Continued: true} // without a reading
+			add(t, c, ev)
+		}
+		time.Sleep(time.Second)
+		handshake.Servers[0].Continued = false
+		add(t, c, handshake)
+		for _, x := range k.told {
+			replaces := x.Active || !x.Tentative
+			if replaces && x.Destination != server {
+				t.Errorf("the download was replaced by %+v", x)
+			}
 		}
 	})
 }

@@ -76,7 +76,7 @@ func (b *batch) reviewSocket(rec *record, e Entry) bool {
 		e.Last, state = l.asked, halfClosed
 	case found && e.State == opening && rec.flags&sent == 0 && e.Expires > fixedTimeouts[opening]: // added by an earlier comparison
 		state = established
-	case found, b.socketOf(b.known.find(key{e.Protocol, e.Client, e.Destination}, false)): // opened before a change of forwarding
+	case found, b.translatedSocketOf(&e):
 		return false
 	case e.State == opening: // it must not stay longer than a handshake, or a flood would fill the table
 		e.Last = l.asked.Add(fixedTimeouts[opening] - b.timeouts.TCP)
