@@ -92,6 +92,33 @@ func TestStopOnARealServerOutlastsLatePackets(t *testing.T) {
 	}
 }
 
+// The fence stays until the process exits. Meanwhile, the new holder must reach the real server on this host.
+func TestStopKeepsARealServerReachable(t *testing.T) {
+	for name, tc := range map[string]struct{ standby, clearing time.Duration }{
+		"just released":               {0, 0},
+		"just released, a slow table": {0, 2 * time.Second},
+		"a standby with a slow table": {time.Minute, 2 * time.Second},
+	} {
+		fake(t, func(w *world, k *kerneltest.Kernel) {
+			k.HandSetAddress("lo", vip4, kernel.Forever)
+			w.start(one, synced, fenced(k))
+			w.mustRole("default", Role{Active: true, Epoch: 1})
+			time.Sleep(time.Minute + time.Millisecond) // avoid the exact time of a pass
+			k.Journal()
+			w.mustRole("default", Role{Relay: true})
+			time.Sleep(tc.standby)
+			synctest.Wait()
+			time.AfterFunc(tc.clearing, k.Block())
+			w.stop()
+			journal := k.Journal()
+			lifted := slices.Index(journal, "fence lift default")
+			if lifted < 0 || slices.Contains(journal[lifted:], "fence drop default") {
+				t.Errorf("%s: %q", name, journal)
+			}
+		})
+	}
+}
+
 // The director gets the group back while it is still relaying packets.
 func TestRelayEndsWithTheRole(t *testing.T) {
 	fake(t, func(w *world, k *kerneltest.Kernel) {

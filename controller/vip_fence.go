@@ -149,6 +149,9 @@ func (g *vipGroups) updateFence() {
 			delete(g.lifted, group)
 			continue
 		}
+		if g.stopping && g.lifted[group] { // its VIPs cannot return, but releaseAll forgets that they are off
+			continue
+		}
 		off := !g.awaitsBackup[group]
 		for _, k := range g.keysIn(group) {
 			v := g.vips.known[k]
