@@ -24,7 +24,7 @@ type record struct {
 const (
 	hasSocket    = 1 << iota
 	socketClosed // by the client
-	ambiguous    // several servers have the socket, and the entry is unknown
+	ambiguous    // several servers have the socket, and the entry is unknown or its correction unconfirmed
 	atHolder     // the holder of the VIP has listed it
 	scheduled    // by this kernel
 	sent         // the comparison has given the entry its server

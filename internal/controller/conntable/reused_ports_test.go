@@ -68,15 +68,22 @@ func TestHandshakeReplacesAFinishedConnection(t *testing.T) {
 	}
 }
 
+// halfClosedDownload returns a kernel with the entry of a download whose client has closed its side, the list of its server, and the
+// list of another server that has a handshake from the same port.
+func halfClosedDownload(idle time.Duration) (k *recorder, download, handshake *Evidence) {
+	k = &recorder{listing: listing{entries: []ipvs.Connection{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server,
+		State: halfClosed, Expires: DefaultTimeouts.TCPFin}}}}
+	download, handshake = socketIdleFor(idle), socketIdleFor(0)
+	download.Servers[0].Sockets[0].Closed = true
+	handshake.Servers[0].Addresses[0] = server.Addr().Next()
+	return k, download, handshake
+}
+
 // If two servers report a socket before the table is read, the record only keeps the last one.
 func TestAbandonedHandshakeLeavesADownloadAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := &recorder{listing: listing{entries: []ipvs.Connection{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server,
-			State: halfClosed, Expires: DefaultTimeouts.TCPFin}}}}
+		k, download, handshake := halfClosedDownload(time.Second)
 		c := compare(t, tableOf(k, Route{Forward: ipvs.DirectRoute}))
-		download, handshake := socketIdleFor(time.Second), socketIdleFor(0)
-		download.Servers[0].Sockets[0].Closed = true
-		handshake.Servers[0].Addresses[0] = server.Addr().Next()
 		for _, ev := range []*Evidence{download, handshake} {
 			ev.Servers[0].Continued = true // without a reading
 			add(t, c, ev)
@@ -92,12 +99,8 @@ func TestAbandonedHandshakeLeavesADownloadAlone(t *testing.T) {
 // The kernel ignores the correction for a handshake that is reported before the table is read. The download's list must still count.
 func TestIgnoredHandshakeLeavesADownloadAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := &recorder{listing: listing{entries: []ipvs.Connection{{Protocol: ipvs.TCP, Client: client, Virtual: vip, Destination: server,
-			State: halfClosed, Expires: DefaultTimeouts.TCPFin}}}}
+		k, download, handshake := halfClosedDownload(50 * time.Millisecond)
 		c := compare(t, tableOf(k, Route{Forward: ipvs.DirectRoute}))
-		handshake, download := socketIdleFor(0), socketIdleFor(50*time.Millisecond)
-		handshake.Servers[0].Addresses[0] = server.Addr().Next()
-		download.Servers[0].Sockets[0].Closed = true
 		for _, ev := range []*Evidence{handshake, download} {
 			ev.Servers[0].Part = Part{Need: Urgent, Continued: true} // without a reading
 			add(t, c, ev)
@@ -109,6 +112,27 @@ func TestIgnoredHandshakeLeavesADownloadAlone(t *testing.T) {
 			replaces := x.Active || !x.Tentative
 			if replaces && x.Destination != server {
 				t.Errorf("the download was replaced by %+v", x)
+			}
+		}
+	})
+}
+
+// The record of an ambiguous connection may lack the socket that the server of its entry has, so the review must not end that entry.
+func TestAmbiguousConnectionIsNotEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, download, handshake := halfClosedDownload(time.Second)
+		k.entries[0].State, k.entries[0].Expires = established, DefaultTimeouts.TCP-time.Minute
+		download.Servers[0].Sockets[0].Closed = false
+		c := compare(t, tableOf(k, Route{Forward: ipvs.DirectRoute}))
+		for _, ev := range []*Evidence{download, handshake} {
+			ev.Servers[0].Continued = true // without a reading
+			add(t, c, ev)
+		}
+		handshake.Servers[0].Continued = false
+		add(t, c, handshake)
+		for _, x := range k.told {
+			if x.State != established || x.Destination != server {
+				t.Errorf("the connection was replaced by %+v", x)
 			}
 		}
 	})
