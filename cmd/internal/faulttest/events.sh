@@ -21,6 +21,6 @@ for n in $(seq 0 $((shards - 1))); do
   jobs="$jobs $!"
 done
 for job in $jobs; do wait "$job" || status=1; done
-grep -hE -- '--- (PASS|FAIL): TestEvents/' "$log"-*.log || status=1
+grep -hE -- '--- (PASS|FAIL|SKIP): TestEvents/' "$log"-*.log || status=1
 echo "The timelines are in $log-*.log."
 exit $status

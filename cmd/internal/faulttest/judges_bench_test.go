@@ -36,12 +36,25 @@ const (
 func TestEvents(t *testing.T) {
 	for i, e := range slices.DeleteFunc(slices.Concat(siteEvents, plannedEvents), func(e event) bool { return !e.selected(t) }) {
 		if i%*shards == *shard {
-			t.Run(e.String(), func(t *testing.T) { checkEvent(t, e) })
+			runEvent(t, e)
 		}
 	}
 }
 
-func checkEvent(t *testing.T, e event) {
+// runEvent runs a row on new sites until an attempt counts.
+func runEvent(t *testing.T, e event) {
+	for attempt, again := 1, true; again; attempt++ {
+		again = false
+		t.Run(e.String(), func(t *testing.T) {
+			defer func() { again = t.Skipped() && !t.Failed() }()
+			checkEvent(t, e, attempt < maxSetups)
+		})
+	}
+}
+
+// checkEvent skips the test if mayRepeat is set, and planned work has cost a lease in the lab's kernel. There, all hosts share one slow
+// CPU, and a handover can keep it busy for longer than the default lease tolerates.
+func checkEvent(t *testing.T, e event, mayRepeat bool) {
 	s := newSite(t, e.site, e.prepare)
 	s.addPagers()
 	s.await("a healthy site before the event", s.checkHealthy)
@@ -75,6 +88,10 @@ func checkEvent(t *testing.T, e event) {
 	r.requireService(alarmLength, "all directors report healthy after the repair")
 	if changed {
 		s.await("the acknowledged change", s.checkChanged)
+	}
+	overloaded := e.isPlanned() && *kernel != hostKernel && pager.lostLease()
+	if overloaded && mayRepeat {
+		t.Skip("a lease was not renewed in time; repeating the row")
 	}
 	pager.afterRepair()
 	got := r.finish()

@@ -166,6 +166,11 @@ func (p *pagerCheck) beforeRepair(alarm bool) {
 	}
 }
 
+// lostLease reports whether a director has warned that it could not renew a lease.
+func (p *pagerCheck) lostLease() bool {
+	return slices.ContainsFunc(p.since("warnings", p.warnings), func(text string) bool { return strings.Contains(text, "lease not renewed") })
+}
+
 // afterRepair checks that the end of planned work has sent nothing either.
 func (p *pagerCheck) afterRepair() {
 	if got := slices.Concat(p.since("pages", p.pages), p.since("warnings", p.warnings)); p.event.isPlanned() && len(got) > 0 {
