@@ -291,6 +291,9 @@ func (o *outcome) band(server, from, to int) (lo, hi float64) {
 
 // The pool can serve 140 requests per second. With equal weights, the slow server gets a quarter of them, but can only serve a seventh.
 func TestSlowServerGetsLess(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	runs := make(map[[3]any]outcome)
 	for _, c := range []struct {
 		scheduler string

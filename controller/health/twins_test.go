@@ -121,6 +121,9 @@ func (s *twinSite) change(t *testing.T) {
 //
 //test:heavy
 func TestTwinsBehaveLikeOtherServices(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { compareTwins(t, seed) })
 	}

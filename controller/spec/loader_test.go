@@ -38,6 +38,9 @@ func damage(r *rand.Rand, text string) string {
 }
 
 func TestLoaderEqualsLoad(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	r, path := rand.New(rand.NewPCG(*loaderSeed, 0)), filepath.Join(t.TempDir(), "director.yaml")
 	const vips = "vips: [192.0.2.10, {address: 192.0.2.11, announce: none}]\n"
 	frames := []string{

@@ -1,3 +1,5 @@
+//test:first
+
 package keyfile
 
 import (

@@ -1,4 +1,5 @@
 //test:essential
+//test:first
 
 package splice
 
