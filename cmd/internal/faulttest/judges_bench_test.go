@@ -43,7 +43,7 @@ func TestEvents(t *testing.T) {
 
 // runEvent runs a row on new sites until an attempt counts.
 func runEvent(t *testing.T, e event) {
-	for attempt, again := 1, true; again; attempt++ {
+	for attempt, again := 1, true; again && attempt <= maxSetups; attempt++ {
 		again = false
 		t.Run(e.String(), func(t *testing.T) {
 			defer func() { again = t.Skipped() && !t.Failed() }()
@@ -52,8 +52,8 @@ func runEvent(t *testing.T, e event) {
 	}
 }
 
-// checkEvent skips the test if mayRepeat is set, and planned work has cost a lease in the lab's kernel. There, all hosts share one slow
-// CPU, and a handover can keep it busy for longer than the default lease tolerates.
+// checkEvent checks one attempt. If mayRepeat is set, and planned work has cost a lease in the lab's kernel, it skips the test instead of
+// checking the warnings. There, all hosts share one slow CPU, and a handover can keep it busy for longer than the default lease tolerates.
 func checkEvent(t *testing.T, e event, mayRepeat bool) {
 	s := newSite(t, e.site, e.prepare)
 	s.addPagers()
@@ -91,9 +91,10 @@ func checkEvent(t *testing.T, e event, mayRepeat bool) {
 	}
 	overloaded := e.isPlanned() && *kernel != hostKernel && pager.lostLease()
 	if overloaded && mayRepeat {
-		t.Skip("a lease was not renewed in time; repeating the row")
+		defer t.Skipf("repeating the row, because a lease was not renewed in time: %q", pager.since("warnings", pager.warnings))
+	} else {
+		pager.afterRepair()
 	}
-	pager.afterRepair()
 	got := r.finish()
 	got.outage -= r.crowd.damageIn(extension).outage
 	if failsAgain {
