@@ -82,6 +82,8 @@ func (e event) pages(alarm bool) (least, most int) {
 		return 0, 1
 	case e.name == "applications-restart-in-turn", e.String() == "deployment@health page": // each server fails without a drain
 		return 0, 3
+	case e.name == "checks-deny-successor": // the sender changes twice just after the first message, and each new one may repeat it
+		return 1, 3
 	case e.isPlanned(), e.routine && e.brief:
 		return 0, 0
 	case slices.Contains([]string{"directors-killed", "standalone-hangs", "standalone-killed"}, e.name): // no director can send
