@@ -134,7 +134,7 @@ func (g *vipGroups) attachFence() {
 }
 
 // updateFence updates the fence for standby groups: it accepts all packets for those that are off the interfaces and that the table
-// would not forward again, and blocks the others.
+// would not forward again, and blocks the others. While the controller stops, a lifted group stays lifted.
 func (g *vipGroups) updateFence() {
 	if g.opts.Fence == nil {
 		return
