@@ -93,7 +93,7 @@ func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch ui
 		Longest:      o.LongestLease,
 		Keep:         o.KeepWithoutMajority,
 		Priority:     o.Priority,
-		PreemptDelay: o.PreemptDelay,
+		PreemptDelay: preemptDelay(o),
 		Incarnation:  binary.BigEndian.Uint64(seed[:]) | 1,
 		Seed:         binary.BigEndian.Uint64(seed[8:]),
 		Epoch:        max(epoch, uint64(max(time.Since(firstEpoch)/time.Second, 1))),
@@ -139,4 +139,16 @@ func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch ui
 	}
 	node.Handle(KindLease, k.Deliver)
 	return k, nil
+}
+
+// minPreemptDelay is the time in which a director that has just started finds out whether it must wait: for the results of its checks, or
+// for the connections of the active one.
+const minPreemptDelay = 250 * time.Millisecond
+
+// preemptDelay returns how long a director must be eligible before it preempts; negative if it never does.
+func preemptDelay(o *settings.Options) time.Duration {
+	if o.PreemptDelay < 0 {
+		return o.PreemptDelay
+	}
+	return max(o.PreemptDelay, minPreemptDelay)
 }

@@ -102,3 +102,11 @@ func TestNewKeeperComplains(t *testing.T) {
 		t.Errorf("a lease that is too short: %v", err)
 	}
 }
+
+func TestPreemptDelay(t *testing.T) {
+	for configured, want := range map[time.Duration]time.Duration{-1: -1, 0: minPreemptDelay, time.Minute: time.Minute} {
+		if got := preemptDelay(&settings.Options{PreemptDelay: configured}); got != want {
+			t.Errorf("%s: got %s, want %s", configured, got, want)
+		}
+	}
+}
