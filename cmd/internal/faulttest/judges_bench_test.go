@@ -90,10 +90,11 @@ func checkEvent(t *testing.T, e event, mayRepeat bool) {
 		s.await("the acknowledged change", s.checkChanged)
 	}
 	overloaded := e.isPlanned() && *kernel != hostKernel && pager.lostLease()
+	pager.afterRepair("pages", pager.pages)
 	if overloaded && mayRepeat {
 		defer t.Skipf("repeating the row, because a lease was not renewed in time: %q", pager.since("warnings", pager.warnings))
 	} else {
-		pager.afterRepair()
+		pager.afterRepair("warnings", pager.warnings)
 	}
 	got := r.finish()
 	got.outage -= r.crowd.damageIn(extension).outage

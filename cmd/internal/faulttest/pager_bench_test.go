@@ -166,6 +166,19 @@ func (p *pagerCheck) beforeRepair(alarm bool) {
 	if err != nil || len(got) > most {
 		p.t.Errorf("the pager got %d messages, want %d to %d", len(got), least, most)
 	}
+	if p.event.name == "checks-deny-successor" && countDistinct(got) > 2 {
+		p.t.Error("the third message repeats none of the others")
+	}
+}
+
+// countDistinct returns the number of different messages in a result of received, whichever directors have sent them.
+func countDistinct(messages []string) int {
+	texts := make(map[string]bool)
+	for _, message := range messages {
+		_, text, _ := strings.Cut(message, ": ")
+		texts[text] = true
+	}
+	return len(texts)
 }
 
 // lostLease reports whether a director has warned that it could not renew a lease.
@@ -173,9 +186,9 @@ func (p *pagerCheck) lostLease() bool {
 	return slices.ContainsFunc(p.since("warnings", p.warnings), func(text string) bool { return strings.Contains(text, "lease not renewed") })
 }
 
-// afterRepair checks that the end of planned work has sent nothing either.
-func (p *pagerCheck) afterRepair() {
-	if got := slices.Concat(p.since("pages", p.pages), p.since("warnings", p.warnings)); p.event.isPlanned() && len(got) > 0 {
+// afterRepair checks that the end of planned work has sent nothing to a sink either.
+func (p *pagerCheck) afterRepair(sink string, before []string) {
+	if got := p.since(sink, before); p.event.isPlanned() && len(got) > 0 {
 		p.t.Errorf("planned work has sent %q", got)
 	}
 }
