@@ -26,6 +26,7 @@ type connections struct {
 	election *lease.Keeper
 	start    time.Time // of this director
 	held     bool      // this director does not preempt yet
+	behind   bool      // because an active director has announced more connections
 }
 
 // caughtUp reports whether a director with the connections own has nearly all connections of the active directors.
@@ -49,14 +50,26 @@ func (c *connections) delayPreemption(ctx context.Context, own *gossip.Conns, co
 	if c.o.PreemptDelay < 0 || !c.o.Sync.Enabled {
 		return
 	}
-	left := maxSyncWait - time.Since(c.start)
-	hold := left > 0 && !compared && !caughtUp(own, c.peers.Others())
-	if !hold {
+	others, left := c.peers.Others(), maxSyncWait-time.Since(c.start)
+	mayLack := left > 0 && !compared
+	behind := mayLack && !caughtUp(own, others)
+	unknown := mayLack && !anyActive(others) // the election can learn of the active director before its announcement arrives
+	c.held = behind || unknown
+	if !c.held {
 		left = 0
 	}
 	_ = c.election.HoldPreemptFor(ctx, left) // it only fails when the election has ended
-	if hold && !c.held {
+	if behind && !c.behind {
 		c.events.add(slog.LevelInfo, "sync", "this director requests the VIPs only after it has received the connections of the active one")
 	}
-	c.held = hold
+	c.behind = behind
+}
+
+func anyActive(directors map[string]gossip.Director) bool {
+	for _, d := range directors {
+		if len(d.Active) > 0 {
+			return true
+		}
+	}
+	return false
 }

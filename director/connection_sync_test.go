@@ -62,3 +62,27 @@ func TestDelayPreemption(t *testing.T) {
 		}
 	})
 }
+
+// The announcement of the active director can arrive after the election has learned of it.
+func TestPreemptionAwaitsTheFirstAnnouncement(t *testing.T) {
+	withPeer(t, func(t *testing.T, d *Director, announce func(gossip.Director), _ func()) {
+		d.Settings.PreemptDelay = 0
+		d.connections.events = func(e Event) { t.Errorf("an event although no director is known to have connections: %+v", e) }
+		expect := func(when string, compared, want bool) {
+			t.Helper()
+			d.connections.delayPreemption(t.Context(), &gossip.Conns{}, compared)
+			if d.connections.held != want {
+				t.Errorf("%s: held is %t", when, d.connections.held)
+			}
+		}
+		expect("without announcements", false, true)
+		expect("with a complete table", true, false)
+		announce(gossip.Director{Conns: &gossip.Conns{}})
+		expect("with the announcement of a standby", false, true)
+		announce(gossip.Director{Active: []string{"default"}, Conns: &gossip.Conns{}})
+		expect("next to an active director without connections", false, false)
+		announce(gossip.Director{})
+		time.Sleep(maxSyncWait)
+		expect("after the longest wait", false, false)
+	})
+}
