@@ -141,8 +141,8 @@ func NewKeeper(o *settings.Options, node *cluster.Node, candidate bool, epoch ui
 	return k, nil
 }
 
-// minPreemptDelay is the time in which a director that has just started reports to the election whether it must wait: for the results of its
-// checks, or for the connections of the active one.
+// minPreemptDelay is the time in which a director that has just started reports to the election whether it must wait: for the results
+// of its checks, or for the connections of the active one.
 const minPreemptDelay = 250 * time.Millisecond
 
 // preemptDelay returns how long a director must be eligible before it preempts; negative if it never does.
