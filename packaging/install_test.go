@@ -66,6 +66,9 @@ func stage(t *testing.T, prefix string) string {
 
 // "make uninstall" removes everything that "make install" has installed, except for files of others.
 func TestInstallAndUninstall(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	const prefix = "/usr/local"
 	staged := stage(t, prefix)
 	dest := t.TempDir()

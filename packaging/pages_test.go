@@ -14,6 +14,9 @@ var link = regexp.MustCompile(`\]\(([^)#]*)(?:#([^)]*))?\)`)
 
 // All links in the installed pages have an existing target.
 func TestLinks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	doc := stage(t, "/usr") + "/usr/share/doc/drover"
 	links, anchors := 0, filetest.Anchors{}
 	for _, path := range files(t, doc) {

@@ -156,6 +156,9 @@ func below(folder, root string) bool {
 }
 
 func TestImportsFollowTheLayout(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	for _, p := range packages(t) {
 		folder := strings.TrimPrefix(p.ImportPath, module)
 		best := -1

@@ -32,6 +32,9 @@ var mechanisms = []struct {
 }
 
 func TestMechanismsExistOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	entries, err := os.ReadDir("../..")
 	if err != nil {
 		t.Fatal(err)

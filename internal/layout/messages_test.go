@@ -25,6 +25,9 @@ var (
 // Programs read codes, so that rewording a message changes no behaviour. testdata/text_readers.txt lists the files
 // that search the text of other programs or of older releases.
 func TestNoMessageIsSearched(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	used := map[string]bool{}
 	for line := range strings.Lines(filetest.Read(t, "testdata/text_readers.txt")) {
 		if name, _, _ := strings.Cut(strings.TrimSpace(line), " "); name != "" && name != "#" {

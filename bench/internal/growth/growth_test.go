@@ -75,6 +75,9 @@ func (in input) cpuGrowth(t *testing.T) float64 {
 //
 //test:bench-files -growth
 func TestGrowth(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	for _, in := range inputs {
 		t.Run(in.name, func(t *testing.T) {
 			items := in.usual / 10

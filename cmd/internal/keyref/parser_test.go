@@ -88,11 +88,17 @@ func offered(err error, phrase string) []string {
 const nonsense = "qqqqqqqqqqqq"
 
 func TestExamplesAreValid(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	eachKey(t, true, func(t trial) { t.accept(tree(t.key.exampleValue())) })
 }
 
 // The parser accepts no key that lacks a description. The examples prove the reverse.
 func TestEveryKeyIsDescribed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	for _, f := range Files() {
 		trial{t, f, f.root()}.compareKeys(tree(bases[f.Kind]).(map[string]any))
 	}

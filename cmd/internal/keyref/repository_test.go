@@ -91,6 +91,9 @@ func (f *File) parseOnAnyHost(text string) error {
 // Each document is tried as each kind of file. The schema accepts it if the parser does, and rejects it if the parser finds an error in
 // its structure. Only the parser checks rules that involve several keys.
 func TestParserAndSchemaAgree(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	accepted, rejected := 0, 0
 	for text, path := range documents(t) {
 		valid := false

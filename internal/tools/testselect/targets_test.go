@@ -59,6 +59,9 @@ func runsOf(t *testing.T, packages []*testPackage, calls []call) map[*test][]cal
 }
 
 func TestTargetsRunEveryTest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	packages, err := scan(repository)
 	if err != nil {
 		t.Fatal(err)
