@@ -54,12 +54,13 @@ scenario:
 
   # The service hangs: it accepts connections, but does not respond.
   - pause: web1/http
-  - &without
+  - &out
     until:
       - table:
           host: director
           equals: |
             -A -t 10.0.0.100:80 -s rr
+            -a -t 10.0.0.100:80 -r 10.0.0.11:80 -g -w 0
             -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 1
             -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 1
   - run: {host: director, command: [drover, checks], output: 'web1 +down .*no answer within 1s'}
@@ -68,15 +69,23 @@ scenario:
   - resume: web1/http
   - *whole
 
-  # The cable.
+  # The cable. A server that stays silent is removed, so that its clients connect again.
   - cut: web1
-  - *without
+  - *out
+  - until:
+      - table:
+          host: director
+          equals: |
+            -A -t 10.0.0.100:80 -s rr
+            -a -t 10.0.0.100:80 -r 10.0.0.12:80 -g -w 1
+            -a -t 10.0.0.100:80 -r 10.0.0.13:80 -g -w 1
+  - run: {host: director, command: [drover, plan, -f, director.yaml], output: '\A# nothing to do$'}
   - restore: web1
   - *whole
 
   # The VIP is missing.
   - stop: web1/drover
-  - *without
+  - *out
   - run: {host: director, command: [drover, checks], output: 'web1 +down'}
   - start: web1/drover
   - *whole
