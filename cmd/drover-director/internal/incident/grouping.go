@@ -56,13 +56,27 @@ func (c *causes) keyOf(e *entry, blind bool) string {
 	}
 	for _, x := range slices.Backward(c.others) {
 		if e.first.Sub(x.first) < togetherTime && x.explains(&e.finding) {
-			return x.incident.key
+			return cmp.Or(c.outageBehind(e), x).incident.key
 		}
 	}
 	if server := c.servers[serviceKey(&e.Problem)]; server != nil && e.Is(ofServices...) {
 		return server.incident.key
 	}
 	return e.key
+}
+
+// outageBehind returns the outage of the service or pool for which e is a critical consequence, or nil. An outage that was found before its
+// cause has a separate incident, and e would repeat its message in the incident of the cause.
+func (c *causes) outageBehind(e *entry) *entry {
+	if e.subject != "" || e.Severity != problem.Critical {
+		return nil
+	}
+	for _, x := range c.others {
+		if x.isOutage() && serviceKey(&x.Problem) == serviceKey(&e.Problem) {
+			return x
+		}
+	}
+	return nil
 }
 
 // mergeWaves makes one incident of those that begin together in such numbers that they have a common cause.

@@ -339,3 +339,61 @@ func TestServersJoinTheCauseOfTheirOutage(t *testing.T) {
 	s.run(60, unrelated)
 	s.expect("d1 resolved info packets_dropped")
 }
+
+func clientsFail(service string) api.Problem {
+	return problem.ClientsFailing.New(problem.Details{Service: service, VIP: "10.0.0.100", Severity: problem.Critical})
+}
+
+// Nodes look for causes every 10 s, so an outage may be found before its cause.
+func TestLateCauseDoesNotRepeatAnOutage(t *testing.T) {
+	dropped := problem.PacketsDropped.New(problem.Details{Node: "d2", Text: "d2 does not accept all packets"})
+	const reported, cause, worse = "d1 open error service/web", "d1 open warn packets_dropped", "d1 worse error packets_dropped"
+	for name, row := range map[string]struct {
+		first, last api.Problem
+		lead        int // seconds between the first problem and the cause
+		want        []string
+	}{
+		"before the first message": {outage, clientsFail("web"), 2, []string{cause, reported}},
+		"after the first message":  {outage, clientsFail("web"), 8, []string{reported, cause}},
+		"an old outage":            {outage, clientsFail("web"), 60, []string{reported, cause}},
+		"only some clients failed": {clientsFail("web"), outage, 8, []string{reported, cause, worse}},
+		"another service":          {outage, clientsFail("mail"), 8, []string{reported, cause, worse}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.run(row.lead, row.first)
+			s.run(6, row.first, dropped)
+			s.run(60, row.first, dropped, row.last)
+			s.expect(row.want...)
+		})
+	}
+}
+
+func TestFailedNodeStaysWithItsCauseDuringAnOutage(t *testing.T) {
+	s := newSite(t)
+	dropped := problem.PacketsDropped.New(problem.Details{Node: "d2"})
+	failed := problem.TrackerFails.New(problem.Details{Node: "d2", Service: "web", Severity: problem.Critical})
+	s.run(60, outage)
+	s.run(2, outage, dropped)
+	s.run(60, outage, dropped, failed)
+	s.expect("d1 open error service/web", "d1 open error packets_dropped")
+}
+
+func TestServersJoinALateCause(t *testing.T) {
+	s := newSite(t)
+	dropped := problem.PacketsDropped.New(problem.Details{Node: "d2"})
+	s.run(8, clientsFail("web"))
+	s.run(60, clientsFail("web"), dropped, outage, down("web1"), down("web2"))
+	s.expect("d1 open error service/web", "d1 open error packets_dropped")
+}
+
+func TestLastingConsequenceDoesNotProlongAnOutage(t *testing.T) {
+	s := newSite(t)
+	dropped := problem.PacketsDropped.New(problem.Details{Node: "d2"})
+	refused := problem.ClientsRefused.New(problem.Details{Service: "web", Severity: problem.Degraded})
+	s.run(8, outage)
+	s.run(6, outage, dropped)
+	s.run(6, outage, dropped, refused)
+	s.run(60, dropped, refused)
+	s.expect("d1 open error service/web", "d1 open warn packets_dropped", "d1 resolved info service/web")
+}
