@@ -53,6 +53,7 @@ eventually test -s down-handover-1
 eventually on 11 drover promote director2
 wait $running
 
-eventually on 11 drover zero
-[ "$(bytes 'drover ipvsadm')" -lt 100000 ]
+# The kernel adds up its counters every 2 s, so the last packets before a reset can appear after it.
+counters_are_reset() { on 11 drover zero && [ "$(bytes 'drover ipvsadm')" -lt 100000 ]; }
+eventually counters_are_reset
 eventually serves $web 11 12 13
