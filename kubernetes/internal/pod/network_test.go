@@ -20,6 +20,9 @@ const addUplink = "ip link add eth0 up type veth peer name switch; ip link set s
 
 // newNode moves the test into a new namespace that has the network of a director. sh runs commands there, with the veth as $0.
 func newNode(t *testing.T) (n *network, sh func(string) string) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
 	runtime.LockOSThread() // the thread ends with the test
 	node, err := netns.New()
 	if err != nil {
