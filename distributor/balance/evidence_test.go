@@ -258,6 +258,16 @@ func TestRestartOfAllMembersIsBridged(t *testing.T) {
 	}
 }
 
+func TestFailClosedBridgesAnEmptyPool(t *testing.T) {
+	full, empty, before := pool(config.LeastConn, 1), pool(config.LeastConn), time.Since(started)
+	full.FailClosed, empty.FailClosed = true, true
+	p := New(empty, New(full, nil))
+	until := p.Outage(before)
+	if returned := New(full, p).Outage(before); until != before+queueTimeout || returned != until {
+		t.Errorf("from %s, requests wait until %s, and until %s for the first probe", before, until, returned)
+	}
+}
+
 func TestTrialLeavesTrafficOnTheBackup(t *testing.T) {
 	for _, kind := range kinds {
 		for _, firstBackupHangs := range []bool{false, true} {

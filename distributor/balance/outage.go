@@ -24,7 +24,8 @@ func (p *Pool) Outage(began time.Duration) time.Duration {
 			lastSeen = max(lastSeen, s.downSince.Load(), s.reportedSince.Load(), s.responses.last.Load())
 		}
 	}
-	if !expected || p.config.FailClosed && allDown {
+	markedDown := allDown && len(p.servers) > 0
+	if !expected || (p.config.FailClosed && markedDown) {
 		return 0
 	}
 	if allDown {

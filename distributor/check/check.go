@@ -114,10 +114,11 @@ func (c *Checker) Use(f *config.File, set func(pool, server int, up bool)) {
 			delete(c.targets, t)
 		}
 	}
-	checked := map[string]bool{}
+	checked, empty := map[string]bool{}, map[string]bool{}
 	if c.use != nil {
 		for i := range c.use.pools {
 			checked[c.use.pools[i].Name] = len(c.use.pools[i].Checks) > 0
+			empty[c.use.pools[i].Name] = len(c.use.pools[i].Servers) == 0
 		}
 	}
 	c.use = u
@@ -126,7 +127,10 @@ func (c *Checker) Use(f *config.File, set func(pool, server int, up bool)) {
 			ctx, stop := context.WithCancel(c.ctx)
 			s := &state{stop: stop, known: make(chan struct{}), added: len(former) > 0}
 			for _, x := range u.servers[t] {
-				s.added = s.added && !former[f.Pools[x.pool].Servers[x.server].Endpoint()]
+				p := &f.Pools[x.pool]
+				// Requests wait for a restarting container, whose name returns before its program listens.
+				awaited := p.FailClosed && empty[p.Name]
+				s.added = s.added && !former[p.Servers[x.server].Endpoint()] && !awaited
 			}
 			c.targets[t] = s
 			c.running.Go(func() { c.run(ctx, t, s) })

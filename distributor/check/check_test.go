@@ -141,3 +141,34 @@ func TestFirstFailureOfAddedServer(t *testing.T) {
 		}
 	})
 }
+
+// With fail_closed, a server that is down ends the wait of all requests.
+func TestFirstFailureAfterAnEmptyPool(t *testing.T) {
+	for _, row := range []struct {
+		failClosed, wasEmpty, down bool
+	}{{true, true, false}, {true, false, true}, {false, true, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := New(t.Context(), func(context.Context, netip.AddrPort, *config.Check) error { return errors.New("refused") },
+				slog.New(slog.DiscardHandler))
+			use := func(server string, empty bool) (down *bool) {
+				f, err := config.Parse("", fmt.Appendf(nil, `{listeners: [{address: 0.0.0.0, port: 80}], routes: [{path: /a, pool: a}, {pool: b}],
+					pools: [{name: a, checks: tcp, fail_closed: %t, real_servers: ['%s:80']}, {name: b, real_servers: ['10.0.0.9:80']}]}`,
+					row.failClosed, server))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if empty {
+					f.Pools[0].Servers = nil
+				}
+				down = new(bool)
+				c.Use(f, func(_, _ int, up bool) { *down = !up })
+				synctest.Wait()
+				return down
+			}
+			use("10.0.0.1", row.wasEmpty)
+			if down := use("10.0.0.2", false); *down != row.down {
+				t.Errorf("%+v: got %t after one probe", row, *down)
+			}
+		})
+	}
+}
