@@ -62,3 +62,17 @@ func (c *Conn) Acknowledged(offset uint32) (acknowledged bool, silence time.Dura
 	}
 	return false, time.Duration(info.Last_ack_recv) * time.Millisecond
 }
+
+// Retransmissions returns for about how long the kernel has been retransmitting unacknowledged data, and the time since it last sent any.
+// Both are 0 if it retransmits nothing.
+func (c *Conn) Retransmissions() (span, idle time.Duration) {
+	if c.transport != nil || c.flags&closed != 0 {
+		return 0, 0
+	}
+	info, err := unix.GetsockoptTCPInfo(int(c.fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil || info.Retransmits == 0 {
+		return 0, 0
+	}
+	// The timeout doubles each time, so it is the sum of the earlier ones.
+	return time.Duration(info.Rto) * time.Microsecond, time.Duration(info.Last_data_sent) * time.Millisecond
+}

@@ -54,6 +54,7 @@ func (a *attempt) succeeded(withError bool) {
 // Established implements [loop.Dialer].
 func (u *http1Upstream) Established() {
 	if u.trip != nil {
+		u.trip.touch()
 		u.trip.accepted()
 	}
 }

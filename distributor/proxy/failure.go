@@ -70,7 +70,7 @@ var (
 	errUnreachable = errors.New("connection timeout")
 	errSwitched    = errors.New("status 101 without an upgrade request")
 	errUnprocessed = errors.New("the server did not process the request")
-	errVanished    = errors.New("the host has not acknowledged the request within connect_timeout")
+	errVanished    = errors.New("the host has not acknowledged the request")
 	errDown        = errors.New("the server is down")
 
 	errHTTP11Required = errors.New("the server requires HTTP/1.1: set the protocol of the pool to http or https")

@@ -168,10 +168,10 @@ func (t *roundTrip) request() *message.Request {
 
 // transmit sends the header, and the body so far.
 func (t *roundTrip) transmit() {
-	w := t.client.w
+	w, r := t.client.w, t.request()
 	t.transmitted = true
-	t.expectReceipt()
-	t.up.sendHeader(t.request())
+	t.expectReceipt(r)
+	t.up.sendHeader(r)
 	if !t.done && t.body.used() {
 		t.up.sendBody(t.body.part(w))
 	}
@@ -414,10 +414,11 @@ func (t *roundTrip) mayRetry(c cause) bool {
 }
 
 // survivesClose reports whether the request is repeated if its connection ends without a response. The server may have closed a reused
-// one before the request arrived. single_request grants the same retry, so that it makes no safe request fail.
+// one before the request arrived. single_request grants the same retry, unless the server has had time to work on the request.
 func (t *roundTrip) survivesClose() bool {
 	if t.single {
-		return t.safe && t.firstTry() && !t.abandoned
+		closedAtOnce := !t.abandoned && t.client.w.Now()-t.active < minPatience
+		return t.safe && t.firstTry() && closedAtOnce
 	}
 	return t.safe && t.reused
 }
@@ -473,14 +474,12 @@ func (t *roundTrip) shortestTimeout() time.Duration {
 }
 
 func (t *roundTrip) scheduleCheck() {
-	t.startTimer(min(t.shortestTimeout(), t.config().ConnectTimeout))
+	t.startTimer(min(t.shortestTimeout(), t.config().ConnectTimeout, lossTimeout/2))
 }
 
 // timerExpired implements [attemptOwner].
 func (t *roundTrip) timerExpired() {
-	if t.hostVanished() {
-		t.server.closeIdle() // they would fail in the same way
-		t.upstreamFailed(failure{cause: causeBrokenOff, err: errVanished, suspicious: true})
+	if t.awaitReceipt() {
 		return
 	}
 	waitingFor, since, limit := t.deadline()

@@ -132,3 +132,18 @@ func TestSingleRequestRepeatsOnlySafeRequests(t *testing.T) {
 		}
 	}
 }
+
+// An application server kills a worker that exceeds its time limit.
+func TestSingleRequestDoesNotRepeatWork(t *testing.T) {
+	t.Parallel()
+	var arrivals atomic.Int32
+	port := listen(t, func(c *net.TCPConn) {
+		_, _ = http.ReadRequest(bufio.NewReader(c))
+		arrivals.Add(1)
+		time.Sleep(minPatience + 100*time.Millisecond) // the work
+	})
+	_, at := oneLoop(t, "", localPool("a", port, singleRequest), "{pool: a}")
+	if got := getOn(nettest.Dial(t, at), "/"); !strings.HasPrefix(got, "502") || arrivals.Load() != 1 {
+		t.Errorf("got %s after %d arrivals", got, arrivals.Load())
+	}
+}

@@ -159,15 +159,21 @@ func (srv *server) dialLink(a *attempt) (*http2Link, error) {
 	if err := a.dial(h.conn, h, nil); err != nil {
 		return nil, err
 	}
-	if srv.address.Socket == "" { // the kernel closes a Unix socket when the program ends
-		if err := h.conn.DetectLoss(lossTimeout); err != nil {
-			w.log.Debug("failed to set the timeout that detects an unreachable real server", "server", srv.address.String(), "error", err)
-		}
-	}
+	h.detectLoss(lossTimeout)
 	h.conn.Expire(a.config().ConnectTimeout)
 	h.prepare()
 	srv.links = append(srv.links, h)
 	return h, nil
+}
+
+// detectLoss makes the kernel close the connection after the server's host has acknowledged nothing for d.
+func (h *http2Link) detectLoss(d time.Duration) {
+	if h.server.address.Socket != "" { // the kernel closes a Unix socket when the program ends
+		return
+	}
+	if err := h.conn.DetectLoss(d); err != nil {
+		h.w.log.Debug("failed to set the timeout that detects an unreachable real server", "server", h.server.address.String(), "error", err)
+	}
 }
 
 // maxPending implements [http2Side].
