@@ -1,8 +1,7 @@
 #!/bin/bash
 # Usage: check.sh BUILD COMMIT...
 #
-# Builds each release, and checks that the programs in BUILD keep its names (names.sh) and read its data (stored.sh and
-# stored_cluster.sh).
+# Builds each release, and checks that the programs in BUILD keep its names (names.sh) and read its data (stored*.sh).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 here=$PWD/packaging/compat build=$1 status=0
@@ -33,5 +32,7 @@ for commit in "$@"; do
   git -c safe.directory="$PWD" merge-base --is-ancestor 499c5f0e "$commit" || continue # the following data is new in 0.8.0
   "$build/drover" lab exec --memory 512 -- "$here/stored_cluster.sh" "$old" "$build" </dev/null || status=1
   check_record || status=1
+  git -c safe.directory="$PWD" merge-base --is-ancestor 2f286d8d "$commit" || continue # and this in 0.9.0
+  "$build/drover" lab exec --memory 512 -- "$here/stored_incidents.sh" "$old" "$build" </dev/null || status=1
 done
 exit $status

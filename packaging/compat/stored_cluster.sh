@@ -4,31 +4,11 @@
 # Two directors in mode priority and an agent run the programs in the directory OLD, which are of 0.8.0 or later, and are killed. Without
 # a peer to learn from, the director in NEW must then keep the facts in splits.json, and the agent in NEW must bind the remembered VIPs.
 set -u
+. "$(dirname "$0")/hosts.sh"
 old=$1 new=$2 w=$(mktemp -d)
 cd "$w" || exit
 splits=d1.data/splits.json
 declare -A pids
-
-exec 3>&2
-fail() { { echo "FAIL: $*"; tail ./*.log; } >&3; exit 1; }
-
-# await TEXT COMMAND... fails with TEXT unless the command succeeds within a minute.
-await() {
-  local end=$((SECONDS + 60))
-  until "${@:2}" >/dev/null 2>&1; do
-    [ $SECONDS -lt $end ] || fail "$1"
-    sleep 0.5
-  done
-}
-
-add_host() {
-  ip netns add "$1"
-  ip link add "$1" up master switch type veth peer name eth0 netns "$1"
-  ip -n "$1" link set lo up
-  ip -n "$1" link set eth0 up
-  ip -n "$1" address add "$2/24" dev eth0
-  ip -n "$1" address add "fd00::${2##*.}/64" dev eth0 nodad
-}
 
 configure() {
   local cluster='key_file: key, mode: priority, voters: [{name: d1, address: 10.0.0.5}, {name: d2, address: 10.0.0.6}]' n
