@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/drover-lb/drover/internal/nettest/apptest"
 )
 
 // recoveryRow has the failed requests of all proxies during one event. They get the same arrivals at the same time, and each has servers of
@@ -112,7 +114,8 @@ func (row *recoveryRow) prepare(ctx context.Context, r *rig, o options, e *event
 		run := &recoveryRun{Name: p.name, proxy: p}
 		row.Runs, p.files = append(row.Runs, run), e.files
 		for i := range e.servers {
-			a := &application{address: net.JoinHostPort(host(i), strconv.Itoa(p.secure)), work: e.work, workers: make(chan struct{}, e.workers)}
+			a := &application{address: net.JoinHostPort(host(i), strconv.Itoa(p.secure)),
+				Server: apptest.New(apptest.Config{Work: e.work, Workers: e.workers})}
 			if err := a.start(); err != nil {
 				return err
 			}
@@ -126,7 +129,7 @@ func (row *recoveryRow) close() {
 	for _, run := range row.Runs {
 		end(run.proxy.process)
 		for _, a := range run.servers {
-			a.stop()
+			a.Stop()
 		}
 	}
 }
@@ -142,7 +145,7 @@ func (run *recoveryRun) load(ctx context.Context, e *event, row *recoveryRow) er
 		from, path := net.IPv4(127, 1, byte(rng.IntN(4)), byte(1+rng.IntN(250))), fmt.Sprint("/page", rng.IntN(10))
 		switch lot := rng.Float64(); {
 		case lot < e.bad:
-			path = badPath
+			path = apptest.BadPath
 		case lot < e.cancels:
 			clients.Go(func() {
 				requestOnce(net.IPv4(127, 1, 9, 1), run.proxy.address(), "/health", false, &event{patience: shortPatience})
@@ -151,7 +154,7 @@ func (run *recoveryRun) load(ctx context.Context, e *event, row *recoveryRow) er
 		}
 		clients.Go(func() {
 			served := requestOnce(from, run.proxy.address(), path, row.WebSockets, e)
-			if path != badPath {
+			if path != apptest.BadPath {
 				run.count(served, time.Since(began) < e.length+e.work)
 			}
 		})

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/drover-lb/drover/internal/nettest/apptest"
 )
 
 const (
@@ -23,7 +25,7 @@ type event struct {
 	workers  int           // of each server
 	limit    int           // of connections to each server; 0: none
 	files    int           // limit of the proxy's file descriptors; 0: none
-	bad      float64       // share of the requests for badPath, which are not counted
+	bad      float64       // share of the requests for apptest.BadPath, which are not counted
 	servers  int
 	backup   bool          // the last server is one
 	timeout  time.Duration // for a response
@@ -36,9 +38,9 @@ func events() []event {
 		return event{name: "recovery-" + name, rate: 40, length: 15 * time.Second, patience: usualPatience, work: 100 * time.Millisecond,
 			hold: time.Second, workers: 3, servers: poolSize, timeout: time.Minute, disturb: disturb}
 	}
-	one := func(c condition) func([]*application) error {
+	one := func(f apptest.Fault) func([]*application) error {
 		return func(all []*application) error {
-			all[0].suffer(c, 10*time.Second)
+			all[0].suffer(f, 10*time.Second)
 			return nil
 		}
 	}
@@ -54,7 +56,7 @@ func events() []event {
 	descriptors.files, descriptors.work, descriptors.hold, descriptors.workers = 256, time.Second/2, 0, 1000
 	descriptors.rate = 60
 	descriptors.disturb = hangTogether(5 * time.Second) // the waiting clients need more descriptors than there are
-	backup := usual("backup", one(hanging))
+	backup := usual("backup", one(apptest.Hanging))
 	backup.servers, backup.workers, backup.backup, backup.timeout = 2, 100, true, 2*time.Second
 	single := usual("single", func(all []*application) error { return restartTogether(all, 1200*time.Millisecond) })
 	single.servers, single.workers = 1, 12
@@ -70,10 +72,10 @@ func events() []event {
 		impatient,
 		usual("rolling", restartInTurn),
 		usual("joint", func(all []*application) error { return restartTogether(all, 1500*time.Millisecond) }),
-		usual("hung", one(hanging)),
-		usual("slow", one(slowed)),
-		usual("failing", one(failing)),
-		usual("dropping", one(dropping)),
+		usual("hung", one(apptest.Hanging)),
+		usual("slow", one(apptest.Slowed)),
+		usual("failing", one(apptest.Failing)),
+		usual("dropping", one(apptest.Dropping)),
 		badURL,
 		overload("overload", usualPatience),
 		overload("overload-patient", 10*time.Second),
@@ -85,7 +87,7 @@ func events() []event {
 func hangTogether(d time.Duration) func([]*application) error {
 	return func(all []*application) error {
 		for _, a := range all {
-			go a.suffer(hanging, d)
+			go a.suffer(apptest.Hanging, d)
 		}
 		return nil
 	}
@@ -103,7 +105,7 @@ func restartInTurn(all []*application) error {
 
 func restartTogether(all []*application, pause time.Duration) error {
 	for _, a := range all {
-		a.stop()
+		a.Stop()
 	}
 	time.Sleep(pause)
 	for _, a := range all {
