@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/lab/probe"
+	"github.com/drover-lb/drover/lab/uml"
 )
 
 // fair is the speed of the machine, relative to what the lab needs, from which on it is not mentioned.
@@ -84,10 +85,10 @@ type timedCheck interface {
 	byPace(r *run, now time.Duration) (ok bool, w probe.Window)
 }
 
-// excuse reports whether an expectation failed only because of the machine's speed, with a description.
+// excuse reports whether an expectation failed only because of the machine's speed, with a description. A virtual clock has no such excuse.
 func (r *run) excuse(ctx context.Context, c Check) (text string, ok bool) {
 	timed, ok := c.(timedCheck)
-	if !ok {
+	if !ok || uml.OnVirtualClock() {
 		return "", false
 	}
 	now := probe.Now()

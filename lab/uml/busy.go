@@ -43,6 +43,9 @@ func KeepBusy(ctx context.Context, loops int, d time.Duration) error {
 		return context.Cause(ctx)
 	}
 	if loops > 0 {
+		if OnVirtualClock() {
+			return errors.New("busy loops do not slow down a virtual clock; set DROVER_UML to the directory of Debian's kernel")
+		}
 		if err := writeJSON(share, busyFile, busy{loops, d}); err != nil {
 			return err
 		}

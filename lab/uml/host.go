@@ -68,11 +68,15 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 	if err != nil {
 		return err
 	}
+	clock, err := k.clockWords(&o)
+	if err != nil {
+		return err
+	}
 	if o.MemoryMiB == 0 {
 		o.MemoryMiB = 1024
 	}
 	umlDir, err := createControlDir(job{Argv: o.Argv, Env: o.Env, Dir: o.Dir, Share: o.Share, Interactive: o.Interactive,
-		LoadModules: o.Modules, Modules: filepath.Join(k.Modules, k.Release), Counter: counterIsClock()})
+		LoadModules: o.Modules, Modules: filepath.Join(k.Modules, k.Release), Counter: !k.hasVirtualClock() && counterIsClock()})
 	if err != nil {
 		return err
 	}
@@ -90,7 +94,7 @@ func Run(ctx context.Context, k Kernel, o Options) error {
 		"uml_dir=" + umlDir + "/", "umid=lab",
 		envJob + "=" + umlDir,
 	}
-	cmd := exec.CommandContext(ctx, program, append(words, devices...)...)
+	cmd := exec.CommandContext(ctx, program, slices.Concat(words, devices, clock)...)
 	if o.Line != nil {
 		cmd.ExtraFiles = []*os.File{o.Line}
 	}
