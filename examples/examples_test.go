@@ -108,12 +108,26 @@ func runExamples(t *testing.T, labs []string) {
 		running.Go(func() {
 			defer started() // -run may not select it
 			t.Run(f, func(t *testing.T) {
-				if out, status := labRun(t, func(*exec.Cmd) { started() }, "--out", reports, f); status != 0 {
+				configure := func(cmd *exec.Cmd) {
+					useVirtualClock(cmd, f)
+					started()
+				}
+				if out, status := labRun(t, configure, "--out", reports, f); status != 0 {
 					t.Errorf("exit status %d\n%s", status, out)
 				}
 			})
 		})
 		<-waiting.Done()
+	}
+}
+
+// realClockLabs need something that the kernel with a virtual clock lacks.
+var realClockLabs = []string{}
+
+// useVirtualClock selects the kernel with a virtual clock, if the make target has one.
+func useVirtualClock(cmd *exec.Cmd, lab string) {
+	if dir := os.Getenv("DROVER_UML_VIRTUAL"); dir != "" && !slices.Contains(realClockLabs, lab) {
+		cmd.Env = append(os.Environ(), "DROVER_UML="+dir)
 	}
 }
 

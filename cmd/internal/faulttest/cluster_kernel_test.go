@@ -43,7 +43,7 @@ const (
 // cluster is the system under test.
 type cluster struct {
 	shape
-	t        *testing.T
+	t        testing.TB
 	ctx      context.Context // ends with the test
 	programs string          // under test
 	world    *topology.World
@@ -90,6 +90,11 @@ type shape struct {
 	noSpares     bool // two directors and three servers are enough
 	uplinks      int  // further networks of all hosts: 10.1.0.0/24 on eth1, and so on
 	fillers      []filler
+
+	release      string // the directory of the programs under test, instead of -programs
+	extraServers int    // further spare hosts for real servers
+	distributes  bool   // the hosts of directors run distributors instead
+	defaultTCP   bool   // retransmissions back off as on any host
 }
 
 // layout is the number of hosts of each kind.
@@ -132,13 +137,13 @@ func shapeOf(mode string, seed uint64) shape {
 }
 
 // newNetwork returns a cluster whose hosts are all switched off.
-func newNetwork(t *testing.T, s shape) *cluster {
+func newNetwork(t testing.TB, s shape) *cluster {
 	c := &cluster{shape: s, t: t, ctx: t.Context(), log: &timeline{start: probe.Now()}, watches: map[string]*watch{}}
 	sysmon.Calm(os.Getpid())
 	c.clients = &clients{c: c, source: sourceWriter{c: c}}
 	c.traffic = newTraffic(c)
 	var err error
-	c.programs, err = filepath.Abs(*programs)
+	c.programs, err = filepath.Abs(cmp.Or(s.release, *programs))
 	c.must(err)
 	c.build()
 	t.Cleanup(func() {
@@ -216,6 +221,9 @@ func (c *cluster) build() {
 	if c.living {
 		all = append(all, agentless...)
 	}
+	for i := range c.extraServers {
+		all = append(all, fmt.Sprint("app", i+1))
+	}
 	for i, name := range all {
 		if c.noSpares && slices.Contains([]string{"d3", "d4", "d5", "web4"}, name) {
 			continue
@@ -237,7 +245,7 @@ func (c *cluster) build() {
 	c.world, err = topology.New(networks, machines, dir)
 	c.must(err)
 	c.t.Cleanup(c.world.Close)
-	c.must(c.client().Do(shortenRetransmissions))
+	c.must(c.client().Do(c.shortenRetransmissions))
 	cgroups := c.mountCgroups(dir)
 	for _, h := range c.spares {
 		h.machine = c.world.Machine(h.name)

@@ -80,14 +80,19 @@ func (c *cluster) routeToCrowd() error {
 	return netlink.RouteReplace(&netlink.Route{Dst: crowdNetwork, Gw: c.client().Host.Interfaces[0].Addresses[0].Addr().AsSlice()})
 }
 
-// startCrowd starts a mean number of clients per second. The seed determines their times, addresses and stays. Without targets, they
-// use crowdPort of the IPv4 VIP.
-func (c *cluster) startCrowd(seed uint64, rate float64, targets ...target) *crowd {
+// addCrowdAddresses lets the client use any address of crowdNetwork.
+func (c *cluster) addCrowdAddresses() {
 	c.must(c.client().Do(func() error {
 		const loopback = 1
 		return errors.Join(os.WriteFile("/proc/sys/net/ipv4/conf/all/arp_announce", []byte("2"), 0), netlink.RouteReplace(&netlink.Route{
 			Dst: crowdNetwork, LinkIndex: loopback, Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Scope: netlink.SCOPE_HOST}))
 	}))
+}
+
+// startCrowd starts a mean number of clients per second. The seed determines their times, addresses and stays. Without targets, they
+// use crowdPort of the IPv4 VIP.
+func (c *cluster) startCrowd(seed uint64, rate float64, targets ...target) *crowd {
+	c.addCrowdAddresses()
 	ctx, cancel := context.WithCancel(c.ctx)
 	var running sync.WaitGroup
 	w := &crowd{c: c, stop: func() { cancel(); running.Wait() }}

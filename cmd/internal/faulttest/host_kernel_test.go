@@ -8,7 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
+	"io"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -51,7 +51,7 @@ type host struct {
 	joins     bool                // the host was added to an existing cluster
 	preempts  bool                // the director has a higher priority, and preempt
 	moreKeys  string              // the end of its file
-	listeners []net.Listener
+	listeners []io.Closer
 	offSince  time.Time
 }
 
@@ -85,10 +85,13 @@ func (h *host) addressFor(s *service) netip.Addr {
 
 // program returns the name of the daemon without "drover-".
 func (h *host) program() string {
-	if h.director {
-		return "director"
+	switch {
+	case !h.director:
+		return "realserver"
+	case h.c.distributes:
+		return "distributor"
 	}
-	return "realserver"
+	return "director"
 }
 
 // usesShortcut reports whether the file of the daemon has director.shortcut, which former programs reject.
@@ -149,7 +152,7 @@ func (h *host) powerOn() {
 			}
 		}
 		return errors.Join(
-			shortenRetransmissions(),
+			h.c.shortenRetransmissions(),
 			h.c.routeToCrowd(),
 			os.WriteFile("/run/boot_id", []byte(rand.Text()+"\n"), 0o444),
 			unix.Mount("/run/boot_id", "/proc/sys/kernel/random/boot_id", "", unix.MS_BIND, ""),

@@ -14,11 +14,13 @@ import (
 	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
+	"github.com/drover-lb/drover/lab/uml"
 )
 
 var (
-	shards = flag.Int("shards", 1, "the number of processes that share the events of TestEvents")
-	shard  = flag.Int("shard", 0, "the number of this process among them, from 0")
+	shards      = flag.Int("shards", 1, "the number of processes that share the events of TestEvents")
+	shard       = flag.Int("shard", 0, "the number of this process among them, from 0")
+	onlyPlanned = flag.Bool("planned", false, "select only the planned work among the events")
 )
 
 const (
@@ -34,20 +36,21 @@ const (
 //
 //test:soak-events
 func TestEvents(t *testing.T) {
-	for i, e := range slices.DeleteFunc(slices.Concat(siteEvents, plannedEvents), func(e event) bool { return !e.selected(t) }) {
+	omitted := func(e event) bool { return !e.selected(t) || (*onlyPlanned && !e.isPlanned()) }
+	for i, e := range slices.DeleteFunc(slices.Concat(siteEvents, plannedEvents), omitted) {
 		if i%*shards == *shard {
 			runEvent(t, e)
 		}
 	}
 }
 
-// runEvent runs a row on new sites until an attempt counts.
+// runEvent runs a row on new sites until an attempt counts. On a virtual clock, the first one does.
 func runEvent(t *testing.T, e event) {
 	for attempt, again := 1, true; again && attempt <= maxSetups; attempt++ {
 		again = false
 		t.Run(e.String(), func(t *testing.T) {
 			defer func() { again = t.Skipped() && !t.Failed() }()
-			checkEvent(t, e, attempt < maxSetups)
+			checkEvent(t, e, attempt < maxSetups && !uml.OnVirtualClock())
 		})
 	}
 }
@@ -83,7 +86,7 @@ func checkEvent(t *testing.T, e event, mayRepeat bool) {
 	extension.end = s.log.now()
 
 	r.repair()
-	s.restorePower()
+	s.restorePower(s.machines...)
 	s.await("a healthy site after the repair", s.checkHealthy)
 	r.requireService(alarmLength, "all directors report healthy after the repair")
 	if changed {

@@ -5,7 +5,7 @@ package faulttest
 import (
 	"context"
 	"fmt"
-	"net"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +30,8 @@ const (
 	ownFiles     = "own files"
 	routed       = "router"
 	twoUplinks   = "two uplinks"
+	noAgents     = "no agents"
+	distributed  = "distributor"
 )
 
 var siteLayouts = map[string]layout{
@@ -43,6 +45,8 @@ var siteLayouts = map[string]layout{
 	ownFiles:     {directors: 2, servers: 2},
 	routed:       {directors: 3, servers: 2},
 	twoUplinks:   {directors: 3, servers: 2},
+	noAgents:     {directors: 2, servers: 3},
+	distributed:  {directors: 1, servers: 3},
 
 	withPages:      {directors: 2, servers: 3, votingAgents: 1},
 	withDeployment: {directors: 2, servers: 3, votingAgents: 1},
@@ -61,7 +65,8 @@ type site struct {
 	keepalived string // the program; "" with Drover
 	machines   []*host
 	backends   []*host // that run the application
-	apps       map[*host]net.Listener
+	apps       map[*host]io.Closer
+	startApp   func(*host) io.Closer
 	halted     []*host
 	pages      pageFaults
 	*routing   // nil unless isAnycast
@@ -71,13 +76,35 @@ type site struct {
 
 // newSite starts a site. It calls prepare, unless that is nil, before any host boots.
 func newSite(t *testing.T, kind string, prepare func(*site)) *site {
-	c := newNetwork(t, shape{layout: siteLayouts[kind], mode: leaseMode, groups: []string{"default"}, keeps: *system == tunedDrover,
-		agentsDrain: true, noSpares: !isAnycast(kind), hooks: floats(kind) || kind == withHooks, native: *kernel == hostKernel,
+	s := layOutSite(t, kind, shape{keeps: *system == tunedDrover, hooks: floats(kind) || kind == withHooks, native: *kernel == hostKernel,
 		former: *former, uplinks: map[string]int{twoUplinks: 2}[kind]})
-	s := &site{cluster: c, kind: kind, apps: make(map[*host]net.Listener)}
 	if *system == defaultKeepalived || *system == tunedKeepalived {
-		c.mode, s.keepalived = priorityMode, "/usr/sbin/keepalived"
+		s.mode, s.keepalived = priorityMode, "/usr/sbin/keepalived"
 	}
+	s.startApp = s.startEcho
+	if prepare != nil {
+		prepare(s)
+	}
+	if isAnycast(kind) {
+		s.startRouting()
+	} else {
+		s.watchARP(vip, 100*time.Millisecond)
+	}
+	s.bootAll()
+	t.Cleanup(s.shutDown)
+	if s.replicates() {
+		s.apply(s.specification())
+	}
+	s.await("all real servers", s.checkServers)
+	return s
+}
+
+// layOutSite returns a site whose hosts are switched off. It completes the shape for the kind.
+func layOutSite(t testing.TB, kind string, sh shape) *site {
+	sh.layout, sh.mode, sh.groups = siteLayouts[kind], leaseMode, []string{"default"}
+	sh.agentsDrain, sh.noSpares, sh.distributes = true, !isAnycast(kind), kind == distributed
+	c := newNetwork(t, sh)
+	s := &site{cluster: c, kind: kind, apps: make(map[*host]io.Closer)}
 	for i := range c.layout.directors + c.layout.servers {
 		s.machines = append(s.machines, c.takeSpare(i < c.layout.directors))
 	}
@@ -90,32 +117,20 @@ func newSite(t *testing.T, kind string, prepare func(*site)) *site {
 	if floats(kind) {
 		s.backends = c.directors()
 	}
-	if prepare != nil {
-		prepare(s)
-	}
-	if isAnycast(kind) {
-		s.startRouting()
-	} else {
-		c.watchARP(vip, 100*time.Millisecond)
-	}
-	s.bootAll()
-	t.Cleanup(func() {
-		s.undo()
-		s.killDaemons(s.members...)
-		for _, h := range s.machines {
-			h.powerOff()
-		}
-	})
-	if s.replicates() {
-		s.apply(s.specification())
-	}
-	s.await("all real servers", s.checkServers)
 	return s
+}
+
+func (s *site) shutDown() {
+	s.undo()
+	s.killDaemons(s.members...)
+	for _, h := range s.machines {
+		h.powerOff()
+	}
 }
 
 // replicates reports whether the site has a replicated specification.
 func (s *site) replicates() bool {
-	return s.keepalived == "" && s.kind != standalone && s.kind != ownFiles
+	return s.keepalived == "" && !slices.Contains([]string{standalone, ownFiles, distributed}, s.kind)
 }
 
 func (s *site) apply(specification string) {
@@ -164,19 +179,19 @@ func (s *site) powerOn(h *host) {
 	}
 }
 
-// restorePower boots the machines that an event has switched off or halted.
-func (s *site) restorePower() {
-	for _, h := range s.machines {
+// restorePower boots those of the machines that an event has switched off or halted.
+func (s *site) restorePower(machines ...*host) {
+	for _, h := range machines {
 		if slices.Contains(s.halted, h) {
 			s.losePower(h)
 			s.powerOn(h)
 			s.startDaemons(h.nodes...)
+			s.halted = slices.DeleteFunc(s.halted, func(x *host) bool { return x == h })
 		}
 	}
-	s.halted = nil
 }
 
-func (s *site) hasAgents() bool { return s.replicates() && !isAnycast(s.kind) }
+func (s *site) hasAgents() bool { return s.replicates() && !isAnycast(s.kind) && s.kind != noAgents }
 
 func (s *site) specification() string {
 	servers := "pool: web"
@@ -360,13 +375,20 @@ func (h *host) processes() (pids []int) {
 
 func (s *site) startApps(hosts ...*host) {
 	for _, h := range hosts {
-		s.apps[h] = h.serveCrowd()
-		if isAnycast(s.kind) {
-			s.apps[h] = s.serveHealth(h, s.apps[h])
-		} else if hasPages(s.kind) {
-			s.apps[h] = s.servePage(h, s.apps[h])
-		}
+		s.apps[h] = s.startApp(h)
 	}
+}
+
+// startEcho starts the application of the crowd.
+func (s *site) startEcho(h *host) io.Closer {
+	app := h.serveCrowd()
+	switch {
+	case isAnycast(s.kind):
+		return s.serveHealth(h, app)
+	case hasPages(s.kind):
+		return s.servePage(h, app)
+	}
+	return app
 }
 
 // stopApps stops the application until the repair, without a drain.
@@ -406,12 +428,23 @@ func (s *site) undo() {
 	}
 }
 
-// briefly injects a fault for a time.
-func (s *site) briefly(d time.Duration, inject func()) {
+// begin injects a fault, and returns what undo would do for it. Other faults can begin and end meanwhile.
+func (s *site) begin(inject func()) (undo func()) {
 	earlier := s.repairs
 	s.repairs = nil
 	inject()
-	time.Sleep(d)
-	s.undo()
+	own := s.repairs
 	s.repairs = earlier
+	return func() {
+		for _, repair := range own {
+			repair()
+		}
+	}
+}
+
+// briefly injects a fault for a time.
+func (s *site) briefly(d time.Duration, inject func()) {
+	undo := s.begin(inject)
+	time.Sleep(d)
+	undo()
 }

@@ -89,7 +89,10 @@ func newTraffic(c *cluster) *traffic {
 
 // shortenRetransmissions limits the time between retransmissions on the current host to a second, if the kernel can, so that rounds do not
 // wait for the exponential backoff after an outage. Connections still never time out during a round.
-func shortenRetransmissions() error {
+func (c *cluster) shortenRetransmissions() error {
+	if c.defaultTCP {
+		return nil
+	}
 	for key, value := range map[string]string{"tcp_rto_max_ms": "1000", "tcp_retries2": "255", "tcp_syn_retries": "127",
 		"tcp_orphan_retries": "255"} {
 		f, err := os.OpenFile("/proc/sys/net/ipv4/"+key, os.O_WRONLY, 0)

@@ -87,7 +87,9 @@ func (c *cluster) watchARP(vip string, interval time.Duration) {
 	}
 	w := &watch{}
 	c.watches[vip] = w
-	cmd := exec.CommandContext(c.ctx, filepath.Join(c.programs, "drover-lab"), "probe", "arp", "--address", vip, "--every", interval.String())
+	lab, err := filepath.Abs(filepath.Join(*programs, "drover-lab"))
+	c.must(err)
+	cmd := exec.CommandContext(c.ctx, lab, "probe", "arp", "--address", vip, "--every", interval.String())
 	cmd.Stderr = &logWriter{timeline: c.log, source: "arp"}
 	events, err := cmd.StdoutPipe()
 	c.must(err)
