@@ -89,8 +89,10 @@ func disabledARP(f *Facts) (out []Finding) {
 func enabledLRO(f *Facts) (out []Finding) {
 	for _, l := range f.forwardingLinks() {
 		if l.LRO {
+			fix := stopLRO{l.Name}
 			out = append(out, Finding{What: fmt.Sprintf("large receive offload is enabled on interface %s", l.Name),
-				Breaks: "it merges packets into ones that are too large to be forwarded, so uploads are slow or stall", repair: stopLRO{l.Name}})
+				Breaks:  "it merges packets into ones that are too large to be forwarded, so uploads are slow or stall",
+				Command: fix.command() + "  # until the next boot", repair: fix})
 		}
 	}
 	return out

@@ -157,7 +157,7 @@ func TestFaults(t *testing.T) {
 			f.Links, f.Distributor.Pools[0].DirectReturn = goodDirector().Links, true
 			eth0(f).LRO = true
 		}, "lro: large receive offload is enabled on interface eth0: it merges packets into ones that are too large to be forwarded, " +
-			"so uploads are slow or stall. Fix: ethtool -K eth0 lro off"},
+			"so uploads are slow or stall. Fix: ethtool -K eth0 lro off  # until the next boot"},
 		{goodDistributor, func(f *Facts) { f.Daemons[0].NotAtBoot = true },
 			"at-boot: drover-distributor runs, but is not enabled at boot: it will not run after the next reboot. Fix: systemctl enable drover-distributor"},
 		{goodDirector, func(f *Facts) { eth0(f).Addrs[0], f.Links[2].Addrs[0] = f.Links[2].Addrs[0], eth0(f).Addrs[0] },
@@ -205,7 +205,7 @@ func TestFaults(t *testing.T) {
 		{goodDirector, func(f *Facts) { eth0(f).ARP = false },
 			"arp-off: ARP is disabled on interface eth0: this director does not answer for 10.0.0.100, and cannot find real servers there. Fix: ip link set dev eth0 arp on"},
 		{goodDirector, func(f *Facts) { eth0(f).Parent, f.link("eth1").LRO = 3, true },
-			"lro: large receive offload is enabled on interface eth1: it merges packets into ones that are too large to be forwarded, so uploads are slow or stall. Fix: ethtool -K eth1 lro off"},
+			"lro: large receive offload is enabled on interface eth1: it merges packets into ones that are too large to be forwarded, so uploads are slow or stall. Fix: ethtool -K eth1 lro off  # until the next boot"},
 		{goodDirector, func(f *Facts) { f.Files[0].Mode = 0o644 },
 			"file-mode: /etc/drover/cluster.key, the key of the cluster, has mode 0644: anyone who can read it controls the cluster. Fix: chmod 0600 /etc/drover/cluster.key"},
 		{goodDirector, func(f *Facts) { f.Servers[0].Gateway = must(netip.ParseAddr("10.0.0.1")) },

@@ -19,6 +19,7 @@ import (
 	"github.com/drover-lb/drover/internal/config/kernelfeatures"
 	"github.com/drover-lb/drover/internal/host/hostaddr"
 	"github.com/drover-lb/drover/internal/host/linkwatch"
+	"github.com/drover-lb/drover/internal/host/offload"
 	"github.com/drover-lb/drover/ipvs"
 	"github.com/drover-lb/drover/sysctl"
 )
@@ -141,14 +142,14 @@ func readLinks(context.Context) (func(*Facts), error) {
 // readLRO sets LRO for some interfaces.
 func readLRO(links []Link) func(context.Context) (func(*Facts), error) {
 	return func(context.Context) (func(*Facts), error) {
-		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+		conn, err := offload.Open()
 		if err != nil {
-			return nil, os.NewSyscallError("socket", err)
+			return nil, err
 		}
-		defer unix.Close(fd)
+		defer conn.Close()
 		enabled := make(map[int]bool)
 		for i := range links {
-			enabled[links[i].Index] = hasLRO(fd, links[i].Name)
+			enabled[links[i].Index] = conn.Has(links[i].Name, offload.LRO)
 		}
 		return func(f *Facts) {
 			for i := range f.Links {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/drover-lb/drover/internal/host/offload"
 	"github.com/drover-lb/drover/sysctl"
 )
 
@@ -80,9 +81,22 @@ func (m loadModule) apply(ctx context.Context) error {
 // stopLRO disables large receive offload.
 type stopLRO struct{ link string }
 
-func (m stopLRO) command() string             { return "ethtool -K " + quote(m.link) + " lro off" }
-func (m stopLRO) lasting() string             { return "" } // the file depends on the distribution
-func (m stopLRO) apply(context.Context) error { return disableLRO(m.link) }
+func (m stopLRO) command() string { return "ethtool -K " + quote(m.link) + " lro off" }
+
+// lasting can only give a hint, because the file depends on the distribution.
+func (m stopLRO) lasting() string {
+	return "# the next boot turns LRO on again: run \"" + m.command() + "\" whenever the interface comes up, " +
+		"or set LargeReceiveOffload=no in its systemd.link file"
+}
+
+func (m stopLRO) apply(context.Context) error {
+	conn, err := offload.Open()
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return conn.Set(m.link, offload.LRO, false)
+}
 
 // setMode removes permissions from a file.
 type setMode struct {

@@ -128,7 +128,7 @@ scenario:
 
   # A host that will become a director.
   - run: {host: web2, command: [ip, link, add, bond0, up, type, bond]}
-  - run: {host: web2, command: [drover, doctor, --role, director, --config, new.yaml, --fix], exit: 1, output: 'module: .* Fixed: modprobe ip_vs_lblcr(.|\n)*lro: .* Fixed: ethtool -K bond0 lro off(.|\n)*daemon: drover-director is not running'}
+  - run: {host: web2, command: [drover, doctor, --role, director, --config, new.yaml, --fix], exit: 1, output: 'module: .* Fixed: modprobe ip_vs_lblcr(.|\n)*lro: .* Fixed: ethtool -K bond0 lro off(.|\n)*the next boot turns LRO on again(.|\n)*daemon: drover-director is not running'}
 
   - within: 20s
     until:
