@@ -10,6 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/drover-lb/drover/controller/spec"
+	"github.com/drover-lb/drover/internal/host/linkwatch"
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
@@ -25,31 +26,60 @@ func newFilters(h *tcfilter.Host, t *tables) *filters {
 		ingress: tcfilter.Set{Filter: tcfilter.ShortcutIngress}, egress: tcfilter.Set{Filter: tcfilter.ShortcutEgress}}
 }
 
-// attach attaches the programs to the Ethernet interfaces of VIPs, and to all others that can have clients or real servers. It returns
-// these by index, and the reasons why packets on others take the usual path.
-func (f *filters) attach(file *spec.File) (links map[int]netlink.Link, obstacles []string, err error) {
+// attachment describes the interfaces that can have clients or real servers.
+type attachment struct {
+	attached  map[int]netlink.Link // by index
+	tunnels   map[int]string       // by index: the obstacle of each interface that is a tunnel, or above one
+	obstacles []string             // why the packets of VIPs take the usual path on some interfaces
+}
+
+// attach attaches the programs to the Ethernet interfaces of VIPs, and to all others that can have clients or real servers. It omits
+// tunnels: a merged packet can leave them with the offset of the outer transport header, which the programs can neither detect nor correct.
+func (f *filters) attach(file *spec.File) (attachment, error) {
 	if err := f.host.Refresh(); err != nil {
-		return nil, nil, err
+		return attachment{}, err
 	}
 	uplinks, err := f.host.Uplinks()
 	if err != nil {
-		return nil, nil, err
+		return attachment{}, err
 	}
-	named := vipInterfaces(file)
-	links = make(map[int]netlink.Link)
+	named, layers := vipInterfaces(file), linkwatch.LayersOf(f.host.Links)
+	out := attachment{attached: make(map[int]netlink.Link), tunnels: make(map[int]string)}
 	for _, l := range f.host.Links {
-		switch a := l.Attrs(); {
-		case a.EncapType == "ether" && (named[a.Name] || slices.Contains(uplinks, l)):
-			links[a.Index] = l
-		case named[a.Name]:
-			obstacles = append(obstacles, fmt.Sprintf("interface %s is not Ethernet", a.Name))
+		a := l.Attrs()
+		if !named[a.Name] && !slices.Contains(uplinks, l) {
+			continue
+		}
+		why := tunnelObstacle(layers.Stack(l))
+		switch {
+		case a.EncapType != "ether":
+			why = fmt.Sprintf("interface %s is not Ethernet", a.Name)
+		case why != "":
+			out.tunnels[a.Index] = why
+		default:
+			out.attached[a.Index] = l
+		}
+		if why != "" && named[a.Name] {
+			out.obstacles = append(out.obstacles, why)
 		}
 	}
-	failed := f.apply(links)
+	failed := f.apply(out.attached)
 	for _, index := range slices.Sorted(maps.Keys(failed)) {
-		obstacles = append(obstacles, failed[index].Error())
+		out.obstacles = append(out.obstacles, failed[index].Error())
 	}
-	return links, obstacles, nil
+	return out, nil
+}
+
+// tunnelObstacle describes the tunnel in the stack of an interface; "" if there is none.
+func tunnelObstacle(stack []netlink.Link) string {
+	switch i := slices.IndexFunc(stack, linkwatch.IsEthernetTunnel); {
+	case i < 0:
+		return ""
+	case i == 0:
+		return fmt.Sprintf("interface %s is a tunnel", stack[0].Attrs().Name)
+	default:
+		return fmt.Sprintf("interface %s receives packets from the tunnel %s", stack[0].Attrs().Name, stack[i].Attrs().Name)
+	}
 }
 
 // apply makes links the only interfaces with the programs, and returns an error for each index where that has failed.

@@ -156,6 +156,26 @@ func TestDropEntry(t *testing.T) {
 	h.wantUsual("a packet", p)
 }
 
+func TestTrackedConnections(t *testing.T) {
+	h := newHost(t)
+	const setting = "/proc/sys/net/ipv4/vs/conntrack"
+	if _, err := os.Stat(setting); err != nil {
+		t.Skip("this kernel's IPVS cannot report to connection tracking")
+	}
+	for _, p := range []packet{flowTo(vip4, 80, 1), flowTo(vip6, 80, 1), flowTo(vip4, 80, 1).with(overUDP)} {
+		h.connect(p)
+		h.must(os.WriteFile(setting, []byte("1"), 0))
+		if got := h.refresh().Obstacles; len(got) != 1 || !strings.Contains(got[0], "net.ipv4.vs.conntrack") {
+			t.Errorf("obstacles: %q", got)
+		}
+		if h.wantUsual("a packet", p).server() == 0 {
+			t.Error("the packet is lost")
+		}
+		h.must(os.WriteFile(setting, []byte("0"), 0))
+		h.refresh()
+	}
+}
+
 func TestStaleNeighboursOnOtherInterfaces(t *testing.T) {
 	h := newHost(t)
 	for _, other := range []string{"eth1", "eth0.10", "eth0.20", "bond0"} {

@@ -5,8 +5,8 @@
 // A flow hashes to one slot of a table that all CPUs share. A program at the ingress of each uplink handles the packets for served VIPs:
 //
 //   - SYN, FIN, RST, first fragments, and packets with IP options or extension headers end the flow's slot, and take the usual path.
-//   - Any other packet is forwarded if its slot is complete and valid. Otherwise it claims the slot, unless another flow uses that, and
-//     takes the usual path.
+//   - Any other packet is forwarded if its slot is complete and valid, unless a network card has merged it and left it unparsed. Otherwise
+//     it claims the slot, unless another flow uses that, and takes the usual path.
 //
 // A program at the egress completes the slot when it sees the very packet that claimed it last, one hop older, on its way to a real server
 // of its service. So a slot only exists if the firewall and IPVS have just passed a packet of that flow from that interface. No earlier

@@ -33,7 +33,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	for _, module := range []string{"ipv6", "tun", "veth", "8021q", "bonding", "sch_ingress", "cls_bpf", "ip_vs", "ip_vs_rr", "ip_vs_wrr"} {
+	for _, module := range []string{"ipv6", "tun", "veth", "8021q", "bonding", "bridge", "vxlan", "sch_ingress", "cls_bpf", "ip_vs",
+		"ip_vs_rr", "ip_vs_wrr"} {
 		_ = exec.Command("modprobe", module).Run() // it may be built in
 	}
 	os.Exit(m.Run())
@@ -217,6 +218,7 @@ type packet struct {
 	size     int  // of the data
 	form     string
 	segment  uint16 // the size of the data in each segment, if the network card has merged them
+	unparsed bool   // the card has not said where the TCP header of those segments begins
 	tap      string // "" for eth0
 	vlan     uint16
 	tagged   bool
@@ -301,8 +303,15 @@ func (h *host) repeat(p packet) (o outcome) {
 	if p.segment != 0 {
 		f := form{ipv6: p.to.Addr().Is6()}
 		header[0], header[1] = unix.VIRTIO_NET_HDR_F_NEEDS_CSUM, byte(f.choose(unix.VIRTIO_NET_HDR_GSO_TCPV4, unix.VIRTIO_NET_HDR_GSO_TCPV6))
-		for i, n := range []uint16{uint16(f.end() + 4), p.segment, uint16(f.transport()), 16} {
+		var tag int16
+		if p.tagged {
+			tag = 4
+		}
+		for i, n := range []uint16{uint16(tag + f.end() + 4), p.segment, uint16(tag + f.transport()), 16} {
 			binary.LittleEndian.PutUint16(header[2+2*i:], n)
+		}
+		if p.unparsed {
+			header[0] = 0
 		}
 	}
 	if p.tagged {

@@ -215,8 +215,7 @@ func toServer(frame []byte, hops byte) []byte {
 }
 
 // learns reports whether the shortcut takes a packet after leave. It repeats that for a while, because a stall ends the slot.
-func (p *programs) learns(client int, leave func(first, second []byte)) bool {
-	f := flowTo(vip4, 80, client)
+func (p *programs) learns(f packet, leave func(first, second []byte)) bool {
 	for i := range uint16(5) {
 		p.Shortcut.Invalidate()
 		p.arrive(f.frame(3 * i))
@@ -249,7 +248,7 @@ func TestWhatCompletesASlot(t *testing.T) {
 			p.run(p.egress, toServer(b, 63), p.link, 0)
 		}, false},
 	} {
-		if got := p.learns(i+1, tc.leave); got != tc.want {
+		if got := p.learns(flowTo(vip4, 80, i+1), tc.leave); got != tc.want {
 			t.Errorf("%s: %t", tc.name, got)
 		}
 	}
@@ -270,28 +269,6 @@ func TestFlowsWithOneSlot(t *testing.T) {
 		}
 	}
 	h.warm(second) // once the first flow has paused
-}
-
-// Drivers such as mlx4 leave only the Ethernet header readable in place. A packet socket does the same for large frames.
-func TestHeadersInFragments(t *testing.T) {
-	h := newHost(t)
-	h.ip("link add eth2 address 02:00:00:00:00:01 mtu 9000 up type veth peer name cable mtu 9000\nlink set cable up\n" +
-		"address add 10.0.2.1/24 dev eth2\nlink set eth0 mtu 9000")
-	h.runner.attachedFor = nil
-	h.refresh()
-	cable, err := net.InterfaceByName("cable")
-	h.must(err)
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0)
-	h.must(err)
-	defer func() { _ = unix.Close(fd) }()
-	p := flowTo(vip4, 80, 1).with(func(p *packet) { p.size = 5000 })
-	h.send(p.withFlags(tcpSYN))
-	for i := uint16(0); h.taken() == 0; i++ {
-		if i == 100 {
-			t.Fatal("no packet takes the shortcut")
-		}
-		h.must(unix.Sendto(fd, p.frame(i), 0, &unix.SockaddrLinklayer{Ifindex: cable.Index, Halen: 6}))
-	}
 }
 
 var (
@@ -350,6 +327,8 @@ func randomPacket(r *rand.Rand) packet {
 		p.tap, p.tagged = "port0", false
 	case n < 9 && p.to.Addr().Is4():
 		p.flags, p.form = tcpSYN, "IPv4 options"
+	case n < 12 && !p.udp:
+		p.size, p.segment, p.unparsed = 2500, 1000, n == 11
 	}
 	return p
 }

@@ -1,6 +1,7 @@
 package shortcut
 
 import (
+	"math/bits"
 	"unsafe"
 
 	"github.com/cilium/ebpf/asm"
@@ -10,13 +11,38 @@ import (
 	"github.com/drover-lb/drover/internal/host/tcfilter"
 )
 
-// Registers with the same meaning in both programs. All others are temporary.
+// Registers with the same meaning in both programs. Each function names the others, and its comment lists what it reads ("In"), returns
+// ("Out") and overwrites; it may read these four and the stack without mention.
 const (
 	regPacket = asm.R6 // struct __sk_buff
 	regSlot   = asm.R7
 	regFrame  = asm.R8 // the Ethernet header
 	regTime   = asm.R9 // at which the packet has arrived
 )
+
+// Registers that pass a value from one function to the next. Any call of a kernel helper overwrites them.
+const (
+	regEnd    = asm.R0 // of the bytes that can be read in place; see loadFrame
+	regServer = asm.R0 // points to a server; see findServer
+	regSize   = asm.R2 // see wireSize
+	regPrint  = asm.R2 // see fingerprint
+	regCheck  = asm.R3 // see checkWord
+	regIndex  = asm.R5 // of a server
+	regLength = asm.R5 // of the IP packet; see jumpIfMalformed
+)
+
+// The sizes of a server and of a deadline are 1<<shift.
+var (
+	serverShift   = shiftOf(unsafe.Sizeof(server{}))
+	deadlineShift = shiftOf(unsafe.Sizeof(control{}.deadlines[0]))
+)
+
+func shiftOf(size uintptr) int32 {
+	if bits.OnesCount(uint(size)) != 1 {
+		panic("shortcut: the size of an element of the control map is not a power of 2")
+	}
+	return int32(bits.TrailingZeros(uint(size)))
+}
 
 // Further fields of struct __sk_buff (include/uapi/linux/bpf.h).
 const (
@@ -85,6 +111,7 @@ func (f form) choose(ipv4, ipv6 int16) int16 {
 func (f form) addressSize() int16 { return f.choose(4, 16) }
 func (f form) length() int16      { return ipHeader + f.choose(2, 4) }
 func (f form) hops() int16        { return ipHeader + f.choose(8, 7) }
+func (f form) nextHeader() int16  { return ipHeader + f.choose(9, 6) }
 func (f form) source() int16      { return ipHeader + f.choose(12, 8) }
 func (f form) transport() int16   { return ipHeader + f.choose(20, 40) }
 
@@ -131,24 +158,27 @@ type writer struct {
 	*tables
 }
 
-// loadFrame sets regFrame, and register 0 to the end of the bytes that can be read in place.
+// loadFrame locates the bytes that can be read in place. Out: regFrame, regEnd.
 func (w writer) loadFrame() {
-	w.Add(asm.LoadMem(regFrame, regPacket, tcfilter.OffData, asm.Word), asm.LoadMem(asm.R0, regPacket, tcfilter.OffDataEnd, asm.Word))
+	w.Add(asm.LoadMem(regFrame, regPacket, tcfilter.OffData, asm.Word), asm.LoadMem(regEnd, regPacket, tcfilter.OffDataEnd, asm.Word))
 }
 
-// require jumps to a label unless a number of bytes can be read in place. It follows loadFrame.
+// require jumps to a label unless a number of bytes can be read in place. In: regEnd. Overwrites R2.
 func (w writer) require(bytes int16, short string) {
-	w.Add(asm.Mov.Reg(asm.R2, regFrame), asm.Add.Imm(asm.R2, int32(bytes)), asm.JGT.Reg(asm.R2, asm.R0, short))
+	const needed = asm.R2
+	w.Add(asm.Mov.Reg(needed, regFrame), asm.Add.Imm(needed, int32(bytes)), asm.JGT.Reg(needed, regEnd, short))
 }
 
-// dispatch continues with part for a complete TCP or UDP header of a plain form, and otherwise jumps to a label. It follows loadFrame.
+// dispatch continues with part for a complete TCP or UDP header of a plain form, and otherwise jumps to a label. In: regEnd. Overwrites R2
+// to R4.
 func (w writer) dispatch(unusual string, part func(form)) {
-	const etherType, fragment4, protocol4, next6 = 12, ipHeader + 6, ipHeader + 9, ipHeader + 6
-	protocols := func(ipv6 bool, field int16) {
-		w.Add(asm.LoadMem(asm.R3, regFrame, field, asm.Byte))
+	const etherType, fragment4 = 12, ipHeader + 6
+	const field, version = asm.R3, asm.R4
+	protocols := func(ipv6 bool) {
+		w.Add(asm.LoadMem(field, regFrame, form{ipv6: ipv6}.nextHeader(), asm.Byte))
 		for _, protocol := range []uint8{unix.IPPROTO_TCP, unix.IPPROTO_UDP} {
 			f, next := form{ipv6, protocol}, w.NewLabel()
-			w.Add(asm.JNE.Imm(asm.R3, int32(protocol), next))
+			w.Add(asm.JNE.Imm(field, int32(protocol), next))
 			w.require(f.end(), unusual)
 			part(f)
 			w.Label(next)
@@ -156,25 +186,25 @@ func (w writer) dispatch(unusual string, part func(form)) {
 		w.Add(asm.Ja.Label(unusual))
 	}
 	ipv6 := w.NewLabel()
-	w.require(protocol4+1, unusual)
+	w.require(form{}.nextHeader()+1, unusual)
 	w.Add(
-		asm.LoadMem(asm.R3, regFrame, etherType, asm.Half),
-		asm.LoadMem(asm.R4, regFrame, ipHeader, asm.Byte),
-		asm.JNE.Imm(asm.R3, tcfilter.Native16(unix.ETH_P_IP), ipv6),
-		asm.JNE.Imm(asm.R4, 0x45, unusual),
-		asm.LoadMem(asm.R3, regFrame, fragment4, asm.Half),
-		asm.JSet.Imm(asm.R3, tcfilter.Native16(0x3fff), unusual),
+		asm.LoadMem(field, regFrame, etherType, asm.Half),
+		asm.LoadMem(version, regFrame, ipHeader, asm.Byte),
+		asm.JNE.Imm(field, tcfilter.Native16(unix.ETH_P_IP), ipv6),
+		asm.JNE.Imm(version, 0x45, unusual),
+		asm.LoadMem(field, regFrame, fragment4, asm.Half),
+		asm.JSet.Imm(field, tcfilter.Native16(0x3fff), unusual),
 	)
-	protocols(false, protocol4)
+	protocols(false)
 	w.Add(
-		asm.JNE.Imm(asm.R3, tcfilter.Native16(unix.ETH_P_IPV6), unusual).WithSymbol(ipv6),
-		asm.RSh.Imm(asm.R4, 4),
-		asm.JNE.Imm(asm.R4, 6, unusual),
+		asm.JNE.Imm(field, tcfilter.Native16(unix.ETH_P_IPV6), unusual).WithSymbol(ipv6),
+		asm.RSh.Imm(version, 4),
+		asm.JNE.Imm(version, 6, unusual),
 	)
-	protocols(true, next6)
+	protocols(true)
 }
 
-// pointTo points a register to an element of an array in the control map. It multiplies the register with the index by 1<<shift.
+// pointTo points r to an element of 1<<shift bytes of an array in the control map. In: index. Out: r. Overwrites index.
 func (w writer) pointTo(r asm.Register, array uintptr, index asm.Register, shift int32) {
 	if shift > 0 {
 		w.Add(asm.And.Imm(index, counters.Capacity-1), asm.LSh.Imm(index, shift))
@@ -182,75 +212,82 @@ func (w writer) pointTo(r asm.Register, array uintptr, index asm.Register, shift
 	w.Add(asm.LoadMapValue(r, w.controlMap.FD(), uint32(array)), asm.Add.Reg(r, index))
 }
 
-// passUnserved passes packets whose destination cannot be a service that uses the shortcut.
+// passUnserved passes packets whose destination cannot be a service that uses the shortcut. Overwrites R1 and R2.
 func (w writer) passUnserved(f form) {
-	w.Add(asm.LoadMem(asm.R2, regFrame, f.transport()-2, asm.Half))
-	w.pointTo(asm.R1, unsafe.Offsetof(control{}.addresses), asm.R2, 0)
-	w.Add(asm.LoadMem(asm.R1, asm.R1, 0, asm.Byte), asm.JEq.Imm(asm.R1, 0, tcfilter.Miss))
-	w.Add(asm.LoadMem(asm.R2, regFrame, f.transport()+2, asm.Half))
-	w.pointTo(asm.R1, unsafe.Offsetof(control{}.ports), asm.R2, 0)
-	w.Add(asm.LoadMem(asm.R1, asm.R1, 0, asm.Byte), asm.And.Imm(asm.R1, int32(f.portBit())), asm.JEq.Imm(asm.R1, 0, tcfilter.Miss))
+	const entry, index = asm.R1, asm.R2
+	w.Add(asm.LoadMem(index, regFrame, f.transport()-2, asm.Half))
+	w.pointTo(entry, unsafe.Offsetof(control{}.addresses), index, 0)
+	w.Add(asm.LoadMem(entry, entry, 0, asm.Byte), asm.JEq.Imm(entry, 0, tcfilter.Miss))
+	w.Add(asm.LoadMem(index, regFrame, f.transport()+2, asm.Half))
+	w.pointTo(entry, unsafe.Offsetof(control{}.ports), index, 0)
+	w.Add(asm.LoadMem(entry, entry, 0, asm.Byte), asm.And.Imm(entry, int32(f.portBit())), asm.JEq.Imm(entry, 0, tcfilter.Miss))
 }
 
-// jumpUnlessEstablished jumps for a TCP segment that can change the state of its connection in IPVS.
+// jumpUnlessEstablished jumps for a TCP segment that can change the state of its connection in IPVS. Overwrites R2.
 func (w writer) jumpUnlessEstablished(f form, label string) {
+	const flags = asm.R2
 	if f.isTCP() {
 		w.Add(
-			asm.LoadMem(asm.R2, regFrame, f.transport()+offTCPFlags, asm.Byte),
-			asm.And.Imm(asm.R2, tcpFIN|tcpSYN|tcpRST|tcpACK),
-			asm.JNE.Imm(asm.R2, tcpACK, label),
+			asm.LoadMem(flags, regFrame, f.transport()+offTCPFlags, asm.Byte),
+			asm.And.Imm(flags, tcpFIN|tcpSYN|tcpRST|tcpACK),
+			asm.JNE.Imm(flags, tcpACK, label),
 		)
 	}
 }
 
-// findSlot sets regSlot and stackHash. The slot does not depend on the interface, so a packet on any of them can end it.
+// findSlot finds the slot of a flow. It does not depend on the interface, so a packet on any of them can end it. Out: regSlot, stackHash.
+// Overwrites R0 to R5.
 func (w writer) findSlot(f flow) {
+	const hash, word, factor = asm.R2, asm.R3, asm.R4
 	factors := w.factors[:]
 	add := func(at int16) { // the upper bits of such a sum of products are a universal hash
-		w.Add(asm.LoadMem(asm.R3, f.base, at, asm.Word), asm.LoadImm(asm.R4, int64(factors[1]), asm.DWord))
-		w.Add(asm.Mul.Reg(asm.R3, asm.R4), asm.Add.Reg(asm.R2, asm.R3))
+		w.Add(asm.LoadMem(word, f.base, at, asm.Word), asm.LoadImm(factor, int64(factors[1]), asm.DWord))
+		w.Add(asm.Mul.Reg(word, factor), asm.Add.Reg(hash, word))
 		factors = factors[1:]
 	}
-	w.Add(asm.LoadImm(asm.R2, int64(factors[0]*uint64(f.kind())), asm.DWord))
+	w.Add(asm.LoadImm(hash, int64(factors[0]*uint64(f.kind())), asm.DWord))
 	add(f.ports)
 	f.words(func(at int16) { add(f.addresses + at) })
 	w.Add(
-		asm.StoreMem(asm.RFP, stackHash, asm.R2, asm.DWord),
-		asm.RSh.Imm(asm.R2, 64-slotBits),
-		asm.StoreMem(asm.RFP, stackIndex, asm.R2, asm.Word),
+		asm.StoreMem(asm.RFP, stackHash, hash, asm.DWord),
+		asm.RSh.Imm(hash, 64-slotBits),
+		asm.StoreMem(asm.RFP, stackIndex, hash, asm.Word),
 	)
 	w.Lookup(w.slots.FD(), stackIndex, tcfilter.Miss)
 	w.Add(asm.Mov.Reg(regSlot, asm.R0))
 }
 
-// jumpIfForeign jumps if the slot belongs to another flow.
+// jumpIfForeign jumps if the slot belongs to another flow. Overwrites R2 and R3.
 func (w writer) jumpIfForeign(f flow, label string) {
+	const own, stored, kind = asm.R2, asm.R3, asm.R2
 	compare := func(inFlow, inSlot int16) {
-		w.Add(asm.LoadMem(asm.R2, f.base, inFlow, asm.Word), asm.LoadMem(asm.R3, regSlot, inSlot, asm.Word))
-		w.Add(asm.JNE.Reg(asm.R2, asm.R3, label))
+		w.Add(asm.LoadMem(own, f.base, inFlow, asm.Word), asm.LoadMem(stored, regSlot, inSlot, asm.Word))
+		w.Add(asm.JNE.Reg(own, stored, label))
 	}
 	compare(f.ports, slotPorts)
 	f.words(func(at int16) { compare(f.addresses+at, slotAddresses+at) })
-	w.Add(asm.LoadMem(asm.R2, regSlot, slotKind, asm.Half), asm.JNE.Imm(asm.R2, int32(f.kind()), label))
+	w.Add(asm.LoadMem(kind, regSlot, slotKind, asm.Half), asm.JNE.Imm(kind, int32(f.kind()), label))
 }
 
-// checkWord sets register 3 to the check word for a server and the time of a claim.
-func (w writer) checkWord(server, claimed asm.Register) {
+// checkWord computes the check word for a server and the time of a claim. In: regIndex, claimed. Out: regCheck. Overwrites R4.
+func (w writer) checkWord(claimed asm.Register) {
+	const hash = asm.R4
 	w.Add(
-		asm.Mov.Reg(asm.R3, server),
-		asm.LSh.Imm(asm.R3, 48),
-		asm.Xor.Reg(asm.R3, claimed),
-		asm.LoadMem(asm.R4, asm.RFP, stackHash, asm.DWord),
-		asm.Xor.Reg(asm.R3, asm.R4),
+		asm.Mov.Reg(regCheck, regIndex),
+		asm.LSh.Imm(regCheck, 48),
+		asm.Xor.Reg(regCheck, claimed),
+		asm.LoadMem(hash, asm.RFP, stackHash, asm.DWord),
+		asm.Xor.Reg(regCheck, hash),
 	)
 }
 
-// fingerprint sets register 2 to a sum of the fields that distinguish the packets of a flow, and of the TTL.
+// fingerprint adds the TTL and the fields that distinguish the packets of a flow. Out: regPrint. Overwrites R3.
 func (w writer) fingerprint(f form) {
+	const field = asm.R3
 	add := func(at int16, size asm.Size) {
-		w.Add(asm.LoadMem(asm.R3, regFrame, at, size), asm.Add.Reg32(asm.R2, asm.R3))
+		w.Add(asm.LoadMem(field, regFrame, at, size), asm.Add.Reg32(regPrint, field))
 	}
-	w.Add(asm.LoadMem(asm.R2, regFrame, f.hops(), asm.Byte))
+	w.Add(asm.LoadMem(regPrint, regFrame, f.hops(), asm.Byte))
 	add(f.length(), asm.Half)
 	if !f.ipv6 {
 		add(ipHeader+4, asm.Word) // the identification, and flags
@@ -261,47 +298,53 @@ func (w writer) fingerprint(f form) {
 	}
 }
 
-// wireSize sets register 2 to the size of the IP packet, or of its segments if the kernel has merged several.
+// wireSize computes the size of the IP packet, or of its segments if the kernel has merged several. Out: regSize. Overwrites only R4:
+// callers keep values in R0 and R3.
 func (w writer) wireSize(f form) {
 	const dataOffset = 12 // of TCP
+	const header = asm.R4
 	merged, done := w.NewLabel(), w.NewLabel()
 	w.Add(
-		asm.LoadMem(asm.R2, regPacket, offSegment, asm.Word),
-		asm.JNE.Imm(asm.R2, 0, merged),
-		asm.LoadMem(asm.R2, regPacket, tcfilter.OffLen, asm.Word),
-		asm.Sub.Imm(asm.R2, ipHeader),
+		asm.LoadMem(regSize, regPacket, offSegment, asm.Word),
+		asm.JNE.Imm(regSize, 0, merged),
+		asm.LoadMem(regSize, regPacket, tcfilter.OffLen, asm.Word),
+		asm.Sub.Imm(regSize, ipHeader),
 		asm.Ja.Label(done),
 	)
 	w.Label(merged)
 	if f.isTCP() {
-		w.Add(asm.LoadMem(asm.R4, regFrame, f.transport()+dataOffset, asm.Byte), asm.RSh.Imm(asm.R4, 4), asm.LSh.Imm(asm.R4, 2))
-		w.Add(asm.Add.Reg(asm.R2, asm.R4), asm.Add.Imm(asm.R2, int32(f.transport()-ipHeader)))
+		w.Add(asm.LoadMem(header, regFrame, f.transport()+dataOffset, asm.Byte), asm.RSh.Imm(header, 4), asm.LSh.Imm(header, 2))
+		w.Add(asm.Add.Reg(regSize, header), asm.Add.Imm(regSize, int32(f.transport()-ipHeader)))
 	} else {
-		w.Add(asm.Add.Imm(asm.R2, int32(f.end()-ipHeader)))
+		w.Add(asm.Add.Imm(regSize, int32(f.end()-ipHeader)))
 	}
 	w.Label(done)
 }
 
-// findServer points register 0 to the server with the index in register 5, and jumps if regTime is after the deadline of its service.
+// findServer finds a server, and jumps if regTime is after the deadline of its service. In: regIndex. Out: regServer, stackServer,
+// stackService. Overwrites R1, R2 and regIndex.
 func (w writer) findServer(late string) {
-	const serverShift, deadlineShift = 5, 3
-	w.Add(asm.StoreMem(asm.RFP, stackServer, asm.R5, asm.DWord))
-	w.pointTo(asm.R0, unsafe.Offsetof(control{}.servers), asm.R5, serverShift)
-	w.Add(asm.LoadMem(asm.R2, asm.R0, serverService, asm.Half), asm.StoreMem(asm.RFP, stackService, asm.R2, asm.DWord))
-	w.pointTo(asm.R1, unsafe.Offsetof(control{}.deadlines), asm.R2, deadlineShift)
-	w.Add(asm.LoadMem(asm.R1, asm.R1, 0, asm.DWord), asm.JGT.Reg(regTime, asm.R1, late))
+	const deadline, service = asm.R1, asm.R2
+	w.Add(asm.StoreMem(asm.RFP, stackServer, regIndex, asm.DWord))
+	w.pointTo(regServer, unsafe.Offsetof(control{}.servers), regIndex, serverShift)
+	w.Add(asm.LoadMem(service, regServer, serverService, asm.Half), asm.StoreMem(asm.RFP, stackService, service, asm.DWord))
+	w.pointTo(deadline, unsafe.Offsetof(control{}.deadlines), service, deadlineShift)
+	w.Add(asm.LoadMem(deadline, deadline, 0, asm.DWord), asm.JGT.Reg(regTime, deadline, late))
 }
 
-// copyMemory copies size bytes, a multiple of 4, through register 2.
+// copyMemory copies size bytes, a multiple of 4. In: to, from. Out: the last word in R2.
 func (w writer) copyMemory(to asm.Register, toAt int16, from asm.Register, fromAt, size int16) {
+	const word = asm.R2
 	for i := int16(0); i < size; i += 4 {
-		w.Add(asm.LoadMem(asm.R2, from, fromAt+i, asm.Word), asm.StoreMem(to, toAt+i, asm.R2, asm.Word))
+		w.Add(asm.LoadMem(word, from, fromAt+i, asm.Word), asm.StoreMem(to, toAt+i, word, asm.Word))
 	}
 }
 
 // copyMACs copies the two hardware addresses of a frame. They are only aligned to 2 bytes, which the verifier checks on some architectures.
+// In: to, from. Overwrites R2.
 func (w writer) copyMACs(to asm.Register, toAt int16, from asm.Register) {
+	const half = asm.R2
 	for i := int16(0); i < serverLink; i += 2 {
-		w.Add(asm.LoadMem(asm.R2, from, i, asm.Half), asm.StoreMem(to, toAt+i, asm.R2, asm.Half))
+		w.Add(asm.LoadMem(half, from, i, asm.Half), asm.StoreMem(to, toAt+i, half, asm.Half))
 	}
 }

@@ -13,13 +13,14 @@ import (
 // ingress returns the program that forwards packets, and claims and ends slots.
 func (t *tables) ingress(out *tcfilter.Writer) asm.Instructions {
 	const vlanID = 0xfff
+	const tag, parsedProtocol = asm.R2, asm.R8
 	w := writer{out, t}
 	w.Add(
 		asm.Mov.Reg(regPacket, asm.R1),
-		asm.LoadMem(asm.R2, regPacket, offTagged, asm.Word),
-		asm.JEq.Imm(asm.R2, 0, "untagged"),
-		asm.LoadMem(asm.R2, regPacket, offTag, asm.Word),
-		asm.JSet.Imm(asm.R2, vlanID, tcfilter.Miss), // the program on the VLAN's own interface gets it next
+		asm.LoadMem(tag, regPacket, offTagged, asm.Word),
+		asm.JEq.Imm(tag, 0, "untagged"),
+		asm.LoadMem(tag, regPacket, offTag, asm.Word),
+		asm.JSet.Imm(tag, vlanID, tcfilter.Miss), // the program on the VLAN's own interface gets it next
 		asm.Ja.Label("unusual"),
 	)
 	w.Label("untagged")
@@ -30,7 +31,7 @@ func (t *tables) ingress(out *tcfilter.Writer) asm.Instructions {
 	w.Parse(tcfilter.Parts{Transport: 4, IP: func(family *tcfilter.Family) {
 		for _, protocol := range []uint8{unix.IPPROTO_TCP, unix.IPPROTO_UDP} {
 			next := w.NewLabel()
-			w.Add(asm.JNE.Imm(asm.R8, int32(protocol), next))
+			w.Add(asm.JNE.Imm(parsedProtocol, int32(protocol), next))
 			f := flow{form{family == tcfilter.IPv6, protocol}, asm.RFP, family.Source, tcfilter.StackTransport}
 			w.findSlot(f)
 			w.endSlot(f)
@@ -41,35 +42,67 @@ func (t *tables) ingress(out *tcfilter.Writer) asm.Instructions {
 	return w.End(tcfilter.Continue)
 }
 
-// pullHeaders is like loadFrame, but first makes the headers readable in place, which some drivers leave to the IP stack.
+// pullHeaders is like loadFrame, but first makes the headers of TCP or UDP readable in place, which some drivers leave to the IP stack. It
+// pulls no data, because that would reshape packets that GRO has only chained. Out: regFrame, regEnd. Overwrites R1 to R5 and regTime.
 func (w writer) pullHeaders() {
-	longest := int32(form{true, unix.IPPROTO_TCP}.end())
-	pull, done := w.NewLabel(), w.NewLabel()
+	const length, readable = asm.R2, asm.R3
+	const needed = regTime // which is not set yet
+	done := w.NewLabel()
 	w.loadFrame()
 	w.Add(
-		asm.Mov.Reg(asm.R3, asm.R0),
-		asm.Sub.Reg(asm.R3, regFrame),
-		asm.JGE.Imm(asm.R3, longest, done),
-		asm.LoadMem(asm.R2, regPacket, tcfilter.OffLen, asm.Word),
-		asm.JGE.Reg(asm.R3, asm.R2, done),
-		asm.JLE.Imm(asm.R2, longest, pull),
-		asm.Mov.Imm(asm.R2, longest),
-		asm.Mov.Reg(asm.R1, regPacket).WithSymbol(pull),
+		asm.Mov.Reg(readable, regEnd),
+		asm.Sub.Reg(readable, regFrame),
+		asm.JGE.Imm(readable, int32(form{true, unix.IPPROTO_TCP}.end()), done),
+		asm.LoadMem(length, regPacket, tcfilter.OffLen, asm.Word),
+		asm.JGE.Reg(readable, length, done),
+	)
+	w.measureHeaders(needed, "unusual")
+	w.loadFrame()
+	w.Add(
+		asm.Mov.Reg(readable, regEnd),
+		asm.Sub.Reg(readable, regFrame),
+		asm.JGE.Reg(readable, needed, done),
+		asm.Mov.Reg(asm.R1, regPacket),
+		asm.Mov.Reg(asm.R2, needed),
 		asm.FnSkbPullData.Call(),
 	)
 	w.loadFrame()
 	w.Label(done)
 }
 
-// arrive handles a packet of a plain form.
+// measureHeaders computes form.end for a packet without reading it in place, or jumps if it is neither TCP nor UDP. Out: size, which must
+// survive a helper. Overwrites R0 to R5 and stackIndex.
+func (w writer) measureHeaders(size asm.Register, other string) {
+	const field = asm.R2
+	done := w.NewLabel()
+	for _, ipv6 := range []bool{false, true} {
+		family, next := form{ipv6: ipv6}, w.NewLabel()
+		etherType := map[bool]uint16{false: unix.ETH_P_IP, true: unix.ETH_P_IPV6}[ipv6]
+		w.Add(asm.LoadMem(field, regPacket, tcfilter.OffProtocol, asm.Word), asm.JNE.Imm(field, tcfilter.Native16(etherType), next))
+		w.Add(asm.Mov.Reg(asm.R1, regPacket), asm.Mov.Imm(asm.R2, int32(family.nextHeader())))
+		w.Pointer(asm.R3, stackIndex)
+		w.Add(asm.Mov.Imm(asm.R4, 1), asm.FnSkbLoadBytes.Call(), asm.JNE.Imm(asm.R0, 0, other))
+		w.Add(asm.LoadMem(field, asm.RFP, stackIndex, asm.Byte))
+		for _, protocol := range []uint8{unix.IPPROTO_TCP, unix.IPPROTO_UDP} {
+			w.Add(asm.Mov.Imm(size, int32(form{ipv6, protocol}.end())), asm.JEq.Imm(field, int32(protocol), done))
+		}
+		w.Label(next)
+	}
+	w.Add(asm.Ja.Label(other))
+	w.Label(done)
+}
+
+// arrive handles a packet of a plain form, and ends the program.
 func (w writer) arrive(f form) {
+	const field = asm.R2
 	end, foreign, own, claim := w.NewLabel(), w.NewLabel(), w.NewLabel(), w.NewLabel()
 	w.passUnserved(f)
-	w.Add(asm.LoadMem(asm.R2, regPacket, offPacketType, asm.Word), asm.JNE.Imm(asm.R2, unix.PACKET_HOST, tcfilter.Miss))
+	w.Add(asm.LoadMem(field, regPacket, offPacketType, asm.Word), asm.JNE.Imm(field, unix.PACKET_HOST, tcfilter.Miss))
 	w.findSlot(f.inFrame())
 	w.jumpUnlessEstablished(f, end)
 	w.Add(asm.FnKtimeGetBootNs.Call(), asm.Mov.Reg(regTime, asm.R0))
 	w.jumpIfForeign(f.inFrame(), foreign)
+	w.jumpIfUnparsed(claim)
 	w.jumpUnlessValid(claim)
 	w.findServer(claim)
 	w.jumpIfTooLarge(f, claim)
@@ -77,8 +110,8 @@ func (w writer) arrive(f form) {
 	w.forward(f)
 
 	w.Label(foreign)
-	w.Add(asm.LoadMem(asm.R2, regSlot, slotServer, asm.Half), asm.JEq.Imm(asm.R2, 0, own))
-	w.jumpIfExpired(own)
+	w.Add(asm.LoadMem(field, regSlot, slotServer, asm.Half), asm.JEq.Imm(field, 0, own))
+	w.jumpIfExpired(asm.R2, own)
 	w.Return(tcfilter.Continue)
 
 	w.Label(own)
@@ -90,7 +123,7 @@ func (w writer) arrive(f form) {
 	w.Add(asm.StoreImm(regSlot, slotServer, 0, asm.Half), asm.StoreMem(regSlot, slotClaimed, regTime, asm.DWord))
 	w.copyMemory(regSlot, slotLink, regPacket, offIfindex, 4)
 	w.fingerprint(f)
-	w.Add(asm.StoreMem(regSlot, slotFingerprint, asm.R2, asm.Word))
+	w.Add(asm.StoreMem(regSlot, slotFingerprint, regPrint, asm.Word))
 	w.Return(tcfilter.Continue)
 
 	if f.isTCP() {
@@ -101,79 +134,107 @@ func (w writer) arrive(f form) {
 
 // endSlot ends the slot if it belongs to a flow, and passes the packet.
 func (w writer) endSlot(f flow) {
+	const zero = asm.R2
 	w.jumpIfForeign(f, tcfilter.Miss)
-	w.Add(asm.Mov.Imm(asm.R2, 0), asm.StoreMem(regSlot, slotClaimed, asm.R2, asm.DWord))
+	w.Add(asm.Mov.Imm(zero, 0), asm.StoreMem(regSlot, slotClaimed, zero, asm.DWord))
 	w.Return(tcfilter.Continue)
 }
 
-// jumpIfExpired sets register 2 to the time of the slot's claim, and jumps if that is too old.
-func (w writer) jumpIfExpired(label string) {
+// jumpIfUnparsed jumps for a merged packet unless the kernel knows where its transport header begins, without which it cannot split it
+// again. A card with LRO leaves that to the IP stack. Programs cannot read the offset, but GRO and virtual links set it together with the
+// state CHECKSUM_PARTIAL, so this excludes the three other states (include/linux/skbuff.h). Overwrites R0 to R5.
+func (w writer) jumpIfUnparsed(label string) {
+	const segment, result = asm.R2, asm.R0
+	call := func(helper asm.BuiltinFunc, argument int32) {
+		w.Add(asm.Mov.Reg(asm.R1, regPacket), asm.Mov.Imm(asm.R2, argument), helper.Call())
+	}
+	parsed := w.NewLabel()
+	w.Add(asm.LoadMem(segment, regPacket, offSegment, asm.Word), asm.JEq.Imm(segment, 0, parsed))
+	call(asm.FnCsumUpdate, 0) // only succeeds with CHECKSUM_COMPLETE
+	w.Add(asm.JSGE.Imm(result, 0, label))
+	call(asm.FnCsumLevel, unix.BPF_CSUM_LEVEL_INC)   // turns CHECKSUM_NONE into CHECKSUM_UNNECESSARY
+	call(asm.FnCsumLevel, unix.BPF_CSUM_LEVEL_QUERY) // only succeeds with that
+	w.Add(asm.JSLT.Imm(result, 0, parsed))
+	call(asm.FnCsumLevel, unix.BPF_CSUM_LEVEL_DEC) // restores the state
+	w.Add(asm.Ja.Label(label))
+	w.Label(parsed)
+}
+
+// jumpIfExpired jumps if the slot's claim is too old. Out: its time in claimed. Overwrites R3.
+func (w writer) jumpIfExpired(claimed asm.Register, label string) {
+	const since, age = asm.R3, asm.R3
 	w.Add(
-		asm.LoadMem(asm.R2, regSlot, slotClaimed, asm.DWord),
-		asm.LoadMapValue(asm.R3, w.controlMap.FD(), uint32(unsafe.Offsetof(control{}.since))),
-		asm.LoadMem(asm.R3, asm.R3, 0, asm.DWord),
-		asm.JLE.Reg(asm.R2, asm.R3, label),
-		asm.Mov.Reg(asm.R3, regTime),
-		asm.Sub.Reg(asm.R3, asm.R2),
-		asm.JGE.Imm(asm.R3, int32(Life), label),
+		asm.LoadMem(claimed, regSlot, slotClaimed, asm.DWord),
+		asm.LoadMapValue(since, w.controlMap.FD(), uint32(unsafe.Offsetof(control{}.since))),
+		asm.LoadMem(since, since, 0, asm.DWord),
+		asm.JLE.Reg(claimed, since, label),
+		asm.Mov.Reg(age, regTime),
+		asm.Sub.Reg(age, claimed),
+		asm.JGE.Imm(age, int32(Life), label),
 	)
 }
 
-// jumpUnlessValid sets register 5 to the slot's server, and jumps unless the slot is complete, current, and for this interface.
+// jumpUnlessValid jumps unless the slot is complete, current, and for this interface. Out: regIndex. Overwrites R2 to R4.
 func (w writer) jumpUnlessValid(label string) {
-	w.Add(asm.LoadMem(asm.R2, regPacket, offIfindex, asm.Word), asm.LoadMem(asm.R3, regSlot, slotLink, asm.Word))
-	w.Add(asm.JNE.Reg(asm.R2, asm.R3, label))
-	w.jumpIfExpired(label)
-	w.Add(asm.LoadMem(asm.R5, regSlot, slotServer, asm.Half))
-	w.checkWord(asm.R5, asm.R2)
-	w.Add(asm.LoadMem(asm.R4, regSlot, slotCheck, asm.DWord), asm.JNE.Reg(asm.R3, asm.R4, label))
+	const link, storedLink = asm.R2, asm.R3
+	const claimed, storedCheck = asm.R2, asm.R4
+	w.Add(asm.LoadMem(link, regPacket, offIfindex, asm.Word), asm.LoadMem(storedLink, regSlot, slotLink, asm.Word))
+	w.Add(asm.JNE.Reg(link, storedLink, label))
+	w.jumpIfExpired(claimed, label)
+	w.Add(asm.LoadMem(regIndex, regSlot, slotServer, asm.Half))
+	w.checkWord(claimed)
+	w.Add(asm.LoadMem(storedCheck, regSlot, slotCheck, asm.DWord), asm.JNE.Reg(regCheck, storedCheck, label))
 }
 
-// jumpIfTooLarge jumps unless IPVS has recently sent a packet of this size to the server in register 0.
+// jumpIfTooLarge jumps unless IPVS has recently sent a packet of this size to the server. In: regServer. Overwrites R2 to R4.
 func (w writer) jumpIfTooLarge(f form, label string) {
-	w.Add(asm.LoadMem(asm.R3, asm.R0, serverPassed, asm.DWord), asm.JGT.Reg(regTime, asm.R3, label), asm.And.Imm(asm.R3, 0xffff))
+	const limit = asm.R3 // must survive wireSize
+	w.Add(asm.LoadMem(limit, regServer, serverPassed, asm.DWord), asm.JGT.Reg(regTime, limit, label), asm.And.Imm(limit, 0xffff))
 	w.wireSize(f)
-	w.Add(asm.JGT.Reg(asm.R2, asm.R3, label))
+	w.Add(asm.JGT.Reg(regSize, limit, label))
 }
 
-// jumpIfMalformed jumps for a packet that the IP stack or IPVS would drop, and otherwise sets register 5 to its length.
+// jumpIfMalformed jumps for a packet that the IP stack or IPVS would drop. Out: regLength. Overwrites R2 and R3.
 func (w writer) jumpIfMalformed(f form, label string) {
+	const hops, received = asm.R2, asm.R2
 	w.Add(
-		asm.LoadMem(asm.R2, regFrame, f.hops(), asm.Byte),
-		asm.JLE.Imm(asm.R2, 1, label),
-		asm.LoadMem(asm.R5, regFrame, f.length(), asm.Half),
-		asm.HostTo(asm.BE, asm.R5, asm.Half),
-		asm.Add.Imm(asm.R5, int32(f.choose(0, f.transport()-ipHeader))),
-		asm.JLT.Imm(asm.R5, int32(f.end()-ipHeader), label),
-		asm.LoadMem(asm.R2, regPacket, tcfilter.OffLen, asm.Word),
-		asm.Sub.Imm(asm.R2, ipHeader),
-		asm.JGT.Reg(asm.R5, asm.R2, label),
+		asm.LoadMem(hops, regFrame, f.hops(), asm.Byte),
+		asm.JLE.Imm(hops, 1, label),
+		asm.LoadMem(regLength, regFrame, f.length(), asm.Half),
+		asm.HostTo(asm.BE, regLength, asm.Half),
+		asm.Add.Imm(regLength, int32(f.choose(0, f.transport()-ipHeader))),
+		asm.JLT.Imm(regLength, int32(f.end()-ipHeader), label),
+		asm.LoadMem(received, regPacket, tcfilter.OffLen, asm.Word),
+		asm.Sub.Imm(received, ipHeader),
+		asm.JGT.Reg(regLength, received, label),
 	)
 	if f.ipv6 {
 		return
 	}
 	// The words of a header with a correct checksum add up to a multiple of 0xffff (RFC 1071).
-	w.Add(asm.LoadMem(asm.R2, regFrame, ipHeader, asm.Word))
+	const sum, word, carry = asm.R2, asm.R3, asm.R3
+	w.Add(asm.LoadMem(sum, regFrame, ipHeader, asm.Word))
 	for at := int16(ipHeader + 4); at < f.transport(); at += 4 {
-		w.Add(asm.LoadMem(asm.R3, regFrame, at, asm.Word), asm.Add.Reg(asm.R2, asm.R3))
+		w.Add(asm.LoadMem(word, regFrame, at, asm.Word), asm.Add.Reg(sum, word))
 	}
 	for range 3 {
-		w.Add(asm.Mov.Reg(asm.R3, asm.R2), asm.RSh.Imm(asm.R3, 16), asm.And.Imm(asm.R2, 0xffff), asm.Add.Reg(asm.R2, asm.R3))
+		w.Add(asm.Mov.Reg(carry, sum), asm.RSh.Imm(carry, 16), asm.And.Imm(sum, 0xffff), asm.Add.Reg(sum, carry))
 	}
-	w.Add(asm.JNE.Imm(asm.R2, 0xffff, label))
+	w.Add(asm.JNE.Imm(sum, 0xffff, label))
 }
 
-// forward sends the packet to the server in register 0, like IPVS. Register 5 has its length.
+// forward sends the packet to the server, like IPVS, and ends the program. In: regServer, regLength.
 func (w writer) forward(f form) {
-	const regLength = regSlot // which is no longer needed
-	w.Add(asm.Mov.Reg(regLength, asm.R5))
-	w.copyMACs(regFrame, 0, asm.R0)
-	w.copyMemory(asm.RFP, stackLink, asm.R0, serverLink, 4)
+	const length = regSlot // which is no longer needed, and survives helpers
+	const mark = asm.R2
+	w.Add(asm.Mov.Reg(length, regLength))
+	w.copyMACs(regFrame, 0, regServer)
+	w.copyMemory(asm.RFP, stackLink, regServer, serverLink, 4)
 	w.decrementHops(f)
-	w.count(regLength)
+	w.count(length)
 	w.Add(
-		asm.Mov.Imm(asm.R2, forwarded),
-		asm.StoreMem(regPacket, offScratch, asm.R2, asm.Word),
+		asm.Mov.Imm(mark, forwarded),
+		asm.StoreMem(regPacket, offScratch, mark, asm.Word),
 		asm.LoadMem(asm.R1, asm.RFP, stackLink, asm.Word),
 		asm.Mov.Imm(asm.R2, 0),
 		asm.FnRedirect.Call(),
@@ -181,43 +242,46 @@ func (w writer) forward(f form) {
 	)
 }
 
+// decrementHops lowers the TTL or the hop limit, and corrects the checksums. Overwrites R0 to R5.
 func (w writer) decrementHops(f form) {
 	const checksum4 = ipHeader + 10
-	w.Add(asm.LoadMem(asm.R2, regFrame, f.hops(), asm.Byte), asm.Sub.Imm(asm.R2, 1), asm.StoreMem(regFrame, f.hops(), asm.R2, asm.Byte))
+	const hops, sum = asm.R2, asm.R2
+	w.Add(asm.LoadMem(hops, regFrame, f.hops(), asm.Byte), asm.Sub.Imm(hops, 1), asm.StoreMem(regFrame, f.hops(), hops, asm.Byte))
 	if f.ipv6 { // no checksum in the header cancels the change in the sum that a network card may have supplied for the whole packet
 		w.Add(asm.Mov.Reg(asm.R1, regPacket), asm.Mov.Imm32(asm.R2, ^tcfilter.Native16(1)), asm.FnCsumUpdate.Call())
 		return
 	}
 	summed := w.NewLabel()
 	w.Add( // RFC 1624
-		asm.LoadMem(asm.R2, regFrame, checksum4, asm.Half),
-		asm.Add.Imm(asm.R2, tcfilter.Native16(0x0100)),
-		asm.JLT.Imm(asm.R2, 0xffff, summed),
-		asm.Add.Imm(asm.R2, 1),
-		asm.StoreMem(regFrame, checksum4, asm.R2, asm.Half).WithSymbol(summed),
+		asm.LoadMem(sum, regFrame, checksum4, asm.Half),
+		asm.Add.Imm(sum, tcfilter.Native16(0x0100)),
+		asm.JLT.Imm(sum, 0xffff, summed),
+		asm.Add.Imm(sum, 1),
+		asm.StoreMem(regFrame, checksum4, sum, asm.Half).WithSymbol(summed),
 	)
 }
 
-// count counts the packet for its server and its service. It overwrites regTime.
+// count counts the packet for its server and its service. In: length, which must survive a helper. Overwrites R0 to R5 and regTime.
 func (w writer) count(length asm.Register) {
-	const regRow = regTime
-	w.Add(asm.FnGetSmpProcessorId.Call(), asm.Mov.Reg32(regRow, asm.R0))
+	const row = regTime
+	const cell, one, number = asm.R0, asm.R1, asm.R2
+	w.Add(asm.FnGetSmpProcessorId.Call(), asm.Mov.Reg32(row, asm.R0))
 	if w.sharedRows {
-		w.Add(asm.Mod.Imm32(regRow, int32(w.counters.Rows())))
+		w.Add(asm.Mod.Imm32(row, int32(w.counters.Rows())))
 	}
-	w.Add(asm.Mul.Imm32(regRow, counters.Capacity), asm.Add.Imm32(regRow, counters.FirstCell))
+	w.Add(asm.Mul.Imm32(row, counters.Capacity), asm.Add.Imm32(row, counters.FirstCell))
 	for _, index := range []int16{stackServer, stackService} {
 		counted := w.NewLabel()
-		w.Add(asm.LoadMem(asm.R2, asm.RFP, index, asm.DWord), asm.Add.Reg(asm.R2, regRow), asm.StoreMem(asm.RFP, stackIndex, asm.R2, asm.Word))
+		w.Add(asm.LoadMem(number, asm.RFP, index, asm.DWord), asm.Add.Reg(number, row), asm.StoreMem(asm.RFP, stackIndex, number, asm.Word))
 		w.Lookup(w.counters.FD(), stackIndex, counted)
-		w.Add(asm.Mov.Imm(asm.R1, 1))
-		for _, amount := range []asm.Register{asm.R1, length} {
+		w.Add(asm.Mov.Imm(one, 1))
+		for _, amount := range []asm.Register{one, length} {
 			if w.sharedRows {
-				w.Add(asm.StoreXAdd(asm.R0, amount, asm.DWord))
+				w.Add(asm.StoreXAdd(cell, amount, asm.DWord))
 			} else {
-				w.Add(asm.LoadMem(asm.R2, asm.R0, 0, asm.DWord), asm.Add.Reg(asm.R2, amount), asm.StoreMem(asm.R0, 0, asm.R2, asm.DWord))
+				w.Add(asm.LoadMem(number, cell, 0, asm.DWord), asm.Add.Reg(number, amount), asm.StoreMem(cell, 0, number, asm.DWord))
 			}
-			w.Add(asm.Add.Imm(asm.R0, 8))
+			w.Add(asm.Add.Imm(cell, 8))
 		}
 		w.Label(counted)
 	}

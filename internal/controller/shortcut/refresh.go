@@ -10,7 +10,6 @@ import (
 
 	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/rlimit"
-	"github.com/vishvananda/netlink"
 
 	"github.com/drover-lb/drover/controller/plan"
 	"github.com/drover-lb/drover/internal/controller/shortcut/counters"
@@ -33,10 +32,9 @@ type runner struct {
 
 	neighbours neighbours
 
-	attached      time.Time
-	attachedFor   *snapshot
-	links         map[int]netlink.Link
-	linkObstacles []string
+	attached    time.Time
+	attachedFor *snapshot
+	links       attachment
 }
 
 // createCounters returns new counters for this host.
@@ -108,7 +106,7 @@ func (r *runner) refresh(ctx context.Context, in *snapshot) (st Status, err erro
 	if err != nil {
 		return st, err
 	}
-	st.Obstacles = slices.Concat(r.linkObstacles, obstacles, in.obstacles, more)
+	st.Obstacles = appendNew(slices.Concat(r.links.obstacles, obstacles, in.obstacles), more...)
 	counted := make(map[ipvs.Key]split, len(listed))
 	for i := range listed {
 		counted[listed[i].Key] = split{listed[i].Stats.InPackets, r.tables.counters.Packets(listed[i].Key)}
@@ -125,7 +123,7 @@ func (r *runner) attach(in *snapshot) (err error) {
 	if sameFile && time.Since(r.attached) < attachInterval {
 		return nil
 	}
-	r.links, r.linkObstacles, err = r.filters.attach(in.file)
+	r.links, err = r.filters.attach(in.file)
 	if err != nil {
 		r.attachedFor = nil
 		return err
@@ -146,16 +144,26 @@ func permitted(services []service, listed []ipvs.ServiceEntry, k *kernelSettings
 		case current[s.Key] == nil || schedulesEachPacket(current[s.Key], protocol):
 		case why == "":
 			out = append(out, s)
-		case !slices.Contains(obstacles, why):
-			obstacles = append(obstacles, why)
+		default:
+			obstacles = appendNew(obstacles, why)
 		}
 	}
 	return out, obstacles
 }
 
+// appendNew appends the obstacles that a list does not have yet, up to maxObstacles.
+func appendNew(list []string, more ...string) []string {
+	for _, why := range more {
+		if len(list) < maxObstacles && !slices.Contains(list, why) {
+			list = append(list, why)
+		}
+	}
+	return list
+}
+
 // route writes the routes to the real servers of services, and approves these.
 func (r *runner) route(in *snapshot, services []service) (obstacles []string, err error) {
-	if err := r.neighbours.read(r.filters.host, r.links); err != nil {
+	if err := r.neighbours.read(r.filters.host, &r.links); err != nil {
 		return nil, err
 	}
 	var keys []counters.Key
@@ -181,6 +189,9 @@ func (r *runner) route(in *snapshot, services []service) (obstacles []string, er
 			continue
 		}
 		way, known := r.neighbours.hops[k.Server.Addr]
+		if why := r.neighbours.tunnelled[k.Server.Addr]; !known && why != "" {
+			obstacles = appendNew(obstacles, why)
+		}
 		if !known || indices[i] == 0 {
 			continue
 		}
@@ -214,6 +225,7 @@ func readSettings(ctx context.Context, k Table) (s kernelSettings, err error) {
 		s.syncByPackets = !isSet("sync_refresh_period") || isSet("sync_threshold")
 	}
 	s.dropsEntries = isSet("drop_entry")
+	s.tracked = isSet("conntrack")
 	return s, nil
 }
 

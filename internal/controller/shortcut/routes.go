@@ -19,12 +19,13 @@ type target struct{ server, service uint16 }
 
 // neighbours has the ways to the hosts whose hardware addresses the kernel knows. Old ones only keep packets on the usual path.
 type neighbours struct {
-	hops map[netip.Addr]hop
-	due  time.Time // of the next listing
+	hops      map[netip.Addr]hop
+	tunnelled map[netip.Addr]string // the obstacles of the hosts behind tunnels
+	due       time.Time             // of the next listing
 }
 
 // read lists the neighbours on links, unless there were so many that it is not due yet.
-func (known *neighbours) read(h *tcfilter.Host, links map[int]netlink.Link) error {
+func (known *neighbours) read(h *tcfilter.Host, links *attachment) error {
 	if time.Now().Before(known.due) {
 		return nil
 	}
@@ -33,20 +34,23 @@ func (known *neighbours) read(h *tcfilter.Host, links map[int]netlink.Link) erro
 		return fmt.Errorf("failed to list the neighbours: %w", err)
 	}
 	const macSize = len(hop{}.Source)
-	hops := make(map[netip.Addr]hop, len(list))
+	hops, tunnelled := make(map[netip.Addr]hop, len(list)), make(map[netip.Addr]string)
 	for i := range list {
 		n := &list[i]
-		l := links[n.LinkIndex]
+		address, _ := netip.AddrFromSlice(n.IP)
+		if why := links.tunnels[n.LinkIndex]; why != "" {
+			tunnelled[address.Unmap()] = why
+		}
+		l := links.attached[n.LinkIndex]
 		if l == nil || len(n.HardwareAddr) != macSize || len(l.Attrs().HardwareAddr) != macSize {
 			continue
 		}
-		address, _ := netip.AddrFromSlice(n.IP)
 		if _, known := hops[address.Unmap()]; known && n.State == netlink.NUD_STALE { // traffic leaves by another interface
 			continue
 		}
 		hops[address.Unmap()] = hop{[macSize]byte(n.HardwareAddr), [macSize]byte(l.Attrs().HardwareAddr), uint32(n.LinkIndex)}
 	}
-	known.hops, known.due = hops, time.Now().Add(pauseAfter(len(list))-refreshInterval)
+	*known = neighbours{hops, tunnelled, time.Now().Add(pauseAfter(len(list)) - refreshInterval)}
 	return nil
 }
 

@@ -87,6 +87,9 @@ type kernelSettings struct {
 	syncByPackets bool
 	// dropsEntries is set if IPVS may remove entries that have had few packets, when memory is short.
 	dropsEntries bool
+	// tracked is set if IPVS reports its connections to connection tracking. That follows their TCP windows, and a firewall drops the
+	// segments after a gap as invalid.
+	tracked bool
 }
 
 // obstacle returns why the packets of a protocol must take the usual path; "" if they need not.
@@ -96,6 +99,8 @@ func (k *kernelSettings) obstacle(protocol ipvs.Protocol) string {
 		return "the sync daemon counts packets: set net.ipv4.vs.sync_refresh_period to 10, and net.ipv4.vs.sync_threshold to \"0 0\""
 	case k.dropsEntries:
 		return "net.ipv4.vs.drop_entry is not 0, and removes connections by their number of packets"
+	case k.tracked:
+		return "net.ipv4.vs.conntrack is 1, and connection tracking must see each packet"
 	case protocol == ipvs.TCP && min(k.timeouts.TCP, k.timeouts.TCPFin) < minTimeout:
 		return fmt.Sprintf("a timeout of TCP is below %s", minTimeout)
 	case protocol == ipvs.UDP && k.timeouts.UDP < minTimeout:
