@@ -39,7 +39,7 @@ var reasons = [Reasons]struct{ code, text string }{
 	AddressFamily: {"address_family", "client and server use different address families"},
 	Stopping:      {"stopping", "the distributor was stopping"},
 	NoAgent:       {"no_agent", "the agent on this host is not running, not in a cluster, or does not respond"},
-	HostUnfit:     {"host_unfit", "the agent on this host cannot run its filters: see its log"},
+	HostUnfit:     {"host_unfit", "the agent on this host cannot run its filters or prepare its interfaces: see its log"},
 	NotVIP:        {"not_vip", "the client has not connected to a VIP, or NAT has changed the address"},
 	Tunnel:        {"tunnel", "this host receives clients through a tunnel"},
 	NotAdjacent:   {"not_adjacent", "the server is not another host on an Ethernet network of this one"},

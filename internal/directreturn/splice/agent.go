@@ -65,6 +65,7 @@ type Agent struct {
 	host               *tcfilter.Host
 	routes             *netlink.Handle
 	forward, translate role
+	cards              *cards
 	published          gossip.DirectReturn
 	failure            string // last logged
 	unlisted           bool   // the last listing of sockets has failed
@@ -100,7 +101,7 @@ func Unpin() error {
 
 // New adopts the connections of an earlier process. Call it before the node runs: directors may ask for them at once.
 func New(o Options) *Agent {
-	a := &Agent{Options: o, changed: make(chan struct{}, 1)}
+	a := &Agent{Options: o, changed: make(chan struct{}, 1), cards: newCards(o.Log)}
 	a.forward, a.translate = newRoles()
 	o.Node.Handle(gossip.KindSplice, a.receive)
 	a.logFailure(a.start(pinned(a.forward.prefix), pinned(a.translate.prefix), new(peers)))

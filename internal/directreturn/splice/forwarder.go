@@ -17,7 +17,7 @@ type forwarder struct {
 	inspector *inspector
 	send      func(node string, list ...directreturn.Message)
 
-	network *network // nil while the filters do not run
+	network *network // nil while the filters do not run, or would lose merged packets
 	host    Host
 	peers   *peers
 	servers map[netip.Addr]*serverState

@@ -119,7 +119,7 @@ func (a *Agent) reconcile(host func() Host) error {
 	translates := slices.ContainsFunc(n.addresses, func(x netip.Addr) bool { return slices.Contains(requested, x) })
 	errs := []error{a.start(forwards, translates, all), a.stopIdle(forwards, translates)}
 	if a.forwarder != nil {
-		running, err := a.forward.check(a.host, n)
+		running, err := a.checkForwarding(n)
 		state := host()
 		a.mu.Lock()
 		a.forwarder.network, a.forwarder.peers, a.forwarder.host = running, all, state
@@ -141,6 +141,14 @@ func (a *Agent) reconcile(host func() Host) error {
 		a.disconnect()
 	}
 	return errors.Join(append(errs, a.publish(record), gossip.Report(a.Node, "direct-return", problems...))...)
+}
+
+// checkForwarding returns n if this host can redirect all packets of clients. The filters run in any case, for open connections.
+func (a *Agent) checkForwarding(n *network) (*network, error) {
+	if err := errors.Join(a.cards.prepare(a.host.Links, n), a.forward.apply(a.host, n)); err != nil {
+		return nil, err
+	}
+	return n, nil
 }
 
 // check returns n if the filters run on all of its uplinks.
