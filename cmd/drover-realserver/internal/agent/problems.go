@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -107,12 +108,25 @@ func membershipProblems(name string, a api.Agent, n *cluster.Node) []problem.Pro
 		return []problem.Problem{problem.NotJoined.New(problem.Details{
 			Text: "the agent of " + name + " has not joined its cluster", Cause: "it has reached no director",
 			Fix: "run drover doctor, which checks the cluster key, the addresses and the firewall"})}
-	case err != nil && !a.Draining && !slices.ContainsFunc(gossip.DistributorRecord.Raw(n), usesPool):
+	case err == nil, a.Draining, slices.ContainsFunc(gossip.DistributorRecord.Raw(n), usesPool), servesDirectReturn(name, &a, n):
+		return nil
+	default: // a distributor may still relay clients to the host's address
 		return []problem.Problem{problem.PoolUnused.New(problem.Details{
-			Text: "real server " + name + " gets no clients", Cause: err.Error() + ", and no distributor has it",
+			Text: "the pool of real server " + name + " is not used", Cause: err.Error() + ", and no distributor has it",
 			Fix: "correct the pool in the agent's file, or name it in a service"})}
 	}
-	return nil
+}
+
+// servesDirectReturn reports whether a distributor lists an address of this host in a pool with direct return, which needs its agent.
+func servesDirectReturn(name string, a *api.Agent, n *cluster.Node) bool {
+	own, requested := a.Addresses(), []netip.Addr(nil)
+	for r, d := range gossip.DirectReturnRecord.All(n) {
+		if r.Node == name {
+			own = append(own, d.Addresses...)
+		}
+		requested = append(requested, d.Servers...)
+	}
+	return slices.ContainsFunc(own, func(x netip.Addr) bool { return slices.Contains(requested, x) })
 }
 
 // watchHost reports the findings of the doctor for the VIPs of this host, and the problems of its membership, until ctx ends.

@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/drover-lb/drover/cluster"
@@ -12,6 +14,9 @@ import (
 func TestVerdictOnAgentWithoutVIP(t *testing.T) {
 	site := []cluster.Record{{Key: gossip.DirectorRecord.Key(), Value: []byte("{}")},
 		{Key: gossip.DistributorRecord.Key(), Value: []byte(`{"pools": 1, "pool_states": [{"name": "app"}]}`)}}
+	direct := func(record string) []cluster.Record {
+		return append(slices.Clone(site), cluster.Record{Key: gossip.DirectReturnRecord.Key(), Value: []byte(record)})
+	}
 	for _, x := range []struct {
 		pool    string
 		records []cluster.Record
@@ -21,8 +26,11 @@ func TestVerdictOnAgentWithoutVIP(t *testing.T) {
 		{"", site, "healthy"},
 		{"app", site, "healthy"},
 		{"ap", site, "degraded: its pool is not used"},
+		{"web", direct(`{"servers": ["10.0.0.21"]}`), "healthy"},
+		{"web", direct(`{"addresses": ["10.0.1.21"], "servers": ["10.0.1.21"]}`), "healthy"},
+		{"web", direct(`{"servers": ["10.0.0.22"]}`), "degraded: its pool is not used"},
 	} {
-		s := api.RealServer{Agent: api.Agent{Pool: x.pool}}
+		s := api.RealServer{Agent: api.Agent{Pool: x.pool, Address: netip.MustParseAddr("10.0.0.21")}}
 		n, err := cluster.New(cluster.Options{Name: "web1", Role: cluster.RealServer, Insecure: true, Transport: cluster.Isolated()})
 		if err != nil {
 			t.Fatal(err)
