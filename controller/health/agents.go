@@ -84,6 +84,9 @@ func (e *Engine) updateAgents(agents map[netip.Addr]Agent, now time.Time) {
 func (e *Engine) followAgent(t *target, was, is *Agent, now time.Time) {
 	t.silent, t.fenced, t.slack = is.Silent, is.Fenced && !is.Silent, is.Slack
 	newlyFenced := is.Fenced && !was.Fenced
+	if is.Silent && !was.Silent {
+		t.history.unansweredSince = time.Time{}
+	}
 	if newlyFenced || (is.overdue() && !was.overdue()) {
 		e.hurry(t, now)
 	}
@@ -127,12 +130,14 @@ func (t *target) timeout() time.Duration {
 	if t.fenced && !down && !t.patient {
 		return min(t.Check.Timeout, spec.DefaultCheckTimeout)
 	}
-	return t.Check.Timeout
+	return t.timeoutBeforeReset()
 }
 
-// wasCutShort reports whether a probe got through a suspected fence, and then had less than its timeout. Its result does not count.
+// wasCutShort reports whether a probe got through a suspected fence, or to a host that seemed lost, and then had less than its timeout.
+// Its result does not count.
 func (t *target) wasCutShort(r *result, now time.Time) bool {
 	shortened := t.fenced && !t.patient && t.Check.Timeout > spec.DefaultCheckTimeout
+	shortened = shortened || t.timeoutBeforeReset() < t.Check.Timeout
 	return shortened && isStalled(r.err) && now.Sub(r.began) < t.Check.Timeout
 }
 

@@ -14,6 +14,8 @@ import (
 type targetKey struct {
 	Check *spec.Check // from [Engine.intern]
 	Place spec.Place
+	// tolerant is [spec.Service.ToleratesShortFaults].
+	tolerant bool
 }
 
 // assign creates the targets of the current spec, which replaces previous. Unchanged targets keep their state, as do those for which only
@@ -25,7 +27,7 @@ func (e *Engine) assign(previous *spec.Spec, rerouted bool, now time.Time) {
 	}
 	for t := range e.targets.all() {
 		clear(t.users)
-		t.users, t.newPath, t.anycast = t.users[:0], false, false
+		t.users, t.newPath, t.anycast, t.delaysReset = t.users[:0], false, false, true
 	}
 	before, twins := e.services, make(twinIndex)
 	e.services, e.follows = make(map[ipvs.Key]*service, len(before)), false
@@ -76,12 +78,13 @@ func (e *Engine) newService(s, old *spec.Service, before, twin *service, now tim
 		return svc
 	}
 	svc.targets = make([][]*target, len(s.RealServers))
+	tolerant := s.ToleratesShortFaults()
 	for k := range s.Checks {
 		c := e.intern(&s.Checks[k])
 		svc.within = max(svc.within, minWithin, 2*(c.Interval+time.Duration(c.Fall)*(c.Fast+c.Timeout)))
 		for j := range s.RealServers {
 			d := e.paths[s.Key].InUse(&s.RealServers[j].Destination)
-			t := e.target(targetKey{c, s.Place(c, e.checkPath(s.Key, c, &d), &d)}, now)
+			t := e.target(targetKey{c, s.Place(c, e.checkPath(s.Key, c, &d), &d), tolerant}, now)
 			if t.track.State == Unknown {
 				t.inherit(before, s.RealServers[j].DestKey)
 			}
@@ -100,8 +103,10 @@ func (svc *service) register() {
 	for i := range svc.paths {
 		all = append(all, svc.paths[i].from, svc.paths[i].to)
 	}
+	delaysReset := svc.spec.Resets() == spec.ResetIfFailed
 	for _, targets := range all {
 		for _, t := range targets {
+			t.delaysReset = t.delaysReset && delaysReset
 			if n := len(t.users); n == 0 || t.users[n-1] != svc {
 				t.users, t.anycast = append(t.users, svc), t.anycast || svc.spec.Everywhere
 			}
@@ -123,7 +128,7 @@ func (e *Engine) intern(c *spec.Check) *spec.Check {
 func (e *Engine) target(key targetKey, due time.Time) *target {
 	t := e.targets.find(key)
 	if t == nil {
-		t = &target{targetKey: key, due: due, queued: true, weight: AsConfigured}
+		t = &target{targetKey: key, due: due, queued: true, weight: AsConfigured, delaysReset: true}
 		e.targets.add(t)
 	}
 	return t

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"math"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -135,6 +136,8 @@ type Engine struct {
 	own       ownAddresses
 	out       ejected // applied value of ejected
 	budget    probeBudget
+
+	roleChanged time.Time // when leads last changed
 }
 
 // target is a probe with its state and the servers that share it.
@@ -169,7 +172,9 @@ type target struct {
 	anycast bool  // this director forwards to the server even if it is not active
 	limited bool  // see [probeBudget]
 	idle    bool  // it assigns weight 0, and other servers serve; only valid while the limit applies
-	history history
+	// delaysReset is set if all its users have the rule [spec.ResetIfFailed].
+	delaysReset bool
+	history     history
 }
 
 type result struct {
@@ -195,7 +200,7 @@ type service struct {
 	// suspicions has the servers whose failure this director has yet to confirm.
 	suspicions map[ipvs.DestKey]suspicion
 	// faultsSince has the start of each fault that will reset connections if it lasts.
-	faultsSince map[ipvs.DestKey]time.Time
+	faultsSince map[ipvs.DestKey]faultStart
 	hosts       []*target // by server; see [Engine.hostTargets]
 	adaptive
 }
@@ -319,7 +324,7 @@ func (e *Engine) accept() {
 	turned := e.leads != e.lead
 	e.leads = e.lead
 	if turned {
-		e.others = nil
+		e.others, e.roleChanged = nil, time.Now()
 	}
 	if e.leads {
 		shared, hasShared = e.delegated, e.delegatedSet
@@ -502,6 +507,10 @@ func (t *target) add(r *result, reason string, now time.Time) (changed bool) {
 	}
 	if t.fenced && t.history.silent {
 		fall, t.history.failures, t.history.faults = 1, 0, 0
+		t.history.unansweredSince = time.Time{}
+	}
+	if t.tolerates() {
+		fall, t.slow = math.MaxInt, t.silent // the short timeout for a silent agent would fail a server that is only slow
 	}
 	previous := t.track.Reason
 	changed = t.track.Add(reason, now, t.Check.Rise, fall)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/drover-lb/drover/controller/spec"
 	"github.com/drover-lb/drover/internal/wakeup"
 )
 
@@ -117,7 +118,7 @@ func (r *round) evaluate(svc *service) []Event {
 	svc.markFenced(&rules)
 	r.members = slices.Grow(r.members, n)
 	svc.pool.fine, svc.pool.coarse, svc.pool.members = svc.fine(), svc.spec.Everywhere, r.members
-	svc.pool.minServers = svc.spec.MinServers
+	svc.pool.minServers, svc.pool.hasRoles = svc.spec.MinServers, svc.spec.Resets() == spec.ResetAlways
 	out, next, news := svc.pool.step(&rules, svc.inputs, r.now, svc.within)
 	svc.next = next
 	e.markProvisional(svc, r.old[k], out, r.now)

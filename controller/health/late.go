@@ -3,9 +3,26 @@ package health
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/drover-lb/drover/controller/spec"
 )
+
+// slowMemory is how long after panic mode the late servers that it has kept return with another one that becomes late. It is limited,
+// because a server that stays late while others pass is probably hung.
+const slowMemory = 2 * time.Minute
+
+// noteKept updates [Memory.KeptLate] after suspect. A hung primary must not return once it has had a successor.
+func (m *member) noteKept(wasKept, mayBePrimary bool, now time.Time) {
+	switch {
+	case m.Checks != Down, m.Unfit, m.suspect && mayBePrimary:
+		m.KeptLate = time.Time{}
+	case m.suspect && m.Late:
+		m.KeptLate = m.Fell // and not now, which would differ between twins
+	case wasKept && !m.suspect && !m.KeptLate.IsZero():
+		m.KeptLate = now
+	}
+}
 
 // isStalled reports whether the server has accepted the connection of a probe, and has not responded in time.
 func isStalled(err error) bool {

@@ -12,6 +12,7 @@ import (
 func TestSlowServersStay(t *testing.T) {
 	const (
 		http   = "checks: http"
+		slow   = "checks: {type: http, timeout: 3s}"
 		remove = http + ", health: {on_fail: remove}"
 	)
 	for _, tc := range []struct{ name, options, steps string }{
@@ -26,6 +27,11 @@ func TestSlowServersStay(t *testing.T) {
 		{"a slow server dies without an agent", http, "agentless 0s 111; chh 30s 011; csh 30s 0x1"},
 		{"a handover", http, "nhh 1m 011; takeover 100ms 011; - 1m 011"},
 		{"one recovers", http, "nhh 1m 011; nuh 3s 010; - 6s 010; - 6s 01x"},
+		{"one passes briefly", slow, "hhh 1m 111; huh 4s 010; hhh 15s 111; takeover 1m 111"},
+		{"one passes briefly before a takeover", slow, "hhh 1m 111; huh 4s 010; takeover 1s 010; hhh 15s 111"},
+		{"one passes for a while", http + ", health: {on_fail: weight_0}", "hhh 1m 111; huh 1m 010; hhh 6s 111"},
+		{"the others stay hung", http + ", health: {on_fail: weight_0}", "hhh 1m 111; huh 3m 010; hhh 1m 010"},
+		{"one has failed long before", slow, "huu 1m x11; hhh 1m x11; huh 4s x10; hhh 15s x11"},
 		{"a hung primary gets a successor", "checks: {type: http, selects_role: true}", "urr 5s 1xx; hrr 1m 1xx; hur 4s xxx"},
 		{"a plain check selects that successor", remove, "urr 5s 1xx; hrr 1m 1xx; hur 4s xxx"},
 		{"no server has replied meanwhile", remove, "hhh 1m 111; huh 9s 010; - 6s x1x"},
@@ -76,5 +82,18 @@ func TestFenceWithLongTimeout(t *testing.T) {
 				time.Sleep(300 * time.Millisecond)
 			}
 		})
+	}
+}
+
+func TestHungPrimaryIsNotRemembered(t *testing.T) {
+	now := time.Now()
+	for _, mayBePrimary := range []bool{false, true} {
+		m := member{Memory: Memory{Checks: Down, Late: true, Fell: now.Add(-time.Hour)}, suspect: true}
+		m.noteKept(true, mayBePrimary, now)
+		m.suspect = false
+		m.noteKept(true, mayBePrimary, now)
+		if m.KeptLate.Equal(now) == mayBePrimary {
+			t.Errorf("mayBePrimary is %t: got %v", mayBePrimary, m.KeptLate)
+		}
 	}
 }

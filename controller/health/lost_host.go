@@ -22,7 +22,8 @@ func (e *Engine) hostTargets(s *spec.Service, now time.Time) (out []*target) {
 	}
 	c := e.intern(&hostCheck)
 	for j := range s.RealServers {
-		out = append(out, e.target(targetKey{c, s.Place(c, spec.PathRIP, &s.RealServers[j].Destination)}, now.Add(c.Interval)))
+		key := targetKey{Check: c, Place: s.Place(c, spec.PathRIP, &s.RealServers[j].Destination)}
+		out = append(out, e.target(key, now.Add(c.Interval)))
 	}
 	return out
 }
@@ -46,4 +47,52 @@ func (c *confirmation) isLost(j int) bool {
 // showsHost reports whether the last result of t proves that the host of its server runs.
 func (t *target) showsHost() bool {
 	return t.history.answered && t.Check.Kind != spec.CheckScript && !t.Check.ReplyOptional
+}
+
+// lostSince returns the start of the probes of server j that its host has not answered.
+func (c *confirmation) lostSince(j int) time.Time {
+	var since time.Time
+	for _, t := range c.service.targets[j] {
+		since = later(since, t.history.unansweredSince)
+	}
+	if since.IsZero() { // only scripts, or the agent has fallen silent during the current probe
+		return c.now
+	}
+	if hosts := c.service.hosts; hosts != nil { // a firewall may block the checks
+		since = later(since, hosts[j].history.answeredAt)
+	}
+	return later(since, c.engine.roleChanged)
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// timeoutBeforeReset returns the timeout of the current probe of t. For a lost host, it ends when the reset is due, because a reset that
+// misses a client's retransmission costs it as much time again. A handshake takes no longer than [hostProbeInterval].
+func (t *target) timeoutBeforeReset() time.Duration {
+	lost := t.track.State == Down && !t.history.unansweredSince.IsZero() && !t.late
+	if !lost || !t.delaysReset || t.patient {
+		return t.Check.Timeout
+	}
+	left := t.history.unansweredSince.Add(resetGrace).Sub(t.began)
+	if left < -hostProbeInterval || !showsHandshake(t.Check) {
+		return t.Check.Timeout
+	}
+	return min(t.Check.Timeout, max(left, hostProbeInterval))
+}
+
+// showsHandshake reports whether a check can distinguish a slow program from a lost host.
+func showsHandshake(c *spec.Check) bool {
+	switch c.Kind {
+	case spec.CheckScript, spec.CheckUDP:
+		return false
+	case spec.CheckDNS:
+		return c.OverTCP
+	default:
+		return true
+	}
 }

@@ -133,7 +133,7 @@ func (e *Engine) pathProbes(s *spec.Service, d *ipvs.Destination, now time.Time)
 	checks, _ := s.PathChecks(d)
 	for i := range checks {
 		c := e.intern(&checks[i])
-		out = append(out, e.target(targetKey{c, s.Place(c, e.checkPath(s.Key, c, d), d)}, now))
+		out = append(out, e.target(targetKey{c, s.Place(c, e.checkPath(s.Key, c, d), d), s.ToleratesShortFaults()}, now))
 	}
 	return out
 }

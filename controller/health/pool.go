@@ -47,6 +47,8 @@ type pool struct {
 	coarse bool
 	// minServers is the value of min_servers.
 	minServers int
+	// hasRoles is set if the checks may select a primary.
+	hasRoles bool
 }
 
 // modes is the state of a pool as a whole.
@@ -311,7 +313,9 @@ func (p *pool) suspect(h *spec.Health, inputs []Input, now time.Time, within tim
 		m := &p.members[i]
 		excused := !m.Unfit && seen.excuses(&inputs[i])
 		counts := !m.Spared && (anyFailure || excused)
-		return counts && m.Checks == Down && (m.suspect || now.Sub(m.Fell) <= within)
+		keptLately := m.Late && now.Sub(m.KeptLate) <= within+slowMemory
+		lately := m.suspect || now.Sub(m.Fell) <= within || keptLately
+		return counts && m.Checks == Down && lately
 	}
 	for i := range inputs {
 		if inputs[i].Weight == 0 {
@@ -333,7 +337,9 @@ func (p *pool) suspect(h *spec.Health, inputs []Input, now time.Time, within tim
 	for i := range inputs {
 		m := &p.members[i]
 		inUse := m.state == Down && inputs[i].Weight > 0
+		wasKept := m.suspect
 		m.suspect = p.panics && inUse && recent(i)
+		m.noteKept(wasKept, p.hasRoles && seen.replies, now)
 		if m.suspect && m.Late {
 			cause = "answer too late for the timeout of their checks"
 		}

@@ -39,6 +39,10 @@ type history struct {
 
 	answered   bool // the last probe got a reply, or at least a handshake
 	unanswered int  // consecutive probes that did not
+
+	answeredAt      time.Time // start of the last answered probe
+	failingSince    time.Time // start of the first of the consecutive failures
+	unansweredSince time.Time // start of the first of the unanswered probes, but not before the host's last heartbeat; zero if there is none
 }
 
 // add records the result of a probe.
@@ -49,7 +53,12 @@ func (h *history) add(r *result, now time.Time) {
 	h.answered = !h.silent || isStalled(r.err)
 	h.unanswered++
 	if h.answered {
-		h.unanswered = 0
+		h.unanswered, h.unansweredSince, h.answeredAt = 0, time.Time{}, r.began
+	} else if h.unansweredSince.IsZero() {
+		h.unansweredSince = r.began
+	}
+	if h.failures == 0 {
+		h.failingSince = r.began
 	}
 	h.failures++
 	if r.err == nil {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -36,6 +37,12 @@ func resetDelay(rule spec.ResetRule, f Fault) (delay time.Duration, resets bool)
 	}
 }
 
+// faultStart is the beginning of a fault that resets connections if it lasts.
+type faultStart struct {
+	seen time.Time // when the server was down and no safeguard applied
+	lost time.Time // see [confirmation.lostSince]; zero unless the host has been lost all the time
+}
+
 // markRetained sets [Verdict.Fault] and [Verdict.Retained] in out, which replaces before. It follows [Engine.markProvisional], whose
 // resets it delays or omits.
 func (e *Engine) markRetained(svc *service, before, out *Service, now time.Time) {
@@ -60,7 +67,16 @@ func (e *Engine) markRetained(svc *service, before, out *Service, now time.Time)
 				c.blind = out.Panics && !slices.ContainsFunc(svc.inputs, func(in Input) bool { return in.Late })
 			}
 			v.Fault = c.faultOf(j)
-			due := c.resetIsDue(j, &v, previous[k])
+			start, known := previous[k]
+			if !known {
+				start.seen = now
+			}
+			if v.Fault != FaultLost {
+				start.lost = time.Time{}
+			} else if !known && !before.wasSafeguarded(k) {
+				start.lost = c.lostSince(j)
+			}
+			due := c.resetIsDue(j, &v, start)
 			if due && svc.hosts != nil { // the probes of the host confirm the failure, which checks with a long timeout do much later
 				v.Provisional = false
 				v.Memory.countFlap()
@@ -80,6 +96,15 @@ func (s *Service) wasRemoved(k ipvs.DestKey) bool {
 	return v.State == Down && !v.Provisional && !v.Retained
 }
 
+// wasSafeguarded reports whether a safeguard may have protected a server whose fault has no [faultStart]. s may be nil.
+func (s *Service) wasSafeguarded(k ipvs.DestKey) bool {
+	if s == nil {
+		return true
+	}
+	v := s.Servers[k]
+	return s.Panics || v.Kept || v.Fault == FaultLost
+}
+
 // faultOf returns the fault of server j, which is down.
 func (c *confirmation) faultOf(j int) Fault {
 	switch svc := c.service; {
@@ -93,28 +118,26 @@ func (c *confirmation) faultOf(j int) Fault {
 	return FaultFails
 }
 
-// resetIsDue reports whether the fault of server j has lasted long enough for a reset, and requests missing probes. since is when the fault
-// began, zero for now. The time starts again after any safeguard, and on a director that has taken over.
-func (c *confirmation) resetIsDue(j int, v *Verdict, since time.Time) bool {
+// resetIsDue reports whether the fault of server j has lasted long enough for a reset, and requests missing probes. The time starts again
+// after any safeguard, and on a director that has taken over.
+func (c *confirmation) resetIsDue(j int, v *Verdict, start faultStart) bool {
 	svc := c.service
 	delay, resets := resetDelay(svc.spec.Resets(), v.Fault)
 	safeguarded := v.Kept || c.blind || slices.ContainsFunc(svc.targets[j], func(t *target) bool { return t.fenced && t.history.silent })
 	if !resets || safeguarded {
 		return false
 	}
-	if since.IsZero() {
-		since = c.now
-	}
+	deadline := cmp.Or(start.lost, start.seen).Add(delay)
 	if svc.faultsSince == nil {
-		svc.faultsSince = make(map[ipvs.DestKey]time.Time)
+		svc.faultsSince = make(map[ipvs.DestKey]faultStart)
 	}
-	svc.faultsSince[svc.inputs[j].Key] = since
+	svc.faultsSince[svc.inputs[j].Key] = start
 	if svc.hosts != nil {
-		return c.reachesOthers(since) && c.failsAt(svc.hosts[j], since.Add(delay))
+		return c.reachesOthers(start.seen) && c.failsAt(svc.hosts[j], deadline)
 	}
 	return slices.ContainsFunc(svc.targets[j], func(t *target) bool {
 		rejects := t.history.rejected && svc.spec.ChecksOwnPort(t.Check, svc.inputs[j].Key)
-		return t.track.State == Down && !rejects && c.failsAt(t, since.Add(delay))
+		return t.track.State == Down && !rejects && c.failsAt(t, deadline)
 	})
 }
 

@@ -36,6 +36,7 @@ func TestResets(t *testing.T) {
 		rare    = "checks: {type: http, interval: 30s}"
 		ifLost  = ", health: {on_fail: remove_if_lost}"
 		patient = http + ifLost
+		slow    = "checks: {type: http, timeout: 3s}"
 	)
 	for _, tc := range []struct{ name, options, steps string }{
 		{"a short 503", http, "ruu 2s 011; - 6s 011; uuu 3s 111"},
@@ -43,6 +44,15 @@ func TestResets(t *testing.T) {
 		{"a lasting 503", http, "ruu 10s 011; - 3s x11"},
 		{"a pause", http, "Suu 8s 011; uuu 3s 111"},
 		{"a dead host", http, "Suu 10s 011; - 1.5s x11"},
+		{"a dead host without an agent", http, "agentless 0s 111; suu 9.9s 011; - 2.4s x11"},
+		{"a dead host and a long timeout", slow, "Suu 9.9s 011; - 1.6s x11"},
+		{"a dead host, a long timeout and no agent", slow, "agentless 0s 111; suu 8.9s 111; - 3.5s x11"},
+		{"a pause without an agent", http, "agentless 0s 111; suu 8s 011; uuu 3s 111"},
+		{"a pause, and then errors", http, "agentless 0s 111; suu 8s 011; ruu 4.9s 011; - 2s x11"},
+		{"a pause, and then a slow program", slow, "agentless 0s 111; suu 8.5s 111; huu 9s 011"},
+		{"a hung program without an agent", slow, "agentless 0s 111; huu 18.9s 011; - 5s x11"},
+		{"a lost network, and then a dead host", http, "agentless 0s 111; sss 1m 111; suu 9.9s 011; - 4s x11"},
+		{"a dead host and a takeover", slow, "agentless 0s 111; suu 8s 111; takeover 9.9s 011"},
 		{"a hung program", http, "huu 12.98s 011; - 3s x11"},
 		{"a long interval does not delay the reset", rare, "Suu 10s 011; - 1.5s x11"},
 		{"a long interval does not hide the recovery", rare, "Suu 5s 011; uuu 1m 111"},
@@ -64,7 +74,10 @@ func TestResets(t *testing.T) {
 		{"a program recovers after its restart", rare + ifLost, "nuu 1s 011; ruu 100ms 011; - 1m 011"},
 		{"a lost host", patient, "Suu 10s 011; - 2.5s x11"},
 		{"a lost host and a long timeout", "checks: {type: http, interval: 30s, timeout: 25s}" + ifLost, "Suu 10s 011; - 2.5s x11"},
-		{"a lost host without an agent", patient, "agentless 0s 111; suu 12.98s 011; - 4s x11"},
+		{"a lost host without an agent", patient, "agentless 0s 111; suu 9.9s 011; - 2.4s x11"},
+		{"the same with a long timeout", slow + ifLost, "agentless 0s 111; suu 8.9s 111; - 3.5s x11"},
+		{"a blocked check and a pause", patient, "agentless 0s 111; fuu 1m 011; suu 8s 011; fuu 1m 011"},
+		{"a blocked check and a pause with an agent", patient, "fuu 1m 011; Suu 8s 011; fuu 1m 011"},
 		{"a lost host and a takeover", patient, "Suu 8s 011; takeover 9s 011; - 4s x11"},
 		{"a host returns in time", patient, "Suu 8s 011; ruu 1s 011; Suu 8s 011"},
 		{"only the agent shows the host", patient, "suu 1m 011"},

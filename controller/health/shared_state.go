@@ -25,6 +25,8 @@ type Memory struct {
 	Replied bool
 	// Late is set if it accepts the connections of its checks, but does not respond within their timeout.
 	Late bool
+	// KeptLate is set if panic mode has kept it since it became Late: to the end of that mode, or to Fell while it lasts.
+	KeptLate time.Time
 	// Unfit is set if it has never been up, or has failed with a reply since it was last up. By default, panic mode does not keep it.
 	Unfit bool
 	// Spared is set if it stays in use because it only fails changed checks that have never passed on any server, or because the
@@ -58,10 +60,11 @@ type SharedServer struct {
 	Paths *sharedPaths `json:"p,omitempty"` // nil from earlier versions
 
 	// See [Memory].
-	Replied bool `json:"re,omitempty"`
-	Late    bool `json:"la,omitempty"`
-	Unfit   bool `json:"un,omitempty"`
-	Spared  bool `json:"sp,omitempty"`
+	Replied  bool  `json:"re,omitempty"`
+	Late     bool  `json:"la,omitempty"`
+	Unfit    bool  `json:"un,omitempty"`
+	Spared   bool  `json:"sp,omitempty"`
+	KeptLate int64 `json:"kl,omitempty"`
 
 	// See [Verdict].
 	Kept        bool `json:"k,omitempty"`
@@ -166,7 +169,7 @@ func (v *Verdict) shared(now time.Time) SharedServer {
 		Flaps: v.Memory.Flaps, Fell: age(v.Memory.Fell), Ramp: age(v.Memory.Ramp),
 		Factor: perMille(v.Memory.Factor), Replied: v.Memory.Replied, Unfit: v.Memory.Unfit, Spared: v.Memory.Spared,
 		Late: v.Memory.Late, Kept: v.Kept, Provisional: v.Provisional || v.Retained, Rejecting: v.Rejecting,
-		Retained: v.Retained, Fault: v.Fault}
+		Retained: v.Retained, Fault: v.Fault, KeptLate: age(v.Memory.KeptLate)}
 	if v.Memory.Checks != v.State {
 		one.Checks = v.Memory.Checks.String()
 	}
@@ -238,7 +241,8 @@ func (s *Shared) View(sp *spec.Spec, now time.Time) View {
 				Cause: one.Cause, Portion: one.portion(), Kept: one.Kept, Provisional: one.Provisional && !one.Retained,
 				Retained: one.Retained, Fault: min(one.Fault, FaultLost),
 				Memory: Memory{Checks: checks, Flaps: min(max(one.Flaps, 0), 1000), Fell: when(one.Fell), Hold: when(one.Hold), Ramp: when(one.Ramp),
-					Factor: float64(one.Factor) / 1000, Replied: one.Replied, Late: one.Late, Unfit: one.Unfit, Spared: one.Spared}}
+					Factor: float64(one.Factor) / 1000, Replied: one.Replied, Late: one.Late, Unfit: one.Unfit, Spared: one.Spared,
+					KeptLate: when(one.KeptLate)}}
 		}
 	}
 	return v

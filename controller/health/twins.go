@@ -19,9 +19,10 @@ type twinIndex map[twinKey]*service
 
 // twinKey is equal for twins, and rarely for other services.
 type twinKey struct {
-	server  ipvs.DestKey
-	servers int
-	check   *spec.Check
+	server   ipvs.DestKey
+	servers  int
+	check    *spec.Check
+	tolerant bool
 }
 
 // twinKey returns the key of s. ok is false if its probes may depend on more than its checks and real servers.
@@ -33,7 +34,7 @@ func (e *Engine) twinKey(s *spec.Service) (k twinKey, ok bool) {
 	if s.MultiPort() || len(e.paths[s.Key]) > 0 || slices.ContainsFunc(s.Checks, usesVIP) {
 		return k, false
 	}
-	return twinKey{s.RealServers[0].DestKey, len(s.RealServers), e.intern(&s.Checks[0])}, true
+	return twinKey{s.RealServers[0].DestKey, len(s.RealServers), e.intern(&s.Checks[0]), s.ToleratesShortFaults()}, true
 }
 
 // find returns a twin of s, which has the key k; nil if none is known.

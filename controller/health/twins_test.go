@@ -164,7 +164,7 @@ func compareTwins(t *testing.T, seed uint64) {
 func TestTwinsWithDifferentTimers(t *testing.T) {
 	k, now := ipvs.DestKey{Addr: netip.MustParseAddr("10.0.0.1"), Port: 80}, time.Now()
 	newTwin := func() *service {
-		return &service{pool: &pool{last: new(Service)}, faultsSince: map[ipvs.DestKey]time.Time{k: now}}
+		return &service{pool: &pool{last: new(Service)}, faultsSince: map[ipvs.DestKey]faultStart{k: {seen: now}}}
 	}
 	for _, tc := range []struct {
 		name   string
@@ -172,7 +172,7 @@ func TestTwinsWithDifferentTimers(t *testing.T) {
 		want   bool
 	}{
 		{"the same timers", func(*service) {}, true},
-		{"a later fault", func(svc *service) { svc.faultsSince[k] = now.Add(time.Second) }, false},
+		{"a later fault", func(svc *service) { svc.faultsSince[k] = faultStart{seen: now.Add(time.Second)} }, false},
 		{"a suspicion", func(svc *service) { svc.suspicions = map[ipvs.DestKey]suspicion{k: {}} }, false},
 	} {
 		svc := newTwin()

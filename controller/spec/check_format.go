@@ -18,8 +18,9 @@ func (w *writer) checks(s *Service) {
 	if len(s.Checks) > 0 {
 		w.line(2, "checks:")
 	}
+	timing := !s.omitsTiming() || w.digest != nil // directors of earlier releases must calculate the same hash
 	for i := range s.Checks {
-		w.line(3, "- {%s}", s.Checks[i].fields(s.Transport() == ipvs.TCP))
+		w.line(3, "- {%s}", s.Checks[i].fields(s.Transport() == ipvs.TCP, timing))
 	}
 	var health []string
 	// The hash omits a written default, so that directors of earlier releases calculate the same one.
@@ -62,8 +63,8 @@ func (w *writer) checks(s *Service) {
 }
 
 // fields formats a check as the elements of a mapping on one line. It omits only values that equal a default. tcp is set for
-// the checks of a TCP service.
-func (c *Check) fields(tcp bool) string {
+// the checks of a TCP service. timing includes interval, fast_interval and fall.
+func (c *Check) fields(tcp, timing bool) string {
 	out := []string{"type: " + string(c.Kind), "path: " + string(c.Path)}
 	add := func(key, format string, args ...any) { out = append(out, key+": "+fmt.Sprintf(format, args...)) }
 	text := func(key, value, def string) {
@@ -80,11 +81,15 @@ func (c *Check) fields(tcp bool) string {
 	if c.Mark != 0 {
 		add("mark", "%d", c.Mark)
 	}
-	add("interval", "%s", duration(c.Interval))
-	add("fast_interval", "%s", duration(c.Fast))
+	if timing {
+		add("interval", "%s", duration(c.Interval))
+		add("fast_interval", "%s", duration(c.Fast))
+	}
 	add("timeout", "%s", duration(c.Timeout))
 	add("rise", "%d", c.Rise)
-	add("fall", "%d", c.Fall)
+	if timing {
+		add("fall", "%d", c.Fall)
+	}
 	text("selects_role", strconv.FormatBool(c.SelectsRole), "false")
 	switch c.Kind {
 	case CheckHTTP, CheckHTTPS:

@@ -36,8 +36,12 @@ func (s *serviceReader) checks() {
 		s.r.Errorf(s.raw.Checks.Pos, "checks", "%d checks exceed the limit of %d", len(list), checks.Most)
 		return
 	}
+	s.svc.TimingOmitted = len(list) > 0
 	for i := range list {
 		c := checkReader{serviceReader: s, raw: &list[i].V}
+		if c.raw.Interval.Set || c.raw.FastInterval.Set || c.raw.Fall.Set {
+			s.svc.TimingOmitted = false
+		}
 		c.r = s.r.In("%s", label("checks", i, c.raw.Type))
 		var what checks.Check
 		if what, c.ok = checks.Read(c.r, c.raw, list[i].Pos, checks.Kinds...); what.Kind == "" {

@@ -55,7 +55,7 @@ func TestDiffSettings(t *testing.T) {
 func TestDiffSettingsIsComplete(t *testing.T) {
 	// Everywhere follows from the VIP, which is shown.
 	known := []string{"Name", "Service", "Pool", "Checks", "Health", "Drain", "Adaptive", "RealServers", "Everywhere"}
-	known = append(known, "Ports", "Tunnel", "MinServers", "DrainedMembers")
+	known = append(known, "Ports", "Tunnel", "MinServers", "DrainedMembers", "TimingOmitted")
 	for i, typ := 0, reflect.TypeFor[Service](); i < typ.NumField(); i++ {
 		if name := typ.Field(i).Name; !slices.Contains(known, name) {
 			t.Errorf("%s: does DiffSettings include it?", name)

@@ -28,6 +28,9 @@ func equalServices(a, b []Service) bool {
 
 // Equal reports whether s and o have equal values in the same order.
 func (s *Service) Equal(o *Service) bool {
+	if s.omitsTiming() != o.omitsTiming() {
+		return false
+	}
 	return s.Ports == o.Ports && s.Tunnel == o.Tunnel &&
 		s.Name == o.Name && s.Service == o.Service && s.Pool == o.Pool && s.Health == o.Health && s.Drain == o.Drain &&
 		s.Adaptive == o.Adaptive && s.Everywhere == o.Everywhere && slices.Equal(s.DrainedMembers, o.DrainedMembers) &&

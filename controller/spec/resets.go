@@ -3,6 +3,7 @@ package spec
 import (
 	"slices"
 
+	"github.com/drover-lb/drover/conf/checks"
 	"github.com/drover-lb/drover/ipvs"
 )
 
@@ -43,3 +44,14 @@ func (s *Service) selectsPrimary() bool {
 // KeepsRejecting reports whether s has the rule [ResetIfFailed], under which a real server that only rejects new connections gets weight 0
 // instead of being removed.
 func (s *Service) KeepsRejecting() bool { return s.Resets() == ResetIfFailed }
+
+// ToleratesShortFaults reports whether wrong or late responses must last for some seconds to mark a real server of s down.
+func (s *Service) ToleratesShortFaults() bool { return s.omitsTiming() && s.Resets() == ResetIfFailed }
+
+// omitsTiming returns [Service.TimingOmitted], unless s is not persistent, or its checks have been edited.
+func (s *Service) omitsTiming() bool {
+	timed := func(c Check) bool {
+		return c.Interval != checks.DefaultInterval || c.Fast != checks.DefaultFast || c.Fall != checks.DefaultFall
+	}
+	return s.TimingOmitted && s.Flags&ipvs.Persistent != 0 && !slices.ContainsFunc(s.Checks, timed)
+}

@@ -93,6 +93,9 @@ type Service struct {
 	MinServers int
 	// DrainedMembers has the members of Pool that an operator has drained, whether or not they are running.
 	DrainedMembers []MemberDrain
+	// TimingOmitted is set if the file has checks, but none of interval, fast_interval and fall. It only matters for a persistent
+	// service; see [Service.ToleratesShortFaults].
+	TimingOmitted bool
 }
 
 // RealServer is a destination of a service.

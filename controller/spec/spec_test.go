@@ -217,6 +217,8 @@ func TestEqualAndCloneCoverEveryField(t *testing.T) {
 		old := reflect.New(v.Type()).Elem()
 		old.Set(v)
 		switch {
+		case strings.HasSuffix(path, ".TimingOmitted"): // it only counts with default times; see TestOmittedTimingSurvivesFormat
+			return
 		case v.Type() == reflect.TypeFor[netip.Addr]():
 			v.Set(reflect.ValueOf(v.Interface().(netip.Addr).Next()))
 		case v.Type() == reflect.TypeFor[netip.Prefix]():

@@ -288,3 +288,15 @@ func BenchmarkApplyToOneOfMany(b *testing.B) {
 		}
 	}
 }
+
+func TestPersistenceLeavesChecksAlone(t *testing.T) {
+	const file = "vips: [192.0.2.10]\nservices:\n  - name: web\n    address: 192.0.2.10\n    port: 80\n    pool: a\n    checks: http # kept\n"
+	text := []byte(file)
+	for _, change := range []string{"persistence", "no persistence"} {
+		got, err := Apply(text, changes[change])
+		if err != nil || !strings.Contains(string(got.Text), "checks: http # kept") {
+			t.Fatalf("%s: got %+v, %v", change, got, err)
+		}
+		text = got.Text
+	}
+}

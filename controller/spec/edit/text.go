@@ -278,7 +278,8 @@ func forwarding(text string) ipvs.Forward {
 
 // service updates a service.
 func (p *patcher) service(n ast.Node, old, want *spec.Service) {
-	if before, after := strip(old), strip(want); before != after {
+	sameChecks := slices.Equal(old.Checks, want.Checks)
+	if before, after := strip(old, sameChecks), strip(want, sameChecks); before != after {
 		p.mapping(n, fields(before), fields(after))
 	}
 
@@ -319,10 +320,11 @@ func (p *patcher) service(n ast.Node, old, want *spec.Service) {
 	p.list(key, gone, more)
 }
 
-// strip formats a service without its servers.
-func strip(s *spec.Service) string {
+// strip formats a service without its servers. fullChecks makes the format of its checks independent of its persistence.
+func strip(s *spec.Service, fullChecks bool) string {
 	bare := *s
 	bare.RealServers = nil
+	bare.TimingOmitted = bare.TimingOmitted && !fullChecks
 	return strings.TrimPrefix(string(bare.Format()), "  - ")
 }
 
