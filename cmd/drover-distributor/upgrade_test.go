@@ -15,6 +15,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/drover-lb/drover/cmd/internal/api"
 	"github.com/drover-lb/drover/cmd/internal/daemontest"
@@ -288,4 +289,50 @@ func TestDrainSurvivesReloadUpgradeAndRestart(t *testing.T) {
 	expect("after a restart", api.Drained)
 	drain(true)
 	expect("after the drain", api.In)
+}
+
+// systemd signals only the current process, and kills the others once it has ended. Other supervisors signal all of them.
+func TestStopDrainsReplacedProcesses(t *testing.T) {
+	for _, signalsAll := range []bool{false, true} {
+		x := install(t)
+		x.configure(1, "timeouts: {drain: 1m}")
+		first := x.start().Ready()
+		session := nettest.Dial(t, x.tcp.String())
+		if !echoes(session) {
+			t.Fatal("the session does not work")
+		}
+		current := x.mustUpgrade()
+		if signalsAll {
+			first.Signal(syscall.SIGTERM)
+		}
+		_ = syscall.Kill(current, syscall.SIGTERM)
+		polltest.Until(t, "the listeners are closed", func() bool {
+			c, err := net.Dial("tcp", x.tcp.String())
+			return err != nil || c.Close() != nil
+		})
+		time.Sleep(500 * time.Millisecond) // in which no process may end
+		if !echoes(session) || !runs(current) {
+			t.Errorf("signalsAll is %t: the session or the current process has ended", signalsAll)
+		}
+		_ = session.Close()
+		polltest.Until(t, "both processes have ended", func() bool { return !runs(current) && !runs(first.Process.Pid) })
+	}
+}
+
+func TestReplacedProcessEndsAfterTheDrain(t *testing.T) {
+	x := install(t)
+	x.configure(1, "timeouts: {drain: 100ms}")
+	x.start().Ready()
+	session := nettest.Dial(t, x.tcp.String())
+	if !echoes(session) {
+		t.Fatal("the session does not work")
+	}
+	_ = syscall.Kill(x.mustUpgrade(), syscall.SIGTERM)
+	polltest.Until(t, "the session is closed", func() bool { return !echoes(session) })
+}
+
+// runs reports whether a process exists and is no zombie.
+func runs(pid int) bool {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	return err == nil && !strings.Contains(string(stat), ") Z ")
 }

@@ -73,6 +73,7 @@ type site struct {
 	health              map[string]balance.Health     // of the previous process
 	loaded              atomic.Pointer[app.Signature] // of the file in effect
 	upgrading, replaced atomic.Bool
+	stop                func() // begins the drain, like SIGTERM
 
 	// lasting runs until the last connection has ended. exclusive has what a successor needs for itself, such as sockets, and ends when the
 	// process starts to stop.

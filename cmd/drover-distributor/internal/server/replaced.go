@@ -15,7 +15,8 @@ import (
 
 // ownReport returns the connections and the waiting requests of this process.
 func (s *site) ownReport() upgrade.Report {
-	return upgrade.Report{PID: os.Getpid(), Active: s.activeConnections(), Awaited: s.proxy.Awaited(), Tunnels: s.proxy.Tunnels()}
+	return upgrade.Report{PID: os.Getpid(), Active: s.activeConnections(), Awaited: s.proxy.Awaited(), Tunnels: s.proxy.Tunnels(),
+		StopsOnNotice: true}
 }
 
 // revision identifies the file and the specification in effect.

@@ -58,10 +58,13 @@ func Run(ctx context.Context, o *daemon.Process) error { return RunUpgradable(ct
 // RunUpgradable is like [Run], but also ends after a new process has replaced this one and the last connection is closed.
 func RunUpgradable(ctx context.Context, o *daemon.Process, u Upgrades) error {
 	since := app.SignatureOf(o.Config)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	s, err := newSite(ctx, o, u)
 	if err != nil {
 		return err
 	}
+	s.stop = stop
 	defer s.close()
 	s.loaded.Store(&since)
 	if err := s.load(); err != nil {
@@ -101,7 +104,18 @@ func RunUpgradable(ctx context.Context, o *daemon.Process, u Upgrades) error {
 			}
 		}
 	})
-	return s.proxy.Run(ctx)
+	replacedEnded := make(chan struct{})
+	cancel := context.AfterFunc(ctx, func() {
+		defer close(replacedEnded)
+		if !s.replaced.Load() {
+			s.stopReplaced(s.reporter.view.Load().file.Timeouts.Drain)
+		}
+	})
+	err = s.proxy.Run(ctx)
+	if !cancel() {
+		<-replacedEnded
+	}
+	return err
 }
 
 // newSite reads the configuration file. Call close afterwards.

@@ -147,7 +147,11 @@ func (s *site) retire(ctx context.Context, next *upgrade.Successor) {
 		case <-files:
 			s.proxy.ReadChangedFiles() // a revocation also ends the tunnels of this process
 		case <-tick.C:
-			successor.apply(s.reports.Notice())
+			if n := s.reports.Notice(); n != nil && n.Stopping {
+				s.stop()
+			} else {
+				successor.apply(n)
+			}
 			if now := s.ownReport(); !reflect.DeepEqual(now, own) || time.Since(reported) >= pollInterval {
 				own, reported = now, time.Now()
 				s.reports.Send(own)

@@ -18,6 +18,7 @@ type Notice struct {
 	Revision  string          `json:"revision"` // identifies the configuration
 	Reports   []Report        `json:"reports"`  // of all processes, including the current one
 	Decisions proxy.Decisions `json:"decisions"`
+	Stopping  bool            `json:"stopping,omitempty"` // all processes must drain and end
 }
 
 // Publish replaces the notice. Only the current process may call it, and must do so every few seconds.

@@ -26,6 +26,8 @@ type Report struct {
 	Awaited []string       `json:"awaited,omitempty"` // the servers for which its requests wait
 	Tunnels map[string]int `json:"tunnels,omitempty"` // by listener and client, up to 32 KiB
 	Ended   bool           `json:"ended,omitempty"`
+	// StopsOnNotice is set if the process follows [Notice.Stopping]. Releases up to 0.9 need a signal.
+	StopsOnNotice bool `json:"stops_on_notice,omitempty"`
 
 	received time.Time
 }
