@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/drover-lb/drover/internal/wakeup"
@@ -140,6 +141,8 @@ type Agent struct {
 	opts  Options
 	log   *slog.Logger
 	ready chan struct{}
+
+	keeps atomic.Bool // see KeepAtStop
 
 	mu       sync.Mutex   // guards the following fields
 	next     *Config      // set, but not applied yet
@@ -965,12 +968,16 @@ func (a *Agent) conclude() time.Duration {
 	return again
 }
 
+// KeepAtStop makes the agent keep its VIPs and settings when it stops, whatever its configuration says. During a shutdown of the host,
+// programs that stop later need the VIPs to close their connections. It is safe for concurrent use.
+func (a *Agent) KeepAtStop() { a.keeps.Store(true) }
+
 // stop releases or keeps the VIPs and settings, depending on the configuration.
 func (a *Agent) stop() error {
 	if a.cfg == nil {
 		a.applyConfig()
 	}
-	if a.cfg.OnStop == Keep {
+	if a.cfg.OnStop == Keep || a.keeps.Load() {
 		a.log.Info("stopped; VIPs and settings are kept", "vips", len(a.store.VIPs))
 		return nil
 	}

@@ -670,3 +670,19 @@ func TestMemoryAndCPUTime(t *testing.T) {
 func addresses(l netlink.Link) ([]netlink.Addr, error) {
 	return dump.All(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
 }
+
+// drover-drain.service sends SIGUSR1 when the host shuts down.
+func TestShutdownKeepsVIPs(t *testing.T) {
+	w := newWorld(t)
+	p := w.start().Ready()
+	undrained := func() bool {
+		_, err := os.Stat(fmt.Sprintf("/proc/%d/root/run/drover/realserver.undrained", p.Process.Pid))
+		return err == nil
+	}
+	w.eventually("the agent expects the signal", undrained)
+	p.Signal(syscall.SIGUSR1)
+	w.eventually("the agent has drained", func() bool { return !undrained() })
+	if status := p.Stop(syscall.SIGTERM); status != 0 || !w.has("lo", vips[0]) || w.get("ipv4/conf/all/arp_ignore") != "1" {
+		t.Errorf("exit status %d, and the host has\n%s", status, w.snapshot())
+	}
+}

@@ -115,6 +115,7 @@ stream=$!
 ended() { ! pgrep -P "$(cat /run/machines/two/unshare)"; }
 until_ok ended
 says one 'director2 +director .* left' drover members
+ip -n two address flush dev lo to 10.0.0.100 # the network namespace outlives its machine
 boot two
 started two
 on two systemctl start multi-user.target echo
@@ -126,6 +127,17 @@ for f in "$share/stream.json" "$share/reboot.json"; do
   grep -cE '"kind":"(ok|tick)"' "$f"
   if grep -E '"kind":"(fail|broken)"' "$f"; then exit 1; fi
 done
+
+say "a service that stops after the agent can still close its connections"
+printf '[Unit]\nBefore=drover-realserver.service\n' >>"$(root three)/etc/systemd/system/echo.service"
+on three systemctl daemon-reload
+until_ok on one sh -c 'test "$(drover service list echo | grep -cE ":7 +in ")" = 3'
+for i in 1 2 3; do # clients that only receive, one for each server
+  ip netns exec client bash -c 'exec 3</dev/tcp/10.0.0.100/7 && { cat <&3; touch /run/closed; }' >/dev/null 2>&1 &
+done
+until_ok says three '10.0.0.100]?:7 +.*10.0.0.2]?:' ss -Htn state established
+on three systemctl --no-block poweroff
+until_ok test -e /run/closed
 
 say "if systemd cannot reload, an upgrade succeeds, restarts nothing, and prints the remaining steps"
 printf '#!/bin/sh\n[ "$1" != daemon-reload ] && exec /bin/systemctl "$@"\n' >"$(root two)/usr/local/sbin/systemctl"

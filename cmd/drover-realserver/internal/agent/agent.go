@@ -114,8 +114,15 @@ func run(ctx context.Context, o Options, restarts func() bool, exit func()) erro
 	current.Store(cfg)
 	helpers.Go(app.ServeSocket(helpersCtx, filepath.Join(dir, filepath.Base(api.AgentSocket)), o.Log, handler(m, a, current.Load)))
 	drain := sync.OnceFunc(func() { m.drain(helpersCtx, current.Load(), a.VIPs()) })
+	helpers.Go(func() {
+		drainBeforeShutdown(helpersCtx, dir, func() {
+			a.KeepAtStop()
+			if m != nil {
+				drain()
+			}
+		}, o.Log)
+	})
 	if m != nil {
-		helpers.Go(func() { drainBeforeShutdown(helpersCtx, dir, drain, o.Log) })
 		if err := m.adoptVIPs(ctx, a, cfg); err != nil {
 			return err
 		}
