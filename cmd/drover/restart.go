@@ -33,15 +33,17 @@ func restartCommand() *cli.Command {
 		Name: "restart", Usage: "restart the daemons of this host without losing balanced connections",
 		UsageText: "drover restart [--force] [options] [director|speaker|realserver|distributor...]",
 		Description: "Restarts the named daemons, or all that are running. An active director first hands its VIPs over, " +
-			"which ends the connections to a floating address. If no other director can take a VIP, it pauses for less than a second, " +
+			"which ends the connections to a floating address. It skips standbys whose trackers are worse than its own. " +
+			"If no other director can take a VIP, it pauses for less than a second, " +
 			"and its connections continue. A standalone or anycast director keeps forwarding, and routers keep their routes. " +
 			"The voters and speakers of a cluster restart one at a time, even if this command runs on all " +
 			"hosts at once. Needs systemd and root.\n\nA daemon keeps running if the installed program rejects its file, and so do the " +
-			"last director of a cluster while the others are down, and a voter without which the lease would end.\n\n" +
+			"last director of a cluster while the others are down, a voter without which the lease would end, " +
+			"and a director whose lease would go to a standby with worse trackers.\n\n" +
 			"A new distributor takes over the listeners, and the old one keeps its " +
 			"connections until they end.",
 		Flags: []cli.Flag{cmdline.DirectorFlag, resultFlag,
-			&cli.BoolFlag{Name: "force", Usage: "restart even the last director or a needed voter, or while others are still restarting"}},
+			&cli.BoolFlag{Name: "force", Usage: "restart even the last healthy director or a needed voter, or while others are still restarting"}},
 		Action: restartAction,
 	}
 }

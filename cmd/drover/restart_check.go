@@ -150,5 +150,5 @@ func restartRisk(st *api.Cluster, directors []string) error {
 		return fmt.Errorf("it is the last director, because %s did not come back: start the others first, or use --force",
 			strings.Join(missing, ", "))
 	}
-	return nil
+	return trackerRisk(st)
 }

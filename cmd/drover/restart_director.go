@@ -46,7 +46,8 @@ func restartDirector(c *cli.Context) error {
 		return err
 	}
 	undo := func() error { return nil }
-	if st.Mode == string(settings.Lease) && slices.ContainsFunc(kept, outlastsStart) {
+	worseWouldWin := slices.ContainsFunc(kept, func(g api.Group) bool { return hasOnlyWorseStandbys(st, g) }) // only with --force
+	if st.Mode == string(settings.Lease) && slices.ContainsFunc(kept, outlastsStart) && !worseWouldWin {
 		undo = releaseLeases(c, d)
 	}
 	if err := killDaemon(c.Context, directorUnit); err != nil {
@@ -57,7 +58,7 @@ func restartDirector(c *cli.Context) error {
 	restarted := make(chan struct{})
 	var reclaiming sync.WaitGroup
 	for _, g := range kept {
-		if len(g.Successors) == 0 && len(g.VIPs) > 0 {
+		if len(g.Successors) == len(worseStandbys(st, g)) && len(g.VIPs) > 0 {
 			reclaiming.Go(func() { reclaim(ctx, d, st, g.Name, restarted) })
 		}
 	}
@@ -109,7 +110,7 @@ func releaseByMaintenance(ctx context.Context, d *api.Client) (undo func() error
 	return undo, d.Do(ctx, "POST", "/v1/maintenance", api.Maintenance{On: true, Force: true}, nil)
 }
 
-// reclaim promotes the new process of a director for a group that no other director can take, so that it does not wait for better
+// reclaim promotes the new process of a director for a group that no other director should take, so that it does not wait for better
 // candidates. old is the last state of the previous process. If this fails, the election takes its usual course.
 func reclaim(ctx context.Context, d *api.Client, old *api.Cluster, group string, restarted <-chan struct{}) {
 	const eligibilityWait = time.Second // trackers may have their first result after the unit is ready
@@ -144,7 +145,7 @@ func restartHandover(group, to string) api.Handover {
 func handOver(c *cli.Context) (last *api.Cluster) {
 	err := connect.WithDirector(c, func(ctx context.Context, c *cli.Context, d *api.Client) error {
 		expired := time.After(successorWait)
-		refused := make(map[string]error) // by director, such as one in maintenance
+		refused := make(map[string]map[string]error) // by group and director, such as one in maintenance
 		for {
 			st := new(api.Cluster)
 			err := d.Do(ctx, "GET", "/v1/cluster", nil, st)
@@ -155,20 +156,19 @@ func handOver(c *cli.Context) (last *api.Cluster) {
 				return err
 			}
 			last = st
-			held := heldGroups(st)
-			if len(held) == 0 {
+			if len(heldGroups(st)) == 0 {
 				noteEndOfMaintenance(c, st)
 				return nil
 			}
-			next, late := successor(st, held[0].Successors, refused)
+			group, next, late := nextHandover(st, refused)
 			switch {
 			case next != "":
-				if _, err := requestHandover(ctx, textWriter(c), d, restartHandover(held[0].Name, next)); err != nil {
-					refused[next] = fmt.Errorf("%s: %w", next, err)
+				if _, err := requestHandover(ctx, textWriter(c), d, restartHandover(group, next)); err != nil {
+					refused[group][next] = fmt.Errorf("%s: %w", next, err)
 				}
 				continue
-			case !late && len(refused) > 0:
-				return errors.Join(slices.Collect(maps.Values(refused))...)
+			case !late && len(refused[group]) > 0:
+				return errors.Join(slices.Collect(maps.Values(refused[group]))...)
 			case !late:
 				return errors.New("no other director is alive")
 			}
@@ -185,6 +185,25 @@ func handOver(c *cli.Context) (last *api.Cluster) {
 		fmt.Fprintf(c.App.ErrWriter, "drover: restart: no handover: %v\n", err)
 	}
 	return last
+}
+
+// nextHandover returns the first held group that has a successor, or otherwise the last one. It adds the standbys with worse trackers to
+// refused. late reports whether a standby is still synchronising.
+func nextHandover(st *api.Cluster, refused map[string]map[string]error) (group, to string, late bool) {
+	for _, g := range heldGroups(st) {
+		if refused[g.Name] == nil {
+			refused[g.Name] = make(map[string]error)
+		}
+		for _, name := range worseStandbys(st, g) {
+			refused[g.Name][name] = errors.New(failingTrackers(st, g.Name, name))
+		}
+		next, synchronising := successor(st, g.Successors, refused[g.Name])
+		if next != "" {
+			return g.Name, next, false
+		}
+		group, late = g.Name, late || synchronising
+	}
+	return group, "", late
 }
 
 // successor returns a director that can become active without breaking connections and has not refused. late reports whether one is

@@ -11,10 +11,33 @@ if command -v systemd-sysusers >/dev/null; then
   systemd-sysusers drover.conf
   systemd-tmpfiles --create drover.conf || true # fails in a chroot without /proc; then systemd does it at boot
 fi
+
+active_units() {
+  for unit in drover-director drover-speaker drover-realserver drover-distributor; do
+    if systemctl is-active --quiet $unit; then echo $unit; fi
+  done
+}
+
+# report UNIT...: print the version of each process, whose program the package may have replaced
+report() {
+  line=
+  for unit; do
+    state="is not running"
+    if systemctl is-active --quiet "$unit"; then
+      pid=$(systemctl show --property MainPID --value "$unit") || pid=
+      version=$(timeout 10 "/proc/${pid:-0}/exe" --version 2>/dev/null) || version=
+      state="runs in version ${version##* }"
+      [ -n "$version" ] || state="runs in an unknown version"
+    fi
+    line="${line:+$line, }$unit $state"
+  done
+  [ -z "$line" ] || echo "drover: $line" >&2
+}
+
 # The reload can time out on a busy host. A failed script would leave the package unconfigured, and stop the upgrade of other packages.
 if [ -d /run/systemd/system ] && ! systemctl daemon-reload; then
   echo "drover: systemd has not read the new units. Run: systemctl daemon-reload${before:+ && drover restart}" >&2
-  [ -z "$before" ] || exit 0
+  [ -z "$before" ] || { report $(active_units); exit 0; }
 fi
 if [ -z "$before" ]; then
   for f in /usr/share/drover/*.yaml; do # of the deb; the rpm has them below /etc
@@ -24,4 +47,6 @@ if [ -z "$before" ]; then
   exit 0
 fi
 [ -d /run/systemd/system ] || exit 0
-drover restart || echo "drover: the previous version continues to run. When this is fixed, run: drover restart" >&2
+units=$(active_units)
+drover restart || echo "drover: the restart is incomplete. When the error above is fixed, start any stopped daemon, and run: drover restart" >&2
+report $units

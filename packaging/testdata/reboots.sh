@@ -128,26 +128,34 @@ for f in "$share/stream.json" "$share/reboot.json"; do
   if grep -E '"kind":"(fail|broken)"' "$f"; then exit 1; fi
 done
 
-say "a service that stops after the agent can still close its connections"
-printf '[Unit]\nBefore=drover-realserver.service\n' >>"$(root three)/etc/systemd/system/echo.service"
-on three systemctl daemon-reload
-until_ok on one sh -c 'test "$(drover service list echo | grep -cE ":7 +in ")" = 3'
-for i in 1 2 3; do # clients that only receive, one for each server
-  ip netns exec client bash -c 'exec 3</dev/tcp/10.0.0.100/7 && { cat <&3; touch /run/closed; }' >/dev/null 2>&1 &
-done
-until_ok says three '10.0.0.100]?:7 +.*10.0.0.2]?:' ss -Htn state established
-on three systemctl --no-block poweroff
-until_ok test -e /run/closed
-
 say "if systemd cannot reload, an upgrade succeeds, restarts nothing, and prints the remaining steps"
 printf '#!/bin/sh\n[ "$1" != daemon-reload ] && exec /bin/systemctl "$@"\n' >"$(root two)/usr/local/sbin/systemctl"
 chmod 755 "$(root two)/usr/local/sbin/systemctl"
 director=$(on two systemctl show -P MainPID drover-director)
 on two /var/lib/dpkg/info/drover.postinst configure 0.0.1 2>/run/said
 grep 'systemctl daemon-reload && drover restart' /run/said
+tail -n 1 /run/said | grep 'drover-director runs in version [0-9].*, drover-realserver runs in version [0-9]'
 test "$(on two systemctl show -P MainPID drover-director)" = "$director"
 on two /var/lib/dpkg/info/drover.postrm remove
 rm "$(root two)/usr/local/sbin/systemctl"
+
+say "if the new program does not start, the last line of an upgrade says so"
+rm "$(root two)/usr/sbin/drover-realserver"
+printf '#!/bin/sh\ncase "$*" in *--check*) ;; *) exit 1 ;; esac\n' >"$(root two)/usr/sbin/drover-realserver"
+chmod 755 "$(root two)/usr/sbin/drover-realserver"
+on two /var/lib/dpkg/info/drover.postinst configure 0.0.1 2>/run/said
+tail -n 1 /run/said | grep 'drover-director runs in version [0-9].*, drover-realserver is not running'
+
+say "a service that stops after the agent can still close its connections"
+printf '[Unit]\nBefore=drover-realserver.service\n' >>"$(root three)/etc/systemd/system/echo.service"
+on three systemctl daemon-reload
+until_ok on one sh -c 'test "$(drover service list echo | grep -cE "10.0.0.13:7 +in ")" = 1'
+for i in 1 2 3; do # clients that only receive, at least one for each server
+  ip netns exec client bash -c 'exec 3</dev/tcp/10.0.0.100/7 && { cat <&3; touch /run/closed; }' >/dev/null 2>&1 &
+done
+until_ok says three '10.0.0.100]?:7 +.*10.0.0.2]?:' ss -Htn state established
+on three systemctl --no-block poweroff
+until_ok test -e /run/closed
 
 say "a removal leaves no unit"
 last_lines 1 on two apt-get purge -y drover
