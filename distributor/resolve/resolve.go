@@ -36,7 +36,9 @@ type Result struct {
 
 	Confirmed    time.Time // the start of the last successful lookup
 	MissingSince time.Time // the first lookup after that which found that the name does not exist; zero if none has
-	Missing      bool      // the last lookup found that the name does not exist
+	// Missing is set if the last lookup found that the name does not exist. For a name that was found without a dot and without a search
+	// domain, every failure counts as that, here and for MissingSince, but only NXDOMAIN removes Addresses.
+	Missing bool
 }
 
 // Resolver keeps the addresses of names current.
@@ -65,6 +67,7 @@ type name struct {
 
 	confirmed  time.Time // see [Result.Confirmed]
 	missingNow bool      // see [Result.Missing]
+	presumed   bool      // missing is only due to failures; see [known.mayBeContainer]
 }
 
 // New returns a Resolver that calls changed whenever the result for a name changes.
@@ -92,7 +95,7 @@ func (r *Resolver) Use(ctx context.Context, hosts []string) {
 		own, stop := context.WithCancel(ctx)
 		n := &name{stop: stop, refresh: make(chan struct{}, 1), resolved: make(chan struct{})}
 		x := r.restored[host]
-		n.known, n.expires, n.missing = known{x.Source, x.V4, x.V6}, x.Expires, x.MissingSince
+		n.known, n.expires, n.missing, n.presumed = known{x.Source, x.V4, x.V6}, x.Expires, x.MissingSince, x.Presumed
 		r.names[host] = n
 		r.running.Go(func() { r.follow(own, host, n) })
 	}
@@ -187,10 +190,10 @@ func (r *Resolver) follow(ctx context.Context, host string, n *name) {
 		r.mu.Unlock()
 		go func() {
 			defer close(ended)
-			missing, err := r.client.lookup(lookup, host, before, func(k known, ttl time.Duration) {
+			missing, err := r.client.lookupPromptly(lookup, host, before, func(k known, ttl time.Duration) {
 				r.record(host, n, outcome{began: began, known: k, ttl: ttl})
 				schedule(ttl)
-			})
+			}, func() { r.record(host, n, outcome{began: began, known: before, err: errSilence}) })
 			if err != nil && lookup.Err() == nil {
 				r.record(host, n, outcome{began: began, known: before, err: err, missing: missing})
 			}
@@ -244,14 +247,19 @@ func (r *Resolver) record(host string, n *name, o outcome) {
 	switch {
 	case err == nil:
 		n.missing, n.failing, n.lost, n.expires = time.Time{}, time.Time{}, known{}, time.Now().Add(o.ttl)
-		n.confirmed = o.began
-	case missing && n.missing.IsZero():
-		n.missing = time.Now()
+		n.confirmed, n.presumed = o.began, false
+	case missing && (n.missing.IsZero() || n.presumed):
+		n.missing, n.presumed = time.Now(), false
+	case !missing && (k.mayBeContainer() || n.lost.mayBeContainer()):
+		o.missing = true
+		if n.missing.IsZero() {
+			n.missing, n.presumed = time.Now(), true
+		}
 	case missing && time.Since(n.missing) >= holdMissing && len(before) > 0:
 		n.lost, k = k, known{}
 	}
 	otherState := n.stateDiffers(o)
-	n.known, n.err, n.missingNow = k, err, missing
+	n.known, n.err, n.missingNow = k, err, o.missing
 	select {
 	case <-n.resolved:
 	default:

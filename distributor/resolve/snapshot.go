@@ -14,6 +14,7 @@ type Record struct {
 	Expires time.Time `json:"expires,omitzero"` // the end of their TTL
 
 	MissingSince time.Time `json:"missing_since,omitzero"` // see [Result]
+	Presumed     bool      `json:"presumed,omitempty"`     // no NXDOMAIN has confirmed that
 }
 
 // Snapshot returns the known addresses by name.
@@ -26,7 +27,7 @@ func (r *Resolver) Snapshot() map[string]Record {
 		if len(k.addresses()) == 0 {
 			k = n.unexpired()
 		}
-		out[host] = Record{k.source, k.v4, k.v6, n.expires, n.missing}
+		out[host] = Record{k.source, k.v4, k.v6, n.expires, n.missing, n.presumed}
 	}
 	return out
 }

@@ -93,7 +93,10 @@ func TestAddressOfAMissingName(t *testing.T) {
 		"down":            {keys: "checks: {type: tcp, interval: 100ms}, ", code: dns.RcodeNameError, restarts: true},
 		"refused-probe":   {keys: slowToFall, code: dns.RcodeNameError, restarts: true},
 		"still-works":     {keys: "checks: tcp, ", code: dns.RcodeNameError, want: "shop"},
-		"servfail":        {code: dns.RcodeServerFailure, restarts: true, visited: true, want: "next"},
+		"servfail.test":   {code: dns.RcodeServerFailure, restarts: true, visited: true, want: "next"},
+		"servfail":        {code: dns.RcodeServerFailure, restarts: true, visited: true},
+		"refused":         {keys: slowToFall, code: dns.RcodeRefused, restarts: true},
+		"servfail-works":  {code: dns.RcodeServerFailure, want: "shop"},
 	} {
 		all.Go(func() {
 			t.Run(name, func(t *testing.T) {
