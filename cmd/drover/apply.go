@@ -59,6 +59,10 @@ func applyAction(ctx context.Context, c *cli.Context, d *api.Client) error {
 		fmt.Fprintf(c.App.ErrWriter, "note: %s. A real server has the VIP itself, so it cannot reach the services of the others; "+
 			"if it must, give them different VIPs.\n", v)
 	}
+	for _, p := range input.file.Spec.MissingPrefixes() {
+		fmt.Fprintf(c.App.ErrWriter, "note: the VIP %s has no prefix length, so programs on the active director cannot use it. "+
+			"If they must, write %s.\n", p.Addr(), p)
+	}
 	return applyInput(ctx, c, d, input, !c.Bool("end-drains"))
 }
 

@@ -47,8 +47,10 @@ const (
 	// versionQuery asks for version.bind, to which resolvers and authoritative servers respond without a zone or an uplink.
 	versionQuery = `dr\0\0\0\x01\0\0\0\0\0\0\x07version\x04bind\0\0\x10\0\x03`
 	// startup begins a login, which a server in recovery rejects with another error than one that is full or does not know the user.
-	startup  = `{send: '\0\0\0\x14\0\x03\0\0user\0check\0\0', expect: '^(R|E.*C(28|3D|53))'}`
+	// PgBouncer has 08P01 for all of its errors.
+	startup  = `{send: '\0\0\0\x14\0\x03\0\0user\0check\0\0', expect: '^(R|E.*C(08P01|28|3D|53))'}`
 	allWrite = "Every server gets writes, so each must accept them, and replicate them to the others."
+	sameData = "All servers need the same data, and the same accounts."
 	byAgent  = "The check only pings the hosts; their agents report a program that stops."
 )
 
@@ -88,7 +90,7 @@ var recipes = []recipe{
 	{section: "postgresql", ports: []uint16{5432}, note: allWrite, services: []recipeService{
 		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: "interval: 10s, timeout: 5s", steps: []string{startup}},
 	}},
-	{section: "redis", ports: []uint16{6379}, note: allWrite, services: []recipeService{
+	{section: "redis", ports: []uint16{6379}, note: allWrite + " The check logs in as the user check.", services: []recipeService{
 		{keys: []string{byLoad, keepSessions}, check: "tcp", timing: often,
 			steps: []string{`{send: 'AUTH check none\r\nPING\r\nQUIT\r\n', expect: '\n(\+PONG|-NOAUTH)|^-ERR max number of clients'}`}},
 	}},
@@ -120,7 +122,24 @@ var recipes = []recipe{
 	{section: "vpn", ports: []uint16{1194, 51820}, note: "The service is UDP. " + byAgent, services: []recipeService{
 		{keys: []string{udp, byClient}, check: "icmp", timing: often},
 	}},
+	{section: "s3", ports: []uint16{8333, 7480}, note: sameData, services: []recipeService{
+		{keys: []string{byLoad, keepSessions}, check: "http", timing: "status: [200, 403], interval: 10s, timeout: 5s"},
+	}},
+	{section: "nfs", ports: []uint16{2049}, note: sameData + " Clients must use NFS 4.", services: []recipeService{
+		{keys: []string{byClient, keepSessions}, check: "tcp", timing: seldom, steps: []string{nullCall}},
+	}},
+	{section: "smb", ports: []uint16{445}, note: sameData, services: []recipeService{
+		{keys: []string{byClient, keepSessions}, check: "tcp", timing: seldom, steps: []string{negotiateSMB2}},
+	}},
 }
+
+// nullCall calls procedure 0 of NFS 4, which does nothing (RFC 5531).
+var nullCall = `{send: '\x80\0\0\x28drov\0\0\0\0\0\0\0\x02\0\x01\x86\xa3\0\0\0\x04` + strings.Repeat(`\0`, 20) +
+	`',` + "\n          " + `expect: '^....drov\x00{3}\x01\x00{4}'}`
+
+// negotiateSMB2 offers SMB 2 and later in the short format of SMB 1, which servers accept even if that version is disabled.
+var negotiateSMB2 = `{send: '\0\0\0\x39\xffSMBr` + strings.Repeat(`\0`, 28) + `\x16\0\x02SMB 2.002\0\x02SMB 2.???\0',` +
+	"\n          " + `expect: '^....\xfeSMB'}`
 
 // anyUDP is the recipe for other UDP ports.
 var anyUDP = recipe{section: "other-udp-servers", note: byAgent, services: []recipeService{

@@ -18,6 +18,19 @@ redis s1; redis s2 --replicaof 10.0.0.11 6380; redis s3 --replicaof 10.0.0.11 63
 await ask apply -f site.yaml; await is primary s1 in
 for service in mysql sip-udp; do await sh -c "DROVER_DIRECTOR=/run/d6.sock drover checks | grep -cE '^$service +s[12] +up +\S+ *-?$' | grep -x 2"; done
 
+step "a full FTP server, and a PgBouncer that requires TLS"
+start s1 ftp bash programs.sh serve ftp; start s1 pgbouncer bash programs.sh serve pgbouncer
+await sh -c 'socat -T 5 -u TCP:10.0.0.11:21 - | grep ^220'
+socat -u TCP:10.0.0.11:21,forever /dev/null & # occupies the only place
+await sh -c 'socat -T 5 -u TCP:10.0.0.11:21 - | grep ^421'
+cp site.yaml without.yaml
+sed -n '/^  - name: postgresql$/,/expect:/p' without.yaml | sed -n '/^    checks:/,$p' >check-pgbouncer
+add ftp ftp "address: $VIP" 'port: 21' 'real_servers: [{name: s1, address: 10.0.0.11}]'
+add pgbouncer pgbouncer "address: $VIP" 'port: 6432' 'real_servers: [{name: s1, address: 10.0.0.11}]'
+await ask apply -f site.yaml
+for service in ftp pgbouncer; do await sh -c "DROVER_DIRECTOR=/run/d6.sock drover checks | grep -E '^$service +s1 +up '"; done
+mv without.yaml site.yaml; must ask apply --force -f site.yaml
+
 step a former primary returns
 kill -KILL "$(<s1-primary.pid)"
 must redis-cli -h 10.0.0.12 -p 6380 replicaof no one; must redis-cli -p 6380 replicaof 10.0.0.12 6380
@@ -54,4 +67,4 @@ step a dead host
 open_sessions
 ip link set s1 down
 await all s1 out
-for port in 25 143 389 22 3306 5432 6379; do await ended $port; done
+for port in 25 143 389 22 3306 5432 6379 8333 2049 445; do await ended $port; done

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Takes the servers of site.yaml through a start, a drain, a restart, a failover and the events of faults.sh.
 # It runs in new namespaces, which are the client's.
-# Only the directors run in the lab's kernel, in which 26 servers would be too slow. Usage: play.sh PROGRAMS
+# Only the directors run in the lab's kernel, in which 32 servers would be too slow. Usage: play.sh PROGRAMS
 export PATH=$1:/usr/sbin:/usr/bin:/sbin:/bin
 VIP=10.0.0.100 pools=$(sed -n 's/^ *pool: //p' site.yaml | uniq) services=$(grep -c '^ *pool:' site.yaml)
 tcp_services=$((services - $(grep -c 'protocol: udp' site.yaml))) director=5
@@ -46,6 +46,7 @@ for n in 5 6; do
   socat UNIX-LISTEN:/run/d$n.sock,fork TCP:10.0.0.$n:7000 2>/dev/null &
 done
 setsid drover lab exec --memory 1200 --tap tap0 --timeout 20m -- env -C "$PWD" PATH="$PATH" sh -e directors.sh >directors.log 2>&1 &
+bash programs.sh serve store >store.log 2>&1 & # the servers of the pool s3 are its gateways
 for n in 1 2; do
   unshare -nmi sh -c 'mount -t tmpfs -o mode=755 none /run && exec sleep infinity' & echo $! >s$n.pid
   await grep -q sleep /proc/$!/comm

@@ -25,6 +25,9 @@ prepare() {
   useradd -m -d /run/guest guest; echo guest:secret | chpasswd
   echo "CREATE USER IF NOT EXISTS guest, 'check'@'10.0.0.%';" >/run/init.sql
   echo "listen=$(ip -4 -br address show eth0 | grep -o '10[.0-9]*')" >>/etc/kamailio/kamailio-local.cfg
+  printf '%s\n' 'NFSV4 { Graceless = true; }' \
+    'EXPORT { Export_Id = 1; Path = /files; Pseudo = /files; Access_Type = RW; Squash = none; FSAL { Name = MEM; } }' >>/etc/ganesha/ganesha.conf
+  install -d -m 777 /run/files /run/samba /run/ganesha; printf '%s\n' '[files]' 'path = /run/files' 'guest ok = yes' 'read only = no' >>/etc/samba/smb.conf
   printf '%s\n' '{' 'skip_install_trust' 'auto_https disable_redirects' '}' 'https://site {' 'bind 10.0.0.100' 'tls internal' 'respond ok' '}' >/run/Caddyfile
 }
 
@@ -55,6 +58,16 @@ serve() {
   ntp) exec chronyd -nx ;;
   radius) exec freeradius -f -l stdout ;;
   sip) until ip address show lo | grep -q 10.0.0.100; do sleep 0.2; done; exec kamailio -DD -E -n 1 -N 1 -m 16 -Y /run ;;
+  store) mkdir /run/store; exec "$WEED" -logtostderr server -filer -dir=/run/store -ip=10.0.0.2 -master.volumeSizeLimitMB=16 -master.telemetry=false ;;
+  s3) AWS_ACCESS_KEY_ID=guest AWS_SECRET_ACCESS_KEY=secret exec "$WEED" -logtostderr s3 -filer=10.0.0.2:8888 -ip.bind=0.0.0.0 -localSocket=/run/s3.sock ;;
+  nfs) exec ganesha.nfsd -F -L STDOUT -p /run/ganesha/pid ;;
+  smb) exec smbd -F --no-process-group --debug-stdout ;;
+  ftp) mkdir /run/empty; exec vsftpd /dev/null -olisten=YES -oanonymous_enable=YES -omax_clients=1 -osecure_chroot_dir=/run/empty -oseccomp_sandbox=NO ;;
+  pgbouncer) # it rejects the check, which does not use TLS
+    install -o postgres /etc/ssl/private/ssl-cert-snakeoil.key /run/pgbouncer.key
+    printf '%s\n' '[databases]' '* =' '[pgbouncer]' 'listen_addr = *' 'unix_socket_dir =' 'client_tls_sslmode = require' \
+      'client_tls_key_file = /run/pgbouncer.key' 'client_tls_cert_file = /etc/ssl/certs/ssl-cert-snakeoil.pem' >/run/pgbouncer.ini
+    exec pgbouncer -u postgres /run/pgbouncer.ini ;;
   http3) until ip address show lo | grep -q 10.0.0.100; do sleep 0.2; done; HOME=/run exec caddy run --adapter caddyfile --config /run/Caddyfile ;;
   esac
 }
@@ -63,6 +76,11 @@ serve() {
 logged() {
   local -A tags=([dns]=unbound [smtp]=postfix [imap]=dovecot [ldap]=slapd [ssh]=sshd [syslog]=rsyslogd [ntp]=chronyd)
   grep -ash " ${tags[$1]:-$1}" /var/log/syslog /var/log/auth.log
+}
+
+s3() {
+  env -u AWS_CA_BUNDLE no_proxy='*' rclone --config /dev/null --s3-provider SeaweedFS --s3-endpoint "http://$1:8333" \
+    --s3-access-key-id guest --s3-secret-access-key secret "${@:2}"
 }
 
 # request uses a service once.
@@ -83,6 +101,9 @@ request() {
   ntp) chronyd -Q -u root "server $2 iburst maxsamples 1" ;;
   radius) for port in 1812 1813; do echo 'Message-Authenticator = 0x00' | radclient "$2:$port" status CHANGE-ME || return; done ;;
   sip) for transport in udp tcp; do sipsak -vv -E $transport -H 10.0.0.2 -m 0 -s "sip:$2" | grep '^SIP/2.0 ' || return; done ;;
+  s3) s3 "$2" mkdir :s3:files && echo "text $$" | s3 "$2" rcat ":s3:files/$$" && s3 "$2" cat ":s3:files/$$" | grep -x "text $$" ;;
+  nfs) nfs-cp id.pub "nfs://$2/files/$$?version=4" && nfs-cat "nfs://$2/files/$$?version=4" | cmp - id.pub ;;
+  smb) smbclient -N "//$2/files" -c "put id.pub $$; get $$ -" | grep -F "$(<id.pub)" ;;
   http3) ;; # Debian's curl lacks HTTP/3, so only the check uses it
   *) echo "no client for $1"; return 1 ;;
   esac
@@ -102,6 +123,9 @@ session() {
   mysql) repeat 'SELECT 1;' | mariadb -h "$2" -u guest ;;
   postgresql) repeat 'SELECT 1;' | psql -h "$2" -U postgres ;;
   redis) redis-cli -h "$2" -r -1 -i 1 ping ;;
+  s3) python3 -Sc "import http.client, time; c = http.client.HTTPConnection('$2', 8333)"$'\nwhile True: c.request("GET", "/"); c.getresponse().read(); time.sleep(1)' ;;
+  nfs) while printf '\x80\0\0\x28drov\0\0\0\0\0\0\0\2\0\1\x86\xa3\0\0\0\4' && head -c 20 /dev/zero; do sleep 1; done | socat - "TCP:$2:2049" ;;
+  smb) repeat ls | smbclient -N "//$2/files" ;;
   sip) repeat $'\r\n\r' | socat -u - "TCP:$2:5060" ;;
   syslog) repeat text | logger --tcp -n "$2" -P 514 ;;
   esac

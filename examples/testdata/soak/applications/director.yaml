@@ -12,8 +12,8 @@ services:
       - type: tcp
         interval: 15s
         steps:
-          - expect: '(?m)^220 '
-          - {send: 'QUIT\r\n', expect: '(?m)^221 '}
+          - expect: '(?m)^(220|421) '
+          - {send: 'QUIT\r\n'}
   - name: redis
     address: 10.0.0.100
     port: 6379
@@ -23,7 +23,7 @@ services:
         selects_role: true
         steps:
           - {send: 'AUTH check none\r\nPING\r\n', expect: '\n\+PONG'}
-          - {send: 'INFO replication\r\nQUIT\r\n', expect: 'role:master\s+connected_slaves:[1-9]'}
+          - {send: 'INFO replication\r\nQUIT\r\n', expect: 'role:master\s+connected_slaves:[1-9]\d*\s+(min_slaves_good_slaves:[1-9]|slave0)'}
   - name: mariadb
     address: 10.0.0.100
     port: 3306
